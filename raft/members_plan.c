@@ -438,6 +438,18 @@ static enum kv_member_step plan_promote(const struct kv_members_view *view,
     return KV_STEP_CHANGE;
 }
 
+/* A node that began alone has no address in the log. Its first other member must find one there. */
+static enum kv_member_step plan_own_address(const struct kv_members_view *view,
+                                            struct kv_members *ret_next,
+                                            struct kv_error *ret_error)
+{
+    const struct kv_raft_member *own = kv_members_find(view->members, view->leader_id);
+    const struct kv_member_wish wish = {.id = own->id, .address = said_address(view, own)};
+
+    return wish.address && !is_address(own->address) ? plan_move(view, &wish, ret_next, ret_error)
+                                                     : KV_STEP_NONE;
+}
+
 enum kv_member_step kv_members_plan(const struct kv_members_view *view,
                                     const struct kv_member_wish *wish,
                                     struct kv_members *ret_next,
@@ -445,7 +457,9 @@ enum kv_member_step kv_members_plan(const struct kv_members_view *view,
 {
     switch (wish->kind) {
     case KV_WISH_ADD:
-        return plan_add(view, wish, ret_next, ret_error);
+        return plan_own_address(view, ret_next, ret_error) == KV_STEP_CHANGE
+                   ? KV_STEP_CHANGE
+                   : plan_add(view, wish, ret_next, ret_error);
     case KV_WISH_REMOVE:
         return plan_remove(view, wish, ret_next, ret_error);
     case KV_WISH_PROMOTE:

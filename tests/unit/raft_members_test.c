@@ -198,6 +198,20 @@ static struct kv_member_wish to_promote(uint64_t id, bool yes)
     return (struct kv_member_wish){.kind = KV_WISH_PROMOTE, .id = id, .yes = yes};
 }
 
+static void a_single_node_logs_its_address_before_another_joins(void **state)
+{
+    struct scene scene;
+
+    (void)state;
+    set_up(&scene, 1, 0);
+    snprintf(scene.members.list[0].address, KV_PEER_ADDRESS_BYTES, "127.0.0.1:0");
+    scene.sights[0].address = "n1:4701";
+    go_to(&scene, to_add("n2:4701", 7, 0));
+    assert_string_equal(scene.members.list[0].address, "n1:4701");
+    go_to(&scene, to_add("n2:4701", 7, 0));
+    assert_int_equal(scene.members.n, 2);
+}
+
 static void members_come_back_from_the_log(void **state)
 {
     struct raft_configuration configuration;
@@ -749,6 +763,7 @@ int main(void)
         cmocka_unit_test(a_text_comes_back),
         cmocka_unit_test(a_text_is_read),
         cmocka_unit_test(a_malformed_text_is_refused),
+        cmocka_unit_test(a_single_node_logs_its_address_before_another_joins),
         cmocka_unit_test(members_come_back_from_the_log),
         cmocka_unit_test(first_members_say_no_last_id),
         cmocka_unit_test(what_is_no_configuration_of_ours_is_refused),
