@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from kvcluster import KVD, Cluster, kv, wait_until
+from kvcluster import KVD, Client, Cluster, kv, wait_until
 from test_backup import Restored, run
 from test_members import become, kvctl, node, put
 
@@ -84,6 +84,27 @@ def test_a_majority_that_answers_is_not_lost(survivor):
     assert "in use by process" in error
 
 
+def is_stored_by_all(leader):
+    client = Client(leader.client_port)
+    last_index = client.call(status=kv.Status()).status.last_index
+    listed = client.call(member_list=kv.MemberList()).member_list.members
+    client.close()
+    return all(member.leader or member.match_index >= last_index for member in listed)
+
+
+def test_a_node_without_data_is_refused(node):
+    """The new node has its id, but the leader cannot reach it."""
+    voter, standby, nobody = node(), node(), node()
+    voter.start()
+    put([voter], "a")
+    standby.join(voter, f"--peer-address={nobody.peer}")
+    wait_until((standby.directory / "meta").exists, "the new node has its id")
+    standby.kill()
+    _, error = recover(standby.directory, "--force-new-cluster", "--yes-lose", "test", code=2)
+    assert "node 2 stopped before it stored any data" in error
+    assert not list(standby.directory.glob("lost-*"))
+
+
 def test_a_standby_becomes_a_cluster(node):
     """The only voter is lost. Its successor was a member that joined, and was even removed."""
     voter, standby = node(), node()
@@ -91,7 +112,7 @@ def test_a_standby_becomes_a_cluster(node):
     put([voter], "a")
     standby.join(voter)
     become(standby, "1 2s")
-    wait_until(lambda: kvctl([standby], "get", "a", "--serializable") == (0, "1"), "it has the key")
+    wait_until(lambda: is_stored_by_all(voter), "the standby has the log on its disk")
     standby.kill()
     out, _ = recover(standby.directory)
     cluster_id = re.search(r"node 2 of cluster (\d+):", out).group(1)

@@ -204,6 +204,14 @@ int kv_stopped_node_read(const struct kv_disk *disk,
                               node.log.first_index,
                               replay.applied_index);
     }
+    if (status == 0 && node.members.n == 0) {
+        status = kv_error_set(ret_error,
+                              KV_NOT_FOUND,
+                              "node %" PRIu64 " stopped before it stored any data in %s: use the "
+                              "directory of another node, or a backup",
+                              node.node_id,
+                              disk->name);
+    }
     if (status != 0) {
         kv_stopped_node_free(&node);
         return status;

@@ -17,7 +17,7 @@ struct kv_stopped_node {
 
 /* The directory is locked. Entries that no majority has confirmed count, too: some may have been
  * acknowledged. loads: makes the state, which takes as much memory as the node. KV_NOT_FOUND: it is
- * no data directory; KV_CORRUPT, KV_UNSUPPORTED, KV_IO, KV_NO_MEMORY. */
+ * no data directory, or one without data; KV_CORRUPT, KV_UNSUPPORTED, KV_IO, KV_NO_MEMORY. */
 int kv_stopped_node_read(const struct kv_disk *disk,
                          bool loads,
                          struct kv_stopped_node *ret_node,
