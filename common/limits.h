@@ -259,6 +259,7 @@
 #define KV_SNAPSHOT_FETCH_TIMEOUT_MAX_MS 8000 /* where the network is slow */
 #define KV_SNAPSHOT_FETCH_IDLE_MS \
     10000 /* nothing heard: the fetch is given up, its file is kept no longer for it */
+#define KV_SNAPSHOT_OFFER_MS 1000  /* then a leader offers its newest snapshot instead */
 #define KV_SNAPSHOT_RETRY_MS 10000 /* after a snapshot that could not be written or fetched */
 #define KV_SNAPSHOT_BLOCK_BYTES (256 * KV_KIB) /* raw: large enough for lz4, small in memory */
 #define KV_SNAPSHOT_LZ4_HASTE 32               /* acceleration of lz4: more saves little time */
@@ -329,9 +330,8 @@
 #define KV_TRANSFER_TIMEOUT_MS 1000 /* SIGTERM waits no longer for a successor */
 
 /* --- libkv --- */
-#define KV_CLIENT_ENDPOINTS_MAX 16u /* given and learned: all members with one to spare */
-#define KV_CLIENT_MEMBERS_MS \
-    10000 /* between two questions who the members are: three are not replaced so fast */
+#define KV_CLIENT_ENDPOINTS_MAX 16u     /* given and learned: all members with one to spare */
+#define KV_CLIENT_MEMBERS_MS 2000       /* between two member lists: a replacement takes longer */
 #define KV_CLIENT_MEMBERS_FIRST_MS 1000 /* programs that end sooner need no others */
 #define KV_CLIENT_REQUESTS_MAX 65536u   /* that have no answer yet, of one client: KV_BUSY beyond */
 #define KV_CLIENT_BYTES_MAX (256 * KV_MIB) /* their requests together */

@@ -334,7 +334,7 @@ static int init_core(struct kv_replica *r)
     raft_set_heartbeat_timeout(&r->raft, r->options.heartbeat_ms);
     raft_set_pre_vote(&r->raft, true);
     raft_set_max_inflight_entries(&r->raft, KV_INFLIGHT_ENTRIES_MAX);
-    raft_set_install_snapshot_timeout(&r->raft, KV_SNAPSHOT_FETCH_IDLE_MS);
+    raft_set_install_snapshot_timeout(&r->raft, KV_SNAPSHOT_OFFER_MS);
     return 0;
 }
 

@@ -636,7 +636,7 @@ void kv_fetch_offer(struct kv_fetch *fetch, uint64_t from_id, const Kv__InstallS
     }
 }
 
-/* The leader would repeat the offer after KV_SNAPSHOT_FETCH_IDLE_MS only. */
+/* The leader may take KV_SNAPSHOT_OFFER_MS to repeat the offer. */
 static void begin_missed(struct kv_fetch *fetch)
 {
     const struct kv_snapshots_options *options = &fetch->snapshots->options;

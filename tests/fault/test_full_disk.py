@@ -278,7 +278,6 @@ def test_a_follower_full_for_so_long_that_the_log_is_gone(disks):
         wait_until(lambda: state(cluster.leader()).snapshot_index > 300, "the leader has snapshots")
         assert follower.is_running() and not said(follower, "snapshot_fetch ")
         follower.disk.clear()
-        # The snapshot that it was offered may be gone by now: then it fetches the next one ten seconds later.
         wait_until(lambda: get(follower, b"key0").code == kv.OK, "it serves when there is room")
         check_state(follower, values)
 
