@@ -54,7 +54,8 @@ static void check_option(const struct kv_config *config, const struct kv_option 
         KV_ASSERT(memchr(text_of(config, option), '\0', option->size));
     } else if (option->type == KV_OPTION_BOOL) {
         KV_ASSERT((uint8_t)*text_of(config, option) <= 1);
-    } else {
+    } else if (number_of(config, option) != KV_CONFIG_AUTO ||
+               strcmp(option->default_text, "auto") != 0) {
         KV_ASSERT(number_of(config, option) >= option->min);
         KV_ASSERT(number_of(config, option) <= option->max);
     }

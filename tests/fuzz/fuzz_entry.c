@@ -214,14 +214,16 @@ static void check_same(const struct fuzz *fuzz)
 {
     const struct kv_machine *a = fuzz->leader;
     const struct kv_machine *b = fuzz->follower;
+    struct kv_machine_settings settings = *kv_machine_settings_of(a);
 
     KV_ASSERT(kv_machine_state_hash(a) == kv_machine_state_hash(b));
     KV_ASSERT(kv_machine_revision(a) == kv_machine_revision(b));
     KV_ASSERT(kv_machine_oldest_revision(a) == kv_machine_oldest_revision(b));
     KV_ASSERT(kv_machine_cluster_time_ms(a) == kv_machine_cluster_time_ms(b));
-    KV_ASSERT(memcmp(kv_machine_settings_of(a),
-                     kv_machine_settings_of(b),
-                     sizeof(struct kv_machine_settings)) == 0);
+    /* A snapshot makes version 1 of none. */
+    settings.version = kv_machine_settings_of(b)->version;
+    KV_ASSERT(kv_machine_version(a) == kv_machine_version(b));
+    KV_ASSERT(memcmp(&settings, kv_machine_settings_of(b), sizeof settings) == 0);
 }
 
 /* The follower becomes what a snapshot of the leader holds. */

@@ -242,7 +242,7 @@ def test_metrics_are_published(compose):
 def test_ports_are_published_on_loopback_alone(compose):
     for node in compose.NODES:
         published = [place for places in compose.inspect(node)["NetworkSettings"]["Ports"].values() for place in places or []]
-        assert len(published) == 2 and {place["HostIp"] for place in published} == {"127.0.0.1"}
+        assert len(published) == 3 and {place["HostIp"] for place in published} == {"127.0.0.1"}
 
 
 @pytest.fixture

@@ -305,17 +305,18 @@ static bool is_odd(const struct kv_members *members, size_t voters_max)
 bool sim_members_are_settled(const struct sim *sim)
 {
     const struct sim_node *leader = sim->profile.n_first > 0 ? leader_of(sim) : NULL;
-    const struct kv_members *members = leader ? &leader->node->replica->members.newest : NULL;
 
-    if (sim->profile.n_first == 0) {
-        return true;
+    if (!leader) {
+        return sim->profile.n_first == 0;
     }
-    for (size_t i = 0; members && i < members->n; i++) {
+    const struct kv_members *members = &leader->node->replica->members.newest;
+
+    for (size_t i = 0; i < members->n; i++) {
         if (kv_members_find(members, members->list[i].replaces)) {
             return false;
         }
     }
-    return leader && leader->node->replica->raft.configuration_uncommitted_index == 0 &&
+    return leader->node->replica->raft.configuration_uncommitted_index == 0 &&
            !sim->admin.is_asking && sim->admin.nonce == 0 && lost_member(sim) == 0 &&
            is_odd(members, kv_node_voters_max(leader->node));
 }
