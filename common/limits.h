@@ -273,6 +273,11 @@
 #define KV_WRITE_OUT_BYTES \
     (256 *                 \
      KV_KIB) /* of a large file at a time: with 1 MiB the log's syncs took three times as long */
+#define KV_SHRINK_BYTES                                                                       \
+    (1 * KV_MIB)                 /* of a deleted file freed at a time: about 1 ms of the disk \
+                                  */
+#define KV_SHRINK_STEPS_MAX 2048 /* a larger file has larger steps */
+#define KV_SHRINK_MS 3000        /* then the rest is freed at once: the worker has other jobs */
 #define KV_SNAPSHOT_PART_SYNC_BYTES (1 * KV_MIB) /* received between two syncs, or more: */
 #define KV_SNAPSHOT_PART_SYNCS 64u /* of a large part: a restart repeats so much of it at most */
 #define KV_SNAPSHOT_BYTES_MAX \

@@ -1,10 +1,16 @@
-#define _GNU_SOURCE /* sync_file_range */
+#define _GNU_SOURCE /* sync_file_range, F_SETLEASE */
 #include "common/write_out.h"
 
 #include "common/limits.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 int kv_write_out(int fd, uint64_t offset, uint64_t size)
@@ -15,14 +21,77 @@ int kv_write_out(int fd, uint64_t offset, uint64_t size)
     for (; offset < end && rv == 0; offset += KV_WRITE_OUT_BYTES) {
         const uint64_t left = end - offset;
 
-        rv = sync_file_range(fd,
-                             (off_t)offset,
-                             (off_t)(left < KV_WRITE_OUT_BYTES ? left : KV_WRITE_OUT_BYTES),
-                             SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
-                                 SYNC_FILE_RANGE_WAIT_AFTER);
+        rv = sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE);
+        if (rv == 0) {
+            rv = sync_file_range(fd,
+                                 (off_t)offset,
+                                 (off_t)(left < KV_WRITE_OUT_BYTES ? left : KV_WRITE_OUT_BYTES),
+                                 SYNC_FILE_RANGE_WRITE);
+        }
     }
     if (rv < 0 && (errno == ENOSYS || errno == EINVAL || errno == ESPIPE)) {
         rv = fdatasync(fd);
     }
     return rv < 0 ? -errno : 0;
+}
+
+static int64_t now_ms(void)
+{
+    struct timespec now;
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+/* Only the sole user of a file gets a write lease. */
+static bool is_only_user(int fd)
+{
+    return fcntl(fd, F_SETLEASE, F_WRLCK) == 0 && fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+}
+
+static int sync_parent(int directory, const char *path)
+{
+    char copy[PATH_MAX];
+    int fd, status;
+
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    fd = openat(directory, dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return -errno;
+    }
+    status = fsync(fd) == 0 ? 0 : -errno;
+    (void)close(fd);
+    return status;
+}
+
+/* A journal frees blocks at its commit, hence the syncs. Closing the file frees the rest. */
+static void shrink(int fd, off_t size)
+{
+    const int64_t end_ms = now_ms() + KV_SHRINK_MS;
+    const off_t step = (off_t)KV_SHRINK_BYTES + size / KV_SHRINK_STEPS_MAX;
+
+    do {
+        size -= step;
+    } while (size > 0 && ftruncate(fd, size) == 0 && fdatasync(fd) == 0 && now_ms() < end_ms);
+}
+
+int kv_unlink_in_steps(int directory, const char *path)
+{
+    const int fd = openat(directory, path, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    int status = unlinkat(directory, path, 0) == 0 ? 0 : -errno;
+    struct stat file;
+
+    if (fd < 0) {
+        return status;
+    }
+    if (status == 0 && fstat(fd, &file) == 0 && file.st_nlink == 0 &&
+        file.st_size > (off_t)KV_SHRINK_BYTES && is_only_user(fd)) {
+        /* After a loss of power the name must not return with a part of the file. */
+        status = sync_parent(directory, path);
+        if (status == 0) {
+            shrink(fd, file.st_size);
+        }
+    }
+    (void)close(fd);
+    return status;
 }

@@ -6,13 +6,19 @@
 
 #include <stdint.h>
 
-/* Brings `size` bytes at `offset` from memory to the disk, in steps of KV_WRITE_OUT_BYTES that it
- * waits for. That leaves the disk to others in between: a sync of another file waits for one step
- * at most, if a large file is written with such a call after each MiB or less.
+/* Brings `size` bytes at `offset` from memory to the disk, in steps of KV_WRITE_OUT_BYTES. Each
+ * step waits for the one before, and the caller continues during the last one. So a sync of another
+ * file waits for one step at most, if a large file is written with such a call after each MiB or
+ * less.
  *
  * This is no sync: after a loss of power the bytes may be missing. On a file system without such
  * writes it is one, which takes longer. 0 or a negative errno; after an error the file is not to be
  * trusted, even if a later sync succeeds. */
 int kv_write_out(int fd, uint64_t offset, uint64_t size) KV_MUST_CHECK;
+
+/* Deletes a file as unlinkat() does. A file system that frees many blocks at once delays the syncs
+ * of other files, so a large file then shrinks in steps, for up to KV_SHRINK_MS. A file that is
+ * open elsewhere or has another name keeps its bytes. 0 or a negative errno. */
+int kv_unlink_in_steps(int directory, const char *path) KV_MUST_CHECK;
 
 #endif

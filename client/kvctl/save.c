@@ -335,19 +335,21 @@ static int is_set(const struct dirent *entry)
 static void remove_one(struct kvctl *kvctl, const char *folder, const char *name)
 {
     char path[4096];
+    int status;
 
     if (snprintf(path, sizeof path, "%s/%s", folder, name) >= (int)sizeof path) {
         return;
     }
-    if (unlink(path) != 0) {
+    status = kv_unlink_in_steps(AT_FDCWD, path);
+    if (status != 0) {
         fprintf(kvctl->err,
                 "kvctl %s: cannot remove %s: %s\n",
                 kvctl->args.command->name,
                 path,
-                strerror(errno));
+                strerror(-status));
     }
     kvctl_log_path(path);
-    (void)unlink(path);
+    (void)!kv_unlink_in_steps(AT_FDCWD, path);
 }
 
 void kvctl_remove_backups(struct kvctl *kvctl, const char *folder, int n_kept)

@@ -152,7 +152,7 @@ static int disk_rename(void *arg, const char *from, const char *to)
 
 static int disk_unlink(void *arg, const char *path)
 {
-    return result(unlinkat(((struct kv_disk_posix *)arg)->directory, path, 0));
+    return kv_unlink_in_steps(((struct kv_disk_posix *)arg)->directory, path);
 }
 
 static int disk_mkdir(void *arg, const char *path)

@@ -202,9 +202,9 @@ static void run_remove(struct kv_job *job)
     struct kv_wal_chore *chore = (struct kv_wal_chore *)job;
     const struct kv_disk *disk = &chore->wal->options.disk;
 
-    chore->status = disk->ops->unlink(disk->disk, chore->old->name);
     disk->ops->close(disk->disk, chore->old->file);
     chore->old->file = NULL;
+    chore->status = disk->ops->unlink(disk->disk, chore->old->name);
     if (chore->status == 0) {
         chore->status = disk->ops->sync_dir(disk->disk, "wal");
     }

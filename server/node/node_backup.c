@@ -141,6 +141,7 @@ static void send_piece(struct kv_node *node, struct kv_op *op)
     const uint64_t rate = node->options.backup_bytes_per_s;
     const uint64_t now_ns = kv_node_now_ns(node);
     struct kv_node_backup *backup = op->backup;
+    const uint64_t piece_ns = rate ? backup->piece.size * UINT64_C(1000000000) / rate : 0;
     Kv__StreamItem item = KV__STREAM_ITEM__INIT;
     Kv__BackupPiece piece = KV__BACKUP_PIECE__INIT;
     size_t taken;
@@ -155,8 +156,8 @@ static void send_piece(struct kv_node *node, struct kv_op *op)
     taken = node->options.ops->stream_item(node->options.arg, op, &item);
     op->credit -= taken < op->credit ? taken : op->credit;
     backup->offset += backup->piece.size;
-    backup->next_ns = (backup->next_ns > now_ns ? backup->next_ns : now_ns) +
-                      (rate ? backup->piece.size * UINT64_C(1000000000) / rate : 0);
+    /* A piece that is late, by the timer or the disk, does not delay the next one. */
+    backup->next_ns = backup->next_ns + piece_ns > now_ns ? backup->next_ns + piece_ns : now_ns;
     kv_buf_clear(&backup->piece);
 }
 

@@ -1,12 +1,19 @@
 /* Bytes are brought to the disk step by step, and an error is told. */
+#define _GNU_SOURCE /* O_PATH */
 #include "common/write_out.h"
 
+#include "common/limits.h"
+
 #include <errno.h>
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -48,10 +55,42 @@ static void test_what_cannot_be_brought_to_a_disk_is_an_error(void **state)
     assert_int_equal(close(pipe_fds[1]), 0);
 }
 
+enum { LARGE_BYTES = 5 * KV_SHRINK_BYTES };
+
+/* Returns the size that a large file has after its deletion. O_PATH does not count as a user. */
+static off_t size_after_unlink(int open_flags, bool has_other_name)
+{
+    char path[] = "/tmp/kvd-unlink-XXXXXX";
+    char other[sizeof path + 1];
+    int fd = mkstemp(path);
+    struct stat file;
+
+    assert_int_equal(ftruncate(fd, LARGE_BYTES), 0);
+    assert_int_equal(close(fd), 0);
+    (void)snprintf(other, sizeof other, "%s2", path);
+    assert_true(!has_other_name || link(path, other) == 0);
+    fd = open(path, open_flags);
+    assert_int_equal(kv_unlink_in_steps(AT_FDCWD, path), 0);
+    assert_int_equal(kv_unlink_in_steps(AT_FDCWD, path), -ENOENT);
+    assert_int_equal(fstat(fd, &file), 0);
+    assert_int_equal(close(fd), 0);
+    assert_true(!has_other_name || unlink(other) == 0);
+    return file.st_size;
+}
+
+static void test_a_deleted_file_shrinks_unless_others_have_it(void **state)
+{
+    (void)state;
+    assert_true(size_after_unlink(O_PATH, false) < LARGE_BYTES);
+    assert_int_equal(size_after_unlink(O_RDONLY, false), LARGE_BYTES);
+    assert_int_equal(size_after_unlink(O_PATH, true), LARGE_BYTES);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_file_is_written_in_steps),
+        cmocka_unit_test(test_a_deleted_file_shrinks_unless_others_have_it),
         cmocka_unit_test(test_what_cannot_be_brought_to_a_disk_is_an_error),
     };
 
