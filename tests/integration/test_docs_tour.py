@@ -6,7 +6,8 @@ import re
 import shlex
 import subprocess
 
-from test_up import ROOT, free_base
+from ports import free_base
+from test_up import ROOT
 
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 PAGES = ("README.md", "docs/guide/tour.md")

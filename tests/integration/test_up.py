@@ -2,37 +2,19 @@
 
 import os
 import pathlib
-import random
 import signal
 import socket
 import subprocess
 import time
 
 import pytest
+from ports import free_base
 
 ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[2]))
 UP = ROOT / "deploy" / "up"
 DOWN = ROOT / "deploy" / "down"
 KVCTL = ROOT / "build" / "release" / "client" / "kvctl"
 KVD = ROOT / "build" / "release" / "server" / "kvd"
-
-
-def is_free(port):
-    with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-    return True
-
-
-def free_base():
-    """A client port whose neighbours are free too, below the range of ephemeral ports."""
-    while True:
-        base = random.randrange(12000, 31000, 100)
-        if all(is_free(base + node * 10 + i) for node in range(5) for i in range(3)):
-            return base
 
 
 def run(*command):
@@ -78,9 +60,11 @@ def make_cluster(tmp_path):
 
 
 def ended(pid):
+    """With all its threads: the last thread closes the sockets."""
     try:
-        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z"
-    except FileNotFoundError:
+        status = pathlib.Path(f"/proc/{pid}/status").read_text()
+        return "State:\tZ" in status and "Threads:\t1\n" in status
+    except (FileNotFoundError, ProcessLookupError):
         return True
 
 
@@ -108,6 +92,8 @@ def test_three_nodes_from_start_to_purge(make_cluster):
 
     # a dead node: the others go on, and only it is started again
     kill_and_wait(pids[0])
+    # A read waits for the next leader. A write that went to the dead one has an unknown outcome.
+    assert "hello" in cluster.kvctl("get", "greeting")
     cluster.kvctl("put", "greeting", "still here")
     result = cluster.up()
     assert result.returncode == 0, result.stdout + result.stderr

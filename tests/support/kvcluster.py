@@ -3,7 +3,6 @@
 import importlib
 import os
 import pathlib
-import random
 import socket
 import struct
 import subprocess
@@ -13,6 +12,7 @@ import time
 import urllib.request
 
 import ended
+from ports import free_ports
 
 ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[2]))
 KVD = os.environ.get("KVD_BIN", str(ROOT / "build/dev/server/kvd"))
@@ -182,22 +182,6 @@ class Node:
             return self.is_running() and self.http("/health")[0] == 200
         except OSError:
             return False
-
-
-def free_ports(count):
-    """Ports that are free now, below the range that the system hands out by itself. Nodes must know one another's, and
-    a restarted node its own."""
-    found = []
-    while len(found) < count:
-        port = random.randrange(10000, 31000)
-        with socket.socket() as probe:
-            try:
-                probe.bind((HOST, port))
-            except OSError:
-                continue
-        if port not in found:
-            found.append(port)
-    return found
 
 
 class Cluster:
