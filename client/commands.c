@@ -92,13 +92,18 @@ static void take_pair(Kv__Reply *reply, const Kv__KeyValue *kv, struct kv_pair *
 static int
 expiry_to_proto(const struct kv_put_options *options, Kv__Put *put, struct kv_error *ret_error)
 {
-    if ((options->ttl_ms != 0) + (options->lease_id != 0) + options->keep_expiry > 1) {
+    if ((options->ttl_ms != 0) + (options->until_ms != 0) + (options->lease_id != 0) +
+            options->keep_expiry >
+        1) {
         return kv_error_set(
-            ret_error, KV_INVALID, "of ttl_ms, lease_id and keep_expiry a put has one");
+            ret_error, KV_INVALID, "of ttl_ms, until_ms, lease_id and keep_expiry a put has one");
     }
     if (options->ttl_ms != 0) {
         put->expiry_case = KV__PUT__EXPIRY_TTL_MS;
         put->ttl_ms = options->ttl_ms;
+    } else if (options->until_ms != 0) {
+        put->expiry_case = KV__PUT__EXPIRY_UNTIL_MS;
+        put->until_ms = options->until_ms;
     } else if (options->lease_id != 0) {
         put->expiry_case = KV__PUT__EXPIRY_LEASE_ID;
         put->lease_id = options->lease_id;

@@ -90,3 +90,24 @@ int kv_limiter_acquire(struct kv_client *client,
     kv_reply_free(reply);
     return status;
 }
+
+int kv_decimal_add(struct kv_client *client,
+                   struct kv_bytes key,
+                   const struct kv_bytes *field,
+                   struct kv_bytes delta,
+                   const struct kv_call_options *options,
+                   struct kv_elements *ret_sum,
+                   struct kv_error *ret_error)
+{
+    struct kv_typed typed = {client, options, ret_error};
+    Kv__DecimalAdd command;
+
+    kv__decimal_add__init(&command);
+    command.key = kv_bytes_to_proto(key);
+    command.delta = kv_bytes_to_proto(delta);
+    if (field) {
+        command.part_case = KV__DECIMAL_ADD__PART_FIELD;
+        command.field = kv_bytes_to_proto(*field);
+    }
+    return kv_typed_elements(&typed, KV__REQUEST__COMMAND_DECIMAL_ADD, &command, ret_sum);
+}

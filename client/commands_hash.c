@@ -260,3 +260,100 @@ int kv_hash_add(struct kv_client *client,
     command.delta = delta;
     return kv_typed_counter(&typed, KV__REQUEST__COMMAND_HASH_ADD, &command, ret_value);
 }
+
+int kv_hash_random(struct kv_client *client,
+                   struct kv_bytes key,
+                   uint64_t count,
+                   bool repeats,
+                   const struct kv_call_options *options,
+                   struct kv_fields *ret_fields,
+                   struct kv_error *ret_error)
+{
+    struct kv_typed typed = {client, options, ret_error};
+    Kv__HashRandom command = KV__HASH_RANDOM__INIT;
+
+    command.key = kv_bytes_to_proto(key);
+    command.count = count;
+    command.repeats = repeats;
+    return call_for_fields(&typed, KV__REQUEST__COMMAND_HASH_RANDOM, &command, ret_fields);
+}
+
+/* A number for each of the n fields. ret_numbers may be NULL. */
+static int call_for_numbers(const struct kv_typed *typed,
+                            Kv__Request__CommandCase number,
+                            void *message,
+                            size_t n,
+                            int64_t *ret_numbers)
+{
+    Kv__Reply *reply;
+    int status = kv_typed_call(typed, number, message, &reply);
+
+    if (status == 0 && reply->hash_ttl->n_numbers != n) {
+        status = kv_error_set(typed->error, KV_INTERNAL, "the reply has a wrong number of fields");
+    }
+    for (size_t i = 0; status == 0 && ret_numbers && i < n; i++) {
+        ret_numbers[i] = reply->hash_ttl->numbers[i];
+    }
+    kv_reply_free(reply);
+    return status;
+}
+
+int kv_hash_expire(struct kv_client *client,
+                   struct kv_bytes key,
+                   const struct kv_bytes *names,
+                   size_t n_names,
+                   const struct kv_expire_options *options,
+                   int64_t *ret_outcomes,
+                   struct kv_error *ret_error)
+{
+    struct kv_typed typed = {client, &options->call, ret_error};
+    Kv__HashExpire command = KV__HASH_EXPIRE__INIT;
+    int status;
+
+    command.key = kv_bytes_to_proto(key);
+    command.n_fields = n_names;
+    command.fields = kv_typed_list(names, n_names);
+    if (!command.fields) {
+        return kv_typed_no_memory(&typed);
+    }
+    if (!options->persist && options->until_ms != 0) {
+        command.expiry_case = KV__HASH_EXPIRE__EXPIRY_UNTIL_MS;
+        command.until_ms = options->until_ms;
+    } else if (!options->persist) {
+        command.expiry_case = KV__HASH_EXPIRE__EXPIRY_TTL_MS;
+        command.ttl_ms = options->ttl_ms;
+    }
+    command.if_endless = options->if_endless;
+    command.if_ending = options->if_ending;
+    command.if_later = options->if_later;
+    command.if_earlier = options->if_earlier;
+    status =
+        call_for_numbers(&typed, KV__REQUEST__COMMAND_HASH_EXPIRE, &command, n_names, ret_outcomes);
+    free(command.fields);
+    return status;
+}
+
+int kv_hash_ttl(struct kv_client *client,
+                struct kv_bytes key,
+                const struct kv_bytes *names,
+                size_t n_names,
+                bool until,
+                const struct kv_call_options *options,
+                int64_t *ret_ms,
+                struct kv_error *ret_error)
+{
+    struct kv_typed typed = {client, options, ret_error};
+    Kv__HashTtl command = KV__HASH_TTL__INIT;
+    int status;
+
+    command.key = kv_bytes_to_proto(key);
+    command.n_fields = n_names;
+    command.fields = kv_typed_list(names, n_names);
+    if (!command.fields) {
+        return kv_typed_no_memory(&typed);
+    }
+    command.until = until;
+    status = call_for_numbers(&typed, KV__REQUEST__COMMAND_HASH_TTL, &command, n_names, ret_ms);
+    free(command.fields);
+    return status;
+}

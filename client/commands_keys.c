@@ -187,6 +187,9 @@ int kv_expire_with(struct kv_client *client,
     if (options->persist) {
         command.expiry_case = KV__EXPIRE__EXPIRY_PERSIST;
         command.persist = true;
+    } else if (options->until_ms != 0) {
+        command.expiry_case = KV__EXPIRE__EXPIRY_UNTIL_MS;
+        command.until_ms = options->until_ms;
     } else {
         command.expiry_case = KV__EXPIRE__EXPIRY_TTL_MS;
         command.ttl_ms = options->ttl_ms;
@@ -252,6 +255,7 @@ int kv_ttl(struct kv_client *client,
     if (status == 0) {
         ret_ttl->remaining_ms = reply->ttl->remaining_ms;
         ret_ttl->lease_id = reply->ttl->lease_id;
+        ret_ttl->until_ms = reply->ttl->until_ms;
     }
     kv_reply_free(reply);
     return status;
@@ -275,4 +279,51 @@ int kv_compact(struct kv_client *client,
     }
     kv_reply_free(reply);
     return status;
+}
+
+int kv_key_size(struct kv_client *client,
+                struct kv_bytes key,
+                const struct kv_call_options *options,
+                uint64_t *ret_bytes,
+                struct kv_error *ret_error)
+{
+    struct kv_typed typed = {client, options, ret_error};
+    Kv__KeySize command = KV__KEY_SIZE__INIT;
+
+    command.key = kv_bytes_to_proto(key);
+    return kv_typed_count(&typed, KV__REQUEST__COMMAND_KEY_SIZE, &command, ret_bytes);
+}
+
+int kv_key_random(struct kv_client *client,
+                  const struct kv_range_spec *spec,
+                  const struct kv_call_options *options,
+                  struct kv_elements *ret_key,
+                  struct kv_error *ret_error)
+{
+    struct kv_typed typed = {client, options, ret_error};
+    Kv__KeyRandom command = KV__KEY_RANDOM__INIT;
+    Kv__KeyRange range;
+    Kv__KeyRange *ranges[] = {&range};
+    const int status = kv_range_to_proto(spec, &range, ret_error);
+
+    command.ranges = ranges;
+    command.n_ranges = 1;
+    return status ? status
+                  : kv_typed_elements(&typed, KV__REQUEST__COMMAND_KEY_RANDOM, &command, ret_key);
+}
+
+int kv_copy_with(struct kv_client *client,
+                 struct kv_bytes key,
+                 struct kv_bytes to,
+                 const struct kv_copy_options *options,
+                 struct kv_error *ret_error)
+{
+    struct kv_typed typed = {client, &options->call, ret_error};
+    Kv__Copy command = KV__COPY__INIT;
+
+    command.key = kv_bytes_to_proto(key);
+    command.to = kv_bytes_to_proto(to);
+    command.if_absent = options->if_absent;
+    command.keep_life = options->keep_expiry;
+    return kv_typed_done(&typed, KV__REQUEST__COMMAND_COPY, &command);
 }

@@ -59,18 +59,9 @@ int kv_list_pop(struct kv_client *client,
         command.count = options->count;
         command.block_ms = options->block_ms;
     }
-    if (command.block_ms > 0 && call.deadline_ms == 0) {
-        uint64_t deadline_ms = command.block_ms + KV_DEADLINE_DEFAULT_MS;
-
-        if (command.block_ms > KV_DEADLINE_MAX_MS) {
-            return kv_error_set(ret_error,
-                                KV_INVALID,
-                                "block_ms %llu is over the %u ms that a request may wait",
-                                (unsigned long long)command.block_ms,
-                                KV_DEADLINE_MAX_MS);
-        }
-        call.deadline_ms =
-            deadline_ms > KV_DEADLINE_MAX_MS ? KV_DEADLINE_MAX_MS : (unsigned)deadline_ms;
+    status = kv_typed_wait(command.block_ms, &call, ret_error);
+    if (status != 0) {
+        return status;
     }
     if (options && options->n_keys > 0) {
         command.key = (ProtobufCBinaryData){0, NULL};
@@ -209,12 +200,28 @@ int kv_list_move(struct kv_client *client,
                  struct kv_elements *ret_elements,
                  struct kv_error *ret_error)
 {
-    struct kv_typed typed = {client, options, ret_error};
+    return kv_list_move_wait(client, from, to, 0, options, ret_elements, ret_error);
+}
+
+int kv_list_move_wait(struct kv_client *client,
+                      const struct kv_list_place *from,
+                      const struct kv_list_place *to,
+                      uint64_t block_ms,
+                      const struct kv_call_options *options,
+                      struct kv_elements *ret_elements,
+                      struct kv_error *ret_error)
+{
+    struct kv_call_options call = options ? *options : (struct kv_call_options){0};
+    struct kv_typed typed = {client, &call, ret_error};
     Kv__ListMove command = KV__LIST_MOVE__INIT;
+    const int status = kv_typed_wait(block_ms, &call, ret_error);
 
     command.key = kv_bytes_to_proto(from->key);
     command.from = (Kv__ListEnd)from->end;
     command.to = kv_bytes_to_proto(to->key);
     command.to_end = (Kv__ListEnd)to->end;
-    return kv_typed_elements(&typed, KV__REQUEST__COMMAND_LIST_MOVE, &command, ret_elements);
+    command.block_ms = block_ms;
+    return status
+               ? status
+               : kv_typed_elements(&typed, KV__REQUEST__COMMAND_LIST_MOVE, &command, ret_elements);
 }

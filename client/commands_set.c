@@ -129,12 +129,7 @@ int kv_set_random(struct kv_client *client,
                   struct kv_elements *ret_members,
                   struct kv_error *ret_error)
 {
-    struct kv_typed typed = {client, options, ret_error};
-    Kv__SetRandom command = KV__SET_RANDOM__INIT;
-
-    command.key = kv_bytes_to_proto(key);
-    command.count = count;
-    return kv_typed_elements(&typed, KV__REQUEST__COMMAND_SET_RANDOM, &command, ret_members);
+    return kv_set_random_with(client, key, count, false, options, ret_members, ret_error);
 }
 
 int kv_set_combine(struct kv_client *client,
@@ -192,4 +187,21 @@ int kv_set_combine_store(struct kv_client *client,
     kv_reply_free(reply);
     free(command.keys);
     return status;
+}
+
+int kv_set_random_with(struct kv_client *client,
+                       struct kv_bytes key,
+                       uint64_t count,
+                       bool repeats,
+                       const struct kv_call_options *options,
+                       struct kv_elements *ret_members,
+                       struct kv_error *ret_error)
+{
+    struct kv_typed typed = {client, options, ret_error};
+    Kv__SetRandom command = KV__SET_RANDOM__INIT;
+
+    command.key = kv_bytes_to_proto(key);
+    command.count = count;
+    command.repeats = repeats;
+    return kv_typed_elements(&typed, KV__REQUEST__COMMAND_SET_RANDOM, &command, ret_members);
 }

@@ -58,6 +58,8 @@ static int call_for_members(const struct kv_typed *typed,
         .n_members = result->n_members,
         .members = members,
         .more = result->more,
+        .stored = result->stored,
+        .key = kv_bytes_of(result->key.data, result->key.len),
         .revision = reply->revision,
         .memory = reply,
     };
@@ -311,6 +313,7 @@ int kv_zset_range(struct kv_client *client,
     if (options) {
         command.descending = options->descending;
         command.offset = options->offset;
+        command.store = kv_bytes_to_proto(options->store);
         command.limit = options->limit;
         command.at_revision = options->at_revision;
     }
@@ -380,6 +383,7 @@ static int fill_combine(const struct kv_zset_combination *from, Kv__ZSetCombine 
 {
     command->combination = (Kv__Combination)from->combination;
     command->aggregate = (Kv__Aggregate)from->aggregate;
+    command->with_sets = from->with_sets;
     command->n_keys = from->n_keys;
     command->keys = kv_typed_list(from->keys, from->n_keys);
     command->n_weights = from->weights ? from->n_keys : 0;
@@ -430,6 +434,55 @@ int kv_zset_combine_store(struct kv_client *client,
         *ret_stored = reply->zset_combine->stored;
     }
     kv_reply_free(reply);
+    free(command.keys);
+    return status;
+}
+
+int kv_zset_random(struct kv_client *client,
+                   struct kv_bytes key,
+                   uint64_t count,
+                   bool repeats,
+                   const struct kv_call_options *options,
+                   struct kv_scored_list *ret_members,
+                   struct kv_error *ret_error)
+{
+    struct kv_typed typed = {client, options, ret_error};
+    Kv__ZSetRandom command = KV__ZSET_RANDOM__INIT;
+
+    command.key = kv_bytes_to_proto(key);
+    command.count = count;
+    command.repeats = repeats;
+    return call_for_members(&typed, KV__REQUEST__COMMAND_ZSET_RANDOM, &command, ret_members);
+}
+
+int kv_zset_pop_with(struct kv_client *client,
+                     struct kv_bytes key,
+                     bool greatest,
+                     const struct kv_pop_options *options,
+                     struct kv_scored_list *ret_members,
+                     struct kv_error *ret_error)
+{
+    struct kv_call_options call = options->call;
+    struct kv_typed typed = {client, &call, ret_error};
+    Kv__ZSetPop command = KV__ZSET_POP__INIT;
+    int status = kv_typed_wait(options->block_ms, &call, ret_error);
+
+    if (status != 0) {
+        return status;
+    }
+    if (options->n_keys == 0) {
+        command.key = kv_bytes_to_proto(key);
+    } else {
+        command.n_keys = options->n_keys;
+        command.keys = kv_typed_list(options->keys, options->n_keys);
+        if (!command.keys) {
+            return kv_typed_no_memory(&typed);
+        }
+    }
+    command.greatest = greatest;
+    command.count = options->count;
+    command.block_ms = options->block_ms;
+    status = call_for_members(&typed, KV__REQUEST__COMMAND_ZSET_POP, &command, ret_members);
     free(command.keys);
     return status;
 }

@@ -1,6 +1,8 @@
 /* What the typed calls share: see client/typed.h. */
 #include "client/typed.h"
 
+#include "common/limits.h"
+
 #include <stdlib.h>
 
 int kv_typed_no_memory(const struct kv_typed *typed)
@@ -179,5 +181,24 @@ int kv_typed_values(const struct kv_typed *typed,
         .revision = reply->revision,
         .memory = reply,
     };
+    return 0;
+}
+
+int kv_typed_wait(uint64_t block_ms, struct kv_call_options *call, struct kv_error *ret_error)
+{
+    const uint64_t deadline_ms = block_ms + KV_DEADLINE_DEFAULT_MS;
+
+    if (block_ms == 0 || call->deadline_ms != 0) {
+        return 0;
+    }
+    if (block_ms > KV_DEADLINE_MAX_MS) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "block_ms %llu is over the %u ms that a request may wait",
+                            (unsigned long long)block_ms,
+                            KV_DEADLINE_MAX_MS);
+    }
+    call->deadline_ms =
+        deadline_ms > KV_DEADLINE_MAX_MS ? KV_DEADLINE_MAX_MS : (unsigned)deadline_ms;
     return 0;
 }

@@ -60,6 +60,10 @@ int kv_typed_values(const struct kv_typed *typed,
                     void *message,
                     const struct kv_typed_values *values) KV_MUST_CHECK;
 
+/* Gives a call without a deadline the time to wait for block_ms. KV_INVALID. */
+int kv_typed_wait(uint64_t block_ms,
+                  struct kv_call_options *call,
+                  struct kv_error *ret_error) KV_MUST_CHECK;
 int kv_typed_no_memory(const struct kv_typed *typed);
 /* The bytes are borrowed, the array is the caller's to free; NULL: no memory. */
 ProtobufCBinaryData *kv_typed_list(const struct kv_bytes *list, size_t n);

@@ -164,6 +164,9 @@
 #define KV_REDIS_LINE_BYTES_MAX (64 * KV_KIB) /* a command that a person types, as in redis */
 #define KV_REDIS_WORDS_MAX 1048576u           /* of a command, as in redis */
 #define KV_REDIS_DATABASES 16                 /* as in redis, where nobody has set more */
+/* FLUSHALL and FLUSHDB above the work limit: keys of one piece, and pieces. */
+#define KV_REDIS_FLUSH_PIECE_KEYS 8192u
+#define KV_REDIS_FLUSH_PIECES_MAX 100000u
 #define KV_REDIS_QUEUED_BYTES_MAX \
     KV_REQUEST_BYTES_MAX /* between MULTI and EXEC: they become one request */
 #define KV_REDIS_WATCHED_BYTES_MAX (64 * KV_KIB) /* keys of WATCH: 15 of the longest */
@@ -211,8 +214,9 @@
 #define KV_LARGE_WRITE_ELEMENTS 256u /* a write that touches more waits with others of its kind */
 #define KV_BATCH_ELEMENTS_MAX 4096u  /* of the writes of one entry, or one larger write: 2 ms */
 #define KV_APPLY_SLICE_NS 2000000    /* into a turn: a longer entry goes on in the next one */
-#define KV_TIME_LOG_MS 1000 /* while there are deadlines: a failover loses no more of them */
-#define KV_RENEWAL_MS 500   /* between two entries for renewals of leases that wait alone */
+#define KV_TIME_LOG_MS 1000   /* while there are deadlines: a failover loses no more of them */
+#define KV_EPOCH_DRIFT_MS 100 /* of the Unix time, until the leader logs it: expiry is no finer */
+#define KV_RENEWAL_MS 500     /* between two entries for renewals of leases that wait alone */
 #define KV_RENEWAL_HOLD_MS                                                                    \
     10 /* the time of an entry stands back by that for what the next one has, not by more: it \
           is what a lease that the entry renews loses */

@@ -56,6 +56,9 @@ static bool is_stored(const Kv__Request *request)
     if (request->command_case == KV__REQUEST__COMMAND_SET_COMBINE) {
         return request->set_combine->store.len > 0;
     }
+    if (request->command_case == KV__REQUEST__COMMAND_ZSET_RANGE) {
+        return request->zset_range->store.len > 0;
+    }
     KV_ASSERT(request->command_case == KV__REQUEST__COMMAND_ZSET_COMBINE);
     return request->zset_combine->store.len > 0;
 }
@@ -192,7 +195,7 @@ void kv_command_wait_not(Kv__Request *request)
 
 static bool may_grow(const Kv__Request *request)
 {
-    return kv_command_flags(request) & KV_GROWS;
+    return kv_command_flags(request) & KV_GROWS && is_write(request);
 }
 
 bool kv_command_grows(const Kv__Request *request)

@@ -54,6 +54,8 @@ enum kv_command_flags {
     X(expire, EXPIRE, WRITE, KV_IN_TXN | KV_GROWS)                          \
     X(persist, PERSIST, WRITE, KV_IN_TXN | KV_GROWS)                        \
     X(ttl, TTL, READ, KV_IN_TXN)                                            \
+    X(key_size, KEY_SIZE, READ, KV_IN_TXN)                                  \
+    X(key_random, KEY_RANDOM, READ, KV_IN_TXN)                              \
     /* settings and cluster */                                              \
     X(config_list, CONFIG_LIST, READ, 0)                                    \
     X(config_get, CONFIG_GET, READ, 0)                                      \
@@ -72,6 +74,7 @@ enum kv_command_flags {
     X(counter_add, COUNTER_ADD, WRITE, KV_IN_TXN | KV_GROWS)                \
     X(counter_get, COUNTER_GET, READ, KV_IN_TXN)                            \
     X(counter_set, COUNTER_SET, WRITE, KV_IN_TXN | KV_GROWS)                \
+    X(decimal_add, DECIMAL_ADD, WRITE, KV_IN_TXN | KV_GROWS)                \
     /* hashes */                                                            \
     X(hash_set, HASH_SET, WRITE, KV_IN_TXN | KV_GROWS)                      \
     X(hash_get, HASH_GET, READ, KV_IN_TXN)                                  \
@@ -82,6 +85,9 @@ enum kv_command_flags {
     X(hash_add, HASH_ADD, WRITE, KV_IN_TXN | KV_GROWS)                      \
     X(hash_scan, HASH_SCAN, READ, KV_IN_TXN)                                \
     X(hash_names, HASH_NAMES, READ, KV_IN_TXN)                              \
+    X(hash_random, HASH_RANDOM, READ, KV_IN_TXN)                            \
+    X(hash_expire, HASH_EXPIRE, WRITE, KV_IN_TXN | KV_GROWS)                \
+    X(hash_ttl, HASH_TTL, READ, KV_IN_TXN)                                  \
     /* lists */                                                             \
     X(list_push, LIST_PUSH, WRITE, KV_IN_TXN | KV_GROWS)                    \
     X(list_pop, LIST_POP, WRITE, KV_IN_TXN)                                 \
@@ -107,11 +113,12 @@ enum kv_command_flags {
     X(zset_remove, ZSET_REMOVE, WRITE, KV_IN_TXN)                           \
     X(zset_score, ZSET_SCORE, READ, KV_IN_TXN)                              \
     X(zset_rank, ZSET_RANK, READ, KV_IN_TXN)                                \
-    X(zset_range, ZSET_RANGE, READ, KV_IN_TXN)                              \
+    X(zset_range, ZSET_RANGE, WRITE_IF_STORED, KV_IN_TXN | KV_GROWS)        \
     X(zset_count, ZSET_COUNT, READ, KV_IN_TXN)                              \
     X(zset_pop, ZSET_POP, WRITE, KV_IN_TXN)                                 \
     X(zset_remove_range, ZSET_REMOVE_RANGE, WRITE, KV_IN_TXN)               \
     X(zset_combine, ZSET_COMBINE, WRITE_IF_STORED, KV_IN_TXN | KV_GROWS)    \
+    X(zset_random, ZSET_RANDOM, READ, KV_IN_TXN)                            \
     /* rate limiters */                                                     \
     X(limiter_acquire, LIMITER_ACQUIRE, WRITE, KV_IN_TXN | KV_GROWS)        \
     /* transactions and history */                                          \

@@ -292,8 +292,11 @@ static bool get_http_status(void *arg, bool scrape, struct kv_node_status *ret_s
 
 static int64_t on_time_ms(void *arg)
 {
+    struct timespec now;
+
     (void)arg;
-    return (int64_t)time(NULL) * 1000;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
 static const struct kv_node_ops node_ops = {

@@ -157,6 +157,20 @@ static int print_limit(struct kvctl_call *call, const Kv__Reply *reply)
     return result->allowed ? KVCTL_OK : KVCTL_NOT_MET;
 }
 
+/* KEY [FIELD] N */
+int kvctl_fill_decimal_add(struct kvctl_call *call)
+{
+    Kv__DecimalAdd *command = kvctl_begin(call, KV__REQUEST__COMMAND_DECIMAL_ADD);
+
+    command->key = kvctl_word(call, 0);
+    command->delta = kvctl_word(call, call->args->n_arguments - 1);
+    if (call->args->n_arguments == 3) {
+        command->part_case = KV__DECIMAL_ADD__PART_FIELD;
+        command->field = kvctl_word(call, 1);
+    }
+    return KVCTL_OK;
+}
+
 /* ---------------------------------------------------------------- the table */
 
 #define BOUNDS_HELP                                                                            \
@@ -204,6 +218,14 @@ static const struct kvctl_command counter_commands[] = {
      .example = "kvctl decrby tickets 2 --min 0",
      .fill = fill_decrby,
      .print = kvctl_show_counter},
+    {.name = "incrbyfloat",
+     .arguments = "KEY N",
+     .min_arguments = 2,
+     .max_arguments = 2,
+     .summary = "add a decimal number to a string, and print the sum",
+     .example = "kvctl incrbyfloat price 0.25",
+     .fill = kvctl_fill_decimal_add,
+     .print = kvctl_show_element},
     {.name = "counter",
      .arguments = "KEY [N]",
      .min_arguments = 1,

@@ -252,6 +252,15 @@ static int fill_hincrby(struct kvctl_call *call)
     return kvctl_integer(call, 2, "N", &command->delta);
 }
 
+static int fill_hrandfield(struct kvctl_call *call)
+{
+    Kv__HashRandom *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_RANDOM);
+
+    command->key = kvctl_word(call, 0);
+    command->repeats = call->args->set[KVCTL_REPEATS];
+    return kvctl_count(call, 1, "COUNT", 0, &command->count);
+}
+
 /* ---------------------------------------------------------------- the table */
 
 static const struct kvctl_command hash_commands[] = {
@@ -320,6 +329,16 @@ static const struct kvctl_command hash_commands[] = {
      .example = "kvctl hkeys user:42",
      .fill = fill_hkeys,
      .print = kvctl_show_elements},
+    {.name = "hrandfield",
+     .arguments = "KEY [COUNT]",
+     .min_arguments = 1,
+     .max_arguments = 2,
+     .options = B(KVCTL_REPEATS),
+     .summary = "print different random fields of a hash",
+     .details = "Text: field, tab, value.",
+     .example = "kvctl hrandfield user:42 2",
+     .fill = fill_hrandfield,
+     .print = print_fields},
     {.name = "hdel",
      .arguments = "KEY FIELD...",
      .min_arguments = 2,
@@ -348,6 +367,14 @@ static const struct kvctl_command hash_commands[] = {
      .example = "kvctl hlen user:42",
      .fill = fill_hlen,
      .print = kvctl_show_count},
+    {.name = "hincrbyfloat",
+     .arguments = "KEY FIELD N",
+     .min_arguments = 3,
+     .max_arguments = 3,
+     .summary = "add a decimal number to a field, and print the sum",
+     .example = "kvctl hincrbyfloat user:42 balance 0.25",
+     .fill = kvctl_fill_decimal_add,
+     .print = kvctl_show_element},
     {.name = "hincrby",
      .arguments = "KEY FIELD N",
      .min_arguments = 3,

@@ -75,7 +75,25 @@ int kvctl_fill_copy(struct kvctl_call *call)
     command->key = kvctl_word(call, 0);
     command->to = kvctl_word(call, 1);
     command->if_absent = call->args->set[KVCTL_NX];
+    command->keep_life = call->args->set[KVCTL_KEEP];
     return KVCTL_OK;
+}
+
+int kvctl_fill_size(struct kvctl_call *call)
+{
+    Kv__KeySize *command = kvctl_begin(call, KV__REQUEST__COMMAND_KEY_SIZE);
+
+    command->key = kvctl_word(call, 0);
+    return KVCTL_OK;
+}
+
+int kvctl_fill_randomkey(struct kvctl_call *call)
+{
+    Kv__KeyRandom *command = kvctl_begin(call, KV__REQUEST__COMMAND_KEY_RANDOM);
+
+    command->ranges = kvctl_alloc(call, sizeof *command->ranges);
+    command->n_ranges = 1;
+    return kvctl_range_message(call, command->ranges);
 }
 
 int kvctl_fill_touch(struct kvctl_call *call)

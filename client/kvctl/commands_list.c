@@ -58,19 +58,7 @@ static int fill_blocking(struct kvctl_call *call, Kv__ListEnd end)
 {
     Kv__ListPop *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_POP);
     const size_t n_keys = call->args->n_arguments - 1;
-    const char *text = call->args->arguments[n_keys];
-    int64_t number;
-    int64_t ms;
 
-    if (kvctl_parse_number(text, 1, KV_DEADLINE_MAX_MS / 1000, &number)) {
-        ms = number * 1000;
-    } else if (!kvctl_parse_duration_ms(text, &ms) || ms > KV_DEADLINE_MAX_MS) {
-        return kvctl_usage(
-            call->kvctl,
-            "%s: TIME must be 500ms, 5s, 5 (seconds) or 2m, at most 10m, not \"%.100s\"",
-            call->args->command->name,
-            text);
-    }
     if (n_keys == 1) {
         command->key = kvctl_word(call, 0);
     } else {
@@ -78,9 +66,7 @@ static int fill_blocking(struct kvctl_call *call, Kv__ListEnd end)
         command->n_keys = n_keys;
     }
     command->end = end;
-    command->block_ms = (uint64_t)ms;
-    call->wait_ms = (unsigned)ms;
-    return KVCTL_OK;
+    return kvctl_block_time(call, n_keys, &command->block_ms);
 }
 
 /* Of several keys the one that had it stands before the element. */
@@ -213,6 +199,13 @@ static int fill_lmove(struct kvctl_call *call)
     command->key = kvctl_word(call, 0);
     command->to = kvctl_word(call, 1);
     return code == KVCTL_OK ? parse_end(call, 3, &command->to_end) : code;
+}
+
+static int fill_blmove(struct kvctl_call *call)
+{
+    const int code = fill_lmove(call);
+
+    return code == KVCTL_OK ? kvctl_block_time(call, 4, &call->request.list_move->block_ms) : code;
 }
 
 /* ---------------------------------------------------------------- the table */
@@ -355,6 +348,16 @@ static const struct kvctl_command list_commands[] = {
      .example = "kvctl ltrim notifications:42 0 99",
      .fill = fill_ltrim,
      .print = kvctl_show_count},
+    {.name = "blmove",
+     .arguments = "KEY TOKEY left|right left|right TIME",
+     .min_arguments = 5,
+     .max_arguments = 5,
+     .summary = "as lmove, or wait for an element",
+     .details = "TIME is that of blpop.",
+     .example = "kvctl blmove jobs jobs:running left right 1s",
+     .session = true,
+     .fill = fill_blmove,
+     .print = kvctl_show_element},
     {.name = "lmove",
      .arguments = "KEY TOKEY left|right left|right",
      .min_arguments = 4,

@@ -63,6 +63,7 @@ static int fill_srandmember(struct kvctl_call *call)
     Kv__SetRandom *command = kvctl_begin(call, KV__REQUEST__COMMAND_SET_RANDOM);
 
     command->key = kvctl_word(call, 0);
+    command->repeats = call->args->set[KVCTL_REPEATS];
     return kvctl_count(call, 1, "COUNT", 0, &command->count);
 }
 
@@ -207,6 +208,7 @@ static const struct kvctl_command set_commands[] = {
      .arguments = "KEY [COUNT]",
      .min_arguments = 1,
      .max_arguments = 2,
+     .options = B(KVCTL_REPEATS),
      .summary = "print different random members of a set",
      .details = POP_HELP,
      .example = "kvctl srandmember raffle 3",

@@ -91,6 +91,9 @@ static bool set_expiry(const struct kvctl_args *args, Kv__Put *put)
     if (args->set[KVCTL_TTL]) {
         put->expiry_case = KV__PUT__EXPIRY_TTL_MS;
         put->ttl_ms = (uint64_t)args->numbers[KVCTL_TTL];
+    } else if (args->set[KVCTL_UNTIL]) {
+        put->expiry_case = KV__PUT__EXPIRY_UNTIL_MS;
+        put->until_ms = (uint64_t)args->numbers[KVCTL_UNTIL];
     } else if (args->set[KVCTL_LEASE]) {
         put->expiry_case = KV__PUT__EXPIRY_LEASE_ID;
         put->lease_id = args->numbers[KVCTL_LEASE];
@@ -98,7 +101,9 @@ static bool set_expiry(const struct kvctl_args *args, Kv__Put *put)
         put->expiry_case = KV__PUT__EXPIRY_KEEP;
         put->keep = true;
     }
-    return args->set[KVCTL_TTL] + args->set[KVCTL_LEASE] + args->set[KVCTL_KEEP] <= 1;
+    return args->set[KVCTL_TTL] + args->set[KVCTL_UNTIL] + args->set[KVCTL_LEASE] +
+               args->set[KVCTL_KEEP] <=
+           1;
 }
 
 static int fill_put(struct kvctl_call *call)
@@ -118,7 +123,7 @@ static int fill_put(struct kvctl_call *call)
         set_condition(call->args, conditions[i], put);
     }
     if (!set_expiry(call->args, put)) {
-        return kvctl_usage(call->kvctl, "put takes one of --ttl, --lease and --keep");
+        return kvctl_usage(call->kvctl, "put takes one of --ttl, --until, --lease and --keep");
     }
     put->return_previous = call->args->set[KVCTL_PREV];
     put->only_string = call->args->set[KVCTL_ONLY_STRING];
@@ -282,10 +287,12 @@ static const struct kvctl_command string_commands[] = {
      .min_arguments = 2,
      .max_arguments = 2,
      .options = B(KVCTL_ONLY_STRING) | B(KVCTL_IF_ABSENT) | B(KVCTL_IF_PRESENT) | B(KVCTL_IF_REV) |
-                B(KVCTL_IF_VALUE) | B(KVCTL_PREV) | B(KVCTL_TTL) | B(KVCTL_LEASE) | B(KVCTL_KEEP),
+                B(KVCTL_IF_VALUE) | B(KVCTL_PREV) | B(KVCTL_TTL) | B(KVCTL_UNTIL) | B(KVCTL_LEASE) |
+                B(KVCTL_KEEP),
      .summary = "set a key to a string",
-     .details = VALUE_HELP "\nIf a condition is not met, nothing changes and the exit code is "
-                           "2.\nWithout --ttl, --lease or --keep the key no longer expires.",
+     .details =
+         VALUE_HELP "\nIf a condition is not met, nothing changes and the exit code is "
+                    "2.\nWithout --ttl, --until, --lease or --keep the key no longer expires.",
      .example = "kvctl put --if-absent lock/backup host-a",
      .fill = fill_put,
      .print = print_put},

@@ -57,14 +57,20 @@ static int fill_expire(struct kvctl_call *call)
     Kv__Expire *command = kvctl_begin(call, KV__REQUEST__COMMAND_EXPIRE);
     bool leased = call->args->set[KVCTL_LEASE];
 
-    if (leased == (call->args->n_arguments == 2)) {
-        return kvctl_usage(call->kvctl, "expire needs KEY TIME or KEY --lease ID");
+    if (leased + call->args->set[KVCTL_UNTIL] + (call->args->n_arguments == 2) != 1) {
+        return kvctl_usage(call->kvctl,
+                           "expire needs KEY TIME or KEY --lease ID or KEY --until MS");
     }
     command->key = kvctl_word(call, 0);
     command->if_endless = call->args->set[KVCTL_NX];
     command->if_ending = call->args->set[KVCTL_XX];
     command->if_later = call->args->set[KVCTL_GT];
     command->if_earlier = call->args->set[KVCTL_LT];
+    if (call->args->set[KVCTL_UNTIL]) {
+        command->expiry_case = KV__EXPIRE__EXPIRY_UNTIL_MS;
+        command->until_ms = (uint64_t)call->args->numbers[KVCTL_UNTIL];
+        return KVCTL_OK;
+    }
     if (leased) {
         command->expiry_case = KV__EXPIRE__EXPIRY_LEASE_ID;
         command->lease_id = call->args->numbers[KVCTL_LEASE];
@@ -302,6 +308,69 @@ static int print_list(struct kvctl_call *call, const Kv__Reply *reply)
     return KVCTL_OK;
 }
 
+/* ---------------------------------------------------------------- fields */
+
+static int fill_hpersist(struct kvctl_call *call)
+{
+    Kv__HashExpire *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_EXPIRE);
+
+    command->key = kvctl_word(call, 0);
+    command->fields = kvctl_words(call, 1, &command->n_fields);
+    return KVCTL_OK;
+}
+
+static int fill_hexpire(struct kvctl_call *call)
+{
+    Kv__HashExpire *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_EXPIRE);
+    const bool *set = call->args->set;
+
+    command->key = kvctl_word(call, 0);
+    command->fields = kvctl_words(call, set[KVCTL_UNTIL] ? 1 : 2, &command->n_fields);
+    if (command->n_fields == 0) {
+        return kvctl_usage(call->kvctl, "hexpire needs a FIELD after TIME");
+    }
+    command->if_endless = set[KVCTL_NX];
+    command->if_ending = set[KVCTL_XX];
+    command->if_later = set[KVCTL_GT];
+    command->if_earlier = set[KVCTL_LT];
+    if (set[KVCTL_UNTIL]) {
+        command->expiry_case = KV__HASH_EXPIRE__EXPIRY_UNTIL_MS;
+        command->until_ms = (uint64_t)call->args->numbers[KVCTL_UNTIL];
+        return KVCTL_OK;
+    }
+    command->expiry_case = KV__HASH_EXPIRE__EXPIRY_TTL_MS;
+    return duration_word(call, 1, &command->ttl_ms);
+}
+
+static int fill_httl(struct kvctl_call *call)
+{
+    Kv__HashTtl *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_TTL);
+
+    command->key = kvctl_word(call, 0);
+    command->fields = kvctl_words(call, 1, &command->n_fields);
+    return KVCTL_OK;
+}
+
+static int print_numbers(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const bool json = call->args->format == KVCTL_JSON;
+    FILE *out = call->kvctl->out;
+
+    fputs(json ? "{\"numbers\":[" : "", out);
+    for (size_t i = 0; i < reply->hash_ttl->n_numbers; i++) {
+        fprintf(out,
+                "%s%" PRId64 "%s",
+                json && i ? "," : "",
+                reply->hash_ttl->numbers[i],
+                json ? "" : "\n");
+    }
+    if (json) {
+        fputc(']', out);
+        kvctl_show_end(call, reply);
+    }
+    return KVCTL_OK;
+}
+
 /* ---------------------------------------------------------------- the table */
 
 static const struct kvctl_command time_commands[] = {
@@ -309,7 +378,8 @@ static const struct kvctl_command time_commands[] = {
      .arguments = "KEY [TIME]",
      .min_arguments = 1,
      .max_arguments = 2,
-     .options = B(KVCTL_LEASE) | B(KVCTL_NX) | B(KVCTL_XX) | B(KVCTL_GT) | B(KVCTL_LT),
+     .options =
+         B(KVCTL_LEASE) | B(KVCTL_UNTIL) | B(KVCTL_NX) | B(KVCTL_XX) | B(KVCTL_GT) | B(KVCTL_LT),
      .summary = "let a key expire after a time, or with a lease",
      .details =
          "The key is deleted within about 100 ms after its time, and watches get an expire "
@@ -347,6 +417,34 @@ static const struct kvctl_command time_commands[] = {
      .example = "kvctl ttl session/42",
      .fill = fill_ttl,
      .print = print_ttl},
+    {.name = "hexpire",
+     .arguments = "KEY TIME FIELD... | KEY FIELD... --until MS",
+     .min_arguments = 2,
+     .max_arguments = -1,
+     .options = B(KVCTL_UNTIL) | B(KVCTL_NX) | B(KVCTL_XX) | B(KVCTL_GT) | B(KVCTL_LT),
+     .summary = "let fields of a hash expire",
+     .details = "A line for each field: 1 done, 0 condition not met, 2 deleted at once, -2 absent.",
+     .example = "kvctl hexpire user:42 30m token",
+     .fill = fill_hexpire,
+     .print = print_numbers},
+    {.name = "hpersist",
+     .arguments = "KEY FIELD...",
+     .min_arguments = 2,
+     .max_arguments = -1,
+     .summary = "remove the expiry of fields",
+     .details = "A line for each field: 1 done, 0 it had no expiry, -2 absent.",
+     .example = "kvctl hpersist user:42 token",
+     .fill = fill_hpersist,
+     .print = print_numbers},
+    {.name = "httl",
+     .arguments = "KEY FIELD...",
+     .min_arguments = 2,
+     .max_arguments = -1,
+     .summary = "print the remaining time of fields",
+     .details = "A line for each field: milliseconds, -1 it does not expire, -2 absent.",
+     .example = "kvctl httl user:42 token",
+     .fill = fill_httl,
+     .print = print_numbers},
     {.name = "lease grant",
      .arguments = "TIME",
      .min_arguments = 1,

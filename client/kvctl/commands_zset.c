@@ -246,108 +246,6 @@ static int print_zrank(struct kvctl_call *call, const Kv__Reply *reply)
 
 /* ---------------------------------------------------------------- spans */
 
-/* "1.5", "(1.5" (exclusive), "-inf", "+inf". */
-static int parse_bound(struct kvctl_call *call, size_t i, Kv__ScoreBound **ret_bound)
-{
-    Kv__ScoreBound *bound = kvctl_alloc(call, sizeof *bound);
-    const char *text = call->args->arguments[i];
-
-    kv__score_bound__init(bound);
-    bound->exclusive = text[0] == '(';
-    if (!kvctl_parse_score(text + bound->exclusive, &bound->score)) {
-        return kvctl_usage(call->kvctl,
-                           "%s: a bound must be a score such as 1.5, (1.5 to exclude it, inf or "
-                           "-inf, not \"%.100s\"",
-                           call->args->command->name,
-                           text);
-    }
-    *ret_bound = bound;
-    return KVCTL_OK;
-}
-
-/* "[a" with it, "(a" without it, "-" and "+": the ends. A range of kvd is [start, end): the least
- * bytes behind x are x and a zero byte. */
-static int
-parse_member_bound(struct kvctl_call *call, const char *text, bool is_end, ProtobufCBinaryData *ret)
-{
-    bool behind = (text[0] == '(') != is_end;
-    size_t size;
-
-    if (text[0] != '[' && text[0] != '(') {
-        return kvctl_usage(
-            call->kvctl,
-            "%s --by-lex: a bound must be [a, (a to exclude it, - or +, not \"%.100s\"",
-            call->args->command->name,
-            text);
-    }
-    size = strlen(text) - 1;
-    ret->data = kvctl_alloc(call, size + 1);
-    memcpy(ret->data, text + 1, size);
-    ret->len = size + behind;
-    return KVCTL_OK;
-}
-
-static int fill_lex(struct kvctl_call *call, Kv__ZSetSpan *span, const char *min, const char *max)
-{
-    Kv__KeyRange *range = kvctl_alloc(call, sizeof *range);
-    int code = KVCTL_OK;
-
-    kv__key_range__init(range);
-    span->span_case = KV__ZSET_SPAN__SPAN_MEMBERS;
-    span->members = range;
-    if (strcmp(min, "-") == 0 && strcmp(max, "+") == 0) {
-        range->special = KV__KEY_RANGE__SPECIAL__ALL;
-        return KVCTL_OK;
-    }
-    if (strcmp(min, "-") != 0) {
-        code = parse_member_bound(call, min, false, &range->start);
-    } else {
-        /* The least member there can be. */
-        range->start = (ProtobufCBinaryData){1, (uint8_t *)"\0"};
-    }
-    if (strcmp(max, "+") == 0) {
-        range->special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
-    } else if (code == KVCTL_OK) {
-        code = parse_member_bound(call, max, true, &range->end);
-    }
-    return code;
-}
-
-/* The words first and last by --by-score, --by-lex, or as ranks. With --rev the greater of scores
- * and members may come first, as in redis. */
-static int fill_span(struct kvctl_call *call, bool ranked, Kv__ZSetSpan **ret_span)
-{
-    Kv__ZSetSpan *span = kvctl_alloc(call, sizeof *span);
-    bool by_lex = call->args->set[KVCTL_BY_LEX];
-    bool by_score = call->args->set[KVCTL_BY_SCORE] || !ranked;
-    bool swapped = call->args->set[KVCTL_REV];
-    int code;
-
-    kv__zset_span__init(span);
-    *ret_span = span;
-    if (by_lex && call->args->set[KVCTL_BY_SCORE]) {
-        return kvctl_usage(
-            call->kvctl, "%s takes one of --by-score and --by-lex", call->args->command->name);
-    }
-    if (by_lex) {
-        const char *const *words = call->args->arguments;
-
-        return fill_lex(call, span, words[swapped ? 2 : 1], words[swapped ? 1 : 2]);
-    }
-    if (by_score) {
-        span->scores = kvctl_alloc(call, sizeof *span->scores);
-        kv__zset_span__scores__init(span->scores);
-        span->span_case = KV__ZSET_SPAN__SPAN_SCORES;
-        code = parse_bound(call, swapped ? 2 : 1, &span->scores->min);
-        return code == KVCTL_OK ? parse_bound(call, swapped ? 1 : 2, &span->scores->max) : code;
-    }
-    span->ranks = kvctl_alloc(call, sizeof *span->ranks);
-    kv__zset_span__ranks__init(span->ranks);
-    span->span_case = KV__ZSET_SPAN__SPAN_RANKS;
-    code = kvctl_integer(call, 1, "FIRST", &span->ranks->first);
-    return code == KVCTL_OK ? kvctl_integer(call, 2, "LAST", &span->ranks->last) : code;
-}
-
 static Kv__ZSetSpan *whole(struct kvctl_call *call)
 {
     Kv__ZSetSpan *span = kvctl_alloc(call, sizeof *span);
@@ -366,10 +264,18 @@ static int fill_zrange(struct kvctl_call *call)
 
     command->key = kvctl_word(call, 0);
     command->descending = call->args->set[KVCTL_REV];
+    if (call->args->set[KVCTL_STORE]) {
+        const char *store = call->args->strings[KVCTL_STORE];
+
+        if (store[0] == '\0') {
+            return kvctl_usage(call->kvctl, "zrange: TOKEY is empty");
+        }
+        command->store = (ProtobufCBinaryData){strlen(store), (uint8_t *)store};
+    }
     command->offset = (uint64_t)call->args->numbers[KVCTL_OFFSET];
     command->limit = (uint64_t)call->args->numbers[KVCTL_LIMIT];
     command->at_revision = call->args->numbers[KVCTL_AT];
-    return fill_span(call, true, &command->span);
+    return kvctl_span(call, true, &command->span);
 }
 
 static int print_members(struct kvctl_call *call, const Kv__Reply *reply)
@@ -379,7 +285,15 @@ static int print_members(struct kvctl_call *call, const Kv__Reply *reply)
                   call->request.command_case == KV__REQUEST__COMMAND_ZSET_POP;
     bool json = call->args->format == KVCTL_JSON;
 
-    fputs(json ? "{\"members\":[" : "", call->kvctl->out);
+    if (call->args->set[KVCTL_STORE]) {
+        return kvctl_show_stored(call, reply);
+    }
+    fputs(json ? "{" : "", call->kvctl->out);
+    if (result->key.len > 0) {
+        kvctl_show_bytes(call, "key", kv_bytes_of(result->key.data, result->key.len));
+        fputc(json ? ',' : '\t', call->kvctl->out);
+    }
+    fputs(json ? "\"members\":[" : "", call->kvctl->out);
     for (size_t i = 0; i < result->n_members; i++) {
         const Kv__ZSetMember *member = result->members[i];
 
@@ -402,7 +316,7 @@ static int fill_zcount(struct kvctl_call *call)
 
     command->key = kvctl_word(call, 0);
     command->at_revision = call->args->numbers[KVCTL_AT];
-    return fill_span(call, false, &command->span);
+    return kvctl_span(call, false, &command->span);
 }
 
 static int fill_zcard(struct kvctl_call *call)
@@ -420,7 +334,7 @@ static int fill_zremrange(struct kvctl_call *call)
     Kv__ZSetRemoveRange *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_REMOVE_RANGE);
 
     command->key = kvctl_word(call, 0);
-    return fill_span(call, true, &command->span);
+    return kvctl_span(call, true, &command->span);
 }
 
 static int fill_pop(struct kvctl_call *call, bool greatest)
@@ -440,6 +354,26 @@ static int fill_zpopmin(struct kvctl_call *call)
 static int fill_zpopmax(struct kvctl_call *call)
 {
     return fill_pop(call, true);
+}
+
+/* bzpopmin, bzpopmax */
+static int fill_bzpop(struct kvctl_call *call)
+{
+    Kv__ZSetPop *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_POP);
+
+    command->greatest = strcmp(call->args->command->name, "bzpopmax") == 0;
+    command->keys = kvctl_words(call, 0, &command->n_keys);
+    command->n_keys--;
+    return kvctl_block_time(call, command->n_keys, &command->block_ms);
+}
+
+static int fill_zrandmember(struct kvctl_call *call)
+{
+    Kv__ZSetRandom *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_RANDOM);
+
+    command->key = kvctl_word(call, 0);
+    command->repeats = call->args->set[KVCTL_REPEATS];
+    return kvctl_count(call, 1, "COUNT", 0, &command->count);
 }
 
 /* ---------------------------------------------------------------- combinations */
@@ -478,6 +412,7 @@ static int fill_combination(struct kvctl_call *call, Kv__ZSetCombine *command)
     const struct kvctl_args *args = call->args;
     bool known = !args->set[KVCTL_AGGREGATE];
 
+    command->with_sets = args->set[KVCTL_WITH_SETS];
     for (unsigned i = 0; args->set[KVCTL_AGGREGATE] && i < 3; i++) {
         if (strcasecmp(args->strings[KVCTL_AGGREGATE], names[i]) == 0) {
             command->aggregate = (Kv__Aggregate)i;
@@ -547,7 +482,7 @@ static int fill_zinterstore(struct kvctl_call *call)
 /* ---------------------------------------------------------------- the table */
 
 #define SPAN (B(KVCTL_BY_SCORE) | B(KVCTL_BY_LEX))
-#define COMBINE (B(KVCTL_WEIGHTS) | B(KVCTL_AGGREGATE))
+#define COMBINE (B(KVCTL_WEIGHTS) | B(KVCTL_AGGREGATE) | B(KVCTL_WITH_SETS))
 #define BOUNDS_HELP                                                                               \
     "Ranks count from 0, negative ones from the end. With --by-score a bound is 1.5, (1.5 to "    \
     "exclude it,\n-inf or inf. With --by-lex, for sets whose scores are all equal, it is [a, (a " \
@@ -620,8 +555,8 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY FIRST LAST | KEY MIN MAX --by-score | --by-lex",
      .min_arguments = 3,
      .max_arguments = 3,
-     .options =
-         SPAN | B(KVCTL_REV) | B(KVCTL_SCORES) | B(KVCTL_OFFSET) | B(KVCTL_LIMIT) | B(KVCTL_AT),
+     .options = SPAN | B(KVCTL_REV) | B(KVCTL_SCORES) | B(KVCTL_STORE) | B(KVCTL_OFFSET) |
+                B(KVCTL_LIMIT) | B(KVCTL_AT),
      .summary = "print members in order",
      .details =
          BOUNDS_HELP "\nWith --rev the greatest members come first, and MAX is written before MIN.",
@@ -664,6 +599,35 @@ static const struct kvctl_command zset_commands[] = {
      .details = "Text: member, tab, score.",
      .example = "kvctl zpopmax leaderboard 3",
      .fill = fill_zpopmax,
+     .print = print_members},
+    {.name = "bzpopmin",
+     .arguments = "KEY... TIME",
+     .min_arguments = 2,
+     .max_arguments = -1,
+     .summary = "as zpopmin, or wait for a member",
+     .details = "TIME is that of blpop. Text: key, tab, member, tab, score.",
+     .example = "kvctl bzpopmin delayed 1s",
+     .session = true,
+     .fill = fill_bzpop,
+     .print = print_members},
+    {.name = "bzpopmax",
+     .arguments = "KEY... TIME",
+     .min_arguments = 2,
+     .max_arguments = -1,
+     .summary = "as zpopmax, or wait for a member",
+     .details = "TIME is that of blpop. Text: key, tab, member, tab, score.",
+     .example = "kvctl bzpopmax delayed 1s",
+     .session = true,
+     .fill = fill_bzpop,
+     .print = print_members},
+    {.name = "zrandmember",
+     .arguments = "KEY [COUNT]",
+     .min_arguments = 1,
+     .max_arguments = 2,
+     .options = B(KVCTL_REPEATS) | B(KVCTL_SCORES),
+     .summary = "print different random members of a sorted set",
+     .example = "kvctl zrandmember leaderboard 3",
+     .fill = fill_zrandmember,
      .print = print_members},
     {.name = "zremrange",
      .arguments = "KEY FIRST LAST | KEY MIN MAX --by-score | --by-lex",

@@ -108,6 +108,11 @@ enum kvctl_option_id {
     /* transactions */
     KVCTL_EACH_ALONE,
     KVCTL_ONLY_STRING,
+    /* of single commands */
+    KVCTL_UNTIL,
+    KVCTL_REPEATS,
+    KVCTL_STORE,
+    KVCTL_WITH_SETS,
     KVCTL_N_OPTIONS,
 };
 /* A set of options. */
@@ -321,6 +326,8 @@ int kvctl_integer(struct kvctl_call *call, size_t i, const char *name, int64_t *
 int kvctl_count(
     struct kvctl_call *call, size_t i, const char *name, uint64_t absent, uint64_t *ret_count);
 int kvctl_score(struct kvctl_call *call, size_t i, const char *name, double *ret_score);
+/* The time that a pop waits; the call gets that much longer for its answer. */
+int kvctl_block_time(struct kvctl_call *call, size_t i, uint64_t *ret_ms);
 /* The bytes of --cursor, which is in hex. */
 int kvctl_cursor(struct kvctl_call *call, ProtobufCBinaryData *ret_cursor);
 /* What is printed of results; each an enum kvctl_exit. */
@@ -348,6 +355,10 @@ void kvctl_show_more(struct kvctl_call *call, const ProtobufCBinaryData *cursor)
 void kvctl_show_end(struct kvctl_call *call, const Kv__Reply *reply);
 /* What a transaction, or the program, does with a command that has fill and print. */
 int kvctl_run_request(struct kvctl *kvctl);
+
+/* --- span.c --- */
+/* The second and third word. ranked: they are ranks unless an option says otherwise. */
+int kvctl_span(struct kvctl_call *call, bool ranked, Kv__ZSetSpan **ret_span);
 
 /* --- commands --- */
 struct kv_call_options kvctl_call_options(const struct kvctl *kvctl);
@@ -391,10 +402,13 @@ int kvctl_run_top(struct kvctl *kvctl);
 int kvctl_fill_compact(struct kvctl_call *call);
 int kvctl_fill_copy(struct kvctl_call *call);
 int kvctl_fill_count(struct kvctl_call *call);
+int kvctl_fill_decimal_add(struct kvctl_call *call);
 int kvctl_fill_del(struct kvctl_call *call);
 int kvctl_fill_exists(struct kvctl_call *call);
 int kvctl_fill_history(struct kvctl_call *call);
+int kvctl_fill_randomkey(struct kvctl_call *call);
 int kvctl_fill_rename(struct kvctl_call *call);
+int kvctl_fill_size(struct kvctl_call *call);
 int kvctl_fill_touch(struct kvctl_call *call);
 int kvctl_fill_type(struct kvctl_call *call);
 int kvctl_print_compact(struct kvctl_call *call, const Kv__Reply *reply);

@@ -170,6 +170,26 @@ static int hex_digit(char c)
     return at ? (int)(at - digits) : -1;
 }
 
+int kvctl_block_time(struct kvctl_call *call, size_t i, uint64_t *ret_ms)
+{
+    const char *text = call->args->arguments[i];
+    int64_t number;
+    int64_t ms;
+
+    if (kvctl_parse_number(text, 1, KV_DEADLINE_MAX_MS / 1000, &number)) {
+        ms = number * 1000;
+    } else if (!kvctl_parse_duration_ms(text, &ms) || ms > KV_DEADLINE_MAX_MS) {
+        return kvctl_usage(
+            call->kvctl,
+            "%s: TIME must be 500ms, 5s, 5 (seconds) or 2m, at most 10m, not \"%.100s\"",
+            call->args->command->name,
+            text);
+    }
+    *ret_ms = (uint64_t)ms;
+    call->wait_ms = (unsigned)ms;
+    return KVCTL_OK;
+}
+
 int kvctl_cursor(struct kvctl_call *call, ProtobufCBinaryData *ret_cursor)
 {
     const char *text = call->args->strings[KVCTL_CURSOR];
@@ -254,7 +274,7 @@ int kvctl_show_count(struct kvctl_call *call, const Kv__Reply *reply)
 
 int kvctl_show_stored(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    bool sorted = reply->result_case == KV__REPLY__RESULT_ZSET_COMBINE;
+    bool sorted = reply->result_case != KV__REPLY__RESULT_SET_COMBINE;
 
     show_number(call, reply, sorted ? reply->zset_combine->stored : reply->set_combine->stored);
     return KVCTL_OK;

@@ -15,9 +15,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Of the answer to who opens a session. */
-enum { SESSION_BYTES = 16 };
-
 static struct resp_conn *resp_of(struct kv_conn *conn)
 {
     return (struct resp_conn *)conn;
@@ -75,6 +72,7 @@ static bool may_go(const struct resp_conn *resp, enum kv_command_class cls)
 static void hold_if_needed(struct resp_conn *resp)
 {
     resp->conn.is_busy = resp->waiting || resp->learns || resp->client.closes ||
+                         resp->client.is_killed ||
                          kv_answer_order_count(&resp->order) >= KV_CONNECTION_REQUESTS_MAX;
 }
 
@@ -130,13 +128,13 @@ static int open_session(struct resp_conn *resp, struct kv_net_batch *batch)
 }
 
 /* The session of a pop that waits for long would end. */
-static void tick(struct kv_conn *conn)
+static void keep_session(struct kv_conn *conn)
 {
     struct resp_conn *resp = resp_of(conn);
     const uint64_t now_ns = conn->thread->server->options.now_ns();
     struct kv_net_batch *batch;
 
-    if (!resp->blocked || !resp->session || resp->renews_session ||
+    if (!resp->session || resp->renews_session ||
         !kv_resp_session_is_silent(resp->session, now_ns)) {
         return;
     }
@@ -145,6 +143,17 @@ static void tick(struct kv_conn *conn)
     if (batch && ask_for_session(resp, batch, true) == 0) {
         resp->renews_session = true;
         resp->session->renewed_ns = now_ns;
+    }
+}
+
+static void tick(struct kv_conn *conn)
+{
+    if (resp_of(conn)->client.is_killed) {
+        kv_conn_close(conn);
+    } else if (resp_of(conn)->blocked) {
+        /* The commands after the pop are not late: the server leaves them unread. */
+        conn->read_ms = uv_now(conn->thread->loop);
+        keep_session(conn);
     }
 }
 
@@ -162,7 +171,7 @@ static int prepare_session(struct resp_conn *resp, struct kv_net_batch *batch)
  * error there is. */
 static void take_session(struct resp_conn *resp, struct kv_slice bytes)
 {
-    const uint64_t id = bytes.size == SESSION_BYTES ? kv_get_u64(bytes.data) : 0;
+    const uint64_t id = bytes.size == KV_RESP_SESSION_BYTES ? kv_get_u64(bytes.data) : 0;
 
     resp->session = id ? kv_resp_session_new(id, kv_get_u64(bytes.data + 8)) : NULL;
     resp->lacks_session = !resp->session;
@@ -241,6 +250,8 @@ static int submit(struct resp_conn *resp, struct resp_request *request, struct k
         resp->n_reads += resp->decoded.cls != KV_COMMAND_WRITE;
         resp->learns = request->call->is_lesson;
         resp->blocked = kv_command_waits(asked) ? &request->request : NULL;
+        atomic_store_explicit(
+            &resp->client.is_blocked, resp->blocked != NULL, memory_order_relaxed);
     }
     return status;
 }
@@ -284,6 +295,14 @@ static bool judge(struct resp_conn *resp, struct kv_redis_call *call)
     return decoded->status == 0;
 }
 
+static void
+let_wait(struct resp_conn *resp, struct resp_request *request, struct kv_net_batch *batch)
+{
+    resp->waiting = request;
+    resp->waiting_batch = batch;
+    atomic_fetch_add_explicit(&batch->references, 1, memory_order_relaxed);
+}
+
 /* Asks the core, now or when the commands before are answered. KV_NO_MEMORY, KV_BUSY. */
 static int ask(struct resp_conn *resp, struct kv_net_batch *batch, struct kv_redis_call *call)
 {
@@ -302,9 +321,7 @@ static int ask(struct resp_conn *resp, struct kv_net_batch *batch, struct kv_red
             return status ? status : submit(resp, request, batch);
         }
     }
-    resp->waiting = request;
-    resp->waiting_batch = batch;
-    atomic_fetch_add_explicit(&batch->references, 1, memory_order_relaxed);
+    let_wait(resp, request, batch);
     return 0;
 }
 
@@ -479,7 +496,8 @@ static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv
         resp->session = NULL;
         resp->lacks_session = true;
     }
-    if (!kv_conn_is_open(conn)) {
+    if (!kv_conn_is_open(conn) ||
+        kv_redis_has_piece(((struct resp_request *)answer->request)->call)) {
         return;
     }
     if (answer->large && answer->request->id == resp->order.first) {
@@ -512,6 +530,23 @@ void kv_resp_hold(struct resp_conn *resp)
         resp->conn.room, resp->order.first, resp->order.large_bytes, resp->conn.thread->server);
 }
 
+/* The next request of a command takes the place of the last. resp->decoded is still the command's.
+ */
+static void ask_next_piece(struct resp_conn *resp, const struct resp_request *last)
+{
+    struct resp_request *next = kv_arena_alloc(last->call->arena, sizeof *next);
+
+    resp->n_writes--;
+    leave_session(resp);
+    if (next) {
+        *next = (struct resp_request){.request.id = last->request.id, .call = last->call};
+        kv_redis_begin_piece(next->call);
+        let_wait(resp, next, last->request.batch);
+        resp->conn.is_busy = false;
+    }
+    kv_conn_put(&resp->conn, next ? 0 : KV_NO_MEMORY);
+}
+
 /* Its turn is over, and so may be that of what waited for it. */
 static void done(struct kv_conn *conn, struct kv_net_request *request)
 {
@@ -533,19 +568,25 @@ static void done(struct kv_conn *conn, struct kv_net_request *request)
         session_came(resp);
         return;
     }
+    if (is_open && kv_redis_has_piece(call)) {
+        ask_next_piece(resp, (struct resp_request *)request);
+        return;
+    }
     status = kv_answer_order_end(&resp->order, request->id, is_open ? &conn->out : NULL);
     resp->n_writes -= request->op.cls == KV_COMMAND_WRITE;
     resp->n_reads -= request->op.cls != KV_COMMAND_WRITE;
-    kv_redis_note_time(&conn->thread->server->redis,
-                       &resp->client,
-                       call,
-                       conn->thread->now_ns - request->arrived_ns);
     if (call->is_lesson) {
         kv_redis_learn(&resp->client, call);
         resp->learns = false;
     }
-    if (request == resp->blocked) {
+    if (request != resp->blocked) {
+        kv_redis_note_time(&conn->thread->server->redis,
+                           &resp->client,
+                           call,
+                           conn->thread->now_ns - request->arrived_ns);
+    } else {
         resp->blocked = NULL;
+        resp->client.is_blocked = false;
         if (is_open) {
             kv_conn_pause(conn);
         }
@@ -618,72 +659,6 @@ static void end(struct kv_conn *conn)
     }
 }
 
-/* ---------------------------------------------------------------- on the core */
-
-static int
-render(const struct kv_net_request *request, const Kv__Reply *reply, size_t size, struct kv_buf *to)
-{
-    const struct kv_redis_call *call = ((const struct resp_request *)request)->call;
-    struct kv_redis_out out = {.to = to};
-    uint8_t session[SESSION_BYTES] = {0};
-
-    (void)size;
-    if (!call) {
-        if (reply->result_case == KV__REPLY__RESULT_SESSION_OPEN) {
-            kv_put_u64(session, reply->session_open->session_id);
-            kv_put_u64(session + 8, reply->session_open->ttl_ms);
-        }
-        return kv_buf_append(to, session, sizeof session);
-    }
-    out.protocol = call->protocol;
-    kv_redis_render(call, reply, &out);
-    return out.status;
-}
-
-/* Most answers are short or a string. */
-static size_t reply_size(const Kv__Reply *reply)
-{
-    enum { SHORT_BYTES = 256 };
-
-    switch (reply->result_case) {
-    case KV__REPLY__RESULT__NOT_SET:
-    case KV__REPLY__RESULT_COUNTER_ADD:
-        return SHORT_BYTES;
-    case KV__REPLY__RESULT_GET:
-        return SHORT_BYTES + (reply->get->kv ? reply->get->kv->value.len : 0);
-    case KV__REPLY__RESULT_PUT:
-        return SHORT_BYTES + (reply->put->previous ? reply->put->previous->value.len : 0);
-    default:
-        return kv__reply__get_packed_size(reply);
-    }
-}
-
-static int
-render_packed(const struct kv_net_request *request, struct kv_slice packed, struct kv_buf *to)
-{
-    Kv__Reply *reply = kv__reply__unpack(NULL, packed.size, packed.data);
-    int status;
-
-    if (!reply) {
-        return KV_NO_MEMORY;
-    }
-    status = render(request, reply, packed.size, to);
-    kv__reply__free_unpacked(reply, NULL);
-    return status;
-}
-
-/* Of a subscription: the thread makes a message of it, as of those that many connections get. */
-static int render_item(const struct kv_net_request *request,
-                       const Kv__StreamItem *item,
-                       size_t size,
-                       struct kv_buf *to)
-{
-    (void)request;
-    kv__stream_item__pack(item, to->data + to->size);
-    to->size += size;
-    return 0;
-}
-
 const struct kv_protocol kv_protocol_redis = {
     .users = "clients of redis",
     .listen_option = "redis-listen",
@@ -704,8 +679,8 @@ const struct kv_protocol kv_protocol_redis = {
     .done = done,
     .tick = tick,
     .deinit = on_deinit,
-    .reply_size = reply_size,
-    .reply = render,
-    .reply_packed = render_packed,
-    .stream_item = render_item,
+    .reply_size = kv_resp_reply_size,
+    .reply = kv_resp_render,
+    .reply_packed = kv_resp_render_packed,
+    .stream_item = kv_resp_render_item,
 };

@@ -39,6 +39,21 @@ struct resp_conn {
 /* An answer has ended: tells the core whose turn it is. Of one that is open. */
 void kv_resp_hold(struct resp_conn *resp);
 
+/* --- resp_render.c: members of struct kv_protocol --- */
+enum { KV_RESP_SESSION_BYTES = 16 }; /* the answer that opens a session: its id and its life */
+size_t kv_resp_reply_size(const Kv__Reply *reply);
+int kv_resp_render(const struct kv_net_request *request,
+                   const Kv__Reply *reply,
+                   size_t size,
+                   struct kv_buf *to);
+int kv_resp_render_packed(const struct kv_net_request *request,
+                          struct kv_slice packed,
+                          struct kv_buf *to);
+int kv_resp_render_item(const struct kv_net_request *request,
+                        const Kv__StreamItem *item,
+                        size_t size,
+                        struct kv_buf *to);
+
 /* --- resp_topics.c --- */
 /* SUBSCRIBE and its kin, with their answers. KV_NO_MEMORY. */
 int kv_resp_change_topics(struct resp_conn *resp,

@@ -528,6 +528,7 @@ void kv_node_turn(struct kv_node *node)
         kv_node_version_turn(node);
         kv_node_members_turn(node);
         if (kv_node_waits_turn(node)) {
+            kv_node_epoch_turn(node);
             kv_node_propose(node);
         }
         kv_node_clock_turn(node);

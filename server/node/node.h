@@ -99,7 +99,7 @@ struct kv_node_ops {
     void (*stopped)(void *arg);
     /* Leader, role or serving state changed: for hellos, metrics, goodbyes. */
     void (*changed)(void *arg);
-    /* Since 1970, for messages alone; NULL: nobody knows. */
+    /* Since 1970, for messages and the setting `epoch`; NULL: nobody knows. */
     int64_t (*time_ms)(void *arg);
     /* Fills what a status tells of clients and their requests; its arrays are borrowed until the
      * answer has left. NULL: nothing is told. */

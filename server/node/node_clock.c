@@ -5,6 +5,8 @@
 #include "common/assert.h"
 #include "server/node/node_internal.h"
 
+#include <stdlib.h>
+
 /* After a proposal that was not taken: the log or the window is full. */
 enum { RETRY_MS = 10 };
 
@@ -29,6 +31,7 @@ void kv_node_clock_leads(struct kv_node *node)
         node->time_proposed_ms = node->time_base_ms;
         node->expiring_wanted = 1;
         node->expiring_n = 0;
+        node->epoch_due_ms = 0;
         node->renewed_ms = node->time_base_ms - KV_RENEWAL_MS;
         kv_node_renewals_lead(node);
     }
@@ -146,5 +149,24 @@ void kv_node_clock_turn(struct kv_node *node)
     }
     if (wake_ms(node, at_ms) < node->clock_wake_ms) {
         node->clock_wake_ms = wake_ms(node, at_ms);
+    }
+}
+
+void kv_node_epoch_turn(struct kv_node *node)
+{
+    const struct kv_machine_settings *settings = kv_machine_settings_of(node->machine);
+    const int64_t now_ms = kv_node_cluster_time_ms(node);
+    int64_t epoch_ms;
+
+    if (now_ms < node->epoch_due_ms || settings->version < 7 || !node->options.ops->time_ms) {
+        return;
+    }
+    epoch_ms = node->options.ops->time_ms(node->options.arg) - now_ms;
+    if (kv_node_cluster_time_ms(node) > now_ms + KV_EPOCH_DRIFT_MS / 4) {
+        return; /* the thread was paused between the two clocks */
+    }
+    if (epoch_ms < 0 || llabs(epoch_ms - (int64_t)settings->epoch_ms) <= KV_EPOCH_DRIFT_MS ||
+        kv_node_propose_setting(node, "epoch", (uint64_t)epoch_ms, false)) {
+        node->epoch_due_ms = now_ms + KV_TIME_LOG_MS;
     }
 }

@@ -176,6 +176,7 @@ struct kv_node {
     unsigned expiring_wanted; /* entries without commands that may be under way at once */
     int64_t expiring_ms;      /* cluster time at which we proposed the newest of them */
     unsigned expiring_n;      /* how many at that time */
+    int64_t epoch_due_ms;     /* cluster time of the next look at the Unix time */
     uint64_t clock_wake_ms;   /* when the next one may be needed */
 
     struct kv_leavings leavings;       /* while we lead: what the machine is to be told */
@@ -314,6 +315,9 @@ void kv_node_clock_leads(struct kv_node *node);
 void kv_node_clock_applied(struct kv_node *node);
 /* Proposes an empty entry when the time is due, and says when to look again. The leader's. */
 void kv_node_clock_turn(struct kv_node *node);
+/* Logs how cluster time relates to Unix time, if that has changed. Precedes the writes of a turn.
+ */
+void kv_node_epoch_turn(struct kv_node *node);
 
 /* node_lease.c */
 /* Gathered with others. A keepalive that its client has blown up is a write like any other: many of
@@ -342,6 +346,11 @@ bool kv_node_propose_own(struct kv_node *node, const Kv__Request *request);
 bool kv_node_propose_version(struct kv_node *node, uint32_t version);
 /* --- node_bootstrap.c --- */
 void kv_node_bootstrap_turn(struct kv_node *node);
+/* False: the log takes no entry now. */
+bool kv_node_propose_setting(struct kv_node *node,
+                             const char *name,
+                             uint64_t value,
+                             bool at_bootstrap);
 /* --- node_backup.c --- */
 /* The state has all that the client can want of it. */
 void kv_node_backup_begin(struct kv_node *node, struct kv_op *op);

@@ -36,6 +36,7 @@ def reply(**result):
 
 COUNT = kv.CountResult(count=3)
 NUMBER = kv.CounterResult(value=-4)
+NUMBERS = kv.NumbersResult(numbers=[1, -2])
 DONE = kv.DoneResult(done=True)
 TWO = kv.ElementsResult(elements=[b"a", b"(nil)"])
 NOTHING = kv.ElementsResult()
@@ -219,6 +220,25 @@ CASES = [
     ("type k --at 3", 'type { key: "k" at_revision: 3 }', reply(type=kv.TypeResult(type=kv.TYPE_ZSET)), "zset\n", 0),
     ("rename a b --nx", 'rename { key: "a" to: "b" if_absent: true }', reply(rename=DONE), "OK\n", 0),
     ("copy a b", 'copy { key: "a" to: "b" }', reply(copy=DONE), "OK\n", 0),
+    ("copy a b --keep", 'copy { key: "a" to: "b" keep_life: true }', reply(copy=DONE), "OK\n", 0),
+    ("size k", 'key_size { key: "k" }', reply(key_size=COUNT), "3\n", 0),
+    ("randomkey --prefix a", 'key_random { ranges { start: "a" special: PREFIX } }', reply(key_random=TWO), "a\n", 0),
+    ("incrbyfloat k -0.5", 'decimal_add { key: "k" delta: "-0.5" }', reply(decimal_add=TWO), "a\n", 0),
+    ("hincrbyfloat k f 1", 'decimal_add { key: "k" delta: "1" field: "f" }', reply(decimal_add=TWO), "a\n", 0),
+    ("hrandfield k 2 --repeats", 'hash_random { key: "k" count: 2 repeats: true }', reply(hash_random=FIELDS),
+     "a\tx\\ty\nb\\xff\t\n", 0),
+    ("expire k --until 9", 'expire { key: "k" until_ms: 9 }', reply(expire=DONE), "OK\n", 0),
+    ("hexpire k 1s a b --gt", 'hash_expire { key: "k" fields: "a" fields: "b" ttl_ms: 1000 if_later: true }',
+     reply(hash_expire=NUMBERS), "1\n-2\n", 0),
+    ("hpersist k a b", 'hash_expire { key: "k" fields: "a" fields: "b" }', reply(hash_expire=NUMBERS), "1\n-2\n", 0),
+    ("httl k a b", 'hash_ttl { key: "k" fields: "a" fields: "b" }', reply(hash_ttl=NUMBERS), "1\n-2\n", 0),
+    ("zrandmember k", 'zset_random { key: "k" }', reply(zset_random=kv.ZSetMembersResult(members=MEMBERS.members[:1])),
+     "p\n", 0),
+    ("zrange k 0 1 --store t", 'zset_range { key: "k" span { ranks { last: 1 } } store: "t" }',
+     reply(zset_range=ZSTORED), "3\n", 0),
+    ("bzpopmax a b 1s", 'zset_pop { greatest: true keys: "a" keys: "b" block_ms: 1000 }',
+     reply(zset_pop=kv.ZSetMembersResult(key=b"b", members=MEMBERS.members[:1])), "b\tp\t0.1\n", 0),
+    ("blmove a b left left 1s", 'list_move { key: "a" to: "b" block_ms: 1000 }', reply(list_move=TWO), "a\n", 0),
     ("touch a b", 'touch { keys: "a" keys: "b" }', reply(touch=COUNT), "3\n", 0),
     ("history k --desc --limit 2 --from-rev 3", 'key_history { key: "k" from_revision: 3 limit: 2 descending: true }',
      reply(key_history=kv.KeyHistoryResult(versions=[
@@ -274,7 +294,7 @@ WRONG = {
     "zunion a b --weights 1": "for each of the 2 keys",
     "zunion a b --weights 1,2,3": "for each of the 2 keys",
     "zunion a --aggregate avg": "sum, min or max",
-    "put k v --ttl 5s --keep": "one of --ttl, --lease and --keep",
+    "put k v --ttl 5s --keep": "one of --ttl, --until, --lease and --keep",
     "put k v --ttl 5": "--ttl must be a time such as 500ms, 90s, 5m, 1h30m or 2d, at most 3650d, not \"5\"",
     "put k -v": "Write -- before a key or value that begins with a dash",
     "put k v --ttl 0s": "--ttl must be a time",

@@ -3,6 +3,7 @@ Commands are random (support/redis_commands.py). KV_SEED=n replays one run."""
 
 import os
 import random
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -38,6 +39,13 @@ def wait_until_serving(address: tuple[str, int]) -> None:
 # ---------------------------------------------------------------- the same answers
 
 
+def is_same(words: redis_commands.Words, theirs: bytes, ours: bytes) -> bool:
+    if words[0] == "TTL" and b"-" not in theirs + ours:
+        # The two servers read their clocks at different moments.
+        return abs(int(theirs[1:]) - int(ours[1:])) <= 2
+    return theirs == ours
+
+
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_answers_are_those_of_redis(redis: str, tmp_path: Path, protocol: int) -> None:
     seed = int(os.environ.get("KV_SEED", random.randrange(10**9)))
@@ -55,7 +63,7 @@ def test_answers_are_those_of_redis(redis: str, tmp_path: Path, protocol: int) -
                     side.send(b"".join(encode(*words) for words in pipeline))
                 answers = [(words, theirs.read(), ours.read()) for words in pipeline]
                 trace = "\n".join(f"{words}: redis {a!r}, kvd {b!r}" for words, a, b in answers)
-                assert all(a == b for _, a, b in answers), f"seed {seed}, step {number}:\n{trace}"
+                assert all(is_same(*one) for one in answers), f"seed {seed}, step {number}:\n{trace}"
 
 
 def rows_of(client: Resp) -> dict[bytes, Value]:
@@ -83,6 +91,7 @@ def test_command_tells_what_redis_tells(redis: str, kvd: tuple[str, int]) -> Non
         known, rows = rows_of(theirs), rows_of(ours)
         # A redis that is no sentinel does not have them.
         later |= {name for name in rows if name.startswith(b"sentinel")}
+        later |= {name for name in rows if re.match(rb"hp?(expire|ttl)|hpersist", name)}
         assert len(rows) == len(set(rows)) > 100
         assert {name: known.get(name) for name in rows if name not in later} == \
             {name: row for name, row in rows.items() if name not in later}

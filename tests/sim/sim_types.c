@@ -93,7 +93,10 @@ static const struct {
     {KV__REQUEST__COMMAND_KEY_HISTORY, 2},
     {KV__REQUEST__COMMAND_SESSION_RENEW, 1},
     {KV__REQUEST__COMMAND_SESSION_CLOSE, 1},
-    /* A read that every node answers as it likes: it belongs into transactions that write. */
+    /* Reads that every node answers as it likes: they belong into transactions that write. */
+    {KV__REQUEST__COMMAND_KEY_RANDOM, 0},
+    {KV__REQUEST__COMMAND_HASH_RANDOM, 0},
+    {KV__REQUEST__COMMAND_ZSET_RANDOM, 0},
     {KV__REQUEST__COMMAND_SET_RANDOM, 0},
     /* sim_lives.c */
     {KV__REQUEST__COMMAND_EXPIRE, 0},
@@ -272,7 +275,8 @@ static bool is_called(const ProtobufCFieldDescriptor *field, const char *names)
 static bool is_left_out(const struct typing *typing, const ProtobufCFieldDescriptor *field)
 {
     return is_called(field, "credit") ||
-           (is_called(field, "ttl_ms lease_id keep") && typing->sim->profile.lives_percent == 0) ||
+           (is_called(field, "ttl_ms until_ms lease_id keep") &&
+            typing->sim->profile.lives_percent == 0) ||
            (is_called(field, "block_ms") && typing->sim->profile.session_ttl_ms == 0);
 }
 
@@ -299,7 +303,8 @@ static ProtobufCBinaryData bytes_of(const struct typing *typing,
     if (is_called(field, "prefix")) {
         return chance(typing, 50) ? any_element(typing) : (ProtobufCBinaryData){0};
     }
-    return is_called(field, "value if_value payload") ? any_value(typing) : any_element(typing);
+    return is_called(field, "value if_value payload delta") ? any_value(typing)
+                                                            : any_element(typing);
 }
 
 static int64_t number_of(const struct typing *typing, const ProtobufCFieldDescriptor *field)
@@ -332,6 +337,9 @@ static uint64_t size_of(const struct typing *typing, const ProtobufCFieldDescrip
     }
     if (is_called(field, "ttl_ms")) {
         return chance(typing, 30) ? 1 + pick(typing, 3000) : 0;
+    }
+    if (is_called(field, "until_ms")) {
+        return pick(typing, 30000); /* the epoch is 0: some have passed */
     }
     if (is_called(field, "session_id")) {
         /* Of whoever is asked first. */
@@ -427,7 +435,7 @@ static void fill_list(struct typing *typing, const ProtobufCFieldDescriptor *fie
     } else if (is_called(field, "weights")) {
         n = chance(typing, 50) ? typing->n_keys + chance(typing, 5) : 0;
     } else if (is_called(field, "ranges")) {
-        n = chance(typing, 15);
+        n = chance(typing, typing->is_write ? 15 : 95);
     }
     items = allocate(typing, n * item_size);
     for (size_t i = 0; i < n; i++) {
@@ -605,8 +613,14 @@ static void operation(struct typing *typing, Kv__Request *request, bool is_write
 {
     if (typing->depth < DEPTH_MAX && chance(typing, 10)) {
         transaction(typing, request, is_write);
-    } else if (is_write && chance(typing, 5)) {
-        command(typing, request, KV__REQUEST__COMMAND_SET_RANDOM, false);
+    } else if (is_write && chance(typing, 10)) {
+        static const unsigned choosers[] = {KV__REQUEST__COMMAND_SET_RANDOM,
+                                            KV__REQUEST__COMMAND_KEY_RANDOM,
+                                            KV__REQUEST__COMMAND_HASH_RANDOM,
+                                            KV__REQUEST__COMMAND_ZSET_RANDOM};
+
+        command(
+            typing, request, choosers[pick(typing, sizeof choosers / sizeof choosers[0])], false);
     } else {
         any_command(typing, request, is_write && chance(typing, 70));
     }

@@ -2,9 +2,11 @@
 to ALL. Each function gives the words of one command. Keys are few, so that commands meet."""
 
 import random
+import time
 from collections.abc import Callable
 
 Words = list[bytes | str | int]
+TOMORROW_S = int(time.time()) + 86400
 
 
 def key(r: random.Random, kind: str = "string") -> str:
@@ -74,10 +76,38 @@ def keys(r: random.Random) -> Words:
     ])()
 
 
+def times(r: random.Random) -> Words:
+    """Points in time, in keys of their own: so the answers do not depend on the clock."""
+    k = key(r, "timed")
+    s = r.choice([1, TOMORROW_S + r.randrange(10**7)])
+    at: Words = r.choice([["EXAT", s], ["pxat", 1000 * s + 7]])
+    return r.choice([
+        lambda: ["SET", k, word(r), *r.choice([[], ["EXAT", 0], ["EXAT", TOMORROW_S + s % 999]])],
+        lambda: ["GETEX", k, *at],
+        lambda: ["EXPIREAT", k, s, *r.sample(["NX", "XX", "GT", "LT"], r.randint(0, 1))],
+        lambda: [r.choice(["EXPIRETIME", "PEXPIRETIME", "GET"]), k],
+        lambda: ["COPY", k, key(r, "timed"),
+                 *r.choice([[], ["REPLACE"], ["DB", 1], ["DB", 16], ["DB"], ["x"]])],
+    ])()
+
+
+def decimals(r: random.Random) -> Words:
+    """Binary fractions, which redis does not round."""
+    k = key(r, "decimal")
+    delta = r.choice(["1", "-0.25", "2.5e2", ".5", "+3"])
+    return r.choice([
+        lambda: ["SET", k, r.choice(["x", "", " 1", "7", "1e3"])],
+        lambda: ["INCRBYFLOAT", k, r.choice([delta, delta, "x", "nan"])],
+        lambda: ["HSET", "decimals", k, r.choice(["x", "1.50"])],
+        lambda: ["HINCRBYFLOAT", "decimals", k, r.choice([delta, delta, "x"])],
+    ])()
+
+
 def mistakes(r: random.Random) -> Words:
     return r.choice([
         lambda: ["NOSUCH", *[word(r) for _ in range(r.randint(0, 3))]],
         lambda: ["GET"],
+        lambda: [r.choice(["client|id", "get\0", "get\0\0\0"])],
         lambda: ["GET", "a", "b"],
         lambda: ["SET", "string:1", "v", "nonsense"],
         lambda: ["CLIENT", "nonsense"],
@@ -104,4 +134,4 @@ def connection(r: random.Random) -> Words:
 
 
 ALL: list[Callable[[random.Random], Words]] = [
-    strings, strings, numbers, keys, keys, connection, mistakes]
+    strings, strings, numbers, keys, keys, times, decimals, connection, mistakes]

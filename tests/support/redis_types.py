@@ -56,6 +56,7 @@ def hashes(r: random.Random) -> Words:
         lambda: [r.choice(["HGET", "HEXISTS", "HSTRLEN"]), k, name(r)],
         lambda: ["HMGET", k, *names(r), name(r)],
         lambda: [r.choice(["HGETALL", "HKEYS", "HVALS", "HLEN"]), k],
+        lambda: ["HRANDFIELD", k, odd(r, [100], [0, "x"])],
         lambda: ["HDEL", k, *names(r)],
         lambda: ["HINCRBY", k, name(r), odd(r, [1, -5, 0], ["x", "1.5", 2**63 - 1])],
         lambda: ["HSCAN", k, 0, "COUNT", 1000, *r.choice([[], ["MATCH", "*b*"]])],
@@ -165,6 +166,8 @@ def ranges(r: random.Random) -> Words:
                  *scores, *limit],
         lambda: ["ZRANGE", k, index(r), index(r), *rev, *limit, *r.choice([[], ["BYLEX", "x"]])],
         lambda: [r.choice(["ZCOUNT", "ZREMRANGEBYSCORE"]), k, bound(r), bound(r)],
+        lambda: ["ZRANGESTORE", own_key(r, "zset"), k, index(r), index(r), *rev, *scores],
+        lambda: ["ZRANGESTORE", own_key(r, "zset"), k, bound(r), bound(r), "BYSCORE", *rev, *limit],
         lambda: ["ZREMRANGEBYRANK", k, r.choice([1, 2, -1]), index(r)],
     ])()
 
@@ -193,7 +196,7 @@ def names_of_one_score(r: random.Random) -> Words:
 
 
 def combinations(r: random.Random) -> Words:
-    others = [own_key(r, "zset") for _ in range(r.randint(1, 3))]
+    others = [own_key(r, r.choice(["zset", "zset", "set"])) for _ in range(r.randint(1, 3))]
     n = len(others)
     count = odd(r, [n], [0, 9, "x"])
     weights = ["WEIGHTS", *[r.choice([1, 2, 3, 0.5]) for _ in others]]
@@ -228,10 +231,20 @@ def zsets(r: random.Random) -> Words:
     ])()
 
 
-ALL: list[Callable[[random.Random], Words]] = [hashes, lists, sets, zsets, zsets, pops]
+def draws(r: random.Random) -> Words:
+    """From keys with one element, where chance has no choice."""
+    command, kind, both = r.choice([
+        ("SRANDMEMBER", "set", "x"), ("HRANDFIELD", "hash", "WITHVALUES"),
+        ("ZRANDMEMBER", "zset", "withscores")])
+    count = r.choice([0, 1, 5, -1, -3])
+    return [command, odd(r, [f"fixed:{kind}"], ["none", "fixed:list"]),
+            *r.choice([[], [count], [count, both], [count, "x"]])]
+
+
+ALL: list[Callable[[random.Random], Words]] = [hashes, lists, sets, zsets, zsets, pops, draws]
 
 # Answers whose elements have no order: how many answers are one element.
 UNORDERED = {
     "HGETALL": 2, "HKEYS": 1, "HVALS": 1, "HSCAN": 2, "SMEMBERS": 1, "SSCAN": 1, "SPOP": 1,
-    "SRANDMEMBER": 1, "SINTER": 1, "SUNION": 1, "SDIFF": 1, "ZSCAN": 2,
+    "SRANDMEMBER": 1, "SINTER": 1, "SUNION": 1, "SDIFF": 1, "ZSCAN": 2, "HRANDFIELD": 1,
 }

@@ -593,6 +593,84 @@ static void test_history(void **state)
     assert_int_equal(kv_key_history(NULL, text("k"), NULL, &history, &error), KV_INTERNAL);
 }
 
+static void test_single_elements(void **state)
+{
+    const struct kv_bytes field = text("f");
+    const struct kv_range_spec all = {.kind = KV_RANGE_ALL};
+    const struct kv_list_place place = {.key = text("l")};
+    struct kv_elements elements;
+    ANSWER_ELEMENTS(DECIMAL_ADD);
+
+    (void)state;
+    assert_int_equal(kv_decimal_add(NULL, text("h"), &field, text("1.5"), NULL, &elements, &error),
+                     0);
+    assert_proto(asked->decimal_add->field, "f");
+    assert_proto(asked->decimal_add->delta, "1.5");
+    check_elements(&elements);
+    reply_.result_case = KV__REPLY__RESULT_KEY_RANDOM;
+    assert_int_equal(kv_key_random(NULL, &all, NULL, &elements, &error), 0);
+    assert_int_equal(asked->key_random->ranges[0]->special, KV__KEY_RANGE__SPECIAL__ALL);
+    check_elements(&elements);
+    reply_.result_case = KV__REPLY__RESULT_LIST_MOVE;
+    assert_int_equal(kv_list_move_wait(NULL, &place, &place, 60000, NULL, &elements, &error), 0);
+    assert_int_equal(asked->list_move->block_ms, 60000);
+    assert_true(asked_options.deadline_ms > 60000);
+    check_elements(&elements);
+}
+
+static void test_sizes_and_draws(void **state)
+{
+    const struct kv_bytes keys[] = {text("a"), text("b")};
+    const struct kv_pop_options pop = {.block_ms = 5, .keys = keys, .n_keys = 2};
+    Kv__HashFieldsResult hash = KV__HASH_FIELDS_RESULT__INIT;
+    Kv__ZSetMembersResult zset = KV__ZSET_MEMBERS_RESULT__INIT;
+    struct kv_scored_list members;
+    struct kv_fields fields;
+    uint64_t bytes;
+    ANSWER_COUNT(KEY_SIZE, 90);
+
+    (void)state;
+    assert_int_equal(kv_key_size(NULL, text("k"), NULL, &bytes, &error), 0);
+    assert_int_equal(bytes, 90);
+    answer(&reply_, KV__REPLY__RESULT_HASH_RANDOM, &hash);
+    assert_int_equal(kv_hash_random(NULL, text("h"), 3, true, NULL, &fields, &error), 0);
+    assert_true(asked->hash_random->repeats && asked->hash_random->count == 3);
+    kv_fields_free(&fields);
+    answer(&reply_, KV__REPLY__RESULT_ZSET_RANDOM, &zset);
+    assert_int_equal(kv_zset_random(NULL, text("z"), 4, false, NULL, &members, &error), 0);
+    assert_true(!asked->zset_random->repeats && asked->zset_random->count == 4);
+    kv_scored_list_free(&members);
+    zset.key = (ProtobufCBinaryData){1, (uint8_t *)"b"};
+    answer(&reply_, KV__REPLY__RESULT_ZSET_POP, &zset);
+    assert_int_equal(kv_zset_pop_with(NULL, text(""), true, &pop, &members, &error), 0);
+    assert_true(asked->zset_pop->n_keys == 2 && asked->zset_pop->block_ms == 5);
+    assert_text(members.key, "b");
+    kv_scored_list_free(&members);
+}
+
+static void test_field_expiry(void **state)
+{
+    const struct kv_bytes names[] = {text("a"), text("b")};
+    const struct kv_expire_options options = {.until_ms = 9, .if_later = true};
+    Kv__NumbersResult result = KV__NUMBERS_RESULT__INIT;
+    int64_t numbers[] = {1, -2};
+    int64_t got[2] = {0};
+    Kv__Reply reply;
+
+    (void)state;
+    result.numbers = numbers;
+    result.n_numbers = 2;
+    answer(&reply, KV__REPLY__RESULT_HASH_EXPIRE, &result);
+    assert_int_equal(kv_hash_expire(NULL, text("h"), names, 2, &options, got, &error), 0);
+    assert_int_equal(asked->hash_expire->expiry_case, KV__HASH_EXPIRE__EXPIRY_UNTIL_MS);
+    assert_true(asked->hash_expire->if_later);
+    assert_memory_equal(got, numbers, sizeof got);
+    answer(&reply, KV__REPLY__RESULT_HASH_TTL, &result);
+    assert_int_equal(kv_hash_ttl(NULL, text("h"), names, 2, true, NULL, got, &error), 0);
+    assert_true(asked->hash_ttl->until);
+    assert_int_equal(kv_hash_ttl(NULL, text("h"), names, 1, true, NULL, got, &error), KV_INTERNAL);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -616,6 +694,9 @@ int main(void)
         TEST(test_zset_rank),
         TEST(test_keys),
         TEST(test_history),
+        TEST(test_single_elements),
+        TEST(test_sizes_and_draws),
+        TEST(test_field_expiry),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -144,8 +144,9 @@ struct kv_put_options {
     int64_t lease_id; /* with this lease (kv/lease.h) */
     bool keep_expiry; /* with what it had before */
     struct kv_call_options call;
-    bool only_string; /* KV_WRONG_TYPE if the key holds something else than a string or counter;
-                         needs kvd 0.7.0 */
+    bool only_string;  /* KV_WRONG_TYPE if the key holds something else than a string or counter;
+                          needs kvd 0.7.0 */
+    uint64_t until_ms; /* instead of ttl_ms: a Unix time; needs kvd 0.7.0 */
 };
 struct kv_put_result {
     int64_t revision; /* that the put made */

@@ -5,7 +5,7 @@
 #ifndef KV_COUNTER_H
 #define KV_COUNTER_H
 
-#include <kv/client.h>
+#include <kv/elements.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -39,6 +39,16 @@ int kv_counter_set(struct kv_client *client,
                    struct kv_bytes key,
                    int64_t value,
                    const struct kv_call_options *options,
+                   struct kv_error *ret_error) KV_MUST_CHECK;
+
+/* Adds a decimal number such as "-1.5" to a string, or to a field of a hash if `field` is not NULL.
+ * The one element of the result is the sum. KV_INVALID, KV_OVERFLOW. Needs kvd 0.7.0. */
+int kv_decimal_add(struct kv_client *client,
+                   struct kv_bytes key,
+                   const struct kv_bytes *field,
+                   struct kv_bytes delta,
+                   const struct kv_call_options *options,
+                   struct kv_elements *ret_sum,
                    struct kv_error *ret_error) KV_MUST_CHECK;
 
 #ifdef __cplusplus

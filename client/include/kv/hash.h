@@ -4,7 +4,7 @@
 #ifndef KV_HASH_H
 #define KV_HASH_H
 
-#include <kv/elements.h>
+#include <kv/keys.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -111,6 +111,37 @@ int kv_hash_add(struct kv_client *client,
                 int64_t delta,
                 const struct kv_call_options *options,
                 int64_t *ret_value,
+                struct kv_error *ret_error) KV_MUST_CHECK;
+
+/* Up to count different random fields (0: one). With repeats: exactly count, which may repeat.
+ * Needs kvd 0.7.0. */
+int kv_hash_random(struct kv_client *client,
+                   struct kv_bytes key,
+                   uint64_t count,
+                   bool repeats,
+                   const struct kv_call_options *options,
+                   struct kv_fields *ret_fields,
+                   struct kv_error *ret_error) KV_MUST_CHECK;
+
+/* As kv_expire_with, for each field. ret_outcomes (n_names long; may be NULL): -2 the field is
+ * absent, 0 unchanged, 1 done, 2 deleted because the time has passed. Needs kvd 0.7.0. */
+int kv_hash_expire(struct kv_client *client,
+                   struct kv_bytes key,
+                   const struct kv_bytes *names,
+                   size_t n_names,
+                   const struct kv_expire_options *options,
+                   int64_t *ret_outcomes,
+                   struct kv_error *ret_error) KV_MUST_CHECK;
+
+/* ret_ms (n_names long): the remaining time of each field, or with `until` the Unix time of its
+ * expiry; -1: it does not expire; -2: it is absent. Needs kvd 0.7.0. */
+int kv_hash_ttl(struct kv_client *client,
+                struct kv_bytes key,
+                const struct kv_bytes *names,
+                size_t n_names,
+                bool until,
+                const struct kv_call_options *options,
+                int64_t *ret_ms,
                 struct kv_error *ret_error) KV_MUST_CHECK;
 
 #ifdef __cplusplus

@@ -5,7 +5,7 @@
 #ifndef KV_KEYS_H
 #define KV_KEYS_H
 
-#include <kv/client.h>
+#include <kv/elements.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -68,6 +68,7 @@ struct kv_expire_options {
     bool if_later;   /* only if it would end later than now ... */
     bool if_earlier; /* ... or earlier */
     struct kv_call_options call;
+    uint64_t until_ms; /* instead of ttl_ms: a Unix time. A past time deletes the key */
 };
 /* *ret_done (may be NULL): it was changed. *ret_value (may be NULL): the key as it was; free it
  * with kv_pair_free. KV_WRONG_TYPE: it was asked for, and the key holds neither a string nor a
@@ -90,6 +91,7 @@ int kv_persist(struct kv_client *client,
 struct kv_ttl {
     int64_t remaining_ms; /* -1: it does not end by itself */
     int64_t lease_id;     /* 0: none */
+    uint64_t until_ms;    /* Unix time of the expiry; 0: none, or before kvd 0.7.0 */
 };
 /* KV_NOT_FOUND: no such key. */
 int kv_ttl(struct kv_client *client,
@@ -135,6 +137,34 @@ int kv_compact(struct kv_client *client,
                const struct kv_call_options *options,
                int64_t *ret_oldest,
                struct kv_error *ret_error) KV_MUST_CHECK;
+
+/* ---------------------------------------------------------------- from kvd 0.7.0 on */
+
+/* The bytes of a key with its value, elements and overhead. KV_NOT_FOUND. */
+int kv_key_size(struct kv_client *client,
+                struct kv_bytes key,
+                const struct kv_call_options *options,
+                uint64_t *ret_bytes,
+                struct kv_error *ret_error) KV_MUST_CHECK;
+
+/* A random key of the range; no element if the range is empty. */
+int kv_key_random(struct kv_client *client,
+                  const struct kv_range_spec *spec,
+                  const struct kv_call_options *options,
+                  struct kv_elements *ret_key,
+                  struct kv_error *ret_error) KV_MUST_CHECK;
+
+struct kv_copy_options {
+    bool if_absent;
+    bool keep_expiry; /* the copy has the lease or expiry of the key, and of its fields */
+    struct kv_call_options call;
+};
+/* As kv_copy. */
+int kv_copy_with(struct kv_client *client,
+                 struct kv_bytes key,
+                 struct kv_bytes to,
+                 const struct kv_copy_options *options,
+                 struct kv_error *ret_error) KV_MUST_CHECK;
 
 #ifdef __cplusplus
 }

@@ -127,6 +127,15 @@ int kv_list_move(struct kv_client *client,
                  struct kv_elements *ret_elements,
                  struct kv_error *ret_error) KV_MUST_CHECK;
 
+/* As kv_list_move, and waits for an element as kv_list_pop does. Needs kvd 0.7.0. */
+int kv_list_move_wait(struct kv_client *client,
+                      const struct kv_list_place *from,
+                      const struct kv_list_place *to,
+                      uint64_t block_ms,
+                      const struct kv_call_options *options,
+                      struct kv_elements *ret_elements,
+                      struct kv_error *ret_error) KV_MUST_CHECK;
+
 #ifdef __cplusplus
 }
 #endif

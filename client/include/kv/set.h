@@ -93,6 +93,16 @@ int kv_set_combine_store(struct kv_client *client,
                          uint64_t *ret_stored,
                          struct kv_error *ret_error) KV_MUST_CHECK;
 
+/* Up to count different random members (0: one). With repeats: exactly count, which may repeat.
+ * Needs kvd 0.7.0. */
+int kv_set_random_with(struct kv_client *client,
+                       struct kv_bytes key,
+                       uint64_t count,
+                       bool repeats,
+                       const struct kv_call_options *options,
+                       struct kv_elements *ret_members,
+                       struct kv_error *ret_error) KV_MUST_CHECK;
+
 #ifdef __cplusplus
 }
 #endif

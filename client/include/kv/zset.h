@@ -6,8 +6,8 @@
 #ifndef KV_ZSET_H
 #define KV_ZSET_H
 
-#include <kv/client.h>
-#include <kv/set.h> /* enum kv_combination */
+#include <kv/list.h> /* struct kv_pop_options */
+#include <kv/set.h>  /* enum kv_combination */
 
 #ifdef __cplusplus
 extern "C" {
@@ -21,9 +21,11 @@ struct kv_scored {
 struct kv_scored_list {
     size_t n_members;
     struct kv_scored *members;
-    bool more;        /* there is more than one reply holds: ask again with an offset */
-    int64_t revision; /* of the store when this was answered */
-    void *memory;     /* libkv's own */
+    bool more;           /* there is more than one reply holds: ask again with an offset */
+    int64_t revision;    /* of the store when this was answered */
+    void *memory;        /* libkv's own */
+    uint64_t stored;     /* of kv_zset_range with store: the members of that key */
+    struct kv_bytes key; /* of kv_zset_pop_with and several keys: the source */
 };
 void kv_scored_list_free(struct kv_scored_list *list);
 
@@ -102,6 +104,7 @@ struct kv_zset_range_options {
     uint64_t limit;  /* 0: none */
     int64_t at_revision;
     struct kv_call_options call;
+    struct kv_bytes store; /* not empty: the members replace this key; needs kvd 0.7.0 */
 };
 /* KV_INVALID: min over max and the like. KV_COMPACTED, KV_FUTURE_REVISION. */
 int kv_zset_range(struct kv_client *client,
@@ -147,6 +150,7 @@ struct kv_zset_combination {
     size_t n_keys;
     const double *weights; /* n_keys long; scores are multiplied by them; NULL: 1 each */
     enum kv_aggregate aggregate;
+    bool with_sets; /* a key may hold a set, whose members score 1; needs kvd 0.7.0 */
 };
 /* Combines sorted sets; absent ones are empty. KV_TOO_LARGE: over the work limit, or one reply. */
 int kv_zset_combine(struct kv_client *client,
@@ -162,6 +166,24 @@ int kv_zset_combine_store(struct kv_client *client,
                           const struct kv_call_options *options,
                           uint64_t *ret_stored,
                           struct kv_error *ret_error) KV_MUST_CHECK;
+
+/* Up to count different random members (0: one). With repeats: exactly count, which may repeat.
+ * Needs kvd 0.7.0. */
+int kv_zset_random(struct kv_client *client,
+                   struct kv_bytes key,
+                   uint64_t count,
+                   bool repeats,
+                   const struct kv_call_options *options,
+                   struct kv_scored_list *ret_members,
+                   struct kv_error *ret_error) KV_MUST_CHECK;
+
+/* As kv_zset_pop, with the waiting and the several keys of kv_list_pop. Needs kvd 0.7.0. */
+int kv_zset_pop_with(struct kv_client *client,
+                     struct kv_bytes key,
+                     bool greatest,
+                     const struct kv_pop_options *options,
+                     struct kv_scored_list *ret_members,
+                     struct kv_error *ret_error) KV_MUST_CHECK;
 
 #ifdef __cplusplus
 }

@@ -111,6 +111,12 @@ void kv_redis_translate_client_id(struct kv_redis_call *call)
 
 enum { LINE_BYTES_MAX = 3 * KV_NAME_BYTES_MAX + KV_REDIS_ADDRESS_BYTES + 512 };
 
+/* Another thread may have read the clock later. */
+static unsigned long long seconds_since(uint64_t then_ns, uint64_t now_ns)
+{
+    return now_ns > then_ns ? (now_ns - then_ns) / 1000000000 : 0;
+}
+
 /* One line. Under the host's lock. */
 static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint64_t now_ns)
 {
@@ -128,8 +134,8 @@ static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint
                     (unsigned long long)client->id,
                     client->address,
                     client->name,
-                    (unsigned long long)((now_ns - client->opened_ns) / 1000000000),
-                    (unsigned long long)((now_ns - client->spoke_ns) / 1000000000),
+                    seconds_since(client->opened_ns, now_ns),
+                    seconds_since(client->spoke_ns, now_ns),
                     client->database,
                     client->n_topics,
                     atomic_load(&client->in_multi) ? (int)client->n_queued : -1,
@@ -163,6 +169,11 @@ void kv_redis_translate_client_info(struct kv_redis_call *call)
     write_clients(call, &lines, status);
 }
 
+static const char *type_of(const struct kv_redis_client *client)
+{
+    return client->n_topics > 0 ? "pubsub" : "normal";
+}
+
 /* Whether the list is to have this client: [TYPE type] [ID id ...]. */
 static bool is_listed(const struct kv_redis_call *call, const struct kv_redis_client *client)
 {
@@ -172,7 +183,7 @@ static bool is_listed(const struct kv_redis_call *call, const struct kv_redis_cl
         return true;
     }
     if (kv_redis_is(call, 2, "type")) {
-        return kv_redis_is(call, 3, "normal");
+        return kv_redis_is(call, 3, type_of(client));
     }
     for (uint32_t i = 3; i < call->n_words; i++) {
         if (kv_int64_parse(call->words[i], &id) && (uint64_t)id == client->id) {
@@ -221,6 +232,68 @@ void kv_redis_translate_client_list(struct kv_redis_call *call)
     }
     call->host->unlock(call->host->arg);
     write_clients(call, &lines, status);
+}
+
+/* ---------------------------------------------------------------- kill */
+
+enum verdict { SPARED, KILLED, BAD_FILTER };
+
+/* By the filters of CLIENT KILL. Under the host's lock. */
+static enum verdict judge(const struct kv_redis_call *call, const struct kv_redis_client *client)
+{
+    bool skips_caller = true;
+    bool matches = true;
+    int64_t id;
+
+    if (call->n_words == 3) {
+        return kv_redis_is(call, 2, client->address) && client->address[0] ? KILLED : SPARED;
+    }
+    if (call->n_words % 2 != 0) {
+        return BAD_FILTER;
+    }
+    for (uint32_t i = 2; i < call->n_words; i += 2) {
+        if (kv_redis_is(call, i, "id") && kv_int64_parse(call->words[i + 1], &id)) {
+            matches &= (uint64_t)id == client->id;
+        } else if (kv_redis_is(call, i, "addr")) {
+            matches &= kv_redis_is(call, i + 1, client->address) && client->address[0];
+        } else if (kv_redis_is(call, i, "type")) {
+            matches &= kv_redis_is(call, i + 1, type_of(client));
+        } else if (kv_redis_is(call, i, "user")) {
+            matches &= kv_redis_is(call, i + 1, "default");
+        } else if (kv_redis_is(call, i, "skipme")) {
+            skips_caller = !kv_redis_is(call, i + 1, "no");
+        } else {
+            return BAD_FILTER;
+        }
+    }
+    return matches && !(skips_caller && client == call->client) ? KILLED : SPARED;
+}
+
+void kv_redis_translate_client_kill(struct kv_redis_call *call)
+{
+    enum verdict verdict = SPARED;
+    int64_t n = 0;
+
+    call->host->lock(call->host->arg);
+    for (struct kv_redis_client *client = call->host->clients; client; client = client->next) {
+        verdict = judge(call, client);
+        if (verdict == KILLED && client == call->client) {
+            client->closes = true;
+            n++;
+        } else if (verdict == KILLED) {
+            n += !atomic_exchange(&client->is_killed, true);
+        }
+    }
+    call->host->unlock(call->host->arg);
+    if (verdict == BAD_FILTER) {
+        kv_redis_syntax_error(call);
+    } else if (call->n_words > 3) {
+        kv_redis_write_integer(call->out, n);
+    } else if (n > 0) {
+        kv_redis_write_text(call->out, "OK");
+    } else {
+        kv_redis_write_error(call->out, "ERR No such client");
+    }
 }
 
 /* ---------------------------------------------------------------- what has no effect in kvd */

@@ -35,6 +35,9 @@ static int compare(struct kv_slice word, const char *name)
     for (size_t i = 0; i < word.size; i++) {
         const int difference = small_letter(word.data[i]) - (uint8_t)name[i];
 
+        if (name[i] == '\0') {
+            return 1;
+        }
         if (difference != 0) {
             return difference;
         }
@@ -330,7 +333,7 @@ static bool find(struct kv_redis_call *call)
     if (!last || compare(call->words[0], last->name) != 0) {
         const struct kv_redis_command *command = kv_redis_command_find(call->words[0]);
 
-        if (!command) {
+        if (!command || strchr(command->name, '|')) {
             /* Lines of HTTP: a browser that was talked into sending commands here. */
             client->closes = kv_redis_is(call, 0, "post") || kv_redis_is(call, 0, "host:");
             if (!client->closes) {
@@ -383,26 +386,28 @@ struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
 /* What redis says to a code. Clients tell errors apart by the first word. */
 static const struct {
     Kv__Code code;
+    const char *command; /* a part of its name */
     const char *text;
 } errors[] = {
-    {KV__CODE__WRONG_TYPE, "WRONGTYPE Operation against a key holding the wrong kind of value"},
-    {KV__CODE__NOT_A_NUMBER, "ERR value is not an integer or out of range"},
-    {KV__CODE__OVERFLOW, "ERR increment or decrement would overflow"},
-    {KV__CODE__NOT_FOUND, "ERR no such key"},
-    {KV__CODE__NO_SPACE, "OOM command not allowed when used memory > 'maxmemory'."},
+    {KV__CODE__WRONG_TYPE, "", "WRONGTYPE Operation against a key holding the wrong kind of value"},
+    {KV__CODE__NOT_A_NUMBER, "hincrbyfloat", "ERR hash value is not a float"},
+    {KV__CODE__NOT_A_NUMBER, "hincrby", "ERR hash value is not an integer"},
+    {KV__CODE__NOT_A_NUMBER, "float", "ERR value is not a valid float"},
+    {KV__CODE__NOT_A_NUMBER, "", "ERR value is not an integer or out of range"},
+    {KV__CODE__OVERFLOW, "float", "ERR increment would produce NaN or Infinity"},
+    {KV__CODE__OVERFLOW, "", "ERR increment or decrement would overflow"},
+    {KV__CODE__NOT_FOUND, "", "ERR no such key"},
+    {KV__CODE__NO_SPACE, "", "OOM command not allowed when used memory > 'maxmemory'."},
 };
 
 static void
 write_error(const struct kv_redis_call *call, const Kv__Reply *reply, struct kv_redis_out *out)
 {
+    const bool is_read = call->request && !kv_command_writes(call->request);
     const char *word = "ERR";
 
-    if (reply->code == KV__CODE__NOT_A_NUMBER && strcmp(call->command->group, "hash") == 0) {
-        kv_redis_write_error(out, "ERR hash value is not an integer");
-        return;
-    }
     for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
-        if (errors[i].code == reply->code) {
+        if (errors[i].code == reply->code && strstr(call->command->name, errors[i].command)) {
             kv_redis_write_error(out, "%s", errors[i].text);
             return;
         }
@@ -416,11 +421,11 @@ write_error(const struct kv_redis_call *call, const Kv__Reply *reply, struct kv_
     case KV_RETRY_LATER:
     case KV_RETRY_ELSEWHERE:
         /* Nothing was done. On this word clients connect again and repeat the command. */
-        word = "NOREPLICAS Not enough good replicas to write.";
+        word = is_read ? "MASTERDOWN" : "NOREPLICAS Not enough good replicas to write.";
         break;
     case KV_RETRY_UNKNOWN:
         /* No client knows this word, so none repeats what may have been done. */
-        word = "UNCERTAIN the write may or may not have been done:";
+        word = is_read ? "MASTERDOWN" : "UNCERTAIN the write may or may not have been done:";
         break;
     case KV_RETRY_OK:
     case KV_RETRY_NEVER:
@@ -478,8 +483,14 @@ void kv_redis_render(const struct kv_redis_call *call,
 {
     const bool is_otherwise = tells_of_data(call, reply);
 
-    if (reply->code == KV__CODE__OK ||
-        (is_otherwise && call->command->otherwise == KV_REDIS_RENDER)) {
+    if (call->flush && call->request && !kv_redis_plan_piece(call, reply)) {
+        kv_redis_write_error(out,
+                             "ERR keys are added as fast as they are deleted: stop the writers");
+    } else if (reply->code == KV__CODE__OK && reply->result_case == KV__REPLY__RESULT__NOT_SET) {
+        /* A write that was sent again, whose session has not kept the answer. */
+        kv_redis_write_error(out, "UNCERTAIN the write was done, but its answer is lost");
+    } else if (reply->code == KV__CODE__OK ||
+               (is_otherwise && call->command->otherwise == KV_REDIS_RENDER)) {
         call->command->render(call, reply, out);
     } else if (!is_otherwise || !write_otherwise(call, out)) {
         write_error(call, reply, out);

@@ -79,6 +79,10 @@ bool kv_redis_queue(struct kv_redis_call *call) KV_MUST_CHECK;
 /* Forgets what WATCH and MULTI have kept. */
 void kv_redis_forget(struct kv_redis_client *client);
 
+/* --- scan.c --- */
+/* Notes whether another piece of the flush follows this reply. False: there are too many pieces. */
+bool kv_redis_plan_piece(const struct kv_redis_call *call, const Kv__Reply *reply) KV_MUST_CHECK;
+
 /* --- for translate --- */
 
 /* Makes call->request with this command, and returns the command's message, initialised. NULL: no

@@ -27,6 +27,16 @@ bool kv_redis_count(struct kv_redis_call *call, uint32_t word, uint64_t *ret_cou
     return true;
 }
 
+ProtobufCBinaryData kv_redis_store_key(struct kv_redis_call *call)
+{
+    const ProtobufCBinaryData key = kv_redis_key(call, 1);
+
+    if (key.len == 0 && call->request) {
+        kv_redis_refuse(call, KV_INVALID, "the key to store in is empty", "");
+    }
+    return key;
+}
+
 void kv_redis_arity_error(struct kv_redis_call *call)
 {
     kv_redis_write_error(
@@ -97,7 +107,7 @@ void kv_redis_render_count(const struct kv_redis_call *call,
     kv_redis_write_integer(out, (int64_t)reply->hash_len->count);
 }
 
-/* What kv.proto has no command for. */
+/* A command of redis that kvd lacks. */
 void kv_redis_translate_missing(struct kv_redis_call *call)
 {
     kv_redis_write_error(call->out, "ERR kvd has no '%s' command", call->command->name);

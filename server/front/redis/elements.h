@@ -15,6 +15,8 @@ ProtobufCBinaryData *kv_redis_names(struct kv_redis_call *call,
                                     size_t *ret_n) KV_MUST_CHECK;
 /* A number from 0 on. False: the word is none, which is answered. */
 bool kv_redis_count(struct kv_redis_call *call, uint32_t word, uint64_t *ret_count) KV_MUST_CHECK;
+/* The first key, to store a result in. An empty key is refused: the request would be a read. */
+ProtobufCBinaryData kv_redis_store_key(struct kv_redis_call *call);
 void kv_redis_arity_error(struct kv_redis_call *call);
 /* How long a pop waits. False: the word is no such time, which is answered. */
 bool kv_redis_timeout(struct kv_redis_call *call, uint32_t word, uint64_t *ret_ms) KV_MUST_CHECK;

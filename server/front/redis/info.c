@@ -59,18 +59,20 @@ add_server(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
 static void
 add_clients(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
-    unsigned n = 0;
+    unsigned n = 0, n_blocked = 0;
 
     call->host->lock(call->host->arg);
     for (const struct kv_redis_client *client = call->host->clients; client;
          client = client->next) {
         n++;
+        n_blocked += client->is_blocked;
     }
     call->host->unlock(call->host->arg);
     add(text,
-        "connected_clients:%u\r\nmaxclients:%llu\r\nblocked_clients:0\r\ntracking_clients:0\r\n",
+        "connected_clients:%u\r\nmaxclients:%llu\r\nblocked_clients:%u\r\ntracking_clients:0\r\n",
         n,
-        (unsigned long long)facts->max_connections);
+        (unsigned long long)facts->max_connections,
+        n_blocked);
 }
 
 static void
@@ -214,6 +216,33 @@ void kv_redis_translate_role(struct kv_redis_call *call)
 void kv_redis_translate_lastsave(struct kv_redis_call *call)
 {
     kv_redis_write_integer(call->out, (int64_t)(call->host->unix_us() / 1000000));
+}
+
+/* For the same reason a save has nothing to do. */
+void kv_redis_translate_bgsave(struct kv_redis_call *call)
+{
+    kv_redis_write_text(call->out, "Background saving started");
+}
+
+void kv_redis_translate_memory_stats(struct kv_redis_call *call)
+{
+    struct kv_redis_facts facts = {0};
+
+    call->host->facts(call->host->arg, &facts);
+    kv_redis_write_map(call->out, 3);
+    kv_redis_write_string(call->out, "total.allocated");
+    kv_redis_write_integer(call->out, (int64_t)facts.used_bytes);
+    kv_redis_write_string(call->out, "keys.count");
+    kv_redis_write_integer(call->out, (int64_t)facts.keys);
+    kv_redis_write_string(call->out, "dataset.bytes");
+    kv_redis_write_integer(call->out, (int64_t)facts.data_bytes);
+}
+
+void kv_redis_translate_memory_doctor(struct kv_redis_call *call)
+{
+    kv_redis_write_verbatim(
+        call->out,
+        kv_slice_str("kvd reports its memory as metrics: see /metrics on its http port.\n"));
 }
 
 /* What was answered is with a majority: so many have it besides this node. */

@@ -94,17 +94,54 @@ void kv_redis_render_renamenx(const struct kv_redis_call *call,
     }
 }
 
+/* False: answered. */
+static bool read_database(struct kv_redis_call *call, uint32_t word, int64_t *ret_database)
+{
+    if (!kv_redis_integer(call, word, ret_database)) {
+        return false;
+    }
+    if (*ret_database < 0 || *ret_database >= KV_REDIS_DATABASES) {
+        kv_redis_write_error(call->out, "ERR DB index is out of range");
+        return false;
+    }
+    return true;
+}
+
+void kv_redis_translate_copy(struct kv_redis_call *call)
+{
+    int64_t database = call->database;
+    bool replaces = false;
+    Kv__Copy *copy;
+
+    for (uint32_t i = 3; i < call->n_words; i++) {
+        if (kv_redis_is(call, i, "replace")) {
+            replaces = true;
+        } else if (!kv_redis_is(call, i, "db") || i + 1 == call->n_words) {
+            kv_redis_syntax_error(call);
+            return;
+        } else if (!read_database(call, ++i, &database)) {
+            return;
+        }
+    }
+    if (database == call->database && kv_slice_equal(call->words[1], call->words[2])) {
+        kv_redis_write_error(call->out, "ERR source and destination objects are the same");
+        return;
+    }
+    copy = kv_redis_ask(call, KV__REQUEST__COMMAND_COPY, &kv__copy__descriptor);
+    if (copy) {
+        copy->key = kv_redis_key(call, 1);
+        copy->to = kv_redis_key_in(call, (uint8_t)database, call->words[2]);
+        copy->if_absent = !replaces;
+        copy->keep_life = true;
+    }
+}
+
 void kv_redis_translate_move(struct kv_redis_call *call)
 {
     Kv__Rename *command;
     int64_t database;
 
-    if (!kv_int64_parse(call->words[2], &database)) {
-        kv_redis_write_error(call->out, "ERR value is not an integer or out of range");
-        return;
-    }
-    if (database < 0 || database >= KV_REDIS_DATABASES) {
-        kv_redis_write_error(call->out, "ERR DB index is out of range");
+    if (!read_database(call, 2, &database)) {
         return;
     }
     if (database == call->database) {
@@ -190,132 +227,23 @@ void kv_redis_render_object(const struct kv_redis_call *call,
     }
 }
 
-/* ---------------------------------------------------------------- times */
-
-static void delete_one(struct kv_redis_call *call)
+/* The size is exact, so SAMPLES has no effect. */
+void kv_redis_translate_memory_usage(struct kv_redis_call *call)
 {
-    Kv__Delete *command = kv_redis_ask(call, KV__REQUEST__COMMAND_DELETE, &kv__delete__descriptor);
+    Kv__KeySize *command;
+    int64_t samples;
 
-    if (command) {
-        command->keys = kv_redis_alloc(call, sizeof *command->keys);
-    }
-    if (command && command->keys) {
-        command->keys[command->n_keys++] = kv_redis_key(call, 1);
-    }
-}
-
-/* The words behind the time; false: answered. */
-static bool read_conditions(struct kv_redis_call *call, Kv__Expire *ret_expire)
-{
-    for (uint32_t i = 3; i < call->n_words; i++) {
-        if (kv_redis_is(call, i, "nx")) {
-            ret_expire->if_endless = true;
-        } else if (kv_redis_is(call, i, "xx")) {
-            ret_expire->if_ending = true;
-        } else if (kv_redis_is(call, i, "gt")) {
-            ret_expire->if_later = true;
-        } else if (kv_redis_is(call, i, "lt")) {
-            ret_expire->if_earlier = true;
-        } else {
-            kv_redis_write_error(call->out,
-                                 "ERR Unsupported option %.*s",
-                                 (int)(call->words[i].size < 128 ? call->words[i].size : 128),
-                                 (const char *)call->words[i].data);
-            return false;
-        }
-    }
-    if (ret_expire->if_endless &&
-        (ret_expire->if_ending || ret_expire->if_later || ret_expire->if_earlier)) {
-        kv_redis_write_error(call->out,
-                             "ERR NX and XX, GT or LT options at the same time are not compatible");
-        return false;
-    }
-    if (ret_expire->if_later && ret_expire->if_earlier) {
-        kv_redis_write_error(call->out,
-                             "ERR GT and LT options at the same time are not compatible");
-        return false;
-    }
-    return true;
-}
-
-/* Lets the key end after so many milliseconds from now on; at once when they are over. */
-static void ask_expire(struct kv_redis_call *call, const Kv__Expire *conditions, int64_t ttl_ms)
-{
-    Kv__Expire *expire;
-
-    if (ttl_ms <= 0 && !conditions->if_endless && !conditions->if_ending && !conditions->if_later) {
-        delete_one(call);
+    if (call->n_words != 3 && (call->n_words != 5 || !kv_redis_is(call, 3, "samples"))) {
+        kv_redis_syntax_error(call);
         return;
     }
-    expire = kv_redis_ask(call, KV__REQUEST__COMMAND_EXPIRE, &kv__expire__descriptor);
-    if (expire) {
-        *expire = *conditions;
-        expire->key = kv_redis_key(call, 1);
-        expire->expiry_case = KV__EXPIRE__EXPIRY_TTL_MS;
-        /* A time that is over, on a condition: the key ends with the next tick of the clock. */
-        expire->ttl_ms = ttl_ms > 0 ? (uint64_t)ttl_ms : 1;
-    }
-}
-
-/* expire, pexpire, expireat, pexpireat: in milliseconds with a p, a point in time with "at". */
-void kv_redis_translate_expire(struct kv_redis_call *call)
-{
-    const char *name = call->command->name;
-    const bool is_time = name[strlen(name) - 1] == 't';
-    const int64_t now_ms = (int64_t)(call->host->unix_us() / 1000);
-    Kv__Expire conditions = KV__EXPIRE__INIT;
-    int64_t ms;
-
-    if (!read_conditions(call, &conditions) || !kv_redis_integer(call, 2, &ms)) {
+    if (call->n_words == 5 && !kv_redis_integer(call, 4, &samples)) {
         return;
     }
-    if ((name[0] == 'e' && __builtin_mul_overflow(ms, 1000, &ms)) ||
-        (!is_time && ms > INT64_MAX - now_ms)) {
-        kv_redis_expire_error(call);
-        return;
-    }
-    ask_expire(call, &conditions, is_time ? (ms < now_ms ? 0 : ms - now_ms) : ms);
-}
-
-void kv_redis_render_expire(const struct kv_redis_call *call,
-                            const Kv__Reply *reply,
-                            struct kv_redis_out *out)
-{
-    if (reply->result_case == KV__REPLY__RESULT_DELETE) {
-        kv_redis_render_del(call, reply, out);
-    } else {
-        /* Without a condition also when the key had this very time already. */
-        kv_redis_write_integer(out, call->n_words == 3 || reply->expire->done);
-    }
-}
-
-void kv_redis_translate_persist(struct kv_redis_call *call)
-{
-    Kv__Persist *command =
-        kv_redis_ask(call, KV__REQUEST__COMMAND_PERSIST, &kv__persist__descriptor);
-
+    command = kv_redis_ask(call, KV__REQUEST__COMMAND_KEY_SIZE, &kv__key_size__descriptor);
     if (command) {
-        command->key = kv_redis_key(call, 1);
+        command->key = kv_redis_key(call, 2);
     }
-}
-
-void kv_redis_translate_ttl(struct kv_redis_call *call)
-{
-    Kv__Ttl *command = kv_redis_ask(call, KV__REQUEST__COMMAND_TTL, &kv__ttl__descriptor);
-
-    if (command) {
-        command->key = kv_redis_key(call, 1);
-    }
-}
-
-void kv_redis_render_ttl(const struct kv_redis_call *call,
-                         const Kv__Reply *reply,
-                         struct kv_redis_out *out)
-{
-    const int64_t ms = reply->ttl->remaining_ms;
-    const bool in_seconds = call->command->name[0] == 't';
-
-    kv_redis_write_integer(out, in_seconds && ms >= 0 ? (ms + 500) / 1000 : ms);
 }
 
 /* ---------------------------------------------------------------- of many commands */

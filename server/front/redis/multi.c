@@ -169,6 +169,7 @@ translate_part(struct kv_redis_call *exec, const uint8_t **p, struct kv_buf *ans
     }
     if (part->request) {
         kv_command_wait_not(part->request);
+        part->request->serializable = false; /* the transaction says it for all */
     }
     part->answer =
         kv_slice_of(kv_arena_copy(exec->arena, answers->data, answers->size), answers->size);
@@ -405,6 +406,9 @@ void kv_redis_render_watch(const struct kv_redis_call *call,
 
 void kv_redis_learn(struct kv_redis_client *client, const struct kv_redis_call *call)
 {
+    if (!call->revisions) {
+        return;
+    }
     uint8_t *p = client->watched.data + call->options;
 
     if (call->revisions[0] == FAILED) {

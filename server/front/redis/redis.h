@@ -109,10 +109,12 @@ struct kv_redis_client {
     _Atomic uint64_t spoke_ns; /* the last command came */
     _Atomic uint8_t protocol;  /* 2 or 3 */
     _Atomic uint8_t database;
-    bool closes;           /* when the answers have left */
-    bool is_readonly;      /* reads are answered from what this node has, without the others */
-    _Atomic bool in_multi; /* between MULTI and EXEC */
-    bool aborted;          /* one of the commands there was wrong */
+    bool closes;             /* when the answers have left */
+    _Atomic bool is_killed;  /* by CLIENT KILL: its thread closes it */
+    _Atomic bool is_blocked; /* a pop waits */
+    bool is_readonly;        /* reads are answered from what this node has, without the others */
+    _Atomic bool in_multi;   /* between MULTI and EXEC */
+    bool aborted;            /* one of the commands there was wrong */
     _Atomic uint32_t n_queued;
     struct kv_buf queued;  /* their words */
     struct kv_buf watched; /* keys of WATCH, each with its revision then */
@@ -151,7 +153,8 @@ struct kv_redis_call {
     /* The client learns from the answer (kv_redis_learn): what it says next is not to be translated
      * before. */
     bool is_lesson;
-    int64_t *revisions; /* of WATCH: what `render` has found */
+    int64_t *revisions;           /* of WATCH: what `render` has found */
+    struct kv_redis_flush *flush; /* of FLUSHALL and FLUSHDB */
     /* Of EXEC: the commands that were queued, and the answers of those that had one at once. */
     struct kv_redis_call **parts;
     uint32_t n_parts;
@@ -179,6 +182,13 @@ void kv_redis_render(const struct kv_redis_call *call,
                      struct kv_redis_out *out);
 /* On the connection's thread, when the answer is there: what the client remembers of it. */
 void kv_redis_learn(struct kv_redis_client *client, const struct kv_redis_call *call);
+
+/* --- scan.c --- */
+
+/* The rendered answer is not the last: it is dropped, and the command needs another request. */
+bool kv_redis_has_piece(const struct kv_redis_call *call);
+/* Makes call->request that request. */
+void kv_redis_begin_piece(const struct kv_redis_call *call);
 
 /* --- pack.c --- */
 

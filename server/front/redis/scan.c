@@ -242,6 +242,29 @@ void kv_redis_render_keys(const struct kv_redis_call *call,
     }
 }
 
+void kv_redis_translate_randomkey(struct kv_redis_call *call)
+{
+    Kv__KeyRandom *command =
+        kv_redis_ask(call, KV__REQUEST__COMMAND_KEY_RANDOM, &kv__key_random__descriptor);
+    Kv__KeyRange **spans = command ? kv_redis_alloc(call, SPANS_MAX * sizeof *spans) : NULL;
+
+    if (spans) {
+        command->ranges = spans;
+        command->n_ranges = find_spans(call, kv_slice_of(NULL, 0), spans);
+    }
+}
+
+void kv_redis_render_randomkey(const struct kv_redis_call *call,
+                               const Kv__Reply *reply,
+                               struct kv_redis_out *out)
+{
+    if (reply->key_random->n_elements > 0) {
+        kv_redis_write_bulk(out, kv_redis_name_of(call, reply->key_random->elements[0]));
+    } else {
+        kv_redis_write_nil(out);
+    }
+}
+
 /* ---------------------------------------------------------------- dbsize, flushdb, flushall */
 
 void kv_redis_translate_dbsize(struct kv_redis_call *call)
@@ -270,6 +293,39 @@ void kv_redis_render_dbsize(const struct kv_redis_call *call,
     kv_redis_write_integer(out, (int64_t)n);
 }
 
+/* A deletion that is too large for one command is repeated in pieces. */
+struct kv_redis_flush {
+    uint64_t next_limit; /* of the next piece; 0: the command is over */
+    uint32_t n_pieces;
+};
+
+bool kv_redis_plan_piece(const struct kv_redis_call *call, const Kv__Reply *reply)
+{
+    const uint64_t limit = call->request->delete_->limit;
+    const bool is_full =
+        reply->result_case == KV__REPLY__RESULT_DELETE && reply->delete_->deleted == limit;
+    uint64_t next = is_full ? limit : 0;
+
+    if (reply->code == KV__CODE__TOO_LARGE) {
+        next = limit == 0 ? KV_REDIS_FLUSH_PIECE_KEYS : limit / 2;
+    }
+    call->flush->next_limit = call->flush->n_pieces < KV_REDIS_FLUSH_PIECES_MAX ? next : 0;
+    return call->flush->next_limit == next;
+}
+
+bool kv_redis_has_piece(const struct kv_redis_call *call)
+{
+    return call->flush && call->flush->next_limit > 0;
+}
+
+void kv_redis_begin_piece(const struct kv_redis_call *call)
+{
+    call->request->delete_->limit = call->flush->next_limit;
+    call->request->session = NULL;
+    call->flush->next_limit = 0;
+    call->flush->n_pieces++;
+}
+
 /* flushall: every database. */
 void kv_redis_translate_flush(struct kv_redis_call *call)
 {
@@ -284,9 +340,12 @@ void kv_redis_translate_flush(struct kv_redis_call *call)
     }
     command = kv_redis_ask(call, KV__REQUEST__COMMAND_DELETE, &kv__delete__descriptor);
     spans = command ? kv_redis_alloc(call, SPANS_MAX * sizeof *spans) : NULL;
-    if (!spans) {
+    call->flush = spans ? kv_redis_alloc(call, sizeof *call->flush) : NULL;
+    if (!call->flush) {
         return;
     }
+    *call->flush = (struct kv_redis_flush){0};
+    call->is_lesson = true;
     command->ranges = spans;
     command->n_ranges = find_spans(call, kv_slice_of(NULL, 0), spans);
     if (is_all && command->n_ranges > 0) {

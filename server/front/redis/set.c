@@ -245,47 +245,6 @@ void kv_redis_render_spop(const struct kv_redis_call *call,
     }
 }
 
-void kv_redis_translate_srandmember(struct kv_redis_call *call)
-{
-    int64_t count = 1;
-    Kv__SetRandom *random;
-
-    if (call->n_words > 3) {
-        kv_redis_syntax_error(call);
-        return;
-    }
-    if (call->n_words > 2 && !kv_redis_integer(call, 2, &count)) {
-        return;
-    }
-    if (count < 0) {
-        kv_redis_write_error(call->out, "ERR kvd gives no member twice: the count is negative");
-        return;
-    }
-    if (count == 0) {
-        kv_redis_translate_scard(call);
-        return;
-    }
-    random = kv_redis_ask(call, KV__REQUEST__COMMAND_SET_RANDOM, &kv__set_random__descriptor);
-    if (random) {
-        random->key = kv_redis_key(call, 1);
-        random->count = (uint64_t)count;
-    }
-}
-
-void kv_redis_render_srandmember(const struct kv_redis_call *call,
-                                 const Kv__Reply *reply,
-                                 struct kv_redis_out *out)
-{
-    if (call->n_words == 2) {
-        kv_redis_render_element(call, reply, out);
-    } else if (reply->result_case == KV__REPLY__RESULT_SET_RANDOM) {
-        kv_redis_write_array(out, reply->set_random->n_elements);
-        write_members(reply->set_random, out);
-    } else {
-        kv_redis_write_array(out, 0);
-    }
-}
-
 /* ---------------------------------------------------------------- several sets */
 
 static Kv__SetCombine *ask_combine(struct kv_redis_call *call, uint32_t first, size_t n)
@@ -317,7 +276,7 @@ void kv_redis_translate_scombinestore(struct kv_redis_call *call)
     Kv__SetCombine *combine = ask_combine(call, 2, call->n_words - 2);
 
     if (combine) {
-        combine->store = kv_redis_key(call, 1);
+        combine->store = kv_redis_store_key(call);
     }
 }
 

@@ -1,6 +1,8 @@
 /* Strings. A counter is one, too: its digits. */
 #include "server/front/redis/elements.h"
 
+#include "common/decimal.h"
+
 /* ---------------------------------------------------------------- get and its kin */
 
 void kv_redis_translate_get(struct kv_redis_call *call)
@@ -99,9 +101,26 @@ enum { SET_GET = 1 }; /* call->options: the old value is the answer */
 /* Redis adds the time since 1970, and refuses what is beyond 64 bits then. */
 #define PRESENT_MS (1LL << 41)
 
-/* Reads the time of a key that ends, in seconds or milliseconds. False: answered. */
-static bool read_ttl(struct kv_redis_call *call, uint32_t word, bool in_seconds, uint64_t *ret_ms)
+/* How a command gives the expiry of a key. */
+enum time_form { NO_TIME, EX, PX, EXAT, PXAT };
+
+static enum time_form form_of(const struct kv_redis_call *call, uint32_t word)
 {
+    static const char *const names[] = {[EX] = "ex", [PX] = "px", [EXAT] = "exat", [PXAT] = "pxat"};
+
+    for (enum time_form form = EX; form <= PXAT; form++) {
+        if (kv_redis_is(call, word, names[form])) {
+            return form;
+        }
+    }
+    return NO_TIME;
+}
+
+/* False: answered. */
+static bool
+read_ttl(struct kv_redis_call *call, uint32_t word, enum time_form form, uint64_t *ret_ms)
+{
+    const bool in_seconds = form == EX || form == EXAT;
     int64_t ttl;
 
     if (!kv_redis_integer(call, word, &ttl)) {
@@ -158,7 +177,7 @@ static Kv__Put *ask_put_or_get(struct kv_redis_call *call, bool if_present)
 struct set_options {
     Kv__Put__ConditionCase condition;
     uint32_t ttl; /* the word with the number; 0: none */
-    bool in_seconds;
+    enum time_form form;
     bool keep;
     bool get;
 };
@@ -177,9 +196,8 @@ static bool read_set_options(const struct kv_redis_call *call, struct set_option
             options->get = true;
         } else if (kv_redis_is(call, i, "keepttl") && !options->ttl) {
             options->keep = true;
-        } else if ((kv_redis_is(call, i, "ex") || kv_redis_is(call, i, "px")) && !has_life &&
-                   i + 1 < call->n_words) {
-            options->in_seconds = kv_redis_is(call, i, "ex");
+        } else if (form_of(call, i) != NO_TIME && !has_life && i + 1 < call->n_words) {
+            options->form = form_of(call, i);
             options->ttl = ++i;
         } else {
             return false;
@@ -198,7 +216,7 @@ void kv_redis_translate_set(struct kv_redis_call *call)
         kv_redis_syntax_error(call);
         return;
     }
-    if (options.ttl && !read_ttl(call, options.ttl, options.in_seconds, &ttl_ms)) {
+    if (options.ttl && !read_ttl(call, options.ttl, options.form, &ttl_ms)) {
         return;
     }
     if (options.get && options.condition != KV__PUT__CONDITION__NOT_SET) {
@@ -215,7 +233,10 @@ void kv_redis_translate_set(struct kv_redis_call *call)
     }
     put->return_previous = put->only_string = options.get;
     call->options = options.get ? SET_GET : 0;
-    if (options.ttl) {
+    if (options.form >= EXAT) {
+        put->expiry_case = KV__PUT__EXPIRY_UNTIL_MS;
+        put->until_ms = ttl_ms;
+    } else if (options.ttl) {
         put->expiry_case = KV__PUT__EXPIRY_TTL_MS;
         put->ttl_ms = ttl_ms;
     } else if (options.keep) {
@@ -258,7 +279,7 @@ void kv_redis_translate_setex(struct kv_redis_call *call)
     uint64_t ttl_ms;
     Kv__Put *put;
 
-    if (!read_ttl(call, 2, call->command->name[0] == 's', &ttl_ms)) {
+    if (!read_ttl(call, 2, call->command->name[0] == 's' ? EX : PX, &ttl_ms)) {
         return;
     }
     put = ask_put(call, 3);
@@ -358,6 +379,28 @@ void kv_redis_render_counter(const struct kv_redis_call *call,
     kv_redis_write_integer(out, reply->counter_add->value);
 }
 
+/* incrbyfloat, hincrbyfloat */
+void kv_redis_translate_incrbyfloat(struct kv_redis_call *call)
+{
+    const uint32_t delta = call->n_words - 1;
+    Kv__DecimalAdd *add;
+
+    if (!kv_decimal_is_valid(call->words[delta])) {
+        kv_redis_write_error(call->out, "ERR value is not a valid float");
+        return;
+    }
+    add = kv_redis_ask(call, KV__REQUEST__COMMAND_DECIMAL_ADD, &kv__decimal_add__descriptor);
+    if (!add) {
+        return;
+    }
+    add->key = kv_redis_key(call, 1);
+    add->delta = kv_redis_bytes(call, delta);
+    if (call->command->name[0] == 'h') {
+        add->part_case = KV__DECIMAL_ADD__PART_FIELD;
+        add->field = kv_redis_bytes(call, 2);
+    }
+}
+
 /* ---------------------------------------------------------------- many keys */
 
 void kv_redis_translate_mget(struct kv_redis_call *call)
@@ -415,11 +458,11 @@ void kv_redis_translate_mset(struct kv_redis_call *call)
 
 /* ---------------------------------------------------------------- getex */
 
-/* getex key [EX s | PX ms | PERSIST] */
+/* getex key [EX s | PX ms | EXAT s | PXAT ms | PERSIST] */
 void kv_redis_translate_getex(struct kv_redis_call *call)
 {
     const bool persists = call->n_words == 3 && kv_redis_is(call, 2, "persist");
-    const bool in_seconds = call->n_words == 4 && kv_redis_is(call, 2, "ex");
+    const enum time_form form = call->n_words == 4 ? form_of(call, 2) : NO_TIME;
     uint64_t ttl_ms = 0;
     Kv__Expire *expire;
 
@@ -427,21 +470,25 @@ void kv_redis_translate_getex(struct kv_redis_call *call)
         kv_redis_translate_get(call);
         return;
     }
-    if (!persists && !in_seconds && (call->n_words != 4 || !kv_redis_is(call, 2, "px"))) {
+    if (!persists && form == NO_TIME) {
         kv_redis_syntax_error(call);
         return;
     }
-    if (!persists && !read_ttl(call, 3, in_seconds, &ttl_ms)) {
+    if (!persists && !read_ttl(call, 3, form, &ttl_ms)) {
         return;
     }
     expire = kv_redis_ask(call, KV__REQUEST__COMMAND_EXPIRE, &kv__expire__descriptor);
     if (expire) {
         expire->key = kv_redis_key(call, 1);
         expire->return_value = true;
-        expire->expiry_case = persists ? KV__EXPIRE__EXPIRY_PERSIST : KV__EXPIRE__EXPIRY_TTL_MS;
         if (persists) {
+            expire->expiry_case = KV__EXPIRE__EXPIRY_PERSIST;
             expire->persist = true;
+        } else if (form >= EXAT) {
+            expire->expiry_case = KV__EXPIRE__EXPIRY_UNTIL_MS;
+            expire->until_ms = ttl_ms;
         } else {
+            expire->expiry_case = KV__EXPIRE__EXPIRY_TTL_MS;
             expire->ttl_ms = ttl_ms;
         }
     }

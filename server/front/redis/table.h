@@ -44,6 +44,7 @@
     X("append", 3, "string", "write denyoom fast", ONE, append, length, ERROR)                    \
     X("asking", 1, "cluster", "fast", NONE, ok, none, ERROR)                                      \
     X("auth", -2, "connection", KV_REDIS_ALWAYS, NONE, auth, none, ERROR)                         \
+    X("bgsave", -1, "server", "admin noscript no_async_loading", NONE, bgsave, none, ERROR)       \
     X("blmove", 6, "list", "write denyoom noscript blocking", TWO, lmove, blmove, RENDER)         \
     X("blmpop", -5, "list", KV_REDIS_WAIT_MANY, COUNTED_SECOND, mpop, mpop, NIL_ARRAY)            \
     X("blpop", -3, "list", "write noscript blocking", BEFORE_LAST, bpop, bpop, NIL_ARRAY)         \
@@ -57,11 +58,15 @@
     X("client|getredir", 2, "connection", KV_REDIS_SMALL, NONE, client_getredir, none, ERROR)     \
     X("client|id", 2, "connection", KV_REDIS_SMALL, NONE, client_id, none, ERROR)                 \
     X("client|info", 2, "connection", KV_REDIS_SMALL, NONE, client_info, none, ERROR)             \
+    X("client|kill", -3, "connection", KV_REDIS_ADMIN, NONE, client_kill, none, ERROR)            \
     X("client|list", -2, "connection", KV_REDIS_ADMIN, NONE, client_list, none, ERROR)            \
     X("client|no-evict", 3, "connection", KV_REDIS_ADMIN, NONE, client_switch, none, ERROR)       \
     X("client|no-touch", 3, "connection", KV_REDIS_SMALL, NONE, client_switch, none, ERROR)       \
+    X("client|pause", -3, "connection", KV_REDIS_ADMIN, NONE, missing, none, ERROR)               \
+    X("client|reply", 3, "connection", KV_REDIS_SMALL, NONE, missing, none, ERROR)                \
     X("client|setinfo", 4, "connection", KV_REDIS_SMALL, NONE, client_setinfo, none, ERROR)       \
     X("client|setname", 3, "connection", KV_REDIS_SMALL, NONE, client_setname, none, ERROR)       \
+    X("client|unblock", -3, "connection", KV_REDIS_ADMIN, NONE, missing, none, ERROR)             \
     X("cluster", -2, "cluster", "", NONE, container, none, ERROR)                                 \
     X("cluster|info", 2, "cluster", "stale", NONE, cluster_info, none, ERROR)                     \
     X("cluster|keyslot", 3, "cluster", "stale", NONE, cluster_keyslot, none, ERROR)               \
@@ -80,7 +85,9 @@
     X("config|resetstat", 2, "server", KV_REDIS_ADMIN, NONE, ok, none, ERROR)                     \
     X("config|rewrite", 2, "server", KV_REDIS_ADMIN, NONE, ok, none, ERROR)                       \
     X("config|set", -4, "server", KV_REDIS_ADMIN, NONE, config_set, ok, ERROR)                    \
+    X("copy", -3, "generic", "write denyoom", TWO, copy, done, ZERO)                              \
     X("dbsize", 1, "server", "readonly fast", NONE, dbsize, dbsize, ERROR)                        \
+    X("debug", -2, "server", KV_REDIS_ADMIN, NONE, missing, none, ERROR)                          \
     X("decr", 2, "string", "write denyoom fast", ONE, incr, counter, ERROR)                       \
     X("decrby", 3, "string", "write denyoom fast", ONE, incrby, counter, ERROR)                   \
     X("del", -2, "generic", "write", ALL, del, del, ERROR)                                        \
@@ -90,6 +97,7 @@
     X("exists", -2, "generic", "readonly fast", ALL, exists, exists, ERROR)                       \
     X("expire", -3, "generic", "write fast", ONE, expire, expire, ZERO)                           \
     X("expireat", -3, "generic", "write fast", ONE, expire, expire, ZERO)                         \
+    X("expiretime", 2, "generic", "readonly fast", ONE, ttl, ttl, MINUS_TWO)                      \
     X("flushall", -1, "server", "write", NONE, flush, ok, ERROR)                                  \
     X("flushdb", -1, "server", "write", NONE, flush, ok, ERROR)                                   \
     X("get", 2, "string", "readonly fast", ONE, get, value, NIL)                                  \
@@ -100,22 +108,32 @@
     X("hdel", -3, "hash", "write fast", ONE, hdel, count, ERROR)                                  \
     X("hello", -1, "connection", KV_REDIS_ALWAYS, NONE, hello, none, ERROR)                       \
     X("hexists", 3, "hash", "readonly fast", ONE, hexists, present, ERROR)                        \
+    X("hexpire", -6, "hash", "write denyoom fast", ONE, hexpire, numbers, ERROR)                  \
+    X("hexpireat", -6, "hash", "write denyoom fast", ONE, hexpire, numbers, ERROR)                \
+    X("hexpiretime", -5, "hash", "readonly fast", ONE, httl, numbers, ERROR)                      \
     X("hget", 3, "hash", "readonly fast", ONE, hget, hget, ERROR)                                 \
     X("hgetall", 2, "hash", "readonly", ONE, hgetall, hgetall, ERROR)                             \
     X("hincrby", 4, "hash", "write denyoom fast", ONE, hincrby, counter, ERROR)                   \
-    X("hincrbyfloat", 4, "hash", "write denyoom fast", ONE, missing, none, ERROR)                 \
+    X("hincrbyfloat", 4, "hash", "write denyoom fast", ONE, incrbyfloat, element, ERROR)          \
     X("hkeys", 2, "hash", "readonly", ONE, hkeys, hkeys, ERROR)                                   \
     X("hlen", 2, "hash", "readonly fast", ONE, hlen, count, ERROR)                                \
     X("hmget", -3, "hash", "readonly fast", ONE, hget, hmget, ERROR)                              \
     X("hmset", -4, "hash", "write denyoom fast", ONE, hset, ok, ERROR)                            \
-    X("hrandfield", -2, "hash", "readonly", ONE, missing, none, ERROR)                            \
+    X("hpersist", -5, "hash", "write fast", ONE, hpersist, numbers, ERROR)                        \
+    X("hpexpire", -6, "hash", "write denyoom fast", ONE, hexpire, numbers, ERROR)                 \
+    X("hpexpireat", -6, "hash", "write denyoom fast", ONE, hexpire, numbers, ERROR)               \
+    X("hpexpiretime", -5, "hash", "readonly fast", ONE, httl, numbers, ERROR)                     \
+    X("hpttl", -5, "hash", "readonly fast", ONE, httl, numbers, ERROR)                            \
+    X("hrandfield", -2, "hash", "readonly", ONE, hrandfield, hrandfield, ERROR)                   \
     X("hscan", -3, "hash", "readonly", ONE, hscan, hscan, ERROR)                                  \
     X("hset", -4, "hash", "write denyoom fast", ONE, hset, count, ERROR)                          \
     X("hsetnx", 4, "hash", "write denyoom fast", ONE, hsetnx, one, ZERO)                          \
     X("hstrlen", 3, "hash", "readonly fast", ONE, hget, hstrlen, ERROR)                           \
+    X("httl", -5, "hash", "readonly fast", ONE, httl, numbers, ERROR)                             \
     X("hvals", 2, "hash", "readonly", ONE, hgetall, hvals, ERROR)                                 \
     X("incr", 2, "string", "write denyoom fast", ONE, incr, counter, ERROR)                       \
     X("incrby", 3, "string", "write denyoom fast", ONE, incrby, counter, ERROR)                   \
+    X("incrbyfloat", 3, "string", "write denyoom fast", ONE, incrbyfloat, element, ERROR)         \
     X("info", -1, "server", "loading stale", NONE, info, none, ERROR)                             \
     X("keys", 2, "generic", "readonly", NONE, keys, keys, ERROR)                                  \
     X("lastsave", 1, "server", "loading stale fast", NONE, lastsave, none, ERROR)                 \
@@ -124,6 +142,7 @@
     X("latency|history", 3, "server", KV_REDIS_ADMIN, NONE, empty, none, ERROR)                   \
     X("latency|latest", 2, "server", KV_REDIS_ADMIN, NONE, empty, none, ERROR)                    \
     X("latency|reset", -2, "server", KV_REDIS_ADMIN, NONE, latency_reset, none, ERROR)            \
+    X("lcs", -3, "string", "readonly", TWO, missing, none, ERROR)                                 \
     X("lindex", 3, "list", "readonly", ONE, lindex, element, ERROR)                               \
     X("linsert", 5, "list", "write denyoom", ONE, linsert, linsert, RENDER)                       \
     X("llen", 2, "list", "readonly fast", ONE, llen, count, ERROR)                                \
@@ -137,6 +156,10 @@
     X("lrem", 4, "list", "write", ONE, lrem, count, ERROR)                                        \
     X("lset", 4, "list", "write denyoom", ONE, lset, lset, NO_SUCH_INDEX)                         \
     X("ltrim", 4, "list", "write", ONE, ltrim, ok, ERROR)                                         \
+    X("memory", -2, "server", "", NONE, container, none, ERROR)                                   \
+    X("memory|doctor", 2, "server", "", NONE, memory_doctor, none, ERROR)                         \
+    X("memory|stats", 2, "server", "", NONE, memory_stats, none, ERROR)                           \
+    X("memory|usage", -3, "server", "readonly", ONE, memory_usage, count, NIL)                    \
     X("mget", -2, "string", "readonly fast", ALL, mget, mget, ERROR)                              \
     X("module", -2, "server", "", NONE, container, none, ERROR)                                   \
     X("module|list", 2, "server", "admin noscript", NONE, empty, none, ERROR)                     \
@@ -152,6 +175,7 @@
     X("persist", 2, "generic", "write fast", ONE, persist, done, ZERO)                            \
     X("pexpire", -3, "generic", "write fast", ONE, expire, expire, ZERO)                          \
     X("pexpireat", -3, "generic", "write fast", ONE, expire, expire, ZERO)                        \
+    X("pexpiretime", 2, "generic", "readonly fast", ONE, ttl, ttl, MINUS_TWO)                     \
     X("ping", -1, "connection", "fast", NONE, ping, none, ERROR)                                  \
     X("psetex", 4, "string", "write denyoom", ONE, setex, ok, ERROR)                              \
     X("psubscribe", -2, "pubsub", KV_REDIS_TOPICS, NONE, subscribe, none, ERROR)                  \
@@ -159,6 +183,7 @@
     X("publish", 3, "pubsub", "pubsub loading stale fast", NONE, publish, publish, ERROR)         \
     X("punsubscribe", -1, "pubsub", KV_REDIS_TOPICS, NONE, subscribe, none, ERROR)                \
     X("quit", -1, "connection", KV_REDIS_ALWAYS, NONE, quit, none, ERROR)                         \
+    X("randomkey", 1, "generic", "readonly", NONE, randomkey, randomkey, ERROR)                   \
     X("readonly", 1, "cluster", "loading stale fast", NONE, readonly, none, ERROR)                \
     X("readwrite", 1, "cluster", "loading stale fast", NONE, readwrite, none, ERROR)              \
     X("rename", 3, "generic", "write", TWO, rename, ok, NO_SUCH_KEY)                              \
@@ -171,6 +196,7 @@
     X("rpush", -3, "list", "write denyoom fast", ONE, push, count, ERROR)                         \
     X("rpushx", -3, "list", "write denyoom fast", ONE, push, count, ERROR)                        \
     X("sadd", -3, "set", "write denyoom fast", ONE, sadd, count, ERROR)                           \
+    X("save", 1, "server", "admin noscript no_async_loading no_multi", NONE, ok, none, ERROR)     \
     X("scan", -2, "generic", "readonly", NONE, scan, scan, ERROR)                                 \
     X("scard", 2, "set", "readonly fast", ONE, scard, count, ERROR)                               \
     X("sdiff", -2, "set", "readonly", ALL, scombine, smembers, ERROR)                             \
@@ -212,6 +238,7 @@
     X("substr", 4, "string", "readonly", ONE, getrange, getrange, ERROR)                          \
     X("sunion", -2, "set", "readonly", ALL, scombine, smembers, ERROR)                            \
     X("sunionstore", -3, "set", "write denyoom", ALL, scombinestore, scombinestore, ERROR)        \
+    X("swapdb", 3, "server", "write fast", NONE, missing, none, ERROR)                            \
     X("time", 1, "server", "loading stale fast", NONE, time, none, ERROR)                         \
     X("touch", -2, "generic", "readonly fast", ALL, exists, exists, ERROR)                        \
     X("ttl", 2, "generic", "readonly fast", ONE, ttl, ttl, MINUS_TWO)                             \
@@ -235,11 +262,11 @@
     X("zmscore", -3, "sorted-set", "readonly fast", ONE, zscore, zmscore, ERROR)                  \
     X("zpopmax", -2, "sorted-set", "write fast", ONE, zpop, zpop, ERROR)                          \
     X("zpopmin", -2, "sorted-set", "write fast", ONE, zpop, zpop, ERROR)                          \
-    X("zrandmember", -2, "sorted-set", "readonly", ONE, missing, none, ERROR)                     \
+    X("zrandmember", -2, "sorted-set", "readonly", ONE, zrandmember, zrandmember, ERROR)          \
     X("zrange", -4, "sorted-set", "readonly", ONE, zrange, zrange, ERROR)                         \
     X("zrangebylex", -4, "sorted-set", "readonly", ONE, zrange, zrange, ERROR)                    \
     X("zrangebyscore", -4, "sorted-set", "readonly", ONE, zrange, zrange, ERROR)                  \
-    X("zrangestore", -5, "sorted-set", "write denyoom", TWO, missing, none, ERROR)                \
+    X("zrangestore", -5, "sorted-set", "write denyoom", TWO, zrange, zrangestore, ERROR)          \
     X("zrank", -3, "sorted-set", "readonly fast", ONE, zrank, zrank, RENDER)                      \
     X("zrem", -3, "sorted-set", "write fast", ONE, zrem, count, ERROR)                            \
     X("zremrangebylex", 4, "sorted-set", "write", ONE, zremrange, count, ERROR)                   \

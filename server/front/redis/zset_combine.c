@@ -151,12 +151,13 @@ void kv_redis_translate_zcombine(struct kv_redis_call *call)
                            : kind == 'i' ? KV__COMBINATION__COMBINE_INTERSECTION
                                          : KV__COMBINATION__COMBINE_DIFFERENCE;
     combine->aggregate = options->aggregate;
+    combine->with_sets = true;
     combine->weights = weights;
     combine->n_weights = weights ? options->n_keys : 0;
     combine->keys = kv_redis_keys(call, options->first, 1, &combine->n_keys);
     combine->n_keys = options->n_keys;
     if (has_store(call)) {
-        combine->store = kv_redis_key(call, 1);
+        combine->store = kv_redis_store_key(call);
     }
 }
 

@@ -183,16 +183,21 @@ struct range_options {
     int64_t limit; /* below 0: none */
 };
 
-/* Only zrange says the order by words. False: answered. */
+static bool has_store(const struct kv_redis_call *call)
+{
+    return call->command->keys == KV_REDIS_KEYS_TWO;
+}
+
+/* Only zrange and zrangestore say the order by words. False: answered. */
 static bool
 read_range_options(struct kv_redis_call *call, uint32_t first, struct range_options *options)
 {
-    const bool is_general = strcmp(call->command->name, "zrange") == 0;
+    const bool is_general = has_store(call) || strcmp(call->command->name, "zrange") == 0;
 
     for (uint32_t i = first; i < call->n_words; i++) {
         const bool has_order = options->order != RANKS;
 
-        if (kv_redis_is(call, i, "withscores")) {
+        if (!has_store(call) && kv_redis_is(call, i, "withscores")) {
             options->with_scores = true;
         } else if (kv_redis_is(call, i, "limit") && i + 2 < call->n_words) {
             if (!kv_redis_integer(call, i + 1, &options->offset) ||
@@ -225,11 +230,12 @@ read_range_options(struct kv_redis_call *call, uint32_t first, struct range_opti
     return true;
 }
 
-/* zrange, zrangebyscore, zrangebylex, and each with "rev" */
+/* zrange, zrangebyscore, zrangebylex, and each with "rev"; zrangestore */
 void kv_redis_translate_zrange(struct kv_redis_call *call)
 {
     struct range_options *options = kv_redis_alloc(call, sizeof *options);
-    uint32_t min = 2, max = 3;
+    const uint32_t key = has_store(call) ? 2 : 1;
+    uint32_t min = key + 1, max = key + 2;
     Kv__ZSetSpan *span;
     Kv__ZSetRange *range;
 
@@ -241,13 +247,13 @@ void kv_redis_translate_zrange(struct kv_redis_call *call)
         .is_descending = strstr(call->command->name, "rev") != NULL,
         .limit = -1,
     };
-    if (!read_range_options(call, 4, options)) {
+    if (!read_range_options(call, key + 3, options)) {
         return;
     }
     if (options->is_descending && options->order != RANKS) {
         /* The greatest comes first. */
-        min = 3;
-        max = 2;
+        min = key + 2;
+        max = key + 1;
     }
     span = read_span(call, options->order, min, max);
     range = span ? kv_redis_ask(call, KV__REQUEST__COMMAND_ZSET_RANGE, &kv__zset_range__descriptor)
@@ -262,11 +268,22 @@ void kv_redis_translate_zrange(struct kv_redis_call *call)
         options->offset = 0;
     }
     call->memo = options;
-    range->key = kv_redis_key(call, 1);
+    range->key = kv_redis_key(call, key);
     range->span = span;
     range->descending = options->is_descending;
     range->offset = (uint64_t)options->offset;
     range->limit = options->limit > 0 ? (uint64_t)options->limit : 0;
+    if (has_store(call)) {
+        range->store = kv_redis_store_key(call);
+    }
+}
+
+void kv_redis_render_zrangestore(const struct kv_redis_call *call,
+                                 const Kv__Reply *reply,
+                                 struct kv_redis_out *out)
+{
+    (void)call;
+    kv_redis_write_integer(out, (int64_t)reply->zset_range->stored);
 }
 
 void kv_redis_render_zrange(const struct kv_redis_call *call,

@@ -141,6 +141,19 @@ void kv_bounds_of(const Kv__KeyRange *range, struct kv_bounds *ret_bounds)
     ret_bounds->end = kv_slice_of(ret_bounds->end_memory, range->start.len + 1);
 }
 
+uint64_t
+kv_count_keys(const struct kv_machine *machine, const Kv__KeyRange *range, uint64_t *ret_first)
+{
+    const struct kv_tree *tree = &machine->store.tree;
+    struct kv_bounds bounds;
+    uint64_t end;
+
+    kv_bounds_of(range, &bounds);
+    end = bounds.has_end ? kv_tree_rank(tree, bounds.end) : kv_tree_count(tree);
+    *ret_first = kv_tree_rank(tree, bounds.start);
+    return end > *ret_first ? end - *ret_first : 0;
+}
+
 void kv_machine_reserve_kvs(struct kv_machine *machine, size_t n)
 {
     size_t capacity = machine->kvs_capacity ? machine->kvs_capacity : 16;

@@ -29,6 +29,7 @@ struct kv_answer {
         Kv__HashGetResult hash_get;
         Kv__HashFieldsResult hash_fields;
         Kv__PresentResult present;
+        Kv__NumbersResult numbers;
         Kv__ElementsResult elements;
         Kv__ZSetAddResult zset_add;
         Kv__ZSetScoreResult zset_score;
@@ -48,13 +49,15 @@ struct kv_answer {
         Kv__TopicListResult topic_list;
     } result;
     Kv__KeyValue kv;
-    Kv__ConfigEntry entries[KV_SETTINGS_MAX];
-    Kv__ConfigEntry *entry_pointers[KV_SETTINGS_MAX];
 };
 
 static inline struct kv_slice kv_slice_of_proto(ProtobufCBinaryData data)
 {
     return (struct kv_slice){data.data, data.len};
+}
+static inline ProtobufCBinaryData kv_proto_of_slice(struct kv_slice slice)
+{
+    return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
 }
 /* Counts what the command touches, and what it passed over: KV_TOO_LARGE beyond the work limit. */
 static inline int KV_MUST_CHECK kv_machine_work(struct kv_machine *machine,
@@ -114,6 +117,9 @@ struct kv_bounds {
     uint8_t end_memory[KV_KEY_BYTES_MAX + 2]; /* a successor of the longest start */
 };
 void kv_bounds_of(const Kv__KeyRange *range, struct kv_bounds *ret_bounds);
+/* Counts the live keys of a range. *ret_first: the rank of its first key. */
+uint64_t
+kv_count_keys(const struct kv_machine *machine, const Kv__KeyRange *range, uint64_t *ret_first);
 
 /* Scratch arrays with room for n. */
 void kv_machine_reserve_kvs(struct kv_machine *machine, size_t n);

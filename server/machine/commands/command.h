@@ -43,6 +43,16 @@ KV_COMMAND_MAP(KV_DECLARE_COMMAND)
         return 0;                                                      \
     }
 
+/* Defines kv_validate_NAME of a command of which only the key can be wrong. */
+#define KV_VALIDATE_KEY(name)                                          \
+    int kv_validate_##name(const Kv__Request *request,                 \
+                           const struct kv_machine_settings *settings, \
+                           struct kv_error *ret_error)                 \
+    {                                                                  \
+        (void)settings;                                                \
+        return kv_check_key(request->name->key, ret_error);            \
+    }
+
 /* --- check.c: what can be told of a request without the state --- */
 int kv_check_key(ProtobufCBinaryData key, struct kv_error *ret_error) KV_MUST_CHECK;
 int kv_check_value(ProtobufCBinaryData value,
@@ -95,6 +105,12 @@ int kv_check_ttl(const struct kv_machine *machine,
                  struct kv_answer *answer) KV_MUST_CHECK;
 /* When something of this ttl ends; of 0: 0, never. */
 int64_t kv_ttl_end_ms(const struct kv_machine *machine, uint64_t ttl_ms);
+/* Converts a Unix time to the cluster time of an expiry, or to KV_END_PASSED. As kv_check_ttl(). */
+enum { KV_END_PASSED = -1 };
+int kv_until_end_ms(const struct kv_machine *machine,
+                    uint64_t until_ms,
+                    struct kv_answer *answer,
+                    int64_t *ret_end_ms) KV_MUST_CHECK;
 /* Until then; 1 at least. */
 int64_t kv_remaining_ms(const struct kv_machine *machine, int64_t end_ms);
 
@@ -105,8 +121,45 @@ int kv_lease_find_live(const struct kv_machine *machine,
                        struct kv_machine_lease **ret_lease,
                        struct kv_error *ret_error) KV_MUST_CHECK;
 
-/* --- set.c --- */
+/* --- string.c --- */
+void kv_put_string(struct kv_machine *machine,
+                   struct kv_slice key,
+                   struct kv_slice value,
+                   const struct kv_life *life);
+
+/* --- hash.c --- */
 struct kv_collection;
+/* As kv_collection_open(). */
+int kv_open_hash(struct kv_machine *machine,
+                 ProtobufCBinaryData key,
+                 int64_t revision,
+                 struct kv_answer *answer,
+                 struct kv_collection *ret_hash) KV_MUST_CHECK;
+
+/* --- random.c --- */
+/* Positions in a collection, chosen by chance. */
+struct kv_choice {
+    uint64_t n;   /* wanted, 0: one; afterwards: chosen */
+    bool repeats; /* a position may come twice; otherwise they ascend */
+    const uint64_t *positions;
+};
+/* Chooses among `length` positions; within a write all nodes choose alike. KV_TOO_LARGE. */
+int kv_choose(struct kv_machine *machine,
+              uint64_t length,
+              struct kv_choice *choice,
+              struct kv_answer *answer) KV_MUST_CHECK;
+
+/* --- zset_combine.c --- */
+struct kv_machine_zset_member;
+/* Replaces the key by a sorted set of these members, and answers with their number. KV_TOO_LARGE.
+ */
+int kv_store_zset(struct kv_machine *machine,
+                  ProtobufCBinaryData key,
+                  const struct kv_machine_zset_member *members,
+                  size_t n,
+                  struct kv_answer *answer) KV_MUST_CHECK;
+
+/* --- set.c --- */
 /* Answers with the names in a hash or set behind `after`, at most `limit`; 0: what one reply holds.
  */
 int kv_collect_names(struct kv_machine *machine,

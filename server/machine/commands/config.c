@@ -1,10 +1,10 @@
 /* Commands on the settings. */
 #include "server/machine/commands/command.h"
 
-static void fill_entry(const struct kv_machine *machine,
-                       const struct kv_setting *setting,
-                       Kv__ConfigEntry *entry)
+static Kv__ConfigEntry *make_entry(struct kv_machine *machine, const struct kv_setting *setting)
 {
+    Kv__ConfigEntry *entry = kv_reply_alloc(machine, sizeof *entry);
+
     kv__config_entry__init(entry);
     entry->name = (char *)(uintptr_t)setting->name;
     entry->value = kv_settings_get(&machine->settings, setting);
@@ -13,6 +13,7 @@ static void fill_entry(const struct kv_machine *machine,
     entry->max = setting->max;
     entry->unit = (char *)(uintptr_t)setting->unit;
     entry->help = (char *)(uintptr_t)setting->help;
+    return entry;
 }
 
 int kv_validate_config_get(const Kv__Request *request,
@@ -36,17 +37,17 @@ int kv_run_config_list(struct kv_machine *machine,
                        const Kv__Request *request,
                        struct kv_answer *answer)
 {
+    Kv__ConfigEntry **entries = kv_reply_alloc(machine, KV_SETTINGS_MAX * sizeof *entries);
     const struct kv_setting *setting;
     size_t n = 0;
 
     (void)request;
     for (; (setting = kv_settings_at(n, machine->settings.version)); n++) {
-        fill_entry(machine, setting, &answer->entries[n]);
-        answer->entry_pointers[n] = &answer->entries[n];
+        entries[n] = make_entry(machine, setting);
     }
     kv__config_list_result__init(&answer->result.config_list);
     answer->result.config_list.n_entries = n;
-    answer->result.config_list.entries = answer->entry_pointers;
+    answer->result.config_list.entries = entries;
     KV_ANSWER(answer, CONFIG_LIST, config_list, config_list);
     return 0;
 }
@@ -56,9 +57,9 @@ int kv_run_config_get(struct kv_machine *machine,
                       const Kv__Request *request,
                       struct kv_answer *answer)
 {
-    fill_entry(machine, kv_settings_find(request->config_get->name), &answer->entries[0]);
     kv__config_get_result__init(&answer->result.config_get);
-    answer->result.config_get.entry = &answer->entries[0];
+    answer->result.config_get.entry =
+        make_entry(machine, kv_settings_find(request->config_get->name));
     KV_ANSWER(answer, CONFIG_GET, config_get, config_get);
     return 0;
 }

@@ -24,24 +24,13 @@ elements_of_all(const struct kv_machine *machine, const ProtobufCBinaryData *key
     return sum;
 }
 
-static uint64_t keys_of(const struct kv_machine *machine, const Kv__KeyRange *range)
-{
-    const struct kv_tree *tree = &machine->store.tree;
-    struct kv_bounds bounds;
-    uint64_t end, start;
-
-    kv_bounds_of(range, &bounds);
-    end = bounds.has_end ? kv_tree_rank(tree, bounds.end) : kv_tree_count(tree);
-    start = kv_tree_rank(tree, bounds.start);
-    return end > start ? end - start : 0;
-}
-
 static uint64_t estimate_delete(const struct kv_machine *machine, const Kv__Delete *command)
 {
     uint64_t sum = command->n_keys;
+    uint64_t first;
 
     for (size_t i = 0; i < command->n_ranges; i++) {
-        sum += keys_of(machine, command->ranges[i]);
+        sum += kv_count_keys(machine, command->ranges[i], &first);
     }
     return sum;
 }
@@ -76,6 +65,11 @@ kv_machine_estimate(const struct kv_machine *machine, const Kv__Request *request
         return request->touch->n_keys;
     case KV__REQUEST__COMMAND_HASH_DELETE:
         return bytes + request->hash_delete->n_fields;
+    case KV__REQUEST__COMMAND_HASH_EXPIRE:
+        return bytes + request->hash_expire->n_fields;
+    case KV__REQUEST__COMMAND_ZSET_RANGE:
+        return request->zset_range->store.len > 0 ? elements_of(machine, request->zset_range->key)
+                                                  : 0;
     case KV__REQUEST__COMMAND_HASH_SET:
         return bytes + request->hash_set->n_fields;
     case KV__REQUEST__COMMAND_LIST_PUSH:

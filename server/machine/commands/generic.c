@@ -1,4 +1,4 @@
-/* Commands on keys of any type: delete, exists, count. */
+/* Commands on keys of any type: delete, exists, count, size. */
 #include "server/machine/commands/command.h"
 
 #include <inttypes.h>
@@ -50,6 +50,7 @@ int kv_validate_count(const Kv__Request *request,
 /* Gathers the live records of a range into machine->records behind the first *n. */
 static int gather_range(struct kv_machine *machine,
                         const Kv__KeyRange *range,
+                        uint64_t limit,
                         size_t *n,
                         struct kv_answer *answer)
 {
@@ -61,7 +62,7 @@ static int gather_range(struct kv_machine *machine,
 
     kv_bounds_of(range, &bounds);
     kv_tree_seek(&machine->store.tree, bounds.start, &cursor);
-    for (; status == 0; kv_tree_next(&cursor)) {
+    for (; status == 0 && (limit == 0 || *n < limit); kv_tree_next(&cursor)) {
         struct kv_record *record;
 
         kv_tree_skip_dead(&cursor, true);
@@ -103,7 +104,7 @@ static int gather_victims(struct kv_machine *machine,
         }
     }
     for (size_t i = 0; i < command->n_ranges && status == 0; i++) {
-        status = gather_range(machine, command->ranges[i], &n, answer);
+        status = gather_range(machine, command->ranges[i], command->limit, &n, answer);
     }
     *ret_n = n;
     return status;
@@ -253,5 +254,24 @@ int kv_run_count(struct kv_machine *machine, const Kv__Request *request, struct 
     answer->result.count.count = count;
     answer->reply.result_case = KV__REPLY__RESULT_COUNT;
     answer->reply.count = &answer->result.count;
+    return 0;
+}
+
+KV_VALIDATE_KEY(key_size)
+
+int kv_run_key_size(struct kv_machine *machine,
+                    const Kv__Request *request,
+                    struct kv_answer *answer)
+{
+    const struct kv_record *record =
+        kv_store_get(&machine->store, kv_slice_of_proto(request->key_size->key));
+
+    if (!record) {
+        return kv_error_set(&answer->refusal.error, KV_NOT_FOUND, "the key does not exist");
+    }
+    kv__count_result__init(&answer->result.count);
+    answer->result.count.count =
+        kv_record_cost(record) + (record->is_large ? kv_record_large(record).bytes : 0);
+    KV_ANSWER(answer, KEY_SIZE, key_size, count);
     return 0;
 }

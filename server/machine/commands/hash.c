@@ -55,13 +55,7 @@ int kv_validate_hash_get(const Kv__Request *request,
                : kv_check_names(command->fields, command->n_fields, "field", settings, ret_error);
 }
 
-int kv_validate_hash_get_all(const Kv__Request *request,
-                             const struct kv_machine_settings *settings,
-                             struct kv_error *ret_error)
-{
-    (void)settings;
-    return kv_check_key(request->hash_get_all->key, ret_error);
-}
+KV_VALIDATE_KEY(hash_get_all)
 
 int kv_validate_hash_delete(const Kv__Request *request,
                             const struct kv_machine_settings *settings,
@@ -87,13 +81,8 @@ int kv_validate_hash_exists(const Kv__Request *request,
                : kv_check_names(command->fields, command->n_fields, "field", settings, ret_error);
 }
 
-int kv_validate_hash_len(const Kv__Request *request,
-                         const struct kv_machine_settings *settings,
-                         struct kv_error *ret_error)
-{
-    (void)settings;
-    return kv_check_key(request->hash_len->key, ret_error);
-}
+KV_VALIDATE_KEY(hash_len)
+KV_VALIDATE_KEY(hash_random)
 
 int kv_validate_hash_add(const Kv__Request *request,
                          const struct kv_machine_settings *settings,
@@ -125,11 +114,11 @@ int kv_validate_hash_names(const Kv__Request *request,
 
 /* ---------------------------------------------------------------- changes */
 
-static int open_hash(struct kv_machine *machine,
-                     ProtobufCBinaryData key,
-                     int64_t revision,
-                     struct kv_answer *answer,
-                     struct kv_collection *ret_hash)
+int kv_open_hash(struct kv_machine *machine,
+                 ProtobufCBinaryData key,
+                 int64_t revision,
+                 struct kv_answer *answer,
+                 struct kv_collection *ret_hash)
 {
     return kv_collection_open(&machine->store,
                               kv_slice_of_proto(key),
@@ -177,7 +166,7 @@ int kv_run_hash_set(struct kv_machine *machine,
     const Kv__HashSet *command = request->hash_set;
     struct kv_collection hash;
     uint64_t added = 0;
-    int status = open_hash(machine, command->key, 0, answer, &hash);
+    int status = kv_open_hash(machine, command->key, 0, answer, &hash);
 
     if (status == 0) {
         status = kv_machine_work(machine, command->n_fields, answer);
@@ -212,7 +201,7 @@ int kv_run_hash_delete(struct kv_machine *machine,
     const Kv__HashDelete *command = request->hash_delete;
     struct kv_collection hash;
     uint64_t removed = 0;
-    int status = open_hash(machine, command->key, 0, answer, &hash);
+    int status = kv_open_hash(machine, command->key, 0, answer, &hash);
 
     if (status == 0) {
         status = kv_machine_work(machine, command->n_fields, answer);
@@ -239,7 +228,7 @@ int kv_run_hash_add(struct kv_machine *machine,
     struct kv_collection hash;
     char text[KV_INT64_DIGITS_MAX];
     int64_t number = 0;
-    int status = open_hash(machine, command->key, 0, answer, &hash);
+    int status = kv_open_hash(machine, command->key, 0, answer, &hash);
 
     if (status != 0) {
         return status;
@@ -274,7 +263,7 @@ int kv_run_hash_get(struct kv_machine *machine,
     const bool is_empty_if_absent = machine->reading || kv_machine_version(machine) >= 3;
     struct kv_collection hash;
     uint64_t bytes = 0;
-    int status = open_hash(machine, command->key, command->at_revision, answer, &hash);
+    int status = kv_open_hash(machine, command->key, command->at_revision, answer, &hash);
 
     if (status == 0) {
         status = kv_machine_work(machine, command->n_fields, answer);
@@ -315,7 +304,7 @@ int kv_run_hash_exists(struct kv_machine *machine,
     Kv__PresentResult *result = &answer->result.present;
     struct kv_collection hash;
     struct kv_slice value;
-    int status = open_hash(machine, command->key, command->at_revision, answer, &hash);
+    int status = kv_open_hash(machine, command->key, command->at_revision, answer, &hash);
 
     if (status == 0) {
         status = kv_machine_work(machine, command->n_fields, answer);
@@ -341,8 +330,8 @@ int kv_run_hash_len(struct kv_machine *machine,
                     struct kv_answer *answer)
 {
     struct kv_collection hash;
-    int status =
-        open_hash(machine, request->hash_len->key, request->hash_len->at_revision, answer, &hash);
+    int status = kv_open_hash(
+        machine, request->hash_len->key, request->hash_len->at_revision, answer, &hash);
 
     if (status != 0) {
         return status;
@@ -352,9 +341,17 @@ int kv_run_hash_len(struct kv_machine *machine,
     return 0;
 }
 
-static ProtobufCBinaryData bytes_of(struct kv_slice slice)
+static Kv__HashField *make_field(struct kv_machine *machine, const struct kv_element *element)
 {
-    return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
+    Kv__HashField *field = kv_reply_alloc(machine, sizeof *field);
+
+    kv__hash_field__init(field);
+    field->name = kv_proto_of_slice(element->name);
+    field->value = kv_proto_of_slice(element->value);
+    if (element->expires_at_ms != 0) {
+        field->ttl_ms = (uint64_t)kv_remaining_ms(machine, element->expires_at_ms);
+    }
+    return field;
 }
 
 /* Gives fields behind the name `after` as long as they fit; tells whether there are more. */
@@ -375,7 +372,6 @@ static int collect_fields(struct kv_machine *machine,
     kv_map_seek(hash, after, &cursor);
     while (kv_map_next(&cursor, &element)) {
         uint64_t cost = element.name.size + element.value.size + FIELD_OVERHEAD_BYTES;
-        Kv__HashField *field;
 
         if (after.size > 0 && kv_slice_equal(element.name, after)) {
             continue;
@@ -396,16 +392,9 @@ static int collect_fields(struct kv_machine *machine,
         if (status != 0) {
             break;
         }
-        field = kv_reply_alloc(machine, sizeof *field);
-        kv__hash_field__init(field);
-        field->name = bytes_of(element.name);
-        field->value = bytes_of(element.value);
-        field->ttl_ms = element.expires_at_ms == 0
-                            ? 0
-                            : (uint64_t)kv_remaining_ms(machine, element.expires_at_ms);
         result->fields = kv_reply_grow(
             machine, result->fields, result->n_fields, &capacity, sizeof(Kv__HashField *));
-        result->fields[result->n_fields++] = field;
+        result->fields[result->n_fields++] = make_field(machine, &element);
         room -= cost < room ? cost : room;
     }
     return status;
@@ -417,7 +406,7 @@ int kv_run_hash_get_all(struct kv_machine *machine,
 {
     const Kv__HashGetAll *command = request->hash_get_all;
     struct kv_collection hash;
-    int status = open_hash(machine, command->key, command->at_revision, answer, &hash);
+    int status = kv_open_hash(machine, command->key, command->at_revision, answer, &hash);
 
     if (status == 0) {
         status = collect_fields(machine, &hash, kv_slice_of(NULL, 0), UINT64_MAX, answer);
@@ -438,7 +427,7 @@ int kv_run_hash_scan(struct kv_machine *machine,
     const Kv__HashScan *command = request->hash_scan;
     uint64_t limit = command->limit ? command->limit : UINT64_MAX;
     struct kv_collection hash;
-    int status = open_hash(machine, command->key, command->at_revision, answer, &hash);
+    int status = kv_open_hash(machine, command->key, command->at_revision, answer, &hash);
 
     if (limit > machine->settings.work_elements / 2) {
         limit = machine->settings.work_elements / 2;
@@ -458,7 +447,7 @@ int kv_run_hash_names(struct kv_machine *machine,
 {
     const Kv__HashNames *command = request->hash_names;
     struct kv_collection hash;
-    int status = open_hash(machine, command->key, command->at_revision, answer, &hash);
+    int status = kv_open_hash(machine, command->key, command->at_revision, answer, &hash);
 
     if (status == 0) {
         status = kv_collect_names(
@@ -468,4 +457,38 @@ int kv_run_hash_names(struct kv_machine *machine,
         KV_ANSWER(answer, HASH_NAMES, hash_names, elements);
     }
     return status;
+}
+
+int kv_run_hash_random(struct kv_machine *machine,
+                       const Kv__Request *request,
+                       struct kv_answer *answer)
+{
+    const Kv__HashRandom *command = request->hash_random;
+    Kv__HashFieldsResult *result = &answer->result.hash_fields;
+    struct kv_choice choice = {.n = command->count, .repeats = command->repeats};
+    struct kv_collection hash;
+    uint64_t bytes = 0;
+    int status = kv_open_hash(machine, command->key, 0, answer, &hash);
+
+    if (status == 0) {
+        status = kv_choose(machine, kv_collection_count(&hash), &choice, answer);
+    }
+    if (status != 0) {
+        return status;
+    }
+    kv__hash_fields_result__init(result);
+    result->n_fields = choice.n;
+    result->fields = kv_reply_alloc(machine, choice.n * sizeof(Kv__HashField *));
+    for (size_t i = 0; i < choice.n; i++) {
+        struct kv_element element;
+
+        kv_map_nth(&hash, choice.positions[i], &element);
+        result->fields[i] = make_field(machine, &element);
+        bytes += element.name.size + element.value.size + FIELD_OVERHEAD_BYTES;
+    }
+    if (bytes > kv_reply_room(machine)) {
+        return kv_reply_too_large(machine, answer, "ask for fewer fields at once");
+    }
+    KV_ANSWER(answer, HASH_RANDOM, hash_random, hash_fields);
+    return 0;
 }

@@ -5,13 +5,7 @@
 
 #include <string.h>
 
-int kv_validate_type(const Kv__Request *request,
-                     const struct kv_machine_settings *settings,
-                     struct kv_error *ret_error)
-{
-    (void)settings;
-    return kv_check_key(request->type->key, ret_error);
-}
+KV_VALIDATE_KEY(type)
 
 static int check_two(ProtobufCBinaryData key, ProtobufCBinaryData to, struct kv_error *ret_error)
 {
@@ -123,9 +117,14 @@ static size_t gather_elements(struct kv_machine *machine, struct kv_collection *
     return n;
 }
 
+static struct kv_life life_of_copy(const Kv__Copy *command, const struct kv_record *record)
+{
+    return kv_record_life(command->keep_life ? record : NULL);
+}
+
 static int copy_large(struct kv_machine *machine,
                       const struct kv_record *record,
-                      struct kv_slice to,
+                      const Kv__Copy *command,
                       struct kv_answer *answer)
 {
     const enum kv_machine_type type = (enum kv_machine_type)record->type;
@@ -144,12 +143,16 @@ static int copy_large(struct kv_machine *machine,
         return status;
     }
     n = gather_elements(machine, &source);
-    kv_collection_create(&machine->store, to, type, &copy);
+    kv_collection_create(&machine->store, kv_slice_of_proto(command->to), type, &copy);
+    copy.life = life_of_copy(command, record);
     (void)kv_collection_enlarge(&copy);
     for (size_t i = 0; i < n; i++) {
         struct kv_slice name = kv_element_name(machine->records[i]);
 
-        (void)kv_element_put(&copy, name, kv_record_value(machine->records[i]));
+        (void)kv_element_put_until(&copy,
+                                   name,
+                                   kv_record_value(machine->records[i]),
+                                   life_of_copy(command, machine->records[i]).expires_at_ms);
         if (type == KV_MACHINE_TYPE_ZSET) {
             kv_zset_index_put(&machine->store, kv_element_find(&copy, name));
         }
@@ -168,10 +171,11 @@ int kv_run_copy(struct kv_machine *machine, const Kv__Request *request, struct k
     int status = find_source(machine, key, to, command->if_absent, answer, &record);
 
     if (status == 0 && !is_same && record->is_large) {
-        status = copy_large(machine, record, to, answer);
+        status = copy_large(machine, record, command, answer);
     } else if (status == 0 && !is_same) {
-        kv_store_commit(&machine->store,
-                        kv_store_begin_copy(&machine->store, record, to, &(struct kv_life){0}));
+        const struct kv_life life = life_of_copy(command, record);
+
+        kv_store_commit(&machine->store, kv_store_begin_copy(&machine->store, record, to, &life));
     }
     if (status != 0) {
         return status;

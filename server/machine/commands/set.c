@@ -4,9 +4,6 @@
 #include "common/assert.h"
 #include "server/machine/types/map.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 /* Bytes of a member on the wire besides itself, at most. */
 enum { MEMBER_OVERHEAD_BYTES = 8 };
 
@@ -57,29 +54,9 @@ int kv_validate_set_members(const Kv__Request *request,
     return status ? status : kv_check_cursor(request->set_members->cursor, settings, ret_error);
 }
 
-int kv_validate_set_len(const Kv__Request *request,
-                        const struct kv_machine_settings *settings,
-                        struct kv_error *ret_error)
-{
-    (void)settings;
-    return kv_check_key(request->set_len->key, ret_error);
-}
-
-int kv_validate_set_pop(const Kv__Request *request,
-                        const struct kv_machine_settings *settings,
-                        struct kv_error *ret_error)
-{
-    (void)settings;
-    return kv_check_key(request->set_pop->key, ret_error);
-}
-
-int kv_validate_set_random(const Kv__Request *request,
-                           const struct kv_machine_settings *settings,
-                           struct kv_error *ret_error)
-{
-    (void)settings;
-    return kv_check_key(request->set_random->key, ret_error);
-}
+KV_VALIDATE_KEY(set_len)
+KV_VALIDATE_KEY(set_pop)
+KV_VALIDATE_KEY(set_random)
 
 /* ---------------------------------------------------------------- helpers */
 
@@ -103,110 +80,28 @@ static void answer_count(struct kv_answer *answer, uint64_t count)
     answer->result.count.count = count;
 }
 
-static ProtobufCBinaryData bytes_of(struct kv_slice slice)
-{
-    return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
-
-/* splitmix64 (Steele, Lea, Flood 2014). */
-static uint64_t next_random(uint64_t *state)
-{
-    uint64_t z = *state += UINT64_C(0x9e3779b97f4a7c15);
-
-    z = (z ^ z >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    z = (z ^ z >> 27) * UINT64_C(0x94d049bb133111eb);
-    return z ^ z >> 31;
-}
-
-/* Of a write, revision and number of the operation decide: all nodes choose alike. */
-static uint64_t seed(struct kv_machine *machine)
-{
-    uint64_t state = (uint64_t)machine->store.revision;
-
-    state = next_random(&state) ^ machine->operation;
-    if (machine->reading) {
-        state = next_random(&state) ^ machine->random_reads++;
-    }
-    return next_random(&state);
-}
-
-/* Notes the number in a table that has room; false: it is there already. Capacity is a power of
- * two. */
-static bool note(uint64_t *table, size_t capacity, uint64_t number)
-{
-    size_t at = (size_t)(number * UINT64_C(0x9e3779b97f4a7c15) >> 20) & (capacity - 1);
-
-    while (table[at] != 0 && table[at] != number + 1) {
-        at = (at + 1) & (capacity - 1);
-    }
-    if (table[at] != 0) {
-        return false;
-    }
-    table[at] = number + 1;
-    return true;
-}
-
-static int compare_numbers(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-    return (x > y) - (x < y);
-}
-
-/* n different numbers below `count`, ascending: Floyd's algorithm, by which any n of them are as
- * likely as any others. */
-static const uint64_t *choose(struct kv_machine *machine, uint64_t n, uint64_t count)
-{
-    uint64_t state = seed(machine);
-    size_t capacity = 4;
-    uint64_t *table, *chosen;
-
-    while (capacity < 2 * n) {
-        capacity *= 2;
-    }
-    table = kv_reply_alloc(machine, capacity * sizeof *table);
-    memset(table, 0, capacity * sizeof *table);
-    chosen = kv_reply_alloc(machine, n * sizeof *chosen);
-    for (uint64_t i = 0; i < n; i++) {
-        uint64_t greatest = count - n + i;
-
-        chosen[i] = next_random(&state) % (greatest + 1);
-        if (!note(table, capacity, chosen[i])) {
-            chosen[i] = greatest;
-            (void)note(table, capacity, greatest);
-        }
-    }
-    qsort(chosen, n, sizeof *chosen, compare_numbers);
-    return chosen;
-}
-
-/* Members by chance as the result's elements, at most `count`. They stay where they are until the
+/* Members by chance as the result's elements. They stay where they are until the
  * end of the entry, also when they are taken out: as what the next version replaces. */
 static int pick(struct kv_machine *machine,
                 struct kv_collection *set,
-                uint64_t count,
+                struct kv_choice choice,
                 struct kv_answer *answer)
 {
     Kv__ElementsResult *result = &answer->result.elements;
-    const uint64_t length = kv_collection_count(set);
-    const uint64_t n = count == 0 ? 1 : count;
+    const int status = kv_choose(machine, kv_collection_count(set), &choice, answer);
     uint64_t bytes = 0;
-    const uint64_t *chosen;
-    int status;
 
-    kv__elements_result__init(result);
-    result->n_elements = n < length ? n : length;
-    status = kv_machine_work(machine, result->n_elements, answer);
     if (status != 0) {
         return status;
     }
-    chosen = choose(machine, result->n_elements, length);
+    kv__elements_result__init(result);
+    result->n_elements = choice.n;
     result->elements = kv_reply_alloc(machine, result->n_elements * sizeof *result->elements);
     for (size_t i = 0; i < result->n_elements; i++) {
         struct kv_element element;
 
-        kv_map_nth(set, chosen[i], &element);
-        result->elements[i] = bytes_of(element.name);
+        kv_map_nth(set, choice.positions[i], &element);
+        result->elements[i] = kv_proto_of_slice(element.name);
         bytes += element.name.size + MEMBER_OVERHEAD_BYTES;
     }
     return bytes <= kv_reply_room(machine)
@@ -277,7 +172,7 @@ int kv_run_set_pop(struct kv_machine *machine, const Kv__Request *request, struc
     int status = open_set(machine, command->key, 0, answer, &set);
 
     if (status == 0) {
-        status = pick(machine, &set, command->count, answer);
+        status = pick(machine, &set, (struct kv_choice){.n = command->count}, answer);
     }
     if (status != 0) {
         return status;
@@ -373,7 +268,7 @@ int kv_collect_names(struct kv_machine *machine,
         cursor.n_visited = 0;
         result->elements = kv_reply_grow(
             machine, result->elements, result->n_elements, &capacity, sizeof *result->elements);
-        result->elements[result->n_elements++] = bytes_of(element.name);
+        result->elements[result->n_elements++] = kv_proto_of_slice(element.name);
         room -= cost < room ? cost : room;
     }
     return status;
@@ -406,7 +301,10 @@ int kv_run_set_random(struct kv_machine *machine,
     int status = open_set(machine, command->key, 0, answer, &set);
 
     if (status == 0) {
-        status = pick(machine, &set, command->count, answer);
+        status = pick(machine,
+                      &set,
+                      (struct kv_choice){.n = command->count, .repeats = command->repeats},
+                      answer);
     }
     if (status == 0) {
         KV_ANSWER(answer, SET_RANDOM, set_random, elements);

@@ -40,13 +40,7 @@ int kv_validate_put(const Kv__Request *request,
     return check_key_value(put->key, put->value, settings, ret_error);
 }
 
-int kv_validate_get(const Kv__Request *request,
-                    const struct kv_machine_settings *settings,
-                    struct kv_error *ret_error)
-{
-    (void)settings;
-    return kv_check_key(request->get->key, ret_error);
-}
+KV_VALIDATE_KEY(get)
 
 int kv_validate_append(const Kv__Request *request,
                        const struct kv_machine_settings *settings,
@@ -62,29 +56,9 @@ int kv_validate_getset(const Kv__Request *request,
     return check_key_value(request->getset->key, request->getset->value, settings, ret_error);
 }
 
-int kv_validate_getdel(const Kv__Request *request,
-                       const struct kv_machine_settings *settings,
-                       struct kv_error *ret_error)
-{
-    (void)settings;
-    return kv_check_key(request->getdel->key, ret_error);
-}
-
-int kv_validate_strlen(const Kv__Request *request,
-                       const struct kv_machine_settings *settings,
-                       struct kv_error *ret_error)
-{
-    (void)settings;
-    return kv_check_key(request->strlen->key, ret_error);
-}
-
-int kv_validate_get_range(const Kv__Request *request,
-                          const struct kv_machine_settings *settings,
-                          struct kv_error *ret_error)
-{
-    (void)settings;
-    return kv_check_key(request->get_range->key, ret_error);
-}
+KV_VALIDATE_KEY(getdel)
+KV_VALIDATE_KEY(strlen)
+KV_VALIDATE_KEY(get_range)
 
 int kv_validate_set_range(const Kv__Request *request,
                           const struct kv_machine_settings *settings,
@@ -177,10 +151,10 @@ check_value_size(const struct kv_machine *machine, uint64_t size, struct kv_answ
                         machine->settings.value_bytes);
 }
 
-static void put_string(struct kv_machine *machine,
-                       struct kv_slice key,
-                       struct kv_slice value,
-                       const struct kv_life *life)
+void kv_put_string(struct kv_machine *machine,
+                   struct kv_slice key,
+                   struct kv_slice value,
+                   const struct kv_life *life)
 {
     struct kv_record *record =
         kv_store_begin(&machine->store, key, KV_MACHINE_TYPE_STRING, value.size, life);
@@ -205,6 +179,8 @@ static int life_of_put(struct kv_machine *machine,
     case KV__PUT__EXPIRY_TTL_MS:
         ret_life->expires_at_ms = kv_ttl_end_ms(machine, put->ttl_ms);
         return kv_check_ttl(machine, put->ttl_ms, answer);
+    case KV__PUT__EXPIRY_UNTIL_MS:
+        return kv_until_end_ms(machine, put->until_ms, answer, &ret_life->expires_at_ms);
     case KV__PUT__EXPIRY_LEASE_ID:
         ret_life->lease_id = put->lease_id;
         return kv_lease_find_live(machine, put->lease_id, &lease, &answer->refusal.error);
@@ -285,8 +261,12 @@ int kv_run_put(struct kv_machine *machine, const Kv__Request *request, struct kv
     if (status != 0) {
         return status;
     }
-    put_string(machine, key, kv_slice_of_proto(put->value), &life);
-    answer->result.put.version = record ? (int64_t)record->version + 1 : 1;
+    if (life.expires_at_ms != KV_END_PASSED) {
+        kv_put_string(machine, key, kv_slice_of_proto(put->value), &life);
+        answer->result.put.version = record ? (int64_t)record->version + 1 : 1;
+    } else if (record) {
+        kv_store_delete(&machine->store, key);
+    }
     return 0;
 }
 
@@ -375,7 +355,7 @@ int kv_run_getset(struct kv_machine *machine, const Kv__Request *request, struct
     answer_get(answer, &string);
     answer->reply.result_case = KV__REPLY__RESULT_GETSET;
     answer->reply.getset = &answer->result.get;
-    put_string(machine, key, kv_slice_of_proto(getset->value), &(struct kv_life){0});
+    kv_put_string(machine, key, kv_slice_of_proto(getset->value), &(struct kv_life){0});
     return 0;
 }
 
@@ -542,7 +522,7 @@ int kv_run_put_many(struct kv_machine *machine,
         status = check_value_size(machine, value.size, answer);
         if (status == 0) {
             added += !kv_store_get(&machine->store, key);
-            put_string(machine, key, value, &(struct kv_life){0});
+            kv_put_string(machine, key, value, &(struct kv_life){0});
         }
     }
     if (status != 0) {

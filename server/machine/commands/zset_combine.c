@@ -1,5 +1,6 @@
 /* Union, intersection and difference of sorted sets. At any time one of them is open. */
 #include "server/machine/commands/command.h"
+#include "server/machine/types/map.h"
 #include "server/machine/types/zset.h"
 
 #include <math.h>
@@ -56,12 +57,26 @@ int kv_validate_zset_combine(const Kv__Request *request,
 
 static int open_source(const struct combination *all, size_t source, struct kv_collection *ret_zset)
 {
-    return kv_collection_open(&all->machine->store,
-                              kv_slice_of_proto(all->command->keys[source]),
-                              KV_MACHINE_TYPE_ZSET,
-                              all->command->at_revision,
-                              &all->answer->refusal,
-                              ret_zset);
+    struct kv_store *store = &all->machine->store;
+    const struct kv_slice key = kv_slice_of_proto(all->command->keys[source]);
+    const int64_t revision = all->command->at_revision;
+    struct kv_refusal *refusal = &all->answer->refusal;
+    const int status =
+        kv_collection_open(store, key, KV_MACHINE_TYPE_ZSET, revision, refusal, ret_zset);
+
+    return status == KV_WRONG_TYPE && all->command->with_sets
+               ? kv_collection_open(store, key, KV_MACHINE_TYPE_SET, revision, refusal, ret_zset)
+               : status;
+}
+
+/* Members of a set have the score 1. */
+static bool find_score(struct kv_collection *source, struct kv_slice member, double *ret_score)
+{
+    struct kv_slice value;
+
+    *ret_score = 1;
+    return source->type == KV_MACHINE_TYPE_SET ? kv_map_find(source, member, &value)
+                                               : kv_machine_zset_find(source, member, ret_score);
 }
 
 static int refuse_nan(const struct combination *all)
@@ -103,6 +118,28 @@ static int check_scores(const struct combination *all)
     return 0;
 }
 
+static void add_item(struct combination *all, struct found item)
+{
+    all->items =
+        kv_reply_grow(all->machine, all->items, all->n, &all->capacity, sizeof *all->items);
+    all->items[all->n++] = item;
+}
+
+static int append_set(struct combination *all, struct kv_collection *set, size_t source)
+{
+    struct kv_map_cursor cursor;
+    struct kv_element element;
+    int status = 0;
+
+    kv_map_seek(set, kv_slice_of(NULL, 0), &cursor);
+    while (status == 0 && kv_map_next(&cursor, &element)) {
+        add_item(all, (struct found){{element.name, 1}, source});
+        status = kv_machine_work(all->machine, cursor.n_visited, all->answer);
+        cursor.n_visited = 0;
+    }
+    return status;
+}
+
 /* All members of a source behind those that are there. */
 static int append(struct combination *all, size_t source)
 {
@@ -110,6 +147,9 @@ static int append(struct combination *all, size_t source)
     struct kv_collection zset;
     int status = open_source(all, source, &zset);
 
+    if (status == 0 && zset.type == KV_MACHINE_TYPE_SET) {
+        return append_set(all, &zset, source);
+    }
     if (status == 0 && !zset.is_large) {
         status = kv_machine_work(all->machine, kv_collection_count(&zset), all->answer);
     }
@@ -117,9 +157,7 @@ static int append(struct combination *all, size_t source)
         status = kv_machine_zset_collect(&zset, &all->answer->refusal, &members);
     }
     for (uint64_t i = 0; status == 0 && i < kv_collection_count(&zset); i++) {
-        all->items =
-            kv_reply_grow(all->machine, all->items, all->n, &all->capacity, sizeof *all->items);
-        all->items[all->n++] = (struct found){members[i], source};
+        add_item(all, (struct found){members[i], source});
     }
     return status;
 }
@@ -195,7 +233,7 @@ static int filter(struct combination *all, size_t source, bool has)
         struct found *item = &all->items[i];
         double score;
 
-        if (kv_machine_zset_find(&zset, item->at.member, &score) != has) {
+        if (find_score(&zset, item->at.member, &score) != has) {
             continue;
         }
         if (has) {
@@ -236,40 +274,52 @@ static int subtract(struct combination *all)
     return status;
 }
 
-static int store(struct combination *all)
+int kv_store_zset(struct kv_machine *machine,
+                  ProtobufCBinaryData key,
+                  const struct kv_machine_zset_member *members,
+                  size_t n,
+                  struct kv_answer *answer)
 {
     struct kv_collection zset;
     uint64_t bytes = 0;
-    int status = kv_machine_work(all->machine, all->n, all->answer);
+    int status = kv_machine_work(machine, n, answer);
 
-    for (size_t i = 0; i < all->n; i++) {
-        bytes += all->items[i].at.member.size + RECORD_OVERHEAD_BYTES;
+    for (size_t i = 0; i < n; i++) {
+        bytes += members[i].member.size + RECORD_OVERHEAD_BYTES;
     }
     if (status == 0) {
-        status = kv_machine_check_written(all->machine, bytes, all->answer);
+        status = kv_machine_check_written(machine, bytes, answer);
     }
     if (status != 0) {
         return status;
     }
-    kv_collection_create(
-        &all->machine->store, kv_slice_of_proto(all->command->store), KV_MACHINE_TYPE_ZSET, &zset);
-    for (size_t i = 0; i < all->n; i++) {
-        (void)kv_machine_zset_put(&zset, all->items[i].at.member, all->items[i].at.score);
+    kv_collection_create(&machine->store, kv_slice_of_proto(key), KV_MACHINE_TYPE_ZSET, &zset);
+    for (size_t i = 0; i < n; i++) {
+        (void)kv_machine_zset_put(&zset, members[i].member, members[i].score);
     }
     kv_collection_commit(&zset);
-    all->answer->result.zset_members.stored = all->n;
+    answer->result.zset_members.stored = n;
     return 0;
+}
+
+static struct kv_machine_zset_member *members_of(const struct combination *all)
+{
+    struct kv_machine_zset_member *members = kv_reply_alloc(all->machine, all->n * sizeof *members);
+
+    for (size_t i = 0; i < all->n; i++) {
+        members[i] = all->items[i].at;
+    }
+    return members;
 }
 
 static int give(const struct combination *all)
 {
     Kv__ZSetMembersResult *result = &all->answer->result.zset_members;
-    struct kv_machine_zset_member *sorted = kv_reply_alloc(all->machine, all->n * sizeof *sorted);
+    struct kv_machine_zset_member *sorted = members_of(all);
     Kv__ZSetMember *members = kv_reply_alloc(all->machine, all->n * sizeof *members);
     uint64_t bytes = 0;
 
     for (size_t i = 0; i < all->n; i++) {
-        sorted[i] = all->items[i].at;
         sorted[i].score += 0.0; /* no -0 */
         bytes += sorted[i].member.size + MEMBER_OVERHEAD_BYTES;
     }
@@ -309,7 +359,9 @@ int kv_run_zset_combine(struct kv_machine *machine,
         status = check_scores(&all);
     }
     if (status == 0) {
-        status = command->store.len > 0 ? store(&all) : give(&all);
+        status = command->store.len > 0
+                     ? kv_store_zset(machine, command->store, members_of(&all), all.n, answer)
+                     : give(&all);
     }
     if (status == 0) {
         KV_ANSWER(answer, ZSET_COMBINE, zset_combine, zset_members);

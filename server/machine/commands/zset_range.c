@@ -46,10 +46,16 @@ int kv_validate_zset_range(const Kv__Request *request,
                            const struct kv_machine_settings *settings,
                            struct kv_error *ret_error)
 {
-    int status = kv_check_key(request->zset_range->key, ret_error);
+    const Kv__ZSetRange *command = request->zset_range;
+    int status = kv_check_key(command->key, ret_error);
 
-    return status ? status : check_span(request->zset_range->span, settings, ret_error);
+    if (status == 0 && command->store.len > 0) {
+        status = kv_check_key(command->store, ret_error);
+    }
+    return status ? status : check_span(command->span, settings, ret_error);
 }
+
+KV_VALIDATE_KEY(zset_random)
 
 int kv_validate_zset_count(const Kv__Request *request,
                            const struct kv_machine_settings *settings,
@@ -176,6 +182,16 @@ static void seek_part(const struct part *part, struct kv_machine_zset_cursor *re
         &part->view, part->descending ? part->to - 1 : part->from, part->descending, ret_cursor);
 }
 
+static void add_member(Kv__ZSetMembersResult *result,
+                       Kv__ZSetMember *message,
+                       const struct kv_machine_zset_member *member)
+{
+    kv__zset_member__init(message);
+    message->member = kv_proto_of_slice(member->member);
+    message->score = member->score;
+    result->members[result->n_members++] = message;
+}
+
 /* Gives members of the part as long as they fit. */
 static int
 give_members(struct kv_machine *machine, const struct part *part, struct kv_answer *answer)
@@ -189,6 +205,9 @@ give_members(struct kv_machine *machine, const struct part *part, struct kv_answ
 
     if (n > room / MEMBER_OVERHEAD_BYTES) {
         n = room / MEMBER_OVERHEAD_BYTES;
+    }
+    if (kv_store_gives_up(&machine->store, n)) {
+        return kv_machine_work(machine, n, answer);
     }
     members = kv_reply_alloc(machine, n * sizeof *members);
     result->members = kv_reply_alloc(machine, n * sizeof *result->members);
@@ -204,11 +223,7 @@ give_members(struct kv_machine *machine, const struct part *part, struct kv_answ
             break;
         }
         room -= cost < room ? cost : room;
-        kv__zset_member__init(&members[i]);
-        members[i].member =
-            (ProtobufCBinaryData){member.member.size, (uint8_t *)(uintptr_t)member.member.data};
-        members[i].score = member.score;
-        result->members[result->n_members++] = &members[i];
+        add_member(result, &members[i], &member);
     }
     result->more = result->n_members < part->to - part->from;
     return kv_machine_work(machine, result->n_members, answer);
@@ -265,6 +280,28 @@ static int remove_part(struct kv_machine *machine, struct part *part, struct kv_
     return 0;
 }
 
+static int store_part(struct kv_machine *machine,
+                      const struct part *part,
+                      ProtobufCBinaryData key,
+                      struct kv_answer *answer)
+{
+    const uint64_t n = part->to - part->from;
+    struct kv_machine_zset_cursor cursor;
+    struct kv_machine_zset_member *members;
+
+    if (n > machine->settings.work_elements) {
+        return kv_machine_work(machine, n, answer);
+    }
+    members = kv_reply_alloc(machine, n * sizeof *members);
+    if (n > 0) {
+        seek_part(part, &cursor);
+    }
+    for (uint64_t i = 0; i < n; i++) {
+        kv_machine_zset_next(&cursor, &members[i]);
+    }
+    return kv_store_zset(machine, key, members, n, answer);
+}
+
 /* ---------------------------------------------------------------- commands */
 
 int kv_run_zset_range(struct kv_machine *machine,
@@ -272,7 +309,7 @@ int kv_run_zset_range(struct kv_machine *machine,
                       struct kv_answer *answer)
 {
     const Kv__ZSetRange *command = request->zset_range;
-    const uint64_t most = machine->settings.work_elements / 2;
+    const uint64_t most = command->store.len > 0 ? UINT64_MAX : machine->settings.work_elements / 2;
     uint64_t limit = command->limit > 0 && command->limit < most ? command->limit : most;
     uint64_t offset, n;
     struct part part;
@@ -290,8 +327,12 @@ int kv_run_zset_range(struct kv_machine *machine,
     }
     cut_part(&part, limit);
     kv__zset_members_result__init(&answer->result.zset_members);
-    status = give_members(machine, &part, answer);
-    answer->result.zset_members.more = answer->result.zset_members.n_members < n - offset;
+    if (command->store.len > 0) {
+        status = store_part(machine, &part, command->store, answer);
+    } else {
+        status = give_members(machine, &part, answer);
+        answer->result.zset_members.more = answer->result.zset_members.n_members < n - offset;
+    }
     if (status == 0) {
         KV_ANSWER(answer, ZSET_RANGE, zset_range, zset_members);
     }
@@ -388,4 +429,42 @@ int kv_run_zset_remove_range(struct kv_machine *machine,
         KV_ANSWER(answer, ZSET_REMOVE_RANGE, zset_remove_range, count);
     }
     return status;
+}
+
+int kv_run_zset_random(struct kv_machine *machine,
+                       const Kv__Request *request,
+                       struct kv_answer *answer)
+{
+    const Kv__ZSetRandom *command = request->zset_random;
+    Kv__ZSetMembersResult *result = &answer->result.zset_members;
+    struct kv_choice choice = {.n = command->count, .repeats = command->repeats};
+    Kv__ZSetRange range = KV__ZSET_RANGE__INIT;
+    uint64_t bytes = 0;
+    struct part part;
+    int status;
+
+    range.key = command->key;
+    status = open_part(machine, &range, answer, &part);
+    if (status == 0) {
+        status = kv_choose(machine, part.view.n, &choice, answer);
+    }
+    if (status != 0) {
+        return status;
+    }
+    kv__zset_members_result__init(result);
+    result->members = kv_reply_alloc(machine, choice.n * sizeof *result->members);
+    for (size_t i = 0; i < choice.n; i++) {
+        struct kv_machine_zset_cursor cursor;
+        struct kv_machine_zset_member member;
+
+        kv_machine_zset_seek(&part.view, choice.positions[i], false, &cursor);
+        kv_machine_zset_next(&cursor, &member);
+        add_member(result, kv_reply_alloc(machine, sizeof(Kv__ZSetMember)), &member);
+        bytes += member.member.size + MEMBER_OVERHEAD_BYTES;
+    }
+    if (bytes > kv_reply_room(machine)) {
+        return kv_reply_too_large(machine, answer, "ask for fewer members at once");
+    }
+    KV_ANSWER(answer, ZSET_RANDOM, zset_random, zset_members);
+    return 0;
 }

@@ -10,6 +10,7 @@
 
 static const struct kv_gate voters_gate = {.since = 6, .message = "setting", .name = "voters"};
 static const struct kv_gate backup_gate = {.since = 6, .message = "setting", .name = "last-backup"};
+static const struct kv_gate epoch_gate = {.since = 7, .message = "setting", .name = "epoch"};
 
 /* In the order of the versions that they need. */
 static const struct kv_setting settings_table[] = {
@@ -149,6 +150,14 @@ static const struct kv_setting settings_table[] = {
      "s",
      .help = "when the newest backup was made, in seconds since 1970; kvctl sets it, 0: never",
      .gate = &backup_gate},
+    {"epoch",
+     offsetof(struct kv_machine_settings, epoch_ms),
+     0,
+     0,
+     1000 * KV_UNIX_TIME_MAX,
+     "ms",
+     .help = "the Unix time at cluster time 0; the leader sets it by its clock",
+     .gate = &epoch_gate},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };
 

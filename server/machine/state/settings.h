@@ -32,6 +32,7 @@ struct kv_machine_settings {
     uint64_t topic_age_ms;
     uint64_t voters;        /* by themselves no more members become voters */
     uint64_t last_backup_s; /* since 1970; 0: there has been none */
+    uint64_t epoch_ms;      /* the Unix time at cluster time 0 */
 };
 /* The loosest settings that there can be: what they refuse is refused whatever the state's are. */
 const struct kv_machine_settings *kv_machine_settings_loosest(void);
