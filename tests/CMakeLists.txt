@@ -1,7 +1,7 @@
 # Unit and property tests: tests/{unit,property}/<library>_<what>_test.c, one executable each, linked
 # with kv<library> (client_: kv; sim_: kv_sim_check, and kvmachine to make histories with). Integration and fault tests: tests/{integration,fault}/test_*.py, one
 # ctest test a file. Labels: unit property integration released fault fuzz docs
-# container.
+# container roots clients.
 # Time limits only end what hangs; tests/run --long, which runs more of each, configures longer ones.
 set(KV_TEST_PATIENCE 1 CACHE STRING "Factor of the tests' time limits")
 # Stand-ins for disk, network and clock, for the tests of the layers that reach the outside through
@@ -129,6 +129,8 @@ foreach(file ${pytest_files})
         kv_add_pytest(container ${file} 900 ${alone})
     elseif(file MATCHES "/test_roots")
         kv_add_pytest(roots ${file} 3000 ${alone})
+    elseif(file MATCHES "/test_redis_clients")
+        kv_add_pytest(clients ${file} 300 ${alone})
     elseif(file MATCHES "/test_released")
         # It builds the first release, once.
         kv_add_pytest(released ${file} 900 ${alone})
