@@ -3,6 +3,7 @@
 #include "client/blocking.h"
 #include "client/driver_uv.h"
 #include "common/assert.h"
+#include "proto/pack.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -62,12 +63,12 @@ static void end_job(struct job *job)
 /* A reply that outlives the callback. */
 static Kv__Reply *copy_reply(const Kv__Reply *reply)
 {
-    size_t size = kv__reply__get_packed_size(reply);
+    size_t size = kv_proto_size(&reply->base);
     uint8_t *packed = malloc(size ? size : 1);
     Kv__Reply *copy = NULL;
 
     if (packed) {
-        kv__reply__pack(reply, packed);
+        kv_proto_pack(&reply->base, packed);
         copy = kv__reply__unpack(NULL, size, packed);
     }
     free(packed);

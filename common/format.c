@@ -22,8 +22,13 @@ static int follow_first(uint8_t first, uint8_t *ret_min, uint8_t *ret_max)
 void kv_format_mend(char *text)
 {
     const uint8_t *from = (const uint8_t *)text;
-    uint8_t *to = (uint8_t *)text;
+    uint8_t *to;
 
+    /* Each read of an absent key makes a text, and nearly all texts are ASCII. */
+    while (*from != '\0' && *from < 0x80) {
+        from++;
+    }
+    to = (uint8_t *)(uintptr_t)from;
     while (*from != '\0') {
         uint8_t min;
         uint8_t max;

@@ -1,4 +1,5 @@
 #include "proto/frame.h"
+#include "proto/pack.h"
 
 #include <lz4.h>
 #include <protobuf-c/protobuf-c.h>
@@ -140,7 +141,7 @@ int kv_frame_append(struct kv_buf *buf,
                     const struct ProtobufCMessage *message,
                     bool lz4)
 {
-    size_t size = protobuf_c_message_get_packed_size(message);
+    size_t size = kv_proto_size(message);
     uint8_t *p;
 
     if (size > UINT32_MAX || size + KV_FRAME_HEADER_BYTES > buf->max_size - buf->size) {
@@ -150,7 +151,7 @@ int kv_frame_append(struct kv_buf *buf,
     if (!p) {
         return KV_NO_MEMORY;
     }
-    protobuf_c_message_pack(message, p + KV_FRAME_HEADER_BYTES);
+    kv_proto_pack(message, p + KV_FRAME_HEADER_BYTES);
     finish_frame(buf, p, kind, size, lz4);
     return 0;
 }

@@ -1,5 +1,6 @@
 /* kvd's own protocol behind struct kv_protocol: frames in, frames out. */
 #include "server/net/frames.h"
+#include "proto/pack.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -249,7 +250,7 @@ static int pack(const ProtobufCMessage *message, size_t size, struct kv_buf *to)
     struct packer packer = {{pack_more}, to->data + to->size};
 
     if (size < KV_NET_LARGE_BYTES) {
-        protobuf_c_message_pack(message, packer.end);
+        kv_proto_pack(message, packer.end);
     } else {
         protobuf_c_message_pack_to_buffer(message, &packer.base);
     }

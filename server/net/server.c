@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "common/log.h"
+#include "proto/pack.h"
 #include "server/net/listen.h"
 #include "server/net/net_internal.h"
 
@@ -214,14 +215,14 @@ static void answer_too_much(struct kv_net_request *request, int64_t revision)
     hint.limit = (char *)(uintptr_t) "answer-bytes";
     hint.limit_value = KV_NET_ANSWER_BYTES_MAX;
     reply.hint = &hint;
-    add_reply(request, &reply, kv__reply__get_packed_size(&reply));
+    add_reply(request, &reply, kv_proto_size(&reply.base));
 }
 
 void kv_server_on_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)
 {
     struct kv_net_request *request = (struct kv_net_request *)op;
     const size_t size = request->protocol->reply_size ? request->protocol->reply_size(reply)
-                                                      : kv__reply__get_packed_size(reply);
+                                                      : kv_proto_size(&reply->base);
 
     if (is_too_much(arg, size)) {
         answer_too_much(request, reply->revision);

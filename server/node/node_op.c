@@ -2,6 +2,7 @@
 #include "common/assert.h"
 #include "common/format.h"
 #include "common/reached.h"
+#include "proto/pack.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
@@ -202,7 +203,7 @@ void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
         node->options.ops->reply(node->options.arg, op, reply);
         return;
     }
-    size = kv__reply__get_packed_size(reply);
+    size = kv_proto_size(&reply->base);
     kv_buf_clear(&node->reply_buf);
     p = kv_buf_reserve(&node->reply_buf, size);
     if (!p) {
@@ -211,7 +212,7 @@ void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
         kv_node_remote_end(node, op);
         return;
     }
-    kv__reply__pack(reply, p);
+    kv_proto_pack(&reply->base, p);
     node->reply_buf.size = size;
     kv_node_finish_packed(node, op, kv_slice_of(node->reply_buf.data, node->reply_buf.size));
 }

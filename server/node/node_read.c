@@ -2,6 +2,7 @@
  * Streams give their pieces within their credit, a bounded amount in each turn. */
 #include "common/assert.h"
 #include "common/reached.h"
+#include "proto/pack.h"
 #include "server/machine/reader.h"
 #include "server/node/node_internal.h"
 
@@ -46,7 +47,7 @@ bool kv_node_count_again(struct kv_node *node, struct kv_op *op, int code)
 static bool is_large(const struct kv_node *node, const struct kv_op *op, const Kv__Reply *reply)
 {
     return kv_machine_effort(node->machine) > 1 && node->env.read_worker.ops &&
-           kv__reply__get_packed_size(reply) > KV_READ_BYTES && kv_machine_reader_can(op->request);
+           kv_proto_size(&reply->base) > KV_READ_BYTES && kv_machine_reader_can(op->request);
 }
 
 static void on_read_reply(void *arg, Kv__Reply *reply)

@@ -1,5 +1,6 @@
 /* The log's form of the requests that clients of redis send most: the same bytes as protobuf-c
  * makes, which walks through the descriptors twice. */
+#include "proto/pack.h"
 #include "server/front/redis/redis.h"
 
 #include <string.h>
@@ -139,7 +140,7 @@ struct kv_slice kv_redis_pack(const Kv__Request *request, struct kv_arena *arena
     if (end) {
         return kv_slice_of(bytes, (size_t)(end - bytes));
     }
-    size = kv__request__get_packed_size(request);
+    size = kv_proto_size(&request->base);
     bytes = kv_arena_alloc(arena, size);
-    return kv_slice_of(bytes, bytes ? kv__request__pack(request, bytes) : 0);
+    return kv_slice_of(bytes, bytes ? kv_proto_pack(&request->base, bytes) : 0);
 }

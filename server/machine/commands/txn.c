@@ -5,6 +5,7 @@
  *
  * A transaction within one is an operation like others. How deep they go is checked before anything
  * looks into them, so the recursion here is bounded by KV_TXN_DEPTH_MAX. */
+#include "proto/pack.h"
 #include "server/machine/commands/command.h"
 
 #include <stdio.h>
@@ -145,7 +146,7 @@ static int take_room(struct kv_machine *machine, struct kv_answer *answer, uint6
     uint64_t size;
 
     answer->reply.revision = machine->store.revision + machine->store.changed;
-    size = kv__reply__get_packed_size(&answer->reply) + REPLY_OVERHEAD_BYTES;
+    size = kv_proto_size(&answer->reply.base) + REPLY_OVERHEAD_BYTES;
     if (size > *room) {
         return kv_reply_too_large(machine, answer, "read less in one transaction");
     }
