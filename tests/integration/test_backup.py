@@ -273,6 +273,9 @@ def without_time(text):
 
 def plain(value):
     """kvctl writes a text alone where kvd writes {"$string": text}."""
+    if isinstance(value, dict) and "$limiter" in value:
+        # The time until it is full passes while the node runs. It is near a whole hour.
+        return {"$limiter": round(value["$limiter"] / 3_600_000)}
     return value.get("$string", value) if isinstance(value, dict) else value
 
 

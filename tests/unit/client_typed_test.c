@@ -469,7 +469,8 @@ static void test_zset_members(void **state)
     struct kv_zset_range_options options = {.descending = true, .offset = 1, .limit = 2};
     struct kv_bytes keys[] = {text("x"), text("y")};
     double weights[] = {1, 2};
-    struct kv_zset_combination combination = {KV_INTERSECTION, keys, 2, weights, KV_AGGREGATE_MAX};
+    struct kv_zset_combination combination = {
+        KV_INTERSECTION, keys, 2, weights, KV_AGGREGATE_MAX, false};
     Kv__ZSetMember member = KV__ZSET_MEMBER__INIT;
     Kv__ZSetMember *list = &member;
     Kv__ZSetMembersResult result = KV__ZSET_MEMBERS_RESULT__INIT;

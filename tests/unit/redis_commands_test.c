@@ -181,6 +181,11 @@ static void test_errors(void **state)
                    call,
                    &reply,
                    "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n");
+    reply.code = KV__CODE__NO_LEADER;
+    assert_renders(rig, call, &reply, "-MASTERDOWN why\r\n");
+    call = say(rig, "incr k\n");
+    reply.code = KV__CODE__OK;
+    assert_renders(rig, call, &reply, "-UNCERTAIN the write was done, but its answer is lost\r\n");
     reply.code = KV__CODE__OUTCOME_UNKNOWN;
     assert_renders(
         rig, call, &reply, "-UNCERTAIN the write may or may not have been done: why\r\n");
@@ -236,6 +241,7 @@ static void test_exec(void **state)
     assert_int_equal(call->request->txn->n_then, 2);
     assert_int_equal(call->request->txn->then[0]->put->key.len, 1);
     assert_int_equal(call->request->txn->then[1]->get->key.len, 9);
+    one.result_case = KV__REPLY__RESULT_PUT;
     two.code = KV__CODE__NOT_FOUND;
     result.succeeded = true;
     result.n_replies = 2;
@@ -282,6 +288,7 @@ static void test_watch(void **state)
     looks[1].range = &absent;
     result.n_replies = 2;
     result.replies = replies;
+    reply.result_case = KV__REPLY__RESULT_TXN;
     reply.txn = &result;
     assert_true(call->is_lesson);
     assert_renders(rig, call, &reply, "+OK\r\n");
