@@ -418,7 +418,12 @@ run(struct resp_conn *resp, struct kv_net_batch *batch, const struct kv_redis_wo
     }
     call = kv_redis_translate(&resp->client, &batch->arena, words, &out);
     if (call && call->request && kv_command_waits(call->request)) {
+        const bool is_silent = call->is_silent;
+
         call = translate_alone(resp, words, &out, &batch);
+        if (call) {
+            call->is_silent = is_silent;
+        }
     }
     atomic_store_explicit(&resp->client.spoke_ns, resp->conn.thread->now_ns, memory_order_relaxed);
     kv_stats_add(&resp->conn.thread->stats.requests, 1);
@@ -436,6 +441,13 @@ run(struct resp_conn *resp, struct kv_net_batch *batch, const struct kv_redis_wo
             (void)!kv_net_thread_batch_alone(resp->conn.thread);
         }
         return status;
+    }
+    if (call->is_reset) {
+        kv_resp_leave_topics(resp);
+    }
+    if (call->is_silent) {
+        to->size = before;
+        return out.status;
     }
     if (out.status == 0 && is_held) {
         return kv_answer_order_add_held(&resp->order, before);
@@ -479,12 +491,14 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
 static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes)
 {
     struct resp_conn *resp = resp_of(conn);
+    const struct kv_redis_call *call;
 
     if (answer->request->is_subscription) {
         kv_resp_topic_item(resp, answer->request, bytes);
         return;
     }
-    if (!((struct resp_request *)answer->request)->call) {
+    call = ((struct resp_request *)answer->request)->call;
+    if (!call) {
         if (!((struct resp_request *)answer->request)->renews) {
             take_session(resp, bytes);
         }
@@ -496,11 +510,12 @@ static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv
         resp->session = NULL;
         resp->lacks_session = true;
     }
-    if (!kv_conn_is_open(conn) ||
-        kv_redis_has_piece(((struct resp_request *)answer->request)->call)) {
+    if (!kv_conn_is_open(conn) || kv_redis_has_piece(call)) {
         return;
     }
-    if (answer->large && answer->request->id == resp->order.first) {
+    if (call->is_silent) {
+        kv_conn_put(conn, 0); /* the answers that waited for it */
+    } else if (answer->large && answer->request->id == resp->order.first) {
         kv_conn_put_large(conn, answer);
     } else if (answer->large) {
         kv_answer_order_keep(&resp->order, answer->request->id, answer->large);

@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 from kvcluster import HOST, Cluster, kv, wait_until
+from redis.sentinel import Sentinel
 from resp import Resp, decode
 
 PROGRAMS = Path(__file__).with_name("redis_clients")
@@ -64,3 +65,12 @@ def test_clients_of_npm(tmp_path: Path) -> None:
                    cwd=tmp_path, check=True)
     run_through_failovers(tmp_path, ["node", PROGRAMS / "node_clients.js"],
                           ["node-redis", "ioredis", "ioredis-cluster", "ioredis-sentinel"])
+
+
+def test_a_client_of_sentinels_outlives_its_node(tmp_path: Path) -> None:
+    with Cluster(tmp_path, options=[f"--redis-listen={HOST}:0"]) as cluster:
+        nodes = [cluster.leader(), *cluster.followers()]
+        client = Sentinel([(HOST, node.ports["redis"]) for node in nodes]).master_for("mymaster")
+        assert client.incr("n") == 1
+        nodes[0].kill()
+        assert client.incr("n") == 2

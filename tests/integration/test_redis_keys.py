@@ -108,3 +108,17 @@ def test_bad_words_are_refused(client: Resp) -> None:
     for words in (["SUNIONSTORE", "", "s"], ["ZUNIONSTORE", "", 1, "s"],
                   ["ZRANGESTORE", "", "z", 0, -1], ["SRANDMEMBER", "s", -2**63]):
         assert client.call(*words).startswith(b"-ERR"), words
+
+
+def test_answers_can_be_turned_off(client: Resp) -> None:
+    client.call("SET", "large", "x" * 500_000)
+    client.send(b"CLIENT REPLY OFF\nINCR n\nGET large\nNOSUCH\nCLIENT REPLY ON\n")
+    assert client.read() == OK
+    client.send(b"CLIENT REPLY SKIP\nINCR n\nINCR n\n")
+    assert client.read() == b":3\r\n"
+
+
+def test_reset_ends_subscriptions(client: Resp) -> None:
+    client.call("SUBSCRIBE", "news")
+    assert client.call("RESET") == b"+RESET\r\n"
+    assert client.call("PUBLISH", "news", "x") == b":0\r\n"

@@ -102,6 +102,24 @@ void kv_redis_translate_client_setinfo(struct kv_redis_call *call)
     }
 }
 
+void kv_redis_translate_client_reply(struct kv_redis_call *call)
+{
+    enum kv_redis_replies *replies = &call->client->replies;
+
+    if (kv_redis_is(call, 2, "on")) {
+        *replies = KV_REDIS_REPLIES_ON;
+    } else if (kv_redis_is(call, 2, "off")) {
+        *replies = KV_REDIS_REPLIES_OFF;
+    } else if (!kv_redis_is(call, 2, "skip")) {
+        kv_redis_syntax_error(call);
+        return;
+    } else if (*replies == KV_REDIS_REPLIES_ON) {
+        *replies = KV_REDIS_REPLIES_SKIP;
+    }
+    call->is_silent = *replies != KV_REDIS_REPLIES_ON;
+    kv_redis_write_text(call->out, "OK");
+}
+
 void kv_redis_translate_client_id(struct kv_redis_call *call)
 {
     kv_redis_write_integer(call->out, (int64_t)call->client->id);

@@ -368,7 +368,11 @@ struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
         .arena = arena,
         .client = client,
         .out = out,
+        .is_silent = client->replies != KV_REDIS_REPLIES_ON,
     };
+    if (client->replies == KV_REDIS_REPLIES_SKIP) {
+        client->replies = KV_REDIS_REPLIES_ON;
+    }
     out->protocol = client->protocol;
     if (!find(call) || !kv_redis_may_now(call)) {
         client->aborted = client->in_multi;

@@ -160,6 +160,9 @@ void kv_redis_translate_reset(struct kv_redis_call *call)
     kv_redis_forget(client);
     client->protocol = 2;
     client->database = 0;
+    client->replies = KV_REDIS_REPLIES_ON;
+    call->is_silent = false;
+    call->is_reset = true;
     client->is_readonly = false;
     client->host->lock(client->host->arg);
     client->name[0] = '\0';

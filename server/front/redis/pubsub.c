@@ -51,6 +51,7 @@ bool kv_redis_may_now(struct kv_redis_call *call)
     if (call->client->n_topics == 0 || call->protocol > 2 ||
         call->command->translate == kv_redis_translate_subscribe ||
         kv_redis_word_is(kv_slice_str(name), "quit") ||
+        kv_redis_word_is(kv_slice_str(name), "reset") ||
         kv_redis_word_is(kv_slice_str(name), "ping")) {
         return true;
     }

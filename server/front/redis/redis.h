@@ -98,6 +98,9 @@ size_t kv_redis_format_double(char text[KV_REDIS_DOUBLE_BYTES], double value);
 struct kv_redis_command;
 struct kv_redis_host;
 
+/* As CLIENT REPLY has set it. */
+enum kv_redis_replies { KV_REDIS_REPLIES_ON, KV_REDIS_REPLIES_OFF, KV_REDIS_REPLIES_SKIP };
+
 /* What a connection remembers between its commands. Others read the atomic fields, and under the
  * host's lock the names. */
 struct kv_redis_client {
@@ -109,6 +112,7 @@ struct kv_redis_client {
     _Atomic uint64_t spoke_ns; /* the last command came */
     _Atomic uint8_t protocol;  /* 2 or 3 */
     _Atomic uint8_t database;
+    enum kv_redis_replies replies;
     bool closes;             /* when the answers have left */
     _Atomic bool is_killed;  /* by CLIENT KILL: its thread closes it */
     _Atomic bool is_blocked; /* a pop waits */
@@ -148,6 +152,8 @@ struct kv_redis_call {
     struct kv_arena *arena;
     enum kv_redis_topics topics;
     bool is_pattern; /* of these */
+    bool is_reset;   /* the subscriptions end without an answer each */
+    bool is_silent;  /* its answer is dropped */
     /* NULL: the command is answered already. */
     Kv__Request *request;
     /* The client learns from the answer (kv_redis_learn): what it says next is not to be translated

@@ -63,7 +63,7 @@
     X("client|no-evict", 3, "connection", KV_REDIS_ADMIN, NONE, client_switch, none, ERROR)       \
     X("client|no-touch", 3, "connection", KV_REDIS_SMALL, NONE, client_switch, none, ERROR)       \
     X("client|pause", -3, "connection", KV_REDIS_ADMIN, NONE, missing, none, ERROR)               \
-    X("client|reply", 3, "connection", KV_REDIS_SMALL, NONE, missing, none, ERROR)                \
+    X("client|reply", 3, "connection", KV_REDIS_SMALL, NONE, client_reply, none, ERROR)           \
     X("client|setinfo", 4, "connection", KV_REDIS_SMALL, NONE, client_setinfo, none, ERROR)       \
     X("client|setname", 3, "connection", KV_REDIS_SMALL, NONE, client_setname, none, ERROR)       \
     X("client|unblock", -3, "connection", KV_REDIS_ADMIN, NONE, missing, none, ERROR)             \
