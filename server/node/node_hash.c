@@ -103,6 +103,21 @@ static size_t count_answers(const struct kv_node *node, const struct kv_hash_not
     return n;
 }
 
+static bool is_confirmed(const struct kv_node *node, const struct kv_hash_note *note)
+{
+    return note->has_own && count(node, note, note->own) > note->n_voters / 2;
+}
+
+static bool is_confirmed_after(const struct kv_node *node, uint64_t index)
+{
+    for (size_t i = 0; i < KV_STATE_HASH_NOTES; i++) {
+        if (node->hashes[i].index > index && is_confirmed(node, &node->hashes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* On the leader, once its own hash is known. */
 static void judge(struct kv_node *node, const struct kv_hash_note *note)
 {
@@ -110,6 +125,11 @@ static void judge(struct kv_node *node, const struct kv_hash_note *note)
     uint64_t right = note->own;
 
     if (!note->has_own || note->n_voters == 0 || all_have(note, note->own)) {
+        return;
+    }
+    /* A member that replays its log reports old indexes, at which it may have been half of the
+     * voters. It is judged when it reaches the later index. */
+    if (!is_confirmed(node, note) && is_confirmed_after(node, note->index)) {
         return;
     }
     for (size_t i = 0; i < note->n_peers && count(node, note, right) < majority; i++) {

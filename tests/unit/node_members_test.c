@@ -433,6 +433,30 @@ static void a_leader_has_no_voice_about_the_time_before_it_voted(void **state)
     cluster_free(cluster);
 }
 
+/* Members that replay their logs report old indexes. */
+static void a_later_majority_outweighs_an_earlier_tie(void **state)
+{
+    struct cluster *cluster = start(9, 3, 3);
+    const unsigned leads = cluster_leader(cluster);
+    struct kv_node *leader = cluster_node(cluster, leads);
+    Kv__StateHash hash = KV__STATE_HASH__INIT;
+
+    (void)state;
+    put(cluster, 1, "a");
+    hash.index = leader->replica_status.applied_index;
+    hash.hash = kv_machine_state_hash(leader->machine);
+    kv_node_note_hash(leader, hash.index - 1, false);
+    kv_node_note_hash(leader, hash.index, false);
+    kv_node_receive_hash(leader, leads == 1 ? 2 : 1, &hash);
+    hash.index--;
+    hash.hash++;
+    kv_node_receive_hash(leader, leads == 1 ? 2 : 1, &hash);
+    hash.hash++;
+    kv_node_receive_hash(leader, leads == 3 ? 2 : 3, &hash);
+    assert_int_equal(leader->unfit_index, 0);
+    cluster_free(cluster);
+}
+
 static bool is_fit(struct cluster *cluster, void *peer)
 {
     (void)cluster;
@@ -482,6 +506,7 @@ int main(void)
         cmocka_unit_test(older_members_do_not_change),
         cmocka_unit_test(an_older_node_cannot_join),
         cmocka_unit_test(standbys_do_not_judge_the_state),
+        cmocka_unit_test(a_later_majority_outweighs_an_earlier_tie),
         cmocka_unit_test(a_leader_has_no_voice_about_the_time_before_it_voted),
         cmocka_unit_test(a_member_that_comes_back_with_a_sound_state_may_vote),
     };
