@@ -63,7 +63,7 @@ def test_answers_are_those_of_redis(redis: str, tmp_path: Path, protocol: int) -
                     side.send(b"".join(encode(*words) for words in pipeline))
                 answers = [(words, theirs.read(), ours.read()) for words in pipeline]
                 trace = "\n".join(f"{words}: redis {a!r}, kvd {b!r}" for words, a, b in answers)
-                assert all(is_same(*one) for one in answers), f"seed {seed}, step {number}:\n{trace}"
+                assert all(is_same(*a) for a in answers), f"seed {seed}, step {number}:\n{trace}"
 
 
 def rows_of(client: Resp) -> dict[bytes, Value]:
