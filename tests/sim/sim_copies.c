@@ -2,9 +2,17 @@
  * since it has forgotten what it had acknowledged. A leader that never heard of it sees just a
  * laggard. A copy of an only voter is left out: it would lead a cluster of its own. So is one whose
  * forgotten vote could make a second leader of a term. */
+#include "raft/replica_internal.h"
 #include "tests/sim/sim.h"
 
 enum { COPY_PERMILLE = 100 };
+
+/* The files may still lack the newest members. */
+static bool has_other_voters(const struct kv_replica *replica)
+{
+    return kv_members_count_voters(&replica->members.newest) > 1 &&
+           kv_members_count_voters(&replica->members.committed) > 1;
+}
 
 void sim_copies_take(struct sim *sim)
 {
@@ -13,8 +21,7 @@ void sim_copies_take(struct sim *sim)
     struct sim_node *node = &sim->nodes[id];
 
     if (!admin->copy && sim_chance(sim, SIM_RANDOM_STRIKES, COPY_PERMILLE) && node->is_up &&
-        node->has_log && !node->is_damaged &&
-        kv_members_count_voters(kv_replica_members(node->node->replica)) > 1) {
+        node->has_log && !node->is_damaged && has_other_voters(node->node->replica)) {
         sim_note(sim, id, "its files are copied");
         admin->copy = fake_disk_copy(node->disk);
         admin->copy_of = id;
