@@ -62,10 +62,7 @@ struct kv_replica_ops {
     int64_t (*time_ms)(void *arg);
     void (*peer_connected)(void *arg, uint64_t peer_id);
     void (*peer_disconnected)(void *arg, uint64_t peer_id);
-    void (*peer_info)(void *arg,
-                      uint64_t peer_id,
-                      const char *client_address,
-                      uint64_t machine_version);
+    void (*peer_info)(void *arg, uint64_t peer_id, const struct kv_peer_info *info);
     struct kv_state_ops state; /* as snapshots have it */
     /* Takes a restored one in place of the state: everything up to index is applied. */
     void (*restore_install)(void *arg, void *restore, uint64_t index);

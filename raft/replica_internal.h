@@ -315,10 +315,7 @@ void kv_replica_note_commit(struct kv_replica *r, uint64_t index);
 void kv_replica_on_receive(void *arg, uint64_t from_id, const uint8_t *message, size_t size);
 void kv_replica_on_connected(void *arg, uint64_t peer_id);
 void kv_replica_on_disconnected(void *arg, uint64_t peer_id, bool reset);
-void kv_replica_on_peer_info(void *arg,
-                             uint64_t peer_id,
-                             const char *client_address,
-                             uint64_t machine_version);
+void kv_replica_on_peer_info(void *arg, uint64_t peer_id, const struct kv_peer_info *info);
 
 /* replica_apply.c */
 bool kv_replica_apply_some(struct kv_replica *r); /* true: more is ready */

@@ -465,12 +465,9 @@ void kv_replica_on_disconnected(void *arg, uint64_t peer_id, bool reset)
     r->options.ops->peer_disconnected(r->options.arg, peer_id);
 }
 
-void kv_replica_on_peer_info(void *arg,
-                             uint64_t peer_id,
-                             const char *client_address,
-                             uint64_t machine_version)
+void kv_replica_on_peer_info(void *arg, uint64_t peer_id, const struct kv_peer_info *info)
 {
     struct kv_replica *r = arg;
 
-    r->options.ops->peer_info(r->options.arg, peer_id, client_address, machine_version);
+    r->options.ops->peer_info(r->options.arg, peer_id, info);
 }

@@ -136,6 +136,13 @@ struct kv_net_join_answer {
     struct kv_error reason;
 };
 
+/* What a peer says of itself in its hello. The addresses are borrowed; "": none. */
+struct kv_peer_info {
+    const char *client_address;
+    const char *redis_address;
+    uint64_t machine_version; /* the newest that it knows */
+};
+
 struct kv_net_handler {
     void *arg;
     /* What our next hello says. NULL, as the next one: the network's own cluster id counts. */
@@ -164,11 +171,7 @@ struct kv_net_handler {
      * a proof. */
     void (*connected)(void *arg, uint64_t peer_id);
     void (*disconnected)(void *arg, uint64_t peer_id, bool reset);
-    /* What the peer said in its hello. */
-    void (*peer_info)(void *arg,
-                      uint64_t peer_id,
-                      const char *client_address,
-                      uint64_t machine_version);
+    void (*peer_info)(void *arg, uint64_t peer_id, const struct kv_peer_info *info);
 };
 
 struct kv_net_ops {

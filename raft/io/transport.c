@@ -533,6 +533,10 @@ int kv_transport_open(const struct kv_transport_options *options,
     }
     snprintf(
         transport->client_address, sizeof transport->client_address, "%s", options->client_address);
+    snprintf(transport->redis_address,
+             sizeof transport->redis_address,
+             "%s",
+             options->redis_address ? options->redis_address : "");
     start_handles(transport);
     status = start_listening(transport, ret_error);
     if (status != 0) {

@@ -119,19 +119,20 @@ int kv_peer_conn_send_hello(struct kv_peer_conn *conn)
     hello.is_address_given = founding.is_address_given;
     hello.node_id = transport->options.node_id;
     hello.to_node_id = conn->link->id;
+    hello.redis_address = (char *)(uintptr_t)transport->redis_address;
     hello.client_address = (char *)(uintptr_t)transport->client_address;
     hello.machine_version = transport->options.machine_version;
     hello.bulk = conn->is_bulk;
     return kv_peer_conn_send_message(conn, KV_PEER_FRAME_HELLO, &hello.base);
 }
 
-static void
-tell_peer_info(struct kv_peer_link *link, const char *client_address, uint64_t machine_version)
+static void tell_peer_info(struct kv_peer_link *link, const struct kv_peer_info *info)
 {
     const struct kv_net_handler *handler = &link->transport->handler;
 
-    if (strlen(client_address) < 280) {
-        handler->peer_info(handler->arg, link->id, client_address, machine_version);
+    if (strlen(info->client_address) < KV_PEER_ADDRESS_BYTES &&
+        strlen(info->redis_address) < KV_PEER_ADDRESS_BYTES) {
+        handler->peer_info(handler->arg, link->id, info);
     }
 }
 
@@ -160,7 +161,9 @@ static void accepted_by_peer(struct kv_peer_conn *conn, const Kv__PeerHelloReply
     link->connected = true;
     link->stats.connects++;
     kv_peer_attempts_reset(&link->attempts);
-    tell_peer_info(link, reply->client_address, reply->machine_version);
+    tell_peer_info(link,
+                   &(struct kv_peer_info){
+                       reply->client_address, reply->redis_address, reply->machine_version});
     conn->transport->handler.connected(conn->transport->handler.arg, link->id);
 }
 
@@ -374,6 +377,7 @@ accept_hello(struct kv_peer_conn *conn, struct kv_peer_link *link, const Kv__Pee
     conn->link = link;
     conn->state = KV_PEER_CONN_READY;
     reply.accepted = true;
+    reply.redis_address = (char *)(uintptr_t)transport->redis_address;
     reply.client_address = (char *)(uintptr_t)transport->client_address;
     reply.machine_version = transport->options.machine_version;
     if (send_reply(conn, &reply) != 0) {
@@ -384,7 +388,9 @@ accept_hello(struct kv_peer_conn *conn, struct kv_peer_link *link, const Kv__Pee
         return;
     }
     dial_back(link);
-    tell_peer_info(link, hello->client_address, hello->machine_version);
+    tell_peer_info(link,
+                   &(struct kv_peer_info){
+                       hello->client_address, hello->redis_address, hello->machine_version});
 }
 
 void kv_peer_conn_receive_hello(struct kv_peer_conn *conn, struct kv_slice body)

@@ -79,6 +79,7 @@ struct kv_transport_refusal {
 struct kv_transport {
     struct kv_transport_options options;
     char client_address[280];
+    char redis_address[KV_PEER_ADDRESS_BYTES];
     uv_loop_t *loop;
     struct kv_acceptor acceptor;
     uv_prepare_t prepare; /* flushes once per loop iteration */

@@ -111,17 +111,17 @@ static void on_peer_disconnected(void *arg, uint64_t peer_id)
     kv_node_waits_of_peer_left(node, peer_id);
 }
 
-static void
-on_peer_info(void *arg, uint64_t peer_id, const char *client_address, uint64_t machine_version)
+static void on_peer_info(void *arg, uint64_t peer_id, const struct kv_peer_info *info)
 {
     struct kv_node *node = arg;
     struct kv_node_peer *peer = kv_node_peer(node, peer_id);
 
     if (peer) {
-        peer->machine_version = machine_version;
+        peer->machine_version = info->machine_version;
         kv_node_version_heard(node);
         node->again = true;
-        snprintf(peer->client_address, sizeof peer->client_address, "%s", client_address);
+        snprintf(peer->client_address, sizeof peer->client_address, "%s", info->client_address);
+        snprintf(peer->redis_address, sizeof peer->redis_address, "%s", info->redis_address);
         node->options.ops->changed(node->options.arg);
     }
 }

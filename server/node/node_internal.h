@@ -125,6 +125,7 @@ struct kv_busy {
 struct kv_node_peer {
     uint64_t id; /* 0: nobody has the place */
     char client_address[280];
+    char redis_address[KV_PEER_ADDRESS_BYTES];
     uint64_t machine_version; /* the newest that it knows, as it has said; 0: nothing yet */
     /* Replies to what it forwarded, gathered during a turn. */
     struct kv_buf replies;

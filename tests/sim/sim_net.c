@@ -122,8 +122,9 @@ void sim_net_on_connect(struct sim *sim, const struct sim_event *event)
     };
     from->handler.peer_info(from->handler.arg,
                             event->peer,
-                            sim->addresses[event->peer - 1],
-                            sim->nodes[event->peer].version);
+                            &(struct kv_peer_info){sim->addresses[event->peer - 1],
+                                                   "",
+                                                   sim->nodes[event->peer].version});
     from->handler.connected(from->handler.arg, event->peer);
 }
 

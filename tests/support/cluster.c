@@ -259,8 +259,9 @@ static void on_connect_event(struct cluster *cluster, const struct event *event)
     cluster->links[event->node][event->peer] = ++cluster->next_link;
     from->handler.peer_info(from->handler.arg,
                             event->peer,
-                            cluster->addresses[event->peer - 1],
-                            to->version ? to->version : KV_MACHINE_VERSION);
+                            &(struct kv_peer_info){cluster->addresses[event->peer - 1],
+                                                   "",
+                                                   to->version ? to->version : KV_MACHINE_VERSION});
     from->handler.connected(from->handler.arg, event->peer);
 }
 

@@ -180,13 +180,11 @@ static void on_peer(void *arg, uint64_t peer_id)
     (void)peer_id;
 }
 
-static void
-on_peer_info(void *arg, uint64_t peer_id, const char *client_address, uint64_t machine_version)
+static void on_peer_info(void *arg, uint64_t peer_id, const struct kv_peer_info *info)
 {
     (void)arg;
     (void)peer_id;
-    (void)client_address;
-    (void)machine_version;
+    (void)info;
 }
 
 static uint64_t state_bytes(void *arg)

@@ -163,15 +163,14 @@ static void on_disconnected(void *arg, uint64_t peer_id, bool reset)
     node->last_reset = reset;
 }
 
-static void
-on_peer_info(void *arg, uint64_t peer_id, const char *client_address, uint64_t machine_version)
+static void on_peer_info(void *arg, uint64_t peer_id, const struct kv_peer_info *info)
 {
     struct rig_node *node = arg;
 
     (void)peer_id;
     node->n_infos++;
-    snprintf(node->client_address, sizeof node->client_address, "%s", client_address);
-    node->machine_version = machine_version;
+    snprintf(node->client_address, sizeof node->client_address, "%s", info->client_address);
+    node->machine_version = info->machine_version;
 }
 
 static uint64_t no_random(void *arg)
