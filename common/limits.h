@@ -32,6 +32,9 @@
     (64 * KV_MIB) /* of versions that one makes: appends to a large value copy it each time */
 #define KV_VERSIONS_PER_ELEMENT \
     64u /* passed over by a read of the past: a look, where an element is a search */
+/* In place of work-limit and reply-limit, for a read whose client cannot ask for pages. */
+#define KV_WHOLE_ELEMENTS_MAX 4000000u
+#define KV_WHOLE_BYTES_MAX (128 * KV_MIB)
 #define KV_TXN_DEPTH_MAX 4u /* of transactions within each other: the handler calls itself */
 #define KV_TXN_OPERATIONS_MAX 4096u /* of all branches at all depths: each answer takes 2 KiB */
 #define KV_REPLY_MEMORY_BYTES_MAX (1024 * KV_MIB)  /* of one reply being built, as structs */
@@ -175,6 +178,10 @@
 #define KV_REDIS_PATTERN_BYTES_MAX 1024u /* of MATCH and KEYS: each key is compared with it */
 #define KV_REDIS_SLOW_MAX 128u           /* commands in SLOWLOG, as in redis at first */
 #define KV_REDIS_SLOW_US 10000           /* that took so long, as in redis at first */
+#define KV_REDIS_COMMANDS_MAX 384u       /* rows of the table, which are counted one by one */
+#define KV_REDIS_ERROR_WORDS_MAX 32u     /* kinds of errors that INFO counts; kvd has fewer */
+#define KV_REDIS_SPIKES_MAX 160u         /* of LATENCY HISTORY, as in redis */
+#define KV_REDIS_LCS_STEPS_MAX 10000000u /* the product of the two lengths: 20 ms and 20 MB */
 #define KV_REDIS_ADDRESS_BYTES 64u       /* [IPv6%scope]:port */
 #define KV_REDIS_SETTING_BYTES_MAX 1024u /* a value that CONFIG SET has given */
 

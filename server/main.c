@@ -63,7 +63,8 @@ struct app {
     uv_signal_t sigint;
     uint64_t random;
     unsigned http_connections;
-    char client_address[280];
+    char client_address[KV_PEER_ADDRESS_BYTES];
+    char redis_address[KV_PEER_ADDRESS_BYTES];
     char peer_address[KV_PEER_ADDRESS_BYTES]; /* "": the others have it already */
     struct kv_membership membership;          /* with --join */
     uint64_t published_ms;
@@ -145,6 +146,11 @@ static void on_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)
 static void on_reply_packed(void *arg, struct kv_op *op, struct kv_slice reply)
 {
     kv_server_on_reply_packed(((struct app *)arg)->server, op, reply);
+}
+
+static void on_reply_long(void *arg, struct kv_op *op, int code, struct kv_buf *answer)
+{
+    kv_server_on_reply_long(((struct app *)arg)->server, op, code, answer);
 }
 
 static size_t on_stream_item(void *arg, struct kv_op *op, const Kv__StreamItem *item)
@@ -302,6 +308,7 @@ static int64_t on_time_ms(void *arg)
 static const struct kv_node_ops node_ops = {
     .reply = on_reply,
     .reply_packed = on_reply_packed,
+    .reply_long = on_reply_long,
     .stream_item = on_stream_item,
     .stream_shared = on_stream_shared,
     .stream_has_room = stream_has_room,
@@ -407,6 +414,8 @@ static int open_ports(struct app *app, struct kv_error *ret_error)
             .listen = config->listen_client,
             .listen_redis = config->listen_redis[0] ? config->listen_redis : NULL,
             .may_lack_redis = kv_config_may_lack_redis(config),
+            .redis_address = config->advertise_redis,
+            .cluster_name = config->cluster,
             .n_threads = threads,
             .max_connections = (unsigned)config->max_connections,
             .version = KVD_VERSION,
@@ -429,24 +438,33 @@ static int open_ports(struct app *app, struct kv_error *ret_error)
 }
 
 /* Where clients find us: as told, or where we listen, unless that is every address. */
-static void choose_client_address(struct app *app)
+static void
+choose_address(char address[KV_PEER_ADDRESS_BYTES], const char *given, const char *listen, int port)
 {
-    const char *listen = app->config.listen_client;
-    const char *colon = strrchr(listen, ':');
-
-    if (app->config.advertise_client[0]) {
-        snprintf(app->client_address,
-                 sizeof app->client_address,
-                 "%.279s",
-                 app->config.advertise_client);
-    } else if (!kv_config_is_wildcard(listen)) {
-        snprintf(app->client_address,
-                 sizeof app->client_address,
+    if (port != 0 && given[0]) {
+        snprintf(address, KV_PEER_ADDRESS_BYTES, "%.279s", given);
+    } else if (port != 0 && !kv_config_is_wildcard(listen)) {
+        snprintf(address,
+                 KV_PEER_ADDRESS_BYTES,
                  "%.*s:%d",
-                 (int)(colon - listen),
+                 (int)(strrchr(listen, ':') - listen),
                  listen,
-                 kv_server_port(app->server));
+                 port);
     }
+}
+
+static void choose_client_addresses(struct app *app)
+{
+    const struct kv_config *config = &app->config;
+
+    choose_address(app->client_address,
+                   config->advertise_client,
+                   config->listen_client,
+                   kv_server_port(app->server));
+    choose_address(app->redis_address,
+                   config->advertise_redis,
+                   config->listen_redis,
+                   kv_server_redis_port(app->server));
 }
 
 /* What the others are told. The first members have each other's addresses in their options. */
@@ -480,6 +498,7 @@ static int open_transport(struct app *app, struct kv_error *ret_error)
             .node_id = app->config.node_id,
             .listen = app->config.listen_peer,
             .client_address = app->client_address,
+            .redis_address = app->redis_address,
             .machine_version = KV_MACHINE_VERSION,
             .compress = app->config.peer_compression,
             .bulk_bytes_per_s = app->config.snapshot_bytes_per_s,
@@ -585,7 +604,7 @@ static int start(struct app *app, struct kv_error *ret_error)
     if (open_ports(app, ret_error) != 0) {
         return EXIT_CANNOT_START;
     }
-    choose_client_address(app);
+    choose_client_addresses(app);
     if (app->config.join[0]) {
         status = kv_member_join(
             &app->config, app->disk, app->client_address, app->random, &app->membership, ret_error);

@@ -68,6 +68,14 @@ int kv_machine_reader_open(struct kv_machine *machine, struct kv_machine_reader 
     return 0;
 }
 
+void kv_machine_reader_widen(struct kv_machine_reader *reader)
+{
+    reader->machine.settings.work_elements = KV_WHOLE_ELEMENTS_MAX;
+    reader->machine.settings.reply_bytes = KV_WHOLE_BYTES_MAX;
+    kv_arena_init(&reader->machine.store.arena,
+                  KV_REPLY_MEMORY_BYTES_MAX * (KV_WHOLE_BYTES_MAX / KV_REPLY_BYTES_DEFAULT));
+}
+
 void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reader *reader)
 {
     if (!reader) {
@@ -76,7 +84,6 @@ void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reade
     kv_tree_unpin(&machine->store.tree, &reader->tree);
     kv_tree_unpin(&machine->store.elements, &reader->elements);
     kv_tree_unpin(&machine->store.scores, &reader->scores);
-    kv_arena_deinit(&reader->machine.store.arena);
     free(reader->machine.records);
     free(reader);
 }
@@ -88,4 +95,6 @@ void kv_machine_reader_read(struct kv_machine_reader *reader,
 {
     KV_ASSERT(kv_machine_reader_can(request));
     (void)kv_machine_answer(&reader->machine, request, KV_COMMAND_READ, fn, arg);
+    /* Freeing much takes time, which is not to be the core's. */
+    kv_arena_deinit(&reader->machine.store.arena);
 }

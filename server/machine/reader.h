@@ -13,6 +13,8 @@ bool kv_machine_reader_can(const Kv__Request *request);
 /* Core thread; takes constant time. KV_NO_MEMORY. */
 int kv_machine_reader_open(struct kv_machine *machine,
                            struct kv_machine_reader **ret_reader) KV_MUST_CHECK;
+/* Raises its limits to KV_WHOLE_ELEMENTS_MAX and KV_WHOLE_BYTES_MAX, before the first read. */
+void kv_machine_reader_widen(struct kv_machine_reader *reader);
 /* Core thread, when nobody reads any more. Takes NULL. */
 void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reader *reader);
 /* Any one thread. The request is one that it can. */

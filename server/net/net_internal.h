@@ -174,11 +174,12 @@ struct kv_net_thread {
     uv_timer_t timer;
     bool loop_open;
     bool running;
-    bool leaving;         /* thread: no new connections, all have had their goodbye */
-    uint64_t stopping_ms; /* thread: when it was told to stop; 0: not yet */
-    atomic_bool leave;    /* core -> thread */
-    atomic_bool stop;     /* core -> thread */
-    atomic_bool ended;    /* thread -> core: nothing is left but to join it */
+    bool leaving;            /* thread: no new connections, all have had their goodbye */
+    uint64_t stopping_ms;    /* thread: when it was told to stop; 0: not yet */
+    atomic_bool leave;       /* core -> thread */
+    atomic_bool stop;        /* core -> thread */
+    atomic_bool is_tick_due; /* core -> thread */
+    atomic_bool ended;       /* thread -> core: nothing is left but to join it */
     struct kv_conn *conns;
     /* First come, first flushed: the answer of a write does not wait for the events of it. */
     struct kv_conn *dirty;
@@ -203,6 +204,7 @@ struct kv_net_thread {
     struct kv_node_status status;   /* thread: copy for hellos and checks */
     unsigned status_version;
     struct kv_net_stats stats; /* thread */
+    struct kv_redis_tally redis_tally;
 };
 
 struct kv_server {
@@ -215,6 +217,8 @@ struct kv_server {
     int ports[KV_NET_PORTS]; /* 0: none */
     uv_mutex_t lock;         /* of status and goodbye_address */
     struct kv_node_status status;
+    uint64_t peak_bytes;     /* the most that a status has had as used */
+    atomic_bool is_tick_due; /* threads -> core: for all threads */
     char goodbye_address[280];
     bool stopping;
     bool stopped;

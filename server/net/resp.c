@@ -55,9 +55,21 @@ static void on_deinit(struct kv_conn *conn)
 
 /* ---------------------------------------------------------------- in */
 
+/* By CLIENT PAUSE. */
+static bool is_paused(const struct resp_conn *resp, enum kv_command_class cls)
+{
+    struct kv_redis_host *host = resp->client.host;
+
+    return resp->conn.thread->now_ns <
+           atomic_load(cls == KV_COMMAND_WRITE ? &host->writes_pause_ns : &host->reads_pause_ns);
+}
+
 /* Whether a command of this class may go to the core now (RE2). */
 static bool may_go(const struct resp_conn *resp, enum kv_command_class cls)
 {
+    if (is_paused(resp, cls)) {
+        return false;
+    }
     if (cls != KV_COMMAND_WRITE) {
         return resp->n_writes == 0;
     }
@@ -83,110 +95,23 @@ static int pack(struct kv_arena *arena, struct kv_decoded_request *decoded)
     return decoded->bytes.data ? 0 : KV_BUSY;
 }
 
-/* Opens a session, or renews the one that there is. */
-static int ask_for_session(struct resp_conn *resp, struct kv_net_batch *batch, bool renews)
-{
-    struct {
-        struct resp_request request; /* without a call */
-        Kv__Request asked;
-        Kv__SessionOpen open;
-        Kv__SessionRenew renew;
-    } *asking = kv_arena_alloc(&batch->arena, sizeof *asking);
-    struct kv_decoded_request decoded = {.cls = KV_COMMAND_WRITE};
-
-    if (!asking) {
-        return KV_BUSY;
-    }
-    memset(asking, 0, sizeof *asking);
-    kv__request__init(&asking->asked);
-    if (renews) {
-        kv__session_renew__init(&asking->renew);
-        asking->renew.session_id = resp->session->id;
-        asking->asked.command_case = KV__REQUEST__COMMAND_SESSION_RENEW;
-        asking->asked.session_renew = &asking->renew;
-    } else {
-        kv__session_open__init(&asking->open);
-        asking->asked.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-        asking->asked.session_open = &asking->open;
-    }
-    decoded.request = &asking->asked;
-    asking->request.renews = renews;
-    /* One that is opened twice ends by itself. */
-    asking->request.request.op.repeats = true;
-    return pack(&batch->arena, &decoded) == 0
-               ? kv_net_request_submit(&asking->request.request, &resp->conn, batch, &decoded)
-               : KV_BUSY;
-}
-
-/* The write that needs it waits for the answer. */
-static int open_session(struct resp_conn *resp, struct kv_net_batch *batch)
-{
-    const int status = ask_for_session(resp, batch, false);
-
-    resp->opens_session = status == 0;
-    return status;
-}
-
-/* The session of a pop that waits for long would end. */
-static void keep_session(struct kv_conn *conn)
-{
-    struct resp_conn *resp = resp_of(conn);
-    const uint64_t now_ns = conn->thread->server->options.now_ns();
-    struct kv_net_batch *batch;
-
-    if (!resp->session || resp->renews_session ||
-        !kv_resp_session_is_silent(resp->session, now_ns)) {
-        return;
-    }
-    /* Without memory for it there is another tick. */
-    batch = kv_net_thread_batch(conn->thread);
-    if (batch && ask_for_session(resp, batch, true) == 0) {
-        resp->renews_session = true;
-        resp->session->renewed_ns = now_ns;
-    }
-}
-
 static void tick(struct kv_conn *conn)
 {
-    if (resp_of(conn)->client.is_killed) {
+    struct resp_conn *resp = resp_of(conn);
+
+    conn->thread->now_ns = conn->thread->server->options.now_ns();
+    if (resp->client.is_killed) {
         kv_conn_close(conn);
-    } else if (resp_of(conn)->blocked) {
+    } else if (resp->blocked) {
         /* The commands after the pop are not late: the server leaves them unread. */
         conn->read_ms = uv_now(conn->thread->loop);
-        keep_session(conn);
-    }
-}
-
-/* A write is about to go: gets a session for it, or asks for one (resp->opens_session). */
-static int prepare_session(struct resp_conn *resp, struct kv_net_batch *batch)
-{
-    if (resp->decoded.cls != KV_COMMAND_WRITE || resp->session || resp->lacks_session) {
-        return 0;
-    }
-    resp->session = kv_resp_session_take(resp->conn.thread);
-    return resp->session ? 0 : open_session(resp, batch);
-}
-
-/* bytes: its id, or 0, and its life. Without one the write goes without a stamp, and gets what
- * error there is. */
-static void take_session(struct resp_conn *resp, struct kv_slice bytes)
-{
-    const uint64_t id = bytes.size == KV_RESP_SESSION_BYTES ? kv_get_u64(bytes.data) : 0;
-
-    resp->session = id ? kv_resp_session_new(id, kv_get_u64(bytes.data + 8)) : NULL;
-    resp->lacks_session = !resp->session;
-}
-
-/* When no write is unanswered others may have it. */
-static void leave_session(struct resp_conn *resp)
-{
-    if (resp->n_writes > 0) {
-        return;
-    }
-    resp->lacks_session = false;
-    if (resp->session) {
-        kv_resp_session_give(resp->conn.thread, resp->session);
-        resp->session = NULL;
+        kv_resp_tend_session(resp);
+    } else if (resp->waiting && may_go(resp, resp->decoded.cls)) {
+        /* A pause is over. */
+        conn->is_busy = false;
+        kv_conn_put(conn, 0);
+    } else if (is_paused(resp, KV_COMMAND_WRITE)) {
+        kv_net_thread_tick_fast(conn->thread);
     }
 }
 
@@ -242,6 +167,8 @@ static int submit(struct resp_conn *resp, struct resp_request *request, struct k
     const Kv__Request *asked = request->call->request;
     int status = stamp(resp, request);
 
+    request->request.op.render = kv_resp_render_long;
+    request->request.op.is_long = request->call->is_long;
     status = status ? status : make_bytes(resp, request->call);
     status = status ? status
                     : kv_net_request_submit(&request->request, &resp->conn, batch, &resp->decoded);
@@ -249,9 +176,11 @@ static int submit(struct resp_conn *resp, struct resp_request *request, struct k
         resp->n_writes += resp->decoded.cls == KV_COMMAND_WRITE;
         resp->n_reads += resp->decoded.cls != KV_COMMAND_WRITE;
         resp->learns = request->call->is_lesson;
-        resp->blocked = kv_command_waits(asked) ? &request->request : NULL;
-        atomic_store_explicit(
-            &resp->client.is_blocked, resp->blocked != NULL, memory_order_relaxed);
+        if (kv_command_waits(asked)) {
+            resp->blocked = &request->request;
+            resp->client.unblock = KV_REDIS_STAYS_BLOCKED;
+            resp->client.is_blocked = true;
+        }
     }
     return status;
 }
@@ -264,7 +193,7 @@ static int submit_waiting(struct resp_conn *resp)
     if (!may_go(resp, resp->decoded.cls)) {
         return 0;
     }
-    status = prepare_session(resp, resp->waiting_batch);
+    status = kv_resp_prepare_session(resp, resp->waiting_batch);
     if (status != 0 || resp->opens_session) {
         return status;
     }
@@ -315,7 +244,7 @@ static int ask(struct resp_conn *resp, struct kv_net_batch *batch, struct kv_red
     request->request.id = resp->order.next - 1;
     request->call = call;
     if (may_go(resp, resp->decoded.cls)) {
-        const int status = prepare_session(resp, batch);
+        const int status = kv_resp_prepare_session(resp, batch);
 
         if (status != 0 || !resp->opens_session) {
             return status ? status : submit(resp, request, batch);
@@ -431,6 +360,7 @@ run(struct resp_conn *resp, struct kv_net_batch *batch, const struct kv_redis_wo
         return KV_NO_MEMORY;
     }
     if (call->topics != KV_REDIS_LEAVES_TOPICS) {
+        kv_redis_tally_add(&resp->conn.thread->redis_tally, call, kv_slice_of(NULL, 0), 0);
         return kv_resp_change_topics(resp, batch, call);
     }
     if (call->request && judge(resp, call)) {
@@ -441,6 +371,12 @@ run(struct resp_conn *resp, struct kv_net_batch *batch, const struct kv_redis_wo
             (void)!kv_net_thread_batch_alone(resp->conn.thread);
         }
         return status;
+    }
+    if (to->size > before) {
+        kv_redis_tally_add(&resp->conn.thread->redis_tally,
+                           call,
+                           kv_slice_of(to->data + before, to->size - before),
+                           0);
     }
     if (call->is_reset) {
         kv_resp_leave_topics(resp);
@@ -499,8 +435,8 @@ static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv
     }
     call = ((struct resp_request *)answer->request)->call;
     if (!call) {
-        if (!((struct resp_request *)answer->request)->renews) {
-            take_session(resp, bytes);
+        if (!((struct resp_request *)answer->request)->tends) {
+            kv_resp_take_session(resp, bytes);
         }
         return;
     }
@@ -513,6 +449,15 @@ static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv
     if (!kv_conn_is_open(conn) || kv_redis_has_piece(call)) {
         return;
     }
+    if (answer->request == resp->blocked && answer->code == KV__CODE__DEADLINE &&
+        resp->client.unblock == KV_REDIS_UNBLOCK_ERROR && bytes.data[0] != '-') {
+        bytes = kv_slice_str("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");
+    }
+    kv_redis_tally_add(
+        &conn->thread->redis_tally,
+        call,
+        bytes,
+        answer->request == resp->blocked ? 0 : conn->thread->now_ns - answer->request->arrived_ns);
     if (call->is_silent) {
         kv_conn_put(conn, 0); /* the answers that waited for it */
     } else if (answer->large && answer->request->id == resp->order.first) {
@@ -535,7 +480,7 @@ static void session_came(struct resp_conn *resp)
         resp->conn.is_busy = false;
         kv_conn_put(&resp->conn, 0);
     } else {
-        leave_session(resp);
+        kv_resp_leave_session(resp);
     }
 }
 
@@ -552,7 +497,7 @@ static void ask_next_piece(struct resp_conn *resp, const struct resp_request *la
     struct resp_request *next = kv_arena_alloc(last->call->arena, sizeof *next);
 
     resp->n_writes--;
-    leave_session(resp);
+    kv_resp_leave_session(resp);
     if (next) {
         *next = (struct resp_request){.request.id = last->request.id, .call = last->call};
         kv_redis_begin_piece(next->call);
@@ -575,8 +520,8 @@ static void done(struct kv_conn *conn, struct kv_net_request *request)
         return;
     }
     call = ((struct resp_request *)request)->call;
-    if (((struct resp_request *)request)->renews) {
-        resp->renews_session = false;
+    if (((struct resp_request *)request)->tends) {
+        resp->tends_session = false;
         return;
     }
     if (!call) {
@@ -606,7 +551,7 @@ static void done(struct kv_conn *conn, struct kv_net_request *request)
             kv_conn_pause(conn);
         }
     }
-    leave_session(resp);
+    kv_resp_leave_session(resp);
     if (!is_open) {
         return;
     }

@@ -9,7 +9,7 @@
 struct resp_request {
     struct kv_net_request request; /* first; its id is the number of its place */
     struct kv_redis_call *call;    /* NULL: it opens a session, */
-    bool renews;                   /* or renews it */
+    bool tends;                    /* or renews it, or cancels its pop */
 };
 
 struct resp_conn {
@@ -30,7 +30,7 @@ struct resp_conn {
     /* While a write is unanswered. */
     struct kv_resp_session *session;
     bool opens_session;        /* one is asked for */
-    bool renews_session;       /* while a pop waits */
+    bool tends_session;        /* while a pop waits */
     bool lacks_session;        /* there was none to be had */
     struct resp_topic *topics; /* channels and patterns */
 };
@@ -39,6 +39,16 @@ struct resp_conn {
 /* An answer has ended: tells the core whose turn it is. Of one that is open. */
 void kv_resp_hold(struct resp_conn *resp);
 
+/* --- resp_stamps.c --- */
+/* Gets a session for the command that is about to go, or asks for one (resp->opens_session). */
+int kv_resp_prepare_session(struct resp_conn *resp, struct kv_net_batch *batch) KV_MUST_CHECK;
+/* Takes the answer to that. Without a session the write goes unstamped, and gets its own error. */
+void kv_resp_take_session(struct resp_conn *resp, struct kv_slice bytes);
+/* Renews the session of a waiting pop in time, and cancels the pop after CLIENT UNBLOCK. */
+void kv_resp_tend_session(struct resp_conn *resp);
+/* Gives the session back if no write is unanswered. */
+void kv_resp_leave_session(struct resp_conn *resp);
+
 /* --- resp_render.c: members of struct kv_protocol --- */
 enum { KV_RESP_SESSION_BYTES = 16 }; /* the answer that opens a session: its id and its life */
 size_t kv_resp_reply_size(const Kv__Reply *reply);
@@ -46,6 +56,8 @@ int kv_resp_render(const struct kv_net_request *request,
                    const Kv__Reply *reply,
                    size_t size,
                    struct kv_buf *to);
+/* `render` of struct kv_op. */
+int kv_resp_render_long(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf *to);
 int kv_resp_render_packed(const struct kv_net_request *request,
                           struct kv_slice packed,
                           struct kv_buf *to);

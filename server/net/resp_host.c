@@ -1,6 +1,10 @@
 /* What the clients of redis of this process share: its lock, its clock, and what INFO tells. */
 #include "server/net/net_internal.h"
 
+#include "common/number.h"
+
+#include <stdio.h>
+#include <string.h>
 #include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
@@ -23,14 +27,49 @@ static uint64_t unix_us(void)
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-static unsigned count_voters(const struct kv_node_status *status)
+static void wake(void *arg)
 {
-    unsigned n = 0;
+    struct kv_server *server = arg;
+
+    atomic_store(&server->is_tick_due, true);
+    kv_wakeup_send(&server->wake);
+}
+
+/* address: host:port, or [host]:port. */
+static bool read_address(const char *address, struct kv_redis_node *node)
+{
+    const char *colon = address ? strrchr(address, ':') : NULL;
+    const int bracket = colon && address[0] == '[';
+    int64_t port;
+
+    if (!colon || colon - address <= 2L * bracket ||
+        !kv_int64_parse(kv_slice_str(colon + 1), &port) || port < 1 || port > UINT16_MAX) {
+        return false;
+    }
+    snprintf(node->host,
+             sizeof node->host,
+             "%.*s",
+             (int)(colon - address) - 2 * bracket,
+             address + bracket);
+    node->port = (int)port;
+    return true;
+}
+
+static void fill_members(const struct kv_node_status *status, struct kv_redis_facts *facts)
+{
+    unsigned connected = 0;
 
     for (size_t i = 0; i < status->n_members; i++) {
-        n += status->members[i].is_voter;
+        const struct kv_member_status *member = &status->members[i];
+        struct kv_redis_node node = {.id = member->id, .is_connected = member->is_connected};
+
+        facts->voters += member->is_voter;
+        connected += member->is_voter && member->is_connected;
+        if (read_address(status->redis_addresses[i], &node)) {
+            facts->others[facts->n_others++] = node;
+        }
     }
-    return n;
+    facts->is_cut_off = !status->serving && connected <= facts->voters / 2;
 }
 
 static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
@@ -49,10 +88,17 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
         .data_limit_bytes = server->status.settings.data_bytes,
         .value_limit_bytes = server->status.settings.value_bytes,
         .commit_index = server->status.commit_index,
-        .voters = count_voters(&server->status),
+        .peak_bytes = server->peak_bytes,
+        .cluster_id = server->status.cluster_id,
+        .self = {.id = server->status.node_id, .is_connected = true},
         .is_serving = server->status.serving,
     };
+    fill_members(&server->status, ret_facts);
+    for (size_t i = 0; i <= KV_LATENESS_BUCKETS; i++) {
+        ret_facts->expired_keys += server->status.lateness.counts[i];
+    }
     uv_mutex_unlock(&server->lock);
+    (void)read_address(server->options.redis_address, &ret_facts->self);
     ret_facts->connections = stats.connections;
     ret_facts->accepted = stats.accepted;
     ret_facts->refused = stats.refused;
@@ -71,11 +117,16 @@ void kv_resp_host_init(struct kv_server *server)
                                            .unix_us = unix_us,
                                            .now_ns = server->options.now_ns,
                                            .facts = fill_facts,
+                                           .wake = wake,
+                                           .cluster_name = server->options.cluster_name,
                                            .process_id = (uint32_t)getpid()};
     if (getrandom(&server->redis.run, sizeof server->redis.run, 0) < 0) {
         server->redis.run = unix_us();
     }
     kv_redis_host_init(&server->redis);
+    for (unsigned i = 0; i < server->n_threads; i++) {
+        kv_redis_tally_join(&server->redis, &server->threads[i].redis_tally);
+    }
 }
 
 void kv_resp_host_deinit(struct kv_server *server)

@@ -1,4 +1,4 @@
-/* Replies become the bytes for a client of redis. On the core. */
+/* Replies become the bytes for a client of redis. On the core, or on the read worker. */
 #include "server/net/resp_conn.h"
 
 int kv_resp_render(const struct kv_net_request *request,
@@ -21,6 +21,11 @@ int kv_resp_render(const struct kv_net_request *request,
     out.protocol = call->protocol;
     kv_redis_render(call, reply, &out);
     return out.status;
+}
+
+int kv_resp_render_long(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf *to)
+{
+    return kv_resp_render((const struct kv_net_request *)op, reply, 0, to);
 }
 
 /* Most answers are short or a string. */

@@ -84,6 +84,12 @@ static void on_wake(void *arg)
         take_batches(server);
     }
     kv_net_rooms_take(server);
+    if (atomic_exchange(&server->is_tick_due, false) && !server->stopping) {
+        for (unsigned i = 0; i < server->n_threads; i++) {
+            atomic_store(&server->threads[i].is_tick_due, true);
+            kv_wakeup_send(&server->threads[i].wake);
+        }
+    }
     if (server->stopping && !server->stopped) {
         finish_stop(server);
     }
@@ -280,6 +286,28 @@ void kv_server_on_reply_packed(void *arg, struct kv_op *op, struct kv_slice repl
                request->protocol->reply_packed(request, reply, making.to));
 }
 
+void kv_server_on_reply_long(void *arg, struct kv_op *op, int code, struct kv_buf *answer)
+{
+    struct making making = {.request = (struct kv_net_request *)op};
+    int status = 0;
+
+    if (is_too_much(arg, answer->size)) {
+        answer_too_much(making.request, 0);
+        return;
+    }
+    making.large = answer->size >= KV_NET_LARGE_BYTES ? calloc(1, sizeof *making.large) : NULL;
+    if (making.large) {
+        (void)filling(making.request->batch->thread);
+        making.large->buf = *answer;
+        making.to = &making.large->buf;
+        kv_buf_init(answer, answer->max_size);
+    } else {
+        making = begin_answer(making.request, answer->size);
+        status = kv_buf_append(making.to, answer->data, answer->size);
+    }
+    end_answer(&making, (unsigned)code, true, status);
+}
+
 size_t kv_server_on_stream_item(void *arg, struct kv_op *op, const Kv__StreamItem *item)
 {
     struct kv_net_request *request = (struct kv_net_request *)op;
@@ -344,6 +372,9 @@ void kv_server_publish(struct kv_server *server, const struct kv_node_status *st
 {
     uv_mutex_lock(&server->lock);
     server->status = *status;
+    if (status->used_bytes > server->peak_bytes) {
+        server->peak_bytes = status->used_bytes;
+    }
     uv_mutex_unlock(&server->lock);
     atomic_fetch_add_explicit(&server->status_version, 1, memory_order_release);
 }

@@ -21,6 +21,8 @@ struct kv_server_options {
     void *protocol_arg;                 /* for that */
     const char *listen_redis;           /* another port, for clients of redis; NULL: none */
     bool may_lack_redis;                /* when another process has that port */
+    const char *redis_address;          /* for SENTINEL and CLUSTER; NULL or "": as connected */
+    const char *cluster_name;           /* for SENTINEL; may be NULL */
     unsigned n_threads;                 /* 0: clients are served on the core's loop itself */
     unsigned max_connections;
     const char *version;
@@ -54,9 +56,10 @@ void kv_server_free(struct kv_server *server);
 int kv_server_port(const struct kv_server *server);
 int kv_server_redis_port(const struct kv_server *server); /* 0: none */
 
-/* The answers' way out: struct kv_node_ops' first six, arg is the server. */
+/* The answers' way out: struct kv_node_ops' first seven, arg is the server. */
 void kv_server_on_reply(void *server, struct kv_op *op, const Kv__Reply *reply);
 void kv_server_on_reply_packed(void *server, struct kv_op *op, struct kv_slice reply);
+void kv_server_on_reply_long(void *server, struct kv_op *op, int code, struct kv_buf *answer);
 size_t kv_server_on_stream_item(void *server, struct kv_op *op, const Kv__StreamItem *item);
 size_t kv_server_on_stream_shared(void *server, struct kv_op *op, struct kv_shared *item);
 bool kv_server_stream_has_room(void *server, struct kv_op *op);

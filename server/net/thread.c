@@ -249,11 +249,22 @@ void kv_net_thread_deliver(struct kv_net_thread *thread)
     resume_answered(thread);
 }
 
+static void check_time(struct kv_conn *conn)
+{
+    kv_conn_check_time(conn, uv_now(conn->thread->loop));
+    if (conn->protocol->tick && kv_conn_is_open(conn)) {
+        conn->protocol->tick(conn);
+    }
+}
+
 static void on_wake(void *arg)
 {
     struct kv_net_thread *thread = arg;
 
     kv_net_thread_deliver(thread);
+    if (atomic_exchange(&thread->is_tick_due, false)) {
+        for_each(thread, check_time);
+    }
     if (atomic_load(&thread->leave) || atomic_load(&thread->stop)) {
         leave(thread);
     }
@@ -288,14 +299,6 @@ static void on_prepare(uv_prepare_t *prepare)
         kv_net_thread_relieve(thread);
     }
     check_stop(thread);
-}
-
-static void check_time(struct kv_conn *conn)
-{
-    kv_conn_check_time(conn, uv_now(conn->thread->loop));
-    if (conn->protocol->tick && kv_conn_is_open(conn)) {
-        conn->protocol->tick(conn);
-    }
 }
 
 static void on_timer(uv_timer_t *timer)

@@ -30,6 +30,7 @@ struct kv_config {
     char peer_address[KV_CONFIG_TEXT_BYTES];
     char data_dir[KV_CONFIG_TEXT_BYTES];
     char listen_client[KV_CONFIG_TEXT_BYTES];
+    char advertise_redis[KV_CONFIG_TEXT_BYTES];
     char advertise_client[KV_CONFIG_TEXT_BYTES];
     char listen_peer[KV_CONFIG_TEXT_BYTES];
     char listen_http[KV_CONFIG_TEXT_BYTES];

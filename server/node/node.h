@@ -44,6 +44,10 @@ struct kv_op {
     uint64_t deadline_ns;       /* on the clock of kv_env; UINT64_MAX: none */
     struct kv_listener *listener; /* NULL: only of what came from another node */
     bool is_patient; /* its client knows no deadline: none passes while it does not take answers */
+    /* For a protocol without pages: makes the answer of a long read on the read worker, which may
+     * exceed work-limit and reply-limit. Such an op is not cancelled. NULL: the reply is packed. */
+    int (*render)(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf *to);
+    bool is_long; /* a read for the read worker, however little it touches */
     /* the node's own */
     struct kv_op *next;
     struct kv_op *prev;
@@ -82,6 +86,9 @@ struct kv_node_ops {
     void (*reply)(void *arg, struct kv_op *op, const Kv__Reply *reply);
     /* Final: a Reply already packed (a forwarded command's). */
     void (*reply_packed)(void *arg, struct kv_op *op, struct kv_slice reply);
+    /* Final: the answer of a long read, packed or rendered. May take the memory of `answer`.
+     * NULL: reply_packed gets it. */
+    void (*reply_long)(void *arg, struct kv_op *op, int code, struct kv_buf *answer);
     /* item->end says whether it is final. Returns the bytes it took from the stream's credit. */
     size_t (*stream_item)(void *arg, struct kv_op *op, const Kv__StreamItem *item);
     /* An item that many streams get: packed once, all but its id, and never the end. Takes a
@@ -218,6 +225,7 @@ struct kv_node_status {
     struct kv_member_status members[KV_MEMBERS_MAX];
     uint64_t member_versions[KV_MEMBERS_MAX]; /* the newest machine versions that they know */
     size_t n_members;                         /* 0: there is no log yet */
+    char redis_addresses[KV_MEMBERS_MAX][KV_PEER_ADDRESS_BYTES]; /* of the others; "": unknown */
     uint64_t wal_bytes, wal_syncs, wal_sync_ns_total, wal_sync_ns_max;
     uint64_t wal_sync_counts[KV_WAL_SYNC_BUCKETS + 1];
     int64_t disk_free_bytes; /* below 0: not known */

@@ -7,16 +7,17 @@
 
 #include <stdlib.h>
 
-/* The one that is being read. Its op may end meanwhile. */
+/* The one that is being read. Its op may end meanwhile, unless it is rendered. */
 struct kv_node_long_read {
     struct kv_job job;
     struct kv_node *node;
-    struct kv_op *op;           /* NULL: it has ended */
-    struct kv_machine *machine; /* that the reader is of: another may be installed meanwhile */
+    struct kv_op *op;             /* NULL: it has ended */
+    const struct kv_op *rendered; /* the same, if it has `render` */
+    struct kv_machine *machine;   /* that the reader is of: another may be installed meanwhile */
     struct kv_machine_reader *reader;
     uint8_t *request; /* packed */
     size_t request_size;
-    struct kv_buf reply; /* packed */
+    struct kv_buf reply; /* packed or rendered */
     int code;            /* of it */
     bool has_memory;     /* for both */
 };
@@ -26,13 +27,13 @@ struct kv_node_long_read {
 static void on_reply(void *arg, Kv__Reply *reply)
 {
     struct kv_node_long_read *read = arg;
-    const size_t size = kv__reply__get_packed_size(reply);
-    uint8_t *p = kv_buf_reserve(&read->reply, size);
 
-    if (p) {
+    read->code = (int)reply->code;
+    if (read->rendered) {
+        read->has_memory = read->rendered->render(read->rendered, reply, &read->reply) == 0;
+    } else if (kv_buf_reserve(&read->reply, kv__reply__get_packed_size(reply))) {
         read->has_memory = true;
-        read->code = (int)reply->code;
-        read->reply.size = kv__reply__pack(reply, p);
+        read->reply.size = kv__reply__pack(reply, read->reply.data);
     }
 }
 
@@ -61,9 +62,16 @@ static void finish(struct kv_node *node, struct kv_node_long_read *read)
     struct kv_op *op = read->op;
 
     op->long_read = NULL;
-    if (!read->has_memory) {
+    if (node->unfit_index != 0) {
+        kv_node_fail_unfit(node, op);
+    } else if (!read->has_memory) {
         kv_node_fail(node, op, KV_BUSY, "no memory for the answer now");
-    } else if (!kv_node_count_again(node, op, read->code)) {
+    } else if (kv_node_count_again(node, op, read->code)) {
+        return;
+    } else if (node->options.ops->reply_long) {
+        kv_node_release(node, op);
+        node->options.ops->reply_long(node->options.arg, op, read->code, &read->reply);
+    } else {
         kv_node_finish_packed(node, op, kv_slice_of(read->reply.data, read->reply.size));
     }
 }
@@ -91,13 +99,17 @@ static bool start(struct kv_node *node, struct kv_op *op)
     if (!read) {
         return false;
     }
-    kv_buf_init(&read->reply, KV_REPLY_FRAME_BYTES_MAX + KV_MIB);
+    kv_buf_init(&read->reply, KV_NET_ANSWER_BYTES_MAX);
     read->request = malloc(kv__request__get_packed_size(op->request));
     if (!read->request || kv_machine_reader_open(node->machine, &read->reader) != 0) {
         free_read(read);
         return false;
     }
     read->request_size = kv__request__pack(op->request, read->request);
+    if (op->render) {
+        read->rendered = op;
+        kv_machine_reader_widen(read->reader);
+    }
     read->node = node;
     read->op = op;
     read->machine = node->machine;
@@ -139,7 +151,8 @@ bool kv_node_read_short(struct kv_node *node, struct kv_op *op, kv_machine_reply
         kv_machine_read(node->machine, op->request, fn, arg);
         return true;
     }
-    return kv_machine_try_read(node->machine, op->request, most ? most : KV_READ_ELEMENTS, fn, arg);
+    return !op->is_long &&
+           kv_machine_try_read(node->machine, op->request, most ? most : KV_READ_ELEMENTS, fn, arg);
 }
 
 void kv_node_read_long(struct kv_node *node, struct kv_op *op)

@@ -430,6 +430,12 @@ void kv_node_fail_stopping(struct kv_node *node, struct kv_op *op)
         node, op, KV_SHUTTING_DOWN, "this server is shutting down; nothing was done: use another");
 }
 
+/* The read worker uses the op, which ends when that is done. */
+static bool is_being_rendered(const struct kv_op *op)
+{
+    return op->long_read && op->render;
+}
+
 void kv_node_fail_all_unfit(struct kv_node *node)
 {
     for (int state = KV_OP_QUEUED; state < KV_OP_STATES; state++) {
@@ -445,7 +451,7 @@ void kv_node_fail_all_unfit(struct kv_node *node)
                     KV_OUTCOME_UNKNOWN,
                     "the state of this node differs from the other nodes': what it would "
                     "answer is not to be trusted; the write may or may not have been done");
-            } else if (state != KV_OP_FORWARDED) {
+            } else if (state != KV_OP_FORWARDED && !is_being_rendered(op)) {
                 kv_node_fail_unfit(node, op);
             }
             op = next;
@@ -477,7 +483,8 @@ void kv_node_expire(struct kv_node *node)
         while (op) {
             struct kv_op *next = op->next;
 
-            if (now_ns >= op->deadline_ns && !(op->is_patient && state == KV_OP_UNREAD)) {
+            if (now_ns >= op->deadline_ns && !(op->is_patient && state == KV_OP_UNREAD) &&
+                !is_being_rendered(op)) {
                 give_up(node, op);
             }
             op = next;

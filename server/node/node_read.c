@@ -43,11 +43,26 @@ bool kv_node_count_again(struct kv_node *node, struct kv_op *op, int code)
     return true;
 }
 
-/* Several values that take long to pack. */
+/* Whether a limit has refused it, or one of its operations. */
+static bool is_over_limit(const Kv__Reply *reply)
+{
+    for (size_t i = 0; reply->result_case == KV__REPLY__RESULT_TXN && i < reply->txn->n_replies;
+         i++) {
+        if (reply->txn->replies[i]->code == KV__CODE__TOO_LARGE) {
+            return true;
+        }
+    }
+    return reply->code == KV__CODE__TOO_LARGE;
+}
+
+/* Several values that take long to pack, or more than the core may read. */
 static bool is_large(const struct kv_node *node, const struct kv_op *op, const Kv__Reply *reply)
 {
-    return kv_machine_effort(node->machine) > 1 && node->env.read_worker.ops &&
-           kv_proto_size(&reply->base) > KV_READ_BYTES && kv_machine_reader_can(op->request);
+    return node->env.read_worker.ops &&
+           ((op->render && is_over_limit(reply)) ||
+            (kv_machine_effort(node->machine) > 1 &&
+             kv_proto_size(&reply->base) > KV_READ_BYTES)) &&
+           kv_machine_reader_can(op->request);
 }
 
 static void on_read_reply(void *arg, Kv__Reply *reply)

@@ -364,6 +364,10 @@ void kv_node_look_at_members(struct kv_node *node, struct kv_node_status *ret_st
         const uint64_t id = ret_status->members[i].id;
         const struct kv_node_peer *peer = kv_node_peer(node, id);
 
+        snprintf(ret_status->redis_addresses[i],
+                 KV_PEER_ADDRESS_BYTES,
+                 "%s",
+                 peer ? peer->redis_address : "");
         ret_status->member_versions[i] = id == node->options.node_id ? newest_known(node)
                                          : peer                      ? peer->machine_version
                                                                      : 0;

@@ -86,7 +86,8 @@ def rows_of(client: Resp) -> dict[bytes, Value]:
 
 def test_command_tells_what_redis_tells(redis: str, kvd: tuple[str, int]) -> None:
     # What redis 7.0 does not have: the commands, and WITHSCORE.
-    later = {b"client|setinfo", b"client|no-touch", b"zrank", b"zrevrank"}
+    later = {b"client|setinfo", b"client|no-touch", b"zrank", b"zrevrank", b"waitaof",
+             b"cluster|myshardid"}
     with Resp(redis) as theirs, Resp(kvd) as ours:
         known, rows = rows_of(theirs), rows_of(ours)
         # A redis that is no sentinel does not have them.
@@ -95,6 +96,26 @@ def test_command_tells_what_redis_tells(redis: str, kvd: tuple[str, int]) -> Non
         assert len(rows) == len(set(rows)) > 100
         assert {name: known.get(name) for name in rows if name not in later} == \
             {name: row for name, row in rows.items() if name not in later}
+
+
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_lcs_is_that_of_redis(redis: str, kvd: tuple[str, int], protocol: int) -> None:
+    r = random.Random(protocol)
+    options = ["", "LEN", "IDX", "IDX WITHMATCHLEN", "IDX MINMATCHLEN 3", "IDX MINMATCHLEN -1",
+               "LEN IDX", "MINMATCHLEN", "MINMATCHLEN x"]
+    commands = [["RPUSH", "lcs:list", "x"], ["LCS", "lcs:list", "lcs:a"], ["INCR", "lcs:n"],
+                ["MULTI"], ["LCS", "lcs:n", "lcs:n"], ["DEL", "lcs:n", "lcs:list"], ["EXEC"]]
+    for _ in range(300):
+        text = "".join(r.choices("abc", k=r.randrange(20)))
+        commands += [["SET", r.choice(["lcs:a", "lcs:b"]), text],
+                     ["LCS", "lcs:a", "lcs:b", *r.choice(options).split()]]
+    with Resp(redis) as theirs, Resp(kvd) as ours:
+        for side in (theirs, ours):
+            side.call("HELLO", protocol)
+        for words in commands:
+            assert ours.call(*words) == theirs.call(*words), words
+        ours.call("SET", "lcs:long", "x" * 4000)
+        assert b"at most 10000000" in ours.call("LCS", "lcs:long", "lcs:long")
 
 
 def test_the_node_is_the_master_of_every_sentinel_and_slot(

@@ -32,7 +32,7 @@ static void redis_host_facts(void *arg, struct kv_redis_facts *ret_facts)
 static inline void redis_host_init(struct kv_redis_host *host)
 {
     memset(host, 0, sizeof *host);
-    host->lock = host->unlock = redis_host_lock;
+    host->lock = host->unlock = host->wake = redis_host_lock;
     host->unix_us = redis_host_unix_us;
     host->now_ns = redis_host_now_ns;
     host->facts = redis_host_facts;

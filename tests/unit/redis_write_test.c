@@ -90,7 +90,7 @@ static void test_integers(void **state)
                  {"1234567890", 1234567890},
                  {"9223372036854775807", INT64_MAX},
                  {"-9223372036854775808", INT64_MIN}};
-    char text[KV_REDIS_INTEGER_BYTES];
+    char text[KV_INT64_DIGITS_MAX];
     int64_t value;
 
     (void)state;
@@ -100,8 +100,8 @@ static void test_integers(void **state)
     for (size_t i = 0; i < sizeof right / sizeof right[0]; i++) {
         assert_true(kv_int64_parse(kv_slice_str(right[i].text), &value));
         assert_int_equal(value, right[i].value);
-        assert_int_equal(kv_redis_format_integer(text, value), strlen(right[i].text));
-        assert_string_equal(text, right[i].text);
+        assert_int_equal(kv_int64_format(value, text), strlen(right[i].text));
+        assert_memory_equal(text, right[i].text, strlen(right[i].text));
     }
 }
 

@@ -303,6 +303,7 @@ void kv_redis_translate_client_kill(struct kv_redis_call *call)
         }
     }
     call->host->unlock(call->host->arg);
+    call->host->wake(call->host->arg);
     if (verdict == BAD_FILTER) {
         kv_redis_syntax_error(call);
     } else if (call->n_words > 3) {
@@ -312,6 +313,80 @@ void kv_redis_translate_client_kill(struct kv_redis_call *call)
     } else {
         kv_redis_write_error(call->out, "ERR No such client");
     }
+}
+
+/* ---------------------------------------------------------------- unblock, pause */
+
+void kv_redis_translate_client_unblock(struct kv_redis_call *call)
+{
+    const bool fails = call->n_words == 4 && kv_redis_is(call, 3, "error");
+    int64_t id, n = 0;
+
+    if (call->n_words > 4 || (call->n_words == 4 && !fails && !kv_redis_is(call, 3, "timeout"))) {
+        kv_redis_write_error(call->out, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+        return;
+    }
+    if (!kv_redis_integer(call, 2, &id)) {
+        return;
+    }
+    call->host->lock(call->host->arg);
+    for (struct kv_redis_client *client = call->host->clients; client; client = client->next) {
+        if (client->id == (uint64_t)id && client->is_blocked) {
+            client->unblock = fails ? KV_REDIS_UNBLOCK_ERROR : KV_REDIS_UNBLOCK_TIMEOUT;
+            n = 1;
+        }
+    }
+    call->host->unlock(call->host->arg);
+    call->host->wake(call->host->arg);
+    kv_redis_write_integer(call->out, n);
+}
+
+bool kv_redis_time_ms(struct kv_redis_call *call, uint32_t word, int64_t *ret_ms)
+{
+    if (!kv_int64_parse(call->words[word], ret_ms)) {
+        kv_redis_write_error(call->out, "ERR timeout is not an integer or out of range");
+        return false;
+    }
+    if (*ret_ms < 0) {
+        kv_redis_write_error(call->out, "ERR timeout is negative");
+    }
+    return *ret_ms >= 0;
+}
+
+/* A pause never shortens an earlier one. */
+void kv_redis_translate_client_pause(struct kv_redis_call *call)
+{
+    const bool is_all = call->n_words == 3 || kv_redis_is(call, 3, "all");
+    struct kv_redis_host *host = call->host;
+    uint64_t end_ns;
+    int64_t ms;
+
+    if (call->n_words > 4 || (!is_all && !kv_redis_is(call, 3, "write"))) {
+        kv_redis_write_error(call->out, "ERR CLIENT PAUSE mode must be WRITE or ALL");
+        return;
+    }
+    if (!kv_redis_time_ms(call, 2, &ms)) {
+        return;
+    }
+    end_ns = ms < INT64_MAX / 1000000 ? host->now_ns() + (uint64_t)ms * 1000000 : UINT64_MAX;
+    host->lock(host->arg);
+    if (end_ns > host->writes_pause_ns) {
+        host->writes_pause_ns = end_ns;
+    }
+    if (is_all && end_ns > host->reads_pause_ns) {
+        host->reads_pause_ns = end_ns;
+    }
+    host->unlock(host->arg);
+    host->wake(host->arg);
+    kv_redis_write_text(call->out, "OK");
+}
+
+void kv_redis_translate_client_unpause(struct kv_redis_call *call)
+{
+    call->host->reads_pause_ns = 0;
+    call->host->writes_pause_ns = 0;
+    call->host->wake(call->host->arg);
+    kv_redis_write_text(call->out, "OK");
 }
 
 /* ---------------------------------------------------------------- what has no effect in kvd */
@@ -330,4 +405,16 @@ void kv_redis_translate_client_switch(struct kv_redis_call *call)
 void kv_redis_translate_client_getredir(struct kv_redis_call *call)
 {
     kv_redis_write_integer(call->out, -1);
+}
+
+void kv_redis_translate_client_trackinginfo(struct kv_redis_call *call)
+{
+    kv_redis_write_map(call->out, 3);
+    kv_redis_write_string(call->out, "flags");
+    kv_redis_write_set(call->out, 1);
+    kv_redis_write_string(call->out, "off");
+    kv_redis_write_string(call->out, "redirect");
+    kv_redis_write_integer(call->out, -1);
+    kv_redis_write_string(call->out, "prefixes");
+    kv_redis_write_array(call->out, 0);
 }

@@ -1,30 +1,57 @@
 /* SENTINEL and CLUSTER, for clients that are set up for them. Each node takes every command, so the
- * master of any name, and of all slots, is the node that is asked: at the address by which the
- * client has reached it. When it dies its clients ask another one, as they do with redis. */
+ * master of any name, and of all slots, is the node that is asked. The other members are its
+ * replicas and sentinels: clients ask them when it dies (docs/adr/0019). */
 #include "server/front/redis/command.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { SLOTS = 16384, ID_BYTES = 41 };
+enum { ID_BYTES = 41, LINE_BYTES = KV_PEER_ADDRESS_BYTES + 2 * ID_BYTES + 128 };
 
-/* As redis names its nodes: 40 digits. */
-static void write_id(const struct kv_redis_call *call, struct kv_redis_out *out)
+static bool is_loopback(const char *host)
 {
-    char id[ID_BYTES];
-
-    snprintf(id, sizeof id, "%040llx", (unsigned long long)call->host->run);
-    kv_redis_write_string(out, id);
+    return strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 ||
+           strcmp(host, "localhost") == 0;
 }
 
-/* ---------------------------------------------------------------- sentinel */
-
-/* [name] */
-void kv_redis_translate_sentinel_address(struct kv_redis_call *call)
+/* Gets the facts, with the addresses that this client can use. */
+static void look(const struct kv_redis_call *call, struct kv_redis_facts *ret_facts)
 {
-    kv_redis_write_array(call->out, 2);
-    kv_redis_write_string(call->out, call->client->local_host);
-    kv_redis_write_digits(call->out, call->client->local_port);
+    struct kv_redis_node *self = &ret_facts->self;
+    size_t n = 0;
+
+    call->host->facts(call->host->arg, ret_facts);
+    if (self->port == 0) {
+        snprintf(self->host, sizeof self->host, "%s", call->client->local_host);
+        self->port = call->client->local_port;
+    }
+    for (size_t i = 0; i < ret_facts->n_others; i++) {
+        const struct kv_redis_node other = ret_facts->others[i];
+
+        /* The loopback of another host would lead nowhere, or back here. */
+        if (!is_loopback(other.host) ||
+            (is_loopback(self->host) &&
+             (other.port != self->port || strcmp(other.host, self->host) != 0))) {
+            ret_facts->others[n++] = other;
+        }
+    }
+    ret_facts->n_others = n;
+    self->is_connected = !ret_facts->is_cut_off;
+}
+
+/* 0 is this node. */
+static const struct kv_redis_node *node_at(const struct kv_redis_facts *facts, size_t i)
+{
+    return i == 0 ? &facts->self : &facts->others[i - 1];
+}
+
+/* As redis names its nodes: 40 digits. Node 0 is the shard. */
+static const char *
+format_id(const struct kv_redis_facts *facts, uint64_t node_id, char id[ID_BYTES])
+{
+    snprintf(id, ID_BYTES, "%020" PRIx64 "%020" PRIx64, facts->cluster_id, node_id);
+    return id;
 }
 
 static void write_pair(struct kv_redis_out *out, const char *name, const char *value)
@@ -33,40 +60,86 @@ static void write_pair(struct kv_redis_out *out, const char *name, const char *v
     kv_redis_write_string(out, value);
 }
 
-/* What clients read of it; the fields are texts, numbers too. */
-static void write_master(struct kv_redis_call *call, struct kv_slice name)
-{
-    struct kv_redis_facts facts = {0};
-    struct kv_redis_out *out = call->out;
+/* ---------------------------------------------------------------- sentinel */
 
-    call->host->facts(call->host->arg, &facts);
-    kv_redis_write_map(out, 9);
+/* After nil a client asks its next sentinel. */
+void kv_redis_translate_sentinel_address(struct kv_redis_call *call)
+{
+    struct kv_redis_facts facts;
+
+    look(call, &facts);
+    if (facts.is_cut_off) {
+        kv_redis_write_nil_array(call->out);
+        return;
+    }
+    kv_redis_write_array(call->out, 2);
+    kv_redis_write_string(call->out, facts.self.host);
+    kv_redis_write_digits(call->out, facts.self.port);
+}
+
+/* The fields are texts, numbers too. */
+static void write_instance(struct kv_redis_out *out,
+                           const struct kv_redis_facts *facts,
+                           const struct kv_redis_node *node,
+                           struct kv_slice name,
+                           const char *role)
+{
+    char text[ID_BYTES];
+
+    kv_redis_write_map(out, 10);
     kv_redis_write_string(out, "name");
     kv_redis_write_bulk(out, name);
-    write_pair(out, "ip", call->client->local_host);
+    write_pair(out, "ip", node->host);
     kv_redis_write_string(out, "port");
-    kv_redis_write_digits(out, call->client->local_port);
-    kv_redis_write_string(out, "runid");
-    write_id(call, out);
-    write_pair(out, "flags", "master");
-    write_pair(out, "role-reported", "master");
-    write_pair(out, "num-slaves", "0");
+    kv_redis_write_digits(out, node->port);
+    write_pair(out, "runid", format_id(facts, node->id, text));
+    snprintf(text, sizeof text, "%s%s", role, node->is_connected ? "" : ",s_down,disconnected");
+    write_pair(out, "flags", text);
+    write_pair(out, "role-reported", role);
+    kv_redis_write_string(out, "num-slaves");
+    kv_redis_write_digits(out, (int64_t)facts->n_others);
     kv_redis_write_string(out, "num-other-sentinels");
-    kv_redis_write_digits(out, facts.voters > 0 ? facts.voters - 1 : 0);
+    kv_redis_write_digits(out, facts->voters > 0 ? facts->voters - 1 : 0);
     kv_redis_write_string(out, "quorum");
-    kv_redis_write_digits(out, facts.voters / 2 + 1);
+    kv_redis_write_digits(out, facts->voters / 2 + 1);
+    write_pair(out, "master-link-status", node->is_connected ? "ok" : "err");
 }
 
 void kv_redis_translate_sentinel_master(struct kv_redis_call *call)
 {
-    write_master(call, call->words[2]);
+    struct kv_redis_facts facts;
+
+    look(call, &facts);
+    write_instance(call->out, &facts, &facts.self, call->words[2], "master");
 }
 
-/* Redis's own documentation calls its master so. */
+/* Some clients look for their name in this list: the usual one, and the cluster's. */
 void kv_redis_translate_sentinel_masters(struct kv_redis_call *call)
 {
-    kv_redis_write_array(call->out, 1);
-    write_master(call, kv_slice_str("mymaster"));
+    const char *names[] = {"mymaster", call->host->cluster_name};
+    const size_t n = names[1] && names[1][0] && strcmp(names[0], names[1]) != 0 ? 2 : 1;
+    struct kv_redis_facts facts;
+
+    look(call, &facts);
+    kv_redis_write_array(call->out, n);
+    for (size_t i = 0; i < n; i++) {
+        write_instance(call->out, &facts, &facts.self, kv_slice_str(names[i]), "master");
+    }
+}
+
+/* sentinels, replicas, slaves */
+void kv_redis_translate_sentinel_others(struct kv_redis_call *call)
+{
+    const char *role = kv_redis_is(call, 1, "sentinels") ? "sentinel" : "slave";
+    struct kv_redis_facts facts;
+    char name[LINE_BYTES];
+
+    look(call, &facts);
+    kv_redis_write_array(call->out, facts.n_others);
+    for (size_t i = 0; i < facts.n_others; i++) {
+        snprintf(name, sizeof name, "%s:%d", facts.others[i].host, facts.others[i].port);
+        write_instance(call->out, &facts, &facts.others[i], kv_slice_str(name), role);
+    }
 }
 
 void kv_redis_translate_sentinel_quorum(struct kv_redis_call *call)
@@ -81,82 +154,192 @@ void kv_redis_translate_sentinel_quorum(struct kv_redis_call *call)
     }
 }
 
+/* myid, myshardid */
 void kv_redis_translate_myid(struct kv_redis_call *call)
 {
-    write_id(call, call->out);
+    struct kv_redis_facts facts;
+    char id[ID_BYTES];
+
+    look(call, &facts);
+    kv_redis_write_string(call->out,
+                          format_id(&facts, kv_redis_is(call, 1, "myid") ? facts.self.id : 0, id));
+}
+
+/* ---------------------------------------------------------------- failover */
+
+/* Finds the member at the host and port from this word on; 0: none. */
+static uint64_t find_member(const struct kv_redis_call *call, uint32_t word)
+{
+    struct kv_redis_facts facts;
+    int64_t port;
+
+    look(call, &facts);
+    for (size_t i = 0; i < facts.n_others && kv_int64_parse(call->words[word + 1], &port); i++) {
+        if (kv_slice_equal(call->words[word], kv_slice_str(facts.others[i].host)) &&
+            port == facts.others[i].port) {
+            return facts.others[i].id;
+        }
+    }
+    return 0;
+}
+
+/* [TO host port] [TIMEOUT ms]. FORCE changes nothing: no node leads without all writes. */
+void kv_redis_translate_failover(struct kv_redis_call *call)
+{
+    Kv__LeaderTransfer *transfer;
+    int64_t timeout_ms = 0;
+    uint64_t id = 0;
+
+    for (uint32_t i = 1; i < call->n_words; i++) {
+        if (kv_redis_is(call, i, "to") && i + 2 < call->n_words) {
+            id = find_member(call, i + 1);
+            if (id == 0) {
+                kv_redis_write_error(call->out,
+                                     "ERR FAILOVER target HOST and PORT is not a replica.");
+                return;
+            }
+            i += 2;
+        } else if (kv_redis_is(call, i, "timeout") && i + 1 < call->n_words) {
+            if (!kv_int64_parse(call->words[++i], &timeout_ms) || timeout_ms < 1) {
+                kv_redis_write_error(call->out, "ERR FAILOVER timeout must be greater than 0");
+                return;
+            }
+        } else if (kv_redis_is(call, i, "abort")) {
+            kv_redis_write_error(call->out, "ERR No failover in progress.");
+            return;
+        } else if (!kv_redis_is(call, i, "force")) {
+            kv_redis_syntax_error(call);
+            return;
+        }
+    }
+    transfer =
+        kv_redis_ask(call, KV__REQUEST__COMMAND_LEADER_TRANSFER, &kv__leader_transfer__descriptor);
+    if (transfer) {
+        transfer->node_id = id;
+        call->request->deadline_ms =
+            timeout_ms < KV_DEADLINE_MAX_MS ? (uint32_t)timeout_ms : KV_DEADLINE_MAX_MS;
+    }
 }
 
 /* ---------------------------------------------------------------- cluster */
 
 void kv_redis_translate_cluster_info(struct kv_redis_call *call)
 {
-    struct kv_redis_facts facts = {0};
-    char text[256];
+    struct kv_redis_facts facts;
+    char text[LINE_BYTES];
 
-    call->host->facts(call->host->arg, &facts);
+    look(call, &facts);
     snprintf(text,
              sizeof text,
              "cluster_enabled:0\r\ncluster_state:%s\r\ncluster_slots_assigned:%d\r\n"
-             "cluster_slots_ok:%d\r\ncluster_known_nodes:1\r\ncluster_size:1\r\n",
+             "cluster_slots_ok:%d\r\ncluster_known_nodes:%zu\r\ncluster_size:1\r\n",
              facts.is_serving ? "ok" : "fail",
-             SLOTS,
-             facts.is_serving ? SLOTS : 0);
+             KV_REDIS_SLOTS,
+             facts.is_serving ? KV_REDIS_SLOTS : 0,
+             1 + facts.n_others);
     kv_redis_write_verbatim(call->out, kv_slice_str(text));
 }
 
 void kv_redis_translate_cluster_slots(struct kv_redis_call *call)
 {
     struct kv_redis_out *out = call->out;
+    struct kv_redis_facts facts;
+    char id[ID_BYTES];
 
+    look(call, &facts);
     kv_redis_write_array(out, 1);
-    kv_redis_write_array(out, 3);
+    kv_redis_write_array(out, 3 + facts.n_others);
     kv_redis_write_integer(out, 0);
-    kv_redis_write_integer(out, SLOTS - 1);
-    kv_redis_write_array(out, 4);
-    kv_redis_write_string(out, call->client->local_host);
-    kv_redis_write_integer(out, call->client->local_port);
-    write_id(call, out);
-    kv_redis_write_array(out, 0);
+    kv_redis_write_integer(out, KV_REDIS_SLOTS - 1);
+    for (size_t i = 0; i <= facts.n_others; i++) {
+        const struct kv_redis_node *node = node_at(&facts, i);
+
+        kv_redis_write_array(out, 4);
+        kv_redis_write_string(out, node->host);
+        kv_redis_write_integer(out, node->port);
+        kv_redis_write_string(out, format_id(&facts, node->id, id));
+        kv_redis_write_map(out, 0);
+    }
 }
 
 void kv_redis_translate_cluster_shards(struct kv_redis_call *call)
 {
     struct kv_redis_out *out = call->out;
+    struct kv_redis_facts facts;
+    char id[ID_BYTES];
 
+    look(call, &facts);
     kv_redis_write_array(out, 1);
     kv_redis_write_map(out, 2);
     kv_redis_write_string(out, "slots");
     kv_redis_write_array(out, 2);
     kv_redis_write_integer(out, 0);
-    kv_redis_write_integer(out, SLOTS - 1);
+    kv_redis_write_integer(out, KV_REDIS_SLOTS - 1);
     kv_redis_write_string(out, "nodes");
-    kv_redis_write_array(out, 1);
-    kv_redis_write_map(out, 7);
-    kv_redis_write_string(out, "id");
-    write_id(call, out);
-    kv_redis_write_string(out, "port");
-    kv_redis_write_integer(out, call->client->local_port);
-    write_pair(out, "ip", call->client->local_host);
-    write_pair(out, "endpoint", call->client->local_host);
-    write_pair(out, "role", "master");
-    kv_redis_write_string(out, "replication-offset");
-    kv_redis_write_integer(out, 0);
-    write_pair(out, "health", "online");
+    kv_redis_write_array(out, 1 + facts.n_others);
+    for (size_t i = 0; i <= facts.n_others; i++) {
+        const struct kv_redis_node *node = node_at(&facts, i);
+
+        kv_redis_write_map(out, 7);
+        write_pair(out, "id", format_id(&facts, node->id, id));
+        kv_redis_write_string(out, "port");
+        kv_redis_write_integer(out, node->port);
+        write_pair(out, "ip", node->host);
+        write_pair(out, "endpoint", node->host);
+        write_pair(out, "role", i == 0 ? "master" : "replica");
+        kv_redis_write_string(out, "replication-offset");
+        kv_redis_write_integer(out, 0);
+        write_pair(out, "health", node->is_connected ? "online" : "fail");
+    }
+}
+
+/* Writes a line of CLUSTER NODES without its end; returns the size. */
+static size_t format_node(const struct kv_redis_facts *facts, size_t i, char *line)
+{
+    const struct kv_redis_node *node = node_at(facts, i);
+    char id[ID_BYTES], master[ID_BYTES];
+
+    return (size_t)snprintf(line,
+                            LINE_BYTES,
+                            "%s %s:%d@%d %s %s 0 0 1 %s%s",
+                            format_id(facts, node->id, id),
+                            node->host,
+                            node->port,
+                            node->port,
+                            i == 0 ? "myself,master" : "slave",
+                            i == 0 ? "-" : format_id(facts, facts->self.id, master),
+                            node->is_connected ? "connected" : "disconnected",
+                            i == 0 ? " 0-16383" : "");
 }
 
 void kv_redis_translate_cluster_nodes(struct kv_redis_call *call)
 {
-    char text[256];
+    char text[(1 + KV_MEMBERS_MAX) * LINE_BYTES];
+    struct kv_redis_facts facts;
+    size_t size = 0;
 
-    snprintf(text,
-             sizeof text,
-             "%040llx %s:%d@%d myself,master - 0 0 1 connected 0-%d\n",
-             (unsigned long long)call->host->run,
-             call->client->local_host,
-             call->client->local_port,
-             call->client->local_port,
-             SLOTS - 1);
-    kv_redis_write_verbatim(call->out, kv_slice_str(text));
+    look(call, &facts);
+    for (size_t i = 0; i <= facts.n_others; i++) {
+        size += format_node(&facts, i, text + size);
+        text[size++] = '\n';
+    }
+    kv_redis_write_verbatim(call->out, kv_slice_of(text, size));
+}
+
+void kv_redis_translate_cluster_replicas(struct kv_redis_call *call)
+{
+    struct kv_redis_facts facts;
+    char line[LINE_BYTES];
+
+    look(call, &facts);
+    if (!kv_redis_is(call, 2, format_id(&facts, facts.self.id, line))) {
+        kv_redis_write_error(call->out, "ERR The specified node is not a master");
+        return;
+    }
+    kv_redis_write_array(call->out, facts.n_others);
+    for (size_t i = 1; i <= facts.n_others; i++) {
+        kv_redis_write_bulk(call->out, kv_slice_of(line, format_node(&facts, i, line)));
+    }
 }
 
 /* CRC-16/XMODEM, as the specification of redis cluster has it. */
@@ -174,14 +357,18 @@ static unsigned checksum(struct kv_slice bytes)
 }
 
 /* Keys with the same part in braces have the same slot. */
-void kv_redis_translate_cluster_keyslot(struct kv_redis_call *call)
+unsigned kv_redis_slot(struct kv_slice key)
 {
-    struct kv_slice key = call->words[2];
     const uint8_t *open = key.size > 0 ? memchr(key.data, '{', key.size) : NULL;
     const uint8_t *close = open ? memchr(open, '}', key.size - (size_t)(open - key.data)) : NULL;
 
     if (close && close > open + 1) {
         key = kv_slice_of(open + 1, (size_t)(close - open - 1));
     }
-    kv_redis_write_integer(call->out, checksum(key) % SLOTS);
+    return checksum(key) % KV_REDIS_SLOTS;
+}
+
+void kv_redis_translate_cluster_keyslot(struct kv_redis_call *call)
+{
+    kv_redis_write_integer(call->out, kv_redis_slot(call->words[2]));
 }

@@ -71,6 +71,12 @@ const struct kv_redis_command *kv_redis_command_at(size_t row)
     return row < sizeof table / sizeof table[0] ? &table[row] : NULL;
 }
 
+size_t kv_redis_command_row(const struct kv_redis_command *command)
+{
+    return (size_t)(command - table);
+}
+_Static_assert(sizeof table / sizeof table[0] <= KV_REDIS_COMMANDS_MAX, "each row is counted");
+
 /* ---------------------------------------------------------------- for translate */
 
 void kv_redis_refuse(struct kv_redis_call *call, int status, const char *message, const char *limit)
@@ -377,6 +383,7 @@ struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
     if (!find(call) || !kv_redis_may_now(call)) {
         client->aborted = client->in_multi;
     } else if (!client->in_multi || !kv_redis_queue(call)) {
+        call->has_run = true;
         call->command->translate(call);
         if (client->is_readonly && call->request && !kv_command_writes(call->request)) {
             call->request->serializable = true;
@@ -400,6 +407,8 @@ static const struct {
     {KV__CODE__NOT_A_NUMBER, "", "ERR value is not an integer or out of range"},
     {KV__CODE__OVERFLOW, "float", "ERR increment would produce NaN or Infinity"},
     {KV__CODE__OVERFLOW, "", "ERR increment or decrement would overflow"},
+    {KV__CODE__NOT_LEADER, "failover", "ERR FAILOVER is not valid when server is a replica."},
+    {KV__CODE__NOT_FOUND, "failover", "ERR FAILOVER requires connected replicas."},
     {KV__CODE__NOT_FOUND, "", "ERR no such key"},
     {KV__CODE__NO_SPACE, "", "OOM command not allowed when used memory > 'maxmemory'."},
 };
@@ -472,6 +481,9 @@ static bool tells_of_data(const struct kv_redis_call *call, const Kv__Reply *rep
 {
     const Kv__Code code = reply->code;
 
+    if (call->command->render == kv_redis_render_bgsave) {
+        return code == KV__CODE__DEADLINE;
+    }
     /* What the node says has a hint: the element may have been taken. */
     if (code == KV__CODE__DEADLINE && !reply->hint) {
         return strstr(call->command->flags, "blocking") != NULL;
@@ -490,7 +502,8 @@ void kv_redis_render(const struct kv_redis_call *call,
     if (call->flush && call->request && !kv_redis_plan_piece(call, reply)) {
         kv_redis_write_error(out,
                              "ERR keys are added as fast as they are deleted: stop the writers");
-    } else if (reply->code == KV__CODE__OK && reply->result_case == KV__REPLY__RESULT__NOT_SET) {
+    } else if (reply->code == KV__CODE__OK && reply->result_case == KV__REPLY__RESULT__NOT_SET &&
+               kv_command_writes(call->request)) {
         /* A write that was sent again, whose session has not kept the answer. */
         kv_redis_write_error(out, "UNCERTAIN the write was done, but its answer is lost");
     } else if (reply->code == KV__CODE__OK ||

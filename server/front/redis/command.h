@@ -62,6 +62,7 @@ const struct kv_redis_command *kv_redis_command_find(struct kv_slice name);
 
 /* Rows in the order of their names; NULL: there are no more. */
 const struct kv_redis_command *kv_redis_command_at(size_t row);
+size_t kv_redis_command_row(const struct kv_redis_command *command);
 
 /* Of a command that is a group of others: "client info" has the row "client|info". */
 void kv_redis_translate_container(struct kv_redis_call *call);
@@ -72,6 +73,10 @@ void kv_redis_write_help(const struct kv_redis_command *command, struct kv_redis
 /* --- pubsub.c --- */
 /* A client of protocol 2 that has subscribed may do little else, which is answered. */
 bool kv_redis_may_now(struct kv_redis_call *call) KV_MUST_CHECK;
+
+/* --- cluster.c --- */
+enum { KV_REDIS_SLOTS = 16384 };
+unsigned kv_redis_slot(struct kv_slice key);
 
 /* --- multi.c --- */
 /* Within MULTI: keeps the command for EXEC and answers. False: it is one that runs at once. */
@@ -132,6 +137,8 @@ static inline bool kv_redis_is(const struct kv_redis_call *call, uint32_t word, 
 bool kv_redis_set_name(struct kv_redis_call *call, uint32_t word, char *name) KV_MUST_CHECK;
 /* False: it is none, which is answered as redis does. */
 bool kv_redis_integer(struct kv_redis_call *call, uint32_t word, int64_t *ret_value) KV_MUST_CHECK;
+/* The same of a time-out in milliseconds. */
+bool kv_redis_time_ms(struct kv_redis_call *call, uint32_t word, int64_t *ret_ms) KV_MUST_CHECK;
 /* The place behind which the cursor in this word goes on; empty: from the start. False: the word is
  * no cursor, which is answered. */
 bool kv_redis_find_cursor(struct kv_redis_call *call,

@@ -18,6 +18,7 @@ enum kind {
     VALUE_LIMIT,
     /* The node's. */
     SLOWER_THAN,
+    SPIKE,
     CONNECTIONS,
     PORT,
 };
@@ -50,7 +51,7 @@ static const struct setting settings[] = {
     {"hash-max-ziplist-entries", "128", NUMBER},
     {"hash-max-ziplist-value", "64", NUMBER},
     {"hz", "10", NUMBER},
-    {"latency-monitor-threshold", "0", FIXED},
+    {"latency-monitor-threshold", "", SPIKE},
     {"lazyfree-lazy-eviction", "no", TRUTH},
     {"lazyfree-lazy-expire", "no", TRUTH},
     {"lazyfree-lazy-server-del", "no", TRUTH},
@@ -106,6 +107,9 @@ static void write_value(struct kv_redis_call *call, size_t row, const struct kv_
         return;
     case SLOWER_THAN:
         kv_redis_write_digits(call->out, host->slower_than_us);
+        return;
+    case SPIKE:
+        kv_redis_write_digits(call->out, host->stats.spike_ms);
         return;
     case CONNECTIONS:
         kv_redis_write_digits(call->out, (int64_t)facts->max_connections);
@@ -203,6 +207,7 @@ static const char *find_fault(const struct kv_redis_call *call, uint32_t word, s
                    : "argument must be 'yes' or 'no'";
     case NUMBER:
     case SLOWER_THAN:
+    case SPIKE:
         return kv_int64_parse(value, &number) ? NULL
                                               : "argument couldn't be parsed into an integer";
     case TEXT:
@@ -304,6 +309,8 @@ void kv_redis_translate_config_set(struct kv_redis_call *call)
         }
         if (settings[row].kind == SLOWER_THAN && kv_int64_parse(call->words[i + 1], &number)) {
             call->host->slower_than_us = number;
+        } else if (settings[row].kind == SPIKE && kv_int64_parse(call->words[i + 1], &number)) {
+            call->host->stats.spike_ms = number;
         } else if (settings[row].kind != FIXED) {
             remember(call->host, row, call->words[i + 1]);
         }

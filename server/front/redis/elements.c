@@ -2,6 +2,8 @@
 
 #include "server/front/redis/glob.h"
 
+#include <string.h>
+
 ProtobufCBinaryData *
 kv_redis_names(struct kv_redis_call *call, uint32_t first, uint32_t step, size_t *ret_n)
 {
@@ -110,5 +112,9 @@ void kv_redis_render_count(const struct kv_redis_call *call,
 /* A command of redis that kvd lacks. */
 void kv_redis_translate_missing(struct kv_redis_call *call)
 {
-    kv_redis_write_error(call->out, "ERR kvd has no '%s' command", call->command->name);
+    if (strcmp(call->command->group, "cluster") == 0) {
+        kv_redis_write_error(call->out, "ERR This instance has cluster support disabled");
+    } else {
+        kv_redis_write_error(call->out, "ERR kvd has no '%s' command", call->command->name);
+    }
 }

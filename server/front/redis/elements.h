@@ -31,6 +31,8 @@ struct kv_redis_filter {
     struct kv_slice pattern; /* empty: nothing */
     struct kv_slice type;
     uint64_t limit; /* 0: none */
+    bool has_slot;
+    int64_t slot;
 };
 
 /* Reads the cursor in this word, and the options behind it into call->memo. False: they are wrong,

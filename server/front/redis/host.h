@@ -5,22 +5,37 @@
 
 #include "common/bytes.h"
 #include "common/limits.h"
+#include "server/front/redis/stats.h"
 
 #include <stdatomic.h>
 
 struct kv_redis_call;
 struct kv_redis_client;
 
+/* A member of the cluster, and its port for clients of redis. */
+struct kv_redis_node {
+    uint64_t id;
+    char host[KV_PEER_ADDRESS_BYTES];
+    int port; /* 0: unknown */
+    bool is_connected;
+};
+
 /* What INFO and its kin tell of the node; the rest is told by the clients themselves. */
 struct kv_redis_facts {
     uint64_t uptime_ms;
-    uint64_t keys, expiring_keys;
+    uint64_t keys, expiring_keys, expired_keys;
+    uint64_t peak_bytes; /* the most of used_bytes */
     uint64_t data_bytes, used_bytes, data_limit_bytes, value_limit_bytes;
     uint64_t commit_index;
     uint64_t connections, accepted, refused, max_connections;
     uint64_t requests, received_bytes, sent_bytes;
     unsigned voters;
     bool is_serving;
+    bool is_cut_off; /* from a majority of the voters */
+    uint64_t cluster_id;
+    struct kv_redis_node self;
+    struct kv_redis_node others[KV_MEMBERS_MAX]; /* whose address is known */
+    size_t n_others;
 };
 
 /* A place in a walk through keys or elements, which the client knows by a number. */
@@ -55,6 +70,8 @@ struct kv_redis_host {
     uint64_t (*unix_us)(void);
     uint64_t (*now_ns)(void); /* monotonic */
     void (*facts)(void *arg, struct kv_redis_facts *ret_facts);
+    void (*wake)(void *arg);  /* makes the threads look at their clients */
+    const char *cluster_name; /* may be NULL */
     int port;
     uint32_t process_id;
     uint64_t run; /* random: of this start of the process */
@@ -66,7 +83,10 @@ struct kv_redis_host {
     size_t place_bytes;
     struct kv_redis_slow slow[KV_REDIS_SLOW_MAX]; /* a ring */
     uint64_t first_slow, next_slow;
-    _Atomic int64_t slower_than_us;        /* below 0: none is kept */
+    _Atomic int64_t slower_than_us;  /* below 0: none is kept */
+    _Atomic uint64_t reads_pause_ns; /* CLIENT PAUSE holds them until then */
+    _Atomic uint64_t writes_pause_ns;
+    struct kv_redis_stats stats;
     char *settings[KV_REDIS_SETTINGS_MAX]; /* by their row in config.c; NULL: as it is at first */
 };
 

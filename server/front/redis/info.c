@@ -8,7 +8,7 @@
 #include <string.h>
 
 struct text {
-    char bytes[8192];
+    char bytes[8192 + 128 * KV_REDIS_COMMANDS_MAX];
     size_t size;
 };
 
@@ -81,6 +81,8 @@ add_memory(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
     (void)call;
     add(text, "used_memory:%llu\r\n", (unsigned long long)facts->used_bytes);
     add_human(text, "used_memory_human", facts->used_bytes);
+    add(text, "used_memory_peak:%llu\r\n", (unsigned long long)facts->peak_bytes);
+    add_human(text, "used_memory_peak_human", facts->peak_bytes);
     add(text, "used_memory_dataset:%llu\r\n", (unsigned long long)facts->data_bytes);
     add(text, "maxmemory:%llu\r\n", (unsigned long long)facts->data_limit_bytes);
     add_human(text, "maxmemory_human", facts->data_limit_bytes);
@@ -104,12 +106,13 @@ add_stats(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct
     add(text,
         "total_connections_received:%llu\r\ntotal_commands_processed:%llu\r\n"
         "total_net_input_bytes:%llu\r\ntotal_net_output_bytes:%llu\r\n"
-        "rejected_connections:%llu\r\nevicted_keys:0\r\n",
+        "rejected_connections:%llu\r\nexpired_keys:%llu\r\nevicted_keys:0\r\n",
         (unsigned long long)facts->accepted,
         (unsigned long long)facts->requests,
         (unsigned long long)facts->received_bytes,
         (unsigned long long)facts->sent_bytes,
-        (unsigned long long)facts->refused);
+        (unsigned long long)facts->refused,
+        (unsigned long long)facts->expired_keys);
 }
 
 /* Each node takes writes, so each is a master; the others are no replicas of it that a client could
@@ -144,6 +147,45 @@ add_keyspace(struct kv_redis_call *call, const struct kv_redis_facts *facts, str
     }
 }
 
+static void
+add_commands(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    (void)facts;
+    for (size_t row = 0; kv_redis_command_at(row); row++) {
+        const unsigned long long calls = kv_redis_total(call->host, row, KV_REDIS_CALLS);
+        const unsigned long long us = kv_redis_total(call->host, row, KV_REDIS_TIME_US);
+        const unsigned long long rejected = kv_redis_total(call->host, row, KV_REDIS_REJECTED);
+
+        if (calls + rejected > 0) {
+            add(text,
+                "cmdstat_%s:calls=%llu,usec=%llu,usec_per_call=%.2f,rejected_calls=%llu,"
+                "failed_calls=%llu\r\n",
+                kv_redis_command_at(row)->name,
+                calls,
+                us,
+                calls > 0 ? (double)us / (double)calls : 0,
+                rejected,
+                (unsigned long long)kv_redis_total(call->host, row, KV_REDIS_FAILED));
+        }
+    }
+}
+
+static void
+add_errors(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    const struct kv_redis_error_count *errors = call->host->stats.errors;
+
+    (void)facts;
+    call->host->lock(call->host->arg);
+    for (size_t i = 0; i < KV_REDIS_ERROR_WORDS_MAX && errors[i].count > 0; i++) {
+        add(text,
+            "errorstat_%s:count=%llu\r\n",
+            errors[i].word,
+            (unsigned long long)errors[i].count);
+    }
+    call->host->unlock(call->host->arg);
+}
+
 static const struct section {
     const char *name;
     const char *title;
@@ -155,19 +197,23 @@ static const struct section {
     {"persistence", "Persistence", add_persistence},
     {"stats", "Stats", add_stats},
     {"replication", "Replication", add_replication},
+    {"commandstats", "Commandstats", add_commands},
+    {"errorstats", "Errorstats", add_errors},
     {"cluster", "Cluster", add_cluster},
     {"keyspace", "Keyspace", add_keyspace},
 };
 
 static bool is_asked(const struct kv_redis_call *call, const char *section)
 {
+    const bool is_default = strcmp(section, "commandstats") != 0;
+
     for (uint32_t i = 1; i < call->n_words; i++) {
-        if (kv_redis_is(call, i, section) || kv_redis_is(call, i, "default") ||
+        if (kv_redis_is(call, i, section) || (is_default && kv_redis_is(call, i, "default")) ||
             kv_redis_is(call, i, "all") || kv_redis_is(call, i, "everything")) {
             return true;
         }
     }
-    return call->n_words == 1;
+    return is_default && call->n_words == 1;
 }
 
 void kv_redis_translate_info(struct kv_redis_call *call)
@@ -218,10 +264,23 @@ void kv_redis_translate_lastsave(struct kv_redis_call *call)
     kv_redis_write_integer(call->out, (int64_t)(call->host->unix_us() / 1000000));
 }
 
-/* For the same reason a save has nothing to do. */
-void kv_redis_translate_bgsave(struct kv_redis_call *call)
+/* save, bgsave, bgrewriteaof: a snapshot of this node. It goes on after the deadline. */
+void kv_redis_translate_save(struct kv_redis_call *call)
 {
-    kv_redis_write_text(call->out, "Background saving started");
+    if (kv_redis_ask(call, KV__REQUEST__COMMAND_SNAPSHOT_NOW, &kv__snapshot_now__descriptor)) {
+        call->request->deadline_ms = kv_redis_is(call, 0, "save") ? KV_DEADLINE_MAX_MS : 1;
+    }
+}
+
+void kv_redis_render_bgsave(const struct kv_redis_call *call,
+                            const Kv__Reply *reply,
+                            struct kv_redis_out *out)
+{
+    (void)reply;
+    kv_redis_write_text(out,
+                        kv_redis_is(call, 0, "bgsave")
+                            ? "Background saving started"
+                            : "Background append only file rewriting started");
 }
 
 void kv_redis_translate_memory_stats(struct kv_redis_call *call)
@@ -245,25 +304,28 @@ void kv_redis_translate_memory_doctor(struct kv_redis_call *call)
         kv_slice_str("kvd reports its memory as metrics: see /metrics on its http port.\n"));
 }
 
-/* What was answered is with a majority: so many have it besides this node. */
+/* wait, waitaof: an answered write is on the disks of a majority. */
 void kv_redis_translate_wait(struct kv_redis_call *call)
 {
     struct kv_redis_facts facts = {0};
-    int64_t replicas, timeout;
+    int64_t number;
 
-    if (!kv_redis_integer(call, 1, &replicas)) {
-        return;
-    }
-    if (!kv_int64_parse(call->words[2], &timeout)) {
-        kv_redis_write_error(call->out, "ERR timeout is not an integer or out of range");
-        return;
-    }
-    if (timeout < 0) {
-        kv_redis_write_error(call->out, "ERR timeout is negative");
+    if (!kv_redis_integer(call, 1, &number) ||
+        !kv_redis_integer(call, call->n_words - 2, &number) ||
+        !kv_redis_time_ms(call, call->n_words - 1, &number)) {
         return;
     }
     call->host->facts(call->host->arg, &facts);
+    if (kv_redis_is(call, 0, "waitaof")) {
+        kv_redis_write_array(call->out, 2);
+        kv_redis_write_integer(call->out, 1);
+    }
     kv_redis_write_integer(call->out, facts.voters / 2);
+}
+
+void kv_redis_translate_lolwut(struct kv_redis_call *call)
+{
+    kv_redis_write_verbatim(call->out, kv_slice_str("kvd, as Redis ver. " KV_REDIS_VERSION "\n"));
 }
 
 void kv_redis_translate_replicaof(struct kv_redis_call *call)
@@ -280,13 +342,14 @@ void kv_redis_translate_shutdown(struct kv_redis_call *call)
     kv_redis_write_error(call->out, "ERR end the node by its service");
 }
 
-/* module|list, latency|latest, latency|history: there are none. */
+/* module|list, cluster|links: there are none. */
 void kv_redis_translate_empty(struct kv_redis_call *call)
 {
     kv_redis_write_array(call->out, 0);
 }
 
-void kv_redis_translate_latency_reset(struct kv_redis_call *call)
+/* cluster|count-failure-reports: members send none. */
+void kv_redis_translate_zero(struct kv_redis_call *call)
 {
     kv_redis_write_integer(call->out, 0);
 }

@@ -294,6 +294,7 @@ void kv_redis_translate_exec(struct kv_redis_call *call)
         return;
     }
     for (uint32_t i = 0; i < call->n_parts; i++) {
+        call->is_long = call->is_long || call->parts[i]->is_long;
         needs_store = needs_store || call->parts[i]->request;
     }
     if (needs_store) {

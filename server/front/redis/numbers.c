@@ -31,26 +31,6 @@ bool kv_redis_parse_double(struct kv_slice word, double *ret_value)
     return true;
 }
 
-size_t kv_redis_format_integer(char text[KV_REDIS_INTEGER_BYTES], int64_t value)
-{
-    char digits[KV_REDIS_INTEGER_BYTES];
-    uint64_t rest = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
-    size_t at = sizeof digits;
-    size_t size;
-
-    do {
-        digits[--at] = (char)('0' + rest % 10);
-        rest /= 10;
-    } while (rest > 0);
-    if (value < 0) {
-        digits[--at] = '-';
-    }
-    size = sizeof digits - at;
-    memcpy(text, digits + at, size);
-    text[size] = '\0';
-    return size;
-}
-
 size_t kv_redis_format_double(char text[KV_REDIS_DOUBLE_BYTES], double value)
 {
     int size = 0;
@@ -65,7 +45,10 @@ size_t kv_redis_format_double(char text[KV_REDIS_DOUBLE_BYTES], double value)
     }
     if (value > -1e15 && value < 1e15 && value == (double)(int64_t)value &&
         (value != 0 || !signbit(value))) {
-        return kv_redis_format_integer(text, (int64_t)value);
+        const size_t length = kv_int64_format((int64_t)value, text);
+
+        text[length] = '\0';
+        return length;
     }
     for (int digits = 15; digits <= 17; digits++) {
         size = snprintf(text, KV_REDIS_DOUBLE_BYTES, "%.*g", digits, value);

@@ -50,6 +50,7 @@ struct kv_redis_out {
     struct kv_buf *to;
     uint8_t protocol; /* 2 or 3 */
     int status;       /* 0, KV_TOO_LARGE (the maximum of `to`) or KV_NO_MEMORY */
+    uint64_t steps;   /* computed for this answer: the commands of an EXEC share a limit */
 };
 
 /* +text; neither text nor an error's may have a line's end. */
@@ -79,14 +80,9 @@ void kv_redis_write_raw(struct kv_redis_out *out, struct kv_slice bytes);
 
 /* --- numbers.c --- */
 
-enum {
-    KV_REDIS_INTEGER_BYTES = 21, /* the longest one and a NUL */
-    KV_REDIS_DOUBLE_BYTES = 32,
-};
+enum { KV_REDIS_DOUBLE_BYTES = 32 };
 /* A number as redis takes it: as strtod() does, without blanks and nan. */
 bool kv_redis_parse_double(struct kv_slice word, double *ret_value) KV_MUST_CHECK;
-/* Returns the length. */
-size_t kv_redis_format_integer(char text[KV_REDIS_INTEGER_BYTES], int64_t value);
 /* The fewest digits that read back the same. */
 size_t kv_redis_format_double(char text[KV_REDIS_DOUBLE_BYTES], double value);
 
@@ -101,6 +97,9 @@ struct kv_redis_host;
 /* As CLIENT REPLY has set it. */
 enum kv_redis_replies { KV_REDIS_REPLIES_ON, KV_REDIS_REPLIES_OFF, KV_REDIS_REPLIES_SKIP };
 
+/* As CLIENT UNBLOCK has asked. */
+enum kv_redis_unblock { KV_REDIS_STAYS_BLOCKED, KV_REDIS_UNBLOCK_TIMEOUT, KV_REDIS_UNBLOCK_ERROR };
+
 /* What a connection remembers between its commands. Others read the atomic fields, and under the
  * host's lock the names. */
 struct kv_redis_client {
@@ -113,12 +112,13 @@ struct kv_redis_client {
     _Atomic uint8_t protocol;  /* 2 or 3 */
     _Atomic uint8_t database;
     enum kv_redis_replies replies;
-    bool closes;             /* when the answers have left */
-    _Atomic bool is_killed;  /* by CLIENT KILL: its thread closes it */
-    _Atomic bool is_blocked; /* a pop waits */
-    bool is_readonly;        /* reads are answered from what this node has, without the others */
-    _Atomic bool in_multi;   /* between MULTI and EXEC */
-    bool aborted;            /* one of the commands there was wrong */
+    bool closes;                           /* when the answers have left */
+    _Atomic bool is_killed;                /* by CLIENT KILL: its thread closes it */
+    _Atomic bool is_blocked;               /* a pop waits */
+    _Atomic enum kv_redis_unblock unblock; /* of that pop */
+    bool is_readonly;      /* reads are answered from what this node has, without the others */
+    _Atomic bool in_multi; /* between MULTI and EXEC */
+    bool aborted;          /* one of the commands there was wrong */
     _Atomic uint32_t n_queued;
     struct kv_buf queued;  /* their words */
     struct kv_buf watched; /* keys of WATCH, each with its revision then */
@@ -154,6 +154,8 @@ struct kv_redis_call {
     bool is_pattern; /* of these */
     bool is_reset;   /* the subscriptions end without an answer each */
     bool is_silent;  /* its answer is dropped */
+    bool has_run;    /* it was neither rejected nor queued */
+    bool is_long;    /* `render` may take long */
     /* NULL: the command is answered already. */
     Kv__Request *request;
     /* The client learns from the answer (kv_redis_learn): what it says next is not to be translated

@@ -86,6 +86,7 @@ static bool is_wanted(const struct kv_redis_call *call, const Kv__KeyValue *kv)
 
     return (filter->pattern.size == 0 ||
             kv_redis_glob(filter->pattern, kv_redis_name_of(call, kv->key))) &&
+           (!filter->has_slot || kv_redis_slot(kv_redis_name_of(call, kv->key)) == filter->slot) &&
            (filter->type.size == 0 || kv_slice_equal(filter->type, kv_slice_str(type)));
 }
 
@@ -112,9 +113,7 @@ static void ask_keys(struct kv_redis_call *call, ProtobufCBinaryData cursor)
     }
 }
 
-static void write_keys(const struct kv_redis_call *call,
-                       const Kv__RangeResult *const *results,
-                       struct kv_redis_out *out)
+static size_t count_keys(const struct kv_redis_call *call, const Kv__RangeResult *const *results)
 {
     size_t n = 0;
 
@@ -123,11 +122,23 @@ static void write_keys(const struct kv_redis_call *call,
             n += is_wanted(call, results[i]->kvs[k]);
         }
     }
+    return n;
+}
+
+static void write_keys(const struct kv_redis_call *call,
+                       const Kv__RangeResult *const *results,
+                       size_t most,
+                       struct kv_redis_out *out)
+{
+    size_t n = count_keys(call, results);
+
+    n = n < most ? n : most;
     kv_redis_write_array(out, n);
     for (size_t i = 0; i < SPANS_MAX && results[i]; i++) {
-        for (size_t k = 0; k < results[i]->n_kvs; k++) {
+        for (size_t k = 0; k < results[i]->n_kvs && n > 0; k++) {
             if (is_wanted(call, results[i]->kvs[k])) {
                 kv_redis_write_bulk(out, kv_redis_name_of(call, results[i]->kvs[k]->key));
+                n--;
             }
         }
     }
@@ -214,7 +225,7 @@ void kv_redis_render_scan(const struct kv_redis_call *call,
     const Kv__RangeResult *last = gather(reply, results);
 
     if (kv_redis_write_cursor(call, last ? last->cursor : (ProtobufCBinaryData){0}, out)) {
-        write_keys(call, results, out);
+        write_keys(call, results, SIZE_MAX, out);
     }
 }
 
@@ -238,7 +249,45 @@ void kv_redis_render_keys(const struct kv_redis_call *call,
     if (gather(reply, results)) {
         kv_redis_write_error(out, "ERR there are too many keys for one answer: use SCAN");
     } else {
-        write_keys(call, results, out);
+        write_keys(call, results, SIZE_MAX, out);
+    }
+}
+
+/* cluster|countkeysinslot, cluster|getkeysinslot: there is no index of slots, so all keys are read.
+ */
+void kv_redis_translate_slot_keys(struct kv_redis_call *call)
+{
+    struct kv_redis_filter *filter = kv_redis_alloc(call, sizeof *filter);
+    const bool lists = call->n_words > 3;
+    int64_t slot, most = 0;
+
+    if (!filter || !kv_redis_integer(call, 2, &slot) ||
+        (lists && !kv_redis_integer(call, 3, &most))) {
+        return;
+    }
+    if (slot < 0 || slot >= KV_REDIS_SLOTS || most < 0) {
+        kv_redis_write_error(call->out, "ERR Invalid slot%s", lists ? " or number of keys" : "");
+        return;
+    }
+    *filter = (struct kv_redis_filter){.has_slot = true, .slot = slot};
+    call->memo = filter;
+    call->options = most < UINT32_MAX ? (uint32_t)most : UINT32_MAX;
+    ask_keys(call, (ProtobufCBinaryData){0});
+}
+
+void kv_redis_render_slot_keys(const struct kv_redis_call *call,
+                               const Kv__Reply *reply,
+                               struct kv_redis_out *out)
+{
+    const Kv__RangeResult *results[SPANS_MAX] = {0};
+
+    if (!kv_redis_is_whole(gather(reply, results), "SCAN", out)) {
+        return;
+    }
+    if (call->n_words > 3) {
+        write_keys(call, results, call->options, out);
+    } else {
+        kv_redis_write_integer(out, (int64_t)count_keys(call, results));
     }
 }
 

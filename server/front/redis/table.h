@@ -22,6 +22,8 @@
 
 /* Of who subscribes. */
 #define KV_REDIS_TOPICS "pubsub noscript loading stale"
+/* Of changes to a cluster of redis. */
+#define KV_REDIS_RESHARD "admin stale no_async_loading"
 /* What clients ask a sentinel. */
 #define KV_REDIS_SENTINEL "admin"
 
@@ -44,7 +46,8 @@
     X("append", 3, "string", "write denyoom fast", ONE, append, length, ERROR)                    \
     X("asking", 1, "cluster", "fast", NONE, ok, none, ERROR)                                      \
     X("auth", -2, "connection", KV_REDIS_ALWAYS, NONE, auth, none, ERROR)                         \
-    X("bgsave", -1, "server", "admin noscript no_async_loading", NONE, bgsave, none, ERROR)       \
+    X("bgrewriteaof", 1, "server", "admin noscript no_async_loading", NONE, save, bgsave, RENDER) \
+    X("bgsave", -1, "server", "admin noscript no_async_loading", NONE, save, bgsave, RENDER)      \
     X("blmove", 6, "list", "write denyoom noscript blocking", TWO, lmove, blmove, RENDER)         \
     X("blmpop", -5, "list", KV_REDIS_WAIT_MANY, COUNTED_SECOND, mpop, mpop, NIL_ARRAY)            \
     X("blpop", -3, "list", "write noscript blocking", BEFORE_LAST, bpop, bpop, NIL_ARRAY)         \
@@ -62,17 +65,42 @@
     X("client|list", -2, "connection", KV_REDIS_ADMIN, NONE, client_list, none, ERROR)            \
     X("client|no-evict", 3, "connection", KV_REDIS_ADMIN, NONE, client_switch, none, ERROR)       \
     X("client|no-touch", 3, "connection", KV_REDIS_SMALL, NONE, client_switch, none, ERROR)       \
-    X("client|pause", -3, "connection", KV_REDIS_ADMIN, NONE, missing, none, ERROR)               \
+    X("client|pause", -3, "connection", KV_REDIS_ADMIN, NONE, client_pause, none, ERROR)          \
     X("client|reply", 3, "connection", KV_REDIS_SMALL, NONE, client_reply, none, ERROR)           \
     X("client|setinfo", 4, "connection", KV_REDIS_SMALL, NONE, client_setinfo, none, ERROR)       \
     X("client|setname", 3, "connection", KV_REDIS_SMALL, NONE, client_setname, none, ERROR)       \
-    X("client|unblock", -3, "connection", KV_REDIS_ADMIN, NONE, missing, none, ERROR)             \
+    X("client|tracking", -3, "connection", KV_REDIS_SMALL, NONE, missing, none, ERROR)            \
+    X("client|trackinginfo", 2, "connection", KV_REDIS_SMALL,                                     \
+      NONE, client_trackinginfo, none, ERROR)                                                     \
+    X("client|unblock", -3, "connection", KV_REDIS_ADMIN, NONE, client_unblock, none, ERROR)      \
+    X("client|unpause", 2, "connection", KV_REDIS_ADMIN, NONE, client_unpause, none, ERROR)       \
     X("cluster", -2, "cluster", "", NONE, container, none, ERROR)                                 \
+    X("cluster|addslots", -3, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)            \
+    X("cluster|addslotsrange", -4, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)       \
+    X("cluster|bumpepoch", 2, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)            \
+    X("cluster|count-failure-reports", 3, "cluster", "admin stale", NONE, zero, none, ERROR)      \
+    X("cluster|countkeysinslot", 3, "cluster", "stale", NONE, slot_keys, slot_keys, ERROR)        \
+    X("cluster|delslots", -3, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)            \
+    X("cluster|delslotsrange", -4, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)       \
+    X("cluster|failover", -2, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)            \
+    X("cluster|flushslots", 2, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)           \
+    X("cluster|forget", 3, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)               \
+    X("cluster|getkeysinslot", 4, "cluster", "stale", NONE, slot_keys, slot_keys, ERROR)          \
     X("cluster|info", 2, "cluster", "stale", NONE, cluster_info, none, ERROR)                     \
     X("cluster|keyslot", 3, "cluster", "stale", NONE, cluster_keyslot, none, ERROR)               \
+    X("cluster|links", 2, "cluster", "stale", NONE, empty, none, ERROR)                           \
+    X("cluster|meet", -4, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)                \
     X("cluster|myid", 2, "cluster", "stale", NONE, myid, none, ERROR)                             \
+    X("cluster|myshardid", 2, "cluster", "stale", NONE, myid, none, ERROR)                        \
     X("cluster|nodes", 2, "cluster", "stale", NONE, cluster_nodes, none, ERROR)                   \
+    X("cluster|replicas", 3, "cluster", "admin stale", NONE, cluster_replicas, none, ERROR)       \
+    X("cluster|replicate", 3, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)            \
+    X("cluster|reset", -2, "cluster", "admin noscript stale", NONE, missing, none, ERROR)         \
+    X("cluster|saveconfig", 2, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)           \
+    X("cluster|set-config-epoch", 3, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)     \
+    X("cluster|setslot", -4, "cluster", KV_REDIS_RESHARD, NONE, missing, none, ERROR)             \
     X("cluster|shards", 2, "cluster", "stale", NONE, cluster_shards, none, ERROR)                 \
+    X("cluster|slaves", 3, "cluster", "admin stale", NONE, cluster_replicas, none, ERROR)         \
     X("cluster|slots", 2, "cluster", "stale", NONE, cluster_slots, none, ERROR)                   \
     X("command", -1, "server", "loading stale", NONE, container, none, ERROR)                     \
     X("command|count", 2, "server", "loading stale", NONE, command_count, none, ERROR)            \
@@ -82,7 +110,7 @@
     X("command|list", -2, "server", "loading stale", NONE, command_list, none, ERROR)             \
     X("config", -2, "server", "", NONE, container, none, ERROR)                                   \
     X("config|get", -3, "server", KV_REDIS_ADMIN, NONE, config_get, none, ERROR)                  \
-    X("config|resetstat", 2, "server", KV_REDIS_ADMIN, NONE, ok, none, ERROR)                     \
+    X("config|resetstat", 2, "server", KV_REDIS_ADMIN, NONE, resetstat, none, ERROR)              \
     X("config|rewrite", 2, "server", KV_REDIS_ADMIN, NONE, ok, none, ERROR)                       \
     X("config|set", -4, "server", KV_REDIS_ADMIN, NONE, config_set, ok, ERROR)                    \
     X("copy", -3, "generic", "write denyoom", TWO, copy, done, ZERO)                              \
@@ -98,6 +126,7 @@
     X("expire", -3, "generic", "write fast", ONE, expire, expire, ZERO)                           \
     X("expireat", -3, "generic", "write fast", ONE, expire, expire, ZERO)                         \
     X("expiretime", 2, "generic", "readonly fast", ONE, ttl, ttl, MINUS_TWO)                      \
+    X("failover", -1, "server", "admin noscript stale", NONE, failover, ok, ERROR)                \
     X("flushall", -1, "server", "write", NONE, flush, ok, ERROR)                                  \
     X("flushdb", -1, "server", "write", NONE, flush, ok, ERROR)                                   \
     X("get", 2, "string", "readonly fast", ONE, get, value, NIL)                                  \
@@ -139,15 +168,18 @@
     X("lastsave", 1, "server", "loading stale fast", NONE, lastsave, none, ERROR)                 \
     X("latency", -2, "server", "", NONE, container, none, ERROR)                                  \
     X("latency|doctor", 2, "server", KV_REDIS_ADMIN, NONE, latency_doctor, none, ERROR)           \
-    X("latency|history", 3, "server", KV_REDIS_ADMIN, NONE, empty, none, ERROR)                   \
-    X("latency|latest", 2, "server", KV_REDIS_ADMIN, NONE, empty, none, ERROR)                    \
+    X("latency|graph", 3, "server", KV_REDIS_ADMIN, NONE, latency_graph, none, ERROR)             \
+    X("latency|histogram", -2, "server", KV_REDIS_ADMIN, NONE, latency_histogram, none, ERROR)    \
+    X("latency|history", 3, "server", KV_REDIS_ADMIN, NONE, latency_history, none, ERROR)         \
+    X("latency|latest", 2, "server", KV_REDIS_ADMIN, NONE, latency_latest, none, ERROR)           \
     X("latency|reset", -2, "server", KV_REDIS_ADMIN, NONE, latency_reset, none, ERROR)            \
-    X("lcs", -3, "string", "readonly", TWO, missing, none, ERROR)                                 \
+    X("lcs", -3, "string", "readonly", TWO, lcs, lcs, ERROR)                                      \
     X("lindex", 3, "list", "readonly", ONE, lindex, element, ERROR)                               \
     X("linsert", 5, "list", "write denyoom", ONE, linsert, linsert, RENDER)                       \
     X("llen", 2, "list", "readonly fast", ONE, llen, count, ERROR)                                \
     X("lmove", 5, "list", "write denyoom", TWO, lmove, element, NIL)                              \
     X("lmpop", -4, "list", "write movablekeys", COUNTED, mpop, mpop, NIL_ARRAY)                   \
+    X("lolwut", -1, "server", "readonly fast", NONE, lolwut, none, ERROR)                         \
     X("lpop", -2, "list", "write fast", ONE, pop, pop, ERROR)                                     \
     X("lpos", -3, "list", "readonly", ONE, lpos, lpos, ERROR)                                     \
     X("lpush", -3, "list", "write denyoom fast", ONE, push, count, ERROR)                         \
@@ -158,11 +190,14 @@
     X("ltrim", 4, "list", "write", ONE, ltrim, ok, ERROR)                                         \
     X("memory", -2, "server", "", NONE, container, none, ERROR)                                   \
     X("memory|doctor", 2, "server", "", NONE, memory_doctor, none, ERROR)                         \
+    X("memory|malloc-stats", 2, "server", "", NONE, memory_doctor, none, ERROR)                   \
+    X("memory|purge", 2, "server", "", NONE, ok, none, ERROR)                                     \
     X("memory|stats", 2, "server", "", NONE, memory_stats, none, ERROR)                           \
     X("memory|usage", -3, "server", "readonly", ONE, memory_usage, count, NIL)                    \
     X("mget", -2, "string", "readonly fast", ALL, mget, mget, ERROR)                              \
     X("module", -2, "server", "", NONE, container, none, ERROR)                                   \
     X("module|list", 2, "server", "admin noscript", NONE, empty, none, ERROR)                     \
+    X("monitor", 1, "server", KV_REDIS_ADMIN, NONE, missing, none, ERROR)                         \
     X("move", 3, "generic", "write fast", ONE, move, renamenx, ZERO)                              \
     X("mset", -3, "string", "write denyoom", PAIRS, mset, ok, ERROR)                              \
     X("msetnx", -3, "string", "write denyoom", PAIRS, mset, one, ZERO)                            \
@@ -196,7 +231,7 @@
     X("rpush", -3, "list", "write denyoom fast", ONE, push, count, ERROR)                         \
     X("rpushx", -3, "list", "write denyoom fast", ONE, push, count, ERROR)                        \
     X("sadd", -3, "set", "write denyoom fast", ONE, sadd, count, ERROR)                           \
-    X("save", 1, "server", "admin noscript no_async_loading no_multi", NONE, ok, none, ERROR)     \
+    X("save", 1, "server", "admin noscript no_async_loading no_multi", NONE, save, ok, ERROR)     \
     X("scan", -2, "generic", "readonly", NONE, scan, scan, ERROR)                                 \
     X("scard", 2, "set", "readonly fast", ONE, scard, count, ERROR)                               \
     X("sdiff", -2, "set", "readonly", ALL, scombine, smembers, ERROR)                             \
@@ -209,9 +244,9 @@
     X("sentinel|master", 3, "sentinel", KV_REDIS_SENTINEL, NONE, sentinel_master, none, ERROR)    \
     X("sentinel|masters", 2, "sentinel", KV_REDIS_SENTINEL, NONE, sentinel_masters, none, ERROR)  \
     X("sentinel|myid", 2, "sentinel", KV_REDIS_SENTINEL, NONE, myid, none, ERROR)                 \
-    X("sentinel|replicas", 3, "sentinel", KV_REDIS_SENTINEL, NONE, empty, none, ERROR)            \
-    X("sentinel|sentinels", 3, "sentinel", KV_REDIS_SENTINEL, NONE, empty, none, ERROR)           \
-    X("sentinel|slaves", 3, "sentinel", KV_REDIS_SENTINEL, NONE, empty, none, ERROR)              \
+    X("sentinel|replicas", 3, "sentinel", KV_REDIS_SENTINEL, NONE, sentinel_others, none, ERROR)  \
+    X("sentinel|sentinels", 3, "sentinel", KV_REDIS_SENTINEL, NONE, sentinel_others, none, ERROR) \
+    X("sentinel|slaves", 3, "sentinel", KV_REDIS_SENTINEL, NONE, sentinel_others, none, ERROR)    \
     X("set", -3, "string", "write denyoom", ONE, set, set, RENDER)                                \
     X("setex", 4, "string", "write denyoom", ONE, setex, ok, ERROR)                               \
     X("setnx", 3, "string", "write denyoom fast", ONE, setnx, one, ZERO)                          \
@@ -247,6 +282,7 @@
     X("unsubscribe", -1, "pubsub", KV_REDIS_TOPICS, NONE, subscribe, none, ERROR)                 \
     X("unwatch", 1, "transactions", KV_REDIS_TXN, NONE, unwatch, none, ERROR)                     \
     X("wait", 3, "generic", "noscript", NONE, wait, none, ERROR)                                  \
+    X("waitaof", 4, "generic", "noscript", NONE, wait, none, ERROR)                               \
     X("watch", -2, "transactions", KV_REDIS_TXN, ALL, watch, watch, ERROR)                        \
     X("zadd", -4, "sorted-set", "write denyoom fast", ONE, zadd, zadd, ERROR)                     \
     X("zcard", 2, "sorted-set", "readonly fast", ONE, zcard, count, ERROR)                        \
@@ -256,7 +292,8 @@
     X("zincrby", 4, "sorted-set", "write denyoom fast", ONE, zadd, zadd, ERROR)                   \
     X("zinter", -3, "sorted-set", "readonly movablekeys", COUNTED, zcombine, zcombine, ERROR)     \
     X("zintercard", -3, "sorted-set", "readonly movablekeys", COUNTED, zcombine, zcombine, ERROR) \
-    X("zinterstore", -4, "sorted-set", KV_REDIS_STORE, ONE_AND_COUNTED, zcombine, zcombine, ERROR)\
+    X("zinterstore", -4, "sorted-set", KV_REDIS_STORE,                                            \
+      ONE_AND_COUNTED, zcombine, zcombine, ERROR)                                                 \
     X("zlexcount", 4, "sorted-set", "readonly fast", ONE, zcount, count, ERROR)                   \
     X("zmpop", -4, "sorted-set", "write movablekeys", COUNTED, mpop, mpop, NIL_ARRAY)             \
     X("zmscore", -3, "sorted-set", "readonly fast", ONE, zscore, zmscore, ERROR)                  \
@@ -279,7 +316,8 @@
     X("zscan", -3, "sorted-set", "readonly", ONE, zscan, zscan, ERROR)                            \
     X("zscore", 3, "sorted-set", "readonly fast", ONE, zscore, zscore, ERROR)                     \
     X("zunion", -3, "sorted-set", "readonly movablekeys", COUNTED, zcombine, zcombine, ERROR)     \
-    X("zunionstore", -4, "sorted-set", KV_REDIS_STORE, ONE_AND_COUNTED, zcombine, zcombine, ERROR)
+    X("zunionstore", -4, "sorted-set", KV_REDIS_STORE,                                            \
+      ONE_AND_COUNTED, zcombine, zcombine, ERROR)
 /* clang-format on */
 
 #endif

@@ -34,12 +34,12 @@ void kv_redis_write_raw(struct kv_redis_out *out, struct kv_slice bytes)
 /* A type, a number, a line's end: ":42\r\n". */
 static void write_head(struct kv_redis_out *out, char type, int64_t number)
 {
-    uint8_t *p = reserve(out, 1 + KV_REDIS_INTEGER_BYTES + 2);
+    uint8_t *p = reserve(out, 1 + KV_INT64_DIGITS_MAX + 2);
     size_t size;
 
     if (p) {
         p[0] = (uint8_t)type;
-        size = 1 + kv_redis_format_integer((char *)p + 1, number);
+        size = 1 + kv_int64_format(number, (char *)p + 1);
         p[size++] = '\r';
         p[size++] = '\n';
         out->to->size += size;
@@ -106,9 +106,9 @@ void kv_redis_write_string(struct kv_redis_out *out, const char *string)
 
 void kv_redis_write_digits(struct kv_redis_out *out, int64_t value)
 {
-    char text[KV_REDIS_INTEGER_BYTES];
+    char text[KV_INT64_DIGITS_MAX];
 
-    kv_redis_write_bulk(out, kv_slice_of(text, kv_redis_format_integer(text, value)));
+    kv_redis_write_bulk(out, kv_slice_of(text, kv_int64_format(value, text)));
 }
 
 void kv_redis_write_verbatim(struct kv_redis_out *out, struct kv_slice text)

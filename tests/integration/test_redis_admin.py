@@ -1,0 +1,126 @@
+"""What operators and their tools ask a node through the port of redis."""
+
+import time
+
+import pytest
+import redis
+
+from kvcluster import HOST, Cluster, wait_until
+from resp import Resp, decode, encode
+
+
+@pytest.fixture(params=[0, 2], ids=["core", "threads"])
+def node(request, tmp_path):
+    options = [f"--redis-listen={HOST}:0", f"--net-threads={request.param}"]
+    with Cluster(tmp_path, nodes=1, options=options) as cluster:
+        yield cluster.leader()
+
+
+def tool(node):
+    return redis.Redis(HOST, node.ports["redis"])
+
+
+def raw(node):
+    return Resp((HOST, node.ports["redis"]))
+
+
+def test_an_unblocked_pop_takes_nothing(node):
+    with raw(node) as worker, tool(node) as admin:
+        number = decode(worker.call("CLIENT", "ID"))
+        assert not admin.client_unblock(number)
+        for error, answer in ((True, b"-UNBLOCKED client"), (False, b"*-1")):
+            worker.send(encode("BLPOP", "jobs", 0) + encode("PING"))
+            wait_until(lambda: admin.client_unblock(number, error), "the pop waits")
+            assert worker.read().startswith(answer)
+            assert worker.read() == b"+PONG\r\n"
+        admin.rpush("jobs", "a")
+        assert decode(worker.call("BLPOP", "jobs", 0)) == [b"jobs", b"a"]
+
+
+def test_a_pause_holds_commands_until_its_end(node):
+    with raw(node) as writer, tool(node) as admin:
+        admin.client_pause(600000, all=False)
+        writer.send(encode("SET", "k", 1) + encode("GET", "k"))
+        wait_until(lambda: "set" in [c["cmd"] for c in admin.client_list()], "the write is read")
+        node.client().put(b"later", b"")
+        assert admin.get("k") is None
+        admin.client_unpause()
+        assert writer.read() + writer.read() == b"+OK\r\n$1\r\n1\r\n"
+        began = time.monotonic()
+        admin.client_pause(100)
+        assert admin.get("k") == b"1"
+        assert time.monotonic() - began >= 0.1
+
+
+def test_commands_and_errors_are_counted(node):
+    with raw(node) as client, tool(node) as admin:
+        client.call("INCR")
+        admin.config_resetstat()
+        for line in ("INCR n", "INCR", "LPOP n", "NONE", "MULTI", "INCR n", "EXEC", "PEXPIRE n 1"):
+            client.call(*line.split())
+        counts = {name: (row["calls"], row["rejected_calls"], row["failed_calls"])
+                  for name, row in admin.info("commandstats").items()}
+        assert (counts["cmdstat_incr"], counts["cmdstat_lpop"]) == ((2, 1, 0), (1, 0, 1))
+        assert decode(client.call("INFO", "errorstats")).splitlines()[1:] == \
+            [b"errorstat_ERR:count=2", b"errorstat_WRONGTYPE:count=1"]
+        name, (_, calls, _, buckets) = decode(client.call("LATENCY", "HISTOGRAM", "incr"))
+        assert (name, calls, buckets[-1]) == (b"incr", 2, 2)
+        wait_until(lambda: admin.info()["expired_keys"] == 1, "the key expires")
+
+
+def test_slow_commands_are_latency_events(node):
+    with raw(node) as client:
+        client.call("SET", "k", "x" * 3000)
+        assert decode(client.call("LATENCY", "LATEST")) == []
+        client.call("CONFIG", "SET", "latency-monitor-threshold", 1)
+        assert decode(client.call("LCS", "k", "k", "LEN")) == 3000
+        [[event, at, ms, longest]] = decode(client.call("LATENCY", "LATEST"))
+        assert event == b"command" and ms == longest >= 1
+        assert decode(client.call("LATENCY", "HISTORY", "command")) == [[at, ms]]
+        assert b" %d ms ####" % ms in client.call("LATENCY", "GRAPH", "command")
+        assert [decode(client.call("LATENCY", "RESET")) for _ in range(2)] == [1, 0]
+
+
+def test_saves_take_snapshots(node):
+    with tool(node) as admin:
+        for number, save in enumerate((admin.save, admin.bgsave, admin.bgrewriteaof), 1):
+            admin.incr("n")
+            assert save()
+            wait_until(lambda: f"snapshots_taken_total {number}\n" in node.http("/metrics")[1],
+                       "the snapshot is written")
+
+
+def test_keys_are_found_by_slot(node):
+    with raw(node) as client:
+        client.call("MSET", "{a}1", 1, "{a}2", 1, "b", 1)
+        slot = decode(client.call("CLUSTER", "KEYSLOT", "a"))
+        assert decode(client.call("CLUSTER", "COUNTKEYSINSLOT", slot)) == 2
+        assert decode(client.call("CLUSTER", "GETKEYSINSLOT", slot, 1)) == [b"{a}1"]
+        assert client.call("CLUSTER", "COUNTKEYSINSLOT", 16384) == b"-ERR Invalid slot\r\n"
+
+
+def test_a_node_names_the_others(tmp_path):
+    with Cluster(tmp_path, options=[f"--redis-listen={HOST}:0"]) as cluster:
+        home, others = cluster.leader(), cluster.followers()
+        ports = {other.ports["redis"] for other in others}
+        with tool(home) as admin, raw(home) as client:
+            wait_until(lambda: {s["port"] for s in admin.sentinel_sentinels("any")
+                                if not s["is_sdown"]} == ports, "the others are named")
+            [[_, _, master, *replicas]] = decode(client.call("CLUSTER", "SLOTS"))
+            assert {replica[1] for replica in replicas} == ports
+            assert decode(client.call("CLUSTER", "REPLICAS", master[2])) == \
+                decode(client.call("CLUSTER", "NODES")).splitlines()[1:]
+            assert client.call("FAILOVER", "TO", HOST, others[1].ports["redis"]) == b"+OK\r\n"
+            assert cluster.leader() is others[1]
+            assert b"server is a replica" in client.call("FAILOVER")
+            for other in others:
+                other.kill()
+            wait_until(lambda: admin.sentinel_get_master_addr_by_name("any") is None,
+                       "a node without a majority names no master")
+            assert admin.sentinel_masters()["mymaster"]["is_sdown"]
+
+
+def test_a_node_names_its_given_address(tmp_path):
+    options = [f"--redis-listen={HOST}:0", "--redis-address=[::1]:6379"]
+    with Cluster(tmp_path, nodes=1, options=options) as cluster, tool(cluster.leader()) as admin:
+        assert admin.sentinel_get_master_addr_by_name("any") == (b"::1", 6379)
