@@ -365,6 +365,14 @@ static bool meets_member(const struct sim *sim, unsigned id)
     return false;
 }
 
+/* A node is not told of a removal that is not committed. */
+static bool is_being_removed(const struct sim *sim, unsigned id)
+{
+    const struct sim_node *leader = leader_of(sim);
+
+    return leader && kv_members_find(&leader->node->replica->members.committed, id);
+}
+
 /* One that knows no present member hears nothing. It must not serve, and the operator ends it. */
 static void see_off(struct sim *sim)
 {
@@ -374,7 +382,7 @@ static void see_off(struct sim *sim)
         const bool waits = node->is_wiped && !node->has_log;
         struct kv_node_status status;
 
-        if (!node->is_up || (sim_members_has(sim, i) && !waits)) {
+        if (!node->is_up || ((sim_members_has(sim, i) || is_being_removed(sim, i)) && !waits)) {
             sim->admin.n_away[i] = 0;
         } else if (++sim->admin.n_away[i] == AWAY_LOOKS) {
             kv_node_status_get(node->node, &status);

@@ -145,9 +145,14 @@ static uint64_t job_ns(struct sim_node *node, const struct sim_worker *worker)
 
     ns *= node->slow_disk && feels_disk(worker) ? node->slow_disk : 1;
     if (worker == &node->workers[SNAPSHOT_WORKER]) {
+        /* After the faults, a leader serves all new members before their fetches time out. */
+        const uint64_t most_ms = sim->has_healed && profile->n_first > 0
+                                     ? KV_SNAPSHOT_FETCH_IDLE_MS / (SIM_NODES_MAX + 1)
+                                     : SNAPSHOT_JOB_MAX_MS;
+
         ns *= profile->snapshot_job_times;
         /* One snapshot takes many; some must come to their end. */
-        ns = ns < SNAPSHOT_JOB_MAX_MS * SIM_MS ? ns : SNAPSHOT_JOB_MAX_MS * SIM_MS;
+        ns = ns < most_ms * SIM_MS ? ns : most_ms * SIM_MS;
     }
     return ns;
 }
