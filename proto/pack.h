@@ -1,12 +1,17 @@
-/* Packs messages to the same bytes as protobuf-c does, and requests and replies faster. protobuf-c
- * visits each member of a oneof, and these two have a member for every command. */
+/* Packs messages of proto3 to the same bytes as protobuf-c does, and the usual ones faster.
+ * protobuf-c visits each member of a oneof, and requests and replies have one for every command. */
 #ifndef KV_PROTO_PACK_H
 #define KV_PROTO_PACK_H
+
+#include "common/arena.h"
+#include "common/bytes.h"
 
 #include <protobuf-c/protobuf-c.h>
 
 size_t kv_proto_size(const ProtobufCMessage *message);
 /* `to` has room for kv_proto_size() bytes. Returns that size. */
 size_t kv_proto_pack(const ProtobufCMessage *message, uint8_t *to);
+/* data NULL: the arena has no memory. */
+struct kv_slice kv_proto_pack_in(struct kv_arena *arena, const ProtobufCMessage *message);
 
 #endif

@@ -1,4 +1,5 @@
 /* Replies become the bytes for a client of redis. On the core, or on the read worker. */
+#include "proto/pack.h"
 #include "server/net/resp_conn.h"
 
 int kv_resp_render(const struct kv_net_request *request,
@@ -43,7 +44,7 @@ size_t kv_resp_reply_size(const Kv__Reply *reply)
         return SHORT_BYTES + (reply->put->previous ? reply->put->previous->value.len : 0);
     default:
         /* All results are at this place. The fields of the reply around them take long to count. */
-        return SHORT_BYTES + protobuf_c_message_get_packed_size(&reply->put->base);
+        return SHORT_BYTES + kv_proto_size(&reply->put->base);
     }
 }
 

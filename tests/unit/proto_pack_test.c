@@ -12,8 +12,8 @@
 
 static void check_bytes(const ProtobufCMessage *message)
 {
-    uint8_t expected[256];
-    uint8_t bytes[256];
+    static uint8_t expected[1 << 20];
+    static uint8_t bytes[1 << 20];
     const size_t size = protobuf_c_message_pack(message, expected);
 
     assert_int_equal(kv_proto_size(message), size);
@@ -70,10 +70,92 @@ static void test_unknown_fields_are_kept(void **state)
     kv__request__free_unpacked(request, NULL);
 }
 
+static uint64_t draw(void)
+{
+    static uint64_t state = 1;
+
+    state = state * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+    return state ^ state >> 32;
+}
+
+static ProtobufCMessage *
+draw_message(struct kv_arena *arena, const ProtobufCMessageDescriptor *type, int depth);
+
+/* Returns the size of the value. */
+static size_t
+draw_value(struct kv_arena *arena, const ProtobufCFieldDescriptor *field, void *to, int depth)
+{
+    static uint8_t text[300] = "text";
+    const unsigned shift = draw() % 64;
+    const uint64_t number = draw() % 4 ? draw() >> shift : 0;
+
+    switch (field->type) {
+    case PROTOBUF_C_TYPE_MESSAGE:
+        *(void **)to = draw_message(arena, field->descriptor, depth - 1);
+        return sizeof(void *);
+    case PROTOBUF_C_TYPE_STRING:
+        *(void **)to = text + number % 8;
+        return sizeof(void *);
+    case PROTOBUF_C_TYPE_BYTES:
+        *(ProtobufCBinaryData *)to = (ProtobufCBinaryData){number % sizeof text, text};
+        return sizeof(ProtobufCBinaryData);
+    case PROTOBUF_C_TYPE_BOOL:
+    case PROTOBUF_C_TYPE_ENUM:
+    case PROTOBUF_C_TYPE_UINT32:
+        *(uint32_t *)to = (uint32_t)number;
+        return sizeof(uint32_t);
+    default:
+        *(uint64_t *)to = number;
+        return sizeof number;
+    }
+}
+
+static ProtobufCMessage *
+draw_message(struct kv_arena *arena, const ProtobufCMessageDescriptor *type, int depth)
+{
+    char *message = kv_arena_alloc(arena, type->sizeof_message);
+
+    protobuf_c_message_init(type, message);
+    for (int i = 0; i < 3 && depth > 0 && type->n_fields > 0; i++) {
+        const ProtobufCFieldDescriptor *field = &type->fields[draw() % type->n_fields];
+        char *to = message + field->offset;
+        size_t n = 1;
+
+        if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+            n = draw() % 3;
+            memcpy(message + field->quantifier_offset, &n, sizeof n);
+            to = kv_arena_alloc(arena, 2 * sizeof(ProtobufCBinaryData));
+            memcpy(message + field->offset, &to, sizeof to);
+        } else if (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
+            memcpy(message + field->quantifier_offset, &field->id, sizeof field->id);
+        }
+        while (n-- > 0) {
+            to += draw_value(arena, field, to, depth);
+        }
+    }
+    return (ProtobufCMessage *)message;
+}
+
+/* The state hash has the packed commands and replies of sessions. */
+static void test_random_messages(void **state)
+{
+    struct kv_arena arena;
+
+    (void)state;
+    kv_arena_init(&arena, SIZE_MAX / 2);
+    for (int i = 0; i < 100000; i++) {
+        check_bytes(
+            draw_message(&arena, i % 2 ? &kv__request__descriptor : &kv__reply__descriptor, 4));
+        kv_arena_reset(&arena);
+    }
+    kv_arena_deinit(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_command_and_result),
+        cmocka_unit_test(test_random_messages),
         cmocka_unit_test(test_unknown_fields_are_kept),
     };
 

@@ -131,7 +131,6 @@ struct kv_slice kv_redis_pack(const Kv__Request *request, struct kv_arena *arena
 {
     uint8_t *bytes = NULL;
     const uint8_t *end = NULL;
-    size_t size;
 
     if (request->command_case == KV__REQUEST__COMMAND_PUT ||
         request->command_case == KV__REQUEST__COMMAND_COUNTER_ADD) {
@@ -140,7 +139,5 @@ struct kv_slice kv_redis_pack(const Kv__Request *request, struct kv_arena *arena
     if (end) {
         return kv_slice_of(bytes, (size_t)(end - bytes));
     }
-    size = kv_proto_size(&request->base);
-    bytes = kv_arena_alloc(arena, size);
-    return kv_slice_of(bytes, bytes ? kv_proto_pack(&request->base, bytes) : 0);
+    return kv_proto_pack_in(arena, &request->base);
 }

@@ -2,6 +2,7 @@
  * is dead at its deadline, even while it waits for its turn to be removed. */
 #include "common/assert.h"
 #include "common/reached.h"
+#include "proto/pack.h"
 #include "server/machine/commands/command.h"
 
 #include <inttypes.h>
@@ -180,27 +181,21 @@ static void hash_append(ProtobufCBuffer *buffer, size_t size, const uint8_t *dat
     (void)XXH3_64bits_update(hash->state, data, size);
 }
 
-/* The member of a request's or reply's oneof; NULL: none. Packing the whole would look at each of
- * its some eighty fields. */
-static const ProtobufCMessage *member_of(const ProtobufCMessage *message, unsigned number)
-{
-    const ProtobufCFieldDescriptor *field =
-        protobuf_c_message_descriptor_get_field(message->descriptor, number);
-
-    return field ? *(const ProtobufCMessage *const *)(const void *)((const char *)message +
-                                                                    field->offset)
-                 : NULL;
-}
-
 /* Of the command alone, as protobuf packs it: id, deadline and stamp differ between two tries of a
  * request, and the same message may come in other bytes. */
 static uint64_t hash_command(struct kv_machine *machine, const Kv__Request *request)
 {
+    enum { SMALL_BYTES = 1024 };
+    const ProtobufCMessage *command = &request->put->base; /* each is at this place */
+    const unsigned number = (unsigned)request->command_case;
     struct hash_buffer hash = {{hash_append}, machine->command_hash};
-    unsigned number = (unsigned)request->command_case;
+    uint8_t bytes[SMALL_BYTES];
 
+    if (kv_proto_size(command) <= sizeof bytes) {
+        return XXH3_64bits_withSeed(bytes, kv_proto_pack(command, bytes), number);
+    }
     (void)XXH3_64bits_reset_withSeed(hash.state, number);
-    (void)protobuf_c_message_pack_to_buffer(member_of(&request->base, number), &hash.base);
+    (void)protobuf_c_message_pack_to_buffer(command, &hash.base);
     return XXH3_64bits_digest(hash.state);
 }
 
@@ -271,59 +266,19 @@ static void reply_recorded(const Kv__Request *request,
 
 /* ---------------------------------------------------------------- recording */
 
-enum { TAG_REVISION = 5 << 3, VARINT_BYTES_MAX = 10 };
-
-static size_t write_varint(uint8_t *p, uint64_t value)
-{
-    size_t size = 0;
-
-    while (value >= 0x80) {
-        p[size++] = (uint8_t)(value | 0x80);
-        value >>= 7;
-    }
-    p[size++] = (uint8_t)value;
-    return size;
-}
-
-/* What precedes the result's own bytes in the packed reply; its size. */
-static size_t
-write_head(uint8_t head[4 * VARINT_BYTES_MAX], const Kv__Reply *reply, size_t result_size)
-{
-    size_t size = 0;
-
-    head[size++] = TAG_REVISION;
-    size += write_varint(head + size, (uint64_t)reply->revision);
-    if (reply->result_case != KV__REPLY__RESULT__NOT_SET) {
-        size += write_varint(head + size, (uint64_t)reply->result_case << 3 | 2);
-        size += write_varint(head + size, result_size);
-    }
-    return size;
-}
-
-/* Packs the reply without id: the usual one, with revision and result only, by hand. */
+/* Packs the reply without id. */
 static struct kv_sessions_reply *
 keep(const struct kv_sessions *sessions, const struct kv_sessions_one *one, Kv__Reply *reply)
 {
-    const ProtobufCMessage *result = member_of(&reply->base, (unsigned)reply->result_case);
-    size_t result_size = result ? protobuf_c_message_get_packed_size(result) : 0;
-    bool usual = reply->code == KV__CODE__OK && !reply->hint && reply->message[0] == '\0';
+    const uint64_t id = reply->id;
     struct kv_sessions_reply *kept;
-    uint8_t head[4 * VARINT_BYTES_MAX];
-    uint64_t id = reply->id;
-    size_t head_size = write_head(head, reply, result_size);
     size_t size;
 
     reply->id = 0;
-    size = usual ? head_size + result_size : kv__reply__get_packed_size(reply);
-    size = kv_sessions_has_room(sessions, one, size) ? size : 0;
-    kept = kv_sessions_reply_new(size);
-    if (size > 0 && usual) {
-        memcpy(kept->bytes, head, head_size);
-        if (result) {
-            (void)protobuf_c_message_pack(result, kept->bytes + head_size);
-        }
-    } else if (size > 0) {
-        (void)kv__reply__pack(reply, kept->bytes);
+    size = kv_proto_size(&reply->base);
+    kept = kv_sessions_reply_new(kv_sessions_has_room(sessions, one, size) ? size : 0);
+    if (kept->size > 0) {
+        (void)kv_proto_pack(&reply->base, kept->bytes);
     }
     reply->id = id;
     return kept;
