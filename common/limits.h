@@ -239,6 +239,8 @@
  * 64 entries took six times as long as the snapshot before it. */
 #define KV_WINDOW_ENTRIES_MAX 1024u
 #define KV_WINDOW_BYTES_MAX (4 * KV_MIB) /* copied and compressed on the leader's core at once */
+#define KV_ENTRY_CACHE_BYTES_MIN \
+    (4 * KV_MIB) /* kept although no member lacks them: for a new leader */
 #define KV_ENTRY_CACHE_BYTES_MAX (64 * KV_MIB) /* beyond it entries are read back from the log */
 #define KV_WAL_SEGMENT_BYTES (64 * KV_MIB)
 #define KV_WAL_SEGMENT_BYTES_MAX \

@@ -395,6 +395,7 @@ bool kv_replica_turn(struct kv_replica *r)
     if (r->started) {
         tell_owner(r);
         kv_replica_members_turn(r);
+        kv_wal_flush(r->wal); /* the disk works while entries are applied */
         more = kv_replica_apply_some(r);
         if (r->dead) {
             return false;

@@ -148,6 +148,19 @@ static enum outcome apply_next(struct kv_replica *r)
     return apply_one(r, entry->term, entry->type, entry->data) ? APPLIED_ENTRY : APPLIED_PART;
 }
 
+/* The last entry that no connected member will ask this node for. */
+static uint64_t delivered_index(const struct kv_replica *r, uint64_t index)
+{
+    for (size_t i = 0; i < r->n_peers && kv_replica_is_leader(r); i++) {
+        const struct kv_peer *peer = &r->peers[i];
+        const uint64_t match =
+            peer->id != 0 && peer->outbox.connected ? kv_replica_match_index(r, peer->id) : index;
+
+        index = match < index ? match : index;
+    }
+    return index;
+}
+
 static void trim_cache(struct kv_replica *r)
 {
     uint64_t keep_behind =
@@ -155,6 +168,9 @@ static void trim_cache(struct kv_replica *r)
     size_t max_bytes = r->options.entry_cache_bytes;
 
     kv_entry_cache_trim(&r->cache, keep_behind, max_bytes ? max_bytes : KV_ENTRY_CACHE_BYTES_MAX);
+    if (r->cache.bytes > KV_ENTRY_CACHE_BYTES_MIN) {
+        kv_entry_cache_trim(&r->cache, delivered_index(r, keep_behind), KV_ENTRY_CACHE_BYTES_MIN);
+    }
 }
 
 bool kv_replica_apply_some(struct kv_replica *r)

@@ -274,6 +274,7 @@ int kv_replica_recover(struct kv_replica *r, struct kv_error *ret_error)
         &(struct kv_wal_options){
             .disk = r->env.disk,
             .log_worker = r->env.log_worker,
+            .owner_flushes = true,
             .file_worker = r->env.file_worker,
             .cluster_id = r->options.cluster_id,
             .node_id = r->options.node_id,

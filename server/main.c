@@ -631,6 +631,7 @@ static int start(struct app *app, struct kv_error *ret_error)
         (void)!kv_error_set(ret_error, KV_IO, "cannot start the worker threads");
         return EXIT_CANNOT_START;
     }
+    kv_worker_hasten(app->log_worker);
     status = open_node(app, ret_error);
     if (status != 0) {
         app->storage_failed = status == KV_IO;

@@ -6,6 +6,8 @@
 
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 #include <uv.h>
 
 struct job_list {
@@ -21,6 +23,7 @@ struct kv_worker_thread {
     struct job_list done;   /* under lock */
     bool stopping;          /* under lock */
     struct kv_wakeup wakeup;
+    struct kv_job hasten;
 };
 
 static void push(struct job_list *list, struct kv_job *job)
@@ -131,6 +134,39 @@ int kv_worker_start(struct uv_loop_s *loop, const char *name, struct kv_worker_t
     (void)pthread_setname_np(worker->thread, name);
     *ret_worker = worker;
     return 0;
+}
+
+/* The first version of Linux's struct sched_attr, which glibc 2.36 lacks. */
+struct schedule {
+    uint32_t size, policy;
+    uint64_t flags;
+    int32_t nice;
+    uint32_t priority;
+    uint64_t runtime_ns, deadline_ns, period_ns;
+};
+
+static void shorten_slice(struct kv_job *job)
+{
+    enum { SHORTEST_SLICE_NS = 100000 };
+    struct schedule schedule = {0};
+
+    (void)job;
+    if (syscall(SYS_sched_getattr, 0, &schedule, sizeof schedule, 0) == 0 &&
+        schedule.policy == SCHED_OTHER) {
+        schedule.runtime_ns = SHORTEST_SLICE_NS;
+        (void)syscall(SYS_sched_setattr, 0, &schedule, 0);
+    }
+}
+
+static void slice_shortened(struct kv_job *job)
+{
+    (void)job;
+}
+
+void kv_worker_hasten(struct kv_worker_thread *worker)
+{
+    worker->hasten = (struct kv_job){.run = shorten_slice, .done = slice_shortened};
+    submit(worker, &worker->hasten);
 }
 
 struct kv_worker kv_worker_of(struct kv_worker_thread *worker)

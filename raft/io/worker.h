@@ -12,6 +12,9 @@ struct uv_loop_s;
 int kv_worker_start(struct uv_loop_s *loop,
                     const char *name,
                     struct kv_worker_thread **ret_worker) KV_MUST_CHECK;
+/* Asks once for a short time slice. From Linux 6.12 on, the thread then gets a busy processor
+ * sooner, but no more of its time. Needs no privilege; elsewhere it has no effect. */
+void kv_worker_hasten(struct kv_worker_thread *worker);
 struct kv_worker kv_worker_of(struct kv_worker_thread *worker);
 /* Runs what is queued to its end, joins the thread and closes its handle; done() of jobs not yet
  * reported is not called. The loop must run once more to free the handle. Takes NULL. */

@@ -239,7 +239,9 @@ static void batch_done(struct kv_job *job)
     }
     retire_batch(wal, batch);
     check_invariants(wal);
-    kv_wal_flush(wal);
+    if (!wal->options.owner_flushes) {
+        kv_wal_flush(wal);
+    }
     kv_wal_chores(wal);
     if (is_news && !wal->is_dead) {
         wal->options.ops->synced(wal->options.arg, wal->synced_sequence);

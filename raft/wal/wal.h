@@ -43,6 +43,9 @@ struct kv_wal_options {
      * its records. Kept in the log from then on. */
     uint64_t seed;
     uint64_t segment_bytes; /* 0: KV_WAL_SEGMENT_BYTES; tests use small ones (4 KiB at least) */
+    /* The owner calls kv_wal_flush() soon after each job of the log worker. Then the next sync also
+     * takes the writes that came with the end of the last one. */
+    bool owner_flushes;
     const struct kv_wal_ops *ops;
     void *arg;
 };
