@@ -3,6 +3,7 @@
 #include "common/assert.h"
 #include "common/reached.h"
 #include "proto/pack.h"
+#include "server/machine/prefetch.h"
 #include "server/machine/reader.h"
 #include "server/node/node_internal.h"
 
@@ -198,6 +199,19 @@ void kv_node_start_reads(struct kv_node *node)
     }
 }
 
+void kv_node_prefetch(const struct kv_node *node, const struct kv_op *op, size_t i)
+{
+    const Kv__Request *requests[KV_PREFETCH_REQUESTS];
+    size_t n = 0;
+
+    if (op && i % KV_PREFETCH_REQUESTS == 0) {
+        for (; op && n < KV_PREFETCH_REQUESTS; op = op->next) {
+            requests[n++] = op->request;
+        }
+        kv_machine_prefetch(node->machine, requests, n);
+    }
+}
+
 void kv_node_serve_reads(struct kv_node *node)
 {
     struct kv_replica_status status;
@@ -206,10 +220,11 @@ void kv_node_serve_reads(struct kv_node *node)
     if (op) {
         kv_replica_status(node->replica, &status);
     }
-    while (op) {
+    for (size_t i = 0; op;) {
         struct kv_op *next = op->next;
 
         if (op->index <= status.applied_index) {
+            kv_node_prefetch(node, op, i++);
             kv_node_serve_read(node, op);
         }
         op = next;

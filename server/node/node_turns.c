@@ -38,9 +38,16 @@ static bool is_small(const Kv__Request *request, size_t size)
     case KV__REQUEST__COMMAND_HASH_SET:
     case KV__REQUEST__COMMAND_HASH_GET:
     case KV__REQUEST__COMMAND_LIST_PUSH:
+    case KV__REQUEST__COMMAND_SET_ADD:
     case KV__REQUEST__COMMAND_ZSET_ADD:
     case KV__REQUEST__COMMAND_LIMITER_ACQUIRE:
         return size <= SMALL_BYTES;
+    case KV__REQUEST__COMMAND_LIST_POP:
+        return request->list_pop->count <= 1;
+    case KV__REQUEST__COMMAND_SET_POP:
+        return request->set_pop->count <= 1;
+    case KV__REQUEST__COMMAND_ZSET_POP:
+        return request->zset_pop->count <= 1;
     default:
         return false;
     }

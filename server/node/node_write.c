@@ -569,6 +569,7 @@ static bool apply_command(struct kv_node *node,
         const uint32_t i = applying->slot++;
         struct kv_op *op = proposal && i < proposal->n_slots ? proposal->slots[i] : NULL;
 
+        kv_node_prefetch(node, op, i);
         if (execute(node, op, request, proposal ? proposal->term : 0)) {
             proposal->slots[i] = NULL;
         }

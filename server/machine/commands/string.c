@@ -506,7 +506,7 @@ int kv_run_put_many(struct kv_machine *machine,
                     struct kv_answer *answer)
 {
     const Kv__PutMany *command = request->put_many;
-    uint64_t added = 0;
+    const uint64_t n_before = kv_tree_count(&machine->store.tree);
     int status = kv_machine_work(machine, command->n_pairs, answer);
 
     for (size_t i = 0; command->if_absent && i < command->n_pairs && status == 0; i++) {
@@ -521,7 +521,6 @@ int kv_run_put_many(struct kv_machine *machine,
 
         status = check_value_size(machine, value.size, answer);
         if (status == 0) {
-            added += !kv_store_get(&machine->store, key);
             kv_put_string(machine, key, value, &(struct kv_life){0});
         }
     }
@@ -529,7 +528,7 @@ int kv_run_put_many(struct kv_machine *machine,
         return status;
     }
     kv__count_result__init(&answer->result.count);
-    answer->result.count.count = added;
+    answer->result.count.count = kv_tree_count(&machine->store.tree) - n_before;
     KV_ANSWER(answer, PUT_MANY, put_many, count);
     return 0;
 }

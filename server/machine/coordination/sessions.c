@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 #include <string.h>
+/* Most inputs are short: a call would cost as much as the hash. */
+#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 enum { SLOTS_FIRST = 8, RING_FIRST = 8 };

@@ -102,6 +102,9 @@ void kv_tree_previous(struct kv_tree_cursor *cursor);
 void kv_tree_skip_dead(struct kv_tree_cursor *cursor, bool forward);
 /* A hint to the processor: the key will be put soon. */
 void kv_tree_prefetch(const struct kv_tree *tree, struct kv_slice key);
+/* The same for the leaves and records of several keys, whose waits for memory overlap. */
+enum { KV_TREE_PREFETCH_KEYS = 16 };
+void kv_tree_prefetch_many(const struct kv_tree *tree, const struct kv_slice *keys, size_t n);
 /* A hint to the processor: the record so many steps ahead is wanted soon. */
 void kv_tree_cursor_prefetch(const struct kv_tree_cursor *cursor, unsigned ahead);
 

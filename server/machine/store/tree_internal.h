@@ -79,6 +79,8 @@ unsigned
 kv_tree_leaf_position(const struct kv_tree_node *leaf, struct kv_slice key, bool *ret_equal);
 /* Of a key that is there: without a look at its record where prefixes tell. */
 unsigned kv_tree_leaf_position_of(const struct kv_tree_node *leaf, struct kv_slice key);
+/* The record that a search would look at first. The leaf is not empty. */
+const struct kv_record *kv_tree_leaf_guess(const struct kv_tree_node *leaf, struct kv_slice key);
 /* The child that the key belongs to. */
 unsigned kv_tree_child_position(const struct kv_tree_node *node, struct kv_slice key);
 /* Does the key belong into the leaf at the end of the path? */

@@ -13,6 +13,10 @@ uint64_t kv_tree_prefix(struct kv_slice key, size_t skip)
         memcpy(&prefix, key.data + skip, sizeof prefix);
         return be64toh(prefix);
     }
+    if (key.size >= sizeof prefix && key.size > skip) {
+        memcpy(&prefix, key.data + key.size - sizeof prefix, sizeof prefix);
+        return be64toh(prefix) << 8 * (skip + sizeof prefix - key.size);
+    }
     for (size_t i = skip; i < key.size; i++) {
         prefix |= (uint64_t)key.data[i] << (56 - 8 * (i - skip));
     }
@@ -113,7 +117,7 @@ void kv_tree_admit_key(struct kv_tree_node *node, struct kv_slice key)
         keep_common(node, key, key.size);
         return;
     }
-    skip = kv_tree_common_length(kv_tree_key_in(node), key, node->skip);
+    skip = kv_tree_common_length(kv_slice_of(common_of(node), node->skip), key, node->skip);
     if (skip < node->skip) {
         set_skip(node, skip);
     }
@@ -176,6 +180,13 @@ unsigned kv_tree_leaf_position_of(const struct kv_tree_node *leaf, struct kv_sli
         return at;
     }
     return kv_tree_leaf_position(leaf, key, &equal);
+}
+
+const struct kv_record *kv_tree_leaf_guess(const struct kv_tree_node *leaf, struct kv_slice key)
+{
+    const unsigned at = lower_bound(leaf, 0, kv_tree_prefix(key, leaf->skip));
+
+    return leaf->records[at < leaf->n ? at : leaf->n - 1];
 }
 
 /* The child that the key belongs to. */

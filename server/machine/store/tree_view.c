@@ -18,15 +18,39 @@ struct kv_record *kv_tree_find(const struct kv_tree *tree, struct kv_slice key)
     return equal ? node->records[at] : NULL;
 }
 
-void kv_tree_prefetch(const struct kv_tree *tree, struct kv_slice key)
+/* Does not look into the leaf. */
+static const struct kv_tree_node *fetch_leaf(const struct kv_tree *tree, struct kv_slice key)
 {
     const struct kv_tree_node *node = tree->root;
 
-    while (node->height > 1) {
-        node = node->nodes[kv_tree_child_position(node, key)];
+    for (unsigned height = node->height; height > 0; height--) {
+        node = kv_tree_step_down(node, kv_tree_child_position(node, key));
     }
-    if (node->height == 1) {
-        (void)kv_tree_step_down(node, kv_tree_child_position(node, key));
+    return node;
+}
+
+void kv_tree_prefetch(const struct kv_tree *tree, struct kv_slice key)
+{
+    __builtin_prefetch(fetch_leaf(tree, key));
+}
+
+void kv_tree_prefetch_many(const struct kv_tree *tree, const struct kv_slice *keys, size_t n)
+{
+    const struct kv_tree_node *leaves[KV_TREE_PREFETCH_KEYS];
+
+    KV_ASSERT(n <= KV_TREE_PREFETCH_KEYS);
+    /* A lower tree is in the cache. */
+    if (n < 2 || tree->root->height < 2) {
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        leaves[i] = fetch_leaf(tree, keys[i]);
+    }
+    for (size_t i = 0; i < n; i++) {
+        const struct kv_record *record = kv_tree_leaf_guess(leaves[i], keys[i]);
+
+        __builtin_prefetch(record);
+        __builtin_prefetch(record->bytes + keys[i].size);
     }
 }
 
