@@ -16,6 +16,12 @@ if(KV_CCACHE AND NOT DEFINED CMAKE_C_COMPILER_LAUNCHER)
     set(CMAKE_C_COMPILER_LAUNCHER ${KV_CCACHE})
 endif()
 
+# Without tests the linker optimises across files; with them it would do so for each test program.
+if(NOT BUILD_TESTING AND NOT DEFINED CMAKE_INTERPROCEDURAL_OPTIMIZATION)
+    include(CheckIPOSupported)
+    check_ipo_supported(RESULT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
+endif()
+
 include(GNUInstallDirs)
 include(KvWarnings)
 include(KvSanitizers)

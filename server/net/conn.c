@@ -432,9 +432,11 @@ static bool may_read(const struct kv_conn *conn)
  */
 static void take_messages(struct kv_conn *conn)
 {
+    struct kv_error error;
+
+    error.message[0] = '\0';
     conn->thread->now_ns = conn->thread->server->options.now_ns();
     while (may_read(conn)) {
-        struct kv_error error = {0};
         int64_t size = conn->protocol->take(
             conn,
             kv_slice_of(conn->in.data + conn->in_start, conn->in.size - conn->in_start),

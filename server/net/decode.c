@@ -88,7 +88,7 @@ int kv_decode_request(struct kv_arena *arena,
     if (status != 0) {
         return status;
     }
-    *ret_request = (struct kv_decoded_request){.limit = ""};
+    kv_decoded_request_init(ret_request, NULL);
     ret_request->bytes = kv_slice_of(kv_arena_copy(arena, body.data, body.size), body.size);
     if (!ret_request->bytes.data) {
         return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a request");

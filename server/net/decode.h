@@ -22,6 +22,20 @@ struct kv_decoded_request {
     uint64_t limit_value;
 };
 
+/* Leaves the long text of the error uncleared: this runs for each request. */
+static inline void kv_decoded_request_init(struct kv_decoded_request *decoded,
+                                           const Kv__Request *request)
+{
+    decoded->request = request;
+    decoded->bytes = kv_slice_of(NULL, 0);
+    decoded->cls = KV_COMMAND_NONE;
+    decoded->gate = NULL;
+    decoded->status = decoded->error.status = 0;
+    decoded->error.message[0] = '\0';
+    decoded->limit = "";
+    decoded->limit_value = 0;
+}
+
 /* A request frame's body. 0: *ret_request is filled. Otherwise the connection must end with this:
  * KV_INVALID (malformed), KV_TOO_LARGE (its decoded form), KV_BUSY (no memory). */
 int kv_decode_request(struct kv_arena *arena,

@@ -210,7 +210,7 @@ static bool judge(struct resp_conn *resp, struct kv_redis_call *call)
     struct kv_decoded_request *decoded = &resp->decoded;
     Kv__SessionStamp later = KV__SESSION_STAMP__INIT;
 
-    *decoded = (struct kv_decoded_request){.request = call->request, .limit = ""};
+    kv_decoded_request_init(decoded, call->request);
     if (kv_command_waits(call->request)) {
         /* It needs a session, which it gets when it goes. */
         later.session_id = later.sequence = 1;

@@ -71,9 +71,17 @@ void kv_resp_tend_session(struct resp_conn *resp)
     }
 }
 
+/* An only member has no other leader to send a write to again. A pop waits in its session. */
+static bool needs_session(struct resp_conn *resp)
+{
+    return kv_net_thread_status(resp->conn.thread)->n_members != 1 ||
+           kv_command_waits(resp->decoded.request);
+}
+
 int kv_resp_prepare_session(struct resp_conn *resp, struct kv_net_batch *batch)
 {
-    if (resp->decoded.cls != KV_COMMAND_WRITE || resp->session || resp->lacks_session) {
+    if (resp->decoded.cls != KV_COMMAND_WRITE || resp->session || resp->lacks_session ||
+        !needs_session(resp)) {
         return 0;
     }
     resp->session = kv_resp_session_take(resp->conn.thread);

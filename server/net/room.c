@@ -88,7 +88,7 @@ void kv_net_room_hold(struct kv_net_room *room,
                       uint64_t held_bytes,
                       struct kv_server *server)
 {
-    atomic_store(&room->held_bytes, held_bytes);
+    atomic_store_explicit(&room->held_bytes, held_bytes, memory_order_relaxed);
     atomic_store(&room->next_id, next_id);
     if (atomic_load(&room->is_reply_awaited) && atomic_exchange(&room->is_reply_awaited, false)) {
         tell(room, server);

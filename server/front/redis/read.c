@@ -14,7 +14,7 @@ enum {
 
 /* Reads the number of a head "*3\r\n" at `at`. Returns the size of the head, 0 when it is not all
  * there, or KV_INVALID: then *ret_too_long tells whether the line has no end. */
-static int64_t read_head(struct kv_slice in, size_t at, int64_t *ret_number, bool *ret_too_long)
+static int64_t read_any_head(struct kv_slice in, size_t at, int64_t *ret_number, bool *ret_too_long)
 {
     const uint8_t *start = in.data + at + TYPE_BYTES;
     const size_t room = in.size - at - TYPE_BYTES;
@@ -34,10 +34,27 @@ static int64_t read_head(struct kv_slice in, size_t at, int64_t *ret_number, boo
     return TYPE_BYTES + (end - start) + CRLF_BYTES;
 }
 
+/* The same, and faster for the one or two digits that most heads have. */
+static inline int64_t
+read_head(struct kv_slice in, size_t at, int64_t *ret_number, bool *ret_too_long)
+{
+    const uint8_t *p = in.data + at + TYPE_BYTES;
+
+    if (in.size - at >= TYPE_BYTES + 2 + CRLF_BYTES && p[0] >= '1' && p[0] <= '9') {
+        const int n = p[1] >= '0' && p[1] <= '9' ? 2 : 1;
+
+        if (p[n] == '\r') {
+            *ret_number = n == 1 ? p[0] - '0' : (p[0] - '0') * 10 + p[1] - '0';
+            return TYPE_BYTES + n + CRLF_BYTES;
+        }
+    }
+    return read_any_head(in, at, ret_number, ret_too_long);
+}
+
 /* The head of the array, once. Returns as read_head(). */
 static int64_t read_count(struct kv_slice in, int64_t *ret_n, struct kv_error *ret_error)
 {
-    bool too_long;
+    bool too_long = false;
     int64_t size = read_head(in, 0, ret_n, &too_long);
 
     if (size > 0 && *ret_n > KV_REDIS_WORDS_MAX) {

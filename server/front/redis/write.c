@@ -5,6 +5,8 @@
 #include <stdarg.h>
 #include <string.h>
 
+enum { HEAD_BYTES_MAX = 1 + KV_INT64_DIGITS_MAX + 2 };
+
 /* Room for so many bytes; NULL: a write has failed. */
 static uint8_t *reserve(struct kv_redis_out *out, size_t size)
 {
@@ -32,17 +34,25 @@ void kv_redis_write_raw(struct kv_redis_out *out, struct kv_slice bytes)
 }
 
 /* A type, a number, a line's end: ":42\r\n". */
+static inline uint8_t *put_head(uint8_t *p, char type, int64_t number)
+{
+    *p++ = (uint8_t)type;
+    if (number >= 0 && number < 10) {
+        *p++ = (uint8_t)('0' + number);
+    } else {
+        p += kv_int64_format(number, (char *)p);
+    }
+    *p++ = '\r';
+    *p++ = '\n';
+    return p;
+}
+
 static void write_head(struct kv_redis_out *out, char type, int64_t number)
 {
-    uint8_t *p = reserve(out, 1 + KV_INT64_DIGITS_MAX + 2);
-    size_t size;
+    uint8_t *p = reserve(out, HEAD_BYTES_MAX);
 
     if (p) {
-        p[0] = (uint8_t)type;
-        size = 1 + kv_int64_format(number, (char *)p + 1);
-        p[size++] = '\r';
-        p[size++] = '\n';
-        out->to->size += size;
+        out->to->size += (size_t)(put_head(p, type, number) - p);
     }
 }
 
@@ -86,16 +96,15 @@ void kv_redis_write_integer(struct kv_redis_out *out, int64_t value)
 
 void kv_redis_write_bulk(struct kv_redis_out *out, struct kv_slice bytes)
 {
-    uint8_t *p;
+    uint8_t *p = reserve(out, HEAD_BYTES_MAX + bytes.size + 2);
 
-    write_head(out, '$', (int64_t)bytes.size);
-    p = reserve(out, bytes.size + 2);
     if (p) {
+        p = put_head(p, '$', (int64_t)bytes.size);
         if (bytes.size > 0) {
             memcpy(p, bytes.data, bytes.size);
         }
         memcpy(p + bytes.size, "\r\n", 2);
-        out->to->size += bytes.size + 2;
+        out->to->size = (size_t)(p + bytes.size + 2 - out->to->data);
     }
 }
 
