@@ -1,5 +1,7 @@
 #include "common/arena.h"
 
+#include "common/fiber.h"
+
 #include <protobuf-c/protobuf-c.h>
 #include <stdlib.h>
 #include <string.h>
@@ -101,6 +103,7 @@ void *kv_arena_copy(struct kv_arena *arena, const void *data, size_t size)
 
 static void *protobuf_alloc(void *arena, size_t size)
 {
+    kv_fiber_step();
     return kv_arena_alloc(arena, size);
 }
 

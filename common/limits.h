@@ -211,8 +211,9 @@
 #define KV_DEADLINE_DEFAULT_MS 5000 /* of a request that names none */
 #define KV_DEADLINE_MAX_MS 600000
 
-#define KV_SLOW_TURN_NS 20000000u /* of the core: logged with its cause */
-#define KV_SLOW_CAUSES_MAX 24u    /* told apart */
+#define KV_LONG_TURN_CPU_NS 5000000u /* of the core: counted */
+#define KV_SLOW_TURN_NS 20000000u    /* of the core: logged with its cause */
+#define KV_SLOW_CAUSES_MAX 24u       /* told apart */
 
 /* --- proposals and log --- */
 #define KV_BATCH_BYTES_MAX (1 * KV_MIB)  /* one entry of many commands */
@@ -220,7 +221,9 @@
 #define KV_BATCH_COMMANDS_MAX 2048u      /* commands of one entry: about 2 ms of one core */
 #define KV_LARGE_WRITE_ELEMENTS 256u /* a write that touches more waits with others of its kind */
 #define KV_BATCH_ELEMENTS_MAX 4096u  /* of the writes of one entry, or one larger write: 2 ms */
-#define KV_APPLY_SLICE_NS 2000000    /* into a turn: a longer entry goes on in the next one */
+#define KV_APPLY_STEPS 256u          /* of one request between two looks at the clock: 0.2 ms */
+#define KV_FIBER_STACK_BYTES (8 * KV_MIB) /* as of a thread; only what is used takes memory */
+#define KV_APPLY_SLICE_NS 2000000         /* into a turn: a longer entry goes on in the next one */
 #define KV_TIME_LOG_MS 1000   /* while there are deadlines: a failover loses no more of them */
 #define KV_EPOCH_DRIFT_MS 100 /* of the Unix time, until the leader logs it: expiry is no finer */
 #define KV_RENEWAL_MS 500     /* between two entries for renewals of leases that wait alone */

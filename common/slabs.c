@@ -3,20 +3,10 @@
 #include "common/assert.h"
 #include "common/blocks.h"
 #include "common/limits.h"
+#include "common/sanitizers.h"
 
 #include <stdbool.h>
 #include <stdlib.h>
-
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define PLAIN 1
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define PLAIN 1
-#endif
-#endif
-#ifndef PLAIN
-#define PLAIN 0
-#endif
 
 #define SLAB_BYTES ((size_t)32 * KV_KIB)
 enum { BLOCK_SLABS = 64, FINE_BYTES_MAX = 1024, FINE_STEP = 8, COARSE_STEP = 64 };
@@ -47,7 +37,7 @@ _Static_assert(FINE_BYTES_MAX / FINE_STEP +
 
 static bool is_plain(size_t size)
 {
-    return PLAIN || size > KV_SLABS_PIECE_BYTES_MAX;
+    return KV_ASAN || KV_TSAN || size > KV_SLABS_PIECE_BYTES_MAX;
 }
 
 static unsigned size_index(size_t size)
