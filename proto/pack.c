@@ -8,7 +8,10 @@
 struct writer {
     uint8_t *to; /* NULL: it only counts */
     size_t size;
+    bool measures; /* each message before it is written */
 };
+
+static size_t pack(const ProtobufCMessage *message, uint8_t *to, bool measures);
 
 static size_t number_size(uint64_t value)
 {
@@ -53,7 +56,12 @@ static inline void put_message(struct writer *writer, uint32_t id, const Protobu
 
     put_number(writer, id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
     at = writer->to ? writer->to + writer->size : NULL;
-    size = message ? kv_proto_pack(message, at ? at + 1 : NULL) : 0;
+    if (writer->measures && message) {
+        put_number(writer, kv_proto_size(message));
+        writer->size += pack(message, writer->to + writer->size, true);
+        return;
+    }
+    size = message ? pack(message, at ? at + 1 : NULL, false) : 0;
     if (at && size >= 0x80) {
         memmove(at + number_size(size), at + 1, size);
     }
@@ -62,7 +70,7 @@ static inline void put_message(struct writer *writer, uint32_t id, const Protobu
 }
 
 /* These two return false for a field that is left to protobuf-c. */
-static inline bool
+__attribute__((always_inline)) static inline bool
 put_single(struct writer *writer, const ProtobufCFieldDescriptor *field, const void *value)
 {
     const ProtobufCMessage *const *message = value;
@@ -118,10 +126,10 @@ static inline bool put_repeated(struct writer *writer,
 }
 
 /* The recursion is as deep as the message, as in protobuf-c. */
-size_t kv_proto_pack(const ProtobufCMessage *message, uint8_t *to)
+static size_t pack(const ProtobufCMessage *message, uint8_t *to, bool measures)
 {
     const ProtobufCMessageDescriptor *type = message->descriptor;
-    struct writer writer = {to, 0};
+    struct writer writer = {to, 0, measures};
     bool is_plain = message->n_unknown_fields == 0;
 
     for (unsigned i = 0; i < type->n_fields && is_plain; i++) {
@@ -135,7 +143,9 @@ size_t kv_proto_pack(const ProtobufCMessage *message, uint8_t *to)
         } else if (!(field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF)) {
             is_plain = put_single(&writer, field, value);
         } else if (type != &kv__request__descriptor && type != &kv__reply__descriptor) {
-            is_plain = *(const uint32_t *)quantifier == 0;
+            is_plain =
+                *(const uint32_t *)quantifier != field->id ||
+                (field->type == PROTOBUF_C_TYPE_MESSAGE && put_single(&writer, field, value));
         } else {
             /* All members are messages at one place, and no field follows them. */
             if (*(const uint32_t *)quantifier != 0 && *(void *const *)value) {
@@ -152,7 +162,17 @@ size_t kv_proto_pack(const ProtobufCMessage *message, uint8_t *to)
 
 size_t kv_proto_size(const ProtobufCMessage *message)
 {
-    return kv_proto_pack(message, NULL);
+    return pack(message, NULL, false);
+}
+
+size_t kv_proto_pack(const ProtobufCMessage *message, uint8_t *to)
+{
+    return pack(message, to, false);
+}
+
+size_t kv_proto_pack_large(const ProtobufCMessage *message, uint8_t *to)
+{
+    return pack(message, to, true);
 }
 
 struct kv_slice kv_proto_pack_in(struct kv_arena *arena, const ProtobufCMessage *message)

@@ -11,6 +11,8 @@
 size_t kv_proto_size(const ProtobufCMessage *message);
 /* `to` has room for kv_proto_size() bytes. Returns that size. */
 size_t kv_proto_pack(const ProtobufCMessage *message, uint8_t *to);
+/* The same for long values: copies each once, and takes longer for each field. */
+size_t kv_proto_pack_large(const ProtobufCMessage *message, uint8_t *to);
 /* data NULL: the arena has no memory. */
 struct kv_slice kv_proto_pack_in(struct kv_arena *arena, const ProtobufCMessage *message);
 

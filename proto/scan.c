@@ -2,6 +2,7 @@
  * for, and recurses as deep as it is told. */
 #include "proto/frame.h"
 #include "proto/gates.h"
+#include "proto/unpack.h"
 
 #include <protobuf-c/protobuf-c.h>
 
@@ -35,10 +36,15 @@ struct scan {
     const struct kv_gate *gate; /* the highest so far */
 };
 
-static struct level new_level(const ProtobufCMessageDescriptor *descriptor, const uint8_t *end)
+/* The elements of an array have the same gates. */
+static void
+enter(struct scan *scan, const ProtobufCMessageDescriptor *descriptor, const uint8_t *end)
 {
-    return (struct level){
-        descriptor, end, NOTES_ON_STACK, NOTES_ON_STACK, kv_gates_of_message(descriptor)};
+    struct level *level = &scan->levels[scan->depth++];
+    const struct kv_gate *gates =
+        level->descriptor == descriptor ? level->gates : kv_gates_of_message(descriptor);
+
+    *level = (struct level){descriptor, end, NOTES_ON_STACK, NOTES_ON_STACK, gates};
 }
 
 static bool read_varint(struct scan *scan, const uint8_t *end, uint64_t *ret_value)
@@ -92,7 +98,7 @@ static bool take_bytes(struct scan *scan, const ProtobufCFieldDescriptor *field,
             scan->too_deep = true;
             return false;
         }
-        scan->levels[scan->depth++] = new_level(descriptor, scan->p + length);
+        enter(scan, descriptor, scan->p + length);
         scan->decoded_bytes += descriptor->sizeof_message + ELEMENT_OVERHEAD_BYTES;
         return true;
     }
@@ -134,7 +140,7 @@ static bool take_field(struct scan *scan, struct level *level)
         return false;
     }
     wire = tag & 7;
-    field = protobuf_c_message_descriptor_get_field(level->descriptor, (unsigned)(tag >> 3));
+    field = kv_proto_field(level->descriptor, (unsigned)(tag >> 3));
     count_note(scan, level);
     note_gate(scan, kv_gate_of_field(level->gates, (unsigned)(tag >> 3)));
     if (!field) {
@@ -189,9 +195,9 @@ int kv_proto_scan_gates(const struct ProtobufCMessageDescriptor *descriptor,
                         const struct kv_gate **ret_gate,
                         struct kv_error *ret_error)
 {
-    struct scan scan = {.depth = 1, .p = bytes.data, .decoded_bytes = descriptor->sizeof_message};
+    struct scan scan = {.p = bytes.data, .decoded_bytes = descriptor->sizeof_message};
 
-    scan.levels[0] = new_level(descriptor, bytes.data + bytes.size);
+    enter(&scan, descriptor, bytes.data + bytes.size);
     while (scan.depth > 0) {
         struct level *level = &scan.levels[scan.depth - 1];
 

@@ -1,5 +1,7 @@
 #include "server/net/decode.h"
 
+#include "proto/unpack.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,7 +81,6 @@ int kv_decode_request(struct kv_arena *arena,
                       struct kv_decoded_request *ret_request,
                       struct kv_error *ret_error)
 {
-    ProtobufCAllocator allocator;
     bool unknown = false;
     const struct kv_gate *gate = NULL;
     int status = kv_proto_scan_gates(
@@ -93,8 +94,7 @@ int kv_decode_request(struct kv_arena *arena,
     if (!ret_request->bytes.data) {
         return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a request");
     }
-    kv_arena_protobuf_allocator(arena, &allocator);
-    ret_request->request = kv__request__unpack(&allocator, body.size, ret_request->bytes.data);
+    ret_request->request = kv_proto_unpack_in(arena, &kv__request__descriptor, ret_request->bytes);
     if (!ret_request->request) {
         return kv_error_set(ret_error, KV_INVALID, "a request is malformed, or takes much memory");
     }

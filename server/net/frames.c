@@ -230,29 +230,13 @@ static void deinit(struct kv_conn *conn)
 
 /* ---------------------------------------------------------------- on the core */
 
-struct packer {
-    ProtobufCBuffer base;
-    uint8_t *end;
-};
-
-static void pack_more(ProtobufCBuffer *base, size_t size, const uint8_t *data)
-{
-    struct packer *packer = (struct packer *)base;
-
-    memcpy(packer->end, data, size);
-    packer->end += size;
-}
-
-/* `to` has room. Packing moves the body of each message within a message once more when it is
- * longer than 127 bytes, since its length stands before it; a buffer is told the length first. */
+/* `to` has room. */
 static int pack(const ProtobufCMessage *message, size_t size, struct kv_buf *to)
 {
-    struct packer packer = {{pack_more}, to->data + to->size};
-
     if (size < KV_NET_LARGE_BYTES) {
-        kv_proto_pack(message, packer.end);
+        kv_proto_pack(message, to->data + to->size);
     } else {
-        protobuf_c_message_pack_to_buffer(message, &packer.base);
+        kv_proto_pack_large(message, to->data + to->size);
     }
     to->size += size;
     return 0;

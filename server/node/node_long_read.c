@@ -2,6 +2,7 @@
  * much goes to the read worker, which answers it from the state of that moment while the core goes
  * on. One at a time; the others wait in the list of KV_OP_LONG_READ. */
 #include "common/reached.h"
+#include "proto/pack.h"
 #include "server/machine/reader.h"
 #include "server/node/node_internal.h"
 
@@ -31,9 +32,9 @@ static void on_reply(void *arg, Kv__Reply *reply)
     read->code = (int)reply->code;
     if (read->rendered) {
         read->has_memory = read->rendered->render(read->rendered, reply, &read->reply) == 0;
-    } else if (kv_buf_reserve(&read->reply, kv__reply__get_packed_size(reply))) {
+    } else if (kv_buf_reserve(&read->reply, kv_proto_size(&reply->base))) {
         read->has_memory = true;
-        read->reply.size = kv__reply__pack(reply, read->reply.data);
+        read->reply.size = kv_proto_pack_large(&reply->base, read->reply.data);
     }
 }
 
@@ -100,12 +101,12 @@ static bool start(struct kv_node *node, struct kv_op *op)
         return false;
     }
     kv_buf_init(&read->reply, KV_NET_ANSWER_BYTES_MAX);
-    read->request = malloc(kv__request__get_packed_size(op->request));
+    read->request = malloc(kv_proto_size(&op->request->base));
     if (!read->request || kv_machine_reader_open(node->machine, &read->reader) != 0) {
         free_read(read);
         return false;
     }
-    read->request_size = kv__request__pack(op->request, read->request);
+    read->request_size = kv_proto_pack(&op->request->base, read->request);
     if (op->render) {
         read->rendered = op;
         kv_machine_reader_widen(read->reader);

@@ -1,6 +1,7 @@
-/* Requests and replies are packed to the bytes of protobuf-c. */
+/* Requests and replies are packed and unpacked as by protobuf-c. */
 #include "proto/kv.pb-c.h"
 #include "proto/pack.h"
+#include "proto/unpack.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,6 +19,9 @@ static void check_bytes(const ProtobufCMessage *message)
 
     assert_int_equal(kv_proto_size(message), size);
     assert_int_equal(kv_proto_pack(message, bytes), size);
+    assert_memory_equal(bytes, expected, size);
+    memset(bytes, 0, size);
+    assert_int_equal(kv_proto_pack_large(message, bytes), size);
     assert_memory_equal(bytes, expected, size);
 }
 
@@ -151,11 +155,52 @@ static void test_random_messages(void **state)
     kv_arena_deinit(&arena);
 }
 
+static void check_unpacked(struct kv_arena *arena,
+                           const ProtobufCMessageDescriptor *type,
+                           struct kv_slice bytes)
+{
+    const ProtobufCMessage *ours = kv_proto_unpack_in(arena, type, bytes);
+    const ProtobufCMessage *theirs;
+    ProtobufCAllocator allocator;
+
+    kv_arena_protobuf_allocator(arena, &allocator);
+    theirs = protobuf_c_message_unpack(type, &allocator, bytes.size, bytes.data);
+    assert_int_equal(!ours, !theirs);
+    assert_true(!ours ||
+                kv_slice_equal(kv_proto_pack_in(arena, ours), kv_proto_pack_in(arena, theirs)));
+}
+
+static void test_random_bytes(void **state)
+{
+    static uint8_t bytes[1 << 20];
+    struct kv_arena arena;
+
+    (void)state;
+    kv_arena_init(&arena, SIZE_MAX / 2);
+    for (int i = 0; i < 200000; i++) {
+        const ProtobufCMessageDescriptor *type = &kv__request__descriptor;
+        size_t size = kv_proto_pack(draw_message(&arena, type, 4), bytes);
+
+        if (i % 8 == 0) {
+            size += kv_proto_pack(draw_message(&arena, type, 4), bytes + size);
+        }
+        for (int damage = 0; damage < 3 && size > 0; damage++) {
+            const size_t at = draw() % (i % 2 ? size : 16);
+
+            check_unpacked(&arena, type, kv_slice_of(bytes, size));
+            bytes[at] ^= (uint8_t)(1 << draw() % 8);
+        }
+        kv_arena_reset(&arena);
+    }
+    kv_arena_deinit(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_command_and_result),
         cmocka_unit_test(test_random_messages),
+        cmocka_unit_test(test_random_bytes),
         cmocka_unit_test(test_unknown_fields_are_kept),
     };
 
