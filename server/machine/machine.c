@@ -123,8 +123,9 @@ bool kv_machine_reclaim(struct kv_machine *machine)
     bool store = kv_store_reclaim(&machine->store, n);
     bool names = kv_tree_reclaim(&machine->topics.names, n);
     bool messages = kv_tree_reclaim(&machine->topics.messages, n);
+    bool leases = kv_tree_reclaim(&machine->leases.by_id, n);
 
-    return store || names || messages;
+    return store || names || messages || leases;
 }
 
 void kv_machine_on_wake(struct kv_machine *machine, kv_machine_wake_fn fn, void *arg)
@@ -209,6 +210,6 @@ void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats 
         .unreclaimed_bytes =
             machine->store.tree.retired_bytes + machine->store.elements.retired_bytes +
             machine->store.scores.retired_bytes + machine->topics.names.retired_bytes +
-            machine->topics.messages.retired_bytes,
+            machine->topics.messages.retired_bytes + machine->leases.by_id.retired_bytes,
     };
 }

@@ -1,4 +1,4 @@
-/* A large collection that ended while a snapshot of it is being written. */
+/* A large collection and leases that change while a snapshot is being written. */
 #include "common/limits.h"
 #include "server/machine/machine.h"
 #include "server/machine/snapshot/snapshot.h"
@@ -31,10 +31,16 @@ static void a_view_keeps_what_ended(void **state)
     machine_rig_open(&rig, 1);
     kv_arena_init(&arena, 16 * KV_MIB);
     machine_rig_expect(&rig, call_hash_set(&arena, "hash", 0, 400, "a value"), KV__CODE__OK);
+    for (int id = 1; id <= 1100; id++) {
+        machine_rig_expect(&rig, call_lease_grant(&arena, id, 3600000), KV__CODE__OK);
+    }
     assert_int_equal(kv_machine_view_open(rig.machine, &before), 0);
     read_view(before, &expected);
     kv_machine_view_close(rig.machine, before);
     assert_int_equal(kv_machine_view_open(rig.machine, &view), 0);
+    machine_rig_pass_time(&rig, 10);
+    machine_rig_expect(&rig, call_lease_keep_alive(&arena, 1000, 100), KV__CODE__OK);
+    machine_rig_expect(&rig, call_lease_revoke(&arena, 7), KV__CODE__OK);
     machine_rig_expect(&rig, call_delete(&arena, "hash", false), KV__CODE__OK);
     machine_rig_expect(&rig, call_config_set(&arena, "history-bytes", 0), KV__CODE__OK);
     for (unsigned i = 0; i < 10; i++) {

@@ -23,7 +23,7 @@ static struct kv_machine_lease *lease_of(const struct kv_record *record)
 {
     struct kv_machine_lease *lease;
 
-    memcpy(&lease, kv_record_value(record).data, sizeof lease);
+    memcpy(&lease, kv_record_value(record).data + KV_LEASE_BODY_BYTES, sizeof lease);
     return lease;
 }
 
@@ -70,8 +70,32 @@ static struct kv_machine_lease *next_lease(const struct kv_leases *leases, int64
     return kv_leases_at(&cursor);
 }
 
-/* Its part of the hash is made anew. */
-static void rehash(struct kv_leases *leases, struct kv_machine_lease *lease)
+/* Writes the lease into its record; into a new one while a snapshot may read the old. */
+static void write_record(struct kv_leases *leases, struct kv_machine_lease *lease)
+{
+    struct kv_record *former = lease->record;
+    uint8_t key[ID_BYTES];
+    uint8_t *p;
+
+    if (!former || leases->by_id.pins) {
+        kv_put_u64_be(key, lease->item.number);
+        lease->record = kv_record_new(
+            leases->by_id.slabs, kv_slice_of(key, sizeof key), KV_LEASE_BODY_BYTES + sizeof lease);
+        KV_ASSERT(kv_tree_put(&leases->by_id, lease->record) == former);
+        if (former) {
+            kv_tree_retire_record(&leases->by_id, former);
+        }
+    }
+    p = lease->record->bytes + ID_BYTES;
+    kv_put_u64(p, lease->item.number);
+    kv_put_u64(p + 8, lease->ttl_ms);
+    kv_put_u64(p + 16, (uint64_t)lease->item.deadline_ms);
+    kv_put_u64(p + 24, lease->revoked);
+    memcpy(p + KV_LEASE_BODY_BYTES, &lease, sizeof lease);
+}
+
+/* Updates its record, and its part of the hash. */
+static void changed(struct kv_leases *leases, struct kv_machine_lease *lease)
 {
     const uint64_t content[] = {
         lease->item.number, (uint64_t)lease->item.deadline_ms, lease->ttl_ms, lease->revoked};
@@ -79,37 +103,26 @@ static void rehash(struct kv_leases *leases, struct kv_machine_lease *lease)
     leases->hash -= lease->hash;
     lease->hash = XXH3_64bits(content, sizeof content);
     leases->hash += lease->hash;
+    write_record(leases, lease);
 }
 
 struct kv_machine_lease *kv_leases_add(
     struct kv_leases *leases, int64_t id, uint64_t ttl_ms, int64_t deadline_ms, bool revoked)
 {
     struct kv_machine_lease *lease = kv_machine_alloc(sizeof *lease);
-    uint8_t key[ID_BYTES];
-    struct kv_record *record, *former;
 
     *lease = (struct kv_machine_lease){.item = {.deadline_ms = deadline_ms, .number = (uint64_t)id},
                                        .ttl_ms = ttl_ms,
                                        .revoked = revoked};
-    kv_put_u64_be(key, (uint64_t)id);
-    record = kv_record_new(leases->by_id.slabs, kv_slice_of(key, sizeof key), sizeof lease);
-    memcpy(record->bytes + sizeof key, &lease, sizeof lease);
-    former = kv_tree_put(&leases->by_id, record);
-    KV_ASSERT(!former);
     kv_heap_add(&leases->heap, &lease->item);
-    rehash(leases, lease);
+    changed(leases, lease);
     return lease;
 }
 
 void kv_leases_remove(struct kv_leases *leases, struct kv_machine_lease *lease)
 {
-    uint8_t key[ID_BYTES];
-    struct kv_record *record;
-
-    kv_put_u64_be(key, lease->item.number);
-    record = kv_tree_remove(&leases->by_id, kv_slice_of(key, sizeof key));
-    KV_ASSERT(record);
-    kv_record_free(leases->by_id.slabs, record);
+    KV_ASSERT(kv_tree_remove_record(&leases->by_id, lease->record));
+    kv_tree_retire_record(&leases->by_id, lease->record);
     kv_heap_remove(&leases->heap, &lease->item);
     leases->hash -= lease->hash;
     free(lease);
@@ -119,7 +132,7 @@ static void
 move_deadline(struct kv_leases *leases, struct kv_machine_lease *lease, int64_t deadline_ms)
 {
     kv_heap_move(&leases->heap, &lease->item, deadline_ms);
-    rehash(leases, lease);
+    changed(leases, lease);
 }
 
 void kv_leases_renew(struct kv_leases *leases, struct kv_machine_lease *lease, int64_t now_ms)
@@ -155,30 +168,19 @@ void kv_leases_check_invariants(const struct kv_leases *leases)
 
 /* ---------------------------------------------------------------- snapshot */
 
-int kv_leases_copy(const struct kv_leases *leases, struct kv_buf *ret_bodies)
+void kv_leases_read(const struct kv_tree *pinned, uint64_t first, size_t n, uint8_t *bodies)
 {
-    const size_t size = leases->heap.n * KV_LEASE_BODY_BYTES;
     struct kv_tree_cursor cursor;
-    uint8_t *p;
 
-    kv_buf_init(ret_bodies, size + 1);
-    p = kv_buf_reserve(ret_bodies, size + 1);
-    if (!p) {
-        return KV_NO_MEMORY;
+    if (n == 0) {
+        return;
     }
-    kv_tree_seek(&leases->by_id, kv_slice_of(NULL, 0), &cursor);
-    for (const struct kv_record *record; (record = kv_tree_cursor_get(&cursor));
-         kv_tree_next(&cursor)) {
-        const struct kv_machine_lease *lease = lease_of(record);
-
-        kv_put_u64(p, lease->item.number);
-        kv_put_u64(p + 8, lease->ttl_ms);
-        kv_put_u64(p + 16, (uint64_t)lease->item.deadline_ms);
-        kv_put_u64(p + 24, lease->revoked);
-        p += KV_LEASE_BODY_BYTES;
+    kv_tree_seek(pinned, kv_record_key(kv_tree_nth(pinned, first)), &cursor);
+    for (size_t i = 0; i < n; i++, kv_tree_next(&cursor)) {
+        memcpy(bodies + i * KV_LEASE_BODY_BYTES,
+               kv_record_value(kv_tree_cursor_get(&cursor)).data,
+               KV_LEASE_BODY_BYTES);
     }
-    ret_bodies->size = size;
-    return 0;
 }
 
 int kv_leases_restore(struct kv_leases *leases,

@@ -15,6 +15,7 @@ struct kv_machine_lease {
     uint64_t ttl_ms;
     bool revoked; /* its keys are deleted, they do not expire */
     uint64_t hash;
+    struct kv_record *record; /* in by_id */
 };
 static inline int64_t kv_machine_lease_id(const struct kv_machine_lease *lease)
 {
@@ -22,7 +23,7 @@ static inline int64_t kv_machine_lease_id(const struct kv_machine_lease *lease)
 }
 
 struct kv_leases {
-    struct kv_tree by_id; /* ids, big endian; each value is a pointer */
+    struct kv_tree by_id; /* ids, big endian; each value is a body and a pointer */
     struct kv_heap heap;
     uint64_t hash; /* sum over the leases */
 };
@@ -57,8 +58,8 @@ void kv_leases_check_invariants(const struct kv_leases *leases);
 
 /* --- for a snapshot --- */
 enum { KV_LEASE_BODY_BYTES = 32 };
-/* The bodies of all, by ascending id, KV_LEASE_BODY_BYTES each. KV_NO_MEMORY. */
-int kv_leases_copy(const struct kv_leases *leases, struct kv_buf *ret_bodies) KV_MUST_CHECK;
+/* Copies n bodies from a pinned by_id, by ascending id. Any one thread. */
+void kv_leases_read(const struct kv_tree *pinned, uint64_t first, size_t n, uint8_t *bodies);
 /* Adds what a body says, believing nothing. now_ms: the cluster time. KV_CORRUPT with a text. */
 int kv_leases_restore(struct kv_leases *leases,
                       const uint8_t *body,

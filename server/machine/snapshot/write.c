@@ -52,7 +52,7 @@ struct kv_machine_view {
     size_t n_marks;
     struct kv_sessions_copy sessions;
     struct kv_waiters_copy waiters;
-    struct kv_buf leases;
+    struct kv_tree_pin leases;
     /* Where the reader is; the reader's alone. */
     enum step step;
     size_t at; /* setting, mark or lease */
@@ -76,7 +76,10 @@ struct item {
     size_t life_size;
     uint8_t life[KV_ITEM_LIFE_BYTES_MAX];
     uint8_t fixed[KV_ITEM_FIXED_BYTES_MAX];
-    uint8_t marks[KV_ITEM_MARKS_MAX * KV_ITEM_MARK_BYTES];
+    union {
+        uint8_t marks[KV_ITEM_MARKS_MAX * KV_ITEM_MARK_BYTES];
+        uint8_t leases[KV_ITEM_LEASES_MAX * KV_LEASE_BODY_BYTES];
+    };
 };
 
 static void free_view(struct kv_machine_view *view)
@@ -85,7 +88,6 @@ static void free_view(struct kv_machine_view *view)
     free(view->ids);
     kv_sessions_copy_deinit(&view->sessions);
     kv_waiters_copy_deinit(&view->waiters);
-    kv_buf_deinit(&view->leases);
     (void)XXH3_freeState(view->hash);
     free(view);
 }
@@ -127,8 +129,7 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
     view->hash = XXH3_createState();
     if (!view->marks || !view->hash || XXH3_64bits_reset(view->hash) != XXH_OK ||
         kv_sessions_copy(&machine->sessions, &view->sessions) != 0 ||
-        kv_waiters_copy(&machine->waiters, &view->waiters) != 0 ||
-        kv_leases_copy(&machine->leases, &view->leases) != 0) {
+        kv_waiters_copy(&machine->waiters, &view->waiters) != 0) {
         free_view(view);
         return KV_NO_MEMORY;
     }
@@ -136,6 +137,7 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
     kv_history_read(&machine->store.history, &view->events);
     kv_tree_pin(&machine->store.tree, &view->pin);
     kv_tree_pin(&machine->store.elements, &view->elements);
+    kv_tree_pin(&machine->leases.by_id, &view->leases);
     kv_tree_pin(&machine->topics.names, &view->topics);
     kv_tree_pin(&machine->topics.messages, &view->messages);
     *ret_view = view;
@@ -149,6 +151,7 @@ void kv_machine_view_close(struct kv_machine *machine, struct kv_machine_view *v
     }
     kv_tree_unpin(&machine->store.tree, &view->pin);
     kv_tree_unpin(&machine->store.elements, &view->elements);
+    kv_tree_unpin(&machine->leases.by_id, &view->leases);
     kv_tree_unpin(&machine->topics.names, &view->topics);
     kv_tree_unpin(&machine->topics.messages, &view->messages);
     free_view(view);
@@ -300,7 +303,7 @@ static bool message_item(struct kv_machine_view *view, struct item *item)
 
 static size_t leases_of_item(const struct kv_machine_view *view)
 {
-    size_t left = view->leases.size / KV_LEASE_BODY_BYTES - view->at;
+    size_t left = kv_tree_count(&view->leases.view) - view->at;
 
     return left < KV_ITEM_LEASES_MAX ? left : KV_ITEM_LEASES_MAX;
 }
@@ -310,8 +313,8 @@ static bool leases_item(const struct kv_machine_view *view, struct item *item)
     const size_t n = leases_of_item(view);
 
     item->kind = KV_ITEM_LEASES;
-    item->value =
-        kv_slice_of(view->leases.data + view->at * KV_LEASE_BODY_BYTES, n * KV_LEASE_BODY_BYTES);
+    kv_leases_read(&view->leases.view, view->at, n, item->leases);
+    item->value = kv_slice_of(item->leases, n * KV_LEASE_BODY_BYTES);
     return n > 0;
 }
 
