@@ -232,8 +232,9 @@ struct kv_server {
     _Atomic(struct kv_net_room *) rooms; /* that are awaited and were made; told with the wake */
     _Atomic uint64_t answer_bytes;       /* large answers that are not with their sockets */
     struct kv_large_pool larges;
-    size_t turn_bytes;        /* core: of answers since the last flush */
-    _Atomic int64_t revision; /* no answer that has left the core tells a newer one of the store */
+    size_t turn_bytes;         /* core: of answers since the last flush */
+    size_t turn_largest_bytes; /* of one of these */
+    _Atomic int64_t revision;  /* no answer that has left the core tells a newer one of the store */
     /* What the newest status told, on the core. */
     uint64_t latency_counts[KV_STATS_BUCKETS + 1];
     uint64_t latency_bounds_us[KV_STATS_BUCKETS];

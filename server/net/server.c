@@ -162,6 +162,9 @@ static size_t end_answer(const struct making *making, unsigned code, bool final,
         kv_out_of_memory("an answer to a client");
     }
     thread->server->turn_bytes += size;
+    if (size > thread->server->turn_largest_bytes) {
+        thread->server->turn_largest_bytes = size;
+    }
     if (making->large) {
         making->large->counted_bytes = size;
         atomic_fetch_add(&thread->server->answer_bytes, size);
@@ -347,7 +350,7 @@ enum kv_reply_room kv_server_reply_room(void *arg, struct kv_op *op)
 
 void kv_server_flush(struct kv_server *server)
 {
-    server->turn_bytes = 0;
+    server->turn_bytes = server->turn_largest_bytes = 0;
     if (server->node) {
         note_revision(server, kv_node_revision(server->node));
     }

@@ -215,8 +215,17 @@ void kv_node_prefetch(const struct kv_node *node, const struct kv_op *op, size_t
 void kv_node_serve_reads(struct kv_node *node)
 {
     struct kv_replica_status status;
-    struct kv_op *op = node->lists[KV_OP_INDEXED].first;
+    struct kv_op *op;
 
+    /* Reads of earlier turns come first, or new ones would pass them for ever. Clients with large
+     * answers leave the others a share of the turn. */
+    while ((op = node->lists[KV_OP_LATER].first)) {
+        kv_node_serve_read(node, op);
+        if (op == node->lists[KV_OP_LATER].first) {
+            break;
+        }
+    }
+    op = node->lists[KV_OP_INDEXED].first;
     if (op) {
         kv_replica_status(node->replica, &status);
     }
@@ -228,13 +237,6 @@ void kv_node_serve_reads(struct kv_node *node)
             kv_node_serve_read(node, op);
         }
         op = next;
-    }
-    /* Those of earlier turns come behind the new ones, which are small or few. */
-    while ((op = node->lists[KV_OP_LATER].first)) {
-        kv_node_serve_read(node, op);
-        if (op == node->lists[KV_OP_LATER].first) {
-            return;
-        }
     }
 }
 
