@@ -180,8 +180,11 @@ bool kv_replica_apply_some(struct kv_replica *r)
     enum outcome outcome = APPLIED_ENTRY;
 
     while (outcome == APPLIED_ENTRY && !r->dead) {
+        /* Reads and snapshots get their turn between two long entries. */
+        const bool is_long = r->has_applied_part;
+
         outcome = apply_next(r);
-        if (outcome == APPLIED_ENTRY && clock->ops->now_ns(clock->clock) > end) {
+        if (outcome == APPLIED_ENTRY && (is_long || clock->ops->now_ns(clock->clock) > end)) {
             break;
         }
     }

@@ -221,6 +221,8 @@ void kv_replica_install(struct kv_replica *r, const struct raft_update *update)
            index,
            fetch->descriptor.term,
            r->applied_index);
+    /* First, since the owner may be within an entry. */
+    r->options.ops->truncated(r->options.arg, 1);
     kv_replica_apply_void(r);
     kv_entry_cache_deinit(&r->cache);
     kv_entry_cache_init(&r->cache, index);
@@ -229,7 +231,6 @@ void kv_replica_install(struct kv_replica *r, const struct raft_update *update)
         kv_replica_die(r, KV_NO_MEMORY, "no memory to install a snapshot");
         return;
     }
-    r->options.ops->truncated(r->options.arg, 1);
     r->options.ops->restore_install(r->options.arg, fetch->load.restore, index);
     r->applied_index = index;
     r->has_applied_part = false;

@@ -21,7 +21,7 @@ foreach(name KV_DATA_DIR_DEFAULT KV_LISTEN_HOST_DEFAULT)
     endif()
 endforeach()
 
-add_executable(kvd main.c member.c notify.c process.c)
+add_executable(kvd main.c member.c notify.c process.c turn_cpu.c)
 target_compile_definitions(kvd PRIVATE KVD_VERSION="${PROJECT_VERSION}")
 target_link_libraries(kvd PRIVATE kvnet PkgConfig::UV PkgConfig::SYSTEMD Threads::Threads)
 install(TARGETS kvd)

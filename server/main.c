@@ -17,6 +17,7 @@
 #include "server/node/offline/restore.h"
 #include "server/notify.h"
 #include "server/process.h"
+#include "server/turn_cpu.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -76,6 +77,7 @@ struct app {
     bool has_started;    /* consensus: the data directory was read, and written to */
     bool was_serving;
     struct kv_notify notify;
+    struct kv_turn_cpu turn_cpu;
 };
 
 /* ---------------------------------------------------------------- clock, timer, randomness */
@@ -290,7 +292,10 @@ static bool get_http_status(void *arg, bool scrape, struct kv_node_status *ret_s
         return false;
     }
     get_status(app, ret_status);
+    ret_status->turn_cpu_ns_max = app->turn_cpu.longest_ns;
+    ret_status->long_cpu_turns = app->turn_cpu.n_long;
     if (scrape) {
+        app->turn_cpu.longest_ns = 0;
         kv_node_forget_longest_turn(app->node);
     }
     return true;
@@ -357,6 +362,7 @@ static void on_check(uv_check_t *check)
         publish(app);
     }
     kv_server_flush(app->server);
+    kv_turn_cpu_note(&app->turn_cpu, now_ns());
     if (app->node_stopped) {
         app->node_stopped = false;
         kv_server_stop(app->server, on_server_stopped, app);

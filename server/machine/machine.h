@@ -6,7 +6,10 @@
  *
  * Way of an entry: kv_machine_begin, kv_machine_execute for each of its requests in order,
  * kv_machine_end. Reads are answered between any two of these calls: after a request the state is
- * that of its revision. A view for a snapshot is opened only between end and begin. */
+ * that of its revision. A view for a snapshot is opened only between end and begin.
+ *
+ * On a fiber (common/fiber.h) these calls can pause. The trees are sound then, but a command is
+ * half done: nothing is read for a client, pinned or reclaimed until the call has returned. */
 #ifndef KV_MACHINE_MACHINE_H
 #define KV_MACHINE_MACHINE_H
 

@@ -322,10 +322,26 @@ static void add_store(struct kv_buf *page, int *ret, const struct kv_node_status
          "Bytes of those requests.",
          (double)status->request_bytes_waiting},
         {"streams", "gauge", "Streams under way.", (double)status->streams},
+    };
+
+    add_metrics(page, ret, metrics, sizeof metrics / sizeof metrics[0]);
+}
+
+static void add_core(struct kv_buf *page, int *ret, const struct kv_node_status *status)
+{
+    const struct metric metrics[] = {
         {"core_turn_max_seconds",
          "gauge",
          "Longest turn of the core since the last scrape.",
          (double)status->turn_ns_max / 1e9},
+        {"core_turn_cpu_max_seconds",
+         "gauge",
+         "Most CPU time of a turn and its sockets since the last scrape.",
+         (double)status->turn_cpu_ns_max / 1e9},
+        {"core_long_turns_total",
+         "counter",
+         "Turns that took more than 5 ms of CPU time.",
+         (double)status->long_cpu_turns},
         {"uptime_seconds", "gauge", "Time since the start.", (double)status->uptime_ms / 1e3},
     };
 
@@ -630,6 +646,7 @@ int kv_page_metrics(struct kv_buf *page,
     add_syncs(page, &ret, status);
     add_disk(page, &ret, status);
     add_store(page, &ret, status);
+    add_core(page, &ret, status);
     add_backup_age(page, &ret, status);
     add_topics(page, &ret, status);
     add_subscriptions(page, &ret, status);

@@ -250,6 +250,7 @@ int kv_node_open(const struct kv_node_options *options,
     node->forwards = calloc(KV_FORWARD_MAX, sizeof(struct kv_op *));
     node->forward_next = kv_env_random_u64(&node->env);
     status = copy_members(node);
+    status = status ? status : kv_node_open_fiber(node);
     if (status == 0) {
         status = node->forwards ? kv_machine_open(&node->machine) : KV_NO_MEMORY;
     }
@@ -280,6 +281,9 @@ void kv_node_close(struct kv_node *node)
         return;
     }
     node->dead = true;
+    kv_node_end_pause(node);
+    kv_fiber_close(node->fiber);
+    node->fiber = NULL;
     for (int state = KV_OP_QUEUED; state < KV_OP_STATES; state++) {
         const bool is_begun =
             state == KV_OP_PROPOSED || state == KV_OP_FORWARDED || state == KV_OP_WAITING;
@@ -501,7 +505,7 @@ static void tend_machine(struct kv_node *node)
                                                      : (uint64_t)KV_PIN_BYTES_MAX;
     struct kv_machine_stats stats;
 
-    if (node->n_ops == 0 && kv_machine_reclaim(node->machine)) {
+    if (node->n_ops == 0 && !kv_node_is_paused(node) && kv_machine_reclaim(node->machine)) {
         node->again = true;
     }
     if (node->n_views > 0) {
@@ -510,6 +514,17 @@ static void tend_machine(struct kv_node *node)
             kv_replica_give_up_snapshot(node->replica);
         }
     }
+}
+
+static void serve_from_state(struct kv_node *node)
+{
+    kv_node_serve_reads(node);
+    kv_node_long_reads_turn(node);
+    kv_node_serve_streams(node);
+    kv_node_backups_turn(node);
+    kv_node_spent(node, "streams");
+    kv_subscriptions_turn(node);
+    kv_node_spent(node, "subscriptions");
 }
 
 void kv_node_turn(struct kv_node *node)
@@ -550,13 +565,11 @@ void kv_node_turn(struct kv_node *node)
     if (node->dead) {
         return;
     }
-    kv_node_serve_reads(node);
-    kv_node_long_reads_turn(node);
-    kv_node_serve_streams(node);
-    kv_node_backups_turn(node);
-    kv_node_spent(node, "streams");
-    kv_subscriptions_turn(node);
-    kv_node_spent(node, "subscriptions");
+    if (kv_node_is_paused(node)) {
+        kv_topic_flush(node);
+    } else {
+        serve_from_state(node);
+    }
     kv_node_expire(node);
     kv_node_flush_replies(node);
     tend_machine(node);

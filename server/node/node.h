@@ -147,6 +147,7 @@ struct kv_node_options {
     uint64_t large_elements;     /* of a write that waits as a large one */
     uint64_t read_elements;      /* that a read may touch on the core */
     uint64_t apply_slice_effort; /* kv_machine_effort() of a turn's part of an entry; 0: by time */
+    uint64_t apply_pause_steps;  /* between two pauses within a request; 0: by time */
     const struct kv_node_ops *ops;
     void *arg;
 };
@@ -242,8 +243,9 @@ struct kv_node_status {
     uint64_t subscriptions_lost;    /* ended since what they needed was compacted, ever */
     uint64_t subscriptions_crowded; /* times that a turn had too much for live ones, ever */
     uint64_t watches;
-    uint64_t watch_events; /* told, ever: each once for each watch */
-    uint64_t turn_ns_max;  /* longest turn since kv_node_forget_longest_turn */
+    uint64_t watch_events;                    /* told, ever: each once for each watch */
+    uint64_t turn_ns_max;                     /* longest turn since kv_node_forget_longest_turn */
+    uint64_t turn_cpu_ns_max, long_cpu_turns; /* set by the owner of the loop */
     struct kv_node_turns turns;
     uint64_t uptime_ms;
     struct kv_machine_settings settings;

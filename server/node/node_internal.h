@@ -3,6 +3,7 @@
 #define KV_NODE_NODE_INTERNAL_H
 
 #include "common/arena.h"
+#include "common/fiber.h"
 #include "common/limits.h"
 #include "raft/replica.h"
 #include "server/node/node.h"
@@ -68,6 +69,17 @@ struct kv_applying {
     size_t rest_bytes; /* of its requests that are left */
     uint32_t slot;     /* of the next one */
     uint64_t effort;   /* since the last look at the clock */
+};
+
+/* One slice of that entry. It runs on a fiber, which pauses within long work (docs/adr/0018). */
+struct kv_apply_slice {
+    uint64_t index;
+    struct kv_slice data;
+    struct kv_proposal proposal; /* without slots: the entry is not ours */
+    const struct kv_op *op;      /* whose request the machine is running: only its reply ends it */
+    bool has_paused;
+    bool is_hurried; /* it pauses no more */
+    bool ends_entry; /* its result */
 };
 
 /* The window of guard 18 with room for entries of a former leadership that are not decided yet. */
@@ -152,6 +164,8 @@ struct kv_node {
     size_t proposals_first;
     size_t n_proposals;
     struct kv_applying applying;
+    struct kv_apply_slice slice;
+    struct kv_fiber *fiber;
 
     struct kv_op **forwards; /* KV_FORWARD_MAX slots by id */
     uint64_t forward_next;   /* id of the next forwarded command */
@@ -405,11 +419,22 @@ void kv_node_large_writes_follow(struct kv_node *node);
 bool kv_node_has_proposed(const struct kv_node *node, enum kv_op_state from);
 bool kv_node_apply(
     void *arg, uint64_t index, uint64_t term, enum kv_entry_type type, struct kv_slice data);
+/* Applies node->slice, on the fiber. */
+void kv_node_apply_slice(void *arg);
 void kv_node_truncated(void *arg, uint64_t first_index);
 /* The machine's function for what waited. */
 void kv_node_woken(void *arg, void *tag, Kv__Reply *reply);
 /* Another state takes this one's place: whoever waits here asks again. */
 void kv_node_fail_waiting(struct kv_node *node, const char *why);
+
+/* node_pause.c */
+int kv_node_open_fiber(struct kv_node *node) KV_MUST_CHECK;
+/* On the fiber: lets the work that begins now pause, if it turns out long. */
+void kv_node_allow_pauses(const struct kv_node *node);
+/* Whether a command is half done. */
+bool kv_node_is_paused(const struct kv_node *node);
+/* Ends a paused slice at once, before its entry or the machine goes. */
+void kv_node_end_pause(struct kv_node *node);
 
 /* node_forward.c */
 void kv_node_forward(struct kv_node *node);

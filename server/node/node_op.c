@@ -140,6 +140,7 @@ void kv_node_forget_places(struct kv_node *node, struct kv_op *op)
 
 void kv_node_release(struct kv_node *node, struct kv_op *op)
 {
+    KV_ASSERT(op != node->slice.op);
     kv_node_forget_places(node, op);
     if (op->state == KV_OP_WAITING) {
         kv_node_wait_left(node, op->request->session);
@@ -396,9 +397,15 @@ static bool is_farewell(const struct kv_op *op)
     return op->request->command_case == KV__REQUEST__COMMAND_SESSION_CLOSE;
 }
 
+/* The read worker or a paused command uses the op, which ends when that is done. */
+static bool is_in_use(const struct kv_node *node, const struct kv_op *op)
+{
+    return (op->long_read && op->render) || op == node->slice.op;
+}
+
 void kv_node_cancel(struct kv_node *node, struct kv_op *op)
 {
-    if (op->state != KV_OP_NONE && !is_farewell(op)) {
+    if (op->state != KV_OP_NONE && !is_farewell(op) && !is_in_use(node, op)) {
         kv_node_leave_wait(node, op);
         end_cancelled(node, op);
     }
@@ -430,12 +437,6 @@ void kv_node_fail_stopping(struct kv_node *node, struct kv_op *op)
         node, op, KV_SHUTTING_DOWN, "this server is shutting down; nothing was done: use another");
 }
 
-/* The read worker uses the op, which ends when that is done. */
-static bool is_being_rendered(const struct kv_op *op)
-{
-    return op->long_read && op->render;
-}
-
 void kv_node_fail_all_unfit(struct kv_node *node)
 {
     for (int state = KV_OP_QUEUED; state < KV_OP_STATES; state++) {
@@ -444,14 +445,14 @@ void kv_node_fail_all_unfit(struct kv_node *node)
         while (op) {
             struct kv_op *next = op->next;
 
-            if (state == KV_OP_PROPOSED || state == KV_OP_WAITING) {
+            if ((state == KV_OP_PROPOSED || state == KV_OP_WAITING) && !is_in_use(node, op)) {
                 kv_node_fail(
                     node,
                     op,
                     KV_OUTCOME_UNKNOWN,
                     "the state of this node differs from the other nodes': what it would "
                     "answer is not to be trusted; the write may or may not have been done");
-            } else if (state != KV_OP_FORWARDED && !is_being_rendered(op)) {
+            } else if (state != KV_OP_FORWARDED && !is_in_use(node, op)) {
                 kv_node_fail_unfit(node, op);
             }
             op = next;
@@ -484,7 +485,7 @@ void kv_node_expire(struct kv_node *node)
             struct kv_op *next = op->next;
 
             if (now_ns >= op->deadline_ns && !(op->is_patient && state == KV_OP_UNREAD) &&
-                !is_being_rendered(op)) {
+                !is_in_use(node, op)) {
                 give_up(node, op);
             }
             op = next;

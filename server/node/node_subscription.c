@@ -330,10 +330,13 @@ void kv_subscription_submit(struct kv_node *node, struct kv_op *op)
         }
     }
     /* A revision that was seen elsewhere is waited for, so it needs no read index. */
-    if (start.revision > 0 || op->request->serializable) {
-        kv_subscription_begin(node, op);
-    } else {
+    if (start.revision <= 0 && !op->request->serializable) {
         kv_node_move(node, op, KV_OP_READ);
+    } else if (kv_node_is_paused(node)) {
+        op->index = 0;
+        kv_node_move(node, op, KV_OP_INDEXED);
+    } else {
+        kv_subscription_begin(node, op);
     }
 }
 

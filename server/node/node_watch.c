@@ -379,11 +379,14 @@ static void on_event(void *arg, const struct kv_machine_event *event)
 {
     struct kv_node *node = arg;
     struct match match = {node, event};
+    /* Watches come and go during a pause. */
+    const unsigned steps = kv_fiber_allow(0);
 
     for (int i = 0; i < KV_WATCH_FORMS; i++) {
         node->watches.is_packed[i] = false;
     }
     kv_watch_index_match(&node->watches.index, event->key, on_match, &match);
+    (void)kv_fiber_allow(steps);
 }
 
 void kv_watch_note(struct kv_node *node, int64_t revision_before)

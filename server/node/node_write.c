@@ -3,6 +3,7 @@
 #include "common/assert.h"
 #include "common/reached.h"
 #include "proto/entry.h"
+#include "proto/unpack.h"
 #include "server/machine/store/memory.h"
 #include "server/node/node_internal.h"
 
@@ -349,6 +350,10 @@ void kv_node_truncated(void *arg, uint64_t first_index)
 {
     struct kv_node *node = arg;
 
+    /* Only a snapshot replaces what is committed. */
+    if (first_index <= node->slice.index) {
+        kv_node_end_pause(node);
+    }
     while (node->n_proposals > 0) {
         struct kv_proposal *last = newest_proposal(node);
 
@@ -370,6 +375,15 @@ static void on_reply(void *arg, Kv__Reply *reply)
 {
     struct reply_target *target = arg;
 
+    target->node->slice.op = NULL;
+    if (target->node->unfit_index != 0 || target->node->dead) {
+        kv_node_fail(
+            target->node,
+            target->op,
+            KV_OUTCOME_UNKNOWN,
+            "this node stopped serving during the write: it may or may not have been done");
+        return;
+    }
     kv_node_finish(target->node, target->op, reply);
 }
 
@@ -443,9 +457,14 @@ static bool run(struct kv_node *node,
 {
     bool is_done;
 
+    /* A pop that may wait follows its client and the leader, which both can go during a pause. */
+    if (kv_command_waits(request)) {
+        (void)kv_fiber_allow(0);
+    }
     kv_node_begin_command(node, request, size);
     is_done = kv_machine_execute(node->machine, request, fn, arg);
     kv_node_end_command(node);
+    node->slice.op = NULL;
     return is_done;
 }
 
@@ -467,10 +486,11 @@ static void execute_unbounded(struct kv_node *node, struct kv_slice bytes)
 static bool execute(struct kv_node *node, struct kv_op *op, struct kv_slice bytes, uint64_t term)
 {
     struct reply_target target = {node, op};
-    ProtobufCAllocator allocator;
     const Kv__Request *request;
 
     node->commands_applied++;
+    node->slice.op = op;
+    kv_node_allow_pauses(node);
     if (op) {
         if (run(node, op->request, bytes.size, on_reply, &target)) {
             return false;
@@ -483,8 +503,7 @@ static bool execute(struct kv_node *node, struct kv_op *op, struct kv_slice byte
         return true;
     }
     kv_arena_reset(&node->arena);
-    kv_arena_protobuf_allocator(&node->arena, &allocator);
-    request = kv__request__unpack(&allocator, bytes.size, bytes.data);
+    request = kv_proto_unpack_in(&node->arena, &kv__request__descriptor, bytes);
     if (request) {
         if (!run(node, request, bytes.size, NULL, NULL) && term != 0) {
             /* Its client has left meanwhile. */
@@ -518,6 +537,7 @@ static bool begin_entry(struct kv_node *node,
 
 static void end_entry(struct kv_node *node, int64_t revision)
 {
+    kv_node_allow_pauses(node);
     kv_machine_pass_time(node->machine);
     kv_machine_serve_rest(node->machine);
     kv_watch_note(node, revision);
@@ -533,7 +553,7 @@ static bool is_slice_over(struct kv_node *node, struct kv_slice request)
     struct kv_applying *applying = &node->applying;
 
     applying->effort += 1 + request.size / EFFORT_BYTES + kv_machine_effort(node->machine);
-    if (most > 0 && applying->effort >= most) {
+    if (node->slice.has_paused || (most > 0 && applying->effort >= most)) {
         applying->effort = 0;
         return true;
     }
@@ -567,10 +587,10 @@ static bool apply_command(struct kv_node *node,
     }
     while (kv_entry_read_request(&reader, &request) == 1) {
         const uint32_t i = applying->slot++;
-        struct kv_op *op = proposal && i < proposal->n_slots ? proposal->slots[i] : NULL;
+        struct kv_op *op = i < proposal->n_slots ? proposal->slots[i] : NULL;
 
         kv_node_prefetch(node, op, i);
-        if (execute(node, op, request, proposal ? proposal->term : 0)) {
+        if (execute(node, op, request, proposal->term)) {
             proposal->slots[i] = NULL;
         }
         if (is_slice_over(node, request) && reader.rest.size > 0) {
@@ -581,6 +601,28 @@ static bool apply_command(struct kv_node *node,
     }
     end_entry(node, revision);
     return true;
+}
+
+void kv_node_apply_slice(void *arg)
+{
+    struct kv_node *node = arg;
+    struct kv_apply_slice *slice = &node->slice;
+
+    slice->ends_entry = apply_command(node, slice->index, &slice->proposal, slice->data);
+}
+
+/* Begins the next slice, or goes on with the paused one. True: the entry is applied. */
+static bool run_slice(struct kv_node *node,
+                      uint64_t index,
+                      const struct kv_proposal *proposal,
+                      struct kv_slice data)
+{
+    if (!kv_node_is_paused(node)) {
+        node->slice = (struct kv_apply_slice){.index = index, .data = data, .proposal = *proposal};
+    }
+    KV_ASSERT(node->slice.index == index && node->slice.data.data == data.data);
+    kv_fiber_run(node->fiber);
+    return node->slice.ends_entry;
 }
 
 static bool is_compared_at(const struct kv_node *node, uint64_t index)
@@ -594,14 +636,14 @@ bool kv_node_apply(
     void *arg, uint64_t index, uint64_t term, enum kv_entry_type type, struct kv_slice data)
 {
     struct kv_node *node = arg;
-    struct kv_proposal proposal;
+    struct kv_proposal proposal = {0};
     bool ours;
 
     if (node->dead) {
         return true;
     }
     ours = find_proposal(node, index, term, &proposal);
-    if (type == KV_ENTRY_COMMAND && !apply_command(node, index, ours ? &proposal : NULL, data)) {
+    if (type == KV_ENTRY_COMMAND && !run_slice(node, index, &proposal, data)) {
         return false;
     }
     if (ours) {

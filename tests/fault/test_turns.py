@@ -1,6 +1,9 @@
 """Requests that touch much cost nobody the lead, and other clients go on meanwhile."""
 
 import contextlib
+import json
+import os
+import subprocess
 import threading
 import time
 
@@ -73,3 +76,32 @@ def test_large_requests_cost_nobody_the_lead(tmp_path):
         assert not failed
         assert small > 0
         assert term_of(leader) == term
+
+
+def test_a_large_write_takes_many_turns(tmp_path):
+    with Cluster(tmp_path, nodes=1) as cluster:
+        node = cluster.leader()
+        client = node.client(timeout_s=PATIENCE_S)
+        expect(client, config_set=kv.ConfigSet(name="work-limit", value=1000000))
+        for first in range(0, 300000, 50000):
+            members = [b"%d" % i for i in range(first, first + 50000)]
+            expect(client, set_add=kv.SetAdd(key=b"a", members=members))
+        node.http("/metrics")
+        began = time.monotonic()
+        expect(client, zset_combine=kv.ZSetCombine(combination=kv.COMBINE_UNION, keys=[b"a"],
+                                                   with_sets=True, store=b"b"))
+        took = time.monotonic() - began
+        page = node.http("/metrics")[1]
+        assert 0 < float(page.split("\nkvd_core_turn_cpu_max_seconds ")[1].split()[0]) < took / 2
+
+
+def test_readers_of_large_values_take_turns(tmp_path):
+    with Cluster(tmp_path, nodes=1) as cluster:
+        command = [os.environ["KVBENCH_BIN"], f"--endpoints={cluster.endpoints()}", "--json",
+                   "--keys=1", "--value-size=1MiB"]
+        subprocess.check_output([*command, "--count=1", "--connections=1"])
+        gets = json.loads(subprocess.check_output([*command, "--op=get", "--connections=32",
+                                                   "--seconds=3", "--warmup=0"]))
+        # If a few clients got all turns, the median would be far below the mean.
+        mean_us = 32e6 / gets["rate"]
+        assert gets["failed"] == 0 and gets["p50_us"] > mean_us / 3

@@ -24,7 +24,10 @@ enum {
     CUT_FETCH_PERMILLE = 100,
     CUT_ROLL_PERMILLE = 250,
     CUT_SPARE_PERMILLE = 120,
+    PAUSE_STEPS = 23,  /* at most, between pauses within a command, on some nodes */
+    PAUSE_NS = 300000, /* so that something happens meanwhile */
     SNAPSHOT_JOB_MAX_MS = 1500,
+    HEALED_JOB_MAX_MS = 100,
     LOG_WORKER = 0,
     FILE_WORKER = 1,
     SNAPSHOT_WORKER = 2,
@@ -81,7 +84,8 @@ void sim_node_arm(struct sim_node *node)
 {
     uint64_t local_ns = sim_node_now_ns(node);
     uint64_t wanted_ns = node->timer_ms < UINT64_MAX / SIM_MS ? node->timer_ms * SIM_MS : 0;
-    uint64_t left_ns = wanted_ns > local_ns ? wanted_ns - local_ns : 1000;
+    uint64_t turn_ns = node->node && kv_node_is_paused(node->node) ? PAUSE_NS : 1000;
+    uint64_t left_ns = wanted_ns > local_ns ? wanted_ns - local_ns : turn_ns;
     uint64_t at_ns = node->sim->now_ns + left_ns * PPM / node->clock.rate_ppm + 1;
 
     if (node->timer_ms == UINT64_MAX || node->timer_event_ns <= at_ns) {
@@ -145,10 +149,9 @@ static uint64_t job_ns(struct sim_node *node, const struct sim_worker *worker)
 
     ns *= node->slow_disk && feels_disk(worker) ? node->slow_disk : 1;
     if (worker == &node->workers[SNAPSHOT_WORKER]) {
-        /* After the faults, a leader serves all new members before their fetches time out. */
-        const uint64_t most_ms = sim->has_healed && profile->n_first > 0
-                                     ? KV_SNAPSHOT_FETCH_IDLE_MS / (SIM_NODES_MAX + 1)
-                                     : SNAPSHOT_JOB_MAX_MS;
+        /* A slower disk is a fault: many new members that share it would never catch up. */
+        const uint64_t most_ms =
+            sim->has_healed && profile->n_first > 0 ? HEALED_JOB_MAX_MS : SNAPSHOT_JOB_MAX_MS;
 
         ns *= profile->snapshot_job_times;
         /* One snapshot takes many; some must come to their end. */
@@ -482,6 +485,8 @@ void sim_node_start(struct sim_node *node)
         .snapshot_pin_bytes = sim->profile.snapshot_pin_bytes,
         .large_elements = (sim->options.seed + node->id) % 3 == 2 ? LARGE_WRITE : 0,
         .read_elements = (sim->options.seed + node->id) % 3 == 1 ? SHORT_READ : 0,
+        .apply_pause_steps =
+            (sim->options.seed + node->id) % 4 == 0 ? 1 + sim->options.seed % PAUSE_STEPS : 0,
         .apply_slice_effort = (sim->options.seed + node->id) % 3 == 0 ? SLICE_EFFORT : 0,
         .max_data_bytes = sim->profile.first_data_limit,
         .ops = &sim_node_ops,

@@ -153,6 +153,7 @@ void cluster_crash(struct cluster *cluster, unsigned id)
     struct sim_node *node = &cluster->nodes[id];
 
     KV_ASSERT(node->up);
+    kv_node_end_pause(node->node);
     /* What closing answers is not heard by anybody. */
     for (int state = KV_OP_QUEUED; state < KV_OP_STATES; state++) {
         struct kv_op *op = node->node->lists[state].first;

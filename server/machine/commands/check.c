@@ -1,4 +1,5 @@
 /* What can be told of a request without the state. */
+#include "common/fiber.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/memory.h"
 
@@ -94,6 +95,7 @@ int kv_check_range(const Kv__KeyRange *range, struct kv_error *ret_error)
 
 static int compare_names(const void *a, const void *b)
 {
+    kv_fiber_step();
     return kv_slice_compare(kv_slice_of_proto(*(const ProtobufCBinaryData *)a),
                             kv_slice_of_proto(*(const ProtobufCBinaryData *)b));
 }

@@ -1,4 +1,5 @@
 /* Leases: grant, revoke, keepalive, info, list. */
+#include "common/fiber.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/deadlines.h"
 
@@ -246,6 +247,7 @@ int kv_run_lease_keep_alive(struct kv_machine *machine,
             leases[i].ttl_ms = lease->ttl_ms;
         }
         result->leases[i] = &leases[i];
+        kv_fiber_step();
     }
     KV_ANSWER(answer, LEASE_KEEP_ALIVE, lease_keep_alive, lease_keep_alive);
     return 0;

@@ -1,4 +1,5 @@
 /* Choices by chance, and the command that chooses a key. */
+#include "common/fiber.h"
 #include "server/machine/commands/command.h"
 
 #include <stdlib.h>
@@ -46,6 +47,7 @@ static int compare_numbers(const void *a, const void *b)
 {
     uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
 
+    kv_fiber_step();
     return (x > y) - (x < y);
 }
 

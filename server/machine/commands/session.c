@@ -1,6 +1,7 @@
 /* Exactly-once sessions: opening, renewing, closing, and what the stamp of a write means. A session
  * is dead at its deadline, even while it waits for its turn to be removed. */
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "common/reached.h"
 #include "proto/pack.h"
 #include "server/machine/commands/command.h"
@@ -178,6 +179,7 @@ static void hash_append(ProtobufCBuffer *buffer, size_t size, const uint8_t *dat
 {
     struct hash_buffer *hash = (struct hash_buffer *)(void *)buffer;
 
+    kv_fiber_step();
     (void)XXH3_64bits_update(hash->state, data, size);
 }
 

@@ -1,4 +1,5 @@
 /* Union, intersection and difference of sets. At any time one of them is open. */
+#include "common/fiber.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/types/map.h"
 
@@ -101,6 +102,7 @@ filter(struct members *members, ProtobufCBinaryData key, bool is_in, struct kv_a
 
 static int compare(const void *a, const void *b)
 {
+    kv_fiber_step();
     return kv_slice_compare(kv_slice_of_proto(*(const ProtobufCBinaryData *)a),
                             kv_slice_of_proto(*(const ProtobufCBinaryData *)b));
 }

@@ -1,4 +1,5 @@
 /* Union, intersection and difference of sorted sets. At any time one of them is open. */
+#include "common/fiber.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/types/map.h"
 #include "server/machine/types/zset.h"
@@ -168,6 +169,7 @@ static int compare_found(const void *a, const void *b)
     const struct found *x = a, *y = b;
     int order = kv_slice_compare(x->at.member, y->at.member);
 
+    kv_fiber_step();
     return order != 0 ? order : (x->source > y->source) - (x->source < y->source);
 }
 

@@ -1,6 +1,7 @@
 #include "server/machine/events/events.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "server/machine/events/internal.h"
 
 #include <string.h>
@@ -96,6 +97,7 @@ void kv_machine_each_event(struct kv_machine *machine,
     struct kv_machine_event event;
 
     for (uint64_t at = kv_history_find(&machine->store.history, from_revision); at < end; at++) {
+        kv_fiber_step();
         if (make_event(kv_history_at(&machine->store.history, at), at, &event)) {
             fn(arg, &event);
         }

@@ -2,6 +2,7 @@
 #include "server/machine/store/memory.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "common/limits.h"
 
 #include <stdlib.h>
@@ -206,6 +207,7 @@ static bool move_oldest(struct kv_machine_history *history, const struct kv_hist
     if (!mark || (!too_old && history->bytes <= limits->bytes)) {
         return false;
     }
+    kv_fiber_step();
     take_mark(history);
     return true;
 }

@@ -1,6 +1,7 @@
 /* Giving memory back in bounded steps: history that no read can see, elements of collections that
  * ended, and what pins held. Nothing here changes an answer. */
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/memory.h"
 #include "server/machine/store/store.h"
@@ -59,6 +60,7 @@ static bool reclaim_history(struct kv_store *store, size_t n)
         if (!record) {
             return false;
         }
+        kv_fiber_step();
         reclaim_event(store, record);
     }
     return true;

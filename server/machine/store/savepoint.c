@@ -1,5 +1,6 @@
 /* Taking back what a command has done: by the log of events, newest first. */
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/store.h"
 #include "server/machine/store/zset_index.h"
@@ -34,6 +35,7 @@ static void undo(void *arg, struct kv_record *record)
     struct kv_tree *tree = record->is_element ? &store->elements : &store->tree;
     struct kv_record *found;
 
+    kv_fiber_step();
     if (record->is_element) {
         undo_score(store, record);
     }

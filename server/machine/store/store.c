@@ -2,6 +2,7 @@
 #include "server/machine/store/store.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/elements_index.h"
 
@@ -250,6 +251,7 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
     kv_history_note(&store->history, record);
     store->written_bytes += kv_record_cost(record);
     store->changed = true;
+    kv_fiber_step();
 }
 
 void kv_store_commit(struct kv_store *store, struct kv_record *record)
@@ -306,6 +308,7 @@ int kv_wrong_type(struct kv_refusal *refusal,
 
 int kv_store_work(struct kv_store *store, uint64_t n, struct kv_refusal *refusal)
 {
+    kv_fiber_step();
     store->work += n + store->passed / KV_VERSIONS_PER_ELEMENT;
     store->passed %= KV_VERSIONS_PER_ELEMENT;
     if (store->work <= store->work_max) {

@@ -2,6 +2,7 @@
 #include "server/machine/store/tree.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "server/machine/store/memory.h"
 #include "server/machine/store/tree_internal.h"
 
@@ -132,6 +133,7 @@ bool kv_tree_reclaim(struct kv_tree *tree, size_t n)
         if (n-- == 0) {
             return true;
         }
+        kv_fiber_step();
         free_retired(tree, retired);
         tree->retired_bytes -= retired->size_bytes;
         if (++chunk->first == chunk->n) {

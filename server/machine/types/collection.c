@@ -1,6 +1,7 @@
 #include "server/machine/types/collection.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/zset_index.h"
 
@@ -191,6 +192,7 @@ static const struct kv_record *at_revision(const struct kv_collection *collectio
 
 const struct kv_record *kv_element_find(struct kv_collection *collection, struct kv_slice name)
 {
+    kv_fiber_step();
     return at_revision(
         collection, kv_tree_find(&collection->store->elements, kv_element_key(collection, name)));
 }
@@ -224,6 +226,7 @@ static const struct kv_record *commit_element(struct kv_collection *collection,
     collection->changed = true;
     /* The key's record follows with the commit; a command that fails before is taken back. */
     store->changed = true;
+    kv_fiber_step();
     return was_live ? older : NULL;
 }
 
@@ -324,6 +327,7 @@ const struct kv_record *kv_element_next(struct kv_element_cursor *cursor, uint64
     for (;;) {
         const struct kv_record *record;
 
+        kv_fiber_step();
         if (collection->revision == 0) {
             kv_tree_skip_dead(&cursor->tree, !cursor->descending);
         }

@@ -1,6 +1,7 @@
 #include "server/machine/types/zset.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "server/machine/store/zset_index.h"
 
 #include <stdlib.h>
@@ -181,6 +182,7 @@ int kv_machine_zset_collect(struct kv_collection *zset,
 
 static int compare_members(const void *a, const void *b)
 {
+    kv_fiber_step();
     return kv_slice_compare(((const struct kv_machine_zset_member *)a)->member,
                             ((const struct kv_machine_zset_member *)b)->member);
 }
@@ -190,6 +192,7 @@ static int compare_scores(const void *a, const void *b)
     double x = ((const struct kv_machine_zset_member *)a)->score;
     double y = ((const struct kv_machine_zset_member *)b)->score;
 
+    kv_fiber_step();
     return x != y ? (x > y) - (x < y) : compare_members(a, b);
 }
 

@@ -1,0 +1,25 @@
+#include "server/turn_cpu.h"
+
+#include "common/limits.h"
+
+#include <time.h>
+
+/* This clock costs a system call. */
+enum { LOOK_INTERVAL_NS = 500000 };
+
+void kv_turn_cpu_note(struct kv_turn_cpu *cpu, uint64_t now_ns)
+{
+    struct timespec time;
+    uint64_t used_ns, turn_ns;
+
+    if (now_ns - cpu->looked_ns < LOOK_INTERVAL_NS ||
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time) != 0) {
+        return;
+    }
+    used_ns = (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec;
+    turn_ns = cpu->looked_ns > 0 ? used_ns - cpu->used_ns : 0;
+    cpu->longest_ns = turn_ns > cpu->longest_ns ? turn_ns : cpu->longest_ns;
+    cpu->n_long += turn_ns > KV_LONG_TURN_CPU_NS;
+    cpu->looked_ns = now_ns;
+    cpu->used_ns = used_ns;
+}
