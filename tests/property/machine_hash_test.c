@@ -221,7 +221,9 @@ static void check_names(unsigned key, int64_t at)
         more = names->more;
         assert_in_range(names->cursor.len, 0, sizeof cursor);
         command.cursor.len = names->cursor.len;
-        memcpy(cursor, names->cursor.data, more ? names->cursor.len : 0);
+        if (more) {
+            memcpy(cursor, names->cursor.data, names->cursor.len);
+        }
         kv__reply__free_unpacked(reply, NULL);
     }
     for (; i < FIELDS; i++) {
