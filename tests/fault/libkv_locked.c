@@ -1,5 +1,6 @@
 /* Counts under a mutex of libkv, reading and then writing a key, until told to stop (end of input).
- * What it writes is guarded by its fencing token. Prints one line of JSON.
+ * What it writes is guarded by its fencing token. Prints "counted" after its first count, and a
+ * line of JSON at the end.
  *
  *     libkv_locked ENDPOINTS NAME KEY TTL_MS [steps|unguarded]
  *
@@ -118,8 +119,15 @@ static void count_once(struct counted *counted)
 
 static void *count_all(void *arg)
 {
+    struct counted *counted = arg;
+
+    while (!atomic_load(&stopping) && counted->done == 0) {
+        count_once(counted);
+    }
+    printf("counted\n");
+    fflush(stdout);
     while (!atomic_load(&stopping)) {
-        count_once(arg);
+        count_once(counted);
     }
     return NULL;
 }

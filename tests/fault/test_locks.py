@@ -10,7 +10,7 @@ import time
 import pytest
 
 from faults import one_fault
-from kvcluster import PATIENCE_S, Cluster, kv, select_pause, wait_until
+from kvcluster import PATIENCE_S, Cluster, kv, select_pause
 from load import seconds, seeded
 from programs import compile_program
 from reference import read_key
@@ -18,6 +18,7 @@ from reference import read_key
 PROCESSES = 4
 TTL_MS = 1000
 KEY = b"count"
+COUNTS_MIN = 20
 
 
 @pytest.fixture(scope="module")
@@ -41,10 +42,18 @@ class Counter:
     def has_read(self):
         assert self.process.stdout.readline() == "read\n"
 
+    def has_counted(self):
+        assert self.process.stdout.readline() == "counted\n"
+
     def finish(self, line=""):
         output, _ = self.process.communicate(line, timeout=2 * PATIENCE_S)
         assert self.process.returncode == 0
         return json.loads(output)
+
+
+def count(cluster):
+    cluster.wait_serving()
+    return len(numbers(cluster))
 
 
 def numbers(cluster):
@@ -97,18 +106,20 @@ def test_no_update_is_lost(program, tmp_path):
         thread = threading.Thread(target=stop_processes)
         thread.start()
         end = time.monotonic() + seconds(9, 90)
-        while time.monotonic() < end:
+        # The holder is stopped most of the time, so the counts in a fixed time vary widely.
+        while time.monotonic() < end or (count(cluster) <= COUNTS_MIN and time.monotonic() < end + 4 * PATIENCE_S):
             one_fault(cluster, rng)
         stopping.set()
         thread.join()
-        cluster.wait_serving()
+        assert count(cluster) > COUNTS_MIN
+        for counter in counters:
+            counter.has_counted()
         results = [counter.finish() for counter in counters]
         print(results)
         history = numbers(cluster)
         done = sum(result["done"] for result in results)
         assert lost_updates(history) == []
         assert done <= len(history) <= done + sum(result["unknown"] for result in results), (done, len(history))
-        assert done > 20 and min(result["done"] for result in results) > 0
 
 
 @pytest.mark.parametrize("mode", ["steps", "unguarded"])
@@ -118,9 +129,7 @@ def test_a_holder_that_was_paused(program, tmp_path, mode):
         paused.has_read()
         paused.process.send_signal(signal.SIGSTOP)
         with Counter(program, cluster) as other:
-            client = cluster.nodes[1].client()
-            wait_until(lambda: client.get(KEY).code == kv.OK, "another holds the lock and counts")
-            client.close()
+            other.has_counted()
             counted = other.finish()
         paused.process.send_signal(signal.SIGCONT)
         result = paused.finish("go on\n")
