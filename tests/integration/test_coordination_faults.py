@@ -17,6 +17,7 @@ class Coordination:
     def __init__(self):
         self.looks = 0
         self.watches = 0
+        self.watches_before = {}  # by the number of the look
 
     def answer(self, request):
         command = request.WhichOneof("command")
@@ -52,6 +53,7 @@ class Coordination:
 class Lock(Coordination):
     def keys(self):
         """Somebody is before us for three looks."""
+        self.watches_before[self.looks] = self.watches
         before = [self.key(b"n/x" + OTHER, 2)] if self.looks <= 3 else []
         return before + [self.key(b"n/x" + OWN, 5)]
 
@@ -63,7 +65,8 @@ def test_a_lock_is_waited_for_when_there_is_no_room_for_a_watch():
         result = subprocess.run([KVCTL, "-e", f"{HOST}:{server.port}", "lock", "n", "-t", "20s", "--", "echo", "mine"],
                                 capture_output=True, text=True, timeout=2 * PATIENCE_S)
     assert (result.returncode, result.stdout) == (0, "mine\n"), result.stderr
-    assert (lock.looks, lock.watches) == (4, 3)
+    # After the fourth look the holder may watch its own entry.
+    assert (lock.looks, lock.watches_before[4]) == (4, 3)
 
 
 class Barrier(Coordination):
