@@ -270,6 +270,8 @@
 #define KV_SNAPSHOT_PIECES_AHEAD 2u /* received and not yet written */
 #define KV_PIN_BYTES_MAX \
     (512 * KV_MIB) /* of replaced versions that a snapshot under way keeps; then it is given up */
+/* Later tries may keep more, up to this part of the data limit: it fits beside the default one. */
+#define KV_PIN_DATA_SHARE 4u
 #define KV_SNAPSHOTS_MAX 8u                   /* kept: two, and those that somebody still fetches */
 #define KV_SNAPSHOT_FETCH_TIMEOUT_MS 1000     /* a piece that does not come is asked for again */
 #define KV_SNAPSHOT_FETCH_TIMEOUT_MAX_MS 8000 /* where the network is slow */

@@ -167,8 +167,8 @@ int kv_replica_read_log(struct kv_replica *replica,
                         uint64_t after_index,
                         uint64_t after_term,
                         struct kv_wal_read *read) KV_MUST_CHECK;
-/* Ends an own snapshot that is being written, to be tried again later. */
-void kv_replica_give_up_snapshot(struct kv_replica *replica);
+/* Ends an own snapshot that is being written, to be tried again later. False: there is none. */
+bool kv_replica_give_up_snapshot(struct kv_replica *replica);
 /* Gives up what is under way in the background, so that the replica becomes idle soon. */
 void kv_replica_quiesce(struct kv_replica *replica);
 

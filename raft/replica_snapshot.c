@@ -170,16 +170,18 @@ int kv_replica_take_snapshot(struct kv_replica *r)
     return 0;
 }
 
-void kv_replica_give_up_snapshot(struct kv_replica *r)
+bool kv_replica_give_up_snapshot(struct kv_replica *r)
 {
-    if (r->snapshots.take.under_way && !r->snapshots.take.is_cancelled) {
-        kv_snapshots_cancel_take(&r->snapshots);
-        KV_LOG(WARN,
-               "raft",
-               "snapshot_given_up",
-               "index=%" PRIu64 " reason=\"it keeps too much memory from being freed\"",
-               r->snapshots.take.meta.index);
+    if (!r->snapshots.take.under_way || r->snapshots.take.is_cancelled) {
+        return false;
     }
+    kv_snapshots_cancel_take(&r->snapshots);
+    KV_LOG(WARN,
+           "raft",
+           "snapshot_given_up",
+           "index=%" PRIu64 " reason=\"it keeps too much memory from being freed\"",
+           r->snapshots.take.meta.index);
+    return true;
 }
 
 void kv_replica_quiesce(struct kv_replica *r)

@@ -152,6 +152,8 @@ struct kv_node {
     struct kv_replica *replica;
     struct kv_machine *machine;
     size_t n_views;                          /* of it that are open, the long read's too */
+    uint64_t pin_bytes;                      /* that a snapshot may keep from being freed, ... */
+    uint64_t pin_snapshots_taken;            /* ... until one more than so many is taken */
     struct kv_node_long_read *long_read;     /* NULL: the read worker is idle */
     struct kv_retired_machine *retired;      /* former ones, not freed yet */
     struct kv_replica_status replica_status; /* as of the start of the turn */
@@ -458,6 +460,9 @@ uint64_t kv_node_state_bytes(void *arg);
 /* On the leader. While a disk is short, history goes when it is a large part of the state: deletes
  * are to make room, and the next snapshot would have what they deleted. */
 void kv_node_room_turn(struct kv_node *node);
+/* Gives up a snapshot that keeps too much memory from being freed. The next one may keep twice as
+ * much, so that steady writes do not prevent all snapshots. */
+void kv_node_bound_snapshot(struct kv_node *node);
 void *kv_node_snapshot_open(void *arg);
 int kv_node_snapshot_read(void *snapshot, struct kv_buf *buf, size_t max_bytes);
 void kv_node_snapshot_close(void *arg, void *snapshot);

@@ -66,6 +66,30 @@ void kv_node_room_turn(struct kv_node *node)
     }
 }
 
+static uint64_t max_of(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+void kv_node_bound_snapshot(struct kv_node *node)
+{
+    const uint64_t taken = node->replica_status.snapshots_taken;
+    const uint64_t data_limit = kv_machine_settings_of(node->machine)->data_bytes;
+    struct kv_machine_stats stats;
+    uint64_t most;
+
+    if (node->pin_bytes == 0 || node->pin_snapshots_taken != taken) {
+        node->pin_snapshots_taken = taken;
+        node->pin_bytes =
+            node->options.snapshot_pin_bytes ? node->options.snapshot_pin_bytes : KV_PIN_BYTES_MAX;
+    }
+    kv_machine_stats(node->machine, &stats);
+    if (stats.unreclaimed_bytes > node->pin_bytes && kv_replica_give_up_snapshot(node->replica)) {
+        most = max_of(KV_PIN_BYTES_MAX, max_of(data_limit, stats.used_bytes) / KV_PIN_DATA_SHARE);
+        node->pin_bytes = 2 * node->pin_bytes < most ? 2 * node->pin_bytes : most;
+    }
+}
+
 void *kv_node_snapshot_open(void *arg)
 {
     struct kv_node *node = arg;

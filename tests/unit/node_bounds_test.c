@@ -619,16 +619,14 @@ static void without_a_majority_the_leader_stops(void **state)
 
 /* ---------------------------------------------------------------- memory that a snapshot holds */
 
-/* As if so much had been replaced while it is written. */
-static void a_snapshot_that_holds_too_much_is_given_up(void **state)
+/* Takes a snapshot, as if so much were replaced while it is written. */
+static void expect_snapshot(struct cluster *cluster, uint64_t replaced_bytes, Kv__Code code)
 {
-    struct cluster *cluster = new_led_cluster(1);
     struct kv_node *node = cluster_node(cluster, 1);
     Kv__Request request = KV__REQUEST__INIT;
     Kv__SnapshotNow command = KV__SNAPSHOT_NOW__INIT;
     struct cluster_request *sent;
 
-    (void)state;
     expect(cluster, cluster_put(cluster, 1, "k", "v"), KV__CODE__OK);
     request.command_case = KV__REQUEST__COMMAND_SNAPSHOT_NOW;
     request.snapshot_now = &command;
@@ -636,11 +634,39 @@ static void a_snapshot_that_holds_too_much_is_given_up(void **state)
     sent = cluster_submit(cluster, 1, &request);
     cluster_run_ms(cluster, 100);
     assert_false(sent->done);
-    node->machine->store.tree.retired_bytes += KV_PIN_BYTES_MAX + 1;
+    node->machine->store.tree.retired_bytes += replaced_bytes;
     expect(cluster, cluster_put(cluster, 1, "k", "w"), KV__CODE__OK);
-    node->machine->store.tree.retired_bytes -= KV_PIN_BYTES_MAX + 1;
+    node->machine->store.tree.retired_bytes -= replaced_bytes;
     assert_false(sent->done);
-    expect(cluster, sent, KV__CODE__BUSY); /* not what such a job ends with inside */
+    expect(cluster, sent, code);
+    cluster_run_ms(cluster, KV_SNAPSHOT_RETRY_MS);
+}
+
+static void a_snapshot_that_holds_too_much_is_given_up(void **state)
+{
+    struct cluster *cluster = new_led_cluster(1);
+
+    (void)state;
+    expect_snapshot(cluster, KV_PIN_BYTES_MAX + 1, KV__CODE__BUSY);
+    expect_snapshot(cluster, KV_PIN_BYTES_MAX + 1, KV__CODE__BUSY);
+    cluster_free(cluster);
+}
+
+/* kvsim --seed 9118 --profile members: the leader had no snapshot for new members, for ever. */
+static void the_next_snapshot_may_hold_more(void **state)
+{
+    struct cluster *cluster = new_led_cluster(1);
+    const uint64_t most = 3 * KV_PIN_BYTES_MAX;
+
+    (void)state;
+    cluster_node(cluster, 1)->machine->settings.data_bytes = most * KV_PIN_DATA_SHARE;
+    for (int i = 0; i < 3; i++) {
+        expect_snapshot(cluster, most + 1, KV__CODE__BUSY);
+    }
+    expect_snapshot(cluster, most - KV_MIB, KV__CODE__OK);
+    /* After a success the usual bound holds again. */
+    expect_snapshot(cluster, KV_PIN_BYTES_MAX + 1, KV__CODE__BUSY);
+    expect_snapshot(cluster, KV_PIN_BYTES_MAX + 1, KV__CODE__OK);
     cluster_free(cluster);
 }
 
@@ -664,6 +690,7 @@ int main(void)
         cmocka_unit_test(old_hashes_are_forgotten),
         cmocka_unit_test(without_a_majority_the_leader_stops),
         cmocka_unit_test(a_snapshot_that_holds_too_much_is_given_up),
+        cmocka_unit_test(the_next_snapshot_may_hold_more),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
