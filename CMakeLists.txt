@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(kvd VERSION 0.7.0 LANGUAGES C DESCRIPTION "Replicated, strongly consistent in-memory key-value store")
+project(kvd VERSION 0.8.0 LANGUAGES C DESCRIPTION "Replicated, strongly consistent in-memory key-value store")
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 set(CMAKE_C_STANDARD 11)

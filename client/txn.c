@@ -21,6 +21,7 @@ struct kv_txn {
     struct pointers branches[2]; /* then, otherwise */
     unsigned branch;             /* that operations are added to */
     bool each_alone;
+    uint64_t reply_limit;
     struct kv_error error; /* status 0: nothing is wrong so far */
 };
 
@@ -62,6 +63,11 @@ void kv_txn_otherwise(struct kv_txn *txn)
 void kv_txn_each_alone(struct kv_txn *txn)
 {
     txn->each_alone = true;
+}
+
+void kv_txn_reply_limit(struct kv_txn *txn, uint64_t bytes)
+{
+    txn->reply_limit = bytes;
 }
 
 /* ---------------------------------------------------------------- copies */
@@ -477,6 +483,7 @@ int kv_txn_commit(struct kv_txn *txn,
     command.n_otherwise = txn->branches[1].n;
     command.otherwise = (Kv__Request **)txn->branches[1].list;
     command.each_alone = txn->each_alone;
+    command.reply_limit = txn->reply_limit;
     request.command_case = KV__REQUEST__COMMAND_TXN;
     request.txn = &command;
     status = kv_call(txn->client, &request, options, &reply, ret_error);

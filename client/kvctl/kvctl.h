@@ -107,6 +107,7 @@ enum kvctl_option_id {
     KVCTL_MOVE,
     /* transactions */
     KVCTL_EACH_ALONE,
+    KVCTL_REPLY_LIMIT,
     KVCTL_ONLY_STRING,
     /* of single commands */
     KVCTL_UNTIL,

@@ -496,6 +496,7 @@ static int run_txn(struct kvctl *kvctl, struct kvctl_txn *txn)
     int status;
 
     txn->message.each_alone = kvctl->args.set[KVCTL_EACH_ALONE];
+    txn->message.reply_limit = (uint64_t)kvctl->args.numbers[KVCTL_REPLY_LIMIT];
     request.command_case = KV__REQUEST__COMMAND_TXN;
     request.txn = &txn->message;
     status = kv_call(kvctl->client, &request, &options, &reply, &error);

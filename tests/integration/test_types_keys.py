@@ -111,6 +111,14 @@ def test_txn_of_which_each_is_alone(types):
     assert types.ctl("counter", key) == "4\n"
 
 
+def test_txn_with_a_reply_limit(types):
+    key, string = types.key("c"), types.key("s")
+    types.ctl("put", string, "x" * 1000)
+    text = f"incr {key}\nget {string}\n"
+    assert "reply limit of 500 bytes" in types.ctl("txn", "--each-alone", "--reply-limit=500", stdin=text, code=4)
+    assert f"1) incr {key}\n   1\n" in types.ctl("txn", "--reply-limit=2000", stdin=text)
+
+
 def test_txn_nested(types):
     key = types.key("c")
     text = f"incr {key}\nbegin\nif counter {key} = 1\nincrby {key} 10\nelse\nincrby {key} 100\nend\nincr {key}\n"

@@ -656,6 +656,7 @@ static void transaction(struct typing *typing, Kv__Request *request, bool is_wri
         fill(typing, &txn->compares[i]->base);
     }
     txn->each_alone = pick(typing, 3) == 0;
+    txn->reply_limit = pick(typing, 5) == 0 ? pick(typing, 200) : 0;
     txn->n_then = 1 + pick(typing, OPERATIONS_MAX);
     txn->then = branch(typing, txn->n_then, is_write);
     txn->n_otherwise = pick(typing, OPERATIONS_MAX);

@@ -103,6 +103,7 @@ static void test_txn_operations(void **state)
     kv_txn_zset_remove(txn, text("z"), text("m"));
     kv_txn_otherwise(txn);
     kv_txn_get(txn, text("other"));
+    kv_txn_reply_limit(txn, 500);
     result.succeeded = true;
     result.n_replies = 1;
     result.replies = &replies;
@@ -118,6 +119,7 @@ static void test_txn_operations(void **state)
     }
     assert_proto(asked->txn->then[5]->hash_set->fields[0]->value, "v");
     assert_int_equal(asked->txn->n_otherwise, 1);
+    assert_int_equal(asked->txn->reply_limit, 500);
     assert_proto(asked->txn->otherwise[0]->get->key, "other");
 }
 

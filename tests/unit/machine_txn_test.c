@@ -582,6 +582,39 @@ static void only_what_finds_no_space_fails(void **state)
     kv__reply__free_unpacked(reply, NULL);
 }
 
+static void a_reply_limit_aborts_the_whole(void **state)
+{
+    static char value[1000];
+    Kv__Request *txn = then(each_alone(), call_put(&arena, "new", "x"));
+    Kv__Reply *reply;
+
+    (void)state;
+    memset(value, 'v', sizeof value - 1);
+    expect(call_put(&arena, "a", value), KV__CODE__OK);
+    then(txn, call_get(&arena, "absent", 0));
+    then(txn, call_get(&arena, "a", 0));
+    txn->txn->reply_limit = sizeof value;
+    reply = ask(txn);
+    assert_int_equal(reply->code, KV__CODE__TOO_LARGE);
+    assert_int_equal(reply->hint->limit_value, sizeof value);
+    assert_int_equal(reply->hint->operation, 2);
+    kv__reply__free_unpacked(reply, NULL);
+    expect(call_get(&arena, "new", 0), KV__CODE__NOT_FOUND);
+    /* Other errors stay those of their operations. */
+    txn->txn->reply_limit = 2 * sizeof value;
+    expect(txn, KV__CODE__OK);
+    expect(call_get(&arena, "new", 0), KV__CODE__OK);
+    /* The work limit is one of the whole, too. */
+    machine_rig_set(&rig, "work-limit", 100);
+    txn = each_alone();
+    for (unsigned i = 0; i < 101; i++) {
+        then(txn, call_put(&arena, "many", "x"));
+    }
+    txn->txn->reply_limit = UINT64_MAX;
+    expect(txn, KV__CODE__TOO_LARGE);
+    expect(call_get(&arena, "many", 0), KV__CODE__NOT_FOUND);
+}
+
 /* Their wording may differ between the releases of the members. */
 static void a_retry_has_the_codes_without_words(void **state)
 {
@@ -619,6 +652,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             a_version_whose_successor_failed_is_the_newest, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_what_finds_no_space_fails, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_reply_limit_aborts_the_whole, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_retry_has_the_codes_without_words, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_reads_do_not_go_through_the_log, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_may_not_be_inside, set_up, tear_down),

@@ -87,6 +87,9 @@ void kv_txn_otherwise(struct kv_txn *txn);
 /* An operation that fails is taken back alone, and the others stay: its reply has a code, and the
  * commit succeeds. Needs kvd 0.7.0. */
 void kv_txn_each_alone(struct kv_txn *txn);
+/* Bounds the bytes of all replies. Above it, or when any operation is too large, the commit fails
+ * with KV_TOO_LARGE and nothing is done, also with kv_txn_each_alone. Needs kvd 0.8.0. */
+void kv_txn_reply_limit(struct kv_txn *txn, uint64_t bytes);
 
 /* ---------------------------------------------------------------- operations */
 

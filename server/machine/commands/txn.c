@@ -8,6 +8,7 @@
 #include "proto/pack.h"
 #include "server/machine/commands/command.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 /* Of one reply within the list of them. */
@@ -140,25 +141,48 @@ static int evaluate(struct kv_machine *machine,
     return status;
 }
 
+/* For the replies of a transaction's operations. */
+struct room {
+    uint64_t left_bytes;
+    uint64_t asked_bytes; /* reply_limit, if that is below the setting; else 0 */
+};
+
+static struct room room_of(const struct kv_machine *machine, const Kv__Txn *txn)
+{
+    const uint64_t most = kv_reply_room(machine);
+    const uint64_t asked = txn->reply_limit < most ? txn->reply_limit : 0;
+
+    return (struct room){asked > 0 ? asked : most, asked};
+}
+
 /* The reply belongs to the state that the operation has left. */
-static int take_room(struct kv_machine *machine, struct kv_answer *answer, uint64_t *room)
+static int take_room(struct kv_machine *machine, struct kv_answer *answer, struct room *room)
 {
     uint64_t size;
 
     answer->reply.revision = machine->store.revision + machine->store.changed;
     size = kv_proto_size(&answer->reply.base) + REPLY_OVERHEAD_BYTES;
-    if (size > *room) {
+    if (size <= room->left_bytes) {
+        room->left_bytes -= size;
+        return 0;
+    }
+    if (room->asked_bytes == 0) {
         return kv_reply_too_large(machine, answer, "read less in one transaction");
     }
-    *room -= size;
-    return 0;
+    answer->refusal.hint.limit = (char *)(uintptr_t) "reply-limit";
+    answer->refusal.hint.limit_value = room->asked_bytes;
+    return kv_error_set(&answer->refusal.error,
+                        KV_TOO_LARGE,
+                        "the replies would exceed the transaction's reply limit of %" PRIu64
+                        " bytes: read less in one transaction",
+                        room->asked_bytes);
 }
 
 /* One command on the machine as it is now. Its answer has memory of its own: those of other
  * operations are still needed. */
 static int run_operation(struct kv_machine *machine,
                          const Kv__Request *operation,
-                         uint64_t *room,
+                         struct room *room,
                          struct kv_answer *answer)
 {
     const struct kv_command *command = kv_command_find(operation);
@@ -179,15 +203,16 @@ static int run_operation(struct kv_machine *machine,
 }
 
 /* The same; what it has changed is taken back when it fails, and its error is a reply. Fails itself
- * when not even that fits. */
+ * when not even that fits, or when it is too large for a transaction with a reply limit. */
 static int run_alone(struct kv_machine *machine,
+                     const Kv__Txn *txn,
                      const Kv__Request *operation,
-                     uint64_t *room,
+                     struct room *room,
                      struct kv_answer *answer)
 {
     const uint64_t live_bytes = kv_machine_live_bytes(machine);
     const uint64_t n_messages = machine->topics.n_new;
-    const uint64_t room_before = *room;
+    const struct room room_before = *room;
     struct kv_store_point point;
     int status;
 
@@ -196,7 +221,7 @@ static int run_alone(struct kv_machine *machine,
     if (status == 0 && !machine->reading) {
         status = kv_machine_check_space(machine, live_bytes, &answer->refusal);
     }
-    if (status == 0 || machine->store.gave_up) {
+    if (status == 0 || machine->store.gave_up || (status == KV_TOO_LARGE && txn->reply_limit > 0)) {
         return status;
     }
     if (!machine->reading) {
@@ -226,7 +251,7 @@ int kv_run_txn(struct kv_machine *machine, const Kv__Request *request, struct kv
 {
     const Kv__Txn *txn = request->txn;
     Kv__TxnResult *result = &answer->result.txn;
-    uint64_t room = kv_reply_room(machine);
+    struct room room = room_of(machine, txn);
     bool succeeded = false;
     Kv__Request **operations;
     int status = evaluate(machine, txn, answer, &succeeded);
@@ -243,7 +268,7 @@ int kv_run_txn(struct kv_machine *machine, const Kv__Request *request, struct kv
         struct kv_answer *one = kv_reply_alloc(machine, sizeof *one);
 
         kv_answer_init(one);
-        status = txn->each_alone ? run_alone(machine, operations[i], &room, one)
+        status = txn->each_alone ? run_alone(machine, txn, operations[i], &room, one)
                                  : run_operation(machine, operations[i], &room, one);
         if (status != 0) {
             take_error(answer, one, i);

@@ -54,7 +54,7 @@ void kv_machine_close(struct kv_machine *machine)
 const char *kv_machine_release(uint32_t version)
 {
     static const char *const releases[] = {
-        "0.1.0", "0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"};
+        "0.1.0", "0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"};
 
     _Static_assert(sizeof releases / sizeof releases[0] == KV_MACHINE_VERSION + 1, "one for each");
     return version <= KV_MACHINE_VERSION ? releases[version] : "a newer one";

@@ -23,8 +23,9 @@ void kv_machine_close(struct kv_machine *machine);
  *   4  the same of "since 4"
  *   5  for the machine the same as 4; the members of the cluster may change
  *   6  the settings `voters` and `last-backup`
- *   7  the same of "since 7"; strings of digits are counters, and counters strings */
-#define KV_MACHINE_VERSION 7u
+ *   7  the same of "since 7"; strings of digits are counters, and counters strings
+ *   8  the same of "since 8" */
+#define KV_MACHINE_VERSION 8u
 /* The first release that knows a version. */
 const char *kv_machine_release(uint32_t version);
 
