@@ -184,6 +184,12 @@
 #define KV_REDIS_LCS_STEPS_MAX 10000000u /* the product of the two lengths: 20 ms and 20 MB */
 #define KV_REDIS_ADDRESS_BYTES 64u       /* [IPv6%scope]:port */
 #define KV_REDIS_SETTING_BYTES_MAX 1024u /* a value that CONFIG SET has given */
+#define KV_REDIS_GROUP_MAX 128u /* commands of a pipeline in one transaction: about 0.1 ms */
+#define KV_REDIS_GROUP_BYTES (16 * KV_KIB) /* of their words: fewer than a transaction may have */
+#define KV_REDIS_GROUP_REPLY_BYTES (128 * KV_KIB) /* of their replies, which wait for no room */
+#define KV_REDIS_MONITOR_LINE_BYTES 4096u /* a longer command is cut: MONITOR is for people */
+#define KV_REDIS_MONITOR_BYTES_MAX (16 * KV_MIB) /* of lines between two turns of its thread */
+#define KV_REDIS_MASTER_NAMES_MAX 16u /* that clients have asked a sentinel for; the newest */
 
 /* --- http --- */
 #define KV_HTTP_CONNECTIONS_MAX 1024u /* at once: idle ones have gone before a probe gives up */

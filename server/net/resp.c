@@ -3,7 +3,8 @@
  *
  * RE1 Answers leave in the order of the commands (answer_order.h).
  * RE2 A connection reads or writes. A write waits until the reads before it are answered, and a
- * read until the writes are: kvd promises no order of requests that overlap.
+ * read until the writes are: kvd promises no order of requests that overlap. A group of reads and
+ * writes is one write (resp_group.c).
  * RE3 is the node's: server/node/node_repeat.c.
  *
  * docs/internals/redis.md describes the way of a command. */
@@ -48,6 +49,7 @@ static void on_deinit(struct kv_conn *conn)
     struct resp_conn *resp = resp_of(conn);
 
     forget_waiting(resp);
+    kv_resp_group_forget(resp);
     kv_resp_free_topics(resp);
     kv_answer_order_deinit(&resp->order);
     kv_redis_client_deinit(&resp->client);
@@ -95,6 +97,18 @@ static int pack(struct kv_arena *arena, struct kv_decoded_request *decoded)
     return decoded->bytes.data ? 0 : KV_BUSY;
 }
 
+/* What the connection gets without a command. */
+static void push_news(struct resp_conn *resp)
+{
+    if (resp->follows_leader) {
+        kv_resp_tell_leader(resp);
+    }
+    if (resp->client.is_monitor && kv_answer_order_count(&resp->order) == 0 &&
+        kv_conn_is_open(&resp->conn)) {
+        kv_conn_put(&resp->conn, kv_redis_monitor_take(&resp->client, &resp->conn.out.small));
+    }
+}
+
 static void tick(struct kv_conn *conn)
 {
     struct resp_conn *resp = resp_of(conn);
@@ -112,6 +126,9 @@ static void tick(struct kv_conn *conn)
         kv_conn_put(conn, 0);
     } else if (is_paused(resp, KV_COMMAND_WRITE)) {
         kv_net_thread_tick_fast(conn->thread);
+    }
+    if (kv_conn_is_open(conn)) {
+        push_news(resp);
     }
 }
 
@@ -332,9 +349,12 @@ static struct kv_redis_call *translate_alone(struct resp_conn *resp,
     return call;
 }
 
-/* One command. What it answers at once goes out, or is held until its turn. */
-static int
-run(struct resp_conn *resp, struct kv_net_batch *batch, const struct kv_redis_words *words)
+/* One command, and those of *rest that go with it. What it answers at once goes out, or is held
+ * until its turn. */
+static int run(struct resp_conn *resp,
+               struct kv_net_batch *batch,
+               const struct kv_redis_words *words,
+               struct kv_slice *rest)
 {
     const bool is_held = kv_answer_order_count(&resp->order) > 0;
     struct kv_buf *to = is_held ? &resp->order.held : &resp->conn.out.small;
@@ -359,12 +379,13 @@ run(struct resp_conn *resp, struct kv_net_batch *batch, const struct kv_redis_wo
     if (!call) {
         return KV_NO_MEMORY;
     }
+    kv_redis_monitor(call);
     if (call->topics != KV_REDIS_LEAVES_TOPICS) {
         kv_redis_tally_add(&resp->conn.thread->redis_tally, call, kv_slice_of(NULL, 0), 0);
         return kv_resp_change_topics(resp, batch, call);
     }
     if (call->request && judge(resp, call)) {
-        const int status = ask(resp, batch, call);
+        const int status = ask(resp, batch, kv_resp_group(resp, call, rest));
 
         if (kv_command_waits(call->request)) {
             /* Nothing joins it. */
@@ -394,15 +415,29 @@ run(struct resp_conn *resp, struct kv_net_batch *batch, const struct kv_redis_wo
     return out.status;
 }
 
+/* Asks for the commands that were taken and have not gone yet, as far as they may go. */
+static int go_on(struct resp_conn *resp)
+{
+    int status = resp->waiting ? submit_waiting(resp) : 0;
+
+    hold_if_needed(resp);
+    while (status == 0 && resp->split.group && !resp->conn.is_busy) {
+        struct kv_redis_call *call = kv_resp_group_next(resp);
+
+        status = call ? ask(resp, resp->split.batch, call) : 0;
+        hold_if_needed(resp);
+    }
+    return status;
+}
+
 static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *ret_error)
 {
     struct resp_conn *resp = resp_of(conn);
     struct kv_redis_words words = {0};
     struct kv_net_batch *batch;
-    int status = resp->waiting ? submit_waiting(resp) : 0;
+    int status = go_on(resp);
     int64_t size = 0;
 
-    hold_if_needed(resp);
     if (status == 0 && (conn->is_busy || resp->blocked)) {
         return 0;
     }
@@ -411,7 +446,10 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
         size = kv_redis_read(&resp->reader, in, &batch->arena, &words, ret_error);
     }
     if (size > 0 && words.n > 0) {
-        status = run(resp, batch, &words);
+        struct kv_slice rest = {in.data + size, in.size - (size_t)size};
+
+        status = run(resp, batch, &words, &rest);
+        size = rest.data - in.data;
         hold_if_needed(resp);
     }
     if (resp->client.closes && kv_answer_order_count(&resp->order) == 0) {
@@ -423,6 +461,25 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
 }
 
 /* ---------------------------------------------------------------- out */
+
+static bool is_refused_group(const struct kv_redis_call *call)
+{
+    return call->group && call->group->is_refused;
+}
+
+static void tally(struct resp_conn *resp, struct kv_net_request *request, struct kv_slice answer)
+{
+    const struct kv_redis_call *call = ((struct resp_request *)request)->call;
+    struct kv_net_thread *thread = resp->conn.thread;
+    const uint64_t duration_ns =
+        request == resp->blocked ? 0 : thread->now_ns - request->arrived_ns;
+
+    if (call->group) {
+        kv_resp_group_tally(resp, call->group, answer, duration_ns);
+    } else {
+        kv_redis_tally_add(&thread->redis_tally, call, answer, duration_ns);
+    }
+}
 
 static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes)
 {
@@ -446,18 +503,14 @@ static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv
         resp->session = NULL;
         resp->lacks_session = true;
     }
-    if (!kv_conn_is_open(conn) || kv_redis_has_piece(call)) {
+    if (!kv_conn_is_open(conn) || kv_redis_has_piece(call) || is_refused_group(call)) {
         return;
     }
     if (answer->request == resp->blocked && answer->code == KV__CODE__DEADLINE &&
         resp->client.unblock == KV_REDIS_UNBLOCK_ERROR && bytes.data[0] != '-') {
         bytes = kv_slice_str("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");
     }
-    kv_redis_tally_add(
-        &conn->thread->redis_tally,
-        call,
-        bytes,
-        answer->request == resp->blocked ? 0 : conn->thread->now_ns - answer->request->arrived_ns);
+    tally(resp, answer->request, bytes);
     if (call->is_silent) {
         kv_conn_put(conn, 0); /* the answers that waited for it */
     } else if (answer->large && answer->request->id == resp->order.first) {
@@ -539,7 +592,10 @@ static void done(struct kv_conn *conn, struct kv_net_request *request)
         kv_redis_learn(&resp->client, call);
         resp->learns = false;
     }
-    if (request != resp->blocked) {
+    if (is_open && is_refused_group(call)) {
+        kv_resp_group_split(resp, call->group, request->batch);
+        kv_conn_put(conn, 0);
+    } else if (request != resp->blocked) {
         kv_redis_note_time(&conn->thread->server->redis,
                            &resp->client,
                            call,

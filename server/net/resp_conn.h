@@ -12,6 +12,13 @@ struct resp_request {
     bool tends;                    /* or renews it, or cancels its pop */
 };
 
+/* A group that was refused. Its commands go one by one, before any that follow. */
+struct resp_split {
+    const struct kv_redis_group *group; /* NULL: there is none */
+    struct kv_net_batch *batch;         /* its memory */
+    uint32_t next;
+};
+
 struct resp_conn {
     struct kv_conn conn; /* first */
     struct kv_redis_client client;
@@ -33,11 +40,34 @@ struct resp_conn {
     bool tends_session;        /* while a pop waits */
     bool lacks_session;        /* there was none to be had */
     struct resp_topic *topics; /* channels and patterns */
+    /* Of a subscriber to changes of the master: the leader that it knows. */
+    bool follows_leader;
+    uint64_t leader_id, leader_term;
+    struct resp_split split;
+    uint32_t group_caution; /* groups are shorter by so many commands after a refusal */
 };
 
 /* --- resp.c --- */
 /* An answer has ended: tells the core whose turn it is. Of one that is open. */
 void kv_resp_hold(struct resp_conn *resp);
+
+/* --- resp_group.c --- */
+/* Takes a judged command. Returns it, or a group of it and the commands at the front of *rest. Then
+ * *rest is moved after these, and resp->decoded is the group's. */
+struct kv_redis_call *
+kv_resp_group(struct resp_conn *resp, struct kv_redis_call *first, struct kv_slice *rest);
+/* Counts the commands of a group with their answers. */
+void kv_resp_group_tally(struct resp_conn *resp,
+                         const struct kv_redis_group *group,
+                         struct kv_slice answers,
+                         uint64_t duration_ns);
+/* Makes a refused group resp->split. */
+void kv_resp_group_split(struct resp_conn *resp,
+                         const struct kv_redis_group *group,
+                         struct kv_net_batch *batch);
+/* Returns the next command of resp->split, and sets resp->decoded. NULL: the split has ended. */
+struct kv_redis_call *kv_resp_group_next(struct resp_conn *resp);
+void kv_resp_group_forget(struct resp_conn *resp);
 
 /* --- resp_stamps.c --- */
 /* Gets a session for the command that is about to go, or asks for one (resp->opens_session). */
@@ -76,6 +106,8 @@ void kv_resp_topic_item(struct resp_conn *resp,
                         const struct kv_net_request *request,
                         struct kv_slice bytes);
 void kv_resp_topic_done(struct resp_conn *resp, const struct kv_net_request *request);
+/* Publishes +switch-master to the connection if there was an election. */
+void kv_resp_tell_leader(struct resp_conn *resp);
 /* The client goes. */
 void kv_resp_leave_topics(struct resp_conn *resp);
 void kv_resp_free_topics(struct resp_conn *resp);

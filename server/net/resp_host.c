@@ -90,6 +90,7 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
         .commit_index = server->status.commit_index,
         .peak_bytes = server->peak_bytes,
         .cluster_id = server->status.cluster_id,
+        .leader_id = server->status.leader_id,
         .self = {.id = server->status.node_id, .is_connected = true},
         .is_serving = server->status.serving,
     };

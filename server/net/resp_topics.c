@@ -1,5 +1,6 @@
 /* Subscriptions of redis clients: each channel or pattern is a subscription of kvd's own. Its first
  * item says that later messages will come, and only then is the client told so. */
+#include "server/front/redis/glob.h"
 #include "server/net/resp_conn.h"
 
 #include <stdlib.h>
@@ -137,6 +138,28 @@ static struct resp_topic *add_topic(struct resp_conn *resp, struct kv_slice name
     return topic;
 }
 
+/* What the node gets as the topic; a pattern is in the arena. */
+static int name_for_node(const struct resp_topic *topic,
+                         struct kv_arena *arena,
+                         ProtobufCBinaryData *ret_name,
+                         struct kv_error *ret_error)
+{
+    const struct kv_slice name = topic->shared.name;
+    struct kv_buf pattern;
+    int status;
+
+    *ret_name = (ProtobufCBinaryData){name.size, (uint8_t *)(uintptr_t)name.data};
+    if (!topic->shared.is_pattern || name.size == 0 || name.size > KV_GLOB_BYTES_MAX) {
+        return 0;
+    }
+    kv_buf_init(&pattern, KV_KEY_BYTES_MAX);
+    status = kv_redis_glob_to_topic(name, &pattern);
+    ret_name->data = status == 0 ? kv_arena_copy(arena, pattern.data, pattern.size) : NULL;
+    ret_name->len = pattern.size;
+    kv_buf_deinit(&pattern);
+    return ret_name->data ? 0 : kv_error_set(ret_error, KV_TOO_LARGE, "the pattern is too large");
+}
+
 static int submit(struct resp_conn *resp,
                   struct kv_net_batch *batch,
                   struct resp_topic *topic,
@@ -153,7 +176,9 @@ static int submit(struct resp_conn *resp,
     kv__subscribe__init(subscribe);
     request->command_case = KV__REQUEST__COMMAND_SUBSCRIBE;
     request->subscribe = subscribe;
-    subscribe->topic = (ProtobufCBinaryData){topic->shared.name.size, topic->name};
+    if (name_for_node(topic, &batch->arena, &subscribe->topic, ret_error) != 0) {
+        return ret_error->status;
+    }
     subscribe->pattern = topic->shared.is_pattern;
     subscribe->credit = TOPIC_CREDIT;
     decoded.request = request;
@@ -180,6 +205,35 @@ static void leave(struct resp_conn *resp, struct resp_topic *topic)
     }
 }
 
+static void note_leader(struct resp_conn *resp)
+{
+    const struct kv_node_status *status = kv_net_thread_status(resp->conn.thread);
+
+    resp->follows_leader = true;
+    resp->leader_id = status->leader_id;
+    resp->leader_term = status->term;
+}
+
+void kv_resp_tell_leader(struct resp_conn *resp)
+{
+    const struct kv_node_status *status = kv_net_thread_status(resp->conn.thread);
+    struct kv_redis_out out = {.to = &resp->conn.out.small, .protocol = resp->client.protocol};
+    const struct resp_topic *topic;
+
+    if (status->leader_id == 0 ||
+        (status->leader_id == resp->leader_id && status->term == resp->leader_term)) {
+        return;
+    }
+    topic = find(resp, kv_slice_str(KV_REDIS_SWITCH_CHANNEL), false);
+    resp->follows_leader = topic != NULL;
+    /* The answer to SUBSCRIBE leaves first. */
+    if (topic && topic->place < resp->order.first) {
+        kv_redis_write_switch(&resp->client, resp->leader_id, &out);
+        note_leader(resp);
+        kv_conn_put(&resp->conn, out.status);
+    }
+}
+
 static int
 subscribe(struct resp_conn *resp, struct kv_net_batch *batch, struct kv_slice name, bool is_pattern)
 {
@@ -199,6 +253,9 @@ subscribe(struct resp_conn *resp, struct kv_net_batch *batch, struct kv_slice na
         return KV_NO_MEMORY;
     }
     topic->place = place;
+    if (!is_pattern && kv_slice_equal(name, kv_slice_str(KV_REDIS_SWITCH_CHANNEL))) {
+        note_leader(resp);
+    }
     if (submit(resp, batch, topic, &error) == 0) {
         return 0;
     }

@@ -1,5 +1,6 @@
 """What operators and their tools ask a node through the port of redis."""
 
+import re
 import time
 
 import pytest
@@ -118,6 +119,53 @@ def test_a_node_names_the_others(tmp_path):
             wait_until(lambda: admin.sentinel_get_master_addr_by_name("any") is None,
                        "a node without a majority names no master")
             assert admin.sentinel_masters()["mymaster"]["is_sdown"]
+
+
+def test_the_leader_is_the_master_and_a_change_is_published(tmp_path):
+    with Cluster(tmp_path, options=[f"--redis-listen={HOST}:0"]) as cluster:
+        leader, home = cluster.leader(), cluster.followers()[0]
+        former = leader.ports["redis"]
+        with tool(home) as admin, raw(home) as client:
+            wait_until(lambda: admin.sentinel_get_master_addr_by_name("shop")[1] == former,
+                       "the leader is named")
+            assert {replica["port"] for replica in admin.sentinel_slaves("shop")} == \
+                {node.ports["redis"] for node in cluster.followers()}
+            assert decode(client.call("CLUSTER", "SLOTS"))[0][2][1] == former
+            assert b" myself,slave " in client.call("CLUSTER", "NODES")
+            client.call("SUBSCRIBE", "+switch-master")
+            leader.kill()
+            messages = [decode(client.read()) for _ in range(3)]
+            change = f"{HOST} {former} {HOST} {cluster.leader().ports['redis']}"
+            assert messages == [[b"message", b"+switch-master", f"{name} {change}".encode()]
+                                for name in ("mymaster", "test", "shop")]
+
+
+def test_a_monitor_sees_each_command_once(node):
+    def seen():
+        return re.fullmatch(rb"\+\d+\.\d{6} \[(\d) 127.0.0.1:\d+\] (.*)\r\n", monitor.read()).groups()
+
+    with raw(node) as monitor, raw(node) as client:
+        assert monitor.call("MONITOR") == b"+OK\r\n"
+        commands = [("SET", "k", b'a"\n\xff'), ("GET", "k"), ("INCR", "n"), ("CONFIG", "GET", "x"),
+                    ("SELECT", 1), ("AUTH", "default", "secret"), ("SET", "k", b"\0" * 100000)]
+        client.send(b"".join(encode(*words) for words in commands))
+        assert [seen() for _ in range(5)] == [
+            (b"0", rb'"SET" "k" "a\"\n\xff"'), (b"0", b'"GET" "k"'), (b"0", b'"INCR" "n"'),
+            (b"0", b'"SELECT" "1"'), (b"1", b'"AUTH" "(redacted)" "(redacted)"')]
+        assert re.fullmatch(rb'"SET" "k" "(\\x00){900,1100}\.\.\."', seen()[1])
+        assert monitor.call("RESET") == b"+RESET\r\n"
+        assert monitor.call("PING") + monitor.call("PING") == b"+PONG\r\n" * 2
+
+
+def test_commands_tell_their_keys_and_categories(node):
+    with raw(node) as client:
+        assert decode(client.call("COMMAND", "GETKEYSANDFLAGS", "MGET", "a", "b")) == \
+            [[key, [b"RO", b"access"]] for key in (b"a", b"b")]
+        assert decode(client.call("COMMAND", "GETKEYSANDFLAGS", "INCR", "a")) == \
+            [[b"a", [b"RW", b"access", b"update"]]]
+        assert decode(client.call("COMMAND", "LIST", "FILTERBY", "ACLCAT", "transaction")) == \
+            [b"discard", b"exec", b"multi", b"unwatch", b"watch"]
+        assert decode(client.call("COMMAND", "LIST", "FILTERBY", "MODULE", "any")) == []
 
 
 def test_a_node_names_its_given_address(tmp_path):

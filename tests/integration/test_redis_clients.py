@@ -70,7 +70,10 @@ def test_clients_of_npm(tmp_path: Path) -> None:
 def test_a_client_of_sentinels_outlives_its_node(tmp_path: Path) -> None:
     with Cluster(tmp_path, options=[f"--redis-listen={HOST}:0"]) as cluster:
         nodes = [cluster.leader(), *cluster.followers()]
-        client = Sentinel([(HOST, node.ports["redis"]) for node in nodes]).master_for("mymaster")
+        sentinel = Sentinel([(HOST, node.ports["redis"]) for node in nodes])
+        client = sentinel.master_for("mymaster")
         assert client.incr("n") == 1
         nodes[0].kill()
+        wait_until(lambda: sentinel.discover_master("mymaster")[1] != nodes[0].ports["redis"],
+                   "another master is named")
         assert client.incr("n") == 2

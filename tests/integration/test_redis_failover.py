@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from kvcluster import HOST, Cluster, kv, wait_until
-from resp import Resp, encode
+from resp import Resp, decode, encode
 
 ROUNDS = 4
 PIPELINE = 20
@@ -21,26 +21,31 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
 
 
 class Counter(threading.Thread):
-    """Adds one to its own key and to a common one, in pipelines, until it is told to stop."""
+    """Adds one to its own key and to a common one, in pipelines, until it is told to stop. Every
+    other client reads its key between the two."""
 
     def __init__(self, port: int, number: int) -> None:
         super().__init__()
         self.port = port
         self.key = f"own:{number}"
+        self.reads = number % 2 == 1
         self.count = 0
         self.is_over = threading.Event()
         self.wrong: str | None = None
 
     def run(self) -> None:
-        pipeline = (encode("INCR", self.key) + encode("INCR", "common")) * PIPELINE
+        read = encode("GET", self.key) if self.reads else b""
+        pipeline = (encode("INCR", self.key) + read + encode("INCR", "common")) * PIPELINE
         with Resp((HOST, self.port), timeout_s=60) as client:
             while not self.is_over.is_set() and not self.wrong:
                 client.send(pipeline)
                 for _ in range(PIPELINE):
                     self.count += 1
-                    own, common = client.read(), client.read()
-                    if own != b":%d\r\n" % self.count or not common.startswith(b":"):
-                        self.wrong = self.wrong or f"{self.count}: {own!r}, {common!r}"
+                    own = decode(client.read())
+                    seen = decode(client.read()) if self.reads else b"%d" % self.count
+                    common = client.read()
+                    if (own, seen, common[:1]) != (self.count, b"%d" % self.count, b":"):
+                        self.wrong = self.wrong or f"{self.count}: {own!r}, {seen!r}, {common!r}"
 
 
 def test_counters_count_once(cluster: Cluster) -> None:

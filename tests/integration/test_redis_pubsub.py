@@ -52,6 +52,23 @@ def test_subscribers_hear_what_redis_tells(
     assert play((HOST, ports[1]), (HOST, ports[2]), protocol) == expected
 
 
+@pytest.mark.parametrize("pattern", [b"[^a]", b"[!a]", b"[c-a]", b"[]", b"[^]", b"[ab", b"[\\]^]",
+                                     b"\\", b"\\[", b"[a-]", b"?"])
+def test_patterns_are_those_of_redis(
+        redis: str, cluster: Cluster, pattern: bytes) -> None:  # noqa: F811
+    def heard(address: Address) -> list[bytes]:
+        with Resp(address) as one, Resp(address) as two:
+            assert two.call("PSUBSCRIBE", b"p" + pattern).startswith(b"*3")
+            channels = [b"p%c" % byte for byte in b"abcd!^[]-\\"]
+            told = [channel for channel in channels
+                    if one.call("PUBLISH", channel, "") == b":1\r\n"]
+            messages = [two.read() for _ in told]
+            assert b"punsubscribe" in two.call("PUNSUBSCRIBE")
+            return messages
+
+    assert heard((HOST, cluster.nodes[1].ports["redis"])) == heard(redis)
+
+
 def test_publish_counts_who_hears_it_here(cluster: Cluster) -> None:
     address = (HOST, cluster.nodes[1].ports["redis"])
     with Resp(address) as one, Resp(address) as two:

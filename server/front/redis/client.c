@@ -11,6 +11,7 @@ void kv_redis_client_init(struct kv_redis_client *client, struct kv_redis_host *
     *client = (struct kv_redis_client){.id = id, .host = host, .protocol = 2};
     kv_buf_init(&client->queued, KV_REDIS_QUEUED_BYTES_MAX);
     kv_buf_init(&client->watched, KV_REDIS_WATCHED_BYTES_MAX);
+    kv_buf_init(&client->monitored, KV_REDIS_MONITOR_BYTES_MAX);
     client->opened_ns = host->now_ns();
     client->spoke_ns = client->opened_ns;
     host->lock(host->arg);
@@ -26,6 +27,7 @@ void kv_redis_client_deinit(struct kv_redis_client *client)
 {
     struct kv_redis_host *host = client->host;
 
+    kv_redis_monitor_leave(client);
     host->lock(host->arg);
     if (client->previous) {
         client->previous->next = client->next;
@@ -147,13 +149,17 @@ static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint
     }
     size = snprintf(line,
                     LINE_BYTES_MAX,
-                    "id=%llu addr=%s name=%s age=%llu idle=%llu flags=N db=%u sub=%u "
+                    "id=%llu addr=%s name=%s age=%llu idle=%llu flags=%c db=%u sub=%u "
                     "multi=%d cmd=%s user=default redir=-1 resp=%u lib-name=%s lib-ver=%s\n",
                     (unsigned long long)client->id,
                     client->address,
                     client->name,
                     seconds_since(client->opened_ns, now_ns),
                     seconds_since(client->spoke_ns, now_ns),
+                    client->is_monitor     ? 'O'
+                    : client->is_blocked   ? 'b'
+                    : client->n_topics > 0 ? 'P'
+                                           : 'N',
                     client->database,
                     client->n_topics,
                     atomic_load(&client->in_multi) ? (int)client->n_queued : -1,

@@ -1,6 +1,7 @@
-/* SENTINEL and CLUSTER, for clients that are set up for them. Each node takes every command, so the
- * master of any name, and of all slots, is the node that is asked. The other members are its
- * replicas and sentinels: clients ask them when it dies (docs/adr/0019). */
+/* SENTINEL and CLUSTER, for clients that are set up for them. The leader is the master of any
+ * name and of all slots. The other members are its replicas, and every member is a sentinel. Each
+ * node takes every command, so a node that knows no leader's address names itself (docs/adr/0019).
+ */
 #include "server/front/redis/command.h"
 
 #include <inttypes.h>
@@ -16,15 +17,15 @@ static bool is_loopback(const char *host)
 }
 
 /* Gets the facts, with the addresses that this client can use. */
-static void look(const struct kv_redis_call *call, struct kv_redis_facts *ret_facts)
+static void look(const struct kv_redis_client *client, struct kv_redis_facts *ret_facts)
 {
     struct kv_redis_node *self = &ret_facts->self;
     size_t n = 0;
 
-    call->host->facts(call->host->arg, ret_facts);
+    client->host->facts(client->host->arg, ret_facts);
     if (self->port == 0) {
-        snprintf(self->host, sizeof self->host, "%s", call->client->local_host);
-        self->port = call->client->local_port;
+        snprintf(self->host, sizeof self->host, "%s", client->local_host);
+        self->port = client->local_port;
     }
     for (size_t i = 0; i < ret_facts->n_others; i++) {
         const struct kv_redis_node other = ret_facts->others[i];
@@ -40,10 +41,22 @@ static void look(const struct kv_redis_call *call, struct kv_redis_facts *ret_fa
     self->is_connected = !ret_facts->is_cut_off;
 }
 
-/* 0 is this node. */
+static const struct kv_redis_node *master_of(const struct kv_redis_facts *facts)
+{
+    for (size_t i = 0; i < facts->n_others; i++) {
+        if (facts->others[i].id == facts->leader_id && facts->others[i].is_connected) {
+            return &facts->others[i];
+        }
+    }
+    return &facts->self;
+}
+
+/* 0 is the master, 1 to n_others are its replicas. */
 static const struct kv_redis_node *node_at(const struct kv_redis_facts *facts, size_t i)
 {
-    return i == 0 ? &facts->self : &facts->others[i - 1];
+    const struct kv_redis_node *master = master_of(facts);
+
+    return i == 0 ? master : &facts->others[i - 1] == master ? &facts->self : &facts->others[i - 1];
 }
 
 /* As redis names its nodes: 40 digits. Node 0 is the shard. */
@@ -62,19 +75,89 @@ static void write_pair(struct kv_redis_out *out, const char *name, const char *v
 
 /* ---------------------------------------------------------------- sentinel */
 
+/* The names that a node has before any client asks: the usual one, and the cluster's. */
+static size_t own_names(const struct kv_redis_host *host, const char *ret_names[2])
+{
+    ret_names[0] = "mymaster";
+    ret_names[1] = host->cluster_name;
+    return ret_names[1] && ret_names[1][0] && strcmp(ret_names[0], ret_names[1]) != 0 ? 2 : 1;
+}
+
+/* Keeps another name, since a change of the master is published by name. */
+static void note_name(struct kv_redis_host *host, struct kv_slice name)
+{
+    const char *own[2];
+    bool is_known = name.size > KV_NAME_BYTES_MAX;
+
+    for (size_t i = own_names(host, own); i > 0; i--) {
+        is_known = is_known || kv_slice_equal(name, kv_slice_str(own[i - 1]));
+    }
+    host->lock(host->arg);
+    for (size_t i = 0; i < KV_REDIS_MASTER_NAMES_MAX; i++) {
+        is_known = is_known || kv_slice_equal(name, kv_slice_str(host->master_names[i]));
+    }
+    if (!is_known && name.size > 0) {
+        char *kept = host->master_names[host->n_master_names++ % KV_REDIS_MASTER_NAMES_MAX];
+
+        memcpy(kept, name.data, name.size);
+        kept[name.size] = '\0';
+    }
+    host->unlock(host->arg);
+}
+
+static void write_switch(struct kv_redis_out *out,
+                         const char *name,
+                         const struct kv_redis_node *from,
+                         const struct kv_redis_node *to)
+{
+    char text[KV_NAME_BYTES_MAX + 2 * LINE_BYTES];
+
+    snprintf(text, sizeof text, "%s %s %d %s %d", name, from->host, from->port, to->host, to->port);
+    kv_redis_write_push(out, 3);
+    kv_redis_write_string(out, "message");
+    kv_redis_write_string(out, KV_REDIS_SWITCH_CHANNEL);
+    kv_redis_write_string(out, text);
+}
+
+void kv_redis_write_switch(struct kv_redis_client *client,
+                           uint64_t former_id,
+                           struct kv_redis_out *out)
+{
+    struct kv_redis_host *host = client->host;
+    const struct kv_redis_node *from, *to;
+    struct kv_redis_facts facts;
+    const char *own[2];
+    const size_t n_own = own_names(host, own);
+
+    look(client, &facts);
+    from = to = master_of(&facts);
+    for (size_t i = 0; i <= facts.n_others; i++) {
+        from = node_at(&facts, i)->id == former_id ? node_at(&facts, i) : from;
+    }
+    for (size_t i = 0; i < n_own; i++) {
+        write_switch(out, own[i], from, to);
+    }
+    host->lock(host->arg);
+    for (size_t i = 0; i < KV_REDIS_MASTER_NAMES_MAX && host->master_names[i][0]; i++) {
+        write_switch(out, host->master_names[i], from, to);
+    }
+    host->unlock(host->arg);
+}
+
 /* After nil a client asks its next sentinel. */
 void kv_redis_translate_sentinel_address(struct kv_redis_call *call)
 {
     struct kv_redis_facts facts;
 
-    look(call, &facts);
+    look(call->client, &facts);
+    note_name(call->host, call->words[2]);
     if (facts.is_cut_off) {
         kv_redis_write_nil_array(call->out);
         return;
     }
     kv_redis_write_array(call->out, 2);
-    kv_redis_write_string(call->out, facts.self.host);
-    kv_redis_write_digits(call->out, facts.self.port);
+    kv_redis_write_string(call->out, master_of(&facts)->host);
+    kv_redis_write_digits(call->out, master_of(&facts)->port);
 }
 
 /* The fields are texts, numbers too. */
@@ -109,36 +192,40 @@ void kv_redis_translate_sentinel_master(struct kv_redis_call *call)
 {
     struct kv_redis_facts facts;
 
-    look(call, &facts);
-    write_instance(call->out, &facts, &facts.self, call->words[2], "master");
+    look(call->client, &facts);
+    note_name(call->host, call->words[2]);
+    write_instance(call->out, &facts, master_of(&facts), call->words[2], "master");
 }
 
-/* Some clients look for their name in this list: the usual one, and the cluster's. */
+/* Some clients look for their name in this list. */
 void kv_redis_translate_sentinel_masters(struct kv_redis_call *call)
 {
-    const char *names[] = {"mymaster", call->host->cluster_name};
-    const size_t n = names[1] && names[1][0] && strcmp(names[0], names[1]) != 0 ? 2 : 1;
+    const char *names[2];
+    const size_t n = own_names(call->host, names);
     struct kv_redis_facts facts;
 
-    look(call, &facts);
+    look(call->client, &facts);
     kv_redis_write_array(call->out, n);
     for (size_t i = 0; i < n; i++) {
-        write_instance(call->out, &facts, &facts.self, kv_slice_str(names[i]), "master");
+        write_instance(call->out, &facts, master_of(&facts), kv_slice_str(names[i]), "master");
     }
 }
 
 /* sentinels, replicas, slaves */
 void kv_redis_translate_sentinel_others(struct kv_redis_call *call)
 {
-    const char *role = kv_redis_is(call, 1, "sentinels") ? "sentinel" : "slave";
+    const bool of_sentinels = kv_redis_is(call, 1, "sentinels");
     struct kv_redis_facts facts;
     char name[LINE_BYTES];
 
-    look(call, &facts);
+    look(call->client, &facts);
     kv_redis_write_array(call->out, facts.n_others);
     for (size_t i = 0; i < facts.n_others; i++) {
-        snprintf(name, sizeof name, "%s:%d", facts.others[i].host, facts.others[i].port);
-        write_instance(call->out, &facts, &facts.others[i], kv_slice_str(name), role);
+        const struct kv_redis_node *node = of_sentinels ? &facts.others[i] : node_at(&facts, i + 1);
+
+        snprintf(name, sizeof name, "%s:%d", node->host, node->port);
+        write_instance(
+            call->out, &facts, node, kv_slice_str(name), of_sentinels ? "sentinel" : "slave");
     }
 }
 
@@ -160,7 +247,7 @@ void kv_redis_translate_myid(struct kv_redis_call *call)
     struct kv_redis_facts facts;
     char id[ID_BYTES];
 
-    look(call, &facts);
+    look(call->client, &facts);
     kv_redis_write_string(call->out,
                           format_id(&facts, kv_redis_is(call, 1, "myid") ? facts.self.id : 0, id));
 }
@@ -173,7 +260,7 @@ static uint64_t find_member(const struct kv_redis_call *call, uint32_t word)
     struct kv_redis_facts facts;
     int64_t port;
 
-    look(call, &facts);
+    look(call->client, &facts);
     for (size_t i = 0; i < facts.n_others && kv_int64_parse(call->words[word + 1], &port); i++) {
         if (kv_slice_equal(call->words[word], kv_slice_str(facts.others[i].host)) &&
             port == facts.others[i].port) {
@@ -228,7 +315,7 @@ void kv_redis_translate_cluster_info(struct kv_redis_call *call)
     struct kv_redis_facts facts;
     char text[LINE_BYTES];
 
-    look(call, &facts);
+    look(call->client, &facts);
     snprintf(text,
              sizeof text,
              "cluster_enabled:0\r\ncluster_state:%s\r\ncluster_slots_assigned:%d\r\n"
@@ -246,7 +333,7 @@ void kv_redis_translate_cluster_slots(struct kv_redis_call *call)
     struct kv_redis_facts facts;
     char id[ID_BYTES];
 
-    look(call, &facts);
+    look(call->client, &facts);
     kv_redis_write_array(out, 1);
     kv_redis_write_array(out, 3 + facts.n_others);
     kv_redis_write_integer(out, 0);
@@ -268,7 +355,7 @@ void kv_redis_translate_cluster_shards(struct kv_redis_call *call)
     struct kv_redis_facts facts;
     char id[ID_BYTES];
 
-    look(call, &facts);
+    look(call->client, &facts);
     kv_redis_write_array(out, 1);
     kv_redis_write_map(out, 2);
     kv_redis_write_string(out, "slots");
@@ -301,13 +388,14 @@ static size_t format_node(const struct kv_redis_facts *facts, size_t i, char *li
 
     return (size_t)snprintf(line,
                             LINE_BYTES,
-                            "%s %s:%d@%d %s %s 0 0 1 %s%s",
+                            "%s %s:%d@%d %s%s %s 0 0 1 %s%s",
                             format_id(facts, node->id, id),
                             node->host,
                             node->port,
                             node->port,
-                            i == 0 ? "myself,master" : "slave",
-                            i == 0 ? "-" : format_id(facts, facts->self.id, master),
+                            node == &facts->self ? "myself," : "",
+                            i == 0 ? "master" : "slave",
+                            i == 0 ? "-" : format_id(facts, master_of(facts)->id, master),
                             node->is_connected ? "connected" : "disconnected",
                             i == 0 ? " 0-16383" : "");
 }
@@ -318,7 +406,7 @@ void kv_redis_translate_cluster_nodes(struct kv_redis_call *call)
     struct kv_redis_facts facts;
     size_t size = 0;
 
-    look(call, &facts);
+    look(call->client, &facts);
     for (size_t i = 0; i <= facts.n_others; i++) {
         size += format_node(&facts, i, text + size);
         text[size++] = '\n';
@@ -331,8 +419,8 @@ void kv_redis_translate_cluster_replicas(struct kv_redis_call *call)
     struct kv_redis_facts facts;
     char line[LINE_BYTES];
 
-    look(call, &facts);
-    if (!kv_redis_is(call, 2, format_id(&facts, facts.self.id, line))) {
+    look(call->client, &facts);
+    if (!kv_redis_is(call, 2, format_id(&facts, master_of(&facts)->id, line))) {
         kv_redis_write_error(call->out, "ERR The specified node is not a master");
         return;
     }

@@ -66,6 +66,18 @@ const struct kv_redis_command *kv_redis_command_find(struct kv_slice name)
     return NULL;
 }
 
+bool kv_redis_has_flag(const struct kv_redis_command *command, const char *flag)
+{
+    const size_t size = strlen(flag);
+
+    for (const char *p = command->flags; (p = strstr(p, flag)); p += size) {
+        if ((p == command->flags || p[-1] == ' ') && (p[size] == ' ' || p[size] == '\0')) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const struct kv_redis_command *kv_redis_command_at(size_t row)
 {
     return row < sizeof table / sizeof table[0] ? &table[row] : NULL;
@@ -499,7 +511,9 @@ void kv_redis_render(const struct kv_redis_call *call,
 {
     const bool is_otherwise = tells_of_data(call, reply);
 
-    if (call->flush && call->request && !kv_redis_plan_piece(call, reply)) {
+    if (call->group) {
+        kv_redis_render_group(call->group, reply, out);
+    } else if (call->flush && call->request && !kv_redis_plan_piece(call, reply)) {
         kv_redis_write_error(out,
                              "ERR keys are added as fast as they are deleted: stop the writers");
     } else if (reply->code == KV__CODE__OK && reply->result_case == KV__REPLY__RESULT__NOT_SET &&

@@ -60,6 +60,8 @@ KV_REDIS_COMMAND_MAP(KV_REDIS_DECLARE)
 /* NULL: there is no such command. In either case of its letters. */
 const struct kv_redis_command *kv_redis_command_find(struct kv_slice name);
 
+bool kv_redis_has_flag(const struct kv_redis_command *command, const char *flag);
+
 /* Rows in the order of their names; NULL: there are no more. */
 const struct kv_redis_command *kv_redis_command_at(size_t row);
 size_t kv_redis_command_row(const struct kv_redis_command *command);
@@ -77,6 +79,14 @@ bool kv_redis_may_now(struct kv_redis_call *call) KV_MUST_CHECK;
 /* --- cluster.c --- */
 enum { KV_REDIS_SLOTS = 16384 };
 unsigned kv_redis_slot(struct kv_slice key);
+
+/* --- group.c --- */
+void kv_redis_render_group(struct kv_redis_group *group,
+                           const Kv__Reply *reply,
+                           struct kv_redis_out *out);
+
+/* --- monitor.c --- */
+void kv_redis_monitor_leave(struct kv_redis_client *client);
 
 /* --- multi.c --- */
 /* Within MULTI: keeps the command for EXEC and answers. False: it is one that runs at once. */

@@ -158,6 +158,7 @@ void kv_redis_translate_reset(struct kv_redis_call *call)
     struct kv_redis_client *client = call->client;
 
     kv_redis_forget(client);
+    kv_redis_monitor_leave(client);
     client->protocol = 2;
     client->database = 0;
     client->replies = KV_REDIS_REPLIES_ON;

@@ -82,3 +82,55 @@ size_t kv_redis_glob_prefix(struct kv_slice pattern)
     }
     return size;
 }
+
+static int append_range(struct kv_buf *to, unsigned from, unsigned last)
+{
+    const uint8_t range[] = {'\\', (uint8_t)from, '-', '\\', (uint8_t)last};
+
+    return kv_buf_append(to, range, from == last ? 2 : sizeof range);
+}
+
+/* Spells out the set at *at as ranges: the two kinds of patterns differ in what is special. */
+static int append_set(struct kv_slice pattern, size_t *at, struct kv_buf *to)
+{
+    static const char empty[] = "!\0-\xff";
+    const size_t first = *at;
+    const size_t before = to->size;
+    int status = kv_buf_append(to, "[", 1);
+    unsigned from = 0;
+
+    for (unsigned c = 0; c <= UINT8_MAX + 1 && status == 0; c++) {
+        if (c <= UINT8_MAX) {
+            *at = first;
+        }
+        if (c > UINT8_MAX || !matches_one(pattern, at, (uint8_t)c)) {
+            status = from < c ? append_range(to, from, c - 1) : 0;
+            from = c + 1;
+        }
+    }
+    if (status == 0 && to->size == before + 1) {
+        status = kv_buf_append(to, empty, sizeof empty - 1);
+    }
+    return status ? status : kv_buf_append(to, "]", 1);
+}
+
+int kv_redis_glob_to_topic(struct kv_slice pattern, struct kv_buf *to)
+{
+    int status = 0;
+
+    for (size_t at = 0; at < pattern.size && status == 0;) {
+        const uint8_t *p = pattern.data + at;
+
+        if (*p == '[') {
+            status = append_set(pattern, &at, to);
+        } else if (*p == '\\') {
+            /* At the end a backslash means itself. */
+            status = at + 1 < pattern.size ? kv_buf_append(to, p, 2) : append_range(to, *p, *p);
+            at += 2;
+        } else {
+            status = kv_buf_append(to, p, 1);
+            at++;
+        }
+    }
+    return status;
+}

@@ -33,6 +33,7 @@ struct kv_redis_facts {
     bool is_serving;
     bool is_cut_off; /* from a majority of the voters */
     uint64_t cluster_id;
+    uint64_t leader_id; /* 0: unknown */
     struct kv_redis_node self;
     struct kv_redis_node others[KV_MEMBERS_MAX]; /* whose address is known */
     size_t n_others;
@@ -76,9 +77,12 @@ struct kv_redis_host {
     uint32_t process_id;
     uint64_t run; /* random: of this start of the process */
 
-    struct kv_redis_client *clients; /* all, the newest first */
-    struct kv_redis_topic *topics;   /* all of all clients */
-    struct kv_redis_place *places;   /* a ring */
+    struct kv_redis_client *clients;                                     /* all, the newest first */
+    struct kv_redis_client *_Atomic monitors;                            /* those of MONITOR */
+    char master_names[KV_REDIS_MASTER_NAMES_MAX][KV_NAME_BYTES_MAX + 1]; /* a ring; "": free */
+    uint64_t n_master_names;                                             /* ever */
+    struct kv_redis_topic *topics;                                       /* all of all clients */
+    struct kv_redis_place *places;                                       /* a ring */
     uint64_t first_place, next_place;
     size_t place_bytes;
     struct kv_redis_slow slow[KV_REDIS_SLOW_MAX]; /* a ring */

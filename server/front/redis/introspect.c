@@ -10,18 +10,6 @@ static bool is_part(const struct kv_redis_command *command)
     return strchr(command->name, '|') != NULL;
 }
 
-static bool has_flag(const struct kv_redis_command *command, const char *flag)
-{
-    const size_t size = strlen(flag);
-
-    for (const char *p = command->flags; (p = strstr(p, flag)); p += size) {
-        if ((p == command->flags || p[-1] == ' ') && (p[size] == ' ' || p[size] == '\0')) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* ---------------------------------------------------------------- keys */
 
 /* Words with keys: first, last (below 0: from the end) and step; 0: there are none. */
@@ -68,6 +56,26 @@ static int count_position(const struct kv_redis_command *command)
     }
 }
 
+/* For GETKEYSANDFLAGS: a command that writes is said to read and change each of its keys. */
+static void
+write_key(struct kv_redis_call *call, const struct kv_redis_command *command, struct kv_slice key)
+{
+    const bool writes = kv_redis_has_flag(command, "write");
+
+    if (!kv_redis_is(call, 1, "getkeysandflags")) {
+        kv_redis_write_bulk(call->out, key);
+        return;
+    }
+    kv_redis_write_array(call->out, 2);
+    kv_redis_write_bulk(call->out, key);
+    kv_redis_write_set(call->out, writes ? 3 : 2);
+    kv_redis_write_text(call->out, writes ? "RW" : "RO");
+    kv_redis_write_text(call->out, "access");
+    if (writes) {
+        kv_redis_write_text(call->out, "update");
+    }
+}
+
 /* Of a command whose words say how many keys they have. */
 static void write_counted_keys(struct kv_redis_call *call, const struct kv_redis_command *command)
 {
@@ -82,10 +90,10 @@ static void write_counted_keys(struct kv_redis_call *call, const struct kv_redis
     }
     kv_redis_write_array(call->out, (size_t)n + has_other);
     if (has_other) {
-        kv_redis_write_bulk(call->out, words[1]);
+        write_key(call, command, words[1]);
     }
     for (int64_t i = 1; i <= n; i++) {
-        kv_redis_write_bulk(call->out, words[at + i]);
+        write_key(call, command, words[at + i]);
     }
 }
 
@@ -116,7 +124,7 @@ void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
     last = keys.last < 0 ? n - (uint32_t)-keys.last : (uint32_t)keys.last;
     kv_redis_write_array(call->out, (last - (uint32_t)keys.first) / (uint32_t)keys.step + 1);
     for (uint32_t i = (uint32_t)keys.first; i <= last; i += (uint32_t)keys.step) {
-        kv_redis_write_bulk(call->out, call->words[2 + i]);
+        write_key(call, command, call->words[2 + i]);
     }
 }
 
@@ -141,40 +149,50 @@ static void write_flags(const struct kv_redis_command *command, struct kv_redis_
     }
 }
 
-/* The categories of ACL, which follow from flags and group. */
-static void write_categories(const struct kv_redis_command *command, struct kv_redis_out *out)
+enum { CATEGORIES = 16 };
+
+/* The categories of ACL, which follow from flags and group. Returns their number. */
+static size_t categories_of(const struct kv_redis_command *command, const char *ret[CATEGORIES])
 {
     const struct {
         const char *name;
         bool is_its;
-    } all[] = {
+    } all[CATEGORIES] = {
         {"@keyspace", strcmp(command->group, "generic") == 0},
-        {"@read", has_flag(command, "readonly")},
-        {"@write", has_flag(command, "write")},
+        {"@read", kv_redis_has_flag(command, "readonly")},
+        {"@write", kv_redis_has_flag(command, "write")},
         {"@set", strcmp(command->group, "set") == 0},
         {"@sortedset", strcmp(command->group, "sorted-set") == 0},
         {"@list", strcmp(command->group, "list") == 0},
         {"@hash", strcmp(command->group, "hash") == 0},
         {"@string", strcmp(command->group, "string") == 0},
-        {"@pubsub", has_flag(command, "pubsub")},
-        {"@admin", has_flag(command, "admin")},
-        {"@fast", has_flag(command, "fast")},
-        {"@slow", !has_flag(command, "fast")},
-        {"@blocking", has_flag(command, "blocking")},
-        {"@dangerous", has_flag(command, "admin")},
+        {"@pubsub", kv_redis_has_flag(command, "pubsub")},
+        {"@admin", kv_redis_has_flag(command, "admin")},
+        {"@fast", kv_redis_has_flag(command, "fast")},
+        {"@slow", !kv_redis_has_flag(command, "fast")},
+        {"@blocking", kv_redis_has_flag(command, "blocking")},
+        {"@dangerous", kv_redis_has_flag(command, "admin")},
         {"@connection", strcmp(command->group, "connection") == 0},
         {"@transaction", strcmp(command->group, "transactions") == 0},
     };
     size_t n = 0;
 
-    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
-        n += all[i].is_its;
-    }
-    kv_redis_write_set(out, n);
-    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+    for (size_t i = 0; i < CATEGORIES; i++) {
         if (all[i].is_its) {
-            kv_redis_write_text(out, all[i].name);
+            ret[n++] = all[i].name;
         }
+    }
+    return n;
+}
+
+static void write_categories(const struct kv_redis_command *command, struct kv_redis_out *out)
+{
+    const char *names[CATEGORIES];
+    const size_t n = categories_of(command, names);
+
+    kv_redis_write_set(out, n);
+    for (size_t i = 0; i < n; i++) {
+        kv_redis_write_text(out, names[i]);
     }
 }
 
@@ -317,27 +335,43 @@ void kv_redis_translate_command_docs(struct kv_redis_call *call)
     }
 }
 
+static bool passes_filter(const struct kv_redis_call *call, const struct kv_redis_command *command)
+{
+    const char *names[CATEGORIES];
+
+    if (call->n_words == 2) {
+        return true;
+    }
+    if (kv_redis_is(call, 3, "pattern")) {
+        return kv_redis_glob(call->words[4], kv_slice_str(command->name));
+    }
+    for (size_t i = kv_redis_is(call, 3, "aclcat") ? categories_of(command, names) : 0; i > 0;
+         i--) {
+        if (kv_redis_is(call, 4, names[i - 1] + 1)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* [FILTERBY PATTERN pattern | ACLCAT category | MODULE name] */
 void kv_redis_translate_command_list(struct kv_redis_call *call)
 {
-    const bool has_pattern =
-        call->n_words == 5 && kv_redis_is(call, 2, "filterby") && kv_redis_is(call, 3, "pattern");
-    struct kv_slice pattern = kv_slice_str("*");
+    const bool has_filter = call->n_words == 5 && kv_redis_is(call, 2, "filterby") &&
+                            (kv_redis_is(call, 3, "pattern") || kv_redis_is(call, 3, "aclcat") ||
+                             kv_redis_is(call, 3, "module"));
     size_t n = 0;
 
-    if (call->n_words != 2 && !has_pattern) {
+    if (call->n_words != 2 && !has_filter) {
         kv_redis_syntax_error(call);
         return;
     }
-    if (has_pattern) {
-        pattern = call->words[4];
-    }
     for (size_t i = 0; kv_redis_command_at(i); i++) {
-        n += kv_redis_glob(pattern, kv_slice_str(kv_redis_command_at(i)->name));
+        n += passes_filter(call, kv_redis_command_at(i));
     }
     kv_redis_write_array(call->out, n);
     for (size_t i = 0; kv_redis_command_at(i); i++) {
-        if (kv_redis_glob(pattern, kv_slice_str(kv_redis_command_at(i)->name))) {
+        if (passes_filter(call, kv_redis_command_at(i))) {
             kv_redis_write_string(call->out, kv_redis_command_at(i)->name);
         }
     }

@@ -120,8 +120,11 @@ struct kv_redis_client {
     _Atomic bool in_multi; /* between MULTI and EXEC */
     bool aborted;          /* one of the commands there was wrong */
     _Atomic uint32_t n_queued;
-    struct kv_buf queued;  /* their words */
-    struct kv_buf watched; /* keys of WATCH, each with its revision then */
+    bool is_monitor;
+    struct kv_redis_client *_Atomic next_monitor; /* of the host */
+    struct kv_buf monitored;                      /* lines for it, under the host's lock */
+    struct kv_buf queued;                         /* their words */
+    struct kv_buf watched;                        /* keys of WATCH, each with its revision then */
     /* Clients repeat themselves: looked at first. */
     const struct kv_redis_command *_Atomic last;
     char name[KV_NAME_BYTES_MAX + 1];
@@ -163,6 +166,7 @@ struct kv_redis_call {
     bool is_lesson;
     int64_t *revisions;           /* of WATCH: what `render` has found */
     struct kv_redis_flush *flush; /* of FLUSHALL and FLUSHDB */
+    struct kv_redis_group *group; /* not NULL: it stands for several commands */
     /* Of EXEC: the commands that were queued, and the answers of those that had one at once. */
     struct kv_redis_call **parts;
     uint32_t n_parts;
@@ -190,6 +194,45 @@ void kv_redis_render(const struct kv_redis_call *call,
                      struct kv_redis_out *out);
 /* On the connection's thread, when the answer is there: what the client remembers of it. */
 void kv_redis_learn(struct kv_redis_client *client, const struct kv_redis_call *call);
+
+/* --- group.c --- */
+
+/* Commands of a pipeline that are one request. Rendering writes the answers of all. */
+struct kv_redis_member {
+    struct kv_redis_call *call;
+    size_t answer_bytes;
+};
+struct kv_redis_group {
+    struct kv_redis_member *members;
+    uint32_t n;
+    bool is_refused; /* nothing was done or answered: the commands are to go one by one */
+};
+
+/* Whether a command that was just translated may begin a group. */
+bool kv_redis_may_group(const struct kv_redis_call *call);
+/* Translates a command that follows `first`, and changes nothing of the connection. NULL: it may
+ * not be in a group. */
+struct kv_redis_call *kv_redis_translate_ahead(const struct kv_redis_call *first,
+                                               const struct kv_redis_words *words);
+/* Makes one call of these, in their arena. NULL: no memory. */
+struct kv_redis_call *kv_redis_group(struct kv_redis_call *const *calls, uint32_t n);
+
+/* --- monitor.c --- */
+
+/* Gives the command to the clients of MONITOR. On the thread of its connection. */
+void kv_redis_monitor(const struct kv_redis_call *call);
+/* Moves the lines for a client of MONITOR to `to`. KV_TOO_LARGE, KV_NO_MEMORY. */
+int kv_redis_monitor_take(struct kv_redis_client *client, struct kv_buf *to) KV_MUST_CHECK;
+
+/* --- cluster.c --- */
+
+/* Sentinels publish a change of the master here. */
+#define KV_REDIS_SWITCH_CHANNEL "+switch-master"
+/* Writes a message of that channel for each name of the master: the leader has taken over from this
+ * node. */
+void kv_redis_write_switch(struct kv_redis_client *client,
+                           uint64_t former_id,
+                           struct kv_redis_out *out);
 
 /* --- scan.c --- */
 

@@ -106,6 +106,8 @@
     X("command|count", 2, "server", "loading stale", NONE, command_count, none, ERROR)            \
     X("command|docs", -2, "server", "loading stale", NONE, command_docs, none, ERROR)             \
     X("command|getkeys", -4, "server", "loading stale", NONE, command_getkeys, none, ERROR)       \
+    X("command|getkeysandflags", -4, "server", "loading stale",                                   \
+      NONE, command_getkeys, none, ERROR)                                                         \
     X("command|info", -2, "server", "loading stale", NONE, command_info, none, ERROR)             \
     X("command|list", -2, "server", "loading stale", NONE, command_list, none, ERROR)             \
     X("config", -2, "server", "", NONE, container, none, ERROR)                                   \
@@ -197,7 +199,7 @@
     X("mget", -2, "string", "readonly fast", ALL, mget, mget, ERROR)                              \
     X("module", -2, "server", "", NONE, container, none, ERROR)                                   \
     X("module|list", 2, "server", "admin noscript", NONE, empty, none, ERROR)                     \
-    X("monitor", 1, "server", KV_REDIS_ADMIN, NONE, missing, none, ERROR)                         \
+    X("monitor", 1, "server", KV_REDIS_ADMIN, NONE, monitor, none, ERROR)                         \
     X("move", 3, "generic", "write fast", ONE, move, renamenx, ZERO)                              \
     X("mset", -3, "string", "write denyoom", PAIRS, mset, ok, ERROR)                              \
     X("msetnx", -3, "string", "write denyoom", PAIRS, mset, one, ZERO)                            \

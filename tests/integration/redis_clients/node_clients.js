@@ -17,6 +17,19 @@ async function ioredis(client) {
   client.disconnect();
 }
 
+// The connection ends with each leader. ioredis repeats what was not answered; nothing is lost.
+async function atTheMaster(client) {
+  client.on("error", () => {});
+  for (let last = 0; !(await client.exists("stop")); ) {
+    await client.hset(key("hash"), { last });
+    assert.deepEqual(await client.hgetall(key("hash")), { last: `${last}` });
+    const count = await client.incr(name);
+    assert(count > last);
+    last = count;
+  }
+  client.disconnect();
+}
+
 async function redis() {
   const client = await require("redis").createClient({ socket: { host, port } }).connect();
   for (let n = 1; !(await client.exists("stop")); n++) {
@@ -32,7 +45,7 @@ const Redis = require("ioredis");
 const programs = {
   "node-redis": redis,
   "ioredis": () => ioredis(new Redis(port, host)),
-  "ioredis-cluster": () => ioredis(new Redis.Cluster([{ host, port }])),
-  "ioredis-sentinel": () => ioredis(new Redis({ sentinels: [{ host, port }], name: "shop" })),
+  "ioredis-cluster": () => atTheMaster(new Redis.Cluster([{ host, port }])),
+  "ioredis-sentinel": () => atTheMaster(new Redis({ sentinels: [{ host, port }], name: "shop" })),
 };
 programs[name]();

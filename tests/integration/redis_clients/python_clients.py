@@ -12,6 +12,7 @@ import redis.sentinel
 from django.conf import settings
 from django.contrib.sessions.backends.cache import SessionStore
 from django.core.cache import cache
+from kvcluster import wait_until
 
 HOST, NAME, PORT = "127.0.0.1", sys.argv[1], int(sys.argv[2])
 KEY = f"{NAME}:key"
@@ -35,6 +36,23 @@ def transactions(client):
     for n in rounds():
         assert client.transaction(add, KEY) == [True, n / 2]
         assert client.get(KEY) == b"%d" % n
+
+
+def at_the_master():
+    """The connection ends with each leader: a write may be repeated, and none is lost."""
+    client = redis.sentinel.Sentinel([(HOST, PORT)]).master_for("mymaster")
+    last = 0
+    for _ in rounds():
+        count = wait_until(lambda: add_one(client), "a master answers")
+        assert count > last
+        last = count
+
+
+def add_one(client):
+    try:
+        return client.incr(KEY)
+    except redis.ConnectionError:
+        return None
 
 
 def redis_cli():
@@ -102,8 +120,7 @@ def jobs():
 
 PROGRAMS = {
     "redis-py": lambda: transactions(plain),
-    "redis-py-sentinel":
-        lambda: transactions(redis.sentinel.Sentinel([(HOST, PORT)]).master_for("mymaster")),
+    "redis-py-sentinel": at_the_master,
     "redis-cli": redis_cli,
     "hiredis": hiredis,
     "django": cache_and_sessions,

@@ -1,0 +1,121 @@
+/* MONITOR: a line for each command that the clients of this node send. */
+#include "server/front/redis/command.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+/* After the last byte of a line that is cut: an escape, the mark of the cut, the end. */
+enum { LINE_END_BYTES = 16 };
+
+void kv_redis_translate_monitor(struct kv_redis_call *call)
+{
+    struct kv_redis_client *client = call->client;
+    struct kv_redis_host *host = client->host;
+
+    if (!client->is_monitor) {
+        host->lock(host->arg);
+        client->is_monitor = true;
+        client->next_monitor = host->monitors;
+        host->monitors = client;
+        host->unlock(host->arg);
+    }
+    kv_redis_write_text(call->out, "OK");
+}
+
+void kv_redis_monitor_leave(struct kv_redis_client *client)
+{
+    struct kv_redis_host *host = client->host;
+    struct kv_redis_client *_Atomic *link = &host->monitors;
+
+    if (!client->is_monitor) {
+        return;
+    }
+    host->lock(host->arg);
+    while (*link != client) {
+        link = &(*link)->next_monitor;
+    }
+    *link = client->next_monitor;
+    client->is_monitor = false;
+    kv_buf_deinit(&client->monitored);
+    host->unlock(host->arg);
+}
+
+static char *put_byte(char *p, uint8_t byte)
+{
+    static const char special[] = "\n\r\t\a\b\"\\";
+    const char *found = byte ? strchr(special, byte) : NULL;
+
+    if (found) {
+        return p + sprintf(p, "\\%c", "nrtab\"\\"[found - special]);
+    }
+    if (byte < ' ' || byte > '~') {
+        return p + sprintf(p, "\\x%02x", byte);
+    }
+    *p = (char)byte;
+    return p + 1;
+}
+
+/* Returns the size. */
+static size_t format_line(const struct kv_redis_call *call, char *line)
+{
+    const char *const end = line + KV_REDIS_MONITOR_LINE_BYTES;
+    const char *const name = call->command->name;
+    const bool is_secret = strcmp(name, "auth") == 0 || strcmp(name, "hello") == 0;
+    const uint64_t now_us = call->host->unix_us();
+    char *p = line + sprintf(line,
+                             "+%" PRIu64 ".%06" PRIu64 " [%u %s]",
+                             now_us / 1000000,
+                             now_us % 1000000,
+                             call->database,
+                             call->client->address);
+
+    for (uint32_t i = 0; i < call->n_words && p < end; i++) {
+        const struct kv_slice word =
+            is_secret && i > 0 ? kv_slice_str("(redacted)") : call->words[i];
+        size_t at = 0;
+
+        p += sprintf(p, " \"");
+        while (at < word.size && p < end) {
+            p = put_byte(p, word.data[at++]);
+        }
+        p += sprintf(p, at < word.size || (p + 1 >= end && i + 1 < call->n_words) ? "...\"" : "\"");
+    }
+    return (size_t)(p + sprintf(p, "\r\n") - line);
+}
+
+void kv_redis_monitor(const struct kv_redis_call *call)
+{
+    struct kv_redis_host *host = call->host;
+    char line[KV_REDIS_MONITOR_LINE_BYTES + LINE_END_BYTES];
+    bool wakes = false;
+    size_t size;
+
+    if (!atomic_load_explicit(&host->monitors, memory_order_relaxed) || !call->command ||
+        kv_redis_has_flag(call->command, "admin")) {
+        return;
+    }
+    size = format_line(call, line);
+    host->lock(host->arg);
+    for (struct kv_redis_client *client = host->monitors; client; client = client->next_monitor) {
+        wakes = wakes || client->monitored.size == 0;
+        if (kv_buf_append(&client->monitored, line, size) != 0) {
+            client->is_killed = true;
+        }
+    }
+    host->unlock(host->arg);
+    if (wakes) {
+        host->wake(host->arg);
+    }
+}
+
+int kv_redis_monitor_take(struct kv_redis_client *client, struct kv_buf *to)
+{
+    int status;
+
+    client->host->lock(client->host->arg);
+    status = kv_buf_append(to, client->monitored.data, client->monitored.size);
+    kv_buf_clear(&client->monitored);
+    client->host->unlock(client->host->arg);
+    return status;
+}

@@ -1,0 +1,130 @@
+/* A pipeline that alternates reads and writes would take a commit for each run of writes (RE2). So
+ * the commands that are there already become one group (server/front/redis/group.c). */
+#include "server/net/resp_conn.h"
+
+/* Txn.reply_limit is of this version of the machine. */
+enum { GROUPS_VERSION = 8 };
+
+struct gathered {
+    struct kv_redis_call *calls[KV_REDIS_GROUP_MAX];
+    uint32_t n;
+    size_t bytes; /* of the input, after the first command */
+    bool is_mixed;
+};
+
+static bool may_begin(struct resp_conn *resp, const struct kv_redis_call *first)
+{
+    struct kv_net_thread *thread = resp->conn.thread;
+    const size_t n_others = resp->decoded.cls == KV_COMMAND_WRITE ? resp->n_reads : resp->n_writes;
+
+    /* The answers of a group do not wait for room, as those of reads do. */
+    return n_others > 0 && kv_net_thread_status(thread)->machine_version >= GROUPS_VERSION &&
+           atomic_load_explicit(&thread->server->answer_bytes, memory_order_relaxed) <
+               KV_NET_ANSWER_BYTES_READS / 2 &&
+           kv_redis_may_group(first);
+}
+
+/* Looks at the commands that follow, up to the first one that must go alone. */
+static void gather(struct resp_conn *resp, struct kv_slice rest, struct gathered *gathered)
+{
+    const struct kv_node_status *status = kv_net_thread_status(resp->conn.thread);
+    const struct kv_redis_call *first = gathered->calls[0];
+    const size_t most = rest.size < KV_REDIS_GROUP_BYTES ? rest.size : KV_REDIS_GROUP_BYTES;
+
+    while (gathered->n < KV_REDIS_GROUP_MAX - resp->group_caution) {
+        const struct kv_slice in = {rest.data + gathered->bytes, most - gathered->bytes};
+        struct kv_redis_reader reader = {0};
+        struct kv_decoded_request decoded;
+        struct kv_redis_words words;
+        const int64_t size = kv_redis_read(&reader, in, first->arena, &words, &decoded.error);
+        struct kv_redis_call *call = size > 0 ? kv_redis_translate_ahead(first, &words) : NULL;
+
+        if (!call) {
+            return;
+        }
+        kv_decoded_request_init(&decoded, call->request);
+        kv_judge_request(&status->settings, false, &decoded);
+        if (decoded.status != 0) {
+            return;
+        }
+        gathered->calls[gathered->n++] = call;
+        gathered->bytes += (size_t)size;
+        gathered->is_mixed = gathered->is_mixed || decoded.cls != resp->decoded.cls;
+    }
+}
+
+struct kv_redis_call *
+kv_resp_group(struct resp_conn *resp, struct kv_redis_call *first, struct kv_slice *rest)
+{
+    struct gathered gathered;
+    struct kv_redis_call *group;
+
+    if (!may_begin(resp, first)) {
+        return first;
+    }
+    gathered = (struct gathered){.calls = {first}, .n = 1};
+    gather(resp, *rest, &gathered);
+    resp->group_caution -= resp->group_caution > 0;
+    group = gathered.is_mixed ? kv_redis_group(gathered.calls, gathered.n) : NULL;
+    if (!group) {
+        return first;
+    }
+    for (uint32_t i = 1; i < gathered.n; i++) {
+        kv_redis_monitor(gathered.calls[i]);
+    }
+    kv_stats_add(&resp->conn.thread->stats.requests, gathered.n - 1);
+    *rest = kv_slice_of(rest->data + gathered.bytes, rest->size - gathered.bytes);
+    kv_decoded_request_init(&resp->decoded, group->request);
+    resp->decoded.cls = KV_COMMAND_WRITE;
+    return group;
+}
+
+void kv_resp_group_tally(struct resp_conn *resp,
+                         const struct kv_redis_group *group,
+                         struct kv_slice answers,
+                         uint64_t duration_ns)
+{
+    const uint8_t *at = answers.data;
+
+    for (uint32_t i = 0; i < group->n; i++) {
+        const struct kv_redis_member *member = &group->members[i];
+
+        kv_redis_tally_add(&resp->conn.thread->redis_tally,
+                           member->call,
+                           kv_slice_of(at, member->answer_bytes),
+                           duration_ns);
+        at += member->answer_bytes;
+    }
+}
+
+void kv_resp_group_split(struct resp_conn *resp,
+                         const struct kv_redis_group *group,
+                         struct kv_net_batch *batch)
+{
+    resp->split = (struct resp_split){.group = group, .batch = batch};
+    atomic_fetch_add_explicit(&batch->references, 1, memory_order_relaxed);
+    resp->group_caution = KV_REDIS_GROUP_MAX - group->n / 2;
+}
+
+struct kv_redis_call *kv_resp_group_next(struct resp_conn *resp)
+{
+    struct resp_split *split = &resp->split;
+    struct kv_redis_call *call;
+
+    if (split->next == split->group->n) {
+        kv_resp_group_forget(resp);
+        return NULL;
+    }
+    call = split->group->members[split->next++].call;
+    kv_decoded_request_init(&resp->decoded, call->request);
+    resp->decoded.cls = kv_command_classify(call->request);
+    return call;
+}
+
+void kv_resp_group_forget(struct resp_conn *resp)
+{
+    if (resp->split.group) {
+        kv_net_batch_recycle(resp->split.batch);
+        resp->split.group = NULL;
+    }
+}
