@@ -7,16 +7,20 @@
 
 #include <pthread.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 
 enum { PAGE_BYTES = 4096 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-static pthread_cond_t taken = PTHREAD_COND_INITIALIZER;
+static pthread_cond_t has_work = PTHREAD_COND_INITIALIZER;
 /* Under the mutex. */
 static void *kept[KV_BLOCKS_KEPT_MAX];
 static size_t n_kept;
 static bool is_wanted; /* a block was taken since KV_BLOCKS_AHEAD were ready */
+static bool has_thread;
+static void *unfreed[KV_BLOCKS_UNFREED_MAX];
+static size_t n_unfreed;
 
 /* Mappings mostly lie side by side, so that the next one is aligned like the one before. */
 static void *map_block(bool small)
@@ -58,7 +62,7 @@ void *kv_block_take(bool small)
     }
     if (n_kept < KV_BLOCKS_AHEAD) {
         is_wanted = true;
-        (void)pthread_cond_signal(&taken);
+        (void)pthread_cond_signal(&has_work);
     }
     (void)pthread_mutex_unlock(&mutex);
     return block ? block : map_block(false);
@@ -89,15 +93,38 @@ size_t kv_blocks_kept(void)
     return n;
 }
 
-/* Waits until another block has to be made ready. */
-static void wait_until_wanted(void)
+void kv_blocks_free_later(void *memory)
 {
+    bool is_passed_on;
+
+    (void)pthread_mutex_lock(&mutex);
+    is_passed_on = has_thread && n_unfreed < KV_BLOCKS_UNFREED_MAX;
+    if (is_passed_on) {
+        unfreed[n_unfreed++] = memory;
+        (void)pthread_cond_signal(&has_work);
+    }
+    (void)pthread_mutex_unlock(&mutex);
+    if (!is_passed_on) {
+        free(memory);
+    }
+}
+
+/* Returns memory to be freed, or NULL when another block has to be made ready. */
+static void *wait_for_work(void)
+{
+    void *memory = NULL;
+
     (void)pthread_mutex_lock(&mutex);
     while (!is_wanted || n_kept >= KV_BLOCKS_AHEAD) {
         is_wanted = false;
-        (void)pthread_cond_wait(&taken, &mutex);
+        if (n_unfreed > 0) {
+            memory = unfreed[--n_unfreed];
+            break;
+        }
+        (void)pthread_cond_wait(&has_work, &mutex);
     }
     (void)pthread_mutex_unlock(&mutex);
+    return memory;
 }
 
 static void *make_ready(void *arg)
@@ -106,7 +133,12 @@ static void *make_ready(void *arg)
 
     (void)arg;
     for (;;) {
-        wait_until_wanted();
+        void *memory = wait_for_work();
+
+        if (memory) {
+            free(memory);
+            continue;
+        }
         block = map_block(false);
         if (!block) {
             return NULL; /* who needs one finds out */
@@ -126,5 +158,8 @@ int kv_blocks_start(void)
         return KV_NO_MEMORY;
     }
     (void)pthread_detach(thread);
+    (void)pthread_mutex_lock(&mutex);
+    has_thread = true;
+    (void)pthread_mutex_unlock(&mutex);
     return 0;
 }

@@ -15,6 +15,9 @@
 void *kv_block_take(bool small);
 /* As it was taken. KV_BLOCKS_KEPT_MAX stay; others, and small ones, go back to the kernel. */
 void kv_block_give(void *block, bool small);
+/* Frees memory of malloc on that thread: the kernel takes 0.5 ms for each MiB that it gets back.
+ * Takes no NULL. Without the thread, or when it is busy, the caller frees. */
+void kv_blocks_free_later(void *memory);
 /* Starts the thread, which lives as long as the process. Without it, each block is made when it is
  * taken. KV_NO_MEMORY. */
 int kv_blocks_start(void);

@@ -51,6 +51,7 @@
 #define KV_WAITERS_EXPIRE_MAX 10000u /* ended by their deadline in one entry */
 #define KV_BLOCKS_KEPT_MAX 16u    /* of 2 MiB, free: what a burst frees is there for the next one */
 #define KV_BLOCKS_AHEAD 4u        /* ready before they are needed: 100 ms of writes at full speed */
+#define KV_BLOCKS_UNFREED_MAX 16u /* large buffers that wait for the thread that frees them */
 #define KV_RECLAIM_PER_ENTRY 512u /* pieces of memory freed after one entry: about 1 ms */
 
 /* --- topics --- */
@@ -158,10 +159,11 @@
                     */
 #define KV_NET_LARGE_BYTES (16 * KV_KIB)       /* an answer with memory of its own */
 #define KV_NET_LARGE_SPARE_BYTES (64 * KV_MIB) /* of such memory, kept for the next */
-#define KV_NET_TURN_BYTES (1 * KV_MIB)       /* of answers in one turn of the core: about 0.3 ms */
-#define KV_NET_WRITE_BYTES (256 * KV_KIB)    /* to one connection at a time: about 0.1 ms */
-#define KV_NET_WRITE_TURN_BYTES (2 * KV_MIB) /* and to all of a thread in one turn */
-#define KV_NET_BATCH_BYTES (1 * KV_MIB)      /* a batch of requests; then the next is begun */
+#define KV_NET_TURN_BYTES (1 * KV_MIB)    /* of answers in one turn of the core: about 0.3 ms */
+#define KV_NET_WRITE_BYTES (256 * KV_KIB) /* to one connection at a time: about 0.1 ms */
+#define KV_NET_WRITE_TURN_BYTES (1280 * KV_KIB) /* and to all of a thread in one turn */
+#define KV_NET_READ_TURN_BYTES (256 * KV_KIB)   /* read by a thread in a turn: 2 ms of decoding */
+#define KV_NET_BATCH_BYTES (1 * KV_MIB)         /* a batch of requests; then the next is begun */
 
 /* --- clients of redis (docs/internals/redis.md) --- */
 #define KV_REDIS_LINE_BYTES_MAX (64 * KV_KIB) /* a command that a person types, as in redis */

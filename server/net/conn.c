@@ -45,6 +45,7 @@ static struct kv_conn *new_conn(struct kv_net_port *port)
     conn->tcp.data = conn;
     conn->opened_ms = conn->read_ms = uv_now(thread->loop);
     conn->read_bytes = READ_BYTES_MIN;
+    conn->read_turn = thread->turn - 1;
     kv_buf_init(&conn->in, port->protocol->message_bytes_max + KV_NET_READ_BYTES);
     conn->took_ms = conn->opened_ms;
     kv_output_init(&conn->out, KV_CONNECTION_OUT_BYTES_MAX + 2 * KV_REPLY_FRAME_BYTES_MAX);
@@ -458,18 +459,41 @@ static void take_messages(struct kv_conn *conn)
     }
 }
 
+/* Bytes that the connection may still read in this turn. Those that had more than their share in
+ * the turn before divide the budget; the others always get a little. */
+static size_t share_of_turn(struct kv_conn *conn)
+{
+    struct kv_net_thread *thread = conn->thread;
+
+    if (conn->read_turn != thread->turn) {
+        const size_t share = thread->read_bytes < KV_NET_READ_TURN_BYTES
+                                 ? KV_NET_READ_TURN_BYTES / (thread->n_eager_before + 1)
+                                 : 0;
+
+        conn->read_turn = thread->turn;
+        conn->turn_bytes = share > READ_BYTES_MIN ? share : READ_BYTES_MIN;
+    }
+    return conn->turn_bytes;
+}
+
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
 {
     struct kv_conn *conn = handle->data;
+    const size_t share = share_of_turn(conn);
     size_t room;
     uint8_t *p;
 
     (void)suggested;
+    if (share == 0) {
+        *ret_buf = uv_buf_init(NULL, 0);
+        return;
+    }
     kv_buf_consume(&conn->in, conn->last_word ? conn->in.size : conn->in_start);
     conn->in_start = 0;
     room = conn->in.max_size - conn->in.size;
     p = kv_buf_reserve(&conn->in, conn->read_bytes < room ? conn->read_bytes : room);
-    *ret_buf = uv_buf_init((char *)p, p ? (unsigned)(conn->in.capacity - conn->in.size) : 0);
+    room = p ? conn->in.capacity - conn->in.size : 0;
+    *ret_buf = uv_buf_init((char *)p, (unsigned)(room < share ? room : share));
 }
 
 /* A message that grows is paid for in memory before it is a request. */
@@ -491,10 +515,17 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct kv_conn *conn = stream->data;
 
+    if (n == UV_ENOBUFS && conn->turn_bytes == 0) {
+        /* The socket stays readable, so the next turn comes at once. */
+        conn->thread->n_eager++;
+        return;
+    }
     if (n < 0) {
         kv_conn_close(conn);
         return;
     }
+    conn->turn_bytes -= (size_t)n;
+    conn->thread->read_bytes += (size_t)n;
     kv_stats_add(&conn->thread->stats.received_bytes, (uint64_t)n);
     if (conn->last_word || conn->closing) {
         return;

@@ -117,12 +117,14 @@ struct kv_conn {
     struct kv_net_port *port;
     const struct kv_protocol *protocol;
     uv_tcp_t tcp;
-    bool is_busy;   /* the protocol takes nothing more until it has answered */
-    bool greeted;   /* the client has said what the protocol wants first: it may be silent */
-    bool last_word; /* nothing more is read; ends when all is written and the client closes */
-    bool lingering; /* all is written: waits for the client to close, for a while */
-    bool closing;   /* close is under way, or done */
-    bool closed;    /* the handle is gone; freed with the last request */
+    unsigned read_turn; /* of the thread, ... */
+    size_t turn_bytes;  /* ... in which it may still read so much */
+    bool is_busy;       /* the protocol takes nothing more until it has answered */
+    bool greeted;       /* the client has said what the protocol wants first: it may be silent */
+    bool last_word;     /* nothing more is read; ends when all is written and the client closes */
+    bool lingering;     /* all is written: waits for the client to close, for a while */
+    bool closing;       /* close is under way, or done */
+    bool closed;        /* the handle is gone; freed with the last request */
     bool reading;
     bool dirty; /* has something to send, or to read again; in the thread's list */
     uint64_t opened_ms;
@@ -185,7 +187,8 @@ struct kv_net_thread {
     struct kv_conn *dirty;
     struct kv_conn **dirty_end;
     unsigned turn;
-    size_t written_bytes; /* in this turn */
+    size_t written_bytes, read_bytes; /* in this turn */
+    size_t n_eager, n_eager_before;   /* connections that read their whole share: now, a turn ago */
     size_t n_lingering;
     struct kv_net_batch *batch;       /* being filled */
     struct kv_resp_session *sessions; /* that no connection has now, the last used first */

@@ -1,6 +1,7 @@
 #include "server/net/output.h"
 
 #include "common/assert.h"
+#include "common/blocks.h"
 #include "common/limits.h"
 
 #include <stdlib.h>
@@ -24,7 +25,11 @@ static unsigned list_of(size_t size, size_t *ret_capacity)
 
 static void free_large(struct kv_net_large *large)
 {
-    kv_buf_deinit(&large->buf);
+    if (large->buf.capacity > KV_NET_TURN_BYTES) {
+        kv_blocks_free_later(large->buf.data);
+    } else {
+        kv_buf_deinit(&large->buf);
+    }
     free(large);
 }
 

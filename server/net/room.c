@@ -60,7 +60,7 @@ kv_net_room_for_reply(struct kv_server *server, struct kv_net_room *room, uint64
     /* Others do not wait for who gets much, unless they get as much together. */
     if (server->turn_bytes >= (room->gets_much
                                    ? KV_NET_TURN_BYTES
-                                   : 4 * KV_NET_TURN_BYTES + server->turn_largest_bytes)) {
+                                   : 2 * KV_NET_TURN_BYTES + server->turn_largest_bytes)) {
         return KV_REPLY_NEXT_TURN;
     }
     if (may_have(server, room, request_id)) {

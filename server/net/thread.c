@@ -168,7 +168,9 @@ static void resume_answered(struct kv_net_thread *thread)
 static void flush_dirty(struct kv_net_thread *thread)
 {
     thread->turn++;
-    thread->written_bytes = 0;
+    thread->written_bytes = thread->read_bytes = 0;
+    thread->n_eager_before = thread->n_eager;
+    thread->n_eager = 0;
     while (thread->dirty && thread->dirty->flushed_turn != thread->turn &&
            thread->written_bytes < KV_NET_WRITE_TURN_BYTES) {
         struct kv_conn *conn = thread->dirty;

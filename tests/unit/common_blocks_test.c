@@ -3,10 +3,12 @@
 
 #include "common/limits.h"
 
+#include <malloc.h>
 #include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -53,11 +55,36 @@ static void a_small_one_is_not_ready(void **state)
     assert_int_equal(kv_blocks_kept(), kept);
 }
 
+static size_t allocated_bytes(void)
+{
+    const struct mallinfo2 info = mallinfo2();
+
+    return info.hblkhd + info.uordblks;
+}
+
+/* More than may wait for the thread. A sanitizer reports a leak instead. */
+static void large_memory_is_freed_later(void **state)
+{
+    const size_t before = allocated_bytes();
+
+    (void)state;
+    for (unsigned i = 0; i < 3 * KV_BLOCKS_UNFREED_MAX; i++) {
+        void *memory = malloc(KV_BLOCK_BYTES);
+
+        assert_non_null(memory);
+        kv_blocks_free_later(memory);
+    }
+    while (allocated_bytes() >= before + KV_BLOCK_BYTES) {
+        (void)sched_yield();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_small_one_is_not_ready),
         cmocka_unit_test(blocks_are_ready_before_they_are_needed),
+        cmocka_unit_test(large_memory_is_freed_later),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -515,6 +515,64 @@ static void test_taken_port_is_refused(void **state)
     stop(node);
 }
 
+enum { EAGER = 24, EAGER_REQUESTS = 30, EAGER_KEY_BYTES = 1000 };
+static int eager_fds[EAGER];
+static uv_check_t turn_check;
+static size_t most_read_bytes;
+
+static void note_read_bytes(uv_check_t *check)
+{
+    const struct kv_net_thread *thread = check->data;
+
+    most_read_bytes = thread->read_bytes > most_read_bytes ? thread->read_bytes : most_read_bytes;
+}
+
+/* On the loop, so that all of it is there in one turn. */
+static void send_much(struct kv_node *node)
+{
+    static char key[EAGER_KEY_BYTES + 1];
+
+    memset(key, 'k', EAGER_KEY_BYTES);
+    for (size_t i = 0; i < EAGER; i++) {
+        for (uint64_t id = 0; id < EAGER_REQUESTS; id++) {
+            send_get(eager_fds[i], id, key);
+        }
+    }
+    uv_check_init(&node->loop, &turn_check);
+    turn_check.data = &node->server->threads[0];
+    uv_check_start(&turn_check, note_read_bytes);
+}
+
+static void stop_noting(struct kv_node *node)
+{
+    (void)node;
+    uv_close((uv_handle_t *)&turn_check, NULL);
+}
+
+static void test_a_turn_reads_a_bounded_amount(void **state)
+{
+    struct kv_node *node;
+
+    (void)state;
+    if (default_threads > 0) {
+        return;
+    }
+    node = start();
+    for (size_t i = 0; i < EAGER; i++) {
+        eager_fds[i] = dial_and_greet(node);
+    }
+    call(node, send_much);
+    for (size_t i = 0; i < EAGER; i++) {
+        for (uint64_t id = 0; id < EAGER_REQUESTS; id++) {
+            expect_code(eager_fds[i], id, KV__CODE__OK);
+        }
+        close(eager_fds[i]);
+    }
+    call(node, stop_noting);
+    assert_in_range(most_read_bytes, 1, 2 * KV_NET_READ_TURN_BYTES);
+    stop(node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -532,6 +590,7 @@ int main(void)
         cmocka_unit_test(test_answers_of_all_sizes_keep_their_order),
         cmocka_unit_test(test_unread_answers_stop_the_reading),
         cmocka_unit_test(test_client_that_never_reads),
+        cmocka_unit_test(test_a_turn_reads_a_bounded_amount),
         cmocka_unit_test(test_thousand_idle_connections),
         cmocka_unit_test(test_one_connection_too_many),
         cmocka_unit_test(test_answers_have_a_bound_together),
