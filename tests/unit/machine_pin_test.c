@@ -1,4 +1,4 @@
-/* A large collection and leases that change while a snapshot is being written. */
+/* Memory of large collections and leases: kept while a snapshot is written, and freed otherwise. */
 #include "common/limits.h"
 #include "server/machine/machine.h"
 #include "server/machine/snapshot/snapshot.h"
@@ -59,10 +59,32 @@ static void a_view_keeps_what_ended(void **state)
     machine_rig_close(&rig);
 }
 
+/* No idle turn frees anything here, and each write makes more than an entry frees by itself. */
+static void deleted_elements_are_freed_as_fast_as_new_ones_come(void **state)
+{
+    enum { FIELDS = 10 * KV_RECLAIM_PER_ENTRY };
+    struct machine_rig rig;
+    struct kv_arena arena;
+
+    (void)state;
+    machine_rig_open(&rig, 1);
+    rig.checks = false;
+    kv_arena_init(&arena, 64 * KV_MIB);
+    machine_rig_expect(&rig, call_config_set(&arena, "history-bytes", 0), KV__CODE__OK);
+    for (unsigned i = 0; i < 20; i++) {
+        machine_rig_expect(&rig, call_hash_set(&arena, "hash", 0, FIELDS, "v"), KV__CODE__OK);
+        machine_rig_expect(&rig, call_delete(&arena, "hash", false), KV__CODE__OK);
+        assert_in_range(kv_tree_count(&rig.machine->store.elements), 0, 2 * FIELDS);
+    }
+    kv_arena_deinit(&arena);
+    machine_rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_view_keeps_what_ended),
+        cmocka_unit_test(deleted_elements_are_freed_as_fast_as_new_ones_come),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -52,8 +52,6 @@ static void reclaim_event(struct kv_store *store, struct kv_record *record)
 
 static bool reclaim_history(struct kv_store *store, size_t n)
 {
-    n += 2 * store->history.n_noted;
-    store->history.n_noted = 0;
     for (; n > 0; n--) {
         struct kv_record *record = kv_history_take_dead(&store->history, &store->tree);
 
@@ -97,6 +95,7 @@ static bool reclaim_elements(struct kv_store *store, size_t n)
     struct kv_dropped *dropped = &store->dropped;
 
     for (; n > 0 && dropped->n > 0; n--) {
+        kv_fiber_step();
         if (!reclaim_element(store, dropped->ids[dropped->first])) {
             dropped->first = (dropped->first + 1) % dropped->capacity;
             dropped->n--;
@@ -107,11 +106,14 @@ static bool reclaim_elements(struct kv_store *store, size_t n)
 
 bool kv_store_reclaim(struct kv_store *store, size_t n)
 {
-    bool history = reclaim_history(store, n);
-    bool elements = reclaim_elements(store, n);
+    /* More is freed than was made since the last time, or steady writes would fill the memory. */
+    const size_t n_made = store->history.n_noted;
+    bool history = reclaim_history(store, n + 2 * n_made);
+    bool elements = reclaim_elements(store, n + n_made);
     bool tree = kv_tree_reclaim(&store->tree, n);
     bool retired = kv_tree_reclaim(&store->elements, n);
     bool scores = kv_tree_reclaim(&store->scores, n);
 
+    store->history.n_noted = 0;
     return history || elements || tree || retired || scores;
 }
