@@ -684,6 +684,9 @@ void sim_faults_begin(struct sim *sim);
 void sim_fault_on_event(struct sim *sim, const struct sim_event *event);
 /* It may be one that flaps. */
 void sim_fault_node_started(struct sim_node *node);
+/* Ends the processes whose state differs when promotions make them half of the voters. No
+ * comparison could tell the right state then. */
+void sim_fault_keep_majority(struct sim_node *leader);
 /* How many ms it lasts. */
 uint64_t sim_fault_end_later(struct sim *sim, enum sim_fault fault, unsigned node);
 void sim_faults_heal(struct sim *sim);

@@ -392,6 +392,29 @@ static bool wipe(struct sim_node *node)
     return true;
 }
 
+void sim_fault_keep_majority(struct sim_node *leader)
+{
+    const struct kv_members *members = kv_replica_members(leader->node->replica);
+    struct sim *sim = leader->sim;
+    uint8_t differing[KV_MEMBERS_MAX];
+    size_t n = 0;
+
+    for (size_t i = 0; i < members->n; i++) {
+        const struct sim_node *node = &sim->nodes[members->list[i].id];
+
+        if (members->list[i].is_voter && node->is_up && node->has_differed) {
+            differing[n++] = (uint8_t)node->id;
+        }
+    }
+    for (size_t i = 0; i < n && 2 * n >= kv_members_count_voters(members); i++) {
+        sim_push(sim,
+                 (struct sim_event){.time_ns = sim->now_ns,
+                                    .kind = SIM_EV_FAULT_END,
+                                    .node = differing[i],
+                                    .lane = SIM_DIFFER});
+    }
+}
+
 /* An operator replaces the process, noticed or not. */
 static void begin_anew(struct sim_node *node)
 {

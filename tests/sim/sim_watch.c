@@ -273,6 +273,9 @@ void sim_watch_turn(struct sim_node *node)
         node->last_role = status->role;
         node->last_term = status->term;
     }
+    if (status->role == KV_ROLE_LEADER && sim->profile.n_first > 0) {
+        sim_fault_keep_majority(node);
+    }
     sim_members_watch(node);
     watch_commits(node, status);
     watch_window(node, status);
