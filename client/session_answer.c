@@ -112,8 +112,8 @@ static bool follow(struct kv_session *session,
     return false;
 }
 
-/* The node is not to be trusted and has done nothing: another one may, also in an earlier try.
- * True: it goes on there, or has ended. */
+/* The node has done nothing, and cannot tell of an earlier try: it is not to be trusted, or lacks
+ * the version for the request. True: it goes on there, or has ended. */
 static bool leave_untrusted(struct kv_session *session,
                             uint64_t now_ns,
                             struct kv_request *request,
@@ -204,6 +204,10 @@ void kv_session_answered(struct kv_session *session,
         kv_once_answered(session, request);
         break;
     default:
+        if (reply->code == KV__CODE__UNSUPPORTED &&
+            leave_untrusted(session, now_ns, request, false, text)) {
+            return;
+        }
         kv_once_answered(session, request);
         break;
     }

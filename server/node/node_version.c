@@ -405,26 +405,30 @@ static bool is_active(const struct kv_node *node, const struct kv_op *op)
     return op->gate->since <= kv_machine_version(node->machine);
 }
 
-/* Has all been applied that may have made the version active before the op came? */
-static bool is_up_to_date(const struct kv_node *node, const struct kv_op *op)
+/* Has all been applied that may have made the version active before the op came? op->index is the
+ * end of the cluster's log when a leader first told it; a log can become shorter again. */
+static bool is_up_to_date(const struct kv_node *node, struct kv_op *op)
 {
     const struct kv_replica_status *status = &node->replica_status;
+    const uint64_t end = status->last_index > status->cluster_commit_index
+                             ? status->last_index
+                             : status->cluster_commit_index;
 
-    return status->leader_id != 0 &&
-           (status->applied_index >= op->index || status->applied_index >= status->last_index) &&
+    if (status->leader_id == 0) {
+        return false;
+    }
+    op->index = end < op->index ? end : op->index;
+    return status->applied_index >= op->index &&
            (kv_machine_has_version(node->machine) || known_by_all(node, NULL) == 0);
 }
 
 bool kv_node_passes_gate(struct kv_node *node, struct kv_op *op)
 {
-    const struct kv_replica_status *status = &node->replica_status;
-
     /* What another node sent has passed there. */
     if (!op->gate || op->remote || is_active(node, op)) {
         return true;
     }
-    op->index = status->last_index > status->cluster_commit_index ? status->last_index
-                                                                  : status->cluster_commit_index;
+    op->index = UINT64_MAX;
     /* Of a subscription nothing is kept for later. */
     if (op->cls == KV_COMMAND_SUBSCRIBE || is_up_to_date(node, op)) {
         refuse(node, op);

@@ -293,6 +293,36 @@ static void what_needs_it_is_refused_until_then(void **state)
     cluster_free(cluster);
 }
 
+/* kvsim --seed 5862 --profile members: a new member refused the retry of a write that was done. */
+static void a_member_that_catches_up_refuses_nothing(void **state)
+{
+    struct kv_gate later = gate;
+    struct cluster *cluster;
+
+    (void)state;
+    later.since = 1;
+    cluster = cluster_new(&(struct cluster_options){.seed = 7,
+                                                    .n_nodes = 4,
+                                                    .n_first = 3,
+                                                    .delay_max_us = 300,
+                                                    .sync_max_us = 400,
+                                                    .gate = &later});
+    cluster_set_version(cluster, 3, 1);
+    for (unsigned i = 1; i <= 3; i++) {
+        cluster_start(cluster, i);
+    }
+    for (unsigned i = 0; i < 2 * KV_WINDOW_ENTRIES_MAX; i++) {
+        put_is(cluster, 1, KV__CODE__OK, "");
+    }
+    later.since = 2;
+    restart(cluster, 3, 0);
+    assert_int_equal(upgrade(cluster, NULL), KV__CODE__OK);
+    cluster_run_ms(cluster, 100);
+    cluster_join(cluster, 4, 0);
+    put_is(cluster, 4, KV__CODE__OK, "");
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -300,6 +330,7 @@ int main(void)
         cmocka_unit_test(it_rises_when_all_have_known_it_for_a_while),
         cmocka_unit_test(who_is_away_or_a_key_holds_it_up),
         cmocka_unit_test(a_lost_member_is_given_up),
+        cmocka_unit_test(a_member_that_catches_up_refuses_nothing),
         cmocka_unit_test(an_older_program_does_not_start_behind_it),
         cmocka_unit_test(what_needs_it_is_refused_until_then),
     };
