@@ -142,7 +142,8 @@ def test_the_leader_is_the_master_and_a_change_is_published(tmp_path):
 
 def test_a_monitor_sees_each_command_once(node):
     def seen():
-        return re.fullmatch(rb"\+\d+\.\d{6} \[(\d) 127.0.0.1:\d+\] (.*)\r\n", monitor.read()).groups()
+        line = monitor.read()
+        return re.fullmatch(rb"\+\d+\.\d{6} \[(\d) 127.0.0.1:\d+\] (.*)\r\n", line).groups()
 
     with raw(node) as monitor, raw(node) as client:
         assert monitor.call("MONITOR") == b"+OK\r\n"
