@@ -132,6 +132,9 @@ def test_the_leader_is_the_master_and_a_change_is_published(tmp_path):
                 {node.ports["redis"] for node in cluster.followers()}
             assert decode(client.call("CLUSTER", "SLOTS"))[0][2][1] == former
             assert b" myself,slave " in client.call("CLUSTER", "NODES")
+            name, infos = decode(client.call("SENTINEL", "INFO-CACHE", "shop"))
+            assert (name, len(infos)) == (b"shop", 3)
+            assert b"tcp_port:%d\r\nrole:master" % former in infos[0][1]
             client.call("SUBSCRIBE", "+switch-master")
             leader.kill()
             messages = [decode(client.read()) for _ in range(3)]

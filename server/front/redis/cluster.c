@@ -229,6 +229,32 @@ void kv_redis_translate_sentinel_others(struct kv_redis_call *call)
     }
 }
 
+/* For each name: the master and its replicas, each with the age of its INFO and the part of it that
+ * this node knows. */
+void kv_redis_translate_sentinel_info(struct kv_redis_call *call)
+{
+    struct kv_redis_facts facts;
+    char text[LINE_BYTES], id[ID_BYTES];
+
+    look(call->client, &facts);
+    kv_redis_write_array(call->out, 2 * (size_t)(call->n_words - 2));
+    for (uint32_t word = 2; word < call->n_words; word++) {
+        kv_redis_write_bulk(call->out, call->words[word]);
+        kv_redis_write_array(call->out, 1 + facts.n_others);
+        for (size_t i = 0; i <= facts.n_others; i++) {
+            snprintf(text,
+                     sizeof text,
+                     "run_id:%s\r\ntcp_port:%d\r\nrole:%s\r\n",
+                     format_id(&facts, node_at(&facts, i)->id, id),
+                     node_at(&facts, i)->port,
+                     i == 0 ? "master" : "slave");
+            kv_redis_write_array(call->out, 2);
+            kv_redis_write_integer(call->out, 0);
+            kv_redis_write_string(call->out, text);
+        }
+    }
+}
+
 void kv_redis_translate_sentinel_quorum(struct kv_redis_call *call)
 {
     struct kv_redis_facts facts = {0};

@@ -243,6 +243,8 @@
     X("sentinel|ckquorum", 3, "sentinel", KV_REDIS_SENTINEL, NONE, sentinel_quorum, none, ERROR)  \
     X("sentinel|get-master-addr-by-name", 3, "sentinel", KV_REDIS_SENTINEL,                       \
       NONE, sentinel_address, none, ERROR)                                                        \
+    X("sentinel|info-cache", -3, "sentinel", KV_REDIS_SENTINEL,                                   \
+      NONE, sentinel_info, none, ERROR)                                                           \
     X("sentinel|master", 3, "sentinel", KV_REDIS_SENTINEL, NONE, sentinel_master, none, ERROR)    \
     X("sentinel|masters", 2, "sentinel", KV_REDIS_SENTINEL, NONE, sentinel_masters, none, ERROR)  \
     X("sentinel|myid", 2, "sentinel", KV_REDIS_SENTINEL, NONE, myid, none, ERROR)                 \
