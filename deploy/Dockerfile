@@ -6,31 +6,32 @@ RUN if [ -n "$DEBIAN_MIRROR" ]; then \
         rm -f /etc/apt/sources.list.d/debian.sources; \
         echo "deb $DEBIAN_MIRROR bookworm main" > /etc/apt/sources.list; \
     fi
-COPY deploy/deps /usr/local/lib/kvd/deps
 
-FROM base AS build
-RUN /usr/local/lib/kvd/deps --build && rm -rf /var/lib/apt/lists/*
+FROM base AS packages
+COPY deploy/deps /src/deploy/
+RUN /src/deploy/deps --build --package && rm -rf /var/lib/apt/lists/*
 COPY . /src
-WORKDIR /src
-# Defaults of the program itself, so that flags, KVD_* and a file all beat them.
-RUN cmake --preset release -DCMAKE_INSTALL_PREFIX=/usr \
-        -DKV_DATA_DIR_DEFAULT=/var/lib/kvd -DKV_LISTEN_HOST_DEFAULT=[::] \
-    && cmake --build build/release \
-    && DESTDIR=/out cmake --install build/release --strip
+# Two defaults suit a container. They are compiled in, so that flags, KVD_* and a file all beat them.
+# The packages are stripped, and -g0 saves the time for debug information.
+RUN DEB_CFLAGS_APPEND=-g0 KV_CMAKE_OPTIONS="-DKV_DATA_DIR_DEFAULT=/var/lib/kvd -DKV_LISTEN_HOST_DEFAULT=[::] \
+        -DCMAKE_C_FLAGS_RELWITHDEBINFO=-DNDEBUG" /src/deploy/package --no-install --output /packages \
+    && rm /packages/libkv-dev_*.deb
 
 FROM base
-RUN /usr/local/lib/kvd/deps --runtime && rm -rf /var/lib/apt/lists/* \
-    && groupadd --gid 10001 kvd \
+COPY --from=packages /packages /tmp/packages
+# The user comes first: the package would choose any free id, and volumes outlive images.
+RUN groupadd --gid 10001 kvd \
     && useradd --uid 10001 --gid kvd --no-create-home --home-dir /var/lib/kvd --shell /usr/sbin/nologin kvd \
-    && install -d -o kvd -g kvd -m 0700 /var/lib/kvd
-COPY --from=build /out/ /
-COPY deploy/healthy /usr/local/lib/kvd/healthy
-RUN ldconfig
-USER kvd
+    && apt-get update \
+    && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends /tmp/packages/*.deb \
+    && apt-get clean && rm -rf /tmp/packages /var/lib/apt/lists/*
+COPY deploy/healthy deploy/certs /usr/local/lib/kvd/
+# A number, so that Kubernetes can check runAsNonRoot.
+USER 10001:10001
 VOLUME /var/lib/kvd
 # client, peer, http, redis
 EXPOSE 4700 4701 4702 4703
-# kvd hands leadership over and ends what is under way.
+# kvd hands over its leadership and finishes the requests in progress.
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=5s --timeout=3s --start-period=30s --retries=3 CMD ["/usr/local/lib/kvd/healthy"]
 ENTRYPOINT ["kvd"]

@@ -1,7 +1,8 @@
 # Three nodes: docker-compose -f deploy/docker-compose.yml up -d --build
 # From this machine: kvctl --endpoints 127.0.0.1:4700,127.0.0.1:4710,127.0.0.1:4720 health
 # Metrics and health: http://127.0.0.1:4702/metrics, and on 4712 and 4722.
-# Ports are published on 127.0.0.1 alone, since kvd asks nobody for a password: KVD_PUBLISH=ADDRESS publishes them elsewhere.
+# Ports are published on 127.0.0.1 alone, since a new cluster has no users: KVD_PUBLISH=ADDRESS publishes them elsewhere.
+# docker-compose.tls.yml adds TLS. "--profile monitoring" adds Prometheus, and Grafana at http://127.0.0.1:3000.
 # The nodes know one another by host name, so a container may come back with another address.
 version: "2.4"
 
@@ -12,6 +13,8 @@ x-node: &node
   environment: &environment
     KVD_CLUSTER: compose
     KVD_MEMBERS: 1=node1:4701,2=node2:4701,3=node3:4701
+    # A container with an empty volume takes the place of its lost member.
+    KVD_REJOIN: "true"
 
 services:
   node1:
@@ -58,7 +61,34 @@ services:
       - "${KVD_PUBLISH:-127.0.0.1}:${KVD_REDIS_PORT_3:-4723}:4703"
     volumes: ["node3:/var/lib/kvd"]
 
+  prometheus:
+    profiles: [monitoring]
+    image: prom/prometheus:v2.53.3
+    restart: unless-stopped
+    command: [--config.file=/etc/prometheus/prometheus.yml, --storage.tsdb.path=/prometheus]
+    ports: ["127.0.0.1:${KVD_PROMETHEUS_PORT:-9090}:9090"]
+    volumes:
+      - ./monitoring/prometheus.yml:/etc/prometheus/prometheus.yml:ro
+      - ./prometheus/kvd.rules.yml:/etc/prometheus/kvd.rules.yml:ro
+      - prometheus:/prometheus
+  grafana:
+    profiles: [monitoring]
+    image: grafana/grafana:11.4.0
+    restart: unless-stopped
+    depends_on: [prometheus]
+    environment:
+      GF_AUTH_ANONYMOUS_ENABLED: "true"
+      GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
+      GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION: "true"
+      GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/dashboards/kvd.json
+    ports: ["127.0.0.1:${KVD_GRAFANA_PORT:-3000}:3000"]
+    volumes:
+      - ./monitoring/datasource.yml:/etc/grafana/provisioning/datasources/kvd.yml:ro
+      - ./monitoring/dashboards.yml:/etc/grafana/provisioning/dashboards/kvd.yml:ro
+      - ./grafana/kvd.json:/etc/grafana/dashboards/kvd.json:ro
+
 volumes:
+  prometheus:
   node1:
   node2:
   node3:

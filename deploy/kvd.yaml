@@ -10,3 +10,10 @@ peer-listen: 0.0.0.0:4701
 http-listen: 127.0.0.1:4702
 redis-listen: 127.0.0.1:4703
 log-level: info
+# TLS for clients and between the nodes (docs/operations/peer-tls.md).
+#tls: require
+#peer-tls: require
+#tls-cert: /etc/kvd/tls/node-1.pem
+#tls-key: /etc/kvd/tls/node-1.key
+#tls-ca: /etc/kvd/tls/ca.pem
+#tls-crl: /etc/kvd/tls/crl.pem

@@ -260,3 +260,52 @@ tests:
       - eval_time: 125m
         expr: count by (job) (ALERTS{alertname="KvdNoBackup", alertstate="firing"})
         exp_samples: [{labels: '{job="kvd"}', value: 1}]
+
+  - name: "KvdCertificateExpires: 40 minutes of lifetime, renewed late"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_tls_expiry_seconds{instance="a", for="peers"}', values: "2400-60x35 2400-60x5"}
+      - {series: 'kvd_tls_lifetime_seconds{instance="a", for="peers"}', values: "2400x41"}
+    promql_expr_test:
+      - {eval_time: 29m, expr: 'ALERTS{alertname="KvdCertificateExpires"}'}
+      - eval_time: 32m
+        expr: count by (for) (ALERTS{alertname="KvdCertificateExpires", alertstate="firing"})
+        exp_samples: [{labels: '{for="peers"}', value: 1}]
+      - {eval_time: 38m, expr: 'ALERTS{alertname="KvdCertificateExpires"}'}
+
+  - name: "KvdTlsFilesStale: a failed reload, an expired CRL, and a reload that fails once"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_tls_reload_failed{instance="a", for="clients"}', values: "0 1x10"}
+      - {series: 'kvd_tls_crl_expiry_seconds{instance="b", for="clients"}', values: "30-60x11"}
+      - {series: 'kvd_tls_reload_failed{instance="c", for="clients"}', values: "0x6 1 0x3"}
+    promql_expr_test:
+      - eval_time: 7m
+        expr: count by (instance) (ALERTS{alertname="KvdTlsFilesStale", alertstate="firing"})
+        exp_samples: [{labels: '{instance="a"}', value: 1}, {labels: '{instance="b"}', value: 1}]
+
+  - name: "KvdQuotaNearlyFull: full for long, full for a moment, and without a limit"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_quota_used{instance="a", prefix="ci/", what="keys"}', values: "95x20 50x10"}
+      - {series: 'kvd_quota_limit{instance="a", prefix="ci/", what="keys"}', values: "100x31"}
+      - {series: 'kvd_quota_used{instance="a", prefix="ci/", what="bytes"}', values: "9999x31"}
+      - {series: 'kvd_quota_used{instance="a", prefix="web/", what="keys"}', values: "90x10 100x20"}
+      - {series: 'kvd_quota_limit{instance="a", prefix="web/", what="keys"}', values: "100x22 500x8"}
+    promql_expr_test:
+      - eval_time: 18m
+        expr: count by (prefix, what) (ALERTS{alertname="KvdQuotaNearlyFull", alertstate="firing"})
+        exp_samples: [{labels: '{prefix="ci/", what="keys"}', value: 1}]
+      - {eval_time: 28m, expr: 'ALERTS{alertname="KvdQuotaNearlyFull"}'}
+
+  - name: "KvdAuditLinesLost: now, and long ago"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_audit_lost_total{instance="a"}', values: "0x5 1x30"}
+      - {series: 'kvd_audit_lost_total{instance="b"}', values: "700x36"}
+    promql_expr_test:
+      - {eval_time: 4m, expr: 'ALERTS{alertname="KvdAuditLinesLost"}'}
+      - eval_time: 7m
+        expr: count by (instance) (ALERTS{alertname="KvdAuditLinesLost", alertstate="firing"})
+        exp_samples: [{labels: '{instance="a"}', value: 1}]
+      - {eval_time: 25m, expr: 'ALERTS{alertname="KvdAuditLinesLost"}'}

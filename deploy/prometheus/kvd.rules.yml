@@ -151,3 +151,43 @@ groups:
           summary: "{{ $labels.job }} has had no backup for a day"
           description: "What the nodes lose together is lost."
           runbook: docs/operations/alerts.md#kvdnobackup
+
+      - alert: KvdCertificateExpires
+        # Tools renew with a third of the lifetime left; the alert gives them some time.
+        expr: |
+          kvd_tls_expiry_seconds < kvd_tls_lifetime_seconds / 4
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} has {{ $value | humanizeDuration }} left"
+          description: "When it has expired, {{ $labels.for }} make no new connection with this node."
+          runbook: docs/operations/alerts.md#kvdcertificateexpires
+
+      - alert: KvdTlsFilesStale
+        expr: |
+          kvd_tls_reload_failed == 1 or kvd_tls_crl_expiry_seconds < 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses old TLS files for {{ $labels.for }}"
+          description: "A reload has failed, or a CRL has expired. New revocations have no effect."
+          runbook: docs/operations/alerts.md#kvdtlsfilesstale
+
+      - alert: KvdQuotaNearlyFull
+        # All nodes report the same amounts.
+        expr: |
+          max by (job, prefix, what) (kvd_quota_used / kvd_quota_limit) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '"{{ $labels.prefix }}" has {{ $value | humanizePercentage }} of its {{ $labels.what }}'
+          description: "Writes beyond the quota fail with QUOTA."
+          runbook: docs/operations/alerts.md#kvdquotanearlyfull
+
+      - alert: KvdAuditLinesLost
+        expr: |
+          increase(kvd_audit_lost_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has lost lines of its audit log"
+          description: "The file is too slow, or cannot be written."
+          runbook: docs/operations/alerts.md#kvdauditlineslost
