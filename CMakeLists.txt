@@ -1,47 +1,65 @@
 cmake_minimum_required(VERSION 3.25)
-project(kvd VERSION 0.8.0 LANGUAGES C DESCRIPTION "Replicated, strongly consistent in-memory key-value store")
+project(kvd VERSION 0.10.0 LANGUAGES C DESCRIPTION "Replicated, strongly consistent in-memory key-value store")
 
-list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
+list(PREPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
-set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-if(NOT CMAKE_BUILD_TYPE)
-    set(CMAKE_BUILD_TYPE RelWithDebInfo)
-endif()
-option(BUILD_TESTING "Build the tests too" ON)
-# ccache where it is; -DCMAKE_C_COMPILER_LAUNCHER= turns it off.
-find_program(KV_CCACHE ccache)
-if(KV_CCACHE AND NOT DEFINED CMAKE_C_COMPILER_LAUNCHER)
-    set(CMAKE_C_COMPILER_LAUNCHER ${KV_CCACHE})
+
+# As a part of another project (add_subdirectory, FetchContent), kvd is only libkv.
+option(KV_PROGRAMS "Build kvd, kvctl and kvbench, not only libkv" ${PROJECT_IS_TOP_LEVEL})
+option(KV_INSTALL "Add the files of kvd to cmake --install" ${PROJECT_IS_TOP_LEVEL})
+option(KV_PACKAGE "Configure for Debian packages, as deploy/package does" OFF)
+
+# These choices are the top project's.
+if(PROJECT_IS_TOP_LEVEL)
+    set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+    if(NOT CMAKE_BUILD_TYPE)
+        set(CMAKE_BUILD_TYPE RelWithDebInfo)
+    endif()
+    include(CMakeDependentOption)
+    cmake_dependent_option(BUILD_TESTING "Build the tests too" ON KV_PROGRAMS OFF)
+    # ccache where it is; -DCMAKE_C_COMPILER_LAUNCHER= turns it off.
+    find_program(KV_CCACHE ccache)
+    if(KV_CCACHE AND NOT DEFINED CMAKE_C_COMPILER_LAUNCHER)
+        set(CMAKE_C_COMPILER_LAUNCHER ${KV_CCACHE})
+    endif()
+
+    # Without tests the linker optimises across files; with them it would do so for each test program.
+    if(NOT BUILD_TESTING AND NOT DEFINED CMAKE_INTERPROCEDURAL_OPTIMIZATION)
+        include(CheckIPOSupported)
+        check_ipo_supported(RESULT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
+    endif()
 endif()
 
-# Without tests the linker optimises across files; with them it would do so for each test program.
-if(NOT BUILD_TESTING AND NOT DEFINED CMAKE_INTERPROCEDURAL_OPTIMIZATION)
-    include(CheckIPOSupported)
-    check_ipo_supported(RESULT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
+if(KV_INSTALL)
+    include(KvInstall)
 endif()
-
-include(GNUInstallDirs)
 include(KvWarnings)
 include(KvSanitizers)
 include(KvDependencies)
 
-foreach(folder common proto raft server client)
-    add_subdirectory(${folder})
+# Another project builds only the targets that it links, unless it installs them.
+if(PROJECT_IS_TOP_LEVEL OR KV_INSTALL OR KV_PROGRAMS)
+    set(on_demand "")
+else()
+    set(on_demand EXCLUDE_FROM_ALL)
+endif()
+foreach(folder common tls proto client)
+    add_subdirectory(${folder} ${on_demand})
 endforeach()
-if(BUILD_TESTING)
+if(KV_PROGRAMS)
+    add_subdirectory(raft)
+    add_subdirectory(server)
+endif()
+if(PROJECT_IS_TOP_LEVEL AND BUILD_TESTING)
     enable_testing()
     add_subdirectory(tests)
 endif()
 
-# The unit names the program where this prefix puts it; systemd looks for units under /usr and /usr/local.
-configure_file(deploy/kvd.service.in kvd.service @ONLY)
-install(FILES ${CMAKE_BINARY_DIR}/kvd.service DESTINATION lib/systemd/system)
-configure_file(deploy/kvd-backup.service.in kvd-backup.service @ONLY)
-install(FILES ${CMAKE_BINARY_DIR}/kvd-backup.service deploy/kvd-backup.timer
-        DESTINATION lib/systemd/system)
-install(PROGRAMS deploy/kvd-backup DESTINATION ${CMAKE_INSTALL_LIBEXECDIR})
-install(FILES deploy/kvd.yaml deploy/backup.conf deploy/prometheus/kvd.rules.yml
-              deploy/grafana/kvd.json
-        DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/kvd/examples)
+if(KV_INSTALL)
+    add_subdirectory(deploy)
+endif()
+if(KV_PACKAGE)
+    include(KvPackage)
+endif()

@@ -41,6 +41,7 @@ int kv_config_list(struct kv_client *client,
             .max = entry->max,
             .unit = entry->unit,
             .help = entry->help,
+            .text = {entry->text.data, entry->text.len},
         };
     }
     *ret_list = (struct kv_config_list){reply->config_list->n_entries, entries, reply};
@@ -109,6 +110,26 @@ int kv_config_set(struct kv_client *client,
     return status;
 }
 
+int kv_config_set_text(struct kv_client *client,
+                       const char *name,
+                       struct kv_bytes text,
+                       const struct kv_call_options *options,
+                       struct kv_error *ret_error)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__ConfigSet command = KV__CONFIG_SET__INIT;
+    Kv__Reply *reply;
+    int status;
+
+    command.name = (char *)name;
+    command.text = (ProtobufCBinaryData){text.size, (uint8_t *)text.data};
+    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
+    request.config_set = &command;
+    status = kv_call(client, &request, options, &reply, ret_error);
+    kv_reply_free(reply);
+    return status;
+}
+
 int kv_status(struct kv_client *client,
               const struct kv_call_options *options,
               struct kv_node_info *ret_info,
@@ -167,6 +188,12 @@ int kv_status(struct kv_client *client,
         .watches_behind = result->watches_behind,
         .requests = result->requests,
         .machine_version = result->machine_version,
+        .users_mode = (enum kv_users_mode)result->auth_mode,
+        .tls_expires_at_ms = result->tls_expires_at_ms,
+        .cache_keys = result->cache_keys,
+        .evictions = result->evictions,
+        .n_warnings = result->n_warnings,
+        .warnings = (const char *const *)result->warnings,
         .memory = reply,
     };
     if (result->n_latency_counts == result->n_latency_bounds_us + 1) {

@@ -32,6 +32,7 @@ struct kv_pair kv_pair_of_proto(const Kv__KeyValue *kv, int64_t revision)
         .expires_at_ms = kv->expires_at_ms,
         .counter = kv->counter,
         .elements = kv->elements,
+        .flags = kv->flags,
         .revision = revision,
     };
 }
@@ -118,6 +119,7 @@ int kv_put_to_proto(const struct kv_put_options *options, Kv__Put *put, struct k
 {
     put->return_previous = options->return_previous;
     put->only_string = options->only_string;
+    put->flags = options->flags;
     switch (options->condition) {
     case KV_PUT_ALWAYS:
         break;

@@ -7,7 +7,7 @@
 const char *kv_type_name(enum kv_type type)
 {
     static const char *const names[] = {
-        "none", "string", "counter", "hash", "list", "set", "zset", "limiter"};
+        "none", "string", "counter", "hash", "list", "set", "zset", "limiter", "stream"};
 
     return (unsigned)type < sizeof names / sizeof names[0] ? names[type] : "?";
 }
@@ -326,4 +326,27 @@ int kv_copy_with(struct kv_client *client,
     command.if_absent = options->if_absent;
     command.keep_life = options->keep_expiry;
     return kv_typed_done(&typed, KV__REQUEST__COMMAND_COPY, &command);
+}
+
+int kv_digest(struct kv_client *client,
+              const struct kv_range_spec *spec,
+              const struct kv_get_options *options,
+              struct kv_range_digest *ret_digest,
+              struct kv_error *ret_error)
+{
+    struct kv_typed typed = {client, options ? &options->call : NULL, ret_error};
+    Kv__Digest command = KV__DIGEST__INIT;
+    Kv__Reply *reply = NULL;
+    Kv__KeyRange range;
+    int status = kv_range_to_proto(spec, &range, ret_error);
+
+    command.range = &range;
+    command.at_revision = options ? options->at_revision : 0;
+    status = status ? status : kv_typed_call(&typed, KV__REQUEST__COMMAND_DIGEST, &command, &reply);
+    if (status == 0) {
+        *ret_digest = (struct kv_range_digest){
+            reply->digest->hash, reply->digest->keys, reply->digest->revision};
+    }
+    kv_reply_free(reply);
+    return status;
 }

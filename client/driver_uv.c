@@ -1,11 +1,13 @@
-/* The session core on a libuv loop: sockets, names, timer. */
+/* The session core on a libuv loop: sockets, names, TLS, timer. */
 #include "client/driver_uv.h"
+#include "client/secure.h"
 #include "common/assert.h"
 
 #include <kv/async.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <uv.h>
 
 enum { READ_BYTES = 32 * 1024, KEEPALIVE_S = 30 };
@@ -18,13 +20,19 @@ struct link {
     bool tcp_open;
     bool connected;
     bool writing;
+    bool is_shaking; /* the TLS handshake is in progress: the session sees no connection yet */
+    bool out_is_secret;
+    char address[KV_CLIENT_ADDRESS_BYTES];
+    struct kv_tls *tls; /* NULL: a plain connection */
     uv_getaddrinfo_t resolve;
     uv_tcp_t tcp;
     uv_connect_t connect;
     uv_write_t write;
     struct addrinfo *addresses;
     const struct addrinfo *next_address;
-    struct kv_buf out; /* being written */
+    struct kv_buf out;       /* being written */
+    struct kv_buf plain;     /* with TLS: the session's output, until it is sealed */
+    struct kv_buf handshake; /* records that wait for the write in progress */
 };
 
 struct call {
@@ -37,6 +45,7 @@ struct call {
 struct kv_async {
     uv_loop_t *loop;
     struct kv_session *session;
+    struct kv_secure *secure; /* NULL: plain connections to the endpoints */
     struct link *links[KV_CLIENT_ENDPOINTS_MAX];
     uv_timer_t timer;
     uv_prepare_t prepare;  /* active while the session has news */
@@ -47,6 +56,7 @@ struct kv_async {
     bool closing;
     uint64_t armed_ns;
     uint8_t *read_buffer;
+    struct kv_buf opened; /* the plain bytes of one read */
     void (*closed_fn)(void *arg);
     void *closed_arg;
 };
@@ -62,10 +72,20 @@ static void free_async_if_done(struct kv_async *async)
         return;
     }
     free(async->read_buffer);
+    kv_buf_deinit(&async->opened);
+    kv_secure_close(async->secure);
     if (async->closed_fn) {
         async->closed_fn(async->closed_arg);
     }
     free(async);
+}
+
+static void clear_buffer(struct kv_buf *buf, bool is_secret)
+{
+    if (is_secret && buf->size > 0) {
+        kv_crypto_cleanse(buf->data, buf->size);
+    }
+    kv_buf_clear(buf);
 }
 
 static void free_link_if_done(struct link *link, struct kv_async *async)
@@ -74,7 +94,11 @@ static void free_link_if_done(struct link *link, struct kv_async *async)
         return;
     }
     uv_freeaddrinfo(link->addresses);
+    clear_buffer(&link->out, link->out_is_secret);
     kv_buf_deinit(&link->out);
+    kv_buf_deinit(&link->plain);
+    kv_buf_deinit(&link->handshake);
+    kv_tls_free(link->tls);
     free(link);
     async->links_open--;
     free_async_if_done(async);
@@ -89,10 +113,27 @@ static void on_link_closed(uv_handle_t *handle)
     free_link_if_done(link, handle->data);
 }
 
+/* Sends last words if the socket takes them at once. The server may be gone: no SIGPIPE. */
+static void send_last(struct link *link, const struct kv_buf *bytes)
+{
+    uv_os_fd_t fd;
+
+    /* A write can be complete before its callback has run. */
+    if (link->connected && bytes->size > 0 &&
+        uv_stream_get_write_queue_size((uv_stream_t *)&link->tcp) == 0 &&
+        uv_fileno((uv_handle_t *)&link->tcp, &fd) == 0) {
+        (void)send(fd, bytes->data, bytes->size, MSG_DONTWAIT | MSG_NOSIGNAL);
+    }
+}
+
 static void forget_link(struct link *link)
 {
     struct kv_async *async = link->async;
 
+    if (link->tls) {
+        kv_tls_close(link->tls, &link->handshake);
+        send_last(link, &link->handshake);
+    }
     async->links[link->endpoint] = NULL;
     link->async = NULL;
     if (link->resolving) {
@@ -155,7 +196,57 @@ static void report_closed(struct link *link, const char *reason)
     leave(async);
 }
 
-/* ---------------------------------------------------------------- connecting */
+static void report_refused(struct link *link, const struct kv_error *why)
+{
+    struct kv_async *async = link->async;
+    unsigned endpoint = link->endpoint;
+
+    forget_link(link);
+    enter(async);
+    kv_session_on_refused(async->session, uv_hrtime(), endpoint, why);
+    leave(async);
+}
+
+/* ---------------------------------------------------------------- reading */
+
+/* Passes plain bytes to the session, which the caller has entered. */
+static void deliver(struct link *link, uint8_t *bytes, size_t size)
+{
+    struct kv_session *session = link->async->session;
+    const bool is_secret = kv_session_has_secret(session, link->endpoint);
+
+    kv_session_on_bytes(session, uv_hrtime(), link->endpoint, kv_slice_of(bytes, size));
+    if (is_secret && size > 0) {
+        kv_crypto_cleanse(bytes, size);
+    }
+}
+
+/* Goes on with the handshake, and decrypts what follows it. The caller has entered the session. */
+static void take_records(struct link *link, struct kv_slice records)
+{
+    struct kv_async *async = link->async;
+    struct kv_error error;
+    int status = 0;
+
+    if (link->is_shaking) {
+        status = kv_tls_handshake(link->tls, &records, &link->handshake, &error);
+        if (status == 0) {
+            link->is_shaking = false;
+            kv_session_on_connected(async->session, uv_hrtime(), link->endpoint);
+        }
+    }
+    if (status == 0) {
+        status = kv_tls_open(link->tls, &records, &async->opened, &error);
+        kv_secure_keep_ticket(async->secure, link->endpoint, link->tls);
+        deliver(link, async->opened.data, async->opened.size);
+        kv_buf_clear(&async->opened);
+    }
+    if (status < 0 && kv_secure_explain(async->secure, link->address, &error)) {
+        report_refused(link, &error);
+    } else if (status < 0) {
+        report_closed(link, error.message);
+    }
+}
 
 static void on_allocate(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
 {
@@ -182,10 +273,15 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
         return;
     }
     enter(async);
-    kv_session_on_bytes(
-        async->session, uv_hrtime(), link->endpoint, kv_slice_of(buf->base, (size_t)size));
+    if (link->tls) {
+        take_records(link, kv_slice_of(buf->base, (size_t)size));
+    } else {
+        deliver(link, (uint8_t *)buf->base, (size_t)size);
+    }
     leave(async);
 }
+
+/* ---------------------------------------------------------------- connecting */
 
 static void on_connected(uv_connect_t *connect, int status)
 {
@@ -207,7 +303,11 @@ static void on_connected(uv_connect_t *connect, int status)
     (void)uv_tcp_keepalive(&link->tcp, 1, KEEPALIVE_S);
     link->connected = true;
     enter(async);
-    kv_session_on_connected(async->session, uv_hrtime(), link->endpoint);
+    if (link->tls) {
+        take_records(link, kv_slice_of(NULL, 0));
+    } else {
+        kv_session_on_connected(async->session, uv_hrtime(), link->endpoint);
+    }
     leave(async);
 }
 
@@ -291,7 +391,7 @@ split_address(const char *address, char host[KV_CLIENT_ADDRESS_BYTES], const cha
     *ret_port = colon + 1;
 }
 
-static int begin_connect(struct link *link, const char *address)
+static int begin_connect(struct link *link)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
     char host[KV_CLIENT_ADDRESS_BYTES];
@@ -299,7 +399,12 @@ static int begin_connect(struct link *link, const char *address)
     const char *port;
     int status;
 
-    split_address(address, host, &port);
+    split_address(link->address, host, &port);
+    if (link->async->secure &&
+        kv_secure_connect(link->async->secure, link->endpoint, host, &link->tls) < 0) {
+        return UV_ENOMEM;
+    }
+    link->is_shaking = link->tls != NULL;
     /* Literals need no thread for a look-up. */
     if (uv_ip4_addr(host, atoi(port), (struct sockaddr_in *)&literal) == 0 ||
         uv_ip6_addr(host, atoi(port), (struct sockaddr_in6 *)&literal) == 0) {
@@ -314,6 +419,7 @@ static int begin_connect(struct link *link, const char *address)
 static void connect_endpoint(struct kv_async *async, unsigned endpoint, const char *address)
 {
     struct link *link = calloc(1, sizeof *link);
+    struct kv_error error;
     int status;
 
     if (!link) {
@@ -324,10 +430,19 @@ static void connect_endpoint(struct kv_async *async, unsigned endpoint, const ch
     }
     link->async = async;
     link->endpoint = endpoint;
-    kv_buf_init(&link->out, KV_CLIENT_OUT_BYTES_MAX);
+    snprintf(link->address, sizeof link->address, "%s", address);
+    kv_buf_init(&link->out, kv_tls_sealed_size(KV_CLIENT_OUT_BYTES_MAX));
+    kv_buf_init(&link->plain, KV_CLIENT_OUT_BYTES_MAX);
+    kv_buf_init(&link->handshake, KV_TLS_HANDSHAKE_BYTES_MAX);
     async->links[endpoint] = link;
     async->links_open++;
-    status = begin_connect(link, address);
+    /* A node that restarts is without its admin.key for a moment. */
+    if (async->secure &&
+        kv_secure_refresh(async->secure, async->session, link->address, &error) < 0) {
+        report_closed(link, error.message);
+        return;
+    }
+    status = begin_connect(link);
     if (status < 0) {
         report_closed(link, uv_strerror(status));
     }
@@ -340,7 +455,7 @@ static void on_written(uv_write_t *write, int status)
     struct link *link = (struct link *)((char *)write - offsetof(struct link, write));
 
     link->writing = false;
-    kv_buf_clear(&link->out);
+    clear_buffer(&link->out, link->out_is_secret);
     if (!link->async) {
         return;
     }
@@ -351,13 +466,45 @@ static void on_written(uv_write_t *write, int status)
     KV_ASSERT(uv_prepare_start(&link->async->prepare, on_prepare) == 0);
 }
 
-static void write_link(struct kv_async *async, struct link *link)
+/* Moves what is to be sent into link->out, which is empty. */
+static int fill_out(struct link *link)
+{
+    struct kv_session *session = link->async->session;
+    const bool is_secret = kv_session_has_secret(session, link->endpoint);
+    int status;
+
+    if (!link->tls) {
+        link->out_is_secret = is_secret;
+        (void)kv_session_take_output(session, link->endpoint, &link->out);
+        return 0;
+    }
+    status = link->handshake.size > 0
+                 ? kv_buf_append(&link->out, link->handshake.data, link->handshake.size)
+                 : 0;
+    kv_buf_clear(&link->handshake);
+    if (status == 0 && !link->is_shaking &&
+        kv_session_take_output(session, link->endpoint, &link->plain)) {
+        status =
+            kv_tls_seal(link->tls, kv_slice_of(link->plain.data, link->plain.size), &link->out);
+        clear_buffer(&link->plain, is_secret);
+    }
+    return status;
+}
+
+static void write_link(struct link *link)
 {
     uv_buf_t buf;
     int status;
 
-    if (!link || !link->connected || link->writing ||
-        !kv_session_take_output(async->session, link->endpoint, &link->out)) {
+    if (!link || !link->connected || link->writing) {
+        return;
+    }
+    status = fill_out(link);
+    if (status < 0) {
+        report_closed(link, kv_status_text(status));
+        return;
+    }
+    if (link->out.size == 0) {
         return;
     }
     buf = uv_buf_init((char *)link->out.data, (unsigned)link->out.size);
@@ -408,7 +555,7 @@ static void carry_out(struct kv_async *async)
         }
     }
     for (unsigned i = 0; i < KV_CLIENT_ENDPOINTS_MAX && !async->closing; i++) {
-        write_link(async, async->links[i]);
+        write_link(async->links[i]);
     }
 }
 
@@ -447,10 +594,15 @@ int kv_async_open(struct uv_loop_s *loop,
     /* Only the jitter of retries hangs on it. */
     seed = uv_hrtime() ^ (uintptr_t)async;
     status = kv_session_open(options, seed, &async->session, ret_error);
+    if (status == 0) {
+        status = kv_secure_open(options, &async->secure, ret_error);
+    }
     if (status < 0) {
+        kv_session_close(async->session);
         free(async);
         return status;
     }
+    kv_buf_init(&async->opened, READ_BYTES + 2 * KV_TLS_RECORD_BYTES);
     async->loop = loop;
     async->armed_ns = UINT64_MAX;
     KV_ASSERT(uv_timer_init(loop, &async->timer) == 0);
@@ -477,11 +629,8 @@ static void say_farewell(struct kv_async *async)
     for (unsigned i = 0; i < KV_CLIENT_ENDPOINTS_MAX; i++) {
         struct link *link = async->links[i];
 
-        if (link && link->connected && !link->writing &&
-            kv_session_take_output(async->session, i, &link->out)) {
-            uv_buf_t buf = uv_buf_init((char *)link->out.data, (unsigned)link->out.size);
-
-            (void)uv_try_write((uv_stream_t *)&link->tcp, &buf, 1);
+        if (link && link->connected && !link->writing && fill_out(link) == 0) {
+            send_last(link, &link->out);
         }
     }
 }

@@ -46,17 +46,35 @@ static void stop(struct kv_entry_watch *watch, uint64_t now_ns)
     }
 }
 
+static void end_with(struct kv_entry_watch *watch, const struct kv_error *why)
+{
+    watch->over = true;
+    stop(watch, kv_session_now_ns(watch->session));
+    watch->options.gone(watch->options.arg, why);
+}
+
 static void end(struct kv_entry_watch *watch)
 {
     struct kv_error why;
 
-    watch->over = true;
-    stop(watch, kv_session_now_ns(watch->session));
     (void)kv_error_set(&why,
                        KV_NOT_FOUND,
                        "the entry %.200s was deleted: whoever deleted it took the lock away",
                        watch->key);
-    watch->options.gone(watch->options.arg, &why);
+    end_with(watch, &why);
+}
+
+/* The holder would not notice that its entry is deleted, so it cannot rely on the lock. */
+static void end_refused(struct kv_entry_watch *watch, const struct kv_error *refusal)
+{
+    struct kv_error why;
+
+    (void)kv_error_set(&why,
+                       refusal->status,
+                       "the entry %.200s cannot be read any more: %s",
+                       watch->key,
+                       refusal->message);
+    end_with(watch, &why);
 }
 
 static void read_later(struct kv_entry_watch *watch)
@@ -187,6 +205,10 @@ static void on_read(void *arg, const struct kv_session_answer *answer)
         return; /* cancelled */
     }
     watch->read_id = 0;
+    if (answer->status == KV_PERMISSION && answer->reply) {
+        end_refused(watch, answer->error);
+        return;
+    }
     if (answer->status < 0 || answer->reply->result_case != KV__REPLY__RESULT_RANGE) {
         read_later(watch);
         return;

@@ -13,6 +13,7 @@ enum {
     PROGRESS_MS = 1000,      /* the age of a copy grows no further while the cluster answers */
     READ_DEADLINE_MS = 1000, /* also what kv_flags_close may wait for */
     AGAIN_MS = 500,          /* after a failure */
+    REFUSED_MS = 10000,      /* after a refusal, which only an operator cures */
     LEADER_MS = 2000, /* a node without a leader for so long may not know of changes: it does not
                        * make the copy young */
 };
@@ -27,7 +28,7 @@ struct kv_flags {
     size_t prefix_size;
     uv_thread_t thread;
     uv_mutex_t mutex; /* guards what follows */
-    uv_cond_t cond;   /* closing, or a first copy */
+    uv_cond_t cond;   /* closing, a first copy, or an error */
     bool closing;
     struct kv_watch *watch; /* that the thread is in */
     struct kv_flags_state state;
@@ -35,10 +36,18 @@ struct kv_flags {
 
 /* ---------------------------------------------------------------- the copy */
 
+/* With the mutex. */
+static bool is_refused(const struct kv_flags *flags)
+{
+    return flags->state.error.status == KV_PERMISSION ||
+           flags->state.error.status == KV_UNAUTHENTICATED;
+}
+
 static void note_error(struct kv_flags *flags, const struct kv_error *error)
 {
     uv_mutex_lock(&flags->mutex);
     flags->state.error = *error;
+    uv_cond_broadcast(&flags->cond);
     uv_mutex_unlock(&flags->mutex);
 }
 
@@ -245,7 +254,9 @@ static void run(void *arg)
         }
         uv_mutex_lock(&flags->mutex);
         if (!flags->closing) {
-            (void)uv_cond_timedwait(&flags->cond, &flags->mutex, AGAIN_MS * NS_PER_MS);
+            const unsigned wait_ms = is_refused(flags) ? REFUSED_MS : AGAIN_MS;
+
+            (void)uv_cond_timedwait(&flags->cond, &flags->mutex, wait_ms * NS_PER_MS);
         }
         closing = flags->closing;
         uv_mutex_unlock(&flags->mutex);
@@ -274,7 +285,7 @@ static void wait_for_first(struct kv_flags *flags, unsigned wait_ms)
     uint64_t until_ns = now_ns + wait_ms * NS_PER_MS;
 
     uv_mutex_lock(&flags->mutex);
-    while (atomic_load(&flags->synced_ns) == 0 && now_ns < until_ns) {
+    while (atomic_load(&flags->synced_ns) == 0 && now_ns < until_ns && !is_refused(flags)) {
         (void)uv_cond_timedwait(&flags->cond, &flags->mutex, until_ns - now_ns);
         now_ns = uv_hrtime();
     }

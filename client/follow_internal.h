@@ -6,7 +6,7 @@
 #include "client/blocking.h"
 #include "client/follow.h"
 
-enum { KV_FOLLOW_KINDS = 3, KV_FOLLOW_TYPES = 8 };
+enum { KV_FOLLOW_KINDS = 3, KV_FOLLOW_TYPES = 9 };
 
 struct kv_follow {
     struct kv_session *session;

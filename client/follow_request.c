@@ -112,6 +112,7 @@ static int make_watch(const struct kv_watch_options *options,
     }
     follow->watch.with_previous = options->with_previous;
     follow->watch.keys_only = options->keys_only;
+    follow->watch.no_elements = options->no_elements;
     follow->watch.progress_ms = asked_progress(options->progress_ms);
     follow->watch.require_leader_ms = options->require_leader_ms;
     follow->request.command_case = KV__REQUEST__COMMAND_WATCH;

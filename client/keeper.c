@@ -176,6 +176,25 @@ ttl_told(const struct kv_session_answer *answer, const struct renewal *renewal, 
     return result->n_leases == renewal->n ? result->leases[i]->ttl_ms : UINT64_MAX;
 }
 
+/* The user may not renew them any more. A refused connection, without a reply, may pass. */
+static bool is_refused(const struct kv_session_answer *answer)
+{
+    return answer->status == KV_UNAUTHENTICATED ||
+           (answer->status == KV_PERMISSION && answer->reply);
+}
+
+static void lose_refused(struct kv_kept *kept, const struct kv_error *refusal)
+{
+    struct kv_error why;
+
+    (void)kv_error_set(&why,
+                       refusal->status,
+                       "lease %lld cannot be renewed: %s",
+                       (long long)kept->options.lease_id,
+                       refusal->message);
+    kv_kept_lose(kept, &why);
+}
+
 static void on_renewed(void *arg, const struct kv_session_answer *answer)
 {
     struct renewal *renewal = arg;
@@ -203,6 +222,8 @@ static void on_renewed(void *arg, const struct kv_session_answer *answer)
             lose(kept);
         } else if (kept->state == KV_LEASE_LOST) {
             continue;
+        } else if (is_refused(answer)) {
+            lose_refused(kept, answer->error);
         } else if (ttl_ms == UINT64_MAX) {
             kept->due_ns = again_ns;
         } else {
@@ -355,9 +376,8 @@ int kv_kept_open(struct kv_session *session,
     struct kv_kept *kept;
     int status;
 
-    if (options->lease_id <= 0) {
-        return kv_error_set(
-            ret_error, KV_INVALID, "lease %lld: ids are positive", (long long)options->lease_id);
+    if (options->lease_id == 0) {
+        return kv_error_set(ret_error, KV_INVALID, "no lease has the id 0");
     }
     status = kv_kept_margin(options->ttl_ms, &margin_ms, ret_error);
     if (status < 0) {

@@ -100,7 +100,7 @@ static void not_opened(struct kv_session *session, const struct kv_session_answe
 
     why.status = answer->status;
     once->why = why;
-    if (answer->status == KV_UNSUPPORTED) {
+    if (answer->reply && answer->status == KV_UNSUPPORTED) {
         turn_off(session);
         return;
     }
@@ -212,6 +212,7 @@ void kv_session_farewell(struct kv_session *session, uint64_t now_ns)
     request.command_case = KV__REQUEST__COMMAND_SESSION_CLOSE;
     request.session_close = &close;
     if (session->once.state == KV_ONCE_OPEN && session->current != KV_SESSION_NONE &&
+        !session->endpoints[session->current].login.is_needed &&
         submit(session, now_ns + FAREWELL_NS, &request, on_last_word) == 0) {
         kv_session_steer(session, now_ns);
     }

@@ -2,6 +2,7 @@
  * structs, then all bytes. */
 #include "client/pieces.h"
 #include "client/blocking.h"
+#include "client/xstream.h"
 #include "common/assert.h"
 
 #include <stdlib.h>
@@ -68,6 +69,11 @@ static size_t size_of_event(const Kv__Event *event)
     for (size_t i = 0; i < event->n_members; i++) {
         size += sizeof(struct kv_scored) + event->members[i]->member.len;
     }
+    for (size_t i = 0; i < event->n_entries; i++) {
+        size += sizeof(struct kv_xentry) +
+                size_of_list(event->entries[i]->n_pairs / 2 * 2, event->entries[i]->pairs);
+    }
+    size += event->n_removed_ids * sizeof(struct kv_xid);
     size += size_of_list(event->n_elements, event->elements);
     return size + size_of_list(event->n_removed, event->removed);
 }
@@ -125,6 +131,34 @@ static struct kv_pair copy_pair(struct block *block, const Kv__KeyValue *from)
     return pair;
 }
 
+static void copy_entries(struct block *block, const Kv__Event *from, struct kv_event *event)
+{
+    struct kv_xentry *entries = take_structs(block, from->n_entries, sizeof *entries);
+    struct kv_xid *ids = take_structs(block, from->n_removed_ids, sizeof *ids);
+
+    for (size_t i = 0; i < from->n_entries; i++) {
+        const Kv__StreamEntry *entry = from->entries[i];
+        const size_t n_fields = entry->n_pairs / 2;
+        struct kv_xfield *fields = take_structs(block, n_fields, sizeof *fields);
+
+        for (size_t k = 0; k < n_fields; k++) {
+            fields[k].name = copy_bytes(block, entry->pairs[2 * k]);
+            fields[k].value = copy_bytes(block, entry->pairs[2 * k + 1]);
+        }
+        entries[i] = (struct kv_xentry){.key = event->pair.key,
+                                        .id = kv_xid_of_proto(entry->id),
+                                        .n_fields = n_fields,
+                                        .fields = fields};
+    }
+    for (size_t i = 0; i < from->n_removed_ids; i++) {
+        ids[i] = kv_xid_of_proto(from->removed_ids[i]);
+    }
+    event->n_entries = from->n_entries;
+    event->entries = entries;
+    event->n_removed_ids = from->n_removed_ids;
+    event->removed_ids = ids;
+}
+
 static void copy_event(struct block *block, const Kv__Event *from, struct kv_event *event)
 {
     struct kv_field *fields = take_structs(block, from->n_fields, sizeof *fields);
@@ -164,6 +198,7 @@ static void copy_event(struct block *block, const Kv__Event *from, struct kv_eve
         .n_removed = from->n_removed,
         .removed = copy_list(block, from->n_removed, from->removed),
     };
+    copy_entries(block, from, event);
 }
 
 static void copy_events(struct block *block,

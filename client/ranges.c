@@ -51,6 +51,7 @@ struct kv_range_iterator {
     struct kv_range_spec spec; /* of bytes that this owns */
     uint8_t *bytes;
     uint64_t returned;
+    uint64_t total;
     int64_t revision; /* 0: nothing read yet */
     bool moves;       /* each page is of the present revision */
     Kv__Reply *page;  /* NULL: the next one is to be fetched, or the end */
@@ -116,6 +117,11 @@ int64_t kv_range_revision(const struct kv_range_iterator *iterator)
     return iterator->revision;
 }
 
+uint64_t kv_range_total(const struct kv_range_iterator *iterator)
+{
+    return iterator->total;
+}
+
 static int64_t or_from(int64_t revision, int64_t fallback)
 {
     return revision ? revision : fallback;
@@ -124,12 +130,16 @@ static int64_t or_from(int64_t revision, int64_t fallback)
 static void fill_range(const struct kv_range_iterator *iterator, Kv__Range *command)
 {
     const struct kv_range_options *options = &iterator->options;
-    uint64_t page = options->page_keys ? options->page_keys : PAGE_KEYS_DEFAULT;
+    const uint64_t page_default = options->order == KV_ORDER_KEY ? PAGE_KEYS_DEFAULT : UINT32_MAX;
+    uint64_t page = options->page_keys ? options->page_keys : page_default;
     uint64_t left = options->limit - iterator->returned;
 
     command->limit = options->limit && left < page ? left : page;
     command->descending = options->descending;
     command->keys_only = options->keys_only;
+    command->permitted_only = options->permitted_only;
+    command->order_by = (Kv__RangeOrder)options->order;
+    command->with_total = options->with_total && iterator->revision == 0;
     if (!iterator->moves) {
         command->at_revision = or_from(iterator->revision, options->at_revision);
     }
@@ -192,6 +202,7 @@ static int fetch_page(struct kv_range_iterator *iterator, struct kv_error *ret_e
         kv_reply_free(reply);
         return status;
     }
+    iterator->total = command.with_total ? reply->range->total : iterator->total;
     iterator->revision = reply->range->revision;
     iterator->page = reply;
     iterator->next = 0;
@@ -226,7 +237,8 @@ int kv_range_next(struct kv_range_iterator *iterator,
 
 bool kv_range_move_on(struct kv_range_iterator *iterator)
 {
-    if (iterator->options.at_revision != 0 || iterator->revision == 0) {
+    if (iterator->options.at_revision != 0 || iterator->options.order != KV_ORDER_KEY ||
+        iterator->revision == 0) {
         return false;
     }
     iterator->moves = true;
@@ -262,6 +274,7 @@ static int count_whole(struct kv_client *client,
     }
     command.range = &range;
     command.at_revision = options ? options->at_revision : 0;
+    command.permitted_only = options && options->permitted_only;
     request.command_case = KV__REQUEST__COMMAND_COUNT;
     request.count = &command;
     status = kv_call(client, &request, options ? &options->call : NULL, &reply, ret_error);
@@ -275,7 +288,7 @@ static int count_whole(struct kv_client *client,
     return status;
 }
 
-/* Of a past revision that is beyond the work limit, in pieces. */
+/* Of a past revision, or of permitted keys, beyond the work limit: in pieces. */
 static int count_pieces(struct kv_client *client,
                         const struct kv_range_spec *spec,
                         const struct kv_get_options *options,
@@ -288,6 +301,7 @@ static int count_pieces(struct kv_client *client,
         .page_keys = COUNT_PIECE_KEYS,
         .at_revision = options->at_revision,
         .call = options->call,
+        .permitted_only = options->permitted_only,
     };
     struct kv_range_iterator *iterator;
     struct kv_pair pair;
@@ -319,7 +333,8 @@ int kv_count_range(struct kv_client *client,
 {
     int status = count_whole(client, spec, options, ret_count, ret_error);
 
-    if (status != KV_TOO_LARGE || !options || options->at_revision == 0) {
+    if (status != KV_TOO_LARGE || !options ||
+        (options->at_revision == 0 && !options->permitted_only)) {
         return status;
     }
     return count_pieces(client, spec, options, progress, ret_count, ret_error);

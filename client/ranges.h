@@ -26,8 +26,8 @@ int kv_delete_pieces(struct kv_client *client,
                      struct kv_error *ret_error) KV_MUST_CHECK;
 
 /* After KV_COMPACTED of kv_range_next: the iterator goes on after its last key, and each page is of
- * the revision that is the present one then. False: it was asked for one revision, or has read
- * nothing yet. */
+ * the revision that is the present one then. False: it was asked for one revision or another
+ * order than by key, or has read nothing yet. */
 bool kv_range_move_on(struct kv_range_iterator *iterator);
 
 #endif

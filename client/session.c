@@ -4,6 +4,7 @@
 #include "common/format.h"
 #include "proto/commands.h"
 #include "proto/frame.h"
+#include "tls/crypto.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -99,12 +100,26 @@ uint64_t kv_session_backoff_ns(struct kv_session *session,
     return ns / 2 + next_random(session) % (ns / 2 + 1);
 }
 
+void kv_endpoint_describe(
+    const struct kv_endpoint *endpoint, const char *reason, bool follows, char *text, size_t size)
+{
+    const bool has_address = strncmp(reason, endpoint->address, strlen(endpoint->address)) == 0;
+
+    kv_format(text,
+              size,
+              "%s%s%s%s",
+              follows ? "; " : "",
+              has_address ? "" : endpoint->address,
+              has_address ? "" : ": ",
+              reason);
+}
+
 void kv_session_describe(const struct kv_session *session, char *text, size_t size)
 {
     size_t used = 0;
 
     text[0] = '\0';
-    for (unsigned i = 0; i < session->n_endpoints && used < size; i++) {
+    for (unsigned i = 0; i < session->n_endpoints; i++) {
         const struct kv_endpoint *endpoint = &session->endpoints[i];
         const char *why = endpoint->error;
 
@@ -114,8 +129,8 @@ void kv_session_describe(const struct kv_session *session, char *text, size_t si
         if (why[0] == '\0') {
             why = endpoint->state == KV_LINK_IDLE ? "not tried" : "no answer yet";
         }
-        used += (size_t)snprintf(
-            text + used, size - used, "%s%s: %s", used ? "; " : "", endpoint->address, why);
+        kv_endpoint_describe(endpoint, why, used > 0, text + used, size - used);
+        used += strlen(text + used);
     }
 }
 
@@ -185,6 +200,15 @@ struct kv_request *kv_session_find(struct kv_session *session, uint64_t wire_id)
 
 /* ---------------------------------------------------------------- ends */
 
+static void free_request(struct kv_request *request)
+{
+    if (request->is_secret) {
+        kv_crypto_cleanse(request->body, request->body_size + request->new_password_size);
+    }
+    free(request->last);
+    free(request);
+}
+
 void kv_session_end(struct kv_session *session,
                     struct kv_request *request,
                     const struct kv_session_answer *answer)
@@ -195,9 +219,9 @@ void kv_session_end(struct kv_session *session,
     session->n_requests--;
     session->request_bytes -= request->body_size;
     kv_once_finish(session, request);
+    kv_credentials_on_end(session, request, answer->status);
     request->end_fn(request->arg, answer);
-    free(request->last);
-    free(request);
+    free_request(request);
 }
 
 void kv_session_end_error(
@@ -290,7 +314,7 @@ static int check_options(const struct kv_client_options *options, struct kv_erro
                             options->deadline_ms,
                             KV_DEADLINE_MAX_MS);
     }
-    return 0;
+    return kv_credentials_check_options(options, ret_error);
 }
 
 int kv_session_open(const struct kv_client_options *options,
@@ -298,13 +322,13 @@ int kv_session_open(const struct kv_client_options *options,
                     struct kv_session **ret_session,
                     struct kv_error *ret_error)
 {
-    char addresses[KV_CLIENT_ENDPOINTS_MAX][KV_CLIENT_ADDRESS_BYTES];
+    char addresses[KV_CLIENT_ENDPOINTS_MAX][KV_CLIENT_ADDRESS_BYTES] = {"the local node"};
     struct kv_session *session;
-    size_t count;
+    size_t count = 1;
     int status;
 
     status = check_options(options, ret_error);
-    if (status == 0) {
+    if (status == 0 && !options->local_dir) {
         status = kv_endpoints_parse(options->endpoints, addresses, &count, ret_error);
     }
     if (status < 0) {
@@ -317,7 +341,7 @@ int kv_session_open(const struct kv_client_options *options,
     snprintf(session->name, sizeof session->name, "%s", options->name ? options->name : "libkv");
     session->deadline_default_ns =
         (options->deadline_ms ? options->deadline_ms : KV_DEADLINE_DEFAULT_MS) * KV_NS_PER_MS;
-    session->stay = options->stay;
+    session->stay = options->stay || options->local_dir;
     session->impatient = options->impatient;
     session->compress = options->compress;
     session->once.state = options->no_session ? KV_ONCE_OFF : KV_ONCE_NONE;
@@ -327,6 +351,7 @@ int kv_session_open(const struct kv_client_options *options,
     session->current = KV_SESSION_NONE;
     session->want = KV_SESSION_NONE;
     session->n_endpoints = (unsigned)count;
+    kv_credentials_init(&session->login, options);
     kv_arena_init(&session->arena, KV_DECODED_BYTES_MAX);
     for (unsigned i = 0; i < KV_CLIENT_ENDPOINTS_MAX; i++) {
         struct kv_endpoint *endpoint = &session->endpoints[i];
@@ -367,10 +392,12 @@ void kv_session_close(struct kv_session *session)
         }
     }
     for (unsigned i = 0; i < KV_CLIENT_ENDPOINTS_MAX; i++) {
+        kv_endpoint_clear_buffers(&session->endpoints[i]);
         kv_buf_deinit(&session->endpoints[i].in);
         kv_buf_deinit(&session->endpoints[i].out);
     }
     kv_keeper_close(session->keeper);
+    kv_credentials_deinit(&session->login);
     kv_arena_deinit(&session->arena);
     free(session->slots);
     free(session->free_slots);
@@ -388,6 +415,7 @@ static bool is_stampable(const Kv__Request *request)
 static int pack_request(const Kv__Request *original,
                         const struct kv_call_options *options,
                         bool stream,
+                        struct kv_slice new_password,
                         struct kv_request **ret_request)
 {
     Kv__Request copy = *original;
@@ -414,11 +442,17 @@ static int pack_request(const Kv__Request *original,
     if (size + KV_CLIENT_FIELDS_BYTES > KV_REQUEST_BYTES_MAX) {
         return KV_TOO_LARGE;
     }
-    request = calloc(1, sizeof *request + size);
+    request = calloc(1, sizeof *request + size + new_password.size);
     if (!request) {
         return KV_NO_MEMORY;
     }
     request->body_size = kv__request__pack(&copy, request->body);
+    if (new_password.size > 0) {
+        memcpy(request->body + request->body_size, new_password.data, new_password.size);
+        request->new_password_size = new_password.size;
+    }
+    request->is_login = copy.command_case == KV__REQUEST__COMMAND_LOGIN;
+    request->is_secret = request->is_login || copy.command_case == KV__REQUEST__COMMAND_USER_SET;
     request->read = kv_command_is_repeatable(&copy) && !(kv_command_flags(&copy) & KV_OF_LEADER);
     request->may_repeat = (options && options->repeatable) || kv_command_is_repeatable(&copy);
     request->once = is_stampable(&copy);
@@ -440,13 +474,17 @@ int kv_session_make(struct kv_session *session,
     int status = session->n_free == 0 ? grow_slots(session) : 0;
 
     if (status == 0) {
-        status = pack_request(original, options, stream, &request);
+        status = pack_request(original,
+                              options,
+                              stream,
+                              kv_credentials_new_password(&session->login, original),
+                              &request);
     }
     if (status < 0) {
         return status;
     }
     if (request->body_size > KV_CLIENT_BYTES_MAX - session->request_bytes) {
-        free(request);
+        free_request(request);
         return KV_BUSY;
     }
     if (session->once.state == KV_ONCE_OFF) {
@@ -532,6 +570,15 @@ void kv_session_cancel(struct kv_session *session, uint64_t now_ns, uint64_t id)
     kv_session_end_error(
         session, request, sure ? KV_CLOSED : KV_OUTCOME_UNKNOWN, "stopped by the caller%s", known);
     kv_session_steer(session, now_ns);
+}
+
+void kv_session_try_once(struct kv_session *session, uint64_t id)
+{
+    struct kv_request *request = kv_session_of_handle(session, id);
+
+    if (request) {
+        request->is_tried_once = true;
+    }
 }
 
 void kv_session_stop(struct kv_session *session, uint64_t now_ns, uint64_t id)

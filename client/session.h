@@ -29,7 +29,8 @@ struct kv_session_answer {
 typedef void (*kv_session_end_fn)(void *arg, const struct kv_session_answer *answer);
 typedef void (*kv_session_item_fn)(void *arg, const Kv__StreamItem *item);
 
-/* deadline_ms, name: validated. KV_INVALID, KV_NO_MEMORY. */
+/* Validates and copies the options; tls and local_dir are the driver's. KV_INVALID, KV_NO_MEMORY.
+ */
 int kv_session_open(const struct kv_client_options *options,
                     uint64_t seed,
                     struct kv_session **ret_session,
@@ -61,6 +62,10 @@ void kv_session_cancel(struct kv_session *session, uint64_t now_ns, uint64_t id)
  * waiting, for a second at most, and then ends with its element, or with KV_CLOSED: nothing was
  * done. */
 void kv_session_stop(struct kv_session *session, uint64_t now_ns, uint64_t id);
+
+/* The request ends with its first answer, also with one that asks for a later try. Unknown ids are
+ * ignored. */
+void kv_session_try_once(struct kv_session *session, uint64_t id);
 
 /* Keeps back (hold), or gives, the credit that a stream has used: the server sends nothing beyond.
  * A request that has ended is ignored. */
@@ -102,7 +107,16 @@ void kv_session_on_closed(struct kv_session *session,
                           uint64_t now_ns,
                           unsigned endpoint,
                           const char *reason);
+/* The same for a reason that another try does not cure, such as a bad certificate. Requests end
+ * with this error as soon as all endpoints have refused. */
+void kv_session_on_refused(struct kv_session *session,
+                           uint64_t now_ns,
+                           unsigned endpoint,
+                           const struct kv_error *why);
 void kv_session_on_timer(struct kv_session *session, uint64_t now_ns);
+/* Sets the only endpoint of a session with local_dir, and the secret of its admin.key (1 to 1024
+ * bytes). Copies both. The driver calls it before it connects, and ignores the action's address. */
+void kv_session_set_local(struct kv_session *session, const char *address, struct kv_slice secret);
 
 enum kv_session_action_kind {
     KV_SESSION_CONNECT,    /* to address; answer with on_connected or on_closed */
@@ -118,6 +132,9 @@ bool kv_session_next_action(struct kv_session *session, struct kv_session_action
 /* Moves what is to be sent into `buf`, which must be empty (the memories are exchanged). From now
  * on it counts as sent. False: there is nothing. */
 bool kv_session_take_output(struct kv_session *session, unsigned endpoint, struct kv_buf *buf);
+/* Tells whether the output that waits, or the next input, may hold a password or token. The driver
+ * asks before it takes or passes bytes, and cleanses its copy afterwards. */
+bool kv_session_has_secret(const struct kv_session *session, unsigned endpoint);
 
 /* When kv_session_on_timer is to be called; UINT64_MAX: not needed. */
 uint64_t kv_session_wake_ns(const struct kv_session *session);

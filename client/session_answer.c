@@ -6,6 +6,11 @@
 
 enum { TRIES_BEFORE_TURNING = 3 };
 
+const char *kv_reply_text(const Kv__Reply *reply)
+{
+    return reply->message[0] ? reply->message : kv_status_text(-(int)reply->code);
+}
+
 /* Takes the status of the reply, with the server's own words. */
 static void end_with_reply(struct kv_session *session,
                            struct kv_request *request,
@@ -21,7 +26,7 @@ static void end_with_reply(struct kv_session *session,
         kv_format(error.message, sizeof error.message, "%s", reply->message);
     }
     if (reply->code != KV__CODE__OK) {
-        const char *text = reply->message[0] ? reply->message : kv_status_text(error.status);
+        const char *text = kv_reply_text(reply);
 
         if (kv_status_retry(error.status) == KV_RETRY_NEVER) {
             kv_format(error.message, sizeof error.message, "%s", text);
@@ -88,6 +93,31 @@ void kv_session_again(struct kv_session *session,
     kv_session_wake_at(session, request->retry_at_ns);
 }
 
+/* Waits as long as a rate demands. The jitter keeps the requests that were refused together from
+ * coming back together; it takes at most half of the time that is left then. */
+static void wait_for_rate(struct kv_session *session,
+                          uint64_t now_ns,
+                          struct kv_request *request,
+                          int status,
+                          const Kv__Reply *reply)
+{
+    const uint64_t asked_ms = reply->hint->retry_after_ms;
+    const unsigned wait_ms =
+        asked_ms < KV_DEADLINE_MAX_MS ? (unsigned)asked_ms : KV_DEADLINE_MAX_MS;
+    const uint64_t at_ns = now_ns + wait_ms * KV_NS_PER_MS;
+    const uint64_t left_ns = at_ns < request->deadline_ns ? request->deadline_ns - at_ns : 0;
+    uint64_t jitter_ns;
+
+    kv_session_again(session, now_ns, request, true, status, kv_reply_text(reply));
+    jitter_ns = kv_session_backoff_ns(
+        session, request->failures, KV_CLIENT_RETRY_MIN_MS, KV_CLIENT_RETRY_MAX_MS);
+    request->retry_at_ns = at_ns + (jitter_ns < left_ns / 2 ? jitter_ns : left_ns / 2);
+    if (is_too_late(request, now_ns, request->retry_at_ns)) {
+        request->retry_at_ns = request->deadline_ns;
+    }
+    kv_session_wake_at(session, request->retry_at_ns);
+}
+
 /* Which way to turn after a refusal. True: another endpoint is worth trying at once. */
 static bool follow(struct kv_session *session,
                    uint64_t now_ns,
@@ -112,8 +142,8 @@ static bool follow(struct kv_session *session,
     return false;
 }
 
-/* The node has done nothing, and cannot tell of an earlier try: it is not to be trusted, or lacks
- * the version for the request. True: it goes on there, or has ended. */
+/* The node has done nothing, and cannot tell of an earlier try: it is not to be trusted, lacks
+ * the version for the request, or refuses the client. True: it goes on there, or has ended. */
 static bool leave_untrusted(struct kv_session *session,
                             uint64_t now_ns,
                             struct kv_request *request,
@@ -140,6 +170,94 @@ static bool leave_untrusted(struct kv_session *session,
     return is_unknown;
 }
 
+/* True: the request goes on after a login, or has ended. */
+static bool on_unauthenticated(struct kv_session *session,
+                               uint64_t now_ns,
+                               struct kv_request *request,
+                               const char *text)
+{
+    const bool is_unknown = request->maybe_done && !request->read;
+
+    if (!kv_credentials_again(session, request)) {
+        return leave_untrusted(session, now_ns, request, false, text);
+    }
+    if (request->had_items) {
+        /* As after a lost connection: its reader knows where to resume. */
+        kv_session_end_error(session,
+                             request,
+                             request->endless ? KV_CLOSED : KV_OUTCOME_UNKNOWN,
+                             "the stream from %s was interrupted: %s",
+                             session->endpoints[request->endpoint].address,
+                             text);
+    } else {
+        kv_session_again(session,
+                         now_ns,
+                         request,
+                         false,
+                         is_unknown ? KV_OUTCOME_UNKNOWN : KV_UNAUTHENTICATED,
+                         text);
+    }
+    return true;
+}
+
+/* Of the class "never". True: the request goes on, or has ended with another code. */
+static bool on_refusal(struct kv_session *session,
+                       uint64_t now_ns,
+                       struct kv_request *request,
+                       const Kv__Reply *reply)
+{
+    const bool is_denied = reply->code == KV__CODE__PERMISSION || reply->code == KV__CODE__QUOTA;
+
+    if (reply->code == KV__CODE__UNAUTHENTICATED) {
+        return on_unauthenticated(session, now_ns, request, kv_reply_text(reply));
+    }
+    /* With a stamp, an earlier try that was done would have got its first answer again. But a node
+     * refuses a new password before the log sees its stamp. */
+    return (reply->code == KV__CODE__UNSUPPORTED ||
+            (is_denied && (request->sequence == 0 || request->is_secret))) &&
+           leave_untrusted(session, now_ns, request, false, kv_reply_text(reply));
+}
+
+/* Of the classes "later" and "elsewhere". False: the request ends with this reply. */
+static bool try_later(struct kv_session *session,
+                      uint64_t now_ns,
+                      struct kv_request *request,
+                      const Kv__Reply *reply)
+{
+    struct kv_endpoint *endpoint = &session->endpoints[request->endpoint];
+    const char *text = kv_reply_text(reply);
+    int status = -(int)reply->code;
+    bool at_once;
+
+    if (request->is_tried_once && !request->maybe_done) {
+        return false;
+    }
+    if (request->maybe_done && !request->read) {
+        /* This time nothing was done, but an earlier time may have been. */
+        status = KV_OUTCOME_UNKNOWN;
+    }
+    if (reply->code == KV__CODE__BUSY && reply->hint && reply->hint->retry_after_ms > 0) {
+        wait_for_rate(session, now_ns, request, status, reply);
+        return true;
+    }
+    if (reply->code == KV__CODE__BUSY || reply->code == KV__CODE__NO_SPACE) {
+        if (request->is_asked_once) {
+            return false;
+        }
+        kv_session_again(session, now_ns, request, true, status, text);
+        return true;
+    }
+    at_once = follow(session, now_ns, request, reply) && request->failures < TRIES_BEFORE_TURNING;
+    if (reply->code == KV__CODE__SHUTTING_DOWN) {
+        at_once = at_once || request->failures < TRIES_BEFORE_TURNING;
+    }
+    kv_session_again(session, now_ns, request, !at_once, status, text);
+    if (reply->code == KV__CODE__SHUTTING_DOWN) {
+        kv_endpoint_drain(session, now_ns, endpoint);
+    }
+    return true;
+}
+
 void kv_session_answered(struct kv_session *session,
                          uint64_t now_ns,
                          struct kv_request *request,
@@ -148,34 +266,16 @@ void kv_session_answered(struct kv_session *session,
 {
     struct kv_endpoint *endpoint = &session->endpoints[request->endpoint];
     int status = -(int)reply->code;
-    const char *text = reply->message[0] ? reply->message : kv_status_text(status);
+    const char *text = kv_reply_text(reply);
     bool others = reply->code == KV__CODE__CORRUPT && kv_endpoint_shun(session, now_ns, endpoint);
-    bool at_once;
 
     switch (request->had_items ? KV_RETRY_NEVER : kv_status_retry(status)) {
     case KV_RETRY_LATER:
     case KV_RETRY_ELSEWHERE:
-        if (request->maybe_done && !request->read) {
-            /* This time nothing was done, but an earlier time may have been. */
-            status = KV_OUTCOME_UNKNOWN;
-        }
-        if (reply->code == KV__CODE__BUSY || reply->code == KV__CODE__NO_SPACE) {
-            if (request->is_asked_once) {
-                break;
-            }
-            kv_session_again(session, now_ns, request, true, status, text);
+        if (try_later(session, now_ns, request, reply)) {
             return;
         }
-        at_once =
-            follow(session, now_ns, request, reply) && request->failures < TRIES_BEFORE_TURNING;
-        if (reply->code == KV__CODE__SHUTTING_DOWN) {
-            at_once = at_once || request->failures < TRIES_BEFORE_TURNING;
-        }
-        kv_session_again(session, now_ns, request, !at_once, status, text);
-        if (reply->code == KV__CODE__SHUTTING_DOWN) {
-            kv_endpoint_drain(session, now_ns, endpoint);
-        }
-        return;
+        break;
     case KV_RETRY_UNKNOWN:
         if (reply->code == KV__CODE__SESSION_EXPIRED && request->sequence != 0) {
             kv_once_expired(session, request);
@@ -204,8 +304,7 @@ void kv_session_answered(struct kv_session *session,
         kv_once_answered(session, request);
         break;
     default:
-        if (reply->code == KV__CODE__UNSUPPORTED &&
-            leave_untrusted(session, now_ns, request, false, text)) {
+        if (on_refusal(session, now_ns, request, reply)) {
             return;
         }
         kv_once_answered(session, request);

@@ -2,6 +2,7 @@
 #include "client/session_internal.h"
 #include "common/format.h"
 #include "proto/frame.h"
+#include "tls/crypto.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +17,57 @@ enum { TAG_ID = 1 << 3, TAG_DEADLINE_MS = 2 << 3, TAG_SESSION = 4 << 3 | 2 };
 enum { SCAN_FROM_BYTES = 512 };
 /* The server stops waiting a little earlier than we do, so that its own words arrive. */
 enum { DEADLINE_SHARE = 10, DEADLINE_EARLY_MS_MAX = KV_CLIENT_LAST_TRY_MS };
+
+/* ---------------------------------------------------------------- secrets in buffers */
+
+static bool awaits_token(const struct kv_endpoint *endpoint)
+{
+    return endpoint->login.presented != 0 || endpoint->login.wire_id != 0;
+}
+
+bool kv_session_has_secret(const struct kv_session *session, unsigned i)
+{
+    return session->endpoints[i].has_secret || awaits_token(&session->endpoints[i]);
+}
+
+/* Cleanses the bytes that the buffer has held, and holds no more. */
+static void cleanse_rest(struct kv_buf *buf)
+{
+    if (buf->capacity > buf->size) {
+        kv_crypto_cleanse(buf->data + buf->size, buf->capacity - buf->size);
+    }
+}
+
+void kv_endpoint_clear_buffers(struct kv_endpoint *endpoint)
+{
+    kv_buf_clear(&endpoint->in);
+    kv_buf_clear(&endpoint->out);
+    if (endpoint->has_secret || awaits_token(endpoint)) {
+        cleanse_rest(&endpoint->in);
+        cleanse_rest(&endpoint->out);
+    }
+    endpoint->has_secret = false;
+}
+
+/* As kv_buf_reserve, whose realloc would leave a copy of a secret in freed memory. */
+static uint8_t *reserve(struct kv_endpoint *endpoint, size_t more)
+{
+    struct kv_buf *out = &endpoint->out;
+    struct kv_buf larger;
+
+    if (endpoint->has_secret && out->size > 0 && more > out->capacity - out->size) {
+        kv_buf_init(&larger, out->max_size);
+        if (!kv_buf_reserve(&larger, out->size + more)) {
+            return NULL;
+        }
+        memcpy(larger.data, out->data, out->size);
+        larger.size = out->size;
+        kv_crypto_cleanse(out->data, out->size);
+        kv_buf_deinit(out);
+        *out = larger;
+    }
+    return kv_buf_reserve(out, more);
+}
 
 /* ---------------------------------------------------------------- sending */
 
@@ -48,11 +100,15 @@ write_stamp(uint8_t *p, const struct kv_session *session, const struct kv_reques
     return size + 2;
 }
 
+/* Nothing is compressed: the size of a frame tells nothing about a secret in it. */
 static int
 send_message(struct kv_endpoint *endpoint, enum kv_frame_kind kind, const ProtobufCMessage *message)
 {
     size_t before = endpoint->out.size;
-    int status = kv_frame_append(&endpoint->out, kind, message, false);
+    int status =
+        reserve(endpoint, KV_FRAME_HEADER_BYTES + protobuf_c_message_get_packed_size(message))
+            ? kv_frame_append(&endpoint->out, kind, message, false)
+            : KV_NO_MEMORY;
 
     endpoint->out_bytes += endpoint->out.size - before;
     return status;
@@ -89,8 +145,7 @@ bool kv_endpoint_send(struct kv_session *session,
     size_t size = KV_FRAME_HEADER_BYTES;
 
     left_ms -= early_ms < DEADLINE_EARLY_MS_MAX ? early_ms : DEADLINE_EARLY_MS_MAX;
-    frame = kv_buf_reserve(&endpoint->out,
-                           KV_FRAME_HEADER_BYTES + FRAME_FIELDS_BYTES_MAX + request->body_size);
+    frame = reserve(endpoint, KV_FRAME_HEADER_BYTES + FRAME_FIELDS_BYTES_MAX + request->body_size);
     if (!frame) {
         return false;
     }
@@ -112,6 +167,9 @@ bool kv_endpoint_send(struct kv_session *session,
     request->endpoint = (unsigned)(endpoint - session->endpoints);
     request->sent_at_ns = now_ns;
     request->credit_owed = 0;
+    request->login_serial = endpoint->login.serial;
+    endpoint->has_secret = endpoint->has_secret || request->is_secret;
+    kv_credentials_on_send(session, request);
     /* What has no end may say nothing for long: its connection is probed. */
     if (!request->endless && endpoint->asked_ns == 0) {
         endpoint->asked_ns = now_ns;
@@ -122,14 +180,31 @@ bool kv_endpoint_send(struct kv_session *session,
     return true;
 }
 
-int kv_endpoint_send_hello(struct kv_session *session, struct kv_endpoint *endpoint)
+int kv_endpoint_send_hello(struct kv_session *session,
+                           struct kv_endpoint *endpoint,
+                           Kv__Login *login)
 {
     Kv__Hello hello = KV__HELLO__INIT;
 
     hello.protocol_version = PROTOCOL_VERSION;
     hello.client_name = session->name;
     hello.lz4 = session->compress;
+    hello.login = login;
+    endpoint->has_secret = login != NULL;
     return send_message(endpoint, KV_FRAME_HELLO, &hello.base);
+}
+
+int kv_endpoint_send_login(struct kv_endpoint *endpoint, uint64_t wire_id, Kv__Login *login)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+
+    request.id = wire_id;
+    request.deadline_ms = KV_CLIENT_LOGIN_TIMEOUT_MS;
+    request.command_case = KV__REQUEST__COMMAND_LOGIN;
+    request.login = login;
+    endpoint->has_secret = true;
+    endpoint->n_abandoned++;
+    return send_message(endpoint, KV_FRAME_REQUEST, &request.base);
 }
 
 int kv_endpoint_send_probe(struct kv_session *session, struct kv_endpoint *endpoint)
@@ -190,16 +265,30 @@ static ProtobufCMessage *unpack(struct kv_session *session,
     return protobuf_c_message_unpack(descriptor, &allocator, body.size, body.data);
 }
 
+/* Returns KV_PERMISSION or KV_UNAUTHENTICATED if another try would get the same answer. */
+static int on_hello_refused(const struct kv_endpoint *endpoint,
+                            Kv__Code code,
+                            const char *message,
+                            struct kv_error *error)
+{
+    int status = KV_CLOSED;
+
+    if (code == KV__CODE__PERMISSION || code == KV__CODE__UNAUTHENTICATED) {
+        status = -(int)code;
+    } else if (code == KV__CODE__INVALID && endpoint->login.presented != 0) {
+        status = KV_UNAUTHENTICATED;
+    }
+    return kv_error_set(
+        error, status, "refused: %s", message[0] ? message : kv_status_text(-(int)code));
+}
+
 static int on_hello_reply(struct kv_session *session,
                           struct kv_endpoint *endpoint,
                           const Kv__HelloReply *hello,
                           struct kv_error *error)
 {
     if (hello->code != KV__CODE__OK) {
-        return kv_error_set(error,
-                            KV_INVALID,
-                            "refused: %s",
-                            hello->message[0] ? hello->message : kv_status_text(-(int)hello->code));
+        return on_hello_refused(endpoint, hello->code, hello->message, error);
     }
     if (session->cluster_id == 0) {
         session->cluster_id = hello->cluster_id;
@@ -210,6 +299,9 @@ static int on_hello_reply(struct kv_session *session,
                             (unsigned long long)hello->cluster_id,
                             (unsigned long long)session->cluster_id);
     }
+    /* A node that ignores the login is older than users, so its cluster has none. */
+    kv_credentials_accepted(session, endpoint, hello->login);
+    kv_session_forget_refusals(session);
     endpoint->state = KV_LINK_READY;
     endpoint->failures = 0;
     endpoint->error[0] = '\0';
@@ -290,6 +382,7 @@ static int on_reply(struct kv_session *session,
         kv_session_learn_members(session, reply->member_list);
     }
     if (!request) {
+        kv_credentials_on_reply(session, endpoint, reply);
         return on_unwanted(endpoint, true, error);
     }
     kv_session_answered(session, now_ns, request, reply, packed);
@@ -302,6 +395,10 @@ static void on_goodbye(struct kv_session *session,
                        const Kv__Goodbye *goodbye)
 {
     kv_endpoint_drain(session, now_ns, endpoint);
+    if (goodbye->code == KV__CODE__UNAUTHENTICATED) {
+        /* The node stays: it wants another certificate, which the driver may find in the files. */
+        endpoint->retry_at_ns = now_ns;
+    }
     if (goodbye->message[0] != '\0') {
         kv_format(endpoint->error, sizeof endpoint->error, "it is closing: %s", goodbye->message);
     }
@@ -342,7 +439,9 @@ static int on_message(struct kv_session *session,
         return on_hello_reply(session, endpoint, (Kv__HelloReply *)message, error);
     case KV_FRAME_GOODBYE:
         if (greeting) {
-            return kv_error_set(error, KV_CLOSED, "refused: %s", ((Kv__Goodbye *)message)->message);
+            const Kv__Goodbye *goodbye = (Kv__Goodbye *)message;
+
+            return on_hello_refused(endpoint, goodbye->code, goodbye->message, error);
         }
         on_goodbye(session, now_ns, endpoint, (Kv__Goodbye *)message);
         return 0;
@@ -412,6 +511,7 @@ void kv_session_on_bytes(struct kv_session *session,
     struct kv_endpoint *endpoint = &session->endpoints[i];
     struct kv_slice input = bytes;
     struct kv_error error = {.message = "out of memory"};
+    const bool may_have_token = awaits_token(endpoint);
     bool buffered = endpoint->in.size > 0;
     size_t used = 0;
     int status = 0;
@@ -436,8 +536,13 @@ void kv_session_on_bytes(struct kv_session *session,
     } else if (status == 0 && used < input.size) {
         status = kv_buf_append(&endpoint->in, input.data + used, input.size - used);
     }
-    if (status < 0) {
+    if (status == KV_PERMISSION || status == KV_UNAUTHENTICATED) {
+        kv_endpoint_refuse(session, endpoint, &error);
+    } else if (status < 0) {
         kv_endpoint_lose(session, now_ns, endpoint, error.message);
+    }
+    if (may_have_token && buffered) {
+        cleanse_rest(&endpoint->in);
     }
     session->steering_held = false;
     kv_session_steer(session, now_ns);

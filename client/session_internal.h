@@ -1,5 +1,6 @@
 /* Inside of the session core, shared by session.c (requests), session_answer.c (what becomes of
- * them), session_link.c (connections) and session_frames.c (what they carry). */
+ * them), session_link.c (connections), session_frames.c (what they carry), session_login.c and
+ * session_refusal.c. */
 #ifndef KV_CLIENT_SESSION_INTERNAL_H
 #define KV_CLIENT_SESSION_INTERNAL_H
 
@@ -34,14 +35,22 @@ struct kv_request {
     bool read;          /* and then nothing is unknown to the caller */
     bool maybe_done;    /* a write that was sent and had no clear answer */
     bool is_asked_once; /* a full disk or a busy node is for people to know, not to be waited for */
+    bool is_tried_once; /* the caller sends it again itself, in the order of its requests */
     bool had_items;
-    bool may_repeat; /* the caller said so, or it is no write */
-    bool once;       /* carries a stamp, and may be sent again for that */
-    bool internal;   /* no caller's */
-    bool waits;      /* a pop that the cluster lets wait */
-    bool is_stopped; /* its caller is about to go; the cluster has been told */
-    bool endless;    /* a watch or subscription: no deadline, and in its endpoint's streams */
-    bool held;       /* its credit is kept back */
+    bool may_repeat;  /* the caller said so, or it is no write */
+    bool once;        /* carries a stamp, and may be sent again for that */
+    bool internal;    /* no caller's */
+    bool waits;       /* a pop that the cluster lets wait */
+    bool is_stopped;  /* its caller is about to go; the cluster has been told */
+    bool endless;     /* a watch or subscription: no deadline, and in its endpoint's streams */
+    bool held;        /* its credit is kept back */
+    bool is_login;    /* a Login of the caller's */
+    bool is_secret;   /* its body is cleansed */
+    bool is_changing; /* it has been sent, and changes the client's own password */
+    size_t new_password_size; /* of that password, which follows the body */
+    uint64_t login_serial;    /* of the connection at the last send */
+    uint64_t
+        refused_serial; /* kv_session_login.serial at its first UNAUTHENTICATED; 0: it had none */
     uint64_t credit_owed;
     uint64_t session_id;
     uint64_t sequence;     /* 0: no stamp yet */
@@ -62,9 +71,20 @@ struct kv_request_list {
 enum kv_link_state {
     KV_LINK_IDLE,
     KV_LINK_CONNECTING,
-    KV_LINK_GREETING, /* hello sent */
+    KV_LINK_GREETING, /* connected, and without an answer to the hello */
     KV_LINK_READY,
     KV_LINK_DRAINING, /* answers still come, nothing new is sent */
+};
+
+/* The login of one connection. Serials are drawn from kv_session_login.serial. */
+struct kv_link_login {
+    bool is_needed; /* no request is sent before it; while greeting: the hello is not sent yet */
+    bool is_slow;   /* in progress, and not by a token */
+    uint64_t presented; /* serial of the secret in progress; 0: none */
+    uint64_t wire_id;   /* of the Login in progress; 0: none */
+    uint64_t serial;    /* drawn when the node accepted the hello or the login */
+    unsigned failures;  /* in a row, for the backoff */
+    uint64_t retry_at_ns;
 };
 
 struct kv_endpoint {
@@ -77,13 +97,17 @@ struct kv_endpoint {
     bool close_wanted;
     unsigned failures; /* in a row; 0 after a hello */
     uint64_t node_id;  /* 0: not known */
-    uint64_t since_ns; /* of the state */
+    uint64_t since_ns; /* of the state, or of the login in progress */
     uint64_t heard_ns;
     uint64_t
         asked_ns; /* of the first request that was sent since the last byte came; 0: none was */
     uint64_t retry_at_ns;
-    uint64_t shunned_until_ns; /* it said that it is not to be trusted */
-    char error[160];           /* why it failed last; "" never */
+    uint64_t shunned_until_ns;         /* it said that it is not to be trusted */
+    char error[KV_ERROR_MESSAGE_SIZE]; /* why it failed last; "" never */
+    bool has_failed;                   /* since kv_session_forget_refusals */
+    int refusal; /* the status of that failure, if another try does not cure it; else 0 */
+    struct kv_link_login login;
+    bool has_secret; /* in out */
     struct kv_buf in;
     struct kv_buf out;
     uint64_t out_bytes;   /* ever appended to out */
@@ -124,6 +148,31 @@ struct kv_once {
     struct kv_request_list unstamped;
 };
 
+/* A password, a token, or the secret of admin.key. */
+struct kv_credential {
+    uint64_t serial; /* 0: there is none */
+    bool is_refused; /* of new_password: the old one is tried next */
+    size_t size;
+    uint8_t bytes[KV_PASSWORD_BYTES_MAX];
+};
+
+/* What the client logs in with (session_login.c). */
+struct kv_session_login {
+    char user[KV_USER_NAME_BYTES_MAX + 1]; /* "": the client has no password */
+    bool is_local;                         /* password is the secret of admin.key */
+    bool has_certificate;
+    uint64_t serial; /* the last one drawn; orders secrets and logins */
+    struct kv_credential password;
+    struct kv_credential new_password; /* of a change that may have been done */
+    size_t n_changes;                  /* such requests in progress */
+    struct kv_credential token;
+    uint64_t token_renew_ns;
+    uint64_t token_expires_ns;
+    unsigned refusals;        /* in a row */
+    uint64_t barred_until_ns; /* no password is sent before, and no certificate again */
+    struct kv_error why;      /* the password was refused */
+};
+
 struct kv_session {
     char name[KV_NAME_BYTES_MAX + 1];
     uint64_t deadline_default_ns;
@@ -157,6 +206,7 @@ struct kv_session {
     struct kv_request_list queue;
     struct kv_request_list waiting;
     struct kv_once once;
+    struct kv_session_login login;
     struct kv_arena arena;
 };
 
@@ -195,8 +245,13 @@ void kv_session_end_error(struct kv_session *session,
 void kv_session_wake_at(struct kv_session *session, uint64_t at_ns);
 /* "address: reason; address: reason". */
 void kv_session_describe(const struct kv_session *session, char *text, size_t size);
+/* Writes one part of that text. */
+void kv_endpoint_describe(
+    const struct kv_endpoint *endpoint, const char *reason, bool follows, char *text, size_t size);
 
 /* --- session_answer.c --- */
+/* Returns the server's words, or those of the code. */
+const char *kv_reply_text(const Kv__Reply *reply);
 /* Remembers why the last try did not do it. */
 void kv_request_note(struct kv_session *session,
                      struct kv_request *request,
@@ -238,6 +293,9 @@ void kv_once_fill(const struct kv_session *session,
 /* --- session_link.c --- */
 /* Chooses where requests go, makes connections, sends what waits. At the end of every input. */
 void kv_session_steer(struct kv_session *session, uint64_t now_ns);
+/* Tells whether the driver's connection is still the endpoint's. The next one may be wanted before
+ * the driver has closed the former one. */
+bool kv_endpoint_has_link(const struct kv_endpoint *endpoint);
 /* Closes the connection; what was sent on it is sent again or ends. */
 void kv_endpoint_lose(struct kv_session *session,
                       uint64_t now_ns,
@@ -269,11 +327,70 @@ bool kv_endpoint_send(struct kv_session *session,
 int kv_endpoint_send_probe(struct kv_session *session, struct kv_endpoint *endpoint) KV_MUST_CHECK;
 /* The members of the cluster, as a node lists them: also those that the program did not name. */
 void kv_session_learn_members(struct kv_session *session, const Kv__MemberListResult *list);
-int kv_endpoint_send_hello(struct kv_session *session, struct kv_endpoint *endpoint) KV_MUST_CHECK;
+/* login may be NULL. */
+int kv_endpoint_send_hello(struct kv_session *session,
+                           struct kv_endpoint *endpoint,
+                           Kv__Login *login) KV_MUST_CHECK;
+int kv_endpoint_send_login(struct kv_endpoint *endpoint,
+                           uint64_t wire_id,
+                           Kv__Login *login) KV_MUST_CHECK;
+/* Empties the buffers, and cleanses secrets in them. */
+void kv_endpoint_clear_buffers(struct kv_endpoint *endpoint);
 /* Tells the server that nobody waits for the request any more. */
 void kv_endpoint_send_cancel(struct kv_session *session, struct kv_request *request);
 /* Allows the stream what it used. */
 int kv_endpoint_send_credit(struct kv_session *session, struct kv_request *request) KV_MUST_CHECK;
+
+/* --- session_login.c --- */
+int kv_credentials_check_options(const struct kv_client_options *options,
+                                 struct kv_error *ret_error) KV_MUST_CHECK;
+void kv_credentials_init(struct kv_session_login *login, const struct kv_client_options *options);
+void kv_credentials_deinit(struct kv_session_login *login);
+/* Sends the hellos that are due. */
+void kv_credentials_greet(struct kv_session *session);
+/* Logs the current connection in again, or renews the token, if requests wait. */
+void kv_credentials_pump(struct kv_session *session);
+/* Tells whether the password was refused a moment ago, so that no login is possible. */
+bool kv_credentials_is_barred(struct kv_session *session);
+/* Returns the time from which another connection may overtake this one. */
+uint64_t kv_credentials_overtake_ns(const struct kv_endpoint *endpoint);
+/* Takes the result of a hello or login, and cleanses its token. NULL: the node knows no user. */
+void kv_credentials_accepted(struct kv_session *session,
+                             struct kv_endpoint *endpoint,
+                             const Kv__LoginResult *result);
+/* Notes that the secret in progress was refused. True: another one is worth a try. */
+bool kv_credentials_refused(struct kv_session *session,
+                            struct kv_endpoint *endpoint,
+                            const char *reason);
+/* Takes the reply to the connection's Login, and ignores others. */
+void kv_credentials_on_reply(struct kv_session *session,
+                             struct kv_endpoint *endpoint,
+                             const Kv__Reply *reply);
+/* Notes an UNAUTHENTICATED to the request. True: it is worth another try, after a login. */
+bool kv_credentials_again(struct kv_session *session, struct kv_request *request);
+/* Watches the connection's Login. True: its silence says nothing yet, or it is lost. */
+bool kv_credentials_on_timer(struct kv_session *session, struct kv_endpoint *endpoint);
+/* Returns the password that the request gives to the client's own user, borrowed; else empty. */
+struct kv_slice kv_credentials_new_password(const struct kv_session_login *login,
+                                            const Kv__Request *request);
+/* Follow a request with such a password. */
+void kv_credentials_on_send(struct kv_session *session, struct kv_request *request);
+void kv_credentials_on_end(struct kv_session *session,
+                           const struct kv_request *request,
+                           int status);
+
+/* --- session_refusal.c --- */
+/* Closes the connection, and makes the next one at once. */
+void kv_endpoint_reconnect(struct kv_session *session,
+                           struct kv_endpoint *endpoint,
+                           const char *reason);
+/* Closes a connection that the node, or its certificate, does not allow. */
+void kv_endpoint_refuse(struct kv_session *session,
+                        struct kv_endpoint *endpoint,
+                        const struct kv_error *why);
+void kv_session_forget_refusals(struct kv_session *session);
+/* Ends the requests that wait, if the password or all endpoints are refused. */
+void kv_session_end_refused(struct kv_session *session);
 
 /* --- session_stream.c --- */
 /* Sets what an endless request needs in the copy that is packed; false: it is none. */

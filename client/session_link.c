@@ -40,8 +40,8 @@ static void reset_link(struct kv_endpoint *endpoint)
     endpoint->n_abandoned = 0;
     endpoint->probed_ns = 0;
     endpoint->asked_ns = 0;
-    kv_buf_clear(&endpoint->in);
-    kv_buf_clear(&endpoint->out);
+    kv_endpoint_clear_buffers(endpoint);
+    endpoint->login = (struct kv_link_login){0};
 }
 
 /* What was sent, newest first so that the queue keeps the order: back to the queue where that is
@@ -92,6 +92,8 @@ void kv_endpoint_lose(struct kv_session *session,
     snprintf(endpoint->error, sizeof endpoint->error, "%s", reason);
     endpoint->connect_wanted = false;
     endpoint->close_wanted = true;
+    endpoint->has_failed = true;
+    endpoint->refusal = 0;
     endpoint->failures++;
     endpoint->retry_at_ns = now_ns + kv_session_backoff_ns(session,
                                                            endpoint->failures,
@@ -137,7 +139,9 @@ static unsigned learn(struct kv_session *session, const char *text)
     unsigned slot = KV_SESSION_NONE;
     size_t count;
 
-    if (kv_endpoints_parse(text, addresses, &count, NULL) < 0 || count != 1) {
+    /* The secret of admin.key goes to no other node. */
+    if (session->login.is_local || kv_endpoints_parse(text, addresses, &count, NULL) < 0 ||
+        count != 1) {
         return KV_SESSION_NONE;
     }
     for (unsigned i = 0; i < session->n_endpoints; i++) {
@@ -159,6 +163,8 @@ static unsigned learn(struct kv_session *session, const char *text)
         endpoint->learned = true;
         endpoint->is_spare = false;
         endpoint->failures = 0;
+        endpoint->has_failed = false;
+        endpoint->refusal = 0;
         endpoint->node_id = 0;
         endpoint->retry_at_ns = 0;
         endpoint->shunned_until_ns = 0;
@@ -314,8 +320,8 @@ static void connect_any(struct kv_session *session, uint64_t now_ns)
         struct kv_endpoint *endpoint = &session->endpoints[i];
 
         if ((endpoint->state == KV_LINK_CONNECTING || endpoint->state == KV_LINK_GREETING) &&
-            now_ns - endpoint->since_ns < overtake_ns) {
-            kv_session_wake_at(session, endpoint->since_ns + overtake_ns);
+            now_ns < kv_credentials_overtake_ns(endpoint)) {
+            kv_session_wake_at(session, kv_credentials_overtake_ns(endpoint));
             return;
         }
     }
@@ -342,6 +348,10 @@ static void connect_any(struct kv_session *session, uint64_t now_ns)
 
 static void connect_more(struct kv_session *session, uint64_t now_ns)
 {
+    if (kv_credentials_is_barred(session)) {
+        kv_session_wake_at(session, session->login.barred_until_ns);
+        return;
+    }
     if (session->want != KV_SESSION_NONE) {
         struct kv_endpoint *endpoint = &session->endpoints[session->want];
 
@@ -391,7 +401,8 @@ static void send_queue(struct kv_session *session, uint64_t now_ns)
         return;
     }
     endpoint = &session->endpoints[session->current];
-    if (!is_usable(session, session->current) && is_connecting(session)) {
+    if (endpoint->login.is_needed ||
+        (!is_usable(session, session->current) && is_connecting(session))) {
         return;
     }
     if (session->want != KV_SESSION_NONE && now_ns < session->hold_until_ns) {
@@ -421,6 +432,11 @@ static void send_queue(struct kv_session *session, uint64_t now_ns)
 
 /* ---------------------------------------------------------------- events of the driver */
 
+bool kv_endpoint_has_link(const struct kv_endpoint *endpoint)
+{
+    return endpoint->state != KV_LINK_IDLE && !endpoint->close_wanted;
+}
+
 void kv_session_on_connected(struct kv_session *session, uint64_t now_ns, unsigned i)
 {
     struct kv_endpoint *endpoint = &session->endpoints[i];
@@ -428,13 +444,9 @@ void kv_session_on_connected(struct kv_session *session, uint64_t now_ns, unsign
     if (endpoint->state != KV_LINK_CONNECTING) {
         return;
     }
-    session->steering_held = true;
     session->now_ns = now_ns;
     endpoint->state = KV_LINK_GREETING;
-    if (kv_endpoint_send_hello(session, endpoint) < 0) {
-        kv_endpoint_lose(session, now_ns, endpoint, "out of memory");
-    }
-    session->steering_held = false;
+    endpoint->login.is_needed = true;
     kv_session_steer(session, now_ns);
 }
 
@@ -446,7 +458,7 @@ void kv_session_on_closed(struct kv_session *session,
     struct kv_endpoint *endpoint = &session->endpoints[i];
     char said[sizeof endpoint->error];
 
-    if (endpoint->state == KV_LINK_IDLE) {
+    if (!kv_endpoint_has_link(endpoint)) {
         return;
     }
     session->steering_held = true;
@@ -481,23 +493,36 @@ static bool has_patient(const struct kv_endpoint *endpoint)
     return request || endpoint->streams.count > 0;
 }
 
+static void
+watch_connecting(struct kv_session *session, uint64_t now_ns, struct kv_endpoint *endpoint)
+{
+    const bool waits_for_hash = endpoint->login.is_slow || endpoint->login.is_needed;
+    const uint64_t limit_ms =
+        waits_for_hash ? KV_CLIENT_LOGIN_TIMEOUT_MS : KV_CLIENT_CONNECT_TIMEOUT_MS;
+    const uint64_t limit_ns = endpoint->since_ns + limit_ms * KV_NS_PER_MS;
+
+    if (now_ns < limit_ns) {
+        kv_session_wake_at(session, limit_ns);
+        return;
+    }
+    kv_endpoint_lose(session,
+                     now_ns,
+                     endpoint,
+                     endpoint->state == KV_LINK_CONNECTING
+                         ? "timed out while connecting"
+                         : "connected, but no answer to the hello");
+}
+
 void kv_endpoint_on_timer(struct kv_session *session, uint64_t now_ns, struct kv_endpoint *endpoint)
 {
     uint64_t stall_ns = KV_CLIENT_STALL_MS * KV_NS_PER_MS;
-    uint64_t limit_ns = endpoint->since_ns + KV_CLIENT_CONNECT_TIMEOUT_MS * KV_NS_PER_MS;
     uint64_t base_ns;
 
     if (endpoint->state == KV_LINK_CONNECTING || endpoint->state == KV_LINK_GREETING) {
-        if (now_ns >= limit_ns) {
-            kv_endpoint_lose(session,
-                             now_ns,
-                             endpoint,
-                             endpoint->state == KV_LINK_CONNECTING
-                                 ? "timed out while connecting"
-                                 : "connected, but no answer to the hello");
-        } else {
-            kv_session_wake_at(session, limit_ns);
-        }
+        watch_connecting(session, now_ns, endpoint);
+        return;
+    }
+    if (kv_credentials_on_timer(session, endpoint)) {
         return;
     }
     if (has_patient(endpoint)) {
@@ -571,7 +596,14 @@ void kv_session_steer(struct kv_session *session, uint64_t now_ns)
     if (session->steering_held || session->closing) {
         return;
     }
+    session->now_ns = now_ns;
     choose_current(session);
+    session->steering_held = true;
+    kv_credentials_greet(session);
+    if (session->n_requests > 0) {
+        kv_session_end_refused(session);
+    }
+    session->steering_held = false;
     if (session->n_requests > 0) {
         if (session->impatient && session->submitting) {
             /* Time for the driver to connect. */
@@ -585,6 +617,7 @@ void kv_session_steer(struct kv_session *session, uint64_t now_ns)
     }
     session->steering_held = true;
     kv_once_pump(session, now_ns);
+    kv_credentials_pump(session);
     session->steering_held = false;
     send_queue(session, now_ns);
     close_idle(session);
@@ -617,6 +650,7 @@ bool kv_session_take_output(struct kv_session *session, unsigned i, struct kv_bu
     endpoint->out = *buf;
     endpoint->out.max_size = KV_CLIENT_OUT_BYTES_MAX;
     endpoint->taken_bytes = endpoint->out_bytes;
+    endpoint->has_secret = false;
     *buf = taken;
     return true;
 }

@@ -20,19 +20,27 @@ ProtobufCBinaryData *kv_typed_list(const struct kv_bytes *list, size_t n)
     return copy;
 }
 
+static int send_command(const struct kv_typed *typed,
+                        Kv__Request__CommandCase number,
+                        void *message,
+                        Kv__Reply **ret_reply)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+
+    request.command_case = number;
+    /* Any member of the union: they are all pointers to messages. */
+    request.put = message;
+    return kv_call(typed->client, &request, typed->options, ret_reply, typed->error);
+}
+
 int kv_typed_call(const struct kv_typed *typed,
                   Kv__Request__CommandCase number,
                   void *message,
                   Kv__Reply **ret_reply)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Reply *reply;
-    int status;
+    int status = send_command(typed, number, message, &reply);
 
-    request.command_case = number;
-    /* Any member of the union: they are all pointers to messages. */
-    request.put = message;
-    status = kv_call(typed->client, &request, typed->options, &reply, typed->error);
     if (status == 0 && (int)reply->result_case != (int)number) {
         status = kv_missing_result(typed->error);
     }
@@ -81,6 +89,71 @@ int kv_typed_done(const struct kv_typed *typed, Kv__Request__CommandCase number,
 
     kv_reply_free(reply);
     return status;
+}
+
+int kv_typed_plain(const struct kv_typed *typed, Kv__Request__CommandCase number, void *message)
+{
+    Kv__Reply *reply;
+    int status = send_command(typed, number, message, &reply);
+
+    kv_reply_free(reply);
+    return status;
+}
+
+struct kv_typed_memory *kv_typed_memory_new(Kv__Reply *reply)
+{
+    enum { CHUNK_BYTES = 4096 };
+    struct kv_typed_memory *memory = calloc(1, sizeof *memory);
+
+    if (!memory) {
+        kv_reply_free(reply);
+        return NULL;
+    }
+    memory->reply = reply;
+    kv_arena_init_small(&memory->arena, KV_DECODED_BYTES_MAX, CHUNK_BYTES);
+    return memory;
+}
+
+void kv_typed_memory_free(struct kv_typed_memory *memory)
+{
+    if (memory) {
+        kv_reply_free(memory->reply);
+        kv_arena_deinit(&memory->arena);
+        free(memory);
+    }
+}
+
+void *kv_typed_alloc(struct kv_typed_memory *memory, size_t n, size_t size)
+{
+    void *array =
+        n < KV_DECODED_BYTES_MAX / size ? kv_arena_alloc(&memory->arena, n ? n * size : 1) : NULL;
+
+    memory->has_failed = memory->has_failed || !array;
+    return array;
+}
+
+int kv_typed_begin(const struct kv_typed *typed,
+                   Kv__Request__CommandCase number,
+                   void *message,
+                   struct kv_typed_memory **ret_memory)
+{
+    Kv__Reply *reply;
+    int status = kv_typed_call(typed, number, message, &reply);
+
+    if (status < 0) {
+        return status;
+    }
+    *ret_memory = kv_typed_memory_new(reply);
+    return *ret_memory ? 0 : kv_typed_no_memory(typed);
+}
+
+int kv_typed_finish(const struct kv_typed *typed, struct kv_typed_memory *memory)
+{
+    if (!memory->has_failed) {
+        return 0;
+    }
+    kv_typed_memory_free(memory);
+    return kv_typed_no_memory(typed);
 }
 
 int kv_typed_present(const struct kv_typed *typed,

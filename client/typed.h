@@ -6,6 +6,7 @@
 #define KV_CLIENT_TYPED_H
 
 #include "client/blocking.h"
+#include "common/arena.h"
 
 #include <kv/elements.h>
 #include <kv/hash.h>
@@ -35,6 +36,32 @@ int kv_typed_counter(const struct kv_typed *typed,
 int kv_typed_done(const struct kv_typed *typed,
                   Kv__Request__CommandCase number,
                   void *message) KV_MUST_CHECK;
+/* The same for a command that has no result. */
+int kv_typed_plain(const struct kv_typed *typed,
+                   Kv__Request__CommandCase number,
+                   void *message) KV_MUST_CHECK;
+
+/* A reply, and the arrays of the result that is made of it. */
+struct kv_typed_memory {
+    Kv__Reply *reply;
+    struct kv_arena arena;
+    bool has_failed; /* an allocation */
+};
+/* Takes the reply, which may be NULL. NULL: no memory. */
+struct kv_typed_memory *kv_typed_memory_new(Kv__Reply *reply);
+/* Takes NULL. */
+void kv_typed_memory_free(struct kv_typed_memory *memory);
+/* Returns an array that lives as long as the memory. NULL: no memory, which kv_typed_finish tells.
+ */
+void *kv_typed_alloc(struct kv_typed_memory *memory, size_t n, size_t size);
+/* As kv_typed_call, for a result with arrays; kv_typed_finish follows. */
+int kv_typed_begin(const struct kv_typed *typed,
+                   Kv__Request__CommandCase number,
+                   void *message,
+                   struct kv_typed_memory **ret_memory) KV_MUST_CHECK;
+/* KV_NO_MEMORY: an allocation has failed, and the memory is freed. */
+int kv_typed_finish(const struct kv_typed *typed, struct kv_typed_memory *memory) KV_MUST_CHECK;
+
 /* Results about each of the n things that were asked about. */
 struct kv_typed_present {
     size_t n_asked;

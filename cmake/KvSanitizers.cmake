@@ -10,6 +10,8 @@ elseif(KV_SANITIZE STREQUAL "fuzz")
         message(FATAL_ERROR "KV_SANITIZE=fuzz needs clang (libFuzzer): use the preset fuzz, or -DCMAKE_C_COMPILER=clang")
     endif()
     set(kv_sanitize -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=undefined -fno-omit-frame-pointer)
+    # protobuf-c's descriptors hold each message's init function under one common type.
+    list(APPEND kv_sanitize -fno-sanitize=function)
 elseif(NOT KV_SANITIZE STREQUAL "")
     message(FATAL_ERROR "KV_SANITIZE=${KV_SANITIZE}: want address, thread or fuzz")
 endif()

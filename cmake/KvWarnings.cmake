@@ -1,11 +1,14 @@
 # Flags that all of our own targets share.
 add_library(kv_flags INTERFACE)
 target_compile_definitions(kv_flags INTERFACE _POSIX_C_SOURCE=200809L)
-target_compile_options(kv_flags INTERFACE
-    -Wall -Wextra -Wshadow -Wpointer-arith -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wundef
-    -Wwrite-strings -Wformat=2 -Wconversion -Wno-sign-conversion -fno-strict-aliasing -fno-common
-    -ffp-contract=off)
-target_include_directories(kv_flags INTERFACE ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
+# Within another project, its own -Werror would turn these warnings into errors.
+if(PROJECT_IS_TOP_LEVEL)
+    target_compile_options(kv_flags INTERFACE
+        -Wall -Wextra -Wshadow -Wpointer-arith -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wundef
+        -Wwrite-strings -Wformat=2 -Wconversion -Wno-sign-conversion)
+endif()
+target_compile_options(kv_flags INTERFACE -fno-strict-aliasing -fno-common -ffp-contract=off)
+target_include_directories(kv_flags INTERFACE ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
 # Each compiler version brings new warnings: they never end a build but where the project's own tests ask for it, with
 # the compiler that this code is known to pass.
 set(KV_KNOWN_GCC 12)

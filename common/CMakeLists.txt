@@ -1,4 +1,14 @@
 file(GLOB kvcommon_sources CONFIGURE_DEPENDS *.c)
-add_library(kvcommon STATIC ${kvcommon_sources})
-set_target_properties(kvcommon PROPERTIES POSITION_INDEPENDENT_CODE ON)
-target_link_libraries(kvcommon PUBLIC kv_flags PRIVATE PkgConfig::ISAL PkgConfig::PROTOBUF_C Threads::Threads)
+# libkv does without these files, and so without their libraries.
+set(for_programs "/(crc32c|geohash|log_copy|names|portable_math|region|sha1|yaml_problem)[.]c$")
+set(kvcommon_libkv_sources ${kvcommon_sources})
+list(FILTER kvcommon_libkv_sources EXCLUDE REGEX ${for_programs})
+list(FILTER kvcommon_sources INCLUDE REGEX ${for_programs})
+
+add_library(kvcommon STATIC ${kvcommon_libkv_sources})
+set_target_properties(kvcommon PROPERTIES POSITION_INDEPENDENT_CODE ON KV_LIBKV_SOURCES "${kvcommon_libkv_sources}")
+target_link_libraries(kvcommon PUBLIC kv_flags PRIVATE PkgConfig::PROTOBUF_C Threads::Threads)
+if(KV_PROGRAMS)
+    target_sources(kvcommon PRIVATE ${kvcommon_sources})
+    target_link_libraries(kvcommon PRIVATE PkgConfig::ISAL m)
+endif()

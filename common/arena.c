@@ -57,6 +57,17 @@ void kv_arena_reset(struct kv_arena *arena)
     arena->used_bytes = first->size;
 }
 
+void kv_arena_rewind(struct kv_arena *arena, const struct kv_arena *former)
+{
+    while (arena->chunks != former->chunks) {
+        struct kv_arena_chunk *older = arena->chunks->older;
+
+        free(arena->chunks);
+        arena->chunks = older;
+    }
+    *arena = *former;
+}
+
 void *kv_arena_alloc(struct kv_arena *arena, size_t size)
 {
     struct kv_arena_chunk *chunk;

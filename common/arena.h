@@ -25,6 +25,9 @@ void kv_arena_init_small(struct kv_arena *arena, size_t max_bytes, size_t chunk_
 void kv_arena_deinit(struct kv_arena *arena);
 /* Forgets everything, keeps one chunk. */
 void kv_arena_reset(struct kv_arena *arena);
+/* Frees what was allocated since `former`, a copy of the struct, was taken. No reset lies between.
+ */
+void kv_arena_rewind(struct kv_arena *arena, const struct kv_arena *former);
 /* 16-byte aligned; NULL when over max_bytes or without memory. */
 void *kv_arena_alloc(struct kv_arena *arena, size_t size) KV_MUST_CHECK;
 void *kv_arena_copy(struct kv_arena *arena, const void *data, size_t size) KV_MUST_CHECK;

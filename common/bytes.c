@@ -31,6 +31,12 @@ bool kv_slice_equal(struct kv_slice a, struct kv_slice b)
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
 }
 
+bool kv_slice_has_prefix(struct kv_slice slice, struct kv_slice prefix)
+{
+    return slice.size >= prefix.size &&
+           (prefix.size == 0 || memcmp(slice.data, prefix.data, prefix.size) == 0);
+}
+
 void kv_buf_init(struct kv_buf *buf, size_t max_size)
 {
     KV_ASSERT(max_size > 0);

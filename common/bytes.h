@@ -20,6 +20,7 @@ struct kv_slice kv_slice_str(const char *string);
 /* memcmp order, the shorter first when one is a prefix of the other. */
 int kv_slice_compare(struct kv_slice a, struct kv_slice b);
 bool kv_slice_equal(struct kv_slice a, struct kv_slice b);
+bool kv_slice_has_prefix(struct kv_slice slice, struct kv_slice prefix);
 
 /* Growable bytes. data is owned by the buffer and moves when it grows. */
 struct kv_buf {

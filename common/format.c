@@ -59,6 +59,7 @@ void kv_format_mend(char *text)
 
 void kv_vformat(char *text, size_t size, const char *format, va_list arguments)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): wrong for a file that is built twice */
     if (size > 0 && vsnprintf(text, size, format, arguments) < 0) {
         text[0] = '\0';
     }

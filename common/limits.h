@@ -11,10 +11,13 @@
 #define KV_ELEMENT_NAME_BYTES_MAX                                                              \
     65519u /* a field or member in the store, may be empty: with two numbers before it 16 bits \
               tell its size */
-#define KV_VALUE_BYTES_DEFAULT (1 * KV_MIB) /* setting value-limit at bootstrap */
-#define KV_VALUE_BYTES_MAX (8 * KV_MIB)     /* highest setting: two fit one request frame */
-#define KV_WORK_ELEMENTS_DEFAULT 100000u    /* setting work-limit: about 10 ms of one core */
-#define KV_WORK_ELEMENTS_MAX 1000000u       /* 100 ms: all nodes stand still, and none is elected */
+#define KV_VALUE_BYTES_DEFAULT                                                                  \
+    (1 * KV_MIB)                           /* setting value-limit, while the log has not set it \
+                                            */
+#define KV_VALUE_BYTES_NEW (1536 * KV_KIB) /* what a new cluster sets: as much as etcd takes */
+#define KV_VALUE_BYTES_MAX (8 * KV_MIB)    /* highest setting: two fit one request frame */
+#define KV_WORK_ELEMENTS_DEFAULT 100000u   /* setting work-limit: about 10 ms of one core */
+#define KV_WORK_ELEMENTS_MAX 1000000u      /* 100 ms: all nodes stand still, and none is elected */
 #define KV_REPLY_BYTES_DEFAULT (16 * KV_MIB) /* setting reply-limit: one frame */
 #define KV_REVISION_FIRST 1                  /* of the empty store */
 #define KV_RESTORED_US_MAX \
@@ -30,6 +33,10 @@
 #define KV_INLINE_BYTES_MAX 2048u /* and all of it is copied by each change */
 #define KV_COMMAND_WRITTEN_BYTES_MAX \
     (64 * KV_MIB) /* of versions that one makes: appends to a large value copy it each time */
+/* Within an entry, history may exceed the data limit by what one command writes. After that only
+ * small writes go on: a whole entry of them makes 32 MiB. */
+#define KV_FLOOD_BYTES KV_COMMAND_WRITTEN_BYTES_MAX
+#define KV_FLOOD_WRITE_BYTES (16 * KV_KIB)
 #define KV_VERSIONS_PER_ELEMENT \
     64u /* passed over by a read of the past: a look, where an element is a search */
 /* In place of work-limit and reply-limit, for a read whose client cannot ask for pages. */
@@ -37,6 +44,7 @@
 #define KV_WHOLE_BYTES_MAX (128 * KV_MIB)
 #define KV_TXN_DEPTH_MAX 4u /* of transactions within each other: the handler calls itself */
 #define KV_TXN_OPERATIONS_MAX 4096u /* of all branches at all depths: each answer takes 2 KiB */
+#define KV_SORT_PATTERNS_MAX 64u    /* of Sort.get: each is checked against the rights */
 #define KV_REPLY_MEMORY_BYTES_MAX (1024 * KV_MIB)  /* of one reply being built, as structs */
 #define KV_SNAPSHOT_ITEM_BYTES_MAX (9 * KV_MIB)    /* the largest record with its head */
 #define KV_WAITERS_MAX 16384u                      /* pops that wait */
@@ -82,9 +90,22 @@
     (8 * KV_GLOB_WORK_MAX) /* of publications in a turn: patterns beyond it read by themselves, \
                               which costs more altogether */
 #define KV_TOPIC_ITEM_BYTES_MAX \
-    (9 * KV_MIB)                /* of a stream: a piece, and a largest message with its name */
-#define KV_GLOB_BYTES_MAX 1024u /* a pattern with sets */
-#define KV_GLOB_PLACES_MAX 255u /* four words of bits: 10 us for the longest name */
+    (9 * KV_MIB)                    /* of a stream: a piece, and a largest message with its name */
+#define KV_CHANNEL_BYTES_MAX 65536u /* a name: each pattern of the node is matched against it */
+#define KV_CHANNEL_MATCH_WORK_MAX \
+    (64 * KV_GLOB_WORK_MAX) /* for one command; subscribers of untried patterns are closed */
+#define KV_CHANNEL_UNREAD_BYTES_MAX (32 * KV_MIB) /* then a subscriber is closed, as in redis */
+#define KV_CHANNEL_PUSHES_MAX 4194304u       /* in a turn: 256 MiB on their way to the threads */
+#define KV_CHANNEL_DIRECT_PUSHES_MAX 65536u  /* in a turn; later messages go through the log */
+#define KV_TRACKING_KEYS_MAX 16384u          /* of a connection; then its oldest is invalidated */
+#define KV_TRACKING_BYTES_MAX (128 * KV_MIB) /* of a node's tracked keys: a million short ones */
+#define KV_TRACKING_PREFIXES_MAX 256u      /* of a connection: each new one is compared with all */
+#define KV_TRACKING_PREFIX_BYTES_MAX 256u  /* a changed key is looked up once for each size */
+#define KV_REDIS_MATCH_STEPS_MAX 10000000u /* for the count of PUBLISH: 10 ms at most */
+#define KV_TRACKING_STAMPS 8u       /* sessions that NOLOOP remembers; older writes are reported */
+#define KV_TRACKING_LEADER_MS 5000u /* without a leader; then clients must drop their caches */
+#define KV_GLOB_BYTES_MAX 1024u     /* a pattern with sets */
+#define KV_GLOB_PLACES_MAX 255u     /* four words of bits: 10 us for the longest name */
 
 /* --- exactly-once sessions --- */
 #define KV_SESSION_WINDOW                                                  \
@@ -107,15 +128,68 @@
 #define KV_LEASES_MAX 10000000u       /* setting lease-limit: 2 GiB of them */
 #define KV_LEASES_DEFAULT 1000000u
 #define KV_LEASE_TTL_MIN_MS 1000          /* setting lease-ttl-min: renewals come twice a second */
-#define KV_LEASE_TTL_MAX_MS 2678400000ULL /* setting lease-ttl-max: 31 days */
-#define KV_LEASE_KEEP_ALIVE_MAX 4096u     /* leases renewed by one request: about 1 ms */
-#define KV_EXPIRE_PIECES 250u             /* keys and fields ended by one entry: about 1 ms */
-#define KV_EXPIRE_PIECES_BESIDE 25u       /* by one with commands: a tenth, many are under way */
+#define KV_LEASE_TTL_MAX_MS 2678400000ULL /* setting lease-ttl-max before version 10: 31 days */
+#define KV_LEASE_TTL_LONGEST_MS 9000000000000ULL /* from then on: as long as etcd grants */
+#define KV_LEASE_KEEP_ALIVE_MAX 4096u            /* leases renewed by one request: about 1 ms */
+#define KV_EXPIRE_PIECES 250u       /* keys and fields ended by one entry: about 1 ms */
+#define KV_EXPIRE_PIECES_BESIDE 25u /* by one with commands: a tenth, many are under way */
 #define KV_EXPIRING_ENTRIES_PER_MS \
     2u /* without commands, from the leader: they take two thirds of a core at most */
 #define KV_EXPIRING_ENTRIES_MAX                                                              \
     16u /* of these, under way at once: the disk syncs them together, and a write that comes \
            behind them waits 6 ms */
+
+/* --- eviction (docs/internals/eviction.md). The first five decide the state: they change only with
+ * a new version of the machine --- */
+#define KV_CACHE_HISTORY_SHARE 8u   /* the cache leaves an eighth of the data limit to history */
+#define KV_EVICT_SAMPLES_MIN 32u    /* keys compared for the first victims: about 10 us */
+#define KV_EVICT_SAMPLES_MAX 512u   /* compared at once: 8 KiB of stack */
+#define KV_EVICT_SAMPLES_PER_KEY 8u /* for each victim: it is of the oldest eighth, as a rule */
+#define KV_EVICT_KEYS                                                           \
+    128u /* evicted after an entry, and two for each change in it: about 0.5 ms \
+          */
+#define KV_CACHE_PREFIX_BYTES_MAX 63u /* setting cache-prefix: each write copies the settings */
+#define KV_CACHE_USES_MAX 4096u       /* keys in a node's report of its reads: 3 ms to apply */
+#define KV_CACHE_USES_BYTES_MAX (128 * KV_KIB) /* of these keys */
+#define KV_CACHE_REPORT_MS 100u /* between two reports, unless many keys are written meanwhile */
+
+/* --- streams. All of these decide replies or the state: they change only with a machine version
+ * --- */
+#define KV_STREAM_NAME_BYTES_MAX 1024u /* of a group or consumer: each pending entry repeats it */
+#define KV_STREAM_TRIM_STEP 100u       /* of an approximate trim: redis's stream-node-max-entries */
+#define KV_STREAM_FREED_MAX 1024u /* elements freed by a trim or a destroy itself: under 1 ms */
+#define KV_STREAM_SCAN_FACTOR                                           \
+    10u /* pending entries looked at for each one to claim, as in redis \
+         */
+
+/* --- bitmaps, HyperLogLogs and places. They decide replies and state: they change only with a new
+ * version of the machine --- */
+#define KV_BIT_OFFSET_MAX 0xffffffffULL /* as in redis; value-limit ends writes sooner */
+#define KV_BITMAP_ELEMENT_BYTES 1024u   /* counted or combined: as much work as an element */
+#define KV_HLL_ELEMENT_STEPS 512u       /* likewise registers; a merge fits the least work-limit */
+#define KV_HLL_SPARSE_BYTES_MAX 3000u   /* redis's default: each change passes half of them */
+#define KV_GEO_DISTANCE_ELEMENTS 4u     /* work of a place whose distance is computed */
+
+/* --- scripts in Lua (docs/internals/scripts.md). All but the last two decide the state: they
+ * change only with a new version of the machine --- */
+#define KV_LUA_TEXT_BYTES_MAX (1 * KV_MIB)    /* of a script or library: about 20 ms to compile */
+#define KV_LUA_STORED_MAX 10000u              /* scripts and libraries: a change copies the table */
+#define KV_LUA_STORED_BYTES_MAX (64 * KV_MIB) /* of their texts */
+#define KV_LUA_FUNCTIONS_MAX 10000u           /* of all libraries: likewise */
+#define KV_LUA_NAME_BYTES_MAX 255u            /* of a library or a function */
+#define KV_LUA_MEMORY_BYTES (64 * KV_MIB)     /* of a run: several copies of the largest value */
+#define KV_LUA_STEPS_PER_ELEMENT 200u         /* instructions for an element of work: about 1 us */
+#define KV_LUA_LOAD_STEPS_MAX                                                                  \
+    4000000u                        /* to compile a text and run a library's body: about 30 ms \
+                                     */
+#define KV_LUA_REPLY_DEPTH_MAX 128u /* tables within each other: clients read them recursively */
+#define KV_LUA_NESTING_MAX 1000     /* of JSON and MessagePack: redis's default for JSON */
+#define KV_LUA_PATTERN_CHOICES_MAX 200u /* repeated items of a pattern, as in Lua 5.2 */
+#define KV_LUA_CURSORS_MAX 1024u        /* of SCAN and its kin, which later runs can continue */
+#define KV_LUA_OPEN_CURSORS_MAX 8u      /* that one run stores: most scripts leave one walk open */
+#define KV_LUA_FREE_TEXTS_MAX 8u /* of a command, whose compiling is no work: mostly it is done */
+#define KV_LUA_IMAGES_MAX 256u   /* compiled scripts that a thread keeps */
+#define KV_LUA_IMAGES_BYTES_MAX (64 * KV_MIB) /* of them: most take less than 128 KiB */
 
 /* --- rate limiters: their products are below 2^63, sums of two below 2^64 --- */
 #define KV_LIMITER_RATE_MAX 1000000000ULL      /* permits a period: bytes of a fast link */
@@ -125,6 +199,43 @@
     8640000000ULL                /* an empty bucket is full after so long at most: 100 days */
 #define KV_LIMITER_REST_MS 1000u /* a full bucket's key ends no sooner after its last permit */
 
+/* --- users, roles and quotas --- */
+#define KV_USERS_VERSION 9u /* of the machine: from it on there are users */
+#define KV_USERS_MAX 10000u
+#define KV_ROLES_MAX 1000u
+#define KV_USER_ROLES_MAX 32u
+#define KV_GRANTS_MAX 256u /* of a user or a role: all of a user are merged in about 2 ms */
+#define KV_USER_NAME_BYTES_MAX 128u /* also of a role; the CN of a certificate has at most 64 */
+#define KV_PASSWORD_BYTES_MAX 1024u
+#define KV_VERIFIER_BYTES_MAX 159u /* argon2id in PHC form takes 97 */
+#define KV_TOKEN_SECRET_BYTES 32u
+#define KV_REDIS_RULES_BYTES_MAX 8192u   /* names every command of the Redis port */
+#define KV_USERS_BYTES_MAX (16 * KV_MIB) /* with roles, packed: a snapshot begins with a copy */
+#define KV_RIGHTS_CACHE_BYTES_MAX                                                        \
+    (64 * KV_MIB)                       /* merged grants; beyond it all are merged again \
+                                         */
+#define KV_LEASE_KEYS_CHECKED_MAX 1024u /* a lease with more keys is for its owner alone */
+#define KV_RECHECKS_PER_TURN 4096u /* idle subscriptions after a change of rights: about 0.5 ms */
+#define KV_TRIAL_ROWS_MAX 1024u    /* of kvctl auth report, on one node */
+#define KV_TRIAL_NAME_BYTES 64u    /* of a key in such a row */
+#define KV_QUOTAS_MAX 1024u
+#define KV_QUOTA_COUNT_KEYS 4096u    /* counted for new quotas by one entry: about 0.3 ms */
+#define KV_RATE_MAX 1000000000000ULL /* requests or bytes a second: more than a node can take */
+#define KV_TOKEN_TTL_MS 3600000u     /* of cluster time */
+#define KV_LOGINS_WAITING_MAX 128u   /* for their hash or their refusal, on a node: BUSY beyond */
+#define KV_LOGIN_REFUSAL_MS 1000u    /* a wrong password is answered so late */
+#define KV_USAGE_ROWS_MAX 100u       /* users, and prefixes, in metrics and kvctl top */
+#define KV_AUDIT_RING_BYTES (4 * KV_MIB) /* of lines that wait for the disk; more are lost */
+#define KV_AUDIT_KEY_BYTES 64u           /* of a key in such a line */
+#define KV_AUDIT_TEXT_BYTES_MAX 1920u /* of its fields: a range and a reason, all bytes escaped */
+#define KV_AUDIT_LINE_BYTES_MAX 2048u /* with time and counts; a pipe takes 4096 in one piece */
+#define KV_AUDIT_ROWS_MAX 100u        /* different refusals that get their own line in a second */
+#define KV_AUDIT_NAMES_MAX 256u       /* lines for the keys of one request */
+#define KV_AUDIT_CLOSE_MS 2000u       /* a node that stops waits so long for the file */
+#define KV_RATE_DEBT_S_MAX 3600u      /* one huge answer holds its user back no longer */
+#define KV_RATE_RETRY_MS_MIN 5u       /* between two tries of connections that wait for permits */
+#define KV_RATE_RETRY_MS_MAX 200u     /* so they notice a limit that was lifted */
+
 /* --- files that are read as a whole --- */
 #define KV_CONFIG_FILE_BYTES_MAX (1 * KV_MIB) /* kvd.yaml: two dozen lines and their comments */
 
@@ -132,7 +243,7 @@
 #define KV_FRAME_HEADER_BYTES 8u
 #define KV_REQUEST_BYTES_MAX (16 * KV_MIB) /* one request frame */
 #define KV_REPLY_FRAME_BYTES_MAX (16 * KV_MIB)
-#define KV_NESTING_DEPTH_MAX 13u               /* a range by score, four transactions deep */
+#define KV_NESTING_DEPTH_MAX 16u               /* a restored stream, four transactions deep */
 #define KV_DECODED_BYTES_MAX (64 * KV_MIB)     /* memory of one unpacked request */
 #define KV_STREAM_PIECE_BYTES (64 * KV_KIB)    /* one item of a streamed range */
 #define KV_STREAM_CREDIT_MAX (16 * KV_MIB)     /* of a range: with more it waits for room, too */
@@ -140,6 +251,7 @@
 #define KV_PEER_HELLO_BYTES_MAX 4096           /* with the numbers of all members: under 1 KiB */
 #define KV_HELLO_TIMEOUT_MS 5000               /* strangers that stay silent are closed */
 #define KV_CONNECTIONS_MAX 4096                /* default of max-connections, which is made of it */
+#define KV_CLIENT_ADDRESSES_MAX 8u             /* of client-listen: a socket in each thread */
 #define KV_CONNECTION_REQUESTS_MAX 1024u       /* not yet answered, per connection */
 #define KV_CONNECTION_SUBSCRIPTIONS_MAX 16384u /* watches and topics: 16 MiB of a node's memory */
 #define KV_CONNECTION_STREAM_BYTES_MAX \
@@ -165,6 +277,12 @@
 #define KV_NET_READ_TURN_BYTES (256 * KV_KIB)   /* read by a thread in a turn: 2 ms of decoding */
 #define KV_NET_BATCH_BYTES (1 * KV_MIB)         /* a batch of requests; then the next is begun */
 
+/* --- connections without ids of requests (server/net/pipeline.h) --- */
+#define KV_PIPELINE_GROUP_MAX 128u            /* commands in one transaction: about 0.1 ms */
+#define KV_PIPELINE_GROUP_BYTES (16 * KV_KIB) /* of their words: fewer than a request may have */
+#define KV_PIPELINE_GROUP_REPLY_BYTES (128 * KV_KIB) /* their replies wait for no room */
+#define KV_PIPELINE_SESSION_LISTS 64u /* idle sessions of a thread, by user: lists stay short */
+
 /* --- clients of redis (docs/internals/redis.md) --- */
 #define KV_REDIS_LINE_BYTES_MAX (64 * KV_KIB) /* a command that a person types, as in redis */
 #define KV_REDIS_WORDS_MAX 1048576u           /* of a command, as in redis */
@@ -177,26 +295,155 @@
 #define KV_REDIS_WATCHED_BYTES_MAX (64 * KV_KIB) /* keys of WATCH: 15 of the longest */
 #define KV_REDIS_PLACES_MAX 65536u               /* where walks by SCAN are; the oldest go first */
 #define KV_REDIS_PLACE_BYTES_MAX (16 * KV_MIB)
-#define KV_REDIS_PATTERN_BYTES_MAX 1024u /* of MATCH and KEYS: each key is compared with it */
-#define KV_REDIS_SLOW_MAX 128u           /* commands in SLOWLOG, as in redis at first */
-#define KV_REDIS_SLOW_US 10000           /* that took so long, as in redis at first */
-#define KV_REDIS_COMMANDS_MAX 384u       /* rows of the table, which are counted one by one */
-#define KV_REDIS_ERROR_WORDS_MAX 32u     /* kinds of errors that INFO counts; kvd has fewer */
-#define KV_REDIS_SPIKES_MAX 160u         /* of LATENCY HISTORY, as in redis */
-#define KV_REDIS_LCS_STEPS_MAX 10000000u /* the product of the two lengths: 20 ms and 20 MB */
-#define KV_REDIS_ADDRESS_BYTES 64u       /* [IPv6%scope]:port */
-#define KV_REDIS_SETTING_BYTES_MAX 1024u /* a value that CONFIG SET has given */
-#define KV_REDIS_GROUP_MAX 128u /* commands of a pipeline in one transaction: about 0.1 ms */
-#define KV_REDIS_GROUP_BYTES (16 * KV_KIB) /* of their words: fewer than a transaction may have */
-#define KV_REDIS_GROUP_REPLY_BYTES (128 * KV_KIB) /* of their replies, which wait for no room */
+#define KV_REDIS_PATTERN_BYTES_MAX 1024u  /* of MATCH and KEYS: each key is compared with it */
+#define KV_REDIS_SLOW_MAX 128u            /* commands in SLOWLOG, as in redis at first */
+#define KV_REDIS_SLOW_US 10000            /* that took so long, as in redis at first */
+#define KV_REDIS_COMMANDS_MAX 448u        /* rows of the table, which are counted one by one */
+#define KV_REDIS_ERROR_WORDS_MAX 32u      /* kinds of errors that INFO counts; kvd has fewer */
+#define KV_REDIS_SPIKES_MAX 160u          /* of LATENCY HISTORY, as in redis */
+#define KV_REDIS_LCS_STEPS_MAX 10000000u  /* the product of the two lengths: 20 ms and 20 MB */
+#define KV_REDIS_ADDRESS_BYTES 64u        /* [IPv6%scope]:port */
+#define KV_REDIS_SETTING_BYTES_MAX 1024u  /* a value that CONFIG SET has given */
 #define KV_REDIS_MONITOR_LINE_BYTES 4096u /* a longer command is cut: MONITOR is for people */
 #define KV_REDIS_MONITOR_BYTES_MAX (16 * KV_MIB) /* of lines between two turns of its thread */
-#define KV_REDIS_MASTER_NAMES_MAX 16u /* that clients have asked a sentinel for; the newest */
+#define KV_REDIS_MASTER_NAMES_MAX 16u   /* that clients have asked a sentinel for; the newest */
+#define KV_REDIS_STRANGER_WORDS_MAX 10u /* of a command before a login, as in redis */
+#define KV_REDIS_STRANGER_WORD_BYTES_MAX (16 * KV_KIB) /* of each of these, as in redis */
+#define KV_REDIS_DENIALS_MAX 128u                      /* entries of ACL LOG, as in redis */
+#define KV_REDIS_DENIAL_MERGE_MS 60000u /* equal denials within this time are one entry */
+#define KV_REDIS_USERS_PAGE 256u        /* users that ACL LIST formats in one turn */
+#define KV_REDIS_GENPASS_BITS_MAX 4096  /* as in redis */
+#define KV_REDIS_RIGHTS_KEPT 64u        /* users whose merged grants a thread keeps */
+
+/* --- clients of memcached (docs/internals/memcached.md) --- */
+#define KV_MEMCACHED_KEY_BYTES_MAX 250u              /* as in memcached */
+#define KV_MEMCACHED_LINE_BYTES_MAX (16 * KV_KIB)    /* what memcached reads at a time */
+#define KV_MEMCACHED_GET_LINE_BYTES_MAX (4 * KV_MIB) /* of get and gat: 16,000 longest keys */
+#define KV_MEMCACHED_GET_KEYS_MAX 1024u       /* of one request; a longer get takes several */
+#define KV_MEMCACHED_WORDS_MAX 19u            /* of a meta command, as in memcached */
+#define KV_MEMCACHED_OPAQUE_BYTES_MAX 32u     /* with its letter O, as in memcached */
+#define KV_MEMCACHED_FLUSH_PIECE_KEYS 8192u   /* of one request of flush_all: about 1 ms */
+#define KV_MEMCACHED_FLUSH_PIECES_MAX 100000u /* ends a flush that writers keep up with */
+
+/* --- clients of etcd: HTTP/2 and calls (docs/internals/etcd.md) --- */
+#define KV_HTTP2_STREAMS_MAX 16384u /* of a connection: jetcd opens one for each watch */
+#define KV_HTTP2_STREAM_WINDOW_BYTES (1 * KV_MIB) /* most requests need no round trip for more */
+#define KV_HTTP2_WINDOW_BYTES (16 * KV_MIB)       /* of a connection: one largest request */
+#define KV_HTTP2_HEAD_BYTES_MAX (16 * KV_KIB)     /* the fields of one request, inflated */
+#define KV_HTTP2_CONTINUATIONS_MAX 8u             /* of one head: it fits a single frame */
+#define KV_HTTP2_RESETS_BURST 100000u     /* a client may cancel all its streams several times */
+#define KV_HTTP2_RESETS_PER_S 10000u      /* a busy client whose calls all time out */
+#define KV_HTTP2_FRAMES_QUEUED_MAX 65536u /* unsent: head, trailer and reset of every stream */
+#define KV_HTTP2_HALF_BYTES_MAX (64 * KV_MIB)    /* incomplete messages of a connection */
+#define KV_HTTP2_STRANGER_BYTES_MAX (1 * KV_MIB) /* all memory of a connection without a login */
+#define KV_ETCD_METHODS_MAX 96u    /* rows of the table, which are counted one by one */
+#define KV_ETCD_DEADLINE_MS 7000u  /* of a command whose call has no timeout, as in etcd */
+#define KV_ETCD_COMMANDS_MAX 1000u /* in progress on a connection; then messages wait */
+#define KV_ETCD_INBOX_BYTES_MAX (16 * KV_MIB)       /* of waiting messages; then reading stops */
+#define KV_ETCD_STREAM_INBOX_BYTES_MAX (4 * KV_MIB) /* of these, of one stream that is not read */
+#define KV_ETCD_ROOMS_BYTES_MAX \
+    (16 * KV_MIB) /* unsent events of a connection; then one item each */
+#define KV_ETCD_UNSENT_BYTES_MAX                                                      \
+    (128 * KV_MIB)                  /* all unsent responses of it: two of the largest \
+                                     */
+#define KV_ETCD_TOKENS_CACHED 64u   /* on a thread: other tokens cost one HMAC, about 2 us */
+#define KV_ETCD_LEADERLESS_MS 3000u /* then `hasleader` ends a stream, as with etcd's defaults */
+/* A unary call may always queue a response of this size, which tells the outcome of a write. */
+#define KV_ETCD_SMALL_RESPONSE_BYTES KV_KIB
+/* Members tell their version when they connect. A new cluster waits so long for a silent member. */
+#define KV_FIRST_VERSION_WAIT_MS (3 * KV_ELECTION_TIMEOUT_MS)
+
+/* --- clients of etcd: the services --- */
+#define KV_ETCD_ANSWER_BYTES_MAX (64 * KV_MIB) /* of one response that is read in pages */
+#define KV_ETCD_KEPT_BYTES_MAX (256 * KV_MIB)  /* of one call: such a response, as structs */
+#define KV_ETCD_KEEP_ALIVES_MAX 4096u        /* unanswered on one stream: each takes up to 0.5 s */
+#define KV_ETCD_PIECE_KEYS 1000u             /* of one response of RangeStream */
+#define KV_ETCD_LEASE_TTL_S_MAX 9000000000LL /* as in etcd */
+/* Events of unfinished revisions that one Watch RPC collects, since a revision leaves as a whole.
+ */
+#define KV_ETCD_JOINED_BYTES_MAX (64 * KV_MIB)
+#define KV_ETCD_FRAGMENT_BYTES (1536 * KV_KIB) /* of a response with `fragment`, as in etcd */
+#define KV_ETCD_PROGRESS_WAITING_MAX 128u /* requests of one Watch RPC: more get no own answer */
+#define KV_ETCD_LOCK_LEASE_MS 60000u      /* of a lock or campaign without a lease, as in etcd */
+#define KV_ETCD_LOCK_TRIES_MAX                                        \
+    8u /* of a waiting contender's command: a minute without a leader \
+        */
+
+/* --- TLS --- */
+#define KV_TLS_RECORD_BYTES (16 * KV_KIB) /* plain bytes of one record: RFC 8446, 5.1 */
+#define KV_TLS_RECORD_EXTRA_BYTES 64u     /* header, nonce and tag of one record, rounded up */
+#define KV_TLS_CHAIN_BYTES_MAX                                                       \
+    (32 * KV_KIB)                /* the other side's certificates: they fit a ticket \
+                                  */
+#define KV_TLS_CHAIN_DEPTH_MAX 8 /* public CAs need three */
+#define KV_TLS_HANDSHAKE_BYTES_MAX (128 * KV_KIB) /* records of a handshake, in each direction */
+#define KV_TLS_PENDING_BYTES_MAX 1024u     /* alerts that wait for the next write: a few dozen */
+#define KV_TLS_FILE_BYTES_MAX (4 * KV_MIB) /* certificates or a key; Debian's CAs have 220 KiB */
+#define KV_TLS_CRL_BYTES_MAX (64 * KV_MIB) /* about a million revoked certificates */
+#define KV_TLS_HANDSHAKES_MAX 1024u   /* in progress on the client ports: 1 s of a crypto thread */
+#define KV_TLS_TICKET_LIFETIME_S 3600 /* a stolen ticket is useful for so long */
+#define KV_TLS_FILES_CHECK_MS 60000u  /* renewed files are noticed without a signal */
+#define KV_TLS_CHECKS_MAX 64u /* open connections of a thread that are verified again at a time */
+#define KV_TLS_SECURE_HEAP_BYTES KV_MIB     /* private keys and random generators ... */
+#define KV_TLS_SECURE_CONNECTION_BYTES 128u /* ... and the ephemeral key of each connection */
+#define KV_CRYPTO_THREADS_MAX 4u            /* about 10,000 handshakes a second */
+#define KV_CRYPTO_NICE 10                   /* requests and heartbeats come before handshakes */
 
 /* --- http --- */
 #define KV_HTTP_CONNECTIONS_MAX 1024u /* at once: idle ones have gone before a probe gives up */
 #define KV_HTTP_TIMEOUT_S 2           /* silence, or a client that does not read */
 #define KV_HTTP_CONNECTION_BYTES (8 * KV_KIB) /* of a request's header; 8 MiB for all */
+#define KV_HTTP_CHUNK_LINE_BYTES_MAX 1024u    /* the size of a chunk with extensions; a trailer */
+
+/* --- the JSON gateway of etcd's API --- */
+#define KV_GATEWAY_BODY_BYTES_MAX (24 * KV_MIB) /* the largest request, with base64 */
+#define KV_GATEWAY_SKIPPED_BYTES_MAX \
+    (64 * KV_KIB)                      /* of a refused body; beyond, its connection ends */
+#define KV_GATEWAY_MESSAGES_MAX 16384u /* of one body: as many watches as a connection may have */
+#define KV_GATEWAY_ANSWER_BYTES_MAX (96 * KV_MIB) /* the largest response, with base64 */
+#define KV_GATEWAY_SCRAPES_MAX 4u  /* of a connection at once: each page takes about 2 ms */
+#define KV_JSON_VALUES_MAX 262144u /* of one text: twice the largest transaction; about 20 ms */
+#define KV_JSON_DEPTH_MAX 32u      /* objects and arrays: the deepest transaction has 14 levels */
+
+/* --- a round of commands in kvctl shell and kvctl pipe --- */
+#define KV_SCRIPT_ENTRIES_MAX 500u /* followers of older releases forward at most 511 at once */
+#define KV_SCRIPT_BYTES_MAX (1 * KV_MIB)       /* of the commands; the last one may exceed it */
+#define KV_SCRIPT_REPLY_BYTES_MAX (4 * KV_MIB) /* of the reads; reads beyond it are sent again */
+
+/* --- payloads and files of redis (proto/rdb) --- */
+#define KV_RDB_PACK_BYTES_MAX (64 * KV_MIB)    /* of a listpack, held whole; usually 8 KiB */
+#define KV_RDB_GROUP_BYTES_MAX (1024 * KV_MIB) /* of one group, held whole: 19 million pending */
+/* To decode the payloads of one EXEC: twice what the largest write of plain elements takes. */
+#define KV_RDB_EXEC_STEPS_MAX (8 * (uint64_t)KV_REQUEST_BYTES_MAX)
+
+/* --- kvctl import from redis and etcd (docs/guide/moving.md) --- */
+#define KV_MOVE_PIECE_ELEMENTS 2048u            /* of one write: about 1 ms of the core */
+#define KV_MOVE_PIECE_BYTES (256 * KV_KIB)      /* of one write; its last element may exceed it */
+#define KV_MOVE_ROUND_BYTES_MAX (1024 * KV_MIB) /* of the writes of a round, as structs */
+#define KV_MOVE_PAGE_KEYS 1000u /* of one pipeline or page: the source is busy for about 2 ms */
+#define KV_MOVE_REPLY_BYTES_MAX (2048 * KV_MIB)  /* of the source, held whole: one DUMP or page */
+#define KV_MOVE_KEYS_MAX 1000000000u             /* in the journal: 80 GiB of kvctl's memory */
+#define KV_MOVE_CHANGED_BYTES_MAX (256 * KV_MIB) /* names that wait; beyond, a pass finds them */
+#define KV_MOVE_NOTIFICATIONS_MAX 100000u        /* taken before keys are read again */
+#define KV_MOVE_NAMED_MAX 100u     /* keys that are listed as different; refused ones all are */
+#define KV_MOVE_SILENCE_MS 120000  /* of the source: DUMP of a huge key takes many seconds */
+#define KV_MOVE_FOLLOW_MS 100      /* between two rounds of changes: a hot key is copied once */
+#define KV_MOVE_RECONNECTS_MAX 30u /* a second apart, while it follows the source */
+
+/* --- the console, and kvctl top --- */
+#define KV_CONSOLE_REQUESTS_MAX \
+    32u /* in progress on a node: the other connections are for probes */
+#define KV_CONSOLE_ROWS_MAX                                               \
+    100u /* keys, elements or events of an answer: under 1 ms of the core \
+          */
+#define KV_CONSOLE_EVENT_ELEMENTS_MAX 5u         /* of each list within an event: one line */
+#define KV_CONSOLE_VALUE_BYTES_MAX (16 * KV_KIB) /* shown of a string: several screens */
+#define KV_CONSOLE_ELEMENT_BYTES_MAX 256u        /* shown of an element, or of an event's value */
+#define KV_CONSOLE_CREDIT_BYTES (256 * KV_KIB)   /* of a watch: about 2 ms of the http thread */
+#define KV_CONSOLE_POLL_MS 3000u   /* a poll without events: then a closed page frees its place */
+#define KV_CONSOLE_SAMPLE_MS 1000u /* of counting changes by prefix, as in kvctl top */
+#define KV_BUSY_PREFIXES_MAX 512u  /* counted at a time; the rest is one sum */
+#define KV_BUSY_PREFIX_BYTES 48u   /* of a counted prefix, with the terminator: a column */
 
 /* --- admission on one node --- */
 #define KV_NODE_REQUESTS_MAX 65536u /* all that wait or are under way: BUSY beyond */
@@ -371,7 +618,13 @@
     (32 * KV_MIB) /* packed for one connection and not yet taken; the rest waits its turn */
 #define KV_CLIENT_CONNECT_TIMEOUT_MS 2000 /* connection and hello; then it counts as failed */
 #define KV_CLIENT_TRY_NEXT_MS 150 /* a connection that takes longer is overtaken by another */
-#define KV_CLIENT_STALL_MS 1000   /* requests and no byte for so long: try another endpoint */
+/* A node hashes a password, and refuses a wrong one late. Another node is asked after so long. */
+#define KV_CLIENT_LOGIN_MS (2 * KV_LOGIN_REFUSAL_MS)
+#define KV_CLIENT_LOGIN_TIMEOUT_MS 10000    /* twice what KV_LOGINS_WAITING_MAX hashes take */
+#define KV_CLIENT_BARRED_MIN_MS 2000        /* backoff of a refused password, with jitter */
+#define KV_CLIENT_BARRED_MAX_MS 16000       /* a user that is enabled again gets in so soon */
+#define KV_CLIENT_ADMIN_KEY_BYTES_MAX 4096u /* of the file admin.key: it has three short lines */
+#define KV_CLIENT_STALL_MS 1000 /* requests and no byte for so long: try another endpoint */
 /* A node that says that it is not to be trusted is left alone for so long, as the leader too: no
  * request of the usual deadline comes back to it. */
 #define KV_CLIENT_SHUN_MS 5000
@@ -413,6 +666,9 @@
 
 _Static_assert(KV_CONNECTION_REQUESTS_MAX <= KV_SESSION_WINDOW,
                "a full connection is within the window");
+_Static_assert(KV_ETCD_COMMANDS_MAX < KV_CONNECTION_REQUESTS_MAX,
+               "window updates are read while commands wait for them");
+_Static_assert(KV_SCRIPT_ENTRIES_MAX <= KV_CONNECTION_REQUESTS_MAX, "a node reads a whole round");
 _Static_assert(KV_REQUEST_BYTES_MAX < KV_ENTRY_BYTES_MAX, "the largest request fits an entry");
 _Static_assert(KV_ENTRY_BYTES_MAX < KV_PEER_MESSAGE_BYTES_MAX,
                "the largest entry fits a peer message");
@@ -436,9 +692,9 @@ _Static_assert((KV_LIMITER_FULL_MS_MAX + 1) * KV_LIMITER_RATE_MAX < 1ULL << 63 &
                "a limiter's numbers do not overflow");
 _Static_assert(KV_REQUEST_BYTES_MAX * 2 <= KV_COMMAND_WRITTEN_BYTES_MAX,
                "what one request carries can be written");
-_Static_assert(2 * KV_TXN_DEPTH_MAX + 5 <= KV_NESTING_DEPTH_MAX,
-               "a request, for each transaction itself and its operation, then a range by score: "
-               "command, span, scores, bound");
+_Static_assert(2 * KV_TXN_DEPTH_MAX + 8 <= KV_NESTING_DEPTH_MAX,
+               "a request, for each transaction itself and its operation, then a restored stream: "
+               "command, content, stream, group, consumer, pending entry, id");
 _Static_assert(KV_INLINE_ELEMENTS_MAX <= 255 && KV_INLINE_BYTES_MAX < 128 * 128,
                "numbers and sizes of the inline form fit their bytes");
 _Static_assert(KV_RENEWAL_BYTES_MAX + 2 * KV_BATCH_BYTES_MAX <= KV_ENTRY_BYTES_MAX,

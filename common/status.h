@@ -10,6 +10,10 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 /* What a client may do after a reply (docs/protocol.md, "Codes"). */
 enum kv_retry {
     KV_RETRY_OK,        /* it was done */
@@ -38,6 +42,7 @@ enum kv_retry {
     X(PERMISSION, 12, NEVER, "permission denied")                          \
     X(UNAUTHENTICATED, 13, NEVER, "not authenticated")                     \
     X(NOT_A_NUMBER, 14, NEVER, "not a number")                             \
+    X(QUOTA, 15, NEVER, "a quota is used up")                              \
     X(BUSY, 20, LATER, "busy, try again")                                  \
     X(NO_SPACE, 21, LATER, "no space")                                     \
     X(NO_LEADER, 22, LATER, "no leader")                                   \
@@ -82,5 +87,9 @@ struct kv_error {
 /* Sets *ret_error (may be NULL) and returns status, so that `return kv_error_set(...)` reads well.
  */
 int kv_error_set(struct kv_error *ret_error, int status, const char *format, ...) KV_PRINTF(3, 4);
+
+#ifdef __cplusplus
+}
+#endif
 
 #endif

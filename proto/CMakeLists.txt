@@ -1,4 +1,4 @@
-set(generated ${CMAKE_BINARY_DIR}/proto)
+set(generated ${PROJECT_BINARY_DIR}/proto)
 set(kvproto_generated)
 foreach(name kv log peer)
     add_custom_command(
@@ -16,11 +16,16 @@ add_custom_command(
     DEPENDS kv.proto gates.cmake
     VERBATIM)
 
-# Generated code is not held to our warnings.
-add_library(kvproto_generated STATIC ${kvproto_generated})
-set_target_properties(kvproto_generated PROPERTIES POSITION_INDEPENDENT_CODE ON)
-target_include_directories(kvproto_generated PUBLIC ${CMAKE_BINARY_DIR})
-target_link_libraries(kvproto_generated PUBLIC PkgConfig::PROTOBUF_C)
+add_custom_target(kvproto_generate DEPENDS ${kvproto_generated} ${generated}/gates.inc)
+
+# Generated code is not held to our warnings. Its objects are part of libkv.a too (client/CMakeLists.txt).
+add_library(kvproto_messages OBJECT ${kvproto_generated})
+add_dependencies(kvproto_messages kvproto_generate)
+set_target_properties(kvproto_messages PROPERTIES POSITION_INDEPENDENT_CODE ON INTERPROCEDURAL_OPTIMIZATION OFF)
+target_include_directories(kvproto_messages PUBLIC ${PROJECT_BINARY_DIR})
+target_link_libraries(kvproto_messages PUBLIC PkgConfig::PROTOBUF_C)
+add_library(kvproto_generated STATIC)
+target_link_libraries(kvproto_generated PUBLIC kvproto_messages)
 
 file(GLOB kvproto_sources CONFIGURE_DEPENDS *.c)
 if(NOT kvproto_sources)
@@ -31,3 +36,20 @@ endif()
 add_library(kvproto STATIC ${kvproto_sources} ${generated}/gates.inc)
 set_target_properties(kvproto PROPERTIES POSITION_INDEPENDENT_CODE ON)
 target_link_libraries(kvproto PUBLIC kvcommon kvproto_generated PRIVATE PkgConfig::LZ4)
+
+# The payloads and files of redis, for server/front/redis and kvctl.
+if(KV_PROGRAMS)
+    file(GLOB kvrdb_sources CONFIGURE_DEPENDS rdb/*.c)
+    add_library(kvrdb STATIC ${kvrdb_sources})
+    target_link_libraries(kvrdb PUBLIC kvproto PRIVATE PkgConfig::ISAL)
+endif()
+
+# The messages of etcd's API, for server/front/etcd and kvctl.
+add_custom_command(
+    OUTPUT ${generated}/etcd.pb-c.c ${generated}/etcd.pb-c.h
+    COMMAND ${KV_PROTOC_C} --proto_path=${CMAKE_CURRENT_SOURCE_DIR} --c_out=${generated} etcd.proto
+    DEPENDS etcd.proto
+    VERBATIM)
+add_library(kvproto_etcd STATIC ${generated}/etcd.pb-c.c)
+target_include_directories(kvproto_etcd PUBLIC ${PROJECT_BINARY_DIR})
+target_link_libraries(kvproto_etcd PUBLIC PkgConfig::PROTOBUF_C)

@@ -11,6 +11,7 @@ enum effect {
     READ,
     WRITE,
     WRITE_IF_STORED,
+    WRITE_IF_WAITS,
     READ_OR_STREAM,
     TXN,
     SUBSCRIPTION,
@@ -22,7 +23,7 @@ static const struct row {
     uint8_t effect; /* enum effect */
     uint8_t flags;
 } rows[] = {
-#define ROW(name, tag, effect, flags) [KV__REQUEST__COMMAND_##tag] = {effect, flags},
+#define ROW(name, tag, effect, flags, rule) [KV__REQUEST__COMMAND_##tag] = {effect, flags},
     KV_COMMAND_MAP(ROW)
 #undef ROW
 };
@@ -56,8 +57,14 @@ static bool is_stored(const Kv__Request *request)
     if (request->command_case == KV__REQUEST__COMMAND_SET_COMBINE) {
         return request->set_combine->store.len > 0;
     }
+    if (request->command_case == KV__REQUEST__COMMAND_SORT) {
+        return request->sort->store.len > 0;
+    }
     if (request->command_case == KV__REQUEST__COMMAND_ZSET_RANGE) {
         return request->zset_range->store.len > 0;
+    }
+    if (request->command_case == KV__REQUEST__COMMAND_GEO_SEARCH) {
+        return request->geo_search->store.len > 0;
     }
     KV_ASSERT(request->command_case == KV__REQUEST__COMMAND_ZSET_COMBINE);
     return request->zset_combine->store.len > 0;
@@ -115,6 +122,8 @@ enum kv_command_class kv_command_classify(const Kv__Request *request)
         return KV_COMMAND_WRITE;
     case WRITE_IF_STORED:
         return is_stored(request) ? KV_COMMAND_WRITE : KV_COMMAND_READ;
+    case WRITE_IF_WAITS:
+        return kv_command_waits(request) ? KV_COMMAND_WRITE : KV_COMMAND_READ;
     case READ_OR_STREAM:
         return request->range->stream ? KV_COMMAND_STREAM : KV_COMMAND_READ;
     case TXN:
@@ -147,55 +156,110 @@ bool kv_command_writes(const Kv__Request *request)
     return is_any(request, &(struct question){is_write, KV_TXN_DEPTH_MAX, false});
 }
 
+static struct kv_command_wait
+wait_for(Kv__Type type, uint64_t block_ms, const ProtobufCBinaryData *keys, size_t n_keys)
+{
+    return (struct kv_command_wait){
+        .block_ms = block_ms, .keys = keys, .n_keys = n_keys, .type = type};
+}
+
 struct kv_command_wait kv_command_wait(const Kv__Request *request)
 {
     const Kv__ListPop *list_pop = request->list_pop;
     const Kv__ZSetPop *zset_pop = request->zset_pop;
+    const Kv__StreamRead *read = request->stream_read;
+    const Kv__GroupRead *group_read = request->group_read;
+    struct kv_command_wait wait;
 
     switch (request->command_case) {
     case KV__REQUEST__COMMAND_LIST_POP:
-        return (struct kv_command_wait){list_pop->block_ms,
-                                        list_pop->n_keys > 0 ? list_pop->keys : &list_pop->key,
-                                        list_pop->n_keys > 0 ? list_pop->n_keys : 1,
-                                        KV__TYPE__TYPE_LIST};
+        return wait_for(KV__TYPE__TYPE_LIST,
+                        list_pop->block_ms,
+                        list_pop->n_keys > 0 ? list_pop->keys : &list_pop->key,
+                        list_pop->n_keys > 0 ? list_pop->n_keys : 1);
     case KV__REQUEST__COMMAND_ZSET_POP:
-        return (struct kv_command_wait){zset_pop->block_ms,
-                                        zset_pop->n_keys > 0 ? zset_pop->keys : &zset_pop->key,
-                                        zset_pop->n_keys > 0 ? zset_pop->n_keys : 1,
-                                        KV__TYPE__TYPE_ZSET};
+        return wait_for(KV__TYPE__TYPE_ZSET,
+                        zset_pop->block_ms,
+                        zset_pop->n_keys > 0 ? zset_pop->keys : &zset_pop->key,
+                        zset_pop->n_keys > 0 ? zset_pop->n_keys : 1);
     case KV__REQUEST__COMMAND_LIST_MOVE:
-        return (struct kv_command_wait){
-            request->list_move->block_ms, &request->list_move->key, 1, KV__TYPE__TYPE_LIST};
+        return wait_for(
+            KV__TYPE__TYPE_LIST, request->list_move->block_ms, &request->list_move->key, 1);
+    case KV__REQUEST__COMMAND_STREAM_READ:
+        wait = wait_for(KV__TYPE__TYPE_STREAM, read->block_ms, read->keys, read->n_keys);
+        wait.positions = read->positions;
+        wait.n_positions = read->n_positions;
+        return wait;
+    case KV__REQUEST__COMMAND_GROUP_READ:
+        wait = wait_for(
+            KV__TYPE__TYPE_STREAM, group_read->block_ms, group_read->keys, group_read->n_keys);
+        wait.group = &group_read->group;
+        wait.positions = group_read->positions;
+        wait.n_positions = group_read->n_positions;
+        return wait;
     default:
         return (struct kv_command_wait){0};
     }
 }
 
+/* Returns the command's field block_ms, or NULL. */
+static uint64_t *block_ms_of(const Kv__Request *request)
+{
+    switch (request->command_case) {
+    case KV__REQUEST__COMMAND_LIST_POP:
+        return &request->list_pop->block_ms;
+    case KV__REQUEST__COMMAND_ZSET_POP:
+        return &request->zset_pop->block_ms;
+    case KV__REQUEST__COMMAND_LIST_MOVE:
+        return &request->list_move->block_ms;
+    case KV__REQUEST__COMMAND_STREAM_READ:
+        return &request->stream_read->block_ms;
+    case KV__REQUEST__COMMAND_GROUP_READ:
+        return &request->group_read->block_ms;
+    default:
+        return NULL;
+    }
+}
+
 bool kv_command_waits(const Kv__Request *request)
 {
-    return kv_command_wait(request).block_ms > 0;
+    const uint64_t *block_ms = block_ms_of(request);
+
+    return block_ms && *block_ms > 0;
 }
 
 void kv_command_wait_not(Kv__Request *request)
 {
-    switch (request->command_case) {
-    case KV__REQUEST__COMMAND_LIST_POP:
-        request->list_pop->block_ms = 0;
-        break;
-    case KV__REQUEST__COMMAND_ZSET_POP:
-        request->zset_pop->block_ms = 0;
-        break;
-    case KV__REQUEST__COMMAND_LIST_MOVE:
-        request->list_move->block_ms = 0;
-        break;
-    default:
-        break;
+    uint64_t *block_ms = block_ms_of(request);
+
+    if (block_ms) {
+        *block_ms = 0;
     }
+}
+
+bool kv_command_has_password(const Kv__Request *request)
+{
+    return request->command_case == KV__REQUEST__COMMAND_USER_SET &&
+           (request->user_set->secret_case == KV__USER_SET__SECRET_PASSWORD ||
+            request->user_set->secret_case == KV__USER_SET__SECRET_PASSWORD_SHA256);
 }
 
 static bool may_grow(const Kv__Request *request)
 {
     return kv_command_flags(request) & KV_GROWS && is_write(request);
+}
+
+bool kv_command_counts_in_pieces(const Kv__Request *request)
+{
+    const Kv__Range *range = request->range;
+
+    if (request->command_case != KV__REQUEST__COMMAND_RANGE) {
+        return request->command_case == KV__REQUEST__COMMAND_COUNT;
+    }
+    return range->count_only &&
+           (!range->with_total ||
+            (!range->limit && !range->min_mod_revision && !range->max_mod_revision &&
+             !range->min_create_revision && !range->max_create_revision));
 }
 
 bool kv_command_grows(const Kv__Request *request)

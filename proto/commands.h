@@ -19,134 +19,205 @@ enum kv_command_flags {
     KV_LASTS = 32,      /* its answer takes as long as it takes: it is sent again only when lost */
 };
 
-/* X(name, tag, effect, flags). The name is that of the field of Request, the tag its enumerator
- * KV__REQUEST__COMMAND_tag. A command of kv.proto without a row does not compile.
+/* X(name, tag, effect, flags, rule). The name is that of the field of Request, the tag its
+ * enumerator KV__REQUEST__COMMAND_tag. A command of kv.proto without a row does not compile.
  *
  * READ             changes nothing
  * WRITE            goes through the log
  * WRITE_IF_STORED  a write when the field `store` is set, else a read
+ * WRITE_IF_WAITS   changes no key; goes through the log when it waits, else a read
  * READ_OR_STREAM   a read, whose answer comes in pieces when the field `stream` is set
  * TXN              a write when an operation is one, else a read
  * SUBSCRIPTION     a stream that goes on until the client ends it
  * NODE             answered by the node that is asked, not by the store
- * NODE_STREAM      the same, in pieces */
-#define KV_COMMAND_MAP(X)                                                   \
-    /* strings */                                                           \
-    X(put, PUT, WRITE, KV_IN_TXN | KV_GROWS)                                \
-    X(get, GET, READ, KV_IN_TXN)                                            \
-    X(append, APPEND, WRITE, KV_IN_TXN | KV_GROWS)                          \
-    X(getset, GETSET, WRITE, KV_IN_TXN | KV_GROWS)                          \
-    X(getdel, GETDEL, WRITE, KV_IN_TXN)                                     \
-    X(strlen, STRLEN, READ, KV_IN_TXN)                                      \
-    X(get_range, GET_RANGE, READ, KV_IN_TXN)                                \
-    X(set_range, SET_RANGE, WRITE, KV_IN_TXN | KV_GROWS)                    \
-    X(get_many, GET_MANY, READ, KV_IN_TXN)                                  \
-    X(put_many, PUT_MANY, WRITE, KV_IN_TXN | KV_GROWS)                      \
-    /* any type */                                                          \
-    X(delete, DELETE, WRITE, KV_IN_TXN)                                     \
-    X(exists, EXISTS, READ, KV_IN_TXN)                                      \
-    X(count, COUNT, READ, KV_IN_TXN)                                        \
-    X(range, RANGE, READ_OR_STREAM, KV_IN_TXN)                              \
-    X(type, TYPE, READ, KV_IN_TXN)                                          \
-    X(rename, RENAME, WRITE, KV_IN_TXN | KV_GROWS)                          \
-    X(copy, COPY, WRITE, KV_IN_TXN | KV_GROWS)                              \
-    X(touch, TOUCH, WRITE, KV_IN_TXN | KV_GROWS)                            \
-    X(expire, EXPIRE, WRITE, KV_IN_TXN | KV_GROWS)                          \
-    X(persist, PERSIST, WRITE, KV_IN_TXN | KV_GROWS)                        \
-    X(ttl, TTL, READ, KV_IN_TXN)                                            \
-    X(key_size, KEY_SIZE, READ, KV_IN_TXN)                                  \
-    X(key_random, KEY_RANDOM, READ, KV_IN_TXN)                              \
-    /* settings and cluster */                                              \
-    X(config_list, CONFIG_LIST, READ, 0)                                    \
-    X(config_get, CONFIG_GET, READ, 0)                                      \
-    X(config_set, CONFIG_SET, WRITE, 0)                                     \
-    X(status, STATUS, NODE, KV_REPEATABLE)                                  \
-    X(member_list, MEMBER_LIST, NODE, KV_REPEATABLE)                        \
-    X(leader_transfer, LEADER_TRANSFER, NODE, KV_REPEATABLE | KV_OF_LEADER) \
-    X(cluster_upgrade, CLUSTER_UPGRADE, NODE, KV_REPEATABLE | KV_OF_LEADER) \
-    X(upgrade_without, UPGRADE_WITHOUT, NODE, KV_REPEATABLE | KV_OF_LEADER) \
-    X(member_add, MEMBER_ADD, NODE, KV_REPEATABLE | KV_OF_LEADER)           \
-    X(member_remove, MEMBER_REMOVE, NODE, KV_REPEATABLE | KV_OF_LEADER)     \
-    X(member_promote, MEMBER_PROMOTE, NODE, KV_REPEATABLE | KV_OF_LEADER)   \
-    X(member_update, MEMBER_UPDATE, NODE, KV_REPEATABLE | KV_OF_LEADER)     \
-    X(restored, RESTORED, WRITE, 0)                                         \
-    /* counters */                                                          \
-    X(counter_add, COUNTER_ADD, WRITE, KV_IN_TXN | KV_GROWS)                \
-    X(counter_get, COUNTER_GET, READ, KV_IN_TXN)                            \
-    X(counter_set, COUNTER_SET, WRITE, KV_IN_TXN | KV_GROWS)                \
-    X(decimal_add, DECIMAL_ADD, WRITE, KV_IN_TXN | KV_GROWS)                \
-    /* hashes */                                                            \
-    X(hash_set, HASH_SET, WRITE, KV_IN_TXN | KV_GROWS)                      \
-    X(hash_get, HASH_GET, READ, KV_IN_TXN)                                  \
-    X(hash_get_all, HASH_GET_ALL, READ, KV_IN_TXN)                          \
-    X(hash_delete, HASH_DELETE, WRITE, KV_IN_TXN)                           \
-    X(hash_exists, HASH_EXISTS, READ, KV_IN_TXN)                            \
-    X(hash_len, HASH_LEN, READ, KV_IN_TXN)                                  \
-    X(hash_add, HASH_ADD, WRITE, KV_IN_TXN | KV_GROWS)                      \
-    X(hash_scan, HASH_SCAN, READ, KV_IN_TXN)                                \
-    X(hash_names, HASH_NAMES, READ, KV_IN_TXN)                              \
-    X(hash_random, HASH_RANDOM, READ, KV_IN_TXN)                            \
-    X(hash_expire, HASH_EXPIRE, WRITE, KV_IN_TXN | KV_GROWS)                \
-    X(hash_ttl, HASH_TTL, READ, KV_IN_TXN)                                  \
-    /* lists */                                                             \
-    X(list_push, LIST_PUSH, WRITE, KV_IN_TXN | KV_GROWS)                    \
-    X(list_pop, LIST_POP, WRITE, KV_IN_TXN)                                 \
-    X(list_range, LIST_RANGE, READ, KV_IN_TXN)                              \
-    X(list_index, LIST_INDEX, READ, KV_IN_TXN)                              \
-    X(list_set, LIST_SET, WRITE, KV_IN_TXN | KV_GROWS)                      \
-    X(list_len, LIST_LEN, READ, KV_IN_TXN)                                  \
-    X(list_insert, LIST_INSERT, WRITE, KV_IN_TXN | KV_GROWS)                \
-    X(list_remove, LIST_REMOVE, WRITE, KV_IN_TXN)                           \
-    X(list_trim, LIST_TRIM, WRITE, KV_IN_TXN)                               \
-    X(list_move, LIST_MOVE, WRITE, KV_IN_TXN | KV_GROWS)                    \
-    /* sets */                                                              \
-    X(set_add, SET_ADD, WRITE, KV_IN_TXN | KV_GROWS)                        \
-    X(set_remove, SET_REMOVE, WRITE, KV_IN_TXN)                             \
-    X(set_has, SET_HAS, READ, KV_IN_TXN)                                    \
-    X(set_members, SET_MEMBERS, READ, KV_IN_TXN)                            \
-    X(set_len, SET_LEN, READ, KV_IN_TXN)                                    \
-    X(set_pop, SET_POP, WRITE, KV_IN_TXN)                                   \
-    X(set_random, SET_RANDOM, READ, KV_IN_TXN)                              \
-    X(set_combine, SET_COMBINE, WRITE_IF_STORED, KV_IN_TXN | KV_GROWS)      \
-    /* sorted sets */                                                       \
-    X(zset_add, ZSET_ADD, WRITE, KV_IN_TXN | KV_GROWS)                      \
-    X(zset_remove, ZSET_REMOVE, WRITE, KV_IN_TXN)                           \
-    X(zset_score, ZSET_SCORE, READ, KV_IN_TXN)                              \
-    X(zset_rank, ZSET_RANK, READ, KV_IN_TXN)                                \
-    X(zset_range, ZSET_RANGE, WRITE_IF_STORED, KV_IN_TXN | KV_GROWS)        \
-    X(zset_count, ZSET_COUNT, READ, KV_IN_TXN)                              \
-    X(zset_pop, ZSET_POP, WRITE, KV_IN_TXN)                                 \
-    X(zset_remove_range, ZSET_REMOVE_RANGE, WRITE, KV_IN_TXN)               \
-    X(zset_combine, ZSET_COMBINE, WRITE_IF_STORED, KV_IN_TXN | KV_GROWS)    \
-    X(zset_random, ZSET_RANDOM, READ, KV_IN_TXN)                            \
-    /* rate limiters */                                                     \
-    X(limiter_acquire, LIMITER_ACQUIRE, WRITE, KV_IN_TXN | KV_GROWS)        \
-    /* transactions and history */                                          \
-    X(txn, TXN, TXN, KV_IN_TXN)                                             \
-    X(compact, COMPACT, WRITE, 0)                                           \
-    X(key_history, KEY_HISTORY, READ, KV_IN_TXN)                            \
-    /* sessions */                                                          \
-    X(session_open, SESSION_OPEN, WRITE, KV_OF_SESSION)                     \
-    X(session_renew, SESSION_RENEW, WRITE, KV_OF_SESSION)                   \
-    X(session_close, SESSION_CLOSE, WRITE, KV_OF_SESSION)                   \
-    X(session_cancel, SESSION_CANCEL, WRITE, KV_OF_SESSION)                 \
-    X(session_park, SESSION_PARK, WRITE, KV_OF_SESSION)                     \
-    /* leases */                                                            \
-    X(lease_grant, LEASE_GRANT, WRITE, KV_GROWS)                            \
-    X(lease_revoke, LEASE_REVOKE, WRITE, 0)                                 \
-    X(lease_keep_alive, LEASE_KEEP_ALIVE, WRITE, KV_REPEATABLE)             \
-    X(lease_info, LEASE_INFO, READ, 0)                                      \
-    X(lease_list, LEASE_LIST, READ, 0)                                      \
-    /* watches and topics */                                                \
-    X(watch, WATCH, SUBSCRIPTION, 0)                                        \
-    X(publish, PUBLISH, WRITE, KV_IN_TXN | KV_GROWS)                        \
-    X(subscribe, SUBSCRIBE, SUBSCRIPTION, 0)                                \
-    X(topic_list, TOPIC_LIST, READ, 0)                                      \
-    /* copies of the whole store */                                         \
-    X(backup, BACKUP, NODE_STREAM, KV_REPEATABLE | KV_LASTS)                \
-    X(backup_resume, BACKUP_RESUME, NODE_STREAM, KV_REPEATABLE | KV_LASTS)  \
-    X(log_read, LOG_READ, NODE, KV_REPEATABLE)                              \
-    X(snapshot_now, SNAPSHOT_NOW, NODE, KV_REPEATABLE | KV_LASTS)
+ * NODE_STREAM      the same, in pieces
+ *
+ * The rule says what a user needs (needs.h):
+ *
+ * READS, WRITES    that right to the field `key`
+ * BOTH             both rights to it: the answer tells what was there
+ * OWN              what the function needs_NAME in needs.c says
+ * LOGIN            a login; the command itself looks at the owners of sessions and leases
+ * OPERATE, ROOT    a role with `operate`; the role root
+ * NOTHING          not even a login: the login itself, and commands that no node takes from a
+ * client
+ */
+#define KV_COMMAND_MAP(X)                                                            \
+    /* strings */                                                                    \
+    X(put, PUT, WRITE, KV_IN_TXN | KV_GROWS, OWN)                                    \
+    X(get, GET, READ, KV_IN_TXN, READS)                                              \
+    X(append, APPEND, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                           \
+    X(getset, GETSET, WRITE, KV_IN_TXN | KV_GROWS, BOTH)                             \
+    X(getdel, GETDEL, WRITE, KV_IN_TXN, BOTH)                                        \
+    X(strlen, STRLEN, READ, KV_IN_TXN, READS)                                        \
+    X(get_range, GET_RANGE, READ, KV_IN_TXN, READS)                                  \
+    X(set_range, SET_RANGE, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                     \
+    X(get_many, GET_MANY, READ, KV_IN_TXN, OWN)                                      \
+    X(put_many, PUT_MANY, WRITE, KV_IN_TXN | KV_GROWS, OWN)                          \
+    /* any type */                                                                   \
+    X(delete, DELETE, WRITE, KV_IN_TXN, OWN)                                         \
+    X(exists, EXISTS, READ, KV_IN_TXN, OWN)                                          \
+    X(count, COUNT, READ, KV_IN_TXN, OWN)                                            \
+    X(range, RANGE, READ_OR_STREAM, KV_IN_TXN, OWN)                                  \
+    X(type, TYPE, READ, KV_IN_TXN, READS)                                            \
+    X(rename, RENAME, WRITE, KV_IN_TXN | KV_GROWS, OWN)                              \
+    X(copy, COPY, WRITE, KV_IN_TXN | KV_GROWS, OWN)                                  \
+    X(touch, TOUCH, WRITE, KV_IN_TXN | KV_GROWS, OWN)                                \
+    X(expire, EXPIRE, WRITE, KV_IN_TXN | KV_GROWS, OWN)                              \
+    X(persist, PERSIST, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                         \
+    X(ttl, TTL, READ, KV_IN_TXN, READS)                                              \
+    X(key_size, KEY_SIZE, READ, KV_IN_TXN, READS)                                    \
+    X(key_random, KEY_RANDOM, READ, KV_IN_TXN, OWN)                                  \
+    X(cache_use, CACHE_USE, WRITE, KV_GROWS, NOTHING)                                \
+    /* settings and cluster */                                                       \
+    X(config_list, CONFIG_LIST, READ, 0, LOGIN)                                      \
+    X(config_get, CONFIG_GET, READ, 0, LOGIN)                                        \
+    X(config_set, CONFIG_SET, WRITE, 0, OWN)                                         \
+    X(status, STATUS, NODE, KV_REPEATABLE, LOGIN)                                    \
+    X(member_list, MEMBER_LIST, NODE, KV_REPEATABLE, LOGIN)                          \
+    X(leader_transfer, LEADER_TRANSFER, NODE, KV_REPEATABLE | KV_OF_LEADER, OPERATE) \
+    X(cluster_upgrade, CLUSTER_UPGRADE, NODE, KV_REPEATABLE | KV_OF_LEADER, OPERATE) \
+    X(upgrade_without, UPGRADE_WITHOUT, NODE, KV_REPEATABLE | KV_OF_LEADER, OPERATE) \
+    X(member_add, MEMBER_ADD, NODE, KV_REPEATABLE | KV_OF_LEADER, OPERATE)           \
+    X(member_remove, MEMBER_REMOVE, NODE, KV_REPEATABLE | KV_OF_LEADER, OPERATE)     \
+    X(member_promote, MEMBER_PROMOTE, NODE, KV_REPEATABLE | KV_OF_LEADER, OPERATE)   \
+    X(member_update, MEMBER_UPDATE, NODE, KV_REPEATABLE | KV_OF_LEADER, OPERATE)     \
+    X(restored, RESTORED, WRITE, 0, NOTHING)                                         \
+    /* counters */                                                                   \
+    X(counter_add, COUNTER_ADD, WRITE, KV_IN_TXN | KV_GROWS, BOTH)                   \
+    X(counter_get, COUNTER_GET, READ, KV_IN_TXN, READS)                              \
+    X(counter_set, COUNTER_SET, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                 \
+    X(decimal_add, DECIMAL_ADD, WRITE, KV_IN_TXN | KV_GROWS, BOTH)                   \
+    /* hashes */                                                                     \
+    X(hash_set, HASH_SET, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                       \
+    X(hash_get, HASH_GET, READ, KV_IN_TXN, READS)                                    \
+    X(hash_get_all, HASH_GET_ALL, READ, KV_IN_TXN, READS)                            \
+    X(hash_delete, HASH_DELETE, WRITE, KV_IN_TXN, WRITES)                            \
+    X(hash_exists, HASH_EXISTS, READ, KV_IN_TXN, READS)                              \
+    X(hash_len, HASH_LEN, READ, KV_IN_TXN, READS)                                    \
+    X(hash_add, HASH_ADD, WRITE, KV_IN_TXN | KV_GROWS, BOTH)                         \
+    X(hash_scan, HASH_SCAN, READ, KV_IN_TXN, READS)                                  \
+    X(hash_names, HASH_NAMES, READ, KV_IN_TXN, READS)                                \
+    X(hash_random, HASH_RANDOM, READ, KV_IN_TXN, READS)                              \
+    X(hash_expire, HASH_EXPIRE, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                 \
+    X(hash_ttl, HASH_TTL, READ, KV_IN_TXN, READS)                                    \
+    /* lists */                                                                      \
+    X(list_push, LIST_PUSH, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                     \
+    X(list_pop, LIST_POP, WRITE, KV_IN_TXN, OWN)                                     \
+    X(list_range, LIST_RANGE, READ, KV_IN_TXN, READS)                                \
+    X(list_index, LIST_INDEX, READ, KV_IN_TXN, READS)                                \
+    X(list_set, LIST_SET, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                       \
+    X(list_len, LIST_LEN, READ, KV_IN_TXN, READS)                                    \
+    X(list_insert, LIST_INSERT, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                 \
+    X(list_remove, LIST_REMOVE, WRITE, KV_IN_TXN, WRITES)                            \
+    X(list_trim, LIST_TRIM, WRITE, KV_IN_TXN, WRITES)                                \
+    X(list_move, LIST_MOVE, WRITE, KV_IN_TXN | KV_GROWS, OWN)                        \
+    /* sets */                                                                       \
+    X(set_add, SET_ADD, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                         \
+    X(set_remove, SET_REMOVE, WRITE, KV_IN_TXN, WRITES)                              \
+    X(set_has, SET_HAS, READ, KV_IN_TXN, READS)                                      \
+    X(set_members, SET_MEMBERS, READ, KV_IN_TXN, READS)                              \
+    X(set_len, SET_LEN, READ, KV_IN_TXN, READS)                                      \
+    X(set_pop, SET_POP, WRITE, KV_IN_TXN, BOTH)                                      \
+    X(set_random, SET_RANDOM, READ, KV_IN_TXN, READS)                                \
+    X(set_combine, SET_COMBINE, WRITE_IF_STORED, KV_IN_TXN | KV_GROWS, OWN)          \
+    /* sorted sets */                                                                \
+    X(zset_add, ZSET_ADD, WRITE, KV_IN_TXN | KV_GROWS, OWN)                          \
+    X(zset_remove, ZSET_REMOVE, WRITE, KV_IN_TXN, WRITES)                            \
+    X(zset_score, ZSET_SCORE, READ, KV_IN_TXN, READS)                                \
+    X(zset_rank, ZSET_RANK, READ, KV_IN_TXN, READS)                                  \
+    X(zset_range, ZSET_RANGE, WRITE_IF_STORED, KV_IN_TXN | KV_GROWS, OWN)            \
+    X(zset_count, ZSET_COUNT, READ, KV_IN_TXN, READS)                                \
+    X(zset_pop, ZSET_POP, WRITE, KV_IN_TXN, OWN)                                     \
+    X(zset_remove_range, ZSET_REMOVE_RANGE, WRITE, KV_IN_TXN, WRITES)                \
+    X(zset_combine, ZSET_COMBINE, WRITE_IF_STORED, KV_IN_TXN | KV_GROWS, OWN)        \
+    X(zset_random, ZSET_RANDOM, READ, KV_IN_TXN, READS)                              \
+    /* lists, sets and sorted sets */                                                \
+    X(sort, SORT, WRITE_IF_STORED, KV_IN_TXN | KV_GROWS, OWN)                        \
+    /* streams */                                                                    \
+    X(stream_add, STREAM_ADD, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                   \
+    X(stream_trim, STREAM_TRIM, WRITE, KV_IN_TXN, WRITES)                            \
+    X(stream_delete, STREAM_DELETE, WRITE, KV_IN_TXN, WRITES)                        \
+    X(stream_len, STREAM_LEN, READ, KV_IN_TXN, READS)                                \
+    X(stream_range, STREAM_RANGE, READ, KV_IN_TXN, READS)                            \
+    X(stream_read, STREAM_READ, WRITE_IF_WAITS, KV_IN_TXN, OWN)                      \
+    X(stream_set, STREAM_SET, WRITE, KV_IN_TXN, WRITES)                              \
+    X(stream_info, STREAM_INFO, READ, KV_IN_TXN, READS)                              \
+    X(stream_dump, STREAM_DUMP, READ, KV_IN_TXN, READS)                              \
+    X(stream_load, STREAM_LOAD, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                 \
+    X(group_set, GROUP_SET, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                     \
+    X(group_consumer, GROUP_CONSUMER, WRITE, KV_IN_TXN | KV_GROWS, WRITES)           \
+    X(group_read, GROUP_READ, WRITE, KV_IN_TXN | KV_GROWS, OWN)                      \
+    X(group_ack, GROUP_ACK, WRITE, KV_IN_TXN, WRITES)                                \
+    X(group_claim, GROUP_CLAIM, WRITE, KV_IN_TXN | KV_GROWS, BOTH)                   \
+    X(group_pending, GROUP_PENDING, READ, KV_IN_TXN, READS)                          \
+    /* bitmaps, HyperLogLogs and places */                                           \
+    X(bits, BITS, WRITE, KV_IN_TXN | KV_GROWS, BOTH)                                 \
+    X(bits_get, BITS_GET, READ, KV_IN_TXN, READS)                                    \
+    X(bit_count, BIT_COUNT, READ, KV_IN_TXN, READS)                                  \
+    X(bit_find, BIT_FIND, READ, KV_IN_TXN, READS)                                    \
+    X(bit_combine, BIT_COMBINE, WRITE, KV_IN_TXN | KV_GROWS, OWN)                    \
+    X(hll_add, HLL_ADD, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                         \
+    X(hll_count, HLL_COUNT, READ, KV_IN_TXN, OWN)                                    \
+    X(hll_merge, HLL_MERGE, WRITE, KV_IN_TXN | KV_GROWS, OWN)                        \
+    X(geo_add, GEO_ADD, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                         \
+    X(geo_get, GEO_GET, READ, KV_IN_TXN, READS)                                      \
+    X(geo_search, GEO_SEARCH, WRITE_IF_STORED, KV_IN_TXN | KV_GROWS, OWN)            \
+    /* a key of any type as a whole */                                               \
+    X(dump, DUMP, READ, KV_IN_TXN, READS)                                            \
+    X(restore, RESTORE, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                         \
+    /* rate limiters */                                                              \
+    X(limiter_acquire, LIMITER_ACQUIRE, WRITE, KV_IN_TXN | KV_GROWS, WRITES)         \
+    /* transactions and history */                                                   \
+    X(txn, TXN, TXN, KV_IN_TXN, OWN)                                                 \
+    X(compact, COMPACT, WRITE, 0, OPERATE)                                           \
+    X(key_history, KEY_HISTORY, READ, KV_IN_TXN, READS)                              \
+    X(digest, DIGEST, READ, 0, OWN)                                                  \
+    /* scripts and libraries of functions */                                         \
+    X(script, SCRIPT, WRITE, KV_IN_TXN | KV_GROWS, OWN)                              \
+    X(script_read, SCRIPT_READ, READ, KV_IN_TXN, OWN)                                \
+    X(script_load, SCRIPT_LOAD, WRITE, KV_IN_TXN | KV_GROWS, LOGIN)                  \
+    X(script_exists, SCRIPT_EXISTS, READ, KV_IN_TXN, LOGIN)                          \
+    X(script_flush, SCRIPT_FLUSH, WRITE, KV_IN_TXN, OPERATE)                         \
+    X(library_load, LIBRARY_LOAD, WRITE, KV_IN_TXN | KV_GROWS, ROOT)                 \
+    X(library_delete, LIBRARY_DELETE, WRITE, KV_IN_TXN, ROOT)                        \
+    X(library_list, LIBRARY_LIST, READ, KV_IN_TXN, LOGIN)                            \
+    /* sessions */                                                                   \
+    X(session_open, SESSION_OPEN, WRITE, KV_OF_SESSION, LOGIN)                       \
+    X(session_renew, SESSION_RENEW, WRITE, KV_OF_SESSION, LOGIN)                     \
+    X(session_close, SESSION_CLOSE, WRITE, KV_OF_SESSION, LOGIN)                     \
+    X(session_cancel, SESSION_CANCEL, WRITE, KV_OF_SESSION, LOGIN)                   \
+    X(session_park, SESSION_PARK, WRITE, KV_OF_SESSION, NOTHING)                     \
+    /* leases */                                                                     \
+    X(lease_grant, LEASE_GRANT, WRITE, KV_GROWS, LOGIN)                              \
+    X(lease_revoke, LEASE_REVOKE, WRITE, 0, OWN)                                     \
+    X(lease_keep_alive, LEASE_KEEP_ALIVE, WRITE, KV_REPEATABLE, LOGIN)               \
+    X(lease_info, LEASE_INFO, READ, 0, OWN)                                          \
+    X(lease_list, LEASE_LIST, READ, 0, LOGIN)                                        \
+    /* watches and topics */                                                         \
+    X(watch, WATCH, SUBSCRIPTION, 0, OWN)                                            \
+    X(publish, PUBLISH, WRITE, KV_IN_TXN | KV_GROWS, OWN)                            \
+    X(subscribe, SUBSCRIBE, SUBSCRIPTION, 0, OWN)                                    \
+    X(topic_list, TOPIC_LIST, READ, 0, OWN)                                          \
+    /* copies of the whole store */                                                  \
+    X(backup, BACKUP, NODE_STREAM, KV_REPEATABLE | KV_LASTS, ROOT)                   \
+    X(backup_resume, BACKUP_RESUME, NODE_STREAM, KV_REPEATABLE | KV_LASTS, ROOT)     \
+    X(log_read, LOG_READ, NODE, KV_REPEATABLE, ROOT)                                 \
+    X(snapshot_now, SNAPSHOT_NOW, NODE, KV_REPEATABLE | KV_LASTS, OPERATE)           \
+    /* users, roles and quotas */                                                    \
+    X(login, LOGIN, NODE, KV_REPEATABLE, NOTHING)                                    \
+    X(who_am_i, WHO_AM_I, READ, 0, LOGIN)                                            \
+    X(auth_set, AUTH_SET, WRITE, 0, ROOT)                                            \
+    X(user_set, USER_SET, WRITE, 0, OWN)                                             \
+    X(user_delete, USER_DELETE, WRITE, 0, ROOT)                                      \
+    X(user_list, USER_LIST, READ, 0, ROOT)                                           \
+    X(role_set, ROLE_SET, WRITE, 0, ROOT)                                            \
+    X(role_delete, ROLE_DELETE, WRITE, 0, ROOT)                                      \
+    X(role_list, ROLE_LIST, READ, 0, ROOT)                                           \
+    X(quota_set, QUOTA_SET, WRITE, 0, OPERATE)                                       \
+    X(quota_list, QUOTA_LIST, READ, 0, OPERATE)                                      \
+    X(auth_report, AUTH_REPORT, NODE, KV_REPEATABLE, ROOT)                           \
+    X(usage_report, USAGE_REPORT, NODE, KV_REPEATABLE, OPERATE)
 
 /* What kind of command a request is: where it must go. */
 enum kv_command_class {
@@ -177,6 +248,10 @@ struct kv_command_wait {
     const ProtobufCBinaryData *keys; /* borrowed from the request */
     size_t n_keys;
     Kv__Type type;
+    /* Of streams: they wait for an entry that is new to the group, or else after the position. */
+    const ProtobufCBinaryData *group;
+    Kv__StreamPosition *const *positions;
+    size_t n_positions;
 };
 /* Of a command that cannot wait: no keys. */
 struct kv_command_wait kv_command_wait(const Kv__Request *request);
@@ -184,6 +259,11 @@ struct kv_command_wait kv_command_wait(const Kv__Request *request);
 bool kv_command_waits(const Kv__Request *request);
 /* Makes it a request that does not wait. */
 void kv_command_wait_not(Kv__Request *request);
+/* Does the request hold a password that is not hashed yet? No log entry does. */
+bool kv_command_has_password(const Kv__Request *request);
+/* Is it a count that a node makes in pieces when the work limit refuses it? A total is one only if
+ * it equals the count. */
+bool kv_command_counts_in_pieces(const Kv__Request *request);
 /* May the request make the store larger? */
 bool kv_command_grows(const Kv__Request *request);
 /* May the request be sent again, without the stamp of a session, when its outcome is unknown?

@@ -6,54 +6,24 @@
 
 #define KV_GATE_MESSAGE(message, name, number, since) \
     {&kv__##message##__descriptor, number, since, #message, name},
-#define KV_GATE_ENUM(message, name, number, since)
+#define KV_GATE_ENUM KV_GATE_MESSAGE
 
-/* The last row ends the table, which may be empty. */
-static const struct kv_gate fields[] = {
+/* In the order of their numbers. The last row ends every search. */
+static const struct kv_gate gates[] = {
 #include "proto/gates.inc"
-    {NULL, 0, 0, "", ""}};
+    {NULL, UINT32_MAX, 0, "", ""}};
 
-#undef KV_GATE_MESSAGE
-#undef KV_GATE_ENUM
-#define KV_GATE_MESSAGE(message, name, number, since)
-#define KV_GATE_ENUM(message, name, number, since) \
-    {&kv__##message##__descriptor, number, since, #message, name},
-
-static const struct kv_gate values[] = {
-#include "proto/gates.inc"
-    {NULL, 0, 0, "", ""}};
-
-static const struct kv_gate *gates_of(const struct kv_gate *gate, const void *descriptor)
+const struct kv_gate *kv_gate_find(const void *descriptor, uint64_t number)
 {
-    while (gate->descriptor && gate->descriptor != descriptor) {
-        gate++;
+    const struct kv_gate *gate = gates;
+
+    for (size_t n = sizeof gates / sizeof gates[0]; n > 1; n -= n / 2) {
+        gate += gate[n / 2 - 1].number < number ? n / 2 : 0;
     }
-    return gate->descriptor ? gate : NULL;
-}
-
-/* Those of one message, or enum, are neighbours. */
-static const struct kv_gate *find(const struct kv_gate *gates, uint64_t number)
-{
-    for (const struct kv_gate *gate = gates; gate && gate->descriptor == gates->descriptor;
-         gate++) {
-        if (gate->number == number) {
+    for (; gate->descriptor && gate->number == number; gate++) {
+        if (gate->descriptor == descriptor) {
             return gate;
         }
     }
     return NULL;
-}
-
-const struct kv_gate *kv_gates_of_message(const struct ProtobufCMessageDescriptor *message)
-{
-    return gates_of(fields, message);
-}
-
-const struct kv_gate *kv_gate_of_field(const struct kv_gate *gates, uint32_t number)
-{
-    return find(gates, number);
-}
-
-const struct kv_gate *kv_gate_of_value(const void *enum_descriptor, uint64_t value)
-{
-    return find(gates_of(values, enum_descriptor), value);
 }

@@ -9,10 +9,14 @@ foreach(line IN LISTS lines)
         string(TOLOWER ${name} name)
     elseif(line MATCHES "([A-Za-z0-9_]+) = ([0-9]+);.*// since ([0-9]+)")
         string(TOUPPER ${kind} macro)
-        string(APPEND rows
-            "KV_GATE_${macro}(${name}, \"${CMAKE_MATCH_1}\", ${CMAKE_MATCH_2}, ${CMAKE_MATCH_3})\n")
+        list(APPEND rows
+            "${CMAKE_MATCH_2} KV_GATE_${macro}(${name}, \"${CMAKE_MATCH_1}\", ${CMAKE_MATCH_2}, ${CMAKE_MATCH_3})\n")
     else()
         message(FATAL_ERROR "${PROTO}: \"since\" belongs behind a field or a value: ${line}")
     endif()
 endforeach()
+# gates.c searches the rows by their numbers.
+list(SORT rows COMPARE NATURAL)
+list(TRANSFORM rows REPLACE "^[0-9]+ (.*)$" "\\1")
+list(JOIN rows "" rows)
 file(WRITE ${OUT} "${rows}")

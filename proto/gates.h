@@ -7,8 +7,6 @@
 
 #include <stdint.h>
 
-struct ProtobufCMessageDescriptor;
-
 struct kv_gate {
     const void *descriptor; /* of the message, or of the enum */
     uint32_t number;        /* of the field, or the value */
@@ -17,10 +15,8 @@ struct kv_gate {
     const char *name;    /* of the field, or the value */
 };
 
-/* The first gate of a message's fields, for kv_gate_of_field(); NULL: it has none. */
-const struct kv_gate *kv_gates_of_message(const struct ProtobufCMessageDescriptor *message);
-/* NULL: it worked from the first version on. */
-const struct kv_gate *kv_gate_of_field(const struct kv_gate *gates, uint32_t number);
-const struct kv_gate *kv_gate_of_value(const void *enum_descriptor, uint64_t value);
+/* Returns the gate of a message's field, or of an enum's value. NULL: it worked from the first
+ * version on. */
+const struct kv_gate *kv_gate_find(const void *descriptor, uint64_t number);
 
 #endif

@@ -15,7 +15,9 @@ enum {
     /* While it reads a message protobuf-c notes each of its fields: the first ones on the stack,
      * the rest in slabs, each twice as large as the one before. */
     NOTE_BYTES = 32,
-    NOTES_ON_STACK = 16
+    NOTES_ON_STACK = 16,
+    /* It also has a bit for each field of the message's type: beyond so many, not on the stack. */
+    BITS_ON_STACK = 128
 };
 
 struct level {
@@ -23,7 +25,6 @@ struct level {
     const uint8_t *end;
     size_t slab_notes;
     size_t notes_left;
-    const struct kv_gate *gates; /* of its fields */
 };
 
 struct scan {
@@ -36,15 +37,13 @@ struct scan {
     const struct kv_gate *gate; /* the highest so far */
 };
 
-/* The elements of an array have the same gates. */
 static void
 enter(struct scan *scan, const ProtobufCMessageDescriptor *descriptor, const uint8_t *end)
 {
-    struct level *level = &scan->levels[scan->depth++];
-    const struct kv_gate *gates =
-        level->descriptor == descriptor ? level->gates : kv_gates_of_message(descriptor);
-
-    *level = (struct level){descriptor, end, NOTES_ON_STACK, NOTES_ON_STACK, gates};
+    scan->levels[scan->depth++] = (struct level){descriptor, end, NOTES_ON_STACK, NOTES_ON_STACK};
+    if (descriptor->n_fields > BITS_ON_STACK) {
+        scan->decoded_bytes += (descriptor->n_fields + 127) / 128 * 16; /* rounded by the arena */
+    }
 }
 
 static bool read_varint(struct scan *scan, const uint8_t *end, uint64_t *ret_value)
@@ -142,7 +141,7 @@ static bool take_field(struct scan *scan, struct level *level)
     wire = tag & 7;
     field = kv_proto_field(level->descriptor, (unsigned)(tag >> 3));
     count_note(scan, level);
-    note_gate(scan, kv_gate_of_field(level->gates, (unsigned)(tag >> 3)));
+    note_gate(scan, kv_gate_find(level->descriptor, tag >> 3));
     if (!field) {
         scan->unknown = true;
         /* protobuf-c keeps unknown fields. */
@@ -159,7 +158,7 @@ static bool take_field(struct scan *scan, struct level *level)
             return false;
         }
         if (field && field->type == PROTOBUF_C_TYPE_ENUM) {
-            note_gate(scan, kv_gate_of_value(field->descriptor, value));
+            note_gate(scan, kv_gate_find(field->descriptor, value));
         }
         return true;
     case WIRE_BYTES:

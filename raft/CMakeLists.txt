@@ -3,5 +3,5 @@ if(NOT kvraft_sources)
     return()
 endif()
 add_library(kvraft STATIC ${kvraft_sources})
-target_link_libraries(kvraft PUBLIC kvproto PRIVATE Kv::Raft PkgConfig::UV PkgConfig::LZ4 PkgConfig::XXHASH
+target_link_libraries(kvraft PUBLIC kvproto kvtls PRIVATE Kv::Raft PkgConfig::UV PkgConfig::LZ4 PkgConfig::XXHASH
                              Threads::Threads)

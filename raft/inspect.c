@@ -161,6 +161,10 @@ static int inspect_snapshot(const struct kv_inspect *inspect,
 
     kv_inspect_say(inspect, "snapshot %s/%s", inspect->disk->name, path);
     status = kv_snapshot_reader_open(inspect->disk, path, cluster_id, &reader, ret_error);
+    /* A file that is named by itself may be a backup. */
+    if (status == 0 && cluster_id == 0) {
+        kv_snapshot_reader_allow_padding(reader);
+    }
     if (status == 0) {
         status = print_head(inspect, path, kv_snapshot_reader_meta(reader), ret_error);
     }

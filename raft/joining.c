@@ -1,6 +1,7 @@
 #include "raft/joining.h"
 
 #include "common/crc32c.h"
+#include "common/reserved_member.h"
 #include "raft/meta.h"
 
 #include <errno.h>
@@ -21,7 +22,7 @@ int kv_joining_nonce(const struct kv_disk *disk,
     int status = disk->ops->open(disk->disk, "joining", KV_DISK_READ, &file);
 
     if (status == -ENOENT) {
-        *ret_nonce = random ? random : 1;
+        *ret_nonce = random != 0 && !kv_nonce_is_reserved(random) ? random : 1;
         kv_put_u64(data, *ret_nonce);
         kv_put_u32(data + 8, kv_crc32c(data, 8, 0));
         return kv_meta_write_file(disk, "joining", data, FILE_BYTES, ret_error);
@@ -44,11 +45,34 @@ int kv_joining_nonce(const struct kv_disk *disk,
     return 0;
 }
 
-int kv_joining_check(const struct kv_disk *disk, uint64_t node_id, struct kv_error *ret_error)
+bool kv_joining_has_begun(const struct kv_disk *disk)
 {
     struct kv_file *file;
 
     if (disk->ops->open(disk->disk, "joining", KV_DISK_READ, &file) != 0) {
+        return false;
+    }
+    disk->ops->close(disk->disk, file);
+    return true;
+}
+
+int kv_joining_begin_instead(const struct kv_disk *disk,
+                             uint64_t random,
+                             struct kv_error *ret_error)
+{
+    uint64_t nonce;
+
+    /* In this order: a crash between the steps leaves an empty directory. */
+    if (disk->ops->unlink(disk->disk, "founding") != 0 ||
+        disk->ops->sync_dir(disk->disk, ".") != 0) {
+        return kv_error_set(ret_error, KV_IO, "cannot delete %s/founding", disk->name);
+    }
+    return kv_joining_nonce(disk, random, &nonce, ret_error);
+}
+
+int kv_joining_check(const struct kv_disk *disk, uint64_t node_id, struct kv_error *ret_error)
+{
+    if (!kv_joining_has_begun(disk)) {
         return kv_error_set(ret_error,
                             KV_WRONG_NODE,
                             "%s belongs to node %" PRIu64 ", a first member of its cluster, and no "
@@ -57,7 +81,6 @@ int kv_joining_check(const struct kv_disk *disk, uint64_t node_id, struct kv_err
                             disk->name,
                             node_id);
     }
-    disk->ops->close(disk->disk, file);
     return 0;
 }
 

@@ -11,6 +11,15 @@ int kv_joining_nonce(const struct kv_disk *disk,
                      uint64_t *ret_nonce,
                      struct kv_error *ret_error) KV_MUST_CHECK;
 
+/* Tells whether the directory has the file "joining". */
+bool kv_joining_has_begun(const struct kv_disk *disk);
+
+/* Turns the directory of a founding node, which has no log, into that of a joining one. The caller
+ * holds the lock. Errors of kv_joining_nonce. */
+int kv_joining_begin_instead(const struct kv_disk *disk,
+                             uint64_t random,
+                             struct kv_error *ret_error) KV_MUST_CHECK;
+
 /* A node with files is started with --join: may it, although nobody answers there? One that joined
  * its cluster may, since the others may be about to start, too. KV_WRONG_NODE: it was a first
  * member, maybe of another cluster. */

@@ -61,8 +61,8 @@ size_t kv_members_list_voters(const struct kv_members *members, uint64_t ret_ids
 /* A node of this id was a member and is none any more. */
 bool kv_members_has_removed(const struct kv_members *members, uint64_t id);
 
-/* 6: the change adds, removes or promotes one member, or changes addresses alone. The others keep
- * their order and roles, and ids are never given again. */
+/* 6: the change adds, removes or promotes one member, or changes addresses or nonces. The others
+ * keep their order and roles, and ids are never given again. */
 bool kv_guard_6_is_single(const struct kv_members *from, const struct kv_members *to);
 
 /* 22: a node is heard when the newest or the committed configuration has it, or when its id is
@@ -101,10 +101,11 @@ struct kv_member_wish {
     enum kv_wish_kind kind;
     uint64_t id;         /* of all but ADD */
     const char *address; /* of ADD and MOVE */
-    uint64_t nonce;      /* these three of ADD */
+    uint64_t nonce;      /* these four of ADD */
     uint64_t replaces;
     bool stays;
-    bool yes; /* of REMOVE and PROMOTE: although no voter can be spared afterwards */
+    bool rejoins; /* it replaces the member that has the address, if there is one */
+    bool yes;     /* of REMOVE and PROMOTE: although no voter can be spared afterwards */
 };
 
 enum kv_member_step {

@@ -2,6 +2,7 @@
 #include "raft/members.h"
 
 #include "common/format.h"
+#include "common/reserved_member.h"
 #include "common/spelling.h"
 
 #include <inttypes.h>
@@ -280,6 +281,14 @@ static enum kv_member_step check_replacement(const struct kv_members_view *view,
     return other ? refuse_busy(view, other, ret_error) : KV_STEP_CHANGE;
 }
 
+/* No node has had the id of a reserved member, so none has voted or confirmed entries under it. The
+ * new node learns the id only when its own nonce is committed. */
+static bool takes_reservation(const struct kv_raft_member *owner, const struct kv_member_wish *wish)
+{
+    return owner && kv_nonce_is_reserved(owner->nonce) && !owner->is_voter &&
+           !kv_nonce_is_reserved(wish->nonce) && wish->replaces == 0;
+}
+
 static enum kv_member_step plan_add(const struct kv_members_view *view,
                                     const struct kv_member_wish *wish,
                                     struct kv_members *ret_next,
@@ -304,6 +313,12 @@ static enum kv_member_step plan_add(const struct kv_members_view *view,
     }
     if (!is_address(wish->address)) {
         return refuse_address(wish->address, ret_error);
+    }
+    if (takes_reservation(owner, wish)) {
+        added = change_member(members, owner, ret_next);
+        added->nonce = wish->nonce;
+        added->stays = owner->stays || wish->stays;
+        return KV_STEP_CHANGE;
     }
     if (owner && owner->id != wish->replaces) {
         return refuse(ret_error,
@@ -333,6 +348,48 @@ static enum kv_member_step plan_add(const struct kv_members_view *view,
     };
     snprintf(added->address, sizeof added->address, "%s", wish->address);
     return KV_STEP_CHANGE;
+}
+
+/* Adds a node that has lost its files, in the place of the member at its address. A standby there
+ * is removed first: it may be an earlier attempt of this node, whose files were lost as well. */
+static enum kv_member_step plan_rejoin(const struct kv_members_view *view,
+                                       const struct kv_member_wish *wish,
+                                       struct kv_members *ret_next,
+                                       struct kv_error *ret_error)
+{
+    const struct kv_members *members = view->members;
+    const struct kv_raft_member *standby = NULL;
+    struct kv_member_wish to_add = *wish;
+
+    for (size_t i = 0; i < members->n; i++) {
+        if (members->list[i].nonce == wish->nonce) {
+            return plan_add(view, wish, ret_next, ret_error);
+        }
+    }
+    for (size_t i = 0; i < members->n; i++) {
+        const struct kv_raft_member *member = &members->list[i];
+
+        if (strcmp(member->address, wish->address) != 0 || takes_reservation(member, wish)) {
+            continue;
+        }
+        if (sight_of(view, member)->is_connected) {
+            return refuse(ret_error,
+                          KV_BUSY,
+                          "node %" PRIu64 " still answers at %s: stop it, or stop the new node",
+                          member->id,
+                          member->address);
+        }
+        if (member->is_voter) {
+            to_add.replaces = member->id;
+        } else {
+            standby = member;
+        }
+    }
+    if (standby) {
+        remove_member(members, standby->id, ret_next);
+        return KV_STEP_CHANGE;
+    }
+    return plan_add(view, &to_add, ret_next, ret_error);
 }
 
 static enum kv_member_step plan_remove(const struct kv_members_view *view,
@@ -457,9 +514,9 @@ enum kv_member_step kv_members_plan(const struct kv_members_view *view,
 {
     switch (wish->kind) {
     case KV_WISH_ADD:
-        return plan_own_address(view, ret_next, ret_error) == KV_STEP_CHANGE
-                   ? KV_STEP_CHANGE
-                   : plan_add(view, wish, ret_next, ret_error);
+        return plan_own_address(view, ret_next, ret_error) == KV_STEP_CHANGE ? KV_STEP_CHANGE
+               : wish->rejoins ? plan_rejoin(view, wish, ret_next, ret_error)
+                               : plan_add(view, wish, ret_next, ret_error);
     case KV_WISH_REMOVE:
         return plan_remove(view, wish, ret_next, ret_error);
     case KV_WISH_PROMOTE:

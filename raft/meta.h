@@ -11,6 +11,8 @@
 #define KV_FORMAT_BEFORE_FOUNDING 1u
 /* This file is there while a restore fills the directory. */
 #define KV_META_RESTORING "restoring"
+/* This empty file says that the directory began with a version that has the option open-to. */
+#define KV_META_OPEN_TO "open-to-private"
 
 struct kv_meta {
     uint64_t cluster_id;

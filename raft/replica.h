@@ -87,6 +87,8 @@ struct kv_replica_options {
     /* HOST:PORT,... where members may be; borrowed. They are asked who is there until a leader is
      * known. NULL: none. */
     const char *seeds;
+    /* A founding node whose cluster exists prepares its directory for a join before it ends. */
+    bool may_rejoin;
     unsigned election_timeout_ms;
     unsigned heartbeat_ms;
     uint64_t wal_segment_bytes;  /* 0: default */

@@ -70,11 +70,15 @@ void kv_replica_on_met(void *arg,
     struct kv_error reason = {0};
     bool has_changed;
 
-    if (r->dead || !r->started || theirs->cluster_id == 0) {
+    if (r->dead || theirs->cluster_id == 0) {
         return;
     }
-    if (kv_identity_hear(&r->identity, &r->env.disk, node_id, theirs, &has_changed, &reason) ==
-        KV_HEARD_SAME) {
+    if (r->identity.cluster_id == 0) {
+        kv_replica_found_on_met(r, address, theirs);
+    } else if (r->started &&
+               kv_identity_hear(
+                   &r->identity, &r->env.disk, node_id, theirs, &has_changed, &reason) ==
+                   KV_HEARD_SAME) {
         KV_REACHED("met-another");
         meet(r, node_id, address, node_id > r->members.newest.last_id);
     }

@@ -2,6 +2,7 @@
  * members. The log is opened only then. */
 #include "common/log.h"
 #include "common/reached.h"
+#include "raft/joining.h"
 #include "raft/replica_internal.h"
 
 #include <inttypes.h>
@@ -124,6 +125,38 @@ void kv_replica_begin(struct kv_replica *r)
 
 /* ---------------------------------------------------------------- hellos */
 
+static bool may_rejoin(const struct kv_replica *r)
+{
+    return r->options.may_rejoin && !has_begun_otherwise(r);
+}
+
+/* Ends a founding node whose cluster exists without its files, so that it starts again and joins.
+ */
+static void end_to_rejoin(struct kv_replica *r)
+{
+    struct kv_error error = {0};
+
+    if (kv_joining_begin_instead(&r->env.disk, kv_env_random_u64(&r->env), &error) != 0) {
+        kv_replica_die(r, error.status, "%s", error.message);
+    } else {
+        kv_replica_die(r,
+                       KV_WRONG_NODE,
+                       "the cluster exists, and %s is empty: the next start joins as a new member",
+                       r->env.disk.name);
+    }
+}
+
+void kv_replica_found_on_met(struct kv_replica *r,
+                             const char *address,
+                             const struct kv_net_identity *theirs)
+{
+    /* Only a node that has joined names no first members. An outdated DNS record may lead to a
+     * node of another cluster, which then names another address as its own. */
+    if (theirs->n_members == 0 && strcmp(theirs->peer_address, address) == 0 && may_rejoin(r)) {
+        end_to_rejoin(r);
+    }
+}
+
 enum kv_net_verdict kv_replica_judge_hello(void *arg,
                                            uint64_t peer_id,
                                            const struct kv_net_identity *theirs,
@@ -149,7 +182,9 @@ enum kv_net_verdict kv_replica_judge_hello(void *arg,
         return KV_NET_REFUSE;
     case KV_HEARD_LOST:
         /* Whoever dials us may be of another cluster: only the members that we dial count. */
-        if (is_answer) {
+        if (is_answer && may_rejoin(r)) {
+            end_to_rejoin(r);
+        } else if (is_answer) {
             kv_replica_die(r, KV_WRONG_NODE, "%s", ret_reason->message);
         }
         return KV_NET_WAIT;

@@ -241,6 +241,10 @@ enum kv_net_verdict kv_replica_judge_hello(void *arg,
                                            bool is_answer,
                                            struct kv_error *ret_reason);
 void kv_replica_found_turn(struct kv_replica *r);
+/* Handles a node of some cluster that answers at the address of another first member. */
+void kv_replica_found_on_met(struct kv_replica *r,
+                             const char *address,
+                             const struct kv_net_identity *theirs);
 void kv_replica_found_on_time(struct kv_replica *r, uint64_t now_ms);
 
 /* replica_members.c */

@@ -492,6 +492,7 @@ void kv_replica_on_join(void *arg,
         .nonce = join->nonce,
         .replaces = join->replaces,
         .stays = join->stays,
+        .rejoins = join->rejoins,
     };
 
     (void)!kv_error_set(&ret_answer->reason, 0, "the cluster has no leader now");

@@ -54,7 +54,12 @@ static void note_file(void *arg, const char *name)
 {
     /* What a former recovery has put aside stays there, and a mark that was not finished says
      * nothing. */
-    static const char *const others[] = {"LOCK", "lost+found", KV_META_RESTORING ".tmp", NULL};
+    static const char *const others[] = {"LOCK",
+                                         "lost+found",
+                                         KV_META_RESTORING ".tmp",
+                                         KV_META_OPEN_TO,
+                                         KV_META_OPEN_TO ".tmp",
+                                         NULL};
     static const char *const folders[] = {"wal", "snap", NULL};
     struct search *search = arg;
     struct search inside = {search->disk, name, ""};

@@ -2,15 +2,39 @@ foreach(folder machine node net)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*.c)
     add_library(kv${folder} STATIC ${sources})
 endforeach()
+# The console's page is part of the program.
+file(GLOB console_page CONFIGURE_DEPENDS net/console/page/*)
+add_custom_command(OUTPUT console_files.c
+                   COMMAND ${CMAKE_COMMAND} -DOUTPUT=console_files.c -P ${CMAKE_CURRENT_SOURCE_DIR}/net/console/embed.cmake
+                   DEPENDS net/console/embed.cmake ${console_page} VERBATIM)
+target_sources(kvnet PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/console_files.c)
 # A protocol each; pure.
-foreach(front redis)
+foreach(front redis etcd memcached)
     file(GLOB sources CONFIGURE_DEPENDS front/${front}/*.c)
     add_library(kv${front} STATIC ${sources})
     target_link_libraries(kv${front} PUBLIC kvproto PRIVATE m)
 endforeach()
-target_link_libraries(kvmachine PUBLIC kvproto PRIVATE PkgConfig::XXHASH)
+target_link_libraries(kvredis PUBLIC kvrdb)
+target_link_libraries(kvetcd PUBLIC kvproto_etcd)
+target_include_directories(kvmachine SYSTEM PUBLIC ${LUA_INCLUDE_DIRS})
+# A copy of Lua that calls back into the machine (machine/script/imports.h).
+set(lua_copy ${CMAKE_CURRENT_BINARY_DIR}/libkvlua.a)
+add_custom_command(OUTPUT ${lua_copy}
+                   COMMAND ${CMAKE_COMMAND} -DINPUT=${KV_LUA_ARCHIVE} -DOUTPUT=${lua_copy} -DAR=${CMAKE_AR} -DNM=${CMAKE_NM}
+                           -DOBJCOPY=${CMAKE_OBJCOPY} -P ${CMAKE_CURRENT_SOURCE_DIR}/machine/script/imports.cmake
+                   DEPENDS ${KV_LUA_ARCHIVE} machine/script/imports.cmake machine/script/imports.txt VERBATIM)
+add_custom_target(kvlua_copy DEPENDS ${lua_copy})
+add_library(Kv::Lua STATIC IMPORTED GLOBAL)
+set_target_properties(Kv::Lua PROPERTIES IMPORTED_LOCATION ${lua_copy} INTERFACE_LINK_LIBRARIES "kvmachine;m")
+add_dependencies(Kv::Lua kvlua_copy)
+target_link_libraries(kvmachine PRIVATE Kv::Lua)
+# A command that touches more than its rule names aborts (machine/store/cover.h).
+if(KV_REACHED OR KV_SANITIZE STREQUAL "fuzz")
+    target_compile_definitions(kvmachine PRIVATE KV_COVER_ENABLED)
+endif()
+target_link_libraries(kvmachine PUBLIC kvproto kvredis PRIVATE PkgConfig::XXHASH)
 target_link_libraries(kvnode PUBLIC kvraft kvmachine PRIVATE PkgConfig::YAML PkgConfig::XXHASH)
-target_link_libraries(kvnet PUBLIC kvnode kvredis PRIVATE PkgConfig::UV Threads::Threads)
+target_link_libraries(kvnet PUBLIC kvnode kvredis kvetcd kvmemcached PRIVATE PkgConfig::ARGON2 PkgConfig::NGHTTP2 PkgConfig::UV Threads::Threads)
 
 # Defaults of --data-dir and of the host in --client-listen, --peer-listen and --http-listen, where others fit better.
 set(KV_DATA_DIR_DEFAULT "" CACHE STRING "Data directory when none is given")
@@ -21,7 +45,9 @@ foreach(name KV_DATA_DIR_DEFAULT KV_LISTEN_HOST_DEFAULT)
     endif()
 endforeach()
 
-add_executable(kvd main.c member.c notify.c process.c turn_cpu.c)
+add_executable(kvd main.c addresses.c member.c notify.c ports.c process.c security.c turn_cpu.c users.c)
 target_compile_definitions(kvd PRIVATE KVD_VERSION="${PROJECT_VERSION}")
 target_link_libraries(kvd PRIVATE kvnet PkgConfig::UV PkgConfig::SYSTEMD Threads::Threads)
-install(TARGETS kvd)
+if(KV_INSTALL)
+    install(TARGETS kvd)
+endif()

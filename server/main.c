@@ -6,9 +6,11 @@
 #include "raft/io/disk_posix.h"
 #include "raft/io/transport.h"
 #include "raft/io/worker.h"
+#include "server/addresses.h"
 #include "server/member.h"
 #include "server/net/http.h"
 #include "server/net/server.h"
+#include "server/net/usage_report.h"
 #include "server/node/config.h"
 #include "server/node/inspect.h"
 #include "server/node/node.h"
@@ -16,8 +18,11 @@
 #include "server/node/offline/recover.h"
 #include "server/node/offline/restore.h"
 #include "server/notify.h"
+#include "server/ports.h"
 #include "server/process.h"
+#include "server/security.h"
 #include "server/turn_cpu.h"
+#include "server/users.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -46,6 +51,7 @@ enum exit_code {
 enum { PUBLISH_INTERVAL_MS = 20 };
 
 struct app {
+    char **argv;
     struct kv_config config;
     uv_loop_t loop;
     struct kv_disk_posix *disk;
@@ -53,6 +59,8 @@ struct app {
     struct kv_worker_thread *file_worker;
     struct kv_worker_thread *snapshot_worker;
     struct kv_worker_thread *read_worker;
+    struct kv_security security;
+    struct kv_users_host users;
     struct kv_transport *transport;
     struct kv_server *server;
     struct kv_http *http;
@@ -62,12 +70,11 @@ struct app {
     uv_idle_t turn_due; /* active: a turn is due, so the loop must not wait */
     uv_signal_t sigterm;
     uv_signal_t sigint;
+    uv_signal_t sighup;
     uint64_t random;
     unsigned http_connections;
-    char client_address[KV_PEER_ADDRESS_BYTES];
-    char redis_address[KV_PEER_ADDRESS_BYTES];
-    char peer_address[KV_PEER_ADDRESS_BYTES]; /* "": the others have it already */
-    struct kv_membership membership;          /* with --join */
+    struct kv_addresses addresses;
+    struct kv_membership membership; /* with --join */
     uint64_t published_ms;
     bool publish_due;
     bool stopping;       /* told to */
@@ -204,6 +211,8 @@ static void leave_cluster(struct app *app)
 
     kv_node_status_get(app->node, &status);
     kv_server_leave(app->server, status.leader_address);
+    /* This turn has waited for the disk. */
+    uv_update_time(&app->loop);
     uv_timer_start(&app->timer, on_left, KV_LINGER_MS, 0);
 }
 
@@ -212,6 +221,7 @@ static void on_fatal(void *arg, int exit_code, const struct kv_error *error)
 {
     struct app *app = arg;
 
+    kv_member_restart_to_join(&app->config, app->disk, app->argv);
     if (!app->has_started && exit_code == EXIT_FAULT) {
         fprintf(stderr, "kvd: %s\n", error->message);
         if (error->status == KV_IO) {
@@ -246,6 +256,7 @@ static void note_serving(struct app *app, const struct kv_node_status *status)
 {
     if (status->serving && !app->was_serving) {
         app->was_serving = true;
+        kv_users_host_warn(&app->config, app->node);
         KV_LOG(INFO,
                "kvd",
                "serving",
@@ -279,11 +290,6 @@ static void on_changed(void *arg)
     ((struct app *)arg)->publish_due = true;
 }
 
-static void on_status(void *arg, Kv__StatusResult *status)
-{
-    kv_server_fill_status(((struct app *)arg)->server, status);
-}
-
 static bool get_http_status(void *arg, bool scrape, struct kv_node_status *ret_status)
 {
     struct app *app = arg;
@@ -310,6 +316,19 @@ static int64_t on_time_ms(void *arg)
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
+static void on_status(void *arg, Kv__StatusResult *status)
+{
+    struct app *app = arg;
+
+    kv_server_fill_status(app->server, status);
+    kv_security_fill_status(&app->security, &app->config, on_time_ms(app), status);
+}
+
+static void on_usage(void *arg, Kv__UsageReportResult *usage)
+{
+    kv_usage_fill_report(((struct app *)arg)->server, usage);
+}
+
 static const struct kv_node_ops node_ops = {
     .reply = on_reply,
     .reply_packed = on_reply_packed,
@@ -323,6 +342,7 @@ static const struct kv_node_ops node_ops = {
     .changed = on_changed,
     .time_ms = on_time_ms,
     .clients = on_status,
+    .usage = on_usage,
 };
 
 /* ---------------------------------------------------------------- the loop */
@@ -341,6 +361,14 @@ static void on_signal(uv_signal_t *handle, int number)
     kv_node_stop(app->node);
 }
 
+static void on_hangup(uv_signal_t *handle, int number)
+{
+    struct app *app = handle->data;
+
+    KV_LOG(INFO, "kvd", "reloading", "signal=%d", number);
+    kv_security_reload(&app->security);
+}
+
 static void on_server_stopped(void *arg)
 {
     struct app *app = arg;
@@ -357,6 +385,7 @@ static void on_check(uv_check_t *check)
     uv_idle_stop(&app->turn_due);
     kv_server_gather(app->server);
     kv_node_turn(app->node);
+    kv_users_host_turn(&app->users, app->node);
     /* What changes without a notice, as a setting by another node's client, is soon told too. */
     if (app->publish_due || uv_now(&app->loop) - app->published_ms >= PUBLISH_INTERVAL_MS) {
         publish(app);
@@ -382,7 +411,10 @@ static int start_loop(struct app *app)
     uv_signal_init(&app->loop, &app->sigterm);
     uv_signal_init(&app->loop, &app->sigint);
     app->timer.data = app->check.data = app->sigterm.data = app->sigint.data = app;
-    return 0;
+    /* A SIGHUP during the start waits for the loop. */
+    uv_signal_init(&app->loop, &app->sighup);
+    app->sighup.data = app;
+    return uv_signal_start(&app->sighup, on_hangup, SIGHUP);
 }
 
 /* ---------------------------------------------------------------- wiring */
@@ -407,33 +439,17 @@ static int exit_code_of(int status)
 static int open_ports(struct app *app, struct kv_error *ret_error)
 {
     const struct kv_config *config = &app->config;
-    long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    unsigned threads = (unsigned)config->net_threads;
-    int status;
+    int status = kv_ports_open_client(config, &app->security, &app->loop, &app->server, ret_error);
 
-    if (threads == 0) {
-        threads = cores >= 8 ? 4 : cores >= 4 ? (unsigned)cores / 2 : cores > 2 ? 1 : 0;
+    if (status == 0) {
+        kv_server_set_status_source(app->server, get_http_status, app);
     }
-    status = kv_server_open(
-        &(struct kv_server_options){
-            .loop = &app->loop,
-            .listen = config->listen_client,
-            .listen_redis = config->listen_redis[0] ? config->listen_redis : NULL,
-            .may_lack_redis = kv_config_may_lack_redis(config),
-            .redis_address = config->advertise_redis,
-            .cluster_name = config->cluster,
-            .n_threads = threads,
-            .max_connections = (unsigned)config->max_connections,
-            .version = KVD_VERSION,
-            .now_ns = now_ns,
-        },
-        &app->server,
-        ret_error);
     if (status == 0 && config->listen_http[0]) {
         status = kv_http_open(&(struct kv_http_options){.loop = &app->loop,
                                                         .listen = config->listen_http,
                                                         .version = KVD_VERSION,
                                                         .server = app->server,
+                                                        .security = app->security.net,
                                                         .get_status = get_http_status,
                                                         .arg = app,
                                                         .max_connections = app->http_connections},
@@ -443,56 +459,10 @@ static int open_ports(struct app *app, struct kv_error *ret_error)
     return status;
 }
 
-/* Where clients find us: as told, or where we listen, unless that is every address. */
-static void
-choose_address(char address[KV_PEER_ADDRESS_BYTES], const char *given, const char *listen, int port)
+static struct kv_transport_tls peer_tls(const struct app *app)
 {
-    if (port != 0 && given[0]) {
-        snprintf(address, KV_PEER_ADDRESS_BYTES, "%.279s", given);
-    } else if (port != 0 && !kv_config_is_wildcard(listen)) {
-        snprintf(address,
-                 KV_PEER_ADDRESS_BYTES,
-                 "%.*s:%d",
-                 (int)(strrchr(listen, ':') - listen),
-                 listen,
-                 port);
-    }
-}
-
-static void choose_client_addresses(struct app *app)
-{
-    const struct kv_config *config = &app->config;
-
-    choose_address(app->client_address,
-                   config->advertise_client,
-                   config->listen_client,
-                   kv_server_port(app->server));
-    choose_address(app->redis_address,
-                   config->advertise_redis,
-                   config->listen_redis,
-                   kv_server_redis_port(app->server));
-}
-
-/* What the others are told. The first members have each other's addresses in their options. */
-static void choose_peer_address(struct app *app)
-{
-    const struct kv_config *config = &app->config;
-    const char *address = config->peer_address[0]   ? config->peer_address
-                          : config->members_text[0] ? ""
-                                                    : config->listen_peer;
-    const char *colon = strrchr(address, ':');
-
-    if (colon && !kv_config_is_wildcard(address)) {
-        const int port = strcmp(colon, ":0") == 0 ? kv_transport_port(app->transport) : 0;
-
-        snprintf(app->peer_address, sizeof app->peer_address, "%.279s", address);
-        if (port != 0) {
-            snprintf(app->peer_address + (colon - address),
-                     sizeof app->peer_address - (size_t)(colon - address),
-                     ":%d",
-                     port);
-        }
-    }
+    return (struct kv_transport_tls){
+        app->config.peer_tls, app->security.net.peer_keeper, app->security.net.pool};
 }
 
 static int open_transport(struct app *app, struct kv_error *ret_error)
@@ -503,11 +473,13 @@ static int open_transport(struct app *app, struct kv_error *ret_error)
             .cluster_id = app->config.cluster_id,
             .node_id = app->config.node_id,
             .listen = app->config.listen_peer,
-            .client_address = app->client_address,
-            .redis_address = app->redis_address,
+            .client_address = app->addresses.client,
+            .redis_address = app->addresses.redis,
             .machine_version = KV_MACHINE_VERSION,
             .compress = app->config.peer_compression,
             .bulk_bytes_per_s = app->config.snapshot_bytes_per_s,
+            .tls = peer_tls(app),
+            .open_to = app->security.net.open_to,
             .random = clock_random,
             .random_arg = app,
         },
@@ -535,15 +507,18 @@ static int open_node(struct app *app, struct kv_error *ret_error)
         .members = members,
         .n_members = app->config.n_members,
         .joined_cluster_id = app->membership.cluster_id,
-        .peer_address = app->peer_address[0] ? app->peer_address : NULL,
+        .peer_address = app->addresses.peer[0] ? app->addresses.peer : NULL,
         .seeds = app->config.join,
-        .client_address = app->client_address,
+        .may_rejoin = app->config.rejoin,
+        .client_address = app->addresses.client,
         .version = KVD_VERSION,
         .election_timeout_ms = (unsigned)app->config.election_timeout_ms,
         .heartbeat_ms = (unsigned)app->config.heartbeat_ms,
         .wal_segment_bytes = app->config.wal_segment_bytes,
         .snapshot_log_bytes = app->config.snapshot_log_bytes,
         .max_data_bytes = kv_process_data_limit(&app->config),
+        .cache_prefix = app->config.speaks_memcached ? app->config.memcached_prefix : NULL,
+        .root_verifier = app->users.root_verifier[0] ? app->users.root_verifier : NULL,
         .backup_bytes_per_s = app->config.snapshot_bytes_per_s,
         .ops = &node_ops,
         .arg = app,
@@ -553,49 +528,46 @@ static int open_node(struct app *app, struct kv_error *ret_error)
         members[i] =
             (struct kv_node_member){app->config.members[i].id, app->config.members[i].address};
     }
+    memcpy(options.token_secret, app->users.token_secret, sizeof options.token_secret);
     return kv_node_open(&options, &env, &app->node, ret_error);
 }
 
-/* For tests and scripts that let the system choose ports. */
-static int write_ports(const struct app *app, struct kv_error *ret_error)
+static int announce_ports(const struct app *app, struct kv_error *ret_error)
 {
-    char path[KV_CONFIG_TEXT_BYTES + 8];
-    FILE *file;
-    bool failed;
+    const struct kv_ports ports = {.client = kv_server_port(app->server),
+                                   .peer = kv_transport_port(app->transport),
+                                   .http = app->http ? kv_http_port(app->http) : 0,
+                                   .redis = kv_server_redis_port(app->server)};
 
-    KV_LOG(INFO,
-           "kvd",
-           "listening",
-           "client=%d peer=%d http=%d redis=%d",
-           kv_server_port(app->server),
-           kv_transport_port(app->transport),
-           app->http ? kv_http_port(app->http) : 0,
-           kv_server_redis_port(app->server));
-    if (!app->config.ports_file[0]) {
-        return 0;
+    return kv_ports_announce(&app->config, &ports, ret_error);
+}
+
+/* The TLS files, the data directory and the client ports; the exit code in case of an error. */
+static int open_outside(struct app *app, struct kv_error *ret_error)
+{
+    const int status = kv_security_open(&app->security, &app->config, &app->loop, ret_error);
+    struct kv_disk disk;
+
+    if (status != 0) {
+        return exit_code_of(status);
     }
-    snprintf(path, sizeof path, "%s.tmp", app->config.ports_file);
-    file = fopen(path, "we");
-    failed = !file || fprintf(file,
-                              "client=%d peer=%d http=%d redis=%d\n",
-                              kv_server_port(app->server),
-                              kv_transport_port(app->transport),
-                              app->http ? kv_http_port(app->http) : 0,
-                              kv_server_redis_port(app->server)) < 0;
-    failed = (file && fclose(file) != 0) || failed;
-    if (failed || rename(path, app->config.ports_file) != 0) {
-        return kv_error_set(ret_error,
-                            KV_INVALID,
-                            "cannot write ports-file %.300s: %s",
-                            app->config.ports_file,
-                            strerror(errno));
+    if (kv_disk_posix_open(app->config.data_dir, &app->disk, ret_error) != 0) {
+        return EXIT_CANNOT_START;
     }
-    return 0;
+    disk = kv_disk_posix_disk(app->disk);
+    kv_security_choose_open_to(&app->security, &app->config, &disk);
+    if (open_ports(app, ret_error) != 0) {
+        return EXIT_CANNOT_START;
+    }
+    kv_addresses_choose_client(&app->addresses, &app->config, app->server);
+    app->storage_failed = kv_security_mark(&app->security, &disk, ret_error) != 0;
+    return app->storage_failed ? EXIT_CANNOT_START : EXIT_STOPPED;
 }
 
 /* Everything up to serving; the exit code in case of an error. */
 static int start(struct app *app, struct kv_error *ret_error)
 {
+    struct kv_newcomer newcomer;
     int status;
 
     if (kv_process_starts() != 0 || start_loop(app) != 0) {
@@ -603,21 +575,15 @@ static int start(struct app *app, struct kv_error *ret_error)
             ret_error, KV_IO, "cannot create the event loop: no thread or memory is left");
         return EXIT_CANNOT_START;
     }
-    status = kv_disk_posix_open(app->config.data_dir, &app->disk, ret_error);
+    status = open_outside(app, ret_error);
+    if (status != EXIT_STOPPED) {
+        return status;
+    }
+    newcomer = (struct kv_newcomer){app->addresses.client, app->random, peer_tls(app)};
+    status = kv_member_join(&app->config, app->disk, &newcomer, &app->membership, ret_error);
     if (status != 0) {
-        return EXIT_CANNOT_START;
-    }
-    if (open_ports(app, ret_error) != 0) {
-        return EXIT_CANNOT_START;
-    }
-    choose_client_addresses(app);
-    if (app->config.join[0]) {
-        status = kv_member_join(
-            &app->config, app->disk, app->client_address, app->random, &app->membership, ret_error);
-        if (status != 0) {
-            app->storage_failed = status == KV_IO;
-            return exit_code_of(status);
-        }
+        app->storage_failed = status == KV_IO;
+        return exit_code_of(status);
     }
     if (open_transport(app, ret_error) != 0) {
         return EXIT_CANNOT_START;
@@ -629,7 +595,7 @@ static int start(struct app *app, struct kv_error *ret_error)
             return exit_code_of(status);
         }
     }
-    choose_peer_address(app);
+    kv_addresses_choose_peer(&app->addresses, &app->config, kv_transport_port(app->transport));
     if (kv_worker_start(&app->loop, "log", &app->log_worker) != 0 ||
         kv_worker_start(&app->loop, "file", &app->file_worker) != 0 ||
         kv_worker_start(&app->loop, "snapshot", &app->snapshot_worker) != 0 ||
@@ -644,8 +610,15 @@ static int start(struct app *app, struct kv_error *ret_error)
         return exit_code_of(status);
     }
     publish(app);
+    kv_users_host_start(&app->users,
+                        &(struct kv_users_host_parts){&app->config,
+                                                      &app->security.net,
+                                                      app->server,
+                                                      app->transport,
+                                                      kv_disk_posix_disk(app->disk)},
+                        app->node);
     if (kv_server_start(app->server, app->node, ret_error) != 0 ||
-        write_ports(app, ret_error) != 0) {
+        announce_ports(app, ret_error) != 0) {
         return EXIT_CANNOT_START;
     }
     uv_check_start(&app->check, on_check);
@@ -667,9 +640,11 @@ static void close_handle(uv_handle_t *handle, void *arg)
 /* An orderly end: the clients have gone; then peers are told, then files are closed. */
 static void stop(struct app *app)
 {
+    kv_users_host_stop(&app->users);
     kv_http_close(app->http);
     uv_check_stop(&app->check);
     kv_transport_close(app->transport, NULL, NULL);
+    kv_security_close(&app->security);
     kv_worker_stop(app->log_worker);
     kv_worker_stop(app->file_worker);
     kv_worker_stop(app->snapshot_worker);
@@ -680,12 +655,16 @@ static void stop(struct app *app)
     uv_run(&app->loop, UV_RUN_DEFAULT);
     (void)uv_loop_close(&app->loop);
     kv_server_free(app->server);
+    kv_security_free(&app->security);
     kv_disk_posix_close(app->disk);
 }
 
 static void prepare_process(struct app *app)
 {
     signal(SIGPIPE, SIG_IGN);
+    if (!app->config.core_dumps) {
+        kv_process_forbid_core_dumps();
+    }
     app->http_connections = kv_process_raise_descriptors(&app->config);
     if (getrandom(&app->random, sizeof app->random, 0) != (ssize_t)sizeof app->random ||
         app->random == 0) {
@@ -712,6 +691,7 @@ static int only_tell(const struct kv_config *config, enum kv_config_action actio
     case KV_CONFIG_CHECK:
         kv_config_print(config, stdout);
         kv_config_warn(config, warn, NULL);
+        kv_users_host_warn(config, NULL);
         return EXIT_STOPPED;
     case KV_CONFIG_RUN:
         break;
@@ -739,7 +719,10 @@ int main(int argc, char **argv)
     if (argc > 1 && strcmp(argv[1], "export") == 0) {
         return kv_export_main(argc - 2, argv + 2);
     }
-    if (kv_config_load(argc, argv, environ, &app.config, &action, &error) != 0) {
+    if (kv_config_load(argc, argv, environ, &app.config, &action, &error) != 0 ||
+        (action == KV_CONFIG_CHECK && kv_security_check(&app.config, &error) != 0) ||
+        ((action == KV_CONFIG_CHECK || action == KV_CONFIG_RUN) &&
+         kv_users_host_read(&app.users, &app.config, &error) != 0)) {
         fprintf(stderr, "kvd: %s\n", error.message);
         return EXIT_USAGE;
     }
@@ -753,6 +736,7 @@ int main(int argc, char **argv)
     }
     kv_log_set_level(app.config.level);
     kv_config_warn(&app.config, warn, NULL);
+    app.argv = argv;
     prepare_process(&app);
     code = start(&app, &error);
     if (code != EXIT_STOPPED) {

@@ -6,6 +6,7 @@
 #include "common/log.h"
 #include "server/notify.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <signal.h>
@@ -62,6 +63,24 @@ unsigned kv_process_raise_descriptors(struct kv_config *config)
         config->max_connections = possible;
     }
     return http_connections;
+}
+
+/* The kernel writes no file below a page, and starts no handler of core_pattern at exactly 1 byte.
+ * Under a hard limit of 0 a handler is started: the filter leaves the memory out of its input.
+ * PR_SET_DUMPABLE would do both, but it closes /proc/PID to monitoring. */
+void kv_process_forbid_core_dumps(void)
+{
+    const int fd = open("/proc/self/coredump_filter", O_WRONLY | O_CLOEXEC);
+    struct rlimit limit;
+
+    if (fd >= 0) {
+        (void)!write(fd, "0", 1);
+        close(fd);
+    }
+    if (getrlimit(RLIMIT_CORE, &limit) == 0 && limit.rlim_max > 0) {
+        limit.rlim_cur = 1;
+        (void)setrlimit(RLIMIT_CORE, &limit);
+    }
 }
 
 static void fill(sigset_t *ret_set)

@@ -9,6 +9,9 @@
  */
 unsigned kv_process_raise_descriptors(struct kv_config *config);
 
+/* Keeps the memory of this process out of core files: it holds data, passwords and private keys. */
+void kv_process_forbid_core_dumps(void);
+
 /* Of a new cluster: config->max_data_bytes, or what fits the memory of this process. */
 uint64_t kv_process_data_limit(const struct kv_config *config);
 

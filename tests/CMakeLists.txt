@@ -1,7 +1,7 @@
 # Unit and property tests: tests/{unit,property}/<library>_<what>_test.c, one executable each, linked
 # with kv<library> (client_: kv; sim_: kv_sim_check, and kvmachine to make histories with). Integration and fault tests: tests/{integration,fault}/test_*.py, one
 # ctest test a file. Labels: unit property integration released fault fuzz docs
-# container roots clients.
+# container roots clients packages.
 # Time limits only end what hangs; tests/run --long, which runs more of each, configures longer ones.
 set(KV_TEST_PATIENCE 1 CACHE STRING "Factor of the tests' time limits")
 # Stand-ins for disk, network and clock, for the tests of the layers that reach the outside through
@@ -27,9 +27,15 @@ function(kv_add_cmocka_test kind source)
         return()
     endif()
     add_executable(${name} ${source})
+    if(kind STREQUAL "unit")
+        # Its own code runs once, and compiles a third faster than with -O2. The libraries keep their flags.
+        target_compile_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
+    endif()
     if(TARGET kv_test_support AND library MATCHES "^(machine|raft|node|net)$")
         target_link_libraries(${name} PRIVATE kv_test_support)
-    elseif(library STREQUAL "sim")
+    elseif(library STREQUAL "etcd")
+        target_link_libraries(${name} PRIVATE kv_test_support kvnode)
+    elseif(library MATCHES "^(sim|memcached)$")
         target_link_libraries(${name} PRIVATE kvmachine)
     endif()
     target_link_libraries(${name} PRIVATE ${target} PkgConfig::CMOCKA PkgConfig::PROTOBUF_C PkgConfig::UV
@@ -56,6 +62,7 @@ set_tests_properties(unit/gates unit/commands PROPERTIES LABELS unit TIMEOUT 60)
 # They compare pages of docs/ with the tables of options, and of commands of redis.
 target_compile_definitions(node_config_test PRIVATE KV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 target_compile_definitions(redis_docs_test PRIVATE KV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+target_sources(client_script_test PRIVATE support/request_text.c)
 # It reads tests/scenarios.
 target_compile_definitions(client_scenarios_test PRIVATE KV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 # Logs of the first release, and what its machine made of them.
@@ -63,6 +70,8 @@ set(released ${CMAKE_CURRENT_SOURCE_DIR}/fixtures/a35bb3f/machine.tar.xz)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${released})
 file(ARCHIVE_EXTRACT INPUT ${released} DESTINATION ${CMAKE_CURRENT_BINARY_DIR}/fixtures/a35bb3f)
 target_compile_definitions(machine_released_test PRIVATE KV_RELEASED_DIR="${CMAKE_CURRENT_BINARY_DIR}/fixtures/a35bb3f")
+target_compile_definitions(machine_history_test PRIVATE KV_FIXTURES_DIR="${CMAKE_CURRENT_SOURCE_DIR}/fixtures")
+target_compile_definitions(machine_streams_test PRIVATE KV_FIXTURES_DIR="${CMAKE_CURRENT_SOURCE_DIR}/fixtures")
 # Their allocations fail when they want them to.
 foreach(test machine_memory_test raft_files_memory_test)
     target_link_options(${test} PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc)
@@ -117,9 +126,12 @@ function(kv_add_pytest label file timeout_s)
         PYTHONDONTWRITEBYTECODE=1)
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout_s} ${ARGN} ENVIRONMENT "${environment}"
                          ENVIRONMENT_MODIFICATION "PYTHONPATH=path_list_prepend:${CMAKE_CURRENT_SOURCE_DIR}/support")
+    if(PROCESSORS IN_LIST ARGN)
+        set_property(TEST ${name} APPEND PROPERTY LABELS alone)
+    endif()
 endfunction()
 
-# More than there are: nothing else runs meanwhile.
+# More than there are: no other test runs meanwhile. tests/run finds these tests by their second label, alone.
 set(alone PROCESSORS 1000)
 file(GLOB pytest_files CONFIGURE_DEPENDS layers/test_*.py integration/test_*.py fault/test_*.py fuzz/test_*.py)
 foreach(file ${pytest_files})
@@ -129,7 +141,9 @@ foreach(file ${pytest_files})
         kv_add_pytest(container ${file} 900 ${alone})
     elseif(file MATCHES "/test_roots")
         kv_add_pytest(roots ${file} 3000 ${alone})
-    elseif(file MATCHES "/test_redis_clients")
+    elseif(file MATCHES "/test_packages_")
+        kv_add_pytest(packages ${file} 3000 ${alone})
+    elseif(file MATCHES "/test_(redis_clients|node_core)")
         kv_add_pytest(clients ${file} 300 ${alone})
     elseif(file MATCHES "/test_released")
         # It builds the first release, once.
@@ -153,10 +167,17 @@ set_tests_properties(integration/up integration/replace integration/docs_tour PR
 
 add_subdirectory(fuzz)
 
+# Not built: tests/lint takes the flags of these files from compile_commands.json.
+file(GLOB project_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/guide/examples/projects/*/*.c)
+add_library(kv_example_projects OBJECT EXCLUDE_FROM_ALL ${project_sources})
+target_link_libraries(kv_example_projects PRIVATE kvd::kv)
+
 # For people, run by hand; not tests. bench/replace compiles steady_load anew, with the release's libkv.
 foreach(bench machine_bench large_bench wait_bench)
     add_executable(${bench} bench/${bench}.c)
     target_link_libraries(${bench} PRIVATE kvmachine)
 endforeach()
+add_executable(access_bench bench/access_bench.c support/request_text.c)
+target_link_libraries(access_bench PRIVATE kvmachine)
 add_executable(steady_load bench/steady_load.c)
 target_link_libraries(steady_load PRIVATE kv PkgConfig::UV)

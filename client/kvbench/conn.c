@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include "client/kvbench/conn.h"
 #include "client/kvbench/support.h"
+#include "tls/tls.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -12,25 +13,36 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { BUF_BYTES_MAX = 256 * 1024 * 1024, READ_BYTES = 256 * 1024 };
+enum { BUF_BYTES_MAX = 256 * 1024 * 1024, READ_BYTES = 256 * 1024, HOST_BYTES = 256 };
+
+/* Returns the port. */
+static const char *split(const char *endpoint, char ret_host[HOST_BYTES])
+{
+    const char *colon = strrchr(endpoint, ':');
+    bool bracketed = endpoint[0] == '[';
+
+    if (!colon || colon - endpoint >= HOST_BYTES) {
+        bench_fail("\"%s\" is no endpoint: want host:port", endpoint);
+    }
+    snprintf(ret_host,
+             HOST_BYTES,
+             "%.*s",
+             (int)(colon - endpoint) - 2 * bracketed,
+             endpoint + bracketed);
+    return colon + 1;
+}
 
 /* The first of the host's addresses that answers: localhost has two. */
 static int connect_to(const char *endpoint)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *found;
-    const char *colon = strrchr(endpoint, ':');
-    bool bracketed = endpoint[0] == '[';
-    char host[256];
+    char host[HOST_BYTES];
+    const char *port = split(endpoint, host);
     int yes = 1;
     int fd = -1;
 
-    if (!colon || colon - endpoint >= (ptrdiff_t)sizeof host) {
-        bench_fail("\"%s\" is no endpoint: want host:port", endpoint);
-    }
-    snprintf(
-        host, sizeof host, "%.*s", (int)(colon - endpoint) - 2 * bracketed, endpoint + bracketed);
-    if (getaddrinfo(host, colon + 1, &hints, &found) != 0) {
+    if (getaddrinfo(host, port, &hints, &found) != 0) {
         bench_fail("cannot resolve %s", endpoint);
     }
     for (const struct addrinfo *at = found; at && fd < 0; at = at->ai_next) {
@@ -61,13 +73,27 @@ static void want(struct bench_conn *conn, bool writable, int how)
     }
 }
 
+/* Returns the buffer with the bytes for the socket. */
+static struct kv_buf *seal(struct bench_conn *conn)
+{
+    if (!conn->tls) {
+        return &conn->out;
+    }
+    if (conn->out.size > 0 &&
+        kv_tls_seal(conn->tls, kv_slice_of(conn->out.data, conn->out.size), &conn->records) != 0) {
+        bench_fail("connection %u: out of memory", conn->number);
+    }
+    kv_buf_clear(&conn->out);
+    return &conn->records;
+}
+
 void conn_flush(struct bench_conn *conn)
 {
-    while (conn->sent < conn->out.size) {
-        ssize_t n = send(conn->fd,
-                         conn->out.data + conn->sent,
-                         conn->out.size - conn->sent,
-                         MSG_DONTWAIT | MSG_NOSIGNAL);
+    struct kv_buf *out = seal(conn);
+
+    while (conn->sent < out->size) {
+        ssize_t n = send(
+            conn->fd, out->data + conn->sent, out->size - conn->sent, MSG_DONTWAIT | MSG_NOSIGNAL);
 
         if (n < 0 && errno == EAGAIN) {
             if (!conn->writable_wanted) {
@@ -80,31 +106,64 @@ void conn_flush(struct bench_conn *conn)
         }
         conn->sent += (size_t)n;
     }
-    kv_buf_clear(&conn->out);
+    kv_buf_clear(out);
     conn->sent = 0;
     if (conn->writable_wanted) {
         want(conn, false, EPOLL_CTL_MOD);
     }
 }
 
-static bool read_some(struct bench_conn *conn, int flags)
+/* Returns the number of bytes; 0: there are none yet. */
+static size_t receive(struct bench_conn *conn, uint8_t p[READ_BYTES], int flags)
 {
-    uint8_t *p = kv_buf_reserve(&conn->in, READ_BYTES);
-    ssize_t n;
+    const ssize_t n = recv(conn->fd, p, READ_BYTES, flags);
 
-    if (!p) {
-        bench_fail("out of memory");
-    }
-    n = recv(conn->fd, p, READ_BYTES, flags);
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) {
-        return false;
+        return 0;
     }
     if (n <= 0) {
         bench_fail(
             "connection %u: %s", conn->number, n == 0 ? "closed by the server" : strerror(errno));
     }
-    conn->in.size += (size_t)n;
-    return true;
+    return (size_t)n;
+}
+
+/* The bytes are valid until the next call. */
+static struct kv_slice receive_records(struct bench_conn *conn, int flags)
+{
+    static uint8_t records[READ_BYTES];
+
+    return kv_slice_of(records, receive(conn, records, flags));
+}
+
+static bool open_records(struct bench_conn *conn, struct kv_slice records)
+{
+    const size_t before = conn->in.size;
+    struct kv_error error;
+    const int status = kv_tls_open(conn->tls, &records, &conn->in, &error);
+
+    /* The last words before a close say more than the close does. */
+    if (status != 0 && (status != KV_CLOSED || conn->in.size == before)) {
+        bench_fail("connection %u: %s", conn->number, error.message);
+    }
+    return conn->in.size > before;
+}
+
+static bool read_some(struct bench_conn *conn, int flags)
+{
+    uint8_t *p;
+    size_t n;
+
+    if (conn->tls) {
+        return open_records(conn, receive_records(conn, flags));
+    }
+    p = kv_buf_reserve(&conn->in, READ_BYTES);
+    if (!p) {
+        bench_fail("out of memory");
+    }
+    n = receive(conn, p, flags);
+    conn->in.size += n;
+    return n > 0;
 }
 
 void conn_serve(struct bench_conn *conn, uint32_t events, completed_fn completed)
@@ -126,17 +185,41 @@ static void nothing_completed(struct bench_conn *conn, unsigned slot, bool ok, c
 
 static void send_all(struct bench_conn *conn, const char *endpoint)
 {
-    while (conn->sent < conn->out.size) {
-        ssize_t n =
-            send(conn->fd, conn->out.data + conn->sent, conn->out.size - conn->sent, MSG_NOSIGNAL);
+    struct kv_buf *out = seal(conn);
+
+    while (conn->sent < out->size) {
+        ssize_t n = send(conn->fd, out->data + conn->sent, out->size - conn->sent, MSG_NOSIGNAL);
 
         if (n < 0) {
             bench_fail("%s: %s", endpoint, strerror(errno));
         }
         conn->sent += (size_t)n;
     }
-    kv_buf_clear(&conn->out);
+    kv_buf_clear(out);
     conn->sent = 0;
+}
+
+static void
+shake_hands(struct bench_conn *conn, struct kv_tls_context *context, const char *endpoint)
+{
+    struct kv_slice records = {0};
+    char host[HOST_BYTES];
+    struct kv_error error;
+    int status;
+
+    (void)split(endpoint, host);
+    if (kv_tls_connect(context, host, NULL, &conn->tls) != 0) {
+        bench_fail("out of memory");
+    }
+    while ((status = kv_tls_handshake(conn->tls, &records, &conn->records, &error)) ==
+           KV_TLS_MORE) {
+        send_all(conn, endpoint);
+        records = receive_records(conn, 0);
+    }
+    if (status != 0) {
+        bench_fail("%s: %s", endpoint, error.message);
+    }
+    (void)open_records(conn, records);
 }
 
 static void
@@ -146,9 +229,15 @@ begin(struct bench_conn *conn, const struct options *options, unsigned depth, co
     conn->serializable = options->serializable;
     conn->in_session = options->session;
     conn->depth = depth;
+    conn->user = options->user;
+    conn->password = options->password;
     conn->fd = connect_to(endpoint);
     kv_buf_init(&conn->in, BUF_BYTES_MAX);
     kv_buf_init(&conn->out, BUF_BYTES_MAX);
+    kv_buf_init(&conn->records, kv_tls_sealed_size(BUF_BYTES_MAX));
+    if (options->tls) {
+        shake_hands(conn, options->tls, endpoint);
+    }
     conn->started_ns = bench_alloc(depth, sizeof *conn->started_ns);
     if (conn->target->open(conn) != 0) {
         bench_fail("out of memory");
@@ -166,7 +255,16 @@ begin(struct bench_conn *conn, const struct options *options, unsigned depth, co
 void conn_close(struct bench_conn *conn)
 {
     conn->target->close(conn);
+    if (conn->tls) {
+        kv_tls_close(conn->tls, &conn->records);
+        (void)send(conn->fd,
+                   conn->records.data + conn->sent,
+                   conn->records.size - conn->sent,
+                   MSG_DONTWAIT | MSG_NOSIGNAL);
+        kv_tls_free(conn->tls);
+    }
     close(conn->fd);
+    kv_buf_deinit(&conn->records);
     kv_buf_deinit(&conn->in);
     kv_buf_deinit(&conn->out);
     free(conn->started_ns);

@@ -1,4 +1,4 @@
-/* kvbench: load for kvd, etcd and redis in the same manner. */
+/* kvbench: load for kvd, etcd, redis and memcached in the same manner. */
 #include "client/kvbench/load.h"
 #include "client/kvbench/options.h"
 #include "client/kvbench/rates.h"

@@ -1,8 +1,10 @@
 #include "client/kvbench/options.h"
 #include "client/kvbench/load.h"
 #include "client/kvbench/support.h"
+#include "common/limits.h"
 #include "common/spelling.h"
 
+#include <errno.h>
 #include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,7 +15,7 @@
 static const char usage[] =
     "Usage: kvbench [OPTION]...\n"
     "Loads a server and prints rate and latency.\n\n"
-    "  --target kvd|etcd|redis  what speaks at the endpoints (kvd)\n"
+    "  --target NAME            kvd, etcd, redis or memcached: what speaks there (kvd)\n"
     "  --endpoints LIST         host:port,... (127.0.0.1:4700)\n"
     "  --op NAME                operation, see below (put)\n"
     "  --connections N          connections (64)\n"
@@ -35,6 +37,12 @@ static const char usage[] =
     "  --batch N                leases renewed by one operation (1)\n"
     "  --watchers N             of the streams, over all connections (1000)\n"
     "  --from REVISION          where watch-catch-up begins (1)\n"
+    "  --tls                    speak TLS; the next three imply it\n"
+    "  --ca FILE                CAs of the servers' certificates (those of the system)\n"
+    "  --cert FILE              the client's certificate\n"
+    "  --key FILE               its private key (in the file of --cert)\n"
+    "  --user NAME              log in as this user\n"
+    "  --password-file FILE     its password: the first line\n"
     "  --json                   print JSON\n"
     "S, BYTES and --ttl-ms also take a unit: 2m, 4KiB, 5s.\n"
     "Example: kvbench --op get --connections 64 --seconds 10\n"
@@ -62,6 +70,12 @@ static const struct option long_options[] = {
     {"batch", required_argument, NULL, 'b'},
     {"watchers", required_argument, NULL, 'W'},
     {"from", required_argument, NULL, 'f'},
+    {"tls", no_argument, NULL, 'L'},
+    {"ca", required_argument, NULL, 'A'},
+    {"cert", required_argument, NULL, 'C'},
+    {"key", required_argument, NULL, 'K'},
+    {"user", required_argument, NULL, 'u'},
+    {"password-file", required_argument, NULL, 'F'},
     {"json", no_argument, NULL, 'j'},
     {"help", no_argument, NULL, 'h'},
     {NULL, 0, NULL, 0},
@@ -127,9 +141,8 @@ static void set_target(struct options *options, const char *name)
     const struct target *targets[] = {
         &target_kvd,
         &target_redis,
-#ifdef KVBENCH_ETCD
         &target_etcd,
-#endif
+        &target_memcached,
     };
 
     for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++) {
@@ -138,7 +151,7 @@ static void set_target(struct options *options, const char *name)
             return;
         }
     }
-    bench_fail("unknown target \"%s\" (kvd, redis; etcd when built with nghttp2)", name);
+    bench_fail("unknown target \"%s\" (kvd, etcd, redis, memcached)", name);
 }
 
 static void set_endpoints(struct options *options, const char *list)
@@ -234,6 +247,68 @@ static bool set_amount(struct options *o, int option, const char *text)
     }
 }
 
+static const char *read_password(const char *path)
+{
+    static char line[KV_PASSWORD_BYTES_MAX + sizeof "\r\n"];
+    FILE *file = fopen(path, "r");
+
+    if (!file) {
+        bench_fail("cannot read %s: %s", path, strerror(errno));
+    }
+    if (!fgets(line, sizeof line, file)) {
+        line[0] = '\0';
+    }
+    (void)fclose(file);
+    line[strcspn(line, "\r\n")] = '\0';
+    if (line[0] == '\0' || strlen(line) > KV_PASSWORD_BYTES_MAX) {
+        bench_fail(
+            "%s: its first line must be a password of 1 to %u bytes", path, KV_PASSWORD_BYTES_MAX);
+    }
+    return line;
+}
+
+static bool set_security(struct options *o, int option, const char *text)
+{
+    switch (option) {
+    case 'u':
+        o->user = text;
+        return true;
+    case 'F':
+        o->password = read_password(text);
+        return true;
+    case 'A':
+        o->tls_files.ca_file = text;
+        break;
+    case 'C':
+        o->tls_files.cert_file = text;
+        break;
+    case 'K':
+        o->tls_files.key_file = text;
+        break;
+    case 'L':
+        break;
+    default:
+        return false;
+    }
+    o->wants_tls = true;
+    return true;
+}
+
+static void open_security(struct options *o)
+{
+    const char *const protocols[] = {o->target->alpn, NULL};
+    struct kv_tls_context_options files = o->tls_files;
+    struct kv_error error;
+
+    if (!o->user != !o->password) {
+        bench_fail("--user and --password-file go together");
+    }
+    files.protocols = o->target->alpn ? protocols : NULL;
+    if (o->wants_tls && kv_tls_context_open(&files, &o->tls, &error) != 0) {
+        bench_fail("%s", error.message);
+    }
+}
+
 static void set_option(struct options *o, int option, char *text)
 {
     switch (option) {
@@ -296,7 +371,7 @@ void options_parse(struct options *options, int argc, char **argv)
                                 .prefix = "k"};
     while ((option = getopt_long(argc, argv, "", long_options, &i)) != -1) {
         reading = long_options[i].name;
-        if (!set_amount(options, option, optarg)) {
+        if (!set_amount(options, option, optarg) && !set_security(options, option, optarg)) {
             set_option(options, option, optarg);
         }
     }
@@ -304,4 +379,5 @@ void options_parse(struct options *options, int argc, char **argv)
         bench_fail("unexpected argument \"%s\"", argv[optind]);
     }
     check_load(options);
+    open_security(options);
 }

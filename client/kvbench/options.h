@@ -3,6 +3,7 @@
 #define KVBENCH_OPTIONS_H
 
 #include "client/kvbench/target.h"
+#include "tls/context.h"
 
 enum { ENDPOINTS_MAX = 16 };
 
@@ -30,6 +31,11 @@ struct options {
     bool session;
     bool json;
     const char *prefix;
+    bool wants_tls;
+    struct kv_tls_context_options tls_files;
+    struct kv_tls_context *tls; /* NULL: plain; lives as long as the program */
+    const char *user;           /* NULL: no login */
+    const char *password;
 };
 
 /* Exits when they are wrong, or only ask for help. */

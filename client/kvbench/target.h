@@ -1,5 +1,5 @@
-/* What kvbench can load: kvd, etcd (gRPC) and redis (RESP). A target turns operations into bytes of
- * one connection and the bytes that come back into completed slots. */
+/* What kvbench can load: kvd, etcd (gRPC), redis (RESP) and memcached (text). A target turns
+ * operations into bytes of one connection and the bytes that come back into completed slots. */
 #ifndef KVBENCH_TARGET_H
 #define KVBENCH_TARGET_H
 
@@ -42,6 +42,7 @@ struct bench_request {
 };
 
 struct bench_conn;
+struct kv_tls;
 
 /* Called for each completed operation. ok false: `text` says what the server answered. */
 typedef void (*completed_fn)(struct bench_conn *conn, unsigned slot, bool ok, const char *text);
@@ -74,6 +75,7 @@ struct target {
     /* Appends the beginning of a stream to conn->out; NULL: has none. */
     int (*watch)(struct bench_conn *conn, const struct bench_watch *watch);
     bool has_sessions;
+    const char *alpn; /* NULL: none */
 };
 
 struct bench_conn {
@@ -85,7 +87,11 @@ struct bench_conn {
     bool in_session; /* each write is stamped */
     struct kv_buf in;
     struct kv_buf out;
-    size_t sent;
+    struct kv_tls *tls;    /* NULL: plain */
+    struct kv_buf records; /* with TLS: sealed and not sent yet */
+    size_t sent;           /* of out, or of records */
+    const char *user;      /* NULL: no login */
+    const char *password;
     bool writable_wanted;
     void *state;
     unsigned depth;
@@ -100,5 +106,6 @@ struct bench_conn {
 extern const struct target target_kvd;
 extern const struct target target_redis;
 extern const struct target target_etcd;
+extern const struct target target_memcached;
 
 #endif

@@ -14,10 +14,11 @@ enum {
     BODY_BYTES_MAX = 16 * 1024 * 1024,
     NUMBER_BYTES = 32,
     WINDOW_BYTES = 64 * 1024 * 1024,
-    STREAMS_MAX = 1024
+    STREAMS_MAX = 1024,
+    TOKEN_BYTES_MAX = 4096,
 };
 
-enum step { STEP_SINGLE, STEP_READ, STEP_SWAP };
+enum step { STEP_SINGLE, STEP_READ, STEP_SWAP, STEP_LOGIN };
 
 /* What a slot sends, and hears. */
 struct body {
@@ -38,6 +39,10 @@ struct state {
     struct body *bodies; /* per slot */
     struct etcd_stream stream;
 };
+
+/* Of the first connection's login; the others use it too, since each login costs a bcrypt. */
+static uint8_t token[TOKEN_BYTES_MAX];
+static size_t token_size;
 
 static ssize_t
 on_send(nghttp2_session *session, const uint8_t *data, size_t size, int flags, void *arg)
@@ -115,6 +120,25 @@ static int step(struct state *state, unsigned slot, bool *ret_done)
     return swap(state, slot, &current);
 }
 
+static int take_token(struct state *state, bool ok)
+{
+    const struct kv_buf *in = &state->bodies[0].in;
+    const struct kv_slice found = ok && in->size > 0
+                                      ? etcd_wire_read_token(kv_slice_of(in->data, in->size))
+                                      : (struct kv_slice){0};
+
+    if (found.size == 0 || found.size > sizeof token) {
+        snprintf(state->conn->error,
+                 sizeof state->conn->error,
+                 "login refused: wrong name or password, or authentication is not enabled");
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    }
+    memcpy(token, found.data, found.size);
+    token_size = found.size;
+    state->conn->ready = true;
+    return 0;
+}
+
 static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t error, void *arg)
 {
     struct state *state = arg;
@@ -127,6 +151,9 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
         return NGHTTP2_ERR_CALLBACK_FAILURE;
     }
     ok = error == 0 && !state->bodies[slot - 1].failed;
+    if (state->bodies[slot - 1].step == STEP_LOGIN) {
+        return take_token(state, ok);
+    }
     if (ok && step(state, slot - 1, &done) != 0) {
         return NGHTTP2_ERR_CALLBACK_FAILURE;
     }
@@ -159,6 +186,8 @@ static ssize_t on_body(nghttp2_session *session,
     return (ssize_t)n;
 }
 
+static int log_in(struct state *state);
+
 static int etcd_open(struct bench_conn *conn)
 {
     struct state *state = calloc(1, sizeof *state);
@@ -188,8 +217,11 @@ static int etcd_open(struct bench_conn *conn)
     nghttp2_session_callbacks_del(callbacks);
     nghttp2_submit_settings(state->session, NGHTTP2_FLAG_NONE, settings, 2);
     nghttp2_session_set_local_window_size(state->session, NGHTTP2_FLAG_NONE, 0, WINDOW_BYTES);
+    conn->ready = !conn->user || token_size > 0;
+    if (!conn->ready && log_in(state) != 0) {
+        return KV_NO_MEMORY;
+    }
     nghttp2_session_send(state->session);
-    conn->ready = true;
     return 0;
 }
 
@@ -223,7 +255,15 @@ static void etcd_close(struct bench_conn *conn)
             HEADER("te", "trailers")                                                       \
     }
 
-enum method { METHOD_PUT, METHOD_RANGE, METHOD_TXN, METHOD_GRANT, METHOD_RENEW, METHOD_WATCH };
+enum method {
+    METHOD_PUT,
+    METHOD_RANGE,
+    METHOD_TXN,
+    METHOD_GRANT,
+    METHOD_RENEW,
+    METHOD_WATCH,
+    METHOD_LOGIN
+};
 enum { N_HEADERS = 6 };
 
 static const nghttp2_nv headers[][N_HEADERS] = {
@@ -233,24 +273,48 @@ static const nghttp2_nv headers[][N_HEADERS] = {
     [METHOD_GRANT] = HEADERS("/etcdserverpb.Lease/LeaseGrant"),
     [METHOD_RENEW] = HEADERS("/etcdserverpb.Lease/LeaseKeepAlive"),
     [METHOD_WATCH] = HEADERS("/etcdserverpb.Watch/Watch"),
+    [METHOD_LOGIN] = HEADERS("/etcdserverpb.Auth/Authenticate"),
 };
+
+/* Returns the number of headers. */
+static size_t make_headers(const struct bench_conn *conn,
+                           enum method method,
+                           nghttp2_nv ret_headers[N_HEADERS + 1])
+{
+    memcpy(ret_headers, headers[method], sizeof headers[method]);
+    if (conn->tls) {
+        ret_headers[1] = (nghttp2_nv)HEADER(":scheme", "https");
+    }
+    ret_headers[N_HEADERS] = (nghttp2_nv)HEADER("token", "");
+    ret_headers[N_HEADERS].value = token;
+    ret_headers[N_HEADERS].valuelen = token_size;
+    return N_HEADERS + (token_size > 0);
+}
 
 static int submit(struct state *state, unsigned slot, enum method method)
 {
     struct body *body = &state->bodies[slot];
     nghttp2_data_provider provider = {.source.ptr = body, .read_callback = on_body};
+    nghttp2_nv list[N_HEADERS + 1];
+    const size_t n_headers = make_headers(state->conn, method, list);
 
     body->sent = 0;
     body->failed = false;
     kv_buf_clear(&body->in);
-    return nghttp2_submit_request(state->session,
-                                  NULL,
-                                  headers[method],
-                                  N_HEADERS,
-                                  &provider,
-                                  (void *)(uintptr_t)(slot + 1)) < 0
+    return nghttp2_submit_request(
+               state->session, NULL, list, n_headers, &provider, (void *)(uintptr_t)(slot + 1)) < 0
                ? KV_INTERNAL
                : 0;
+}
+
+static int log_in(struct state *state)
+{
+    struct body *body = &state->bodies[0];
+    const int status = etcd_wire_authenticate(
+        &body->out, kv_slice_str(state->conn->user), kv_slice_str(state->conn->password));
+
+    body->step = STEP_LOGIN;
+    return status ? status : submit(state, 0, METHOD_LOGIN);
 }
 
 /* What a limiter keeps (GCRA): the time at which it will be full again. */
@@ -336,10 +400,11 @@ static int etcd_encode(struct bench_conn *conn, unsigned slot, const struct benc
 static int etcd_watch(struct bench_conn *conn, const struct bench_watch *watch)
 {
     struct state *state = conn->state;
+    nghttp2_nv list[N_HEADERS + 1];
+    const size_t n_headers = make_headers(conn, METHOD_WATCH, list);
     int status = watch->topic
                      ? KV_UNSUPPORTED
-                     : etcd_stream_watch(
-                           &state->stream, state->session, headers[METHOD_WATCH], N_HEADERS, watch);
+                     : etcd_stream_watch(&state->stream, state->session, list, n_headers, watch);
 
     return status == 0 && nghttp2_session_send(state->session) != 0 ? KV_INTERNAL : status;
 }
@@ -371,4 +436,5 @@ const struct target target_etcd = {
     .encode = etcd_encode,
     .parse = etcd_parse,
     .watch = etcd_watch,
+    .alpn = "h2",
 };

@@ -132,6 +132,16 @@ int etcd_wire_swap(struct kv_buf *out,
     return end_message(out, status);
 }
 
+/* AuthenticateRequest{name=1, password=2}. */
+int etcd_wire_authenticate(struct kv_buf *out, struct kv_slice user, struct kv_slice password)
+{
+    int status = begin_message(out);
+
+    status = status ? status : put_bytes(out, 1, user);
+    status = status ? status : put_bytes(out, 2, password);
+    return end_message(out, status);
+}
+
 /* LeaseGrantRequest{TTL=1 (seconds), ID=2}. */
 int etcd_wire_lease_grant(struct kv_buf *out, int64_t lease, uint64_t ttl_ms)
 {
@@ -210,6 +220,14 @@ static struct etcd_wire_current read_current(struct kv_slice range)
 struct etcd_wire_current etcd_wire_read_range(struct kv_slice response)
 {
     return read_current(without_head(response));
+}
+
+/* AuthenticateResponse{token=2}. */
+struct kv_slice etcd_wire_read_token(struct kv_slice response)
+{
+    struct wire_field field;
+
+    return wire_find(without_head(response), 2, &field) ? field.bytes : (struct kv_slice){0};
 }
 
 /* TxnResponse{succeeded=2, responses=3}; of ResponseOp response_range=1. */

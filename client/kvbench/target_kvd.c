@@ -16,7 +16,13 @@ struct state {
 static int kvd_open(struct bench_conn *conn)
 {
     Kv__Hello hello = KV__HELLO__INIT;
+    Kv__Login login = KV__LOGIN__INIT;
 
+    if (conn->user) {
+        login.user = (char *)conn->user;
+        login.password = (ProtobufCBinaryData){strlen(conn->password), (uint8_t *)conn->password};
+        hello.login = &login;
+    }
     conn->state = calloc(1, sizeof(struct state));
     hello.protocol_version = 1;
     hello.client_name = (char *)(uintptr_t) "kvbench";
@@ -302,6 +308,18 @@ static int take_reply(struct bench_conn *conn, struct kv_slice body, completed_f
     return 0;
 }
 
+static int read_goodbye(struct bench_conn *conn, struct kv_slice body)
+{
+    Kv__Goodbye *goodbye = kv__goodbye__unpack(NULL, body.size, body.data);
+
+    snprintf(conn->error,
+             sizeof conn->error,
+             "the server said goodbye: %s",
+             goodbye ? goodbye->message : "malformed");
+    kv__goodbye__free_unpacked(goodbye, NULL);
+    return KV_CLOSED;
+}
+
 static int take_frame(struct bench_conn *conn, const struct kv_frame *frame, completed_fn completed)
 {
     struct state *state = conn->state;
@@ -314,8 +332,7 @@ static int take_frame(struct bench_conn *conn, const struct kv_frame *frame, com
     case KV_FRAME_STREAM_ITEM:
         return kvd_stream_item(conn, &state->streams, frame->body);
     default:
-        snprintf(conn->error, sizeof conn->error, "the server said goodbye");
-        return KV_CLOSED;
+        return read_goodbye(conn, frame->body);
     }
 }
 
@@ -362,4 +379,5 @@ const struct target target_kvd = {
     .parse = kvd_parse,
     .watch = kvd_watch,
     .has_sessions = true,
+    .alpn = "kvd/1",
 };

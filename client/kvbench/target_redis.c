@@ -1,15 +1,8 @@
-#include "client/kvbench/target.h"
+#include "client/kvbench/in_order.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-/* Replies come in the order of the requests. */
-struct state {
-    unsigned *slots; /* ring of depth */
-    unsigned first;
-    unsigned n;
-};
 
 static const char *const names[] = {
     [OPERATION_PUT] = "SET",
@@ -24,28 +17,6 @@ static const char *const names[] = {
 /* Those whose last word is the value. */
 static const unsigned values =
     1u << OPERATION_PUT | 1u << OPERATION_HASH_SET | 1u << OPERATION_LIST_PUSH;
-
-static int redis_open(struct bench_conn *conn)
-{
-    struct state *state = calloc(1, sizeof *state);
-
-    if (state) {
-        state->slots = calloc(conn->depth, sizeof *state->slots);
-    }
-    conn->state = state;
-    conn->ready = true;
-    return state && state->slots ? 0 : KV_NO_MEMORY;
-}
-
-static void redis_close(struct bench_conn *conn)
-{
-    struct state *state = conn->state;
-
-    if (state) {
-        free(state->slots);
-        free(state);
-    }
-}
 
 static int append_bulk(struct kv_buf *out, struct kv_slice bytes)
 {
@@ -73,9 +44,22 @@ static struct kv_slice word(const char *text)
     return kv_slice_of(text, strlen(text));
 }
 
+static int redis_open(struct bench_conn *conn)
+{
+    if (in_order_open(conn) != 0) {
+        return KV_NO_MEMORY;
+    }
+    if (conn->user) {
+        const struct kv_slice words[] = {word("AUTH"), word(conn->user), word(conn->password)};
+
+        return append_command(&conn->out, words, 3);
+    }
+    conn->ready = true;
+    return 0;
+}
+
 static int redis_encode(struct bench_conn *conn, unsigned slot, const struct bench_request *request)
 {
-    struct state *state = conn->state;
     struct kv_slice words[4];
     size_t n_words = 0;
     char score[32];
@@ -94,12 +78,11 @@ static int redis_encode(struct bench_conn *conn, unsigned slot, const struct ben
     if (values & 1u << request->operation) {
         words[n_words++] = request->value;
     }
-    state->slots[(state->first + state->n++) % conn->depth] = slot;
+    in_order_add(conn, slot);
     return append_command(&conn->out, words, n_words);
 }
 
-/* Size of the reply at p, 0: not whole yet. */
-static size_t reply_size(const uint8_t *p, size_t size)
+static size_t reply_size(const uint8_t *p, size_t size, bool *ret_is_error)
 {
     const uint8_t *end = memchr(p, '\n', size);
     size_t line;
@@ -109,6 +92,7 @@ static size_t reply_size(const uint8_t *p, size_t size)
         return 0;
     }
     line = (size_t)(end - p) + 1;
+    *ret_is_error = p[0] == '-';
     if (p[0] != '$') {
         return line;
     }
@@ -121,29 +105,7 @@ static size_t reply_size(const uint8_t *p, size_t size)
 
 static int redis_parse(struct bench_conn *conn, completed_fn completed)
 {
-    struct state *state = conn->state;
-    size_t offset = 0;
-
-    while (offset < conn->in.size) {
-        const uint8_t *p = conn->in.data + offset;
-        size_t size = reply_size(p, conn->in.size - offset);
-        unsigned slot;
-
-        if (size == 0) {
-            break;
-        }
-        if (state->n == 0) {
-            snprintf(conn->error, sizeof conn->error, "reply without a request");
-            return KV_INVALID;
-        }
-        slot = state->slots[state->first];
-        state->first = (state->first + 1) % conn->depth;
-        state->n--;
-        completed(conn, slot, p[0] != '-', p[0] == '-' ? "error reply" : "");
-        offset += size;
-    }
-    kv_buf_consume(&conn->in, offset);
-    return 0;
+    return in_order_parse(conn, reply_size, completed);
 }
 
 /* A limiter would be a script of one's own. */
@@ -151,7 +113,7 @@ const struct target target_redis = {
     .name = "redis",
     .operations = ((1u << (OPERATION_LIST_POP + 1)) - 1) & ~(1u << OPERATION_LIMITER),
     .open = redis_open,
-    .close = redis_close,
+    .close = in_order_close,
     .encode = redis_encode,
     .parse = redis_parse,
 };

@@ -1,5 +1,6 @@
 /* A diff as one transaction: on the condition that what it was made from is still there. */
 #include "client/kvctl/diff.h"
+#include "client/kvctl/document_stream.h"
 #include "common/limits.h"
 
 #include <inttypes.h>
@@ -230,6 +231,15 @@ static void set_list(struct builder *builder,
     }
 }
 
+static void set_stream(struct builder *builder, const struct kvctl_change *change)
+{
+    Kv__StreamLoad *load = add_operation(builder, KV__REQUEST__COMMAND_STREAM_LOAD);
+
+    load->key = data_of(change->to->key);
+    load->content = kvctl_stream_content(
+        &builder->root, change->whole ? change->whole : change->to, change->to);
+}
+
 static void
 set_string(struct builder *builder, const struct kvctl_entry *from, const struct kvctl_entry *to)
 {
@@ -237,6 +247,7 @@ set_string(struct builder *builder, const struct kvctl_entry *from, const struct
 
     put->key = data_of(to->key);
     put->value = data_of(to->value);
+    put->flags = to->flags;
     if (from && (from->ttl_ms || from->lease_id)) {
         put->expiry_case = KV__PUT__EXPIRY_KEEP;
         put->keep = true;
@@ -277,12 +288,20 @@ static void set_limiter(struct builder *builder, const struct kvctl_entry *to)
     acquire->period_ms = full_ms / acquire->burst;
 }
 
+/* False: the key is removed first. It has another type, or a stream is built from its start. */
+static bool builds_on(const struct kvctl_change *change)
+{
+    const struct kvctl_entry *to = change->to;
+
+    return change->from && to && change->from->type == to->type &&
+           (to->type != KV_TYPE_STREAM ||
+            (change->whole && to->elements != change->whole->elements));
+}
+
 static void add_change(struct builder *builder, const struct kvctl_change *change)
 {
     const struct kvctl_entry *to = change->to;
-    const struct kvctl_entry *from = change->from && to && change->from->type == to->type
-                                         ? change->from
-                                         : NULL; /* of another type, it is removed first */
+    const struct kvctl_entry *from = builds_on(change) ? change->from : NULL;
 
     if (change->from && !from) {
         remove_key(builder, change->from);
@@ -312,6 +331,9 @@ static void add_change(struct builder *builder, const struct kvctl_change *chang
         break;
     case KV_TYPE_ZSET:
         set_zset(builder, from, to);
+        break;
+    case KV_TYPE_STREAM:
+        set_stream(builder, change);
         break;
     default:
         set_string(builder, from, to);
@@ -409,7 +431,8 @@ static size_t count_bytes(const struct kvctl_diff *diff)
         const struct kvctl_entry *to = diff->changes[i].to;
 
         bytes += diff->changes[i].from ? diff->changes[i].from->key.size : to->key.size;
-        if (!to || (diff->changes[i].from && to->type != KV_TYPE_STRING)) {
+        if (!to ||
+            (diff->changes[i].from && to->type != KV_TYPE_STRING && to->type != KV_TYPE_STREAM)) {
             continue; /* only what is different is sent, which is counted afterwards */
         }
         bytes += to->value.size;

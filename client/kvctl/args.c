@@ -1,22 +1,13 @@
-/* The command line: options and commands by the tables of table.c, help made from them. */
-#include "client/kvctl/kvctl.h"
-
+/* The command line: options and commands by their tables. */
+#include "client/kvctl/foreign.h"
 #include "common/limits.h"
 #include "common/spelling.h"
 #include "common/text.h"
 
-#include <errno.h>
-#include <limits.h>
-#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
-#define GLOBAL_OPTIONS                                                                 \
-    (KVCTL_BIT(KVCTL_ENDPOINTS) | KVCTL_BIT(KVCTL_OUTPUT) | KVCTL_BIT(KVCTL_TIMEOUT) | \
-     KVCTL_BIT(KVCTL_SERIALIZABLE) | KVCTL_BIT(KVCTL_HELP) | KVCTL_BIT(KVCTL_LINES))
-/* Ten years: no sum of such times overflows; the server's own bounds are narrower. */
-#define DURATION_MAX_MS (3650LL * 86400000)
 enum { NAME_BYTES_MAX = 64, DISTANCE_MAX = 3 };
 
 /* ---------------------------------------------------------------- nearest name */
@@ -82,9 +73,7 @@ static const char *nearest_option(const struct kvctl_command *command, const cha
     struct nearest nearest = {.text = text, .edits = DISTANCE_MAX + 1};
 
     for (size_t i = 0; i < kvctl_n_options; i++) {
-        kvctl_bits bit = KVCTL_BIT(kvctl_options[i].id);
-
-        if (!command || (bit & (GLOBAL_OPTIONS | command->options))) {
+        if (!command || kvctl_bits_have(KVCTL_GLOBAL_OPTIONS, i) || kvctl_has_option(command, i)) {
             look_at(&nearest, kvctl_options[i].name);
         }
     }
@@ -117,60 +106,6 @@ static const char *command_name(size_t i)
     return kvctl_command_at(i)->name;
 }
 
-/* ---------------------------------------------------------------- numbers */
-
-bool kvctl_parse_number(const char *text, int64_t min, int64_t max, int64_t *ret_number)
-{
-    const char *p = text + (*text == '-');
-    uint64_t number = 0;
-    uint64_t limit = (uint64_t)INT64_MAX + (*text == '-');
-
-    if (*p == '\0') {
-        return false;
-    }
-    for (; *p; p++) {
-        uint64_t digit = (uint64_t)(*p - '0');
-
-        if (*p < '0' || *p > '9' || number > (limit - digit) / 10) {
-            return false;
-        }
-        number = number * 10 + digit;
-    }
-    *ret_number = *text == '-' ? (int64_t)(0 - number) : (int64_t)number;
-    return *ret_number >= min && *ret_number <= max;
-}
-
-bool kvctl_parse_duration_ms(const char *text, int64_t *ret_ms)
-{
-    uint64_t ms;
-
-    if (kv_parse_time(text, &ms) != 0 || ms == 0 || ms > DURATION_MAX_MS) {
-        return false;
-    }
-    *ret_ms = (int64_t)ms;
-    return true;
-}
-
-bool kvctl_parse_score(const char *text, double *ret_score)
-{
-    const char *digits = text + (*text == '-' || *text == '+');
-    double score;
-    char *end;
-
-    /* strtod takes more: spaces, hexadecimal, nan. */
-    if (strcmp(digits, "inf") != 0 && strspn(digits, "0123456789.eE+-") != strlen(digits)) {
-        return false;
-    }
-    errno = 0;
-    score = strtod(text, &end);
-    /* What no double can hold would become inf or 0: 1e999, 1e-400. */
-    if (end == text || *end != '\0' || (errno == ERANGE && (isinf(score) || score == 0))) {
-        return false;
-    }
-    *ret_score = score;
-    return true;
-}
-
 /* ---------------------------------------------------------------- parsing */
 
 struct parser {
@@ -178,6 +113,8 @@ struct parser {
     const char *const *argv;
     int argc;
     int next;
+    bool prefix_is_flag; /* --prefix takes no value: it marks an argument, as in etcdctl */
+    bool prefix_is_odd;  /* the word after a --prefix is missing, or begins with a dash */
     struct kv_error *error;
 };
 
@@ -191,7 +128,21 @@ static int wrong(struct parser *parser, const char *what, const char *value)
 static int unknown_option(struct parser *parser, const char *text, const char *nearest)
 {
     bool may_be_key = parser->args.n_arguments > 0;
+    const char *hint = may_be_key && text[1] != '-' ? NULL : kvctl_option_hint(text);
 
+    /* Without the text: --password=SECRET. */
+    if (strncmp(text, "--pass", 6) == 0 || strncmp(text, "--new-pass", 10) == 0) {
+        kv_error_set(
+            parser->error,
+            KV_INVALID,
+            "a password is never an argument: the terminal asks for it, or --password-file "
+            "FILE and --new-password-file FILE read it");
+        return KVCTL_USAGE;
+    }
+    if (hint) {
+        kv_error_set(parser->error, KV_INVALID, "unknown option \"%.100s\": %s", text, hint);
+        return KVCTL_USAGE;
+    }
     if (nearest) {
         kv_error_set(parser->error,
                      KV_INVALID,
@@ -242,7 +193,7 @@ find_option(const struct kvctl_command *command, const char *name, size_t size)
         if (is_called(option, name, size)) {
             bool named = strlen(option->name) == size && memcmp(option->name, name, size) == 0;
 
-            if (command && (command->options & KVCTL_BIT(option->id)) && (!own || named)) {
+            if (command && kvctl_has_option(command, i) && (!own || named)) {
                 own = option;
             }
             found = found ? found : option;
@@ -253,6 +204,10 @@ find_option(const struct kvctl_command *command, const char *name, size_t size)
 
 static const struct kvctl_option *find_letter(char letter)
 {
+    /* The letter of etcdctl. */
+    if (letter == 'w') {
+        return &kvctl_options[KVCTL_OUTPUT];
+    }
     for (size_t i = 0; i < kvctl_n_options; i++) {
         if (letter && kvctl_options[i].letter == letter) {
             return &kvctl_options[i];
@@ -278,7 +233,9 @@ static int wrong_value(struct parser *parser, const struct kvctl_option *option,
         [KVCTL_NUMBER] = "a whole number, 0 or more",
         [KVCTL_INTEGER] = "a whole number",
         [KVCTL_DURATION] = "a time such as " KV_TIME_FORMS ", at most 3650d",
-        [KVCTL_FORMAT] = "text, json or value",
+        [KVCTL_FORMAT] = "text, json, value or table",
+        [KVCTL_SIZE] = "a size such as " KV_SIZE_FORMS ", or a number of bytes",
+        [KVCTL_NAMES] = "names with commas between them",
     };
 
     kv_error_set(parser->error,
@@ -290,9 +247,67 @@ static int wrong_value(struct parser *parser, const struct kvctl_option *option,
     return KVCTL_USAGE;
 }
 
+static bool parse_size(const char *text, int64_t *ret_bytes)
+{
+    uint64_t bytes;
+
+    if (kvctl_parse_number(text, 0, INT64_MAX, ret_bytes)) {
+        return true;
+    }
+    if (kv_parse_size(text, &bytes) != 0 || bytes > INT64_MAX) {
+        return false;
+    }
+    *ret_bytes = (int64_t)bytes;
+    return true;
+}
+
+static int take_names(struct parser *parser, const struct kvctl_option *option, const char *value)
+{
+    struct kvctl_args *args = &parser->args;
+    const size_t n_before = args->n_names;
+    struct kv_slice item;
+
+    args->names = args->names ? args->names : calloc(KVCTL_NAMES_MAX, sizeof *args->names);
+    if (!args->names) {
+        kv_error_set(parser->error, KV_NO_MEMORY, "out of memory");
+        return KVCTL_LOCAL;
+    }
+    for (const char *rest = value; kv_next_item(&rest, &item);) {
+        if (args->n_names == KVCTL_NAMES_MAX) {
+            return wrong(parser, "too many names for the option", option->name);
+        }
+        args->names[args->n_names++] =
+            (struct kvctl_name){option->id, kv_bytes_of(item.data, item.size)};
+    }
+    return args->n_names > n_before ? KVCTL_OK : wrong_value(parser, option, value);
+}
+
+static bool parse_format(const char *text, struct kvctl_args *args)
+{
+    static const struct {
+        const char *name;
+        enum kvctl_format format;
+        bool table;
+    } formats[] = {
+        {"text", KVCTL_TEXT, false},
+        {"json", KVCTL_JSON, false},
+        {"value", KVCTL_VALUE, false},
+        {"table", KVCTL_TEXT, true},
+        {"simple", KVCTL_TEXT, false}, /* of etcdctl */
+    };
+
+    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
+        if (strcasecmp(text, formats[i].name) == 0) {
+            args->format = formats[i].format;
+            args->table = formats[i].table;
+            return true;
+        }
+    }
+    return false;
+}
+
 static int take_value(struct parser *parser, const struct kvctl_option *option, const char *value)
 {
-    static const char *const formats[] = {"text", "json", "value"};
     int64_t number = 0;
     bool valid = true;
 
@@ -306,14 +321,13 @@ static int take_value(struct parser *parser, const struct kvctl_option *option, 
     case KVCTL_DURATION:
         valid = kvctl_parse_duration_ms(value, &number);
         break;
+    case KVCTL_SIZE:
+        valid = parse_size(value, &number);
+        break;
+    case KVCTL_NAMES:
+        return take_names(parser, option, value);
     case KVCTL_FORMAT:
-        valid = false;
-        for (unsigned i = 0; i < sizeof formats / sizeof formats[0]; i++) {
-            if (strcasecmp(value, formats[i]) == 0) {
-                parser->args.format = (enum kvctl_format)i;
-                valid = true;
-            }
-        }
+        valid = parse_format(value, &parser->args);
         break;
     default:
         break;
@@ -336,23 +350,33 @@ static int take_value(struct parser *parser, const struct kvctl_option *option, 
     return KVCTL_OK;
 }
 
-const struct kvctl_command *
-kvctl_words_command(const char *const *words, size_t n_words, size_t *ret_used)
+/* Sets the name, of one word or two, that it has looked for last. */
+static const struct kvctl_command *find_words(const char *const *words,
+                                              size_t n_words,
+                                              char ret_name[2 * NAME_BYTES_MAX],
+                                              size_t *ret_used)
 {
     const struct kvctl_command *command = NULL;
-    char name[2 * NAME_BYTES_MAX];
 
     *ret_used = n_words > 0;
     if (n_words > 0) {
-        snprintf(name, sizeof name, "%.60s", words[0]);
-        command = kvctl_find_command(name);
+        snprintf(ret_name, (size_t)2 * NAME_BYTES_MAX, "%.60s", words[0]);
+        command = kvctl_find_command(ret_name);
     }
     if (!command && n_words > 1) {
         *ret_used = 2;
-        snprintf(name, sizeof name, "%.60s %.60s", words[0], words[1]);
-        command = kvctl_find_command(name);
+        snprintf(ret_name, (size_t)2 * NAME_BYTES_MAX, "%.60s %.60s", words[0], words[1]);
+        command = kvctl_find_command(ret_name);
     }
     return command;
+}
+
+const struct kvctl_command *
+kvctl_words_command(const char *const *words, size_t n_words, size_t *ret_used)
+{
+    char name[2 * NAME_BYTES_MAX];
+
+    return find_words(words, n_words, name, ret_used);
 }
 
 /* --name, --name=value, --name value, -l value. */
@@ -385,6 +409,17 @@ static int take_option(struct parser *parser, const char *text)
     if (option->id == KVCTL_LINES) {
         parser->args.format = KVCTL_JSON;
     }
+    if (option->id == KVCTL_IS_PREFIX && value) {
+        parser->args.arguments[parser->args.n_arguments++] = value;
+        return KVCTL_OK;
+    }
+    if (option->id == KVCTL_PREFIX && !value) {
+        if (parser->prefix_is_flag) {
+            return KVCTL_OK;
+        }
+        parser->prefix_is_odd |=
+            parser->next == parser->argc || parser->argv[parser->next][0] == '-';
+    }
     if (option->type == KVCTL_FLAG) {
         return value ? wrong(parser, "this option takes no value:", text) : KVCTL_OK;
     }
@@ -400,9 +435,10 @@ static int take_option(struct parser *parser, const char *text)
 const struct kvctl_command *kvctl_find_command(const char *name)
 {
     const struct kvctl_command *command;
+    const struct kvctl_alias *alias = kvctl_find_alias(name);
 
-    /* Scripts for redis-cli are in capitals, and put is SET there. */
-    name = strcasecmp(name, "set") == 0 ? "put" : name;
+    name = alias ? alias->command : name;
+    /* Scripts for redis-cli are in capitals. */
     for (size_t i = 0; (command = kvctl_command_at(i)) != NULL; i++) {
         if (strcasecmp(command->name, name) == 0) {
             return command;
@@ -431,16 +467,24 @@ static void list_commands(const char *first, char *ret_text, size_t size)
 void kvctl_unknown_command(const char *const *words, size_t n_words, struct kv_error *ret_error)
 {
     const char *nearest = kvctl_nearest(words[0], command_name, kvctl_n_commands());
+    /* Redis has AUTH PASSWORD. */
+    const bool has_second = n_words > 1 && strcasecmp(words[0], "auth") != 0;
+    const char *name;
+    const char *hint = kvctl_command_hint(words, n_words, &name);
     char commands[256];
 
+    if (hint) {
+        kv_error_set(ret_error, KV_INVALID, "unknown command \"%s\": %s", name, hint);
+        return;
+    }
     list_commands(words[0], commands, sizeof commands);
     if (commands[0]) {
         kv_error_set(ret_error,
                      KV_INVALID,
                      "unknown command \"%.60s%s%.60s\", there are: %s",
                      words[0],
-                     n_words > 1 ? " " : "",
-                     n_words > 1 ? words[1] : "",
+                     has_second ? " " : "",
+                     has_second ? words[1] : "",
                      commands);
         return;
     }
@@ -457,8 +501,14 @@ void kvctl_unknown_command(const char *const *words, size_t n_words, struct kv_e
 static int take_command(struct parser *parser)
 {
     struct kvctl_args *args = &parser->args;
+    const struct kvctl_alias *alias;
+    char name[2 * NAME_BYTES_MAX];
     size_t words;
 
+    if (args->n_arguments == 0 && args->set[KVCTL_VERSION]) {
+        args->command = kvctl_find_command("version");
+        return KVCTL_OK;
+    }
     if (args->n_arguments == 0) {
         if (args->set[KVCTL_HELP]) {
             return KVCTL_OK;
@@ -466,7 +516,12 @@ static int take_command(struct parser *parser)
         kv_error_set(parser->error, KV_INVALID, "no command given; see kvctl help");
         return KVCTL_USAGE;
     }
-    args->command = kvctl_words_command(args->arguments, args->n_arguments, &words);
+    args->command = find_words(args->arguments, args->n_arguments, name, &words);
+    if (!args->command && args->n_arguments > 1 && strcmp(parser->argv[1], "-h") == 0 &&
+        kvctl_words_command(args->arguments + 1, args->n_arguments - 1, &words)) {
+        kv_error_set(parser->error, KV_INVALID, "-h is the help: write --endpoints HOST:PORT");
+        return KVCTL_USAGE;
+    }
     if (!args->command) {
         kvctl_unknown_command(args->arguments, args->n_arguments, parser->error);
         return KVCTL_USAGE;
@@ -474,6 +529,59 @@ static int take_command(struct parser *parser)
     args->n_arguments -= words;
     /* With the NULL behind them: they may be another program's. */
     memmove(args->arguments, args->arguments + words, (args->n_arguments + 1) * sizeof(char *));
+    alias = kvctl_find_alias(name);
+    for (size_t i = 0; alias && i < kvctl_n_options; i++) {
+        args->set[i] |= kvctl_bits_have(alias->flags, i);
+    }
+    kvctl_take_keywords(args, name);
+    return KVCTL_OK;
+}
+
+/* Says whether --prefix selects the keys of the command, instead of further arguments. */
+static bool selects_by_prefix(const struct kvctl_command *command)
+{
+    return command && (command->options & KVCTL_BIT(KVCTL_PREFIX)) &&
+           (command->min_arguments == 0 || (command->options & KVCTL_BIT(KVCTL_FROM)));
+}
+
+/* Makes the one further argument the value of a --prefix that had none. */
+static int take_marked_prefix(struct parser *parser)
+{
+    struct kvctl_args *args = &parser->args;
+    const char *prefix;
+
+    if (!selects_by_prefix(args->command) || args->n_prefixes > 0 ||
+        args->n_arguments != (size_t)args->command->min_arguments + 1) {
+        return KVCTL_USAGE;
+    }
+    prefix = args->arguments[--args->n_arguments];
+    args->arguments[args->n_arguments] = NULL;
+    return take_value(parser, &kvctl_options[KVCTL_PREFIX], prefix);
+}
+
+/* `get` of several keys is mget, and `get` of a range is range. */
+static int resolve_get(struct parser *parser)
+{
+    struct kvctl_args *args = &parser->args;
+    const bool *set = args->set;
+    const bool ranged = set[KVCTL_PREFIX] || set[KVCTL_FROM] || set[KVCTL_TO] || set[KVCTL_ALL];
+
+    if (ranged == (args->n_arguments > 0)) {
+        kv_error_set(parser->error, KV_INVALID, "usage: kvctl get %s", args->command->arguments);
+        return KVCTL_USAGE;
+    }
+    if (ranged) {
+        args->command = kvctl_find_command("range");
+    } else if (set[KVCTL_LIMIT] || set[KVCTL_KEYS_ONLY] || set[KVCTL_COUNT_ONLY] ||
+               set[KVCTL_DESC]) {
+        kv_error_set(parser->error,
+                     KV_INVALID,
+                     "get: --limit, --keys-only, --count-only and --desc need --prefix, --from or "
+                     "--all");
+        return KVCTL_USAGE;
+    } else if (args->n_arguments > 1) {
+        args->command = kvctl_find_command("mget");
+    }
     return KVCTL_OK;
 }
 
@@ -488,8 +596,8 @@ static int check(struct parser *parser)
     for (size_t i = 0; i < kvctl_n_options; i++) {
         const struct kvctl_option *option = &kvctl_options[i];
 
-        if (args->set[option->id] &&
-            !(KVCTL_BIT(option->id) & (GLOBAL_OPTIONS | command->options))) {
+        if (args->set[i] && !kvctl_bits_have(KVCTL_GLOBAL_OPTIONS, i) &&
+            !kvctl_has_option(command, i)) {
             kv_error_set(parser->error,
                          KV_INVALID,
                          "%s has no option --%s; see kvctl help %s (write -- before a key or value "
@@ -520,7 +628,10 @@ static int check(struct parser *parser)
                      args->n_arguments == 1 ? "" : "s");
         return KVCTL_USAGE;
     }
-    return KVCTL_OK;
+    if (args->set[KVCTL_IS_PREFIX] && args->n_arguments == 0) {
+        return wrong(parser, "a value is missing after", "--prefix");
+    }
+    return strcmp(command->name, "get") == 0 ? resolve_get(parser) : KVCTL_OK;
 }
 
 /* Editors and web pages make one long dash of two: the option that was meant. */
@@ -571,42 +682,75 @@ static void tell_hidden(struct parser *parser)
     }
 }
 
+/* The caller frees parser->args, also after a failure. */
+static int parse(struct parser *parser)
+{
+    struct kvctl_args *args = &parser->args;
+    bool options_end = false;
+    int result = KVCTL_OK;
+
+    args->arguments = calloc((size_t)parser->argc + 1, sizeof(char *));
+    if (!args->arguments) {
+        kv_error_set(parser->error, KV_NO_MEMORY, "out of memory");
+        return KVCTL_LOCAL;
+    }
+    while (parser->next < parser->argc && result == KVCTL_OK) {
+        const char *text = parser->argv[parser->next++];
+        const struct kvctl_option *dashed = options_end ? NULL : find_dashed(text);
+
+        /* A lone dash is standard input, -1, -.5 and -inf are numbers. */
+        if (dashed) {
+            result = refuse_dash(parser, text, dashed);
+        } else if (options_end || text[0] != '-' || text[1] == '\0' ||
+                   (text[1] >= '0' && text[1] <= '9') || text[1] == '.' ||
+                   strcmp(text, "-inf") == 0) {
+            args->arguments[args->n_arguments++] = text;
+        } else if (strcmp(text, "--") == 0) {
+            options_end = true;
+        } else {
+            result = take_option(parser, text);
+        }
+    }
+    result = result ? result : take_command(parser);
+    if (result == KVCTL_OK && parser->prefix_is_flag) {
+        result = take_marked_prefix(parser);
+    }
+    return result ? result : check(parser);
+}
+
+/* Says whether `del user/ --prefix` or `get --prefix --keys-only user/` may be meant. A line that
+ * is right with the next word as the prefix keeps that meaning. */
+static bool may_mark_prefix(const struct parser *parser, int result)
+{
+    const struct kvctl_args *args = &parser->args;
+
+    return parser->prefix_is_odd &&
+           (result == KVCTL_USAGE || (selects_by_prefix(args->command) &&
+                                      args->n_arguments > (size_t)args->command->min_arguments));
+}
+
 int kvctl_args_parse(int argc,
                      const char *const *argv,
                      struct kvctl_args *ret_args,
                      struct kv_error *ret_error)
 {
     struct parser parser = {.argv = argv, .argc = argc, .next = 1, .error = ret_error};
-    bool options_end = false;
-    int result = KVCTL_OK;
+    int result = parse(&parser);
 
-    parser.args.arguments = calloc((size_t)argc + 1, sizeof(char *));
-    if (!parser.args.arguments) {
-        kv_error_set(ret_error, KV_NO_MEMORY, "out of memory");
-        return KVCTL_LOCAL;
-    }
-    while (parser.next < argc && result == KVCTL_OK) {
-        const char *text = argv[parser.next++];
-        const struct kvctl_option *dashed = options_end ? NULL : find_dashed(text);
+    if (may_mark_prefix(&parser, result)) {
+        struct kv_error error = {.status = 0};
+        struct parser second = {
+            .argv = argv, .argc = argc, .next = 1, .prefix_is_flag = true, .error = &error};
 
-        /* A lone dash is standard input, -1, -.5 and -inf are numbers. */
-        if (dashed) {
-            result = refuse_dash(&parser, text, dashed);
-        } else if (options_end || text[0] != '-' || text[1] == '\0' ||
-                   (text[1] >= '0' && text[1] <= '9') || text[1] == '.' ||
-                   strcmp(text, "-inf") == 0) {
-            parser.args.arguments[parser.args.n_arguments++] = text;
-        } else if (strcmp(text, "--") == 0) {
-            options_end = true;
-        } else {
-            result = take_option(&parser, text);
+        if (parse(&second) == KVCTL_OK) {
+            kvctl_args_free(&parser.args);
+            *ret_args = second.args;
+            return KVCTL_OK;
         }
-    }
-    if (result == KVCTL_OK) {
-        result = take_command(&parser);
-    }
-    if (result == KVCTL_OK) {
-        result = check(&parser);
+        kvctl_args_free(&second.args);
+        if (result != KVCTL_OK && error.status != 0) {
+            *ret_error = error;
+        }
     }
     if (result != KVCTL_OK) {
         tell_hidden(&parser);
@@ -621,81 +765,6 @@ void kvctl_args_free(struct kvctl_args *args)
 {
     free(args->arguments);
     args->arguments = NULL;
-}
-
-/* ---------------------------------------------------------------- help */
-
-static void print_option(FILE *file, const struct kvctl_option *option)
-{
-    char name[NAME_BYTES_MAX];
-    char letter[] = {'-', option->letter, ',', ' ', '\0'};
-
-    snprintf(name,
-             sizeof name,
-             "%s--%s %s",
-             option->letter ? letter : "    ",
-             option->name,
-             option->argument ? option->argument : "");
-    fprintf(file, "  %-32s %s\n", name, option->help);
-}
-
-static void print_options(FILE *file, kvctl_bits which)
-{
-    for (size_t i = 0; i < kvctl_n_options; i++) {
-        if (which & KVCTL_BIT(kvctl_options[i].id)) {
-            print_option(file, &kvctl_options[i]);
-        }
-    }
-}
-
-/* The options of every command, and what is true of all options. */
-static void print_global_options(FILE *file)
-{
-    print_options(file, GLOBAL_OPTIONS);
-    fputs("\nTIME is " KV_TIME_FORMS ".\n"
-          "Write -- before a key or value that begins with a dash: kvctl put KEY -- -VALUE\n",
-          file);
-}
-
-void kvctl_help(FILE *file)
-{
-    fprintf(file,
-            "kvctl is the command line client of kvd.\n\nUsage: kvctl [OPTIONS] COMMAND "
-            "[ARGUMENTS]\n\n");
-    fprintf(file, "Commands (kvctl help COMMAND describes one):\n");
-    for (size_t g = 0; g < kvctl_n_groups; g++) {
-        const struct kvctl_group *group = kvctl_groups[g];
-
-        fprintf(file, "\n%s:\n", group->title);
-        for (size_t i = 0; i < group->n_commands; i++) {
-            fprintf(file, "  %-16s %s\n", group->commands[i].name, group->commands[i].summary);
-        }
-    }
-    fprintf(file, "\nOptions of every command:\n");
-    print_global_options(file);
-    fprintf(file,
-            "\nExit codes:\n"
-            "  0  success\n"
-            "  1  wrong command line\n"
-            "  2  not found, exists already, or a condition is not met; nothing was changed\n"
-            "  3  cluster unavailable: no endpoint answers, no leader, too busy; nothing was done\n"
-            "  4  the server refused the request, or failed\n"
-            "  5  unknown result of a write: the connection or the leader was lost\n"
-            "  6  local error: a file, the output, or memory\n");
-}
-
-void kvctl_help_command(FILE *file, const struct kvctl_command *command)
-{
-    fprintf(file,
-            "Usage: kvctl %s%s%s\n\n%s\n",
-            command->name,
-            command->arguments[0] ? " " : "",
-            command->arguments,
-            command->summary);
-    if (command->details && command->details[0] != '\0') {
-        fprintf(file, "%s\n", command->details);
-    }
-    fprintf(file, "\nExample: %s\n\nOptions:\n", command->example);
-    print_options(file, command->options);
-    print_global_options(file);
+    free(args->names);
+    args->names = NULL;
 }

@@ -1,17 +1,65 @@
 /* kvctl's commands on settings and nodes. */
-#include "client/kvctl/kvctl.h"
-#include "client/session.h"
+#include "client/kvctl/access.h"
+#include "client/kvctl/config.h"
+#include "client/kvctl/login.h"
+#include "client/kvctl/members.h"
 #include "common/spelling.h"
 
 #include <inttypes.h>
 #include <string.h>
+#include <time.h>
 
 /* ---------------------------------------------------------------- settings */
+
+static bool is_text(const struct kv_config_entry *entry)
+{
+    return strcmp(entry->unit, "text") == 0;
+}
+
+/* Without a zero byte at its end. */
+static const char *text_of(const struct kv_config_entry *entry)
+{
+    return entry->text.size > 0 ? entry->text.data : "";
+}
+
+static void print_text_setting(struct kvctl *kvctl, const struct kv_config_entry *entry)
+{
+    const int size = (int)entry->text.size;
+
+    if (kvctl->in_table) {
+        fprintf(
+            kvctl->out, "%s\t%.*s\ttext\t-\t%s\n", entry->name, size, text_of(entry), entry->help);
+    } else if (kvctl->args.format == KVCTL_TEXT) {
+        fprintf(kvctl->out,
+                "%-16s %-12.*s text (at most %" PRIu64 " bytes): %s\n",
+                entry->name,
+                size,
+                text_of(entry),
+                entry->max,
+                entry->help);
+    } else {
+        fprintf(kvctl->out, "%.*s\n", size, text_of(entry));
+    }
+}
 
 static void print_setting(struct kvctl *kvctl, const struct kv_config_entry *entry, bool first)
 {
     FILE *out = kvctl->out;
 
+    if (is_text(entry) && kvctl->args.format != KVCTL_JSON) {
+        print_text_setting(kvctl, entry);
+        return;
+    }
+    if (kvctl->in_table) {
+        fprintf(out,
+                "%s\t%" PRIu64 "\t%s\t%" PRIu64 "\t%s\n",
+                entry->name,
+                entry->value,
+                entry->unit,
+                entry->default_value,
+                entry->help);
+        return;
+    }
     switch (kvctl->args.format) {
     case KVCTL_TEXT:
         fprintf(out,
@@ -35,6 +83,10 @@ static void print_setting(struct kvctl *kvctl, const struct kv_config_entry *ent
                 entry->min,
                 entry->max);
         kvctl_print_json_string(out, entry->unit);
+        if (is_text(entry)) {
+            fputs(",\"text\":", out);
+            kvctl_print_json_text(out, entry->text.data, entry->text.size);
+        }
         fputs(",\"help\":", out);
         kvctl_print_json_string(out, entry->help);
         fputc('}', out);
@@ -73,6 +125,39 @@ static void print_named(struct kvctl *kvctl, const char *name, uint64_t number)
     }
 }
 
+static const struct kv_config_entry *find_setting(const struct kv_config_list *list,
+                                                  const char *name)
+{
+    for (size_t i = 0; i < list->n_entries; i++) {
+        if (strcmp(list->entries[i].name, name) == 0) {
+            return &list->entries[i];
+        }
+    }
+    return NULL;
+}
+
+static int get_text(struct kvctl *kvctl)
+{
+    struct kv_call_options options = kvctl_call_options(kvctl);
+    const struct kv_config_entry *entry;
+    struct kv_config_list list;
+    struct kv_error error;
+
+    if (kv_config_list(kvctl->client, &options, &list, &error) < 0) {
+        return kvctl_fail(kvctl, &error);
+    }
+    entry = find_setting(&list, kvctl->args.arguments[0]);
+    if (entry && kvctl->args.format == KVCTL_JSON) {
+        fputs("{\"value\":", kvctl->out);
+        kvctl_print_json_text(kvctl->out, entry->text.data, entry->text.size);
+        fputs("}\n", kvctl->out);
+    } else if (entry) {
+        fprintf(kvctl->out, "%.*s\n", (int)entry->text.size, text_of(entry));
+    }
+    kv_config_list_free(&list);
+    return KVCTL_OK;
+}
+
 int kvctl_run_config_get(struct kvctl *kvctl)
 {
     struct kv_call_options options = kvctl_call_options(kvctl);
@@ -81,6 +166,9 @@ int kvctl_run_config_get(struct kvctl *kvctl)
 
     if (kv_config_get(kvctl->client, kvctl->args.arguments[0], &options, &value, &error) < 0) {
         return kvctl_fail(kvctl, &error);
+    }
+    if (strcmp(kvctl->args.arguments[0], "cache-prefix") == 0) {
+        return get_text(kvctl);
     }
     print_named(kvctl, "value", value);
     return KVCTL_OK;
@@ -153,28 +241,57 @@ static int set_setting(struct kvctl *kvctl, const char *unit)
     return KVCTL_OK;
 }
 
+/* entry: the setting as it was just before. */
+static int set_text(struct kvctl *kvctl, const struct kv_config_entry *entry)
+{
+    struct kv_call_options options = kvctl_call_options(kvctl);
+    const char *text = kvctl->args.arguments[1];
+    const int size = (int)entry->text.size;
+    struct kv_error error;
+
+    if (kv_config_set_text(kvctl->client, entry->name, kv_bytes_str(text), &options, &error) < 0) {
+        return kvctl_fail(kvctl, &error);
+    }
+    switch (kvctl->args.format) {
+    case KVCTL_TEXT:
+        fprintf(
+            kvctl->out, "OK, was \"%.*s\"\n%s: \"%s\"\n", size, text_of(entry), entry->name, text);
+        break;
+    case KVCTL_JSON:
+        fputs("{\"previous\":", kvctl->out);
+        kvctl_print_json_text(kvctl->out, entry->text.data, entry->text.size);
+        fputs(",\"value\":", kvctl->out);
+        kvctl_print_json_string(kvctl->out, text);
+        fputs("}\n", kvctl->out);
+        break;
+    case KVCTL_VALUE:
+        fprintf(kvctl->out, "%.*s\n", size, text_of(entry));
+        break;
+    }
+    return KVCTL_OK;
+}
+
 int kvctl_run_config_set(struct kvctl *kvctl)
 {
     struct kv_call_options options = kvctl_call_options(kvctl);
     struct kv_config_list list;
     struct kv_error error;
-    const char *unit = NULL;
+    const struct kv_config_entry *entry;
     uint64_t value;
     int code;
 
     if (kv_config_list(kvctl->client, &options, &list, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
-    for (size_t i = 0; i < list.n_entries; i++) {
-        if (strcmp(list.entries[i].name, kvctl->args.arguments[0]) == 0) {
-            unit = list.entries[i].unit;
-        }
-    }
-    if (!unit && kv_config_get(kvctl->client, kvctl->args.arguments[0], &options, &value, &error)) {
+    entry = find_setting(&list, kvctl->args.arguments[0]);
+    if (!entry &&
+        kv_config_get(kvctl->client, kvctl->args.arguments[0], &options, &value, &error)) {
         /* The server names the settings that there are. */
         code = kvctl_fail(kvctl, &error);
+    } else if (entry && is_text(entry)) {
+        code = set_text(kvctl, entry);
     } else {
-        code = set_setting(kvctl, unit ? unit : "");
+        code = set_setting(kvctl, entry ? entry->unit : "");
     }
     kv_config_list_free(&list);
     return code;
@@ -191,38 +308,89 @@ typedef void (*endpoint_fn)(struct kvctl *kvctl,
 
 static int for_each_endpoint(struct kvctl *kvctl, endpoint_fn fn)
 {
-    char addresses[KV_CLIENT_ENDPOINTS_MAX][KV_CLIENT_ADDRESS_BYTES];
-    struct kv_error error;
-    size_t n_addresses;
-    int exit_code = KVCTL_OK;
+    struct kvctl_endpoints endpoints;
+    int exit_code = kvctl_list_endpoints(kvctl, &endpoints);
 
-    if (kv_endpoints_parse(kvctl->endpoints, addresses, &n_addresses, &error) < 0) {
-        return kvctl_usage(kvctl, "%s", error.message);
+    if (exit_code != KVCTL_OK) {
+        return exit_code;
     }
-    for (size_t i = 0; i < n_addresses; i++) {
+    for (size_t i = 0; i < endpoints.n; i++) {
         struct kv_client *client;
-        int code = kvctl_open(kvctl, addresses[i], &client);
+        int code = kvctl_open(kvctl, endpoints.addresses[i], &client);
 
         if (code != KVCTL_OK) {
             return code;
         }
-        fn(kvctl, addresses[i], client, i == 0, &exit_code);
+        fn(kvctl, endpoints.addresses[i], client, i == 0, &exit_code);
         kv_client_close(client);
     }
     return exit_code;
 }
 
-static void print_endpoint_error(struct kvctl *kvctl, const char *endpoint, const char *message)
+/* Returns the exit code. */
+static int
+print_endpoint_error(struct kvctl *kvctl, const char *endpoint, const struct kv_error *error)
 {
     if (kvctl->args.format == KVCTL_JSON) {
         fputs("{\"endpoint\":", kvctl->out);
         kvctl_print_json_string(kvctl->out, endpoint);
         fputs(",\"error\":", kvctl->out);
-        kvctl_print_json_string(kvctl->out, message);
+        kvctl_print_json_string(kvctl->out, error->message);
         fputc('}', kvctl->out);
+    } else if (kvctl->in_table) {
+        /* A cell would cut the reason. */
+        fprintf(kvctl->out, "%s\tfailed\n", endpoint);
+        fprintf(kvctl->err, "%s: %s\n", endpoint, error->message);
     } else {
-        fprintf(kvctl->out, "%s: %s\n", endpoint, message);
+        fprintf(kvctl->out, "%s: %s\n", endpoint, error->message);
     }
+    return kvctl_is_denied(error->status) ? KVCTL_REFUSED : KVCTL_UNAVAILABLE;
+}
+
+static void print_security_json(FILE *out, const Kv__StatusResult *status)
+{
+    fprintf(out, ",\"auth\":\"%s\"", kvctl_mode_name(status->auth_mode));
+    if (status->tls_expires_at_ms != 0) {
+        fprintf(out,
+                ",\"tls_expires_at_ms\":%" PRId64 ",\"tls_lifetime_ms\":%" PRIu64,
+                status->tls_expires_at_ms,
+                status->tls_lifetime_ms);
+    }
+    fputs(",\"warnings\":[", out);
+    for (size_t i = 0; i < status->n_warnings; i++) {
+        fputs(i ? "," : "", out);
+        kvctl_print_json_string(out, status->warnings[i]);
+    }
+    fputc(']', out);
+}
+
+/* Warnings go to standard error: scripts read one line for each endpoint. */
+static void
+print_warnings(struct kvctl *kvctl, const char *endpoint, const Kv__StatusResult *status)
+{
+    for (size_t i = 0; i < status->n_warnings; i++) {
+        fflush(kvctl->out);
+        fprintf(kvctl->err, "%s: warning: %s\n", endpoint, status->warnings[i]);
+    }
+}
+
+/* Ends the node's line. */
+static void
+print_security(struct kvctl *kvctl, const char *endpoint, const Kv__StatusResult *status)
+{
+    const time_t expires_s = (time_t)(status->tls_expires_at_ms / 1000);
+    char date[sizeof "2026-12-24T17:15:00Z"];
+    struct tm utc;
+
+    if (status->auth_mode != KV__AUTH_MODE__AUTH_OFF) {
+        fprintf(kvctl->out, ", auth %s", kvctl_mode_name(status->auth_mode));
+    }
+    if (expires_s != 0 && gmtime_r(&expires_s, &utc) &&
+        strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%SZ", &utc) > 0) {
+        fprintf(kvctl->out, ", certificate expires %s", date);
+    }
+    fputc('\n', kvctl->out);
+    print_warnings(kvctl, endpoint, status);
 }
 
 static void print_info_json(FILE *out, const char *endpoint, const struct kv_node_info *info)
@@ -288,7 +456,29 @@ static void print_info_json(FILE *out, const char *endpoint, const struct kv_nod
             info->watches_behind,
             status->active_machine_version);
     kvctl_print_json_string(out, status->upgrade_waits);
+    fprintf(out,
+            ",\"cache_keys\":%" PRIu64 ",\"evictions\":%" PRIu64,
+            info->cache_keys,
+            info->evictions);
+    print_security_json(out, status);
     fputc('}', out);
+}
+
+static void print_info_row(FILE *out, const char *endpoint, const struct kv_node_info *info)
+{
+    fprintf(out,
+            "%s\t%" PRIu64 "\t%s\t%s\t%" PRIu64 "\t%" PRId64 "\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64
+            "\t%s\n",
+            endpoint,
+            info->node_id,
+            info->role,
+            info->state,
+            info->leader_id,
+            info->revision,
+            info->keys,
+            info->used_bytes,
+            info->term,
+            info->version);
 }
 
 static void print_info(struct kvctl *kvctl, const char *endpoint, const struct kv_node_info *info)
@@ -297,6 +487,11 @@ static void print_info(struct kvctl *kvctl, const char *endpoint, const struct k
 
     if (kvctl->args.format == KVCTL_JSON) {
         print_info_json(kvctl->out, endpoint, info);
+        return;
+    }
+    if (kvctl->in_table) {
+        print_info_row(kvctl->out, endpoint, info);
+        print_warnings(kvctl, endpoint, status);
         return;
     }
     fprintf(kvctl->out,
@@ -328,6 +523,9 @@ static void print_info(struct kvctl *kvctl, const char *endpoint, const struct k
             info->topics,
             info->uptime_ms / 1000,
             info->version);
+    if (info->evictions > 0) {
+        fprintf(kvctl->out, ", %" PRIu64 " keys evicted", info->evictions);
+    }
     if (status->upgrade_waits[0]) {
         fprintf(kvctl->out,
                 ", machine version %" PRIu64 " of %" PRIu64 " (%s)",
@@ -335,7 +533,7 @@ static void print_info(struct kvctl *kvctl, const char *endpoint, const struct k
                 info->machine_version,
                 status->upgrade_waits);
     }
-    fputc('\n', kvctl->out);
+    print_security(kvctl, endpoint, status);
 }
 
 static void status_of(
@@ -349,8 +547,7 @@ static void status_of(
         fputs(first ? "{\"nodes\":[" : ",", kvctl->out);
     }
     if (kv_status(client, &options, &info, &error) < 0) {
-        print_endpoint_error(kvctl, endpoint, error.message);
-        *exit_code = KVCTL_UNAVAILABLE;
+        *exit_code = print_endpoint_error(kvctl, endpoint, &error);
         return;
     }
     print_info(kvctl, endpoint, &info);
@@ -368,18 +565,17 @@ int kvctl_run_status(struct kvctl *kvctl)
 static void health_of(
     struct kvctl *kvctl, const char *endpoint, struct kv_client *client, bool first, int *exit_code)
 {
-    struct kv_get_options options = {.call = kvctl_call_options(kvctl)};
-    struct kv_bytes key = kv_bytes_str("health");
+    struct kvctl_source source = kvctl_source_of(kvctl);
     struct kv_error error;
-    uint64_t count;
+    int64_t revision;
 
     if (kvctl->args.format == KVCTL_JSON) {
         fputs(first ? "{\"nodes\":[" : ",", kvctl->out);
     }
     /* Any read will do: that it is answered shows a majority. */
-    if (kv_exists(client, &key, 1, &options, NULL, &count, &error) < 0) {
-        print_endpoint_error(kvctl, endpoint, error.message);
-        *exit_code = KVCTL_UNAVAILABLE;
+    source.client = client;
+    if (kvctl_fetch_revision(&source, &revision, &error) < 0) {
+        *exit_code = print_endpoint_error(kvctl, endpoint, &error);
         return;
     }
     if (kvctl->args.format == KVCTL_JSON) {
@@ -387,7 +583,7 @@ static void health_of(
         kvctl_print_json_string(kvctl->out, endpoint);
         fputs(",\"healthy\":true}", kvctl->out);
     } else {
-        fprintf(kvctl->out, "%s: healthy\n", endpoint);
+        fprintf(kvctl->out, kvctl->in_table ? "%s\thealthy\n" : "%s: healthy\n", endpoint);
     }
 }
 
@@ -420,6 +616,18 @@ static void print_member(struct kvctl *kvctl, const struct kv_member *member, bo
                 member->leader ? "true" : "false",
                 member->reachable ? "true" : "false",
                 member->match_index);
+        return;
+    }
+    if (kvctl->in_table) {
+        fprintf(out,
+                "%" PRIu64 "\t%s\t%s\t%s\t%s\n",
+                member->node_id,
+                member->role,
+                !member->reachable ? "unreachable"
+                : member->leader   ? "leader"
+                                   : "reachable",
+                member->peer_address,
+                member->client_address);
         return;
     }
     fprintf(out,
@@ -469,8 +677,7 @@ static void take_snapshot_of(
         fputs(first ? "{\"nodes\":[" : ",", kvctl->out);
     }
     if (kv_snapshot_take(client, &options, &index, &bytes, &error) < 0) {
-        print_endpoint_error(kvctl, endpoint, error.message);
-        *exit_code = KVCTL_UNAVAILABLE;
+        *exit_code = print_endpoint_error(kvctl, endpoint, &error);
     } else if (kvctl->args.format == KVCTL_JSON) {
         fputs("{\"endpoint\":", kvctl->out);
         kvctl_print_json_string(kvctl->out, endpoint);

@@ -2,11 +2,13 @@
  * named after them. */
 #include "client/kvctl/config.h"
 
+#define MORE KVCTL_MORE_BIT
 #define B KVCTL_BIT
 #define FILE_HELP                                                                                  \
     "A file maps keys to values, in YAML or JSON. A text is a string. Other types are {$counter: " \
-    "5},\n{$hash: {NAME: VALUE}}, {$list: [...]}, {$set: [...]}, {$zset: {MEMBER: SCORE}}, and "   \
-    "{$base64: ...} for bytes\nthat are not text. A mapping inside of another one has the keys "   \
+    "5},\n{$hash: {NAME: VALUE}}, {$list: [...]}, {$set: [...]}, {$zset: {MEMBER: SCORE}}, "       \
+    "{$stream: [...]}, and {$base64: ...} for bytes\nthat are not text. A mapping inside of "      \
+    "another one has the keys "                                                                    \
     "below it: config: {theme: dark} is the key\nconfig/theme."
 
 static const struct kvctl_command commands[] = {
@@ -14,26 +16,33 @@ static const struct kvctl_command commands[] = {
      .arguments = "[PREFIX]",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_NOTATION) | B(KVCTL_AT) | B(KVCTL_AS_LINES),
+     .options = B(KVCTL_IS_PREFIX) | B(KVCTL_NOTATION) | B(KVCTL_AT) | B(KVCTL_AS_LINES),
      .summary = "write keys with their types as YAML or JSON",
      .details = FILE_HELP
-     "\n$ttl_ms is the remaining time of a key, and $lease its lease. All "
-     "keys are of one revision, unless it is\ncompacted while they are read; "
+     "\n$ttl_ms is the remaining time of a key, $lease its lease, and $flags the flags of a "
+     "string.\nAll "
+     "keys are of one revision, unless it is compacted while they are read;\n"
      "a message on standard error reports that.\nWith --lines the output is a JSON object "
      "per key, for any number of keys, and always of one revision.",
      .example = "kvctl export config/ --format json",
      .run = kvctl_run_export},
     {.name = "import",
-     .arguments = "FILE",
-     .min_arguments = 1,
+     .arguments = "FILE | --from-redis HOST:PORT | --from-rdb FILE | --from-etcd HOST:PORT",
+     .min_arguments = 0,
      .max_arguments = 1,
      .options = B(KVCTL_PREFIX) | B(KVCTL_ALL) | B(KVCTL_DRY_RUN) | B(KVCTL_DIFF) |
                 B(KVCTL_DELETE_MISSING) | B(KVCTL_ATOMIC) | B(KVCTL_NOTATION) | B(KVCTL_LISTS) |
                 B(KVCTL_NULLS) | B(KVCTL_INTO) | B(KVCTL_AS_LINES) | B(KVCTL_IF_ABSENT) |
                 B(KVCTL_MOVE),
+     .more_options = MORE(KVCTL_FROM_REDIS) | MORE(KVCTL_FROM_RDB) | MORE(KVCTL_FROM_ETCD) |
+                     MORE(KVCTL_MATCH) | MORE(KVCTL_KEEP_FOLLOWING) |
+                     MORE(KVCTL_ENABLE_NOTIFICATIONS) | MORE(KVCTL_JOURNAL) |
+                     MORE(KVCTL_SOURCE_USER) | MORE(KVCTL_SOURCE_PASSWORD_FILE) |
+                     MORE(KVCTL_SOURCE_TLS) | MORE(KVCTL_SOURCE_CA) | MORE(KVCTL_SOURCE_CERT) |
+                     MORE(KVCTL_SOURCE_KEY) | MORE(KVCTL_SOURCE_SERVER_NAME),
      .writes = true,
      .session = true,
-     .summary = "set keys from a file, in one transaction if possible",
+     .summary = "set keys from a file, in one transaction if possible; or from redis or etcd",
      .details = FILE_HELP
      "\nimport also reads .env, INI, TOML and .properties files, and the exports of `consul kv "
      "export` and\n`etcdctl get -w json`. The name and the text of the file, or --format, "
@@ -44,14 +53,18 @@ static const struct kvctl_command commands[] = {
      "again.\n$ttl_ms applies to new keys, and to new or changed fields of hashes; existing keys "
      "keep their time.\nWith --lines FILE is what export --lines "
      "or `kvd export` wrote, of any size. It is applied piece by piece; after a failure,\nrun the "
-     "same command again. --if-absent leaves existing keys as they are.",
+     "same command again. --if-absent leaves existing keys as they are.\n--from-redis and "
+     "--from-etcd copy all keys of a server, and overwrite keys of the same name. The same "
+     "command\nagain writes only what differs, and deletes the imported keys that the source no "
+     "longer has. A key that the\ncluster cannot hold is named, and the exit code is 4. See "
+     "docs/guide/moving.md.",
      .example = "kvctl import config.yaml --prefix config/ --delete-missing --diff",
      .run = kvctl_run_import},
     {.name = "edit",
      .arguments = "PREFIX",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_YES),
+     .options = B(KVCTL_IS_PREFIX) | B(KVCTL_YES),
      .writes = true,
      .session = true,
      .summary = "edit keys in an editor, and apply the changes in one transaction",
@@ -105,7 +118,7 @@ static const struct kvctl_command commands[] = {
      .max_arguments = -1,
      .options = B(KVCTL_PREFIX) | B(KVCTL_ON_CHANGE) | B(KVCTL_DEBOUNCE) | B(KVCTL_GRACE) |
                 B(KVCTL_CACHE) | B(KVCTL_RESTART_ON_EXIT),
-     .offline = true,
+     .opens = true,
      .summary = "run a command with keys as its environment",
      .details =
          "With --prefix app/ the key app/db-host becomes the variable DB_HOST: upper case, and _ "

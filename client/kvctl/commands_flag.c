@@ -269,6 +269,7 @@ static const struct kvctl_command flag_commands[] = {
      .min_arguments = 0,
      .max_arguments = 0,
      .options = B(KVCTL_PREFIX),
+     .columns = "FLAG\tSTATE",
      .summary = "list feature flags",
      .details = "A flag is a key below flags/, or below another --prefix.",
      .example = "kvctl flag list",

@@ -1,5 +1,7 @@
 /* kvctl's commands on keys of any type, and on their past. */
 #include "client/kvctl/kvctl.h"
+#include "common/base64.h"
+#include "proto/unpack.h"
 
 #include <inttypes.h>
 #include <kv/keys.h>
@@ -76,6 +78,58 @@ int kvctl_fill_copy(struct kvctl_call *call)
     command->to = kvctl_word(call, 1);
     command->if_absent = call->args->set[KVCTL_NX];
     command->keep_life = call->args->set[KVCTL_KEEP];
+    return KVCTL_OK;
+}
+
+int kvctl_fill_dump(struct kvctl_call *call)
+{
+    Kv__Dump *command = kvctl_begin(call, KV__REQUEST__COMMAND_DUMP);
+
+    command->key = kvctl_word(call, 0);
+    return KVCTL_OK;
+}
+
+int kvctl_print_dump(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const size_t size = kv__content__get_packed_size(reply->dump);
+    uint8_t *bytes = kvctl_alloc(call, size + 1);
+    char *text = kvctl_alloc(call, kvctl_base64_size(size) + 1);
+
+    kvctl_base64_encode(kv_bytes_of(bytes, kv__content__pack(reply->dump, bytes)), text);
+    if (call->args->format == KVCTL_JSON) {
+        fprintf(call->kvctl->out, "{\"dump\":\"%s\"", text);
+        kvctl_show_end(call, reply);
+    } else {
+        fprintf(call->kvctl->out, "%s\n", text);
+    }
+    return KVCTL_OK;
+}
+
+int kvctl_fill_restore(struct kvctl_call *call)
+{
+    Kv__Restore *command = kvctl_begin(call, KV__REQUEST__COMMAND_RESTORE);
+    ProtobufCBinaryData text;
+    uint8_t *bytes;
+    size_t size;
+    const int code = kvctl_value(call, 1, &text);
+
+    if (code != KVCTL_OK) {
+        return code;
+    }
+    bytes = kvctl_alloc(call, text.len + 1);
+    if (kv_base64_decode(kv_slice_of(text.data, text.len), KV_BASE64_ANY, bytes, &size)) {
+        command->content =
+            kv_proto_unpack_in(call->arena, &kv__content__descriptor, kv_slice_of(bytes, size));
+    }
+    if (!command->content) {
+        return kvctl_usage(call->kvctl, "DUMP must be what kvctl dump has printed");
+    }
+    command->key = kvctl_word(call, 0);
+    command->if_absent = call->args->set[KVCTL_NX];
+    if (call->args->set[KVCTL_TTL]) {
+        command->expiry_case = KV__RESTORE__EXPIRY_TTL_MS;
+        command->ttl_ms = (uint64_t)call->args->numbers[KVCTL_TTL];
+    }
     return KVCTL_OK;
 }
 
@@ -191,6 +245,38 @@ int kvctl_print_compact(struct kvctl_call *call, const Kv__Reply *reply)
         kvctl_show_end(call, reply);
     } else {
         fprintf(call->kvctl->out, "%" PRId64 "\n", reply->compact->oldest_revision);
+    }
+    return KVCTL_OK;
+}
+
+int kvctl_fill_digest(struct kvctl_call *call)
+{
+    Kv__Digest *command = kvctl_begin(call, KV__REQUEST__COMMAND_DIGEST);
+
+    command->at_revision = call->args->numbers[KVCTL_AT];
+    return kvctl_range_message(call, &command->range);
+}
+
+int kvctl_print_digest(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__DigestResult *result = reply->digest;
+    FILE *out = call->kvctl->out;
+
+    if (call->args->format == KVCTL_JSON) {
+        fprintf(out,
+                "{\"hash\":\"%016" PRIx64 "\",\"keys\":%" PRIu64 ",\"at_revision\":%" PRId64,
+                result->hash,
+                result->keys,
+                result->revision);
+        kvctl_show_end(call, reply);
+    } else if (call->args->format == KVCTL_VALUE) {
+        fprintf(out, "%016" PRIx64 "\n", result->hash);
+    } else {
+        fprintf(out,
+                "%016" PRIx64 "\t%" PRIu64 "\t%" PRId64 "\n",
+                result->hash,
+                result->keys,
+                result->revision);
     }
     return KVCTL_OK;
 }

@@ -286,6 +286,7 @@ static const struct kvctl_command list_commands[] = {
      .min_arguments = 3,
      .max_arguments = 3,
      .options = B(KVCTL_AT),
+     .columns = "ELEMENT",
      .summary = "print the elements from FIRST to LAST",
      .details = INDEX_HELP,
      .example = "kvctl lrange notifications:42 0 -1",

@@ -1,11 +1,17 @@
-/* kvctl's commands on ranges: range, ls, count, del. */
+/* kvctl's commands on ranges: range, ls, keys, scan, count, del. */
+#include "client/blocking.h"
 #include "client/kvctl/config.h"
 #include "client/kvctl/progress.h"
 #include "client/kvctl/stream.h"
 #include "client/ranges.h"
+#include "common/limits.h"
 
+#include <fnmatch.h>
 #include <inttypes.h>
+#include <kv/keys.h>
 #include <stdlib.h>
+#include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 /* --prefix, --from and --to, --all; KVCTL_OK or KVCTL_USAGE. Without any: everything. */
@@ -40,7 +46,70 @@ int kvctl_select_range(struct kvctl *kvctl,
     return KVCTL_OK;
 }
 
-static int count_keys(struct kvctl *kvctl, const struct kv_range_spec *spec, uint64_t *ret_count)
+/* A range that is shown. The whole of it is asked for first: only a refusal tells that the result
+ * is a part, and that the cluster knows permitted_only. */
+struct listing {
+    const struct kv_range_spec *spec;
+    const char *pattern;     /* that the keys match; NULL: all do */
+    struct kv_error refusal; /* status 0: none */
+    enum kv_range_order order;
+};
+
+static bool is_partial(const struct listing *listing)
+{
+    return listing->refusal.status != 0;
+}
+
+/* Says whether the request is to be sent again, for the keys that the user may read. */
+static bool narrow(struct listing *listing, int status, const struct kv_error *error)
+{
+    if (status != KV_PERMISSION || is_partial(listing)) {
+        return false;
+    }
+    listing->refusal = *error;
+    return true;
+}
+
+/* An empty result would pass for an empty range, so a range that was named stays refused. */
+static int end_listing(struct kvctl *kvctl, const struct listing *listing, uint64_t count)
+{
+    if (is_partial(listing) && count == 0 && listing->spec->kind != KV_RANGE_ALL) {
+        return kvctl_fail(kvctl, &listing->refusal);
+    }
+    if (is_partial(listing)) {
+        fflush(kvctl->out);
+        fprintf(kvctl->err,
+                "kvctl %s: only the keys that the user may read (kvctl whoami)\n",
+                kvctl->args.command->name);
+    }
+    return KVCTL_OK;
+}
+
+/* Ends the object of a listing. A revision of 0 is left out. */
+static void end_json(struct kvctl *kvctl, const struct listing *listing, int64_t revision)
+{
+    if (revision != 0) {
+        fprintf(kvctl->out, ",\"revision\":%" PRId64, revision);
+    }
+    fputs(is_partial(listing) ? ",\"partial\":true}\n" : "}\n", kvctl->out);
+}
+
+static int
+show_count(struct kvctl *kvctl, const struct listing *listing, uint64_t count, int64_t revision)
+{
+    const int code = end_listing(kvctl, listing, count);
+
+    if (code == KVCTL_OK && kvctl->args.format == KVCTL_JSON) {
+        fprintf(kvctl->out, "{\"count\":%" PRIu64, count);
+        end_json(kvctl, listing, revision);
+    } else if (code == KVCTL_OK) {
+        fprintf(kvctl->out, "%" PRIu64 "\n", count);
+    }
+    return code;
+}
+
+/* Counts in pieces if the server cannot do it at once. The revision is only printed. */
+static int count_range(struct kvctl *kvctl, struct listing *listing, int64_t revision)
 {
     struct kv_get_options options = {
         .at_revision = kvctl->args.numbers[KVCTL_AT],
@@ -48,59 +117,64 @@ static int count_keys(struct kvctl *kvctl, const struct kv_range_spec *spec, uin
     };
     struct kvctl_progress progress;
     struct kv_error error;
+    uint64_t count = 0;
     int status;
 
     kvctl_progress_begin(&progress, kvctl, "keys counted");
-    status = kv_count_range(kvctl->client,
-                            spec,
-                            &options,
-                            &(struct kv_progress){kvctl_progress_tell, &progress},
-                            ret_count,
-                            &error);
+    do {
+        options.permitted_only = is_partial(listing);
+        status = kv_count_range(kvctl->client,
+                                listing->spec,
+                                &options,
+                                &(struct kv_progress){kvctl_progress_tell, &progress},
+                                &count,
+                                &error);
+    } while (narrow(listing, status, &error));
     kvctl_progress_end(&progress);
-    return status < 0 ? kvctl_fail(kvctl, &error) : KVCTL_OK;
+    return status < 0 ? kvctl_fail(kvctl, &error) : show_count(kvctl, listing, count, revision);
 }
 
-static int count_range(struct kvctl *kvctl, const struct kv_range_spec *spec)
+/* One request gives the count and its revision. */
+static int count_now(struct kvctl *kvctl, struct listing *listing)
 {
-    uint64_t count;
-    int code = count_keys(kvctl, spec, &count);
-
-    if (code == KVCTL_OK) {
-        fprintf(kvctl->out,
-                kvctl->args.format == KVCTL_JSON ? "{\"count\":%" PRIu64 "}\n" : "%" PRIu64 "\n",
-                count);
-    }
-    return code;
-}
-
-/* The server counts what is there now at once, and the past in pieces. */
-int kvctl_run_count(struct kvctl *kvctl)
-{
-    struct kvctl_source source = kvctl_source_of(kvctl);
-    bool json = kvctl->args.format == KVCTL_JSON;
-    struct kv_range_spec spec;
+    const struct kv_call_options options = kvctl_call_options(kvctl);
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Count command = KV__COUNT__INIT;
     struct kv_error error;
-    int64_t revision = 0;
-    uint64_t count = 0;
+    Kv__KeyRange range;
+    Kv__Reply *reply;
+    int status = kv_range_to_proto(listing->spec, &range, &error);
     int code;
 
-    if (!kvctl->args.set[KVCTL_AT]) {
-        return kvctl_run_request(kvctl);
+    command.range = &range;
+    request.command_case = KV__REQUEST__COMMAND_COUNT;
+    request.count = &command;
+    status = status ? status : kvctl_ask(kvctl->client, &request, &options, &reply, &error);
+    if (status != 0) {
+        return narrow(listing, status, &error) ? count_range(kvctl, listing, 0)
+                                               : kvctl_fail(kvctl, &error);
     }
-    code = kvctl_select_range(kvctl, &kvctl->args, &spec);
-    if (code == KVCTL_OK && json && kvctl_fetch_revision(&source, &revision, &error) < 0) {
+    code = show_count(kvctl, listing, reply->count->count, reply->revision);
+    kv_reply_free(reply);
+    return code;
+}
+
+int kvctl_run_count(struct kvctl *kvctl)
+{
+    const struct kvctl_source source = kvctl_source_of(kvctl);
+    struct kv_range_spec spec;
+    struct listing listing = {.spec = &spec};
+    struct kv_error error;
+    int64_t revision = 0;
+    const int code = kvctl_select_range(kvctl, &kvctl->args, &spec);
+
+    if (code != KVCTL_OK || !kvctl->args.set[KVCTL_AT]) {
+        return code ? code : count_now(kvctl, &listing);
+    }
+    if (kvctl->args.format == KVCTL_JSON && kvctl_fetch_revision(&source, &revision, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
-    if (code == KVCTL_OK) {
-        code = count_keys(kvctl, &spec, &count);
-    }
-    if (code == KVCTL_OK && json) {
-        fprintf(kvctl->out, "{\"count\":%" PRIu64 ",\"revision\":%" PRId64 "}\n", count, revision);
-    } else if (code == KVCTL_OK) {
-        fprintf(kvctl->out, "%" PRIu64 "\n", count);
-    }
-    return code;
+    return count_range(kvctl, &listing, revision);
 }
 
 static void print_row(struct kvctl *kvctl, const struct kv_pair *pair, bool keys_only, bool first)
@@ -108,6 +182,9 @@ static void print_row(struct kvctl *kvctl, const struct kv_pair *pair, bool keys
     switch (kvctl->args.format) {
     case KVCTL_TEXT:
         kvctl_print_escaped(kvctl->out, pair->key);
+        if (kvctl->in_table) {
+            fprintf(kvctl->out, "\t%s\t%" PRId64, kv_type_name(pair->type), pair->mod_revision);
+        }
         if (!keys_only) {
             fputc('\t', kvctl->out);
             kvctl_print_text_value(kvctl->out, pair);
@@ -151,34 +228,66 @@ static int next_row(struct kvctl *kvctl,
     return status;
 }
 
-static int list_range(struct kvctl *kvctl, const struct kv_range_spec *spec, bool keys_only)
+static bool matches(const char *pattern, struct kv_bytes key)
 {
+    char text[KV_KEY_BYTES_MAX + 1];
+
+    if (key.size > KV_KEY_BYTES_MAX) {
+        return false;
+    }
+    /* A zero byte would end the text; like its stand-in it matches wildcards. */
+    for (size_t i = 0; i < key.size; i++) {
+        const char byte = ((const char *)key.data)[i];
+
+        text[i] = (char)(byte ? byte : '\1');
+    }
+    text[key.size] = '\0';
+    return fnmatch(pattern, text, 0) == 0;
+}
+
+/* Prints the rows. Returns 0 or an error; 1: the output has failed. */
+static int print_rows(struct kvctl *kvctl,
+                      const struct listing *listing,
+                      bool keys_only,
+                      uint64_t *ret_count,
+                      int64_t *ret_revision,
+                      struct kv_error *ret_error)
+{
+    const uint64_t limit = (uint64_t)kvctl->args.numbers[KVCTL_LIMIT];
     struct kv_range_options options = {
-        .limit = (uint64_t)kvctl->args.numbers[KVCTL_LIMIT],
+        .limit = listing->pattern ? 0 : limit,
         .descending = kvctl->args.set[KVCTL_DESC],
         .keys_only = keys_only,
         .at_revision = kvctl->args.numbers[KVCTL_AT],
         .call = kvctl_call_options(kvctl),
+        .permitted_only = is_partial(listing),
+        .order = listing->order,
     };
+    /* What is printed there shows the progress as well. */
+    const bool in_sight = kvctl->in_table || isatty(fileno(kvctl->out));
     struct kv_range_iterator *iterator;
     struct kvctl_progress progress;
-    struct kv_error error;
     struct kv_pair pair;
     int64_t revision = 0;
     uint64_t count = 0;
-    bool in_sight;
-    int status;
+    int status = kv_range(kvctl->client, listing->spec, &options, &iterator, ret_error);
 
-    if (kv_range(kvctl->client, spec, &options, &iterator, &error) < 0) {
-        return kvctl_fail(kvctl, &error);
+    if (status < 0) {
+        return status;
     }
-    /* What is printed there shows it as well. */
-    in_sight = isatty(fileno(kvctl->out));
     kvctl_progress_begin(&progress, kvctl, "keys read");
-    while ((status = next_row(kvctl, iterator, &pair, &error)) == 1) {
-        print_row(kvctl, &pair, keys_only, count == 0);
+    progress.total = options.limit;
+    progress.range = options.limit || listing->pattern ? NULL : listing->spec;
+    while ((status = next_row(kvctl, iterator, &pair, ret_error)) == 1) {
         revision = revision ? revision : kv_range_revision(iterator);
-        count++;
+        if (listing->pattern && !matches(listing->pattern, pair.key)) {
+            continue;
+        }
+        print_row(kvctl, &pair, keys_only, count == 0);
+        if (++count == limit) {
+            status = 0;
+            break;
+        }
         if (!in_sight) {
             kvctl_progress_tell(&progress, count);
         }
@@ -188,30 +297,71 @@ static int list_range(struct kvctl *kvctl, const struct kv_range_spec *spec, boo
         }
     }
     kvctl_progress_end(&progress);
-    if (status == 0 && kvctl->args.format == KVCTL_JSON) {
-        /* The first one: a watch from there on misses nothing. */
-        fprintf(kvctl->out,
-                "%s],\"count\":%" PRIu64 ",\"revision\":%" PRId64 "}\n",
-                count ? "" : "{\"kvs\":[",
-                count,
-                revision ? revision : kv_range_revision(iterator));
-    }
+    *ret_count = count;
+    /* The first one: a watch from there on misses nothing. */
+    *ret_revision = revision ? revision : kv_range_revision(iterator);
     kv_range_close(iterator);
-    return status < 0 ? kvctl_fail(kvctl, &error) : KVCTL_OK;
+    return status;
 }
 
-int kvctl_run_range(struct kvctl *kvctl)
+/* --sort-by; KVCTL_OK or KVCTL_USAGE. */
+static int select_order(struct kvctl *kvctl, enum kv_range_order *ret_order)
 {
-    struct kv_range_spec spec;
-    int code = kvctl_select_range(kvctl, &kvctl->args, &spec);
+    static const char *const names[] = {[KV_ORDER_KEY] = "key",
+                                        [KV_ORDER_VERSION] = "version",
+                                        [KV_ORDER_CREATE] = "created",
+                                        [KV_ORDER_MOD] = "modified",
+                                        [KV_ORDER_VALUE] = "value"};
+    const char *name = kvctl->args.set[KVCTL_SORT] ? kvctl->args.strings[KVCTL_SORT] : "key";
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(name, names[i]) == 0) {
+            *ret_order = (enum kv_range_order)i;
+            return KVCTL_OK;
+        }
+    }
+    return kvctl_usage(
+        kvctl, "--sort-by takes key, version, created, modified or value, not \"%s\"", name);
+}
+
+static int list_range(struct kvctl *kvctl,
+                      const struct kv_range_spec *spec,
+                      const char *pattern,
+                      bool keys_only)
+{
+    struct listing listing = {.spec = spec, .pattern = pattern};
+    struct kv_error error;
+    int64_t revision = 0;
+    uint64_t count = 0;
+    int status;
+    int code = select_order(kvctl, &listing.order);
 
     if (code != KVCTL_OK) {
         return code;
     }
     if (kvctl->args.set[KVCTL_COUNT_ONLY]) {
-        return count_range(kvctl, &spec);
+        return count_range(kvctl, &listing, 0);
     }
-    return list_range(kvctl, &spec, kvctl->args.set[KVCTL_KEYS_ONLY]);
+    do {
+        status = print_rows(kvctl, &listing, keys_only, &count, &revision, &error);
+    } while (count == 0 && narrow(&listing, status, &error));
+    if (status != 0) {
+        return status < 0 ? kvctl_fail(kvctl, &error) : KVCTL_OK;
+    }
+    code = end_listing(kvctl, &listing, count);
+    if (code == KVCTL_OK && kvctl->args.format == KVCTL_JSON) {
+        fprintf(kvctl->out, "%s],\"count\":%" PRIu64, count ? "" : "{\"kvs\":[", count);
+        end_json(kvctl, &listing, revision);
+    }
+    return code;
+}
+
+int kvctl_run_range(struct kvctl *kvctl)
+{
+    struct kv_range_spec spec;
+    const int code = kvctl_select_range(kvctl, &kvctl->args, &spec);
+
+    return code ? code : list_range(kvctl, &spec, NULL, kvctl->args.set[KVCTL_KEYS_ONLY]);
 }
 
 int kvctl_run_ls(struct kvctl *kvctl)
@@ -227,11 +377,34 @@ int kvctl_run_ls(struct kvctl *kvctl)
         kvctl->args.strings[KVCTL_PREFIX] = kvctl->args.arguments[0];
     }
     code = kvctl_select_range(kvctl, &kvctl->args, &spec);
-    if (code != KVCTL_OK) {
-        return code;
+    return code ? code : list_range(kvctl, &spec, NULL, true);
+}
+
+/* pattern NULL: all keys. */
+static int list_matches(struct kvctl *kvctl, const char *pattern)
+{
+    const size_t size = pattern ? strcspn(pattern, "*?[\\") : 0;
+    const struct kv_range_spec spec = {
+        .kind = size > 0 ? KV_RANGE_PREFIX : KV_RANGE_ALL,
+        .start = kv_bytes_of(pattern, size),
+    };
+
+    return list_range(kvctl, &spec, pattern, true);
+}
+
+int kvctl_run_keys(struct kvctl *kvctl)
+{
+    return list_matches(kvctl, kvctl->args.arguments[0]);
+}
+
+int kvctl_run_scan(struct kvctl *kvctl)
+{
+    if (kvctl->args.n_arguments == 1 && strcmp(kvctl->args.arguments[0], "0") != 0) {
+        return kvctl_usage(kvctl,
+                           "scan lists all keys at once, so its only cursor is 0: write scan 0 "
+                           "MATCH PATTERN, or keys PATTERN");
     }
-    return kvctl->args.set[KVCTL_COUNT_ONLY] ? count_range(kvctl, &spec)
-                                             : list_range(kvctl, &spec, true);
+    return list_matches(kvctl, kvctl->args.strings[KVCTL_PATTERN]);
 }
 
 int kvctl_range_message(struct kvctl_call *call, Kv__KeyRange **ret_range)
@@ -354,6 +527,8 @@ static int delete_range(struct kvctl *kvctl)
     /* A signal ends it between two pieces, so that it can say how many are gone. */
     kvctl_interrupts_begin();
     kvctl_progress_begin(&progress, kvctl, "keys deleted");
+    progress.range = &spec;
+    progress.range_shrinks = true;
     status = kv_delete_pieces(kvctl->client,
                               &spec,
                               kvctl->args.set[KVCTL_ATOMIC],
@@ -373,6 +548,37 @@ static int delete_range(struct kvctl *kvctl)
     return code;
 }
 
+/* A redirected stream or a job in the background is a sign of a script. */
+static bool is_interactive(const struct kvctl *kvctl)
+{
+    return tcgetpgrp(STDIN_FILENO) == getpgrp() && isatty(fileno(kvctl->out)) &&
+           isatty(fileno(kvctl->err));
+}
+
+static bool confirm_all(struct kvctl *kvctl)
+{
+    char *answer = NULL;
+    size_t size = 0;
+    bool agreed = false;
+
+    if (!kvctl->args.set[KVCTL_ALL] || kvctl->args.set[KVCTL_YES] || !is_interactive(kvctl)) {
+        return true;
+    }
+    fprintf(kvctl->err, "Delete all keys of the cluster at %s? [y/N] ", kvctl->endpoints);
+    fflush(kvctl->err);
+    if (getline(&answer, &size, stdin) > 0) {
+        agreed = strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0;
+    } else {
+        clearerr(stdin);
+        fputc('\n', kvctl->err);
+    }
+    free(answer);
+    if (!agreed) {
+        fputs("kvctl del: nothing was deleted\n", kvctl->err);
+    }
+    return agreed;
+}
+
 int kvctl_run_del(struct kvctl *kvctl)
 {
     switch (is_ranged(kvctl, &kvctl->args)) {
@@ -380,7 +586,7 @@ int kvctl_run_del(struct kvctl *kvctl)
         return kvctl_run_request(kvctl);
     case 1:
         /* In pieces, unless asked for otherwise. */
-        return delete_range(kvctl);
+        return confirm_all(kvctl) ? delete_range(kvctl) : KVCTL_NOT_MET;
     default:
         return KVCTL_USAGE;
     }

@@ -180,6 +180,7 @@ static const struct kvctl_command set_commands[] = {
      .min_arguments = 1,
      .max_arguments = 1,
      .options = B(KVCTL_CURSOR) | B(KVCTL_LIMIT) | B(KVCTL_AT),
+     .columns = "MEMBER",
      .summary = "print the members of a set, in bytewise order",
      .details = "If there are more members than --limit or a reply allows, the --cursor for the "
                 "next ones is printed.",

@@ -57,8 +57,9 @@ static int print_topics(struct kvctl_call *call, const Kv__Reply *reply)
                     topic->newest_revision);
         } else if (call->args->format == KVCTL_TEXT) {
             fprintf(out,
-                    "\t%" PRIu64 " messages, %" PRIu64 " bytes, %" PRIu64
-                    " subscribers here, newest at revision %" PRId64 "\n",
+                    call->kvctl->in_table ? "\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%" PRId64 "\n"
+                                          : "\t%" PRIu64 " messages, %" PRIu64 " bytes, %" PRIu64
+                                            " subscribers here, newest at revision %" PRId64 "\n",
                     topic->messages,
                     topic->bytes,
                     topic->subscribers,
@@ -79,7 +80,7 @@ static int print_topics(struct kvctl_call *call, const Kv__Reply *reply)
 
 static const struct kvctl_command stream_commands[] = {
     {.name = "watch",
-     .arguments = "KEY",
+     .arguments = "KEY | --prefix P | --all",
      .min_arguments = 0,
      .max_arguments = 1,
      .options = B(KVCTL_IS_PREFIX) | B(KVCTL_ALL) | B(KVCTL_START_REVISION) | B(KVCTL_PREV) |
@@ -123,13 +124,13 @@ static const struct kvctl_command stream_commands[] = {
      .arguments = "[PREFIX]",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_LIMIT) | B(KVCTL_CURSOR),
+     .options = B(KVCTL_IS_PREFIX) | B(KVCTL_LIMIT) | B(KVCTL_CURSOR),
+     .columns = "TOPIC\tMESSAGES\tBYTES\tSUBSCRIBERS\tREVISION",
      .summary = "list topics and the messages that are kept",
      .details = "The number of subscribers is that of the node that answers.",
      .example = "kvctl topics chat/",
      .fill = fill_topics,
      .print = print_topics},
 };
-const struct kvctl_group kvctl_stream_group = {"streams: watches and topics",
-                                               stream_commands,
-                                               sizeof stream_commands / sizeof stream_commands[0]};
+const struct kvctl_group kvctl_stream_group = {
+    "watches and topics", stream_commands, sizeof stream_commands / sizeof stream_commands[0]};

@@ -126,6 +126,7 @@ static int fill_put(struct kvctl_call *call)
         return kvctl_usage(call->kvctl, "put takes one of --ttl, --until, --lease and --keep");
     }
     put->return_previous = call->args->set[KVCTL_PREV];
+    put->flags = (uint64_t)call->args->numbers[KVCTL_FLAGS];
     put->only_string = call->args->set[KVCTL_ONLY_STRING];
     put->key = kvctl_word(call, 0);
     return kvctl_value(call, 1, &put->value);
@@ -288,7 +289,7 @@ static const struct kvctl_command string_commands[] = {
      .max_arguments = 2,
      .options = B(KVCTL_ONLY_STRING) | B(KVCTL_IF_ABSENT) | B(KVCTL_IF_PRESENT) | B(KVCTL_IF_REV) |
                 B(KVCTL_IF_VALUE) | B(KVCTL_PREV) | B(KVCTL_TTL) | B(KVCTL_UNTIL) | B(KVCTL_LEASE) |
-                B(KVCTL_KEEP),
+                B(KVCTL_KEEP) | B(KVCTL_FLAGS),
      .summary = "set a key to a string",
      .details =
          VALUE_HELP "\nIf a condition is not met, nothing changes and the exit code is "
@@ -297,12 +298,14 @@ static const struct kvctl_command string_commands[] = {
      .fill = fill_put,
      .print = print_put},
     {.name = "get",
-     .arguments = "KEY",
-     .min_arguments = 1,
-     .max_arguments = 1,
-     .options = B(KVCTL_AT),
-     .summary = "print the value of a key",
-     .details = "--output value prints the exact bytes and nothing else.",
+     .arguments = "KEY... | --prefix P | --from A [--to B] | --all",
+     .min_arguments = 0,
+     .max_arguments = -1,
+     .options = B(KVCTL_AT) | KVCTL_RANGE_OPTIONS | B(KVCTL_LIMIT) | B(KVCTL_KEYS_ONLY) |
+                B(KVCTL_COUNT_ONLY) | B(KVCTL_DESC),
+     .summary = "print the value of a key, of several keys, or of a range",
+     .details = "--output value prints the exact bytes and nothing else. With several keys get is "
+                "mget, and with a range it is\nrange.",
      .example = "kvctl get greeting",
      .fill = fill_get,
      .print = kvctl_print_pair},
@@ -311,6 +314,7 @@ static const struct kvctl_command string_commands[] = {
      .min_arguments = 1,
      .max_arguments = -1,
      .options = B(KVCTL_AT),
+     .columns = "KEY\tVALUE",
      .summary = "print the values of several keys",
      .details = "Text: key, tab, value; (nil) for a key that does not exist or holds a collection.",
      .example = "kvctl mget greeting visits",

@@ -41,11 +41,12 @@ static int duration_word(struct kvctl_call *call, size_t i, uint64_t *ret_ms)
 
 static int lease_word(struct kvctl_call *call, size_t i, int64_t *ret_id)
 {
-    if (kvctl_parse_number(call->args->arguments[i], 1, INT64_MAX, ret_id)) {
+    if (kvctl_parse_number(call->args->arguments[i], INT64_MIN, INT64_MAX, ret_id) &&
+        *ret_id != 0) {
         return KVCTL_OK;
     }
     return kvctl_usage(call->kvctl,
-                       "%s: the ID of a lease must be a number above zero, not \"%.100s\"",
+                       "%s: the ID of a lease must be a number other than 0, not \"%.100s\"",
                        call->args->command->name,
                        call->args->arguments[i]);
 }
@@ -154,7 +155,7 @@ static int fill_grant(struct kvctl_call *call)
 
     command->lease_id = call->args->numbers[KVCTL_ID];
     if (call->args->set[KVCTL_ID] && command->lease_id == 0) {
-        return kvctl_usage(call->kvctl, "lease grant: --id must be a number above zero");
+        return kvctl_usage(call->kvctl, "lease grant: --id must be a number other than 0");
     }
     return duration_word(call, 0, &command->ttl_ms);
 }
@@ -235,6 +236,16 @@ static int fill_info(struct kvctl_call *call)
     return code == KVCTL_OK ? kvctl_cursor(call, &command->cursor) : code;
 }
 
+/* Says that `what` are left out of the output. */
+static void show_hidden(struct kvctl_call *call, const char *what)
+{
+    if (call->args->format == KVCTL_JSON) {
+        fputs(",\"partial\":true", call->kvctl->out);
+    } else {
+        fprintf(call->kvctl->err, "kvctl %s: %s are left out\n", call->args->command->name, what);
+    }
+}
+
 static int print_info(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__LeaseInfoResult *info = reply->lease_info;
@@ -264,6 +275,9 @@ static int print_info(struct kvctl_call *call, const Kv__Reply *reply)
         fputs(json ? "}" : "\n", out);
     }
     fputs(json ? "]" : "", out);
+    if (info->hidden) {
+        show_hidden(call, "keys that the user may not read");
+    }
     if (info->more && info->n_keys > 0) {
         kvctl_show_more(call, &info->keys[info->n_keys - 1]);
     }
@@ -294,8 +308,12 @@ static int print_list(struct kvctl_call *call, const Kv__Reply *reply)
                 json && i ? "," : "",
                 result->lease_ids[i]);
     }
+    fputs(json ? "]" : "", out);
+    if (result->hidden) {
+        show_hidden(call, "leases of other users");
+    }
     if (json) {
-        fprintf(out, "],\"more\":%s", result->more ? "true" : "false");
+        fprintf(out, ",\"more\":%s", result->more ? "true" : "false");
         if (result->more) {
             fprintf(out, ",\"last_id\":%" PRId64, result->last_id);
         }

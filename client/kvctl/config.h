@@ -10,6 +10,9 @@ int kvctl_run_rollback(struct kvctl *kvctl);
 /* --- lines.c: export and import with --lines --- */
 int kvctl_export_lines(struct kvctl *kvctl);
 int kvctl_import_lines(struct kvctl *kvctl);
+/* Tells whether an import has an option that is for redis or etcd alone. */
+bool kvctl_is_move(const struct kvctl_args *args);
+int kvctl_run_move(struct kvctl *kvctl);
 int kvctl_run_edit(struct kvctl *kvctl);
 int kvctl_run_render(struct kvctl *kvctl);
 int kvctl_run_service(struct kvctl *kvctl);

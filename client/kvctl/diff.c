@@ -1,5 +1,6 @@
 /* What is different between two documents. */
 #include "client/kvctl/diff.h"
+#include "client/kvctl/document_stream.h"
 
 #include <inttypes.h>
 #include <kv/keys.h>
@@ -69,6 +70,9 @@ static void print_value(FILE *file, const struct kvctl_entry *entry)
         break;
     case KV_TYPE_LIMITER:
         fputs("(limiter)", file);
+        break;
+    case KV_TYPE_STREAM:
+        fprintf(file, "(stream of %zu)", kvctl_stream_length(entry));
         break;
     default:
         fprintf(file, "(%s of %zu)", kv_type_name(entry->type), entry->n_elements);
@@ -144,7 +148,7 @@ static void print_elements(FILE *file, const struct kvctl_entry *from, const str
 
 static void print_all(FILE *file, char sign, const struct kvctl_entry *entry)
 {
-    for (size_t i = 0; i < entry->n_elements; i++) {
+    for (size_t i = 0; i < entry->n_elements && entry->type != KV_TYPE_STREAM; i++) {
         print_element(file, sign, entry, &entry->elements[i]);
     }
 }
@@ -162,7 +166,8 @@ static void print_change(FILE *file, const struct kvctl_change *change)
         print_value(file, entry);
         fputc('\n', file);
         print_all(file, signs[change->kind], entry);
-    } else if (change->from->type != change->to->type || change->from->n_elements == 0) {
+    } else if (change->from->type != change->to->type || change->from->n_elements == 0 ||
+               entry->type == KV_TYPE_STREAM) {
         fputs("\n  - ", file);
         print_value(file, change->from);
         fputs("\n  + ", file);

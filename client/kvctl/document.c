@@ -232,7 +232,7 @@ const struct kvctl_entry *kvctl_document_find(const struct kvctl_document *docum
 bool kvctl_entry_equal(const struct kvctl_entry *a, const struct kvctl_entry *b)
 {
     if (a->type != b->type || a->counter != b->counter || a->n_elements != b->n_elements ||
-        !kvctl_bytes_equal(a->value, b->value)) {
+        a->flags != b->flags || !kvctl_bytes_equal(a->value, b->value)) {
         return false;
     }
     for (size_t i = 0; i < a->n_elements; i++) {

@@ -2,11 +2,13 @@
  *
  * In a file a document is a mapping of keys to values. A text is a string. A mapping whose names
  * begin with "$" is a typed value: {"$counter": 5}, {"$hash": {NAME: VALUE}}, {"$list": [...]},
- * {"$set": [...]}, {"$zset": {MEMBER: SCORE}}, {"$base64": "..."} for bytes that are no text,
- * {"$string": ...}, the last one so that "$ttl_ms" and "$lease" can stand beside it. A field of a
- * hash is a text, {"$base64": ...}, or either with "$ttl_ms" beside it. Any other mapping holds
- * keys that begin with its own name and a slash. A name that is no text, or begins with "$", is
- * "$base64:...". YAML may say !counter 5 for {$counter: 5}, and likewise for the other types.
+ * {"$set": [...]}, {"$zset": {MEMBER: SCORE}}, {"$stream": [...]} (document_stream.h), {"$base64":
+ * "..."} for bytes that are no text,
+ * {"$string": ...}, the last one so that "$ttl_ms", "$lease" and "$flags" can stand beside it. A
+ * field of a hash is a text, {"$base64": ...}, or either with "$ttl_ms" beside it. Any other
+ * mapping holds keys that begin with its own name and a slash. A name that is no text, or begins
+ * with "$", is "$base64:...". YAML may say !counter 5 for {$counter: 5}, and likewise for the other
+ * types.
  *
  * Settings files of other programs are read as well: see enum kvctl_notation. Each becomes a tree
  * of nodes, which document_tree.c makes a document.
@@ -27,7 +29,7 @@ enum {
 };
 
 /* An element of a list (name), a member of a set (name) or of a sorted set (name, score), or a
- * field of a hash (name, value). */
+ * field of a hash (name, value), or a record of a stream (document_stream.h). */
 struct kvctl_element {
     struct kv_bytes name;
     struct kv_bytes value;
@@ -46,7 +48,8 @@ struct kvctl_entry {
     int64_t mod_revision; /* in the cluster; 0: read from a file */
     int64_t ttl_ms;       /* that remains; 0: none */
     int64_t lease_id;
-    size_t line; /* of the file; 0: not known */
+    uint64_t flags; /* of a string */
+    size_t line;    /* of the file; 0: not known */
 };
 
 /* What is wrong in a file, or a note: what was left out of it, which is no mistake. */
@@ -119,7 +122,7 @@ bool kvctl_bytes_equal(struct kv_bytes a, struct kv_bytes b);
 bool kvctl_has_prefix(struct kv_bytes key, struct kv_bytes prefix);
 /* Whether it is a path without its slash: it ends with a letter or digit. */
 bool kvctl_is_path(struct kv_bytes prefix);
-/* The same type and content; revisions and expiry, of fields too, do not count. */
+/* The same type, content and flags; revisions and expiry, of fields too, do not count. */
 bool kvctl_entry_equal(const struct kvctl_entry *a, const struct kvctl_entry *b);
 /* Keeps what is wrong on a line of the file; the first time of each only. KV_INVALID. */
 int kvctl_wrong(struct kvctl_document *document, size_t line, const char *format, ...)

@@ -1,7 +1,8 @@
 /* Typed values out of a file: {"$counter": 5} and the like, and plain lists. */
-#include "client/kvctl/document.h"
+#include "client/kvctl/document_stream.h"
 #include "common/limits.h"
 
+#include <errno.h>
 #include <kv/keys.h>
 #include <math.h>
 #include <stdlib.h>
@@ -54,7 +55,7 @@ static int unknown_type(struct kvctl_document *document, const struct kvctl_node
     return kvctl_wrong(document,
                        node->line,
                        "\"%.*s\" is not a type (types: $string $counter $hash $list $set $zset "
-                       "$base64 $ttl_ms); write a key of this name as %s%s%s",
+                       "$stream $base64 $ttl_ms); write a key of this name as %s%s%s",
                        (int)name.size,
                        (const char *)name.data,
                        BASE64_MARK,
@@ -198,6 +199,124 @@ static int read_score(struct reader *reader, const struct kvctl_node *node, doub
     return 0;
 }
 
+/* ---------------------------------------------------------------- streams */
+
+static const struct kvctl_node *find_member(const struct kvctl_node *node, const char *name)
+{
+    const struct kvctl_node *child = node->kind == KVCTL_MAPPING ? node->first : NULL;
+
+    while (child && !is_named(child, name)) {
+        child = child->next;
+    }
+    return child;
+}
+
+static int read_id(struct reader *reader, const struct kvctl_node *node, struct kv_xid *ret_id)
+{
+    char text[NUMBER_BYTES];
+
+    number_text(node, text);
+    if (!kv_xid_parse(text, ret_id)) {
+        return kvctl_wrong(reader->document,
+                           node->line,
+                           "expected an id such as \"1700000000000-0\", not \"%.60s\"",
+                           text);
+    }
+    return 0;
+}
+
+static int read_pairs(struct reader *reader, const struct kvctl_node *node, struct kv_bytes *ret)
+{
+    ProtobufCBinaryData *pairs;
+    size_t n = 0;
+    int status = 0;
+
+    if (node->kind != KVCTL_SEQUENCE || node->n_children == 0 || node->n_children % 2 != 0) {
+        return kvctl_wrong(reader->document, node->line, "pairs must be [NAME, VALUE, ...]");
+    }
+    pairs = calloc(node->n_children, sizeof *pairs);
+    if (!pairs) {
+        return KV_NO_MEMORY;
+    }
+    for (const struct kvctl_node *child = node->first; child && status == 0; child = child->next) {
+        struct kv_bytes bytes = {0};
+
+        status = read_bytes(reader, child, &bytes);
+        pairs[n++] = (ProtobufCBinaryData){bytes.size, (uint8_t *)bytes.data};
+    }
+    status = status ? status : kvctl_record_pack_pairs(reader->document->arena, pairs, n, ret);
+    free(pairs);
+    return status;
+}
+
+static int read_member(struct reader *reader,
+                       const struct kvctl_node *node,
+                       const struct kvctl_record_member *member,
+                       struct kvctl_record *record)
+{
+    void *field = (char *)record + member->offset;
+
+    switch (member->type) {
+    case KVCTL_MEMBER_ID:
+        return read_id(reader, node, field);
+    case KVCTL_MEMBER_NUMBER:
+        return read_integer(reader, node, member->min, member->name, field);
+    case KVCTL_MEMBER_BYTES:
+        return read_bytes(reader, node, field);
+    case KVCTL_MEMBER_PAIRS:
+        break;
+    }
+    return read_pairs(reader, node, field);
+}
+
+static enum kvctl_record_kind kind_of_record(const struct kvctl_node *node)
+{
+    if (!find_member(node, "group")) {
+        return find_member(node, "id") || find_member(node, "pairs") ? KVCTL_RECORD_ENTRY
+                                                                     : KVCTL_RECORD_COUNTERS;
+    }
+    return find_member(node, "id")         ? KVCTL_RECORD_PENDING
+           : find_member(node, "consumer") ? KVCTL_RECORD_CONSUMER
+                                           : KVCTL_RECORD_GROUP;
+}
+
+static int
+read_record(struct reader *reader, const struct kvctl_node *node, struct kvctl_entry *entry)
+{
+    struct kvctl_record record = {.kind = kind_of_record(node)};
+    const struct kvctl_record_member *member = kvctl_record_members(record.kind);
+    size_t n = 0;
+    int status = 0;
+
+    for (; member->name && status == 0; member++, n++) {
+        const struct kvctl_node *child = find_member(node, member->name);
+
+        status = child ? read_member(reader, child, member, &record)
+                       : kvctl_wrong(reader->document,
+                                     node->line,
+                                     "this record of a stream lacks \"%s\"",
+                                     member->name);
+    }
+    if (status == 0 && n != node->n_children) {
+        return kvctl_wrong(reader->document,
+                           node->line,
+                           "this record of a stream has a member too many: an entry is {id: ID, "
+                           "pairs: [NAME, VALUE, ...]}");
+    }
+    return status ? status : kvctl_stream_add(reader->document, entry, &record);
+}
+
+static int
+read_stream(struct reader *reader, const struct kvctl_node *node, struct kvctl_entry *entry)
+{
+    int status = 0;
+
+    for (const struct kvctl_node *child = node->first; child && status == 0; child = child->next) {
+        status = read_record(reader, child, entry);
+    }
+    return status ? status : kvctl_stream_finish(reader->document, entry);
+}
+
 /* ---------------------------------------------------------------- typed values */
 
 static const struct {
@@ -212,6 +331,7 @@ static const struct {
     {"$list", KV_TYPE_LIST, KVCTL_SEQUENCE},
     {"$set", KV_TYPE_SET, KVCTL_SEQUENCE},
     {"$zset", KV_TYPE_ZSET, KVCTL_MAPPING},
+    {"$stream", KV_TYPE_STREAM, KVCTL_SEQUENCE},
 };
 
 /* A value, or {$string or $base64: value, $ttl_ms: N}. */
@@ -330,12 +450,13 @@ read_content(struct reader *reader, const struct kvctl_node *node, struct kvctl_
         return unknown_type(reader->document, node);
     }
     if (i == sizeof types / sizeof types[0] || entry->type != KV_TYPE_NONE) {
-        return kvctl_wrong(reader->document,
-                           node->line,
-                           "expected one of $string, $counter, $hash, $list, $set, $zset and "
-                           "$base64, and perhaps $ttl_ms, found \"%.*s\"",
-                           node->name.size > 40 ? 40 : (int)node->name.size,
-                           (const char *)node->name.data);
+        return kvctl_wrong(
+            reader->document,
+            node->line,
+            "expected one of $string, $counter, $hash, $list, $set, $zset, $stream and "
+            "$base64, and perhaps $ttl_ms, found \"%.*s\"",
+            node->name.size > 40 ? 40 : (int)node->name.size,
+            (const char *)node->name.data);
     }
     if (node->kind != types[i].kind &&
         (types[i].kind != KVCTL_SCALAR || !(is_scalar(node) || i == 0))) {
@@ -354,9 +475,27 @@ read_content(struct reader *reader, const struct kvctl_node *node, struct kvctl_
                       : kvctl_decode_text(reader->document, node->line, node->text, &entry->value);
     case KV_TYPE_COUNTER:
         return read_integer(reader, node, INT64_MIN, "$counter", &entry->counter);
+    case KV_TYPE_STREAM:
+        return read_stream(reader, node, entry);
     default:
         return read_elements(reader, node, entry);
     }
+}
+
+static int read_flags(struct reader *reader, const struct kvctl_node *node, uint64_t *ret_flags)
+{
+    char text[NUMBER_BYTES];
+
+    number_text(node, text);
+    errno = 0;
+    *ret_flags = strtoull(text, NULL, 10);
+    if (text[0] == '\0' || text[strspn(text, "0123456789")] != '\0' || errno != 0) {
+        return kvctl_wrong(reader->document,
+                           node->line,
+                           "$flags must be a whole number of 64 bits, 0 or more, not \"%.60s\"",
+                           text);
+    }
+    return 0;
 }
 
 static int
@@ -368,13 +507,18 @@ read_typed(struct reader *reader, const struct kvctl_node *node, struct kvctl_en
         if (is_named(child, "$ttl_ms")) {
             status = read_integer(reader, child, 1, "$ttl_ms", &entry->ttl_ms);
         } else if (is_named(child, "$lease")) {
-            status = read_integer(reader, child, 1, "$lease", &entry->lease_id);
+            status = read_integer(reader, child, INT64_MIN, "$lease", &entry->lease_id);
+        } else if (is_named(child, "$flags")) {
+            status = read_flags(reader, child, &entry->flags);
         } else {
             status = read_content(reader, child, entry);
         }
     }
     if (status == 0 && entry->type == KV_TYPE_NONE) {
         return kvctl_wrong(reader->document, node->line, "this key has no value");
+    }
+    if (status == 0 && entry->flags != 0 && entry->type != KV_TYPE_STRING) {
+        return kvctl_wrong(reader->document, node->line, "only a string has $flags");
     }
     return status;
 }

@@ -1,5 +1,5 @@
 /* Typed keys to text: each entry's value becomes a small tree, which is written as JSON or YAML. */
-#include "client/kvctl/document.h"
+#include "client/kvctl/document_stream.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -112,6 +112,20 @@ make_integer(struct maker *maker, struct kvctl_node *parent, const char *name, i
     return make_number(maker, parent, kv_bytes_str(name), text);
 }
 
+/* A text from 2^63 on: readers of JSON refuse such a number. */
+static int make_flags(struct maker *maker, struct kvctl_node *parent, uint64_t flags)
+{
+    char text[24];
+    int status;
+
+    snprintf(text, sizeof text, "%" PRIu64, flags);
+    status = make_number(maker, parent, kv_bytes_str("$flags"), text);
+    if (status == 0 && flags > INT64_MAX) {
+        parent->last->kind = KVCTL_SCALAR;
+    }
+    return status;
+}
+
 /* A value, or with a time to live a mapping around both. */
 static int make_field(struct maker *maker,
                       struct kvctl_node *parent,
@@ -142,6 +156,58 @@ static int make_field(struct maker *maker,
     return status;
 }
 
+static int
+make_id(struct maker *maker, struct kvctl_node *parent, const char *name, struct kv_xid id)
+{
+    char *text = kv_arena_alloc(maker->arena, KV_XID_TEXT_SIZE);
+
+    return text ? make_bytes(
+                      maker, parent, kv_bytes_str(name), kv_bytes_str(kv_xid_format(id, text)))
+                : no_memory(maker);
+}
+
+static int
+make_pairs(struct maker *maker, struct kvctl_node *parent, const char *name, struct kv_bytes pairs)
+{
+    struct kvctl_node *node;
+    struct kv_bytes one;
+    int status = make(maker, parent, KVCTL_SEQUENCE, kv_bytes_str(name), &node);
+
+    while (status == 0 && kvctl_record_next_pair(&pairs, &one)) {
+        status = make_bytes(maker, node, kv_bytes_of(NULL, 0), one);
+    }
+    return status;
+}
+
+static int
+make_record(struct maker *maker, struct kvctl_node *parent, const struct kvctl_record *record)
+{
+    const struct kvctl_record_member *member = kvctl_record_members(record->kind);
+    struct kvctl_node *node;
+    int status = make(maker, parent, KVCTL_MAPPING, kv_bytes_of(NULL, 0), &node);
+
+    for (; member->name && status == 0; member++) {
+        const void *field = (const char *)record + member->offset;
+
+        switch (member->type) {
+        case KVCTL_MEMBER_ID:
+            status = make_id(maker, node, member->name, *(const struct kv_xid *)field);
+            break;
+        case KVCTL_MEMBER_NUMBER:
+            status = make_integer(maker, node, member->name, *(const int64_t *)field);
+            break;
+        case KVCTL_MEMBER_BYTES:
+            status = make_bytes(
+                maker, node, kv_bytes_str(member->name), *(const struct kv_bytes *)field);
+            break;
+        case KVCTL_MEMBER_PAIRS:
+            status = make_pairs(maker, node, member->name, record->pairs);
+            break;
+        }
+    }
+    return status;
+}
+
 static int make_element(struct maker *maker,
                         struct kvctl_node *parent,
                         enum kv_type type,
@@ -151,6 +217,11 @@ static int make_element(struct maker *maker,
     char score[32];
     int status;
 
+    if (type == KV_TYPE_STREAM) {
+        const struct kvctl_record record = kvctl_record_of(element);
+
+        return make_record(maker, parent, &record);
+    }
     if (type == KV_TYPE_LIST || type == KV_TYPE_SET) {
         return make_bytes(maker, parent, kv_bytes_of(NULL, 0), element->name);
     }
@@ -172,8 +243,9 @@ make_content(struct maker *maker, struct kvctl_node *parent, const struct kvctl_
         [KV_TYPE_LIST] = "$list",
         [KV_TYPE_SET] = "$set",
         [KV_TYPE_ZSET] = "$zset",
+        [KV_TYPE_STREAM] = "$stream",
     };
-    bool member = entry->type == KV_TYPE_LIST || entry->type == KV_TYPE_SET;
+    bool is_mapping = entry->type == KV_TYPE_HASH || entry->type == KV_TYPE_ZSET;
     struct kvctl_node *node;
     int status;
 
@@ -185,7 +257,7 @@ make_content(struct maker *maker, struct kvctl_node *parent, const struct kvctl_
     }
     status = make(maker,
                   parent,
-                  member ? KVCTL_SEQUENCE : KVCTL_MAPPING,
+                  is_mapping ? KVCTL_MAPPING : KVCTL_SEQUENCE,
                   kv_bytes_str(names[entry->type]),
                   &node);
     for (size_t i = 0; i < entry->n_elements && status == 0; i++) {
@@ -206,7 +278,8 @@ make_entry(struct maker *maker, const struct kvctl_entry *entry, struct kvctl_no
     if (status == 0) {
         status = make_name(maker, entry->key, &name);
     }
-    if (status == 0 && entry->type == KV_TYPE_STRING && !entry->ttl_ms && !entry->lease_id) {
+    if (status == 0 && entry->type == KV_TYPE_STRING && !entry->ttl_ms && !entry->lease_id &&
+        !entry->flags) {
         status = make_bytes(maker, root, name, entry->value);
     } else if (status == 0) {
         status = make(maker, root, KVCTL_MAPPING, name, &node);
@@ -218,6 +291,9 @@ make_entry(struct maker *maker, const struct kvctl_entry *entry, struct kvctl_no
         }
         if (status == 0 && entry->lease_id) {
             status = make_integer(maker, node, "$lease", entry->lease_id);
+        }
+        if (status == 0 && entry->flags) {
+            status = make_flags(maker, node, entry->flags);
         }
     }
     if (status == 0) {
@@ -362,7 +438,7 @@ static bool emit_end(yaml_emitter_t *emitter, const struct kvctl_node *node)
     return done && yaml_emitter_emit(emitter, &event);
 }
 
-/* Values are at most four levels deep. */
+/* Values are at most six levels deep. */
 static bool emit(yaml_emitter_t *emitter, const struct kvctl_node *node)
 {
     if (node->kind == KVCTL_SCALAR || node->kind == KVCTL_BARE_SCALAR) {

@@ -51,7 +51,7 @@ static int copy(struct reader *reader, const void *data, size_t size, struct kv_
 static const char *type_of(struct reader *reader, const char *tag, size_t line)
 {
     static const char *const own[] = {
-        "$string", "$counter", "$hash", "$list", "$set", "$zset", "$base64"};
+        "$string", "$counter", "$hash", "$list", "$set", "$zset", "$stream", "$base64"};
     static const char *const plain[] = {
         "str", "int", "float", "bool", "null", "timestamp", "map", "seq"};
     const size_t standard = strlen("tag:yaml.org,2002:");
@@ -74,10 +74,11 @@ static const char *type_of(struct reader *reader, const char *tag, size_t line)
             }
         }
     }
-    kvctl_wrong(reader->document,
-                line,
-                "unknown tag %.100s: use !string !counter !hash !list !set !zset or !base64",
-                tag);
+    kvctl_wrong(
+        reader->document,
+        line,
+        "unknown tag %.100s: use !string !counter !hash !list !set !zset !stream or !base64",
+        tag);
     return NULL;
 }
 

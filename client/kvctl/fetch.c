@@ -1,5 +1,6 @@
 /* Typed keys out of a cluster, all of one revision: the range, then the content of collections. */
 #include "client/kvctl/fetch.h"
+#include "client/kvctl/document_stream.h"
 
 #include <inttypes.h>
 #include <kv/txn.h>
@@ -87,7 +88,8 @@ static void tell_progress(struct fetch *fetch)
 static bool is_collection(const struct kvctl_entry *entry)
 {
     return entry->type == KV_TYPE_HASH || entry->type == KV_TYPE_LIST ||
-           entry->type == KV_TYPE_SET || entry->type == KV_TYPE_ZSET;
+           entry->type == KV_TYPE_SET || entry->type == KV_TYPE_ZSET ||
+           entry->type == KV_TYPE_STREAM;
 }
 
 static int add_element(struct fetch *fetch,
@@ -121,7 +123,8 @@ struct question {
     Kv__ZSetSpan span;
     Kv__ZSetSpan__Ranks ranks;
     Kv__ListRange list;
-    struct kv_bytes cursor; /* of hashes and sets: where the last answer ended */
+    Kv__StreamDump stream;
+    struct kv_bytes cursor; /* of hashes, sets and streams: where the last answer ended */
     size_t page;            /* of lists */
 };
 
@@ -161,6 +164,14 @@ static void ask(const struct fetch *fetch, const struct kvctl_entry *entry, stru
         ask->request.command_case = KV__REQUEST__COMMAND_ZSET_RANGE;
         ask->request.zset_range = &ask->zset;
         break;
+    case KV_TYPE_STREAM:
+        kv__stream_dump__init(&ask->stream);
+        ask->stream.key = key;
+        ask->stream.cursor = data_of(ask->cursor);
+        ask->stream.at_revision = fetch->revision;
+        ask->request.command_case = KV__REQUEST__COMMAND_STREAM_DUMP;
+        ask->request.stream_dump = &ask->stream;
+        break;
     default:
         kv__list_range__init(&ask->list);
         ask->list.key = key;
@@ -186,6 +197,21 @@ take_fields(struct fetch *fetch, struct kvctl_entry *entry, const Kv__HashFields
     return status;
 }
 
+static int
+take_records(struct fetch *fetch, struct kvctl_entry *entry, const Kv__StreamDumpResult *result)
+{
+    int status;
+
+    if (!result->content) {
+        return no_result(fetch);
+    }
+    status = kvctl_stream_add_piece(fetch->document, entry, result->content);
+    if (status == 0 && !result->more) {
+        status = kvctl_stream_finish(fetch->document, entry);
+    }
+    return status == KV_INVALID ? no_result(fetch) : status != 0 ? no_memory(fetch) : 0;
+}
+
 /* The elements of an answer to `ask`; *ret_more: there are others after them. */
 static int take(struct fetch *fetch,
                 struct kvctl_entry *entry,
@@ -204,6 +230,11 @@ static int take(struct fetch *fetch,
         status = take_fields(fetch, entry, reply->hash_scan);
         next = reply->hash_scan->cursor;
         *ret_more = reply->hash_scan->more;
+        break;
+    case KV__REPLY__RESULT_STREAM_DUMP:
+        status = take_records(fetch, entry, reply->stream_dump);
+        next = reply->stream_dump->cursor;
+        *ret_more = reply->stream_dump->more;
         break;
     case KV__REPLY__RESULT_ZSET_RANGE:
         members = reply->zset_range;
@@ -320,6 +351,7 @@ static int set_entry(struct fetch *fetch, struct kvctl_entry *entry, const struc
     entry->n_elements = 0;
     entry->mod_revision = pair->mod_revision;
     entry->lease_id = pair->lease_id;
+    entry->flags = pair->flags;
     entry->ttl_ms = 0;
     entry->line = pair->elements; /* until the content is read */
     status = copy(fetch, pair->key.data, pair->key.size, &entry->key);
@@ -514,16 +546,15 @@ int kvctl_fetch_revision(const struct kvctl_source *source,
                          struct kv_error *ret_error)
 {
     struct fetch fetch = {.source = source, .error = ret_error};
-    ProtobufCBinaryData any = {1, (uint8_t *)"x"};
-    Kv__Exists exists = KV__EXISTS__INIT;
+    Kv__ConfigGet get = KV__CONFIG_GET__INIT;
     Kv__Request request = KV__REQUEST__INIT;
     Kv__Reply *reply;
     int status;
 
-    exists.n_keys = 1;
-    exists.keys = &any;
-    request.command_case = KV__REQUEST__COMMAND_EXISTS;
-    request.exists = &exists;
+    /* A read that needs no right to any key. Every release has this setting. */
+    get.name = (char *)"value-limit";
+    request.command_case = KV__REQUEST__COMMAND_CONFIG_GET;
+    request.config_get = &get;
     status = call(&fetch, &request, &reply);
     if (status == 0) {
         *ret_revision = reply->revision;

@@ -1,4 +1,5 @@
 /* kvctl snapshot follow: a backup, and beside it the log from there on, in pieces. */
+#include "client/kvctl/login.h"
 #include "client/kvctl/save.h"
 #include "client/kvctl/stream.h"
 #include "common/limits.h"
@@ -178,6 +179,10 @@ static int copy_log(struct follow *follow)
             code = keep(follow, result);
         } else if (result) {
             report(follow);
+        }
+        if (kvctl_is_denied(status)) {
+            kv_reply_free(reply);
+            return kvctl_fail(follow->kvctl, &error);
         }
         if (status != 0 && !is_torn_off(status) && !follow->is_away && !kvctl_interrupted()) {
             fprintf(follow->kvctl->err, "kvctl snapshot follow: %s; it goes on\n", error.message);

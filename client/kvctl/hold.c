@@ -2,6 +2,7 @@
 #include "client/kvctl/hold.h"
 #include "client/kvctl/child.h"
 #include "client/kvctl/job.h"
+#include "client/kvctl/login.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -185,8 +186,8 @@ static void end_when_in_doubt(struct holding *holding)
 /* In a process of its own, which is killed when it is not needed any more. */
 static void keep_lease(const struct holding *holding, pid_t parent)
 {
-    struct kv_client_options client_options = {
-        .endpoints = holding->kvctl->endpoints, .name = "kvctl", .stay = true, .no_session = true};
+    struct kv_client_options client_options =
+        kvctl_client_options(holding->kvctl, holding->kvctl->endpoints);
     struct kv_lease_options options = {.existing = true,
                                        .lease_id = kv_lock_lease_id(holding->lock)};
     const struct timespec again = {.tv_nsec = KVCTL_LOOK_MS * 1000000L};
@@ -194,6 +195,7 @@ static void keep_lease(const struct holding *holding, pid_t parent)
     struct kv_lease *lease;
     int status;
 
+    client_options.impatient = false;
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     /* The terminal's signals are not for it. */
     (void)setpgid(0, 0);

@@ -104,6 +104,7 @@ int kvctl_load_range(struct kvctl *kvctl,
     int status;
 
     kvctl_progress_begin(&progress, kvctl, "keys read");
+    progress.range = range;
     source.progress = (struct kv_progress){kvctl_progress_tell, &progress};
     status = kvctl_fetch_range(&source, range, at_revision, document, &limiters, &error);
     kvctl_progress_end(&progress);
@@ -315,6 +316,7 @@ static int read_present(struct kvctl *kvctl,
         return kvctl_load_range(kvctl, scope, 0, present);
     }
     kvctl_progress_begin(&progress, kvctl, "keys compared");
+    progress.total = wanted->n_entries;
     source.progress = (struct kv_progress){kvctl_progress_tell, &progress};
     status = kvctl_fetch_keys(&source, wanted, 0, present, &error);
     kvctl_progress_end(&progress);
@@ -383,6 +385,13 @@ int kvctl_run_import(struct kvctl *kvctl)
     const char *path = "";
     int code;
 
+    if (kvctl_is_move(&kvctl->args)) {
+        return kvctl_run_move(kvctl);
+    }
+    if (kvctl->args.n_arguments == 0) {
+        return kvctl_usage(
+            kvctl, "usage: kvctl import %s (0 arguments given)", kvctl->args.command->arguments);
+    }
     if (kvctl->args.set[KVCTL_AS_LINES]) {
         return kvctl_import_lines(kvctl);
     }

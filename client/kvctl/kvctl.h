@@ -1,4 +1,5 @@
-/* kvctl inside: one table row per command and per option (table.c), parsed arguments, output. */
+/* kvctl inside: one table row per command (table.c) and per option (options.c), parsed arguments,
+ * output. */
 #ifndef KV_KVCTL_KVCTL_H
 #define KV_KVCTL_KVCTL_H
 
@@ -15,7 +16,7 @@ enum kvctl_exit {
     KVCTL_USAGE = 1,       /* wrong command line */
     KVCTL_NOT_MET = 2,     /* not found, exists already, condition not met */
     KVCTL_UNAVAILABLE = 3, /* no endpoint, no leader, too busy: nothing was done */
-    KVCTL_REFUSED = 4,     /* the server says that the request is wrong, or has a fault */
+    KVCTL_REFUSED = 4,     /* the request is wrong or not allowed, or the server has a fault */
     KVCTL_UNKNOWN = 5,     /* a write that may or may not have been done */
     KVCTL_LOCAL = 6,       /* a file, the output or memory of this machine */
 };
@@ -26,6 +27,14 @@ enum kvctl_option_id {
     KVCTL_TIMEOUT,
     KVCTL_SERIALIZABLE,
     KVCTL_HELP,
+    KVCTL_TLS,
+    KVCTL_CA,
+    KVCTL_CERT,
+    KVCTL_KEY,
+    KVCTL_SERVER_NAME,
+    KVCTL_USER,
+    KVCTL_PASSWORD_FILE,
+    KVCTL_LOCAL_DIR,
     KVCTL_IF_ABSENT,
     KVCTL_IF_PRESENT,
     KVCTL_IF_REV,
@@ -40,6 +49,7 @@ enum kvctl_option_id {
     KVCTL_KEYS_ONLY,
     KVCTL_COUNT_ONLY,
     KVCTL_DESC,
+    KVCTL_SORT,
     KVCTL_ATOMIC,
     KVCTL_MIN,
     KVCTL_MAX,
@@ -108,18 +118,106 @@ enum kvctl_option_id {
     /* transactions */
     KVCTL_EACH_ALONE,
     KVCTL_REPLY_LIMIT,
+    KVCTL_FLAGS,
     KVCTL_ONLY_STRING,
     /* of single commands */
     KVCTL_UNTIL,
     KVCTL_REPEATS,
     KVCTL_STORE,
     KVCTL_WITH_SETS,
+    KVCTL_VERSION,
+    /* certificates */
+    KVCTL_DIR,
+    KVCTL_DAYS,
+    KVCTL_NODE_ID,
+    /* users, roles and quotas */
+    KVCTL_NEW_PASSWORD_FILE,
+    KVCTL_NO_PASSWORD,
+    KVCTL_CERTIFICATE,
+    KVCTL_NO_CERTIFICATE,
+    KVCTL_ENABLE,
+    KVCTL_DISABLE,
+    KVCTL_ROLE,
+    KVCTL_REMOVE_ROLE,
+    KVCTL_CLEAR_ROLES,
+    KVCTL_CLEAR_GRANTS,
+    KVCTL_TOPICS,
+    KVCTL_OPERATE,
+    KVCTL_NO_OPERATE,
+    KVCTL_AUDIT,
+    KVCTL_NO_AUDIT,
+    KVCTL_MOST_KEYS,
+    KVCTL_MOST_BYTES,
+    KVCTL_MOST_LEASED_KEYS,
+    KVCTL_REQUESTS_PER_S,
+    KVCTL_BYTES_PER_S,
+    KVCTL_MOST_LEASES,
+    KVCTL_MOST_WATCHES,
+    KVCTL_RESET,
+    /* those of kvctl_command.more_options */
+    KVCTL_MORE_OPTIONS,
+    KVCTL_MAXLEN = KVCTL_MORE_OPTIONS,
+    KVCTL_MIN_ID,
+    KVCTL_AFTER,
+    KVCTL_BLOCK,
+    KVCTL_FOLLOW,
+    KVCTL_NO_ACK,
+    KVCTL_PENDING,
+    KVCTL_IDLE,
+    KVCTL_CONSUMER,
+    KVCTL_CREATE_STREAM,
+    KVCTL_BY,
+    KVCTL_ALPHA,
+    KVCTL_READ_ONLY,
+    KVCTL_WITH_CODE,
+    KVCTL_REPLACE,
+    KVCTL_IN_BITS,
+    KVCTL_RADIUS,
+    KVCTL_BOX,
+    KVCTL_ANY,
+    KVCTL_DISTANCES,
+    /* import from redis and etcd */
+    KVCTL_FROM_REDIS,
+    KVCTL_FROM_RDB,
+    KVCTL_FROM_ETCD,
+    KVCTL_MATCH,
+    KVCTL_KEEP_FOLLOWING,
+    KVCTL_ENABLE_NOTIFICATIONS,
+    KVCTL_JOURNAL,
+    KVCTL_SOURCE_USER,
+    KVCTL_SOURCE_PASSWORD_FILE,
+    KVCTL_SOURCE_TLS,
+    KVCTL_SOURCE_CA,
+    KVCTL_SOURCE_CERT,
+    KVCTL_SOURCE_KEY,
+    KVCTL_SOURCE_SERVER_NAME,
     KVCTL_N_OPTIONS,
 };
 /* A set of options. */
 __extension__ typedef unsigned __int128 kvctl_bits;
 #define KVCTL_BIT(id) ((kvctl_bits)1 << (id))
-_Static_assert(KVCTL_N_OPTIONS <= 128, "an option has a bit of kvctl_bits");
+#define KVCTL_MORE_BIT(id) KVCTL_BIT((id) - (int)KVCTL_MORE_OPTIONS)
+_Static_assert(KVCTL_MORE_OPTIONS <= 128 && KVCTL_N_OPTIONS - KVCTL_MORE_OPTIONS <= 128,
+               "an option has a bit in one of two sets");
+/* Tells whether a set of KVCTL_BIT has the option. */
+static inline bool kvctl_bits_have(kvctl_bits bits, size_t id)
+{
+    return id < KVCTL_MORE_OPTIONS && (bits & KVCTL_BIT(id));
+}
+/* The options that say which node kvctl connects to, how, and as which user. */
+#define KVCTL_CONNECTION_OPTIONS                                                   \
+    (KVCTL_BIT(KVCTL_ENDPOINTS) | KVCTL_BIT(KVCTL_TLS) | KVCTL_BIT(KVCTL_CA) |     \
+     KVCTL_BIT(KVCTL_CERT) | KVCTL_BIT(KVCTL_KEY) | KVCTL_BIT(KVCTL_SERVER_NAME) | \
+     KVCTL_BIT(KVCTL_USER) | KVCTL_BIT(KVCTL_PASSWORD_FILE) | KVCTL_BIT(KVCTL_LOCAL_DIR))
+/* The options of every command. */
+#define KVCTL_GLOBAL_OPTIONS                                                         \
+    (KVCTL_CONNECTION_OPTIONS | KVCTL_BIT(KVCTL_OUTPUT) | KVCTL_BIT(KVCTL_TIMEOUT) | \
+     KVCTL_BIT(KVCTL_SERIALIZABLE) | KVCTL_BIT(KVCTL_HELP) | KVCTL_BIT(KVCTL_LINES))
+/* The options that select a range of keys. */
+#define KVCTL_RANGE_OPTIONS \
+    (KVCTL_BIT(KVCTL_PREFIX) | KVCTL_BIT(KVCTL_FROM) | KVCTL_BIT(KVCTL_TO) | KVCTL_BIT(KVCTL_ALL))
+/* Ten years: no sum of such times overflows; the server's own bounds are narrower. */
+#define KVCTL_DURATION_MAX_MS (3650LL * 86400000)
 
 enum kvctl_option_type {
     KVCTL_FLAG,
@@ -127,7 +225,9 @@ enum kvctl_option_type {
     KVCTL_NUMBER,   /* 0..2^63-1 */
     KVCTL_INTEGER,  /* -2^63..2^63-1 */
     KVCTL_DURATION, /* of kv_parse_time; kept in ms */
-    KVCTL_FORMAT,   /* text json value */
+    KVCTL_FORMAT,   /* text json value table */
+    KVCTL_SIZE,     /* of kv_parse_size, or a number; kept in bytes */
+    KVCTL_NAMES,    /* with commas; may be given several times */
 };
 
 struct kvctl_option {
@@ -149,13 +249,16 @@ struct kvctl_command {
     const char *name;      /* "put", "config list" */
     const char *arguments; /* for help */
     int min_arguments;
-    int max_arguments;  /* -1: any number */
-    kvctl_bits options; /* KVCTL_BIT of those beyond the global ones */
-    bool writes;        /* whatever its request does: of those that have run */
-    bool offline;       /* needs no client, or opens one itself */
+    int max_arguments;       /* -1: any number */
+    kvctl_bits options;      /* KVCTL_BIT of those beyond the global ones */
+    kvctl_bits more_options; /* KVCTL_MORE_BIT of those from KVCTL_MORE_OPTIONS on */
+    bool writes;             /* whatever its request does: of those that have run */
+    bool offline;            /* needs no cluster */
+    bool opens;              /* opens its client itself */
     bool session; /* needs a session in the cluster: it waits, is many commands, or a large one */
     bool waits;   /* --timeout is how long it waits for its turn, not for an answer */
     bool stays;   /* until it is told to end: through the loss of nodes, too */
+    const char *columns; /* titles for --output table, with tabs between them; NULL: no table */
     const char *summary;
     const char *details; /* may be "" */
     const char *example;
@@ -163,6 +266,12 @@ struct kvctl_command {
     int (*fill)(struct kvctl_call *call);
     int (*print)(struct kvctl_call *call, const Kv__Reply *reply);
 };
+/* Tells whether the command has the option beyond the global ones. */
+static inline bool kvctl_has_option(const struct kvctl_command *command, size_t id)
+{
+    return id < KVCTL_MORE_OPTIONS ? kvctl_bits_have(command->options, id)
+                                   : (command->more_options & KVCTL_MORE_BIT(id)) != 0;
+}
 struct kvctl_group {
     const char *title;
     const struct kvctl_command *commands;
@@ -178,8 +287,15 @@ enum kvctl_format { KVCTL_TEXT, KVCTL_JSON, KVCTL_VALUE };
 
 enum {
     KVCTL_PREFIXES_MAX = 16, /* of one command line: layers of a configuration */
+    KVCTL_NAMES_MAX = 64,    /* of one command line: the roles that a user gets, and loses */
     KVCTL_VARIABLE_BYTES_MAX =
         128 * 1024 - 1, /* NAME=value; Linux: MAX_ARG_STRLEN, with the zero */
+};
+
+/* An item of an option of the type KVCTL_NAMES; borrows from the command line. */
+struct kvctl_name {
+    enum kvctl_option_id option;
+    struct kv_bytes text;
 };
 
 struct kvctl_args {
@@ -188,8 +304,11 @@ struct kvctl_args {
     const char *strings[KVCTL_N_OPTIONS];
     int64_t numbers[KVCTL_N_OPTIONS];
     enum kvctl_format format;
+    bool table; /* --output table: text, in columns if the command has some */
     const char *prefixes[KVCTL_PREFIXES_MAX]; /* each --prefix, in their order */
     size_t n_prefixes;
+    struct kvctl_name *names; /* owned; NULL: none */
+    size_t n_names;
     const char **arguments; /* owned array of borrowed strings, NULL at the end */
     size_t n_arguments;
 };
@@ -197,10 +316,12 @@ struct kvctl_args {
 struct kvctl {
     struct kvctl_args args;
     const char *endpoints;
+    struct kvctl_login *login; /* login.h; one for all lines of a shell */
     struct kv_client *client;
     FILE *out;
     FILE *err;
     bool in_shell; /* standard input has the shell's lines, not a value */
+    bool in_table; /* out aligns the cells of lines (columns.h) */
 };
 
 /* One command's request on its way. */
@@ -230,6 +351,14 @@ const struct kvctl_command *
 kvctl_words_command(const char *const *words, size_t n_words, size_t *ret_used);
 /* Sets KV_INVALID with what may have been meant by these words, of which there is one at least. */
 void kvctl_unknown_command(const char *const *words, size_t n_words, struct kv_error *ret_error);
+/* The name of the list that is nearest to text, or NULL when none is near. */
+const char *kvctl_nearest(const char *text, const char *(*name_of)(size_t i), size_t n_names);
+/* The option that a word of a command line names; NULL. command may be NULL. */
+const struct kvctl_option *kvctl_word_option(const struct kvctl_command *command, const char *word);
+/* The row with this name or alias; NULL. */
+const struct kvctl_command *kvctl_find_command(const char *name);
+
+/* --- numbers.c --- */
 /* A whole decimal number within bounds. */
 bool kvctl_parse_number(const char *text, int64_t min, int64_t max, int64_t *ret_number);
 /* A time as kv_parse_time takes it; above zero, at most ten years. */
@@ -237,14 +366,10 @@ bool kvctl_parse_duration_ms(const char *text, int64_t *ret_ms);
 /* A score: a decimal number that a double can hold, inf, +inf or -inf. Not NaN, nothing after it.
  */
 bool kvctl_parse_score(const char *text, double *ret_score);
-/* The name of the list that is nearest to text, or NULL when none is near. */
-const char *kvctl_nearest(const char *text, const char *(*name_of)(size_t i), size_t n_names);
-/* The option that a word of a command line names; NULL. command may be NULL. */
-const struct kvctl_option *kvctl_word_option(const struct kvctl_command *command, const char *word);
+
+/* --- help.c --- */
 void kvctl_help(FILE *file);
 void kvctl_help_command(FILE *file, const struct kvctl_command *command);
-/* The row with this name; NULL. */
-const struct kvctl_command *kvctl_find_command(const char *name);
 
 /* --- clock.c --- */
 /* Monotonic. */
@@ -309,6 +434,8 @@ int kvctl_split(struct kv_arena *arena,
                 struct kv_error *ret_error) KV_MUST_CHECK;
 /* The word so that kvctl_split gives it back. */
 void kvctl_quote(FILE *file, const char *word);
+/* Prints the bytes as one word for bash, in which nothing is expanded. */
+void kvctl_quote_for_bash(FILE *file, struct kv_bytes word);
 
 /* --- request.c: from words to a request, from a reply to text --- */
 /* The message of the command with this number, all fields unset; it belongs to call->request. */
@@ -354,6 +481,19 @@ void kvctl_show_nil(struct kvctl_call *call);
 void kvctl_show_more(struct kvctl_call *call, const ProtobufCBinaryData *cursor);
 /* In JSON: ,"revision":N} or, without a revision, }. */
 void kvctl_show_end(struct kvctl_call *call, const Kv__Reply *reply);
+/* Prints the result or the error of the call's request, as kv_call() gave them. */
+int kvctl_show_outcome(struct kvctl_call *call,
+                       int status,
+                       const Kv__Reply *reply,
+                       const struct kv_error *error);
+/* Sends the request; the caller frees the reply. KV_INTERNAL: it lacks the command's result. */
+int kvctl_ask(struct kv_client *client,
+              const Kv__Request *request,
+              const struct kv_call_options *options,
+              Kv__Reply **ret_reply,
+              struct kv_error *ret_error) KV_MUST_CHECK;
+/* Sends a write that has no result, and prints OK. */
+int kvctl_run_change(struct kvctl *kvctl, const Kv__Request *request);
 /* What a transaction, or the program, does with a command that has fill and print. */
 int kvctl_run_request(struct kvctl *kvctl);
 
@@ -377,6 +517,8 @@ int kvctl_run_count(struct kvctl *kvctl);
 int kvctl_run_del(struct kvctl *kvctl);
 int kvctl_run_range(struct kvctl *kvctl);
 int kvctl_run_ls(struct kvctl *kvctl);
+int kvctl_run_keys(struct kvctl *kvctl);
+int kvctl_run_scan(struct kvctl *kvctl);
 int kvctl_run_config_list(struct kvctl *kvctl);
 int kvctl_run_config_get(struct kvctl *kvctl);
 int kvctl_run_config_set(struct kvctl *kvctl);
@@ -396,24 +538,30 @@ int kvctl_run_help(struct kvctl *kvctl);
 int kvctl_run_version(struct kvctl *kvctl);
 int kvctl_run_txn(struct kvctl *kvctl);
 int kvctl_run_shell(struct kvctl *kvctl);
+int kvctl_run_pipe(struct kvctl *kvctl);
 int kvctl_run_watch(struct kvctl *kvctl);
 int kvctl_run_subscribe(struct kvctl *kvctl);
 int kvctl_run_top(struct kvctl *kvctl);
 
 int kvctl_fill_compact(struct kvctl_call *call);
+int kvctl_fill_digest(struct kvctl_call *call);
 int kvctl_fill_copy(struct kvctl_call *call);
 int kvctl_fill_count(struct kvctl_call *call);
 int kvctl_fill_decimal_add(struct kvctl_call *call);
 int kvctl_fill_del(struct kvctl_call *call);
+int kvctl_fill_dump(struct kvctl_call *call);
 int kvctl_fill_exists(struct kvctl_call *call);
 int kvctl_fill_history(struct kvctl_call *call);
 int kvctl_fill_randomkey(struct kvctl_call *call);
 int kvctl_fill_rename(struct kvctl_call *call);
+int kvctl_fill_restore(struct kvctl_call *call);
 int kvctl_fill_size(struct kvctl_call *call);
 int kvctl_fill_touch(struct kvctl_call *call);
 int kvctl_fill_type(struct kvctl_call *call);
+int kvctl_print_digest(struct kvctl_call *call, const Kv__Reply *reply);
 int kvctl_print_compact(struct kvctl_call *call, const Kv__Reply *reply);
 int kvctl_print_deleted(struct kvctl_call *call, const Kv__Reply *reply);
+int kvctl_print_dump(struct kvctl_call *call, const Kv__Reply *reply);
 int kvctl_print_exists(struct kvctl_call *call, const Kv__Reply *reply);
 int kvctl_print_history(struct kvctl_call *call, const Kv__Reply *reply);
 int kvctl_print_pair(struct kvctl_call *call, const Kv__Reply *reply);
@@ -427,16 +575,27 @@ extern const struct kvctl_group kvctl_hash_group;
 extern const struct kvctl_group kvctl_list_group;
 extern const struct kvctl_group kvctl_set_group;
 extern const struct kvctl_group kvctl_zset_group;
+extern const struct kvctl_group kvctl_bit_group;
+extern const struct kvctl_group kvctl_geo_group;
+extern const struct kvctl_group kvctl_sort_group;
+extern const struct kvctl_group kvctl_script_group;
+extern const struct kvctl_group kvctl_xstream_group;
+extern const struct kvctl_group kvctl_xgroup_group;
 extern const struct kvctl_group kvctl_configuration_group;
 extern const struct kvctl_group kvctl_time_group;
 extern const struct kvctl_group kvctl_stream_group;
 extern const struct kvctl_group kvctl_lock_group;
 extern const struct kvctl_group kvctl_flag_group;
+extern const struct kvctl_group kvctl_user_group;
+extern const struct kvctl_group kvctl_role_group;
+extern const struct kvctl_group kvctl_quota_group;
+extern const struct kvctl_group kvctl_auth_group;
 extern const struct kvctl_group kvctl_cluster_group;
+extern const struct kvctl_group kvctl_cert_group;
 
 /* Runs the command of the arguments, with the client that is open. */
 int kvctl_dispatch(struct kvctl *kvctl);
 /* The whole program but its process: parses, opens, runs. */
-int kvctl_main(int argc, const char *const *argv, const char *environment, FILE *out, FILE *err);
+int kvctl_main(int argc, const char *const *argv, FILE *out, FILE *err);
 
 #endif

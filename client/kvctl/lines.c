@@ -1,8 +1,11 @@
 /* Export and import by lines: any number of keys, a JSON object for each. The first line says the
  * version of the notation and the revision, the last one how many keys there are. So a file that
  * was cut is known. */
+#include "client/kvctl/child.h"
 #include "client/kvctl/config.h"
+#include "client/kvctl/lines_libraries.h"
 #include "client/kvctl/progress.h"
+#include "client/kvctl/stream.h"
 #include "common/text.h"
 
 #include <errno.h>
@@ -14,6 +17,7 @@
 
 enum {
     VERSION = 1,
+    VERSION_WITH_LIBRARIES = 2, /* their lines follow the first one */
     /* Of a value; the rest follows on lines of its own. Base64 of so many has no padding. */
     LINE_BYTES = 3 * 349525,
     BATCH_BYTES = 1024 * 1024, /* of lines that are applied together */
@@ -27,7 +31,8 @@ struct export
     struct kvctl *kvctl;
     struct kvctl_progress progress;
     uint64_t n_keys;
-    uint64_t n_left_out; /* rate limiters of leases: nobody can tell how full they are */
+    uint64_t n_left_out;           /* rate limiters of leases: nobody can tell how full they are */
+    struct kv_libraries libraries; /* of an export of all keys */
     bool has_begun;
 };
 
@@ -101,6 +106,11 @@ static int write_large_string(FILE *out, const struct kvctl_entry *entry)
         if (entry->ttl_ms) {
             fprintf(out, ",\"$ttl_ms\":%" PRId64, entry->ttl_ms);
         }
+        if (entry->flags) {
+            const char *quote = entry->flags > INT64_MAX ? "\"" : "";
+
+            fprintf(out, ",\"$flags\":%s%" PRIu64 "%s", quote, entry->flags, quote);
+        }
         fputs(rest.size > 0 ? "},\"more\":true}\n" : "}}\n", out);
     }
     free(text);
@@ -159,8 +169,12 @@ static int write_page(void *arg, struct kvctl_document *page, struct kv_error *r
     int status = 0;
 
     if (!export->has_begun) {
-        fprintf(out, "{\"version\":%d,\"revision\":%" PRId64 "}\n", VERSION, page->revision);
+        fprintf(out,
+                "{\"version\":%d,\"revision\":%" PRId64 "}\n",
+                export->libraries.n_libraries > 0 ? VERSION_WITH_LIBRARIES : VERSION,
+                page->revision);
         export->has_begun = true;
+        status = kvctl_write_libraries(export->kvctl, &export->libraries, ret_error);
     }
     for (size_t i = 0; i < page->n_entries && status == 0; i++) {
         if (page->entries[i].type == KV_TYPE_LIMITER && page->entries[i].ttl_ms == 0) {
@@ -188,9 +202,15 @@ int kvctl_export_lines(struct kvctl *kvctl)
     if (kvctl->args.set[KVCTL_NOTATION]) {
         return kvctl_usage(kvctl, "export --lines has one format: leave out --format");
     }
-    kvctl_progress_begin(&export.progress, kvctl, "keys read");
+    if (range.kind == KV_RANGE_ALL && kvctl_list_libraries(kvctl, &export.libraries, &error) != 0) {
+        return kvctl_fail(kvctl, &error);
+    }
+    kvctl_progress_begin(&export.progress, kvctl, "keys exported");
+    kvctl_progress_yield_to_output(&export.progress);
+    export.progress.range = &range;
     status = kvctl_fetch_pages(&source, &range, kvctl->args.numbers[KVCTL_AT], &pages, &error);
     kvctl_progress_end(&export.progress);
+    kv_libraries_free(&export.libraries);
     if (status == KV_COMPACTED) {
         fprintf(kvctl->err,
                 "kvctl export: the revision was compacted after %" PRIu64
@@ -228,6 +248,7 @@ struct import {
     char *open_key;
     uint64_t n_keys;
     uint64_t created, changed;
+    uint64_t n_libraries, n_loaded;
     int64_t revision;
     const char *from, *to; /* --move */
     size_t from_size;
@@ -425,6 +446,20 @@ static int end_batch(struct import *import)
 
 /* ---------------------------------------------------------------- import: the file */
 
+static int take_library(struct import *import, const json_t *code)
+{
+    struct kv_error error;
+    const int n_loaded = kvctl_import_library(import->kvctl, code, &error);
+
+    if (n_loaded < 0) {
+        (void)wrong(import, "this library of functions was not loaded");
+        return kvctl_fail(import->kvctl, &error);
+    }
+    import->n_libraries++;
+    import->n_loaded += (uint64_t)n_loaded;
+    return KVCTL_OK;
+}
+
 static int take_line(struct import *import, json_t *line, size_t bytes)
 {
     const json_t *key = json_object_get(line, "key");
@@ -437,7 +472,7 @@ static int take_line(struct import *import, json_t *line, size_t bytes)
     if (import->n_lines == 1) {
         const json_int_t version = json_integer_value(json_object_get(line, "version"));
 
-        return version == VERSION ? KVCTL_OK
+        return version == VERSION || version == VERSION_WITH_LIBRARIES ? KVCTL_OK
                : version > VERSION
                    ? wrong(import, "a newer kvctl wrote this file: import it with that version")
                    : wrong(import,
@@ -448,6 +483,9 @@ static int take_line(struct import *import, json_t *line, size_t bytes)
         return json_integer_value(keys) == (json_int_t)import->n_keys && !import->open
                    ? end_batch(import)
                    : wrong(import, "keys are missing in the file");
+    }
+    if (json_object_get(line, "library")) {
+        return take_library(import, json_object_get(line, "library"));
     }
     if (!json_is_string(key) || !value) {
         return wrong(import, "expected {\"key\": ..., \"value\": ...}");
@@ -461,8 +499,9 @@ static int read_lines(struct import *import)
     ssize_t size;
     int code = KVCTL_OK;
 
-    while (code == KVCTL_OK &&
-           (size = getline(&import->line, &import->line_capacity, import->file)) > 0) {
+    while (code == KVCTL_OK && !kvctl_interrupted() &&
+           (size = getline(&import->line, &import->line_capacity, import->file)) > 0 &&
+           !kvctl_interrupted()) {
         /* Editors put a mark before a text, and empty lines behind it. */
         const char *start =
             import->line +
@@ -471,6 +510,7 @@ static int read_lines(struct import *import)
         json_t *line;
 
         import->n_lines++;
+        import->progress.done_bytes += (uint64_t)size;
         if (import->has_ended && strspn(start, " \t\r\n") == strlen(start)) {
             continue;
         }
@@ -482,6 +522,14 @@ static int read_lines(struct import *import)
         if (code == KVCTL_OK && !import->open && import->batch_bytes >= BATCH_BYTES) {
             code = end_batch(import);
         }
+    }
+    kvctl_progress_end(&import->progress);
+    if (kvctl_interrupted() || code > KVCTL_SIGNALED) {
+        fprintf(import->kvctl->err,
+                "kvctl import: stopped after at least %" PRIu64
+                " keys were applied; the same command applies the rest\n",
+                import->created + import->changed);
+        return kvctl_interrupted() ? kvctl_interrupt_code() : code;
     }
     if (code == KVCTL_OK && ferror(import->file)) {
         fprintf(import->kvctl->err,
@@ -521,6 +569,14 @@ static bool is_cut(FILE *file)
     }
     line = strrchr(end, '\n');
     return !line || strncmp(line + 1, "{\"keys\"", 7) != 0;
+}
+
+/* 0: unknown. */
+static uint64_t size_of(FILE *file)
+{
+    struct stat what;
+
+    return fstat(fileno(file), &what) == 0 && S_ISREG(what.st_mode) ? (uint64_t)what.st_size : 0;
 }
 
 static int open_file(struct import *import)
@@ -589,24 +645,36 @@ int kvctl_import_lines(struct kvctl *kvctl)
     }
     if (code == KVCTL_OK) {
         kvctl_progress_begin(&import.progress, kvctl, "keys imported");
+        import.progress.total_bytes = size_of(import.file);
+        kvctl_interrupts_begin();
         code = read_lines(&import);
-        kvctl_progress_end(&import.progress);
+        kvctl_interrupts_end();
         if (import.file != stdin) {
             fclose(import.file);
         }
     }
     if (code == KVCTL_OK && kvctl->args.format == KVCTL_JSON) {
         fprintf(kvctl->out,
-                "{\"keys\":%" PRIu64 ",\"created\":%" PRIu64 ",\"changed\":%" PRIu64 "}\n",
+                "{\"keys\":%" PRIu64 ",\"created\":%" PRIu64 ",\"changed\":%" PRIu64,
                 import.n_keys,
                 import.created,
                 import.changed);
+        if (import.n_libraries > 0) {
+            fprintf(kvctl->out, ",\"libraries\":%" PRIu64, import.n_loaded);
+        }
+        fputs("}\n", kvctl->out);
     } else if (code == KVCTL_OK) {
         fprintf(kvctl->out,
                 "%" PRIu64 " keys: %" PRIu64 " created, %" PRIu64 " changed\n",
                 import.n_keys,
                 import.created,
                 import.changed);
+        if (import.n_libraries > 0) {
+            fprintf(kvctl->out,
+                    "%" PRIu64 " libraries: %" PRIu64 " loaded\n",
+                    import.n_libraries,
+                    import.n_loaded);
+        }
     }
     json_decref(import.batch);
     free(import.line);

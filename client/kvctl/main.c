@@ -2,7 +2,6 @@
 #include "common/standard.h"
 
 #include <signal.h>
-#include <stdlib.h>
 
 int main(int argc, char **argv)
 {
@@ -11,7 +10,7 @@ int main(int argc, char **argv)
     kv_standard_streams_open();
     /* A reader that went away shows as a failed write. */
     signal(SIGPIPE, SIG_IGN);
-    code = kvctl_main(argc, (const char *const *)argv, getenv("KVCTL_ENDPOINTS"), stdout, stderr);
+    code = kvctl_main(argc, (const char *const *)argv, stdout, stderr);
     kvctl_interrupt_pass(code);
     return code;
 }

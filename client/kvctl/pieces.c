@@ -11,15 +11,12 @@ enum {
     PIECE_BYTES = 1024 * 1024, /* likewise */
     CHANGE_BYTES = 64,         /* what is around a key and a value, about */
     ELEMENT_BYTES = 16,        /* around an element */
-    WHAT_BYTES = 40,
 };
 
 struct pieces {
     struct kvctl_plan plan; /* of the next piece */
     struct kv_arena arena;  /* of one large collection */
-    size_t total;           /* bytes, about */
-    size_t done;
-    size_t n_total; /* changes */
+    size_t n_total;         /* changes */
     size_t n_done;
     size_t n_applied; /* by the last apply() */
     size_t n_pieces;
@@ -31,8 +28,7 @@ struct pieces {
 
 static void show(struct pieces *pieces)
 {
-    kvctl_progress_tell(&pieces->progress,
-                        pieces->total ? pieces->done * 100 / pieces->total : 100);
+    kvctl_progress_tell(&pieces->progress, pieces->n_done);
 }
 
 static size_t bytes_of(const struct kvctl_entry *entry)
@@ -211,11 +207,12 @@ static bool begins_with(const struct kvctl_entry *list, const struct kvctl_entry
     return true;
 }
 
-/* What the key has goes only after what is new is in, so that it does not end in between. */
+/* What the key has goes only after what is new is in, so that it does not end in between. A stream
+ * is replaced with its first piece. */
 static int apply_large(struct pieces *pieces, const struct kvctl_change *whole)
 {
     const struct kvctl_entry *to = whole->to;
-    struct kvctl_change change = {whole->kind, whole->from, to, true, 0};
+    struct kvctl_change change = {whole->kind, whole->from, to, true, 0, to};
     struct kvctl_entry now = is_same_type(whole) ? *whole->from : (struct kvctl_entry){0};
     struct kvctl_entry old = now;
     struct kvctl_element *elements = to->elements;
@@ -235,7 +232,7 @@ static int apply_large(struct pieces *pieces, const struct kvctl_change *whole)
         elements += longer ? old.n_elements : 0;
         n -= longer ? old.n_elements : 0;
         trim = longer ? 0 : old.n_elements;
-    } else {
+    } else if (to->type != KV_TYPE_STREAM) {
         elements = list_only(pieces, to, &old, false, &n);
         gone = list_only(pieces, &old, to, true, &n_gone);
     }
@@ -288,19 +285,18 @@ int kvctl_plan_apply_pieces(const struct kvctl_plan *plan,
 {
     const struct kvctl_diff *diff = plan->diff;
     struct pieces pieces = {.plan = *plan, .n_total = diff->n_changes};
-    char what[WHAT_BYTES];
     int code = KVCTL_OK;
 
     /* Keys that come into the scope meanwhile stay: it is no one moment any more. */
     pieces.plan.scope = NULL;
     pieces.plan.too_large = NULL;
+    kvctl_progress_begin(&pieces.progress, plan->kvctl, "keys applied");
+    pieces.progress.total = diff->n_changes;
     for (size_t i = 0; i < diff->n_changes; i++) {
-        pieces.total += weigh(&diff->changes[i]);
+        pieces.progress.total_bytes += weigh(&diff->changes[i]);
     }
     kv_arena_init(&pieces.arena, KVCTL_DOCUMENT_BYTES_MAX);
     kvctl_interrupts_begin();
-    snprintf(what, sizeof what, "%% of %zu keys", diff->n_changes);
-    kvctl_progress_begin(&pieces.progress, plan->kvctl, what);
     for (size_t i = 0; i < diff->n_changes && code == KVCTL_OK;) {
         bool large = is_large(&diff->changes[i]);
         size_t bytes;
@@ -309,7 +305,7 @@ int kvctl_plan_apply_pieces(const struct kvctl_plan *plan,
         kv_arena_reset(&pieces.arena);
         code =
             large ? apply_large(&pieces, &diff->changes[i]) : apply(&pieces, diff->changes + i, n);
-        pieces.done += bytes;
+        pieces.progress.done_bytes += bytes;
         pieces.n_done += large ? code == KVCTL_OK : pieces.n_applied;
         i += n;
     }

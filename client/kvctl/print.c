@@ -95,6 +95,7 @@ struct kv_pair kvctl_pair(const Kv__KeyValue *kv)
         .expires_at_ms = kv->expires_at_ms,
         .counter = kv->counter,
         .elements = kv->elements,
+        .flags = kv->flags,
     };
 }
 
@@ -202,6 +203,9 @@ void kvctl_print_json_pair(FILE *file, const struct kv_pair *pair, bool keys_onl
             pair->version);
     if (pair->lease_id != 0) {
         fprintf(file, ",\"lease_id\":%" PRId64, pair->lease_id);
+    }
+    if (pair->flags != 0) {
+        fprintf(file, ",\"flags\":%" PRIu64, pair->flags);
     }
     if (pair->expires_at_ms != 0) {
         fprintf(file, ",\"expires_at_ms\":%" PRId64, pair->expires_at_ms);

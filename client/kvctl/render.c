@@ -3,6 +3,7 @@
 #include "client/kvctl/config.h"
 #include "client/kvctl/file.h"
 #include "client/kvctl/follow.h"
+#include "client/kvctl/login.h"
 #include "client/kvctl/stream.h"
 #include "client/kvctl/template.h"
 #include "common/text.h"
@@ -215,29 +216,69 @@ static size_t reduce(struct kvctl_entry *asked, size_t n)
     return kept;
 }
 
+static size_t common_size(struct kv_bytes a, struct kv_bytes b)
+{
+    size_t size = 0;
+
+    while (size < a.size && size < b.size &&
+           ((const char *)a.data)[size] == ((const char *)b.data)[size]) {
+        size++;
+    }
+    return size;
+}
+
+/* Divides the entries into at most KVCTL_FOLLOW_RANGES_MAX groups, between the neighbours that have
+ * the least in common. So a group stays within one prefix that the user may read, where that is
+ * possible. ret_starts gets the first entry of each group, and then n. */
+static size_t divide(const struct kvctl_entry *asked, size_t n, size_t *ret_starts)
+{
+    size_t n_groups = n > 0;
+
+    ret_starts[0] = 0;
+    ret_starts[n_groups] = n;
+    for (; n_groups < n && n_groups < KVCTL_FOLLOW_RANGES_MAX; n_groups++) {
+        size_t least = SIZE_MAX;
+        size_t group = 0;
+        size_t cut = 0;
+
+        for (size_t g = 0; g < n_groups; g++) {
+            for (size_t i = ret_starts[g] + 1; i < ret_starts[g + 1]; i++) {
+                const size_t size = common_size(asked[i - 1].key, asked[i].key);
+
+                if (size < least) {
+                    least = size;
+                    group = g;
+                    cut = i;
+                }
+            }
+        }
+        memmove(&ret_starts[group + 2],
+                &ret_starts[group + 1],
+                (n_groups - group) * sizeof *ret_starts);
+        ret_starts[group + 1] = cut;
+    }
+    return n_groups;
+}
+
 /* What was asked for as few ranges: neighbours that are too many share the prefix that they have in
  * common. */
 static size_t make_ranges(struct kvctl_document *asked, struct kv_range_spec *ret_ranges)
 {
-    size_t n = reduce(asked->entries, asked->n_entries);
-    size_t n_ranges = n < KVCTL_FOLLOW_RANGES_MAX ? n : KVCTL_FOLLOW_RANGES_MAX;
+    size_t starts[KVCTL_FOLLOW_RANGES_MAX + 1];
+    const size_t n_ranges =
+        divide(asked->entries, reduce(asked->entries, asked->n_entries), starts);
 
     for (size_t i = 0; i < n_ranges; i++) {
-        const struct kvctl_entry *first = &asked->entries[i * n / n_ranges];
-        const struct kvctl_entry *last = &asked->entries[(i + 1) * n / n_ranges - 1];
-        size_t size = 0;
+        const struct kvctl_entry *first = &asked->entries[starts[i]];
+        const struct kvctl_entry *last = &asked->entries[starts[i + 1] - 1];
 
         ret_ranges[i] = (struct kv_range_spec){
             .kind = first->type == KV_TYPE_NONE ? KV_RANGE_KEY : KV_RANGE_PREFIX,
             .start = first->key,
         };
         if (first != last) {
-            while (size < first->key.size && size < last->key.size &&
-                   ((const char *)first->key.data)[size] == ((const char *)last->key.data)[size]) {
-                size++;
-            }
             ret_ranges[i].kind = KV_RANGE_PREFIX;
-            ret_ranges[i].start.size = size;
+            ret_ranges[i].start.size = common_size(first->key, last->key);
         }
         if (ret_ranges[i].start.size == 0) {
             ret_ranges[i].kind = KV_RANGE_ALL;
@@ -256,6 +297,7 @@ struct render {
     struct keys keys;
     bool read;       /* the keys are known, at keys.revision */
     bool away;       /* the cluster, which was said */
+    bool is_denied;  /* the cluster refuses the login */
     int signal_code; /* a signal came while the file was made or a command ran; 0: none */
 };
 
@@ -355,8 +397,9 @@ static int render_once(struct render *render)
     render->read = status == 0;
     if (status < 0) {
         /* With --watch it is tried again and again, and said once. */
-        bool known = render->away;
+        bool known = render->away && !kvctl_is_denied(status);
 
+        render->is_denied = kvctl_is_denied(status);
         render->away = true;
         return known ? (int)kvctl_exit_of(status, false) : kvctl_fail(kvctl, &error);
     }
@@ -430,6 +473,8 @@ static int render_and_watch(struct render *render)
         fflush(render->kvctl->out);
         if (render->signal_code != 0) {
             code = render->signal_code;
+        } else if (render->is_denied) {
+            code = result;
         } else if (result != KVCTL_OK && !render->read) {
             pause_ms(RETRY_MS);
         } else {

@@ -411,6 +411,24 @@ static int send_command(struct kvctl_call *call,
     return status;
 }
 
+int kvctl_show_outcome(struct kvctl_call *call,
+                       int status,
+                       const Kv__Reply *reply,
+                       const struct kv_error *error)
+{
+    struct kv_error missing;
+    int code = KVCTL_OK;
+
+    if (reply && (int)reply->result_case == (int)call->request.command_case) {
+        /* Also some refusals have a result: what is there instead. */
+        code = call->args->command->print(call, reply);
+    } else if (status == 0) {
+        status = kv_error_set(&missing, KV_INTERNAL, "the reply of the server has no result");
+        error = &missing;
+    }
+    return status < 0 ? kvctl_fail_request(call, error) : code;
+}
+
 static int send_and_print(struct kvctl_call *call)
 {
     struct kv_call_options options = options_of(call);
@@ -418,7 +436,7 @@ static int send_and_print(struct kvctl_call *call)
     int64_t until_ms = kvctl_now_ms() + options.deadline_ms;
     struct kv_error error;
     Kv__Reply *reply;
-    int code = KVCTL_OK;
+    int code;
     int status = send_command(call, &options, &reply, &error, &signal_code);
 
     if (signal_code != 0) {
@@ -431,17 +449,44 @@ static int send_and_print(struct kvctl_call *call)
         kv_reply_free(reply);
         return KVCTL_NOT_MET;
     }
-    if (status == 0 && (int)reply->result_case != (int)call->request.command_case) {
-        status = kv_error_set(&error, KV_INTERNAL, "the reply of the server has no result");
-    } else if (reply && (int)reply->result_case == (int)call->request.command_case) {
-        /* Also some refusals have a result: what is there instead. */
-        code = call->args->command->print(call, reply);
-    }
-    if (status < 0) {
-        code = kvctl_fail_request(call, &error);
-    }
+    code = kvctl_show_outcome(call, status, reply, &error);
     kv_reply_free(reply);
     return code;
+}
+
+int kvctl_ask(struct kv_client *client,
+              const Kv__Request *request,
+              const struct kv_call_options *options,
+              Kv__Reply **ret_reply,
+              struct kv_error *ret_error)
+{
+    Kv__Reply *reply = NULL;
+    int status = kv_call(client, request, options, &reply, ret_error);
+
+    if (status == 0 && (int)reply->result_case != (int)request->command_case) {
+        status = KV_INTERNAL;
+        kv_error_set(ret_error, status, "the reply of the server has no result");
+    }
+    if (status != 0) {
+        kv_reply_free(reply);
+        return status;
+    }
+    *ret_reply = reply;
+    return 0;
+}
+
+int kvctl_run_change(struct kvctl *kvctl, const Kv__Request *request)
+{
+    const struct kv_call_options options = kvctl_call_options(kvctl);
+    struct kv_error error;
+
+    if (kv_call(kvctl->client, request, &options, NULL, &error) < 0) {
+        return kvctl_fail(kvctl, &error);
+    }
+    if (kvctl->args.format != KVCTL_VALUE) {
+        fputs(kvctl->args.format == KVCTL_JSON ? "{\"done\":true}\n" : "OK\n", kvctl->out);
+    }
+    return KVCTL_OK;
 }
 
 int kvctl_run_request(struct kvctl *kvctl)

@@ -1,8 +1,8 @@
 /* `kvctl cluster restart`: says which node may be restarted now, and waits until it is back. */
 #include "client/kvctl/job.h"
+#include "client/kvctl/login.h"
+#include "client/kvctl/members.h"
 #include "client/kvctl/stream.h"
-#include "client/session.h"
-#include "common/limits.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -175,72 +175,18 @@ static const struct node *look_first(struct restart *restart)
 
 /* ---------------------------------------------------------------- finding them */
 
-/* Takes the address for the member that answers there. */
-static int try_endpoint(struct restart *restart, const char address[KV_CLIENT_ADDRESS_BYTES])
-{
-    const struct kv_call_options options = {.deadline_ms = LOOK_DEADLINE_MS};
-    struct kv_client *client;
-    struct kv_node_info info;
-    struct kv_error error;
-    int code = kvctl_open(restart->kvctl, address, &client);
-
-    if (code != KVCTL_OK) {
-        return code;
-    }
-    if (kv_status(client, &options, &info, &error) == 0) {
-        for (size_t i = 0; i < restart->n_nodes; i++) {
-            if (restart->nodes[i].id == info.node_id) {
-                memcpy(restart->nodes[i].address, address, KV_CLIENT_ADDRESS_BYTES);
-            }
-        }
-        kv_node_info_free(&info);
-    }
-    kv_client_close(client);
-    return KVCTL_OK;
-}
-
-/* The endpoints of the command line come first: in front of containers, say, the addresses that the
- * nodes tell lead nowhere. */
-static int try_endpoints(struct restart *restart)
-{
-    char addresses[KV_CLIENT_ENDPOINTS_MAX][KV_CLIENT_ADDRESS_BYTES];
-    struct kv_error error;
-    size_t n_addresses;
-    int code = KVCTL_OK;
-
-    if (kv_endpoints_parse(restart->kvctl->endpoints, addresses, &n_addresses, &error) < 0) {
-        return kvctl_usage(restart->kvctl, "%s", error.message);
-    }
-    for (size_t i = 0; i < n_addresses && code == KVCTL_OK; i++) {
-        code = try_endpoint(restart, addresses[i]);
-    }
-    return code;
-}
-
 static int find_nodes(struct restart *restart)
 {
-    struct kv_call_options options = kvctl_call_options(restart->kvctl);
-    struct kv_member_list list;
-    struct kv_error error;
-    int code;
+    struct kvctl_members members;
+    const int code = kvctl_find_members(restart->kvctl, &members);
 
-    if (kv_member_list(restart->kvctl->client, &options, &list, &error) < 0) {
-        return kvctl_fail(restart->kvctl, &error);
-    }
-    for (size_t i = 0; i < list.n_members && i < KV_MEMBERS_MAX; i++) {
-        restart->nodes[restart->n_nodes++] =
-            (struct node){.id = list.members[i].node_id, .started_ms = INT64_MAX};
-        restart->n_voters += strcmp(list.members[i].role, "standby") != 0;
-    }
-    code = try_endpoints(restart);
-    for (size_t i = 0; i < restart->n_nodes; i++) {
-        struct node *node = &restart->nodes[i];
+    for (size_t i = 0; i < members.n; i++) {
+        struct node *node = &restart->nodes[restart->n_nodes++];
 
-        if (!node->address[0]) {
-            snprintf(node->address, sizeof node->address, "%s", list.members[i].client_address);
-        }
+        *node = (struct node){.id = members.list[i].id, .started_ms = INT64_MAX};
+        memcpy(node->address, members.list[i].address, sizeof node->address);
+        restart->n_voters += members.list[i].votes;
     }
-    kv_member_list_free(&list);
     return code;
 }
 
@@ -419,6 +365,10 @@ int kvctl_run_cluster_restart(struct kvctl *kvctl)
     struct restart restart = {.kvctl = kvctl};
     int code;
 
+    if (kvctl->login->local_dir) {
+        return kvctl_usage(
+            kvctl, "cluster restart asks every node, and --local reaches one: use --endpoints");
+    }
     kvctl_interrupts_begin();
     code = find_nodes(&restart);
     if (code == KVCTL_OK) {

@@ -1,4 +1,7 @@
 /* The program but its process: what commands share, and how one is run. */
+#include "client/kvctl/columns.h"
+#include "client/kvctl/complete.h"
+#include "client/kvctl/login.h"
 #include "client/kvctl/stream.h"
 #include "common/format.h"
 #include "proto/commands.h"
@@ -8,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ENDPOINTS_DEFAULT "127.0.0.1:4700"
 #ifndef KVCTL_VERSION_TEXT
 #define KVCTL_VERSION_TEXT "unknown"
 #endif
@@ -56,6 +58,16 @@ enum kvctl_exit kvctl_exit_of(int status, bool writes)
     }
 }
 
+/* An editor may have added something that nobody sees. */
+static void hint_at_password(const struct kvctl *kvctl)
+{
+    const char *oddity = kvctl->login->user ? kvctl_password_oddity(&kvctl->login->password) : NULL;
+
+    if (oddity) {
+        fprintf(kvctl->err, "kvctl: the password that was given has %s\n", oddity);
+    }
+}
+
 static int fail(struct kvctl *kvctl, const struct kv_error *error, bool writes)
 {
     const struct kvctl_command *command = kvctl->args.command;
@@ -75,6 +87,9 @@ static int fail(struct kvctl *kvctl, const struct kv_error *error, bool writes)
             command->name,
             name,
             error->message);
+    if (error->status == KV_UNAUTHENTICATED) {
+        hint_at_password(kvctl);
+    }
     return kvctl_exit_of(error->status, writes);
 }
 
@@ -103,18 +118,14 @@ int kvctl_usage(struct kvctl *kvctl, const char *format, ...)
 
 int kvctl_open(struct kvctl *kvctl, const char *endpoints, struct kv_client **ret_client)
 {
-    /* One request: not worth a move to the leader, nor waiting for nodes that are not there. */
-    struct kv_client_options options = {
-        .endpoints = endpoints,
-        .name = "kvctl",
-        .stay = true,
-        .impatient = !kvctl->args.command->stays,
-        /* One command does not pay for a session. */
-        .no_session = !kvctl->args.command->session,
-    };
+    struct kv_client_options options = kvctl_client_options(kvctl, endpoints);
     struct kv_error error;
-    int status = kv_client_open(&options, ret_client, &error);
+    int status;
 
+    /* One request is not worth waiting for nodes that are not there, nor a session. */
+    options.impatient = !kvctl->args.command->stays;
+    options.no_session = !kvctl->args.command->session;
+    status = kv_client_open(&options, ret_client, &error);
     if (status == KV_INVALID) {
         return kvctl_usage(kvctl, "%s", error.message);
     }
@@ -153,6 +164,8 @@ int kvctl_run_help(struct kvctl *kvctl)
 int kvctl_dispatch(struct kvctl *kvctl)
 {
     const struct kvctl_command *command = kvctl->args.command;
+    int (*run)(struct kvctl * kvctl);
+    const char *titles;
 
     if (kvctl->args.set[KVCTL_HELP]) {
         if (command) {
@@ -162,7 +175,9 @@ int kvctl_dispatch(struct kvctl *kvctl)
         }
         return KVCTL_OK;
     }
-    return command->run ? command->run(kvctl) : kvctl_run_request(kvctl);
+    run = command->run ? command->run : kvctl_run_request;
+    titles = kvctl_columns_titles(&kvctl->args);
+    return titles ? kvctl_columns_run(kvctl, titles, run) : run(kvctl);
 }
 
 static int run_command(struct kvctl *kvctl)
@@ -172,6 +187,10 @@ static int run_command(struct kvctl *kvctl)
 
     if (kvctl->args.set[KVCTL_HELP] || command->offline) {
         return kvctl_dispatch(kvctl);
+    }
+    code = kvctl_login_prepare(kvctl);
+    if (code != KVCTL_OK || command->opens) {
+        return code ? code : kvctl_dispatch(kvctl);
     }
     code = kvctl_open(kvctl, kvctl->endpoints, &kvctl->client);
     if (code == KVCTL_OK) {
@@ -186,25 +205,26 @@ static bool has_reader(FILE *out)
 {
     struct pollfd fd = {.fd = fileno(out), .events = POLLOUT};
 
-    return poll(&fd, 1, 0) != 1 || !(fd.revents & POLLERR);
+    return poll(&fd, 1, 0) != 1 || !(fd.revents & (POLLERR | POLLHUP));
 }
 
-int kvctl_main(int argc, const char *const *argv, const char *environment, FILE *out, FILE *err)
+int kvctl_main(int argc, const char *const *argv, FILE *out, FILE *err)
 {
-    struct kvctl kvctl = {.endpoints = ENDPOINTS_DEFAULT, .out = out, .err = err};
+    struct kvctl_login login = {.has_tls = false};
+    struct kvctl kvctl = {.login = &login, .out = out, .err = err};
     struct kv_error error;
-    int code = kvctl_args_parse(argc, argv, &kvctl.args, &error);
+    int code;
 
+    if (argc > 1 && strcmp(argv[1], "__complete") == 0) {
+        return kvctl_complete_line(argc - 2, argv + 2, out);
+    }
+    code = kvctl_args_parse(argc, argv, &kvctl.args, &error);
     if (code != KVCTL_OK) {
         fprintf(err, "kvctl: %s\n", error.message);
         return code;
     }
-    if (kvctl.args.set[KVCTL_ENDPOINTS]) {
-        kvctl.endpoints = kvctl.args.strings[KVCTL_ENDPOINTS];
-    } else if (environment && environment[0]) {
-        kvctl.endpoints = environment;
-    }
     code = run_command(&kvctl);
+    kvctl_password_forget(&login.password);
     kvctl_args_free(&kvctl.args);
     if ((fflush(out) != 0 || ferror(out)) && code == KVCTL_OK) {
         if (has_reader(out)) {

@@ -2,6 +2,7 @@
 #include "client/kvctl/save.h"
 #include "client/kvctl/config.h"
 #include "client/kvctl/file.h"
+#include "client/kvctl/login.h"
 #include "client/kvctl/progress.h"
 #include "client/kvctl/stream.h"
 #include "common/limits.h"
@@ -129,6 +130,9 @@ static int take_piece(struct save *save, const Kv__BackupPiece *piece)
     }
     save->offset = end;
     save->heard_ms = kvctl_now_ms();
+    save->progress.total = save->total / KV_MIB;
+    save->progress.done_bytes = save->offset;
+    save->progress.total_bytes = save->total;
     kvctl_progress_tell(&save->progress, save->offset / KV_MIB);
     return 0;
 }
@@ -177,6 +181,8 @@ static void on_look(uv_timer_t *timer)
 {
     struct save *save = timer->data;
 
+    /* Also while the node prepares the backup, and sends nothing. */
+    kvctl_progress_tell(&save->progress, save->offset / KV_MIB);
     if (kvctl_interrupted()) {
         save->status = kv_error_set(&save->error, KV_CLOSED, "interrupted");
         end(save);
@@ -211,13 +217,8 @@ fill_request(struct save *save, Kv__Request *request, Kv__Backup *backup, Kv__Ba
 static int ask(struct save *save)
 {
     const struct kvctl_args *args = &save->kvctl->args;
-    const struct kv_client_options options = {
-        .endpoints = save->endpoint[0] ? save->endpoint : save->kvctl->endpoints,
-        .name = "kvctl",
-        .stay = true,
-        .impatient = true,
-        .no_session = true,
-    };
+    const struct kv_client_options options = kvctl_client_options(
+        save->kvctl, save->endpoint[0] ? save->endpoint : save->kvctl->endpoints);
     const struct kv_call_options call = {.deadline_ms = args->numbers[KVCTL_TIMEOUT]
                                                             ? (unsigned)args->numbers[KVCTL_TIMEOUT]
                                                             : DEADLINE_MS};

@@ -6,6 +6,7 @@
 #include "client/kvctl/config.h"
 #include "client/kvctl/file.h"
 #include "client/kvctl/follow.h"
+#include "client/kvctl/login.h"
 
 #include <poll.h>
 #include <pthread.h>
@@ -243,7 +244,8 @@ static bool read_anew(struct kvctl_config_source *source, struct kvctl_config **
     while (read_cluster(source, ret_config, &error) < 0) {
         if (!source->away) {
             fprintf(source->kvctl->err,
-                    "kvctl run: the cluster is unavailable (%s): the command goes on\n",
+                    "kvctl run: the cluster %s (%s): the command goes on\n",
+                    kvctl_is_denied(error.status) ? "refuses to give the keys" : "is unavailable",
                     error.message);
             source->away = true;
         }

@@ -1,21 +1,21 @@
 /* kvctl shell: lines to commands, on one connection. */
 #include "client/kvctl/shell.h"
 #include "client/kvctl/child.h"
+#include "client/kvctl/login.h"
+#include "client/kvctl/script.h"
 #include "client/kvctl/stream.h"
 #include "common/limits.h"
 
-#include <errno.h>
-#include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-/* What a line's command inherits from the shell's own options. */
-static void inherit(const struct kvctl_args *from, struct kvctl_args *args)
+void kvctl_shell_inherit(const struct kvctl_args *from, struct kvctl_args *args)
 {
     if (!args->set[KVCTL_OUTPUT] && !args->set[KVCTL_LINES]) {
         args->format = from->format;
+        args->table = from->table;
     }
     if (!args->set[KVCTL_TIMEOUT]) {
         args->numbers[KVCTL_TIMEOUT] = from->numbers[KVCTL_TIMEOUT];
@@ -41,9 +41,23 @@ static int dispatch(struct kvctl_shell *shell, struct kvctl *one)
     return code;
 }
 
+/* The client would log in again with the former password. */
+static void reconnect(struct kvctl_shell *shell)
+{
+    struct kvctl *kvctl = shell->kvctl;
+    struct kv_client *client;
+
+    kvctl->login->has_new_password = false;
+    if (kvctl_open(kvctl, kvctl->endpoints, &client) == KVCTL_OK) {
+        kv_client_close(kvctl->client);
+        kvctl->client = client;
+    }
+}
+
 static int run_words(struct kvctl_shell *shell, const struct kvctl_line *line, const char **argv)
 {
     struct kvctl one = *shell->kvctl;
+    const struct kvctl_option *option;
     struct kv_error error;
     int64_t begin_us;
     int code;
@@ -56,17 +70,23 @@ static int run_words(struct kvctl_shell *shell, const struct kvctl_line *line, c
         return code;
     }
     one.in_shell = true;
-    inherit(&shell->kvctl->args, &one.args);
+    kvctl_shell_inherit(&shell->kvctl->args, &one.args);
     begin_us = kvctl_now_us();
-    if (one.args.set[KVCTL_ENDPOINTS]) {
-        code =
-            kvctl_usage(&one, "--endpoints is an option of the shell itself: kvctl -e ... shell");
+    option = kvctl_connection_option(&one.args);
+    if (option) {
+        code = kvctl_usage(&one,
+                           "--%s is an option of the shell itself: kvctl --%s ... shell",
+                           option->name,
+                           option->name);
     } else if (one.args.command && one.args.command->run == kvctl_run_shell) {
         code = kvctl_usage(&one, "this is already a shell");
     } else {
         code = dispatch(shell, &one);
     }
     kvctl_args_free(&one.args);
+    if (one.login->has_new_password) {
+        reconnect(shell);
+    }
     fflush(one.out);
     if (shell->terminal && shell->timing) {
         fprintf(one.err, "(%.1f ms)\n", (double)(kvctl_now_us() - begin_us) / 1000.0);
@@ -113,47 +133,41 @@ void kvctl_shell_line(struct kvctl_shell *shell, const char *text)
     }
 }
 
-/* No terminal: a line each, nothing but the commands' output. */
-static void read_plain(struct kvctl_shell *shell)
+int kvctl_shell_check_login(struct kvctl *kvctl)
 {
-    static const char mark[] = "\xef\xbb\xbf"; /* that editors put before a text */
-    char *line = NULL;
-    size_t size = 0;
-    ssize_t length;
+    const struct kv_call_options options = kvctl_call_options(kvctl);
+    struct kv_node_info info;
+    struct kv_error error;
+    int status;
 
-    for (size_t n = 1; !shell->ended && (length = getline(&line, &size, stdin)) > 0; n++) {
-        if (n == 1 && (memcmp(line, "\xff\xfe", 2) == 0 || memcmp(line, "\xfe\xff", 2) == 0)) {
-            shell->failure =
-                kvctl_usage(shell->kvctl, "the commands are in UTF-16: save them as UTF-8");
-            break;
-        }
-        if (strlen(line) != (size_t)length) {
-            /* What is behind it would be lost. */
-            shell->failure =
-                kvctl_usage(shell->kvctl,
-                            "line %zu has a zero byte and is not run: save commands as "
-                            "UTF-8, read other values from a file (@FILE)",
-                            n);
-            continue;
-        }
-        kvctl_shell_line(shell, n == 1 && strncmp(line, mark, 3) == 0 ? line + 3 : line);
+    if (!kvctl->login->user) {
+        return KVCTL_OK;
     }
-    if (!shell->ended && ferror(stdin)) {
-        fprintf(
-            shell->kvctl->err, "kvctl shell: cannot read standard input: %s\n", strerror(errno));
-        shell->failure = KVCTL_LOCAL;
+    status = kv_status(kvctl->client, &options, &info, &error);
+    if (status == 0) {
+        kv_node_info_free(&info);
     }
-    free(line);
+    return status == KV_UNAUTHENTICATED ? kvctl_fail(kvctl, &error) : KVCTL_OK;
+}
+
+static int run_script(struct kvctl *kvctl)
+{
+    struct kvctl_script script;
+
+    if (kvctl_script_open(&script, kvctl, false) == KVCTL_OK) {
+        kvctl_script_run(&script, kvctl_take_line, NULL);
+    }
+    return kvctl_script_close(&script);
 }
 
 int kvctl_run_shell(struct kvctl *kvctl)
 {
     struct kvctl_shell shell = {.kvctl = kvctl, .timing = true};
+    const int code = kvctl_shell_check_login(kvctl);
 
-    shell.terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
-    if (!shell.terminal) {
-        read_plain(&shell);
-        return shell.failure;
+    if (code != KVCTL_OK) {
+        return code;
     }
-    return kvctl_shell_edit(&shell);
+    shell.terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+    return shell.terminal ? kvctl_shell_edit(&shell) : run_script(kvctl);
 }

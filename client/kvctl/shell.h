@@ -17,6 +17,10 @@ struct kvctl_shell {
 
 /* Runs one line, whatever it is. */
 void kvctl_shell_line(struct kvctl_shell *shell, const char *line);
+/* Gives a line's command the shell's own options. */
+void kvctl_shell_inherit(const struct kvctl_args *from, struct kvctl_args *args);
+/* Reports a wrong password once, instead of for each line. KVCTL_OK or an exit code. */
+int kvctl_shell_check_login(struct kvctl *kvctl);
 
 /* --- shell_edit.c --- */
 /* Reads lines from the terminal until its end. KVCTL_OK or KVCTL_LOCAL. */
@@ -47,5 +51,8 @@ void kvctl_history_load(const char *path, void (*fn)(void *arg, const char *line
 /* Appends a line to the file, which only its owner can read; makes it and its folder. A line that
  * begins with a space is not kept. false: it cannot be written. */
 bool kvctl_history_add(const char *path, const char *line);
+/* Says whether the line looks like an attempt to give a password as an argument. No history keeps
+ * such a line. */
+bool kvctl_may_have_password(const char *line);
 
 #endif

@@ -1,11 +1,10 @@
 /* How a half line of kvctl shell may go on. */
+#include "client/kvctl/complete.h"
 #include "client/kvctl/shell.h"
 #include "common/limits.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-enum { NAME_BYTES = 128, ASK_MS = 500 };
 
 /* The words before the one that is being typed, and that one. */
 struct half {
@@ -82,45 +81,12 @@ static void add(struct kvctl_completion *completion, const char *prefix, const c
     completion->n += completion->list[completion->n] != NULL;
 }
 
-/* First words of the commands, or, behind one, the second ones of those that have two. */
-static void add_commands(struct kvctl_completion *completion, const char *first, const char *prefix)
-{
-    const struct kvctl_command *command;
-
-    for (size_t i = 0; (command = kvctl_command_at(i)) != NULL; i++) {
-        size_t size = strcspn(command->name, " ");
-        char name[NAME_BYTES];
-
-        snprintf(name, sizeof name, "%.*s", (int)size, command->name);
-        if (!first) {
-            add(completion, prefix, name);
-        } else if (strcmp(first, name) == 0 && command->name[size]) {
-            add(completion, prefix, command->name + size + 1);
-        }
-    }
-}
-
-static void add_options(struct kvctl_completion *completion,
-                        const struct kvctl_command *command,
-                        const char *prefix)
-{
-    for (size_t i = 0; i < kvctl_n_options; i++) {
-        const struct kvctl_option *option = &kvctl_options[i];
-        char name[NAME_BYTES];
-
-        if ((command->options & KVCTL_BIT(option->id)) || option->id == KVCTL_OUTPUT ||
-            option->id == KVCTL_TIMEOUT || option->id == KVCTL_SERIALIZABLE ||
-            option->id == KVCTL_HELP || option->id == KVCTL_LINES) {
-            snprintf(name, sizeof name, "--%s", option->name);
-            add(completion, prefix, name);
-        }
-    }
-}
-
 /* ---------------------------------------------------------------- keys */
 
-static void
-add_keys(struct kvctl_shell *shell, struct kvctl_completion *completion, const char *prefix)
+static int add_range(struct kvctl_shell *shell,
+                     struct kvctl_completion *completion,
+                     const char *prefix,
+                     bool permitted_only)
 {
     struct kv_range_spec spec = {
         .kind = prefix[0] ? KV_RANGE_PREFIX : KV_RANGE_ALL,
@@ -131,15 +97,17 @@ add_keys(struct kvctl_shell *shell, struct kvctl_completion *completion, const c
         .limit = KVCTL_COMPLETIONS_MAX + 1,
         .page_keys = KVCTL_COMPLETIONS_MAX + 1,
         .keys_only = true,
-        .call = {.deadline_ms = ASK_MS, .serializable = true},
+        .call = {.deadline_ms = KVCTL_COMPLETE_MS, .serializable = true},
+        .permitted_only = permitted_only,
     };
     struct kv_range_iterator *iterator;
     struct kv_pair pair;
+    int status = kv_range(shell->kvctl->client, &spec, &options, &iterator, NULL);
 
-    if (kv_range(shell->kvctl->client, &spec, &options, &iterator, NULL) < 0) {
-        return;
+    if (status < 0) {
+        return status;
     }
-    while (kv_range_next(iterator, &pair, NULL) == 1) {
+    while ((status = kv_range_next(iterator, &pair, NULL)) == 1) {
         char *key = strndup(pair.key.data, pair.key.size);
 
         /* One with a zero byte cannot be typed. */
@@ -149,79 +117,47 @@ add_keys(struct kvctl_shell *shell, struct kvctl_completion *completion, const c
         free(key);
     }
     kv_range_close(iterator);
+    return status;
 }
 
-/* Is the i-th argument, by the row's text ("KEY FIELD...", "FROMKEY [COUNT]"), a key? */
-static bool is_key(const struct kvctl_command *command, size_t i)
+/* A Tab must not count as a refusal, so only a cluster of an older version is asked for all keys.
+ */
+static void
+add_keys(struct kvctl_shell *shell, struct kvctl_completion *completion, const char *prefix)
 {
-    const char *p = command->arguments;
-    bool key = false;
-
-    for (;;) {
-        size_t size;
-        size_t name;
-
-        p += strspn(p, " [");
-        size = strcspn(p, " ");
-        if (size == 0 || *p == '|' || *p == '-') {
-            return false;
-        }
-        name = strspn(p, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
-        key = name >= 3 && strncmp(p + name - 3, "KEY", 3) == 0;
-        if (i == 0 || strncmp(p + name, "...", 3) == 0) {
-            return key;
-        }
-        i--;
-        p += size;
+    if (add_range(shell, completion, prefix, true) == KV_UNSUPPORTED) {
+        (void)add_range(shell, completion, prefix, false);
     }
 }
 
-/* Which argument comes after these words; false: the value of an option does. */
-static bool
-count_arguments(const struct half *half, const struct kvctl_command *command, size_t *ret_count)
+struct shell_offers {
+    struct kvctl_offers offers; /* first: add_offer gets it */
+    struct kvctl_completion *completion;
+};
+
+static void add_offer(struct kvctl_offers *offers, const char *text, const char *help)
 {
-    size_t n = 0;
-
-    for (size_t i = 0; i < half->before.n_words; i++) {
-        const char *word = half->before.words[i];
-        const struct kvctl_option *option = kvctl_word_option(command, word);
-
-        if (option && option->type != KVCTL_FLAG && !strchr(word, '=')) {
-            i++;
-            if (i == half->before.n_words) {
-                return false;
-            }
-        } else if (!option) {
-            n++;
-        }
+    (void)help;
+    if (offers->lead == 0) {
+        add(((struct shell_offers *)offers)->completion, offers->word, text);
     }
-    *ret_count = n - (strchr(command->name, ' ') ? 2 : 1);
-    return true;
 }
 
 static void
 complete_half(struct kvctl_shell *shell, const struct half *half, struct kvctl_completion *ret)
 {
-    size_t used;
-    const struct kvctl_command *command =
-        kvctl_words_command(half->before.words, half->before.n_words, &used);
-    size_t argument;
+    struct shell_offers own = {
+        .offers = {.word = half->word, .hidden = KVCTL_CONNECTION_OPTIONS, .add = add_offer},
+        .completion = ret,
+    };
 
     ret->start = half->start;
+    if (kvctl_offer(&half->before, &own.offers) == KVCTL_WANTS_KEY && own.offers.lead == 0) {
+        add_keys(shell, ret, half->word);
+    }
     if (half->before.n_words == 0) {
-        add_commands(ret, NULL, half->word);
         add(ret, half->word, "exit");
         add(ret, half->word, "timing");
-    } else if (strcmp(half->before.words[0], "help") == 0) {
-        add_commands(ret, half->before.n_words > 1 ? half->before.words[1] : NULL, half->word);
-    } else if (!command) {
-        if (half->before.n_words == 1) {
-            add_commands(ret, half->before.words[0], half->word);
-        }
-    } else if (half->word[0] == '-') {
-        add_options(ret, command, half->word);
-    } else if (count_arguments(half, command, &argument) && is_key(command, argument)) {
-        add_keys(shell, ret, half->word);
     }
 }
 

@@ -1,5 +1,6 @@
 /* kvctl shell on a terminal: libedit with the cluster's state in the prompt, a hint at the right,
  * completion by tab, and history. */
+#include "client/kvctl/login.h"
 #include "client/kvctl/shell.h"
 
 #include <histedit.h>
@@ -37,11 +38,15 @@ static void make_prompt(struct editor *editor)
 {
     struct kv_call_options options = {.deadline_ms = STATUS_MS};
     struct kv_node_info info;
+    const int status = kv_status(editor->shell->kvctl->client, &options, &info, NULL);
     char leader[40];
     bool serving;
 
-    if (kv_status(editor->shell->kvctl->client, &options, &info, NULL) < 0) {
-        snprintf(editor->prompt, sizeof editor->prompt, "kvd (unreachable)> ");
+    if (status < 0) {
+        snprintf(editor->prompt,
+                 sizeof editor->prompt,
+                 "kvd (%s)> ",
+                 kvctl_is_denied(status) ? "no login" : "unreachable");
         return;
     }
     snprintf(leader, sizeof leader, "leader %llu", (unsigned long long)info.leader_id);
@@ -231,10 +236,19 @@ static int open_editor(struct editor *editor)
     return KVCTL_OK;
 }
 
+static void keep_line(struct editor *editor, const char *line)
+{
+    remember(editor, line);
+    if (editor->path[0] && !kvctl_history_add(editor->path, line)) {
+        fprintf(editor->shell->kvctl->err,
+                "kvctl shell: cannot write %s: the history is not kept\n",
+                editor->path);
+        editor->path[0] = '\0';
+    }
+}
+
 static void take_line(struct editor *editor, const char *line)
 {
-    struct kvctl *kvctl = editor->shell->kvctl;
-
     if (editor->cancelled) {
         editor->cancelled = false;
         return;
@@ -242,11 +256,8 @@ static void take_line(struct editor *editor, const char *line)
     if (line[strspn(line, " \t\n")] == '\0') {
         return;
     }
-    remember(editor, line);
-    if (editor->path[0] && !kvctl_history_add(editor->path, line)) {
-        fprintf(
-            kvctl->err, "kvctl shell: cannot write %s: the history is not kept\n", editor->path);
-        editor->path[0] = '\0';
+    if (!kvctl_may_have_password(line)) {
+        keep_line(editor, line);
     }
     kvctl_shell_line(editor->shell, line);
 }

@@ -1,4 +1,5 @@
 /* The lines of kvctl shell, kept in a file that only its owner can read. */
+#include "client/kvctl/login.h"
 #include "client/kvctl/shell.h"
 
 #include <errno.h>
@@ -6,6 +7,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -128,4 +130,47 @@ void kvctl_history_load(const char *path, void (*fn)(void *arg, const char *line
     for (size_t i = 0; i < KVCTL_HISTORY_LINES; i++) {
         free(lines[i]);
     }
+}
+
+/* A valid command has no password, but the NAME of `user passwd NAME` may be meant as one. */
+static bool is_harmless(const char *text)
+{
+    struct kvctl_args args = {.command = NULL};
+    struct kvctl_line line;
+    struct kv_arena arena;
+    struct kv_error error;
+    const char **argv = NULL;
+    bool harmless = false;
+
+    kv_arena_init(&arena, 4 * KV_MIB);
+    if (kvctl_split(&arena, text, &line, &error) == 0) {
+        argv = kv_arena_alloc(&arena, (line.n_words + 1) * sizeof *argv);
+    }
+    if (argv) {
+        argv[0] = "kvctl";
+        memcpy(argv + 1, line.words, line.n_words * sizeof *argv);
+        harmless = kvctl_args_parse((int)line.n_words + 1, argv, &args, &error) == KVCTL_OK &&
+                   !kvctl_connection_option(&args) &&
+                   args.command != kvctl_find_command("user passwd");
+    }
+    kvctl_args_free(&args);
+    kv_arena_deinit(&arena);
+    return harmless;
+}
+
+bool kvctl_may_have_password(const char *line)
+{
+    /* With those of redis-cli, and a line that is pasted with the program's name. */
+    static const char *const commands[] = {
+        "user", "auth", "login", "passwd", "acl", "hello", "kvctl"};
+    const char *first = line + strspn(line, " \t");
+    const size_t size = strcspn(first, " \t\r\n");
+    bool is_suspect =
+        strstr(line, "--pass") || strstr(line, "--new-pass") || strstr(line, "--user");
+
+    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
+        is_suspect = is_suspect ||
+                     (strlen(commands[i]) == size && strncasecmp(first, commands[i], size) == 0);
+    }
+    return is_suspect && !is_harmless(line);
 }

@@ -8,8 +8,29 @@
 
 /* ---------------------------------------------------------------- text */
 
+static void print_entries(FILE *file, const struct kv_event *event)
+{
+    char id[KV_XID_TEXT_SIZE];
+
+    for (size_t i = 0; i < event->n_entries; i++) {
+        const struct kv_xentry *entry = &event->entries[i];
+
+        fprintf(file, " +%s", kv_xid_format(entry->id, id));
+        for (size_t k = 0; k < entry->n_fields; k++) {
+            fputc(' ', file);
+            kvctl_print_escaped(file, entry->fields[k].name);
+            fputc('=', file);
+            kvctl_print_escaped(file, entry->fields[k].value);
+        }
+    }
+    for (size_t i = 0; i < event->n_removed_ids; i++) {
+        fprintf(file, " -%s", kv_xid_format(event->removed_ids[i], id));
+    }
+}
+
 static void print_changes(FILE *file, const struct kv_event *event)
 {
+    print_entries(file, event);
     for (size_t i = 0; i < event->n_fields; i++) {
         fputc(' ', file);
         kvctl_print_escaped(file, event->fields[i].name);
@@ -91,6 +112,32 @@ static void print_json_members(FILE *file, const struct kv_event *event)
     fputs(event->n_members ? "]" : "", file);
 }
 
+static void print_json_entries(FILE *file, const struct kv_event *event)
+{
+    char id[KV_XID_TEXT_SIZE];
+
+    for (size_t i = 0; i < event->n_entries; i++) {
+        const struct kv_xentry *entry = &event->entries[i];
+
+        fputs(i ? "," : ",\"entries\":[", file);
+        fprintf(file, "{\"id\":\"%s\",\"fields\":[", kv_xid_format(entry->id, id));
+        for (size_t k = 0; k < entry->n_fields; k++) {
+            fputs(k ? ",{" : "{", file);
+            kvctl_print_json_bytes(file, "name", entry->fields[k].name);
+            fputc(',', file);
+            kvctl_print_json_bytes(file, "value", entry->fields[k].value);
+            fputc('}', file);
+        }
+        fputs("]}", file);
+    }
+    fputs(event->n_entries ? "]" : "", file);
+    for (size_t i = 0; i < event->n_removed_ids; i++) {
+        fputs(i ? "," : ",\"removed_ids\":[", file);
+        fprintf(file, "\"%s\"", kv_xid_format(event->removed_ids[i], id));
+    }
+    fputs(event->n_removed_ids ? "]" : "", file);
+}
+
 static void print_json(FILE *file, const struct kv_event *event)
 {
     fprintf(file,
@@ -109,6 +156,7 @@ static void print_json(FILE *file, const struct kv_event *event)
     print_json_fields(file, event);
     print_json_list(file, "elements", event->elements, event->n_elements);
     print_json_members(file, event);
+    print_json_entries(file, event);
     print_json_list(file, "removed", event->removed, event->n_removed);
     fputs(event->replaced ? ",\"replaced\":true}\n" : "}\n", file);
 }

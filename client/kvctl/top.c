@@ -45,8 +45,8 @@ static int rounds(struct kvctl *kvctl,
     while (left-- > 0) {
         int64_t from_ms = kvctl_now_ms();
 
-        kvctl_top_busy_clear(busy);
-        if (!busy->watch) {
+        kv_busy_clear(&busy->counts);
+        if (!busy->watch && !busy->is_refused) {
             kvctl_top_busy_open(kvctl, busy);
         }
         if (busy->watch) {
@@ -60,7 +60,7 @@ static int rounds(struct kvctl *kvctl,
             return KVCTL_OK;
         }
         kvctl_top_look(sample);
-        kvctl_top_busy_sort(busy);
+        kv_busy_sort(&busy->counts);
         show(kvctl, screen, sample, busy, (double)(kvctl_now_ms() - from_ms) / 1000);
         if (fflush(kvctl->out) != 0) {
             return KVCTL_LOCAL;

@@ -1,16 +1,17 @@
-/* kvctl top inside: what is sampled (top_sample.c), which prefixes are busy (top_busy.c), how it is
- * shown (top_screen.c), and the loop around it (top.c). */
+/* kvctl top inside: what is sampled (top_sample.c), which prefixes (top_busy.c) and users
+ * (top_usage.c) are busy, how it is shown (top_screen.c), and the loop around it (top.c). */
 #ifndef KV_KVCTL_TOP_H
 #define KV_KVCTL_TOP_H
 
 #include "client/kvctl/stream.h"
+#include "common/busy.h"
+#include "common/limits.h"
 
 #include <kv/watch.h>
 
 enum {
-    KVCTL_TOP_NODES_MAX = 16,     /* as many endpoints as a client takes */
-    KVCTL_TOP_PREFIXES_MAX = 512, /* counted at a time; the rest is one sum */
-    KVCTL_TOP_PREFIX_BYTES = 48,
+    KVCTL_TOP_NODES_MAX = 16, /* as many endpoints as a client takes */
+    KVCTL_TOP_USAGE_ROWS_MAX = KVCTL_TOP_NODES_MAX * KV_USAGE_ROWS_MAX,
 };
 
 /* --- top_sample.c --- */
@@ -30,13 +31,28 @@ struct kvctl_top_node {
     struct kv_node_info before;
     double requests_per_s; /* -1: not known yet */
     struct kvctl_top_latency latency;
+    bool has_lag;     /* the leader has answered */
+    uint64_t lag;     /* log entries that the leader has stored, and this node has not */
+    Kv__Reply *usage; /* UsageReport of this look, owned; NULL: none */
+    Kv__Reply *usage_before;
+    bool hides_usage; /* the user lacks the right */
+};
+/* What all nodes have counted since the last look. The names borrow from the nodes' reports. */
+struct kvctl_top_usage {
+    Kv__Usage rows[KVCTL_TOP_USAGE_ROWS_MAX];
+    size_t n_rows;
+    bool shares_refusals; /* every node counts each of them, as it applies the write */
 };
 struct kvctl_top_sample {
+    const struct kvctl *kvctl;
     struct kvctl_top_node nodes[KVCTL_TOP_NODES_MAX];
     size_t n_nodes;
     int64_t at_ms;
     double changes_per_s; /* revisions; -1: not known yet */
     double entries_per_s; /* of the log */
+    bool has_usage;       /* a node has answered UsageReport twice */
+    struct kvctl_top_usage users;
+    struct kvctl_top_usage quotas;
 };
 /* The members that the cluster names, or the endpoints when it does not. */
 int kvctl_top_open(struct kvctl *kvctl, struct kvctl_top_sample *sample);
@@ -51,29 +67,23 @@ const struct Kv__StatusResult *kvctl_top_status(const struct kvctl_top_node *nod
 /* The node whose core was busy for longest at once; NULL: none was for long. */
 const struct kvctl_top_node *kvctl_top_slowest(const struct kvctl_top_sample *sample);
 
+/* --- top_usage.c --- */
+/* Asks a node that has just been looked at. An older node and a refusal give no report. */
+void kvctl_top_usage_ask(struct kvctl_top_node *node, const struct kv_call_options *options);
+/* Fills the tables of the sample with what has grown: refused ones first, then the busiest. */
+void kvctl_top_usage_sum(struct kvctl_top_sample *sample);
+
 /* --- top_busy.c --- */
-struct kvctl_top_prefix {
-    char text[KVCTL_TOP_PREFIX_BYTES]; /* escaped, cut */
-    uint64_t hash;
-    uint64_t changes;
-};
-/* Changes of keys since the last look, by the part of the key up to its first separator. */
 struct kvctl_top_busy {
     struct kv_watch *watch; /* NULL: there is none */
-    struct kvctl_top_prefix prefixes[KVCTL_TOP_PREFIXES_MAX];
-    size_t n_prefixes;
-    uint64_t others; /* changes of those that had no place */
-    uint64_t total;
-    char error[160]; /* why nothing is counted; "" otherwise */
+    struct kv_busy counts;  /* since the last look */
+    char error[160];        /* why nothing is counted; "" otherwise */
+    bool is_refused;        /* the user may not read all keys: no other watch is tried */
 };
 void kvctl_top_busy_open(struct kvctl *kvctl, struct kvctl_top_busy *busy);
 void kvctl_top_busy_close(struct kvctl_top_busy *busy);
 /* Takes what comes until then. */
 void kvctl_top_busy_count(struct kvctl_top_busy *busy, int64_t until_ms);
-/* Busiest first. */
-void kvctl_top_busy_sort(struct kvctl_top_busy *busy);
-void kvctl_top_busy_clear(struct kvctl_top_busy *busy);
-void kvctl_top_busy_add(struct kvctl_top_busy *busy, struct kv_bytes key);
 
 /* --- top_screen.c --- */
 /* The other screen, no cursor, no echo; nothing when it is no terminal. */

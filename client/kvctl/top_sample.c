@@ -1,24 +1,22 @@
 /* What each node says of itself, and what has changed since the last look. */
+#include "client/kvctl/login.h"
 #include "client/kvctl/top.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-/* A node that is not there is not to hold up the others. */
-enum { STATUS_DEADLINE_MS = 500 };
+/* A node that is not there is not to hold up the others. The first look also waits for handshakes
+ * and logins. */
+enum { STATUS_DEADLINE_MS = 500, LOGIN_DEADLINE_MS = 3000 };
 
 /* ---------------------------------------------------------------- nodes */
 
-static int open_client(struct kvctl_top_node *node, struct kv_error *ret_error)
+static int
+open_client(const struct kvctl *kvctl, struct kvctl_top_node *node, struct kv_error *ret_error)
 {
-    struct kv_client_options options = {
-        .endpoints = node->address,
-        .name = "kvctl top",
-        .stay = true,
-        .impatient = true,
-        .no_session = true,
-    };
+    struct kv_client_options options = kvctl_client_options(kvctl, node->address);
 
+    options.name = "kvctl top";
     return kv_client_open(&options, &node->client, ret_error);
 }
 
@@ -34,7 +32,7 @@ add_node(struct kvctl *kvctl, struct kvctl_top_sample *sample, const char *addre
     memcpy(node->address, address, size);
     node->address[size] = '\0';
     node->requests_per_s = -1;
-    if (open_client(node, &error) < 0) {
+    if (open_client(kvctl, node, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
     sample->n_nodes++;
@@ -63,10 +61,15 @@ int kvctl_top_open(struct kvctl *kvctl, struct kvctl_top_sample *sample)
     int code = KVCTL_OK;
 
     memset(sample, 0, sizeof *sample);
+    sample->kvctl = kvctl;
     sample->changes_per_s = -1;
     sample->entries_per_s = -1;
     if (kv_member_list(kvctl->client, &options, &list, &error) < 0) {
         return kvctl_fail(kvctl, &error);
+    }
+    if (kvctl->login->local_dir) {
+        kv_member_list_free(&list);
+        return add_node(kvctl, sample, "--local", strlen("--local"));
     }
     for (size_t i = 0; i < list.n_members && code == KVCTL_OK; i++) {
         const char *address = list.members[i].client_address;
@@ -88,6 +91,8 @@ void kvctl_top_close(struct kvctl_top_sample *sample)
         kv_client_close(sample->nodes[i].client);
         kv_node_info_free(&sample->nodes[i].info);
         kv_node_info_free(&sample->nodes[i].before);
+        kv_reply_free(sample->nodes[i].usage);
+        kv_reply_free(sample->nodes[i].usage_before);
         sample->nodes[i] = (struct kvctl_top_node){0};
     }
     sample->n_nodes = 0;
@@ -132,7 +137,9 @@ static struct kvctl_top_latency latency_between(const struct kv_node_info *befor
 
 /* A client whose node ends turns to the leader, and stays there. The next look is at the address
  * again. */
-static bool is_another_node(struct kvctl_top_node *node, const struct kv_node_info *info)
+static bool is_another_node(const struct kvctl *kvctl,
+                            struct kvctl_top_node *node,
+                            const struct kv_node_info *info)
 {
     struct kv_error error;
 
@@ -143,7 +150,7 @@ static bool is_another_node(struct kvctl_top_node *node, const struct kv_node_in
     kv_client_close(node->client);
     node->client = NULL;
     node->node_id = 0;
-    if (open_client(node, &error) < 0) {
+    if (open_client(kvctl, node, &error) < 0) {
         snprintf(node->error, sizeof node->error, "%.150s", error.message);
     } else {
         snprintf(node->error, sizeof node->error, "it has ended");
@@ -151,23 +158,25 @@ static bool is_another_node(struct kvctl_top_node *node, const struct kv_node_in
     return true;
 }
 
-static void look_at(struct kvctl_top_node *node, double seconds)
+static void look_at(const struct kvctl *kvctl,
+                    struct kvctl_top_node *node,
+                    const struct kv_call_options *options,
+                    double seconds)
 {
-    struct kv_call_options options = {.deadline_ms = STATUS_DEADLINE_MS};
     struct kv_node_info info;
     struct kv_error error;
 
-    node->answers = false;
+    node->answers = node->has_lag = false;
     node->requests_per_s = -1;
     node->latency = (struct kvctl_top_latency){0};
-    if (!node->client && open_client(node, &error) < 0) {
+    if (!node->client && open_client(kvctl, node, &error) < 0) {
         return;
     }
-    if (kv_status(node->client, &options, &info, &error) < 0) {
+    if (kv_status(node->client, options, &info, &error) < 0) {
         snprintf(node->error, sizeof node->error, "%.150s", error.message);
         return;
     }
-    if (is_another_node(node, &info)) {
+    if (is_another_node(kvctl, node, &info)) {
         kv_node_info_free(&info);
         return;
     }
@@ -178,6 +187,47 @@ static void look_at(struct kvctl_top_node *node, double seconds)
     if (node->before.memory && seconds > 0 && info.uptime_ms >= node->before.uptime_ms) {
         node->requests_per_s = (double)(info.requests - node->before.requests) / seconds;
         node->latency = latency_between(&node->before, &info);
+    }
+}
+
+static void note_lags(struct kvctl_top_sample *sample, const Kv__MemberListResult *list)
+{
+    uint64_t stored = 0;
+
+    /* Only a leader knows these indexes: a node that has just lost the lead answers with zeros. */
+    for (size_t i = 0; i < list->n_members; i++) {
+        stored = list->members[i]->leader ? list->members[i]->match_index : stored;
+    }
+    for (size_t i = 0; i < list->n_members && stored > 0; i++) {
+        const Kv__Member *member = list->members[i];
+
+        for (size_t k = 0; k < sample->n_nodes; k++) {
+            if (sample->nodes[k].node_id == member->node_id ||
+                strcmp(sample->nodes[k].address, member->client_address) == 0) {
+                sample->nodes[k].has_lag = true;
+                sample->nodes[k].lag =
+                    stored > member->match_index ? stored - member->match_index : 0;
+            }
+        }
+    }
+}
+
+static void ask_lags(struct kvctl_top_sample *sample, const struct kv_call_options *options)
+{
+    Kv__MemberList command = KV__MEMBER_LIST__INIT;
+    Kv__Request request = KV__REQUEST__INIT;
+
+    request.command_case = KV__REQUEST__COMMAND_MEMBER_LIST;
+    request.member_list = &command;
+    for (size_t i = 0; i < sample->n_nodes; i++) {
+        const struct kvctl_top_node *node = &sample->nodes[i];
+        Kv__Reply *reply = NULL;
+
+        if (node->answers && node->info.node_id == node->info.leader_id &&
+            kvctl_ask(node->client, &request, options, &reply, NULL) == 0 && reply->member_list) {
+            note_lags(sample, reply->member_list);
+        }
+        kv_reply_free(reply);
     }
 }
 
@@ -223,10 +273,17 @@ void kvctl_top_look(struct kvctl_top_sample *sample)
     uint64_t index = newest ? newest->commit_index : 0;
     int64_t now_ms = kvctl_now_ms();
     double seconds = sample->at_ms ? (double)(now_ms - sample->at_ms) / 1000 : 0;
+    const struct kvctl_login *login = sample->kvctl->login;
+    const bool logs_in = sample->at_ms == 0 && (login->user || login->has_tls);
+    const struct kv_call_options options = {.deadline_ms =
+                                                logs_in ? LOGIN_DEADLINE_MS : STATUS_DEADLINE_MS};
 
     for (size_t i = 0; i < sample->n_nodes; i++) {
-        look_at(&sample->nodes[i], seconds);
+        look_at(sample->kvctl, &sample->nodes[i], &options, seconds);
+        kvctl_top_usage_ask(&sample->nodes[i], &options);
     }
+    ask_lags(sample, &options);
+    kvctl_top_usage_sum(sample);
     sample->at_ms = now_ms;
     newest = kvctl_top_newest(sample);
     sample->changes_per_s = sample->entries_per_s = -1;

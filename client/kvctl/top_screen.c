@@ -16,6 +16,7 @@ enum {
     ROWS_DEFAULT = 24,
     COLUMNS_DEFAULT = 80,
     PREFIXES_IN_LINE = 5,
+    USAGE_ROWS_MIN = 3, /* of a table on the screen; a higher screen gives each a sixth */
     TEXT_BYTES = 32,
     SLOWEST_BYTES = 200
 };
@@ -132,6 +133,21 @@ static bool slowest_text(const struct kvctl_top_sample *sample, char text[SLOWES
     return true;
 }
 
+/* The name of a user or the prefix of a quota, cut, in printable ASCII. */
+static const char *
+name_text(const Kv__Usage *row, const char *of_none, char text[KV_BUSY_PREFIX_BYTES])
+{
+    size_t size = 0;
+
+    for (; size < row->name.len && size < KV_BUSY_PREFIX_BYTES - 1; size++) {
+        const uint8_t c = row->name.data[size];
+
+        text[size] = (char)(c >= ' ' && c <= '~' ? c : '?');
+    }
+    text[size] = '\0';
+    return size > 0 ? text : of_none;
+}
+
 /* ---------------------------------------------------------------- a screen */
 
 /* Lines that fit. */
@@ -199,7 +215,11 @@ static void show_node(struct screen *screen, const struct kvctl_top_node *node)
 {
     const struct kv_node_info *info = &node->info;
     char numbers[3][TEXT_BYTES];
+    char lag[TEXT_BYTES] = "-";
 
+    if (node->has_lag) {
+        snprintf(lag, sizeof lag, "%" PRIu64, node->lag);
+    }
     if (!node->answers) {
         line(screen, false, "%-22.22s does not answer: %s", node->address, node->error);
         return;
@@ -207,7 +227,7 @@ static void show_node(struct screen *screen, const struct kvctl_top_node *node)
     line(screen,
          false,
          "%-22.22s %4" PRIu64 " %-10.10s %-10.10s %10" PRIu64 " %6" PRIu64 " %8" PRIu64
-         " %9s %9s %9s",
+         " %9s %9s %9s %7s",
          node->address,
          info->node_id,
          info->role,
@@ -217,7 +237,44 @@ static void show_node(struct screen *screen, const struct kvctl_top_node *node)
          info->watches + info->subscriptions,
          rate_text(node->requests_per_s, numbers[0]),
          latency_text(node->latency.median_us, node->latency.count, numbers[1]),
-         latency_text(node->latency.p99_us, node->latency.count, numbers[2]));
+         latency_text(node->latency.p99_us, node->latency.count, numbers[2]),
+         lag);
+}
+
+static void show_usage(struct screen *screen,
+                       const struct kvctl_top_usage *table,
+                       bool of_users,
+                       double seconds)
+{
+    const size_t most =
+        screen->rows / 6 > USAGE_ROWS_MIN ? (size_t)screen->rows / 6 : USAGE_ROWS_MIN;
+
+    if (table->n_rows == 0) {
+        return;
+    }
+    line(screen, false, "%s", "");
+    line(screen,
+         true,
+         "%-36s %10s %10s %10s %10s",
+         of_users ? "users" : "prefixes with a quota",
+         "req/s",
+         "limited/s",
+         "refused/s",
+         of_users ? "bytes/s" : "");
+    for (size_t i = 0; i < table->n_rows && i < most; i++) {
+        const Kv__Usage *row = &table->rows[i];
+        char name[KV_BUSY_PREFIX_BYTES];
+        char numbers[4][TEXT_BYTES];
+
+        line(screen,
+             false,
+             "%-36.36s %10s %10s %10s %10s",
+             name_text(row, of_users ? "(no login)" : "(all keys)", name),
+             rate_text((double)row->requests / seconds, numbers[0]),
+             rate_text((double)row->rate_limited / seconds, numbers[1]),
+             rate_text((double)row->refused / seconds, numbers[2]),
+             of_users ? bytes_text((uint64_t)((double)row->bytes / seconds), numbers[3]) : "");
+    }
 }
 
 static void show_busy(struct screen *screen, const struct kvctl_top_busy *busy, double seconds)
@@ -227,14 +284,14 @@ static void show_busy(struct screen *screen, const struct kvctl_top_busy *busy, 
     if (!busy->watch) {
         line(screen, false, "not known: %s", busy->error);
     }
-    for (size_t i = 0; i < busy->n_prefixes && screen->row < screen->rows; i++) {
+    for (size_t i = 0; i < busy->counts.n_prefixes && screen->row < screen->rows; i++) {
         char number[TEXT_BYTES];
 
         line(screen,
              false,
              "%-48s %10s",
-             busy->prefixes[i].text,
-             rate_text((double)busy->prefixes[i].changes / seconds, number));
+             busy->counts.prefixes[i].text,
+             rate_text((double)busy->counts.prefixes[i].changes / seconds, number));
     }
 }
 
@@ -255,7 +312,7 @@ void kvctl_top_show_screen(FILE *out,
     line(&screen, false, "%s", "");
     line(&screen,
          true,
-         "%-22s %4s %-10s %-10s %10s %6s %8s %9s %9s %9s",
+         "%-22s %4s %-10s %-10s %10s %6s %8s %9s %9s %9s %7s",
          "node",
          "id",
          "role",
@@ -265,19 +322,47 @@ void kvctl_top_show_screen(FILE *out,
          "watchers",
          "req/s",
          "median",
-         "p99");
+         "p99",
+         "lag");
     for (size_t i = 0; i < sample->n_nodes; i++) {
         show_node(&screen, &sample->nodes[i]);
     }
     if (slowest_text(sample, slowest)) {
         line(&screen, false, "%s", slowest);
     }
+    show_usage(&screen, &sample->users, true, seconds);
+    show_usage(&screen, &sample->quotas, false, seconds);
     show_busy(&screen, busy, seconds);
     fputs(CLEAR_BELOW, out);
     fflush(out);
 }
 
 /* ---------------------------------------------------------------- lines */
+
+static void
+show_usage_line(FILE *out, const struct kvctl_top_usage *table, bool of_users, double seconds)
+{
+    for (size_t i = 0; i < table->n_rows && i < PREFIXES_IN_LINE; i++) {
+        const Kv__Usage *row = &table->rows[i];
+        char name[KV_BUSY_PREFIX_BYTES];
+        char numbers[2][TEXT_BYTES];
+
+        fprintf(out,
+                "%s %s %s/s",
+                i          ? ","
+                : of_users ? "users:"
+                           : "quotas:",
+                name_text(row, of_users ? "(no login)" : "(all keys)", name),
+                rate_text((double)row->requests / seconds, numbers[0]));
+        if (row->rate_limited > 0 || row->refused > 0) {
+            fprintf(out,
+                    " (%s/s limited, %s/s refused)",
+                    rate_text((double)row->rate_limited / seconds, numbers[0]),
+                    rate_text((double)row->refused / seconds, numbers[1]));
+        }
+    }
+    fputs(table->n_rows > 0 ? "\n" : "", out);
+}
 
 void kvctl_top_show_lines(FILE *out,
                           const struct kvctl_top_sample *sample,
@@ -311,13 +396,15 @@ void kvctl_top_show_lines(FILE *out,
     if (slowest_text(sample, slowest)) {
         fprintf(out, "%s\n", slowest);
     }
-    fprintf(out, "changes: %s/s", rate_text((double)busy->total / seconds, numbers[0]));
-    for (size_t i = 0; i < busy->n_prefixes && i < PREFIXES_IN_LINE; i++) {
+    show_usage_line(out, &sample->users, true, seconds);
+    show_usage_line(out, &sample->quotas, false, seconds);
+    fprintf(out, "changes: %s/s", rate_text((double)busy->counts.total / seconds, numbers[0]));
+    for (size_t i = 0; i < busy->counts.n_prefixes && i < PREFIXES_IN_LINE; i++) {
         fprintf(out,
                 "%s %s %s/s",
                 i ? "," : "; busiest:",
-                busy->prefixes[i].text,
-                rate_text((double)busy->prefixes[i].changes / seconds, numbers[0]));
+                busy->counts.prefixes[i].text,
+                rate_text((double)busy->counts.prefixes[i].changes / seconds, numbers[0]));
     }
     fprintf(out, "%s%s\n", busy->watch ? "" : "; not counted: ", busy->watch ? "" : busy->error);
 }
@@ -329,6 +416,9 @@ static void show_node_json(FILE *out, const struct kvctl_top_node *node)
 
     fputs("{\"address\":", out);
     kvctl_print_json_string(out, node->address);
+    if (node->has_lag) {
+        fprintf(out, ",\"lag\":%" PRIu64, node->lag);
+    }
     if (!node->answers) {
         fputs(",\"error\":", out);
         kvctl_print_json_string(out, node->error);
@@ -370,6 +460,27 @@ static void show_node_json(FILE *out, const struct kvctl_top_node *node)
     fputc('}', out);
 }
 
+static void show_usage_json(FILE *out, const struct kvctl_top_usage *table, bool of_users)
+{
+    fprintf(out, ",\"%s\":[", of_users ? "users" : "quotas");
+    for (size_t i = 0; i < table->n_rows; i++) {
+        const Kv__Usage *row = &table->rows[i];
+
+        fputs(i ? ",{" : "{", out);
+        kvctl_print_json_bytes(
+            out, of_users ? "user" : "prefix", kv_bytes_of(row->name.data, row->name.len));
+        if (of_users) {
+            fprintf(out, ",\"bytes\":%" PRIu64, row->bytes);
+        }
+        fprintf(out,
+                ",\"requests\":%" PRIu64 ",\"rate_limited\":%" PRIu64 ",\"refused\":%" PRIu64 "}",
+                row->requests,
+                row->rate_limited,
+                row->refused);
+    }
+    fputc(']', out);
+}
+
 void kvctl_top_show_json(FILE *out,
                          const struct kvctl_top_sample *sample,
                          const struct kvctl_top_busy *busy,
@@ -380,11 +491,19 @@ void kvctl_top_show_json(FILE *out,
         fputs(i ? "," : "", out);
         show_node_json(out, &sample->nodes[i]);
     }
-    fprintf(out, "],\"seconds\":%.3f,\"changes\":%" PRIu64 ",\"prefixes\":[", seconds, busy->total);
-    for (size_t i = 0; i < busy->n_prefixes; i++) {
+    fprintf(out,
+            "],\"seconds\":%.3f,\"changes\":%" PRIu64 ",\"prefixes\":[",
+            seconds,
+            busy->counts.total);
+    for (size_t i = 0; i < busy->counts.n_prefixes; i++) {
         fputs(i ? ",{\"prefix\":" : "{\"prefix\":", out);
-        kvctl_print_json_string(out, busy->prefixes[i].text);
-        fprintf(out, ",\"changes\":%" PRIu64 "}", busy->prefixes[i].changes);
+        kvctl_print_json_string(out, busy->counts.prefixes[i].text);
+        fprintf(out, ",\"changes\":%" PRIu64 "}", busy->counts.prefixes[i].changes);
     }
-    fputs("]}\n", out);
+    fputc(']', out);
+    if (sample->has_usage) {
+        show_usage_json(out, &sample->users, true);
+        show_usage_json(out, &sample->quotas, false);
+    }
+    fputs("}\n", out);
 }

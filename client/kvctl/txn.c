@@ -2,6 +2,7 @@
 #include "client/kvctl/txn.h"
 #include "client/kvctl/document.h"
 #include "client/kvctl/file.h"
+#include "client/kvctl/login.h"
 #include "common/format.h"
 #include "common/limits.h"
 #include "common/text.h"
@@ -69,7 +70,7 @@ add_operation(struct kvctl_txn_reader *reader, struct kvctl_txn *txn, unsigned b
 /* What belongs to the whole of a transaction is no option of its parts. */
 static bool has_global_option(const struct kvctl_args *args)
 {
-    return args->set[KVCTL_ENDPOINTS] || args->set[KVCTL_OUTPUT] || args->set[KVCTL_TIMEOUT] ||
+    return kvctl_connection_option(args) || args->set[KVCTL_OUTPUT] || args->set[KVCTL_TIMEOUT] ||
            args->set[KVCTL_SERIALIZABLE] || args->set[KVCTL_HELP] || args->set[KVCTL_LINES];
 }
 

@@ -96,7 +96,7 @@ static bool take_comparison(const char *word, Kv__Comparison *ret_comparison)
 
 static bool take_type(const char *word, Kv__Compare *compare)
 {
-    for (int type = KV_TYPE_NONE; type <= KV_TYPE_LIMITER; type++) {
+    for (int type = KV_TYPE_NONE; type <= KV_TYPE_STREAM; type++) {
         if (strcasecmp(word, kv_type_name((enum kv_type)type)) == 0) {
             compare->type = (Kv__Type)type;
             return true;

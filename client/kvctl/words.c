@@ -210,3 +210,27 @@ void kvctl_quote(FILE *file, const char *word)
     }
     fputc('"', file);
 }
+
+static bool is_plain_for_bash(uint8_t c)
+{
+    return (c < 0x80 && isalnum(c)) || (c != '\0' && strchr("%+,-./:=@_", c));
+}
+
+void kvctl_quote_for_bash(FILE *file, struct kv_bytes word)
+{
+    const uint8_t *bytes = word.data;
+    bool is_plain = word.size > 0;
+    bool is_printable = true;
+
+    for (size_t i = 0; i < word.size; i++) {
+        is_plain = is_plain && is_plain_for_bash(bytes[i]);
+        is_printable = is_printable && bytes[i] >= ' ' && bytes[i] <= '~' && bytes[i] != '\'';
+    }
+    fputs(is_plain ? "" : is_printable ? "'" : "$'", file);
+    for (size_t i = 0; i < word.size; i++) {
+        const bool stays = bytes[i] >= ' ' && bytes[i] <= '~' && !strchr("'\\", bytes[i]);
+
+        fprintf(file, is_printable || stays ? "%c" : "\\x%02x", bytes[i]);
+    }
+    fputs(is_plain ? "" : "'", file);
+}

@@ -1,11 +1,14 @@
 #define _GNU_SOURCE /* F_OFD_SETLK */
 #include "raft/io/disk_posix.h"
 
+#include "common/log.h"
 #include "common/write_out.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
+#include <limits.h>
 #include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +19,9 @@
 #include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
+
+/* Log and snapshots hold all data, and the verifiers of passwords. */
+enum { FILE_MODE = 0600, DIRECTORY_MODE = 0700 };
 
 struct kv_disk_posix {
     int directory;
@@ -43,7 +49,7 @@ static int disk_open(void *arg, const char *path, unsigned flags, struct kv_file
     }
     mode |= flags & KV_DISK_CREATE ? O_CREAT : 0;
     mode |= flags & KV_DISK_EXCLUSIVE ? O_EXCL : 0;
-    file->fd = openat(disk->directory, path, mode | O_CLOEXEC, 0640);
+    file->fd = openat(disk->directory, path, mode | O_CLOEXEC, FILE_MODE);
     if (file->fd < 0) {
         free(file);
         return -errno;
@@ -157,7 +163,8 @@ static int disk_unlink(void *arg, const char *path)
 
 static int disk_mkdir(void *arg, const char *path)
 {
-    if (mkdirat(((struct kv_disk_posix *)arg)->directory, path, 0750) < 0 && errno != EEXIST) {
+    if (mkdirat(((struct kv_disk_posix *)arg)->directory, path, DIRECTORY_MODE) < 0 &&
+        errno != EEXIST) {
         return -errno;
     }
     return 0;
@@ -302,12 +309,107 @@ static void write_pid(int fd)
     }
 }
 
+/* A walk that takes the rights of group and others away. Earlier releases gave them some. */
+struct restriction {
+    struct kv_disk_posix *disk;
+    const char *folder; /* whose files are listed */
+    bool is_shared;     /* the data directory holds files of other programs */
+    int status;         /* the latest failure */
+};
+
+/* Returns whether the path is a directory. */
+static bool restrict_path(struct restriction *walk, const char *path)
+{
+    /* Root follows no link: the directory's owner could point it at any file. */
+    const int flags = O_RDONLY | O_NONBLOCK | O_CLOEXEC | (geteuid() == 0 ? O_NOFOLLOW : 0);
+    const int fd = openat(walk->disk->directory, path, flags);
+    struct stat status = {0};
+
+    if (fd < 0 || fstat(fd, &status) < 0 ||
+        ((status.st_mode & 077) != 0 && fchmod(fd, status.st_mode & 07700) < 0)) {
+        walk->status = -errno;
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    return S_ISDIR(status.st_mode);
+}
+
+static void restrict_file(void *arg, const char *name)
+{
+    struct restriction *walk = arg;
+    char path[2 * NAME_MAX + 2];
+
+    (void)snprintf(path, sizeof path, "%s/%s", walk->folder, name);
+    (void)restrict_path(walk, path);
+}
+
+static bool is_name_of_kvd(const char *name)
+{
+    static const char *const patterns[] = {"LOCK",
+                                           "wal",
+                                           "snap",
+                                           "meta",
+                                           "founding",
+                                           "joining",
+                                           "removed",
+                                           "restoring",
+                                           "admin.key",
+                                           "users-on",
+                                           "open-to-private",
+                                           "lost-[0-9]*Z"};
+    const char *dot = strrchr(name, '.');
+    const size_t size = dot && strcmp(dot, ".tmp") == 0 ? (size_t)(dot - name) : strlen(name);
+    char stem[NAME_MAX + 1];
+
+    (void)snprintf(stem, sizeof stem, "%.*s", (int)size, name);
+    for (size_t i = 0; i < sizeof patterns / sizeof patterns[0]; i++) {
+        if (fnmatch(patterns[i], stem, 0) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void restrict_entry(void *arg, const char *name)
+{
+    struct restriction *walk = arg;
+
+    if (!is_name_of_kvd(name)) {
+        walk->is_shared = walk->is_shared || strcmp(name, "lost+found") != 0;
+    } else if (restrict_path(walk, name)) {
+        walk->folder = name;
+        (void)disk_list(walk->disk, name, restrict_file, walk);
+    }
+}
+
+/* A directory with files of other programs, as a home directory, keeps its own mode. So does a
+ * volume that belongs to another user: the entries in it are closed. */
+static void restrict_access(struct kv_disk_posix *disk)
+{
+    struct restriction walk = {.disk = disk};
+    const int status = disk_list(disk, ".", restrict_entry, &walk);
+
+    if (status != 0 || walk.status != 0) {
+        KV_LOG(WARN,
+               "disk",
+               "modes_unchanged",
+               "directory=%s error=\"%s\" advice=\"other users may be able to read the data: run "
+               "chmod -R go-rwx on the directory\"",
+               disk->path,
+               strerror(status != 0 ? -status : -walk.status));
+    }
+    if (status == 0 && !walk.is_shared) {
+        (void)restrict_path(&walk, ".");
+    }
+}
+
 /* A lock of the open file, not of the process: a second node in one process is kept out, too. */
 static int disk_lock(void *arg, const char *path)
 {
     struct kv_disk_posix *disk = arg;
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    int fd = openat(disk->directory, path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
+    int fd = openat(disk->directory, path, O_RDWR | O_CREAT | O_CLOEXEC, FILE_MODE);
 
     if (fd < 0) {
         return -errno;
@@ -320,6 +422,7 @@ static int disk_lock(void *arg, const char *path)
     }
     write_pid(fd);
     disk->lock = fd;
+    restrict_access(disk);
     return 0;
 }
 
@@ -417,7 +520,7 @@ int kv_disk_posix_open(const char *path,
         status = kv_error_set(ret_error, KV_NO_MEMORY, "no memory");
         goto out;
     }
-    is_new = mkdir(path, 0750) == 0;
+    is_new = mkdir(path, DIRECTORY_MODE) == 0;
     if (!is_new && errno != EEXIST) {
         status = path_error(ret_error, "make", path, errno);
         goto out;

@@ -127,6 +127,7 @@ struct kv_net_join {
     const char *peer_address;
     uint64_t replaces; /* 0: no other member */
     bool stays;        /* it never votes */
+    bool rejoins;      /* it takes the place of the member that has its address */
 };
 struct kv_net_join_answer {
     uint64_t cluster_id;
@@ -174,6 +175,9 @@ struct kv_net_handler {
     void (*peer_info)(void *arg, uint64_t peer_id, const struct kv_peer_info *info);
 };
 
+/* Slices of bulk in one message: the transport lists them on its stack. */
+enum { KV_NET_SLICES_MAX = 1024 };
+
 struct kv_net_ops {
     int (*start)(void *net, const struct kv_net_handler *handler);
     /* Declares a peer (id, host:port); the network connects and reconnects by itself. Id 0: asks
@@ -182,7 +186,8 @@ struct kv_net_ops {
     /* Ends its connections: handler->disconnected is called before this returns, or not at all. */
     void (*remove_peer)(void *net, uint64_t peer_id);
     /* Copies head and bulk (bulk may be empty); bounded: KV_BUSY when the peer's queue is full,
-     * KV_CLOSED when not connected. Both mean that the message is gone. */
+     * KV_CLOSED when not connected. Both mean that the message is gone. KV_TOO_LARGE: more than
+     * KV_NET_SLICES_MAX slices. */
     int (*send)(void *net,
                 uint64_t peer_id,
                 enum kv_net_class cls,

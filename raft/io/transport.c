@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/log.h"
+#include "raft/io/crypto_pool.h"
 #include "raft/io/transport_internal.h"
 #include "raft/io/transport_listen.h"
 
@@ -237,7 +238,7 @@ static int net_send(void *arg,
 {
     struct kv_transport *transport = arg;
     struct kv_peer_link *link = kv_transport_link(transport, peer_id);
-    struct kv_slice pieces[KV_BATCH_COMMANDS_MAX / 4];
+    struct kv_slice pieces[1 + KV_NET_SLICES_MAX];
     struct kv_peer_conn *conn;
     int status;
 
@@ -286,6 +287,11 @@ int kv_transport_port(const struct kv_transport *transport)
     return transport->port;
 }
 
+void kv_transport_refuse_plain_joins(struct kv_transport *transport, bool refuses)
+{
+    transport->refuses_plain_joins = refuses;
+}
+
 int kv_transport_peer_stats(const struct kv_transport *transport,
                             uint64_t peer_id,
                             struct kv_transport_peer_stats *ret_stats)
@@ -297,6 +303,7 @@ int kv_transport_peer_stats(const struct kv_transport *transport,
     }
     *ret_stats = link->stats;
     ret_stats->connected = link->connected;
+    ret_stats->is_tls = link->connected && link->out->tls;
     ret_stats->queued_bytes = link->out ? kv_peer_conn_queued(link->out) : 0;
     ret_stats->bulk_connected = link->bulk_out && link->bulk_out->state == KV_PEER_CONN_READY;
     ret_stats->bulk_queued_bytes = link->bulk_out ? kv_peer_conn_queued(link->bulk_out) : 0;
@@ -316,17 +323,6 @@ static void on_prepare(uv_prepare_t *prepare)
             kv_peer_conn_flush(conn);
         }
     }
-}
-
-/* Closes for a reason that is logged. */
-static void give_up(struct kv_peer_conn *conn, const char *reason)
-{
-    if (conn->accepted) {
-        kv_transport_refuse(conn->transport, conn->remote, reason);
-    } else {
-        kv_peer_conn_failed(conn, reason);
-    }
-    kv_peer_conn_close(conn, false);
 }
 
 static bool bulk_is_idle(struct kv_peer_conn *conn, uint64_t now_ms)
@@ -357,12 +353,18 @@ static void tend_conn(struct kv_peer_conn *conn, uint64_t now_ms)
         return;
     }
     note_progress(conn, now_ms);
+    kv_peer_tls_tend(conn);
     if (conn->state != KV_PEER_CONN_READY) {
-        if (now_ms - conn->opened_ms >= (conn->accepted ? KV_HELLO_TIMEOUT_MS : CONNECT_MS)) {
-            give_up(conn, conn->accepted ? "it sent no hello in time" : "no answer in time");
+        /* A handshake waits for the other side's crypto threads, which have a low priority. */
+        const bool shakes_hands = conn->tls && conn->state == KV_PEER_CONN_HELLO;
+        const uint64_t limit_ms = conn->accepted || shakes_hands ? KV_HELLO_TIMEOUT_MS : CONNECT_MS;
+
+        if (now_ms - conn->opened_ms >= limit_ms && !kv_peer_tls_is_busy(conn->tls)) {
+            kv_peer_conn_give_up(conn,
+                                 conn->accepted ? "it sent no hello in time" : "no answer in time");
         }
     } else if (now_ms - conn->last_alive_ms >= SILENCE_MS) {
-        give_up(conn, "no sign of life for two seconds");
+        kv_peer_conn_give_up(conn, "no sign of life for two seconds");
     } else if (bulk_is_idle(conn, now_ms)) {
         kv_peer_conn_close(conn, false);
     } else if (!conn->accepted && now_ms - conn->last_alive_ms >= PING_MS) {
@@ -539,6 +541,10 @@ int kv_transport_open(const struct kv_transport_options *options,
              options->redis_address ? options->redis_address : "");
     start_handles(transport);
     status = start_listening(transport, ret_error);
+    if (status == 0 && options->tls.mode != KV_TLS_OFF &&
+        kv_crypto_inbox_open(options->tls.pool, transport->loop, &transport->inbox) != 0) {
+        status = kv_error_set(ret_error, KV_IO, "no memory or descriptor for TLS between nodes");
+    }
     if (status != 0) {
         kv_transport_close(transport, NULL, NULL);
         return status;
@@ -595,6 +601,7 @@ void kv_transport_close(struct kv_transport *transport, void (*cb)(void *arg), v
         kv_peer_lookup_abandon(link->lookup);
         link->lookup = NULL;
     }
+    kv_crypto_inbox_close(transport->inbox);
     uv_close((uv_handle_t *)&transport->wake, on_handle_closed);
     uv_close((uv_handle_t *)&transport->looked_up, on_handle_closed);
     kv_acceptor_close(&transport->acceptor, on_handle_closed);

@@ -8,10 +8,22 @@
 #ifndef KV_RAFT_IO_TRANSPORT_H
 #define KV_RAFT_IO_TRANSPORT_H
 
+#include "common/open_to.h"
 #include "raft/io/env.h"
+#include "tls/context.h"
 
+struct kv_crypto_pool;
+struct kv_tls_keeper;
 struct kv_transport;
 struct uv_loop_s;
+
+/* TLS between nodes. Without KV_TLS_OFF, pool and keeper are borrowed until the close. The keeper's
+ * context has CAs, and requires a client certificate. */
+struct kv_transport_tls {
+    enum kv_tls_mode mode;
+    struct kv_tls_keeper *keeper;
+    struct kv_crypto_pool *pool;
+};
 
 struct kv_transport_options {
     struct uv_loop_s *loop;
@@ -23,6 +35,8 @@ struct kv_transport_options {
     uint64_t machine_version;
     bool compress;             /* lz4 for large messages when it pays */
     uint64_t bulk_bytes_per_s; /* to each peer; 0: KV_PEER_BULK_BYTES_PER_S_DEFAULT */
+    struct kv_transport_tls tls;
+    enum kv_open_to open_to; /* from other addresses only TLS is served */
     uint64_t (*random)(void *arg);
     void *random_arg;
     uint64_t (*now_ms)(void *arg); /* monotonic; NULL: the loop's */
@@ -39,6 +53,9 @@ int kv_transport_open(const struct kv_transport_options *options,
 void kv_transport_close(struct kv_transport *transport, void (*cb)(void *arg), void *arg);
 struct kv_net kv_transport_net(struct kv_transport *transport);
 int kv_transport_port(const struct kv_transport *transport);
+/* Sets whether a node that asks to join without TLS is refused. A new member gets all data, so this
+ * belongs to a cluster with users. */
+void kv_transport_refuse_plain_joins(struct kv_transport *transport, bool refuses);
 
 struct kv_transport_peer_stats {
     uint64_t bytes_sent, bytes_received, messages_sent, messages_received;
@@ -47,6 +64,7 @@ struct kv_transport_peer_stats {
     uint64_t connects, bulk_connects;
     size_t queued_bytes, bulk_queued_bytes; /* framed, not yet taken by the system */
     bool connected, bulk_connected;
+    bool is_tls; /* the connection that this node has dialed */
 };
 /* KV_NOT_FOUND: no such peer. */
 int kv_transport_peer_stats(const struct kv_transport *transport,

@@ -3,18 +3,25 @@
 
 #include <unistd.h>
 
-/* The oldest that has said no valid hello. */
+/* Returns the connection without a valid hello that is closed next. There are two kinds: with a
+ * ClientHello and without. The oldest of the more frequent kind goes, so a flood of one kind
+ * displaces no member while it is of the other. */
 static struct kv_peer_conn *oldest_stranger(const struct kv_transport *transport)
 {
-    struct kv_peer_conn *oldest = NULL;
+    struct kv_peer_conn *oldest[2] = {NULL, NULL};
+    size_t n[2] = {0, 0};
 
     /* The newest come first. */
     for (struct kv_peer_conn *conn = transport->conns; conn; conn = conn->next) {
         if (conn->accepted && !conn->closing && conn->state == KV_PEER_CONN_HELLO) {
-            oldest = conn;
+            const bool has_begun = kv_peer_tls_has_begun(conn->tls);
+
+            n[has_begun]++;
+            /* One that waits for a crypto thread is not late itself. */
+            oldest[has_begun] = kv_peer_tls_is_busy(conn->tls) ? oldest[has_begun] : conn;
         }
     }
-    return oldest;
+    return oldest[n[true] > n[false]];
 }
 
 /* False: not before the next turn. */

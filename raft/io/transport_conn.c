@@ -55,6 +55,7 @@ static void on_closed(uv_handle_t *handle)
         at = &(*at)->next;
     }
     *at = conn->next;
+    kv_peer_tls_release(conn->tls);
     kv_buf_deinit(&conn->in);
     kv_buf_deinit(&conn->urgent);
     kv_buf_deinit(&conn->ordered);
@@ -90,6 +91,16 @@ void kv_peer_conn_close(struct kv_peer_conn *conn, bool reset)
         link->out = NULL;
         kv_transport_link_lost(link, reset);
     }
+}
+
+void kv_peer_conn_give_up(struct kv_peer_conn *conn, const char *reason)
+{
+    if (conn->accepted) {
+        kv_transport_refuse(conn->transport, conn->remote, reason);
+    } else {
+        kv_peer_conn_failed(conn, reason);
+    }
+    kv_peer_conn_close(conn, false);
 }
 
 /* ---------------------------------------------------------------- writing */
@@ -184,9 +195,14 @@ static bool flush_some(struct kv_peer_conn *conn)
         uv_buf_init((char *)conn->ordered.data + conn->ordered_sent,
                     (unsigned)(end - conn->ordered_sent)),
     };
-    size_t total = bufs[0].len + bufs[1].len;
+    size_t total;
     int done;
 
+    if (conn->tls && kv_peer_tls_seal(conn->tls, bufs) != 0) {
+        kv_peer_conn_give_up(conn, "its frames cannot be encrypted");
+        return false;
+    }
+    total = bufs[0].len + bufs[1].len;
     if (total == 0) {
         return false;
     }
@@ -199,7 +215,7 @@ static bool flush_some(struct kv_peer_conn *conn)
         conn->link->stats.bytes_sent += total;
     }
     if (conn->is_bulk && conn->link) {
-        kv_peer_throttle_take(&conn->link->throttle, bufs[1].len);
+        kv_peer_throttle_take(&conn->link->throttle, end - conn->ordered_sent);
     }
     conn->n_messages -= n_messages + conn->n_urgent_messages;
     conn->n_urgent_messages = 0;
@@ -217,6 +233,9 @@ static bool flush_some(struct kv_peer_conn *conn)
 
 void kv_peer_conn_flush(struct kv_peer_conn *conn)
 {
+    if (conn->tls && kv_peer_tls_is_busy(conn->tls)) {
+        return;
+    }
     while (!conn->closing && !conn->write_under_way && flush_some(conn)) {
     }
 }
@@ -294,7 +313,7 @@ static bool receive_frame(struct kv_peer_conn *conn, const struct kv_peer_frame 
     }
 }
 
-static void receive_bytes(struct kv_peer_conn *conn)
+void kv_peer_conn_receive(struct kv_peer_conn *conn)
 {
     size_t offset = 0;
 
@@ -319,13 +338,31 @@ static void receive_bytes(struct kv_peer_conn *conn)
     }
 }
 
+static struct kv_buf *input_of(struct kv_peer_conn *conn)
+{
+    return conn->tls ? kv_peer_tls_input(conn->tls) : &conn->in;
+}
+
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
 {
-    struct kv_peer_conn *conn = handle->data;
-    size_t room = conn->in.max_size - conn->in.size;
-    uint8_t *p = room ? kv_buf_reserve(&conn->in, suggested < room ? suggested : room) : NULL;
+    struct kv_buf *in = input_of(handle->data);
+    size_t room = in->max_size - in->size;
+    uint8_t *p = room ? kv_buf_reserve(in, suggested < room ? suggested : room) : NULL;
 
-    *ret_buf = uv_buf_init((char *)p, p ? (unsigned)(conn->in.capacity - conn->in.size) : 0);
+    *ret_buf = uv_buf_init((char *)p, p ? (unsigned)(in->capacity - in->size) : 0);
+}
+
+static void on_end(struct kv_peer_conn *conn, bool reset)
+{
+    if (conn->accepted || conn->state == KV_PEER_CONN_READY) {
+        kv_peer_conn_close(conn, reset);
+    } else if (conn->tls && !kv_peer_tls_has_answered(conn->tls)) {
+        /* Releases without TLS take a ClientHello for a corrupt frame. */
+        kv_peer_conn_lacks_tls(conn);
+    } else {
+        kv_peer_conn_failed(conn, "it closed the connection before it answered");
+        kv_peer_conn_close(conn, reset);
+    }
 }
 
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
@@ -334,23 +371,34 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
     (void)buf;
     if (n < 0) {
-        if (!conn->accepted && conn->state != KV_PEER_CONN_READY) {
-            kv_peer_conn_failed(conn, "it closed the connection before it answered");
-        }
-        kv_peer_conn_close(conn, n == UV_EOF || n == UV_ECONNRESET);
+        on_end(conn, n == UV_EOF || n == UV_ECONNRESET);
         return;
     }
-    conn->in.size += (size_t)n;
+    if (n == 0) {
+        return;
+    }
+    input_of(conn)->size += (size_t)n;
     conn->last_alive_ms = kv_transport_now_ms(conn->transport);
     if (conn->link) {
         conn->link->stats.bytes_received += (uint64_t)n;
     }
-    receive_bytes(conn);
+    if (conn->tls) {
+        kv_peer_tls_receive(conn);
+    } else if (conn->accepted && !conn->is_sniffed) {
+        kv_peer_tls_sniff(conn);
+    } else {
+        kv_peer_conn_receive(conn);
+    }
+}
+
+int kv_peer_conn_resume_reading(struct kv_peer_conn *conn)
+{
+    return uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read) == 0 ? 0 : KV_IO;
 }
 
 int kv_peer_conn_start_reading(struct kv_peer_conn *conn)
 {
-    struct sockaddr_storage address;
+    struct sockaddr_storage address = {0};
     int size = sizeof address;
     char name[sizeof conn->remote];
 
@@ -365,5 +413,7 @@ int kv_peer_conn_start_reading(struct kv_peer_conn *conn)
                  "%s",
                  strncmp(name, "::ffff:", 7) == 0 ? name + 7 : name);
     }
-    return uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read) == 0 ? 0 : KV_IO;
+    conn->is_outside =
+        !kv_open_to_admits(conn->transport->options.open_to, (const struct sockaddr *)&address);
+    return kv_peer_conn_resume_reading(conn);
 }

@@ -28,6 +28,7 @@ static void attempt_failed(struct kv_peer_link *link, bool is_bulk, const char *
     struct kv_peer_attempts *attempts = is_bulk ? &link->bulk_attempts : &link->attempts;
     uint64_t backoff = attempts->backoff_ms ? attempts->backoff_ms * 2 : KV_PEER_BACKOFF_MIN_MS;
 
+    link->lacks_tls = false;
     attempts->n_failed++;
     attempts->backoff_ms = backoff < KV_PEER_BACKOFF_MAX_MS ? backoff : KV_PEER_BACKOFF_MAX_MS;
     attempts->retry_ms = kv_transport_now_ms(link->transport) + attempts->backoff_ms / 2 +
@@ -58,6 +59,21 @@ void kv_peer_conn_put_off(struct kv_peer_conn *conn)
     }
 }
 
+void kv_peer_conn_lacks_tls(struct kv_peer_conn *conn)
+{
+    struct kv_peer_link *link = conn->link;
+
+    if (conn->transport->options.tls.mode == KV_TLS_REQUIRE || conn->is_bulk) {
+        kv_peer_conn_give_up(conn,
+                             "it does not answer with TLS: give it a certificate, and peer-tls: "
+                             "allow or require");
+        return;
+    }
+    kv_peer_conn_close(conn, false);
+    link->lacks_tls = true;
+    kv_peer_link_dial(link);
+}
+
 static void on_connected(uv_connect_t *request, int status)
 {
     struct kv_peer_conn *conn = request->data;
@@ -68,7 +84,8 @@ static void on_connected(uv_connect_t *request, int status)
     if (status == 0) {
         conn->state = KV_PEER_CONN_HELLO;
         status = kv_peer_conn_start_reading(conn);
-        status = status ? status : kv_peer_conn_send_hello(conn);
+        /* With TLS the ClientHello is queued already. */
+        status = status != 0 || conn->tls ? status : kv_peer_conn_send_hello(conn);
         if (status == 0) {
             kv_peer_conn_flush(conn);
             return;
@@ -80,12 +97,24 @@ static void on_connected(uv_connect_t *request, int status)
     kv_peer_conn_close(conn, status == UV_ECONNREFUSED);
 }
 
+void kv_peer_conn_connect(struct kv_peer_conn *conn)
+{
+    const int status = uv_tcp_connect(
+        &conn->connect, &conn->tcp, (const struct sockaddr *)&conn->address, on_connected);
+
+    if (status != 0) {
+        kv_peer_conn_give_up(conn, uv_strerror(status));
+    }
+}
+
 /* NULL: it has failed already. */
 static struct kv_peer_conn *
 connect_to(struct kv_peer_link *link, bool is_bulk, const struct sockaddr *address)
 {
+    const bool with_tls = is_bulk
+                              ? link->out->tls != NULL
+                              : link->transport->options.tls.mode != KV_TLS_OFF && !link->lacks_tls;
     struct kv_peer_conn *conn = kv_peer_conn_new(link->transport, false);
-    int status;
 
     if (!conn) {
         attempt_failed(link, is_bulk, "no memory");
@@ -93,17 +122,21 @@ connect_to(struct kv_peer_link *link, bool is_bulk, const struct sockaddr *addre
     }
     conn->link = link;
     conn->is_bulk = is_bulk;
+    link->lacks_tls = false;
     conn->queue_bytes_max = is_bulk ? KV_PEER_BULK_QUEUE_BYTES_MAX : KV_PEER_QUEUE_BYTES_MAX;
     conn->state = KV_PEER_CONN_CONNECTING;
     conn->connect.data = conn;
     *(is_bulk ? &link->bulk_out : &link->out) = conn;
-    status = uv_tcp_connect(&conn->connect, &conn->tcp, address, on_connected);
-    if (status != 0) {
-        kv_peer_conn_failed(conn, uv_strerror(status));
-        kv_peer_conn_close(conn, false);
-        return NULL;
+    memcpy(&conn->address,
+           address,
+           address->sa_family == AF_INET6 ? sizeof(struct sockaddr_in6)
+                                          : sizeof(struct sockaddr_in));
+    if (!with_tls) {
+        kv_peer_conn_connect(conn);
+    } else if (kv_peer_tls_connect(conn) != 0) {
+        kv_peer_conn_give_up(conn, "no memory for TLS");
     }
-    return conn;
+    return conn->closing ? NULL : conn;
 }
 
 /* The attempts go round the addresses; one that served stays the first choice. */

@@ -1,5 +1,6 @@
 /* The first frames of a connection between nodes: who is there, and does it belong here? */
 #include "common/assert.h"
+#include "common/log.h"
 #include "proto/frame.h"
 #include "proto/peer.pb-c.h"
 #include "raft/io/transport_internal.h"
@@ -158,6 +159,9 @@ static void accepted_by_peer(struct kv_peer_conn *conn, const Kv__PeerHelloReply
         kv_peer_attempts_reset(&link->bulk_attempts);
         return;
     }
+    if (!conn->tls && conn->transport->options.tls.mode != KV_TLS_OFF) {
+        KV_LOG(INFO, "peer", "without_tls", "peer=%" PRIu64 " address=%s", link->id, link->address);
+    }
     link->connected = true;
     link->stats.connects++;
     kv_peer_attempts_reset(&link->attempts);
@@ -180,12 +184,23 @@ judge_reply(const struct kv_peer_conn *conn, const Kv__PeerHelloReply *reply, ch
         snprintf(text, REASON_BYTES, "its answer is malformed");
         return KV_NET_REFUSE;
     }
+    /* The handshake has checked the host. */
+    if (conn->tls &&
+        kv_peer_trust_node(kv_peer_conn_certificate(conn), reply->node_id, &reason) != 0) {
+        snprintf(text, REASON_BYTES, "its answer is not trusted: %.200s", reason.message);
+        return KV_NET_REFUSE;
+    }
+    /* Without an id it has not trusted this node. */
+    if (reply->node_id == 0) {
+        snprintf(text, REASON_BYTES, "%.230s", reply->reason);
+        return KV_NET_REFUSE;
+    }
     theirs = read_founding(reply->cluster_id, reply->founding, reply->peer_address);
     theirs.is_address_given = reply->is_address_given;
     theirs.leader_id = reply->leader_id;
     copy_address(theirs.leader_address, reply->leader_address);
     if (reply->node_id != conn->link->id) {
-        if (handler->met && reply->node_id != 0) {
+        if (handler->met) {
             handler->met(handler->arg, reply->node_id, conn->link->address, &theirs);
         }
         snprintf(text,
@@ -279,6 +294,21 @@ static void refuse_hello(struct kv_peer_conn *conn, const char *reason, enum kv_
     send_refusal(conn, &reply);
 }
 
+/* Refuses with the reason alone: ids and addresses are for nodes. */
+static void refuse_untrusted(struct kv_peer_conn *conn, bool is_join, struct kv_error *reason)
+{
+    Kv__PeerHelloReply reply = KV__PEER_HELLO_REPLY__INIT;
+    Kv__JoinAnswer joined = KV__JOIN_ANSWER__INIT;
+
+    joined.status = -reason->status;
+    reply.join = is_join ? &joined : NULL;
+    reply.reason = reason->message;
+    if (kv_peer_conn_send_message(conn, KV_PEER_FRAME_HELLO_REPLY, &reply.base) == 0) {
+        kv_peer_conn_flush(conn);
+    }
+    kv_peer_conn_give_up(conn, reason->message);
+}
+
 static void answer_join(struct kv_peer_conn *conn, const Kv__PeerHello *hello)
 {
     const struct kv_net_handler *handler = &conn->transport->handler;
@@ -289,6 +319,7 @@ static void answer_join(struct kv_peer_conn *conn, const Kv__PeerHello *hello)
         .peer_address = hello->peer_address,
         .replaces = hello->join->replaces,
         .stays = hello->join->stay,
+        .rejoins = hello->join->rejoin,
     };
     struct kv_net_join_answer answer = {0};
     Kv__PeerHelloReply reply = KV__PEER_HELLO_REPLY__INIT;
@@ -393,27 +424,35 @@ accept_hello(struct kv_peer_conn *conn, struct kv_peer_link *link, const Kv__Pee
                        hello->client_address, hello->redis_address, hello->machine_version});
 }
 
-void kv_peer_conn_receive_hello(struct kv_peer_conn *conn, struct kv_slice body)
+static void answer_hello(struct kv_peer_conn *conn, const Kv__PeerHello *hello)
 {
-    Kv__PeerHello *hello = (Kv__PeerHello *)unpack(&kv__peer_hello__descriptor, body);
     struct kv_peer_link *link = NULL;
     char reason[REASON_BYTES];
-    enum kv_net_verdict verdict;
+    const enum kv_net_verdict verdict = judge_hello(conn->transport, hello, &link, reason);
 
-    if (!hello) {
-        refuse_hello(conn, "its hello is malformed", KV_NET_REFUSE);
-        return;
-    }
-    if (hello->join && hello->node_id == 0 && conn->transport->handler.join) {
-        answer_join(conn, hello);
-        kv__peer_hello__free_unpacked(hello, NULL);
-        return;
-    }
-    verdict = judge_hello(conn->transport, hello, &link, reason);
     if (verdict == KV_NET_ACCEPT) {
         accept_hello(conn, link, hello);
     } else {
         refuse_hello(conn, reason, verdict);
+    }
+}
+
+void kv_peer_conn_receive_hello(struct kv_peer_conn *conn, struct kv_slice body)
+{
+    Kv__PeerHello *hello = (Kv__PeerHello *)unpack(&kv__peer_hello__descriptor, body);
+    struct kv_error reason;
+
+    if (!hello) {
+        (void)!kv_error_set(&reason, KV_INVALID, "its hello is malformed");
+        refuse_untrusted(conn, false, &reason);
+        return;
+    }
+    if (kv_peer_trust_hello(conn, hello, &reason) != 0) {
+        refuse_untrusted(conn, hello->join != NULL, &reason);
+    } else if (hello->join && hello->node_id == 0 && conn->transport->handler.join) {
+        answer_join(conn, hello);
+    } else {
+        answer_hello(conn, hello);
     }
     kv__peer_hello__free_unpacked(hello, NULL);
 }

@@ -3,15 +3,19 @@
 #define KV_RAFT_IO_TRANSPORT_INTERNAL_H
 
 #include "common/limits.h"
+#include "proto/peer.pb-c.h"
 #include "raft/io/acceptor.h"
 #include "raft/io/transport.h"
 #include "raft/io/transport_frame.h"
 #include "raft/io/transport_throttle.h"
+#include "tls/peer.h"
 
 #include <protobuf-c/protobuf-c.h>
 #include <uv.h>
 
 enum kv_peer_conn_state { KV_PEER_CONN_CONNECTING, KV_PEER_CONN_HELLO, KV_PEER_CONN_READY };
+
+struct kv_peer_tls;
 
 /* A socket with its buffers: dialed or accepted. Freed when its handle is closed. */
 struct kv_peer_conn {
@@ -21,7 +25,10 @@ struct kv_peer_conn {
     bool accepted;
     bool is_bulk;     /* once known: as the hello says */
     bool is_founding; /* it went out when this node had no cluster yet */
+    bool is_sniffed;  /* accepted: the first bytes have told TLS from plain */
+    bool is_outside;  /* accepted: its address is outside of open-to */
     bool closing;
+    struct kv_peer_tls *tls; /* NULL: plain */
     enum kv_peer_conn_state state;
     struct kv_buf in;
     struct kv_peer_assembly assemblies[2]; /* urgent ones, others; accepted ones only */
@@ -39,6 +46,7 @@ struct kv_peer_conn {
     size_t unwritten_bytes; /* of the write under way, when last looked at */
     uint64_t last_busy_ms;  /* bulk: something was queued */
     uint64_t turn;          /* of the loop, when it was accepted */
+    struct sockaddr_storage address; /* that is dialed */
     uv_connect_t connect;
     char remote[64];
     struct kv_peer_conn *next;
@@ -49,7 +57,7 @@ struct kv_peer_attempts {
     uint64_t retry_ms; /* not before; 0: now */
     uint64_t backoff_ms;
     unsigned n_failed; /* chooses among the addresses of a name */
-    char last_error[160];
+    char last_error[400];
 };
 
 struct kv_peer_lookup;
@@ -66,6 +74,7 @@ struct kv_peer_link {
     struct kv_peer_lookup *lookup; /* of the address, under way */
     struct kv_peer_attempts attempts, bulk_attempts;
     struct kv_peer_throttle throttle; /* of bulk_out */
+    bool lacks_tls;                   /* it has just refused TLS: the next attempt is plain */
     bool removed;
     struct kv_transport_peer_stats stats;
     struct kv_peer_link *next;
@@ -82,12 +91,14 @@ struct kv_transport {
     char redis_address[KV_PEER_ADDRESS_BYTES];
     uv_loop_t *loop;
     struct kv_acceptor acceptor;
-    uv_prepare_t prepare; /* flushes once per loop iteration */
-    uv_timer_t timer;     /* pings, time-outs, dialing */
-    uv_timer_t wake;      /* ends the loop's wait: something can go on */
-    uv_async_t looked_up; /* a look-up has ended */
-    uint64_t turn;        /* of the loop */
+    uv_prepare_t prepare;          /* flushes once per loop iteration */
+    uv_timer_t timer;              /* pings, time-outs, dialing */
+    uv_timer_t wake;               /* ends the loop's wait: something can go on */
+    uv_async_t looked_up;          /* a look-up has ended */
+    uint64_t turn;                 /* of the loop */
+    struct kv_crypto_inbox *inbox; /* NULL: no TLS */
     struct kv_net_handler handler;
+    bool refuses_plain_joins;
     bool started;
     bool closing;
     struct kv_peer_link *links;
@@ -105,7 +116,12 @@ struct kv_transport {
 struct kv_peer_conn *kv_peer_conn_new(struct kv_transport *transport, bool accepted);
 /* reset: the other side closed or refused, as a process that ended does. */
 void kv_peer_conn_close(struct kv_peer_conn *conn, bool reset);
+/* Closes for a reason that is logged. */
+void kv_peer_conn_give_up(struct kv_peer_conn *conn, const char *reason);
 int kv_peer_conn_start_reading(struct kv_peer_conn *conn) KV_MUST_CHECK;
+int kv_peer_conn_resume_reading(struct kv_peer_conn *conn) KV_MUST_CHECK;
+/* Handles the whole frames in conn->in. */
+void kv_peer_conn_receive(struct kv_peer_conn *conn);
 void kv_peer_conn_flush(struct kv_peer_conn *conn);
 int kv_peer_conn_send_message(struct kv_peer_conn *conn,
                               enum kv_peer_frame_kind kind,
@@ -128,6 +144,43 @@ int kv_peer_conn_send_hello(struct kv_peer_conn *conn) KV_MUST_CHECK;
 void kv_peer_conn_receive_hello(struct kv_peer_conn *conn, struct kv_slice body);
 void kv_peer_conn_receive_hello_reply(struct kv_peer_conn *conn, struct kv_slice body);
 
+/* transport_tls.c */
+/* Makes the ClientHello, connects, and sends the hello after the handshake. In this order the
+ * connection is never silent, which would get it closed in a flood of silent ones. */
+int kv_peer_tls_connect(struct kv_peer_conn *conn) KV_MUST_CHECK;
+/* Looks at the first bytes in conn->in of an accepted connection, and goes on with or without TLS.
+ */
+void kv_peer_tls_sniff(struct kv_peer_conn *conn);
+/* Returns the buffer for the bytes of the socket. */
+struct kv_buf *kv_peer_tls_input(struct kv_peer_tls *state);
+/* Handles the bytes in that buffer. */
+void kv_peer_tls_receive(struct kv_peer_conn *conn);
+/* Replaces the plain bytes by the records to be sent, which are borrowed until the next call. */
+int kv_peer_tls_seal(struct kv_peer_tls *state, uv_buf_t bufs[2]) KV_MUST_CHECK;
+/* Verifies the other side again if the certificates were reloaded. Takes plain connections. */
+void kv_peer_tls_tend(struct kv_peer_conn *conn);
+/* Frees the state, at once or after its job. Takes NULL. */
+void kv_peer_tls_release(struct kv_peer_tls *state);
+/* Tells whether a crypto thread has the handshake. Takes NULL. */
+bool kv_peer_tls_is_busy(const struct kv_peer_tls *state);
+/* Tells whether a whole ClientHello has arrived, or may have. Takes NULL. */
+bool kv_peer_tls_has_begun(const struct kv_peer_tls *state);
+bool kv_peer_tls_has_answered(const struct kv_peer_tls *state);
+/* Returns the other side's verified certificate, borrowed; NULL if there is none. */
+const struct kv_tls_peer *kv_peer_conn_certificate(const struct kv_peer_conn *conn);
+
+/* transport_trust.c. Refusals are KV_PERMISSION. */
+/* Copies the host that a certificate must name for this address. KV_INVALID. */
+int kv_peer_host_of(const char *address, char ret_host[256]) KV_MUST_CHECK;
+/* Checks that the certificate (may be NULL) can be that of this node; node_id 0: of any node. */
+int kv_peer_trust_node(const struct kv_tls_peer *certificate,
+                       uint64_t node_id,
+                       struct kv_error *ret_error) KV_MUST_CHECK;
+/* Checks the hello of an accepted connection against its certificate, or its lack of one. */
+int kv_peer_trust_hello(const struct kv_peer_conn *conn,
+                        const Kv__PeerHello *hello,
+                        struct kv_error *ret_error) KV_MUST_CHECK;
+
 /* transport_accept.c */
 /* Of the acceptor: arg is the transport. */
 void kv_transport_on_connection(void *arg);
@@ -136,12 +189,15 @@ void kv_transport_accept_due(struct kv_transport *transport);
 
 /* transport_dial.c */
 void kv_peer_link_dial(struct kv_peer_link *link);
+void kv_peer_conn_connect(struct kv_peer_conn *conn);
 /* The connection for bulk messages, dialed if there is none; NULL: not now. */
 struct kv_peer_conn *kv_peer_link_bulk(struct kv_peer_link *link);
 /* Of a dialed connection: notes and logs why, before it is closed. */
 void kv_peer_conn_failed(struct kv_peer_conn *conn, const char *reason);
 /* The same, but nothing is wrong: the peer is not ready. */
 void kv_peer_conn_put_off(struct kv_peer_conn *conn);
+/* Closes a dialed connection whose other side speaks no TLS; dials again without, if allowed. */
+void kv_peer_conn_lacks_tls(struct kv_peer_conn *conn);
 void kv_peer_link_on_looked_up(uv_async_t *async);
 void kv_peer_attempts_reset(struct kv_peer_attempts *attempts);
 

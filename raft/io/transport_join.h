@@ -3,7 +3,7 @@
 #ifndef KV_RAFT_IO_TRANSPORT_JOIN_H
 #define KV_RAFT_IO_TRANSPORT_JOIN_H
 
-#include "raft/io/env.h"
+#include "raft/io/transport.h"
 
 struct kv_joined {
     uint64_t cluster_id;
@@ -12,11 +12,16 @@ struct kv_joined {
     char member_address[KV_PEER_ADDRESS_BYTES];
 };
 
-/* members: HOST:PORT,... of peer ports. Goes on for as long as nobody refuses for good: what it
- * waits for is logged. KV_INVALID: a member refuses, ret_error says why. */
-int kv_join(const char *members,
-            const struct kv_net_join *join,
-            const char *client_address,
+struct kv_join_options {
+    const char *members; /* HOST:PORT,... of peer ports */
+    const struct kv_net_join *join;
+    const char *client_address;
+    struct kv_transport_tls tls; /* the pool is not used */
+};
+
+/* Goes on for as long as nobody refuses for good: what it waits for is logged. KV_INVALID: a member
+ * refuses, or a certificate is refused; ret_error says why. */
+int kv_join(const struct kv_join_options *options,
             struct kv_joined *ret_joined,
             struct kv_error *ret_error) KV_MUST_CHECK;
 

@@ -8,12 +8,16 @@
 struct meeting {
     uint64_t cluster_id;
     uint64_t node_id;
+    const char *address;
     struct kv_met met; /* node_id 0: nobody yet */
 };
 
 static void tell_identity(void *arg, struct kv_net_identity *ret_ours)
 {
-    *ret_ours = (struct kv_net_identity){.cluster_id = ((struct meeting *)arg)->cluster_id};
+    const struct meeting *meeting = arg;
+
+    *ret_ours = (struct kv_net_identity){.cluster_id = meeting->cluster_id};
+    (void)snprintf(ret_ours->peer_address, sizeof ret_ours->peer_address, "%s", meeting->address);
 }
 
 static enum kv_net_verdict judge(void *arg,
@@ -57,10 +61,12 @@ static bool have_all_failed(const struct kv_transport *transport)
 
 bool kv_transport_meet(struct kv_transport *transport,
                        const char *addresses,
+                       const char *own_address,
                        uint64_t cluster_id,
                        struct kv_met *ret_met)
 {
-    struct meeting meeting = {.cluster_id = cluster_id, .node_id = transport->options.node_id};
+    struct meeting meeting = {
+        .cluster_id = cluster_id, .node_id = transport->options.node_id, .address = own_address};
     const struct kv_net_handler handler = {
         .arg = &meeting, .identity = tell_identity, .judge = judge, .met = on_met};
     const struct kv_net net = kv_transport_net(transport);

@@ -11,10 +11,12 @@ struct kv_met {
     char address[KV_PEER_ADDRESS_BYTES];
 };
 
-/* addresses: HOST:PORT,... of peer ports. Runs the loop until a node answers, all attempts have
- * failed, or KV_MEET_MS have passed. False: nobody answered. */
+/* addresses: HOST:PORT,... of peer ports. own_address: what this node's certificate names. Runs the
+ * loop until a node answers, all attempts have failed, or KV_MEET_MS have passed. False: nobody
+ * answered. */
 bool kv_transport_meet(struct kv_transport *transport,
                        const char *addresses,
+                       const char *own_address,
                        uint64_t cluster_id,
                        struct kv_met *ret_met);
 

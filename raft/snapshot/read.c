@@ -3,6 +3,7 @@
 #include "raft/snapshot/file.h"
 
 #include "common/assert.h"
+#include "common/backup_padding.h"
 #include "common/crc32c.h"
 #include "raft/snapshot/internal.h"
 
@@ -23,6 +24,7 @@ struct kv_snapshot_reader {
     uint8_t *configuration;
     uint32_t seed;
     bool is_read_once; /* memory need not hold what was read */
+    bool may_be_padded;
     uint64_t forgotten;
     uint64_t size;
     uint64_t offset;
@@ -288,6 +290,10 @@ static int read_end(struct kv_snapshot_reader *reader,
     if (kv_get_u64(bytes) != reader->hash) {
         return damaged(reader, end - sizeof bytes, "the hash of all of it is wrong", ret_error);
     }
+    if (reader->may_be_padded &&
+        reader->size == kv_backup_padded_bytes(end) + KV_BACKUP_SUM_BYTES) {
+        reader->size = end;
+    }
     if (end != reader->size) {
         return damaged(reader, end, "something stands behind its trailer", ret_error);
     }
@@ -391,6 +397,11 @@ int kv_snapshot_reader_next(struct kv_snapshot_reader *reader,
                             reader->path);
     }
     return reader->status;
+}
+
+void kv_snapshot_reader_allow_padding(struct kv_snapshot_reader *reader)
+{
+    reader->may_be_padded = true;
 }
 
 const struct kv_snapshot_meta *kv_snapshot_reader_meta(const struct kv_snapshot_reader *reader)

@@ -1,12 +1,14 @@
-/* Invariants of the whole machine, for tests: M1 to M10, M13 to M18, C1 to C3 of collections, T1 to
+/* Invariants of the whole machine, for tests: M1 to M10, M13 to M18, C1 to C6 of collections, T1 to
  * T4 of topics. */
 #include "server/machine/machine.h"
 
 #include "common/assert.h"
+#include "server/machine/commands/command.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/packed.h"
+#include "server/machine/types/stream.h"
 
 #include <string.h>
 
@@ -27,7 +29,12 @@ static uint64_t check_large(const struct kv_machine *machine, const struct kv_re
     struct kv_tree_cursor cursor;
     uint8_t prefix[KV_COLLECTION_ID_BYTES];
 
-    KV_ASSERT(large.id <= machine->store.last_collection_id && large.count > 0);
+    KV_ASSERT(large.id <= machine->store.last_collection_id);
+    if (record->type == KV_MACHINE_TYPE_STREAM) {
+        kv_streams_check_invariants(&machine->store, record);
+    } else {
+        KV_ASSERT(large.count > 0);
+    }
     kv_put_u64_be(prefix, large.id);
     kv_tree_seek(&machine->store.elements, kv_slice_of(prefix, sizeof prefix), &cursor);
     for (const struct kv_record *element; (element = kv_tree_cursor_get(&cursor));
@@ -55,9 +62,9 @@ static bool is_served(const struct kv_machine *machine, const struct kv_waiter *
 {
     for (size_t i = 0; i < waiter->n_turns; i++) {
         const struct kv_waiters_queue *queue = waiter->turns[i].queue;
-        const struct kv_record *record = kv_store_get(&machine->store, kv_waiters_queue_key(queue));
 
-        if (record && (Kv__Type)record->type == queue->type && !queue->is_ready) {
+        if (!queue->is_ready &&
+            kv_wait_is_due((struct kv_store *)(uintptr_t)&machine->store, queue)) {
             return false;
         }
     }
@@ -95,9 +102,30 @@ static void check_life(const struct kv_machine *machine,
     if (record->is_large && record->type == KV_MACHINE_TYPE_HASH) {
         (void)kv_fields_first(&machine->store, kv_record_large(record).id, &fields_due_ms, &field);
     }
-    KV_ASSERT(fields_due_ms == life.fields_due_ms);
+    KV_ASSERT(fields_due_ms == life.fields_due_ms || record->type == KV_MACHINE_TYPE_STREAM);
     *n_due += record->has_expiry || record->has_fields;
     *n_leased += record->has_lease;
+}
+
+/* A1 */
+static void check_users(const struct kv_machine *machine)
+{
+    kv_users_check_invariants(&machine->users);
+    for (size_t i = 0; i < machine->users.n; i++) {
+        const struct kv_user *user = machine->users.by_id[i];
+        uint64_t n_leases = 0;
+        uint64_t n_sessions = 0;
+
+        for (size_t j = 0; j < machine->leases.heap.n; j++) {
+            const struct kv_machine_lease *lease = (const void *)machine->leases.heap.items[j];
+
+            n_leases += lease->owner == user->record->id;
+        }
+        for (const struct kv_sessions_one *one = machine->sessions.first; one; one = one->next) {
+            n_sessions += one->owner == user->record->id;
+        }
+        KV_ASSERT(n_leases == user->n_leases && n_sessions == user->n_sessions);
+    }
 }
 
 void kv_machine_check_invariants(const struct kv_machine *machine)
@@ -117,6 +145,9 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
     kv_topics_check_invariants(&machine->topics, machine->store.revision);
     check_waiters(machine);
     kv_leases_check_invariants(&machine->leases);
+    check_users(machine);
+    kv_quotas_check_invariants(&machine->store.quotas, &machine->store.tree);
+    kv_cache_check_invariants(&machine->store);
     kv_tree_check_invariants(&machine->store.deadlines);
     kv_tree_check_invariants(&machine->store.fields);
     kv_tree_check_invariants(&machine->store.lease_keys);

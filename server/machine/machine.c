@@ -20,6 +20,8 @@ int kv_machine_begin(struct kv_machine *machine,
     if (machine_version > KV_MACHINE_VERSION) {
         return KV_UNSUPPORTED;
     }
+    /* The version of an older cluster rises by one at a time. */
+    machine->is_founding_entry = kv_machine_version(machine) == 1 && machine_version >= 10;
     if (machine_version > machine->settings.version) {
         machine->settings.version = machine_version;
     }
@@ -29,6 +31,7 @@ int kv_machine_begin(struct kv_machine *machine,
         machine->cluster_time_ms = cluster_time_ms;
     }
     machine->entry_changed = false;
+    machine->entry_sequence = kv_history_end_sequence(&machine->store.history);
     machine->operation = 0;
     machine->expired = false;
     machine->served_rest = false;
@@ -49,11 +52,14 @@ bool kv_machine_execute(struct kv_machine *machine,
     if (request->command_case != KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE) {
         kv_machine_expire(machine, KV_EXPIRE_PIECES_BESIDE);
     }
+    kv_caller_open(machine, request->identity, &machine->caller);
+    machine->is_asked = fn != NULL;
     if (request->session) {
         answered = kv_execute_stamped(machine, request, fn, arg);
     } else {
         (void)kv_machine_answer(machine, request, KV_COMMAND_WRITE, fn, arg);
     }
+    kv_caller_close(&machine->caller);
     /* One that begins to wait has made nothing, and nobody can be told yet that it is served. */
     if (answered) {
         kv_wait_serve(machine);
@@ -71,7 +77,7 @@ void kv_machine_read(struct kv_machine *machine,
                      kv_machine_reply_fn fn,
                      void *arg)
 {
-    (void)kv_machine_answer(machine, request, KV_COMMAND_READ, fn, arg);
+    (void)kv_machine_try_read(machine, request, 0, fn, arg);
 }
 
 bool kv_machine_try_read(struct kv_machine *machine,
@@ -80,8 +86,14 @@ bool kv_machine_try_read(struct kv_machine *machine,
                          kv_machine_reply_fn fn,
                          void *arg)
 {
+    bool is_answered;
+
     machine->trial_elements = max_elements;
-    return kv_machine_answer(machine, request, KV_COMMAND_READ, fn, arg);
+    kv_caller_open(machine, request->identity, &machine->caller);
+    machine->is_asked = true;
+    is_answered = kv_machine_answer(machine, request, KV_COMMAND_READ, fn, arg);
+    kv_caller_close(&machine->caller);
+    return is_answered;
 }
 
 void kv_machine_pass_time(struct kv_machine *machine)
@@ -94,6 +106,7 @@ void kv_machine_serve_rest(struct kv_machine *machine)
     if (!machine->served_rest) {
         machine->served_rest = true;
         kv_wait_serve(machine);
+        kv_machine_evict(machine);
     }
 }
 
@@ -103,10 +116,12 @@ void kv_machine_end(struct kv_machine *machine)
 
     kv_machine_expire(machine, KV_EXPIRE_PIECES);
     kv_machine_serve_rest(machine);
+    kv_quotas_count(&machine->store.quotas, NULL, &machine->store.tree, machine->count_per_entry);
     limits = (struct kv_history_limits){
         .now_ms = machine->cluster_time_ms,
         .age_ms = machine->settings.history_age_ms,
         .bytes = kv_machine_history_room(machine),
+        .keeps_oldest = kv_machine_keeps_oldest_events(machine),
     };
     /* Not when all of the entry was compacted by its end. */
     if (machine->entry_changed &&
@@ -167,7 +182,8 @@ int64_t kv_machine_next_due_ms(const struct kv_machine *machine)
     int64_t key_due_ms;
     struct kv_slice key;
 
-    if (kv_waiters_ready(&machine->waiters)) {
+    if (kv_waiters_ready(&machine->waiters) || machine->store.quotas.n_counting > 0 ||
+        kv_machine_must_evict(machine)) {
         return machine->cluster_time_ms;
     }
     due_ms = topics_ms < due_ms ? topics_ms : due_ms;
@@ -191,10 +207,14 @@ int64_t kv_machine_next_lease_due_ms(const struct kv_machine *machine)
 
 void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats *ret_stats)
 {
+    const struct kv_slice cache = kv_settings_cache_prefix(&machine->settings);
+    uint64_t first;
+
     *ret_stats = (struct kv_machine_stats){
         .keys = kv_tree_count(&machine->store.tree),
         .data_bytes = machine->store.data_bytes,
         .history_bytes = machine->store.history.bytes,
+        .oldest_bytes = machine->store.history.oldest_bytes,
         .versions = machine->store.history.versions,
         .used_bytes = kv_machine_used_bytes(machine),
         .sessions = machine->sessions.n,
@@ -204,12 +224,21 @@ void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats 
         .expiring = kv_tree_count(&machine->store.deadlines),
         .leased = kv_tree_count(&machine->store.lease_keys),
         .lateness = machine->lateness,
+        .key_writes = machine->store.history.key_writes,
+        .key_deletions = machine->store.history.key_deletions,
+        .cache_keys = cache.size > 0 ? kv_cache_count(&machine->store, cache, &first) : 0,
+        .evictions = machine->store.cache.evictions,
         .topics = kv_tree_count(&machine->topics.names),
         .topic_messages = kv_tree_count(&machine->topics.messages),
         .topic_bytes = machine->topics.bytes,
+        .scripts = kv_scripts_count(machine->scripts, KV_SCRIPTS_SCRIPT),
+        .libraries = kv_scripts_count(machine->scripts, KV_SCRIPTS_LIBRARY),
+        .functions = kv_scripts_count(machine->scripts, KV_SCRIPTS_FUNCTION),
+        .script_bytes = kv_scripts_bytes(machine->scripts),
         .unreclaimed_bytes =
             machine->store.tree.retired_bytes + machine->store.elements.retired_bytes +
             machine->store.scores.retired_bytes + machine->topics.names.retired_bytes +
-            machine->topics.messages.retired_bytes + machine->leases.by_id.retired_bytes,
+            machine->topics.messages.retired_bytes + machine->leases.by_id.retired_bytes +
+            machine->store.cache.uses.retired_bytes,
     };
 }

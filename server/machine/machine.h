@@ -15,6 +15,8 @@
 
 #include "common/bytes.h"
 #include "common/status.h"
+#include "server/machine/commands/access.h"
+#include "server/machine/commands/cache.h"
 #include "server/machine/commands/requests.h"
 #include "server/machine/state/state.h"
 
@@ -54,7 +56,7 @@ kv_machine_waiter(const struct kv_machine *machine, uint64_t session_id, uint64_
  * entry has done while its history is there. */
 void kv_machine_pass_time(struct kv_machine *machine);
 /* Likewise, behind the requests of the entry: pops that wait for what is there get it, if its
- * commands have not come to them. A bounded number. */
+ * commands have not come to them. Then keys of the cache are evicted. A bounded number of each. */
 void kv_machine_serve_rest(struct kv_machine *machine);
 /* Likewise; then history over its retention goes; what it held is freed in bounded steps. */
 void kv_machine_end(struct kv_machine *machine);
@@ -75,7 +77,7 @@ bool kv_machine_try_read(struct kv_machine *machine,
                          void *arg);
 
 /* Cluster time at which an entry has something to do, even an empty one: the earliest deadline, or
- * now, when there are elements for pops that wait. INT64_MAX: none. */
+ * now, when there are elements for pops that wait, or keys to count or evict. INT64_MAX: none. */
 int64_t kv_machine_next_due_ms(const struct kv_machine *machine);
 /* The earliest deadline of a lease; INT64_MAX: none. Renewals that wait go into an entry of that
  * time.
@@ -85,6 +87,7 @@ struct kv_machine_stats {
     uint64_t keys;
     uint64_t data_bytes;    /* keys and values, live */
     uint64_t history_bytes; /* superseded versions, tombstones and events that reads can see */
+    uint64_t oldest_bytes;  /* the same of the oldest revision, which only watches see */
     uint64_t versions;      /* superseded values that reads can see */
     uint64_t used_bytes;    /* what counts against the data limit */
     uint64_t sessions;
@@ -94,9 +97,14 @@ struct kv_machine_stats {
     uint64_t expiring;           /* keys with a time of their own, or with fields that have one */
     uint64_t leased;             /* keys that belong to a lease */
     struct kv_lateness lateness; /* not of the state */
+    uint64_t key_writes, key_deletions; /* likewise: since this machine was opened or loaded */
+    uint64_t cache_keys;                /* below the setting cache-prefix */
+    uint64_t evictions;
     uint64_t topics;
     uint64_t topic_messages; /* retained, of all topics */
     uint64_t topic_bytes;
+    uint64_t scripts, libraries, functions;
+    uint64_t script_bytes; /* of all three */
     /* Not of the state: memory that is held for open views, or waits for its turn to be freed. */
     uint64_t unreclaimed_bytes;
 };

@@ -39,7 +39,7 @@ static void want_element(const struct kv_store *store,
         return;
     }
     if (!wanted->collection) {
-        wanted->collection = kv_store_get(store, wanted->last_key);
+        wanted->collection = kv_store_peek(store, wanted->last_key);
     }
     if (wanted->collection && wanted->collection->is_large && name.len > 0 &&
         name.len <= NAME_BYTES_MAX) {

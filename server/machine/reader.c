@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/script/engine.h"
 
 #include <stdlib.h>
 
@@ -10,6 +11,7 @@ struct kv_machine_reader {
     struct kv_tree_pin tree;
     struct kv_tree_pin elements;
     struct kv_tree_pin scores;
+    struct kv_tree_pin leases; /* for their deadlines: a script may ask for a ttl */
 };
 
 static bool can_all(Kv__Request *const *operations, size_t n)
@@ -30,6 +32,10 @@ bool kv_machine_reader_can(const Kv__Request *request)
     case KV__REQUEST__COMMAND_LEASE_INFO:
     case KV__REQUEST__COMMAND_LEASE_LIST:
     case KV__REQUEST__COMMAND_TOPIC_LIST:
+    case KV__REQUEST__COMMAND_WHO_AM_I:
+    case KV__REQUEST__COMMAND_USER_LIST:
+    case KV__REQUEST__COMMAND_ROLE_LIST:
+    case KV__REQUEST__COMMAND_QUOTA_LIST:
         return false;
     case KV__REQUEST__COMMAND_TXN:
         return can_all(request->txn->then, request->txn->n_then) &&
@@ -39,7 +45,9 @@ bool kv_machine_reader_can(const Kv__Request *request)
     }
 }
 
-int kv_machine_reader_open(struct kv_machine *machine, struct kv_machine_reader **ret_reader)
+int kv_machine_reader_open(struct kv_machine *machine,
+                           uint64_t identity,
+                           struct kv_machine_reader **ret_reader)
 {
     struct kv_machine_reader *reader = calloc(1, sizeof *reader);
     const struct kv_store *store = &machine->store;
@@ -50,6 +58,11 @@ int kv_machine_reader_open(struct kv_machine *machine, struct kv_machine_reader 
     kv_tree_pin(&machine->store.tree, &reader->tree);
     kv_tree_pin(&machine->store.elements, &reader->elements);
     kv_tree_pin(&machine->store.scores, &reader->scores);
+    kv_tree_pin(&machine->leases.by_id, &reader->leases);
+    reader->machine.leases.by_id = reader->leases.view;
+    reader->machine.scripts = kv_scripts_hold(machine->scripts);
+    reader->machine.engine = machine->readers_engine;
+    machine->readers_engine = NULL;
     reader->machine.settings = machine->settings;
     reader->machine.cluster_time_ms = machine->cluster_time_ms;
     /* As many as a request can use: the next reader chooses anew. */
@@ -60,16 +73,22 @@ int kv_machine_reader_open(struct kv_machine *machine, struct kv_machine_reader 
         .tree = reader->tree.view,
         .elements = reader->elements.view,
         .scores = reader->scores.view,
-        .history = {.oldest_revision = store->history.oldest_revision},
+        .history = {.first = store->history.first,
+                    .first_at = store->history.first_at,
+                    .n_events = store->history.n_events,
+                    .oldest_revision = store->history.oldest_revision},
         .revision = store->revision,
+        .state_hash = store->state_hash,
     };
     kv_arena_init(&reader->machine.store.arena, KV_REPLY_MEMORY_BYTES_MAX);
+    kv_caller_open(machine, identity, &reader->machine.caller);
     *ret_reader = reader;
     return 0;
 }
 
 void kv_machine_reader_widen(struct kv_machine_reader *reader)
 {
+    reader->machine.narrow_elements = reader->machine.settings.work_elements;
     reader->machine.settings.work_elements = KV_WHOLE_ELEMENTS_MAX;
     reader->machine.settings.reply_bytes = KV_WHOLE_BYTES_MAX;
     kv_arena_init(&reader->machine.store.arena,
@@ -84,6 +103,11 @@ void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reade
     kv_tree_unpin(&machine->store.tree, &reader->tree);
     kv_tree_unpin(&machine->store.elements, &reader->elements);
     kv_tree_unpin(&machine->store.scores, &reader->scores);
+    kv_tree_unpin(&machine->leases.by_id, &reader->leases);
+    kv_scripts_release(reader->machine.scripts);
+    kv_script_engine_close(machine->readers_engine);
+    machine->readers_engine = reader->machine.engine;
+    kv_caller_close(&reader->machine.caller);
     free(reader->machine.records);
     free(reader);
 }

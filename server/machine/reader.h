@@ -8,10 +8,11 @@
 
 struct kv_machine_reader;
 
-/* Some reads look at what a reader does not have: leases and topics. */
+/* Some reads look at what a reader does not have: leases, topics, users and quotas. */
 bool kv_machine_reader_can(const Kv__Request *request);
-/* Core thread; takes constant time. KV_NO_MEMORY. */
+/* Core thread; takes constant time. The reader has the rights of the identity. KV_NO_MEMORY. */
 int kv_machine_reader_open(struct kv_machine *machine,
+                           uint64_t identity,
                            struct kv_machine_reader **ret_reader) KV_MUST_CHECK;
 /* Raises its limits to KV_WHOLE_ELEMENTS_MAX and KV_WHOLE_BYTES_MAX, before the first read. */
 void kv_machine_reader_widen(struct kv_machine_reader *reader);

@@ -11,8 +11,6 @@
 #include <unistd.h>
 
 enum {
-    READ_BYTES_MIN = 4096,
-    KEEPALIVE_S = 60,
     /* An empty buffer that is larger is given back; a connection that holds more is one to close
        when memory is short. */
     KEEP_BYTES = 128 * 1024,
@@ -20,52 +18,17 @@ enum {
     WAITING_BYTES = 16 * 1024,
     /* Pieces that one write gathers. */
     WRITE_PIECES = 32,
-    /* Connections over the limit that may hear why. */
-    TELL_OVER_LIMIT = 64,
 };
 
 /* ---------------------------------------------------------------- life */
-
-static struct kv_conn *new_conn(struct kv_net_port *port)
-{
-    struct kv_net_thread *thread = port->thread;
-    struct kv_conn *conn = calloc(1, port->protocol->conn_bytes);
-
-    if (conn) {
-        conn->room = kv_net_room_new();
-    }
-    if (!conn || !conn->room || uv_tcp_init(thread->loop, &conn->tcp) != 0) {
-        kv_net_room_release(conn ? conn->room : NULL);
-        free(conn);
-        return NULL;
-    }
-    conn->thread = thread;
-    conn->port = port;
-    conn->protocol = port->protocol;
-    conn->tcp.data = conn;
-    conn->opened_ms = conn->read_ms = uv_now(thread->loop);
-    conn->read_bytes = READ_BYTES_MIN;
-    conn->read_turn = thread->turn - 1;
-    kv_buf_init(&conn->in, port->protocol->message_bytes_max + KV_NET_READ_BYTES);
-    conn->took_ms = conn->opened_ms;
-    kv_output_init(&conn->out, KV_CONNECTION_OUT_BYTES_MAX + 2 * KV_REPLY_FRAME_BYTES_MAX);
-    kv_buf_init(&conn->waiting, WAITING_BYTES);
-    conn->next = thread->conns;
-    if (thread->conns) {
-        thread->conns->prev = conn;
-    }
-    thread->conns = conn;
-    if (conn->protocol->open) {
-        conn->protocol->open(conn);
-    }
-    return conn;
-}
 
 void kv_conn_free_if_done(struct kv_conn *conn)
 {
     if (conn->closed && conn->n_requests == 0) {
         conn->protocol->deinit(conn);
+        kv_usage_conn_deinit(conn);
         kv_net_room_release(conn->room);
+        kv_tls_peer_release(conn->tls.peer);
         free(conn);
     }
 }
@@ -86,8 +49,9 @@ static void unlink_conn(struct kv_conn *conn)
 static void account(struct kv_conn *conn)
 {
     struct kv_buf *bufs[] = {&conn->in, &conn->out.small, &conn->waiting};
-    size_t held = conn->out.large_bytes - conn->out.shared_bytes;
+    size_t held = conn->out.large_bytes - conn->out.shared_bytes + conn->protocol_bytes;
 
+    held += conn->tls.session || conn->tls.handshake ? KV_NET_TLS_STATE_BYTES : 0;
     for (size_t i = 0; i < sizeof bufs / sizeof bufs[0]; i++) {
         if (bufs[i]->size == 0 && bufs[i]->capacity > KEEP_BYTES) {
             kv_buf_deinit(bufs[i]);
@@ -110,6 +74,9 @@ static void on_closed(uv_handle_t *handle)
     kv_buf_deinit(&conn->in);
     kv_net_larges_done(conn, kv_output_deinit(&conn->out));
     kv_buf_deinit(&conn->waiting);
+    kv_tls_free(conn->tls.session);
+    conn->tls.session = NULL;
+    conn->protocol_bytes = 0;
     account(conn);
     atomic_fetch_sub(&thread->server->connections, 1);
     kv_stats_add(&thread->stats.connections, (uint64_t)-1);
@@ -145,13 +112,22 @@ void kv_conn_close(struct kv_conn *conn)
     if (conn->dirty) {
         remove_dirty(conn);
     }
+    kv_login_abandon(conn);
+    kv_usage_stop_waiting(conn);
     conn->protocol->end(conn);
+    kv_gate_leave(conn);
+    if (conn->is_tls) {
+        kv_records_abandon(conn);
+    }
     uv_close((uv_handle_t *)&conn->tcp, on_closed);
 }
 
 void kv_conn_request_done(struct kv_conn *conn, struct kv_net_request *request)
 {
-    conn->protocol->done(conn, request);
+    if (request->usage.is_followed) {
+        kv_usage_end(request);
+    }
+    request->protocol->done(conn, request);
     conn->n_requests--;
     conn->n_subscriptions -= request->is_subscription;
     kv_conn_free_if_done(conn);
@@ -161,7 +137,7 @@ void kv_conn_request_done(struct kv_conn *conn, struct kv_net_request *request)
 
 static size_t unread_bytes(const struct kv_conn *conn)
 {
-    return kv_output_size(&conn->out) + conn->waiting.size;
+    return kv_output_size(&conn->out) + conn->waiting_bytes;
 }
 
 static void close_slow(struct kv_conn *conn)
@@ -183,10 +159,15 @@ static uint64_t bytes_max(const struct kv_net_thread *thread)
     return KV_NET_BUFFER_BYTES_MAX / thread->server->n_threads;
 }
 
-static bool is_short_of_memory(const struct kv_conn *conn)
+static bool is_short_of_memory(struct kv_conn *conn)
 {
     const struct kv_net_thread *thread = conn->thread;
 
+    /* A stranger's large frame can only be refused, so it must not displace those of users. */
+    if (conn->in.size - conn->in_start > KV_CONTROL_FRAME_BYTES_MAX &&
+        thread->stats.buffered_bytes > bytes_max(thread) / 16 && kv_login_of(conn)->is_stranger) {
+        return true;
+    }
     return conn->accounted_bytes > KEEP_BYTES * 3 &&
            thread->stats.buffered_bytes > bytes_max(thread);
 }
@@ -296,9 +277,10 @@ static void note_sent(struct kv_conn *conn, size_t size)
 static void on_written(uv_write_t *write, int status)
 {
     struct kv_conn *conn = write->data;
-    const size_t size = conn->waiting.size;
+    const size_t size = conn->waiting_bytes;
 
     conn->write_under_way = false;
+    conn->waiting_bytes = 0;
     kv_buf_clear(&conn->waiting);
     if (status < 0) {
         kv_conn_close(conn);
@@ -308,19 +290,11 @@ static void on_written(uv_write_t *write, int status)
     }
 }
 
-/* The socket is full. It gets a little when it can take it, and then the rest, in turns. */
-static void wait_for_socket(struct kv_conn *conn)
+/* status: of copying the bytes into `waiting`. */
+static void write_waiting(struct kv_conn *conn, int status)
 {
-    uv_buf_t pieces[WRITE_PIECES];
-    const unsigned n = kv_output_look(&conn->out, pieces, WRITE_PIECES, WAITING_BYTES);
-    uv_buf_t all;
-    int status = 0;
+    const uv_buf_t all = uv_buf_init((char *)conn->waiting.data, (unsigned)conn->waiting.size);
 
-    for (unsigned i = 0; i < n && status == 0; i++) {
-        status = kv_buf_append(&conn->waiting, pieces[i].base, pieces[i].len);
-    }
-    kv_net_larges_done(conn, kv_output_drop(&conn->out, conn->waiting.size));
-    all = uv_buf_init((char *)conn->waiting.data, (unsigned)conn->waiting.size);
     conn->write.data = conn;
     conn->write_under_way = true;
     if (status != 0 ||
@@ -328,6 +302,49 @@ static void wait_for_socket(struct kv_conn *conn)
         conn->write_under_way = false;
         kv_conn_close(conn);
     }
+}
+
+void kv_conn_write_records(struct kv_conn *conn, struct kv_slice records, size_t plain_bytes)
+{
+    const uv_buf_t all = uv_buf_init((char *)(uintptr_t)records.data, (unsigned)records.size);
+    int done;
+
+    if (records.size == 0) {
+        return;
+    }
+    /* Only a handshake writes during a write: its client has answered what it has not read. */
+    done = conn->write_under_way ? UV_EPROTO : uv_try_write((uv_stream_t *)&conn->tcp, &all, 1);
+    done = done == UV_EAGAIN ? 0 : done;
+    if (done < 0) {
+        kv_conn_close(conn);
+        return;
+    }
+    conn->thread->written_bytes += records.size;
+    if ((size_t)done == records.size) {
+        note_sent(conn, plain_bytes);
+        return;
+    }
+    if (done > 0) {
+        conn->took_ms = uv_now(conn->thread->loop);
+    }
+    conn->waiting_bytes = plain_bytes;
+    write_waiting(conn,
+                  kv_buf_append(&conn->waiting, records.data + done, records.size - (size_t)done));
+}
+
+/* The socket is full. It gets a little when it can take it, and then the rest, in turns. */
+static void wait_for_socket(struct kv_conn *conn)
+{
+    uv_buf_t pieces[WRITE_PIECES];
+    const unsigned n = kv_output_look(&conn->out, pieces, WRITE_PIECES, WAITING_BYTES);
+    int status = 0;
+
+    for (unsigned i = 0; i < n && status == 0; i++) {
+        status = kv_buf_append(&conn->waiting, pieces[i].base, pieces[i].len);
+    }
+    kv_net_larges_done(conn, kv_output_drop(&conn->out, conn->waiting.size));
+    conn->waiting_bytes = conn->waiting.size;
+    write_waiting(conn, status);
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf);
@@ -339,6 +356,13 @@ static void linger(struct kv_conn *conn)
 {
     uv_os_fd_t fd;
 
+    if (conn->is_tls) {
+        kv_records_finish(conn);
+    }
+    /* When that write is done, the next flush comes here again. */
+    if (conn->closing || conn->write_under_way) {
+        return;
+    }
     if (uv_fileno((uv_handle_t *)&conn->tcp, &fd) != 0 || shutdown(fd, SHUT_WR) < 0) {
         kv_conn_close(conn);
         return;
@@ -380,12 +404,26 @@ static void write_some(struct kv_conn *conn)
     account(conn);
 }
 
+static void write_some_sealed(struct kv_conn *conn)
+{
+    kv_records_write(conn);
+    if (!conn->closing && !conn->write_under_way && kv_output_size(&conn->out) > 0) {
+        become_dirty(conn);
+    }
+    account(conn);
+}
+
 void kv_conn_flush(struct kv_conn *conn)
 {
+    if (conn->protocol->fill && !conn->closing && !conn->write_under_way) {
+        conn->protocol->fill(conn);
+    }
     if (conn->closing || conn->write_under_way) {
         return;
     }
-    if (kv_output_size(&conn->out) > 0) {
+    if (kv_output_size(&conn->out) > 0 && conn->is_tls) {
+        write_some_sealed(conn);
+    } else if (kv_output_size(&conn->out) > 0) {
         write_some(conn);
     }
     if (conn->closing || unread_bytes(conn) > 0) {
@@ -403,6 +441,7 @@ void kv_conn_end(struct kv_conn *conn)
     }
     conn->last_word = true;
     conn->ended_ms = uv_now(conn->thread->loop);
+    kv_login_abandon(conn);
     conn->protocol->end(conn);
     if (!conn->dirty) {
         kv_conn_flush(conn);
@@ -411,21 +450,27 @@ void kv_conn_end(struct kv_conn *conn)
 
 /* ---------------------------------------------------------------- reading */
 
-/* A stranger, or a client that broke the protocol: one last word, then the end. */
-static void refuse(struct kv_conn *conn, const struct kv_error *error)
+void kv_conn_note_refusal(struct kv_conn *conn, const char *reason)
 {
     kv_stats_add(&conn->thread->stats.refused, 1);
     if (kv_net_thread_may_log(conn->thread)) {
-        KV_LOG(WARN, "net", "client_refused", "reason=\"%s\"", error->message);
+        KV_LOG(WARN, "net", "client_refused", "reason=\"%s\" from=%s", reason, conn->address);
     }
+}
+
+void kv_conn_refuse(struct kv_conn *conn, const struct kv_error *error)
+{
+    kv_conn_note_refusal(conn, error->message);
     conn->protocol->refuse(conn, error);
     kv_conn_end(conn);
 }
 
 static bool may_read(const struct kv_conn *conn)
 {
-    return !conn->closing && !conn->last_word && !conn->is_busy && !conn->thread->stalled &&
-           conn->n_requests - conn->n_subscriptions < KV_CONNECTION_REQUESTS_MAX &&
+    return !conn->closing && !conn->last_word && !conn->is_busy && !conn->login.attempt &&
+           !conn->yields && !conn->usage.queue && !conn->thread->stalled &&
+           conn->n_requests - conn->n_subscriptions - conn->n_renewals <
+               KV_CONNECTION_REQUESTS_MAX &&
            unread_bytes(conn) < conn->protocol->unread_bytes_max;
 }
 
@@ -435,7 +480,14 @@ static void take_messages(struct kv_conn *conn)
 {
     struct kv_error error;
 
+    if (!kv_conn_is_decided(conn) && may_read(conn)) {
+        kv_gate_take(conn);
+    }
+    if (!kv_conn_is_decided(conn)) {
+        return;
+    }
     error.message[0] = '\0';
+    kv_login_refresh(conn->thread);
     conn->thread->now_ns = conn->thread->server->options.now_ns();
     while (may_read(conn)) {
         int64_t size = conn->protocol->take(
@@ -445,7 +497,7 @@ static void take_messages(struct kv_conn *conn)
 
         if (size < 0) {
             error.status = (int)size;
-            refuse(conn, &error);
+            kv_conn_refuse(conn, &error);
             return;
         }
         if (size == 0) {
@@ -471,7 +523,7 @@ static size_t share_of_turn(struct kv_conn *conn)
                                  : 0;
 
         conn->read_turn = thread->turn;
-        conn->turn_bytes = share > READ_BYTES_MIN ? share : READ_BYTES_MIN;
+        conn->turn_bytes = share > KV_NET_READ_BYTES_MIN ? share : KV_NET_READ_BYTES_MIN;
     }
     return conn->turn_bytes;
 }
@@ -490,6 +542,11 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
     }
     kv_buf_consume(&conn->in, conn->last_word ? conn->in.size : conn->in_start);
     conn->in_start = 0;
+    conn->has_clean_tail = false;
+    if (conn->is_tls) {
+        *ret_buf = kv_records_room(conn, share);
+        return;
+    }
     room = conn->in.max_size - conn->in.size;
     p = kv_buf_reserve(&conn->in, conn->read_bytes < room ? conn->read_bytes : room);
     room = p ? conn->in.capacity - conn->in.size : 0;
@@ -502,13 +559,21 @@ static bool has_room(struct kv_conn *conn)
     struct kv_error error;
 
     account(conn);
-    if (!is_short_of_memory(conn)) {
+    if (!is_short_of_memory(conn) || conn->tls.stage != KV_CONN_DECIDED) {
         return true;
     }
     error.status = kv_error_set(
         &error, KV_BUSY, "the server has no memory left for large frames: try again later");
-    refuse(conn, &error);
+    kv_conn_refuse(conn, &error);
     return false;
+}
+
+void kv_conn_take(struct kv_conn *conn)
+{
+    take_messages(conn);
+    if (!conn->closing && has_room(conn) && !may_read(conn) && !conn->last_word) {
+        kv_conn_pause(conn);
+    }
 }
 
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
@@ -518,6 +583,12 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     if (n == UV_ENOBUFS && conn->turn_bytes == 0) {
         /* The socket stays readable, so the next turn comes at once. */
         conn->thread->n_eager++;
+        return;
+    }
+    if (n == UV_EOF && conn->protocol->half_close && !conn->lingering &&
+        (conn->n_requests > 0 || unread_bytes(conn) > 0)) {
+        kv_conn_pause(conn);
+        conn->protocol->half_close(conn);
         return;
     }
     if (n < 0) {
@@ -531,15 +602,15 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         return;
     }
     conn->read_ms = uv_now(conn->thread->loop);
+    if (conn->is_tls) {
+        kv_records_receive(conn, kv_slice_of(buf->base, (size_t)n));
+        return;
+    }
     conn->in.size += (size_t)n;
     if ((size_t)n == buf->len && conn->read_bytes < KV_NET_READ_BYTES) {
         conn->read_bytes *= 2;
     }
-    take_messages(conn);
-    if (!conn->closing && has_room(conn) && !may_read(conn) && !conn->last_word) {
-        uv_read_stop(stream);
-        conn->reading = false;
-    }
+    kv_conn_take(conn);
 }
 
 void kv_conn_pause(struct kv_conn *conn)
@@ -547,6 +618,14 @@ void kv_conn_pause(struct kv_conn *conn)
     if (conn->reading) {
         uv_read_stop((uv_stream_t *)&conn->tcp);
         conn->reading = false;
+    }
+}
+
+void kv_conn_yield(struct kv_conn *conn)
+{
+    if (!conn->closing) {
+        conn->yields = true;
+        become_dirty(conn);
     }
 }
 
@@ -569,13 +648,19 @@ static bool is_stuck(const struct kv_conn *conn)
            (unread_bytes(conn) > 0 && atomic_load(&conn->room->is_reply_awaited));
 }
 
+static bool has_half_message(const struct kv_conn *conn)
+{
+    return conn->in.size > conn->in_start ||
+           (conn->is_tls && kv_tls_has_half_record(conn->tls.session));
+}
+
 void kv_conn_check_time(struct kv_conn *conn, uint64_t now_ms)
 {
     const struct kv_server_options *options = &conn->thread->server->options;
     const uint64_t limit_ms = options->frame_timeout_ms;
-    bool has_half = conn->in.size > conn->in_start;
     struct kv_error error;
 
+    kv_recheck_expiry(conn);
     if (conn->closing) {
         return;
     }
@@ -585,6 +670,22 @@ void kv_conn_check_time(struct kv_conn *conn, uint64_t now_ms)
             (conn->lingering ? options->linger_ms : options->hello_timeout_ms)) {
             kv_conn_close(conn);
         }
+        return;
+    }
+    if (conn->is_choosing && !has_half_message(conn) && kv_gate_keeps_silent(conn, now_ms)) {
+        return;
+    }
+    if (conn->tls.is_newcomer || conn->tls.is_one_too_many) {
+        kv_gate_check_time(conn, now_ms);
+        return;
+    }
+    if (conn->login.attempt) {
+        return;
+    }
+    if (conn->is_outside && now_ms - conn->opened_ms >= options->hello_timeout_ms &&
+        kv_login_of(conn)->state == KV_LOGIN_NONE && !conn->protocol->is_brief) {
+        error.status = kv_gate_refuse_outside(conn, &error);
+        kv_conn_refuse(conn, &error);
         return;
     }
     if (conn->protocol->is_brief && !conn->is_busy && now_ms - conn->took_ms >= limit_ms &&
@@ -602,70 +703,13 @@ void kv_conn_check_time(struct kv_conn *conn, uint64_t now_ms)
                                     "no %s came within %u ms",
                                     conn->protocol->greeting_name,
                                     options->hello_timeout_ms);
-        refuse(conn, &error);
-    } else if (has_half && conn->reading && now_ms - conn->read_ms >= limit_ms) {
+        kv_conn_refuse(conn, &error);
+    } else if (has_half_message(conn) && conn->reading && now_ms - conn->read_ms >= limit_ms) {
         error.status = kv_error_set(&error,
                                     KV_INVALID,
                                     "half a %s, and nothing more for %u ms",
                                     conn->protocol->message_name,
                                     options->frame_timeout_ms);
-        refuse(conn, &error);
+        kv_conn_refuse(conn, &error);
     }
-}
-
-static void refuse_one_too_many(struct kv_conn *conn, uint64_t open)
-{
-    struct kv_error error;
-
-    if (open > conn->thread->server->options.max_connections + TELL_OVER_LIMIT) {
-        kv_stats_add(&conn->thread->stats.refused, 1);
-        kv_conn_close(conn);
-        return;
-    }
-    error.status =
-        kv_error_set(&error,
-                     KV_BUSY,
-                     "too many connections to this server (max-connections is %u): use another",
-                     conn->thread->server->options.max_connections);
-    refuse(conn, &error);
-}
-
-bool kv_conn_accept(struct kv_net_port *port)
-{
-    struct kv_net_thread *thread = port->thread;
-    struct kv_conn *conn;
-    uint64_t open;
-    int fd;
-
-    if (port->protocol->is_brief &&
-        thread->server->connections >= thread->server->options.max_connections) {
-        kv_acceptor_pause(&port->acceptor);
-        return false;
-    }
-    fd = kv_acceptor_take(&port->acceptor);
-    if (fd < 0) {
-        return false;
-    }
-    conn = new_conn(port);
-    if (!conn) {
-        /* Another server may have memory for it. */
-        close(fd);
-        return false;
-    }
-    open = atomic_fetch_add(&thread->server->connections, 1) + 1;
-    kv_stats_add(&thread->stats.connections, 1);
-    kv_stats_add(&thread->stats.accepted, 1);
-    if (uv_tcp_open(&conn->tcp, fd) != 0) {
-        close(fd);
-        kv_conn_close(conn);
-        return true;
-    }
-    uv_tcp_nodelay(&conn->tcp, 1);
-    uv_tcp_keepalive(&conn->tcp, 1, KEEPALIVE_S);
-    if (open > thread->server->options.max_connections) {
-        refuse_one_too_many(conn, open);
-        return true;
-    }
-    kv_conn_resume(conn);
-    return true;
 }

@@ -1,6 +1,7 @@
 #include "server/net/decode.h"
 
 #include "proto/unpack.h"
+#include "tls/crypto.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,6 +84,7 @@ int kv_decode_request(struct kv_arena *arena,
 {
     bool unknown = false;
     const struct kv_gate *gate = NULL;
+    uint8_t *bytes;
     int status = kv_proto_scan_gates(
         &kv__request__descriptor, body, KV_DECODED_BYTES_MAX, &unknown, &gate, ret_error);
 
@@ -90,17 +92,93 @@ int kv_decode_request(struct kv_arena *arena,
         return status;
     }
     kv_decoded_request_init(ret_request, NULL);
-    ret_request->bytes = kv_slice_of(kv_arena_copy(arena, body.data, body.size), body.size);
-    if (!ret_request->bytes.data) {
+    bytes = kv_arena_alloc(arena, body.size + KV_IDENTITY_FIELD_BYTES);
+    if (!bytes) {
         return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a request");
     }
+    if (body.size > 0) {
+        memcpy(bytes, body.data, body.size);
+    }
+    ret_request->bytes = kv_slice_of(bytes, body.size);
+    ret_request->identity_room = bytes + body.size;
     ret_request->request = kv_proto_unpack_in(arena, &kv__request__descriptor, ret_request->bytes);
     if (!ret_request->request) {
         return kv_error_set(ret_error, KV_INVALID, "a request is malformed, or takes much memory");
     }
     ret_request->gate = gate ? gate : gate_of_setting(ret_request->request);
     kv_judge_request(settings, unknown, ret_request);
+    if (ret_request->request->identity != 0) {
+        ret_request->status = kv_error_set(
+            &ret_request->error, KV_INVALID, "the field identity is the server's: log in instead");
+    }
     return 0;
+}
+
+int kv_decoded_pack(struct kv_arena *arena, struct kv_decoded_request *decoded)
+{
+    const size_t size = kv__request__get_packed_size(decoded->request);
+    uint8_t *bytes = kv_arena_alloc(arena, size + KV_IDENTITY_FIELD_BYTES);
+
+    if (!bytes) {
+        return KV_NO_MEMORY;
+    }
+    decoded->bytes = kv_slice_of(bytes, kv__request__pack(decoded->request, bytes));
+    decoded->identity_room = bytes + size;
+    return 0;
+}
+
+int kv_decode_check_login(const Kv__Login *login, struct kv_error *ret_error)
+{
+    if ((login->password.len > 0) + (login->token.len > 0) + (login->admin_key.len > 0) != 1) {
+        return kv_error_set(
+            ret_error, KV_INVALID, "a login has exactly one of password, token and admin_key");
+    }
+    if (login->password.len + login->token.len + login->admin_key.len > KV_PASSWORD_BYTES_MAX) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "a password, token or key has at most %u bytes",
+                            KV_PASSWORD_BYTES_MAX);
+    }
+    if (strlen(login->user) > KV_USER_NAME_BYTES_MAX) {
+        return kv_error_set(
+            ret_error, KV_INVALID, "a user's name has at most %u bytes", KV_USER_NAME_BYTES_MAX);
+    }
+    return 0;
+}
+
+void kv_decode_cleanse_login(const Kv__Login *login)
+{
+    if (login) {
+        kv_crypto_cleanse(login->password.data, login->password.len);
+        kv_crypto_cleanse(login->token.data, login->token.len);
+        kv_crypto_cleanse(login->admin_key.data, login->admin_key.len);
+    }
+}
+
+static ProtobufCBinaryData copy_secret(ProtobufCBinaryData secret, uint8_t *to)
+{
+    if (secret.len > 0) {
+        memcpy(to, secret.data, secret.len);
+    }
+    return (ProtobufCBinaryData){secret.len, to};
+}
+
+/* login may be NULL. */
+static int
+copy_login(const Kv__Login *login, struct kv_decoded_hello *ret_hello, struct kv_error *ret_error)
+{
+    const int status = login ? kv_decode_check_login(login, ret_error) : 0;
+
+    ret_hello->has_login = login && status == 0;
+    if (ret_hello->has_login) {
+        kv__login__init(&ret_hello->login);
+        (void)snprintf(ret_hello->user, sizeof ret_hello->user, "%s", login->user);
+        ret_hello->login.user = ret_hello->user;
+        ret_hello->login.password = copy_secret(login->password, ret_hello->secret);
+        ret_hello->login.token = copy_secret(login->token, ret_hello->secret);
+        ret_hello->login.admin_key = copy_secret(login->admin_key, ret_hello->secret);
+    }
+    return status;
 }
 
 int kv_decode_hello(struct kv_slice body,
@@ -134,7 +212,9 @@ int kv_decode_hello(struct kv_slice body,
     } else {
         ret_hello->lz4 = hello->lz4;
         snprintf(ret_hello->client_name, sizeof ret_hello->client_name, "%s", hello->client_name);
+        status = copy_login(hello->login, ret_hello, ret_error);
     }
+    kv_decode_cleanse_login(hello->login);
     kv__hello__free_unpacked(hello, NULL);
     return status;
 }

@@ -7,11 +7,14 @@
 #include "proto/frame.h"
 #include "server/machine/machine.h"
 
-enum { KV_PROTOCOL_VERSION = 1 };
+enum { KV_PROTOCOL_VERSION = 1, KV_IDENTITY_FIELD_BYTES = 11 };
 
 struct kv_decoded_request {
     const Kv__Request *request; /* in the arena */
     struct kv_slice bytes;      /* the same, as sent; in the arena */
+    /* If this is the end of `bytes`, KV_IDENTITY_FIELD_BYTES are free there. Otherwise admission
+     * copies a write to append its identity. */
+    const uint8_t *identity_room;
     enum kv_command_class cls;
     const struct kv_gate *gate; /* the machine's version that it needs; NULL: none */
     /* 0: it may go to the core. Else the answer to give, with the limit that is exceeded, if any
@@ -20,6 +23,8 @@ struct kv_decoded_request {
     struct kv_error error;
     const char *limit;
     uint64_t limit_value;
+    uint64_t retry_after_ms; /* as in Hint */
+    bool has_permits;        /* by kv_usage_take_permits() */
 };
 
 /* Leaves the long text of the error uncleared: this runs for each request. */
@@ -28,12 +33,14 @@ static inline void kv_decoded_request_init(struct kv_decoded_request *decoded,
 {
     decoded->request = request;
     decoded->bytes = kv_slice_of(NULL, 0);
+    decoded->identity_room = NULL;
     decoded->cls = KV_COMMAND_NONE;
     decoded->gate = NULL;
     decoded->status = decoded->error.status = 0;
     decoded->error.message[0] = '\0';
     decoded->limit = "";
-    decoded->limit_value = 0;
+    decoded->limit_value = decoded->retry_after_ms = 0;
+    decoded->has_permits = false;
 }
 
 /* A request frame's body. 0: *ret_request is filled. Otherwise the connection must end with this:
@@ -51,14 +58,25 @@ void kv_judge_request(const struct kv_machine_settings *settings,
                       bool has_unknown,
                       struct kv_decoded_request *request);
 
+/* Makes `bytes` again, after a change of the request. KV_NO_MEMORY. */
+int kv_decoded_pack(struct kv_arena *arena, struct kv_decoded_request *decoded) KV_MUST_CHECK;
+
 struct kv_decoded_hello {
     bool lz4;
     char client_name[KV_NAME_BYTES_MAX + 1];
+    bool has_login;
+    Kv__Login login; /* valid; it points into the two fields below */
+    char user[KV_USER_NAME_BYTES_MAX + 1];
+    uint8_t secret[KV_PASSWORD_BYTES_MAX]; /* the caller cleanses it */
 };
 /* KV_INVALID: malformed, or another protocol version. */
 int kv_decode_hello(struct kv_slice body,
                     struct kv_decoded_hello *ret_hello,
                     struct kv_error *ret_error) KV_MUST_CHECK;
+/* KV_INVALID: the login has not exactly one secret, or a field is too long. */
+int kv_decode_check_login(const Kv__Login *login, struct kv_error *ret_error) KV_MUST_CHECK;
+/* Overwrites its secrets. Takes NULL. */
+void kv_decode_cleanse_login(const Kv__Login *login);
 int kv_decode_cancel(struct kv_slice body,
                      uint64_t *ret_id,
                      struct kv_error *ret_error) KV_MUST_CHECK;

@@ -131,45 +131,6 @@ static void refuse(struct kv_conn *conn, const struct kv_error *error)
 
 /* ---------------------------------------------------------------- in */
 
-static void send_hello_reply(struct kv_conn *conn)
-{
-    const struct kv_node_status *status = kv_net_thread_status(conn->thread);
-    Kv__HelloReply reply = KV__HELLO_REPLY__INIT;
-    Kv__Limits limits = KV__LIMITS__INIT;
-
-    limits.key_bytes = KV_KEY_BYTES_MAX;
-    limits.value_bytes = status->settings.value_bytes;
-    limits.request_bytes = KV_REQUEST_BYTES_MAX;
-    limits.reply_bytes = status->settings.reply_bytes;
-    limits.work_elements = status->settings.work_elements;
-    limits.connection_requests = KV_CONNECTION_REQUESTS_MAX;
-    reply.protocol_version = KV_PROTOCOL_VERSION;
-    reply.cluster_id = status->cluster_id;
-    reply.node_id = status->node_id;
-    reply.leader_id = status->leader_id;
-    reply.leader_address = (char *)(uintptr_t)status->leader_address;
-    reply.lz4 = kv_frames_of(conn)->lz4;
-    reply.limits = &limits;
-    reply.server_version = (char *)(uintptr_t)conn->thread->server->options.version;
-    reply.machine_version = KV_MACHINE_VERSION;
-    reply.active_machine_version = status->machine_version;
-    kv_frames_send(conn, KV_FRAME_HELLO_REPLY, &reply.base);
-}
-
-static int receive_hello(struct kv_conn *conn, struct kv_slice body, struct kv_error *ret_error)
-{
-    struct kv_decoded_hello hello;
-    int status = kv_decode_hello(body, &hello, ret_error);
-
-    if (status != 0) {
-        return status;
-    }
-    conn->greeted = true;
-    kv_frames_of(conn)->lz4 = hello.lz4;
-    send_hello_reply(conn);
-    return 0;
-}
-
 static int
 receive_body(struct kv_conn *conn, uint8_t kind, struct kv_slice body, struct kv_error *ret_error)
 {
@@ -177,7 +138,7 @@ receive_body(struct kv_conn *conn, uint8_t kind, struct kv_slice body, struct kv
 
     if (!conn->greeted) {
         return kind == KV_FRAME_HELLO
-                   ? receive_hello(conn, body, ret_error)
+                   ? kv_frames_hello(frames, body, ret_error)
                    : kv_error_set(ret_error, KV_INVALID, "the first frame must be a hello");
     }
     switch (kind) {
@@ -208,8 +169,14 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
     status = kv_decode_body(&frame, kv_frames_of(conn)->lz4, &body, &raw, ret_error);
     if (status == 0) {
         status = receive_body(conn, frame.kind, body, ret_error);
-        free(raw);
     }
+    /* A frame that is refused may have a secret, too. */
+    if (kv_frames_of(conn)->has_secret || status < 0) {
+        kv_frames_of(conn)->has_secret = false;
+        kv_login_cleanse_input(conn, frame.body);
+        kv_crypto_cleanse(raw, raw ? body.size : 0);
+    }
+    free(raw);
     return status < 0 ? status : size;
 }
 
@@ -226,6 +193,7 @@ static void done(struct kv_conn *conn, struct kv_net_request *request)
 static void deinit(struct kv_conn *conn)
 {
     kv_id_table_deinit(&kv_frames_of(conn)->requests);
+    kv_buf_deinit(&kv_frames_of(conn)->user_set);
 }
 
 /* ---------------------------------------------------------------- on the core */
@@ -268,6 +236,7 @@ static int pack_item(const struct kv_net_request *request,
 }
 
 const struct kv_protocol kv_protocol_frames = {
+    .name = "kvd",
     .users = "clients",
     .listen_option = "client-listen",
     .greeting_name = "hello",
@@ -275,6 +244,7 @@ const struct kv_protocol kv_protocol_frames = {
     .message_bytes_max = KV_FRAME_HEADER_BYTES + KV_REQUEST_BYTES_MAX,
     .unread_bytes_max = KV_CONNECTION_OUT_BYTES_MAX,
     .conn_bytes = sizeof(struct kv_frames_conn),
+    .checks_login = true,
     .take = take,
     .answer = answer,
     .more = more,

@@ -1,5 +1,5 @@
-/* kvd's own protocol: what frames.c, which has its table, shares with request.c. On the network
- * thread. */
+/* kvd's own protocol: what frames.c, which has its table, shares with request.c and
+ * frames_login.c. On the network thread. */
 #ifndef KV_NET_FRAMES_H
 #define KV_NET_FRAMES_H
 
@@ -21,7 +21,12 @@ struct kv_frames_conn {
     bool has_spoken;     /* a whole frame has come: no stranger */
     bool lz4;            /* the client takes compressed frames */
     bool told;           /* has had a goodbye; no second one */
+    bool has_secret;     /* the frame that is being taken */
     struct kv_id_table requests;
+    /* Of the Login or UserSet that the connection waits for. */
+    uint64_t login_id;
+    uint64_t login_began_ns;
+    struct kv_buf user_set; /* packed, without its password */
 };
 
 static inline struct kv_frames_conn *kv_frames_of(struct kv_conn *conn)
@@ -44,5 +49,21 @@ int kv_frames_credit(struct kv_frames_conn *frames,
                      struct kv_slice body,
                      struct kv_error *ret_error) KV_MUST_CHECK;
 void kv_frames_cancel_all(struct kv_frames_conn *frames);
+/* Hands a request in `batch` to the core, or answers with its error. */
+void kv_frames_submit(struct kv_frames_conn *frames,
+                      struct kv_net_batch *batch,
+                      struct kv_decoded_request *decoded);
+
+/* --- frames_login.c --- */
+/* As kv_frames_request(), of a hello. */
+int kv_frames_hello(struct kv_frames_conn *frames,
+                    struct kv_slice body,
+                    struct kv_error *ret_error) KV_MUST_CHECK;
+/* Sets decoded->status for a stranger, and for fields that are the server's. Cleanses the secrets
+ * in the batch. False: the request waits for a login or a hash, and is answered or submitted later.
+ */
+bool kv_frames_screen(struct kv_frames_conn *frames,
+                      struct kv_net_batch *batch,
+                      struct kv_decoded_request *decoded);
 
 #endif

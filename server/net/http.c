@@ -3,12 +3,11 @@
 #include "common/assert.h"
 #include "common/limits.h"
 #include "server/net/http_internal.h"
+#include "server/net/metrics.h"
 #include "server/net/pages.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 enum { WAIT_MS = 1000 };
 
@@ -16,13 +15,14 @@ enum { WAIT_MS = 1000 };
  * way at a time. The thread does not wait: so /livez never waits for a busy core. */
 struct kv_http {
     struct kv_http_options options;
-    struct kv_server *port; /* a server of its own, without a node */
+    struct kv_server *port; /* a server of its own; only the console sends requests to the node */
     /* The thread's. */
     struct kv_http_conn *waiting;
     uint64_t asked; /* number of the latest question */
     uint64_t asked_ms;
     bool is_asking;
     struct kv_node_status seen;
+    struct kv_quota_rows seen_quotas;
     /* Between the two. */
     uv_async_t wanted; /* thread -> core */
     uv_mutex_t lock;   /* of all below */
@@ -31,6 +31,7 @@ struct kv_http {
     bool scrape;
     bool has_status;
     struct kv_node_status status;
+    struct kv_quota_rows quotas; /* of the last scrape */
 };
 
 static struct kv_net_thread *thread_of(const struct kv_http *http)
@@ -46,6 +47,9 @@ static void on_wanted(uv_async_t *async)
 
     uv_mutex_lock(&http->lock);
     http->has_status = http->options.get_status(http->options.arg, http->scrape, &http->status);
+    if (http->has_status && http->scrape) {
+        kv_usage_copy_quotas(http->options.server, &http->quotas);
+    }
     http->scrape = false;
     http->answered = http->question;
     uv_mutex_unlock(&http->lock);
@@ -66,22 +70,6 @@ static void ask_core(struct kv_http *http)
     http->is_asking = true;
     http->asked_ms = uv_now(thread_of(http)->loop);
     uv_async_send(&http->wanted);
-}
-
-/* The kernel's count costs nothing; asking the allocator walks all that it holds. */
-static uint64_t resident_bytes(void)
-{
-    FILE *file = fopen("/proc/self/statm", "re");
-    unsigned long long all;
-    unsigned long long resident = 0;
-
-    if (file) {
-        if (fscanf(file, "%llu %llu", &all, &resident) != 2) {
-            resident = 0;
-        }
-        fclose(file);
-    }
-    return resident * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
 /* ---------------------------------------------------------------- pages */
@@ -123,13 +111,12 @@ static unsigned build(const struct kv_http *http,
     if (which == KV_HTTP_READY || which == KV_HTTP_HEALTH) {
         return build_health(page, status, which == KV_HTTP_READY);
     }
-    kv_server_stats(http->options.server, &stats);
     if (which == KV_HTTP_METRICS) {
-        *ret_type = "text/plain; version=0.0.4; charset=utf-8";
-        stats.resident_bytes = resident_bytes();
-        rv = kv_page_metrics(page, status, &stats, http->options.version);
+        *ret_type = KV_HTTP_TYPE_METRICS;
+        rv = kv_metrics_write(page, thread_of(http), status, &http->seen_quotas);
     } else {
-        *ret_type = "application/json";
+        *ret_type = KV_HTTP_TYPE_JSON;
+        kv_server_stats(http->options.server, &stats);
         rv = kv_page_status(page, status, &stats, http->options.version);
     }
     return rv == 0 ? 200 : 500;
@@ -137,20 +124,30 @@ static unsigned build(const struct kv_http *http,
 
 static void respond_text(struct kv_http_conn *conn, unsigned code, const char *text)
 {
-    kv_http_respond(conn, code, "text/plain; charset=utf-8", kv_slice_str(text));
+    kv_http_respond(conn, code, KV_HTTP_TYPE_TEXT, kv_slice_str(text));
 }
 
 static void respond_page(const struct kv_http *http,
                          struct kv_http_conn *conn,
                          const struct kv_node_status *status)
 {
-    const char *type = "text/plain; charset=utf-8";
+    const char *type = KV_HTTP_TYPE_TEXT;
     struct kv_buf page;
     unsigned code;
 
+    /* The node may have read its users only while the request waited. */
+    kv_login_refresh(conn->conn.thread);
+    if (kv_http_refuses_stranger(conn)) {
+        return;
+    }
     kv_buf_init(&page, KV_HTTP_PAGE_BYTES_MAX);
     code = build(http, conn->page, status, &page, &type);
-    kv_http_respond(conn, code, type, kv_slice_of(page.data, page.size));
+    if (code != 200 && kv_login_of(&conn->conn)->is_stranger) {
+        /* The reason may name other nodes. */
+        respond_text(conn, code, "not ready\n");
+    } else {
+        kv_http_respond(conn, code, type, kv_slice_of(page.data, page.size));
+    }
     kv_buf_deinit(&page);
 }
 
@@ -167,6 +164,10 @@ void kv_http_serve(struct kv_http_conn *conn)
 
     if (conn->page == KV_HTTP_LIVEZ) {
         respond_text(conn, 200, "alive\n");
+        return;
+    }
+    if (conn->page == KV_HTTP_CONSOLE) {
+        kv_console_serve(conn);
         return;
     }
     if (conn->page == KV_HTTP_NOT_FOUND) {
@@ -228,6 +229,7 @@ static bool take_answer(struct kv_http *http, bool *ret_has_status)
     *ret_has_status = http->has_status;
     if (is_answered && http->has_status) {
         http->seen = http->status;
+        http->seen_quotas = http->quotas;
     }
     uv_mutex_unlock(&http->lock);
     return is_answered;
@@ -270,6 +272,8 @@ static int start_port(struct kv_http *http, struct kv_error *ret_error)
                                                    .protocol = &kv_protocol_http,
                                                    .protocol_arg = http,
                                                    .n_threads = 1,
+                                                   .security = http->options.security,
+                                                   .logins_of = http->options.server,
                                                    .max_connections = http->options.max_connections,
                                                    .version = http->options.version,
                                                    .now_ns = uv_hrtime,

@@ -1,5 +1,5 @@
-/* The http port: /metrics (Prometheus text), /health, /ready, /livez, /status (JSON). Read only, on
- * a thread of its own. */
+/* The http port: /metrics (Prometheus text), /health, /ready, /livez, /status (JSON), and
+ * /console/. Read only, on a thread of its own. */
 #ifndef KV_NET_HTTP_H
 #define KV_NET_HTTP_H
 
@@ -11,7 +11,8 @@ struct kv_http_options {
     struct uv_loop_s *loop; /* the core's */
     const char *listen;     /* host:port */
     const char *version;
-    struct kv_server *server; /* for its counters */
+    struct kv_server *server; /* for its counters, its users and its node; not started yet */
+    struct kv_net_security security;
     /* Called on the core for each request. scrape: it is for /metrics. False: there is no node yet,
      * or any more. */
     bool (*get_status)(void *arg, bool scrape, struct kv_node_status *ret_status);

@@ -1,15 +1,10 @@
-/* HTTP/1.1 behind struct kv_protocol. One request of a connection at a time: the next is looked at
- * when the answer is written. */
+/* The protocol of the http port. One request of a connection at a time: the next is looked at when
+ * the answer is written. */
 #include "server/net/http_internal.h"
 #include "server/net/http_parse.h"
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
-
-enum { HEAD_BYTES_MAX = 512 };
-
-static const char text_type[] = "text/plain; charset=utf-8";
 
 static struct kv_http_conn *http_of(struct kv_conn *conn)
 {
@@ -18,23 +13,17 @@ static struct kv_http_conn *http_of(struct kv_conn *conn)
 
 /* ---------------------------------------------------------------- out */
 
-static const char *reason_of(unsigned code)
+static const char *fields_of(unsigned code)
 {
     switch (code) {
-    case 200:
-        return "OK";
-    case 400:
-        return "Bad Request";
-    case 404:
-        return "Not Found";
+    case 302:
+        return "Location: /console/\r\n";
+    case 401:
+        return KV_HTTP_FIELDS_LOG_IN;
     case 405:
-        return "Method Not Allowed";
-    case 431:
-        return "Request Header Fields Too Large";
-    case 503:
-        return "Service Unavailable";
+        return "Allow: GET, HEAD\r\n";
     default:
-        return "Internal Server Error";
+        return "";
     }
 }
 
@@ -44,33 +33,20 @@ void kv_http_respond(struct kv_http_conn *http,
                      struct kv_slice body)
 {
     struct kv_conn *conn = &http->conn;
-    const time_t now = time(NULL);
-    char head[HEAD_BYTES_MAX];
-    char date[64];
-    struct tm tm;
-    int status;
-    int size;
+    const struct kv_http_answer answer = {
+        .code = code,
+        .type = type,
+        .fields = fields_of(code),
+        .more_fields = http->page == KV_HTTP_CONSOLE ? kv_console_fields : "",
+        .body = body,
+        .is_head = http->is_head,
+        .closes = http->closes,
+    };
 
     if (!kv_conn_is_open(conn)) {
         return;
     }
-    strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now, &tm));
-    size = snprintf(
-        head,
-        sizeof head,
-        "HTTP/1.1 %u %s\r\nDate: %s\r\nContent-Type: %s\r\n%s%sContent-Length: %zu\r\n\r\n",
-        code,
-        reason_of(code),
-        date,
-        type,
-        code == 405 ? "Allow: GET, HEAD\r\n" : "",
-        http->closes ? "Connection: close\r\n" : "",
-        body.size);
-    status = kv_buf_append(&conn->out.small, head, (size_t)size);
-    if (status == 0 && !http->is_head) {
-        status = kv_buf_append(&conn->out.small, body.data, body.size);
-    }
-    kv_conn_put(conn, status);
+    kv_conn_put(conn, kv_http_write(&conn->out.small, &answer));
     if (http->closes) {
         kv_conn_end(conn);
     }
@@ -85,10 +61,8 @@ static void refuse(struct kv_conn *conn, const struct kv_error *error)
     http->is_head = false;
     snprintf(body, sizeof body, "%s\n", error->message);
     kv_http_respond(http,
-                    error->status == KV_TOO_LARGE ? 431
-                    : error->status == KV_BUSY    ? 503
-                                                  : 400,
-                    text_type,
+                    kv_http_refusal_code(error->status, conn->is_outside),
+                    KV_HTTP_TYPE_TEXT,
                     kv_slice_str(body));
 }
 
@@ -100,11 +74,12 @@ goodbye(struct kv_conn *conn, int status, const char *message, const char *leade
     (void)status;
     (void)message;
     (void)leader_address;
-    if (http->question != 0) {
+    if (http->question != 0 || http->console.request || conn->login.attempt) {
         kv_http_forget(http);
+        kv_console_forget(http);
         http->closes = true;
         kv_http_respond(
-            http, 503, text_type, kv_slice_str("stopping: this node is shutting down\n"));
+            http, 503, KV_HTTP_TYPE_TEXT, kv_slice_str("stopping: this node is shutting down\n"));
     }
     kv_conn_end(conn);
 }
@@ -119,6 +94,7 @@ static enum kv_http_page page_of(struct kv_slice path)
     } pages[] = {
         {"/livez", KV_HTTP_LIVEZ},
         {"/ready", KV_HTTP_READY},
+        {"/readyz", KV_HTTP_READY}, /* for probes that were written for etcd */
         {"/health", KV_HTTP_HEALTH},
         {"/status", KV_HTTP_STATUS},
         {"/metrics", KV_HTTP_METRICS},
@@ -143,6 +119,10 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
         return size;
     }
     conn->greeted = true;
+    http->page = kv_console_owns(&request) ? KV_HTTP_CONSOLE : page_of(request.path);
+    if (!kv_http_is_probe(http) && kv_gate_check(conn, ret_error) != 0) {
+        return ret_error->status;
+    }
     http->is_head = kv_slice_equal(request.method, kv_slice_str("HEAD"));
     is_get = http->is_head || kv_slice_equal(request.method, kv_slice_str("GET"));
     /* The answer spares us the body, however large, and ends the connection. */
@@ -150,26 +130,34 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
     if (!is_get || request.has_body) {
         kv_http_respond(http,
                         is_get ? 400 : 405,
-                        text_type,
+                        KV_HTTP_TYPE_TEXT,
                         kv_slice_str("this port is read only: use GET, without a body\n"));
         return size;
     }
-    http->page = page_of(request.path);
-    kv_http_serve(http);
-    return size;
+    if (http->page == KV_HTTP_CONSOLE && kv_console_note(http, &request, ret_error) != 0) {
+        return KV_BUSY;
+    }
+    return kv_http_authorize(http, request.authorization, ret_error) == 0 ? size : KV_BUSY;
+}
+
+static void open_conn(struct kv_conn *conn)
+{
+    kv_buf_init(&http_of(conn)->console.target, KV_HTTP_CONNECTION_BYTES);
 }
 
 static void end(struct kv_conn *conn)
 {
     kv_http_forget(http_of(conn));
+    kv_console_forget(http_of(conn));
 }
 
 static void deinit(struct kv_conn *conn)
 {
-    (void)conn;
+    kv_buf_deinit(&http_of(conn)->console.target);
 }
 
 const struct kv_protocol kv_protocol_http = {
+    .name = "http",
     .users = "http",
     .listen_option = "http-listen",
     .greeting_name = "request",
@@ -178,10 +166,20 @@ const struct kv_protocol kv_protocol_http = {
     .unread_bytes_max = 1,
     .conn_bytes = sizeof(struct kv_http_conn),
     .is_brief = true,
+    .checks_gate = true,
+    .checks_login = true,
+    .skips_barrier = true,
+    .open = open_conn,
     .take = take,
+    .answer = kv_console_answer,
     .refuse = refuse,
     .goodbye = goodbye,
     .end = end,
+    .done = kv_console_done,
     .deinit = deinit,
     .turn = kv_http_turn,
+    .reply_size = kv_console_reply_size,
+    .reply = kv_console_reply,
+    .reply_packed = kv_console_reply_packed,
+    .stream_item = kv_console_stream_item,
 };

@@ -3,10 +3,10 @@
 #ifndef KV_NET_HTTP_INTERNAL_H
 #define KV_NET_HTTP_INTERNAL_H
 
+#include "server/net/console/console.h"
 #include "server/net/http.h"
+#include "server/net/http_write.h"
 #include "server/net/net_internal.h"
-
-enum { KV_HTTP_PAGE_BYTES_MAX = 256 * 1024 };
 
 /* All on the port's thread. */
 struct kv_http_conn {
@@ -18,18 +18,37 @@ struct kv_http_conn {
         KV_HTTP_HEALTH,
         KV_HTTP_STATUS,
         KV_HTTP_METRICS,
+        KV_HTTP_CONSOLE,
     } page;
     bool is_head;
     bool closes;               /* after the answer */
     struct kv_http_conn *next; /* of those that wait for the core */
     uint64_t question;         /* whose answer it waits for; 0: it does not wait */
+    struct kv_console_conn console;
 };
+
+/* Probes come from anywhere, and seldom speak TLS or have a login. */
+static inline bool kv_http_is_probe(const struct kv_http_conn *conn)
+{
+    return conn->page == KV_HTTP_LIVEZ || conn->page == KV_HTTP_READY;
+}
 
 /* --- http_conn.c --- */
 void kv_http_respond(struct kv_http_conn *http,
                      unsigned code,
                      const char *type,
                      struct kv_slice body);
+
+/* --- http_login.c --- */
+/* Logs the connection in for one request, and then serves that, or refuses it. Cleanses the value
+ * of Authorization, which lies in the input. KV_BUSY. */
+int kv_http_authorize(struct kv_http_conn *conn,
+                      struct kv_slice authorization,
+                      struct kv_error *ret_error) KV_MUST_CHECK;
+/* Answers KV_UNAUTHENTICATED with 401, KV_PERMISSION with 403, and another status with 503. */
+void kv_http_refuse(struct kv_http_conn *conn, int status, const char *message);
+/* Answers with 401 or 403 if the connection may not have its page. */
+bool kv_http_refuses_stranger(struct kv_http_conn *conn);
 
 /* --- http.c --- */
 /* Answers the request, now or when the core has said how it is. */

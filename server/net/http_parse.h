@@ -1,16 +1,42 @@
-/* The head of an HTTP/1.1 request (RFC 9112). Strict, but for what clients typed by hand leave out:
- * lines may end with \n alone, and Host may be missing. Pure; any thread. */
+/* HTTP/1.1 requests (RFC 9112): the head, and the framing of the body. Strict, but for what clients
+ * typed by hand leave out: lines may end with \n alone, and Host may be missing. Pure; any thread.
+ */
 #ifndef KV_NET_HTTP_PARSE_H
 #define KV_NET_HTTP_PARSE_H
 
 #include "common/bytes.h"
 #include "common/status.h"
 
+/* How a body ends, and how much of it has been read. */
+struct kv_http_body {
+    enum kv_http_body_state {
+        KV_HTTP_BODY_DONE, /* also: there is none */
+        KV_HTTP_BODY_SIZED,
+        KV_HTTP_BODY_CHUNK_SIZE,
+        KV_HTTP_BODY_CHUNK,
+        KV_HTTP_BODY_CHUNK_END,
+        KV_HTTP_BODY_TRAILER,
+        KV_HTTP_BODY_UNKNOWN, /* the head is ambiguous, or names another coding */
+    } state;
+    uint64_t left_bytes; /* of a sized body, or of a chunk; of the room for trailers */
+};
+
 struct kv_http_request {
-    struct kv_slice method; /* these two borrow the input */
-    struct kv_slice path;   /* without scheme, host and query */
-    bool has_body;          /* or may have: the head says so */
-    bool closes;            /* the client wants no other answer on this connection */
+    struct kv_slice method;        /* the slices borrow the input */
+    struct kv_slice path;          /* without scheme, host and query */
+    struct kv_slice query;         /* after the question mark */
+    struct kv_slice host;          /* the value of that field; empty: there is none */
+    struct kv_slice authorization; /* likewise */
+    struct kv_http_body body;
+    bool is_navigation;    /* by Accept: a browser opens the page */
+    bool is_forwarded;     /* a proxy says so */
+    bool is_from_console;  /* it has the field Kvd-Console */
+    bool has_body;         /* or may have: the head says so */
+    bool has_origin;       /* a browser sends it for a web page */
+    bool expects_continue; /* the client sends the body after an answer 100 */
+    bool needs_leader;     /* etcd's metadata `hasleader` */
+    bool is_version_1_0;   /* the client knows no chunks */
+    bool closes;           /* the client wants no other answer on this connection */
 };
 
 /* Looks at the front of `in`. Returns the size of the head when it is all there, 0 when more bytes
@@ -19,5 +45,19 @@ int64_t kv_http_parse(struct kv_slice in,
                       size_t max_bytes,
                       struct kv_http_request *ret_request,
                       struct kv_error *ret_error) KV_MUST_CHECK;
+/* Sets the path and the query of the request. */
+void kv_http_note_target(struct kv_slice target, struct kv_http_request *request);
+/* Takes the next part of a body that is not done from the front of `in`. Returns the size of that
+ * part, or 0 when more bytes are needed. *ret_data is the content in it, which may be empty.
+ * KV_INVALID: the end of the body cannot be found. */
+int64_t kv_http_parse_body(struct kv_http_body *body,
+                           struct kv_slice in,
+                           struct kv_slice *ret_data,
+                           struct kv_error *ret_error) KV_MUST_CHECK;
+/* Returns the value of the first NAME=VALUE of a query, not decoded; empty if there is none. */
+struct kv_slice kv_http_parameter(struct kv_slice query, const char *name);
+/* Tells whether a value of Host is localhost, an address of 127.0.0.0/8 or [::1], with any port. No
+ * name server decides where these lead. */
+bool kv_http_names_loopback(struct kv_slice host);
 
 #endif

@@ -8,12 +8,20 @@
 #include "proto/frame.h"
 #include "raft/io/acceptor.h"
 #include "raft/io/wakeup.h"
+#include "server/front/memcached/memcached.h"
 #include "server/front/redis/host.h"
 #include "server/net/decode.h"
+#include "server/net/detect.h"
+#include "server/net/etcd/calls_thread.h"
+#include "server/net/login.h"
 #include "server/net/output.h"
 #include "server/net/protocol.h"
+#include "server/net/resp_thread.h"
 #include "server/net/ring.h"
 #include "server/net/server.h"
+#include "server/net/tls.h"
+#include "server/net/usage.h"
+#include "server/net/usage_report.h"
 
 #include <stdatomic.h>
 #include <uv.h>
@@ -24,9 +32,10 @@
 #define KV_NET_SPARE_SLOTS 8u
 /* Memory kept for another use is no larger than this. */
 #define KV_NET_SPARE_BYTES (1 * KV_MIB)
-#define KV_NET_THREADS_MAX 64u
 /* What one read takes from a socket at most, beyond a frame that is under way. */
 #define KV_NET_READ_BYTES (64 * KV_KIB)
+/* A connection's first read, and its smallest share of a turn. */
+#define KV_NET_READ_BYTES_MIN 4096u
 /* Memory of what one batch decodes: begun anew beyond KV_NET_BATCH_BYTES, so one largest request is
  * all that comes on top. */
 #define KV_NET_ARENA_BYTES (KV_NET_BATCH_BYTES + KV_REQUEST_BYTES_MAX + 2 * KV_DECODED_BYTES_MAX)
@@ -50,14 +59,16 @@ enum kv_net_item_type { KV_ITEM_REQUEST, KV_ITEM_CANCEL, KV_ITEM_CREDIT };
 struct kv_net_request {
     struct kv_op op; /* the core's while it is under way; first, for the way back */
     struct kv_conn *conn;
-    const struct kv_protocol *protocol; /* the connection's */
+    const struct kv_protocol *protocol; /* the connection's, or that of a login's barrier */
     struct kv_net_batch *batch;
+    void *owner; /* for the protocol */
     uint64_t id;
     uint64_t arrived_ns;
     uint16_t command;
     bool is_stream;
     bool is_subscription;
     bool core_done; /* core: the node has given its final answer */
+    struct kv_request_usage usage;
 };
 
 /* A subscription stays for days: it has a small batch of its own, and of what was decoded only this
@@ -65,6 +76,7 @@ struct kv_net_request {
 struct kv_net_subscription {
     struct kv_net_request request; /* first */
     Kv__Request kept;              /* id and command */
+    struct kv_audit_name name;     /* of a request that is followed */
 };
 
 /* One thing for the core to do, in order. */
@@ -83,6 +95,7 @@ struct kv_net_answer {
     struct kv_net_large *large; /* ... it has memory of its own, or it stands at offset */
     size_t offset;
     size_t size;
+    int64_t revision; /* 0: not known */
     uint8_t code;
     bool final;
     bool is_counted; /* in the connection's room */
@@ -116,32 +129,49 @@ struct kv_conn {
     struct kv_net_thread *thread;
     struct kv_net_port *port;
     const struct kv_protocol *protocol;
+    bool is_choosing; /* its first bytes will choose the protocol (detect.h); frames until then */
+    bool was_silent;  /* is_choosing for longer than a hello may take */
     uv_tcp_t tcp;
-    unsigned read_turn; /* of the thread, ... */
-    size_t turn_bytes;  /* ... in which it may still read so much */
-    bool is_busy;       /* the protocol takes nothing more until it has answered */
-    bool greeted;       /* the client has said what the protocol wants first: it may be silent */
-    bool last_word;     /* nothing more is read; ends when all is written and the client closes */
-    bool lingering;     /* all is written: waits for the client to close, for a while */
-    bool closing;       /* close is under way, or done */
-    bool closed;        /* the handle is gone; freed with the last request */
+    /* Who the client is; all is set before the protocol takes a message. */
+    char address[KV_SOCKET_ADDRESS_TEXT_BYTES];
+    bool is_outside; /* the address is outside of open-to */
+    bool is_tls;
+    const char *certificate_user; /* as in struct kv_tls_peer; "" without a verified certificate */
+    struct kv_conn_tls tls;
+    struct kv_conn_login login;
+    struct kv_conn_usage usage;
+    struct kv_calls *calls;     /* of a client of etcd; NULL for others */
+    struct kv_gateway *gateway; /* likewise */
+    unsigned read_turn;         /* of the thread, ... */
+    size_t turn_bytes;          /* ... in which it may still read so much */
+    bool is_busy;               /* the protocol takes nothing more until it has answered */
+    bool greeted;   /* the client has said what the protocol wants first: it may be silent */
+    bool last_word; /* nothing more is read; ends when all is written and the client closes */
+    bool lingering; /* all is written: waits for the client to close, for a while */
+    bool closing;   /* close is under way, or done */
+    bool closed;    /* the handle is gone; freed with the last request */
     bool reading;
-    bool dirty; /* has something to send, or to read again; in the thread's list */
+    bool yields; /* takes nothing more until its next flush */
+    bool dirty;  /* has something to send, or to read again; in the thread's list */
     uint64_t opened_ms;
     uint64_t read_ms;  /* last byte came */
     uint64_t ended_ms; /* last_word, or lingering, began */
     size_t read_bytes; /* what the next read takes */
     struct kv_buf in;
-    size_t in_start; /* bytes of `in` that are done with */
+    size_t in_start;     /* bytes of `in` that are done with */
+    bool has_clean_tail; /* the unused rest of `in` is overwritten; until the next read */
     struct kv_output out;
     uint64_t sent_bytes;   /* ever */
     uint64_t took_ms;      /* the socket has taken something, or had nothing to take */
     struct kv_buf waiting; /* the next bytes, with a socket that is full */
+    size_t waiting_bytes;  /* of the output that these stand for; records are longer */
     uv_write_t write;
     bool write_under_way;
     size_t accounted_bytes;
+    size_t protocol_bytes;  /* that the protocol holds; counted at the next read or kv_conn_put() */
     size_t n_requests;      /* without a final answer */
     size_t n_subscriptions; /* of these */
+    size_t n_renewals;      /* of these: they do not stop the reading either */
     struct kv_net_room *room;
     /* Bytes of streams that it counts, until so many are sent: what was put before the first has
      * gone, and since then. */
@@ -154,7 +184,13 @@ struct kv_conn {
     unsigned flushed_turn; /* of the thread: once in each */
 };
 
-/* Where clients of one protocol come in. */
+/* Tells whether the protocol gets the connection's bytes. */
+static inline bool kv_conn_is_decided(const struct kv_conn *conn)
+{
+    return conn->tls.stage == KV_CONN_DECIDED && !conn->is_choosing;
+}
+
+/* One address that a thread listens on. */
 struct kv_net_port {
     struct kv_net_thread *thread;
     const struct kv_protocol *protocol;
@@ -162,7 +198,12 @@ struct kv_net_port {
     struct kv_acceptor acceptor;
 };
 
-enum { KV_NET_PORT_MAIN, KV_NET_PORT_REDIS, KV_NET_PORTS };
+/* The addresses of options.listen are KV_NET_PORT_MAIN and those after it. */
+enum {
+    KV_NET_PORT_REDIS,
+    KV_NET_PORT_MAIN,
+    KV_NET_PORTS = KV_NET_PORT_MAIN + KV_CLIENT_ADDRESSES_MAX
+};
 
 struct kv_net_thread {
     struct kv_server *server;
@@ -190,8 +231,8 @@ struct kv_net_thread {
     size_t written_bytes, read_bytes; /* in this turn */
     size_t n_eager, n_eager_before;   /* connections that read their whole share: now, a turn ago */
     size_t n_lingering;
-    struct kv_net_batch *batch;       /* being filled */
-    struct kv_resp_session *sessions; /* that no connection has now, the last used first */
+    size_t n_console_requests;  /* without a final answer */
+    struct kv_net_batch *batch; /* being filled */
     struct kv_net_batch *spare_batches;
     unsigned n_spare_batches;
     bool is_hurried; /* the protocol waits for a time */
@@ -208,11 +249,24 @@ struct kv_net_thread {
     unsigned status_version;
     struct kv_net_stats stats; /* thread */
     struct kv_redis_tally redis_tally;
+    struct kv_memcached_tally memcached_tally;
+    struct kv_resp_thread resp;
+    /* Sessions that no connection has now, by their owner; the last used first. */
+    struct kv_pipeline_session *sessions[KV_PIPELINE_SESSION_LISTS];
+    struct kv_thread_tls tls;
+    struct kv_thread_login login;
+    struct kv_thread_usage usage;
+    struct kv_thread_calls calls;
 };
 
 struct kv_server {
     struct kv_server_options options;
     struct kv_node *node;
+    /* Core: the server whose options.logins_of is this one. It gets the same node, and its answers
+     * leave with those of this server. May be NULL. */
+    struct kv_server *companion;
+    atomic_bool has_node;     /* core -> threads: requests are taken from the rings */
+    struct kv_logins *logins; /* its own, or those of options.logins_of */
     struct kv_net_thread *threads;
     unsigned n_threads;
     bool is_single;          /* one of them, on the core's loop */
@@ -220,7 +274,11 @@ struct kv_server {
     int ports[KV_NET_PORTS]; /* 0: none */
     uv_mutex_t lock;         /* of status and goodbye_address */
     struct kv_node_status status;
-    uint64_t peak_bytes;     /* the most that a status has had as used */
+    uint64_t peak_bytes;             /* the most that a status has had as used */
+    uint64_t led_term;               /* core: the last one in which a status has had a leader */
+    _Atomic uint64_t leader_changes; /* such terms */
+    bool (*get_status)(void *arg, bool scrape, struct kv_node_status *ret_status); /* may be NULL */
+    void *status_arg;
     atomic_bool is_tick_due; /* threads -> core: for all threads */
     char goodbye_address[280];
     bool stopping;
@@ -229,8 +287,11 @@ struct kv_server {
     void *stopped_arg;
     atomic_uint status_version;
     _Atomic uint64_t connections;
+    atomic_uint n_newcomers;    /* of these: a handshake is in progress, or awaited */
     struct kv_redis_host redis; /* what its clients share */
     uv_mutex_t redis_lock;
+    /* The sums of the threads' tallies at the last `stats reset`. */
+    struct kv_memcached_tally memcached_at_reset;
     _Atomic uint64_t clients;            /* of redis, ever: their ids */
     _Atomic(struct kv_net_room *) rooms; /* that are awaited and were made; told with the wake */
     _Atomic uint64_t answer_bytes;       /* large answers that are not with their sockets */
@@ -241,11 +302,15 @@ struct kv_server {
     /* What the newest status told, on the core. */
     uint64_t latency_counts[KV_STATS_BUCKETS + 1];
     uint64_t latency_bounds_us[KV_STATS_BUCKETS];
+    struct kv_usage_report usage_report; /* likewise */
 };
 
-/* --- conn.c, on the thread --- */
+/* --- accept.c, on the thread --- */
 /* False: none waits, or none can be accepted now. */
 bool kv_conn_accept(struct kv_net_port *port);
+void kv_conn_refuse_one_too_many(struct kv_conn *conn);
+
+/* --- conn.c, on the thread --- */
 void kv_conn_close(struct kv_conn *conn);
 /* Whether what is put into `out` would be sent. */
 bool kv_conn_is_open(const struct kv_conn *conn);
@@ -260,12 +325,23 @@ int kv_conn_put_shared(struct kv_conn *conn, struct kv_shared *shared) KV_MUST_C
 void kv_conn_count_stream(struct kv_conn *conn, size_t bytes);
 /* Reads no more, writes what there is to write, lets the client close first for a while. */
 void kv_conn_end(struct kv_conn *conn);
+/* Sends the protocol's last word for the error, counts and logs it, and ends the connection. */
+void kv_conn_refuse(struct kv_conn *conn, const struct kv_error *error);
+/* Only counts and logs a refusal. */
+void kv_conn_note_refusal(struct kv_conn *conn, const char *reason);
+/* Lets the protocol take what has arrived in `in`. May stop reading, or end the connection. */
+void kv_conn_take(struct kv_conn *conn);
+/* Writes TLS records that stand for plain_bytes of the output. Copies what the socket does not
+ * take. May close the connection. */
+void kv_conn_write_records(struct kv_conn *conn, struct kv_slice records, size_t plain_bytes);
 void kv_conn_flush(struct kv_conn *conn);
 /* A request of it has had its final answer. */
 void kv_conn_request_done(struct kv_conn *conn, struct kv_net_request *request);
 void kv_conn_resume(struct kv_conn *conn);
 /* Reads no more until it is resumed, which takes first what has come already. */
 void kv_conn_pause(struct kv_conn *conn);
+/* Lets the other connections of the thread have a turn before its next message. */
+void kv_conn_yield(struct kv_conn *conn);
 /* Time-outs: of the greeting, of a message's rest, of lingering. May close it. */
 void kv_conn_check_time(struct kv_conn *conn, uint64_t now_ms);
 /* Frees what is left of a connection whose handle is closed and whose requests are all gone. */
@@ -277,11 +353,11 @@ void kv_resp_host_deinit(struct kv_server *server);
 
 /* --- request.c --- */
 /* Hands over a request that gets one answer: zeros but for its id, in the memory of `batch`.
- * KV_BUSY: no memory. */
+ * Errors of kv_net_admit(), in decoded->error. */
 int kv_net_request_submit(struct kv_net_request *request,
                           struct kv_conn *conn,
                           struct kv_net_batch *batch,
-                          const struct kv_decoded_request *decoded) KV_MUST_CHECK;
+                          struct kv_decoded_request *decoded) KV_MUST_CHECK;
 /* The same of a subscription, which stays in a batch of its own. requests: where it is added, or
  * NULL. *ret_request lives until its last answer. */
 struct kv_id_table;
@@ -311,6 +387,8 @@ void kv_net_thread_add(struct kv_net_thread *thread, struct kv_net_item *item);
 const struct kv_node_status *kv_net_thread_status(struct kv_net_thread *thread);
 /* While all connections together hold too much, those with most to be read are closed. */
 void kv_net_thread_relieve(struct kv_net_thread *thread);
+/* Tells the client that this server is shutting down. */
+void kv_net_thread_say_goodbye(struct kv_conn *conn);
 /* Time-outs are looked at more often for a while. */
 void kv_net_thread_tick_fast(struct kv_net_thread *thread);
 /* False: this second has had its lines already. */
@@ -330,8 +408,9 @@ void kv_net_thread_free(struct kv_net_thread *thread);
 /* --- room.c --- */
 struct kv_net_room *kv_net_room_new(void); /* NULL: no memory */
 void kv_net_room_release(struct kv_net_room *room);
-/* Core: not full; when it is, kv_node_stream_room() comes. */
-bool kv_net_room_has(struct kv_net_room *room);
+/* Core: not full; when it is, kv_node_stream_room() comes. all: the room of the connection. A
+ * stream of HTTP/2 has a room of its own, whose bytes count in both. */
+bool kv_net_room_has(struct kv_net_room *room, const struct kv_net_room *all);
 /* Core: whether its client may have the answer of another read, as of struct kv_node_ops. */
 enum kv_reply_room
 kv_net_room_for_reply(struct kv_server *server, struct kv_net_room *room, uint64_t request_id);

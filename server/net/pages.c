@@ -518,6 +518,11 @@ static void add_time(struct kv_buf *page, int *ret, const struct kv_node_status 
          "gauge",
          "Keys with a ttl of their own, or with fields that have one.",
          (double)status->expiring},
+        {"cache_keys", "gauge", "Keys below the setting cache-prefix.", (double)status->cache_keys},
+        {"evictions_total",
+         "counter",
+         "Keys of the cache that were evicted.",
+         (double)status->evictions},
     };
 
     add_metrics(page, ret, metrics, sizeof metrics / sizeof metrics[0]);

@@ -17,8 +17,8 @@ struct kv_net_answer;
 struct kv_net_request;
 struct kv_net_thread;
 
-/* One that sends nothing to the core has no `answer`, `more` and `done`, and none of the core's. */
 struct kv_protocol {
+    const char *name; /* for the audit log */
     /* For messages: who uses the port, the option that names it, what a client sends first, and
      * what it sends then. */
     const char *users;
@@ -27,15 +27,28 @@ struct kv_protocol {
     const char *message_name;
     size_t message_bytes_max; /* of what comes in, with its header */
     size_t unread_bytes_max;  /* nothing more is taken while so much of the output is left */
-    size_t conn_bytes;        /* of its struct for a connection, which begins with struct kv_conn */
+    /* Of its struct for a connection, which begins with struct kv_conn. Each connection of the
+     * client port takes the largest such size (detect.h), so large parts belong behind pointers. */
+    size_t conn_bytes;
 
     /* Who says and takes nothing for frame_timeout_ms, and waits for no answer, is closed; and
      * those over max-connections wait until others have gone. */
     bool is_brief;
-    bool is_patient; /* as of struct kv_op, for all requests */
+    bool is_patient;     /* as of struct kv_op, for all requests */
+    bool follows_leader; /* likewise */
+    /* `take` calls kv_gate_check for each message, since some are open to every client. */
+    bool checks_gate;
+    /* `take` answers nothing but a login while kv_login_check() fails. Only such a protocol is
+     * spoken, by TLS, with addresses outside of open-to. */
+    bool checks_login;
+    /* It calls kv_usage_take_permits() before it submits a client's request, and has a `tick`. */
+    bool waits_for_permits;
+    /* A login does not wait for the core: the users that this node knows decide. */
+    bool skips_barrier;
 
     /* --- on the connection's thread --- */
-    /* A client has come: fills its struct, which is zero. NULL: there is nothing to do. */
+    /* A client has come, or its first bytes have chosen this protocol: fills its struct, which is
+     * zero. It must not close the connection. NULL: there is nothing to do. */
     void (*open)(struct kv_conn *conn);
     /* Takes the message at the front of what has come. Returns its size, or 0 when it is not all
      * there. A negative status ends the connection by `refuse`. Sets conn->greeted when the client
@@ -44,8 +57,11 @@ struct kv_protocol {
     /* An answer has come from the core; bytes: what the functions below made of it. A large one has
      * memory of its own, answer->large, which kv_conn_put_large() takes as it is. */
     void (*answer)(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes);
-    /* So many bytes of streams have left the output: more may be put into it. */
+    /* So many bytes of streams have left the output: more may be put into it. NULL: `answer` clears
+     * is_counted, and makes the room itself. */
     void (*more)(struct kv_conn *conn, size_t stream_bytes);
+    /* The output is about to be written: puts more into it. NULL: nothing is to be done. */
+    void (*fill)(struct kv_conn *conn);
     /* The last word to who is not served: a stranger, one that broke the protocol, one too many.
      * The end follows. */
     void (*refuse)(struct kv_conn *conn, const struct kv_error *error);
@@ -55,6 +71,9 @@ struct kv_protocol {
                     int status,
                     const char *message,
                     const char *leader_address);
+    /* The client has shut down its sending side, and still waits for answers. The protocol ends the
+     * connection after these. NULL: the connection is closed at once. */
+    void (*half_close)(struct kv_conn *conn);
     /* Nothing more is read: what is under way is not wanted any more. */
     void (*end)(struct kv_conn *conn);
     /* A request has had its final answer. */
@@ -91,5 +110,7 @@ extern const struct kv_protocol kv_protocol_frames;
 extern const struct kv_protocol kv_protocol_http;
 /* RESP, of redis. */
 extern const struct kv_protocol kv_protocol_redis;
+/* The text protocol of memcached. */
+extern const struct kv_protocol kv_protocol_memcached;
 
 #endif

@@ -1,26 +1,27 @@
 /* From frames to items for the core, and the answers that the core need not be asked for. Runs on a
  * network thread. */
+#include "server/net/admit.h"
 #include "server/net/frames.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-static void answer_error(struct kv_conn *conn,
-                         uint64_t id,
-                         bool is_stream,
-                         int status,
-                         const char *message,
-                         const char *limit,
-                         uint64_t limit_value)
+static void answer_error(struct kv_conn *conn, const struct kv_decoded_request *decoded)
 {
+    const uint64_t id = decoded->request->id;
+    const int status = decoded->status;
+    const char *message = decoded->error.message;
     const int64_t revision =
-        atomic_load_explicit(&conn->thread->server->revision, memory_order_acquire);
+        kv_login_of(conn)->is_stranger
+            ? 0
+            : atomic_load_explicit(&conn->thread->server->revision, memory_order_acquire);
     Kv__Hint hint = KV__HINT__INIT;
 
-    hint.limit = (char *)(uintptr_t)limit;
-    hint.limit_value = limit_value;
+    hint.limit = (char *)(uintptr_t)decoded->limit;
+    hint.limit_value = decoded->limit_value;
+    hint.retry_after_ms = decoded->retry_after_ms;
     kv_stats_code(&conn->thread->stats, (unsigned)-status);
-    if (is_stream) {
+    if (kv_command_is_stream(decoded->cls)) {
         Kv__StreamItem item = KV__STREAM_ITEM__INIT;
 
         item.id = id;
@@ -95,6 +96,7 @@ static void fill_request(struct kv_net_request *request,
     request->op.cls = decoded->cls;
     request->op.listener = &conn->room->listener;
     request->op.is_patient = conn->protocol->is_patient;
+    request->op.follows_leader = conn->protocol->follows_leader;
     request->op.gate = decoded->gate;
     request->op.deadline_ns = deadline_ns(conn->thread->now_ns, decoded->request, decoded->cls);
 }
@@ -110,6 +112,7 @@ int kv_net_subscription_submit(struct kv_conn *conn,
     struct kv_net_batch *own;
     struct kv_net_subscription *subscription;
     struct kv_net_item *item;
+    int status;
 
     if (conn->n_subscriptions >= KV_CONNECTION_SUBSCRIPTIONS_MAX) {
         decoded->limit = "connection-subscriptions";
@@ -119,6 +122,10 @@ int kv_net_subscription_submit(struct kv_conn *conn,
                             "the connection has %u watches and subscriptions "
                             "(limit connection-subscriptions): use another for more",
                             KV_CONNECTION_SUBSCRIPTIONS_MAX);
+    }
+    status = kv_net_admit(conn, &batch->arena, decoded);
+    if (status != 0) {
+        return status;
     }
     own = kv_net_batch_make_small(conn->thread);
     subscription = own ? kv_arena_alloc(&own->arena, sizeof *subscription) : NULL;
@@ -142,6 +149,7 @@ int kv_net_subscription_submit(struct kv_conn *conn,
     }
     conn->n_requests++;
     conn->n_subscriptions++;
+    kv_usage_begin(&subscription->request);
     kv_net_thread_add(conn->thread, item);
     *ret_request = &subscription->request;
     return 0;
@@ -150,17 +158,21 @@ int kv_net_subscription_submit(struct kv_conn *conn,
 int kv_net_request_submit(struct kv_net_request *request,
                           struct kv_conn *conn,
                           struct kv_net_batch *batch,
-                          const struct kv_decoded_request *decoded)
+                          struct kv_decoded_request *decoded)
 {
     struct kv_net_thread *thread = conn->thread;
     struct kv_net_batch *joined = batch == thread->batch ? batch : kv_net_thread_batch(thread);
     struct kv_net_item *item = joined ? new_item(joined, KV_ITEM_REQUEST, request) : NULL;
+    const int status =
+        item ? kv_net_admit(conn, &batch->arena, decoded)
+             : kv_error_set(&decoded->error, KV_BUSY, "the server has no memory for a request");
 
-    if (!item) {
-        return KV_BUSY;
+    if (!item || status != 0) {
+        return status;
     }
     fill_request(request, conn, decoded);
     request->batch = batch;
+    kv_usage_begin(request);
     conn->n_requests++;
     atomic_fetch_add_explicit(&batch->references, 1, memory_order_relaxed);
     kv_net_thread_add(thread, item);
@@ -172,6 +184,7 @@ submit(struct kv_conn *conn, struct kv_net_batch *batch, struct kv_decoded_reque
 {
     struct kv_id_table *requests = &kv_frames_of(conn)->requests;
     struct kv_net_request *request;
+    int status;
 
     if (decoded->cls == KV_COMMAND_SUBSCRIBE) {
         return kv_net_subscription_submit(
@@ -185,11 +198,30 @@ submit(struct kv_conn *conn, struct kv_net_batch *batch, struct kv_decoded_reque
     if (!request || kv_id_table_add(requests, request) != 0) {
         return kv_error_set(&decoded->error, KV_BUSY, "the server has no memory for a request");
     }
-    if (kv_net_request_submit(request, conn, batch, decoded) != 0) {
+    status = kv_net_request_submit(request, conn, batch, decoded);
+    if (status != 0) {
         kv_id_table_remove(requests, request->id);
-        return kv_error_set(&decoded->error, KV_BUSY, "the server has no memory for a request");
     }
-    return 0;
+    return status;
+}
+
+void kv_frames_submit(struct kv_frames_conn *frames,
+                      struct kv_net_batch *batch,
+                      struct kv_decoded_request *decoded)
+{
+    struct kv_conn *conn = &frames->conn;
+    const bool waits = decoded->status == 0 && kv_command_waits(decoded->request);
+
+    if (decoded->status == 0) {
+        decoded->status = submit(conn, batch, decoded);
+    }
+    if (decoded->status != 0) {
+        answer_error(conn, decoded);
+    }
+    /* Last, because this frees a request that was refused. */
+    if (waits) {
+        kv_net_thread_send(conn->thread);
+    }
 }
 
 /* Decodes into the thread's batch, or into one of its own. *ret_batch: where the memory is. */
@@ -238,22 +270,8 @@ int kv_frames_request(struct kv_frames_conn *frames,
                             "the id %llu is in use: it is free again after its final reply",
                             (unsigned long long)decoded.request->id);
     }
-    if (decoded.status == 0) {
-        bool waits = kv_command_waits(decoded.request);
-
-        decoded.status = submit(conn, batch, &decoded);
-        if (waits) {
-            kv_net_thread_send(conn->thread);
-        }
-    }
-    if (decoded.status != 0) {
-        answer_error(conn,
-                     decoded.request->id,
-                     kv_command_is_stream(decoded.cls),
-                     decoded.status,
-                     decoded.error.message,
-                     decoded.limit,
-                     decoded.limit_value);
+    if (kv_frames_screen(frames, batch, &decoded)) {
+        kv_frames_submit(frames, batch, &decoded);
     }
     return 0;
 }

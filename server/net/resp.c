@@ -1,20 +1,11 @@
-/* Clients of redis. They have no ids of requests: answers leave in the order of the commands, and a
- * command sees what those before it did.
- *
- * RE1 Answers leave in the order of the commands (answer_order.h).
- * RE2 A connection reads or writes. A write waits until the reads before it are answered, and a
- * read until the writes are: kvd promises no order of requests that overlap. A group of reads and
- * writes is one write (resp_group.c).
- * RE3 is the node's: server/node/node_repeat.c.
- *
+/* Clients of redis. pipeline.h keeps their commands and answers in order, and
  * docs/internals/redis.md describes the way of a command. */
 #include "server/net/resp_conn.h"
-#include "server/net/resp_sessions.h"
 
-#include <arpa/inet.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+
+/* Of the machine: transient messages and keyspace events. */
+enum { CHANNELS_VERSION = 10 };
 
 static struct resp_conn *resp_of(struct kv_conn *conn)
 {
@@ -32,8 +23,9 @@ static void on_open(struct kv_conn *conn)
     kv_redis_client_init(&resp->client,
                          &conn->thread->server->redis,
                          atomic_fetch_add(&conn->thread->server->clients, 1) + 1);
-    kv_answer_order_init(&resp->order, KV_CONNECTION_OUT_BYTES_MAX);
-    atomic_store(&conn->room->next_id, resp->order.first);
+    kv_pipeline_init(&resp->pipeline, conn, kv_redis_pack);
+    kv_buf_init(&resp->early, KV_CHANNEL_UNREAD_BYTES_MAX);
+    kv_buf_init(&resp->mail.items, KV_CHANNEL_UNREAD_BYTES_MAX);
 }
 
 static void forget_waiting(struct resp_conn *resp)
@@ -50,8 +42,9 @@ static void on_deinit(struct kv_conn *conn)
 
     forget_waiting(resp);
     kv_resp_group_forget(resp);
-    kv_resp_free_topics(resp);
-    kv_answer_order_deinit(&resp->order);
+    kv_resp_dialog_forget(resp);
+    kv_buf_deinit(&resp->early);
+    kv_pipeline_deinit(&resp->pipeline);
     kv_redis_client_deinit(&resp->client);
 }
 
@@ -66,35 +59,40 @@ static bool is_paused(const struct resp_conn *resp, enum kv_command_class cls)
            atomic_load(cls == KV_COMMAND_WRITE ? &host->writes_pause_ns : &host->reads_pause_ns);
 }
 
-/* Whether a command of this class may go to the core now (RE2). */
-static bool may_go(const struct resp_conn *resp, enum kv_command_class cls)
+/* Whether the command in pipeline.decoded may go to the core now. */
+static bool may_go(const struct resp_conn *resp)
 {
-    if (is_paused(resp, cls)) {
-        return false;
+    return !is_paused(resp, resp->pipeline.decoded.cls) && kv_pipeline_may_go(&resp->pipeline);
+}
+
+/* A transaction has more than the words of its EXEC. */
+static size_t bytes_of(const struct kv_redis_call *call)
+{
+    size_t bytes = 0;
+
+    if (call->request->command_case == KV__REQUEST__COMMAND_TXN) {
+        return kv__request__get_packed_size(call->request);
     }
-    if (cls != KV_COMMAND_WRITE) {
-        return resp->n_writes == 0;
+    for (uint32_t i = 0; i < call->n_words; i++) {
+        bytes += call->words[i].size;
     }
-    if (kv_command_waits(resp->decoded.request) && resp->n_writes > 0) {
-        return false;
-    }
-    return resp->n_reads == 0 && !resp->opens_session &&
-           (!resp->session || kv_resp_session_has_room(resp->session));
+    return bytes;
+}
+
+/* As may_go(), and takes the command's permits. Without them it waits until a tick. */
+static bool is_admitted(struct resp_conn *resp, const struct kv_redis_call *call)
+{
+    return may_go(resp) &&
+           (!resp->conn.thread->login.directory->has_users_or_quotas ||
+            kv_usage_take_permits(&resp->conn, &resp->pipeline.decoded, bytes_of(call)));
 }
 
 /* Takes no more until an answer has come. */
 static void hold_if_needed(struct resp_conn *resp)
 {
-    resp->conn.is_busy = resp->waiting || resp->learns || resp->client.closes ||
-                         resp->client.is_killed ||
-                         kv_answer_order_count(&resp->order) >= KV_CONNECTION_REQUESTS_MAX;
-}
-
-/* What the log holds. */
-static int pack(struct kv_arena *arena, struct kv_decoded_request *decoded)
-{
-    decoded->bytes = kv_redis_pack(decoded->request, arena);
-    return decoded->bytes.data ? 0 : KV_BUSY;
+    resp->conn.is_busy = resp->waiting || resp->learns || resp->dialog.call ||
+                         resp->client.closes || resp->client.is_killed ||
+                         kv_answer_order_count(&resp->pipeline.order) >= KV_CONNECTION_REQUESTS_MAX;
 }
 
 /* What the connection gets without a command. */
@@ -103,7 +101,7 @@ static void push_news(struct resp_conn *resp)
     if (resp->follows_leader) {
         kv_resp_tell_leader(resp);
     }
-    if (resp->client.is_monitor && kv_answer_order_count(&resp->order) == 0 &&
+    if (resp->client.is_monitor && kv_answer_order_count(&resp->pipeline.order) == 0 &&
         kv_conn_is_open(&resp->conn)) {
         kv_conn_put(&resp->conn, kv_redis_monitor_take(&resp->client, &resp->conn.out.small));
     }
@@ -114,14 +112,16 @@ static void tick(struct kv_conn *conn)
     struct resp_conn *resp = resp_of(conn);
 
     conn->thread->now_ns = conn->thread->server->options.now_ns();
+    kv_resp_recheck(resp);
     if (resp->client.is_killed) {
         kv_conn_close(conn);
     } else if (resp->blocked) {
         /* The commands after the pop are not late: the server leaves them unread. */
         conn->read_ms = uv_now(conn->thread->loop);
-        kv_resp_tend_session(resp);
-    } else if (resp->waiting && may_go(resp, resp->decoded.cls)) {
-        /* A pause is over. */
+        kv_pipeline_tend_session(&resp->pipeline, resp->client.unblock != KV_REDIS_STAYS_BLOCKED);
+    } else if (resp->waiting ? may_go(resp) : resp->pipeline.awaits_users) {
+        /* A pause is over, or may be. */
+        resp->pipeline.awaits_users = false;
         conn->is_busy = false;
         kv_conn_put(conn, 0);
     } else if (is_paused(resp, KV_COMMAND_WRITE)) {
@@ -132,99 +132,96 @@ static void tick(struct kv_conn *conn)
     }
 }
 
-/* A read is told by its size alone; while the cluster has an older version, by the one it needs. */
-static int make_bytes(struct resp_conn *resp, const struct kv_redis_call *call)
+static void
+let_wait(struct resp_conn *resp, struct resp_request *request, struct kv_net_batch *batch)
 {
-    const struct kv_slice *last = &call->words[call->n_words - 1];
-    const uint8_t *first = call->words[0].data;
-    struct kv_decoded_request *decoded = &resp->decoded;
-    const bool is_old =
-        kv_net_thread_status(resp->conn.thread)->machine_version < KV_MACHINE_VERSION;
-    struct kv_error error;
-    bool has_unknown;
-
-    if (decoded->cls != KV_COMMAND_WRITE && !is_old) {
-        decoded->bytes = kv_slice_of(first, (size_t)(last->data + last->size - first));
-        return 0;
-    }
-    if (pack(call->arena, decoded) != 0) {
-        return KV_BUSY;
-    }
-    return is_old ? kv_proto_scan_gates(&kv__request__descriptor,
-                                        decoded->bytes,
-                                        SIZE_MAX,
-                                        &has_unknown,
-                                        &decoded->gate,
-                                        &error)
-                  : 0;
+    resp->waiting = request;
+    resp->waiting_batch = batch;
+    atomic_fetch_add_explicit(&batch->references, 1, memory_order_relaxed);
 }
 
-/* The node may send the write again by itself. */
-static int stamp(struct resp_conn *resp, struct resp_request *request)
+/* Answers a command that has its place with the error in pipeline.decoded. */
+static int answer_refused(struct resp_conn *resp, const struct resp_request *request)
 {
     struct kv_redis_call *call = request->call;
-    Kv__SessionStamp *stamp;
+    struct kv_buf bytes;
+    struct kv_redis_out out = {.to = &bytes, .protocol = call->protocol};
+    Kv__Reply reply = KV__REPLY__INIT;
+    struct kv_slice answer;
 
-    if (resp->decoded.cls != KV_COMMAND_WRITE || !resp->session) {
-        return 0;
+    /* PERMISSION is for a stranger from outside of open-to, and would split a group. */
+    reply.code = resp->pipeline.decoded.status == KV_PERMISSION
+                     ? KV__CODE__UNAUTHENTICATED
+                     : (Kv__Code)-resp->pipeline.decoded.status;
+    reply.message = resp->pipeline.decoded.error.message;
+    kv_buf_init(&bytes, KV_REPLY_FRAME_BYTES_MAX);
+    kv_redis_render(call, &reply, &out);
+    answer = kv_slice_of(bytes.data, bytes.size);
+    if (out.status == 0) {
+        kv_resp_tally(resp, call, answer, 0);
+        out.status = kv_resp_answer(resp, call, request->request.id, answer);
     }
-    stamp = kv_arena_alloc(call->arena, sizeof *stamp);
-    if (!stamp) {
-        return KV_BUSY;
-    }
-    kv_resp_session_stamp(resp->session, resp->conn.thread->now_ns, stamp);
-    call->request->session = stamp;
-    request->request.op.repeats = true;
-    return 0;
+    kv_buf_deinit(&bytes);
+    kv_redis_learn(&resp->client, call);
+    return out.status;
 }
 
 /* Its place is taken. KV_BUSY. */
 static int submit(struct resp_conn *resp, struct resp_request *request, struct kv_net_batch *batch)
 {
-    const Kv__Request *asked = request->call->request;
-    int status = stamp(resp, request);
+    const struct kv_redis_call *call = request->call;
+    const struct kv_slice *last = &call->words[call->n_words - 1];
+    const uint8_t *first = call->words[0].data;
+    int status;
 
-    request->request.op.render = kv_resp_render_long;
-    request->request.op.is_long = request->call->is_long;
-    status = status ? status : make_bytes(resp, request->call);
-    status = status ? status
-                    : kv_net_request_submit(&request->request, &resp->conn, batch, &resp->decoded);
-    if (status == 0) {
-        resp->n_writes += resp->decoded.cls == KV_COMMAND_WRITE;
-        resp->n_reads += resp->decoded.cls != KV_COMMAND_WRITE;
-        resp->learns = request->call->is_lesson;
-        if (kv_command_waits(asked)) {
-            resp->blocked = &request->request;
-            resp->client.unblock = KV_REDIS_STAYS_BLOCKED;
-            resp->client.is_blocked = true;
-        }
+    request->request.usage.is_tentative = call->group != NULL;
+    request->request.op.is_long = call->is_long;
+    request->request.op.may_skip_log = call->request->command_case == KV__REQUEST__COMMAND_PUBLISH;
+    status = kv_pipeline_submit(&resp->pipeline,
+                                &request->request,
+                                batch,
+                                kv_slice_of(first, (size_t)(last->data + last->size - first)));
+    if (status != 0) {
+        return status;
     }
-    return status;
+    if (resp->pipeline.decoded.status != 0 && call->step) {
+        kv_resp_dialog_refused(resp);
+        return 0;
+    }
+    if (resp->pipeline.decoded.status != 0) {
+        return answer_refused(resp, request);
+    }
+    resp->learns = call->is_lesson;
+    if (kv_command_waits(call->request)) {
+        kv_resp_begin_pop(resp, request);
+    }
+    return 0;
 }
 
 static int submit_waiting(struct resp_conn *resp)
 {
     struct resp_request *request = resp->waiting;
+    struct kv_net_batch *batch = resp->waiting_batch;
     int status;
 
-    if (!may_go(resp, resp->decoded.cls)) {
+    if (!is_admitted(resp, request->call)) {
         return 0;
     }
-    status = kv_resp_prepare_session(resp, resp->waiting_batch);
-    if (status != 0 || resp->opens_session) {
+    status = kv_pipeline_prepare_session(&resp->pipeline, batch);
+    if (status != 0 || resp->pipeline.opens_session) {
         return status;
     }
     resp->waiting = NULL;
-    status = submit(resp, request, resp->waiting_batch);
-    kv_net_batch_recycle(resp->waiting_batch);
+    kv_resp_push_early(resp);
+    status = submit(resp, request, batch);
+    kv_net_batch_recycle(batch);
     return status;
 }
 
-/* Whether the core may be asked. False: the answer is written. */
-static bool judge(struct resp_conn *resp, struct kv_redis_call *call)
+bool kv_resp_judge(struct resp_conn *resp, struct kv_redis_call *call)
 {
     const struct kv_node_status *status = kv_net_thread_status(resp->conn.thread);
-    struct kv_decoded_request *decoded = &resp->decoded;
+    struct kv_decoded_request *decoded = &resp->pipeline.decoded;
     Kv__SessionStamp later = KV__SESSION_STAMP__INIT;
 
     kv_decoded_request_init(decoded, call->request);
@@ -235,18 +232,34 @@ static bool judge(struct resp_conn *resp, struct kv_redis_call *call)
     }
     kv_judge_request(&status->settings, false, decoded);
     call->request->session = NULL;
-    if (decoded->status != 0) {
+    return decoded->status == 0;
+}
+
+/* Whether the core may be asked. False: the answer is written. */
+static bool judge(struct resp_conn *resp, struct kv_redis_call *call)
+{
+    const struct kv_decoded_request *decoded = &resp->pipeline.decoded;
+
+    if (!kv_resp_judge(resp, call)) {
         kv_redis_refuse(call, decoded->status, decoded->error.message, decoded->limit);
     }
     return decoded->status == 0;
 }
 
-static void
-let_wait(struct resp_conn *resp, struct resp_request *request, struct kv_net_batch *batch)
+int kv_resp_ask_again(struct resp_conn *resp,
+                      struct kv_net_batch *batch,
+                      struct kv_redis_call *call,
+                      uint64_t place)
 {
-    resp->waiting = request;
-    resp->waiting_batch = batch;
-    atomic_fetch_add_explicit(&batch->references, 1, memory_order_relaxed);
+    struct resp_request *next = kv_arena_alloc(&batch->arena, sizeof *next);
+
+    if (!next) {
+        return KV_NO_MEMORY;
+    }
+    *next = (struct resp_request){.request.id = place, .call = call};
+    let_wait(resp, next, batch);
+    resp->conn.is_busy = false;
+    return 0;
 }
 
 /* Asks the core, now or when the commands before are answered. KV_NO_MEMORY, KV_BUSY. */
@@ -254,16 +267,20 @@ static int ask(struct resp_conn *resp, struct kv_net_batch *batch, struct kv_red
 {
     struct resp_request *request = kv_arena_alloc(&batch->arena, sizeof *request);
 
-    if (!request || kv_answer_order_add(&resp->order) != 0) {
+    if (!request || kv_answer_order_add(&resp->pipeline.order) != 0) {
         return KV_NO_MEMORY;
     }
     memset(request, 0, sizeof *request);
-    request->request.id = resp->order.next - 1;
+    request->request.id = resp->pipeline.order.next - 1;
     request->call = call;
-    if (may_go(resp, resp->decoded.cls)) {
-        const int status = kv_resp_prepare_session(resp, batch);
+    if (resp->client.tracking.mode != KV_REDIS_TRACKS_NOTHING &&
+        kv_resp_track(resp, request) != 0) {
+        return KV_NO_MEMORY;
+    }
+    if (is_admitted(resp, call)) {
+        const int status = kv_pipeline_prepare_session(&resp->pipeline, batch);
 
-        if (status != 0 || !resp->opens_session) {
+        if (status != 0 || !resp->pipeline.opens_session) {
             return status ? status : submit(resp, request, batch);
         }
     }
@@ -271,81 +288,40 @@ static int ask(struct resp_conn *resp, struct kv_net_batch *batch, struct kv_red
     return 0;
 }
 
-/* Host and port of one end; false: it is not known any more. */
-static bool read_address(const struct sockaddr_storage *address, char *host, size_t size, int *port)
+/* Translates a command, and does what it changes of client tracking. NULL: no memory. */
+static struct kv_redis_call *translate(struct resp_conn *resp,
+                                       struct kv_net_batch **batch,
+                                       const struct kv_redis_words *words,
+                                       struct kv_redis_out *out)
 {
-    const struct sockaddr_in6 *ip6 = (const struct sockaddr_in6 *)address;
-    const struct sockaddr_in *ip4 = (const struct sockaddr_in *)address;
+    const struct kv_node_status *status = kv_net_thread_status(resp->conn.thread);
+    const size_t before = out->to->size;
+    struct kv_redis_call *call;
+    struct kv_error error;
 
-    if (address->ss_family == AF_INET6) {
-        *port = ntohs(ip6->sin6_port);
-        return uv_ip6_name(ip6, host, size) == 0;
-    }
-    *port = ntohs(ip4->sin_port);
-    return address->ss_family == AF_INET && uv_ip4_name(ip4, host, size) == 0;
-}
+    resp->client.lacks_channels =
+        status->machine_version < CHANNELS_VERSION && !status->awaits_version;
+    call = kv_redis_translate(&resp->client, &(*batch)->arena, words, out);
+    if (call && call->request && kv_command_waits(call->request)) {
+        const bool is_silent = call->is_silent;
 
-/* When the client speaks first: it is known then, and those that never do are not asked. */
-static void note_address(struct resp_conn *resp)
-{
-    struct kv_redis_client *client = &resp->client;
-    struct sockaddr_storage address = {0};
-    int size = sizeof address;
-    char host[INET6_ADDRSTRLEN] = "?";
-    int port = 0;
-
-    if (uv_tcp_getpeername(&resp->conn.tcp, (struct sockaddr *)&address, &size) == 0) {
-        (void)read_address(&address, host, sizeof host, &port);
-    }
-    client->host->lock(client->host->arg);
-    snprintf(client->address,
-             sizeof client->address,
-             strchr(host, ':') ? "[%s]:%d" : "%s:%d",
-             host,
-             port);
-    client->host->unlock(client->host->arg);
-    size = sizeof address;
-    if (uv_tcp_getsockname(&resp->conn.tcp, (struct sockaddr *)&address, &size) == 0) {
-        (void)read_address(
-            &address, client->local_host, sizeof client->local_host, &client->local_port);
-    }
-}
-
-static bool
-copy_words(struct kv_arena *arena, const struct kv_redis_words *words, struct kv_redis_words *ret)
-{
-    ret->n = words->n;
-    ret->words = kv_arena_alloc(arena, words->n * sizeof *ret->words);
-    for (uint32_t i = 0; ret->words && i < words->n; i++) {
-        const struct kv_slice word = words->words[i];
-        const uint8_t *copy = word.size > 0 ? kv_arena_copy(arena, word.data, word.size) : NULL;
-
-        if (word.size > 0 && !copy) {
-            return false;
+        call = kv_resp_translate_pop(resp, words, out, batch);
+        if (call) {
+            call->is_silent = is_silent;
         }
-        ret->words[i] = kv_slice_of(copy, word.size);
     }
-    return ret->words;
-}
-
-/* Translates a pop that waits, maybe for ever, once more into a batch of its own: so it holds no
- * others' memory meanwhile. NULL: no memory. */
-static struct kv_redis_call *translate_alone(struct resp_conn *resp,
-                                             const struct kv_redis_words *words,
-                                             struct kv_redis_out *out,
-                                             struct kv_net_batch **batch)
-{
-    struct kv_net_batch *former = *batch;
-    struct kv_redis_words own;
-    struct kv_redis_call *call = NULL;
-
-    /* The words are there. */
-    atomic_fetch_add_explicit(&former->references, 1, memory_order_relaxed);
-    *batch = kv_net_thread_batch_alone(resp->conn.thread);
-    if (*batch && copy_words(&(*batch)->arena, words, &own)) {
-        call = kv_redis_translate(&resp->client, &(*batch)->arena, &own, out);
+    if (call && resp->client.tracking.has_caching) {
+        kv_redis_tracking_step(call);
     }
-    kv_net_batch_recycle(former);
+    if (call && kv_resp_tracking_update(resp, *batch, &error) != 0) {
+        /* Only the answer to CLIENT TRACKING itself can say that nothing is tracked. */
+        if (!call->command || strcmp(kv_redis_name_of_command(call), "client|tracking") != 0) {
+            resp->client.closes = true;
+        } else {
+            out->to->size = before;
+            kv_redis_refuse(call, error.status, error.message, "");
+        }
+    }
     return call;
 }
 
@@ -356,30 +332,28 @@ static int run(struct resp_conn *resp,
                const struct kv_redis_words *words,
                struct kv_slice *rest)
 {
-    const bool is_held = kv_answer_order_count(&resp->order) > 0;
-    struct kv_buf *to = is_held ? &resp->order.held : &resp->conn.out.small;
+    const bool is_held = kv_answer_order_count(&resp->pipeline.order) > 0;
+    struct kv_buf *to = is_held ? &resp->pipeline.order.held : &resp->conn.out.small;
     const size_t before = to->size;
     struct kv_redis_out out = {.to = to};
-    struct kv_redis_call *call;
+    struct kv_redis_call *call = translate(resp, &batch, words, &out);
 
-    if (resp->client.address[0] == '\0') {
-        note_address(resp);
-    }
-    call = kv_redis_translate(&resp->client, &batch->arena, words, &out);
-    if (call && call->request && kv_command_waits(call->request)) {
-        const bool is_silent = call->is_silent;
-
-        call = translate_alone(resp, words, &out, &batch);
-        if (call) {
-            call->is_silent = is_silent;
-        }
-    }
     atomic_store_explicit(&resp->client.spoke_ns, resp->conn.thread->now_ns, memory_order_relaxed);
     kv_stats_add(&resp->conn.thread->stats.requests, 1);
     if (!call) {
         return KV_NO_MEMORY;
     }
+    if (call->is_long) {
+        kv_conn_yield(&resp->conn);
+    }
     kv_redis_monitor(call);
+    if (call->is_secret) {
+        kv_login_cleanse_input(&resp->conn,
+                               kv_slice_of(rest->data - words->bytes.size, words->bytes.size));
+    }
+    if (call->request && call->step) {
+        return kv_resp_dialog_begin(resp, batch, call, words->bytes);
+    }
     if (call->topics != KV_REDIS_LEAVES_TOPICS) {
         kv_redis_tally_add(&resp->conn.thread->redis_tally, call, kv_slice_of(NULL, 0), 0);
         return kv_resp_change_topics(resp, batch, call);
@@ -399,15 +373,13 @@ static int run(struct resp_conn *resp,
                            kv_slice_of(to->data + before, to->size - before),
                            0);
     }
-    if (call->is_reset) {
-        kv_resp_leave_topics(resp);
-    }
+    kv_resp_conclude(resp, call, words);
     if (call->is_silent) {
         to->size = before;
         return out.status;
     }
     if (out.status == 0 && is_held) {
-        return kv_answer_order_add_held(&resp->order, before);
+        return kv_answer_order_add_held(&resp->pipeline.order, before);
     }
     if (out.status == 0 && to->size > before) {
         kv_conn_put(&resp->conn, 0);
@@ -435,24 +407,38 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
     struct resp_conn *resp = resp_of(conn);
     struct kv_redis_words words = {0};
     struct kv_net_batch *batch;
-    int status = go_on(resp);
     int64_t size = 0;
+    int status;
 
+    kv_resp_find_user(resp);
+    status = go_on(resp);
     if (status == 0 && (conn->is_busy || resp->blocked)) {
+        return 0;
+    }
+    if (status == 0 && resp->client.users.are_loading && in.size > 0 &&
+        kv_pipeline_waits_for_users(&resp->pipeline)) {
         return 0;
     }
     batch = status == 0 ? kv_net_thread_batch(conn->thread) : NULL;
     if (batch) {
+        resp->reader.is_stranger = resp->client.is_stranger;
         size = kv_redis_read(&resp->reader, in, &batch->arena, &words, ret_error);
     }
     if (size > 0 && words.n > 0) {
         struct kv_slice rest = {in.data + size, in.size - (size_t)size};
 
+        if (resp->client.address[0] == '\0') {
+            kv_resp_note_address(resp);
+        }
         status = run(resp, batch, &words, &rest);
         size = rest.data - in.data;
+        kv_resp_tracking_cancel_former(resp);
+        if (status == 0 && resp->dialog.call) {
+            status = go_on(resp);
+        }
         hold_if_needed(resp);
     }
-    if (resp->client.closes && kv_answer_order_count(&resp->order) == 0) {
+    if (resp->client.closes && kv_answer_order_count(&resp->pipeline.order) == 0) {
         kv_conn_end(conn);
     }
     return batch && status == 0
@@ -467,17 +453,85 @@ static bool is_refused_group(const struct kv_redis_call *call)
     return call->group && call->group->is_refused;
 }
 
-static void tally(struct resp_conn *resp, struct kv_net_request *request, struct kv_slice answer)
+void kv_resp_tally(struct resp_conn *resp,
+                   const struct kv_redis_call *call,
+                   struct kv_slice answer,
+                   uint64_t duration_ns)
 {
-    const struct kv_redis_call *call = ((struct resp_request *)request)->call;
-    struct kv_net_thread *thread = resp->conn.thread;
-    const uint64_t duration_ns =
-        request == resp->blocked ? 0 : thread->now_ns - request->arrived_ns;
-
     if (call->group) {
         kv_resp_group_tally(resp, call->group, answer, duration_ns);
     } else {
-        kv_redis_tally_add(&thread->redis_tally, call, answer, duration_ns);
+        kv_redis_tally_add(&resp->conn.thread->redis_tally, call, answer, duration_ns);
+    }
+}
+
+int kv_resp_answer(struct resp_conn *resp,
+                   const struct kv_redis_call *call,
+                   uint64_t place,
+                   struct kv_slice answer)
+{
+    return kv_pipeline_answer(
+        &resp->pipeline, place, call->is_silent ? kv_slice_of(NULL, 0) : answer);
+}
+
+static void put_answer(struct resp_conn *resp, struct kv_net_answer *answer, struct kv_slice bytes)
+{
+    const struct kv_redis_call *call = ((struct resp_request *)answer->request)->call;
+    struct kv_conn *conn = &resp->conn;
+
+    kv_resp_tally(
+        resp,
+        call,
+        bytes,
+        answer->request == resp->blocked ? 0 : conn->thread->now_ns - answer->request->arrived_ns);
+    if (call->is_silent) {
+        kv_conn_put(conn, 0); /* the answers that waited for it */
+    } else {
+        kv_pipeline_put(&resp->pipeline, answer, bytes);
+    }
+}
+
+static void
+put_pop_answer(struct resp_conn *resp, struct kv_net_answer *answer, struct kv_slice bytes)
+{
+    struct kv_buf other;
+    struct kv_redis_out out = {.to = &other, .protocol = resp->client.protocol};
+
+    kv_buf_init(&other, KV_REPLY_FRAME_BYTES_MAX);
+    kv_resp_end_pop(resp, (Kv__Code)answer->code, bytes.data[0] == '-', &out);
+    put_answer(resp, answer, other.size > 0 ? kv_slice_of(other.data, other.size) : bytes);
+    kv_buf_deinit(&other);
+}
+
+static void after_answer(struct resp_conn *resp, int status)
+{
+    struct kv_conn *conn = &resp->conn;
+
+    kv_pipeline_hold(&resp->pipeline);
+    if (status != 0) {
+        kv_conn_put(conn, status);
+    } else if (resp->client.closes && kv_answer_order_count(&resp->pipeline.order) == 0) {
+        kv_conn_end(conn);
+    } else if (resp->waiting) {
+        conn->is_busy = !may_go(resp);
+    } else {
+        hold_if_needed(resp);
+    }
+}
+
+static void take_item(struct resp_conn *resp, struct kv_net_answer *answer, struct kv_slice bytes)
+{
+    if (answer->request->op.listens < KV_LISTENS_TO_READ_KEYS) {
+        kv_resp_topic_item(resp, answer, bytes);
+    } else {
+        /* It may go to another connection, or nowhere. */
+        answer->is_counted = false;
+        kv_net_room_make(resp->conn.room, answer->size, 0, resp->conn.thread->server);
+        kv_resp_tracker_item(resp, answer, bytes);
+    }
+    /* Answers to SUBSCRIBE may have been all that the connection has waited for. */
+    if (resp->conn.is_busy && kv_conn_is_open(&resp->conn)) {
+        after_answer(resp, 0);
     }
 }
 
@@ -487,77 +541,39 @@ static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv
     const struct kv_redis_call *call;
 
     if (answer->request->is_subscription) {
-        kv_resp_topic_item(resp, answer->request, bytes);
+        take_item(resp, answer, bytes);
         return;
     }
     call = ((struct resp_request *)answer->request)->call;
-    if (!call) {
-        if (!((struct resp_request *)answer->request)->tends) {
-            kv_resp_take_session(resp, bytes);
-        }
-        return;
-    }
-    if (answer->code == KV__CODE__SESSION_EXPIRED && resp->session) {
-        /* None may have it after this connection. */
-        free(resp->session);
-        resp->session = NULL;
-        resp->lacks_session = true;
-    }
+    kv_pipeline_note_code(&resp->pipeline, answer->code);
     if (!kv_conn_is_open(conn) || kv_redis_has_piece(call) || is_refused_group(call)) {
         return;
     }
-    if (answer->request == resp->blocked && answer->code == KV__CODE__DEADLINE &&
-        resp->client.unblock == KV_REDIS_UNBLOCK_ERROR && bytes.data[0] != '-') {
-        bytes = kv_slice_str("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");
+    if (call->step) {
+        kv_resp_dialog_reply(resp, bytes);
+        return;
     }
-    tally(resp, answer->request, bytes);
-    if (call->is_silent) {
-        kv_conn_put(conn, 0); /* the answers that waited for it */
-    } else if (answer->large && answer->request->id == resp->order.first) {
-        kv_conn_put_large(conn, answer);
-    } else if (answer->large) {
-        kv_answer_order_keep(&resp->order, answer->request->id, answer->large);
-        answer->large = NULL;
-        kv_conn_put(conn, 0);
+    if (answer->code == KV__CODE__PERMISSION) {
+        kv_resp_find_user(resp);
+        kv_redis_note_refusal(call);
+    }
+    if (answer->request == resp->blocked) {
+        put_pop_answer(resp, answer, bytes);
     } else {
-        kv_conn_put(
-            conn, kv_answer_order_put(&resp->order, answer->request->id, bytes, &conn->out.small));
+        put_answer(resp, answer, bytes);
     }
 }
 
-/* Or there is none: the write that waited goes in either case. */
-static void session_came(struct resp_conn *resp)
-{
-    resp->opens_session = false;
-    if (kv_conn_is_open(&resp->conn)) {
-        resp->conn.is_busy = false;
-        kv_conn_put(&resp->conn, 0);
-    } else {
-        kv_resp_leave_session(resp);
-    }
-}
-
-void kv_resp_hold(struct resp_conn *resp)
-{
-    kv_net_room_hold(
-        resp->conn.room, resp->order.first, resp->order.large_bytes, resp->conn.thread->server);
-}
-
-/* The next request of a command takes the place of the last. resp->decoded is still the command's.
+/* The next request of a command takes the place of the last. pipeline.decoded is still the
+ * command's.
  */
 static void ask_next_piece(struct resp_conn *resp, const struct resp_request *last)
 {
-    struct resp_request *next = kv_arena_alloc(last->call->arena, sizeof *next);
-
-    resp->n_writes--;
-    kv_resp_leave_session(resp);
-    if (next) {
-        *next = (struct resp_request){.request.id = last->request.id, .call = last->call};
-        kv_redis_begin_piece(next->call);
-        let_wait(resp, next, last->request.batch);
-        resp->conn.is_busy = false;
-    }
-    kv_conn_put(&resp->conn, next ? 0 : KV_NO_MEMORY);
+    resp->pipeline.n_writes--;
+    kv_pipeline_leave_session(&resp->pipeline);
+    kv_redis_begin_piece(last->call);
+    kv_conn_put(&resp->conn,
+                kv_resp_ask_again(resp, last->request.batch, last->call, last->request.id));
 }
 
 /* Its turn is over, and so may be that of what waited for it. */
@@ -569,25 +585,32 @@ static void done(struct kv_conn *conn, struct kv_net_request *request)
     int status;
 
     if (request->is_subscription) {
-        kv_resp_topic_done(resp, request);
+        if (request->op.listens < KV_LISTENS_TO_READ_KEYS) {
+            kv_resp_topic_done(resp, request);
+        } else {
+            kv_resp_tracker_done(resp, request);
+        }
+        if (conn->is_busy && kv_conn_is_open(conn)) {
+            after_answer(resp, 0);
+        }
+        if (conn->last_word && kv_conn_is_open(conn)) {
+            kv_conn_put(conn, 0); /* it ends with its last op */
+        }
         return;
     }
     call = ((struct resp_request *)request)->call;
-    if (((struct resp_request *)request)->tends) {
-        resp->tends_session = false;
-        return;
-    }
-    if (!call) {
-        session_came(resp);
-        return;
-    }
     if (is_open && kv_redis_has_piece(call)) {
         ask_next_piece(resp, (struct resp_request *)request);
         return;
     }
-    status = kv_answer_order_end(&resp->order, request->id, is_open ? &conn->out : NULL);
-    resp->n_writes -= request->op.cls == KV_COMMAND_WRITE;
-    resp->n_reads -= request->op.cls != KV_COMMAND_WRITE;
+    resp->pipeline.n_writes -= request->op.cls == KV_COMMAND_WRITE;
+    resp->pipeline.n_reads -= request->op.cls != KV_COMMAND_WRITE;
+    if (call->step) {
+        kv_pipeline_leave_session(&resp->pipeline);
+        kv_resp_dialog_go_on(resp);
+        return;
+    }
+    status = kv_answer_order_end(&resp->pipeline.order, request->id, is_open ? &conn->out : NULL);
     if (call->is_lesson) {
         kv_redis_learn(&resp->client, call);
         resp->learns = false;
@@ -607,19 +630,9 @@ static void done(struct kv_conn *conn, struct kv_net_request *request)
             kv_conn_pause(conn);
         }
     }
-    kv_resp_leave_session(resp);
-    if (!is_open) {
-        return;
-    }
-    kv_resp_hold(resp);
-    if (status != 0) {
-        kv_conn_put(conn, status);
-    } else if (resp->client.closes && kv_answer_order_count(&resp->order) == 0) {
-        kv_conn_end(conn);
-    } else if (resp->waiting) {
-        conn->is_busy = !may_go(resp, resp->decoded.cls);
-    } else {
-        hold_if_needed(resp);
+    kv_pipeline_leave_session(&resp->pipeline);
+    if (is_open) {
+        after_answer(resp, status);
     }
 }
 
@@ -641,6 +654,13 @@ static void write_error(struct kv_conn *conn, const char *message)
 
 static void refuse(struct kv_conn *conn, const struct kv_error *error)
 {
+    /* A certificate has ended. The client would take the error for the answer to a command in
+     * progress, which may be done. */
+    if (error->status == KV_UNAUTHENTICATED &&
+        kv_answer_order_count(&resp_of(conn)->pipeline.order) > 0) {
+        kv_conn_close(conn);
+        return;
+    }
     write_error(conn, error->message);
 }
 
@@ -651,7 +671,7 @@ goodbye(struct kv_conn *conn, int status, const char *message, const char *leade
     (void)status;
     (void)message;
     (void)leader_address;
-    if (kv_answer_order_count(&resp_of(conn)->order) == 0) {
+    if (kv_answer_order_count(&resp_of(conn)->pipeline.order) == 0) {
         kv_conn_end(conn);
     } else {
         resp_of(conn)->client.closes = conn->is_busy = true;
@@ -670,12 +690,12 @@ static void end(struct kv_conn *conn)
         (void)!kv_net_request_tell(resp->blocked, KV_ITEM_CANCEL, 0, &error);
     }
     kv_resp_leave_topics(resp);
-    if (conn->closing) {
-        kv_net_larges_done(conn, kv_answer_order_forget(&resp->order));
-    }
+    kv_resp_tracking_leave(resp);
+    kv_pipeline_end(&resp->pipeline);
 }
 
 const struct kv_protocol kv_protocol_redis = {
+    .name = "redis",
     .users = "clients of redis",
     .listen_option = "redis-listen",
     .greeting_name = "command",
@@ -685,6 +705,8 @@ const struct kv_protocol kv_protocol_redis = {
     .unread_bytes_max = KV_CONNECTION_OUT_BYTES_MAX,
     .conn_bytes = sizeof(struct resp_conn),
     .is_patient = true,
+    .waits_for_permits = true,
+    .checks_login = true,
     .open = on_open,
     .take = take,
     .answer = answer,
@@ -694,9 +716,10 @@ const struct kv_protocol kv_protocol_redis = {
     .end = end,
     .done = done,
     .tick = tick,
+    .turn = kv_resp_take_mail,
     .deinit = on_deinit,
     .reply_size = kv_resp_reply_size,
     .reply = kv_resp_render,
-    .reply_packed = kv_resp_render_packed,
+    .reply_packed = kv_pipeline_render_packed,
     .stream_item = kv_resp_render_item,
 };

@@ -2,69 +2,57 @@
  * the commands that are there already become one group (server/front/redis/group.c). */
 #include "server/net/resp_conn.h"
 
-/* Txn.reply_limit is of this version of the machine. */
-enum { GROUPS_VERSION = 8 };
-
 struct gathered {
-    struct kv_redis_call *calls[KV_REDIS_GROUP_MAX];
-    uint32_t n;
+    struct kv_redis_call *calls[KV_PIPELINE_GROUP_MAX];
+    uint32_t n, n_max;
     size_t bytes; /* of the input, after the first command */
     bool is_mixed;
 };
 
-static bool may_begin(struct resp_conn *resp, const struct kv_redis_call *first)
-{
-    struct kv_net_thread *thread = resp->conn.thread;
-    const size_t n_others = resp->decoded.cls == KV_COMMAND_WRITE ? resp->n_reads : resp->n_writes;
-
-    /* The answers of a group do not wait for room, as those of reads do. */
-    return n_others > 0 && kv_net_thread_status(thread)->machine_version >= GROUPS_VERSION &&
-           atomic_load_explicit(&thread->server->answer_bytes, memory_order_relaxed) <
-               KV_NET_ANSWER_BYTES_READS / 2 &&
-           kv_redis_may_group(first);
-}
-
 /* Looks at the commands that follow, up to the first one that must go alone. */
 static void gather(struct resp_conn *resp, struct kv_slice rest, struct gathered *gathered)
 {
-    const struct kv_node_status *status = kv_net_thread_status(resp->conn.thread);
     const struct kv_redis_call *first = gathered->calls[0];
-    const size_t most = rest.size < KV_REDIS_GROUP_BYTES ? rest.size : KV_REDIS_GROUP_BYTES;
+    const size_t most = rest.size < KV_PIPELINE_GROUP_BYTES ? rest.size : KV_PIPELINE_GROUP_BYTES;
 
-    while (gathered->n < KV_REDIS_GROUP_MAX - resp->group_caution) {
+    while (gathered->n < gathered->n_max) {
         const struct kv_slice in = {rest.data + gathered->bytes, most - gathered->bytes};
         struct kv_redis_reader reader = {0};
-        struct kv_decoded_request decoded;
-        struct kv_redis_words words;
-        const int64_t size = kv_redis_read(&reader, in, first->arena, &words, &decoded.error);
+        struct kv_error error;
+        enum kv_command_class cls;
+        struct kv_redis_words words = {0};
+        const int64_t size = kv_redis_read(&reader, in, first->arena, &words, &error);
         struct kv_redis_call *call = size > 0 ? kv_redis_translate_ahead(first, &words) : NULL;
 
         if (!call) {
+            /* It is read again, and may have a password. */
+            kv_crypto_cleanse((void *)(uintptr_t)words.bytes.data, words.bytes.size);
             return;
         }
-        kv_decoded_request_init(&decoded, call->request);
-        kv_judge_request(&status->settings, false, &decoded);
-        if (decoded.status != 0) {
+        cls = kv_pipeline_may_join(&resp->pipeline, call->request);
+        if (cls == KV_COMMAND_NONE) {
             return;
         }
         gathered->calls[gathered->n++] = call;
         gathered->bytes += (size_t)size;
-        gathered->is_mixed = gathered->is_mixed || decoded.cls != resp->decoded.cls;
+        gathered->is_mixed = gathered->is_mixed || cls != resp->pipeline.decoded.cls;
     }
 }
 
 struct kv_redis_call *
 kv_resp_group(struct resp_conn *resp, struct kv_redis_call *first, struct kv_slice *rest)
 {
+    const uint32_t room = kv_pipeline_gains_from_group(&resp->pipeline) && kv_redis_may_group(first)
+                              ? kv_pipeline_group_room(&resp->pipeline)
+                              : 0;
     struct gathered gathered;
     struct kv_redis_call *group;
 
-    if (!may_begin(resp, first)) {
+    if (room == 0) {
         return first;
     }
-    gathered = (struct gathered){.calls = {first}, .n = 1};
+    gathered = (struct gathered){.calls = {first}, .n = 1, .n_max = room};
     gather(resp, *rest, &gathered);
-    resp->group_caution -= resp->group_caution > 0;
     group = gathered.is_mixed ? kv_redis_group(gathered.calls, gathered.n) : NULL;
     if (!group) {
         return first;
@@ -74,8 +62,8 @@ kv_resp_group(struct resp_conn *resp, struct kv_redis_call *first, struct kv_sli
     }
     kv_stats_add(&resp->conn.thread->stats.requests, gathered.n - 1);
     *rest = kv_slice_of(rest->data + gathered.bytes, rest->size - gathered.bytes);
-    kv_decoded_request_init(&resp->decoded, group->request);
-    resp->decoded.cls = KV_COMMAND_WRITE;
+    kv_decoded_request_init(&resp->pipeline.decoded, group->request);
+    resp->pipeline.decoded.cls = KV_COMMAND_WRITE;
     return group;
 }
 
@@ -103,7 +91,7 @@ void kv_resp_group_split(struct resp_conn *resp,
 {
     resp->split = (struct resp_split){.group = group, .batch = batch};
     atomic_fetch_add_explicit(&batch->references, 1, memory_order_relaxed);
-    resp->group_caution = KV_REDIS_GROUP_MAX - group->n / 2;
+    kv_pipeline_shorten_groups(&resp->pipeline, group->n);
 }
 
 struct kv_redis_call *kv_resp_group_next(struct resp_conn *resp)
@@ -116,8 +104,8 @@ struct kv_redis_call *kv_resp_group_next(struct resp_conn *resp)
         return NULL;
     }
     call = split->group->members[split->next++].call;
-    kv_decoded_request_init(&resp->decoded, call->request);
-    resp->decoded.cls = kv_command_classify(call->request);
+    kv_decoded_request_init(&resp->pipeline.decoded, call->request);
+    resp->pipeline.decoded.cls = kv_command_classify(call->request);
     return call;
 }
 

@@ -1,8 +1,9 @@
 /* What the clients of redis of this process share: its lock, its clock, and what INFO tells. */
-#include "server/net/net_internal.h"
+#include "server/net/resp_conn.h"
 
 #include "common/number.h"
 
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -83,10 +84,16 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
         .uptime_ms = server->status.uptime_ms,
         .keys = server->status.keys,
         .expiring_keys = server->status.expiring,
+        .evicted_keys = server->status.evictions,
+        .scripts = server->status.scripts,
+        .libraries = server->status.libraries,
+        .functions = server->status.functions,
+        .script_bytes = server->status.script_bytes,
         .data_bytes = server->status.data_bytes,
         .used_bytes = server->status.used_bytes,
         .data_limit_bytes = server->status.settings.data_bytes,
         .value_limit_bytes = server->status.settings.value_bytes,
+        .keyspace_events = server->status.settings.keyspace_events,
         .commit_index = server->status.commit_index,
         .peak_bytes = server->peak_bytes,
         .cluster_id = server->status.cluster_id,
@@ -109,6 +116,46 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
     ret_facts->max_connections = server->options.max_connections;
 }
 
+/* Host and port of one end; false: it is not known any more. */
+static bool
+read_socket_address(const struct sockaddr_storage *address, char *host, size_t size, int *port)
+{
+    const struct sockaddr_in6 *ip6 = (const struct sockaddr_in6 *)address;
+    const struct sockaddr_in *ip4 = (const struct sockaddr_in *)address;
+
+    if (address->ss_family == AF_INET6) {
+        *port = ntohs(ip6->sin6_port);
+        return uv_ip6_name(ip6, host, size) == 0;
+    }
+    *port = ntohs(ip4->sin_port);
+    return address->ss_family == AF_INET && uv_ip4_name(ip4, host, size) == 0;
+}
+
+void kv_resp_note_address(struct resp_conn *resp)
+{
+    struct kv_redis_client *client = &resp->client;
+    struct sockaddr_storage address = {0};
+    int size = sizeof address;
+    char host[INET6_ADDRSTRLEN] = "?";
+    int port = 0;
+
+    if (uv_tcp_getpeername(&resp->conn.tcp, (struct sockaddr *)&address, &size) == 0) {
+        (void)read_socket_address(&address, host, sizeof host, &port);
+    }
+    client->host->lock(client->host->arg);
+    snprintf(client->address,
+             sizeof client->address,
+             strchr(host, ':') ? "[%s]:%d" : "%s:%d",
+             host,
+             port);
+    client->host->unlock(client->host->arg);
+    size = sizeof address;
+    if (uv_tcp_getsockname(&resp->conn.tcp, (struct sockaddr *)&address, &size) == 0) {
+        (void)read_socket_address(
+            &address, client->local_host, sizeof client->local_host, &client->local_port);
+    }
+}
+
 void kv_resp_host_init(struct kv_server *server)
 {
     uv_mutex_init(&server->redis_lock);
@@ -124,6 +171,7 @@ void kv_resp_host_init(struct kv_server *server)
     if (getrandom(&server->redis.run, sizeof server->redis.run, 0) < 0) {
         server->redis.run = unix_us();
     }
+    kv_resp_offer_users(&server->redis);
     kv_redis_host_init(&server->redis);
     for (unsigned i = 0; i < server->n_threads; i++) {
         kv_redis_tally_join(&server->redis, &server->threads[i].redis_tally);

@@ -2,6 +2,18 @@
 #include "proto/pack.h"
 #include "server/net/resp_conn.h"
 
+/* The reply of a dialog goes to the connection's thread as it is. */
+static int pack(const Kv__Reply *reply, struct kv_buf *to)
+{
+    uint8_t *bytes = kv_buf_reserve(to, kv_proto_size(&reply->base));
+
+    if (!bytes) {
+        return KV_NO_MEMORY;
+    }
+    to->size += kv_proto_pack(&reply->base, bytes);
+    return 0;
+}
+
 int kv_resp_render(const struct kv_net_request *request,
                    const Kv__Reply *reply,
                    size_t size,
@@ -9,24 +21,16 @@ int kv_resp_render(const struct kv_net_request *request,
 {
     const struct kv_redis_call *call = ((const struct resp_request *)request)->call;
     struct kv_redis_out out = {.to = to};
-    uint8_t session[KV_RESP_SESSION_BYTES] = {0};
+    Kv__Reply doubt;
 
     (void)size;
-    if (!call) {
-        if (reply->result_case == KV__REPLY__RESULT_SESSION_OPEN) {
-            kv_put_u64(session, reply->session_open->session_id);
-            kv_put_u64(session + 8, reply->session_open->ttl_ms);
-        }
-        return kv_buf_append(to, session, sizeof session);
+    reply = kv_pipeline_certain_reply(&request->op, reply, &doubt);
+    if (call->step) {
+        return pack(reply, to);
     }
     out.protocol = call->protocol;
     kv_redis_render(call, reply, &out);
     return out.status;
-}
-
-int kv_resp_render_long(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf *to)
-{
-    return kv_resp_render((const struct kv_net_request *)op, reply, 0, to);
 }
 
 /* Most answers are short or a string. */
@@ -46,21 +50,6 @@ size_t kv_resp_reply_size(const Kv__Reply *reply)
         /* All results are at this place. The fields of the reply around them take long to count. */
         return SHORT_BYTES + kv_proto_size(&reply->put->base);
     }
-}
-
-int kv_resp_render_packed(const struct kv_net_request *request,
-                          struct kv_slice packed,
-                          struct kv_buf *to)
-{
-    Kv__Reply *reply = kv__reply__unpack(NULL, packed.size, packed.data);
-    int status;
-
-    if (!reply) {
-        return KV_NO_MEMORY;
-    }
-    status = kv_resp_render(request, reply, packed.size, to);
-    kv__reply__free_unpacked(reply, NULL);
-    return status;
 }
 
 /* Of a subscription: the thread makes a message of it, as of those that many connections get. */

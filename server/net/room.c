@@ -24,14 +24,20 @@ void kv_net_room_release(struct kv_net_room *room)
     }
 }
 
-bool kv_net_room_has(struct kv_net_room *room)
+bool kv_net_room_has(struct kv_net_room *room, const struct kv_net_room *all)
 {
-    if (atomic_load(&room->bytes) < KV_CONNECTION_STREAM_BYTES_MAX) {
+    /* An empty room always has space, so only its own bytes can make it wait. */
+    const uint64_t max_bytes =
+        atomic_load_explicit(&all->bytes, memory_order_relaxed) < KV_ETCD_ROOMS_BYTES_MAX
+            ? KV_CONNECTION_STREAM_BYTES_MAX
+            : 1;
+
+    if (atomic_load(&room->bytes) < max_bytes) {
         return true;
     }
     atomic_store(&room->is_awaited, true);
     /* The thread may have made room before it could see that. */
-    return atomic_load(&room->bytes) < KV_CONNECTION_STREAM_BYTES_MAX;
+    return atomic_load(&room->bytes) < max_bytes;
 }
 
 /* All reads together have KV_NET_ANSWER_BYTES_READS. Who has more than half of what is left of it

@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "common/log.h"
+#include "common/spelling.h"
 #include "proto/pack.h"
 #include "server/net/listen.h"
 #include "server/net/net_internal.h"
@@ -25,7 +26,12 @@ static void do_item(struct kv_server *server, struct kv_net_item *item)
         return;
     }
     if (!request->core_done && item->type == KV_ITEM_CANCEL) {
+        request->usage.is_cancelled = true;
         kv_node_cancel(server->node, &request->op);
+        if (!request->core_done) {
+            /* It goes on, and gets its own answer. */
+            request->usage.is_cancelled = false;
+        }
     } else if (!request->core_done) {
         kv_node_credit(server->node, &request->op, item->credit);
     }
@@ -105,6 +111,11 @@ static struct kv_net_answers *filling(struct kv_net_thread *thread)
     return thread->filling;
 }
 
+static struct kv_net_room *room_of(const struct kv_op *op)
+{
+    return (struct kv_net_room *)op->listener;
+}
+
 static void add_to(struct kv_net_answers *answers, const struct kv_net_answer *answer)
 {
     const struct kv_net_request *request = answer->request;
@@ -123,6 +134,9 @@ static void add_to(struct kv_net_answers *answers, const struct kv_net_answer *a
     added->is_counted = request->is_subscription || request->op.is_paced;
     if (added->is_counted) {
         atomic_fetch_add(&request->conn->room->bytes, answer->size);
+        if (room_of(&request->op) != request->conn->room) {
+            atomic_fetch_add(&room_of(&request->op)->bytes, answer->size);
+        }
     }
 }
 
@@ -132,6 +146,7 @@ struct making {
     struct kv_net_large *large; /* NULL: it is a small one */
     struct kv_buf *to;          /* where the protocol appends it */
     size_t offset;
+    int64_t revision; /* that the answer tells; 0: not known */
 };
 
 /* size: about what it takes; there is room for so much. */
@@ -175,21 +190,25 @@ static size_t end_answer(const struct making *making, unsigned code, bool final,
                                    .large = making->large,
                                    .offset = making->offset,
                                    .size = size,
+                                   .revision = making->revision,
                                    .code = (uint8_t)code,
                                    .final = final});
     request->core_done = final;
+    if (request->op.tracking && code != KV__CODE__PERMISSION && code != KV__CODE__UNAUTHENTICATED &&
+        thread->server->node) {
+        kv_node_track(thread->server->node, &request->op, making->revision);
+    }
     return size;
-}
-
-static struct kv_net_room *room_of(const struct kv_op *op)
-{
-    return (struct kv_net_room *)op->listener;
 }
 
 static void add_reply(struct kv_net_request *request, const Kv__Reply *reply, size_t size)
 {
-    const struct making making = begin_answer(request, size);
+    struct making making = begin_answer(request, size);
 
+    making.revision = reply->revision;
+    if (reply->code != KV__CODE__OK) {
+        kv_usage_note_reason(request, (unsigned)reply->code, reply->message);
+    }
     if (request->op.cls == KV_COMMAND_READ) {
         room_of(&request->op)->gets_much = making.large != NULL;
     }
@@ -274,15 +293,18 @@ static int64_t packed_revision(struct kv_slice reply)
 void kv_server_on_reply_packed(void *arg, struct kv_op *op, struct kv_slice reply)
 {
     struct kv_net_request *request = (struct kv_net_request *)op;
+    const int64_t revision = packed_revision(reply);
     struct making making;
 
     /* The leader's, which may be ahead of this node. */
-    note_revision(arg, packed_revision(reply));
+    note_revision(arg, revision);
     if (is_too_much(arg, reply.size)) {
         answer_too_much(request, 0);
         return;
     }
+    kv_usage_note_packed(request, reply);
     making = begin_answer(request, reply.size);
+    making.revision = revision;
     end_answer(&making,
                kv_reply_packed_code(reply),
                true,
@@ -315,9 +337,13 @@ size_t kv_server_on_stream_item(void *arg, struct kv_op *op, const Kv__StreamIte
 {
     struct kv_net_request *request = (struct kv_net_request *)op;
     const size_t size = kv__stream_item__get_packed_size(item);
-    const struct making making = begin_answer(request, size);
+    struct making making = begin_answer(request, size);
 
     (void)arg;
+    making.revision = item->revision;
+    if (item->end) {
+        kv_usage_note_reason(request, (unsigned)item->code, item->message);
+    }
     return end_answer(&making,
                       (unsigned)item->code,
                       item->end,
@@ -340,7 +366,11 @@ size_t kv_server_on_stream_shared(void *arg, struct kv_op *op, struct kv_shared 
 bool kv_server_stream_has_room(void *arg, struct kv_op *op)
 {
     (void)arg;
-    return kv_net_room_has(room_of(op));
+    /* Such a subscription cannot wait for room. */
+    if (op->listens != KV_LISTENS_TO_TOPIC && room_of(op)->bytes < KV_CHANNEL_UNREAD_BYTES_MAX) {
+        return true;
+    }
+    return kv_net_room_has(room_of(op), ((struct kv_net_request *)op)->conn->room);
 }
 
 enum kv_reply_room kv_server_reply_room(void *arg, struct kv_op *op)
@@ -348,12 +378,9 @@ enum kv_reply_room kv_server_reply_room(void *arg, struct kv_op *op)
     return kv_net_room_for_reply(arg, room_of(op), ((struct kv_net_request *)op)->id);
 }
 
-void kv_server_flush(struct kv_server *server)
+static void send_answers(struct kv_server *server)
 {
     server->turn_bytes = server->turn_largest_bytes = 0;
-    if (server->node) {
-        note_revision(server, kv_node_revision(server->node));
-    }
     for (unsigned i = 0; i < server->n_threads; i++) {
         struct kv_net_thread *thread = &server->threads[i];
 
@@ -371,6 +398,28 @@ void kv_server_flush(struct kv_server *server)
     }
 }
 
+void kv_server_flush(struct kv_server *server)
+{
+    if (server->node) {
+        note_revision(server, kv_node_revision(server->node));
+        kv_logins_publish(server->logins, kv_node_machine(server->node));
+    }
+    send_answers(server);
+    if (server->companion) {
+        send_answers(server->companion);
+    }
+}
+
+void kv_server_set_status_source(struct kv_server *server,
+                                 bool (*get_status)(void *arg,
+                                                    bool scrape,
+                                                    struct kv_node_status *ret_status),
+                                 void *arg)
+{
+    server->get_status = get_status;
+    server->status_arg = arg;
+}
+
 void kv_server_publish(struct kv_server *server, const struct kv_node_status *status)
 {
     uv_mutex_lock(&server->lock);
@@ -379,6 +428,11 @@ void kv_server_publish(struct kv_server *server, const struct kv_node_status *st
         server->peak_bytes = status->used_bytes;
     }
     uv_mutex_unlock(&server->lock);
+    if (status->leader_id != 0 && status->term != server->led_term) {
+        server->led_term = status->term;
+        server->leader_changes++;
+    }
+    kv_logins_set_time(server->logins, status->cluster_time_ms);
     atomic_fetch_add_explicit(&server->status_version, 1, memory_order_release);
 }
 
@@ -386,10 +440,8 @@ void kv_server_publish(struct kv_server *server, const struct kv_node_status *st
 
 static struct kv_server *new_server(const struct kv_server_options *options)
 {
-    const struct kv_protocol *const protocols[KV_NET_PORTS] = {
-        [KV_NET_PORT_MAIN] = options->protocol ? options->protocol : &kv_protocol_frames,
-        [KV_NET_PORT_REDIS] = &kv_protocol_redis,
-    };
+    const struct kv_protocol *protocol =
+        options->protocol ? options->protocol : &kv_protocol_frames;
     struct kv_server *server = calloc(1, sizeof *server);
 
     if (!server) {
@@ -416,13 +468,14 @@ static struct kv_server *new_server(const struct kv_server_options *options)
     memset(server->threads, 0, server->n_threads * sizeof *server->threads);
     for (unsigned i = 0; i < server->n_threads; i++) {
         server->threads[i].server = server;
-        server->threads[i].number = i;
+        server->threads[i].number = options->logins_of ? KV_NET_THREAD_HTTP : i;
         for (unsigned k = 0; k < KV_NET_PORTS; k++) {
             server->threads[i].ports[k] = (struct kv_net_port){.thread = &server->threads[i],
-                                                               .protocol = protocols[k],
+                                                               .protocol = protocol,
                                                                .listen_fd = -1,
                                                                .acceptor.fd = -1};
         }
+        server->threads[i].ports[KV_NET_PORT_REDIS].protocol = &kv_protocol_redis;
         server->threads[i].wake.fd = -1;
         server->threads[i].dirty_end = &server->threads[i].dirty;
     }
@@ -452,6 +505,22 @@ bind_port(struct kv_server *server, unsigned port, const char *listen, struct kv
     return status;
 }
 
+static int bind_main_ports(struct kv_server *server, struct kv_error *ret_error)
+{
+    const char *list = server->options.listen;
+    struct kv_slice item;
+    int status = 0;
+
+    for (unsigned port = KV_NET_PORT_MAIN; status == 0 && kv_next_item(&list, &item); port++) {
+        char address[KV_ADDRESS_BYTES];
+
+        KV_ASSERT(port < KV_NET_PORTS);
+        snprintf(address, sizeof address, "%.*s", (int)item.size, (const char *)item.data);
+        status = bind_port(server, port, address, ret_error);
+    }
+    return status;
+}
+
 int kv_server_open(const struct kv_server_options *options,
                    struct kv_server **ret_server,
                    struct kv_error *ret_error)
@@ -460,11 +529,19 @@ int kv_server_open(const struct kv_server_options *options,
     int status;
 
     KV_ASSERT(options->n_threads <= KV_NET_THREADS_MAX);
+    KV_ASSERT(!options->logins_of || (options->n_threads == 1 && !options->logins_of->companion));
     server = new_server(options);
     if (!server) {
         return kv_error_set(ret_error, KV_NO_MEMORY, "no memory for the client side");
     }
-    status = bind_port(server, KV_NET_PORT_MAIN, options->listen, ret_error);
+    if (options->logins_of) {
+        server->logins = options->logins_of->logins;
+        server->options.audit = options->logins_of->options.audit;
+    } else if (kv_logins_open(&server->logins) != 0) {
+        kv_server_free(server);
+        return kv_error_set(ret_error, KV_NO_MEMORY, "no memory or no random bytes for logins");
+    }
+    status = bind_main_ports(server, ret_error);
     if (status == 0 && options->listen_redis) {
         status = bind_port(server, KV_NET_PORT_REDIS, options->listen_redis, ret_error);
         if (status == KV_IN_USE && options->may_lack_redis) {
@@ -480,13 +557,22 @@ int kv_server_open(const struct kv_server_options *options,
         kv_server_free(server);
         return status;
     }
+    if (options->logins_of) {
+        options->logins_of->companion = server;
+    }
     *ret_server = server;
     return 0;
 }
 
 int kv_server_start(struct kv_server *server, struct kv_node *node, struct kv_error *ret_error)
 {
-    server->node = node;
+    if (node) {
+        kv_logins_publish(server->logins, kv_node_machine(node));
+    }
+    for (struct kv_server *each = server; each; each = each->companion) {
+        each->node = node;
+        atomic_store(&each->has_node, node != NULL);
+    }
     for (unsigned i = 0; i < server->n_threads; i++) {
         int status = kv_net_thread_start(&server->threads[i]);
 
@@ -540,6 +626,10 @@ void kv_server_end(struct kv_server *server)
         kv_net_thread_stop(&server->threads[i]);
         kv_net_thread_join(&server->threads[i]);
     }
+    /* Not earlier: the threads read it for the metrics. */
+    if (server->options.logins_of) {
+        server->options.logins_of->companion = NULL;
+    }
     kv_wakeup_close(&server->wake, on_ended);
 }
 
@@ -551,6 +641,9 @@ void kv_server_free(struct kv_server *server)
     for (unsigned i = 0; i < server->n_threads; i++) {
         kv_net_thread_free(&server->threads[i]);
     }
+    if (!server->options.logins_of) {
+        kv_logins_close(server->logins);
+    }
     uv_mutex_destroy(&server->lock);
     kv_resp_host_deinit(server);
     server->node = NULL;
@@ -558,6 +651,11 @@ void kv_server_free(struct kv_server *server)
     kv_large_pool_deinit(&server->larges);
     free(server->threads);
     free(server);
+}
+
+struct kv_logins *kv_server_logins(const struct kv_server *server)
+{
+    return server->logins;
 }
 
 int kv_server_port(const struct kv_server *server)

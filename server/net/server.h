@@ -7,24 +7,36 @@
 #ifndef KV_NET_SERVER_H
 #define KV_NET_SERVER_H
 
+#include "server/net/security.h"
 #include "server/net/stats.h"
 #include "server/node/node.h"
 
+struct kv_audit_log;
+struct kv_logins;
 struct kv_protocol;
 struct kv_server;
 struct uv_loop_s;
 
 struct kv_server_options {
     struct uv_loop_s *loop;             /* the core's */
-    const char *listen;                 /* host:port; port 0: any */
+    const char *listen;                 /* host:port,...; port 0: any */
     const struct kv_protocol *protocol; /* NULL: kvd's own */
     void *protocol_arg;                 /* for that */
+    bool speaks_etcd;                   /* beside kvd's own: gRPC and HTTP/1.1 */
+    bool speaks_memcached;              /* likewise */
+    const char *etcd_version;           /* "3.5.33"; with speaks_etcd */
+    const char *etcd_member_names;      /* NAME=PEER_ADDRESS,...; may be NULL */
+    unsigned etcd_progress_ms;          /* between progress notifications of an idle watch */
+    const char *memcached_prefix;       /* with speaks_memcached; not empty */
     const char *listen_redis;           /* another port, for clients of redis; NULL: none */
     bool may_lack_redis;                /* when another process has that port */
     const char *redis_address;          /* for SENTINEL and CLUSTER; NULL or "": as connected */
     const char *cluster_name;           /* for SENTINEL; may be NULL */
     unsigned n_threads;                 /* 0: clients are served on the core's loop itself */
     unsigned max_connections;
+    struct kv_net_security security;
+    struct kv_server *logins_of; /* its users and its node serve here; NULL: this one */
+    struct kv_audit_log *audit;  /* borrowed; NULL: none, or that of logins_of */
     const char *version;
     uint64_t (*now_ns)(void);
     /* 0: as in limits.h */
@@ -36,7 +48,7 @@ struct kv_server_options {
 int kv_server_open(const struct kv_server_options *options,
                    struct kv_server **ret_server,
                    struct kv_error *ret_error) KV_MUST_CHECK;
-/* node: NULL when the protocol answers by itself. */
+/* node: NULL for a server with logins_of, which gets the node when that server starts. */
 int kv_server_start(struct kv_server *server,
                     struct kv_node *node,
                     struct kv_error *ret_error) KV_MUST_CHECK;
@@ -47,13 +59,13 @@ void kv_server_leave(struct kv_server *server, const char *leader_address);
  * KV_LINGER_MS to close their end, closes the rest, ends the threads, then calls cb from the core's
  * loop (at once when it was never started). Answers that the node gives later are dropped. */
 void kv_server_stop(struct kv_server *server, void (*cb)(void *arg), void *arg);
-/* For one without a node: says goodbye to its clients and waits until its threads have ended. The
- * core's loop frees it, and must run once more. Takes NULL. */
+/* For one with logins_of: says goodbye to its clients and waits until its threads have ended. The
+ * core's loop frees it, and must run once more, after kv_node_close. Takes NULL. */
 void kv_server_end(struct kv_server *server);
 /* After kv_node_close and a last turn of the core's loop, or of a server never started. Takes NULL.
  */
 void kv_server_free(struct kv_server *server);
-int kv_server_port(const struct kv_server *server);
+int kv_server_port(const struct kv_server *server);       /* of the first address */
 int kv_server_redis_port(const struct kv_server *server); /* 0: none */
 
 /* The answers' way out: struct kv_node_ops' first seven, arg is the server. */
@@ -67,12 +79,19 @@ enum kv_reply_room kv_server_reply_room(void *server, struct kv_op *op);
 
 /* Core, before each turn of the node: with clients on its own loop, what they have asked. */
 void kv_server_gather(struct kv_server *server);
-/* Core: hands the answers of this turn to their threads. */
+/* Core: hands a changed directory, then the answers of this turn, to the threads. */
 void kv_server_flush(struct kv_server *server);
 /* Core: what hellos and admission tell from now on. */
 void kv_server_publish(struct kv_server *server, const struct kv_node_status *status);
+/* Before the start: says how the core gets its state for /metrics, as in struct kv_http_options. */
+void kv_server_set_status_source(struct kv_server *server,
+                                 bool (*get_status)(void *arg,
+                                                    bool scrape,
+                                                    struct kv_node_status *ret_status),
+                                 void *arg);
 
 /* Any thread. */
+struct kv_logins *kv_server_logins(const struct kv_server *server);
 void kv_server_stats(const struct kv_server *server, struct kv_stats_total *ret_stats);
 /* The part of a status that is about clients; the arrays are the server's, until the next call. */
 void kv_server_fill_status(struct kv_server *server, Kv__StatusResult *status);

@@ -19,10 +19,8 @@ const uint64_t kv_stats_bounds_ns[KV_STATS_BUCKETS] = {
     5000000000,
 };
 
-void kv_stats_answered(struct kv_net_stats *stats, unsigned command, uint64_t took_ns)
+void kv_stats_took(struct kv_command_stats *of, uint64_t took_ns)
 {
-    struct kv_command_stats *of = &stats->commands[command < KV_STATS_COMMANDS ? command : 0];
-
     kv_stats_add(&of->count, 1);
     kv_stats_add(&of->sum_ns, took_ns);
     for (size_t i = 0; i < KV_STATS_BUCKETS; i++) {
@@ -31,6 +29,11 @@ void kv_stats_answered(struct kv_net_stats *stats, unsigned command, uint64_t to
             return;
         }
     }
+}
+
+void kv_stats_answered(struct kv_net_stats *stats, unsigned command, uint64_t took_ns)
+{
+    kv_stats_took(&stats->commands[command < KV_STATS_COMMANDS ? command : 0], took_ns);
 }
 
 void kv_stats_code(struct kv_net_stats *stats, unsigned code)

@@ -41,6 +41,7 @@ static inline void kv_stats_add(_Atomic uint64_t *counter, uint64_t n)
     atomic_store_explicit(
         counter, atomic_load_explicit(counter, memory_order_relaxed) + n, memory_order_relaxed);
 }
+void kv_stats_took(struct kv_command_stats *of, uint64_t took_ns);
 void kv_stats_answered(struct kv_net_stats *stats, unsigned command, uint64_t took_ns);
 void kv_stats_code(struct kv_net_stats *stats, unsigned code);
 

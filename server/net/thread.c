@@ -2,7 +2,7 @@
 #include "common/assert.h"
 #include "common/log.h"
 #include "server/net/net_internal.h"
-#include "server/net/resp_sessions.h"
+#include "server/net/pipeline_sessions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -119,11 +119,14 @@ static void take_answer(struct kv_net_thread *thread,
     struct kv_conn *conn = request->conn;
     const struct kv_buf *bytes = answer->large ? &answer->large->buf : &answers->bytes;
 
-    conn->protocol->answer(conn,
-                           answer,
-                           answer->shared
-                               ? kv_slice_of(answer->shared->data, answer->shared->size)
-                               : kv_slice_of(bytes->data + answer->offset, answer->size));
+    if (request->usage.is_followed) {
+        kv_usage_answer(answer);
+    }
+    request->protocol->answer(conn,
+                              answer,
+                              answer->shared
+                                  ? kv_slice_of(answer->shared->data, answer->shared->size)
+                                  : kv_slice_of(bytes->data + answer->offset, answer->size));
     if (answer->is_counted) {
         kv_conn_count_stream(conn, answer->size);
     }
@@ -131,9 +134,11 @@ static void take_answer(struct kv_net_thread *thread,
     if (answer->large) {
         kv_net_large_done(conn, answer->large);
     }
-    if (answer->final) {
+    if (answer->final && request->protocol == conn->protocol) {
         kv_stats_code(&thread->stats, answer->code);
         kv_stats_answered(&thread->stats, request->command, now_ns - request->arrived_ns);
+    }
+    if (answer->final) {
         kv_conn_request_done(conn, request);
         kv_net_batch_recycle(request->batch);
     }
@@ -148,6 +153,7 @@ static void take_answers(struct kv_net_thread *thread)
     while ((entry = kv_ring_take(&thread->from_core))) {
         struct kv_net_answers *answers = entry;
 
+        kv_login_refresh(thread);
         for (size_t i = 0; i < answers->n_answers; i++) {
             take_answer(thread, answers, &answers->answers[i], now_ns);
         }
@@ -179,7 +185,7 @@ static void flush_dirty(struct kv_net_thread *thread)
         if (!thread->dirty) {
             thread->dirty_end = &thread->dirty;
         }
-        conn->dirty = false;
+        conn->dirty = conn->yields = false;
         conn->flushed_turn = thread->turn;
         kv_conn_flush(conn);
         kv_conn_resume(conn);
@@ -191,16 +197,28 @@ static void flush_dirty(struct kv_net_thread *thread)
 
 /* ---------------------------------------------------------------- the end */
 
-static void say_goodbye(struct kv_conn *conn)
+void kv_net_thread_say_goodbye(struct kv_conn *conn)
 {
     struct kv_server *server = conn->thread->server;
     char address[sizeof server->goodbye_address];
 
+    /* Before the handshake has ended, the client could not read a goodbye. */
+    if (conn->thread->tls.inbox && conn->tls.stage != KV_CONN_DECIDED) {
+        kv_conn_close(conn);
+        return;
+    }
+    /* The goodbye follows the first bytes, in their protocol. */
+    if (conn->is_choosing) {
+        return;
+    }
     uv_mutex_lock(&server->lock);
     memcpy(address, server->goodbye_address, sizeof address);
     uv_mutex_unlock(&server->lock);
-    conn->protocol->goodbye(
-        conn, KV_SHUTTING_DOWN, "this server is shutting down: use another", address);
+    kv_login_refresh(conn->thread);
+    conn->protocol->goodbye(conn,
+                            KV_SHUTTING_DOWN,
+                            "this server is shutting down: use another",
+                            kv_login_of(conn)->is_stranger ? "" : address);
 }
 
 static void leave(struct kv_net_thread *thread)
@@ -212,7 +230,7 @@ static void leave(struct kv_net_thread *thread)
     for (unsigned i = 0; i < KV_NET_PORTS; i++) {
         kv_acceptor_close(&thread->ports[i].acceptor, NULL);
     }
-    for_each(thread, say_goodbye);
+    for_each(thread, kv_net_thread_say_goodbye);
 }
 
 static void end(struct kv_net_thread *thread)
@@ -242,7 +260,10 @@ static void check_stop(struct kv_net_thread *thread)
 void kv_net_thread_tick_fast(struct kv_net_thread *thread)
 {
     uv_timer_set_repeat(&thread->timer, TICK_FAST_MS);
-    uv_timer_again(&thread->timer);
+    /* A restart at each call would put the tick off for as long as calls come. */
+    if (uv_timer_get_due_in(&thread->timer) > TICK_FAST_MS) {
+        uv_timer_again(&thread->timer);
+    }
 }
 
 void kv_net_thread_deliver(struct kv_net_thread *thread)
@@ -253,6 +274,7 @@ void kv_net_thread_deliver(struct kv_net_thread *thread)
 
 static void check_time(struct kv_conn *conn)
 {
+    kv_login_refresh(conn->thread);
     kv_conn_check_time(conn, uv_now(conn->thread->loop));
     if (conn->protocol->tick && kv_conn_is_open(conn)) {
         conn->protocol->tick(conn);
@@ -289,11 +311,13 @@ static void on_prepare(uv_prepare_t *prepare)
         for_each(thread, kv_conn_resume);
         send_batch(thread);
     }
-    for (unsigned i = 0; i < KV_NET_PORTS; i++) {
+    for (unsigned i = 0; i <= KV_NET_PORT_MAIN; i++) {
         if (thread->ports[i].protocol->turn) {
             thread->ports[i].protocol->turn(thread);
         }
     }
+    kv_detect_turn(thread);
+    kv_recheck_turn(thread);
     flush_dirty(thread);
     /* A connection that closed while it was written to has left something for the core. */
     send_batch(thread);
@@ -395,7 +419,9 @@ static int make_handles(struct kv_net_thread *thread)
     int rv;
 
     thread->prepare.data = thread->timer.data = thread;
-    if (open_ports(thread) != 0) {
+    kv_login_thread_start(thread);
+    kv_usage_thread_start(thread);
+    if (kv_net_tls_start(thread) != 0 || open_ports(thread) != 0) {
         return KV_IO;
     }
     rv = uv_prepare_init(thread->loop, &thread->prepare);
@@ -457,6 +483,9 @@ void kv_net_thread_join(struct kv_net_thread *thread)
         return;
     }
     thread->loop_open = false;
+    kv_net_tls_stop(thread);
+    kv_login_thread_stop(thread);
+    kv_usage_thread_stop(thread);
     if (thread->wake.fd >= 0) {
         kv_wakeup_close(&thread->wake, NULL);
     }
@@ -529,7 +558,10 @@ void kv_net_thread_free(struct kv_net_thread *thread)
     while ((entry = kv_ring_take(&thread->spare))) {
         kv_net_answers_free(entry);
     }
-    kv_resp_sessions_free(thread);
+    kv_resp_thread_deinit(&thread->resp);
+    kv_thread_calls_deinit(&thread->calls);
+    kv_pipeline_sessions_free(thread);
+    kv_directory_release(thread->login.directory);
     kv_net_batch_free_spare(thread);
     kv_ring_deinit(&thread->to_core);
     kv_ring_deinit(&thread->from_core);

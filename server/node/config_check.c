@@ -1,4 +1,5 @@
 /* What is right for the text of an option, and for several options together. */
+#include "common/format.h"
 #include "common/spelling.h"
 #include "server/node/config_internal.h"
 
@@ -156,24 +157,57 @@ static int check_addresses(const char *option, const char *text, struct kv_error
     return status;
 }
 
+static int parse_client_listeners(struct kv_config *config, struct kv_error *ret_error)
+{
+    const char *list = config->listen_client;
+    struct kv_slice item;
+    int status = list[0] ? 0 : check_address("client-listen", list, false, ret_error);
+
+    config->n_client_listeners = 0;
+    while (status == 0 && kv_next_item(&list, &item)) {
+        char address[KV_CONFIG_TEXT_BYTES];
+
+        if (config->n_client_listeners == KV_CLIENT_ADDRESSES_MAX) {
+            return kv_error_set(ret_error,
+                                KV_INVALID,
+                                "client-listen: the limit is %u addresses",
+                                KV_CLIENT_ADDRESSES_MAX);
+        }
+        kv_format(address, sizeof address, "%.*s", (int)item.size, (const char *)item.data);
+        status = check_address("client-listen", address, false, ret_error);
+        kv_format(config->client_listeners[config->n_client_listeners++],
+                  KV_ADDRESS_BYTES,
+                  "%s",
+                  address);
+    }
+    return status;
+}
+
 int kv_option_check(struct kv_config *config,
                     const struct kv_option *option,
                     struct kv_error *ret_error)
 {
     const char *text = (const char *)config + option->offset;
     bool may_be_empty =
-        strcmp(option->name, "ports-file") == 0 || strcmp(option->name, "http-listen") == 0 ||
-        strcmp(option->name, "redis-listen") == 0 || option->type == KV_OPTION_ADDRESS ||
+        option->type == KV_OPTION_FILE || strcmp(option->name, "http-listen") == 0 ||
+        strcmp(option->name, "redis-listen") == 0 ||
+        strcmp(option->name, "etcd-member-names") == 0 || option->type == KV_OPTION_ADDRESS ||
         option->type == KV_OPTION_ADDRESSES || option->type == KV_OPTION_MEMBERS;
 
     if (!kv_option_is_text(option) || (text[0] == '\0' && may_be_empty)) {
         return 0;
+    }
+    if (option->type == KV_OPTION_CHOICE) {
+        return kv_option_check_choice(option, text, ret_error);
     }
     if (option->type == KV_OPTION_MEMBERS) {
         return parse_members(config, ret_error);
     }
     if (option->type == KV_OPTION_ADDRESSES) {
         return check_addresses(option->name, text, ret_error);
+    }
+    if (option->type == KV_OPTION_LISTENS) {
+        return parse_client_listeners(config, ret_error);
     }
     if (option->type == KV_OPTION_LISTEN || option->type == KV_OPTION_ADDRESS) {
         return check_address(option->name, text, option->type == KV_OPTION_ADDRESS, ret_error);
@@ -187,7 +221,7 @@ int kv_option_check(struct kv_config *config,
                             "log-level must be debug, info, warn, error or off, not \"%.40s\"",
                             text);
     }
-    return 0;
+    return kv_option_check_protocols(config, option, ret_error);
 }
 
 static int check_join(const struct kv_config *config, struct kv_error *ret_error)
@@ -255,41 +289,56 @@ bool kv_config_may_lack_redis(const struct kv_config *config)
     return strcmp(config->listen_redis, kv_option_find(name, strlen(name))->default_text) == 0;
 }
 
-/* A port that an older kvd had for something else stays with that. */
-static void leave_port(struct kv_config *config)
+struct listener {
+    const char *option;
+    const char *address; /* "": none */
+};
+
+enum { LISTENERS_MAX = KV_CLIENT_ADDRESSES_MAX + 3 };
+
+/* Returns their number. redis-listen is the last one. */
+static size_t list_listeners(const struct kv_config *config, struct listener *ret_listeners)
 {
-    if (kv_config_may_lack_redis(config) &&
-        (is_same_place(config->listen_redis, config->listen_client) ||
-         is_same_place(config->listen_redis, config->listen_peer) ||
-         (config->listen_http[0] && is_same_place(config->listen_redis, config->listen_http)))) {
-        config->listen_redis[0] = '\0';
+    size_t n = 0;
+
+    for (size_t i = 0; i < config->n_client_listeners; i++) {
+        ret_listeners[n++] = (struct listener){"client-listen", config->client_listeners[i]};
     }
+    ret_listeners[n++] = (struct listener){"peer-listen", config->listen_peer};
+    ret_listeners[n++] = (struct listener){"http-listen", config->listen_http};
+    ret_listeners[n++] = (struct listener){"redis-listen", config->listen_redis};
+    return n;
 }
 
-static int check_listeners(const struct kv_config *config, struct kv_error *ret_error)
+static int check_listeners(struct kv_config *config, struct kv_error *ret_error)
 {
-    const struct {
-        const char *option;
-        const char *address;
-    } listeners[] = {
-        {"client-listen", config->listen_client},
-        {"peer-listen", config->listen_peer},
-        {"http-listen", config->listen_http},
-        {"redis-listen", config->listen_redis},
-    };
+    struct listener listeners[LISTENERS_MAX];
+    const size_t n = list_listeners(config, listeners);
 
-    for (size_t i = 0; i < sizeof listeners / sizeof listeners[0]; i++) {
+    for (size_t i = 0; i < n; i++) {
         for (size_t k = 0; k < i; k++) {
-            /* The last two may be left out. */
-            if (listeners[i].address[0] && listeners[k].address[0] &&
-                is_same_place(listeners[i].address, listeners[k].address)) {
+            if (!listeners[i].address[0] || !listeners[k].address[0] ||
+                !is_same_place(listeners[i].address, listeners[k].address)) {
+                continue;
+            }
+            /* A port that an older kvd had for something else stays with that. */
+            if (i == n - 1 && kv_config_may_lack_redis(config)) {
+                config->listen_redis[0] = '\0';
+                return 0;
+            }
+            if (i < config->n_client_listeners) {
                 return kv_error_set(ret_error,
                                     KV_INVALID,
-                                    "%s and %s cannot both be %.80s",
-                                    listeners[k].option,
-                                    listeners[i].option,
+                                    "client-listen: %.80s and %.80s are the same port",
+                                    listeners[k].address,
                                     listeners[i].address);
             }
+            return kv_error_set(ret_error,
+                                KV_INVALID,
+                                "%s and %s cannot both be %.80s",
+                                listeners[k].option,
+                                listeners[i].option,
+                                listeners[i].address);
         }
     }
     return 0;
@@ -299,12 +348,12 @@ static int check_listeners(const struct kv_config *config, struct kv_error *ret_
 static int check_advertised(const struct kv_config *config, struct kv_error *ret_error)
 {
     if (config->n_members != 1 && !config->advertise_client[0] &&
-        kv_config_is_wildcard(config->listen_client)) {
+        kv_config_is_wildcard(config->client_listeners[0])) {
         return kv_error_set(ret_error,
                             KV_INVALID,
                             "client-address is missing: the other nodes send clients here, and "
                             "client-listen %.80s has no host",
-                            config->listen_client);
+                            config->client_listeners[0]);
     }
     return 0;
 }
@@ -337,6 +386,7 @@ void kv_config_warn(const struct kv_config *config,
             fn(arg, text);
         }
     }
+    kv_config_warn_security(config, fn, arg);
 }
 
 static struct kv_slice host_of(const char *address)
@@ -381,10 +431,7 @@ uint64_t kv_config_data_limit(const struct kv_config *config, uint64_t memory_by
 
 int kv_config_check(struct kv_config *config, struct kv_error *ret_error)
 {
-    int status;
-
-    leave_port(config);
-    status = check_listeners(config, ret_error);
+    int status = check_listeners(config, ret_error);
 
     if (status == 0) {
         status = check_join(config, ret_error);
@@ -394,6 +441,9 @@ int kv_config_check(struct kv_config *config, struct kv_error *ret_error)
     }
     if (status == 0) {
         status = check_advertised(config, ret_error);
+    }
+    if (status == 0) {
+        status = kv_config_check_security(config, ret_error);
     }
     if (status != 0) {
         return status;

@@ -113,9 +113,23 @@ static int next_event(struct reader *reader, yaml_event_t *ret_event)
     return fail_syntax(reader, line, what);
 }
 
+static int fail_list(struct reader *reader,
+                     const yaml_mark_t *mark,
+                     const struct kv_option *option,
+                     const char *problem)
+{
+    char text[160];
+
+    snprintf(text, sizeof text, "%s %s", option->name, problem);
+    return fail(reader, mark, text);
+}
+
 /* The next item's text is joined to a list with commas: "- ID=ADDRESS", or "ID: ADDRESS". 1: there
  * was one; 0: the end of the list. */
-static int join_member(struct reader *reader, bool mapping, struct kv_buf *joined)
+static int join_item(struct reader *reader,
+                     const struct kv_option *option,
+                     bool mapping,
+                     struct kv_buf *joined)
 {
     const char *separators[] = {joined->size ? "," : "", "="};
     int status = 1;
@@ -130,10 +144,15 @@ static int join_member(struct reader *reader, bool mapping, struct kv_buf *joine
         if (event.type == YAML_SEQUENCE_END_EVENT || event.type == YAML_MAPPING_END_EVENT) {
             status = 0;
         } else if (event.type != YAML_SCALAR_EVENT || is_cut(&event)) {
-            status = fail(reader, &event.start_mark, "members needs ID=HOST:PORT for each member");
+            status =
+                fail_list(reader,
+                          &event.start_mark,
+                          option,
+                          option->type == KV_OPTION_MEMBERS ? "needs ID=HOST:PORT for each member"
+                                                            : "needs one value for each item");
         } else if (kv_buf_append(joined, separators[part], strlen(separators[part])) != 0 ||
                    kv_buf_append(joined, event.data.scalar.value, event.data.scalar.length) != 0) {
-            status = fail(reader, &event.start_mark, "members is too long");
+            status = fail_list(reader, &event.start_mark, option, "is too long");
         } else {
             status = 1;
         }
@@ -142,20 +161,20 @@ static int join_member(struct reader *reader, bool mapping, struct kv_buf *joine
     return status;
 }
 
-static int read_members(struct reader *reader,
-                        const struct kv_option *option,
-                        const yaml_event_t *start,
-                        const char *place)
+static int read_list(struct reader *reader,
+                     const struct kv_option *option,
+                     const yaml_event_t *start,
+                     const char *place)
 {
     struct kv_buf joined;
     int status;
 
     kv_buf_init(&joined, MEMBERS_BYTES_MAX);
     do {
-        status = join_member(reader, start->type == YAML_MAPPING_START_EVENT, &joined);
+        status = join_item(reader, option, start->type == YAML_MAPPING_START_EVENT, &joined);
     } while (status == 1);
     if (status == 0 && kv_buf_append(&joined, "", 1) != 0) {
-        status = fail(reader, &start->start_mark, "members is too long");
+        status = fail_list(reader, &start->start_mark, option, "is too long");
     }
     if (status == 0) {
         status = kv_option_set(
@@ -180,7 +199,11 @@ static int read_value(struct reader *reader, const struct kv_option *option, yam
     snprintf(text, sizeof text, "%.100s line %zu", reader->path, value->start_mark.line + 1);
     if ((option->type == KV_OPTION_MEMBERS || option->type == KV_OPTION_ADDRESSES) &&
         (value->type == YAML_SEQUENCE_START_EVENT || value->type == YAML_MAPPING_START_EVENT)) {
-        return read_members(reader, option, value, text);
+        return read_list(reader, option, value, text);
+    }
+    if ((option->type == KV_OPTION_LISTENS || option->type == KV_OPTION_WORDS) &&
+        value->type == YAML_SEQUENCE_START_EVENT) {
+        return read_list(reader, option, value, text);
     }
     if (value->type != YAML_SCALAR_EVENT) {
         snprintf(text, sizeof text, "%s must be one value", option->name);

@@ -8,7 +8,11 @@ enum { KV_OPTIONS_MAX = 64 };
 
 enum kv_option_type {
     KV_OPTION_TEXT,
+    KV_OPTION_FILE,      /* a path; may be empty */
+    KV_OPTION_CHOICE,    /* one of a few words (config_security.c) */
     KV_OPTION_LISTEN,    /* an address to listen on; its default has the usual port */
+    KV_OPTION_LISTENS,   /* several */
+    KV_OPTION_WORDS,     /* a list of words */
     KV_OPTION_ADDRESS,   /* one to connect to */
     KV_OPTION_ADDRESSES, /* several */
     KV_OPTION_MEMBERS,   /* ID=ADDRESS,... */
@@ -52,5 +56,14 @@ int kv_option_check(struct kv_config *config,
                     struct kv_error *ret_error) KV_MUST_CHECK;
 /* ... and combinations. */
 int kv_config_check(struct kv_config *config, struct kv_error *ret_error) KV_MUST_CHECK;
+/* config_protocols.c: the same for the options of other protocols; 0 for any other option. */
+int kv_option_check_protocols(struct kv_config *config,
+                              const struct kv_option *option,
+                              struct kv_error *ret_error) KV_MUST_CHECK;
+/* config_security.c: the same for TLS and open-to. */
+int kv_option_check_choice(const struct kv_option *option,
+                           const char *text,
+                           struct kv_error *ret_error) KV_MUST_CHECK;
+int kv_config_check_security(struct kv_config *config, struct kv_error *ret_error) KV_MUST_CHECK;
 
 #endif

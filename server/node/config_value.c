@@ -204,15 +204,27 @@ static bool is_address_alone(struct kv_slice text)
             strspn(p, "0123456789abcdefABCDEF.:[]") >= text.size);
 }
 
-static void join_listen(struct joined *joined, const struct kv_option *option, const char *text)
+static void
+join_listen(struct joined *joined, const struct kv_option *option, struct kv_slice address)
 {
-    struct kv_slice address = kv_trim(kv_slice_str(text));
+    char *start = joined->text + joined->size;
     const char *colon = strrchr(option->default_text, ':');
     unsigned port = is_address_alone(address) ? (unsigned)strtoul(colon + 1, NULL, 10) : 0;
 
     join_address(joined, address, port);
-    if (strncmp(joined->text, "*:", 2) == 0) {
-        memmove(joined->text, joined->text + 1, joined->size--);
+    if (strncmp(start, "*:", 2) == 0) {
+        memmove(start, start + 1, strlen(start));
+        joined->size--;
+    }
+}
+
+static void join_listens(struct joined *joined, const struct kv_option *option, const char *text)
+{
+    struct kv_slice item;
+
+    for (size_t i = 0; kv_next_item(&text, &item); i++) {
+        join(joined, ",", i > 0);
+        join_listen(joined, option, item);
     }
 }
 
@@ -264,7 +276,9 @@ static int set_addresses(char *field,
     if (option->type == KV_OPTION_MEMBERS || option->type == KV_OPTION_ADDRESSES) {
         join_members(&joined, text);
     } else if (option->type == KV_OPTION_LISTEN) {
-        join_listen(&joined, option, text);
+        join_listen(&joined, option, kv_trim(kv_slice_str(text)));
+    } else if (option->type == KV_OPTION_LISTENS) {
+        join_listens(&joined, option, text);
     } else {
         join_address(&joined, kv_slice_str(text), 0);
     }
@@ -283,8 +297,12 @@ static int set(struct kv_config *config,
 
     switch (option->type) {
     case KV_OPTION_TEXT:
+    case KV_OPTION_FILE:
+    case KV_OPTION_CHOICE:
+    case KV_OPTION_WORDS:
         return set_text(field, option, text, place, ret_error);
     case KV_OPTION_LISTEN:
+    case KV_OPTION_LISTENS:
     case KV_OPTION_ADDRESS:
     case KV_OPTION_ADDRESSES:
     case KV_OPTION_MEMBERS:

@@ -59,6 +59,9 @@ void kv_node_die(struct kv_node *node, int status, const char *message)
 
 static void on_fatal(void *arg, const struct kv_error *error)
 {
+    if (error->status == KV_NOT_MEMBER) {
+        kv_node_finish_own_removal(arg);
+    }
     kv_node_die(arg, error->status, error->message);
 }
 
@@ -204,6 +207,7 @@ static int open_replica(struct kv_node *node, struct kv_error *ret_error)
         .joined_cluster_id = node->options.joined_cluster_id,
         .peer_address = node->options.peer_address,
         .seeds = node->options.seeds,
+        .may_rejoin = node->options.may_rejoin,
         .election_timeout_ms = node->options.election_timeout_ms ? node->options.election_timeout_ms
                                                                  : KV_ELECTION_TIMEOUT_MS,
         .heartbeat_ms =
@@ -243,6 +247,7 @@ int kv_node_open(const struct kv_node_options *options,
     node->sweep_ms = UINT64_MAX;
     node->repeat_ms = UINT64_MAX;
     node->started_ns = kv_node_now_ns(node);
+    kv_arena_init(&node->cache_report.arena, KV_DECODED_BYTES_MAX);
     kv_arena_init(&node->arena, KV_DECODED_BYTES_MAX);
     kv_watches_init(&node->watches);
     kv_topic_groups_init(&node->topics);
@@ -259,6 +264,8 @@ int kv_node_open(const struct kv_node_options *options,
     } else {
         kv_machine_on_wake(node->machine, kv_node_woken, node);
         kv_machine_on_publish(node->machine, kv_topic_published, node);
+        kv_channels_attach(node);
+        kv_machine_on_trial(node->machine, kv_node_note_trial, node);
         status = open_replica(node, ret_error);
         kv_node_version_heard(node);
     }
@@ -316,8 +323,10 @@ void kv_node_close(struct kv_node *node)
     free((void *)(uintptr_t)node->options.members);
     free(node->forwards);
     free(node->leavings.items);
+    free(node->trial.rows);
     kv_buf_deinit(&node->reply_buf);
     kv_arena_deinit(&node->arena);
+    kv_arena_deinit(&node->cache_report.arena);
     free(node);
 }
 
@@ -367,11 +376,20 @@ static int admit(struct kv_node *node, struct kv_op *op)
                      "session_park is for the nodes alone: session_cancel ends a wait of your own");
         return KV_INVALID;
     }
+    if (op->request->command_case == KV__REQUEST__COMMAND_CACHE_USE && !op->remote &&
+        op != &node->cache_report.op) {
+        kv_node_fail(node, op, KV_INVALID, "cache_use is for the nodes alone: read the keys");
+        return KV_INVALID;
+    }
     if (op->request->command_case == KV__REQUEST__COMMAND_RESTORED) {
         kv_node_fail(node, op, KV_INVALID, "restored is for `kvd restore` alone");
         return KV_INVALID;
     }
-    if (op->remote &&
+    if (kv_command_has_password(op->request)) {
+        kv_node_fail(node, op, KV_INVALID, "a password goes into the log only as its hash");
+        return KV_INVALID;
+    }
+    if (op->remote && !kv_node_is_member_change(op) &&
         (op->cls != KV_COMMAND_WRITE || node->replica_status.role != KV_ROLE_LEADER)) {
         kv_node_fail(node,
                      op,
@@ -394,16 +412,27 @@ void kv_node_submit(struct kv_node *node, struct kv_op *op)
     op->long_read = NULL;
     node->n_ops++;
     node->ops_bytes += op->bytes.size;
-    if (admit(node, op) == 0 && kv_node_passes_gate(node, op)) {
+    if (op->tracking) {
+        kv_tracking_submit(node, op);
+    }
+    /* The request of a subscription is borrowed only now, so it meets the gate when it begins. */
+    if (admit(node, op) == 0 &&
+        (op->cls == KV_COMMAND_SUBSCRIBE || kv_node_passes_gate(node, op))) {
         kv_node_dispatch(node, op);
     }
 }
 
 void kv_node_dispatch(struct kv_node *node, struct kv_op *op)
 {
+    if (op->is_progress) {
+        kv_node_progress(node, op);
+        return;
+    }
     switch (op->cls) {
     case KV_COMMAND_WRITE:
-        kv_node_queue_write(node, op);
+        if (!op->may_skip_log || !kv_channels_publish_direct(node, op)) {
+            kv_node_queue_write(node, op);
+        }
         return;
     case KV_COMMAND_READ:
     case KV_COMMAND_STREAM:
@@ -416,7 +445,12 @@ void kv_node_dispatch(struct kv_node *node, struct kv_op *op)
     default:
         /* Validation has refused what is none, or not supported. */
         KV_ASSERT(op->cls == KV_COMMAND_NODE);
-        kv_node_admin(node, op);
+        if (kv_node_needs_index(node, op)) {
+            op->index = 0;
+            kv_node_move(node, op, KV_OP_READ);
+        } else {
+            kv_node_admin(node, op);
+        }
         return;
     }
 }
@@ -424,11 +458,11 @@ void kv_node_dispatch(struct kv_node *node, struct kv_op *op)
 void kv_node_stop(struct kv_node *node)
 {
     static const enum kv_op_state not_begun[] = {
-        KV_OP_GATED,    KV_OP_QUEUED,  KV_OP_RENEWAL,   KV_OP_LARGE,    KV_OP_READ,
-        KV_OP_ASKED,    KV_OP_INDEXED, KV_OP_LATER,     KV_OP_UNREAD,   KV_OP_STREAM,
-        KV_OP_TRANSFER, KV_OP_UPGRADE, KV_OP_MEMBERS,   KV_OP_SNAPSHOT, KV_OP_BACKUP,
-        KV_OP_LOG_READ, KV_OP_BEHIND,  KV_OP_NO_CREDIT, KV_OP_NO_ROOM,  KV_OP_FUTURE,
-        KV_OP_LIVE};
+        KV_OP_GATED,    KV_OP_QUEUED,   KV_OP_RENEWAL,      KV_OP_LARGE,    KV_OP_READ,
+        KV_OP_ASKED,    KV_OP_INDEXED,  KV_OP_LATER,        KV_OP_UNREAD,   KV_OP_STREAM,
+        KV_OP_TRANSFER, KV_OP_UPGRADE,  KV_OP_MEMBERS,      KV_OP_SNAPSHOT, KV_OP_BACKUP,
+        KV_OP_LOG_READ, KV_OP_BEHIND,   KV_OP_NO_CREDIT,    KV_OP_NO_ROOM,  KV_OP_FUTURE,
+        KV_OP_LIVE,     KV_OP_PROGRESS, KV_OP_PROGRESS_HELD};
 
     if (node->stopping) {
         return;
@@ -512,12 +546,29 @@ static void tend_machine(struct kv_node *node)
 static void serve_from_state(struct kv_node *node)
 {
     kv_node_serve_reads(node);
+    kv_node_cache_turn(node);
     kv_node_long_reads_turn(node);
     kv_node_serve_streams(node);
     kv_node_backups_turn(node);
     kv_node_spent(node, "streams");
     kv_subscriptions_turn(node);
+    kv_node_progress_turn(node);
     kv_node_spent(node, "subscriptions");
+}
+
+static void lead(struct kv_node *node)
+{
+    if (!kv_node_bootstrap_turn(node)) {
+        return;
+    }
+    kv_node_version_turn(node);
+    kv_node_members_turn(node);
+    if (kv_node_waits_turn(node)) {
+        kv_node_epoch_turn(node);
+        kv_node_propose(node);
+    }
+    kv_node_clock_turn(node);
+    kv_node_room_turn(node);
 }
 
 void kv_node_turn(struct kv_node *node)
@@ -532,15 +583,7 @@ void kv_node_turn(struct kv_node *node)
     kv_node_gates_turn(node);
     kv_node_waits_follow(node);
     if (node->replica_status.role == KV_ROLE_LEADER) {
-        kv_node_bootstrap_turn(node);
-        kv_node_version_turn(node);
-        kv_node_members_turn(node);
-        if (kv_node_waits_turn(node)) {
-            kv_node_epoch_turn(node);
-            kv_node_propose(node);
-        }
-        kv_node_clock_turn(node);
-        kv_node_room_turn(node);
+        lead(node);
     } else {
         kv_node_version_follow(node);
         kv_node_members_turn(node);
@@ -585,13 +628,16 @@ void kv_node_on_timer(struct kv_node *node)
 static bool is_serving(const struct kv_node *node)
 {
     const struct kv_replica_status *status = &node->replica_status;
+    /* A new cluster gets its settings with its first version. A leader that knows only version 1
+     * never proposes one. */
+    const bool awaits_version = !kv_machine_has_version(node->machine) && node->known_by_all > 1;
 
     /* A follower without room learns of no new entries; one that fetches a snapshot, or is about
      * to, lacks so many that they are not in its log. */
     return !node->stopping && !node->dead && node->unfit_index == 0 && status->leader_id != 0 &&
            (status->role == KV_ROLE_LEADER || status->room != KV_ROOM_NONE) &&
            status->applied_index + SERVING_LAG_ENTRIES >= status->cluster_commit_index &&
-           status->applied_index > 0 && status->fetch_index == 0 &&
+           status->applied_index > 0 && status->fetch_index == 0 && !awaits_version &&
            kv_machine_applied_index(node->machine) >= node->restored_index &&
            (status->role == KV_ROLE_LEADER ||
             kv_replica_is_connected(node->replica, status->leader_id));
@@ -628,6 +674,7 @@ static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret
     snprintf(ret_status->waits_for, sizeof ret_status->waits_for, "%s", status->waits_for);
     ret_status->term = status->term;
     ret_status->commit_index = status->commit_index;
+    ret_status->cluster_commit_index = status->cluster_commit_index;
     ret_status->applied_index = status->applied_index;
     ret_status->last_index = status->last_index;
     ret_status->elections = status->elections;
@@ -663,6 +710,7 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     kv_machine_stats(node->machine, &stats);
     fill_replica_status(node, ret_status);
     ret_status->machine_version = kv_machine_version(node->machine);
+    ret_status->awaits_version = kv_node_awaits_version(node);
     kv_node_look_at_members(node, ret_status);
     kv_node_upgrade_waits(node, ret_status->upgrade_waits, sizeof ret_status->upgrade_waits);
     ret_status->cluster_id = node->replica_status.cluster_id;
@@ -681,13 +729,21 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->leases = stats.leases;
     ret_status->expiring = stats.expiring;
     ret_status->leased = stats.leased;
+    ret_status->cache_keys = stats.cache_keys;
+    ret_status->evictions = stats.evictions;
+    ret_status->scripts = stats.scripts;
+    ret_status->libraries = stats.libraries;
+    ret_status->functions = stats.functions;
+    ret_status->script_bytes = stats.script_bytes;
     ret_status->lateness = stats.lateness;
+    ret_status->key_writes = stats.key_writes;
+    ret_status->key_deletions = stats.key_deletions;
     ret_status->topics = stats.topics;
     ret_status->topic_messages = stats.topic_messages;
     ret_status->topic_bytes = stats.topic_bytes;
-    ret_status->topic_subscriptions = node->topics.n_subscriptions;
-    ret_status->topic_patterns = node->topics.n_patterns;
-    ret_status->topic_deliveries = node->topics.messages;
+    ret_status->topic_subscriptions = node->topics.n_subscriptions + node->channels.n_subscribers;
+    ret_status->topic_patterns = node->topics.n_patterns + node->channels.n_patterns;
+    ret_status->topic_deliveries = node->topics.messages + node->channels.messages;
     ret_status->topic_gaps = node->topics.gaps;
     ret_status->unreclaimed_bytes = stats.unreclaimed_bytes;
     ret_status->entries_proposed = node->entries_proposed;

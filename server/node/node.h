@@ -17,6 +17,7 @@
 #include "raft/member_status.h"
 #include "raft/wal/wal.h"
 #include "server/machine/machine.h"
+#include "server/node/push.h"
 
 struct kv_node;
 
@@ -29,6 +30,12 @@ struct kv_listener {
     struct kv_op *unread, *unread_last;
     size_t n_queued; /* writes of it that wait to be proposed, ... */
     size_t n_large;  /* ... and that came later, and wait as large ones */
+
+    size_t n_not_live;      /* its subscriptions that have not received everything */
+    struct kv_op *progress; /* its progress request; NULL: none */
+
+    size_t n_writes;            /* without an answer */
+    struct kv_tracker *tracker; /* its newest one; NULL: none */
 };
 
 /* One request on its way. The submitter allocates it and keeps request and bytes alive until
@@ -48,6 +55,16 @@ struct kv_op {
      * exceed work-limit and reply-limit. Such an op is not cancelled. NULL: the reply is packed. */
     int (*render)(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf *to);
     bool is_long; /* a read for the read worker, however little it touches */
+    /* A progress request: the command, a read, is not run. The reply is OK with a revision up to
+     * which every subscription of the listener has received everything, after those items. It waits
+     * until all are live, at most until the deadline. BUSY: the listener has one already. */
+    bool is_progress;
+    /* Of a change of members: a follower sends it to the leader, where it would say NOT_LEADER. */
+    bool follows_leader;
+    /* For clients of redis (push.h). */
+    uint8_t listens;                 /* of a Subscribe: enum kv_listening */
+    bool may_skip_log;               /* of a transient Publish: its client needs no revision */
+    struct kv_op_tracking *tracking; /* NULL: its listener has no client tracking */
     /* the node's own */
     struct kv_op *next;
     struct kv_op *prev;
@@ -63,6 +80,7 @@ struct kv_op {
     uint64_t index;     /* of its entry, its read, or its forwarding */
     uint32_t slot;      /* position in its entry */
     uint64_t forwarded_to;
+    uint64_t users_revision; /* of a stream: at which its rights were checked */
     uint64_t credit;
     struct kv_range_stream *stream;
     struct kv_subscription *subscription;
@@ -111,6 +129,8 @@ struct kv_node_ops {
     /* Fills what a status tells of clients and their requests; its arrays are borrowed until the
      * answer has left. NULL: nothing is told. */
     void (*clients)(void *arg, Kv__StatusResult *status);
+    /* Fills the answer to a UsageReport, likewise. NULL: it is empty. */
+    void (*usage)(void *arg, Kv__UsageReportResult *usage);
 };
 
 struct kv_node_member {
@@ -129,6 +149,7 @@ struct kv_node_options {
     uint64_t joined_cluster_id;
     const char *peer_address;
     const char *seeds;
+    bool may_rejoin;            /* as in kv_replica_options */
     const char *client_address; /* told to others: host:port */
     const char *version;
     uint32_t machine_version;     /* the newest that it knows; 0: KV_MACHINE_VERSION. For tests */
@@ -137,7 +158,12 @@ struct kv_node_options {
     unsigned heartbeat_ms;
     uint64_t wal_segment_bytes;
     uint64_t snapshot_log_bytes;
-    uint64_t max_data_bytes;     /* setting data-limit of a new cluster; 0: none */
+    uint64_t max_data_bytes;  /* setting data-limit of a new cluster; 0: none */
+    const char *cache_prefix; /* setting cache-prefix of a new cluster; NULL: none. Borrowed */
+    /* A new cluster begins with the user root of this verifier, and with users on. NULL: it does
+     * not. Borrowed for the node's life. */
+    const char *root_verifier;
+    uint8_t token_secret[KV_TOKEN_SECRET_BYTES]; /* of such a cluster */
     uint64_t backup_bytes_per_s; /* of each that is streamed; 0: as fast as it goes */
     /* For tests: small ones; 0: default. */
     size_t snapshot_slice_bytes;
@@ -167,7 +193,14 @@ void kv_node_submit(struct kv_node *node, struct kv_op *op);
  * final answer; a SessionClose when it is done. A pop that waits is parked: it takes nothing. */
 void kv_node_cancel(struct kv_node *node, struct kv_op *op);
 void kv_node_credit(struct kv_node *node, struct kv_op *op, uint64_t bytes);
+/* Tracks the keys of an op with `tracking`. Called when its answer is queued, so an invalidation
+ * follows the answer. reply_revision 0: it is not known. */
+void kv_node_track(struct kv_node *node, const struct kv_op *op, int64_t reply_revision);
 
+/* Returns the state as it is here, for kv_machine_users() and kv_machine_quotas(). Borrowed until
+ * the next call of the node. A Login that is submitted is answered OK, without a result, when this
+ * state has all users that were acknowledged before; without a leader, at once. */
+const struct kv_machine *kv_node_machine(const struct kv_node *node);
 /* Of the store, as it is here. */
 int64_t kv_node_revision(const struct kv_node *node);
 
@@ -203,22 +236,27 @@ enum { KV_LACKS_BYTES = 192 }; /* of a text that says who lacks a version */
 struct kv_node_status {
     uint64_t cluster_id, node_id; /* cluster_id 0: it is being founded */
     uint64_t leader_id;
-    char leader_address[280];           /* client address; "" unknown */
-    char role[16];                      /* leader follower candidate unavailable */
-    uint32_t machine_version;           /* the active one */
+    char leader_address[280]; /* client address; "" unknown */
+    char role[16];            /* leader follower candidate unavailable */
+    uint32_t machine_version; /* the active one */
+    bool awaits_version; /* the first one is still to come, with the settings of a new cluster */
     char upgrade_waits[KV_LACKS_BYTES]; /* what a newer one waits for; "": none is known here */
     char state[16]; /* starting founding serving no-leader no-space corrupt stopping */
     /* Founding, or without a leader for long: the members that are missing; "" when it is not known
      * yet. */
     char waits_for[320];
     uint64_t term, commit_index, applied_index, last_index;
+    uint64_t cluster_commit_index; /* the highest that a leader has sent, or commit_index */
     int64_t revision, oldest_revision, cluster_time_ms;
     uint64_t keys, data_bytes, history_bytes, used_bytes, history_versions;
     uint64_t sessions, session_bytes; /* with the answers that they keep */
     uint64_t waiters;                 /* pops that wait */
     uint64_t leases;                  /* also those that ended and still have keys */
     uint64_t expiring, leased; /* keys with a time of their own, or fields that have; of leases */
+    uint64_t cache_keys, evictions;
+    uint64_t scripts, libraries, functions, script_bytes; /* that are stored */
     struct kv_lateness lateness;
+    uint64_t key_writes, key_deletions; /* applied here; from 0 after a snapshot is loaded */
     uint64_t topics, topic_messages, topic_bytes; /* retained */
     uint64_t topic_subscriptions, topic_patterns; /* here */
     uint64_t topic_deliveries, topic_gaps;        /* messages told and gaps named here, ever */

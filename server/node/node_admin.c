@@ -1,6 +1,7 @@
 /* Commands about the node itself: status, members, handing over leadership. */
 #include "common/assert.h"
 #include "common/reached.h"
+#include "server/machine/access/users.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
@@ -54,6 +55,8 @@ static void answer_status(struct kv_node *node, struct kv_op *op)
     result.leases = status.leases;
     result.leased_keys = status.leased;
     result.expiring_keys = status.expiring;
+    result.cache_keys = status.cache_keys;
+    result.evictions = status.evictions;
     result.session_bytes = status.session_bytes;
     result.topics = status.topics;
     result.topic_messages = status.topic_messages;
@@ -74,6 +77,7 @@ static void answer_status(struct kv_node *node, struct kv_op *op)
     result.snapshot_bytes = status.snapshot_bytes;
     result.snapshot_fetch_index = status.snapshot_fetch_index;
     result.snapshot_fetch_bytes = status.snapshot_fetch_bytes;
+    result.auth_mode = kv_machine_users(node->machine)->mode;
     fill_slow_turns(&status.turns, &result);
     if (node->options.ops->clients) {
         node->options.ops->clients(node->options.arg, &result);
@@ -153,9 +157,34 @@ static void start_snapshot(struct kv_node *node, struct kv_op *op)
     }
 }
 
+static void answer_usage(struct kv_node *node, struct kv_op *op)
+{
+    Kv__UsageReportResult result = KV__USAGE_REPORT_RESULT__INIT;
+    Kv__Reply reply = KV__REPLY__INIT;
+
+    if (node->options.ops->usage) {
+        node->options.ops->usage(node->options.arg, &result);
+    }
+    reply.result_case = KV__REPLY__RESULT_USAGE_REPORT;
+    reply.usage_report = &result;
+    kv_node_finish(node, op, &reply);
+}
+
 void kv_node_admin(struct kv_node *node, struct kv_op *op)
 {
+    if (!kv_node_permits(node, op)) {
+        return;
+    }
     switch (op->request->command_case) {
+    case KV__REQUEST__COMMAND_LOGIN:
+        kv_node_finish(node, op, &(Kv__Reply)KV__REPLY__INIT);
+        return;
+    case KV__REQUEST__COMMAND_AUTH_REPORT:
+        kv_node_answer_trial(node, op);
+        return;
+    case KV__REQUEST__COMMAND_USAGE_REPORT:
+        answer_usage(node, op);
+        return;
     case KV__REQUEST__COMMAND_STATUS:
         answer_status(node, op);
         return;

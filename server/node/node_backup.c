@@ -218,7 +218,9 @@ void kv_node_backups_turn(struct kv_node *node)
     while (op) {
         struct kv_op *next = op->next;
 
-        serve(node, op);
+        if (kv_node_still_permits(node, op)) {
+            serve(node, op);
+        }
         op = next;
     }
 }

@@ -1,6 +1,8 @@
-/* Settings that a flag gives a new cluster: its first leader writes them into the log as the very
- * first entry of requests. Whether an entry is that is decided when it is applied, so nothing is
- * lost, nor set again, when several nodes lead one after the other at the beginning. */
+/* Settings and the user that flags give a new cluster: its first leader writes them into the log as
+ * the very first entry of requests. Whether an entry is that is decided when it is applied, so
+ * nothing is lost, nor set again, when several nodes lead one after the other at the beginning. */
+#include "server/machine/access/users.h"
+#include "server/machine/store/bounds.h"
 #include "server/node/node_internal.h"
 
 bool kv_node_propose_setting(struct kv_node *node,
@@ -19,13 +21,103 @@ bool kv_node_propose_setting(struct kv_node *node,
     return kv_node_propose_own(node, &request);
 }
 
-void kv_node_bootstrap_turn(struct kv_node *node)
+/* The requests of one entry. */
+struct founding {
+    Kv__Request requests[KV_SETTINGS_MAX + 2];
+    Kv__ConfigSet settings[KV_SETTINGS_MAX];
+    size_t n_requests, n_settings;
+};
+
+static Kv__Request *add_request(struct founding *founding, Kv__Request__CommandCase command)
 {
-    if (node->options.max_data_bytes == 0 || node->led_term == 0 ||
-        node->led_term == node->bootstrap_term || kv_machine_applied_index(node->machine) != 0) {
-        return;
+    Kv__Request *request = &founding->requests[founding->n_requests++];
+
+    kv__request__init(request);
+    request->command_case = command;
+    request->identity = KV_IDENTITY_ADMINISTRATOR;
+    return request;
+}
+
+static Kv__ConfigSet *add_setting(struct founding *founding, const char *name, uint64_t value)
+{
+    Kv__ConfigSet *set = &founding->settings[founding->n_settings++];
+
+    kv__config_set__init(set);
+    set->name = (char *)(uintptr_t)name;
+    set->value = value;
+    set->at_bootstrap = true;
+    add_request(founding, KV__REQUEST__COMMAND_CONFIG_SET)->config_set = set;
+    return set;
+}
+
+/* The log sets them, because the machine's own defaults are those of all older clusters. So an
+ * upgrade never makes stored keys a cache. */
+static void add_new_settings(const struct kv_node *node, struct founding *founding)
+{
+    const struct kv_setting *setting;
+
+    for (size_t i = 0; (setting = kv_settings_at(i, KV_MACHINE_VERSION)); i++) {
+        if (setting->new_value != 0) {
+            (void)add_setting(founding, setting->name, setting->new_value);
+        }
     }
-    if (kv_node_propose_setting(node, "data-limit", node->options.max_data_bytes, true)) {
+    if (node->options.cache_prefix) {
+        add_setting(founding, "cache-prefix", 0)->text =
+            kv_proto_of_slice(kv_slice_str(node->options.cache_prefix));
+    }
+}
+
+bool kv_node_propose_first_version(struct kv_node *node, uint32_t version)
+{
+    struct founding founding = {0};
+
+    if (version >= 10) {
+        add_new_settings(node, &founding);
+    }
+    return kv_node_propose_requests(node, version, founding.requests, founding.n_requests);
+}
+
+/* Members that do not know users stop at this entry, and say why. */
+static bool propose_root(struct kv_node *node)
+{
+    struct founding founding = {0};
+    Kv__UserSet user = KV__USER_SET__INIT;
+    Kv__AuthSet auth = KV__AUTH_SET__INIT;
+    char root[] = KV_ROLE_ROOT;
+    char *roles[] = {root};
+
+    user.name = root;
+    user.secret_case = KV__USER_SET__SECRET_VERIFIER;
+    user.verifier = (char *)(uintptr_t)node->options.root_verifier;
+    user.add_roles = roles;
+    user.n_add_roles = 1;
+    auth.mode = KV__AUTH_MODE__AUTH_ON;
+    auth.token_secret = (ProtobufCBinaryData){KV_TOKEN_SECRET_BYTES, node->options.token_secret};
+    user.at_bootstrap = auth.at_bootstrap = true;
+    add_request(&founding, KV__REQUEST__COMMAND_USER_SET)->user_set = &user;
+    add_request(&founding, KV__REQUEST__COMMAND_AUTH_SET)->auth_set = &auth;
+    (void)add_setting(&founding, "data-limit", node->options.max_data_bytes);
+    add_new_settings(node, &founding);
+    return kv_node_propose_requests(
+        node, KV_MACHINE_VERSION, founding.requests, founding.n_requests);
+}
+
+bool kv_node_bootstrap_turn(struct kv_node *node)
+{
+    const bool has_root = node->options.root_verifier != NULL;
+
+    if ((node->options.max_data_bytes == 0 && !has_root) || node->led_term == 0 ||
+        node->led_term == node->bootstrap_term || kv_machine_applied_index(node->machine) != 0) {
+        return true;
+    }
+    /* The entry raises the version: first the log must show that the cluster is new. */
+    if (has_root && node->replica_status.applied_index < node->led_index) {
+        return false;
+    }
+    if (has_root
+            ? propose_root(node)
+            : kv_node_propose_setting(node, "data-limit", node->options.max_data_bytes, true)) {
         node->bootstrap_term = node->led_term;
     }
+    return !has_root || node->bootstrap_term == node->led_term;
 }

@@ -11,7 +11,7 @@
 #include <string.h>
 
 enum {
-    FORWARD_COMMANDS_MAX = 1024,
+    FORWARD_COMMANDS_MAX = KV_NET_SLICES_MAX, /* a slice each */
     FORWARD_BYTES_MAX = 4 * 1024 * 1024,
     REPLIES_BYTES_FLUSH = 1024 * 1024
 };
@@ -55,6 +55,16 @@ static uint32_t left_ms(uint64_t deadline_ns, uint64_t now_ns)
     return deadline_ns > now_ns ? (uint32_t)((deadline_ns - now_ns) / 1000000) + 1 : 1;
 }
 
+static void note_forwarded(struct kv_node *node, struct kv_op *op, uint64_t leader_id)
+{
+    kv_node_move(node, op, KV_OP_FORWARDED);
+    op->index = node->forward_next++;
+    op->forwarded_to = leader_id;
+    kv_node_extend_deadline(op);
+    node->forwards[op->index % KV_FORWARD_MAX] = op;
+    node->forwarded++;
+}
+
 /* False: the network took nothing; they stay queued. */
 static bool forward_batch(struct kv_node *node, uint64_t leader_id, uint32_t n)
 {
@@ -81,15 +91,39 @@ static bool forward_batch(struct kv_node *node, uint64_t leader_id, uint32_t n)
         return false;
     }
     for (uint32_t i = 0; i < n; i++) {
-        op = node->lists[KV_OP_QUEUED].first;
-        kv_node_move(node, op, KV_OP_FORWARDED);
-        op->index = node->forward_next++;
-        op->forwarded_to = leader_id;
-        kv_node_extend_deadline(op);
-        node->forwards[op->index % KV_FORWARD_MAX] = op;
+        note_forwarded(node, node->lists[KV_OP_QUEUED].first, leader_id);
     }
-    node->forwarded += n;
     return true;
+}
+
+/* The request is packed again, because op->bytes has the client's identity only for writes. */
+void kv_node_forward_change(struct kv_node *node, struct kv_op *op)
+{
+    const uint64_t leader_id = node->replica_status.leader_id;
+    Kv__PeerMessage message = KV__PEER_MESSAGE__INIT;
+    Kv__Forward forward = KV__FORWARD__INIT;
+    uint32_t size = (uint32_t)kv__request__get_packed_size(op->request);
+    uint32_t deadline_ms = left_ms(op->deadline_ns, kv_node_now_ns(node));
+    struct kv_slice bulk;
+
+    skip_taken(node);
+    kv_buf_clear(&node->reply_buf);
+    /* A node that has refused the op leads no longer, though this one has not heard of it yet. */
+    if (leader_id == 0 || leader_id == op->forwarded_to ||
+        node->forwards[node->forward_next % KV_FORWARD_MAX] ||
+        !kv_buf_reserve(&node->reply_buf, size)) {
+        return;
+    }
+    bulk = kv_slice_of(node->reply_buf.data, kv__request__pack(op->request, node->reply_buf.data));
+    forward.id = node->forward_next;
+    forward.n_sizes = forward.n_deadlines_ms = 1;
+    forward.sizes = &size;
+    forward.deadlines_ms = &deadline_ms;
+    message.body_case = KV__PEER_MESSAGE__BODY_FORWARD;
+    message.forward = &forward;
+    if (kv_replica_send(node->replica, leader_id, KV_NET_ORDERED, &message, &bulk, 1) == 0) {
+        note_forwarded(node, op, leader_id);
+    }
 }
 
 /* Those that came from another node while this one led, and were not proposed. */
@@ -134,7 +168,12 @@ void kv_node_forward_lost(struct kv_node *node, uint64_t peer_id)
     while (op) {
         struct kv_op *next = op->next;
 
-        if (op->forwarded_to == peer_id && kv_node_may_wait(op)) {
+        if (op->forwarded_to == peer_id && op->cls == KV_COMMAND_NODE) {
+            /* A change of members may be repeated, also at the same leader. */
+            kv_node_forget_places(node, op);
+            op->forwarded_to = 0;
+            kv_node_change_members(node, op);
+        } else if (op->forwarded_to == peer_id && kv_node_may_wait(op)) {
             kv_node_forget_places(node, op);
             kv_node_wait_again(node, op);
         } else if (op->forwarded_to == peer_id) {
@@ -178,7 +217,12 @@ receive_replies(struct kv_node *node, const Kv__ForwardReply *replies, struct kv
         if (op && op->index == replies->ids[i]) {
             const struct kv_slice packed = {bulk.data, replies->sizes[i]};
 
-            if (!kv_node_waits_for_leader(node, op, kv_reply_packed_code(packed))) {
+            if (op->cls == KV_COMMAND_NODE &&
+                kv_reply_packed_code(packed) == KV__CODE__NOT_LEADER) {
+                /* The leader has handed over, as it does before its own removal. */
+                kv_node_forget_places(node, op);
+                kv_node_change_members(node, op);
+            } else if (!kv_node_waits_for_leader(node, op, kv_reply_packed_code(packed))) {
                 (op->is_sent_again ? finish_again : kv_node_finish_packed)(node, op, packed);
             }
         }

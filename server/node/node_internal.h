@@ -6,6 +6,7 @@
 #include "common/fiber.h"
 #include "common/limits.h"
 #include "raft/replica.h"
+#include "server/node/channel.h"
 #include "server/node/node.h"
 #include "server/node/subscription.h"
 #include "server/node/topic.h"
@@ -33,6 +34,10 @@ enum kv_op_state {
     KV_OP_BACKUP,    /* a snapshot that is streamed, or waits until it is written */
     KV_OP_LOG_READ,  /* waits for entries that are read */
     KV_OP_WAITING,   /* a pop that the machine makes wait: its tag there */
+    /* A progress request is answered at the end of this turn, or held until the subscriptions of
+     * its listener are live. */
+    KV_OP_PROGRESS,
+    KV_OP_PROGRESS_HELD,
     /* Subscriptions that have begun (subscription.h): so many that nobody looks through them. */
     KV_OP_BEHIND,
     KV_OP_NO_CREDIT,
@@ -146,6 +151,31 @@ struct kv_node_peer {
     size_t n_replies;
 };
 
+/* Requests that the mode AUTH_TRIAL has let pass: a row of AuthReport. */
+struct kv_trial_row {
+    char user[KV_USER_NAME_BYTES_MAX + 1];
+    const char *right; /* static */
+    uint8_t example[KV_TRIAL_NAME_BYTES];
+    size_t example_size;
+    size_t group_size; /* all requests of the row share so many bytes of the example */
+    Kv__Request__CommandCase command;
+    uint64_t count;
+    uint64_t newest_ms;
+};
+struct kv_trial {
+    struct kv_trial_row *rows; /* room for KV_TRIAL_ROWS_MAX, or NULL */
+    size_t n;
+    uint64_t others;
+};
+
+/* The node's report of the cache keys that it has read; one at a time is in progress. */
+struct kv_cache_report {
+    struct kv_op op;
+    struct kv_arena arena; /* of the op's request and bytes */
+    uint64_t due_ms;       /* of the next one, on the node's clock */
+    int64_t revision;      /* when the last one was made */
+};
+
 struct kv_node {
     struct kv_node_options options;
     struct kv_env env;
@@ -188,6 +218,7 @@ struct kv_node {
     uint32_t rise_version;    /* ... this */
     uint32_t known_by_all;    /* the newest version of the machine that all members know, ... */
     uint64_t known_since_ns;  /* ... and since when */
+    uint64_t version_due_ns;  /* see kv_node_awaits_version(); 0 until a leader is known */
     int64_t renewed_ms;       /* cluster time of our newest entry with renewals */
     int64_t time_proposed_ms; /* cluster time of our newest entry */
     unsigned expiring_wanted; /* entries without commands that may be under way at once */
@@ -208,9 +239,12 @@ struct kv_node {
 
     int64_t room_revision; /* up to which history has given way to a short disk, as we proposed */
 
+    struct kv_trial trial;
+
     struct kv_subscriptions subscriptions;
     struct kv_watches watches;
     struct kv_topic_groups topics;
+    struct kv_channels channels;
 
     struct kv_hash_note hashes[KV_STATE_HASH_NOTES];
     uint64_t unfit_index; /* here our state was not that of the majority; 0: fit */
@@ -236,6 +270,7 @@ struct kv_node {
     struct kv_busy busy;
     uint64_t slow_logged_ms; /* 0: never */
     unsigned slow_not_logged;
+    struct kv_cache_report cache_report;
 };
 
 /* node.c */
@@ -290,6 +325,14 @@ void kv_node_fail_stopping(struct kv_node *node, struct kv_op *op);
 /* Ends it, or everything, with CORRUPT. */
 void kv_node_fail_unfit(struct kv_node *node, struct kv_op *op);
 void kv_node_fail_all_unfit(struct kv_node *node);
+
+/* node_progress.c */
+/* Takes an op with is_progress. */
+void kv_node_progress(struct kv_node *node, struct kv_op *op);
+/* Releases the listener's progress request if all its subscriptions are live. */
+void kv_node_progress_wake(struct kv_node *node, struct kv_listener *listener);
+/* Answers the requests that are due. Runs after kv_subscriptions_turn(). */
+void kv_node_progress_turn(struct kv_node *node);
 
 /* node_wait.c */
 /* A pop that may wait for minutes. */
@@ -359,10 +402,22 @@ bool kv_node_propose_time(struct kv_node *node);
 bool kv_node_can_propose(const struct kv_node *node, size_t bytes);
 /* Proposes an entry with one request of the node's own; nobody hears its answer. False: not now. */
 bool kv_node_propose_own(struct kv_node *node, const Kv__Request *request);
+/* The same for several requests, in an entry of this version of the machine. */
+bool kv_node_propose_requests(struct kv_node *node,
+                              uint32_t version,
+                              const Kv__Request *requests,
+                              size_t n);
 /* Proposes an empty entry that makes the machine's version active. False: not now. */
 bool kv_node_propose_version(struct kv_node *node, uint32_t version);
+/* --- node_cache.c --- */
+/* Reports the reads of cache keys, if a report is due. Not while the machine is paused. */
+void kv_node_cache_turn(struct kv_node *node);
 /* --- node_bootstrap.c --- */
-void kv_node_bootstrap_turn(struct kv_node *node);
+/* As kv_node_propose_version() for the first version of a cluster, with the settings of new ones.
+ */
+bool kv_node_propose_first_version(struct kv_node *node, uint32_t version);
+/* False: the first entry of a cluster with users is not proposed yet, and no other may be. */
+bool kv_node_bootstrap_turn(struct kv_node *node);
 /* False: the log takes no entry now. */
 bool kv_node_propose_setting(struct kv_node *node,
                              const char *name,
@@ -388,6 +443,8 @@ int kv_node_check_version(void *arg,
 /* Is the version that it needs active? Else it has ended with UNSUPPORTED, or waits in KV_OP_GATED
  * until this node knows. */
 bool kv_node_passes_gate(struct kv_node *node, struct kv_op *op);
+/* Tells whether the machine has no version, but is about to get its first one. */
+bool kv_node_awaits_version(const struct kv_node *node);
 /* Looks again at those that wait. */
 void kv_node_gates_turn(struct kv_node *node);
 int kv_node_check_active(const struct kv_node *node,
@@ -440,6 +497,8 @@ void kv_node_end_pause(struct kv_node *node);
 
 /* node_forward.c */
 void kv_node_forward(struct kv_node *node);
+/* Sends a change of members to the leader. The op stays as it is if that cannot be done now. */
+void kv_node_forward_change(struct kv_node *node, struct kv_op *op);
 void kv_node_receive(void *arg,
                      uint64_t from_id,
                      const Kv__PeerMessage *message,
@@ -524,8 +583,22 @@ int kv_node_check_change(void *arg, uint64_t machine_version, struct kv_error *r
 size_t kv_node_voters_max(void *arg);
 /* A command that changes the members. */
 void kv_node_change_members(struct kv_node *node, struct kv_op *op);
+bool kv_node_is_member_change(const struct kv_op *op);
+/* The node has learned that it is removed: answers the changes that asked for that. */
+void kv_node_finish_own_removal(struct kv_node *node);
 void kv_node_members_turn(struct kv_node *node);
 void kv_node_answer_members(struct kv_node *node, struct kv_op *op);
+
+/* node_access.c */
+/* Checks the rights for an op that the machine does not answer. False: the op has ended. */
+bool kv_node_permits(struct kv_node *node, struct kv_op *op);
+/* The same before a further piece of a stream. */
+bool kv_node_still_permits(struct kv_node *node, struct kv_op *op);
+/* Returns whether an op of class NODE is checked only after a read index. */
+bool kv_node_needs_index(const struct kv_node *node, const struct kv_op *op);
+/* The machine's function for the mode AUTH_TRIAL; arg: the node. */
+void kv_node_note_trial(void *arg, const struct kv_trial_refusal *refusal);
+void kv_node_answer_trial(struct kv_node *node, struct kv_op *op);
 
 /* node_admin.c */
 void kv_node_admin(struct kv_node *node, struct kv_op *op);

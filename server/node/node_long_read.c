@@ -102,7 +102,8 @@ static bool start(struct kv_node *node, struct kv_op *op)
     }
     kv_buf_init(&read->reply, KV_NET_ANSWER_BYTES_MAX);
     read->request = malloc(kv_proto_size(&op->request->base));
-    if (!read->request || kv_machine_reader_open(node->machine, &read->reader) != 0) {
+    if (!read->request ||
+        kv_machine_reader_open(node->machine, op->request->identity, &read->reader) != 0) {
         free_read(read);
         return false;
     }

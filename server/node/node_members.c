@@ -7,6 +7,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+/* A leader of an older version takes only writes from other nodes. */
+enum { FORWARDS_VERSION = 10 };
+
 /* ---------------------------------------------------------------- peers */
 
 void kv_node_peer_added(void *arg, uint64_t peer_id)
@@ -221,10 +224,36 @@ static void go_on(struct kv_node *node, struct kv_op *op)
     }
 }
 
+bool kv_node_is_member_change(const struct kv_op *op)
+{
+    const Kv__Request__CommandCase command = op->request->command_case;
+
+    return command == KV__REQUEST__COMMAND_MEMBER_ADD ||
+           command == KV__REQUEST__COMMAND_MEMBER_REMOVE ||
+           command == KV__REQUEST__COMMAND_MEMBER_PROMOTE ||
+           command == KV__REQUEST__COMMAND_MEMBER_UPDATE;
+}
+
 void kv_node_change_members(struct kv_node *node, struct kv_op *op)
 {
     kv_node_move(node, op, KV_OP_MEMBERS);
     node->again = true;
+}
+
+/* The leader drops its connection to a removed node, and so cannot send the answer. */
+void kv_node_finish_own_removal(struct kv_node *node)
+{
+    static const enum kv_op_state states[] = {KV_OP_MEMBERS, KV_OP_FORWARDED};
+
+    for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
+        for (struct kv_op *op = node->lists[states[i]].first, *next; op; op = next) {
+            next = op->next;
+            if (op->request->command_case == KV__REQUEST__COMMAND_MEMBER_REMOVE &&
+                op->request->member_remove->node_id == node->options.node_id) {
+                finish(node, op, 0);
+            }
+        }
+    }
 }
 
 void kv_node_members_turn(struct kv_node *node)
@@ -236,6 +265,8 @@ void kv_node_members_turn(struct kv_node *node)
 
         if (node->replica_status.role == KV_ROLE_LEADER) {
             go_on(node, op);
+        } else if (op->follows_leader && kv_machine_version(node->machine) >= FORWARDS_VERSION) {
+            kv_node_forward_change(node, op);
         } else {
             kv_node_fail(node, op, KV_NOT_LEADER, "only the leader changes the members");
         }

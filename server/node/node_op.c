@@ -21,14 +21,20 @@ static void leave_unread(struct kv_op *op)
     *(op->next_unread ? &op->next_unread->prev_unread : &listener->unread_last) = op->prev_unread;
 }
 
-/* The listener counts its writes that wait. */
+/* The listener counts its writes that wait, and its subscriptions that are not live. */
 static void count(const struct kv_op *op, size_t more)
 {
+    if (op->listener && op->cls == KV_COMMAND_WRITE) {
+        op->listener->n_writes += more;
+    }
     if (op->listener && op->state == KV_OP_QUEUED) {
         op->listener->n_queued += more;
     }
     if (op->listener && op->state == KV_OP_LARGE) {
         op->listener->n_large += more;
+    }
+    if (op->listener && op->cls == KV_COMMAND_SUBSCRIBE && op->state != KV_OP_LIVE) {
+        op->listener->n_not_live += more;
     }
 }
 
@@ -57,15 +63,8 @@ static void unlink_op(struct kv_node *node, struct kv_op *op)
     list->count--;
 }
 
-void kv_node_move(struct kv_node *node, struct kv_op *op, enum kv_op_state state)
+static void append_op(struct kv_op_list *list, struct kv_op *op)
 {
-    struct kv_op_list *list = &node->lists[state];
-
-    unlink_op(node, op);
-    op->state = (uint8_t)state;
-    if (state == KV_OP_NONE) {
-        return;
-    }
     count(op, 1);
     op->prev = list->last;
     op->next = NULL;
@@ -76,6 +75,18 @@ void kv_node_move(struct kv_node *node, struct kv_op *op, enum kv_op_state state
     }
     list->last = op;
     list->count++;
+}
+
+void kv_node_move(struct kv_node *node, struct kv_op *op, enum kv_op_state state)
+{
+    unlink_op(node, op);
+    op->state = (uint8_t)state;
+    if (state != KV_OP_NONE) {
+        append_op(&node->lists[state], op);
+    }
+    if (op->cls == KV_COMMAND_SUBSCRIBE && op->listener) {
+        kv_node_progress_wake(node, op->listener);
+    }
 }
 
 void kv_node_move_first(struct kv_node *node, struct kv_op *op, enum kv_op_state state)
@@ -125,6 +136,9 @@ void kv_node_forget_places(struct kv_node *node, struct kv_op *op)
     if (op->state == KV_OP_WAITING) {
         (void)kv_machine_tag_waiter(node->machine, op->request->session, NULL);
     }
+    if (op->state == KV_OP_PROGRESS || op->state == KV_OP_PROGRESS_HELD) {
+        op->listener->progress = NULL;
+    }
     if (op->state == KV_OP_PROPOSED) {
         for (size_t i = 0; i < node->n_proposals; i++) {
             struct kv_proposal *proposal =
@@ -170,7 +184,7 @@ void kv_node_finish_packed(struct kv_node *node, struct kv_op *op, struct kv_sli
     kv_node_release(node, op);
     if (op->remote) {
         kv_node_remote_reply(node, op, reply);
-    } else {
+    } else if (op != &node->cache_report.op) {
         node->options.ops->reply_packed(node->options.arg, op, reply);
     }
 }
@@ -182,7 +196,7 @@ static void doubt_refusal(Kv__Reply *reply)
     const enum kv_retry retry = kv_status_retry(-(int)reply->code);
 
     if (retry == KV_RETRY_LATER || retry == KV_RETRY_ELSEWHERE ||
-        reply->code == KV__CODE__SESSION_EXPIRED) {
+        reply->code == KV__CODE__SESSION_EXPIRED || reply->code == KV__CODE__UNAUTHENTICATED) {
         KV_REACHED("wait-refused-again");
         reply->code = KV__CODE__OUTCOME_UNKNOWN;
         reply->message = (char *)(uintptr_t) "the write was sent to a leader that has gone: it "
@@ -201,7 +215,9 @@ void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
     }
     if (!op->remote) {
         kv_node_release(node, op);
-        node->options.ops->reply(node->options.arg, op, reply);
+        if (op != &node->cache_report.op) {
+            node->options.ops->reply(node->options.arg, op, reply);
+        }
         return;
     }
     size = kv_proto_size(&reply->base);
@@ -229,6 +245,7 @@ static void fill_hint(struct kv_node *node, int status, Kv__Hint *hint)
     }
     if (status == KV_COMPACTED) {
         hint->oldest_revision = kv_machine_oldest_revision(node->machine);
+        hint->oldest_start_revision = kv_machine_oldest_start_revision(node->machine);
     }
 }
 
@@ -350,6 +367,10 @@ static void give_up(struct kv_node *node, struct kv_op *op)
                      op,
                      KV_BUSY,
                      "the client has not taken the answers before it in time; nothing was done");
+        return;
+    case KV_OP_PROGRESS:
+    case KV_OP_PROGRESS_HELD:
+        kv_node_fail(node, op, KV_BUSY, "a watch of this stream has not caught up in time");
         return;
     case KV_OP_GATED:
     case KV_OP_QUEUED:

@@ -15,12 +15,6 @@ enum { STREAM_PIECES_PER_TURN = 4 };
 /* Between two requests for an index when nobody could tell it. */
 enum { READ_RETRY_MS = 20 };
 
-static bool is_count(const Kv__Request *request)
-{
-    return request->command_case == KV__REQUEST__COMMAND_COUNT ||
-           (request->command_case == KV__REQUEST__COMMAND_RANGE && request->range->count_only);
-}
-
 /* Keys of the past, or that pass a filter, have to be looked at one by one: of many in pieces, each
  * in a turn of its own. */
 static void count_in_pieces(struct kv_node *node, struct kv_op *op)
@@ -37,7 +31,7 @@ static void count_in_pieces(struct kv_node *node, struct kv_op *op)
 
 bool kv_node_count_again(struct kv_node *node, struct kv_op *op, int code)
 {
-    if (code != KV__CODE__TOO_LARGE || !is_count(op->request)) {
+    if (code != KV__CODE__TOO_LARGE || !kv_command_counts_in_pieces(op->request)) {
         return false;
     }
     count_in_pieces(node, op);
@@ -121,6 +115,14 @@ void kv_node_serve_read(struct kv_node *node, struct kv_op *op)
         kv_subscription_begin(node, op);
         return;
     }
+    if (op->cls == KV_COMMAND_NODE) {
+        kv_node_move(node, op, KV_OP_NONE);
+        kv_node_admin(node, op);
+        return;
+    }
+    if (op->cls == KV_COMMAND_STREAM && !kv_node_permits(node, op)) {
+        return;
+    }
     node->reads_served++;
     if (op->cls == KV_COMMAND_STREAM && op->request->command_case != KV__REQUEST__COMMAND_RANGE) {
         kv_node_backup_begin(node, op);
@@ -156,8 +158,13 @@ static void on_index(struct kv_read *read, int status)
         struct kv_op *next = op->next;
 
         if (op->index == batch->number) {
-            op->index = read->index;
-            kv_node_move(node, op, status == 0 ? KV_OP_INDEXED : KV_OP_READ);
+            /* For a login the users that this node knows must do then. */
+            const bool goes_on =
+                status == 0 || op->request->command_case == KV__REQUEST__COMMAND_LOGIN;
+
+            op->index = status == 0 ? read->index : 0;
+            kv_node_move(node, op, goes_on ? KV_OP_INDEXED : KV_OP_READ);
+            node->again = node->again || goes_on;
         }
         op = next;
     }
@@ -303,6 +310,7 @@ static void end_count(struct kv_node *node, struct kv_op *op)
     } else {
         reply.result_case = KV__REPLY__RESULT_RANGE;
         reply.range = &range;
+        range.total = op->request->range->with_total ? range.count : 0;
     }
     kv_node_finish(node, op, &reply);
 }
@@ -318,6 +326,7 @@ static bool serve_count(struct kv_node *node, struct kv_op *op)
         range.range = op->request->count->range;
         range.at_revision = op->request->count->at_revision;
         range.count_only = true;
+        range.permitted_only = op->request->count->permitted_only;
     } else {
         range = *op->request->range;
     }
@@ -340,7 +349,11 @@ static bool serve_count(struct kv_node *node, struct kv_op *op)
 /* True when there is more to give at once. */
 static bool serve_stream(struct kv_node *node, struct kv_op *op)
 {
-    if (is_count(op->request)) {
+    if (!kv_node_still_permits(node, op)) {
+        return false;
+    }
+    op->stream->identity = op->request->identity;
+    if (kv_command_counts_in_pieces(op->request)) {
         return serve_count(node, op);
     }
     for (int i = 0; i < STREAM_PIECES_PER_TURN; i++) {

@@ -35,7 +35,7 @@ uint64_t kv_node_state_bytes(void *arg)
     struct kv_machine_stats stats;
 
     kv_machine_stats(node->machine, &stats);
-    return stats.data_bytes + stats.history_bytes + stats.topic_bytes;
+    return stats.data_bytes + stats.history_bytes + stats.oldest_bytes + stats.topic_bytes;
 }
 
 void kv_node_room_turn(struct kv_node *node)
@@ -43,14 +43,16 @@ void kv_node_room_turn(struct kv_node *node)
     Kv__Request request = KV__REQUEST__INIT;
     Kv__Compact compact = KV__COMPACT__INIT;
     struct kv_machine_stats stats;
+    uint64_t history_bytes;
 
     if (node->replica_status.has_room) {
         return;
     }
     kv_machine_stats(node->machine, &stats);
+    history_bytes = stats.history_bytes + stats.oldest_bytes;
     /* unreached: test_full_disk has so much history */
-    if (stats.history_bytes < KV_ROOM_HISTORY_BYTES ||
-        stats.history_bytes < (stats.data_bytes + stats.topic_bytes) / 2) {
+    if (history_bytes < KV_ROOM_HISTORY_BYTES ||
+        history_bytes < (stats.data_bytes + stats.topic_bytes) / 2) {
         return;
     }
     /* unreached: as above */
@@ -58,6 +60,8 @@ void kv_node_room_turn(struct kv_node *node)
     if (compact.revision == node->room_revision) {
         return; /* it is under way */
     }
+    /* The newest revision may be the deletion that is to make room. */
+    compact.with_events = kv_machine_keeps_oldest_events(node->machine);
     request.command_case = KV__REQUEST__COMMAND_COMPACT;
     request.compact = &compact;
     if (kv_node_propose_own(node, &request)) {
@@ -266,8 +270,10 @@ void kv_node_restore_install(void *arg, void *restore_arg, uint64_t index)
     node->machine = restore->machine;
     node->applying.index = 0;
     kv_machine_on_wake(node->machine, kv_node_woken, node);
+    kv_machine_on_trial(node->machine, kv_node_note_trial, node);
     kv_machine_on_publish(node->machine, kv_topic_published, node);
     kv_topic_restarted(node);
+    kv_channels_attach(node);
     restore->machine = NULL;
     kv_node_restore_close(restore);
     retire(node, former);

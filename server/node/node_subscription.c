@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "common/reached.h"
+#include "server/machine/access/users.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
@@ -15,6 +16,84 @@ enum { FIELD_MORE_FRAGMENTS = 3, FIELD_REVISION = 6, NUMBER_BYTES_MAX = 10, HEAD
 static uint64_t now_ms(const struct kv_node *node)
 {
     return kv_node_now_ns(node) / 1000000;
+}
+
+/* ---------------------------------------------------------------- rights */
+
+static int
+check_rights(struct kv_node *node, struct kv_subscription *sub, struct kv_error *ret_error)
+{
+    Kv__KeyRange range = KV__KEY_RANGE__INIT;
+    const struct kv_need need = sub->kind->need(sub, &range);
+
+    return kv_machine_check_need(
+        node->machine, sub->identity, sub->op->request->command_case, &need, ret_error);
+}
+
+static void note_checked(struct kv_node *node, struct kv_subscription *sub)
+{
+    struct kv_subscriptions *subs = &node->subscriptions;
+
+    sub->users_revision = kv_machine_users(node->machine)->revision;
+    sub->next_checked = NULL;
+    sub->prev_checked = subs->last_checked;
+    *(subs->last_checked ? &subs->last_checked->next_checked : &subs->first_checked) = sub;
+    subs->last_checked = sub;
+}
+
+static void forget_checked(struct kv_node *node, struct kv_subscription *sub)
+{
+    struct kv_subscriptions *subs = &node->subscriptions;
+
+    *(sub->prev_checked ? &sub->prev_checked->next_checked : &subs->first_checked) =
+        sub->next_checked;
+    *(sub->next_checked ? &sub->next_checked->prev_checked : &subs->last_checked) =
+        sub->prev_checked;
+}
+
+/* A4: checks one that has begun again, if users or roles have changed. */
+static int recheck(struct kv_node *node, struct kv_subscription *sub, struct kv_error *ret_error)
+{
+    int status;
+
+    if (sub->users_revision == kv_machine_users(node->machine)->revision) {
+        return 0;
+    }
+    status = check_rights(node, sub, ret_error);
+    if (status == 0) {
+        forget_checked(node, sub);
+        note_checked(node, sub);
+    }
+    return status;
+}
+
+/* False: it has ended. */
+static bool keeps_rights(struct kv_node *node, struct kv_subscription *sub)
+{
+    struct kv_error error;
+    const int status = recheck(node, sub, &error);
+
+    if (status != 0) {
+        KV_REACHED("stream-revoked");
+        kv_node_fail(node, sub->op, status, "%s", error.message);
+    }
+    return status == 0;
+}
+
+static void recheck_idle(struct kv_node *node)
+{
+    const uint64_t revision = kv_machine_users(node->machine)->revision;
+    struct kv_subscription *sub;
+
+    for (unsigned n = 0;
+         (sub = node->subscriptions.first_checked) && sub->users_revision != revision;
+         n++) {
+        if (n == KV_RECHECKS_PER_TURN) {
+            node->again = true;
+            return;
+        }
+        (void)keeps_rights(node, sub);
+    }
 }
 
 /* ---------------------------------------------------------------- items */
@@ -70,7 +149,10 @@ struct kv_shared *kv_subscription_item(struct kv_node *node,
 
 bool kv_subscription_may_send(struct kv_node *node, struct kv_subscription *sub)
 {
-    return sub->op->credit > 0 && node->options.ops->stream_has_room(node->options.arg, sub->op);
+    struct kv_error error;
+
+    return recheck(node, sub, &error) == 0 && sub->op->credit > 0 &&
+           node->options.ops->stream_has_room(node->options.arg, sub->op);
 }
 
 void kv_subscription_send(struct kv_node *node,
@@ -175,12 +257,9 @@ static void block(struct kv_node *node, struct kv_subscription *sub)
     }
 }
 
-/* The empty store's revision has no events: who begins with it misses none. */
 static bool is_lost(const struct kv_node *node, int64_t next_revision)
 {
-    const int64_t oldest = kv_machine_oldest_revision(node->machine);
-
-    return oldest > KV_REVISION_FIRST && next_revision <= oldest;
+    return next_revision < kv_machine_oldest_start_revision(node->machine);
 }
 
 static void fail_lost(struct kv_node *node, struct kv_subscription *sub)
@@ -206,6 +285,7 @@ void kv_subscription_init(struct kv_subscription *sub,
     *sub = (struct kv_subscription){
         .kind = kind,
         .op = op,
+        .identity = op->request->identity,
         .deadline_ms = op->deadline_ns == UINT64_MAX ? UINT64_MAX : op->deadline_ns / 1000000,
         .progress_ms = (uint32_t)progress_ms,
     };
@@ -245,7 +325,11 @@ static struct kv_subscription *make(struct kv_node *node, struct kv_op *op, stru
     if (op->request->command_case == KV__REQUEST__COMMAND_SUBSCRIBE) {
         *ret_start = (struct start){
             subscribe->start_revision, subscribe->credit, subscribe->require_leader_ms};
-        return kv_topic_new(node, op);
+        if (op->listens == KV_LISTENS_TO_TOPIC) {
+            return kv_topic_new(node, op);
+        }
+        return op->listens < KV_LISTENS_TO_READ_KEYS ? kv_channel_new(node, op)
+                                                     : kv_tracker_new(node, op);
     }
     *ret_start = (struct start){watch->start_revision, watch->credit, watch->require_leader_ms};
     return kv_watch_new(node, op);
@@ -271,7 +355,7 @@ static bool is_leaderless(const struct kv_node *node, uint64_t at_ms, uint64_t r
 
 uint64_t kv_subscriptions_bytes(const struct kv_node *node)
 {
-    return node->watches.index.bytes + node->topics.bytes;
+    return node->watches.index.bytes + node->topics.bytes + node->channels.bytes;
 }
 
 static void fail_too_many(struct kv_node *node, struct kv_op *op)
@@ -329,6 +413,7 @@ void kv_subscription_submit(struct kv_node *node, struct kv_op *op)
             return;
         }
     }
+    sub->has_index = start.revision <= 0 || op->request->serializable;
     /* A revision that was seen elsewhere is waited for, so it needs no read index. */
     if (start.revision <= 0 && !op->request->serializable) {
         kv_node_move(node, op, KV_OP_READ);
@@ -344,14 +429,29 @@ void kv_subscription_begin(struct kv_node *node, struct kv_op *op)
 {
     struct kv_subscription *sub = op->subscription;
     struct kv_error error;
-    int status = sub->kind->begin(node, sub, &error);
+    int status;
 
+    if (!kv_node_passes_gate(node, op)) {
+        return;
+    }
+    status = check_rights(node, sub, &error);
+    /* The right may be newer than the state of this node. */
+    if (status != 0 && !sub->has_index) {
+        sub->has_index = true;
+        kv_node_move(node, op, KV_OP_READ);
+        node->again = true;
+        return;
+    }
+    if (status == 0) {
+        status = sub->kind->begin(node, sub, &error);
+    }
     if (status != 0) {
         kv_node_fail(node, op, status, "%s", error.message);
         return;
     }
     /* From now on it is no request that somebody waits for. */
     sub->begun = true;
+    note_checked(node, sub);
     node->subscriptions.n_begun++;
     node->n_ops--;
     sub->told_ms = now_ms(node);
@@ -370,6 +470,7 @@ void kv_subscription_free(struct kv_node *node, struct kv_op *op)
     if (sub->begun) {
         /* As it was when the op came, for who counts it out. */
         node->subscriptions.n_begun--;
+        forget_checked(node, sub);
         node->n_ops++;
     }
     op->subscription = NULL;
@@ -410,6 +511,9 @@ static void step(struct kv_node *node, struct kv_subscription *sub)
     const int64_t revision = kv_machine_revision(node->machine);
     int more = 1;
 
+    if (!keeps_rights(node, sub)) {
+        return;
+    }
     if (may_begin_later(sub)) {
         sub->next_revision = revision + 1;
     }
@@ -532,8 +636,11 @@ void kv_subscriptions_turn(struct kv_node *node)
     node->subscriptions.live_bytes = 0;
     note_leader(node, at_ms);
     if (node->subscriptions.n == 0 || node->unfit_index != 0) {
+        kv_receivers_turn(node);
         return;
     }
+    recheck_idle(node);
+    kv_receivers_turn(node);
     wake_future(node);
     fail_all_lost(node);
     serve_behind(node);

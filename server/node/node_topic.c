@@ -210,7 +210,8 @@ void kv_topic_published(void *arg, const struct kv_topic_message *message, bool 
     struct kv_topic_group *group;
 
     (void)last;
-    if (groups->n == 0) {
+    kv_channels_published(node, message);
+    if (groups->n == 0 || message->is_sharded) {
         return;
     }
     group = kv_topic_group_find(groups, message->topic, false);
@@ -425,12 +426,24 @@ static void free_sub(struct kv_node *node, struct kv_subscription *common)
 {
     kv_topic_group_leave(&node->topics, topic_of(common));
     kv_topic_forget(&node->topics, topic_of(common));
+    node->channels.has_gap = false;
     free(common);
+}
+
+static struct kv_need need(const struct kv_subscription *common, Kv__KeyRange *range)
+{
+    const struct kv_topic_subscription *sub = (const struct kv_topic_subscription *)common;
+
+    (void)range;
+    return kv_need_of_topic(sub->group ? kv_topic_group_query(sub->group).topic
+                                       : kv_slice_of(sub->topic, sub->topic_size),
+                            sub->is_pattern);
 }
 
 static const struct kv_subscription_kind topic_kind = {
     .item_case = KV__STREAM_ITEM__ITEM_TOPIC,
     .revision_field = FIELD_REVISION,
+    .need = need,
     .begin = begin,
     .catch_up = catch_up,
     .join = join,
@@ -469,6 +482,13 @@ count_subscribers(const struct kv_topic_groups *groups, struct kv_slice topic, u
     return n;
 }
 
+bool kv_topic_is_followed(const struct kv_node *node, struct kv_slice topic)
+{
+    uint64_t work = 0;
+
+    return node->topics.n > 0 && count_subscribers(&node->topics, topic, &work) > 0;
+}
+
 void kv_topic_fill_list(struct kv_node *node, Kv__TopicListResult *list)
 {
     uint64_t work = 0;
@@ -476,6 +496,7 @@ void kv_topic_fill_list(struct kv_node *node, Kv__TopicListResult *list)
     /* It ends there, and its client asks for more. */
     for (size_t i = 0; i < list->n_topics; i++) {
         Kv__TopicInfo *info = list->topics[i];
+        const struct kv_slice name = kv_slice_of(info->topic.data, info->topic.len);
 
         if (work >= KV_GLOB_WORK_MAX) {
             list->n_topics = i;
@@ -483,6 +504,6 @@ void kv_topic_fill_list(struct kv_node *node, Kv__TopicListResult *list)
             return;
         }
         info->subscribers =
-            count_subscribers(&node->topics, kv_slice_of(info->topic.data, info->topic.len), &work);
+            count_subscribers(&node->topics, name, &work) + kv_channels_count(node, name, &work);
     }
 }

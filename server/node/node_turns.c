@@ -40,8 +40,12 @@ static bool is_small(const Kv__Request *request, size_t size)
     case KV__REQUEST__COMMAND_LIST_PUSH:
     case KV__REQUEST__COMMAND_SET_ADD:
     case KV__REQUEST__COMMAND_ZSET_ADD:
+    case KV__REQUEST__COMMAND_STREAM_ADD:
+    case KV__REQUEST__COMMAND_GROUP_ACK:
     case KV__REQUEST__COMMAND_LIMITER_ACQUIRE:
         return size <= SMALL_BYTES;
+    case KV__REQUEST__COMMAND_GROUP_READ:
+        return request->group_read->limit == 1 && request->group_read->n_keys == 1;
     case KV__REQUEST__COMMAND_LIST_POP:
         return request->list_pop->count <= 1;
     case KV__REQUEST__COMMAND_SET_POP:

@@ -259,7 +259,8 @@ void kv_node_version_turn(struct kv_node *node)
     if (version == 0 || (node->rise_term == node->led_term && node->rise_version == version)) {
         return;
     }
-    if (kv_node_propose_version(node, version)) {
+    if (kv_machine_has_version(node->machine) ? kv_node_propose_version(node, version)
+                                              : kv_node_propose_first_version(node, version)) {
         KV_REACHED("version-rises");
         node->rise_term = node->led_term;
         node->rise_version = version;
@@ -405,6 +406,15 @@ static bool is_active(const struct kv_node *node, const struct kv_op *op)
     return op->gate->since <= kv_machine_version(node->machine);
 }
 
+/* The leader may have heard from all members before this node has. A leader that knows only version
+ * 1 never proposes one. */
+bool kv_node_awaits_version(const struct kv_node *node)
+{
+    return !kv_machine_has_version(node->machine) &&
+           (node->known_by_all > 1 || node->version_due_ns == 0 ||
+            kv_node_now_ns(node) < node->version_due_ns);
+}
+
 /* Has all been applied that may have made the version active before the op came? op->index is the
  * end of the cluster's log when a leader first told it; a log can become shorter again. */
 static bool is_up_to_date(const struct kv_node *node, struct kv_op *op)
@@ -418,8 +428,7 @@ static bool is_up_to_date(const struct kv_node *node, struct kv_op *op)
         return false;
     }
     op->index = end < op->index ? end : op->index;
-    return status->applied_index >= op->index &&
-           (kv_machine_has_version(node->machine) || known_by_all(node, NULL) == 0);
+    return status->applied_index >= op->index && !kv_node_awaits_version(node);
 }
 
 bool kv_node_passes_gate(struct kv_node *node, struct kv_op *op)
@@ -429,8 +438,7 @@ bool kv_node_passes_gate(struct kv_node *node, struct kv_op *op)
         return true;
     }
     op->index = UINT64_MAX;
-    /* Of a subscription nothing is kept for later. */
-    if (op->cls == KV_COMMAND_SUBSCRIBE || is_up_to_date(node, op)) {
+    if (is_up_to_date(node, op)) {
         refuse(node, op);
     } else {
         KV_REACHED("gate-waits");
@@ -443,10 +451,16 @@ void kv_node_gates_turn(struct kv_node *node)
 {
     struct kv_op *op = node->lists[KV_OP_GATED].first;
 
+    if (node->version_due_ns == 0 && node->replica_status.leader_id != 0) {
+        node->version_due_ns = kv_node_now_ns(node) + KV_FIRST_VERSION_WAIT_MS * UINT64_C(1000000);
+    }
     while (op) {
         struct kv_op *next = op->next;
 
-        if (is_active(node, op)) {
+        if (is_active(node, op) && op->subscription) {
+            op->index = 0;
+            kv_node_move(node, op, KV_OP_INDEXED);
+        } else if (is_active(node, op)) {
             kv_node_move(node, op, KV_OP_NONE);
             kv_node_dispatch(node, op);
         } else if (is_up_to_date(node, op)) {

@@ -193,10 +193,28 @@ static void free_watch(struct kv_node *node, struct kv_subscription *sub)
     free(watch);
 }
 
+static struct kv_need need(const struct kv_subscription *sub, Kv__KeyRange *range)
+{
+    const struct kv_event_query *query = &((const struct kv_watch *)sub)->group->query;
+
+    range->start =
+        (ProtobufCBinaryData){query->start.size, (uint8_t *)(uintptr_t)query->start.data};
+    if (query->has_end) {
+        range->end = (ProtobufCBinaryData){query->end.size, (uint8_t *)(uintptr_t)query->end.data};
+    } else {
+        range->special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
+    }
+    return (struct kv_need){.kind = query->is_key ? KV_NEED_KEY : KV_NEED_KEYS,
+                            .rights = KV_RIGHT_READ,
+                            .name = query->start,
+                            .range = range};
+}
+
 static const struct kv_subscription_kind watch_kind = {
     .item_case = KV__STREAM_ITEM__ITEM_WATCH,
     .revision_field = 1,
     .needs_history = true,
+    .need = need,
     .begin = begin,
     .catch_up = catch_up,
     .join = join,
@@ -311,7 +329,7 @@ static bool pack_form(const struct match *match,
                       const struct kv_buf **ret_buf)
 {
     struct kv_watches *watches = &match->node->watches;
-    const int form = 2 * query->with_previous + query->keys_only;
+    const int form = 4 * query->no_elements + 2 * query->with_previous + query->keys_only;
 
     if (!watches->is_packed[form]) {
         struct kv_event_room room = {.bytes = KV_CATCH_UP_BYTES, .records = KV_CATCH_UP_RECORDS};

@@ -130,45 +130,60 @@ bool kv_node_can_propose(const struct kv_node *node, size_t bytes)
     return node->n_proposals < KV_PROPOSALS_MAX && kv_replica_can_propose(node->replica, bytes);
 }
 
-/* No request: size 0. */
-static bool propose_one(struct kv_node *node, uint32_t version, struct kv_slice request)
+/* False: no memory. */
+static bool write_own(uint8_t *data, size_t *size, const Kv__Request *request)
 {
-    const size_t bytes = request.size + REQUEST_OVERHEAD_BYTES;
+    uint8_t *bytes = malloc(kv__request__get_packed_size(request));
+
+    if (bytes) {
+        const struct kv_slice packed = kv_slice_of(bytes, kv__request__pack(request, bytes));
+
+        *size += kv_entry_write_request(data + *size, packed);
+    }
+    free(bytes);
+    return bytes != NULL;
+}
+
+bool kv_node_propose_requests(struct kv_node *node,
+                              uint32_t version,
+                              const Kv__Request *requests,
+                              size_t n)
+{
     struct kv_proposal proposal = {0};
+    size_t bytes = REQUEST_OVERHEAD_BYTES;
     size_t size;
     uint8_t *data;
 
-    if (!kv_node_can_propose(node, bytes)) {
-        return false;
+    for (size_t i = 0; i < n; i++) {
+        bytes += kv__request__get_packed_size(&requests[i]);
     }
-    data = raft_malloc(kv_entry_size_max(bytes, 1));
+    data = kv_node_can_propose(node, bytes) ? raft_malloc(kv_entry_size_max(bytes, n)) : NULL;
     if (!data) {
         return false;
     }
     size = kv_entry_write_head(data, version, kv_node_cluster_time_ms(node));
-    if (request.size > 0) {
-        size += kv_entry_write_request(data + size, request);
+    for (size_t i = 0; i < n; i++) {
+        if (!write_own(data, &size, &requests[i])) {
+            raft_free(data);
+            return false;
+        }
     }
     return propose_entry(node, data, size, &(struct batch){0}, &proposal);
 }
 
 bool kv_node_propose_own(struct kv_node *node, const Kv__Request *request)
 {
-    const size_t size = kv__request__get_packed_size(request);
-    uint8_t *bytes = malloc(size);
-    bool is_proposed = false;
+    Kv__Request own = *request;
 
-    if (bytes) {
-        (void)kv__request__pack(request, bytes);
-        is_proposed = propose_one(node, kv_node_stamp(node), kv_slice_of(bytes, size));
+    if (kv_node_stamp(node) >= KV_USERS_VERSION) {
+        own.identity = KV_IDENTITY_ADMINISTRATOR;
     }
-    free(bytes);
-    return is_proposed;
+    return kv_node_propose_requests(node, kv_node_stamp(node), &own, 1);
 }
 
 bool kv_node_propose_version(struct kv_node *node, uint32_t version)
 {
-    return propose_one(node, version, kv_slice_of(NULL, 0));
+    return kv_node_propose_requests(node, version, NULL, 0);
 }
 
 /* False: not now. */
@@ -437,18 +452,6 @@ find_proposal(struct kv_node *node, uint64_t index, uint64_t term, struct kv_pro
     return true;
 }
 
-static void *alloc_or_abort(void *arg, size_t size)
-{
-    (void)arg;
-    return kv_machine_alloc(size ? size : 1);
-}
-
-static void free_memory(void *arg, void *memory)
-{
-    (void)arg;
-    free(memory);
-}
-
 static bool run(struct kv_node *node,
                 const Kv__Request *request,
                 size_t size,
@@ -472,13 +475,12 @@ static bool run(struct kv_node *node,
  * former must not make this one differ, nor may a lack of memory. */
 static void execute_unbounded(struct kv_node *node, struct kv_slice bytes)
 {
-    ProtobufCAllocator allocator = {alloc_or_abort, free_memory, NULL};
-    Kv__Request *request = kv__request__unpack(&allocator, bytes.size, bytes.data);
+    Kv__Request *request = kv__request__unpack(&kv_machine_allocator, bytes.size, bytes.data);
 
     if (request) {
         /* unreached: a sound request is seldom larger than the arena */
         run(node, request, bytes.size, NULL, NULL);
-        kv__request__free_unpacked(request, &allocator);
+        kv__request__free_unpacked(request, &kv_machine_allocator);
     }
 }
 
@@ -524,6 +526,10 @@ static bool begin_entry(struct kv_node *node,
     struct kv_error error;
     int status;
 
+    if (reader->machine_version != 0 && !kv_machine_has_version(node->machine)) {
+        /* Calls wait for the first version on the network threads. */
+        node->options.ops->changed(node->options.arg);
+    }
     if (kv_node_check_version(node, data, &error) != 0) {
         kv_node_die(node, error.status, error.message);
         return false;

@@ -25,6 +25,8 @@ struct kv_subscription_kind {
     Kv__StreamItem__ItemCase item_case;
     uint8_t revision_field; /* of the item's message */
     bool needs_history;     /* it ends with COMPACTED when its next revision is not kept any more */
+    /* Returns what its user needs; *range is memory for that. */
+    struct kv_need (*need)(const struct kv_subscription *sub, Kv__KeyRange *range);
     /* It begins: sets next_revision. 0, or a negative status with an error. */
     int (*begin)(struct kv_node *node, struct kv_subscription *sub, struct kv_error *ret_error);
     /* Gives at most one item of what lies between next_revision and the node's revision. 1: there
@@ -57,6 +59,10 @@ struct kv_subscription {
     uint32_t progress_ms;
     uint32_t heap_at[KV_HEAPS];
     struct kv_subscription *next_waiting, *prev_waiting; /* of the listener's, for room */
+    uint64_t identity;
+    uint64_t users_revision;                             /* at which its rights were checked */
+    struct kv_subscription *next_checked, *prev_checked; /* of those that have begun */
+    bool has_index; /* it has waited for a read index, or wants none */
     bool begun;
     bool first_told; /* the item that says where it begins */
     bool begins_now; /* so until that item is given, it may begin later as well */
@@ -91,11 +97,12 @@ struct kv_subscriptions {
     struct kv_subscription_heaps heaps;
     size_t n;
     size_t n_begun;
-    uint64_t leaderless_ms; /* since when; 0: there is a leader */
-    uint64_t items;         /* given, ever */
-    uint64_t lost;          /* ended by compaction, ever */
-    uint64_t live_bytes;    /* packed for live ones in this turn */
-    uint64_t crowded;       /* times that a turn had too much for live ones, ever */
+    struct kv_subscription *first_checked, *last_checked; /* these, by users_revision */
+    uint64_t leaderless_ms;                               /* since when; 0: there is a leader */
+    uint64_t items;                                       /* given, ever */
+    uint64_t lost;                                        /* ended by compaction, ever */
+    uint64_t live_bytes;                                  /* packed for live ones in this turn */
+    uint64_t crowded; /* times that a turn had too much for live ones, ever */
 };
 
 /* What a kind is asked for at the beginning. Fills what is common. */
@@ -130,7 +137,7 @@ struct kv_shared *kv_subscription_item(struct kv_node *node,
                                        int64_t revision,
                                        bool more_fragments,
                                        struct kv_slice fields);
-/* Credit and room for an item. When not, a live one has to fall behind. */
+/* Rights, credit and room for an item. When not, a live one has to fall behind. */
 bool kv_subscription_may_send(struct kv_node *node, struct kv_subscription *sub);
 /* next_revision is what comes behind the item. */
 void kv_subscription_send(struct kv_node *node,

@@ -39,6 +39,8 @@ void kv_topic_published(void *arg, const struct kv_topic_message *message, bool 
 void kv_topic_flush(struct kv_node *node);
 /* Another state has taken its place. */
 void kv_topic_restarted(struct kv_node *node);
+/* Returns whether a subscription on this node matches the topic. */
+bool kv_topic_is_followed(const struct kv_node *node, struct kv_slice topic);
 /* How many listen on this node, for a list that the machine has made. It becomes shorter where long
  * names meet many patterns. */
 void kv_topic_fill_list(struct kv_node *node, Kv__TopicListResult *list);

@@ -24,8 +24,8 @@ struct kv_watch_piece {
     struct kv_shared *item; /* NULL: nothing to tell */
 };
 
-/* With or without previous values, with or without values. */
-enum { KV_WATCH_FORMS = 4 };
+/* With or without each of these: previous values, values, elements. */
+enum { KV_WATCH_FORMS = 8 };
 
 struct kv_watches {
     struct kv_watch_index index;

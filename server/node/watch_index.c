@@ -23,7 +23,8 @@ static int compare_ends(const struct kv_event_query *a, const struct kv_event_qu
 static uint64_t filters(const struct kv_event_query *query)
 {
     return (uint64_t)query->kinds << 32 | (uint64_t)query->types << 8 |
-           (uint64_t)query->with_previous << 1 | (uint64_t)query->keys_only;
+           (uint64_t)query->no_elements << 2 | (uint64_t)query->with_previous << 1 |
+           (uint64_t)query->keys_only;
 }
 
 /* Any order by start. */

@@ -1,8 +1,13 @@
 /* Puts, gets and appends through libkv from many threads until told to stop (end of input); prints
  * one line of JSON: how many were done, how many failed and how, and the longest time between two
  * answers of one thread. Each thread appends ascending numbers to keys of its own, then looks:
- * every one that was acknowledged is there once, every other once at most. */
-#include <kv/client.h>
+ * every one that was acknowledged is there once, every other once at most.
+ *
+ * Further arguments: prefix=TEXT of the keys, and those of libkv_options.h. A line of input is the
+ * user's new password; the status of that change is printed. */
+#include "libkv_options.h"
+
+#include <kv/users.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -29,6 +34,7 @@ struct worker {
 };
 
 static atomic_bool stopping;
+static const char *prefix = "";
 
 static double now_s(void)
 {
@@ -47,12 +53,22 @@ static void note(struct worker *worker, int status, const struct kv_error *error
     worker->failed++;
     worker->unknown += kv_status_retry(status) == KV_RETRY_UNKNOWN;
     snprintf(worker->message, sizeof worker->message, "%s", error->message);
+    /* It is printed as a string of JSON. */
+    for (char *p = worker->message; (p = strpbrk(p, "\"\\")); p++) {
+        *p = '\'';
+    }
 }
 
 static void append_key(const struct worker *worker, unsigned long i, char key[KEY_BYTES])
 {
     /* Of this process alone: another may have run before. */
-    snprintf(key, KEY_BYTES, "append/%ld/%u/%lu", (long)getpid(), worker->number, i / BLOCK);
+    snprintf(key,
+             KEY_BYTES,
+             "%.16sappend/%ld/%u/%lu",
+             prefix,
+             (long)getpid(),
+             worker->number,
+             i / BLOCK);
 }
 
 /* The numbers of the block before i. */
@@ -113,11 +129,11 @@ static void *work(void *arg)
 {
     struct worker *worker = arg;
     double last_s = now_s();
-    char key[32];
+    char key[KEY_BYTES];
     char value[32];
     unsigned long i;
 
-    snprintf(key, sizeof key, "load/%u", worker->number);
+    snprintf(key, sizeof key, "%.16sload/%u", prefix, worker->number);
     for (i = 0; !atomic_load(&stopping); i++) {
         struct kv_error error;
         struct kv_pair pair;
@@ -147,6 +163,21 @@ static void *work(void *arg)
     return NULL;
 }
 
+static void change_passwords(struct kv_client *client, const char *user)
+{
+    char line[KEY_BYTES];
+
+    while (fgets(line, sizeof line, stdin)) {
+        line[strcspn(line, "\n")] = '\0';
+        if (user) {
+            const struct kv_user_change change = {.password = line};
+
+            printf("%s\n", kv_status_name(kv_user_set(client, user, &change, NULL)));
+            (void)fflush(stdout);
+        }
+    }
+}
+
 int main(int argc, char **argv)
 {
     static struct worker workers[THREADS_MAX];
@@ -154,10 +185,13 @@ int main(int argc, char **argv)
     unsigned n = argc > 2 ? (unsigned)atoi(argv[2]) : 0;
     struct worker sum = {.message = ""};
     struct kv_client *client;
+    struct kv_tls_options tls;
     struct kv_error error;
 
+    read_options(argv, &options, &tls);
+    prefix = argument_of(argv, "prefix") ? argument_of(argv, "prefix") : "";
     if (n < 1 || n > THREADS_MAX || kv_client_open(&options, &client, &error) < 0) {
-        fprintf(stderr, "usage: libkv_load ENDPOINTS THREADS\n");
+        fprintf(stderr, "usage: libkv_load ENDPOINTS THREADS [NAME=VALUE]...\n");
         return 1;
     }
     for (unsigned i = 0; i < n; i++) {
@@ -167,8 +201,7 @@ int main(int argc, char **argv)
             return 1;
         }
     }
-    while (getchar() != EOF) {
-    }
+    change_passwords(client, options.user);
     atomic_store(&stopping, true);
     for (unsigned i = 0; i < n; i++) {
         pthread_join(workers[i].thread, NULL);

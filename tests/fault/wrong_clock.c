@@ -74,6 +74,17 @@ int clock_gettime(clockid_t clock, struct timespec *now)
     return 0;
 }
 
+/* OpenSSL checks the dates of certificates by this one. */
+time_t time(time_t *ret_seconds)
+{
+    const time_t seconds = (real_ns(CLOCK_REALTIME) + (wrong ? wrong->wall_ns : 0)) / 1000000000;
+
+    if (ret_seconds) {
+        *ret_seconds = seconds;
+    }
+    return seconds;
+}
+
 /* libuv's conditions count monotonic time. */
 int pthread_cond_timedwait(pthread_cond_t *restrict condition,
                            pthread_mutex_t *restrict mutex,

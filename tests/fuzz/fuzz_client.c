@@ -168,6 +168,25 @@ static int receive_request(struct fuzz *fuzz, struct kv_slice body, struct kv_er
     return 0;
 }
 
+static bool is_same(ProtobufCBinaryData a, ProtobufCBinaryData b)
+{
+    return kv_slice_equal(kv_slice_of(a.data, a.len), kv_slice_of(b.data, b.len));
+}
+
+/* The copy of a login is whole, and has one secret. */
+static void check_login(const struct kv_decoded_hello *hello, struct kv_slice body)
+{
+    Kv__Hello *sent = kv__hello__unpack(NULL, body.size, body.data);
+    const Kv__Login *login = &hello->login;
+
+    KV_ASSERT(sent && sent->login && strcmp(login->user, sent->login->user) == 0);
+    KV_ASSERT(is_same(login->password, sent->login->password) &&
+              is_same(login->token, sent->login->token) &&
+              is_same(login->admin_key, sent->login->admin_key));
+    KV_ASSERT((login->password.len > 0) + (login->token.len > 0) + (login->admin_key.len > 0) == 1);
+    kv__hello__free_unpacked(sent, NULL);
+}
+
 static int
 receive_body(struct fuzz *fuzz, uint8_t kind, struct kv_slice body, struct kv_error *error)
 {
@@ -183,6 +202,9 @@ receive_body(struct fuzz *fuzz, uint8_t kind, struct kv_slice body, struct kv_er
         }
         status = kv_decode_hello(body, &hello, error);
         KV_ASSERT(status != 0 || strlen(hello.client_name) <= KV_NAME_BYTES_MAX);
+        if (status == 0 && hello.has_login) {
+            check_login(&hello, body);
+        }
         fuzz->hello_done = status == 0;
         fuzz->lz4 = status == 0 && hello.lz4;
         return status;

@@ -1,6 +1,8 @@
 /* The head of an HTTP request, from any bytes: the same whether it comes at once or byte by byte,
- * and what it says lies within it. */
+ * and what it says lies within it. Its query makes a request of the console, or is refused. Its
+ * body has the same end, however the bytes come. */
 #include "common/assert.h"
+#include "server/net/console/query.h"
 #include "server/net/http_parse.h"
 
 #include <stdlib.h>
@@ -26,6 +28,45 @@ static void check(struct kv_slice in, int64_t size, const struct kv_http_request
     }
 }
 
+static void check_console(const struct kv_http_request *request)
+{
+    static const char *const names[] = {"keys", "key", "watch"};
+    static struct kv_console_query query;
+    struct kv_error error;
+
+    KV_ASSERT(!kv_http_names_loopback(request->host) || request->host.size > 0);
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        const int status =
+            kv_console_query_make(kv_slice_str(names[i]), request->query, true, &query, &error);
+
+        KV_ASSERT(status == KV_INVALID || (status == 0 && query.keys.start.len < HEAD_BYTES_MAX));
+    }
+}
+
+/* Returns where the body ends if its bytes come `step` at a time; 0 if it does not; or the error.
+ */
+static int64_t end_of(struct kv_http_body body, struct kv_slice in, size_t step)
+{
+    size_t arrived = 0;
+    size_t done = 0;
+
+    while (body.state != KV_HTTP_BODY_DONE) {
+        struct kv_slice data;
+        const int64_t used =
+            kv_http_parse_body(&body, kv_slice_of(in.data + done, arrived - done), &data, NULL);
+
+        if (used < 0 || (used == 0 && arrived == in.size)) {
+            return used;
+        }
+        KV_ASSERT(data.size <= (size_t)used && (size_t)used <= arrived - done);
+        done += (size_t)used;
+        if (used == 0) {
+            arrived = arrived + step < in.size ? arrived + step : in.size;
+        }
+    }
+    return (int64_t)done;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     /* Memory of this size alone: a read beyond it is found. */
@@ -41,7 +82,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     whole = kv_http_parse(kv_slice_of(copy, size), HEAD_BYTES_MAX, &request, &error);
     if (whole > 0) {
+        const struct kv_slice rest = kv_slice_of(copy + whole, size - (size_t)whole);
+
+        KV_ASSERT(end_of(request.body, rest, 1) == end_of(request.body, rest, size));
         check(kv_slice_of(copy, size), whole, &request);
+        check_console(&request);
     } else {
         KV_ASSERT(whole == 0 || whole == KV_INVALID || whole == KV_TOO_LARGE);
         KV_ASSERT(whole != 0 || size < HEAD_BYTES_MAX);

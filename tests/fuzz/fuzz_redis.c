@@ -1,9 +1,13 @@
 /* What a client of redis may send: whatever it is, a connection ends with a reason or goes on, each
- * command has an answer or a request that can be packed, and pieces change nothing. */
+ * command has an answer or a request that can be packed, and pieces change nothing. Each input runs
+ * without users, as root, as a user with few rights and as a stranger. An input that begins as an
+ * RDB file goes to rdb.h instead. */
 #include "common/assert.h"
-#include "server/front/redis/redis.h"
+#include "server/front/redis/access.h"
+#include "tests/fuzz/rdb.h"
 #include "tests/support/redis_host.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,6 +36,33 @@ check_pieces(struct kv_slice whole, const struct kv_redis_words *words, struct k
     check_words(words, &again);
 }
 
+/* Gives a dialog its replies. The user that it reads is absent, or has the words as its rules. */
+static void converse(struct kv_redis_call *call, struct kv_redis_out *out)
+{
+    const struct kv_slice last = call->words[call->n_words - 1];
+    Kv__UserListResult list = KV__USER_LIST_RESULT__INIT;
+    Kv__User user = KV__USER__INIT;
+    Kv__User *users[] = {&user};
+    char rules[KV_REDIS_RULES_BYTES_MAX + 1];
+
+    snprintf(rules, sizeof rules, "%.*s", (int)last.size, (const char *)last.data);
+    user.redis_rules = rules;
+    user.enabled = user.has_password = true;
+    list.users = users;
+    list.n_users = 1;
+    for (uint32_t steps = 0; call->request; steps++) {
+        Kv__Reply reply = KV__REPLY__INIT;
+
+        KV_ASSERT(steps <= call->n_words + 2);
+        KV_ASSERT(kv_redis_pack(call->request, call->arena).data);
+        if (call->request->command_case == KV__REQUEST__COMMAND_USER_LIST) {
+            reply.code = call->n_words % 2 ? KV__CODE__NOT_FOUND : KV__CODE__OK;
+            reply.user_list = &list;
+        }
+        kv_redis_continue(call, &reply, out);
+    }
+}
+
 static void
 run(struct kv_redis_client *client, struct kv_arena *arena, const struct kv_redis_words *words)
 {
@@ -46,13 +77,18 @@ run(struct kv_redis_client *client, struct kv_arena *arena, const struct kv_redi
     KV_ASSERT((buf.size > 0) + (call->request != NULL) + (call->topics != KV_REDIS_LEAVES_TOPICS) ==
                   1 ||
               client->closes);
-    if (call->request) {
+    KV_ASSERT(!client->is_stranger || !call->has_run ||
+              call->command->needs == KV_REDIS_NEEDS_NOTHING);
+    if (call->request && call->step) {
+        converse(call, &out);
+    } else if (call->request) {
         uint8_t *packed = malloc(kv__request__get_packed_size(call->request));
 
         KV_ASSERT(packed);
         kv__request__pack(call->request, packed);
         free(packed);
-        reply.code = KV__CODE__BUSY;
+        reply.code = client->user.name ? KV__CODE__PERMISSION : KV__CODE__BUSY;
+        kv_redis_note_refusal(call);
         kv_redis_render(call, &reply, &out);
     }
     if (call->is_lesson) {
@@ -63,26 +99,30 @@ run(struct kv_redis_client *client, struct kv_arena *arena, const struct kv_redi
     kv_buf_deinit(&buf);
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void run_as(struct kv_redis_host *host,
+                   const struct kv_redis_users *users,
+                   const struct kv_redis_user *user,
+                   struct kv_slice in)
 {
-    static struct kv_redis_host host;
     struct kv_redis_client client;
     struct kv_redis_reader reader = {0};
     struct kv_arena arena;
     size_t at = 0;
     int64_t taken = 1;
 
-    redis_host_init(&host);
-    kv_redis_client_init(&client, &host, 1);
+    kv_redis_client_init(&client, host, 1);
+    kv_redis_set_user(&client, users, user);
     kv_arena_init(&arena, 256 * KV_MIB);
     while (taken > 0 && !client.closes) {
         struct kv_redis_words words;
         struct kv_error error = {0};
 
-        taken = kv_redis_read(&reader, kv_slice_of(data + at, size - at), &arena, &words, &error);
+        reader.is_stranger = client.is_stranger;
+        taken =
+            kv_redis_read(&reader, kv_slice_of(in.data + at, in.size - at), &arena, &words, &error);
         KV_ASSERT(taken >= 0 || error.message[0] != '\0');
         if (taken > 0 && words.n > 0) {
-            check_pieces(kv_slice_of(data + at, (size_t)taken), &words, &arena);
+            check_pieces(kv_slice_of(in.data + at, (size_t)taken), &words, &arena);
             run(&client, &arena, &words);
         }
         kv_arena_reset(&arena);
@@ -90,6 +130,26 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     kv_arena_deinit(&arena);
     kv_redis_client_deinit(&client);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static const struct kv_redis_users none;
+    static const struct kv_redis_users on = {
+        .mode = KV__AUTH_MODE__AUTH_ON, .exist = true, .default_is_closed = true};
+    static const struct kv_redis_user nobody = {.rules = ""};
+    static const struct kv_redis_user root = {.name = "root", .is_root = true, .rules = ""};
+    static struct kv_redis_host host;
+    const struct kv_slice in = kv_slice_of(data, size);
+
+    if (fuzz_rdb(in)) {
+        return 0;
+    }
+    redis_host_init(&host);
+    run_as(&host, &none, &nobody, in);
+    run_as(&host, &on, &redis_host_ada, in);
+    run_as(&host, &on, &nobody, in);
+    run_as(&host, &on, &root, in);
     kv_redis_host_deinit(&host);
     return 0;
 }

@@ -17,11 +17,15 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 with tempfile.TemporaryDirectory() as generated:
     subprocess.run(["protoc", f"--proto_path={ROOT / 'proto'}", f"--python_out={generated}",
-                    "kv.proto", "log.proto", "peer.proto"], check=True)
+                    "kv.proto", "log.proto", "peer.proto", "etcd.proto"], check=True)
     sys.path.insert(0, generated)
+    import etcd_pb2 as etcd
     import kv_pb2 as kv
     import log_pb2 as log
     import peer_pb2 as peer
+
+    sys.path.insert(0, str(ROOT / "tests" / "support"))
+    import rdb
 
 
 def make(message, text):
@@ -301,6 +305,9 @@ def client_seeds():
     unknown = request('id: 1 put { key: "a" value: "b" }') + b"\xf8\xff\x03\x01"
     return {
         "hello_version": frame(HELLO, make(kv.Hello(), "protocol_version: 2")),
+        **{f"hello_{name}": frame(HELLO, make(kv.Hello(), f"protocol_version: 1 login {{ {login} }}"))
+           for name, login in (("password", f'user: "{"u" * 128}" password: "{"p" * 1024}"'),
+                               ("token", 'token: "00ff"'), ("two_secrets", 'token: "t" admin_key: "k"'))},
         "each_command": connection(*each_command()),
         "strings": connection(*STRINGS),
         "put_options": connection(*PUT_OPTIONS, 'get { key: "a" }', 'get { key: "a" at_revision: 1 }'),
@@ -525,15 +532,94 @@ def http_seeds():
         "body": b"POST http://a:1/b?c HTTP/1.1\r\nContent-Length: 5\r\nTransfer-Encoding: chunked\r\n"
                 b"Connection: te, close\r\n\r\nhello",
         "folded": b"GET / HTTP/1.1\r\nA: b\r\n c\r\n\r\n",
+        "login": b"GET /status HTTP/1.1\r\nAuthorization: Basic YTpi\r\n\r\n",
         "half": b"\r\nGET /ready HTTP/1.1\r\nHost: a",
         "large": b"GET / HTTP/1.1\r\nA: " + b"x" * 600 + b"\r\n\r\n",
     }
 
 
+def etcd_calls(*lines):
+    """Each line is a method of KV or Lease, and its request."""
+    methods = "Range Put Txn DeleteRange Compaction RangeStream LeaseGrant LeaseRevoke LeaseKeepAlive LeaseTimeToLive LeaseLeases"
+    calls = b""
+    for method, _, text in (line.partition(" ") for line in lines):
+        body = make(getattr(etcd, method.removesuffix("Stream") + "Request")(), text)
+        calls += struct.pack("<BH", methods.split().index(method), len(body)) + body
+    return calls
+
+
+def etcd_call_seeds():
+    keys = ["Put key: 'b' value: '2'", "Put key: 'a' value: '3' prev_kv: true", "Put key: 'c' value: '1'"]
+    every = "key: 'a' range_end: 'z'"
+    return {
+        "range": etcd_calls(*keys, f"Range {every} limit: 1 sort_target: VALUE keys_only: true",
+                            f"Range {every} limit: 1 sort_order: DESCEND sort_target: MOD min_create_revision: 3",
+                            f"DeleteRange {every} prev_kv: true", f"RangeStream {every} revision: 4 limit: 2",
+                            "Compaction revision: 5", f"Range {every} revision: 4 count_only: true"),
+        "txn": etcd_calls(*keys, f"Txn compare {{ {every} target: MOD result: GREATER mod_revision: 1 }} "
+                          "success { request_put { key: 'a' ignore_value: true } } success { request_txn { "
+                          "compare { key: 'a' target: VALUE value: '3' } success { request_delete_range { key: 'b' } } "
+                          "failure { request_put { key: 'b' } } } } success { request_range { key: 'b' } }"),
+        "lease": etcd_calls("LeaseGrant ID: 1 TTL: 2", "Put key: 'a' lease: 1", "Put key: 'a' ignore_lease: true",
+                            "LeaseKeepAlive ID: 1", "LeaseTimeToLive ID: 1 keys: true", "LeaseLeases", "LeaseRevoke ID: 1"),
+    }
+
+
+def http2_seeds():
+    def h2(kind, flags, stream, payload=b""):
+        return struct.pack(">IBI", len(payload) << 8 | kind, flags, stream) + payload
+
+    def head(stream, path, **more):
+        fields = {":method": "POST", ":path": path, "content-type": "application/grpc", **more}
+        return h2(1, 4, stream, b"".join(b"\0" + bytes([len(name)]) + name.replace("_", "-").encode()
+                                         + bytes([len(value)]) + value.encode() for name, value in fields.items()))
+
+    def body(stream, kind, text, flags=0):
+        packed = make(getattr(etcd, kind + "Request")(), text)
+        return h2(0, flags, stream, struct.pack(">BI", 0, len(packed)) + packed)
+
+    def call(stream, path, text, **more):
+        return head(stream, path, **more) + body(stream, path.split("/")[-1], text, 1)
+
+    put, lock = "/etcdserverpb.KV/Put", "/v3lockpb.Lock/Lock"
+    start, narrow = h2(4, 0, 0), h2(4, 0, 0, struct.pack(">HI", 4, 10))
+    watch = head(1, "/etcdserverpb.Watch/Watch", hasleader="true") + body(1, "Watch", "create_request { key: 'a' }")
+    return {
+        "unary": b"\1" + start + call(1, put, "key: 'a'", grpc_timeout="5S") + h2(6, 0, 0, bytes(8))
+        + call(3, "/etcdserverpb.KV/Range", "key: 'a'", token="0" * 96),
+        "watch": b"\1" + narrow + watch + call(3, put, "key: 'a'") + body(1, "Watch", "progress_request {}")
+        + h2(8, 0, 1, struct.pack(">I", 1000)) + body(1, "Watch", "cancel_request {}", 1),
+        "reset": b"\2" + narrow + watch + call(3, lock, "name: 'l'") + call(5, lock, "name: 'l'")
+        + h2(3, 0, 1, struct.pack(">I", 8)) + h2(7, 0, 0, bytes(8)),
+        "halves": b"\1" + start + head(1, "/etcdserverpb.Lease/LeaseKeepAlive") + h2(0, 0, 1, b"\0\0\0")
+        + h2(0, 8, 1, b"\1\0\2\x08\0") + h2(0, 0, 1, b"\7\0\0\0\0\0") + h2(1, 1, 1) + h2(9, 4, 1),
+        "login": b"\0" + start + call(1, "/etcdserverpb.Auth/Authenticate", "name: 'a' password: 'b'")
+        + call(3, put, "key: 'a'"),
+    }
+
+
+def rdb_seeds():
+    """Without checksums, so that changed copies are read to their end."""
+    def file(values, magic=b"REDIS0012"):
+        return rdb.file(*(rdb.record(b"k", value) for value in values), magic=magic, has_checksum=False)
+
+    hashes = rdb.expiring_hashes(2_000_000_000_000)
+    small = [value for value in rdb.OLD_VALUES.values() if len(value) < 1000]
+    others = [b"\0" + rdb.repeated(b"x", 2), b"\1\2\xc0\7\xc2abcd", b"\5\1\1m" + bytes(8), b"\7" + rdb.MODULE_DATA,
+              b"\x0b" + rdb.string(struct.pack("<IIhh", 2, 2, -1, 5)), b"\x12\2\1\1a\2" + rdb.listpack(b"b", 2),
+              b"\x0a" + rdb.ziplist(*rdb.NUMBERS)]
+    records = b"\xfa\1a\1b\xfe\1\xfb\1\1\xf5\4code\xf7" + rdb.MODULE_DATA + b"\xf8\5\xf9\5\xfc" + bytes(8)
+    return {"rdb_old": file(small), "rdb_others": file(others), "rdb_payload": b"REDIS0012" + rdb.STREAM_1,
+            "rdb_expiring": file(value for value, _ in hashes[:-1]),
+            "rdb_valkey": file([hashes[-1][0]], b"VALKEY080"),
+            "rdb_records": rdb.file(records, rdb.record(b"k", b"\0\1v"))}
+
+
 def main():
     folder = pathlib.Path(sys.argv[1]) if len(sys.argv) > 1 else ROOT / "tests" / "fuzz" / "corpus"
     for target, seeds in (("client", client_seeds()), ("entry", entry_seeds()), ("peer", peer_seeds()),
-                          ("config", config_seeds()), ("http", http_seeds())):
+                          ("config", config_seeds()), ("http", http_seeds()),
+                          ("etcd_call", etcd_call_seeds()), ("http2", http2_seeds()), ("redis", rdb_seeds())):
         (folder / target).mkdir(parents=True, exist_ok=True)
         for name, content in seeds.items():
             (folder / target / name).write_bytes(content)

@@ -203,8 +203,10 @@ static void check_history(bool changes)
     if (changes) {
         model_mark();
     }
-    while (kept.n_marks > 0 && (cluster_time_ms > kept.marks[0].time_ms + (int64_t)kept.age_ms ||
-                                model_cost(kept.oldest, &versions) > kept.bytes)) {
+    /* The events of the oldest revision count while there is a newer one. */
+    while (kept.n_marks > 0 &&
+           (cluster_time_ms > kept.marks[0].time_ms + (int64_t)kept.age_ms ||
+            model_cost(kept.oldest - (kept.oldest > 1), &versions) > kept.bytes)) {
         kept.oldest = kept.marks[0].revision;
         memmove(kept.marks, kept.marks + 1, --kept.n_marks * sizeof kept.marks[0]);
     }

@@ -10,6 +10,7 @@
 #include "server/machine/store/deadlines.h"
 
 #include "tests/support/machine_calls.h"
+#include "tests/support/request_text.h"
 #include <pthread.h>
 
 #include <setjmp.h>
@@ -104,6 +105,21 @@ static void execute(Kv__Request *request)
     kv_machine_execute(machine, request, expect_ok, NULL);
 }
 
+/* An entry, and a group that has it pending. */
+static void add_to_stream(unsigned i)
+{
+    Kv__Request *requests[] = {
+        request_of("stream_add { key: 'y-stream' pairs: 'n' pairs: 'v' trim { max_length: 1 } }"),
+        request_of("group_set { key: 'y-stream' group: 'g%u' }", i),
+        request_of("group_read { keys: 'y-stream' group: 'g%u' consumer: 'c' }", i),
+    };
+
+    for (size_t k = 0; k < sizeof requests / sizeof requests[0]; k++) {
+        execute(requests[k]);
+        kv__request__free_unpacked(requests[k], NULL);
+    }
+}
+
 /* Leases, keys and fields that end; some end while the changes are made. Their names are behind the
  * others'. */
 static void add_what_ends(unsigned i)
@@ -121,6 +137,7 @@ static void add_what_ends(unsigned i)
         execute(call_hash_set_ttl(&arena, "y-hash", i, 3, 90000000));
         execute(call_hash_set(&arena, "y-hash", i + 3, 2, "v"));
         execute(call_expire(&arena, "y-hash", 80000000 + i));
+        add_to_stream(i);
     }
     if (i == 40) {
         execute(call_put_ttl(&arena, "z-short", "v", 500));

@@ -309,6 +309,8 @@ static void compare_machines(void)
         }
         kv_machine_stats(machines[i], &other);
         first.unreclaimed_bytes = other.unreclaimed_bytes; /* memory, no state */
+        first.key_writes = other.key_writes;               /* counted since the load */
+        first.key_deletions = other.key_deletions;
         assert_memory_equal(&first, &other, sizeof first);
         assert_int_equal(kv_machine_revision(machines[0]), kv_machine_revision(machines[i]));
         assert_int_equal(kv_machine_oldest_revision(machines[0]),

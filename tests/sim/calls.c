@@ -18,7 +18,7 @@ void history_init(struct history *history)
 void history_deinit(struct history *history)
 {
     for (unsigned i = 0; i < HISTORY_CLIENTS_MAX; i++) {
-        free(history->tries[i].calls);
+        free(history->tries[i].all);
     }
     free(history->calls);
     kv_arena_deinit(&history->arena);
@@ -120,24 +120,47 @@ void history_try(struct history *history, unsigned client, uint64_t wire_id, siz
         while (number >= tries->capacity) {
             tries->capacity = tries->capacity ? tries->capacity * 2 : 256;
         }
-        tries->calls = realloc(tries->calls, tries->capacity * sizeof *tries->calls);
-        KV_ASSERT(tries->calls);
-        memset(tries->calls + former, 0, (tries->capacity - former) * sizeof *tries->calls);
+        tries->all = realloc(tries->all, tries->capacity * sizeof *tries->all);
+        KV_ASSERT(tries->all);
+        memset(tries->all + former, 0, (tries->capacity - former) * sizeof *tries->all);
     }
-    tries->calls[number] = (uint32_t)call + 1;
+    tries->all[number].call = (uint32_t)call + 1;
     tries->n = number >= tries->n ? number + 1 : tries->n;
 }
 
-struct history_call *history_find(struct history *history, uint64_t wire_id)
+static struct history_try *find_try(struct history *history, uint64_t wire_id)
 {
     uint64_t client = wire_id >> HISTORY_ID_CLIENT_SHIFT;
     uint64_t number = try_number(wire_id);
 
     if (client >= HISTORY_CLIENTS_MAX || number >= history->tries[client].n ||
-        history->tries[client].calls[number] == 0) {
+        history->tries[client].all[number].call == 0) {
         return NULL;
     }
-    return &history->calls[history->tries[client].calls[number] - 1];
+    return &history->tries[client].all[number];
+}
+
+struct history_call *history_find(struct history *history, uint64_t wire_id)
+{
+    const struct history_try *try = find_try(history, wire_id);
+
+    return try ? &history->calls[try->call - 1] : NULL;
+}
+
+void history_identify(struct history *history, uint64_t wire_id, uint64_t identity)
+{
+    struct history_try *try = find_try(history, wire_id);
+
+    if (try) {
+        try->identity = identity;
+    }
+}
+
+uint64_t history_identity(struct history *history, uint64_t wire_id)
+{
+    const struct history_try *try = find_try(history, wire_id);
+
+    return try ? try->identity : 0;
 }
 
 bool history_is_refused_unseen(const struct history_call *call)
@@ -169,7 +192,24 @@ bool history_is_of_leader(const Kv__Request *request)
 {
     return request->id == 0 && ((request->command_case == KV__REQUEST__COMMAND_CONFIG_SET &&
                                  request->config_set->at_bootstrap) ||
+                                (request->command_case == KV__REQUEST__COMMAND_USER_SET &&
+                                 request->user_set->at_bootstrap) ||
+                                (request->command_case == KV__REQUEST__COMMAND_AUTH_SET &&
+                                 request->auth_set->at_bootstrap) ||
                                 request->command_case == KV__REQUEST__COMMAND_COMPACT ||
+                                request->command_case == KV__REQUEST__COMMAND_CACHE_USE ||
                                 request->command_case == KV__REQUEST__COMMAND_SESSION_PARK ||
                                 request->command_case == KV__REQUEST__COMMAND_SESSION_CANCEL);
+}
+
+const char *history_call_name(const struct history_call *call)
+{
+    Kv__Request *request = kv__request__unpack(NULL, call->request.size, call->request.data);
+    const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(
+        &kv__request__descriptor, request ? request->command_case : 0);
+
+    if (request) {
+        kv__request__free_unpacked(request, NULL);
+    }
+    return field ? field->name : "?";
 }

@@ -7,6 +7,7 @@
 #include "proto/kv.pb-c.h"
 #include "server/machine/machine.h"
 
+struct access;
 struct checkers;
 struct truth;
 
@@ -35,6 +36,7 @@ struct history_call {
     unsigned n_committed;
     unsigned n_effects; /* entries that it made a revision with */
     bool is_explained;
+    bool is_done;         /* the log answers a try OK; known only with users */
     bool is_due;          /* a refusal: settings or a version of the log ask for it */
     bool is_contradicted; /* a pop that may wait: by one of the answers that the log has for its id
                            */
@@ -43,8 +45,12 @@ struct history_call {
 };
 
 /* Tries: ids that the session chose, by client and number. */
+struct history_try {
+    uint32_t call;     /* its number + 1; 0: none */
+    uint64_t identity; /* of a read, as the server stamped it */
+};
 struct history_tries {
-    uint32_t *calls; /* number of the call + 1; 0: none */
+    struct history_try *all;
     size_t n, capacity;
 };
 
@@ -55,6 +61,8 @@ struct history {
     size_t n_calls, capacity;
     struct history_tries tries[HISTORY_CLIENTS_MAX];
     struct kv_arena arena;
+    struct access
+        *access; /* judges rights in history_check(); borrowed; NULL: there are no users */
 };
 
 void history_init(struct history *history);
@@ -72,6 +80,9 @@ void history_return(
 void history_try(struct history *history, unsigned client, uint64_t wire_id, size_t call);
 /* NULL: nobody sent it. */
 struct history_call *history_find(struct history *history, uint64_t wire_id);
+/* Notes the identity of a try. Ids that are not of a call are ignored. */
+void history_identify(struct history *history, uint64_t wire_id, uint64_t identity);
+uint64_t history_identity(struct history *history, uint64_t wire_id);
 /* Was it a read that a node refused as wrong in itself, by no state? What is wrong depends on the
  * settings and the version that the node knew then: each one of the log is shown to
  * history_explain_refusals(), which sets is_due. */
@@ -85,6 +96,11 @@ uint64_t history_hash_pairs(uint64_t hash, const Kv__RangeResult *result);
  * revision; no answer is older than what was known when it was asked. truth: gets what happened;
  * NULL: nobody wants to know. */
 void history_check(struct history *history, struct checkers *checkers, struct truth *truth);
+/* The part of history_check() after the log has explained the answers. The revision of an answer is
+ * its place in the order of all commands: not before what was answered when it was asked. */
+void history_check_real_time(struct history *history, struct checkers *checkers);
+/* Returns the name of the call's command in Request. */
+const char *history_call_name(const struct history_call *call);
 
 /* What a leader asks for itself: the settings that the flags of a new cluster tell, the parking or
  * cancelling of waits whose clients have left, and history's going from a disk that is short. */

@@ -4,5 +4,6 @@
 
 void differ_by(struct kv_machine *machine, uint64_t hash_error)
 {
-    machine->store.state_hash += hash_error;
+    /* Not the sum over the keys: a Digest would tell the error to a client. */
+    machine->leases.hash += hash_error;
 }

@@ -285,7 +285,8 @@ judge_event(struct judging *judging, const Kv__Event *told, const struct true_ev
                    ? !told->previous || !is_pair(told->previous, event->before, keys_only)
                    : told->previous != NULL) {
         complain(judging, event->revision, event->key, "an event with another previous value");
-    } else if (keys_only || !event->after ? has_elements(told) : !explains(told, event)) {
+    } else if (keys_only || judging->watch->no_elements || !event->after ? has_elements(told)
+                                                                         : !explains(told, event)) {
         complain(judging, event->revision, event->key, "an event with other elements");
     }
 }
@@ -522,8 +523,9 @@ static void judge_compacted(struct judging *judging)
 {
     const struct followed *followed = judging->followed;
     int64_t wanted = followed->n_items > 0 ? judging->revision + 1 : judging->watch->start_revision;
+    const bool has_events = followed->oldest > judging->truth->oldest_without_events;
 
-    if (followed->oldest < wanted || wanted == 0) {
+    if (followed->oldest < wanted + has_events || wanted == 0) {
         complain(judging,
                  wanted,
                  (struct kv_slice){0},

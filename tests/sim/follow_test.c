@@ -482,6 +482,20 @@ static void an_end_that_is_not_due(void **state)
     complains("which it does not need");
 }
 
+static void an_end_at_the_oldest_revision(void **state)
+{
+    Kv__Hint hint = KV__HINT__INIT;
+
+    (void)state;
+    four_revisions();
+    watch(2, false);
+    say(tell(1));
+    say_event(2, "a");
+    hint.oldest_revision = truth.oldest = 3;
+    followed_end(&followed, KV_COMPACTED, &hint);
+    complains("which it does not need");
+}
+
 static void a_compaction_that_never_was(void **state)
 {
     Kv__Hint hint = KV__HINT__INIT;
@@ -599,6 +613,7 @@ int main(void)
         WITH(an_event_before_the_beginning),
         WITH(the_end_is_dropped),
         WITH(an_end_that_is_not_due),
+        WITH(an_end_at_the_oldest_revision),
         WITH(a_compaction_that_never_was),
         WITH(a_field_is_told),
         WITH(another_field_is_told),

@@ -55,7 +55,8 @@ static const struct argp_option option_table[] = {
      KEY_PROFILE,
      "NAME",
      0,
-     "calm, busy, crash, network, disk or storm (the seed chooses); or members, which change",
+     "calm, busy, crash, network, disk or storm (the seed chooses); or members, which change; or "
+     "users, whose rights change; or etcd, with clients of its API",
      0},
     {"duration", KEY_DURATION, "MS", 0, "of load and faults (the seed chooses)", 0},
     {"commands", KEY_COMMANDS, "N", 0, "so many commands at most", 0},
@@ -446,7 +447,20 @@ static uint64_t reached(const char *name)
     return count;
 }
 
-static bool check_probes(const char *path)
+/* Cuts a line "NAME [PROFILE]" after the name. The profiles `users` and `etcd` have their own
+ * probes. */
+static bool is_demanded(char *line, const char *profile)
+{
+    const bool has_users = profile && strcmp(profile, "users") == 0;
+    const bool is_of_users = strstr(line, " users") != NULL;
+    const bool has_etcd = profile && strcmp(profile, "etcd") == 0;
+    const bool is_of_etcd = strstr(line, " etcd") != NULL;
+
+    line[strcspn(line, " #\n")] = 0;
+    return line[0] != 0 && is_of_users == has_users && is_of_etcd == has_etcd;
+}
+
+static bool check_probes(const char *path, const char *profile)
 {
     FILE *file = path ? fopen(path, "r") : NULL;
     char line[128];
@@ -460,8 +474,7 @@ static bool check_probes(const char *path)
     }
     printf("probes:");
     while (fgets(line, sizeof line, file)) {
-        line[strcspn(line, " #\n")] = 0;
-        if (line[0] == 0) {
+        if (!is_demanded(line, profile)) {
             continue;
         }
         printf(" %s %" PRIu64, line, reached(line));
@@ -478,8 +491,9 @@ static bool check_probes(const char *path)
     return ok;
 }
 #else
-static bool check_probes(const char *path)
+static bool check_probes(const char *path, const char *profile)
 {
+    (void)profile;
     if (path) {
         printf("probes are not counted in this build\n");
     }
@@ -507,7 +521,7 @@ static bool run_many(const struct arguments *arguments)
     if (arguments->print_hash) {
         printf("trace hash %016" PRIx64 "\n", all);
     }
-    return check_probes(ok ? arguments->probes : NULL) && ok;
+    return check_probes(ok ? arguments->probes : NULL, arguments->options.profile) && ok;
 }
 
 int main(int argc, char **argv)

@@ -158,7 +158,9 @@ static struct print print_of_all(const struct print *set, const struct kv_key_st
                               (uint64_t)state->create,
                               (uint64_t)state->version,
                               (uint64_t)state->mod,
-                              (uint64_t)state->mod_min};
+                              (uint64_t)state->mod_min,
+                              state->knows_flags,
+                              state->flags};
     struct print print = *set;
 
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {

@@ -56,6 +56,7 @@ struct denial {
 struct weighing {
     const struct lives *lives;
     struct checkers *checkers;
+    bool has_users; /* then a lease that is not renewed may be another user's */
     struct promise *promises;
     size_t n_promises, promises_capacity;
     struct denial *denials;
@@ -76,10 +77,11 @@ static void *grow(void *memory, size_t *capacity, size_t n, size_t size)
     return memory;
 }
 
-/* Time is logged in whole ms. */
+/* Time is logged in whole ms, by a clock that may be ahead. */
 static uint64_t end_of(const struct weighing *weighing, uint64_t from_ns, uint64_t ttl_ms)
 {
-    uint64_t ttl_ns = ttl_ms > 2 ? (ttl_ms - 2) * NS_PER_MS : 0;
+    uint64_t slack_ns = 2 * NS_PER_MS + weighing->lives->lead_ns;
+    uint64_t ttl_ns = ttl_ms * NS_PER_MS > slack_ns ? ttl_ms * NS_PER_MS - slack_ns : 0;
 
     return from_ns + (uint64_t)((double)ttl_ns * 1e6 / (double)weighing->lives->fastest_ppm);
 }
@@ -141,7 +143,7 @@ static void gather_renewal(struct weighing *weighing,
 
         if (lease->ttl_ms > 0) {
             promise_lease(weighing, call, lease->lease_id, lease->ttl_ms);
-        } else {
+        } else if (!weighing->has_users) {
             DENY(weighing, denials, call, lease->lease_id);
         }
     }
@@ -274,7 +276,8 @@ void lives_check(const struct lives *lives,
                  const struct truth *truth,
                  struct checkers *checkers)
 {
-    struct weighing weighing = {.lives = lives, .checkers = checkers};
+    struct weighing weighing = {
+        .lives = lives, .checkers = checkers, .has_users = history->access != NULL};
 
     kv_arena_init(&weighing.arena, SIZE_MAX);
     gather_all(&weighing, history);

@@ -12,6 +12,7 @@ struct lives {
     uint64_t *applied_ns; /* by index - 1: when the first node applied the entry; 0: none has */
     size_t n_applied, capacity;
     uint64_t fastest_ppm; /* local time per true time, of any node at any moment */
+    uint64_t lead_ns;     /* the most that a slow processor has put a clock ahead of that */
 };
 
 void lives_init(struct lives *lives);

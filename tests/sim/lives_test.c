@@ -153,6 +153,15 @@ static void a_key_goes_before_its_lease(void **state)
     weigh("ended 49000 us before its time");
 }
 
+static void a_clock_that_is_ahead_shortens_it_by_its_lead(void **state)
+{
+    (void)state;
+    lives.lead_ns = 4 * MS;
+    renewal(1 * MS, 2 * MS, 100);
+    taken(7, 50 * MS);
+    weigh("ended 45000 us before its time");
+}
+
 static void put_with_ttl(void)
 {
     Kv__Put command = KV__PUT__INIT;
@@ -241,6 +250,7 @@ int main(void)
         WITH(a_lease_is_revoked),
         WITH(a_fast_clock_shortens_it),
         WITH(a_key_goes_before_its_lease),
+        WITH(a_clock_that_is_ahead_shortens_it_by_its_lead),
         WITH(a_key_goes_early),
         WITH(a_key_goes_in_time),
         WITH(a_lock_goes_from_one_to_another),

@@ -116,7 +116,8 @@ void kv_key_state_forget(struct kv_key_state *ret_state)
 bool kv_key_state_equal(const struct kv_key_state *a, const struct kv_key_state *b)
 {
     return a->presence == b->presence && a->value == b->value && a->create == b->create &&
-           a->version == b->version && a->mod == b->mod && a->mod_min == b->mod_min;
+           a->version == b->version && a->mod == b->mod && a->mod_min == b->mod_min &&
+           a->knows_flags == b->knows_flags && a->flags == b->flags;
 }
 
 int64_t kv_key_state_floor(const struct kv_key_state *state)
@@ -180,6 +181,11 @@ static bool match_pair(const struct kv_touch *touch, struct kv_key_state *state)
         differs(&state->mod, pair->mod_revision)) {
         return false;
     }
+    if (state->knows_flags && state->flags != pair->flags) {
+        return false;
+    }
+    state->knows_flags = true;
+    state->flags = pair->flags;
     state->mod_min = 0;
     return state->create <= state->mod;
 }
@@ -240,6 +246,7 @@ static enum kv_step set_value(struct kv_key_state *state,
     case KV_PRESENCE_ABSENT:
         state->create = revision;
         state->version = 1;
+        state->knows_flags = true;
         break;
     case KV_PRESENCE_PRESENT:
         state->version += state->version != 0;
@@ -366,6 +373,13 @@ static enum kv_step step_put(const struct kv_touch *touch,
     if (touch->answered && put && op->reply && op->reply->put) {
         version = op->reply->put->version;
     }
+    if (put && put->keep_flags != 0) {
+        state->knows_flags = state->knows_flags || state->presence == KV_PRESENCE_ABSENT;
+        state->flags = state->knows_flags ? put->flags | (state->flags & put->keep_flags) : 0;
+    } else {
+        state->knows_flags = true;
+        state->flags = put ? put->flags : 0;
+    }
     return set_value(state, touch->argument, version, revision, revision_min);
 }
 
@@ -398,11 +412,13 @@ overwrite(struct kv_values *values, struct kv_slice old, uint64_t offset, struct
     if (old.size > 0) {
         memcpy(memory, old.data, old.size);
     }
-    memcpy(memory + offset, bytes.data, bytes.size);
+    if (bytes.size > 0) {
+        memcpy(memory + offset, bytes.data, bytes.size);
+    }
     return kv_values_intern(values, kv_slice_of(memory, size));
 }
 
-/* Append, and set range: an append is one at the end. */
+/* Append, and set range: an append is one at the end, or with `front` the old value is. */
 static enum kv_step step_splice(struct kv_values *values,
                                 const struct kv_touch *touch,
                                 int64_t revision,
@@ -432,6 +448,10 @@ static enum kv_step step_splice(struct kv_values *values,
     if (argument.size == 0 && state->presence == KV_PRESENCE_UNKNOWN && touch->answered) {
         state->presence = KV_PRESENCE_PRESENT;
         return KV_STEP_SAME;
+    }
+    if (known && is_append && touch->op->request->append->front) {
+        return set_value(
+            state, overwrite(values, argument, argument.size, old), 0, revision, revision_min);
     }
     return set_value(
         state, known ? overwrite(values, old, offset, argument) : NULL, 0, revision, revision_min);
@@ -502,6 +522,8 @@ step_delete(struct kv_key_state *state, bool sure, int64_t revision, int64_t rev
     state->presence = KV_PRESENCE_ABSENT;
     state->value = NULL;
     state->create = state->version = 0;
+    state->knows_flags = false;
+    state->flags = 0;
     return KV_STEP_CHANGED;
 }
 

@@ -41,6 +41,8 @@ struct kv_key_state {
     int64_t version;
     int64_t mod;     /* revision of the last change, a delete included */
     int64_t mod_min; /* mod is at least this, while it is unknown */
+    bool knows_flags;
+    uint64_t flags; /* 0 while they are unknown */
 };
 /* Of the empty store. */
 void kv_key_state_init(struct kv_key_state *ret_state);

@@ -9,8 +9,10 @@
 #include "proto/gates.h"
 #include "raft/replica.h"
 #include "server/machine/state/internal.h"
+#include "tests/sim/access.h"
 #include "tests/sim/checkers.h"
 #include "tests/sim/queues.h"
+#include "tests/sim/ranges.h"
 #include "tests/sim/shape.h"
 #include "tests/sim/truth.h"
 
@@ -36,22 +38,10 @@ struct oracle {
     size_t n_ids, ids_capacity;
 };
 
-static const char *name_of(const struct history_call *call)
-{
-    Kv__Request *request = kv__request__unpack(NULL, call->request.size, call->request.data);
-    const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(
-        &kv__request__descriptor, request ? request->command_case : 0);
-
-    if (request) {
-        kv__request__free_unpacked(request, NULL);
-    }
-    return field ? field->name : "?";
-}
-
 /* ---------------------------------------------------------------- writes */
 
 struct expected {
-    struct oracle *oracle;      /* that wants to know what was done; NULL: a read */
+    struct oracle *oracle;      /* NULL: the reply to a pop that waited */
     const Kv__Request *request; /* likewise */
     uint64_t id;
     struct history_call *call;
@@ -164,6 +154,7 @@ static void on_write(void *arg, Kv__Reply *reply)
 {
     struct expected *expected = arg;
 
+    access_written(expected->oracle->history->access, reply);
     if (reply->code == 0 && !is_done_again(expected->call, expected->request->session) &&
         expected->oracle->truth && !expected->oracle->truth->times_alone) {
         note_done(expected->oracle->truth, expected->request, reply, reply->revision);
@@ -182,7 +173,8 @@ static void
 check_write(struct oracle *oracle, struct history_call *call, const struct expected *expected)
 {
     /* What the machine itself refuses may be asked again, and is no try that counts. */
-    bool is_refused = is_refusal(-(int)expected->code);
+    bool is_refused =
+        is_refusal(-(int)expected->code) || expected->code == KV__CODE__UNAUTHENTICATED;
 
     if (expected->code == KV__CODE__NO_SPACE) {
         KV_REACHED("data-limit");
@@ -192,14 +184,14 @@ check_write(struct oracle *oracle, struct history_call *call, const struct expec
     if (call->n_committed > 1 && !call->repeatable && !call->renews && !expected->is_stamped) {
         checkers_fail(oracle->checkers,
                       "%s of client %u is in the log twice, again at entry %" PRIu64,
-                      name_of(call),
+                      history_call_name(call),
                       call->client,
                       oracle->index);
     }
     if (call->n_effects > 1 && expected->is_stamped) {
         checkers_fail(oracle->checkers,
                       "%s of client %u has a stamp and took effect twice, again at entry %" PRIu64,
-                      name_of(call),
+                      history_call_name(call),
                       call->client,
                       oracle->index);
     }
@@ -207,7 +199,7 @@ check_write(struct oracle *oracle, struct history_call *call, const struct expec
         (expected->has_effect || !(expected->is_stamped || is_refused))) {
         checkers_fail(oracle->checkers,
                       "%s of client %u was refused (%s) and is in the log at entry %" PRIu64,
-                      name_of(call),
+                      history_call_name(call),
                       call->client,
                       kv_status_name(call->status),
                       oracle->index);
@@ -225,7 +217,7 @@ check_write(struct oracle *oracle, struct history_call *call, const struct expec
         checkers_fail(oracle->checkers,
                       "%s of client %u at entry %" PRIu64 " was answered %s at revision %" PRId64
                       ", the log says %s at revision %" PRId64,
-                      name_of(call),
+                      history_call_name(call),
                       call->client,
                       oracle->index,
                       kv_status_name(call->status),
@@ -253,6 +245,7 @@ static void on_wake(void *arg, void *tag, Kv__Reply *reply)
     struct history_call *call = tag;
     struct expected expected = {.call = call, .is_stamped = true, .has_effect = reply->code == 0};
 
+    access_woken(oracle->history->access, call, reply);
     if (call->reply_id >= call->first_wait && call->reply_id <= call->last_wait) {
         expected.id = call->reply_id;
     }
@@ -293,10 +286,16 @@ static void let_time_pass(struct oracle *oracle, size_t max_pieces)
 
 static void check_reads(struct oracle *oracle);
 
+static void on_own(void *arg, Kv__Reply *reply)
+{
+    access_written(arg, reply);
+}
+
 static void run_request(struct oracle *oracle, struct kv_slice bytes)
 {
     Kv__Request *request = kv__request__unpack(NULL, bytes.size, bytes.data);
     struct history_call *call;
+    struct access *access = oracle->history->access;
     struct expected expected = {0};
     int64_t revision;
 
@@ -311,7 +310,8 @@ static void run_request(struct oracle *oracle, struct kv_slice bytes)
     }
     call = history_find(oracle->history, request->id);
     if (history_is_of_leader(request)) {
-        kv_machine_execute(oracle->machine, request, NULL, NULL);
+        access_write(access, request, NULL);
+        kv_machine_execute(oracle->machine, request, on_own, access);
     } else if (!call) {
         checkers_fail(oracle->checkers,
                       "entry %" PRIu64 " holds a request that nobody sent (id %" PRIx64 ")",
@@ -325,8 +325,16 @@ static void run_request(struct oracle *oracle, struct kv_slice bytes)
         }
         expected.is_stamped = request->session != NULL;
         revision = kv_machine_revision(oracle->machine);
+        access_write(access, request, call);
         if (!kv_machine_execute(oracle->machine, request, on_write, &expected)) {
+            access_written(access, NULL);
             note_wait(oracle, request, call);
+            /* A read of a group has seen its consumer before it waits. */
+            if (oracle->truth && request->command_case == KV__REQUEST__COMMAND_GROUP_READ &&
+                kv_machine_revision(oracle->machine) != revision) {
+                look(oracle);
+                truth_note_timely(oracle->truth);
+            }
         } else if (!call->internal) {
             expected.has_effect = kv_machine_revision(oracle->machine) != revision;
             check_write(oracle, call, &expected);
@@ -334,6 +342,18 @@ static void run_request(struct oracle *oracle, struct kv_slice bytes)
     }
     look(oracle);
     kv__request__free_unpacked(request, NULL);
+}
+
+/* Pops that wait are served, and then keys are evicted. */
+static void finish_entry(struct oracle *oracle)
+{
+    const uint64_t evictions = oracle->machine->store.cache.evictions;
+
+    kv_machine_serve_rest(oracle->machine);
+    look(oracle);
+    if (oracle->truth && oracle->machine->store.cache.evictions > evictions) {
+        truth_check_eviction(oracle->truth, oracle->machine, oracle->checkers);
+    }
 }
 
 static void run_entry(struct oracle *oracle)
@@ -357,16 +377,17 @@ static void run_entry(struct oracle *oracle)
         oracle->truth->index = oracle->index;
         oracle->truth->time_ms = kv_machine_cluster_time_ms(oracle->machine);
     }
-    while (kv_entry_read_request(&reader, &request) == 1) {
+    access_step(oracle->history->access, access_place(oracle->index, 0));
+    for (uint32_t n = 1; kv_entry_read_request(&reader, &request) == 1; n++) {
         run_request(oracle, request);
+        access_step(oracle->history->access, access_place(oracle->index, n));
         check_reads(oracle); /* nodes may answer between two */
     }
     let_time_pass(oracle, KV_EXPIRE_PIECES);
-    kv_machine_serve_rest(oracle->machine);
-    look(oracle);
+    finish_entry(oracle);
     kv_machine_end(oracle->machine);
     if (oracle->truth) {
-        oracle->truth->oldest = kv_machine_oldest_revision(oracle->machine);
+        truth_note_oldest(oracle->truth, oracle->machine);
     }
     if (entry->has_state && kv_machine_state_hash(oracle->machine) != entry->state_hash) {
         checkers_fail(oracle->checkers,
@@ -379,6 +400,22 @@ static void run_entry(struct oracle *oracle)
 
 static void on_read(void *arg, Kv__Reply *reply)
 {
+    const struct expected *expected = arg;
+    const struct oracle *oracle = expected->oracle;
+    const Kv__Request *request = expected->request;
+    /* access.c judges what is left out for a user. */
+    const bool is_partial = oracle->history->access &&
+                            reply->result_case == KV__REPLY__RESULT_RANGE &&
+                            request->range->permitted_only;
+    const char *objection = is_partial ? NULL : ranges_objection(oracle->machine, request, reply);
+
+    if (objection) {
+        checkers_fail(oracle->checkers,
+                      "%s at entry %" PRIu64 ": %s",
+                      history_call_name(expected->call),
+                      oracle->index,
+                      objection);
+    }
     compare(arg, reply);
 }
 
@@ -417,11 +454,8 @@ static void
 read_whole(struct kv_machine *machine, const Kv__Request *request, struct expected *expected)
 {
     const uint64_t limit = machine->settings.work_elements;
-    const bool is_count =
-        request->command_case == KV__REQUEST__COMMAND_COUNT ||
-        (request->command_case == KV__REQUEST__COMMAND_RANGE && request->range->count_only);
 
-    machine->settings.work_elements = is_count ? UINT64_MAX : limit;
+    machine->settings.work_elements = kv_command_counts_in_pieces(request) ? UINT64_MAX : limit;
     kv_machine_read(machine, request, on_read, expected);
     machine->settings.work_elements = limit;
 }
@@ -442,12 +476,16 @@ static bool is_gated(const struct oracle *oracle, const struct history_call *cal
 static bool is_explained(struct oracle *oracle, struct history_call *call)
 {
     Kv__Request *request = kv__request__unpack(NULL, call->request.size, call->request.data);
-    struct expected expected = {.id = call->reply_id, .call = call};
+    struct expected expected = {
+        .oracle = oracle, .request = request, .id = call->reply_id, .call = call};
     bool result;
 
     KV_ASSERT(request);
+    request->identity = history_identity(oracle->history, call->reply_id);
     if (call->cls == KV_COMMAND_STREAM) {
-        result = is_stream_right(oracle, call, request);
+        /* Rights may change between two pieces: access.c judges each piece. */
+        result = (oracle->history->access && request->range->permitted_only) ||
+                 is_stream_right(oracle, call, request);
     } else if (call->status == KV_UNSUPPORTED) {
         result = is_gated(oracle, call);
     } else {
@@ -514,14 +552,15 @@ static void check_reads(struct oracle *oracle)
            (oracle->reads[oracle->first_read]->is_explained ||
             revision_of(oracle->reads[oracle->first_read]) < revision)) {
         struct history_call *call = oracle->reads[oracle->first_read++];
+        /* A stream at a former revision need not begin between two entries, and a node refuses a
+         * command of a later version also while it applies an entry in slices. */
+        const bool may_be_within = call->cls == KV_COMMAND_STREAM || call->status == KV_UNSUPPORTED;
 
-        /* A stream at a former revision need not begin between two entries. */
-        if (!call->is_explained &&
-            (call->cls != KV_COMMAND_STREAM || !is_explained(oracle, call))) {
+        if (!call->is_explained && (!may_be_within || !is_explained(oracle, call))) {
             checkers_fail(oracle->checkers,
                           "%s of client %u was answered %s at revision %" PRId64
                           ", where the log says otherwise",
-                          name_of(call),
+                          history_call_name(call),
                           call->client,
                           kv_status_name(call->status),
                           revision_of(call));
@@ -533,143 +572,6 @@ static void check_reads(struct oracle *oracle)
         oracle->reads[i]->is_explained =
             oracle->reads[i]->is_explained || is_explained(oracle, oracle->reads[i]);
     }
-}
-
-/* ---------------------------------------------------------------- real time */
-
-struct moment {
-    uint64_t time_ns;
-    bool is_return; /* returns come last of a moment */
-    struct history_call *call;
-};
-
-static int by_time(const void *a, const void *b)
-{
-    const struct moment *first = a;
-    const struct moment *second = b;
-
-    if (first->time_ns != second->time_ns) {
-        return first->time_ns < second->time_ns ? -1 : 1;
-    }
-    return first->is_return - second->is_return;
-}
-
-static bool has_order(const struct history_call *call)
-{
-    return call->is_explained && !call->serializable && call->cls != KV_COMMAND_STREAM &&
-           call->status != KV_UNSUPPORTED; /* which no other node was asked for */
-}
-
-/* The revision in the past that a read asked for; 0: none. */
-static int64_t past_of(const struct history_call *call)
-{
-    Kv__Request *request;
-    const ProtobufCFieldDescriptor *field, *asked;
-    int64_t revision = 0;
-
-    if (call->cls != KV_COMMAND_READ || call->serializable || call->status != 0) {
-        return 0;
-    }
-    request = kv__request__unpack(NULL, call->request.size, call->request.data);
-    KV_ASSERT(request);
-    field =
-        protobuf_c_message_descriptor_get_field(&kv__request__descriptor, request->command_case);
-    asked = protobuf_c_message_descriptor_get_field_by_name(field->descriptor, "at_revision");
-    if (asked) {
-        const uint8_t *body = *(uint8_t *const *)(const void *)((uint8_t *)request + field->offset);
-
-        memcpy(&revision, body + asked->offset, sizeof revision);
-    }
-    kv__request__free_unpacked(request, NULL);
-    return revision;
-}
-
-/* The oldest revision that an answered compaction left; 0: it is none. */
-static int64_t oldest_of(const struct history_call *call)
-{
-    Kv__Reply *reply = call->status == 0 && call->cls == KV_COMMAND_WRITE
-                           ? kv__reply__unpack(NULL, call->reply.size, call->reply.data)
-                           : NULL;
-    int64_t oldest = reply && reply->result_case == KV__REPLY__RESULT_COMPACT
-                         ? reply->compact->oldest_revision
-                         : 0;
-
-    if (reply) {
-        kv__reply__free_unpacked(reply, NULL);
-    }
-    return oldest;
-}
-
-struct order {
-    struct oracle *oracle;
-    int64_t known;    /* newest revision that was told so far */
-    int64_t oldest;   /* that a compaction told */
-    int64_t *floors;  /* by call: what was known when it was asked */
-    int64_t *oldests; /* likewise */
-};
-
-static void check_return(struct order *order, const struct history_call *call)
-{
-    size_t number = (size_t)(call - order->oracle->history->calls);
-    int64_t oldest = oldest_of(call);
-    int64_t past = order->oldests[number] > 0 ? past_of(call) : 0;
-
-    if (call->revision < order->floors[number]) {
-        checkers_fail(order->oracle->checkers,
-                      "stale: %s of client %u was answered at revision %" PRId64
-                      ", revision %" PRId64 " was known when it was asked",
-                      name_of(call),
-                      call->client,
-                      call->revision,
-                      order->floors[number]);
-    }
-    if (past > 0 && past < order->oldests[number]) {
-        checkers_fail(order->oracle->checkers,
-                      "%s of client %u was answered from revision %" PRId64
-                      ", before it was asked a compaction had left %" PRId64,
-                      name_of(call),
-                      call->client,
-                      past,
-                      order->oldests[number]);
-    }
-    order->known = call->revision > order->known ? call->revision : order->known;
-    order->oldest = oldest > order->oldest ? oldest : order->oldest;
-}
-
-/* The revision of an answer says where in the one order of all commands it stands: not before what
- * had been answered when it was asked. */
-static void check_real_time(struct oracle *oracle)
-{
-    struct history *history = oracle->history;
-    struct moment *moments = malloc((2 * history->n_calls + 1) * sizeof *moments);
-    struct order order = {.oracle = oracle};
-    size_t n = 0;
-
-    order.floors = calloc(history->n_calls + 1, sizeof *order.floors);
-    order.oldests = calloc(history->n_calls + 1, sizeof *order.oldests);
-    KV_ASSERT(moments && order.floors && order.oldests);
-    for (size_t i = 0; i < history->n_calls; i++) {
-        struct history_call *call = &history->calls[i];
-
-        if (has_order(call)) {
-            moments[n++] = (struct moment){call->called_ns, false, call};
-            moments[n++] = (struct moment){call->returned_ns, true, call};
-        }
-    }
-    qsort(moments, n, sizeof *moments, by_time);
-    for (size_t i = 0; i < n; i++) {
-        size_t number = (size_t)(moments[i].call - history->calls);
-
-        if (moments[i].is_return) {
-            check_return(&order, moments[i].call);
-        } else {
-            order.floors[number] = order.known;
-            order.oldests[number] = order.oldest;
-        }
-    }
-    free(moments);
-    free(order.floors);
-    free(order.oldests);
 }
 
 /* ---------------------------------------------------------------- all */
@@ -708,27 +610,29 @@ static void check_calls(struct oracle *oracle)
             continue;
         }
         if (!call->has_returned) {
-            checkers_fail(
-                oracle->checkers, "%s of client %u never ended", name_of(call), call->client);
+            checkers_fail(oracle->checkers,
+                          "%s of client %u never ended",
+                          history_call_name(call),
+                          call->client);
         } else if (call->cls == KV_COMMAND_WRITE && call->status == 0 && !call->is_explained) {
             checkers_fail(oracle->checkers,
                           "the acknowledged %s of client %u (revision %" PRId64
                           ") is not in the log",
-                          name_of(call),
+                          history_call_name(call),
                           call->client,
                           call->revision);
         } else if (history_is_refused_unseen(call) && !call->is_due) {
             checkers_fail(
                 oracle->checkers,
                 "%s of client %u was refused unseen: %s, which nothing in the log asks for",
-                name_of(call),
+                history_call_name(call),
                 call->client,
                 kv_status_name(call->status));
         } else if (call->is_contradicted && !call->is_explained) {
             checkers_fail(oracle->checkers,
                           "%s of client %u was answered %s at revision %" PRId64
                           ", which is none of the answers that the log has for it",
-                          name_of(call),
+                          history_call_name(call),
                           call->client,
                           kv_status_name(call->status),
                           call->revision);
@@ -743,6 +647,7 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
     KV_ASSERT(kv_machine_open(&oracle.machine) == 0);
     shape_history(oracle.machine, checkers->history_marks);
     kv_machine_on_wake(oracle.machine, on_wake, &oracle);
+    access_begin(history->access, oracle.machine);
     collect_reads(&oracle);
     check_reads(&oracle);
     for (uint64_t index = 1; index <= checkers->n_entries && !checkers->has_failed; index++) {
@@ -751,6 +656,7 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
         }
         oracle.index = index;
         run_entry(&oracle);
+        access_step(history->access, access_place(index, ACCESS_WHOLE_ENTRY));
         check_reads(&oracle);
     }
     while (oracle.first_read < oracle.n_reads && !checkers->has_failed) {
@@ -760,15 +666,16 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
             checkers_fail(checkers,
                           "%s of client %u was answered %s at revision %" PRId64
                           ", where the log says otherwise",
-                          name_of(call),
+                          history_call_name(call),
                           call->client,
                           kv_status_name(call->status),
                           revision_of(call));
         }
     }
+    access_end(history->access, history);
     check_ids(&oracle);
     check_calls(&oracle);
-    check_real_time(&oracle);
+    history_check_real_time(history, checkers);
     queues_check(history, oracle.machine, checkers);
     kv_machine_close(oracle.machine);
     free(oracle.reads);

@@ -1,6 +1,7 @@
 #include "tests/sim/queues.h"
 
 #include "common/assert.h"
+#include "proto/needs.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -286,6 +287,7 @@ gather_rest_of(struct gathering *gathering, struct kv_machine *machine, struct k
     range.key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
     request.command_case = KV__REQUEST__COMMAND_LIST_RANGE;
     request.list_range = &range;
+    request.identity = KV_IDENTITY_ADMINISTRATOR;
     do {
         range.first = (int64_t)rest.n;
         range.last = range.first + REST_PIECE - 1;

@@ -43,6 +43,7 @@ static Kv__KeyValue *pair_of(struct kv_arena *arena, const struct kv_pair *pair)
     kv->value = proto(pair->value);
     kv->type = (Kv__Type)pair->type;
     kv->create_revision = pair->create_revision;
+    kv->flags = pair->flags;
     kv->mod_revision = pair->mod_revision;
     kv->version = pair->version;
     kv->lease_id = pair->lease_id;

@@ -2,7 +2,7 @@
 
 #include "server/machine/state/internal.h"
 
-enum { TREE_SLOTS = 8, RECLAIM_PIECES = 8 };
+enum { TREE_SLOTS = 8, RECLAIM_PIECES = 8, QUOTA_KEYS = 3 };
 
 void shape_machine(struct kv_machine *machine)
 {
@@ -26,5 +26,6 @@ void shape_history(struct kv_machine *machine, size_t marks)
 {
     if (marks > 0) {
         machine->store.history.marks_max = marks;
+        machine->count_per_entry = QUOTA_KEYS;
     }
 }

@@ -272,6 +272,9 @@ struct sim *sim_new(const struct sim_options *options)
     checkers_init(&sim->checkers, sim->profile.n_nodes);
     sim->checkers.history_marks = options->seed % 4 == 1 ? HISTORY_MARKS_FEW : 0;
     history_init(&sim->history);
+    if (sim->profile.change_percent > 0) {
+        sim->history.access = access_new(&sim->checkers);
+    }
     kv_arena_init(&sim->typed, TYPED_BYTES_MAX);
     sim->known_revision = 1;
     lives_init(&sim->lives);
@@ -322,10 +325,12 @@ void sim_free(struct sim *sim)
     }
     sim_server_free(sim);
     sim_follow_free(sim);
+    sim_etcd_free(sim);
     sim_members_free(sim);
     lives_deinit(&sim->lives);
     free_memory(sim);
     checkers_deinit(&sim->checkers);
+    access_free(sim->history.access);
     history_deinit(&sim->history);
     kv_history_close(sim->recorded);
     kv_arena_deinit(&sim->typed);
@@ -489,12 +494,18 @@ static const char *what_is_missing(struct sim *sim)
         applied = status.applied_index;
         revision = kv_machine_revision(node->node->machine);
     }
+    if (!sim->load_ended && !sim_users_are_settled(sim)) {
+        return "a user lacks a right";
+    }
     if (sim->load_ended && !sim_lives_are_over(sim)) {
         return "a key or lease has not expired";
     }
     if (sim->load_ended &&
         !(sim_follow_is_caught_up(sim, revision) && sim_resume_is_caught_up(sim, revision))) {
         return "a stream is behind";
+    }
+    if (sim->load_ended && !sim_etcd_is_caught_up(sim, revision)) {
+        return "a client of etcd's API is behind";
     }
     for (unsigned i = 0; i < sim->profile.n_clients && !sim->load_ended; i++) {
         if (sim->clients[i].healed_writes == 0) {
@@ -608,6 +619,7 @@ static void check_end(struct sim *sim)
         lives_check(&sim->lives, &sim->history, &sim->truth, &sim->checkers);
         locks_check(&sim->history, &sim->checkers);
         sim_follow_check(sim);
+        sim_etcd_check(sim);
     }
     if (!sim->profile.repeats) {
         judge(sim);
@@ -623,6 +635,7 @@ bool sim_run(struct sim *sim)
     }
     sim_members_begin(sim);
     sim_follow_begin(sim);
+    sim_etcd_begin(sim);
     for (unsigned i = 0; i < sim->profile.n_clients + sim->profile.n_resumers; i++) {
         sim_client_open(sim, i);
     }

@@ -10,6 +10,7 @@
 #include "raft/replica_internal.h"
 #include "raft/wal/internal.h"
 #include "server/node/node_internal.h"
+#include "tests/sim/access.h"
 #include "tests/sim/calls.h"
 #include "tests/sim/check.h"
 #include "tests/sim/checkers.h"
@@ -26,6 +27,8 @@ enum {
     SIM_FOLLOWERS_MAX = 4, /* behind the clients, as peers of connections */
     SIM_STREAMS_MAX = 3,   /* of each */
     SIM_CROWD_MAX = 90,    /* of a follower that is a crowd: more than tables begin with */
+    SIM_ETCD_FIRST = SIM_CLIENTS_MAX + SIM_FOLLOWERS_MAX, /* the peer after the followers */
+    SIM_ETCD_CLIENTS = 4,
     SIM_NOTES = 512,
     SIM_LANES = 3,
     SIM_FILES_MAX = 512
@@ -128,7 +131,7 @@ struct sim_profile {
     bool crowds;                  /* lists with many insertions at one place */
     bool is_tight;                /* settings are mostly as low as can be */
     unsigned spoil_percent;       /* of those of all types, and of lives: no client should ask so */
-    char types[8];                /* a letter for each that is in the mix */
+    char types[16];               /* a letter for each that is in the mix */
     unsigned queue_percent;       /* of commands: pushes and pops, also such that wait; 0: none */
     unsigned queues;              /* lists that they are on */
     bool has_data_limit;          /* it is set now and then */
@@ -146,11 +149,15 @@ struct sim_profile {
     unsigned many_percent;     /* of those on keys that end: on many that end at once */
     unsigned look_us;          /* of a node, from one look at its clock to the next; 0: none */
     unsigned first_data_limit; /* that a new cluster is told to begin with; 0: none */
+    const char *cache_prefix;  /* likewise; NULL: none */
     bool is_upgraded;          /* nodes begin with an older program, and get the newer one by one */
     bool repeats;              /* some puts may be done twice; what the search allows is once */
     unsigned n_first;          /* members change, and these found the cluster; 0: all, for ever */
     unsigned strike_percent;   /* of the changes of members */
     bool is_split;             /* sim_split.c strikes, and no other fault */
+    unsigned change_percent;   /* of the commands of root: changes of rights; 0: no users */
+    unsigned quota_percent;    /* of these: of quotas */
+    bool has_first_root;       /* the cluster begins with users on */
 };
 extern const char *const sim_profile_names[];
 
@@ -208,6 +215,8 @@ enum sim_stream {
     SIM_RANDOM_VERSIONS,                              /* which program a node runs when */
     SIM_RANDOM_MEMBERS,                               /* what the operator wants of them */
     SIM_RANDOM_STRIKES,                               /* at changes of them */
+    SIM_RANDOM_USERS,                                 /* changes of rights, and salts */
+    SIM_RANDOM_ETCD,                                  /* what clients of etcd's API do */
     SIM_RANDOM_STREAMS
 };
 
@@ -326,6 +335,9 @@ struct sim_conn {
     uint64_t incarnation; /* of the node */
     bool is_open;         /* at the server */
     bool hello_done, lz4;
+    bool is_logging_in; /* later frames wait */
+    bool is_refused;    /* the login of its hello */
+    uint64_t identity;
     uint64_t to_server_ns, to_client_ns; /* newest deliveries */
     struct kv_buf in, out;
     struct sim_op *ops;
@@ -344,6 +356,7 @@ struct sim_client {
     uint64_t healed_writes; /* acknowledged since the faults have ended */
     uint64_t last_id;       /* to cancel */
     uint64_t waiting_id;    /* of its newest pop that waits, or did */
+    uint64_t held_id;       /* of a streamed range that gets no credit now; 0: none */
     uint64_t n_published;
     int64_t tokens[2];   /* of the locks that it believes to hold; 0: it does not */
     uint64_t n_pushed;   /* values, each like no other */
@@ -368,9 +381,10 @@ struct sim_resumed {
 
 struct sim_follower {
     struct sim *sim;
-    unsigned id;   /* from 0 */
-    uint64_t conn; /* number; 0: none */
-    bool is_ready; /* the server has said hello */
+    unsigned id;        /* from 0 */
+    uint64_t conn;      /* number; 0: none */
+    bool is_ready;      /* the server has said hello */
+    bool is_logged_out; /* it leaves, and logs in at another node */
     uint64_t heard_ns, last_id;
     struct kv_buf in;
     struct sim_interest streams[SIM_CROWD_MAX];
@@ -438,6 +452,7 @@ struct sim {
     char addresses[SIM_NODES_MAX][32];
     struct sim_client clients[SIM_CLIENTS_MAX];
     struct sim_follower followers[SIM_FOLLOWERS_MAX];
+    struct sim_etcd *etcd; /* NULL unless the profile is `etcd` */
     struct sim_admin admin;
     struct sim_split split;
     struct sim_resumed resumed[SIM_RESUMERS_MAX][SIM_STREAMS_MAX];
@@ -600,6 +615,53 @@ struct sim_conn *sim_conn_of(struct sim *sim, uint64_t number);
 /* The node at the other end knows of it: one that lost its power says nothing. */
 bool sim_conn_is_alive(const struct sim *sim, const struct sim_conn *conn);
 
+/* sim_users.c */
+#define SIM_PASSWORD "secret"
+void sim_users_choose(struct sim *sim);
+/* Returns the user of a client or, from SIM_CLIENTS_MAX on, of a follower; NULL: no login. */
+const char *sim_users_name(const struct sim *sim, unsigned client);
+/* Drafts a command about users or quotas, or a read with permitted_only; in the arena. The request
+ * may borrow from a node. False: the client sends something else. */
+bool sim_users_draft(struct sim_client *client, struct kv_arena *arena, Kv__Request *request);
+/* Keeps back the credit of the client's newest streamed range for a while, so that rights change
+ * in the middle of it. After each turn of the client's load. */
+void sim_users_hold(struct sim_client *client);
+/* True: no right and no quota hinders a client any more. */
+bool sim_users_are_settled(const struct sim *sim);
+
+/* sim_login.c */
+enum { SIM_TOKEN_BYTES = 16 };
+struct sim_login {
+    uint64_t identity;
+    Kv__LoginResult result;
+    uint8_t token[SIM_TOKEN_BYTES];
+};
+/* A request that a node has and that is no write. Zero-initialise. */
+struct sim_asked {
+    const Kv__Request *request; /* NULL: its answers are not noted */
+    uint64_t from;              /* the first place of the log that it may be answered from */
+    bool has_items;
+    ProtobufCBinaryData cursor; /* of its newest piece */
+    uint64_t seen, seen_ns;     /* place and time at which it was last seen open */
+};
+struct kv_user;
+/* True: the user is there, and SIM_PASSWORD logs in. */
+bool sim_login_works(const struct kv_user *user);
+/* Looks the login up in the node's state. False: it is refused. */
+bool sim_login(const struct sim_node *node, const Kv__Login *login, struct sim_login *ret_login);
+/* Gives the op's request the identity, and new bytes in the arena. */
+void sim_login_stamp(struct sim_node *node,
+                     uint64_t identity,
+                     struct kv_arena *arena,
+                     struct kv_op *op);
+/* These note for access.h: the op before it is submitted, its answers (item NULL: a shared one),
+ * and that it is still open after a turn. */
+void sim_login_asked(struct sim_node *node, const struct kv_op *op, struct sim_asked *ret_asked);
+void sim_login_reply(struct sim_node *node, const struct sim_asked *asked, const Kv__Reply *reply);
+void sim_login_packed(struct sim_node *node, const struct sim_asked *asked, struct kv_slice reply);
+void sim_login_item(struct sim_node *node, struct sim_asked *asked, const Kv__StreamItem *item);
+void sim_login_open(struct sim_node *node, struct sim_asked *asked);
+
 /* sim_client.c */
 void sim_client_open(struct sim *sim, unsigned id);
 void sim_client_on_event(struct sim *sim, struct sim_event *event);
@@ -648,14 +710,33 @@ bool sim_follow_is_caught_up(const struct sim *sim, int64_t revision);
 /* Judges all streams by the truth. */
 void sim_follow_check(struct sim *sim);
 
+/* sim_etcd.c */
+void sim_etcd_choose(struct sim *sim);
+void sim_etcd_begin(struct sim *sim);
+void sim_etcd_on_event(struct sim *sim, const struct sim_event *event);
+/* True: every watch has received everything up to the revision, and no other call is left. */
+bool sim_etcd_is_caught_up(const struct sim *sim, int64_t revision);
+void sim_etcd_check(struct sim *sim);
+void sim_etcd_free(struct sim *sim);
+
 /* sim_load.c */
 void sim_load_next(struct sim_client *client);
 /* Asks for a snapshot. */
 bool sim_load_snapshot(struct sim_client *client);
 
+/* sim_streams.c */
+/* Changes a filled command for streams so that it is likely to succeed. */
+void sim_streams_settle(struct sim *sim, struct kv_arena *arena, Kv__Request *request);
+
 /* sim_types.c */
 /* A command on keys of all types, or a transaction of them; in the arena. */
 void sim_types_draft(struct sim *sim, struct kv_arena *arena, bool is_write, Kv__Request *request);
+/* Draws most fields of a command on bitmaps, HyperLogLogs or places again (sim_bits.c). */
+void sim_bits_settle(struct sim *sim, Kv__Request *request);
+
+/* sim_scripts.c */
+/* Gives a command of scripts its texts and names, in the arena. Leaves other commands alone. */
+void sim_scripts_draft(struct sim *sim, struct kv_arena *arena, Kv__Request *request);
 
 /* sim_settings.c */
 enum sim_setting {
@@ -668,6 +749,8 @@ void sim_settings_draft(struct sim *sim,
                         struct kv_arena *arena,
                         enum sim_setting what,
                         Kv__Request *request);
+/* True: a node has a data limit, which may keep clients from writing. */
+bool sim_settings_limit_data(const struct sim *sim);
 
 /* sim_spoil.c */
 /* Spoils one field of the command. */

@@ -70,14 +70,15 @@ static size_t note_internal(struct sim_client *client, struct kv_slice body)
     return call;
 }
 
-/* Of a silent connection by which a pop waits: whether the node lives. Its answer is nobody's. */
-static bool is_probe(struct kv_slice body)
+/* A login, or a status that asks a silent node whether it lives: no call gets their answers. */
+static bool is_of_connection(struct kv_slice body)
 {
     Kv__Request *request = kv__request__unpack(NULL, body.size, body.data);
-    const bool is_status = request && request->command_case == KV__REQUEST__COMMAND_STATUS;
+    const bool result = request && (request->command_case == KV__REQUEST__COMMAND_STATUS ||
+                                    request->command_case == KV__REQUEST__COMMAND_LOGIN);
 
     kv__request__free_unpacked(request, NULL);
-    return is_status;
+    return result;
 }
 
 /* Which call each try belongs to. */
@@ -103,7 +104,7 @@ static void note_tries(struct sim_client *client, struct kv_slice bytes)
                             id,
                             request->internal ? note_internal(client, frame.body)
                                               : (size_t)(uintptr_t)request->arg);
-            } else if (!is_probe(frame.body)) {
+            } else if (!is_of_connection(frame.body)) {
                 sim_fail(client->sim, "a request left that nobody made");
             }
         }
@@ -211,7 +212,7 @@ void sim_client_on_event(struct sim *sim, struct sim_event *event)
     struct sim_client *client;
 
     if (event->peer >= SIM_CLIENTS_MAX) {
-        sim_follow_on_event(sim, event);
+        (event->peer < SIM_ETCD_FIRST ? sim_follow_on_event : sim_etcd_on_event)(sim, event);
         return;
     }
     client = &sim->clients[event->peer];
@@ -233,6 +234,9 @@ void sim_client_on_event(struct sim *sim, struct sim_event *event)
         break;
     default:
         (client->id < sim->profile.n_clients ? sim_load_next : sim_resume_think)(client);
+        if (sim->history.access) {
+            sim_users_hold(client);
+        }
         break;
     }
     sim_client_pump(client);
@@ -276,6 +280,8 @@ void sim_client_open(struct sim *sim, unsigned id)
         .compress = sim->profile.compress,
         .no_session = sim->profile.session_ttl_ms == 0,
         .session_ttl_ms = sim->profile.session_ttl_ms,
+        .user = sim_users_name(sim, id),
+        .password = sim_users_name(sim, id) ? SIM_PASSWORD : NULL,
     };
     struct kv_error error;
 

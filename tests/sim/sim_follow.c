@@ -179,7 +179,11 @@ static void end_stream(struct sim_interest *stream, int status, const Kv__Hint *
     int64_t told = followed_told(stream->now);
 
     followed_end(stream->now, status, hint);
-    stream->next = status == KV_COMPACTED ? 0 : told >= 0 ? told + 1 : stream->next;
+    stream->next = told >= 0 ? told + 1 : stream->next;
+    /* Some watches start again where the node says, as clients of etcd do; others from now. */
+    if (status == KV_COMPACTED) {
+        stream->next = hint && hint->oldest_revision % 2 == 0 ? hint->oldest_start_revision : 0;
+    }
     stream->now = NULL;
 }
 
@@ -192,7 +196,7 @@ static void leave(struct sim_follower *follower, bool tell)
         sim_client_send(follower->sim, conn, (struct kv_slice){0});
     }
     follower->conn = 0;
-    follower->is_ready = false;
+    follower->is_ready = follower->is_logged_out = false;
     kv_buf_clear(&follower->in);
     for (unsigned i = 0; i < follower->n_streams; i++) {
         if (follower->streams[i].now) {
@@ -205,7 +209,10 @@ static void connect_somewhere(struct sim_follower *follower)
 {
     struct sim *sim = follower->sim;
     unsigned node = 1 + (unsigned)pick(sim, sim->profile.n_nodes);
+    const char *user = sim_users_name(sim, SIM_CLIENTS_MAX + follower->id);
     Kv__Hello hello = KV__HELLO__INIT;
+    Kv__Login login = KV__LOGIN__INIT;
+    char password[] = SIM_PASSWORD;
 
     if (!sim->nodes[node].is_up) {
         return;
@@ -215,6 +222,11 @@ static void connect_somewhere(struct sim_follower *follower)
     hello.protocol_version = KV_PROTOCOL_VERSION;
     hello.client_name = (char *)(uintptr_t) "follower";
     hello.lz4 = sim->profile.compress;
+    if (user) {
+        login.user = (char *)(uintptr_t)user;
+        login.password = (ProtobufCBinaryData){strlen(password), (uint8_t *)password};
+        hello.login = &login;
+    }
     send_message(follower, KV_FRAME_HELLO, &hello.base);
 }
 
@@ -261,6 +273,10 @@ static void open_stream(struct sim_follower *follower, struct sim_interest *stre
     aim(request,
         stream->next,
         stream->is_slow && !sim->has_healed ? 1 + pick(sim, 400) : CREDIT_ALL);
+    /* Drawn for each try, because an older machine version refuses it. */
+    if (request->command_case == KV__REQUEST__COMMAND_WATCH) {
+        request->watch->no_elements = chance(follower->sim, 15);
+    }
     followed_init(stream->now, follower->id, request, sim->known_revision);
     stream->now->asked_ns = sim->now_ns;
     sim_follow_keep(sim, stream->now);
@@ -329,6 +345,7 @@ static void on_item(struct sim_follower *follower, const Kv__StreamItem *item, s
                  item->id,
                  kv_status_name(-(int)item->code));
         end_stream(stream, -(int)item->code, item->hint);
+        follower->is_logged_out = item->code == KV__CODE__UNAUTHENTICATED;
     } else if (!stream->is_slow || sim->has_healed) {
         give_credit(follower, stream, size);
     }
@@ -341,6 +358,7 @@ static void on_refused(struct sim_follower *follower, const Kv__Reply *reply)
     if (stream) {
         end_stream(stream, -(int)reply->code, reply->hint);
     }
+    follower->is_logged_out = reply->code == KV__CODE__UNAUTHENTICATED;
 }
 
 /* ---------------------------------------------------------------- in */
@@ -369,8 +387,11 @@ static void on_frame(struct sim_follower *follower, const struct kv_frame *frame
     } else if (frame->kind == KV_FRAME_REPLY) {
         on_refused(follower, (Kv__Reply *)message);
     } else if (frame->kind == KV_FRAME_HELLO_REPLY) {
-        follower->is_ready = true;
+        follower->is_ready = ((Kv__HelloReply *)message)->code == KV__CODE__OK;
     } else {
+        leave(follower, true);
+    }
+    if (follower->is_logged_out) {
         leave(follower, true);
     }
     protobuf_c_message_free_unpacked(message, NULL);

@@ -61,14 +61,24 @@ static uint64_t any_ttl(const struct drafting *drafting)
     return pick(drafting, 4) ? 1 + pick(drafting, 1500) : 1 + pick(drafting, TTL_MAX_MS);
 }
 
+/* In a third of the runs two of them are the ends of the negative ids. */
+static int64_t named_lease(const struct drafting *drafting)
+{
+    const int64_t id = 1 + (int64_t)pick(drafting, LEASES);
+
+    if (drafting->sim->options.seed % 3 != 0 || id > 2) {
+        return id;
+    }
+    return id == 1 ? -1 : INT64_MIN;
+}
+
 /* One of those that clients name, or that the cluster chose lately. */
 static int64_t any_lease(const struct drafting *drafting)
 {
     const struct sim *sim = drafting->sim;
 
-    return sim->chosen_lease != 0 && pick(drafting, LEASES + 1) == 0
-               ? sim->chosen_lease
-               : 1 + (int64_t)pick(drafting, LEASES);
+    return sim->chosen_lease != 0 && pick(drafting, LEASES + 1) == 0 ? sim->chosen_lease
+                                                                     : named_lease(drafting);
 }
 
 /* ---------------------------------------------------------------- leases */
@@ -77,7 +87,7 @@ static void draft_grant(const struct drafting *drafting)
 {
     Kv__LeaseGrant *grant = make(drafting, &kv__lease_grant__descriptor);
 
-    grant->lease_id = pick(drafting, 6) ? 1 + (int64_t)pick(drafting, LEASES) : 0;
+    grant->lease_id = pick(drafting, 6) ? named_lease(drafting) : 0;
     grant->ttl_ms = LEASE_TTL_MIN_MS + any_ttl(drafting);
     drafting->request->command_case = KV__REQUEST__COMMAND_LEASE_GRANT;
     drafting->request->lease_grant = grant;

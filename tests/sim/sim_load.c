@@ -135,7 +135,8 @@ static Kv__KeyRange *range(struct draft *draft)
         /* Keys of all types lie before these two kinds, and are not the model's. */
         draft->range.special = KV__KEY_RANGE__SPECIAL__ALL;
         if (draft->sim->profile.types_percent > 0 || draft->sim->profile.queue_percent > 0 ||
-            draft->sim->profile.lives_percent > 0 || draft->sim->profile.large_percent > 0) {
+            draft->sim->profile.lives_percent > 0 || draft->sim->profile.large_percent > 0 ||
+            draft->sim->etcd) {
             draft->range.special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
             draft->range.start = (ProtobufCBinaryData){2, (uint8_t *)(uintptr_t) "c/"};
         }
@@ -174,12 +175,15 @@ static size_t key_list(struct draft *draft)
 
 static void draft_put(struct draft *draft)
 {
+    const bool is_new = !draft->sim->profile.is_upgraded;
     Kv__Put *put = &draft->body.put;
 
     kv__put__init(put);
     put->key = key(draft, 0);
     put->value = value(draft);
     put->return_previous = chance(draft, 30);
+    put->flags = is_new * (put->value.len % 4) * UINT64_C(0x4000000000000001);
+    put->keep_flags = is_new && put->value.len % 5 == 0 ? UINT32_MAX : 0;
     switch (throw(draft, 12)) {
     case 0:
         put->condition_case = KV__PUT__CONDITION_IF_ABSENT;
@@ -271,6 +275,7 @@ static void draft_write(struct draft *draft)
         kv__append__init(&draft->body.append);
         draft->body.append.key = key(draft, 0);
         draft->body.append.value = value(draft);
+        draft->body.append.front = !draft->sim->profile.is_upgraded && chance(draft, 50);
         draft->request.command_case = KV__REQUEST__COMMAND_APPEND;
         draft->request.append = &draft->body.append;
         break;
@@ -711,23 +716,10 @@ static bool draft_foreign(struct draft *draft, bool is_write, bool may_write)
     return false;
 }
 
-/* Somewhere a limit of the data stands in the way of progress. */
-static bool is_limited(const struct sim *sim)
-{
-    for (unsigned i = 1; i <= sim->profile.n_nodes; i++) {
-        const struct sim_node *node = &sim->nodes[i];
-
-        if (node->is_up && kv_machine_settings_of(node->node->machine)->data_bytes > 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* After the faults: writes that must succeed. */
 static void draft_settled(struct draft *draft)
 {
-    if (is_limited(draft->sim)) {
+    if (sim_settings_limit_data(draft->sim)) {
         draft_setting(draft, SIM_SETTING_NO_DATA_LIMIT);
     } else {
         draft_put(draft);
@@ -753,6 +745,19 @@ static void draft_any(struct draft *draft)
     if (!draft_foreign(draft, is_write, may_write)) {
         (is_write ? draft_write : draft_read)(draft);
     }
+}
+
+static bool draft_of_users(struct draft *draft)
+{
+    struct sim *sim = draft->sim;
+
+    kv_arena_reset(&sim->typed);
+    if (!sim->history.access || !sim_users_draft(draft->client, &sim->typed, &draft->request)) {
+        return false;
+    }
+    draft->is_judged = false;
+    draft->is_stream = kv_command_classify(&draft->request) == KV_COMMAND_STREAM;
+    return true;
 }
 
 bool sim_load_snapshot(struct sim_client *client)
@@ -788,6 +793,8 @@ void sim_load_next(struct sim_client *client)
         return;
     }
     draft = draft_new(client);
-    (sim->has_healed ? draft_settled : draft_any)(draft);
+    if (!draft_of_users(draft)) {
+        (sim->has_healed ? draft_settled : draft_any)(draft);
+    }
     submit(client, draft);
 }

@@ -515,6 +515,9 @@ static void submit(struct sim_node *node, const Kv__Request *request)
                                .gate = decoded.gate,
                                .listener = &admin->listener,
                                .deadline_ns = sim_node_now_ns(node) + DEADLINE_MS * SIM_MS};
+    if (node->sim->history.access) {
+        sim_login_stamp(node, KV_IDENTITY_ADMINISTRATOR, &admin->arena, &admin->op);
+    }
     admin->is_asking = true;
     kv_node_submit(node->node, &admin->op);
     sim_node_turn(node);

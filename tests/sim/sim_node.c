@@ -52,11 +52,12 @@ static uint64_t clock_now(void *arg)
     struct sim_node *node = arg;
     const struct sim_clock *clock = &node->clock;
     uint64_t now_ns = sim_node_now_ns(node);
-    uint64_t latest_ns = clock->local_ns +
-                         (node->sim->now_ns - clock->global_ns) * clock->rate_ppm / PPM +
-                         AHEAD_MAX_MS * SIM_MS;
+    uint64_t lead_ns =
+        now_ns - clock->local_ns - (node->sim->now_ns - clock->global_ns) * clock->rate_ppm / PPM;
+    struct lives *lives = &node->sim->lives;
 
-    if (node->sim->profile.look_us > 0 && now_ns < latest_ns) {
+    lives->lead_ns = lead_ns > lives->lead_ns ? lead_ns : lives->lead_ns;
+    if (node->sim->profile.look_us > 0 && lead_ns < AHEAD_MAX_MS * SIM_MS) {
         node->told_ns = now_ns + 1000 * node->sim->profile.look_us;
     }
     return now_ns;
@@ -489,6 +490,8 @@ void sim_node_start(struct sim_node *node)
             (sim->options.seed + node->id) % 4 == 0 ? 1 + sim->options.seed % PAUSE_STEPS : 0,
         .apply_slice_effort = (sim->options.seed + node->id) % 3 == 0 ? SLICE_EFFORT : 0,
         .max_data_bytes = sim->profile.first_data_limit,
+        .cache_prefix = sim->profile.cache_prefix,
+        .root_verifier = sim->profile.has_first_root ? "00" SIM_PASSWORD : NULL,
         .ops = &sim_node_ops,
         .arg = node,
     };

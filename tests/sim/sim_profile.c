@@ -47,7 +47,7 @@ static const uint64_t every_ms[SIM_FAULTS] = {
 };
 
 const char *const sim_profile_names[] = {
-    "calm", "busy", "crash", "network", "disk", "storm", "members", NULL};
+    "calm", "busy", "crash", "network", "disk", "storm", "members", "users", "etcd", NULL};
 
 /* An entry of a largest batch, and what stands beside it. */
 #define LARGE_SEGMENT_BYTES (3 * KV_MIB)
@@ -99,7 +99,8 @@ static void choose_faults(struct sim *sim)
         bool on = sim_random(sim, SIM_RANDOM_LOAD, 100) < 45;
         uint64_t every = every_ms[fault] * pick(sim, 25, 200) / 100;
 
-        if (strcmp(profile->name, "mix") != 0 && strcmp(profile->name, "members") != 0) {
+        if (strcmp(profile->name, "mix") != 0 && strcmp(profile->name, "members") != 0 &&
+            strcmp(profile->name, "users") != 0 && strcmp(profile->name, "etcd") != 0) {
             on = belongs(profile->name, fault);
         }
         every /= is_storm ? 3 : 1;
@@ -226,7 +227,7 @@ static void choose_sessions(struct sim *sim)
 /* In a third of the runs strings alone, which leaves those as they are without types. */
 static void choose_types(struct sim *sim)
 {
-    static const char all[] = "tchlszr";
+    static const char all[] = "tchlszre";
     static const unsigned elements[] = {4, 12, 12, 40, 300};
     struct sim_profile *profile = &sim->profile;
     size_t n = 0;
@@ -257,6 +258,11 @@ static void choose_types(struct sim *sim)
     }
     if (n == 0) {
         memcpy(profile->types, all, sizeof all);
+    }
+    /* A claim needs a group, an entry and a read before it: among all types that is too rare. */
+    if (sim_random(sim, SIM_RANDOM_TYPES, 6) == 0) {
+        memcpy(profile->types, "e", 2);
+        profile->type_keys = 1 + profile->type_keys % 2;
     }
 }
 
@@ -336,6 +342,18 @@ static unsigned rarely(struct sim *sim, unsigned one_in, unsigned first, unsigne
     return has ? value : 0;
 }
 
+/* The cache has keys of all types, or their hashes; no key that the judge of histories follows. */
+static void choose_cache(struct sim *sim)
+{
+    struct sim_profile *profile = &sim->profile;
+    const unsigned kind = rarely(sim, 2, 1, 4);
+
+    if (kind != 0 && profile->types_percent > 0) {
+        profile->cache_prefix = kind == 1 ? "a/h/" : "a/";
+        profile->has_data_limit = true;
+    }
+}
+
 static void choose_rare(struct sim *sim)
 {
     struct sim_profile *profile = &sim->profile;
@@ -359,6 +377,7 @@ static void choose_rare(struct sim *sim)
                                           ? profile->snapshot_log_bytes
                                           : LARGE_LOG_BYTES;
     }
+    choose_cache(sim);
 }
 
 void sim_profile_choose(struct sim *sim)
@@ -399,6 +418,12 @@ void sim_profile_choose(struct sim *sim)
     }
     if (profile->element_bytes > 0 && profile->pipeline > 4) {
         profile->pipeline = 4;
+    }
+    if (strcmp(profile->name, "users") == 0) {
+        sim_users_choose(sim);
+    }
+    if (strcmp(profile->name, "etcd") == 0) {
+        sim_etcd_choose(sim);
     }
     /* An entry holds what all clients ask at once, and more after a while without a leader. */
     request_bytes = profile->value_max + 128 +

@@ -104,12 +104,14 @@ static bool draft_cancel(struct sim_client *client, struct kv_arena *arena, Kv__
 
 bool sim_queue_draft(struct sim_client *client, struct kv_arena *arena, Kv__Request *request)
 {
+    /* With users few pushes keep pops waiting while rights change. */
+    const uint64_t pushes = client->sim->history.access ? 4 : 10;
     uint64_t throw = pick(client->sim, 20);
 
     if (throw == 0) {
         return draft_cancel(client, arena, request);
     }
-    (throw < 10 ? draft_push : draft_pop)(client, arena, request);
+    (throw < pushes ? draft_push : draft_pop)(client, arena, request);
     return true;
 }
 

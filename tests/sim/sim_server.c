@@ -8,12 +8,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ARENA_BYTES_MAX = 64 * 1024 * 1024, RESEND_MS = 200 };
+enum { ARENA_BYTES_MAX = 64 * 1024 * 1024, RESEND_MS = 200, LOGIN_BYTES = 128 };
+enum { LOGIN_LANE = 1 }; /* of an event without bytes: the frames after a login go on */
 
 struct sim_op {
     struct kv_op op; /* first: ops come back by this */
     struct kv_arena arena;
     struct sim_conn *conn; /* NULL: gone */
+    struct sim_asked asked;
     struct sim_op *next, *prev;
 };
 
@@ -31,6 +33,7 @@ static struct sim_op *op_new(struct sim *sim, struct sim_conn *conn)
         kv_arena_init(&op->arena, ARENA_BYTES_MAX);
     }
     op->op = (struct kv_op){0};
+    op->asked = (struct sim_asked){0};
     op->conn = conn;
     op->prev = NULL;
     op->next = conn->ops;
@@ -68,6 +71,13 @@ static struct sim_op *find_op(struct sim_conn *conn, uint64_t id)
     return op;
 }
 
+/* The node may answer it with an empty OK, which says nothing about rights. */
+static void cancel(struct sim_node *node, struct sim_op *op)
+{
+    op->asked = (struct sim_asked){0};
+    kv_node_cancel(node->node, &op->op);
+}
+
 /* ---------------------------------------------------------------- answers */
 
 static void
@@ -81,6 +91,56 @@ static bool is_heard(const struct sim_node *node, const struct sim_op *op)
     return op->conn && !node->is_closing;
 }
 
+static void send_hello_reply(struct sim_node *node, struct sim_conn *conn, Kv__HelloReply *reply)
+{
+    Kv__Limits limits = KV__LIMITS__INIT;
+    uint64_t leader_id = node->node->replica_status.leader_id;
+
+    conn->hello_done = true;
+    limits.connection_requests = KV_CONNECTION_REQUESTS_MAX;
+    reply->protocol_version = KV_PROTOCOL_VERSION;
+    reply->cluster_id = node->node->options.cluster_id;
+    reply->node_id = node->id;
+    reply->leader_id = leader_id;
+    reply->leader_address = (char *)(uintptr_t)kv_node_client_address(node->node, leader_id);
+    reply->lz4 = conn->lz4;
+    reply->limits = &limits;
+    send_frame(conn, KV_FRAME_HELLO_REPLY, &reply->base);
+}
+
+/* The node has answered a Login, so it knows the users. */
+static void end_login(struct sim_node *node, const struct sim_op *op, Kv__Reply reply)
+{
+    struct sim_conn *conn = op->conn;
+    Kv__HelloReply hello = KV__HELLO_REPLY__INIT;
+    struct sim_login login;
+
+    if (reply.code == KV__CODE__OK && sim_login(node, op->op.request->login, &login)) {
+        conn->identity = login.identity;
+        reply.result_case = KV__REPLY__RESULT_LOGIN;
+        reply.login = hello.login = &login.result;
+    } else if (reply.code == KV__CODE__OK) {
+        reply.code = KV__CODE__UNAUTHENTICATED;
+        reply.message = (char *)(uintptr_t) "wrong name or password";
+    }
+    if (conn->hello_done) {
+        send_frame(conn, KV_FRAME_REPLY, &reply.base);
+    } else {
+        hello.code = reply.code;
+        hello.message = reply.message;
+        conn->is_refused = reply.code != KV__CODE__OK;
+        send_hello_reply(node, conn, &hello);
+    }
+    conn->is_logging_in = false;
+    sim_push(node->sim,
+             (struct sim_event){.kind = SIM_EV_TO_SERVER,
+                                .node = (uint8_t)node->id,
+                                .peer = (uint8_t)conn->client,
+                                .lane = LOGIN_LANE,
+                                .incarnation = node->incarnation,
+                                .number = conn->number});
+}
+
 static void on_reply(void *arg, struct kv_op *kv_op, const Kv__Reply *reply)
 {
     struct sim_node *node = arg;
@@ -90,7 +150,10 @@ static void on_reply(void *arg, struct kv_op *kv_op, const Kv__Reply *reply)
         return;
     }
     sim_members_watch_answer(node, kv_op, reply->code);
-    if (is_heard(node, op)) {
+    sim_login_reply(node, &op->asked, reply);
+    if (is_heard(node, op) && kv_op->request->command_case == KV__REQUEST__COMMAND_LOGIN) {
+        end_login(node, op, *reply);
+    } else if (is_heard(node, op)) {
         send_frame(op->conn, KV_FRAME_REPLY, &reply->base);
     }
     op_free(node->sim, op);
@@ -102,6 +165,7 @@ static void on_reply_packed(void *arg, struct kv_op *kv_op, struct kv_slice repl
     struct sim_op *op = (struct sim_op *)kv_op;
 
     sim_members_watch_packed(node, kv_op, reply);
+    sim_login_packed(node, &op->asked, reply);
     if (is_heard(node, op)) {
         KV_ASSERT(kv_frame_append_packed(&op->conn->out, KV_FRAME_REPLY, reply, op->conn->lz4) ==
                   0);
@@ -115,6 +179,7 @@ static size_t on_stream_item(void *arg, struct kv_op *kv_op, const Kv__StreamIte
     struct sim_op *op = (struct sim_op *)kv_op;
     size_t size = kv__stream_item__get_packed_size(item);
 
+    sim_login_item(node, &op->asked, item);
     if (is_heard(node, op)) {
         send_frame(op->conn, KV_FRAME_STREAM_ITEM, &item->base);
     }
@@ -132,6 +197,7 @@ static size_t on_stream_shared(void *arg, struct kv_op *kv_op, struct kv_shared 
     uint8_t id[11] = {0x08};
     size_t n = 1;
 
+    sim_login_item(node, &op->asked, NULL);
     for (uint64_t rest = kv_op->request->id; n == 1 || rest > 0; rest >>= 7) {
         id[n++] = (uint8_t)((rest & 0x7f) | (rest >= 0x80 ? 0x80 : 0));
     }
@@ -274,7 +340,7 @@ static void unlink_conn(struct sim *sim, struct sim_conn *conn)
         op->conn = NULL;
         op->prev = op->next = NULL;
         if (sim->nodes[conn->node].node) {
-            kv_node_cancel(sim->nodes[conn->node].node, &op->op);
+            cancel(&sim->nodes[conn->node], op);
         }
     }
     kv_buf_deinit(&conn->in);
@@ -325,6 +391,9 @@ void sim_server_flush(struct sim_node *node)
     for (struct sim_conn *conn = node->conns; conn; conn = conn->next) {
         const bool was_full = room_bytes > 0 && conn->out.size > 0 && conn->out.size >= room_bytes;
 
+        for (struct sim_op *op = conn->ops; op && node->sim->history.access; op = op->next) {
+            sim_login_open(node, &op->asked);
+        }
         if (conn->out.size > 0) {
             send_to_client(node->sim, conn);
         }
@@ -360,28 +429,6 @@ void sim_server_free(struct sim *sim)
 
 /* ---------------------------------------------------------------- frames */
 
-static void on_hello(struct sim_node *node, struct sim_conn *conn, struct kv_slice body)
-{
-    Kv__HelloReply reply = KV__HELLO_REPLY__INIT;
-    Kv__Limits limits = KV__LIMITS__INIT;
-    struct kv_decoded_hello hello;
-    struct kv_error error;
-    uint64_t leader_id = node->node->replica_status.leader_id;
-
-    KV_ASSERT(kv_decode_hello(body, &hello, &error) == 0);
-    conn->hello_done = true;
-    conn->lz4 = hello.lz4;
-    limits.connection_requests = KV_CONNECTION_REQUESTS_MAX;
-    reply.protocol_version = KV_PROTOCOL_VERSION;
-    reply.cluster_id = node->node->options.cluster_id;
-    reply.node_id = node->id;
-    reply.leader_id = leader_id;
-    reply.leader_address = (char *)(uintptr_t)kv_node_client_address(node->node, leader_id);
-    reply.lz4 = conn->lz4;
-    reply.limits = &limits;
-    send_frame(conn, KV_FRAME_HELLO_REPLY, &reply.base);
-}
-
 /* Readers that libkv is none of give little at first, or more than there is; then what they have
  * read. */
 static void choose_credit(struct sim *sim, const Kv__Request *request)
@@ -412,6 +459,8 @@ static void on_request(struct sim_node *node, struct sim_conn *conn, struct kv_s
     op->op.cls = decoded.cls;
     op->op.gate = decoded.gate;
     op->op.listener = &conn->listener;
+    op->op.is_progress = conn->client >= SIM_ETCD_FIRST &&
+                         decoded.request->command_case == KV__REQUEST__COMMAND_CONFIG_LIST;
     if (decoded.status != 0) {
         reply.id = decoded.request->id;
         reply.code = (Kv__Code)-decoded.status;
@@ -424,7 +473,33 @@ static void on_request(struct sim_node *node, struct sim_conn *conn, struct kv_s
     deadline_ms =
         decoded.request->deadline_ms ? decoded.request->deadline_ms : KV_DEADLINE_DEFAULT_MS;
     op->op.deadline_ns = sim_node_now_ns(node) + deadline_ms * SIM_MS;
+    if (sim->history.access) {
+        sim_login_stamp(node, conn->identity, &op->arena, &op->op);
+        sim_login_asked(node, &op->op, &op->asked);
+    }
+    conn->is_logging_in = decoded.request->command_case == KV__REQUEST__COMMAND_LOGIN;
     kv_node_submit(node->node, &op->op);
+}
+
+/* A login in the hello goes to the node as a request. */
+static void on_hello(struct sim_node *node, struct sim_conn *conn, struct kv_slice body)
+{
+    Kv__Hello *hello = kv__hello__unpack(NULL, body.size, body.data);
+    Kv__Request request = KV__REQUEST__INIT;
+    uint8_t bytes[LOGIN_BYTES];
+
+    KV_ASSERT(hello && hello->protocol_version == KV_PROTOCOL_VERSION);
+    conn->lz4 = hello->lz4;
+    if (hello->login) {
+        request.id = 1;
+        request.command_case = KV__REQUEST__COMMAND_LOGIN;
+        request.login = hello->login;
+        KV_ASSERT(kv__request__get_packed_size(&request) <= sizeof bytes);
+        on_request(node, conn, kv_slice_of(bytes, kv__request__pack(&request, bytes)));
+    } else {
+        send_hello_reply(node, conn, &(Kv__HelloReply)KV__HELLO_REPLY__INIT);
+    }
+    kv__hello__free_unpacked(hello, NULL);
 }
 
 static void on_frame(struct sim_node *node, struct sim_conn *conn, const struct kv_frame *frame)
@@ -445,7 +520,7 @@ static void on_frame(struct sim_node *node, struct sim_conn *conn, const struct 
         KV_ASSERT(kv_decode_cancel(frame->body, &id, &error) == 0);
         op = find_op(conn, id);
         if (op) {
-            kv_node_cancel(node->node, &op->op);
+            cancel(node, op);
         }
         break;
     case KV_FRAME_CREDIT:
@@ -465,11 +540,13 @@ static void on_frame(struct sim_node *node, struct sim_conn *conn, const struct 
 void sim_server_on_stray(struct sim *sim, struct sim_event *event)
 {
     struct sim_conn *conn = sim_conn_of(sim, event->number);
+    uint64_t wanted;
 
-    uint64_t wanted = event->peer < SIM_CLIENTS_MAX
-                          ? sim->clients[event->peer].conns[conn->endpoint]
-                          : sim->followers[event->peer - SIM_CLIENTS_MAX].conn;
-
+    if (event->peer >= SIM_ETCD_FIRST) {
+        return; /* its call has ended with the node */
+    }
+    wanted = event->peer < SIM_CLIENTS_MAX ? sim->clients[event->peer].conns[conn->endpoint]
+                                           : sim->followers[event->peer - SIM_CLIENTS_MAX].conn;
     if (event->size == 0 || wanted != event->number) {
         return;
     }
@@ -489,24 +566,25 @@ void sim_server_on_bytes(struct sim *sim, struct sim_event *event)
     struct kv_frame frame;
     struct kv_error error;
     size_t used = 0;
-    int64_t size;
+    int64_t size = 0;
 
     if (!conn->is_open) {
         sim_server_on_stray(sim, event);
         return;
     }
-    if (event->size == 0) {
+    if (conn->is_refused || (event->size == 0 && event->lane != LOGIN_LANE)) {
         close_conn(sim, conn);
         return;
     }
     KV_ASSERT(kv_buf_append(&conn->in, event->data, event->size) == 0);
-    while ((size = kv_frame_peek(kv_slice_of(conn->in.data + used, conn->in.size - used),
+    while (!conn->is_logging_in && !conn->is_refused &&
+           (size = kv_frame_peek(kv_slice_of(conn->in.data + used, conn->in.size - used),
                                  KV_REQUEST_BYTES_MAX,
                                  &frame,
                                  &error)) > 0) {
         on_frame(node, conn, &frame);
         used += (size_t)size;
     }
-    KV_ASSERT(size == 0);
+    KV_ASSERT(size >= 0);
     kv_buf_consume(&conn->in, used);
 }

@@ -57,6 +57,19 @@ static void draft_any(struct sim *sim, Kv__ConfigSet *set)
     }
 }
 
+/* A limit at which the cache is about full now. */
+static uint64_t limit_of_cache(struct sim *sim)
+{
+    struct kv_machine_stats stats = {0};
+
+    for (unsigned i = 1; i <= sim->profile.n_nodes && stats.keys == 0; i++) {
+        if (sim->nodes[i].is_up && !kv_node_is_paused(sim->nodes[i].node)) {
+            kv_machine_stats(sim->nodes[i].node->machine, &stats);
+        }
+    }
+    return 1 + (stats.used_bytes - stats.history_bytes) * (100 + throw(sim, 30)) / 100;
+}
+
 /* About as much as there may be. */
 static uint64_t some_data_limit(struct sim *sim)
 {
@@ -88,11 +101,23 @@ void sim_settings_draft(struct sim *sim,
         break;
     }
     case SIM_SETTING_DATA_LIMIT:
-        set->value = some_data_limit(sim);
+        set->value = sim->profile.cache_prefix ? limit_of_cache(sim) : some_data_limit(sim);
         break;
     case SIM_SETTING_NO_DATA_LIMIT:
         break;
     }
     request->command_case = KV__REQUEST__COMMAND_CONFIG_SET;
     request->config_set = set;
+}
+
+bool sim_settings_limit_data(const struct sim *sim)
+{
+    for (unsigned i = 1; i <= sim->profile.n_nodes; i++) {
+        const struct sim_node *node = &sim->nodes[i];
+
+        if (node->is_up && kv_machine_settings_of(node->node->machine)->data_bytes > 0) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -37,6 +37,8 @@ static void publish(struct sim_client *client, struct kv_arena *arena, Kv__Reque
     publish->payload.data = (uint8_t *)payload;
     publish->payload.len =
         (size_t)snprintf(payload, NAME_BYTES, "%u.%" PRIu64, client->id, client->n_published++);
+    /* Not in all runs: such a message is a gap for many, which would hide missing gaps. */
+    publish->transient = sim->options.seed % 4 == 0 && client->n_published % 3 == 0;
     request->command_case = KV__REQUEST__COMMAND_PUBLISH;
     request->publish = publish;
 }

@@ -31,6 +31,7 @@ enum {
     READ = 1,
     WRITE = 2,
     WRITE_IF_STORED = READ | WRITE,
+    WRITE_IF_WAITS = READ | WRITE,
     READ_OR_STREAM = READ,
     TXN = 0, /* transaction() */
     SUBSCRIPTION = 0,
@@ -44,7 +45,7 @@ struct kind {
     unsigned flags;
 };
 static const struct kind kinds[] = {
-#define ROW(name, tag, effect, flags) {KV__REQUEST__COMMAND_##tag, effect, flags},
+#define ROW(name, tag, effect, flags, rule) {KV__REQUEST__COMMAND_##tag, effect, flags},
     KV_COMMAND_MAP(ROW)
 #undef ROW
 };
@@ -87,10 +88,20 @@ static const struct {
     {KV__REQUEST__COMMAND_ZSET_RANK, 4},
     {KV__REQUEST__COMMAND_ZSET_RANGE, 5},
     {KV__REQUEST__COMMAND_ZSET_COUNT, 2},
+    {KV__REQUEST__COMMAND_STREAM_ADD, 8},
+    {KV__REQUEST__COMMAND_STREAM_READ, 2},
+    {KV__REQUEST__COMMAND_GROUP_SET, 4},
+    {KV__REQUEST__COMMAND_GROUP_READ, 6},
+    {KV__REQUEST__COMMAND_GROUP_CLAIM, 4},
     {KV__REQUEST__COMMAND_LIMITER_ACQUIRE, 4},
+    {KV__REQUEST__COMMAND_SCRIPT, 16},
+    {KV__REQUEST__COMMAND_SCRIPT_READ, 5},
+    {KV__REQUEST__COMMAND_SCRIPT_LOAD, 3},
+    {KV__REQUEST__COMMAND_LIBRARY_LOAD, 5},
     {KV__REQUEST__COMMAND_PUBLISH, 4},
     {KV__REQUEST__COMMAND_TOPIC_LIST, 1},
     {KV__REQUEST__COMMAND_KEY_HISTORY, 2},
+    {KV__REQUEST__COMMAND_DIGEST, 2},
     {KV__REQUEST__COMMAND_SESSION_RENEW, 1},
     {KV__REQUEST__COMMAND_SESSION_CLOSE, 1},
     /* Reads that every node answers as it likes: they belong into transactions that write. */
@@ -112,6 +123,11 @@ static char type_of(unsigned command)
         unsigned first;
         char type;
     } groups[] = {
+        {KV__REQUEST__COMMAND_GEO_SEARCH + 1, 'x'},
+        {KV__REQUEST__COMMAND_GEO_ADD, 'z'},
+        {KV__REQUEST__COMMAND_BITS, 't'},
+        {KV__REQUEST__COMMAND_GROUP_PENDING + 1, 'x'},
+        {KV__REQUEST__COMMAND_STREAM_ADD, 'e'},
         {KV__REQUEST__COMMAND_TXN, 'x'},
         {KV__REQUEST__COMMAND_LIMITER_ACQUIRE, 'r'},
         {KV__REQUEST__COMMAND_ZSET_ADD, 'z'},
@@ -185,7 +201,7 @@ static ProtobufCBinaryData KV_PRINTF(3, 4)
 
 static ProtobufCBinaryData any_key(const struct typing *typing)
 {
-    static const char types[] = "tchlszr";
+    static const char types[] = "tchlszre";
     char type = typing->type;
 
     if (typing->reads_others && chance(typing, 20)) {
@@ -283,7 +299,7 @@ static bool is_left_out(const struct typing *typing, const ProtobufCFieldDescrip
 static ProtobufCBinaryData bytes_of(const struct typing *typing,
                                     const ProtobufCFieldDescriptor *field)
 {
-    if (is_called(field, "key to keys")) {
+    if (is_called(field, "key to keys sources")) {
         return any_key(typing);
     }
     if (is_called(field, "store")) {
@@ -348,6 +364,10 @@ static uint64_t size_of(const struct typing *typing, const ProtobufCFieldDescrip
 
         return session->once.session_id;
     }
+    if (is_called(field, "block_ms") && typing->type == 'e') {
+        /* The wait decides whether a StreamRead is a write. */
+        return typing->is_write ? 1 + pick(typing, 500) : 0;
+    }
     if (is_called(field, "block_ms")) {
         return chance(typing, 30) ? 1 + pick(typing, 2000) : 0;
     }
@@ -411,7 +431,7 @@ static void name_element(struct typing *typing,
 {
     ProtobufCBinaryData name = element(typing, number);
 
-    if (field->type == PROTOBUF_C_TYPE_BYTES && !is_called(field, "keys")) {
+    if (field->type == PROTOBUF_C_TYPE_BYTES && !is_called(field, "keys sources")) {
         *(ProtobufCBinaryData *)item = name;
     } else if (field->descriptor == &kv__hash_field__descriptor) {
         ((Kv__HashField *)*(void **)item)->name = name;
@@ -430,7 +450,7 @@ static void fill_list(struct typing *typing, const ProtobufCFieldDescriptor *fie
     size_t n = 1 + pick(typing, chance(typing, 30) ? profile->elements / 2 : 4);
     uint8_t *items;
 
-    if (is_called(field, "keys")) {
+    if (is_called(field, "keys sources")) {
         n = typing->n_keys = 1 + pick(typing, KEYS_LISTED_MAX);
     } else if (is_called(field, "weights")) {
         n = chance(typing, 50) ? typing->n_keys + chance(typing, 5) : 0;
@@ -527,6 +547,16 @@ static void settle_compare(struct typing *typing, Kv__Compare *compare)
     }
 }
 
+static void settle_add(struct typing *typing, Kv__CounterAdd *add)
+{
+    if (chance(typing, 70)) {
+        add->unsigned_delta_case = KV__COUNTER_ADD__UNSIGNED_DELTA__NOT_SET;
+    } else {
+        add->delta = 0;
+        add->min = add->max = NULL;
+    }
+}
+
 /* Options that exclude each other: mostly one of them. */
 static void settle(struct typing *typing, ProtobufCMessage *message)
 {
@@ -534,6 +564,24 @@ static void settle(struct typing *typing, ProtobufCMessage *message)
         settle_range(typing, (Kv__KeyRange *)message);
     } else if (message->descriptor == &kv__compare__descriptor) {
         settle_compare(typing, (Kv__Compare *)message);
+    } else if (message->descriptor == &kv__range__descriptor && !chance(typing, 5)) {
+        Kv__Range *range = (Kv__Range *)message;
+
+        range->order_by =
+            range->stream || chance(typing, 50) ? KV__RANGE_ORDER__ORDER_KEY : range->order_by;
+        range->with_total = !range->stream && chance(typing, 40);
+    } else if (message->descriptor == &kv__put__descriptor && !chance(typing, 5)) {
+        Kv__Put *put = (Kv__Put *)message;
+
+        put->keep_value = put->keep_value && chance(typing, 50);
+        put->value.len = put->keep_value ? 0 : put->value.len;
+    } else if (message->descriptor == &kv__digest__descriptor && chance(typing, 40)) {
+        Kv__KeyRange *range = ((Kv__Digest *)message)->range;
+
+        range->special = KV__KEY_RANGE__SPECIAL__ALL;
+        range->start = range->end = (ProtobufCBinaryData){0};
+    } else if (message->descriptor == &kv__counter_add__descriptor && !chance(typing, 5)) {
+        settle_add(typing, (Kv__CounterAdd *)message);
     } else if (message->descriptor == &kv__zset_add__descriptor && !chance(typing, 5)) {
         Kv__ZSetAdd *add = (Kv__ZSetAdd *)message;
 
@@ -566,6 +614,11 @@ static void command(struct typing *typing, Kv__Request *request, unsigned number
     typing->reads_others = number == KV__REQUEST__COMMAND_KEY_HISTORY;
     request->command_case = (Kv__Request__CommandCase)number;
     *(void **)((uint8_t *)request + field->offset) = filled(typing, field);
+    sim_bits_settle(typing->sim, request);
+    if (typing->type == 'e' && !chance(typing, 5)) {
+        sim_streams_settle(typing->sim, typing->arena, request);
+    }
+    sim_scripts_draft(typing->sim, typing->arena, request);
 }
 
 static uint64_t weight_of(const struct typing *typing, const struct kind *kind, bool is_write)
@@ -574,6 +627,15 @@ static uint64_t weight_of(const struct typing *typing, const struct kind *kind, 
 
     if (!(kind->effect & (is_write ? WRITE : READ)) ||
         (type != 'x' && !strchr(typing->sim->profile.types, type))) {
+        return 0;
+    }
+    if (kind->command == KV__REQUEST__COMMAND_STREAM_READ && is_write &&
+        typing->sim->profile.session_ttl_ms == 0) {
+        return 0;
+    }
+    /* A run of streams alone keeps the commands that move and delete keys, and few others. */
+    if (type == 'x' && strcmp(typing->sim->profile.types, "e") == 0 &&
+        kind->command > KV__REQUEST__COMMAND_COPY) {
         return 0;
     }
     if (kind->command == KV__REQUEST__COMMAND_SESSION_OPEN) {
@@ -656,6 +718,7 @@ static void transaction(struct typing *typing, Kv__Request *request, bool is_wri
         fill(typing, &txn->compares[i]->base);
     }
     txn->each_alone = pick(typing, 3) == 0;
+    txn->compares_first = pick(typing, 4) == 0;
     txn->reply_limit = pick(typing, 5) == 0 ? pick(typing, 200) : 0;
     txn->n_then = 1 + pick(typing, OPERATIONS_MAX);
     txn->then = branch(typing, txn->n_then, is_write);

@@ -7,9 +7,13 @@
 
 enum { BACK_PERCENT = 30 };
 
-/* What the nodes of an upgrade know at first: any of the older versions. */
+/* What the nodes of an upgrade know at first: any of the older versions. With users it is the
+ * version before them. */
 static uint32_t older_version(const struct sim *sim)
 {
+    if (sim->profile.change_percent > 0) {
+        return KV_USERS_VERSION - 1;
+    }
     return 1 + (uint32_t)(sim->options.seed % (KV_MACHINE_VERSION - 1));
 }
 

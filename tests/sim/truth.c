@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "proto/needs.h"
 #include "tests/sim/checkers.h"
 
 #include <inttypes.h>
@@ -225,6 +226,7 @@ static const struct true_content *content_of(struct truth *truth,
     default:
         return NULL;
     }
+    request.identity = KV_IDENTITY_ADMINISTRATOR;
     kv_machine_read(machine, &request, on_content, &reading);
     return reading.content;
 }
@@ -312,7 +314,10 @@ static bool has_ended_enough(const struct truth *truth, size_t max_pieces)
         if (!is_due(truth, event)) {
             break;
         }
-        n += event->before->type == KV__TYPE__TYPE_HASH ? max_pieces : 1;
+        n += event->before->type == KV__TYPE__TYPE_HASH ||
+                     (event->before->type == KV__TYPE__TYPE_STREAM && event->after)
+                 ? max_pieces
+                 : 1;
     }
     return n >= max_pieces / 2;
 }
@@ -355,10 +360,16 @@ void truth_check_time(const struct truth *truth, size_t max_pieces, struct check
 
 void truth_message(struct truth *truth, int64_t revision, const Kv__Publish *publish)
 {
+    if (publish->sharded) {
+        return;
+    }
     truth->messages = grow(
         truth->messages, &truth->messages_capacity, truth->n_messages, sizeof *truth->messages);
-    truth->messages[truth->n_messages++] = (struct true_message){
-        revision, truth->time_ms, copy(truth, publish->topic), copy(truth, publish->payload)};
+    truth->messages[truth->n_messages++] = (struct true_message){revision,
+                                                                 truth->time_ms,
+                                                                 copy(truth, publish->topic),
+                                                                 copy(truth, publish->payload),
+                                                                 publish->transient};
 }
 
 static void narrow(uint64_t *limit, uint64_t value)
@@ -389,7 +400,8 @@ bool truth_may_drop(const struct truth *truth, const struct true_message *messag
             bytes += one->topic.size + one->payload.size + OVERHEAD_BYTES;
         }
     }
-    return n > truth->retention.messages || bytes > truth->retention.bytes ||
+    return message->is_transient || n > truth->retention.messages ||
+           bytes > truth->retention.bytes ||
            truth->time_ms >= message->time_ms + (int64_t)truth->retention.age_ms;
 }
 
@@ -540,12 +552,32 @@ static int by_key(const void *a, const void *b)
                             ((const struct true_event *)b)->key);
 }
 
-/* The present revision was made by no command. */
-static void note_timely(struct truth *truth)
+void truth_note_timely(struct truth *truth)
 {
     truth->timely =
         grow(truth->timely, &truth->timely_capacity, truth->n_timely, sizeof *truth->timely);
     truth->timely[truth->n_timely++] = truth->revision;
+}
+
+void truth_check_eviction(struct truth *truth,
+                          const struct kv_machine *machine,
+                          struct checkers *checkers)
+{
+    const struct kv_slice prefix = kv_settings_cache_prefix(kv_machine_settings_of(machine));
+
+    truth_note_timely(truth);
+    for (size_t i = truth->n_events; i > 0 && truth->events[i - 1].revision == truth->revision;
+         i--) {
+        const struct true_event *event = &truth->events[i - 1];
+
+        if (event->after || prefix.size == 0 || !kv_slice_has_prefix(event->key, prefix)) {
+            checkers_fail(checkers,
+                          "the eviction at entry %" PRIu64 " changes the key \"%.*s\"",
+                          truth->index,
+                          (int)event->key.size,
+                          (const char *)event->key.data);
+        }
+    }
 }
 
 void truth_look(struct truth *truth, struct kv_machine *machine, bool by_time)
@@ -555,7 +587,7 @@ void truth_look(struct truth *truth, struct kv_machine *machine, bool by_time)
     while (truth->times_alone && truth->revision < newest) {
         truth->revision++;
         if (by_time) {
-            note_timely(truth);
+            truth_note_timely(truth);
         }
     }
     while (truth->revision < newest) {
@@ -585,8 +617,16 @@ void truth_look(struct truth *truth, struct kv_machine *machine, bool by_time)
         }
         truth->revision++;
         if (by_time) {
-            note_timely(truth);
+            truth_note_timely(truth);
         }
     }
+    truth_note_oldest(truth, machine);
+}
+
+void truth_note_oldest(struct truth *truth, const struct kv_machine *machine)
+{
     truth->oldest = kv_machine_oldest_revision(machine);
+    if (kv_machine_version(machine) < 10) {
+        truth->oldest_without_events = truth->oldest;
+    }
 }

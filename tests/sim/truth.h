@@ -50,6 +50,7 @@ struct true_lease {
 struct true_message {
     int64_t revision, time_ms;
     struct kv_slice topic, payload;
+    bool is_transient; /* it may never have been kept */
 };
 
 /* The narrowest that retention of topics ever was. */
@@ -73,7 +74,8 @@ struct truth {
     uint64_t index;  /* of the entry that is looked at */
     int64_t time_ms; /* of the cluster, in it */
     int64_t revision;
-    int64_t oldest; /* that could be read at last */
+    int64_t oldest;                /* that could be read at last */
+    int64_t oldest_without_events; /* the last oldest revision before machine version 10 */
     struct kv_arena arena;
 };
 
@@ -91,7 +93,15 @@ int64_t truth_deadline_ms(const struct truth *truth, const Kv__KeyValue *kv);
 /* What is due has ended before the entry's commands, or as much of it as one entry may, and nothing
  * else by time. */
 void truth_check_time(const struct truth *truth, size_t max_pieces, struct checkers *checkers);
+/* The newest revision is an eviction after an entry: it only deletes keys of the cache. */
+void truth_check_eviction(struct truth *truth,
+                          const struct kv_machine *machine,
+                          struct checkers *checkers);
 /* Adds what has happened since the last look; by_time: no command has run since then. */
 void truth_look(struct truth *truth, struct kv_machine *machine, bool by_time);
+/* Notes that no answer tells of the present revision: time has made it, or a read that waits. */
+void truth_note_timely(struct truth *truth);
+/* Notes the oldest readable revision; truth_look() does so, too. */
+void truth_note_oldest(struct truth *truth, const struct kv_machine *machine);
 
 #endif

@@ -65,6 +65,7 @@ int cluster_try_start(struct cluster *cluster, unsigned id, struct kv_error *ret
         .snapshot_log_bytes = cluster->options.snapshot_log_bytes,
         .machine_version = node->version,
         .upgrade_wait_ms = cluster->options.upgrade_wait_ms,
+        .cache_prefix = cluster->options.cache_prefix,
         .ops = &cluster_node_ops,
         .arg = node,
     };

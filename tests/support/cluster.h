@@ -26,7 +26,9 @@ struct cluster_options {
     uint64_t snapshot_log_bytes; /* 0: as in production */
     uint64_t upgrade_wait_ms;    /* 0: as in production */
     const struct kv_gate *gate;  /* what writes have that have no gate of their own; NULL */
+    const char *cache_prefix;    /* of the new cluster; NULL: none */
     bool nodes_may_die;          /* a fatal error is the test's wish: cluster_has_died */
+    bool follows_leader;         /* as in struct kv_op, for all requests */
 };
 
 struct cluster *cluster_new(const struct cluster_options *options);
@@ -101,9 +103,14 @@ cluster_submit_bytes(struct cluster *cluster, unsigned node, struct kv_slice byt
 struct cluster_request *
 cluster_put(struct cluster *cluster, unsigned node, const char *key, const char *value);
 struct cluster_request *cluster_get(struct cluster *cluster, unsigned node, const char *key);
+/* Submits a progress request (kv_op.is_progress). */
+struct cluster_request *cluster_ask_progress(struct cluster *cluster, unsigned node);
 /* The next requests come by the connection of this one, which is freed last; NULL: each by its own.
  */
 void cluster_use_connection(struct cluster *cluster, struct cluster_request *request);
+/* The next request gets `listens`, `may_skip_log` and `tracking` of this op. A push becomes an item
+ * whose message is "begun", "NAME=PAYLOAD", "invalid NAME" or "invalid". */
+void cluster_prepare_op(struct cluster *cluster, const struct kv_op *like);
 /* Its client takes what comes from now on. */
 void cluster_make_room(struct cluster_request *request);
 void cluster_request_free(struct cluster_request *request);

@@ -64,6 +64,7 @@ struct cluster {
     struct kv_node_member members[CLUSTER_NODES_MAX];
     char addresses[CLUSTER_NODES_MAX][32];
     struct kv_listener *listener; /* of the next requests; NULL: each has its own */
+    struct kv_op like;            /* what the next request gets of push.h */
 };
 
 /* --- cluster_env.c: the queue of events, and the env of a node --- */

@@ -56,10 +56,34 @@ static size_t on_stream_item(void *arg, struct kv_op *op, const Kv__StreamItem *
 }
 
 /* As it is on the wire, with the id in front. */
+static Kv__StreamItem *item_of_push(const struct kv_shared *shared)
+{
+    const struct kv_push push = kv_push_of(kv_slice_of(shared->data, shared->size));
+    static const char *const heads[] = {"begun", "", "invalid ", "invalid"};
+    Kv__StreamItem *item = kv__stream_item__unpack(NULL, 0, NULL);
+    const size_t size = shared->size + sizeof "invalid ";
+
+    KV_ASSERT(item);
+    item->message = malloc(size);
+    KV_ASSERT(item->message);
+    snprintf(item->message,
+             size,
+             "%s%.*s%s%.*s",
+             heads[push.kind],
+             (int)push.name.size,
+             (const char *)push.name.data,
+             push.kind == KV_PUSH_MESSAGE ? "=" : "",
+             (int)push.payload.size,
+             (const char *)push.payload.data);
+    return item;
+}
+
 static size_t on_stream_shared(void *arg, struct kv_op *op, struct kv_shared *shared)
 {
     struct cluster_request *request = (struct cluster_request *)op;
-    Kv__StreamItem *item = kv__stream_item__unpack(NULL, shared->size, shared->data);
+    Kv__StreamItem *item = op->listens != KV_LISTENS_TO_TOPIC
+                               ? item_of_push(shared)
+                               : kv__stream_item__unpack(NULL, shared->size, shared->data);
 
     (void)arg;
     KV_ASSERT(item && !request->done && request->n_items < CLUSTER_ITEMS_MAX);
@@ -157,8 +181,8 @@ cluster_submit(struct cluster *cluster, unsigned id, const Kv__Request *message)
     return request;
 }
 
-struct cluster_request *
-cluster_submit_bytes(struct cluster *cluster, unsigned id, struct kv_slice bytes)
+static struct cluster_request *
+submit(struct cluster *cluster, unsigned id, struct kv_slice bytes, bool is_progress)
 {
     struct sim_node *node = &cluster->nodes[id];
     struct cluster_request *request;
@@ -182,6 +206,12 @@ cluster_submit_bytes(struct cluster *cluster, unsigned id, struct kv_slice bytes
     request->op.request = request->request;
     request->op.bytes = kv_slice_of(request->bytes, bytes.size);
     request->op.cls = kv_command_classify(request->request);
+    request->op.is_progress = is_progress;
+    request->op.listens = cluster->like.listens;
+    request->op.may_skip_log = cluster->like.may_skip_log;
+    request->op.tracking = cluster->like.tracking;
+    cluster->like = (struct kv_op){0};
+    request->op.follows_leader = cluster->options.follows_leader;
     request->op.gate = gate_of(bytes);
     if (!request->op.gate && request->op.cls == KV_COMMAND_WRITE) {
         request->op.gate = cluster->options.gate;
@@ -199,6 +229,23 @@ cluster_submit_bytes(struct cluster *cluster, unsigned id, struct kv_slice bytes
     }
     kv_node_turn(node->node);
     return request;
+}
+
+struct cluster_request *
+cluster_submit_bytes(struct cluster *cluster, unsigned id, struct kv_slice bytes)
+{
+    return submit(cluster, id, bytes, false);
+}
+
+struct cluster_request *cluster_ask_progress(struct cluster *cluster, unsigned id)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__ConfigList body = KV__CONFIG_LIST__INIT;
+    uint8_t bytes[16];
+
+    request.command_case = KV__REQUEST__COMMAND_CONFIG_LIST;
+    request.config_list = &body;
+    return submit(cluster, id, kv_slice_of(bytes, kv__request__pack(&request, bytes)), true);
 }
 
 struct cluster_request *
@@ -225,6 +272,11 @@ struct cluster_request *cluster_get(struct cluster *cluster, unsigned id, const 
     request.command_case = KV__REQUEST__COMMAND_GET;
     request.get = &get;
     return cluster_submit(cluster, id, &request);
+}
+
+void cluster_prepare_op(struct cluster *cluster, const struct kv_op *like)
+{
+    cluster->like = *like;
 }
 
 void cluster_use_connection(struct cluster *cluster, struct cluster_request *request)

@@ -146,7 +146,7 @@ Kv__Reply *machine_rig_read(struct machine_rig *rig, Kv__Request *request)
         kv_machine_read(rig->machine, request, capture, &reply);
         return reply;
     }
-    assert_int_equal(kv_machine_reader_open(rig->machine, &reader), 0);
+    assert_int_equal(kv_machine_reader_open(rig->machine, request->identity, &reader), 0);
     kv_machine_reader_read(reader, request, capture, &read);
     kv_machine_read(rig->machine, request, capture, &reply);
     /* It has no event log to find old versions by, and passes over more of them. */

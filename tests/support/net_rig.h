@@ -44,6 +44,7 @@ struct kv_node {
     uv_cond_t called;
     void (*fn)(struct kv_node *node); /* under lock; NULL: done */
     struct kv_server *server;
+    struct kv_machine *machine; /* stays empty: there are no users */
     struct kv_op *held[HELD_MAX];
     size_t n_held;
     size_t n_cancelled;
@@ -97,10 +98,18 @@ void kv_node_submit(struct kv_node *node, struct kv_op *op)
     }
 }
 
+/* For /metrics. The real one would link the real node. */
+const uint64_t kv_turn_bounds_ns[KV_TURN_BUCKETS];
+
 int64_t kv_node_revision(const struct kv_node *node)
 {
     (void)node;
     return 1;
+}
+
+const struct kv_machine *kv_node_machine(const struct kv_node *node)
+{
+    return node->machine;
 }
 
 void kv_node_cancel(struct kv_node *node, struct kv_op *op)
@@ -117,6 +126,13 @@ void kv_node_cancel(struct kv_node *node, struct kv_op *op)
             return;
         }
     }
+}
+
+void kv_node_track(struct kv_node *node, const struct kv_op *op, int64_t reply_revision)
+{
+    (void)node;
+    (void)op;
+    (void)reply_revision;
 }
 
 void kv_node_credit(struct kv_node *node, struct kv_op *op, uint64_t bytes)
@@ -222,6 +238,7 @@ static inline struct kv_node *start_with(struct kv_server_options options)
     status.settings.value_bytes = KV_VALUE_BYTES_DEFAULT;
     status.settings.reply_bytes = KV_REPLY_BYTES_DEFAULT;
     status.settings.work_elements = KV_WORK_ELEMENTS_DEFAULT;
+    assert_int_equal(kv_machine_open(&node->machine), 0);
     uv_loop_init(&node->loop);
     uv_check_init(&node->loop, &node->check);
     uv_async_init(&node->loop, &node->call, on_call);
@@ -268,6 +285,7 @@ static inline void join(struct kv_node *node)
     /* As a node that closes: what it still held is answered, and goes nowhere. */
     release_all(node);
     kv_server_free(node->server);
+    kv_machine_close(node->machine);
     assert_int_equal(uv_loop_close(&node->loop), 0);
     uv_mutex_destroy(&node->lock);
     uv_cond_destroy(&node->called);

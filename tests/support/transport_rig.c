@@ -208,6 +208,7 @@ int rig_open(struct rig *rig, uint64_t id, uint64_t cluster_id, int port)
                              .machine_version = 10 + id,
                              .compress = true,
                              .bulk_bytes_per_s = rig->bulk_bytes_per_s,
+                             .tls = node->tls,
                              .random = no_random,
                              .now_ms = rig->now_ms ? rig_now_ms : NULL,
                              .now_arg = rig,
@@ -425,6 +426,7 @@ bool rig_raw_send_frame(
 bool rig_raw_send_hello(struct rig *rig, int fd, struct rig_hello hello)
 {
     Kv__PeerHello message = KV__PEER_HELLO__INIT;
+    Kv__Join join = KV__JOIN__INIT;
     uint8_t packed[512];
 
     message.protocol_version = hello.protocol_version ? hello.protocol_version : 1;
@@ -432,6 +434,7 @@ bool rig_raw_send_hello(struct rig *rig, int fd, struct rig_hello hello)
     message.node_id = hello.node_id;
     message.to_node_id = hello.to_node_id;
     message.bulk = hello.bulk;
+    message.join = hello.join ? &join : NULL;
     message.client_address = (char *)(uintptr_t) "raw.test:1";
     return rig_raw_send_frame(
         rig, fd, KV_PEER_FRAME_HELLO, packed, kv__peer_hello__pack(&message, packed));

@@ -23,6 +23,7 @@ struct rig_node {
     struct kv_transport *transport; /* NULL: closed */
     struct kv_net net;
     uint64_t id;
+    struct kv_transport_tls tls; /* set before rig_open */
     struct rig_message messages[RIG_MESSAGES_MAX];
     size_t n_messages;
     size_t n_connected, n_disconnected;
@@ -96,6 +97,7 @@ struct rig_hello {
     uint64_t cluster_id, node_id, to_node_id;
     unsigned protocol_version;
     bool bulk;
+    bool join;
 };
 bool rig_raw_send_hello(struct rig *rig, int fd, struct rig_hello hello);
 /* Receives the reply: was it accepted? reason: 200 bytes, or NULL. */

@@ -8,13 +8,14 @@ enum { TOKEN = 7, LEASE = 70 };
 struct holder {
     struct kv_entry_watch *watch;
     unsigned gone;
+    bool is_refused;
 };
 
 static void on_gone(void *arg, const struct kv_error *why)
 {
     struct holder *holder = arg;
 
-    assert_int_equal(why->status, KV_NOT_FOUND);
+    assert_int_equal(why->status, holder->is_refused ? KV_PERMISSION : KV_NOT_FOUND);
     assert_non_null(strstr(why->message, "n/x-1"));
     holder->gone++;
 }
@@ -171,6 +172,22 @@ static void test_read_where_it_cannot_be_watched(void **state)
     release(play, &holder);
 }
 
+static void test_gone_when_it_may_not_be_read(void **state)
+{
+    struct holder holder = {.is_refused = true};
+    uint64_t id;
+    struct play *play = hold(&holder, &id);
+
+    (void)state;
+    end_stream(play, A, id, KV__CODE__PERMISSION, 0);
+    pass(play, KV_CLIENT_RETRY_MAX_MS);
+    answer(play, A, take_request(play, A, KV__REQUEST__COMMAND_RANGE), KV__CODE__PERMISSION);
+    assert_int_equal(holder.gone, 1);
+    pass(play, 2 * KV_CLIENT_ENTRY_READ_MS);
+    assert_int_equal(play->sent[A].size, 0);
+    release(play, &holder);
+}
+
 /* `kvctl put` on the entry, to say something else: the lock must not outlive its holder by that. */
 static void test_gets_its_lease_back(void **state)
 {
@@ -218,6 +235,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_takes_it_away),
         cmocka_unit_test(test_read_where_it_cannot_be_watched),
+        cmocka_unit_test(test_gone_when_it_may_not_be_read),
         cmocka_unit_test(test_gets_its_lease_back),
         cmocka_unit_test(test_released_at_any_moment),
     };

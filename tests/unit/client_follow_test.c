@@ -206,7 +206,7 @@ static void test_wrong_options(void **state)
         {.range = {.kind = KV_RANGE_ALL}, .start_revision = -1},
         {.range = {.kind = KV_RANGE_ALL}, .kinds = 8},
         {.range = {.kind = KV_RANGE_ALL}, .types = 1},
-        {.range = {.kind = KV_RANGE_ALL}, .types = 256},
+        {.range = {.kind = KV_RANGE_ALL}, .types = 512},
         {.range = {.kind = KV_RANGE_ALL}, .progress_ms = 99},
         {.range = {.kind = KV_RANGE_ALL}, .require_leader_ms = 99},
         {.range = {.kind = KV_RANGE_ALL}, .queue_bytes = KV_CLIENT_QUEUE_BYTES_MAX + 1},

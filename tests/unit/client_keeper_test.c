@@ -274,6 +274,26 @@ static void test_not_found_is_lost(void **state)
 }
 
 /* Lost connections and leaders: the renewal is tried again, elsewhere, in time. */
+static void test_refused_is_lost(void **state)
+{
+    static const Kv__Code codes[] = {KV__CODE__PERMISSION, KV__CODE__UNAUTHENTICATED};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+        struct play *play = play_open("a");
+        struct holder holder = {0};
+
+        keep(play, 7, &holder);
+        pass(play, 3000);
+        accept_at(play, A);
+        answer(play, A, take_renewal(play, A).id, codes[i]);
+        expect(&holder, "l");
+        pass(play, TTL_MS);
+        assert_int_equal(take_renewal(play, A).id, 0);
+        play_close(play);
+    }
+}
+
 static void test_elsewhere(void **state)
 {
     struct play *play = play_open("a,b");
@@ -391,7 +411,6 @@ static void test_wrong_options(void **state)
 {
     static const struct kv_kept_options wrong[] = {
         {.lease_id = 0, .ttl_ms = 1000},
-        {.lease_id = -1, .ttl_ms = 1000},
         {.lease_id = 1, .ttl_ms = 0},
         {.lease_id = 1, .ttl_ms = UINT64_MAX},
         {.lease_id = 1, .ttl_ms = 1000, .margin_ms = 501},
@@ -432,6 +451,7 @@ int main(void)
         cmocka_unit_test(test_doubt_comes_before_the_end),
         cmocka_unit_test(test_answer_after_its_time_is_no_certainty),
         cmocka_unit_test(test_not_found_is_lost),
+        cmocka_unit_test(test_refused_is_lost),
         cmocka_unit_test(test_elsewhere),
         cmocka_unit_test(test_long_ttl),
         cmocka_unit_test(test_short_ttl),

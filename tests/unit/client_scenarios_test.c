@@ -13,6 +13,7 @@ struct taken {
     uint64_t session;
     uint64_t sequence;
     uint64_t acknowledged;
+    const char *secret; /* of a login */
     bool is_answered;
 };
 
@@ -76,6 +77,128 @@ static Kv__Code code_of(const struct scene *scene, const char *name)
     return value ? (Kv__Code)value->value : KV__CODE__OK;
 }
 
+/* ---------------------------------------------------------------- logins */
+
+#define TEXT(string) ((ProtobufCBinaryData){sizeof(string) - 1, (uint8_t *)(uintptr_t)(string)})
+
+static bool is_text(ProtobufCBinaryData bytes, const char *text)
+{
+    return kv_slice_equal(kv_slice_of(bytes.data, bytes.len), kv_slice_str(text));
+}
+
+/* Returns the word of README.md for what the login presents. */
+static const char *secret_of(const Kv__Login *login)
+{
+    if (!login) {
+        return "nothing";
+    }
+    if (is_text(login->token, "ticket") && login->password.len == 0) {
+        return "token";
+    }
+    assert_string_equal(login->user, "ci");
+    assert_true(is_text(login->password, "old") || is_text(login->password, "new"));
+    return is_text(login->password, "old") ? "password" : "new-password";
+}
+
+static void check_secret(const struct scene *scene, unsigned word, const char *secret)
+{
+    if (scene->n_words <= word || strcmp(scene->words[word], secret) != 0) {
+        fail_msg("%s: but with %s", scene->place, secret);
+    }
+}
+
+static void fill_login(const struct scene *scene, Kv__LoginResult *result)
+{
+    kv__login_result__init(result);
+    result->user = (char *)(uintptr_t) "ci";
+    if (option(scene, "token", 1) != 0) {
+        result->token = TEXT("ticket");
+        result->token_ttl_ms = (uint64_t)option(scene, "ttl", KV_TOKEN_TTL_MS);
+    }
+}
+
+static void connects(struct scene *scene, unsigned server)
+{
+    assert_true(scene->play->connect[server]);
+    scene->play->connect[server] = false;
+    scene->n_taken[server] = 0;
+    kv_session_on_connected(scene->play->session, scene->play->now_ns, server);
+    drive(scene->play);
+}
+
+static void is_greeted(struct scene *scene, unsigned server)
+{
+    int64_t left_ms = option(scene, "within", (int64_t)TRIES * TRY_MS);
+    struct kv_buf body;
+    Kv__Hello *hello;
+
+    for (; left_ms > 0 && !scene->play->connect[server]; left_ms -= TRY_MS) {
+        pass(scene->play, TRY_MS);
+    }
+    pass(scene->play, 0);
+    if (scene->play->connect[server]) {
+        connects(scene, server);
+    }
+    kv_buf_init(&body, KV_MIB);
+    if (take_frame(scene->play, server, &body) != KV_FRAME_HELLO) {
+        fail_msg("%s: no hello came", scene->place);
+    }
+    hello = kv__hello__unpack(NULL, body.size, body.data);
+    check_secret(scene, 2, secret_of(hello->login));
+    kv__hello__free_unpacked(hello, NULL);
+    kv_buf_deinit(&body);
+}
+
+static void answers_hello(struct scene *scene, unsigned server, Kv__Code code)
+{
+    Kv__HelloReply reply = KV__HELLO_REPLY__INIT;
+    Kv__LoginResult result;
+
+    reply.code = code;
+    if (code == KV__CODE__OK && option(scene, "ids", 1) != 0) {
+        reply.cluster_id = 99;
+        reply.node_id = server + 1;
+        reply.leader_id = (uint64_t)option(scene, "leader", 0);
+        reply.leader_address = (char *)(uintptr_t)(reply.leader_id == 2 ? "b:4700" : "");
+    }
+    if (code == KV__CODE__OK && option(scene, "login", 1) != 0) {
+        fill_login(scene, &result);
+        reply.login = &result;
+    }
+    answer_frame(scene->play, server, KV_FRAME_HELLO_REPLY, &reply.base);
+}
+
+static void is_distrusted(struct scene *scene, unsigned server)
+{
+    const struct kv_error why = {KV_PERMISSION, "its certificate has expired"};
+
+    assert_true(scene->play->connect[server]);
+    scene->play->connect[server] = false;
+    kv_session_on_refused(scene->play->session, scene->play->now_ns, server, &why);
+    drive(scene->play);
+}
+
+/* False: the verb is none of a login. */
+static bool serve_login(struct scene *scene, unsigned server, const char *verb)
+{
+    if (strcmp(verb, "connects") == 0) {
+        connects(scene, server);
+    } else if (strcmp(verb, "greeted") == 0) {
+        is_greeted(scene, server);
+    } else if (strcmp(verb, "admits") == 0) {
+        answers_hello(scene, server, KV__CODE__OK);
+    } else if (strcmp(verb, "denies") == 0 && scene->n_words > 2) {
+        answers_hello(scene, server, code_of(scene, scene->words[2]));
+    } else if (strcmp(verb, "distrusted") == 0) {
+        is_distrusted(scene, server);
+    } else if (strcmp(verb, "uncalled") != 0) {
+        return false;
+    } else if (scene->play->connect[server]) {
+        fail_msg("%s: the client connects", scene->place);
+    }
+    return true;
+}
+
 /* ---------------------------------------------------------------- what a server does */
 
 static void check_asked(const struct scene *scene, const char *name, uint64_t is)
@@ -127,6 +250,8 @@ static struct taken take_any(struct play *play, unsigned server)
             taken.session = request->session ? request->session->session_id : 0;
             taken.sequence = request->session ? request->session->sequence : 0;
             taken.acknowledged = request->session ? request->session->acknowledged_through : 0;
+            taken.secret =
+                secret_of(taken.command == KV__REQUEST__COMMAND_LOGIN ? request->login : NULL);
             kv__request__free_unpacked(request, NULL);
         }
     }
@@ -156,6 +281,9 @@ static void is_asked(struct scene *scene, unsigned server)
     }
     if (!field || taken.command != (Kv__Request__CommandCase)field->id) {
         fail_msg("%s: but asked for command %d", scene->place, (int)taken.command);
+    }
+    if (taken.command == KV__REQUEST__COMMAND_LOGIN) {
+        check_secret(scene, 3, taken.secret);
     }
     check_asked(scene, "session", taken.session);
     check_asked(scene, "sequence", taken.sequence);
@@ -187,6 +315,7 @@ static void answers(struct scene *scene, unsigned server)
     Kv__Reply reply = KV__REPLY__INIT;
     Kv__Hint hint = KV__HINT__INIT;
     Kv__SessionOpenResult opened = KV__SESSION_OPEN_RESULT__INIT;
+    Kv__LoginResult login;
 
     assert_true(taken && scene->n_words > 2);
     reply.id = taken->id;
@@ -195,6 +324,15 @@ static void answers(struct scene *scene, unsigned server)
         hint.leader_address =
             (char *)(uintptr_t)(option(scene, "leader", 0) == 1 ? "a:4700" : "b:4700");
         reply.hint = &hint;
+    }
+    if (option(scene, "after", 0) != 0) {
+        hint.retry_after_ms = (uint64_t)option(scene, "after", 0);
+        reply.hint = &hint;
+    }
+    if (taken->command == KV__REQUEST__COMMAND_LOGIN && reply.code == KV__CODE__OK) {
+        fill_login(scene, &login);
+        reply.result_case = KV__REPLY__RESULT_LOGIN;
+        reply.login = &login;
     }
     if (taken->command == KV__REQUEST__COMMAND_SESSION_OPEN && reply.code == KV__CODE__OK) {
         opened.session_id = (uint64_t)option(scene, "session", 1);
@@ -210,7 +348,8 @@ static void leaves(struct scene *scene, unsigned server)
 {
     Kv__Goodbye goodbye = KV__GOODBYE__INIT;
 
-    goodbye.code = KV__CODE__SHUTTING_DOWN;
+    goodbye.code =
+        option(scene, "certificate", 0) ? KV__CODE__UNAUTHENTICATED : KV__CODE__SHUTTING_DOWN;
     goodbye.message = (char *)(uintptr_t) "bye";
     if (option(scene, "leader", 0) != 0) {
         goodbye.leader_address =
@@ -221,8 +360,15 @@ static void leaves(struct scene *scene, unsigned server)
 
 static void is_idle(struct scene *scene, unsigned server)
 {
-    const struct taken taken = take_any(scene->play, server);
+    const struct kv_buf *sent = &scene->play->sent[server];
+    struct taken taken;
+    struct kv_frame frame;
 
+    if (kv_frame_peek(kv_slice_of(sent->data, sent->size), KV_MIB, &frame, NULL) > 0 &&
+        frame.kind == KV_FRAME_HELLO) {
+        fail_msg("%s: a hello came", scene->place);
+    }
+    taken = take_any(scene->play, server);
     if (taken.command != 0) {
         fail_msg("%s: asked for command %d", scene->place, (int)taken.command);
     }
@@ -246,6 +392,20 @@ static void sends(struct scene *scene, unsigned server)
     send_item(scene->play, server, scene->stream[server], scene->heard.is_topic, item);
 }
 
+static void ends(struct scene *scene, unsigned server)
+{
+    Kv__StreamItem item = KV__STREAM_ITEM__INIT;
+    Kv__Hint hint = KV__HINT__INIT;
+
+    item.id = scene->stream[server];
+    item.end = true;
+    item.code = code_of(scene, scene->words[2]);
+    item.hint = &hint;
+    hint.oldest_revision = option(scene, "oldest", 0);
+    hint.retry_after_ms = (uint64_t)option(scene, "after", 0);
+    answer_frame(scene->play, server, KV_FRAME_STREAM_ITEM, &item.base);
+}
+
 static void is_cancelled(struct scene *scene, unsigned server)
 {
     if (take_stream(scene->play, server).cancels != 1) {
@@ -266,11 +426,7 @@ static void serve(struct scene *scene, unsigned server)
     } else if (strcmp(verb, "sends") == 0) {
         sends(scene, server);
     } else if (strcmp(verb, "ends") == 0 && scene->n_words > 2) {
-        end_stream(scene->play,
-                   server,
-                   scene->stream[server],
-                   code_of(scene, scene->words[2]),
-                   option(scene, "oldest", 0));
+        ends(scene, server);
     } else if (strcmp(verb, "lost") == 0) {
         scene->n_taken[server] = 0;
         lose(scene->play, server, "reset");
@@ -280,7 +436,7 @@ static void serve(struct scene *scene, unsigned server)
         refuse(scene->play, server, "refused");
     } else if (strcmp(verb, "cancelled") == 0) {
         is_cancelled(scene, server);
-    } else {
+    } else if (!serve_login(scene, server, verb)) {
         fail_msg("%s: a server does no such thing", scene->place);
     }
 }
@@ -327,13 +483,43 @@ static void request(struct scene *scene, Kv__Request__CommandCase command)
     submit_with(scene->play, command, options, &scene->ends[scene->n_ends++]);
 }
 
+static void change_password(struct scene *scene)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__UserSet set = KV__USER_SET__INIT;
+    struct play *play = scene->play;
+
+    set.name = (char *)(uintptr_t) "ci";
+    set.secret_case = KV__USER_SET__SECRET_PASSWORD;
+    set.password = TEXT("new");
+    request.command_case = KV__REQUEST__COMMAND_USER_SET;
+    request.user_set = &set;
+    assert_true(scene->n_ends < REQUESTS_MAX);
+    assert_int_equal(kv_session_submit(play->session,
+                                       play->now_ns,
+                                       &request,
+                                       NULL,
+                                       NULL,
+                                       on_end,
+                                       &scene->ends[scene->n_ends++],
+                                       NULL),
+                     0);
+    drive(play);
+}
+
 static void open_client(struct scene *scene)
 {
+    const struct kv_tls_options tls = {.cert = "ci.crt"};
+    const bool has_user = option(scene, "user", 0) != 0;
+
     play_close(scene->play);
     scene->play = play_open_with((struct kv_client_options){
         .endpoints = option(scene, "servers", 2) == 1 ? "a" : "a,b",
         .name = "test",
         .no_session = option(scene, "sessions", 0) == 0,
+        .tls = option(scene, "certificate", 0) != 0 ? &tls : NULL,
+        .user = has_user ? "ci" : NULL,
+        .password = has_user ? "old" : NULL,
     });
 }
 
@@ -345,6 +531,8 @@ static void act(struct scene *scene)
         request(scene, KV__REQUEST__COMMAND_PUT);
     } else if (strcmp(verb, "get") == 0) {
         request(scene, KV__REQUEST__COMMAND_GET);
+    } else if (strcmp(verb, "passwd") == 0) {
+        change_password(scene);
     } else if (strcmp(verb, "result") == 0) {
         result(scene);
     } else if (strcmp(verb, "client") == 0) {

@@ -94,7 +94,8 @@ static void test_keys(void **state)
 static void test_ranges(void **state)
 {
     const struct kv_range_spec spec = {.kind = KV_RANGE_PREFIX, .start = text("p/")};
-    const struct kv_range_options options = {.limit = 1, .descending = true};
+    const struct kv_range_options options = {
+        .limit = 1, .descending = true, .with_total = true, .order = KV_ORDER_MOD};
     Kv__KeyValue found = KV__KEY_VALUE__INIT;
     Kv__KeyValue *list = &found;
     Kv__CountResult result = KV__COUNT_RESULT__INIT;
@@ -115,11 +116,14 @@ static void test_ranges(void **state)
     page.n_kvs = 1;
     page.kvs = &list;
     page.revision = 8;
+    page.total = 4;
     answer(&reply, KV__REPLY__RESULT_RANGE, &page);
     assert_int_equal(kv_range(NULL, &spec, &options, &iterator, &error), 0);
     assert_int_equal(kv_range_next(iterator, &pair, &error), 1);
     assert_text(pair.key, "p/1");
-    assert_true(asked->range->descending);
+    assert_true(asked->range->descending && asked->range->with_total);
+    assert_int_equal(asked->range->order_by, KV__RANGE_ORDER__ORDER_MOD);
+    assert_int_equal(kv_range_total(iterator), 4);
     assert_int_equal(asked->range->limit, 1);
     assert_int_equal(kv_range_revision(iterator), 8);
     assert_int_equal(kv_range_next(iterator, &pair, &error), 0);

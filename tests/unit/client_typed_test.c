@@ -564,6 +564,25 @@ static void test_keys(void **state)
     assert_int_equal(asked->compact->revision, 44);
 }
 
+static void test_digest(void **state)
+{
+    const struct kv_range_spec spec = {.kind = KV_RANGE_PREFIX, .start = text("p/")};
+    Kv__DigestResult result = KV__DIGEST_RESULT__INIT;
+    struct kv_range_digest digest;
+    Kv__Reply reply;
+
+    (void)state;
+    result.hash = UINT64_MAX;
+    result.keys = 2;
+    result.revision = 5;
+    answer(&reply, KV__REPLY__RESULT_DIGEST, &result);
+    assert_int_equal(
+        kv_digest(NULL, &spec, &(struct kv_get_options){.at_revision = 5}, &digest, &error), 0);
+    assert_proto(asked->digest->range->start, "p/");
+    assert_int_equal(asked->digest->at_revision, 5);
+    assert_true(digest.hash == UINT64_MAX && digest.keys == 2 && digest.revision == 5);
+}
+
 static void test_history(void **state)
 {
     struct kv_history_options options = {.from_revision = 2, .limit = 9, .descending = true};
@@ -617,6 +636,27 @@ static void test_single_elements(void **state)
     assert_int_equal(asked->list_move->block_ms, 60000);
     assert_true(asked_options.deadline_ms > 60000);
     check_elements(&elements);
+}
+
+static void test_dump_and_restore(void **state)
+{
+    const struct kv_restore_options options = {.if_absent = true, .ttl_ms = 5};
+    Kv__Content result = KV__CONTENT__INIT;
+    Kv__DoneResult done = KV__DONE_RESULT__INIT;
+    struct kv_content content;
+    Kv__Reply reply;
+
+    (void)state;
+    result.type = KV__TYPE__TYPE_STRING;
+    result.value = (ProtobufCBinaryData){2, (uint8_t *)"hi"};
+    answer(&reply, KV__REPLY__RESULT_DUMP, &result);
+    assert_int_equal(kv_dump(NULL, text("k"), NULL, &content, &error), 0);
+    answer(&reply, KV__REPLY__RESULT_RESTORE, &done);
+    assert_int_equal(kv_restore(NULL, text("to"), content.bytes, &options, &error), 0);
+    assert_proto(asked->restore->content->value, "hi");
+    assert_true(asked->restore->if_absent && asked->restore->ttl_ms == 5);
+    kv_content_free(&content);
+    assert_int_equal(kv_restore(NULL, text("to"), text("\xff"), NULL, &error), KV_INVALID);
 }
 
 static void test_sizes_and_draws(void **state)
@@ -694,8 +734,10 @@ int main(void)
         TEST(test_zset_members),
         TEST(test_zset_rank),
         TEST(test_keys),
+        TEST(test_digest),
         TEST(test_history),
         TEST(test_single_elements),
+        TEST(test_dump_and_restore),
         TEST(test_sizes_and_draws),
         TEST(test_field_expiry),
     };

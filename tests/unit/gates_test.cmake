@@ -2,9 +2,9 @@
 set(proto ${BINARY}/gates_test.proto)
 set(out ${BINARY}/gates_test.inc)
 set(expected [[
-KV_GATE_MESSAGE(request, "zset_pop", 182, 2)
-KV_GATE_MESSAGE(zset_pop, "wish", 4, 3)
 KV_GATE_ENUM(list_end, "LIST_MIDDLE", 2, 2)
+KV_GATE_MESSAGE(zset_pop, "wish", 4, 3)
+KV_GATE_MESSAGE(request, "zset_pop", 182, 2)
 ]])
 
 function(run text)

@@ -122,7 +122,7 @@ static void test_refused(void **state)
         {"get -x k", "unknown option"},
         {"get -oj k", "unknown option"},
         {"get k --output", "a value is missing"},
-        {"get k --output xml", "text, json or value"},
+        {"get k --output xml", "text, json, value or table"},
         {"get k --timeout 5",
          "--timeout must be a time such as 500ms, 90s, 5m, 1h30m or 2d, at most 3650d, not \"5\""},
         {"put k -x", "Write -- before a key or value that begins with a dash"},
@@ -136,9 +136,9 @@ static void test_refused(void **state)
         {"get k --at -1", "--at must be a whole number"},
         {"get k --at 9223372036854775808", "--at must be a whole number"},
         {"get k --serializable=yes", "this option takes no value"},
-        {"get k --limit 3", "get has no option --limit"},
+        {"get k --limit 3", "need --prefix, --from or --all"},
         {"get", "usage: kvctl get KEY"},
-        {"get a b", "usage: kvctl get KEY"},
+        {"get a --prefix b", "usage: kvctl get KEY"},
         {"put a", "usage: kvctl put KEY VALUE"},
         /* Out of web pages and word processors. */
         {"put\xc2\xa0k v", "(there is a no-break space in \"put\xc2\xa0k\")"},
@@ -207,7 +207,7 @@ static void test_numbers_and_durations(void **state)
     assert_false(kvctl_parse_duration_ms("5y", &number));
 }
 
-/* Every command can be found, has help with an example that parses, and is in bash's list. */
+/* Every command can be found, and has help with an example that parses. */
 static void test_every_row(void **state)
 {
     (void)state;

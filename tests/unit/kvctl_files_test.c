@@ -162,11 +162,12 @@ static void test_yaml(void **state)
     expect_mistakes("f.yaml",
                     "a: b\n---\na: c\n",
                     "f.yaml line 3: the key \"a\" appears twice, on lines 1 and 3");
-    expect_mistakes("f.yaml",
-                    "a: !include x.yaml\nb: *none\nc: &c [*c]\n",
-                    "f.yaml line 1: unknown tag !include: use !string !counter !hash !list !set "
-                    "!zset or !base64|f.yaml line 2: the alias *none has no anchor &none before "
-                    "it|f.yaml line 3: the alias *c is inside of its own anchor");
+    expect_mistakes(
+        "f.yaml",
+        "a: !include x.yaml\nb: *none\nc: &c [*c]\n",
+        "f.yaml line 1: unknown tag !include: use !string !counter !hash !list !set "
+        "!zset !stream or !base64|f.yaml line 2: the alias *none has no anchor &none before "
+        "it|f.yaml line 3: the alias *c is inside of its own anchor");
     expect_mistakes("f.yaml",
                     "a:\n\tb: x\n",
                     "f.yaml line 2: this line is indented with a tab: use spaces in YAML");

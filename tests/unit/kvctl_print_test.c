@@ -148,11 +148,11 @@ static void test_no_server(void **state)
     (void)state;
     assert_non_null(out);
     open_text();
-    assert_int_equal(kvctl_main(5, argv, NULL, out, file), KVCTL_UNAVAILABLE);
+    assert_int_equal(kvctl_main(5, argv, out, file), KVCTL_UNAVAILABLE);
     expect("kvctl get: CLOSED: no endpoint can be reached: 127.0.0.1:1: connection refused; "
            "127.0.0.1:2: connection refused\n");
     open_text();
-    assert_int_equal(kvctl_main(5, wrong, NULL, out, file), KVCTL_USAGE);
+    assert_int_equal(kvctl_main(5, wrong, out, file), KVCTL_USAGE);
     expect("kvctl: endpoint \"127.0.0.1:x\": want host, host:port or [IPv6 address]:port, the port "
            "from 1 to 65535\n");
     fclose(out);

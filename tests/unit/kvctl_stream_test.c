@@ -66,29 +66,29 @@ static void test_other_events(void **state)
 
 static void test_busy_prefixes_are_bounded(void **state)
 {
-    struct kvctl_top_busy *busy = calloc(1, sizeof *busy);
-    char key[KVCTL_TOP_PREFIX_BYTES + 40];
+    struct kv_busy *busy = calloc(1, sizeof *busy);
+    char key[KV_BUSY_PREFIX_BYTES + 40];
 
     (void)state;
-    for (int i = 0; i < KVCTL_TOP_PREFIXES_MAX + 100; i++) {
-        snprintf(key, sizeof key, "p%d/rest", i);
-        kvctl_top_busy_add(busy, kv_bytes_str(key));
+    for (unsigned i = 0; i < KV_BUSY_PREFIXES_MAX + 100; i++) {
+        snprintf(key, sizeof key, "p%u/rest", i);
+        kv_busy_add(busy, kv_slice_str(key));
     }
-    kvctl_top_busy_add(busy, kv_bytes_str("p7/other"));
-    kvctl_top_busy_add(busy, kv_bytes_str("p9:x"));
-    assert_int_equal(busy->n_prefixes, KVCTL_TOP_PREFIXES_MAX);
+    kv_busy_add(busy, kv_slice_str("p7/other"));
+    kv_busy_add(busy, kv_slice_str("p9:x"));
+    assert_int_equal(busy->n_prefixes, KV_BUSY_PREFIXES_MAX);
     assert_int_equal(busy->others, 101);
-    assert_int_equal(busy->total, KVCTL_TOP_PREFIXES_MAX + 102);
-    kvctl_top_busy_sort(busy);
+    assert_int_equal(busy->total, KV_BUSY_PREFIXES_MAX + 102);
+    kv_busy_sort(busy);
     assert_string_equal(busy->prefixes[0].text, "p7/");
     assert_int_equal(busy->prefixes[0].changes, 2);
-    kvctl_top_busy_clear(busy);
+    kv_busy_clear(busy);
     memset(key, 'k', sizeof key);
-    kvctl_top_busy_add(busy, kv_bytes_of(key, sizeof key));
-    assert_int_equal(strlen(busy->prefixes[0].text), KVCTL_TOP_PREFIX_BYTES - 1);
+    kv_busy_add(busy, kv_slice_of(key, sizeof key));
+    assert_int_equal(strlen(busy->prefixes[0].text), KV_BUSY_PREFIX_BYTES - 1);
     /* What a terminal would obey. */
-    kvctl_top_busy_clear(busy);
-    kvctl_top_busy_add(busy, kv_bytes_of("\033[2J\0|x", 7));
+    kv_busy_clear(busy);
+    kv_busy_add(busy, kv_slice_of("\033[2J\0|x", 7));
     assert_string_equal(busy->prefixes[0].text, "?[2J?|");
     free(busy);
 }

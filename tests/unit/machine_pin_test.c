@@ -42,6 +42,8 @@ static void a_view_keeps_what_ended(void **state)
     machine_rig_expect(&rig, call_lease_keep_alive(&arena, 1000, 100), KV__CODE__OK);
     machine_rig_expect(&rig, call_lease_revoke(&arena, 7), KV__CODE__OK);
     machine_rig_expect(&rig, call_delete(&arena, "hash", false), KV__CODE__OK);
+    /* The events of the newest revision stay. */
+    machine_rig_put_string(&rig, "later");
     machine_rig_expect(&rig, call_config_set(&arena, "history-bytes", 0), KV__CODE__OK);
     for (unsigned i = 0; i < 10; i++) {
         (void)kv_machine_reclaim(rig.machine);

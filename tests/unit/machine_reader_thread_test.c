@@ -133,7 +133,7 @@ static void a_reader_is_undisturbed(void **state)
             kv_machine_read(rig.machine, reading.requests[i], pack, &expected[i]);
             assert_int_equal(expected[i].code, KV__CODE__OK);
         }
-        assert_int_equal(kv_machine_reader_open(rig.machine, &reading.reader), 0);
+        assert_int_equal(kv_machine_reader_open(rig.machine, 0, &reading.reader), 0);
         assert_int_equal(pthread_create(&thread, NULL, read_all, &reading), 0);
         do {
             replace_all(round);

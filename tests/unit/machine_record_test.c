@@ -53,7 +53,7 @@ static void end(void)
 
 static void flags_stay_with_their_key(void **state)
 {
-    const struct kv_life both = {.expires_at_ms = 1000000000, .flags = 0xfedcba98};
+    const struct kv_life both = {.expires_at_ms = 1000000000, .flags = 0xfedcba9876543210};
     const struct kv_life flags = {.flags = 7};
     const struct kv_record *record, *plain;
 
@@ -61,37 +61,18 @@ static void flags_stay_with_their_key(void **state)
     begin();
     record = put("both", &both);
     plain = put("plain", &(struct kv_life){0});
-    assert_int_equal(kv_record_cost(record), kv_record_cost(plain) + 8 + 4 - 1);
+    assert_int_equal(kv_record_cost(record), kv_record_cost(plain) + 8 + 8 - 1);
     (void)put("flags", &flags);
     end();
     machine_rig_reload(&rig);
     record = kv_store_get(&rig.machine->store, kv_slice_str("both"));
     assert_int_equal(kv_record_life(record).expires_at_ms, 1000000000);
-    assert_int_equal(kv_record_life(record).flags, 0xfedcba98);
+    assert_int_equal(kv_record_life(record).flags, 0xfedcba9876543210);
     assert_memory_equal(kv_record_value(record).data, "value", 5);
     record = kv_store_get(&rig.machine->store, kv_slice_str("flags"));
     assert_int_equal(kv_record_life(record).flags, 7);
     assert_int_equal(kv_record_due_ms(record), INT64_MAX);
     assert_false(kv_store_get(&rig.machine->store, kv_slice_str("plain"))->has_flags);
-}
-
-/* A copy keeps them, whatever life it gets. */
-static void a_copy_has_the_flags(void **state)
-{
-    struct kv_store *store = &rig.machine->store;
-
-    (void)state;
-    begin();
-    (void)put("a", &(struct kv_life){.flags = 5});
-    kv_store_commit(store,
-                    kv_store_begin_copy(store,
-                                        kv_store_get(store, kv_slice_str("a")),
-                                        kv_slice_str("b"),
-                                        &(struct kv_life){.expires_at_ms = 1000000000}));
-    end();
-    machine_rig_reload(&rig);
-    store = &rig.machine->store;
-    assert_int_equal(kv_record_life(kv_store_get(store, kv_slice_str("b"))).flags, 5);
 }
 
 /* Some in the inline form, then all as elements. */
@@ -135,7 +116,6 @@ int main(void)
 #define RECORD_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         RECORD_TEST(flags_stay_with_their_key),
-        RECORD_TEST(a_copy_has_the_flags),
         RECORD_TEST(names_have_up_to_65519_bytes_or_none),
     };
 

@@ -198,6 +198,8 @@ static void rename_and_copy_over_every_type(void **state)
         assert_int_equal(type_at(key, 0) == KV__TYPE__TYPE_NONE, !is_copy);
         machine_rig_reload(&rig);
         expect(call_delete_prefix(&arena, ""), KV__CODE__OK);
+        /* The events of the newest revision stay. */
+        machine_rig_put_string(&rig, "later");
         machine_rig_pass_time(&rig, 700000);
         while (kv_machine_reclaim(rig.machine)) {
         }

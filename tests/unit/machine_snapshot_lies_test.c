@@ -64,6 +64,7 @@ static int set_up(void **state)
     expect(call_set_add(&arena, "set", 0, LARGE));
     expect(call_set_add(&arena, "set2", 0, LARGE));
     expect(call_zset_add(&arena, "zset", 0, LARGE));
+    expect(call_touch(&arena, "set2")); /* the one change that is kept */
     expect(call_compact(&arena, kv_machine_revision(rig.machine)));
     add_waiter();
     kv_buf_init(&snapshot, KV_MIB);
@@ -146,6 +147,13 @@ static void the_truth_is_loaded(void **state)
     assert_int_equal(load(&loaded, &error), 0);
     assert_int_equal(kv_machine_state_hash(loaded), kv_machine_state_hash(rig.machine));
     kv_machine_close(loaded);
+}
+
+static void the_base_is_before_the_oldest_revision(void **state)
+{
+    (void)state;
+    snapshot.data[KV_ITEM_HEAD_BYTES + KV_ITEM_HEAD_FIXED]--;
+    expect_corrupt("the base revision is not the one before the oldest");
 }
 
 static void a_session_has_its_numbers(void **state)
@@ -234,6 +242,7 @@ int main(void)
 #define LIES_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         LIES_TEST(the_truth_is_loaded),
+        LIES_TEST(the_base_is_before_the_oldest_revision),
         LIES_TEST(a_session_has_its_numbers),
         LIES_TEST(a_waiter_has_its_numbers),
         LIES_TEST(a_waiter_is_under_no_key),

@@ -650,6 +650,47 @@ static void bad_input(void **state)
     assert_int_equal(rig.machine->waiters.n, 0);
 }
 
+static void on_piece(void *arg, Kv__RangeResult *result, int64_t revision)
+{
+    (void)revision;
+    assert_int_equal(result->n_kvs, 1);
+    assert_memory_equal(result->kvs[0]->key.data, arg, 1);
+}
+
+/* A wait keeps its request in the memory of replies, where the piece before had its arrays. Found
+ * by kvsim --profile users --seed 355. */
+static void a_wait_begins_between_two_pieces_of_a_range(void **state)
+{
+    static struct kv_range_stream stream;
+    static char long_key[KV_KEY_BYTES_MAX + 1];
+    Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
+    Kv__ListPop command = KV__LIST_POP__INIT;
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__KeyRange all = KV__KEY_RANGE__INIT;
+    Kv__Range range = KV__RANGE__INIT;
+    Kv__Code code;
+
+    (void)state;
+    machine_rig_put_string(&rig, "a");
+    machine_rig_put_string(&rig, "b");
+    all.special = KV__KEY_RANGE__SPECIAL__ALL;
+    range.range = &all;
+    assert_int_equal(
+        kv_machine_range_piece(rig.machine, &range, &stream, 1, on_piece, (char[]){'a'}, NULL), 1);
+    memset(long_key, 'q', KV_KEY_BYTES_MAX);
+    stamp.session_id = session;
+    stamp.sequence = 1;
+    command.key = machine_rig_bytes(long_key);
+    command.count = 2;
+    command.block_ms = 1000;
+    request.session = &stamp;
+    request.command_case = KV__REQUEST__COMMAND_LIST_POP;
+    request.list_pop = &command;
+    assert_false(run(&request, &code));
+    assert_int_equal(
+        kv_machine_range_piece(rig.machine, &range, &stream, 1, on_piece, (char[]){'b'}, NULL), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -669,6 +710,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(many_are_served_in_steps, set_up, tear_down),
         cmocka_unit_test_setup_teardown(they_share_slots, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_dead_session_gets_nothing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_wait_begins_between_two_pieces_of_a_range, set_up, tear_down),
         cmocka_unit_test_setup_teardown(bad_input, set_up, tear_down),
     };
 

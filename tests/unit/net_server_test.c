@@ -160,7 +160,6 @@ static void test_strangers_get_one_line_and_a_close(void **state)
         {"POST /v3/kv/put HTTP/1.1\r\n\r\n", 28, "HTTP/1.1 400 Bad Request\r\n"},
         {"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", 24, "HTTP/1.1 400 Bad Request\r\n"},
         {"*1\r\n$4\r\nPING\r\n", 14, "-ERR kvd speaks its own protocol"},
-        {"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", 11, "kvd: this is TLS"},
         {"SSH-2.0-OpenSSH_9.2\r\n", 21, "kvd: this is SSH"},
         {"\xde\xad\xbe\xef\xde\xad\xbe\xef\x01\x02", 10, "kvd: not a frame of kvd's protocol"},
     };
@@ -258,6 +257,29 @@ static void test_silence_ends(void **state)
     /* One that has said hello may be idle for as long as it likes. */
     echo(idle, 1);
     close(idle);
+    stop(node);
+}
+
+static void test_a_silent_connection_of_a_pool_stays(void **state)
+{
+    struct kv_node *node = start_with((struct kv_server_options){
+        .hello_timeout_ms = 50, .speaks_memcached = true, .memcached_prefix = "m/"});
+    int silent = dial(node);
+    int begun = dial(node);
+    char got[256] = {0};
+    size_t size = 0;
+
+    (void)state;
+    send_bytes(begun, "ge", 2);
+    for (ssize_t n; (n = receive_some(begun, got + size, sizeof got - 1 - size)) > 0;) {
+        size += (size_t)n;
+    }
+    close(begun);
+    send_hello(silent, false);
+    kv__hello_reply__free_unpacked(
+        receive(silent, KV_FRAME_HELLO_REPLY, &kv__hello_reply__descriptor), NULL);
+    echo(silent, 1);
+    close(silent);
     stop(node);
 }
 
@@ -586,6 +608,7 @@ int main(void)
         cmocka_unit_test(test_frame_of_4_gb),
         cmocka_unit_test(test_broken_protocol),
         cmocka_unit_test(test_silence_ends),
+        cmocka_unit_test(test_a_silent_connection_of_a_pool_stays),
         cmocka_unit_test(test_client_that_reads_gets_all_it_asked_for),
         cmocka_unit_test(test_answers_of_all_sizes_keep_their_order),
         cmocka_unit_test(test_unread_answers_stop_the_reading),

@@ -252,6 +252,33 @@ static void test_addresses(void **state)
     assert_string_equal(config.listen_http, "");
 }
 
+static void test_several_client_addresses(void **state)
+{
+    (void)state;
+    assert_int_equal(load_file("client-listen: [localhost, '*:2379', ':4703']\n"), 0);
+    assert_string_equal(config.listen_client, "localhost:4700,:2379,:4703");
+    assert_int_equal(config.n_client_listeners, 3);
+    assert_string_equal(config.client_listeners[1], ":2379");
+    assert_string_equal(config.listen_redis, "");
+    expect_message(load(ARGS("--client-listen="), NULL), "\"\" is not an address");
+    expect_message(load(ARGS("--client-listen=:1,,:2"), NULL), "\"\" is not an address");
+    expect_message(load(ARGS("--client-listen=:1,a:1"), NULL), ":1 and a:1 are the same port");
+    expect_message(load(ARGS("--client-listen=:1,:4701"), NULL), "and peer-listen cannot both");
+    expect_message(load(ARGS("--client-listen=:1,:2,:3,:4,:5,:6,:7,:8,:9"), NULL), "limit is 8");
+}
+
+static void test_protocols(void **state)
+{
+    (void)state;
+    assert_int_equal(load_file("protocols: [memcached, kvd]\n"), 0);
+    assert_true(config.speaks_memcached && !config.speaks_etcd);
+    expect_message(load(ARGS("--protocols=etcd"), NULL), "must include kvd");
+    expect_message(load(ARGS("--protocols=kvd,redis"), NULL), "redis has its own port");
+    expect_message(load(ARGS("--etcd-version=3.5"), NULL), "must be three numbers");
+    expect_message(load(ARGS("--etcd-member-names=a=b:1,c"), NULL), "\"c\" is not NAME=HOST:PORT");
+    expect_message(load(ARGS("--memcached-prefix="), NULL), "memcached-prefix is empty");
+}
+
 static void test_members(void **state)
 {
     uint64_t id;
@@ -454,6 +481,17 @@ static void test_impossible_combinations(void **state)
     } cases[] = {
         {{"--node-id=4", "--members=1=a:1,2=b:2,3=c:3"}, "node-id 4 is not among the members"},
         {{"--members=1=a:1,1=b:2"}, "node 1 appears twice"},
+        {{"--tls=on"}, "tls must be off, allow or require, not \"on\""},
+        {{"--open-to=all"}, "open-to must be loopback, private, any or auto"},
+        {{"--tls-min-version=1.1"}, "must be 1.2 or 1.3"},
+        {{"--tls=allow"}, "tls needs tls-cert"},
+        {{"--tls-key=k"}, "tls-key needs tls-cert"},
+        {{"--tls-crl=l"}, "tls-crl needs tls-ca"},
+        {{"--tls-client-cert=require"}, "require needs tls-ca"},
+        {{"--tls-client-cert=require", "--tls-ca=a"}, "require needs tls:"},
+        {{"--peer-tls=allow", "--tls-ca=a"}, "peer-tls needs peer-tls-cert or tls-cert"},
+        {{"--peer-tls=allow", "--tls-cert=c"}, "peer-tls needs peer-tls-ca or tls-ca"},
+        {{"--peer-tls-key=k", "--tls-cert=c"}, "peer-tls-key needs peer-tls-cert"},
         {{"--members=1=a:1,2=a:1"}, "nodes 1 and 2 have the same address, a:1"},
         {{"--members=1"}, "\"1\" is not a member: use ID=HOST:PORT"},
         {{"--members=0=a:1"}, "is not a member"},
@@ -526,6 +564,58 @@ static void test_warnings(void **state)
         text, "the other nodes connect to this node at a:1, but peer-listen is 127.0.0.1:4701");
 }
 
+static void test_warnings_about_tls(void **state)
+{
+    static const struct {
+        const char *arguments[8];
+        const char *warning;
+    } cases[] = {
+        {{"--client-listen=[::1]:1", "--http-listen=localhost:2", "--redis-listen="}, ""},
+        {{"--http-listen=:2", "--tls=allow", "--tls-cert=c"}, ""},
+        {{"--http-listen=:2"}, "clients can connect from beyond loopback"},
+        {{"--redis-listen=10.0.0.1:2"}, "clients can connect from beyond loopback"},
+        {{"--peer-listen=host:2"}, "nodes can connect from beyond loopback"},
+        {{"--tls-cert=c"}, "the certificate is not used"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char text[1024] = "";
+
+        assert_int_equal(load(cases[i].arguments, NULL), 0);
+        kv_config_warn(&config, gather, text);
+        assert_int_equal(text[0], cases[i].warning[0]);
+        assert_non_null(strstr(text, cases[i].warning));
+    }
+}
+
+static void test_peers_take_the_files_of_clients_in_pairs(void **state)
+{
+    char text[64];
+
+    (void)state;
+    for (int has_own = 0; has_own < 2; has_own++) {
+        assert_int_equal(load(ARGS("--tls-cert=c",
+                                   "--tls-key=k",
+                                   "--tls-ca=a",
+                                   "--tls-crl=l",
+                                   has_own ? "--peer-tls-cert=C" : "--peer-tls=off",
+                                   has_own ? "--peer-tls-ca=A" : "--peer-tls=off"),
+                              NULL),
+                         0);
+        const struct kv_tls_context_options files = kv_config_peer_tls(&config);
+
+        snprintf(text,
+                 sizeof text,
+                 "%s,%s,%s,%s",
+                 files.cert_file,
+                 files.key_file,
+                 files.ca_file,
+                 files.crl_file);
+        assert_string_equal(text, has_own ? "C,,A," : "c,k,a,l");
+    }
+}
+
 /* ---------------------------------------------------------------- what is written about it */
 
 /* The table of docs/operations/configuration.md is the one that the options give. */
@@ -577,6 +667,8 @@ int main(void)
         cmocka_unit_test(test_data_limit),
         cmocka_unit_test(test_members_on_several_lines),
         cmocka_unit_test(test_addresses),
+        cmocka_unit_test(test_several_client_addresses),
+        cmocka_unit_test(test_protocols),
         cmocka_unit_test(test_members),
         cmocka_unit_test(test_actions),
         cmocka_unit_test(test_printed_values_read_back),
@@ -587,6 +679,8 @@ int main(void)
         cmocka_unit_test(test_all_mistakes_of_a_file),
         cmocka_unit_test(test_impossible_combinations),
         cmocka_unit_test(test_warnings),
+        cmocka_unit_test(test_warnings_about_tls),
+        cmocka_unit_test(test_peers_take_the_files_of_clients_in_pairs),
         cmocka_unit_test(test_documentation_has_the_table),
         cmocka_unit_test(test_help_names_each_option),
     };

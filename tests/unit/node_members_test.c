@@ -1,5 +1,6 @@
 /* Members come and go in a cluster of real nodes. */
 #include "common/limits.h"
+#include "common/reserved_member.h"
 #include "raft/replica_internal.h"
 #include "server/node/node_internal.h"
 #include "tests/support/cluster.h"
@@ -492,6 +493,106 @@ static void a_member_that_comes_back_with_a_sound_state_may_vote(void **state)
     cluster_free(cluster);
 }
 
+/* ---------------------------------------------------------------- as clients of etcd do it */
+
+static struct cluster *start_forwarding(uint64_t seed)
+{
+    struct cluster *cluster = cluster_new(&(struct cluster_options){.seed = seed,
+                                                                    .n_nodes = 4,
+                                                                    .n_first = 3,
+                                                                    .delay_max_us = 2000,
+                                                                    .sync_max_us = 2000,
+                                                                    .nodes_may_die = true,
+                                                                    .follows_leader = true});
+
+    for (unsigned i = 1; i <= 3; i++) {
+        cluster_start(cluster, i);
+    }
+    put(cluster, 1, "a");
+    return cluster;
+}
+
+static struct cluster_request *submit_add(struct cluster *cluster, unsigned node, uint64_t nonce)
+{
+    Kv__MemberAdd command = KV__MEMBER_ADD__INIT;
+    Kv__Request request = KV__REQUEST__INIT;
+
+    command.peer_address = (char *)(uintptr_t) "node4:4701";
+    command.nonce = nonce;
+    request.command_case = KV__REQUEST__COMMAND_MEMBER_ADD;
+    request.member_add = &command;
+    return cluster_submit(cluster, node, &request);
+}
+
+/* Frees the request. Returns the id that it was given; 0: none. */
+static uint64_t await_id(struct cluster *cluster, struct cluster_request *request)
+{
+    const bool is_added = cluster_await(cluster, request, LONG_MS) == KV__CODE__OK;
+    const uint64_t id = is_added ? request->reply->member_add->node_id : 0;
+
+    cluster_request_free(request);
+    return id;
+}
+
+/* The leader is cut off at each stage of the first node's change. */
+static void two_nodes_never_get_one_reserved_id(void **state)
+{
+    unsigned n_wins[2] = {0};
+
+    (void)state;
+    for (unsigned after_ms = 0; after_ms < 12; after_ms++) {
+        struct cluster *cluster = start_forwarding(after_ms);
+        const unsigned leader = cluster_leader(cluster);
+        const unsigned follower = leader % 3 + 1;
+        struct cluster_request *first;
+        uint64_t ids[2];
+
+        assert_int_equal(await_id(cluster, submit_add(cluster, follower, kv_reserved_nonce(1))), 4);
+        cluster_isolate(cluster, leader, after_ms == 0);
+        first = submit_add(cluster, leader, 77);
+        cluster_run_ms(cluster, after_ms);
+        cluster_isolate(cluster, leader, true);
+        while (cluster_await_leader(cluster, LONG_MS) == leader) {
+            cluster_run_ms(cluster, 10);
+        }
+        ids[1] = await_id(cluster, submit_add(cluster, follower, 78));
+        cluster_isolate(cluster, leader, false);
+        ids[0] = await_id(cluster, first);
+        assert_int_equal(ids[0] + ids[1], 4);
+        n_wins[ids[1] != 0]++;
+        become(cluster, "1 2 3 4s");
+        cluster_free(cluster);
+    }
+    assert_true(n_wins[0] > 0 && n_wins[1] > 0);
+}
+
+static void each_node_removes_each_member(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 3 * 3; i++) {
+        struct cluster *cluster = start_forwarding(i);
+        const unsigned leader = cluster_leader(cluster);
+        const unsigned asked = (leader + i / 3) % 3 + 1;
+        const unsigned removed = (leader + i) % 3 + 1;
+        Kv__MemberRemove command = KV__MEMBER_REMOVE__INIT;
+        Kv__Request request = KV__REQUEST__INIT;
+        struct cluster_request *sent;
+
+        command.node_id = removed;
+        command.yes = true;
+        request.command_case = KV__REQUEST__COMMAND_MEMBER_REMOVE;
+        request.member_remove = &command;
+        sent = cluster_submit(cluster, asked, &request);
+        assert_int_equal(cluster_await(cluster, sent, LONG_MS), KV__CODE__OK);
+        cluster_request_free(sent);
+        /* The change was committed before the answer. */
+        cluster_crash(cluster, removed);
+        assert_string_equal(members(cluster), removed == 1 ? "2 3" : removed == 2 ? "1 3" : "1 2");
+        put(cluster, removed % 3 + 1, "b");
+        cluster_free(cluster);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -509,6 +610,8 @@ int main(void)
         cmocka_unit_test(a_later_majority_outweighs_an_earlier_tie),
         cmocka_unit_test(a_leader_has_no_voice_about_the_time_before_it_voted),
         cmocka_unit_test(a_member_that_comes_back_with_a_sound_state_may_vote),
+        cmocka_unit_test(two_nodes_never_get_one_reserved_id),
+        cmocka_unit_test(each_node_removes_each_member),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

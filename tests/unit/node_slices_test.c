@@ -30,6 +30,7 @@ static struct cluster *new_cluster(void)
         cluster_start(cluster, i);
     }
     assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    cluster_run_ms(cluster, 1000); /* the entry with the first settings has several requests, too */
     for (unsigned i = 1; i <= NODES; i++) {
         cluster_node(cluster, i)->options.apply_slice_effort = 1;
     }

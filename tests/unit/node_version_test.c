@@ -122,6 +122,30 @@ static void a_new_cluster_begins_with_the_newest(void **state)
     cluster_free(cluster);
 }
 
+static void a_new_cluster_waits_for_members_that_connect_late(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct cluster *cluster = cluster_new(&(struct cluster_options){
+            .seed = seed, .n_nodes = 3, .delay_max_us = 300, .sync_max_us = 400, .gate = &gate});
+        struct cluster_request *request;
+
+        cluster_cut(cluster, 2, 3, true);
+        cluster_cut(cluster, 3, 2, true);
+        for (unsigned i = 1; i <= 3; i++) {
+            cluster_start(cluster, i);
+        }
+        assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+        request = cluster_put(cluster, 2, "a", "1");
+        cluster_run_ms(cluster, 200);
+        cluster_cut(cluster, 2, 3, false);
+        cluster_cut(cluster, 3, 2, false);
+        assert_int_equal(cluster_await(cluster, request, 6000), KV__CODE__OK);
+        cluster_request_free(request);
+        cluster_free(cluster);
+    }
+}
+
 static void it_rises_when_all_have_known_it_for_a_while(void **state)
 {
     struct cluster *cluster = start(2, 1, NULL);
@@ -327,6 +351,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_cluster_begins_with_the_newest),
+        cmocka_unit_test(a_new_cluster_waits_for_members_that_connect_late),
         cmocka_unit_test(it_rises_when_all_have_known_it_for_a_while),
         cmocka_unit_test(who_is_away_or_a_key_holds_it_up),
         cmocka_unit_test(a_lost_member_is_given_up),

@@ -148,14 +148,15 @@ static void a_compacted_start_is_told_at_once(void **state)
 
     (void)state;
     compact(cluster, 1, revision - 5);
-    lost = watch_all(cluster, 1, revision - 5);
-    kept = watch_all(cluster, 1, revision - 4);
+    lost = watch_all(cluster, 1, revision - 6);
+    kept = watch_all(cluster, 1, revision - 5);
     end = await_end(cluster, lost);
     assert_int_equal(lost->n_items, 1);
     assert_int_equal(end->code, KV__CODE__COMPACTED);
     assert_int_equal(end->hint->oldest_revision, revision - 5);
+    assert_int_equal(end->hint->oldest_start_revision, revision - 5);
     await_told(cluster, kept, revision);
-    check_complete(kept, revision - 4, revision, 0);
+    check_complete(kept, revision - 5, revision, 0);
     cluster_request_free(lost);
     cancel(cluster, kept);
     cluster_free(cluster);

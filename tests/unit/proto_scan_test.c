@@ -1,4 +1,5 @@
 #include "proto/frame.h"
+#include "proto/gates.h"
 #include "proto/kv.pb-c.h"
 
 #include <setjmp.h>
@@ -242,6 +243,28 @@ static void test_malformed(void **state)
     }
 }
 
+static void expect_gate(const void *descriptor, uint64_t number, const char *name)
+{
+    const struct kv_gate *gate = kv_gate_find(descriptor, number);
+
+    assert_non_null(gate);
+    assert_ptr_equal(gate->descriptor, descriptor);
+    assert_string_equal(gate->name, name);
+    assert_null(kv_gate_find(&kv__reply__descriptor, number));
+    assert_null(kv_gate_find(descriptor, number + (1ULL << 32)));
+}
+
+static void test_every_gate_is_found(void **state)
+{
+    (void)state;
+#define KV_GATE_MESSAGE(message, name, number, since) \
+    expect_gate(&kv__##message##__descriptor, number, name);
+#define KV_GATE_ENUM KV_GATE_MESSAGE
+#include "proto/gates.inc"
+    assert_null(kv_gate_find(&kv__put__descriptor, 1));
+    assert_null(kv_gate_find(&kv__put__descriptor, UINT32_MAX));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -253,6 +276,7 @@ int main(void)
         cmocka_unit_test(test_memory_is_foreseen),
         cmocka_unit_test(test_the_longest_range_passes),
         cmocka_unit_test(test_malformed),
+        cmocka_unit_test(test_every_gate_is_found),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -198,6 +198,75 @@ static void the_log_lives_on_it(void **state)
     wal_rig_close(&rig);
 }
 
+static const char *inside(const char *name)
+{
+    static char full[128];
+
+    (void)snprintf(full, sizeof full, "%s/%s", path, name);
+    return full;
+}
+
+static unsigned mode_of(const char *name)
+{
+    struct stat status;
+
+    assert_int_equal(stat(inside(name), &status), 0);
+    return status.st_mode & 07777;
+}
+
+static void make_file(const char *name)
+{
+    struct kv_file *file;
+
+    assert_int_equal(disk.ops->open(disk.disk, name, KV_DISK_WRITE | KV_DISK_CREATE, &file), 0);
+    disk.ops->close(disk.disk, file);
+}
+
+static void new_files_are_for_the_owner_alone(void **state)
+{
+    (void)state;
+    assert_int_equal(disk.ops->mkdir(disk.disk, "wal"), 0);
+    make_file("wal/1");
+    assert_int_equal(mode_of("."), 0700);
+    assert_int_equal(mode_of("wal"), 0700);
+    assert_int_equal(mode_of("wal/1"), 0600);
+}
+
+static void make_files_of_an_earlier_release(void)
+{
+    assert_int_equal(disk.ops->mkdir(disk.disk, "wal"), 0);
+    make_file("wal/1");
+    make_file("meta");
+    assert_int_equal(chmod(inside("wal/1"), 0640), 0);
+    assert_int_equal(chmod(inside("meta"), 0640), 0);
+    assert_int_equal(chmod(inside("wal"), 0750), 0);
+    assert_int_equal(chmod(path, 0750), 0);
+}
+
+static void the_lock_restricts_files_of_earlier_releases(void **state)
+{
+    (void)state;
+    make_files_of_an_earlier_release();
+    assert_int_equal(disk.ops->lock(disk.disk, "LOCK"), 0);
+    assert_int_equal(mode_of("."), 0700);
+    assert_int_equal(mode_of("wal"), 0700);
+    assert_int_equal(mode_of("wal/1"), 0600);
+    assert_int_equal(mode_of("meta"), 0600);
+    assert_int_equal(mode_of("LOCK"), 0600);
+}
+
+static void files_of_other_programs_keep_their_modes(void **state)
+{
+    (void)state;
+    make_files_of_an_earlier_release();
+    make_file("notes");
+    assert_int_equal(chmod(inside("notes"), 0644), 0);
+    assert_int_equal(disk.ops->lock(disk.disk, "LOCK"), 0);
+    assert_int_equal(mode_of("."), 0750);
+    assert_int_equal(mode_of("notes"), 0644);
+    assert_int_equal(mode_of("wal"), 0700);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -208,7 +277,11 @@ int main(void)
         TEST(the_lock_is_for_one),
         TEST(bad_directories_are_explained),
         TEST(the_log_lives_on_it),
+        TEST(new_files_are_for_the_owner_alone),
+        TEST(the_lock_restricts_files_of_earlier_releases),
+        TEST(files_of_other_programs_keep_their_modes),
     };
 
+    umask(0);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

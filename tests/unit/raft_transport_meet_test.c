@@ -44,7 +44,7 @@ static bool ask(int first, int second)
     char addresses[64];
 
     (void)snprintf(addresses, sizeof addresses, "127.0.0.1:%d, 127.0.0.1:%d", first, second);
-    return kv_transport_meet(rig_node(&rig, 1)->transport, addresses, RIG_CLUSTER, &met);
+    return kv_transport_meet(rig_node(&rig, 1)->transport, addresses, "", RIG_CLUSTER, &met);
 }
 
 static void a_member_says_which_cluster_it_is_of(void **state)

@@ -396,7 +396,7 @@ static void forged_records_vouch_for_nothing(void **state)
     kv_wal_write_entries(rig.wal, 2, &entry, 1);
     wal_rig_sync(&rig);
     wal_rig_close(&rig);
-    for (uint64_t offset = 0; offset + 8 < size; offset += 8) {
+    for (uint64_t offset = 0; offset + 56 <= size; offset += 8) {
         if (memcmp(data + offset, forged, 56) == 0 && offset > 0) {
             data[offset - 50] ^= 1; /* in the header of the entry that holds the copy */
         }

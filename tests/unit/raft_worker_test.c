@@ -107,7 +107,7 @@ static void a_stop_runs_what_is_queued(void **state)
 
 /* ---------------------------------------------------------------- the log with both workers */
 
-enum { ENTRIES = 5000, WINDOW = 64, SEGMENT_BYTES = 256 * 1024 };
+enum { ENTRIES = 5000, WINDOW = 64, ENTRIES_PER_READ = 400, SEGMENT_BYTES = 256 * 1024 };
 
 struct live {
     struct kv_wal *wal;
@@ -130,6 +130,18 @@ static void append_next(void)
     (void)kv_wal_write_entries(live.wal, index, &entry, 1);
 }
 
+/* The writes wait for a slow reader, so that reads and writes overlap under any scheduling. */
+static void fill_window(void)
+{
+    for (uint64_t last = kv_wal_last_index(live.wal);
+         last < ENTRIES && last < live.synced + WINDOW &&
+         last < (live.n_reads + 1) * ENTRIES_PER_READ;
+         last++) {
+        append_next();
+    }
+    kv_wal_flush(live.wal);
+}
+
 static void on_read(struct kv_wal_read *read, int status)
 {
     assert_int_equal(status, 0);
@@ -142,10 +154,13 @@ static void on_read(struct kv_wal_read *read, int status)
     live.n_reads++;
     live.is_reading = false;
     kv_wal_read_deinit(read);
+    fill_window();
 }
 
 static void on_synced(void *arg, uint64_t sequence)
 {
+    bool passes_a_mark = sequence / 500 > live.synced / 500;
+
     (void)arg;
     assert_true(sequence > live.synced);
     if (!live.is_reading) {
@@ -156,16 +171,11 @@ static void on_synced(void *arg, uint64_t sequence)
                                          .done = on_read};
         kv_wal_read(live.wal, &live.read);
     }
-    while (live.synced < sequence) {
-        live.synced++;
-        if (kv_wal_last_index(live.wal) < ENTRIES) {
-            append_next();
-        }
-    }
-    if (sequence % 500 < 10 && sequence > 1000) {
+    live.synced = sequence;
+    if (passes_a_mark && sequence > 1000) {
         kv_wal_release(live.wal, sequence / 4);
     }
-    kv_wal_flush(live.wal);
+    fill_window();
 }
 
 static void on_failed(void *arg, const struct kv_error *error)
@@ -209,14 +219,11 @@ static void the_log_runs_on_threads(void **state)
                                       .segment_bytes = SEGMENT_BYTES,
                                       .ops = &ops};
     assert_int_equal(kv_wal_open(&options, &live.wal, &error), 0);
-    for (int i = 0; i < WINDOW; i++) {
-        append_next();
-    }
-    kv_wal_flush(live.wal);
+    fill_window();
     while (live.synced < ENTRIES || !kv_wal_is_idle(live.wal)) {
         uv_run(&live.loop, UV_RUN_ONCE);
     }
-    assert_true(live.n_reads > 10);
+    assert_true(live.n_reads >= ENTRIES / ENTRIES_PER_READ);
     kv_worker_stop(log_thread);
     kv_worker_stop(file_thread);
     uv_run(&live.loop, UV_RUN_DEFAULT);

@@ -31,7 +31,7 @@ static void assert_place(struct kv_redis_host *host, uint64_t number, const char
     struct kv_buf place;
 
     kv_buf_init(&place, 100);
-    assert_int_equal(kv_redis_find_place(host, number, &place), expected != NULL);
+    assert_int_equal(kv_redis_find_place(host, 0, number, &place), expected != NULL);
     if (expected) {
         assert_true(kv_slice_equal(kv_slice_of(place.data, place.size), kv_slice_str(expected)));
     }
@@ -41,8 +41,8 @@ static void assert_place(struct kv_redis_host *host, uint64_t number, const char
 static void test_places(void **state)
 {
     struct kv_redis_host *host = *state;
-    const uint64_t first = kv_redis_keep_place(host, kv_slice_str("a"));
-    const uint64_t second = kv_redis_keep_place(host, kv_slice_str("b"));
+    const uint64_t first = kv_redis_keep_place(host, 0, kv_slice_str("a"));
+    const uint64_t second = kv_redis_keep_place(host, 0, kv_slice_str("b"));
 
     assert_true(first > 0 && first < 1ULL << 53);
     assert_place(host, first, "a");
@@ -53,7 +53,7 @@ static void test_places(void **state)
     assert_place(host, first ^ 1ULL << 50, NULL);
     /* The oldest goes when there are too many. */
     for (unsigned i = 0; i < KV_REDIS_PLACES_MAX - 1; i++) {
-        assert_true(kv_redis_keep_place(host, kv_slice_str("c")) > 0);
+        assert_true(kv_redis_keep_place(host, 0, kv_slice_str("c")) > 0);
     }
     assert_place(host, first, NULL);
     assert_place(host, second, "b");
@@ -63,10 +63,10 @@ static void test_places_have_a_size(void **state)
 {
     struct kv_redis_host *host = *state;
     uint8_t *large = calloc(1, KV_REDIS_PLACE_BYTES_MAX / 2);
-    const uint64_t first = kv_redis_keep_place(host, kv_slice_str("a"));
+    const uint64_t first = kv_redis_keep_place(host, 0, kv_slice_str("a"));
 
     for (int i = 0; i < 3; i++) {
-        assert_true(kv_redis_keep_place(host, kv_slice_of(large, KV_REDIS_PLACE_BYTES_MAX / 2)) >
+        assert_true(kv_redis_keep_place(host, 0, kv_slice_of(large, KV_REDIS_PLACE_BYTES_MAX / 2)) >
                     0);
         assert_true(host->place_bytes <= KV_REDIS_PLACE_BYTES_MAX);
     }

@@ -21,7 +21,11 @@
  * write, and the cluster knows which of the session's writes are done. KV_OUTCOME_UNKNOWN and
  * KV_DEADLINE remain for a write that has no answer when its time is over, or whose session ended
  * meanwhile (silence for its ttl). Without a session (kv_client_options.no_session) a write is sent
- * again only when it is certain that nothing was done, or with kv_call_options.repeatable. */
+ * again only when it is certain that nothing was done, or with kv_call_options.repeatable.
+ *
+ * Refusals: any call may end with KV_UNAUTHENTICATED (no login, or a refused one), KV_PERMISSION (a
+ * missing right, a refused certificate, or a port that wants TLS), KV_UNSUPPORTED (a port without
+ * TLS) or KV_QUOTA. Nothing was done then. */
 #ifndef KV_CLIENT_H
 #define KV_CLIENT_H
 
@@ -40,6 +44,22 @@ struct kv_client;
 
 /* ---------------------------------------------------------------- open and close */
 
+/* How a client speaks TLS. All zeros: the CAs of the system, and no own certificate. Files are PEM.
+ * They are read by kv_client_open, and again before a connection is made if they have changed. */
+struct kv_tls_options {
+    const char *ca;   /* file of the CAs that sign the nodes' certificates; NULL: the system's */
+    const char *cert; /* file of the client's certificate, then its issuers; NULL: none */
+    const char *key;  /* file of its private key; NULL: the key is in cert */
+    /* The name that the certificate of each node must have. NULL: the host of its endpoint, also of
+     * an endpoint that is learned from the cluster. */
+    const char *server_name;
+    /* The SHA-256 of the only certificate that is accepted: 64 hex digits, with or without colons.
+     * It replaces ca, crl and server_name. NULL: none. */
+    const char *fingerprint;
+    const char *crl; /* file of the CRLs of these CAs; NULL: none */
+};
+
+/* All strings are copied. */
 struct kv_client_options {
     /* "host:port,host:port": at most 16, port 4700 when missing, [::1]:4700 for IPv6 literals;
      * blanks, a last comma and http://host:port/ are understood. They are tried in this order;
@@ -55,10 +75,20 @@ struct kv_client_options {
     bool no_session; /* writes are not exactly-once; saves the round trip that opens a session */
     unsigned session_ttl_ms; /* silence after which the cluster forgets the session; an idle one is
                               * renewed before; 0: 60000 */
+    /* NULL: plain connections. Otherwise every connection speaks TLS. */
+    const struct kv_tls_options *tls;
+    /* Both or neither; needs kvd 0.9.0. Without them the client is the user of its certificate, or
+     * has no login. The password has 1 to 1024 bytes. */
+    const char *user;
+    const char *password;
+    /* The data directory of a node on this machine. The client reads the file admin.key there at
+     * each connect, is the administrator of that node, and stays there. Then endpoints is ignored,
+     * and user must be NULL. Of tls only cert and key count. */
+    const char *local_dir;
 };
 
-/* Does not wait for a connection: it is made by the first request. KV_INVALID (endpoints, name or
- * deadline: the message names which), KV_NO_MEMORY, KV_IO (no thread). */
+/* Does not wait for a connection: it is made by the first request. KV_INVALID (an option, or a
+ * file that it names: the message says which), KV_NO_MEMORY, KV_IO (no thread). */
 int kv_client_open(const struct kv_client_options *options,
                    struct kv_client **ret_client,
                    struct kv_error *ret_error) KV_MUST_CHECK;
@@ -104,6 +134,7 @@ enum kv_type {
     KV_TYPE_SET = 5,
     KV_TYPE_ZSET = 6,
     KV_TYPE_LIMITER = 7,
+    KV_TYPE_STREAM = 8,
 };
 
 /* A key with what is known of it. */
@@ -120,6 +151,7 @@ struct kv_pair {
     uint64_t elements;     /* of a hash, list, set or sorted set: how many */
     int64_t revision;      /* of the store when this was answered */
     void *memory;          /* owns key and value; libkv's own */
+    uint64_t flags;        /* of a string, as given to kv_put() or by a client of memcached */
 };
 void kv_pair_free(struct kv_pair *pair);
 
@@ -147,6 +179,7 @@ struct kv_put_options {
     bool only_string;  /* KV_WRONG_TYPE if the key holds something else than a string or counter;
                           needs kvd 0.7.0 */
     uint64_t until_ms; /* instead of ttl_ms: a Unix time; needs kvd 0.7.0 */
+    uint64_t flags;    /* stored beside the value; other than 0 needs kvd 0.10.0 */
 };
 struct kv_put_result {
     int64_t revision; /* that the put made */
@@ -168,6 +201,7 @@ int kv_put(struct kv_client *client,
 struct kv_get_options {
     int64_t at_revision; /* 0: now */
     struct kv_call_options call;
+    bool permitted_only; /* for kv_count: as in struct kv_range_options */
 };
 /* KV_NOT_FOUND, KV_WRONG_TYPE, KV_COMPACTED, KV_FUTURE_REVISION. */
 int kv_get(struct kv_client *client,
@@ -278,6 +312,13 @@ int kv_count(struct kv_client *client,
              uint64_t *ret_count,
              struct kv_error *ret_error) KV_MUST_CHECK;
 
+enum kv_range_order {
+    KV_ORDER_KEY,
+    KV_ORDER_VERSION,
+    KV_ORDER_CREATE, /* by create_revision */
+    KV_ORDER_MOD,    /* by mod_revision */
+    KV_ORDER_VALUE,  /* by the bytes of a string or the digits of a counter; others are empty */
+};
 struct kv_range_options {
     uint64_t limit; /* keys in all; 0: none */
     bool descending;
@@ -289,6 +330,13 @@ struct kv_range_options {
     int64_t max_create_revision;
     uint64_t page_keys; /* keys fetched at a time; 0: 1000 */
     struct kv_call_options call;
+    /* Keys that the user may not read are left out, instead of KV_PERMISSION; needs kvd 0.9.0. */
+    bool permitted_only;
+    /* The next two need kvd 0.10.0. */
+    bool with_total; /* for kv_range_total */
+    /* In another order than by key, equal keys ascend, and each page looks at the whole range:
+     * KV_TOO_LARGE beyond the setting work-limit. page_keys 0 then means what one reply holds. */
+    enum kv_range_order order;
 };
 struct kv_range_iterator;
 /* Begins to read a range in order. However large it is, all of it is of ONE revision (the first
@@ -307,6 +355,9 @@ int kv_range_next(struct kv_range_iterator *iterator,
                   struct kv_error *ret_error) KV_MUST_CHECK;
 /* The revision that is read; 0 before the first kv_range_next. */
 int64_t kv_range_revision(const struct kv_range_iterator *iterator);
+/* With with_total: the number of keys in the range at that revision, whatever limit and filters
+ * say. 0 before the first kv_range_next. */
+uint64_t kv_range_total(const struct kv_range_iterator *iterator);
 void kv_range_close(struct kv_range_iterator *iterator);
 
 /* ---------------------------------------------------------------- settings and cluster */
@@ -319,6 +370,7 @@ struct kv_config_entry {
     uint64_t max;
     const char *unit;
     const char *help;
+    struct kv_bytes text; /* of a setting with the unit "text"; value is its size then */
 };
 struct kv_config_list {
     size_t n_entries;
@@ -343,6 +395,20 @@ int kv_config_set(struct kv_client *client,
                   const struct kv_call_options *options,
                   uint64_t *ret_previous,
                   struct kv_error *ret_error) KV_MUST_CHECK;
+/* Sets a setting with the unit "text", such as cache-prefix; kv_config_list() reads it. Needs kvd
+ * 0.10.0. KV_NOT_FOUND, KV_INVALID, KV_OUT_OF_BOUNDS. */
+int kv_config_set_text(struct kv_client *client,
+                       const char *name,
+                       struct kv_bytes text,
+                       const struct kv_call_options *options,
+                       struct kv_error *ret_error) KV_MUST_CHECK;
+
+/* Whether the cluster checks rights (kv/users.h; numbers as in kv.proto). */
+enum kv_users_mode {
+    KV_USERS_OFF = 0,   /* every client may do everything */
+    KV_USERS_TRIAL = 1, /* likewise, and kv_auth_report counts what would be refused */
+    KV_USERS_ON = 2,
+};
 
 /* About the node that answers (use the option stay and one endpoint to choose which). */
 struct kv_node_info {
@@ -385,6 +451,12 @@ struct kv_node_info {
     const uint64_t *latency_bounds_us; /* up to these, n_latencies many, ... */
     const uint64_t *latency_counts;    /* ... and, one more, longer than the last */
     void *memory;
+    enum kv_users_mode users_mode;
+    int64_t tls_expires_at_ms; /* Unix time of its certificate that expires first; 0: it has none */
+    size_t n_warnings;
+    const char *const *warnings; /* for the operator: what is open to strangers, or expires soon */
+    uint64_t cache_keys;         /* below the setting cache-prefix */
+    uint64_t evictions;          /* of such keys, since the cluster began */
 };
 int kv_status(struct kv_client *client,
               const struct kv_call_options *options,

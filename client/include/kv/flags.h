@@ -40,7 +40,9 @@ struct kv_flags_options {
     unsigned wait_ms;       /* so long kv_flags_open waits for the first copy; 0: not at all */
 };
 /* Begins to keep a copy. Without one after wait_ms it is opened all the same: every flag is off
- * until it comes (kv_flags_age_ms). The client must outlive it. KV_NO_MEMORY, KV_IO (no thread). */
+ * until it comes (kv_flags_age_ms). KV_PERMISSION and KV_UNAUTHENTICATED end that wait, show in
+ * kv_flags_state, and are tried again every 10 s. The client must outlive it. KV_NO_MEMORY, KV_IO
+ * (no thread). */
 int kv_flags_open(struct kv_client *client,
                   const struct kv_flags_options *options,
                   struct kv_flags **ret_flags,

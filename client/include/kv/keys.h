@@ -166,6 +166,22 @@ int kv_copy_with(struct kv_client *client,
                  const struct kv_copy_options *options,
                  struct kv_error *ret_error) KV_MUST_CHECK;
 
+/* ---------------------------------------------------------------- from kvd 0.10.0 on */
+
+struct kv_range_digest {
+    uint64_t hash; /* not cryptographic; 0 for a range without keys */
+    uint64_t keys;
+    int64_t revision; /* that was read */
+};
+/* Hashes the names, contents, revisions and expiries of the keys in a range. All nodes give the
+ * same hash for a revision. options->permitted_only is ignored. KV_COMPACTED, KV_FUTURE_REVISION,
+ * KV_TOO_LARGE: the work limit. */
+int kv_digest(struct kv_client *client,
+              const struct kv_range_spec *spec,
+              const struct kv_get_options *options,
+              struct kv_range_digest *ret_digest,
+              struct kv_error *ret_error) KV_MUST_CHECK;
+
 #ifdef __cplusplus
 }
 #endif

@@ -29,9 +29,9 @@ struct kv_lease_info {
 };
 void kv_lease_info_free(struct kv_lease_info *info);
 
-/* Makes a lease. lease_id: positive, or 0: the cluster chooses; *ret_lease_id is it. KV_EXISTS: the
+/* Makes a lease. lease_id 0: the cluster chooses; *ret_lease_id is it. KV_EXISTS: the
  * id is in use. KV_OUT_OF_BOUNDS: ttl_ms is beyond the settings lease-ttl-min and lease-ttl-max (0
- * too). KV_BUSY: too many (setting lease-limit). KV_INVALID: a negative id. */
+ * too). KV_BUSY: too many (setting lease-limit). A negative id needs kvd 0.10.0. */
 int kv_lease_grant(struct kv_client *client,
                    int64_t lease_id,
                    uint64_t ttl_ms,
@@ -72,7 +72,7 @@ int kv_lease_info_of(struct kv_client *client,
 
 struct kv_lease_list {
     size_t n_leases;
-    int64_t *lease_ids; /* ascending */
+    int64_t *lease_ids; /* ascending, negative ones last */
     bool more;          /* go on behind last_id; it may be so of an empty list */
     int64_t last_id;    /* so far was looked: leases that have ended are left out */
     void *memory;
@@ -105,8 +105,8 @@ enum kv_lease_state {
     KV_LEASE_IN_DOUBT, /* no renewal was acknowledged in time: it may end within the margin, or has
                         * ended. Stop what is allowed to its holder only. Renewing goes on: it may
                         * become KV_LEASE_HELD again, and then never ended in between */
-    KV_LEASE_LOST,     /* the cluster said that it has ended, or, of a lock, that its entry is gone.
-                        * Final */
+    KV_LEASE_LOST,     /* the cluster said that it has ended, or, of a lock, that its entry is gone;
+                        * or the user may not use it any more. Final */
 };
 /* "held", "in doubt", "lost"; "?" for a number that is none. */
 const char *kv_lease_state_name(enum kv_lease_state state);

@@ -23,6 +23,7 @@
 
 #include <kv/client.h>
 #include <kv/hash.h>
+#include <kv/xstream.h>
 #include <kv/zset.h>
 
 #ifdef __cplusplus
@@ -54,6 +55,11 @@ struct kv_event {
     const struct kv_scored *members; /* of a sorted set: new, or with a new score */
     size_t n_removed;
     const struct kv_bytes *removed; /* fields, elements or members that went */
+    /* Of a stream key. A change of its groups alone names nothing. */
+    size_t n_entries;
+    const struct kv_xentry *entries; /* added */
+    size_t n_removed_ids;
+    const struct kv_xid *removed_ids; /* deleted or trimmed */
 };
 
 /* Events in revision order, of one revision or of several. */
@@ -83,6 +89,7 @@ struct kv_watch_options {
     uint64_t queue_bytes;       /* that wait in memory for the program, then the server waits; 0:
                                  * 4 MiB; at most 256 MiB. A revision that is larger comes in
                                  * fragments */
+    bool no_elements;           /* events of collections name no elements; needs kvd 0.10.0 */
 };
 
 struct kv_watch;

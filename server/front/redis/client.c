@@ -1,5 +1,5 @@
 /* Who is connected: the list of clients, and what each has said of itself. */
-#include "server/front/redis/command.h"
+#include "server/front/redis/access.h"
 
 #include "common/format.h"
 
@@ -12,6 +12,8 @@ void kv_redis_client_init(struct kv_redis_client *client, struct kv_redis_host *
     kv_buf_init(&client->queued, KV_REDIS_QUEUED_BYTES_MAX);
     kv_buf_init(&client->watched, KV_REDIS_WATCHED_BYTES_MAX);
     kv_buf_init(&client->monitored, KV_REDIS_MONITOR_BYTES_MAX);
+    kv_buf_init(&client->listed, KV_CONNECTION_OUT_BYTES_MAX / 2);
+    strcpy(client->user_name, KV_REDIS_DEFAULT);
     client->opened_ns = host->now_ns();
     client->spoke_ns = client->opened_ns;
     host->lock(host->arg);
@@ -28,6 +30,7 @@ void kv_redis_client_deinit(struct kv_redis_client *client)
     struct kv_redis_host *host = client->host;
 
     kv_redis_monitor_leave(client);
+    kv_redis_tracking_leave(client);
     host->lock(host->arg);
     if (client->previous) {
         client->previous->next = client->next;
@@ -40,6 +43,7 @@ void kv_redis_client_deinit(struct kv_redis_client *client)
     host->unlock(host->arg);
     kv_buf_deinit(&client->queued);
     kv_buf_deinit(&client->watched);
+    kv_buf_deinit(&client->listed);
 }
 
 /* ---------------------------------------------------------------- names */
@@ -129,12 +133,33 @@ void kv_redis_translate_client_id(struct kv_redis_call *call)
 
 /* ---------------------------------------------------------------- list */
 
-enum { LINE_BYTES_MAX = 3 * KV_NAME_BYTES_MAX + KV_REDIS_ADDRESS_BYTES + 512 };
+enum {
+    LINE_BYTES_MAX = 3 * KV_NAME_BYTES_MAX + KV_USER_NAME_BYTES_MAX + KV_REDIS_ADDRESS_BYTES + 512
+};
 
 /* Another thread may have read the clock later. */
 static unsigned long long seconds_since(uint64_t then_ns, uint64_t now_ns)
 {
     return now_ns > then_ns ? (now_ns - then_ns) / 1000000000 : 0;
+}
+
+static bool is_tracking(const struct kv_redis_client *client)
+{
+    return client->tracking.mode != KV_REDIS_TRACKS_NOTHING;
+}
+
+static const char *flags_of(const struct kv_redis_client *client)
+{
+    if (client->is_monitor) {
+        return "O";
+    }
+    if (client->is_blocked) {
+        return is_tracking(client) ? "bt" : "b";
+    }
+    if (client->n_topics > 0) {
+        return is_tracking(client) ? "Pt" : "P";
+    }
+    return is_tracking(client) ? "t" : "N";
 }
 
 /* One line. Under the host's lock. */
@@ -149,21 +174,22 @@ static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint
     }
     size = snprintf(line,
                     LINE_BYTES_MAX,
-                    "id=%llu addr=%s name=%s age=%llu idle=%llu flags=%c db=%u sub=%u "
-                    "multi=%d cmd=%s user=default redir=-1 resp=%u lib-name=%s lib-ver=%s\n",
+                    "id=%llu addr=%s name=%s age=%llu idle=%llu flags=%s db=%u sub=%u psub=%u "
+                    "ssub=%u multi=%d cmd=%s user=%s redir=%lld resp=%u lib-name=%s lib-ver=%s\n",
                     (unsigned long long)client->id,
                     client->address,
                     client->name,
                     seconds_since(client->opened_ns, now_ns),
                     seconds_since(client->spoke_ns, now_ns),
-                    client->is_monitor     ? 'O'
-                    : client->is_blocked   ? 'b'
-                    : client->n_topics > 0 ? 'P'
-                                           : 'N',
+                    flags_of(client),
                     client->database,
-                    client->n_topics,
+                    client->n_of_kind[KV_REDIS_CHANNEL],
+                    client->n_of_kind[KV_REDIS_PATTERN],
+                    client->n_of_kind[KV_REDIS_SHARD],
                     atomic_load(&client->in_multi) ? (int)client->n_queued : -1,
                     last ? last->name : "NULL",
+                    client->user_name,
+                    is_tracking(client) ? (long long)client->tracking.target_id : -1,
                     client->protocol,
                     client->library,
                     client->library_version);
@@ -283,7 +309,7 @@ static enum verdict judge(const struct kv_redis_call *call, const struct kv_redi
         } else if (kv_redis_is(call, i, "type")) {
             matches &= kv_redis_is(call, i + 1, type_of(client));
         } else if (kv_redis_is(call, i, "user")) {
-            matches &= kv_redis_is(call, i + 1, "default");
+            matches &= kv_slice_equal(call->words[i + 1], kv_slice_str(client->user_name));
         } else if (kv_redis_is(call, i, "skipme")) {
             skips_caller = !kv_redis_is(call, i + 1, "no");
         } else {
@@ -405,22 +431,4 @@ void kv_redis_translate_client_switch(struct kv_redis_call *call)
     } else {
         kv_redis_syntax_error(call);
     }
-}
-
-/* There is no tracking, so none is redirected. */
-void kv_redis_translate_client_getredir(struct kv_redis_call *call)
-{
-    kv_redis_write_integer(call->out, -1);
-}
-
-void kv_redis_translate_client_trackinginfo(struct kv_redis_call *call)
-{
-    kv_redis_write_map(call->out, 3);
-    kv_redis_write_string(call->out, "flags");
-    kv_redis_write_set(call->out, 1);
-    kv_redis_write_string(call->out, "off");
-    kv_redis_write_string(call->out, "redirect");
-    kv_redis_write_integer(call->out, -1);
-    kv_redis_write_string(call->out, "prefixes");
-    kv_redis_write_array(call->out, 0);
 }

@@ -1,7 +1,9 @@
 /* The way of a command: look-up, translation, answer. */
-#include "server/front/redis/command.h"
+#include "server/front/redis/access.h"
 
+#include "common/assert.h"
 #include "proto/commands.h"
+#include "proto/keyspace.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -11,14 +13,15 @@
 enum { NAME_BYTES_MAX = 40 };
 
 static const struct kv_redis_command table[] = {
-#define ROW(name_, arity_, group_, flags_, keys_, translate_, render_, otherwise_) \
-    {.name = (name_),                                                              \
-     .group = (group_),                                                            \
-     .flags = (flags_),                                                            \
-     .arity = (arity_),                                                            \
-     .keys = KV_REDIS_KEYS_##keys_,                                                \
-     .otherwise = KV_REDIS_##otherwise_,                                           \
-     .translate = kv_redis_translate_##translate_,                                 \
+#define ROW(name_, arity_, group_, flags_, needs_, keys_, translate_, render_, otherwise_) \
+    {.name = (name_),                                                                      \
+     .group = (group_),                                                                    \
+     .flags = (flags_),                                                                    \
+     .arity = (arity_),                                                                    \
+     .needs = KV_REDIS_NEEDS_##needs_,                                                     \
+     .keys = KV_REDIS_KEYS_##keys_,                                                        \
+     .otherwise = KV_REDIS_##otherwise_,                                                   \
+     .translate = kv_redis_translate_##translate_,                                         \
      .render = kv_redis_render_##render_},
     KV_REDIS_COMMAND_MAP(ROW)
 #undef ROW
@@ -89,6 +92,14 @@ size_t kv_redis_command_row(const struct kv_redis_command *command)
 }
 _Static_assert(sizeof table / sizeof table[0] <= KV_REDIS_COMMANDS_MAX, "each row is counted");
 
+bool kv_redis_is_part_of(const struct kv_redis_command *part,
+                         const struct kv_redis_command *command)
+{
+    const size_t size = strlen(command->name);
+
+    return strncmp(part->name, command->name, size) == 0 && part->name[size] == '|';
+}
+
 /* ---------------------------------------------------------------- for translate */
 
 void kv_redis_refuse(struct kv_redis_call *call, int status, const char *message, const char *limit)
@@ -108,10 +119,26 @@ void *kv_redis_alloc(struct kv_redis_call *call, size_t size)
 {
     void *memory = kv_arena_alloc(call->arena, size);
 
+    if (!memory && call->host->is_of_machine) {
+        kv_out_of_memory("a call of a script");
+    }
     if (!memory) {
         kv_redis_refuse(call, KV_BUSY, "the server has no memory for a command", "");
     }
     return memory;
+}
+
+char *kv_redis_string(struct kv_redis_call *call, uint32_t word)
+{
+    const struct kv_slice given = call->words[word];
+    const size_t size = memchr(given.data, 0, given.size) ? 0 : given.size;
+    char *string = kv_redis_alloc(call, size + 1);
+
+    if (string) {
+        memcpy(string, given.data, size);
+        string[size] = '\0';
+    }
+    return string;
 }
 
 /* NULL: no memory, which is answered. */
@@ -141,6 +168,15 @@ void *kv_redis_ask(struct kv_redis_call *call,
     return call->request ? call->request->put : NULL;
 }
 
+void *kv_redis_ask_step(struct kv_redis_call *call,
+                        Kv__Request__CommandCase command,
+                        const ProtobufCMessageDescriptor *message,
+                        void (*step)(struct kv_redis_call *, const Kv__Reply *))
+{
+    call->step = step;
+    return kv_redis_ask(call, command, message);
+}
+
 void *kv_redis_add_operation(struct kv_redis_call *call,
                              Kv__Txn *txn,
                              size_t n,
@@ -159,10 +195,6 @@ void *kv_redis_add_operation(struct kv_redis_call *call,
     return request->put;
 }
 
-/* What the keys of a database begin with; that of 0 have nothing. */
-static const uint8_t reserved[] = {0xff, 0xff, 'k', 'v', 'd', 0, 'd'};
-enum { DATABASE_BYTES = sizeof reserved + 1 };
-
 ProtobufCBinaryData
 kv_redis_key_in(struct kv_redis_call *call, uint8_t database, struct kv_slice name)
 {
@@ -171,23 +203,35 @@ kv_redis_key_in(struct kv_redis_call *call, uint8_t database, struct kv_slice na
     if (database == 0) {
         return (ProtobufCBinaryData){name.size, (uint8_t *)(uintptr_t)name.data};
     }
-    key = kv_redis_alloc(call, DATABASE_BYTES + name.size);
+    key = kv_redis_alloc(call, KV_DATABASE_BYTES + name.size);
     if (!key) {
         return (ProtobufCBinaryData){0, NULL};
     }
-    memcpy(key, reserved, sizeof reserved);
-    key[sizeof reserved] = database;
+    memcpy(key, KV_DATABASE_PREFIX, KV_DATABASE_BYTES - 1);
+    key[KV_DATABASE_BYTES - 1] = database;
     if (name.size > 0) {
-        memcpy(key + DATABASE_BYTES, name.data, name.size);
+        memcpy(key + KV_DATABASE_BYTES, name.data, name.size);
     }
-    return (ProtobufCBinaryData){DATABASE_BYTES + name.size, key};
+    return (ProtobufCBinaryData){KV_DATABASE_BYTES + name.size, key};
 }
 
 struct kv_slice kv_redis_name_of(const struct kv_redis_call *call, ProtobufCBinaryData key)
 {
-    const size_t before = call->database == 0 ? 0 : DATABASE_BYTES;
+    const size_t before = call->database == 0 ? 0 : KV_DATABASE_BYTES;
 
     return kv_slice_of(key.data + before, key.len - before);
+}
+
+uint8_t kv_redis_split_key(struct kv_slice *key)
+{
+    return kv_keyspace_split(key);
+}
+
+bool kv_redis_reaches_databases(struct kv_slice prefix)
+{
+    const size_t size = prefix.size < KV_DATABASE_BYTES - 1 ? prefix.size : KV_DATABASE_BYTES - 1;
+
+    return memcmp(prefix.data, KV_DATABASE_PREFIX, size) == 0;
 }
 
 /* ---------------------------------------------------------------- cursors */
@@ -207,10 +251,13 @@ bool kv_redis_find_cursor(struct kv_redis_call *call, uint32_t word, ProtobufCBi
         return true;
     }
     kv_buf_init(&place, KV_REDIS_PLACE_BYTES_MAX);
-    is_found = kv_redis_find_place(call->client->host, (uint64_t)number, &place);
+    is_found = kv_redis_find_place(call->host, call->user_id, (uint64_t)number, &place);
     if (is_found && place.size > 0) {
         ret_place->data = kv_arena_copy(call->arena, place.data, place.size);
         ret_place->len = ret_place->data ? place.size : 0;
+        if (!ret_place->data && call->host->is_of_machine) {
+            kv_out_of_memory("a call of a script");
+        }
     }
     kv_buf_deinit(&place);
     return true;
@@ -221,7 +268,9 @@ bool kv_redis_write_cursor(const struct kv_redis_call *call,
                            struct kv_redis_out *out)
 {
     const uint64_t number =
-        place.len > 0 ? kv_redis_keep_place(call->host, kv_slice_of(place.data, place.len)) : 0;
+        place.len > 0
+            ? kv_redis_keep_place(call->host, call->user_id, kv_slice_of(place.data, place.len))
+            : 0;
 
     if (place.len > 0 && number == 0) {
         kv_redis_write_error(out, "ERR the server has no memory for a cursor");
@@ -319,7 +368,9 @@ static bool find_part(struct kv_redis_call *call)
         command = kv_redis_command_find(kv_slice_of(name, (size_t)size + part.size));
     }
     if (!command && kv_redis_word_is(part, "help")) {
-        kv_redis_write_help(call->command, call->out);
+        if (kv_redis_admit(call)) {
+            kv_redis_write_help(call->command, call->out);
+        }
         return false;
     }
     if (!command) {
@@ -342,8 +393,7 @@ static bool find_part(struct kv_redis_call *call)
     return call->n_words == 1 || check_arity(call);
 }
 
-/* False: it is answered. */
-static bool find(struct kv_redis_call *call)
+bool kv_redis_find_row(struct kv_redis_call *call)
 {
     struct kv_redis_client *client = call->client;
     const struct kv_redis_command *last = atomic_load_explicit(&client->last, memory_order_relaxed);
@@ -367,6 +417,33 @@ static bool find(struct kv_redis_call *call)
            (call->command->translate != kv_redis_translate_container || find_part(call));
 }
 
+/* By the first word, so that a command with a wrong subcommand or too few words counts, too. */
+static bool is_secret(const struct kv_redis_call *call)
+{
+    if (call->command->needs == KV_REDIS_NEEDS_NOTHING) {
+        return call->n_words > 1;
+    }
+    if (kv_redis_is(call, 0, "acl")) {
+        return call->n_words > 2;
+    }
+    for (uint32_t i = 1; kv_redis_is(call, 0, "config") && i < call->n_words; i++) {
+        if (kv_redis_is(call, i, "requirepass") || kv_redis_is(call, i, "masterauth")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Finds the command, and checks that the client may send it now. False: it is answered. */
+static bool may_run(struct kv_redis_call *call)
+{
+    const bool is_found = kv_redis_find_row(call);
+
+    call->is_secret =
+        call->command && call->command->needs != KV_REDIS_NEEDS_GRANTS && is_secret(call);
+    return is_found && kv_redis_admit(call) && kv_redis_may_now(call);
+}
+
 struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
                                          struct kv_arena *arena,
                                          const struct kv_redis_words *words,
@@ -383,16 +460,18 @@ struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
         .host = client->host,
         .protocol = client->protocol,
         .database = client->database,
+        .user_id = client->user.id,
         .arena = arena,
         .client = client,
         .out = out,
+        .has_caching = client->tracking.has_caching,
         .is_silent = client->replies != KV_REDIS_REPLIES_ON,
     };
     if (client->replies == KV_REDIS_REPLIES_SKIP) {
         client->replies = KV_REDIS_REPLIES_ON;
     }
     out->protocol = client->protocol;
-    if (!find(call) || !kv_redis_may_now(call)) {
+    if (!may_run(call)) {
         client->aborted = client->in_multi;
     } else if (!client->in_multi || !kv_redis_queue(call)) {
         call->has_run = true;
@@ -415,22 +494,45 @@ static const struct {
     {KV__CODE__WRONG_TYPE, "", "WRONGTYPE Operation against a key holding the wrong kind of value"},
     {KV__CODE__NOT_A_NUMBER, "hincrbyfloat", "ERR hash value is not a float"},
     {KV__CODE__NOT_A_NUMBER, "hincrby", "ERR hash value is not an integer"},
+    {KV__CODE__NOT_A_NUMBER, "sort", "ERR One or more scores can't be converted into double"},
     {KV__CODE__NOT_A_NUMBER, "float", "ERR value is not a valid float"},
     {KV__CODE__NOT_A_NUMBER, "", "ERR value is not an integer or out of range"},
+    {KV__CODE__CONDITION_FAILED,
+     "xadd",
+     "ERR The ID specified in XADD is equal or smaller than the target stream top item"},
+    {KV__CODE__OUT_OF_BOUNDS,
+     "xsetid",
+     "ERR The entries_added specified in XSETID is smaller than the target stream length"},
+    {KV__CODE__OVERFLOW,
+     "xadd",
+     "ERR The stream has exhausted the last possible ID, unable to add more items"},
     {KV__CODE__OVERFLOW, "float", "ERR increment would produce NaN or Infinity"},
     {KV__CODE__OVERFLOW, "", "ERR increment or decrement would overflow"},
     {KV__CODE__NOT_LEADER, "failover", "ERR FAILOVER is not valid when server is a replica."},
     {KV__CODE__NOT_FOUND, "failover", "ERR FAILOVER requires connected replicas."},
     {KV__CODE__NOT_FOUND, "", "ERR no such key"},
     {KV__CODE__NO_SPACE, "", "OOM command not allowed when used memory > 'maxmemory'."},
+    {KV__CODE__UNAUTHENTICATED, "", KV_REDIS_NOAUTH},
 };
 
-static void
-write_error(const struct kv_redis_call *call, const Kv__Reply *reply, struct kv_redis_out *out)
+void kv_redis_write_failure(const struct kv_redis_call *call,
+                            const Kv__Reply *reply,
+                            struct kv_redis_out *out)
 {
     const bool is_read = call->request && !kv_command_writes(call->request);
-    const char *word = "ERR";
+    const char *word = reply->code == KV__CODE__QUOTA ? "OOM" : "ERR";
 
+    if (reply->code == KV__CODE__PERMISSION) {
+        kv_redis_write_refusal(call, reply->message, out);
+        return;
+    }
+    if (reply->hint && reply->hint->hll_fault != KV__HLL_FAULT__HLL_FAULT_NONE) {
+        kv_redis_write_error(out,
+                             reply->hint->hll_fault == KV__HLL_FAULT__HLL_FAULT_HEADER
+                                 ? "WRONGTYPE Key is not a valid HyperLogLog string value."
+                                 : "INVALIDOBJ Corrupted HLL object detected");
+        return;
+    }
     for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
         if (errors[i].code == reply->code && strstr(call->command->name, errors[i].command)) {
             kv_redis_write_error(out, "%s", errors[i].text);
@@ -516,6 +618,11 @@ void kv_redis_render(const struct kv_redis_call *call,
     } else if (call->flush && call->request && !kv_redis_plan_piece(call, reply)) {
         kv_redis_write_error(out,
                              "ERR keys are added as fast as they are deleted: stop the writers");
+    } else if (reply->code != KV__CODE__OK && kv_redis_flush_has_deleted(call)) {
+        /* NOPERM, NOAUTH and NOREPLICAS would say that nothing was done. */
+        kv_redis_write_error(out,
+                             "ERR the flush has stopped, and a part of the keys is deleted: %s",
+                             reply->message);
     } else if (reply->code == KV__CODE__OK && reply->result_case == KV__REPLY__RESULT__NOT_SET &&
                kv_command_writes(call->request)) {
         /* A write that was sent again, whose session has not kept the answer. */
@@ -524,6 +631,18 @@ void kv_redis_render(const struct kv_redis_call *call,
                (is_otherwise && call->command->otherwise == KV_REDIS_RENDER)) {
         call->command->render(call, reply, out);
     } else if (!is_otherwise || !write_otherwise(call, out)) {
-        write_error(call, reply, out);
+        kv_redis_write_failure(call, reply, out);
+    }
+}
+
+void kv_redis_continue(struct kv_redis_call *call, const Kv__Reply *reply, struct kv_redis_out *out)
+{
+    const Kv__Request *answered = call->request;
+
+    call->out = out;
+    out->protocol = call->protocol;
+    call->step(call, reply);
+    if (call->request == answered) {
+        call->request = NULL;
     }
 }

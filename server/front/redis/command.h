@@ -17,11 +17,23 @@ enum kv_redis_keys {
     KV_REDIS_KEYS_ONE,             /* the first, behind the name or its second part */
     KV_REDIS_KEYS_TWO,             /* the first and the second */
     KV_REDIS_KEYS_ALL,             /* from the first to the last */
+    KV_REDIS_KEYS_FROM_SECOND,     /* from the second to the last */
     KV_REDIS_KEYS_PAIRS,           /* every other one, from the first on */
     KV_REDIS_KEYS_BEFORE_LAST,     /* all but the last */
+    KV_REDIS_KEYS_ONE_AND_STORE,   /* the first, and the one after the last STORE or STOREDIST */
     KV_REDIS_KEYS_COUNTED,         /* the first is their number */
     KV_REDIS_KEYS_COUNTED_SECOND,  /* the second is their number */
     KV_REDIS_KEYS_ONE_AND_COUNTED, /* the first, and those behind their number, the second */
+    KV_REDIS_KEYS_STREAMS,         /* the first half of the words after STREAMS */
+};
+
+/* What a user needs for a command, beside the user's own rules (rules.c). */
+enum kv_redis_needs {
+    KV_REDIS_NEEDS_NOTHING, /* not even a login; no rule takes the command away */
+    KV_REDIS_NEEDS_LOGIN,   /* the answer tells nothing of keys or of other clients */
+    KV_REDIS_NEEDS_GRANTS,  /* a login, and the rights that the machine checks for its request */
+    KV_REDIS_NEEDS_OPERATE, /* it shows or changes other clients, or the node */
+    KV_REDIS_NEEDS_ROOT,    /* it shows or changes users, or shows the words of other clients */
 };
 
 /* The answer to NOT_FOUND, EXISTS and CONDITION_FAILED, the codes that tell of the data; of
@@ -42,6 +54,7 @@ struct kv_redis_command {
     const char *group;
     const char *flags;
     int arity;
+    enum kv_redis_needs needs;
     enum kv_redis_keys keys;
     enum kv_redis_otherwise otherwise;
     void (*translate)(struct kv_redis_call *call);
@@ -50,9 +63,9 @@ struct kv_redis_command {
                    struct kv_redis_out *out);
 };
 
-#define KV_REDIS_DECLARE(name, arity, group, flags, keys, translate, render, otherwise) \
-    void kv_redis_translate_##translate(struct kv_redis_call *call);                    \
-    void kv_redis_render_##render(                                                      \
+#define KV_REDIS_DECLARE(name, arity, group, flags, needs, keys, translate, render, otherwise) \
+    void kv_redis_translate_##translate(struct kv_redis_call *call);                           \
+    void kv_redis_render_##render(                                                             \
         const struct kv_redis_call *call, const Kv__Reply *reply, struct kv_redis_out *out);
 KV_REDIS_COMMAND_MAP(KV_REDIS_DECLARE)
 #undef KV_REDIS_DECLARE
@@ -65,6 +78,12 @@ bool kv_redis_has_flag(const struct kv_redis_command *command, const char *flag)
 /* Rows in the order of their names; NULL: there are no more. */
 const struct kv_redis_command *kv_redis_command_at(size_t row);
 size_t kv_redis_command_row(const struct kv_redis_command *command);
+
+/* Whether `part` is one of the command's: client|id of client. */
+bool kv_redis_is_part_of(const struct kv_redis_command *part,
+                         const struct kv_redis_command *command);
+/* Sets call->command from the words, and checks their number. False: it is answered. */
+bool kv_redis_find_row(struct kv_redis_call *call) KV_MUST_CHECK;
 
 /* Of a command that is a group of others: "client info" has the row "client|info". */
 void kv_redis_translate_container(struct kv_redis_call *call);
@@ -97,6 +116,8 @@ void kv_redis_forget(struct kv_redis_client *client);
 /* --- scan.c --- */
 /* Notes whether another piece of the flush follows this reply. False: there are too many pieces. */
 bool kv_redis_plan_piece(const struct kv_redis_call *call, const Kv__Reply *reply) KV_MUST_CHECK;
+/* Tells whether the call is a flush of which a piece is done. */
+bool kv_redis_flush_has_deleted(const struct kv_redis_call *call);
 
 /* --- for translate --- */
 
@@ -113,8 +134,15 @@ void *kv_redis_add_operation(struct kv_redis_call *call,
                              size_t n,
                              Kv__Request__CommandCase command,
                              const ProtobufCMessageDescriptor *message) KV_MUST_CHECK;
+/* As kv_redis_ask(), for a dialog: `step` gets the reply, and asks again or answers. */
+void *kv_redis_ask_step(struct kv_redis_call *call,
+                        Kv__Request__CommandCase command,
+                        const ProtobufCMessageDescriptor *message,
+                        void (*step)(struct kv_redis_call *, const Kv__Reply *)) KV_MUST_CHECK;
 /* Memory until the answer; NULL as above. */
 void *kv_redis_alloc(struct kv_redis_call *call, size_t size) KV_MUST_CHECK;
+/* The same, with a word as a string; "": it has a null byte. */
+char *kv_redis_string(struct kv_redis_call *call, uint32_t word) KV_MUST_CHECK;
 /* The key that has this name in a database. data NULL: no memory, which is answered. */
 ProtobufCBinaryData
 kv_redis_key_in(struct kv_redis_call *call, uint8_t database, struct kv_slice name);
@@ -123,6 +151,10 @@ static inline ProtobufCBinaryData kv_redis_key(struct kv_redis_call *call, uint3
 {
     return kv_redis_key_in(call, call->database, call->words[word]);
 }
+/* Takes the prefix of a database from a key, and returns the database. */
+uint8_t kv_redis_split_key(struct kv_slice *key);
+/* Whether names of database 0 that begin so can be keys of another database. */
+bool kv_redis_reaches_databases(struct kv_slice prefix);
 /* The name of a key of the client's database. */
 struct kv_slice kv_redis_name_of(const struct kv_redis_call *call, ProtobufCBinaryData key);
 /* The keys from this word on, `step` words apart. NULL: no memory, which is answered. */
@@ -167,6 +199,10 @@ void kv_redis_expire_error(struct kv_redis_call *call);
 bool kv_redis_write_cursor(const struct kv_redis_call *call,
                            ProtobufCBinaryData place,
                            struct kv_redis_out *out) KV_MUST_CHECK;
+/* Writes the error for the code of a reply. */
+void kv_redis_write_failure(const struct kv_redis_call *call,
+                            const Kv__Reply *reply,
+                            struct kv_redis_out *out);
 /* As TYPE says it. */
 const char *kv_redis_type_name(Kv__Type type);
 

@@ -1,4 +1,5 @@
 /* CONFIG: kvd's settings under redis's names, and what redis has that makes no difference here. */
+#include "proto/keyspace.h"
 #include "server/front/redis/command.h"
 #include "server/front/redis/glob.h"
 
@@ -8,14 +9,16 @@
 
 /* Where a value is, and what it may be. */
 enum kind {
-    FIXED, /* kvd knows no other */
+    FIXED,    /* kvd knows no other */
+    PASSWORD, /* of the user `default`: it is neither shown nor set here */
     /* Remembered by the node, without effect. */
     TRUTH,
     NUMBER,
     TEXT,
-    /* The cluster's settings data-limit and value-limit. */
+    /* The cluster's settings data-limit, value-limit and keyspace-events. */
     DATA_LIMIT,
     VALUE_LIMIT,
+    EVENTS,
     /* The node's. */
     SLOWER_THAN,
     SPIKE,
@@ -66,14 +69,14 @@ static const struct setting settings[] = {
     {"maxmemory-samples", "5", NUMBER},
     {"min-replicas-max-lag", "10", NUMBER},
     {"min-replicas-to-write", "0", NUMBER},
-    {"notify-keyspace-events", "", FIXED},
+    {"notify-keyspace-events", "", EVENTS},
     {"port", "", PORT},
     {"proto-max-bulk-len", "", VALUE_LIMIT},
     {"protected-mode", "no", TRUTH},
     {"rdbcompression", "yes", TRUTH},
     {"repl-backlog-size", "1048576", NUMBER},
     {"repl-timeout", "60", NUMBER},
-    {"requirepass", "", FIXED},
+    {"requirepass", "", PASSWORD},
     {"save", "", TEXT},
     {"set-max-intset-entries", "512", NUMBER},
     {"slowlog-log-slower-than", "", SLOWER_THAN},
@@ -92,6 +95,74 @@ enum { SETTINGS = sizeof settings / sizeof settings[0] };
 _Static_assert(sizeof settings / sizeof settings[0] <= KV_REDIS_SETTINGS_MAX,
                "the host has room for each value");
 
+/* ---------------------------------------------------------------- notify-keyspace-events */
+
+/* The letter A stands for those before n. */
+static uint64_t all_events(void)
+{
+    return kv_keyspace_bit('n') - 1;
+}
+
+static bool parse_events(struct kv_slice letters, uint64_t *ret_bits)
+{
+    uint64_t bits = 0;
+
+    for (size_t i = 0; i < letters.size; i++) {
+        const char letter = (char)letters.data[i];
+        const uint64_t bit = letter == 'A' ? all_events() : kv_keyspace_bit(letter);
+
+        if (bit == 0) {
+            return false;
+        }
+        bits |= bit;
+    }
+    *ret_bits = bits;
+    return true;
+}
+
+static void write_events(struct kv_redis_out *out, uint64_t bits)
+{
+    char letters[sizeof KV_KEYSPACE_LETTERS];
+    size_t n = 0;
+
+    if ((bits & all_events()) == all_events()) {
+        letters[n++] = 'A';
+        bits &= ~all_events();
+    }
+    for (const char *letter = KV_KEYSPACE_LETTERS; *letter; letter++) {
+        if (bits & kv_keyspace_bit(*letter)) {
+            letters[n++] = *letter;
+        }
+    }
+    kv_redis_write_bulk(out, kv_slice_of(letters, n));
+}
+
+/* The node's facts may be older than a CONFIG SET, so this setting is read if it is asked alone. */
+static bool ask_events(struct kv_redis_call *call)
+{
+    if (call->n_words != 3 || !kv_redis_is(call, 2, "notify-keyspace-events") ||
+        call->client->lacks_channels || call->client->runs_exec) {
+        return false;
+    }
+    Kv__ConfigGet *get =
+        kv_redis_ask(call, KV__REQUEST__COMMAND_CONFIG_GET, &kv__config_get__descriptor);
+
+    if (get) {
+        get->name = (char *)(uintptr_t) "keyspace-events";
+    }
+    return true;
+}
+
+void kv_redis_render_config_get(const struct kv_redis_call *call,
+                                const Kv__Reply *reply,
+                                struct kv_redis_out *out)
+{
+    (void)call;
+    kv_redis_write_map(out, 1);
+    kv_redis_write_string(out, "notify-keyspace-events");
+    write_events(out, reply->config_get->entry->value);
+}
+
 /* ---------------------------------------------------------------- config get */
 
 static void write_value(struct kv_redis_call *call, size_t row, const struct kv_redis_facts *facts)
@@ -104,6 +175,9 @@ static void write_value(struct kv_redis_call *call, size_t row, const struct kv_
         return;
     case VALUE_LIMIT:
         kv_redis_write_digits(call->out, (int64_t)facts->value_limit_bytes);
+        return;
+    case EVENTS:
+        write_events(call->out, facts->keyspace_events);
         return;
     case SLOWER_THAN:
         kv_redis_write_digits(call->out, host->slower_than_us);
@@ -118,6 +192,7 @@ static void write_value(struct kv_redis_call *call, size_t row, const struct kv_
         kv_redis_write_digits(call->out, host->port);
         return;
     case FIXED:
+    case PASSWORD:
     case TRUTH:
     case NUMBER:
     case TEXT:
@@ -145,6 +220,9 @@ void kv_redis_translate_config_get(struct kv_redis_call *call)
     struct kv_redis_facts facts = {0};
     size_t n = 0;
 
+    if (ask_events(call)) {
+        return;
+    }
     call->host->facts(call->host->arg, &facts);
     for (size_t i = 0; i < SETTINGS; i++) {
         n += is_asked(call, settings[i].name);
@@ -218,9 +296,21 @@ static const char *find_fault(const struct kv_redis_call *call, uint32_t word, s
             return "it is a setting of the cluster: set it in a command of its own";
         }
         return parse_bytes(value, &bytes) ? NULL : "argument must be a memory value";
+    case EVENTS:
+        if (call->client->lacks_channels && value.size > 0) {
+            return "it works when all members run kvd 0.10.0 or newer, after kvctl cluster upgrade";
+        }
+        return parse_events(value, &bytes)
+                   ? NULL
+                   : "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
     case FIXED:
         return kv_redis_is(call, word + 1, settings[row].first) ? NULL
                                                                 : "kvd has no other value for it";
+    case PASSWORD:
+        return value.size == 0 && !call->client->users.exist
+                   ? NULL
+                   : "kvd has users instead: give the user default a password (ACL SETUSER or "
+                     "kvctl user), and run kvctl auth on";
     case CONNECTIONS:
     case PORT:
         break;
@@ -282,14 +372,17 @@ static void remember(struct kv_redis_host *host, size_t row, struct kv_slice val
 }
 
 /* One of the cluster's. */
-static void ask_setting(struct kv_redis_call *call, const char *name)
+static void ask_setting(struct kv_redis_call *call, enum kind kind, struct kv_slice value)
 {
     Kv__ConfigSet *set =
         kv_redis_ask(call, KV__REQUEST__COMMAND_CONFIG_SET, &kv__config_set__descriptor);
 
-    if (set) {
-        set->name = (char *)(uintptr_t)name;
-        (void)!parse_bytes(call->words[3], &set->value);
+    if (set && kind == EVENTS) {
+        set->name = (char *)(uintptr_t) "keyspace-events";
+        (void)!parse_events(value, &set->value);
+    } else if (set) {
+        set->name = (char *)(uintptr_t)(kind == DATA_LIMIT ? "data-limit" : "value-limit");
+        (void)!parse_bytes(value, &set->value);
     }
 }
 
@@ -303,11 +396,16 @@ void kv_redis_translate_config_set(struct kv_redis_call *call)
     for (uint32_t i = 2; i < call->n_words && find_row(call, i, &row); i += 2) {
         int64_t number = 0;
 
-        if (settings[row].kind == DATA_LIMIT || settings[row].kind == VALUE_LIMIT) {
-            ask_setting(call, settings[row].kind == DATA_LIMIT ? "data-limit" : "value-limit");
-            return;
+        if (settings[row].kind == EVENTS && call->client->lacks_channels) {
+            continue;
         }
-        if (settings[row].kind == SLOWER_THAN && kv_int64_parse(call->words[i + 1], &number)) {
+        if (settings[row].kind >= DATA_LIMIT && settings[row].kind <= EVENTS) {
+            ask_setting(call, settings[row].kind, call->words[i + 1]);
+            if (!call->request) {
+                return;
+            }
+        } else if (settings[row].kind == SLOWER_THAN &&
+                   kv_int64_parse(call->words[i + 1], &number)) {
             call->host->slower_than_us = number;
         } else if (settings[row].kind == SPIKE && kv_int64_parse(call->words[i + 1], &number)) {
             call->host->stats.spike_ms = number;
@@ -315,5 +413,7 @@ void kv_redis_translate_config_set(struct kv_redis_call *call)
             remember(call->host, row, call->words[i + 1]);
         }
     }
-    kv_redis_write_text(call->out, "OK");
+    if (!call->request) {
+        kv_redis_write_text(call->out, "OK");
+    }
 }

@@ -1,9 +1,10 @@
 /* Groups: reads and writes of a pipeline that go to the store as one transaction, so that they
  * share one commit. Each command has the answer that it would have alone. A group that exceeds a
- * limit has done nothing, and its commands go one by one (docs/adr/0020). */
-#include "server/front/redis/command.h"
+ * limit or lacks a right has done nothing, and its commands go one by one (docs/adr/0020). */
+#include "server/front/redis/access.h"
 
 #include "proto/commands.h"
+#include "proto/group.h"
 
 #include <string.h>
 
@@ -11,7 +12,7 @@
 static bool is_of_data(const struct kv_redis_command *command)
 {
     return command && strcmp(command->group, "server") != 0 &&
-           (kv_redis_has_flag(command, "write") ||
+           (kv_redis_has_flag(command, "write") || command->render == kv_redis_render_eval ||
             (kv_redis_has_flag(command, "readonly") && kv_redis_has_flag(command, "fast")));
 }
 
@@ -20,7 +21,8 @@ static bool is_pop(const Kv__Request *request)
 {
     return request->command_case == KV__REQUEST__COMMAND_LIST_POP ||
            request->command_case == KV__REQUEST__COMMAND_LIST_MOVE ||
-           request->command_case == KV__REQUEST__COMMAND_ZSET_POP;
+           request->command_case == KV__REQUEST__COMMAND_ZSET_POP ||
+           request->command_case == KV__REQUEST__COMMAND_GROUP_READ;
 }
 
 static bool fits_transaction(const struct kv_redis_call *call)
@@ -33,7 +35,7 @@ bool kv_redis_may_group(const struct kv_redis_call *call)
 {
     const struct kv_slice last = call->words[call->n_words - 1];
 
-    return (size_t)(last.data + last.size - call->words[0].data) <= KV_REDIS_GROUP_BYTES &&
+    return (size_t)(last.data + last.size - call->words[0].data) <= KV_PIPELINE_GROUP_BYTES &&
            !call->is_silent && !call->client->is_readonly && is_of_data(call->command) &&
            fits_transaction(call);
 }
@@ -43,9 +45,11 @@ struct kv_redis_call *kv_redis_translate_ahead(const struct kv_redis_call *first
 {
     struct kv_buf nowhere;
     struct kv_redis_out out = {.to = &nowhere};
+    const struct kv_redis_command *command =
+        words->n > 0 ? kv_redis_command_find(words->words[0]) : NULL;
     struct kv_redis_call *call;
 
-    if (words->n == 0 || !is_of_data(kv_redis_command_find(words->words[0]))) {
+    if (!is_of_data(command) || kv_redis_rows_have(&first->client->denied, command)) {
         return NULL;
     }
     kv_buf_init(&nowhere, 1);
@@ -63,8 +67,7 @@ struct kv_redis_call *kv_redis_group(struct kv_redis_call *const *calls, uint32_
     struct {
         struct kv_redis_call call;
         struct kv_redis_group group;
-        Kv__Request request;
-        Kv__Txn txn;
+        struct kv_group whole;
     } *all = kv_arena_alloc(arena, sizeof *all);
     struct kv_redis_member *members = kv_arena_alloc(arena, n * sizeof *members);
     Kv__Request **operations = kv_arena_alloc(arena, n * sizeof(Kv__Request *));
@@ -76,17 +79,10 @@ struct kv_redis_call *kv_redis_group(struct kv_redis_call *const *calls, uint32_
         members[i] = (struct kv_redis_member){.call = calls[i]};
         operations[i] = calls[i]->request;
     }
-    kv__txn__init(&all->txn);
-    all->txn.then = operations;
-    all->txn.n_then = n;
-    all->txn.each_alone = true;
-    all->txn.reply_limit = KV_REDIS_GROUP_REPLY_BYTES;
-    kv__request__init(&all->request);
-    all->request.command_case = KV__REQUEST__COMMAND_TXN;
-    all->request.txn = &all->txn;
+    kv_group_init(&all->whole, operations, n);
     all->group = (struct kv_redis_group){.members = members, .n = n};
     all->call = *calls[0];
-    all->call.request = &all->request;
+    all->call.request = &all->whole.request;
     all->call.group = &all->group;
     all->call.is_lesson = true;
     return &all->call;
@@ -111,8 +107,7 @@ void kv_redis_render_group(struct kv_redis_group *group,
     const bool has_results =
         reply->code == KV__CODE__OK && reply->result_case == KV__REPLY__RESULT_TXN;
 
-    /* Reads and deletes go on when a disk is full. */
-    group->is_refused = reply->code == KV__CODE__TOO_LARGE || reply->code == KV__CODE__NO_SPACE;
+    group->is_refused = kv_group_is_refused(reply->code);
     for (uint32_t i = 0; i < group->n && !group->is_refused; i++) {
         struct kv_redis_member *member = &group->members[i];
         const size_t before = out->to->size;

@@ -1,6 +1,6 @@
 #include "server/front/redis/host.h"
 
-#include "server/front/redis/redis.h"
+#include "server/front/redis/access.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,6 +20,9 @@ void kv_redis_host_init(struct kv_redis_host *host)
 {
     host->first_place = host->next_place = 1;
     host->slower_than_us = KV_REDIS_SLOW_US;
+    for (size_t row = 0; kv_redis_command_at(row); row++) {
+        host->categories[row] = kv_redis_categories_of(kv_redis_command_at(row));
+    }
 }
 
 static void drop_place(struct kv_redis_host *host)
@@ -61,7 +64,7 @@ static uint64_t number_of(const struct kv_redis_host *host, uint64_t place)
            (place & ((1ULL << PLACE_BITS) - 1));
 }
 
-static uint64_t add_place(struct kv_redis_host *host, uint8_t *bytes, size_t size)
+static uint64_t add_place(struct kv_redis_host *host, struct kv_redis_place place)
 {
     if (!host->places) {
         host->places = calloc(KV_REDIS_PLACES_MAX, sizeof *host->places);
@@ -70,27 +73,30 @@ static uint64_t add_place(struct kv_redis_host *host, uint8_t *bytes, size_t siz
         return 0;
     }
     while (host->next_place - host->first_place == KV_REDIS_PLACES_MAX ||
-           (host->place_bytes + size > KV_REDIS_PLACE_BYTES_MAX &&
+           (host->place_bytes + place.size > KV_REDIS_PLACE_BYTES_MAX &&
             host->first_place < host->next_place)) {
         drop_place(host);
     }
-    host->places[host->next_place % KV_REDIS_PLACES_MAX] =
-        (struct kv_redis_place){bytes, (uint32_t)size};
-    host->place_bytes += size;
+    host->places[host->next_place % KV_REDIS_PLACES_MAX] = place;
+    host->place_bytes += place.size;
     return number_of(host, host->next_place++);
 }
 
-uint64_t kv_redis_keep_place(struct kv_redis_host *host, struct kv_slice place)
+uint64_t kv_redis_keep_place(struct kv_redis_host *host, uint64_t user_id, struct kv_slice place)
 {
-    uint8_t *bytes = malloc(place.size + 1);
+    uint8_t *bytes;
     uint64_t number;
 
+    if (host->is_of_machine) {
+        return host->keep_place(host->arg, place);
+    }
+    bytes = malloc(place.size + 1);
     if (!bytes) {
         return 0;
     }
     memcpy(bytes, place.data, place.size);
     host->lock(host->arg);
-    number = add_place(host, bytes, place.size);
+    number = add_place(host, (struct kv_redis_place){bytes, (uint32_t)place.size, user_id});
     host->unlock(host->arg);
     if (number == 0) {
         free(bytes);
@@ -98,44 +104,26 @@ uint64_t kv_redis_keep_place(struct kv_redis_host *host, struct kv_slice place)
     return number;
 }
 
-bool kv_redis_find_place(struct kv_redis_host *host, uint64_t number, struct kv_buf *to)
+bool kv_redis_find_place(struct kv_redis_host *host,
+                         uint64_t user_id,
+                         uint64_t number,
+                         struct kv_buf *to)
 {
     const struct kv_redis_place *place;
     uint64_t at;
     bool is_found;
 
+    if (host->is_of_machine) {
+        return host->find_place(host->arg, number, to);
+    }
     host->lock(host->arg);
     /* The next one from the oldest on whose number ends so. */
     at = host->first_place + ((number - host->first_place) & ((1ULL << PLACE_BITS) - 1));
     place = host->places ? &host->places[at % KV_REDIS_PLACES_MAX] : NULL;
     is_found = place && at < host->next_place && number_of(host, at) == number &&
-               kv_buf_append(to, place->bytes, place->size) == 0;
+               place->user_id == user_id && kv_buf_append(to, place->bytes, place->size) == 0;
     host->unlock(host->arg);
     return is_found;
-}
-
-/* ---------------------------------------------------------------- topics */
-
-void kv_redis_topic_add(struct kv_redis_host *host, struct kv_redis_topic *topic)
-{
-    host->lock(host->arg);
-    topic->previous = NULL;
-    topic->next = host->topics;
-    if (topic->next) {
-        topic->next->previous = topic;
-    }
-    host->topics = topic;
-    host->unlock(host->arg);
-}
-
-void kv_redis_topic_remove(struct kv_redis_host *host, struct kv_redis_topic *topic)
-{
-    host->lock(host->arg);
-    *(topic->previous ? &topic->previous->next : &host->topics) = topic->next;
-    if (topic->next) {
-        topic->next->previous = topic->previous;
-    }
-    host->unlock(host->arg);
 }
 
 /* ---------------------------------------------------------------- slow commands */
@@ -174,7 +162,8 @@ void kv_redis_note_time(struct kv_redis_host *host,
     uint8_t *words;
     uint32_t n;
 
-    if (limit < 0 || duration_ns / 1000 < (uint64_t)limit || !(words = copy_words(call, &n))) {
+    if (limit < 0 || duration_ns / 1000 < (uint64_t)limit || call->is_secret ||
+        !(words = copy_words(call, &n))) {
         return;
     }
     host->lock(host->arg);

@@ -1,5 +1,5 @@
 /* INFO, and what else clients and tools ask a node about itself. */
-#include "server/front/redis/command.h"
+#include "server/front/redis/access.h"
 
 #include "common/format.h"
 
@@ -59,20 +59,22 @@ add_server(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
 static void
 add_clients(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
-    unsigned n = 0, n_blocked = 0;
+    unsigned n = 0, n_blocked = 0, n_tracking = 0;
 
     call->host->lock(call->host->arg);
     for (const struct kv_redis_client *client = call->host->clients; client;
          client = client->next) {
         n++;
         n_blocked += client->is_blocked;
+        n_tracking += client->tracking.mode != KV_REDIS_TRACKS_NOTHING;
     }
     call->host->unlock(call->host->arg);
     add(text,
-        "connected_clients:%u\r\nmaxclients:%llu\r\nblocked_clients:%u\r\ntracking_clients:0\r\n",
+        "connected_clients:%u\r\nmaxclients:%llu\r\nblocked_clients:%u\r\ntracking_clients:%u\r\n",
         n,
         (unsigned long long)facts->max_connections,
-        n_blocked);
+        n_blocked,
+        n_tracking);
 }
 
 static void
@@ -84,6 +86,14 @@ add_memory(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
     add(text, "used_memory_peak:%llu\r\n", (unsigned long long)facts->peak_bytes);
     add_human(text, "used_memory_peak_human", facts->peak_bytes);
     add(text, "used_memory_dataset:%llu\r\n", (unsigned long long)facts->data_bytes);
+    add(text,
+        "number_of_cached_scripts:%llu\r\nnumber_of_functions:%llu\r\nnumber_of_libraries:%llu\r\n"
+        "used_memory_scripts:%llu\r\n",
+        (unsigned long long)facts->scripts,
+        (unsigned long long)facts->functions,
+        (unsigned long long)facts->libraries,
+        (unsigned long long)facts->script_bytes);
+    add_human(text, "used_memory_scripts_human", facts->script_bytes);
     add(text, "maxmemory:%llu\r\n", (unsigned long long)facts->data_limit_bytes);
     add_human(text, "maxmemory_human", facts->data_limit_bytes);
     add(text, "maxmemory_policy:noeviction\r\n");
@@ -106,13 +116,14 @@ add_stats(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct
     add(text,
         "total_connections_received:%llu\r\ntotal_commands_processed:%llu\r\n"
         "total_net_input_bytes:%llu\r\ntotal_net_output_bytes:%llu\r\n"
-        "rejected_connections:%llu\r\nexpired_keys:%llu\r\nevicted_keys:0\r\n",
+        "rejected_connections:%llu\r\nexpired_keys:%llu\r\nevicted_keys:%llu\r\n",
         (unsigned long long)facts->accepted,
         (unsigned long long)facts->requests,
         (unsigned long long)facts->received_bytes,
         (unsigned long long)facts->sent_bytes,
         (unsigned long long)facts->refused,
-        (unsigned long long)facts->expired_keys);
+        (unsigned long long)facts->expired_keys,
+        (unsigned long long)facts->evicted_keys);
 }
 
 /* Each node takes writes, so each is a master; the others are no replicas of it that a client could
@@ -216,12 +227,21 @@ static bool is_asked(const struct kv_redis_call *call, const char *section)
     return is_default && call->n_words == 1;
 }
 
+/* Counts of all keys are for users that may read all keys. */
+static void find_visible_facts(struct kv_redis_call *call, struct kv_redis_facts *facts)
+{
+    call->host->facts(call->host->arg, facts);
+    if (!kv_redis_reads_all(call->client)) {
+        facts->keys = facts->expiring_keys = facts->expired_keys = facts->evicted_keys = 0;
+    }
+}
+
 void kv_redis_translate_info(struct kv_redis_call *call)
 {
     struct kv_redis_facts facts = {0};
     struct text text = {.size = 0};
 
-    call->host->facts(call->host->arg, &facts);
+    find_visible_facts(call, &facts);
     for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
         if (is_asked(call, sections[i].name)) {
             add(&text, "%s# %s\r\n", text.size > 0 ? "\r\n" : "", sections[i].title);
@@ -287,7 +307,7 @@ void kv_redis_translate_memory_stats(struct kv_redis_call *call)
 {
     struct kv_redis_facts facts = {0};
 
-    call->host->facts(call->host->arg, &facts);
+    find_visible_facts(call, &facts);
     kv_redis_write_map(call->out, 3);
     kv_redis_write_string(call->out, "total.allocated");
     kv_redis_write_integer(call->out, (int64_t)facts.used_bytes);
@@ -328,9 +348,10 @@ void kv_redis_translate_lolwut(struct kv_redis_call *call)
     kv_redis_write_verbatim(call->out, kv_slice_str("kvd, as Redis ver. " KV_REDIS_VERSION "\n"));
 }
 
+/* Also sync, psync, replconf. */
 void kv_redis_translate_replicaof(struct kv_redis_call *call)
 {
-    if (kv_redis_is(call, 1, "no") && kv_redis_is(call, 2, "one")) {
+    if (call->command->arity == 3 && kv_redis_is(call, 1, "no") && kv_redis_is(call, 2, "one")) {
         kv_redis_write_text(call->out, "OK");
     } else {
         kv_redis_write_error(call->out, "ERR kvd replicates by itself");
@@ -359,24 +380,6 @@ void kv_redis_translate_latency_doctor(struct kv_redis_call *call)
     kv_redis_write_verbatim(
         call->out,
         kv_slice_str("kvd keeps latencies as metrics: see /metrics on its http port.\n"));
-}
-
-/* kvd has one user, as a redis without a password. */
-void kv_redis_translate_acl_whoami(struct kv_redis_call *call)
-{
-    kv_redis_write_string(call->out, "default");
-}
-
-void kv_redis_translate_acl_users(struct kv_redis_call *call)
-{
-    kv_redis_write_array(call->out, 1);
-    kv_redis_write_string(call->out, "default");
-}
-
-void kv_redis_translate_acl_list(struct kv_redis_call *call)
-{
-    kv_redis_write_array(call->out, 1);
-    kv_redis_write_string(call->out, "user default on nopass ~* &* +@all");
 }
 
 /* ---------------------------------------------------------------- slowlog */

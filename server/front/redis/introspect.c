@@ -1,6 +1,7 @@
 /* COMMAND: what clients and tools learn from the table of commands. */
-#include "server/front/redis/command.h"
+#include "server/front/redis/access.h"
 #include "server/front/redis/glob.h"
+#include "server/front/redis/stream.h"
 
 #include <string.h>
 
@@ -28,14 +29,18 @@ static struct positions positions_of(const struct kv_redis_command *command)
         return (struct positions){first, first + 1, 1};
     case KV_REDIS_KEYS_ALL:
         return (struct positions){first, -1, 1};
+    case KV_REDIS_KEYS_FROM_SECOND:
+        return (struct positions){first + 1, -1, 1};
     case KV_REDIS_KEYS_PAIRS:
         return (struct positions){first, -1, 2};
     case KV_REDIS_KEYS_BEFORE_LAST:
         return (struct positions){first, -2, 1};
+    case KV_REDIS_KEYS_ONE_AND_STORE:
     case KV_REDIS_KEYS_ONE_AND_COUNTED:
         return (struct positions){first, first, 1};
     case KV_REDIS_KEYS_COUNTED:
     case KV_REDIS_KEYS_COUNTED_SECOND:
+    case KV_REDIS_KEYS_STREAMS:
     case KV_REDIS_KEYS_NONE:
         break;
     }
@@ -60,7 +65,9 @@ static int count_position(const struct kv_redis_command *command)
 static void
 write_key(struct kv_redis_call *call, const struct kv_redis_command *command, struct kv_slice key)
 {
-    const bool writes = kv_redis_has_flag(command, "write");
+    const bool writes =
+        kv_redis_has_flag(command, "write") ||
+        (command->render == kv_redis_render_eval && !kv_redis_has_flag(command, "readonly"));
 
     if (!kv_redis_is(call, 1, "getkeysandflags")) {
         kv_redis_write_bulk(call->out, key);
@@ -85,6 +92,10 @@ static void write_counted_keys(struct kv_redis_call *call, const struct kv_redis
     int64_t n;
 
     if (!kv_int64_parse(words[at], &n) || n < 1 || n > (int64_t)call->n_words - 3 - at) {
+        if (kv_redis_has_flag(command, "no_mandatory_keys")) {
+            kv_redis_write_array(call->out, 0);
+            return;
+        }
         kv_redis_write_error(call->out, "ERR Invalid arguments specified for command");
         return;
     }
@@ -97,9 +108,61 @@ static void write_counted_keys(struct kv_redis_call *call, const struct kv_redis
     }
 }
 
-void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
+static void write_store_keys(struct kv_redis_call *call, const struct kv_redis_command *command)
+{
+    uint32_t store = 0;
+
+    /* The options follow the words that the command must have. */
+    for (uint32_t i = 2 + (uint32_t)-command->arity; i + 1 < call->n_words; i++) {
+        if (kv_redis_is(call, i, "store") || kv_redis_is(call, i, "storedist")) {
+            store = ++i;
+        } else if (kv_redis_is(call, i, "by") || kv_redis_is(call, i, "get")) {
+            i++;
+        }
+    }
+    kv_redis_write_array(call->out, store > 0 ? 2 : 1);
+    write_key(call, command, call->words[3]);
+    if (store > 0) {
+        write_key(call, command, call->words[store]);
+    }
+}
+
+static void write_stream_keys(struct kv_redis_call *call, const struct kv_redis_command *command)
+{
+    const uint32_t first = kv_redis_first_stream(call->words + 2, call->n_words - 2);
+    const uint32_t n = (call->n_words - 2 - first) / 2;
+
+    if (first == 0) {
+        kv_redis_write_error(call->out, "ERR Invalid arguments specified for command");
+        return;
+    }
+    kv_redis_write_array(call->out, n);
+    for (uint32_t i = 0; i < n; i++) {
+        write_key(call, command, call->words[2 + first + i]);
+    }
+}
+
+/* The row that the words after GETKEYS name, which may be that of a part. NULL: none. */
+static const struct kv_redis_command *find_asked(const struct kv_redis_call *call)
 {
     const struct kv_redis_command *command = kv_redis_command_find(call->words[2]);
+    const struct kv_redis_command *part;
+
+    if (!command || command->translate != kv_redis_translate_container || call->n_words < 4) {
+        return command;
+    }
+    for (size_t i = 0; (part = kv_redis_command_at(i)); i++) {
+        if (kv_redis_is_part_of(part, command) &&
+            kv_redis_is(call, 3, part->name + strlen(command->name) + 1)) {
+            return part;
+        }
+    }
+    return command;
+}
+
+void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
+{
+    const struct kv_redis_command *command = find_asked(call);
     const uint32_t n = call->n_words - 2;
     struct positions keys;
     uint32_t last;
@@ -109,7 +172,7 @@ void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
         return;
     }
     keys = positions_of(command);
-    if (keys.first == 0 && count_position(command) == 0) {
+    if (command->keys == KV_REDIS_KEYS_NONE) {
         kv_redis_write_error(call->out, "ERR The command has no key arguments");
         return;
     }
@@ -119,6 +182,14 @@ void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
     }
     if (count_position(command) > 0) {
         write_counted_keys(call, command);
+        return;
+    }
+    if (command->keys == KV_REDIS_KEYS_STREAMS) {
+        write_stream_keys(call, command);
+        return;
+    }
+    if (command->keys == KV_REDIS_KEYS_ONE_AND_STORE) {
+        write_store_keys(call, command);
         return;
     }
     last = keys.last < 0 ? n - (uint32_t)-keys.last : (uint32_t)keys.last;
@@ -149,59 +220,16 @@ static void write_flags(const struct kv_redis_command *command, struct kv_redis_
     }
 }
 
-enum { CATEGORIES = 16 };
-
-/* The categories of ACL, which follow from flags and group. Returns their number. */
-static size_t categories_of(const struct kv_redis_command *command, const char *ret[CATEGORIES])
-{
-    const struct {
-        const char *name;
-        bool is_its;
-    } all[CATEGORIES] = {
-        {"@keyspace", strcmp(command->group, "generic") == 0},
-        {"@read", kv_redis_has_flag(command, "readonly")},
-        {"@write", kv_redis_has_flag(command, "write")},
-        {"@set", strcmp(command->group, "set") == 0},
-        {"@sortedset", strcmp(command->group, "sorted-set") == 0},
-        {"@list", strcmp(command->group, "list") == 0},
-        {"@hash", strcmp(command->group, "hash") == 0},
-        {"@string", strcmp(command->group, "string") == 0},
-        {"@pubsub", kv_redis_has_flag(command, "pubsub")},
-        {"@admin", kv_redis_has_flag(command, "admin")},
-        {"@fast", kv_redis_has_flag(command, "fast")},
-        {"@slow", !kv_redis_has_flag(command, "fast")},
-        {"@blocking", kv_redis_has_flag(command, "blocking")},
-        {"@dangerous", kv_redis_has_flag(command, "admin")},
-        {"@connection", strcmp(command->group, "connection") == 0},
-        {"@transaction", strcmp(command->group, "transactions") == 0},
-    };
-    size_t n = 0;
-
-    for (size_t i = 0; i < CATEGORIES; i++) {
-        if (all[i].is_its) {
-            ret[n++] = all[i].name;
-        }
-    }
-    return n;
-}
-
 static void write_categories(const struct kv_redis_command *command, struct kv_redis_out *out)
 {
-    const char *names[CATEGORIES];
-    const size_t n = categories_of(command, names);
+    const uint32_t categories = kv_redis_categories_of(command);
 
-    kv_redis_write_set(out, n);
-    for (size_t i = 0; i < n; i++) {
-        kv_redis_write_text(out, names[i]);
+    kv_redis_write_set(out, (size_t)__builtin_popcount(categories));
+    for (size_t i = 0; kv_redis_category_at(i); i++) {
+        if (categories >> i & 1) {
+            kv_redis_write_text(out, kv_redis_category_at(i));
+        }
     }
-}
-
-/* Whether `part` is one of the command's: client|id of client. */
-static bool is_part_of(const struct kv_redis_command *part, const struct kv_redis_command *command)
-{
-    const size_t size = strlen(command->name);
-
-    return strncmp(part->name, command->name, size) == 0 && part->name[size] == '|';
 }
 
 static size_t count_parts(const struct kv_redis_command *command)
@@ -209,7 +237,7 @@ static size_t count_parts(const struct kv_redis_command *command)
     size_t n = 0;
 
     for (size_t i = 0; kv_redis_command_at(i); i++) {
-        n += is_part_of(kv_redis_command_at(i), command);
+        n += kv_redis_is_part_of(kv_redis_command_at(i), command);
     }
     return n;
 }
@@ -236,7 +264,7 @@ static void write_command(const struct kv_redis_command *command, struct kv_redi
     write_row(command, out);
     kv_redis_write_array(out, count_parts(command));
     for (size_t i = 0; kv_redis_command_at(i); i++) {
-        if (is_part_of(kv_redis_command_at(i), command)) {
+        if (kv_redis_is_part_of(kv_redis_command_at(i), command)) {
             write_row(kv_redis_command_at(i), out);
             kv_redis_write_array(out, 0);
         }
@@ -302,7 +330,7 @@ static void write_docs(const struct kv_redis_command *command, struct kv_redis_o
     for (size_t i = 0; kv_redis_command_at(i); i++) {
         const struct kv_redis_command *part = kv_redis_command_at(i);
 
-        if (is_part_of(part, command)) {
+        if (kv_redis_is_part_of(part, command)) {
             kv_redis_write_string(out, part->name);
             kv_redis_write_map(out, 2);
             kv_redis_write_string(out, "summary");
@@ -337,21 +365,14 @@ void kv_redis_translate_command_docs(struct kv_redis_call *call)
 
 static bool passes_filter(const struct kv_redis_call *call, const struct kv_redis_command *command)
 {
-    const char *names[CATEGORIES];
-
     if (call->n_words == 2) {
         return true;
     }
     if (kv_redis_is(call, 3, "pattern")) {
         return kv_redis_glob(call->words[4], kv_slice_str(command->name));
     }
-    for (size_t i = kv_redis_is(call, 3, "aclcat") ? categories_of(command, names) : 0; i > 0;
-         i--) {
-        if (kv_redis_is(call, 4, names[i - 1] + 1)) {
-            return true;
-        }
-    }
-    return false;
+    return kv_redis_is(call, 3, "aclcat") &&
+           (kv_redis_categories_of(command) & kv_redis_category_find(call->words[4]));
 }
 
 /* [FILTERBY PATTERN pattern | ACLCAT category | MODULE name] */
@@ -387,7 +408,7 @@ void kv_redis_write_help(const struct kv_redis_command *command, struct kv_redis
     kv_redis_write_array(out, count_parts(command) + 1);
     kv_redis_write_text(out, "The subcommands are:");
     for (size_t i = 0; kv_redis_command_at(i); i++) {
-        if (is_part_of(kv_redis_command_at(i), command)) {
+        if (kv_redis_is_part_of(kv_redis_command_at(i), command)) {
             kv_redis_write_text(out, kv_redis_command_at(i)->name + size);
         }
     }

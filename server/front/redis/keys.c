@@ -56,6 +56,7 @@ const char *kv_redis_type_name(Kv__Type type)
         [KV__TYPE__TYPE_LIST] = "list",
         [KV__TYPE__TYPE_SET] = "set",
         [KV__TYPE__TYPE_ZSET] = "zset",
+        [KV__TYPE__TYPE_STREAM] = "stream",
         [KV__TYPE__TYPE_LIMITER] = "limiter", /* of kvd alone */
     };
 

@@ -1,6 +1,8 @@
 /* LCS: the longest common subsequence of two strings, by the table of Wagner and Fischer. */
 #include "server/front/redis/command.h"
 
+#include "common/assert.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -185,6 +187,9 @@ void kv_redis_render_lcs(const struct kv_redis_call *call,
     }
     out->steps += steps;
     table.lengths = calloc(steps, sizeof *table.lengths);
+    if (!table.lengths && call->host->is_of_machine) {
+        kv_out_of_memory("a call of a script");
+    }
     if (!table.lengths) {
         kv_redis_write_error(out, "ERR the server has no memory for LCS");
         return;

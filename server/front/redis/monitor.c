@@ -1,5 +1,5 @@
 /* MONITOR: a line for each command that the clients of this node send. */
-#include "server/front/redis/command.h"
+#include "server/front/redis/access.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -41,6 +41,19 @@ void kv_redis_monitor_leave(struct kv_redis_client *client)
     host->unlock(host->arg);
 }
 
+bool kv_redis_monitor_goes_on(struct kv_redis_client *client, struct kv_redis_out *out)
+{
+    const struct kv_redis_call call = {.command = kv_redis_command_find(kv_slice_str("monitor")),
+                                       .client = client};
+
+    if (kv_redis_still_permits(&call)) {
+        return true;
+    }
+    kv_redis_monitor_leave(client);
+    kv_redis_write_revoked(&call, out);
+    return false;
+}
+
 static char *put_byte(char *p, uint8_t byte)
 {
     static const char special[] = "\n\r\t\a\b\"\\";
@@ -60,8 +73,6 @@ static char *put_byte(char *p, uint8_t byte)
 static size_t format_line(const struct kv_redis_call *call, char *line)
 {
     const char *const end = line + KV_REDIS_MONITOR_LINE_BYTES;
-    const char *const name = call->command->name;
-    const bool is_secret = strcmp(name, "auth") == 0 || strcmp(name, "hello") == 0;
     const uint64_t now_us = call->host->unix_us();
     char *p = line + sprintf(line,
                              "+%" PRIu64 ".%06" PRIu64 " [%u %s]",
@@ -72,7 +83,7 @@ static size_t format_line(const struct kv_redis_call *call, char *line)
 
     for (uint32_t i = 0; i < call->n_words && p < end; i++) {
         const struct kv_slice word =
-            is_secret && i > 0 ? kv_slice_str("(redacted)") : call->words[i];
+            call->is_secret && i > 0 ? kv_slice_str("(redacted)") : call->words[i];
         size_t at = 0;
 
         p += sprintf(p, " \"");
@@ -92,7 +103,7 @@ void kv_redis_monitor(const struct kv_redis_call *call)
     size_t size;
 
     if (!atomic_load_explicit(&host->monitors, memory_order_relaxed) || !call->command ||
-        kv_redis_has_flag(call->command, "admin")) {
+        call->is_denied || kv_redis_has_flag(call->command, "admin")) {
         return;
     }
     size = format_line(call, line);

@@ -1,6 +1,6 @@
 /* Transactions. Commands between MULTI and EXEC are kept as words and translated by EXEC, all into
  * one transaction of kv.proto: so what one of them changes of the connection holds for the next. */
-#include "server/front/redis/command.h"
+#include "server/front/redis/access.h"
 
 #include "proto/commands.h"
 
@@ -70,6 +70,13 @@ static bool runs_at_once(const struct kv_redis_command *command)
     return false;
 }
 
+/* A password is not kept until EXEC. Without users AUTH and HELLO have none that counts. */
+static bool has_password(const struct kv_redis_call *call)
+{
+    return call->command->translate == kv_redis_translate_acl_setuser ||
+           (call->client->users.exist && kv_redis_logs_in(call));
+}
+
 bool kv_redis_queue(struct kv_redis_call *call)
 {
     struct kv_redis_client *client = call->client;
@@ -77,7 +84,7 @@ bool kv_redis_queue(struct kv_redis_call *call)
     if (runs_at_once(call->command)) {
         return false;
     }
-    if (strstr(call->command->flags, "no_multi") ||
+    if (strstr(call->command->flags, "no_multi") || has_password(call) ||
         strstr(call->command->flags, "pubsub noscript")) {
         client->aborted = true;
         kv_redis_write_error(call->out, "ERR Command not allowed inside a transaction");
@@ -159,7 +166,9 @@ translate_part(struct kv_redis_call *exec, const uint8_t **p, struct kv_buf *ans
         words.words[i] = take_bytes(p);
     }
     kv_buf_clear(answers);
+    exec->client->runs_exec = true;
     part = kv_redis_translate(exec->client, exec->arena, &words, &out);
+    exec->client->runs_exec = false;
     if (!part || out.status != 0) {
         return NULL;
     }
@@ -183,6 +192,7 @@ static bool translate_parts(struct kv_redis_call *exec, uint32_t n)
     struct kv_buf answers;
 
     leave_multi(exec->client);
+    exec->client->exec_steps = 0;
     exec->parts = kv_arena_alloc(exec->arena, (n + 1) * sizeof(struct kv_redis_call *));
     if (!p || !exec->parts) {
         return false;

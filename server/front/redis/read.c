@@ -96,6 +96,11 @@ read_length(struct kv_slice in, size_t at, int64_t *ret_length, struct kv_error 
     return size;
 }
 
+static int refuse_stranger(const char *what, struct kv_error *ret_error)
+{
+    return kv_error_set(ret_error, KV_INVALID, "Protocol error: unauthenticated %s length", what);
+}
+
 /* Looks on where it stopped the last time, so that a command which comes in pieces is looked
  * through once. Returns its size, or 0. */
 static int64_t
@@ -109,6 +114,9 @@ measure_array(struct kv_redis_reader *reader, struct kv_slice in, struct kv_erro
         if (size <= 0) {
             return size;
         }
+        if (reader->is_stranger && number > KV_REDIS_STRANGER_WORDS_MAX) {
+            return refuse_stranger("multibulk", ret_error);
+        }
         reader->at = (size_t)size;
         reader->n_words = reader->n_left = number > 0 ? (uint32_t)number : 0;
     }
@@ -116,6 +124,9 @@ measure_array(struct kv_redis_reader *reader, struct kv_slice in, struct kv_erro
         size = read_length(in, reader->at, &number, ret_error);
         if (size <= 0) {
             return size;
+        }
+        if (reader->is_stranger && (uint64_t)number > KV_REDIS_STRANGER_WORD_BYTES_MAX) {
+            return refuse_stranger("bulk", ret_error);
         }
         if ((size_t)size + (size_t)number + CRLF_BYTES > in.size - reader->at) {
             return 0;
@@ -271,6 +282,7 @@ int64_t kv_redis_read(struct kv_redis_reader *reader,
     if (!bytes || !ret_words->words) {
         return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a command");
     }
+    ret_words->bytes = kv_slice_of(bytes, (size_t)size);
     if (!is_line) {
         split_array(bytes, ret_words);
     } else if (split_line(bytes, (size_t)size - 1, ret_words) != 0) {

@@ -17,6 +17,7 @@
 #include "common/limits.h"
 #include "common/number.h"
 #include "proto/kv.pb-c.h"
+#include "server/front/redis/tracking.h"
 
 #include <stdatomic.h>
 
@@ -27,11 +28,13 @@ struct kv_redis_reader {
     size_t at;        /* bytes that are looked through */
     uint32_t n_words; /* of its head */
     uint32_t n_left;  /* words that are not there yet */
+    bool is_stranger; /* set before a read: only a small command is taken */
 };
 
 struct kv_redis_words {
     struct kv_slice *words; /* the first is the command's name; in the arena */
     uint32_t n;             /* 0: an empty line or array, which asks nothing */
+    struct kv_slice bytes;  /* the copy of the command in which the words lie */
 };
 
 /* Takes the command at the front of `in`, whose front stays the same until a command is taken.
@@ -94,11 +97,36 @@ size_t kv_redis_format_double(char text[KV_REDIS_DOUBLE_BYTES], double value);
 struct kv_redis_command;
 struct kv_redis_host;
 
+/* A user, as the node knows it. Borrows all. */
+struct kv_redis_user {
+    const char *name; /* NULL: there is no user */
+    uint64_t id;
+    bool is_root;
+    bool operates;
+    const char *rules; /* User.redis_rules */
+    void *arg;         /* for the host's functions */
+};
+
+/* What the node knows of the users of the cluster. Zero: there are none. */
+struct kv_redis_users {
+    Kv__AuthMode mode;
+    bool exist;
+    bool default_is_closed; /* a client needs a password to be `default`, or cannot be it */
+    bool are_loading;       /* users are on, and the node has not read them yet */
+};
+
+/* A bit for each row of the table of commands. */
+struct kv_redis_rows {
+    uint64_t bits[KV_REDIS_COMMANDS_MAX / 64];
+};
+
 /* As CLIENT REPLY has set it. */
 enum kv_redis_replies { KV_REDIS_REPLIES_ON, KV_REDIS_REPLIES_OFF, KV_REDIS_REPLIES_SKIP };
 
 /* As CLIENT UNBLOCK has asked. */
 enum kv_redis_unblock { KV_REDIS_STAYS_BLOCKED, KV_REDIS_UNBLOCK_TIMEOUT, KV_REDIS_UNBLOCK_ERROR };
+
+enum kv_redis_topic_kind { KV_REDIS_CHANNEL, KV_REDIS_PATTERN, KV_REDIS_SHARD, KV_REDIS_KINDS };
 
 /* What a connection remembers between its commands. Others read the atomic fields, and under the
  * host's lock the names. */
@@ -107,6 +135,11 @@ struct kv_redis_client {
     struct kv_redis_client *next, *previous; /* of the host */
     uint64_t id;
     _Atomic uint32_t n_topics; /* channels and patterns that it has subscribed to */
+    _Atomic uint32_t n_of_kind[KV_REDIS_KINDS];
+    struct kv_redis_tracking tracking;
+    bool lacks_channels; /* of an older cluster: PUBLISH makes a topic, and no event is notified */
+    bool runs_exec;      /* the commands of a transaction are being translated */
+    uint64_t exec_steps; /* that their payloads have taken */
     uint64_t opened_ns;
     _Atomic uint64_t spoke_ns; /* the last command came */
     _Atomic uint8_t protocol;  /* 2 or 3 */
@@ -125,6 +158,13 @@ struct kv_redis_client {
     struct kv_buf monitored;                      /* lines for it, under the host's lock */
     struct kv_buf queued;                         /* their words */
     struct kv_buf watched;                        /* keys of WATCH, each with its revision then */
+    struct kv_buf listed;                         /* of ACL LIST, until its last page */
+    /* Set by kv_redis_set_user(). */
+    struct kv_redis_users users;
+    struct kv_redis_user user;
+    struct kv_redis_rows denied; /* by the user's rules and roles */
+    bool is_stranger;            /* users are on, and the client is none of them */
+    char user_name[KV_USER_NAME_BYTES_MAX + 1];
     /* Clients repeat themselves: looked at first. */
     const struct kv_redis_command *_Atomic last;
     char name[KV_NAME_BYTES_MAX + 1];
@@ -154,11 +194,19 @@ struct kv_redis_call {
     void *memo;       /* ... and what does not fit there; in the arena */
     struct kv_arena *arena;
     enum kv_redis_topics topics;
-    bool is_pattern; /* of these */
-    bool is_reset;   /* the subscriptions end without an answer each */
-    bool is_silent;  /* its answer is dropped */
-    bool has_run;    /* it was neither rejected nor queued */
-    bool is_long;    /* `render` may take long */
+    bool is_pattern;  /* of these */
+    bool has_caching; /* it follows CLIENT CACHING */
+    bool is_reset;    /* the subscriptions end without an answer each */
+    bool is_silent;   /* its answer is dropped */
+    bool has_run;     /* it was neither rejected nor queued */
+    bool is_long;     /* `translate` took long, or `render` may */
+    bool is_denied;   /* with NOAUTH or NOPERM, by this front */
+    bool is_secret;   /* its words may have a password: they are shown nowhere, and are cleansed */
+    bool logs_out;    /* the connection becomes the user `default` */
+    bool only_tries;  /* its Login checks a password, and the connection stays as it is */
+    uint64_t user_id;
+    /* Not NULL: a dialog. Its replies go to kv_redis_continue() and not to kv_redis_render(). */
+    void (*step)(struct kv_redis_call *call, const Kv__Reply *reply);
     /* NULL: the command is answered already. */
     Kv__Request *request;
     /* The client learns from the answer (kv_redis_learn): what it says next is not to be translated
@@ -195,6 +243,33 @@ void kv_redis_render(const struct kv_redis_call *call,
 /* On the connection's thread, when the answer is there: what the client remembers of it. */
 void kv_redis_learn(struct kv_redis_client *client, const struct kv_redis_call *call);
 
+/* On the connection's thread, with a reply of a dialog. Makes call->request the next request, or
+ * makes it NULL and writes the answer. */
+void kv_redis_continue(struct kv_redis_call *call,
+                       const Kv__Reply *reply,
+                       struct kv_redis_out *out);
+
+/* --- access.c --- */
+
+#define KV_REDIS_NOAUTH "NOAUTH Authentication required."
+
+/* Sets who the client is. Borrows what `user` points to, until the next call. */
+void kv_redis_set_user(struct kv_redis_client *client,
+                       const struct kv_redis_users *users,
+                       const struct kv_redis_user *user);
+/* Returns the static name of the command, which has a row. */
+const char *kv_redis_name_of_command(const struct kv_redis_call *call);
+/* Whether a command that needs `operate` or root has run. */
+bool kv_redis_is_privileged(const struct kv_redis_call *call);
+/* Whether the client's user may still do a command that was translated earlier. */
+bool kv_redis_still_permits(const struct kv_redis_call *call);
+/* Writes the error for one that the user may not do any more. */
+void kv_redis_write_revoked(const struct kv_redis_call *call, struct kv_redis_out *out);
+/* Notes for ACL LOG that the store has answered PERMISSION. On the connection's thread. */
+void kv_redis_note_refusal(const struct kv_redis_call *call);
+/* Writes redis's error for PERMISSION or UNAUTHENTICATED of a subscription. */
+void kv_redis_write_channel_error(Kv__Code code, struct kv_redis_out *out);
+
 /* --- group.c --- */
 
 /* Commands of a pipeline that are one request. Rendering writes the answers of all. */
@@ -217,10 +292,17 @@ struct kv_redis_call *kv_redis_translate_ahead(const struct kv_redis_call *first
 /* Makes one call of these, in their arena. NULL: no memory. */
 struct kv_redis_call *kv_redis_group(struct kv_redis_call *const *calls, uint32_t n);
 
+/* --- pubsub.c --- */
+
+/* Of SUBSCRIBE and its kin. */
+enum kv_redis_topic_kind kv_redis_topic_kind_of(const struct kv_redis_command *command);
+
 /* --- monitor.c --- */
 
 /* Gives the command to the clients of MONITOR. On the thread of its connection. */
 void kv_redis_monitor(const struct kv_redis_call *call);
+/* Ends MONITOR if the client may not have it any more, and writes why. False: it has ended. */
+bool kv_redis_monitor_goes_on(struct kv_redis_client *client, struct kv_redis_out *out);
 /* Moves the lines for a client of MONITOR to `to`. KV_TOO_LARGE, KV_NO_MEMORY. */
 int kv_redis_monitor_take(struct kv_redis_client *client, struct kv_buf *to) KV_MUST_CHECK;
 

@@ -2,6 +2,7 @@
  *
  * Databases 1 to 15 have a prefix each. Database 0 has every other key, so it lies before and
  * behind the range of the prefixes. */
+#include "server/front/redis/access.h"
 #include "server/front/redis/elements.h"
 #include "server/front/redis/glob.h"
 #include "server/front/redis/host.h"
@@ -68,6 +69,12 @@ static void *ask_each(struct kv_redis_call *call,
     return txn;
 }
 
+/* Older machines do not know permitted_only, and have no other mode. */
+static bool asks_permitted_only(const struct kv_redis_call *call)
+{
+    return call->client->users.mode != KV__AUTH_MODE__AUTH_OFF;
+}
+
 /* What the spans have answered. */
 static const Kv__Reply *reply_of(const Kv__Reply *reply, size_t span)
 {
@@ -108,6 +115,7 @@ static void ask_keys(struct kv_redis_call *call, ProtobufCBinaryData cursor)
 
         range->range = spans[i];
         range->keys_only = true;
+        range->permitted_only = asks_permitted_only(call);
         range->limit = filter->limit;
         range->cursor = cursor;
     }
@@ -291,6 +299,71 @@ void kv_redis_render_slot_keys(const struct kv_redis_call *call,
     }
 }
 
+static struct kv_slice slice_of(ProtobufCBinaryData bytes)
+{
+    return kv_slice_of(bytes.data, bytes.len);
+}
+
+/* Narrows a range to a span; each has an end, or is FROM_KEY. False: nothing is left. */
+static bool narrow(Kv__KeyRange *range, const Kv__KeyRange *span)
+{
+    if (kv_slice_compare(slice_of(range->start), slice_of(span->start)) < 0) {
+        range->start = span->start;
+    }
+    if (span->end.len > 0 &&
+        (range->end.len == 0 || kv_slice_compare(slice_of(span->end), slice_of(range->end)) < 0)) {
+        range->end = span->end;
+        range->special = KV__KEY_RANGE__SPECIAL__NONE;
+    }
+    return range->end.len == 0 ||
+           kv_slice_compare(slice_of(range->start), slice_of(range->end)) < 0;
+}
+
+/* Copies a range whose bytes are borrowed. NULL: no memory, which is answered. */
+static Kv__KeyRange *copy_range(struct kv_redis_call *call, const Kv__KeyRange *range)
+{
+    Kv__KeyRange *copy = kv_redis_alloc(call, sizeof *copy + range->start.len + range->end.len);
+
+    if (copy) {
+        *copy = *range;
+        copy->start.data = memcpy(copy + 1, range->start.data, range->start.len);
+    }
+    if (copy && range->end.len > 0) {
+        copy->end.data =
+            memcpy(copy->start.data + range->start.len, range->end.data, range->end.len);
+    }
+    return copy;
+}
+
+/* Replaces the spans of the database by the parts of them that the user may read. */
+static void keep_readable(struct kv_redis_call *call, Kv__KeyRandom *command)
+{
+    const struct kv_redis_user *user = &call->client->user;
+    Kv__KeyRange *const *spans = command->ranges;
+    const size_t n_spans = command->n_ranges;
+    Kv__KeyRange range;
+    size_t n = 0;
+
+    if (call->database > 0) {
+        spans[0]->end = kv_redis_key_in(call, call->database + 1, kv_slice_of(NULL, 0));
+    }
+    while (call->host->readable_at(user, n, &range)) {
+        n++;
+    }
+    command->ranges = call->request ? kv_redis_alloc(call, (n + 1) * sizeof(void *)) : NULL;
+    command->n_ranges = 0;
+    for (size_t i = 0; call->request && i < n * n_spans; i++) {
+        if (call->host->readable_at(user, i / n_spans, &range) &&
+            narrow(&range, spans[i % n_spans])) {
+            command->ranges[command->n_ranges++] = copy_range(call, &range);
+        }
+    }
+    if (call->request && command->n_ranges == 0) {
+        call->request = NULL;
+        kv_redis_write_nil(call->out);
+    }
+}
+
 void kv_redis_translate_randomkey(struct kv_redis_call *call)
 {
     Kv__KeyRandom *command =
@@ -300,6 +373,9 @@ void kv_redis_translate_randomkey(struct kv_redis_call *call)
     if (spans) {
         command->ranges = spans;
         command->n_ranges = find_spans(call, kv_slice_of(NULL, 0), spans);
+    }
+    if (spans && call->request && !kv_redis_reads_all(call->client)) {
+        keep_readable(call, command);
     }
 }
 
@@ -325,6 +401,7 @@ void kv_redis_translate_dbsize(struct kv_redis_call *call)
     if (n > 0 && ask_each(call, n, KV__REQUEST__COMMAND_COUNT, &kv__count__descriptor, counts)) {
         for (size_t i = 0; i < n; i++) {
             ((Kv__Count *)counts[i])->range = spans[i];
+            ((Kv__Count *)counts[i])->permitted_only = asks_permitted_only(call);
         }
     }
 }
@@ -346,6 +423,7 @@ void kv_redis_render_dbsize(const struct kv_redis_call *call,
 struct kv_redis_flush {
     uint64_t next_limit; /* of the next piece; 0: the command is over */
     uint32_t n_pieces;
+    bool has_deleted;
 };
 
 bool kv_redis_plan_piece(const struct kv_redis_call *call, const Kv__Reply *reply)
@@ -358,8 +436,14 @@ bool kv_redis_plan_piece(const struct kv_redis_call *call, const Kv__Reply *repl
     if (reply->code == KV__CODE__TOO_LARGE) {
         next = limit == 0 ? KV_REDIS_FLUSH_PIECE_KEYS : limit / 2;
     }
+    call->flush->has_deleted |= reply->code == KV__CODE__OK;
     call->flush->next_limit = call->flush->n_pieces < KV_REDIS_FLUSH_PIECES_MAX ? next : 0;
     return call->flush->next_limit == next;
+}
+
+bool kv_redis_flush_has_deleted(const struct kv_redis_call *call)
+{
+    return call->flush && call->flush->has_deleted;
 }
 
 bool kv_redis_has_piece(const struct kv_redis_call *call)

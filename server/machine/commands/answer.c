@@ -2,6 +2,7 @@
 #include "common/assert.h"
 #include "common/number.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/notices.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -49,6 +50,7 @@ void kv_key_value_fill(Kv__KeyValue *kv, const struct kv_record *record, bool ke
 {
     struct kv_slice key = kv_record_key(record);
     struct kv_slice value = kv_record_value(record);
+    const struct kv_life life = kv_record_life(record);
 
     kv__key_value__init(kv);
     kv->key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
@@ -59,8 +61,9 @@ void kv_key_value_fill(Kv__KeyValue *kv, const struct kv_record *record, bool ke
     kv->create_revision = record->create_revision;
     kv->mod_revision = record->mod_revision;
     kv->version = (int64_t)record->version;
-    kv->lease_id = kv_record_life(record).lease_id;
-    kv->expires_at_ms = kv_record_life(record).expires_at_ms;
+    kv->lease_id = life.lease_id;
+    kv->expires_at_ms = life.expires_at_ms;
+    kv->flags = life.flags;
     kv->counter = record->type == KV_MACHINE_TYPE_COUNTER ? (int64_t)kv_get_u64(value.data) : 0;
     kv->elements = kv_record_elements(record);
 }
@@ -94,51 +97,6 @@ bool kv_record_number(const struct kv_machine *machine,
     }
     return record->type == KV_MACHINE_TYPE_STRING && kv_machine_version(machine) >= 7 &&
            kv_int64_parse(kv_record_value(record), ret_number);
-}
-
-/* The least key behind all that begin with the prefix; false: there is none. */
-static bool prefix_end(struct kv_slice prefix, struct kv_bounds *bounds)
-{
-    size_t size = prefix.size;
-
-    while (size > 0 && prefix.data[size - 1] == 0xff) {
-        size--;
-    }
-    if (size == 0) {
-        return false;
-    }
-    memcpy(bounds->end_memory, prefix.data, size);
-    bounds->end_memory[size - 1]++;
-    bounds->end = kv_slice_of(bounds->end_memory, size);
-    return true;
-}
-
-void kv_bounds_of(const Kv__KeyRange *range, struct kv_bounds *ret_bounds)
-{
-    ret_bounds->start = kv_slice_of_proto(range->start);
-    ret_bounds->has_end = false;
-    ret_bounds->end = kv_slice_of(NULL, 0);
-    switch (range->special) {
-    case KV__KEY_RANGE__SPECIAL__PREFIX:
-        ret_bounds->has_end = prefix_end(ret_bounds->start, ret_bounds);
-        return;
-    case KV__KEY_RANGE__SPECIAL__FROM_KEY:
-        return;
-    case KV__KEY_RANGE__SPECIAL__ALL:
-        ret_bounds->start = kv_slice_of(NULL, 0);
-        return;
-    default:
-        break;
-    }
-    ret_bounds->has_end = true;
-    if (range->end.len > 0) {
-        ret_bounds->end = kv_slice_of_proto(range->end);
-        return;
-    }
-    /* One key: up to its least successor. */
-    memcpy(ret_bounds->end_memory, range->start.data, range->start.len);
-    ret_bounds->end_memory[range->start.len] = 0;
-    ret_bounds->end = kv_slice_of(ret_bounds->end_memory, range->start.len + 1);
 }
 
 uint64_t
@@ -212,6 +170,22 @@ void kv_answer_refuse(struct kv_answer *answer, int status)
     answer->reply.hint = &answer->refusal.hint;
 }
 
+/* A small request can copy a large string, and the leader's estimate knows only strings that exist
+ * already. Without this bound one entry could take more memory than a node has, at each replay. */
+static int
+check_flood(const struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
+{
+    if (machine->store.written_bytes <= KV_FLOOD_WRITE_BYTES || !kv_command_grows(request)) {
+        return 0;
+    }
+    answer->refusal.hint.limit = (char *)(uintptr_t) "data-limit";
+    answer->refusal.hint.limit_value = machine->settings.data_bytes;
+    return kv_error_set(&answer->refusal.error,
+                        KV_BUSY,
+                        "the writes just before this one have filled the memory with versions "
+                        "(setting data-limit): try again");
+}
+
 /* What a write that failed had changed is taken back. */
 static int run_write(struct kv_machine *machine,
                      const struct kv_command *command,
@@ -219,14 +193,24 @@ static int run_write(struct kv_machine *machine,
                      struct kv_answer *answer)
 {
     const uint64_t live_bytes = kv_machine_live_bytes(machine);
+    const bool is_flooded = kv_machine_is_flooded(machine);
     const struct kv_machine_settings settings = machine->settings;
+    struct kv_scripts *scripts = kv_scripts_hold(machine->scripts);
     struct kv_store_point point;
     int status;
 
     kv_store_save(&machine->store, &point);
     status = command->run(machine, request, answer);
+    if (status == 0 && is_flooded) {
+        status = check_flood(machine, request, answer);
+    }
     if (status == 0) {
+        kv_notices_name(machine, request, &answer->reply);
+        kv_machine_evict_for_changes(machine, &point, live_bytes);
         status = kv_machine_check_space(machine, live_bytes, &answer->refusal);
+    }
+    if (status == 0) {
+        status = kv_check_quotas(machine, &point, &answer->refusal);
     }
     if (status != 0 && machine->store.changed) {
         kv_store_restore(&machine->store, &point);
@@ -235,6 +219,10 @@ static int run_write(struct kv_machine *machine,
         /* It may borrow from what is gone. */
         answer->reply.result_case = KV__REPLY__RESULT__NOT_SET;
     }
+    if (status != 0) {
+        machine->store.notices.n = point.n_notices;
+    }
+    kv_scripts_settle(&machine->scripts, scripts, status == 0);
     machine->operation++;
     return status;
 }
@@ -253,8 +241,15 @@ static int run(struct kv_machine *machine,
     if (!command->run || kv_command_writes(request) != (cls == KV_COMMAND_WRITE)) {
         return kv_error_set(&answer->refusal.error, KV_INVALID, "the command does not belong here");
     }
-    return cls == KV_COMMAND_WRITE ? run_write(machine, command, request, answer)
-                                   : command->run(machine, request, answer);
+    status = kv_access_check(machine, request, &answer->refusal.error);
+    if (status != 0) {
+        return status;
+    }
+    kv_cover_begin(&machine->store.cover, request);
+    status = cls == KV_COMMAND_WRITE ? run_write(machine, command, request, answer)
+                                     : command->run(machine, request, answer);
+    kv_cover_end(&machine->store.cover);
+    return status;
 }
 
 static void start_command(struct kv_machine *machine, enum kv_command_class cls)
@@ -269,6 +264,8 @@ static void start_command(struct kv_machine *machine, enum kv_command_class cls)
     machine->store.is_trial = is_trial;
     kv_machine_reset_scratch(machine);
     machine->reading = cls == KV_COMMAND_READ;
+    machine->evictions_left = most;
+    machine->n_free_texts = 0;
 }
 
 bool kv_machine_answer(struct kv_machine *machine,
@@ -282,7 +279,9 @@ bool kv_machine_answer(struct kv_machine *machine,
 
     start_command(machine, cls);
     kv_answer_init(&answer);
+    machine->store.cache.read_prefix = kv_cache_read_prefix(machine, request);
     status = run(machine, request, cls, &answer);
+    machine->store.cache.read_prefix = kv_slice_of(NULL, 0);
     if (machine->store.gave_up) {
         machine->store.is_trial = machine->store.gave_up = false;
         return false;
@@ -293,10 +292,11 @@ bool kv_machine_answer(struct kv_machine *machine,
     }
     if (machine->store.changed) {
         KV_ASSERT(status == 0);
-        machine->store.revision++;
-        machine->store.changed = false;
-        machine->entry_changed = true;
+        kv_machine_count_revision(machine);
         kv_topics_commit(&machine->topics);
+    }
+    if (cls == KV_COMMAND_WRITE) {
+        kv_changes_report(machine, request);
     }
     answer.reply.id = request->id;
     answer.reply.revision = machine->store.revision;

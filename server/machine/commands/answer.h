@@ -5,6 +5,7 @@
 
 #include "server/machine/commands/requests.h"
 #include "server/machine/state/internal.h"
+#include "server/machine/store/bounds.h"
 
 /* What a command answers with; filled by its handler, borrows the machine's memory. */
 struct kv_answer {
@@ -35,11 +36,21 @@ struct kv_answer {
         Kv__ZSetScoreResult zset_score;
         Kv__ZSetRankResult zset_rank;
         Kv__ZSetMembersResult zset_members;
+        Kv__StreamAddResult stream_add;
+        Kv__StreamEntries stream_entries;
+        Kv__StreamReadResult stream_read;
+        Kv__StreamInfoResult stream_info;
+        Kv__StreamDumpResult stream_dump;
+        Kv__GroupClaimResult group_claim;
+        Kv__GroupPendingResult group_pending;
+        Kv__BitsResult bits;
+        Kv__GeoResult geo;
         Kv__LimiterResult limiter;
         Kv__TxnResult txn;
         Kv__CompactResult compact;
         Kv__SessionOpenResult session_open;
         Kv__KeyHistoryResult key_history;
+        Kv__DigestResult digest;
         Kv__TtlResult ttl;
         Kv__LeaseResult lease;
         Kv__LeaseKeepAliveResult lease_keep_alive;
@@ -47,18 +58,16 @@ struct kv_answer {
         Kv__LeaseListResult lease_list;
         Kv__PublishResult publish;
         Kv__TopicListResult topic_list;
+        Kv__WhoAmIResult who_am_i;
+        Kv__UserListResult user_list;
+        Kv__RoleListResult role_list;
+        Kv__QuotaListResult quota_list;
+        Kv__ScriptResult script;
+        Kv__LibraryListResult library_list;
     } result;
     Kv__KeyValue kv;
 };
 
-static inline struct kv_slice kv_slice_of_proto(ProtobufCBinaryData data)
-{
-    return (struct kv_slice){data.data, data.len};
-}
-static inline ProtobufCBinaryData kv_proto_of_slice(struct kv_slice slice)
-{
-    return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
 /* Counts what the command touches, and what it passed over: KV_TOO_LARGE beyond the work limit. */
 static inline int KV_MUST_CHECK kv_machine_work(struct kv_machine *machine,
                                                 uint64_t n,
@@ -108,15 +117,17 @@ bool kv_record_number(const struct kv_machine *machine,
                       int64_t *ret_number);
 /* Fills metadata, and the value unless keys_only. */
 void kv_key_value_fill(Kv__KeyValue *kv, const struct kv_record *record, bool keys_only);
+/* The same for the reply of the running command, whose rule must let it read the key. */
+static inline void kv_answer_key_value(const struct kv_machine *machine,
+                                       Kv__KeyValue *kv,
+                                       const struct kv_record *record,
+                                       bool keys_only)
+{
+    (void)machine;
+    kv_cover_assert(&machine->store.cover, kv_record_key(record), KV_TOUCH_ANSWER);
+    kv_key_value_fill(kv, record, keys_only);
+}
 
-/* Space of a KeyRange. */
-struct kv_bounds {
-    struct kv_slice start; /* inclusive */
-    struct kv_slice end;   /* exclusive */
-    bool has_end;
-    uint8_t end_memory[KV_KEY_BYTES_MAX + 2]; /* a successor of the longest start */
-};
-void kv_bounds_of(const Kv__KeyRange *range, struct kv_bounds *ret_bounds);
 /* Counts the live keys of a range. *ret_first: the rank of its first key. */
 uint64_t
 kv_count_keys(const struct kv_machine *machine, const Kv__KeyRange *range, uint64_t *ret_first);

@@ -16,6 +16,7 @@ static int validate_for_node(const Kv__Request *request,
 #define FOR_READ BOTH
 #define FOR_WRITE BOTH
 #define FOR_WRITE_IF_STORED BOTH
+#define FOR_WRITE_IF_WAITS BOTH
 #define FOR_READ_OR_STREAM BOTH
 #define FOR_TXN BOTH
 #define FOR_SUBSCRIPTION(name) kv_validate_##name, NULL

@@ -95,10 +95,104 @@ struct kv_sources {
 };
 int kv_check_sources(const struct kv_sources *sources, struct kv_error *ret_error) KV_MUST_CHECK;
 
+/* --- access.c --- */
+/* Finds the user of an identity; closed by kv_caller_close(). */
+void kv_caller_open(struct kv_machine *machine, uint64_t identity, struct kv_caller *ret_caller);
+void kv_caller_close(struct kv_caller *caller);
+/* Returns the keys that the caller may read; NULL: all. */
+const struct kv_spans *kv_caller_readable(const struct kv_caller *caller);
+/* Checks a valid request of machine->caller. KV_UNAUTHENTICATED, KV_PERMISSION. */
+int kv_access_check(struct kv_machine *machine,
+                    const Kv__Request *request,
+                    struct kv_error *ret_error) KV_MUST_CHECK;
+/* The same for a lease that the request finds in the state, or names among many. */
+int kv_access_check_lease(struct kv_machine *machine,
+                          const Kv__Request *request,
+                          int64_t lease_id,
+                          struct kv_error *ret_error) KV_MUST_CHECK;
+/* Returns whether a list shows the lease to machine->caller. */
+bool kv_access_sees_lease(struct kv_machine *machine, const struct kv_machine_lease *lease);
+/* As kv_session_find_live() for machine->caller, who becomes the owner of a session without one.
+ * Also KV_UNAUTHENTICATED. */
+int kv_access_session(struct kv_machine *machine,
+                      uint64_t session_id,
+                      struct kv_sessions_one **ret_one,
+                      struct kv_error *ret_error) KV_MUST_CHECK;
+/* Gives a session without an owner to machine->caller. */
+void kv_access_adopt_session(struct kv_machine *machine, struct kv_sessions_one *one);
+/* Checks that machine->caller may take one more of those that are left. KV_BUSY. */
+enum kv_shared_limit { KV_SHARED_SESSIONS, KV_SHARED_LEASES };
+int kv_access_check_share(const struct kv_machine *machine,
+                          enum kv_shared_limit limit,
+                          struct kv_refusal *refusal) KV_MUST_CHECK;
+/* Writes the beginning of a key or topic for a message, in quotes and as ASCII. */
+enum { KV_QUOTED_NAME_BYTES = 4 * KV_TRIAL_NAME_BYTES + 12 };
+void kv_quote_name(struct kv_slice name, char *text, size_t size);
+
+/* --- role.c: what users, roles and quotas share --- */
+struct kv_grants {
+    Kv__Grant **grants;
+    size_t n;
+};
+/* Both take NULL as no change. */
+int kv_check_grant_change(const Kv__GrantChange *change, struct kv_error *ret_error) KV_MUST_CHECK;
+/* Replaces *grants by a changed copy, which lives until the next command. KV_NOT_FOUND,
+ * KV_TOO_LARGE. */
+int kv_change_grants(struct kv_machine *machine,
+                     const Kv__GrantChange *change,
+                     struct kv_grants *grants,
+                     struct kv_error *ret_error) KV_MUST_CHECK;
+/* A user or role that a command names, and its table. */
+struct kv_presence {
+    const char *what;
+    const char *name;
+    bool is_there, if_absent, if_present;
+    size_t n, most;
+};
+/* KV_EXISTS, KV_NOT_FOUND, KV_TOO_LARGE. */
+int kv_check_presence(const struct kv_presence *presence, struct kv_error *ret_error) KV_MUST_CHECK;
+/* KV_TOO_LARGE: the record does not fit in the place of one of former_size bytes (0: none). */
+int kv_check_users_room(const struct kv_machine *machine,
+                        const ProtobufCMessage *record,
+                        size_t former_size,
+                        struct kv_error *ret_error) KV_MUST_CHECK;
+/* What is left of a reply that lists messages. */
+struct kv_list_room {
+    uint64_t limit; /* 0: none */
+    uint64_t bytes;
+    uint64_t n;
+};
+/* Takes the room for one more, if it is there; the first always fits. */
+bool kv_list_has_room(struct kv_list_room *room, size_t size);
+
+/* --- user.c --- */
+int kv_check_rate(uint64_t per_s, struct kv_error *ret_error) KV_MUST_CHECK;
+
+/* --- quota.c --- */
+/* KV_QUOTA: the changes since that point have raised an amount above its limit. */
+int kv_check_quotas(struct kv_machine *machine,
+                    const struct kv_store_point *since,
+                    struct kv_refusal *refusal) KV_MUST_CHECK;
+
+/* --- cache.c --- */
+/* Returns the prefix below which the reads of a request count as uses; empty: none do. */
+struct kv_slice kv_cache_read_prefix(const struct kv_machine *machine, const Kv__Request *request);
+/* Notes a range of one key as a read of it. A longer range uses none of its keys. */
+void kv_cache_note_range(struct kv_machine *machine, const Kv__Range *range);
+
+/* --- range.c --- */
+/* Counts as Range does with count_only and permitted_only. */
+int kv_count_permitted(struct kv_machine *machine,
+                       const Kv__Count *count,
+                       struct kv_answer *answer,
+                       uint64_t *ret_count) KV_MUST_CHECK;
+
 /* --- expiry.c --- */
 /* What can be told of a ttl, or lease, that is asked for: KV_INVALID. */
 int kv_check_ttl_given(uint64_t ttl_ms, struct kv_error *ret_error) KV_MUST_CHECK;
-int kv_check_lease_id(int64_t lease_id, struct kv_error *ret_error) KV_MUST_CHECK;
+int kv_check_lease_id(int64_t lease_id,
+                      const struct kv_machine_settings *settings,
+                      struct kv_error *ret_error) KV_MUST_CHECK;
 /* KV_OUT_OF_BOUNDS: beyond the setting; 0 (none) is not. */
 int kv_check_ttl(const struct kv_machine *machine,
                  uint64_t ttl_ms,
@@ -121,7 +215,32 @@ int kv_lease_find_live(const struct kv_machine *machine,
                        struct kv_machine_lease **ret_lease,
                        struct kv_error *ret_error) KV_MUST_CHECK;
 
+/* --- bits.c --- */
+/* Returns the bytes that a string needs for the fields which the valid command writes. */
+uint64_t kv_bits_reach(const Kv__Bits *command);
+
 /* --- string.c --- */
+/* What a key is to the commands for strings. */
+struct kv_string {
+    const struct kv_record *record; /* NULL: absent */
+    struct kv_slice text;           /* its bytes; the digits of a counter */
+};
+/* KV_WRONG_TYPE: the key is something else. */
+int kv_get_string(struct kv_machine *machine,
+                  struct kv_slice key,
+                  int64_t revision,
+                  struct kv_string *ret_string,
+                  struct kv_answer *answer) KV_MUST_CHECK;
+/* The same after kv_store_check_revision(). */
+int kv_read_string(struct kv_machine *machine,
+                   ProtobufCBinaryData key,
+                   int64_t revision,
+                   struct kv_string *ret_string,
+                   struct kv_answer *answer) KV_MUST_CHECK;
+/* KV_TOO_LARGE: above the setting value-limit. */
+int kv_check_value_size(const struct kv_machine *machine,
+                        uint64_t size,
+                        struct kv_answer *answer) KV_MUST_CHECK;
 void kv_put_string(struct kv_machine *machine,
                    struct kv_slice key,
                    struct kv_slice value,
@@ -137,6 +256,8 @@ int kv_open_hash(struct kv_machine *machine,
                  struct kv_collection *ret_hash) KV_MUST_CHECK;
 
 /* --- random.c --- */
+/* Returns a number for the running operation; within a write the same on all nodes. */
+uint64_t kv_random_seed(struct kv_machine *machine);
 /* Positions in a collection, chosen by chance. */
 struct kv_choice {
     uint64_t n;   /* wanted, 0: one; afterwards: chosen */
@@ -182,9 +303,16 @@ int kv_compare(struct kv_machine *machine,
                struct kv_answer *answer,
                bool *ret_holds) KV_MUST_CHECK;
 
+/* --- txn.c --- */
+/* Runs a valid request as an operation of a transaction with each_alone: its failure is taken back,
+ * and is its reply. Fails itself only when a read on trial gives up. */
+int kv_run_alone(struct kv_machine *machine,
+                 const Kv__Request *request,
+                 struct kv_answer *answer) KV_MUST_CHECK;
+
 /* --- answer.c --- */
-/* Runs a command and gives its reply, whatever becomes of it. False: it was a read on trial, which
- * has given up. */
+/* Runs a command for machine->caller and gives its reply, whatever becomes of it. False: it was a
+ * read on trial, which has given up. */
 bool kv_machine_answer(struct kv_machine *machine,
                        const Kv__Request *request,
                        enum kv_command_class cls,
@@ -204,6 +332,8 @@ bool kv_execute_stamped(struct kv_machine *machine,
                         void *arg);
 /* Ends the sessions whose deadline is reached, by (deadline, id), a bounded number. */
 void kv_session_expire(struct kv_machine *machine);
+/* Frees the session, and ends its waiting pops. */
+void kv_session_remove(struct kv_machine *machine, struct kv_sessions_one *one);
 /* Keeps the answer of a sequence that is not done yet and not acknowledged. */
 void kv_session_keep(struct kv_machine *machine,
                      struct kv_sessions_one *one,
@@ -234,8 +364,9 @@ int kv_pop_check_keys(const Kv__Request *request, struct kv_error *ret_error) KV
 int kv_pop_check_time(const Kv__Request *request,
                       const struct kv_machine_settings *settings,
                       struct kv_error *ret_error) KV_MUST_CHECK;
-/* Gives elements to those that wait for keys which have become lists or sorted sets: a bounded
- * number. */
+/* Returns whether the queue's key has an answer for its waiters. */
+bool kv_wait_is_due(struct kv_store *store, const struct kv_waiters_queue *queue);
+/* Answers those that wait for keys which have got something for them: a bounded number. */
 void kv_wait_serve(struct kv_machine *machine);
 /* Ends those whose deadline is reached, a bounded number. */
 void kv_wait_expire(struct kv_machine *machine);

@@ -15,7 +15,9 @@ static int check_operand(const Kv__Compare *compare,
     case KV__COMPARE__OPERAND__NOT_SET:
         return kv_error_set(ret_error, KV_INVALID, "nothing to compare with is set");
     case KV__COMPARE__OPERAND_TYPE:
-        return compare->type >= KV__TYPE__TYPE_NONE && compare->type <= KV__TYPE__TYPE_LIMITER
+        return compare->type >= KV__TYPE__TYPE_NONE &&
+                       compare->type <= (settings->version >= 10 ? KV__TYPE__TYPE_STREAM
+                                                                 : KV__TYPE__TYPE_LIMITER)
                    ? 0
                    : kv_error_set(ret_error, KV_INVALID, "unknown type %d", (int)compare->type);
     case KV__COMPARE__OPERAND_HASH_FIELD:
@@ -162,7 +164,7 @@ compare_key(struct kv_machine *machine, const Kv__Compare *compare, const struct
     int64_t number;
 
     if (record) {
-        kv_key_value_fill(&kv, record, false);
+        kv_answer_key_value(machine, &kv, record, false);
     }
     switch (compare->operand_case) {
     case KV__COMPARE__OPERAND_VALUE:
@@ -179,6 +181,9 @@ compare_key(struct kv_machine *machine, const Kv__Compare *compare, const struct
         return holds(comparison, order_of(kv.mod_revision, compare->mod_revision));
     case KV__COMPARE__OPERAND_LEASE_ID:
         return holds(comparison, order_of(kv.lease_id, compare->lease_id));
+    case KV__COMPARE__OPERAND_FLAGS:
+        return record &&
+               holds(comparison, (kv.flags > compare->flags) - (kv.flags < compare->flags));
     case KV__COMPARE__OPERAND_TYPE:
         return holds(comparison, order_of(kv.type, compare->type));
     case KV__COMPARE__OPERAND_EXISTS:
@@ -196,6 +201,7 @@ int kv_compare(struct kv_machine *machine,
     const Kv__KeyRange *range = compare->range;
     struct kv_tree_cursor cursor;
     struct kv_bounds bounds;
+    bool is_empty = true;
     int status = 0;
 
     if (range->special == KV__KEY_RANGE__SPECIAL__NONE && range->end.len == 0) {
@@ -217,9 +223,13 @@ int kv_compare(struct kv_machine *machine,
             (bounds.has_end && kv_slice_compare(kv_record_key(record), bounds.end) >= 0)) {
             break;
         }
+        is_empty = false;
         *ret_holds = compare_key(machine, compare, record);
         status = kv_machine_work(machine, 1, answer);
         kv_tree_next(&cursor);
+    }
+    if (is_empty && compare->not_empty) {
+        *ret_holds = compare_key(machine, compare, NULL);
     }
     return status;
 }

@@ -8,9 +8,12 @@ static Kv__ConfigEntry *make_entry(struct kv_machine *machine, const struct kv_s
     kv__config_entry__init(entry);
     entry->name = (char *)(uintptr_t)setting->name;
     entry->value = kv_settings_get(&machine->settings, setting);
-    entry->default_value = setting->default_value;
+    entry->text = kv_proto_of_slice(kv_settings_text(&machine->settings, setting));
+    entry->default_value = machine->settings.version >= 10 && setting->new_value != 0
+                               ? setting->new_value
+                               : setting->default_value;
     entry->min = setting->min;
-    entry->max = setting->max;
+    entry->max = kv_settings_max(setting, machine->settings.version);
     entry->unit = (char *)(uintptr_t)setting->unit;
     entry->help = (char *)(uintptr_t)setting->help;
     return entry;
@@ -27,8 +30,23 @@ int kv_validate_config_set(const Kv__Request *request,
                            const struct kv_machine_settings *settings,
                            struct kv_error *ret_error)
 {
-    return kv_settings_check(
-        request->config_set->name, request->config_set->value, settings->version, ret_error);
+    const Kv__ConfigSet *command = request->config_set;
+    const struct kv_setting *setting = kv_settings_find(command->name);
+    const int status = kv_settings_check_name(command->name, settings->version, ret_error);
+
+    if (status != 0) {
+        return status;
+    }
+    if (setting->text_offset != 0) {
+        return command->value == 0
+                   ? kv_settings_check_text(setting, kv_slice_of_proto(command->text), ret_error)
+                   : kv_error_set(
+                         ret_error, KV_INVALID, "%s is a text, not a number", setting->name);
+    }
+    if (command->text.len > 0 && settings->version >= 10) {
+        return kv_error_set(ret_error, KV_INVALID, "%s is a number, not a text", setting->name);
+    }
+    return kv_settings_check(command->name, command->value, settings->version, ret_error);
 }
 
 KV_VALIDATE_NOTHING(config_list)
@@ -70,10 +88,19 @@ int kv_run_config_set(struct kv_machine *machine,
 {
     const Kv__ConfigSet *command = request->config_set;
     const struct kv_setting *setting = kv_settings_find(command->name);
+    const uint64_t previous = kv_settings_get(&machine->settings, setting);
+    /* A client of a new cluster may have come before its first version. */
+    const bool is_done = !command->at_bootstrap || machine->is_first_entry ||
+                         (machine->is_founding_entry && previous == setting->default_value);
+    struct kv_machine_settings *before = kv_reply_alloc(machine, sizeof *before);
 
+    *before = machine->settings;
     kv__config_set_result__init(&answer->result.config_set);
-    answer->result.config_set.previous = kv_settings_get(&machine->settings, setting);
-    if (!command->at_bootstrap || machine->is_first_entry) {
+    answer->result.config_set.previous = previous;
+    answer->result.config_set.previous_text = kv_proto_of_slice(kv_settings_text(before, setting));
+    if (is_done && setting->text_offset != 0) {
+        kv_settings_set_text(&machine->settings, setting, kv_slice_of_proto(command->text));
+    } else if (is_done) {
         kv_settings_set(&machine->settings, setting, command->value);
     }
     KV_ANSWER(answer, CONFIG_SET, config_set, config_set);

@@ -3,6 +3,7 @@
 #include "server/machine/commands/command.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 int kv_validate_counter_add(const Kv__Request *request,
@@ -12,6 +13,11 @@ int kv_validate_counter_add(const Kv__Request *request,
     const Kv__CounterAdd *command = request->counter_add;
 
     (void)settings;
+    if (command->unsigned_delta_case != KV__COUNTER_ADD__UNSIGNED_DELTA__NOT_SET &&
+        (command->delta != 0 || command->min || command->max)) {
+        return kv_error_set(
+            ret_error, KV_INVALID, "increment and decrement go without delta, min and max");
+    }
     if (command->min && command->max && command->min->value > command->max->value) {
         return kv_error_set(ret_error,
                             KV_INVALID,
@@ -99,11 +105,71 @@ static void answer_counter(struct kv_answer *answer, int64_t value)
     answer->result.counter.value = value;
 }
 
-int kv_run_counter_add(struct kv_machine *machine,
-                       const Kv__Request *request,
-                       struct kv_answer *answer)
+static bool is_blank(uint8_t c)
 {
-    const Kv__CounterAdd *command = request->counter_add;
+    return c == ' ' || (c >= '\t' && c <= '\r');
+}
+
+static bool parse_unsigned(struct kv_slice text, uint64_t *ret_value)
+{
+    size_t at = 0, end = text.size;
+
+    while (at < end && is_blank(text.data[at])) {
+        at++;
+    }
+    while (at < end && is_blank(text.data[end - 1])) {
+        end--;
+    }
+    at += at < end && text.data[at] == '+';
+    *ret_value = 0;
+    for (size_t i = at; i < end; i++) {
+        if (text.data[i] < '0' || text.data[i] > '9' ||
+            __builtin_mul_overflow(*ret_value, 10, ret_value) ||
+            __builtin_add_overflow(*ret_value, text.data[i] - '0', ret_value)) {
+            return false;
+        }
+    }
+    return at < end;
+}
+
+static int
+add_unsigned(struct kv_machine *machine, const Kv__CounterAdd *command, struct kv_answer *answer)
+{
+    const struct kv_slice key = kv_slice_of_proto(command->key);
+    const struct kv_record *record = kv_store_get(&machine->store, key);
+    struct kv_life life = kv_record_life(record);
+    uint64_t value = (uint64_t)command->initial;
+    char digits[KV_INT64_DIGITS_MAX + 1];
+    struct kv_slice text;
+    const int status = kv_check_ttl(machine, command->ttl_ms, answer);
+
+    if (status != 0) {
+        return status;
+    }
+    if (!record) {
+        life.expires_at_ms = kv_ttl_end_ms(machine, command->ttl_ms);
+    } else if (!kv_record_text(machine, record, &text)) {
+        return kv_wrong_type(&answer->refusal, record, KV_MACHINE_TYPE_STRING);
+    } else if (!parse_unsigned(text, &value)) {
+        return kv_error_set(&answer->refusal.error,
+                            KV_NOT_A_NUMBER,
+                            "the value is not an unsigned number of 64 bits");
+    }
+    if (command->unsigned_delta_case == KV__COUNTER_ADD__UNSIGNED_DELTA_INCREMENT) {
+        value += command->increment;
+    } else {
+        value -= command->decrement < value ? command->decrement : value;
+    }
+    text = kv_slice_of(digits, (size_t)snprintf(digits, sizeof digits, "%" PRIu64, value));
+    kv_put_string(machine, key, text, &life);
+    answer_counter(answer, (int64_t)value);
+    KV_ANSWER(answer, COUNTER_ADD, counter_add, counter);
+    return 0;
+}
+
+static int
+add_signed(struct kv_machine *machine, const Kv__CounterAdd *command, struct kv_answer *answer)
+{
     struct kv_slice key = kv_slice_of_proto(command->key);
     struct counter counter = {0};
     int status = get_counter(machine, key, 0, &counter, answer);
@@ -143,6 +209,20 @@ int kv_run_counter_add(struct kv_machine *machine,
     answer_counter(answer, value);
     KV_ANSWER(answer, COUNTER_ADD, counter_add, counter);
     return 0;
+}
+
+int kv_run_counter_add(struct kv_machine *machine,
+                       const Kv__Request *request,
+                       struct kv_answer *answer)
+{
+    const Kv__CounterAdd *command = request->counter_add;
+
+    if (command->if_present && !kv_store_get(&machine->store, kv_slice_of_proto(command->key))) {
+        return kv_error_set(&answer->refusal.error, KV_NOT_FOUND, "the key does not exist");
+    }
+    return command->unsigned_delta_case == KV__COUNTER_ADD__UNSIGNED_DELTA__NOT_SET
+               ? add_signed(machine, command, answer)
+               : add_unsigned(machine, command, answer);
 }
 
 int kv_run_counter_get(struct kv_machine *machine,

@@ -10,8 +10,14 @@ int kv_check_ttl_given(uint64_t ttl_ms, struct kv_error *ret_error)
     return ttl_ms > 0 ? 0 : kv_error_set(ret_error, KV_INVALID, "a ttl of 0 ms: 1 or more");
 }
 
-int kv_check_lease_id(int64_t lease_id, struct kv_error *ret_error)
+int kv_check_lease_id(int64_t lease_id,
+                      const struct kv_machine_settings *settings,
+                      struct kv_error *ret_error)
 {
+    if (settings->version >= 10) {
+        return lease_id != 0 ? 0
+                             : kv_error_set(ret_error, KV_INVALID, "lease id 0: no lease has it");
+    }
     return lease_id > 0
                ? 0
                : kv_error_set(
@@ -79,7 +85,6 @@ int kv_validate_expire(const Kv__Request *request,
     const Kv__Expire *command = request->expire;
     int status = kv_check_key(command->key, ret_error);
 
-    (void)settings;
     if (status != 0) {
         return status;
     }
@@ -87,7 +92,7 @@ int kv_validate_expire(const Kv__Request *request,
     case KV__EXPIRE__EXPIRY_TTL_MS:
         return kv_check_ttl_given(command->ttl_ms, ret_error);
     case KV__EXPIRE__EXPIRY_LEASE_ID:
-        return kv_check_lease_id(command->lease_id, ret_error);
+        return kv_check_lease_id(command->lease_id, settings, ret_error);
     case KV__EXPIRE__EXPIRY_UNTIL_MS:
         return 0;
     case KV__EXPIRE__EXPIRY_PERSIST:
@@ -120,11 +125,8 @@ change_life(struct kv_machine *machine, const struct kv_record *record, const st
 /* INT64_MAX: it does not end by itself. */
 static int64_t end_of(const struct kv_machine *machine, const struct kv_life *life)
 {
-    const struct kv_machine_lease *lease;
-
     if (life->lease_id != 0) {
-        lease = kv_leases_find(&machine->leases, life->lease_id);
-        return lease ? lease->item.deadline_ms : machine->cluster_time_ms;
+        return kv_leases_deadline_ms(&machine->leases, life->lease_id, machine->cluster_time_ms);
     }
     return life->expires_at_ms != 0 ? life->expires_at_ms : INT64_MAX;
 }
@@ -187,9 +189,12 @@ int kv_run_expire(struct kv_machine *machine, const Kv__Request *request, struct
     answer_done(answer,
                 is_wanted(machine, command, kv_record_life(record), &life) &&
                     change_life(machine, record, &life));
+    if (command->return_value && !answer->result.done.done) {
+        kv_cache_note_read(&machine->store, record);
+    }
     if (command->return_value) {
         /* The replaced record stays in the history at least until the reply is built. */
-        kv_key_value_fill(&answer->kv, record, true);
+        kv_answer_key_value(machine, &answer->kv, record, true);
         answer->kv.value = (ProtobufCBinaryData){text.size, (uint8_t *)(uintptr_t)text.data};
         answer->result.done.kv = &answer->kv;
     }

@@ -151,7 +151,7 @@ int kv_run_delete(struct kv_machine *machine, const Kv__Request *request, struct
         if (kv_store_get(&machine->store, kv_record_key(record)) == record) {
             kv_store_delete(&machine->store, kv_record_key(record));
             if (command->return_previous) {
-                kv_key_value_fill(&machine->kvs[deleted], record, false);
+                kv_answer_key_value(machine, &machine->kvs[deleted], record, false);
             }
             deleted++;
         }
@@ -240,7 +240,10 @@ int kv_run_count(struct kv_machine *machine, const Kv__Request *request, struct 
         return status;
     }
     kv_bounds_of(command->range, &bounds);
-    if (command->at_revision != 0 && !kv_store_is_now(&machine->store, command->at_revision)) {
+    if (command->permitted_only && kv_caller_readable(&machine->caller)) {
+        status = kv_count_permitted(machine, command, answer, &count);
+    } else if (command->at_revision != 0 &&
+               !kv_store_is_now(&machine->store, command->at_revision)) {
         status = count_at(machine, &bounds, command->at_revision, &count, answer);
     } else if (!bounds.has_end || kv_slice_compare(bounds.start, bounds.end) < 0) {
         count = (bounds.has_end ? kv_tree_rank(&machine->store.tree, bounds.end)

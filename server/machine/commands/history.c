@@ -41,6 +41,7 @@ int kv_validate_key_history(const Kv__Request *request,
 int kv_run_compact(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const int64_t revision = request->compact->revision;
+    const int64_t previous = machine->store.history.oldest_revision;
 
     if (revision > machine->store.revision) {
         answer->refusal.hint.newest_revision = machine->store.revision;
@@ -50,9 +51,14 @@ int kv_run_compact(struct kv_machine *machine, const Kv__Request *request, struc
                             revision,
                             machine->store.revision);
     }
-    kv_history_compact(&machine->store.history, revision);
+    kv_history_compact(&machine->store.history,
+                       revision,
+                       kv_machine_keeps_oldest_events(machine) && !request->compact->with_events);
     kv__compact_result__init(&answer->result.compact);
     answer->result.compact.oldest_revision = machine->store.history.oldest_revision;
+    if (kv_machine_version(machine) >= 10 && previous > KV_REVISION_FIRST) {
+        answer->result.compact.previous = previous;
+    }
     KV_ANSWER(answer, COMPACT, compact, compact);
     return 0;
 }
@@ -130,7 +136,7 @@ static Kv__KeyVersion *new_version(struct kv_machine *machine, const struct kv_r
     version->kv = kv_reply_alloc(machine, sizeof *version->kv);
     version->deleted = record->tombstone;
     if (!record->tombstone) {
-        kv_key_value_fill(version->kv, record, false);
+        kv_answer_key_value(machine, version->kv, record, false);
         return version;
     }
     kv__key_value__init(version->kv);

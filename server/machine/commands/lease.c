@@ -16,9 +16,8 @@ int kv_validate_lease_grant(const Kv__Request *request,
 {
     const Kv__LeaseGrant *command = request->lease_grant;
 
-    (void)settings;
     if (command->lease_id != 0) {
-        int status = kv_check_lease_id(command->lease_id, ret_error);
+        int status = kv_check_lease_id(command->lease_id, settings, ret_error);
 
         if (status != 0) {
             return status;
@@ -31,8 +30,7 @@ int kv_validate_lease_revoke(const Kv__Request *request,
                              const struct kv_machine_settings *settings,
                              struct kv_error *ret_error)
 {
-    (void)settings;
-    return kv_check_lease_id(request->lease_revoke->lease_id, ret_error);
+    return kv_check_lease_id(request->lease_revoke->lease_id, settings, ret_error);
 }
 
 int kv_validate_lease_keep_alive(const Kv__Request *request,
@@ -42,7 +40,6 @@ int kv_validate_lease_keep_alive(const Kv__Request *request,
     const Kv__LeaseKeepAlive *command = request->lease_keep_alive;
     int status = 0;
 
-    (void)settings;
     if (command->n_lease_ids == 0) {
         return kv_error_set(ret_error, KV_INVALID, "the keepalive names no lease");
     }
@@ -54,7 +51,7 @@ int kv_validate_lease_keep_alive(const Kv__Request *request,
                             KV_LEASE_KEEP_ALIVE_MAX);
     }
     for (size_t i = 0; i < command->n_lease_ids && status == 0; i++) {
-        status = kv_check_lease_id(command->lease_ids[i], ret_error);
+        status = kv_check_lease_id(command->lease_ids[i], settings, ret_error);
     }
     return status;
 }
@@ -64,9 +61,8 @@ int kv_validate_lease_info(const Kv__Request *request,
                            struct kv_error *ret_error)
 {
     const Kv__LeaseInfo *command = request->lease_info;
-    int status = kv_check_lease_id(command->lease_id, ret_error);
+    int status = kv_check_lease_id(command->lease_id, settings, ret_error);
 
-    (void)settings;
     if (status == 0 && command->cursor.len > 0) {
         status = kv_check_key(command->cursor, ret_error);
     }
@@ -77,12 +73,12 @@ int kv_validate_lease_list(const Kv__Request *request,
                            const struct kv_machine_settings *settings,
                            struct kv_error *ret_error)
 {
-    (void)settings;
-    return request->lease_list->after_id >= 0 ? 0
-                                              : kv_error_set(ret_error,
-                                                             KV_INVALID,
-                                                             "after_id %" PRId64 " is negative",
-                                                             request->lease_list->after_id);
+    return request->lease_list->after_id >= 0 || settings->version >= 10
+               ? 0
+               : kv_error_set(ret_error,
+                              KV_INVALID,
+                              "after_id %" PRId64 " is negative",
+                              request->lease_list->after_id);
 }
 
 /* ---------------------------------------------------------------- changes */
@@ -138,9 +134,10 @@ static int check_id(const struct kv_machine *machine, int64_t id, struct kv_answ
     return 0;
 }
 
-static int check_grant(const struct kv_machine *machine, uint64_t ttl_ms, struct kv_answer *answer)
+static int check_grant(struct kv_machine *machine, uint64_t ttl_ms, struct kv_answer *answer)
 {
     const struct kv_machine_settings *settings = &machine->settings;
+    const struct kv_user *user = kv_users_find_id(&machine->users, machine->caller.user_id);
 
     if (ttl_ms < settings->lease_ttl_min_ms || ttl_ms > settings->lease_ttl_max_ms) {
         return kv_error_set(&answer->refusal.error,
@@ -160,7 +157,31 @@ static int check_grant(const struct kv_machine *machine, uint64_t ttl_ms, struct
                             "until some have ended",
                             machine->leases.heap.n);
     }
+    if (user && user->record->limits->leases != 0 &&
+        user->n_leases >= user->record->limits->leases) {
+        answer->refusal.hint.limit = (char *)(uintptr_t) "user-leases";
+        answer->refusal.hint.limit_value = user->record->limits->leases;
+        return kv_error_set(&answer->refusal.error,
+                            KV_QUOTA,
+                            "user %s may have %" PRIu64
+                            " leases and has them: revoke some, or raise it (kvctl user set)",
+                            user->record->name,
+                            user->record->limits->leases);
+    }
+    if (kv_access_check_share(machine, KV_SHARED_LEASES, &answer->refusal) != 0) {
+        return KV_BUSY;
+    }
+    kv_machine_evict_for_bytes(machine, KV_LEASE_COST_BYTES, UINT64_MAX);
     return kv_machine_check_room(machine, KV_LEASE_COST_BYTES, &answer->refusal);
+}
+
+/* A lease without an owner becomes the caller's. */
+static void adopt(struct kv_machine *machine, struct kv_machine_lease *lease)
+{
+    if (lease->owner == 0) {
+        kv_leases_set_owner(&machine->leases, lease, machine->caller.user_id);
+        kv_users_count_lease(&machine->users, lease->owner, 1);
+    }
 }
 
 int kv_run_lease_grant(struct kv_machine *machine,
@@ -169,6 +190,8 @@ int kv_run_lease_grant(struct kv_machine *machine,
 {
     const Kv__LeaseGrant *command = request->lease_grant;
     const int64_t id = command->lease_id != 0 ? command->lease_id : choose_id(machine);
+    const bool is_begun = command->remaining_ms > 0 && command->remaining_ms < command->ttl_ms;
+    const uint64_t first_ms = is_begun ? command->remaining_ms : command->ttl_ms;
     Kv__LeaseResult *result = &answer->result.lease;
     int status = check_id(machine, id, answer);
 
@@ -178,11 +201,12 @@ int kv_run_lease_grant(struct kv_machine *machine,
     if (status != 0) {
         return status;
     }
-    (void)kv_leases_add(&machine->leases,
+    adopt(machine,
+          kv_leases_add(&machine->leases,
                         id,
                         command->ttl_ms,
-                        machine->cluster_time_ms + (int64_t)command->ttl_ms,
-                        false);
+                        machine->cluster_time_ms + (int64_t)first_ms,
+                        false));
     kv__lease_result__init(result);
     result->lease_id = id;
     result->ttl_ms = command->ttl_ms;
@@ -211,7 +235,7 @@ int kv_run_lease_revoke(struct kv_machine *machine,
         left--;
     }
     if (count <= machine->settings.work_elements) {
-        kv_leases_remove(&machine->leases, lease);
+        kv_machine_remove_lease(machine, lease);
     } else {
         kv_leases_revoke(&machine->leases, lease, machine->cluster_time_ms);
     }
@@ -237,6 +261,10 @@ int kv_run_lease_keep_alive(struct kv_machine *machine,
         int status =
             kv_lease_find_live(machine, command->lease_ids[i], &lease, &answer->refusal.error);
 
+        if (status == 0) {
+            status = kv_access_check_lease(
+                machine, request, command->lease_ids[i], &answer->refusal.error);
+        }
         if (status != 0 && command->n_lease_ids == 1) {
             return status;
         }
@@ -245,6 +273,7 @@ int kv_run_lease_keep_alive(struct kv_machine *machine,
         if (status == 0) {
             kv_leases_renew(&machine->leases, lease, machine->cluster_time_ms);
             leases[i].ttl_ms = lease->ttl_ms;
+            adopt(machine, lease);
         }
         result->leases[i] = &leases[i];
         kv_fiber_step();
@@ -263,6 +292,7 @@ collect_keys(struct kv_machine *machine, const Kv__LeaseInfo *command, struct kv
     const uint64_t limit = command->limit > 0 && command->limit < most ? command->limit : most;
     Kv__LeaseInfoResult *result = &answer->result.lease_info;
     struct kv_slice after = kv_slice_of_proto(command->cursor);
+    const struct kv_spans *readable = kv_caller_readable(&machine->caller);
     uint64_t room = kv_reply_room(machine);
     struct kv_slice key;
     size_t capacity = 0;
@@ -271,6 +301,12 @@ collect_keys(struct kv_machine *machine, const Kv__LeaseInfo *command, struct kv
     while (status == 0 && kv_lease_keys_next(&machine->store, command->lease_id, after, &key)) {
         const uint64_t cost = key.size + ITEM_OVERHEAD_BYTES;
 
+        if (readable && !kv_spans_have(readable, key)) {
+            result->hidden = true;
+            after = key;
+            status = kv_machine_work(machine, 1, answer);
+            continue;
+        }
         if (result->n_keys == limit || cost > room) {
             result->more = true;
             break;
@@ -332,12 +368,16 @@ int kv_run_lease_list(struct kv_machine *machine,
     result->last_id = command->after_id;
     kv_leases_seek(&machine->leases, command->after_id, &cursor);
     for (uint64_t looks = 0; (lease = kv_leases_at(&cursor)); looks++, kv_tree_next(&cursor)) {
-        if (looks == most || (is_live(machine, lease) && result->n_lease_ids == limit)) {
+        if (looks + machine->caller.lease_looks >= most ||
+            machine->caller.lease_looks > KV_WORK_ELEMENTS_DEFAULT ||
+            (is_live(machine, lease) && result->n_lease_ids == limit)) {
             result->more = true;
             break;
         }
         result->last_id = kv_machine_lease_id(lease);
-        if (is_live(machine, lease)) {
+        if (is_live(machine, lease) && !kv_access_sees_lease(machine, lease)) {
+            result->hidden = true;
+        } else if (is_live(machine, lease)) {
             result->lease_ids = kv_reply_grow(
                 machine, result->lease_ids, result->n_lease_ids, &capacity, sizeof(int64_t));
             result->lease_ids[result->n_lease_ids++] = kv_machine_lease_id(lease);

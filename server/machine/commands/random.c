@@ -16,7 +16,7 @@ static uint64_t next_random(uint64_t *state)
 }
 
 /* Of a write, revision and number of the operation decide: all nodes choose alike. */
-static uint64_t seed(struct kv_machine *machine)
+uint64_t kv_random_seed(struct kv_machine *machine)
 {
     uint64_t state = (uint64_t)machine->store.revision;
 
@@ -55,7 +55,7 @@ static int compare_numbers(const void *a, const void *b)
  * likely as any others. */
 static const uint64_t *choose_different(struct kv_machine *machine, uint64_t n, uint64_t count)
 {
-    uint64_t state = seed(machine);
+    uint64_t state = kv_random_seed(machine);
     size_t capacity = 4;
     uint64_t *table, *chosen;
 
@@ -81,7 +81,7 @@ static const uint64_t *choose_different(struct kv_machine *machine, uint64_t n, 
 static const uint64_t *choose_any(struct kv_machine *machine, uint64_t n, uint64_t count)
 {
     uint64_t *chosen = kv_reply_alloc(machine, n * sizeof *chosen);
-    uint64_t state = seed(machine);
+    uint64_t state = kv_random_seed(machine);
 
     for (uint64_t i = 0; i < n; i++) {
         chosen[i] = next_random(&state) % count;
@@ -134,7 +134,7 @@ int kv_run_key_random(struct kv_machine *machine,
     const Kv__KeyRandom *command = request->key_random;
     Kv__ElementsResult *result = &answer->result.elements;
     const int status = kv_machine_work(machine, command->n_ranges, answer);
-    uint64_t state = seed(machine);
+    uint64_t state = kv_random_seed(machine);
     uint64_t n_seen = 0;
 
     if (status != 0) {

@@ -2,6 +2,8 @@
 #include "server/machine/commands/command.h"
 
 #include "common/assert.h"
+#include "server/machine/commands/order.h"
+#include "server/machine/commands/tally.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -18,6 +20,26 @@ static int check_filter(int64_t min, int64_t max, const char *what, struct kv_er
                             what,
                             min,
                             max);
+    }
+    return 0;
+}
+
+static int check_order_and_total(const Kv__Range *range, struct kv_error *ret_error)
+{
+    const bool is_ordered = range->order_by != KV__RANGE_ORDER__ORDER_KEY;
+
+    if (range->order_by < KV__RANGE_ORDER__ORDER_KEY ||
+        range->order_by > KV__RANGE_ORDER__ORDER_VALUE) {
+        return kv_error_set(ret_error, KV_INVALID, "unknown order %d", (int)range->order_by);
+    }
+    if (range->stream && (is_ordered || range->with_total)) {
+        return kv_error_set(
+            ret_error, KV_INVALID, "a stream takes neither order_by nor with_total: read in pages");
+    }
+    if (is_ordered && range->cursor.len > 0 && range->at_revision == 0) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "a cursor with order_by needs at_revision: that of the first result");
     }
     return 0;
 }
@@ -46,7 +68,7 @@ int kv_validate_range(const Kv__Request *request,
     if (status == 0 && range->stream && range->count_only) {
         return kv_error_set(ret_error, KV_INVALID, "count_only is not streamed");
     }
-    return status;
+    return status ? status : check_order_and_total(range, ret_error);
 }
 
 /* What to look for, and where to go on. */
@@ -54,7 +76,8 @@ struct query {
     const Kv__Range *range;
     int64_t revision; /* 0: now */
     struct kv_bounds bounds;
-    bool has_position; /* the last key given; the next is beyond it */
+    const struct kv_spans *readable; /* other keys are left out; NULL: none is */
+    bool has_position;               /* the last key given; the next is beyond it */
     struct kv_slice position;
     uint64_t max_keys;
     uint64_t max_bytes;
@@ -68,11 +91,13 @@ struct found {
     struct kv_slice last; /* last key given or looked at */
 };
 
-static void
-seek(const struct kv_machine *machine, const struct query *query, struct kv_tree_cursor *ret_cursor)
+/* goes_on: from the query's position, else from the start of the range. */
+static void seek(const struct kv_machine *machine,
+                 const struct query *query,
+                 bool goes_on,
+                 struct kv_tree_cursor *ret_cursor)
 {
     const struct kv_bounds *bounds = &query->bounds;
-    bool goes_on = query->has_position;
 
     /* A cursor that no server gave may lie outside of the range. */
     if (query->range->descending) {
@@ -129,6 +154,31 @@ static const struct kv_record *look(const struct query *query, struct kv_tree_cu
     return kv_tree_cursor_get(cursor);
 }
 
+/* As look(), and passes the keys between two readable spans by one search. */
+static const struct kv_record *look_readable(const struct kv_machine *machine,
+                                             const struct query *query,
+                                             struct kv_tree_cursor *cursor)
+{
+    const struct kv_spans *readable = query->readable;
+    const bool descending = query->range->descending;
+    const struct kv_record *record;
+
+    while ((record = look(query, cursor)) && readable &&
+           !kv_spans_have(readable, kv_record_key(record))) {
+        const size_t rank = kv_spans_rank(readable, kv_record_key(record));
+
+        if (is_outside(query, kv_record_key(record)) || rank == (descending ? 0 : readable->n)) {
+            return NULL;
+        }
+        if (descending) {
+            kv_tree_seek_before(&machine->store.tree, readable->spans[rank - 1].end, true, cursor);
+        } else {
+            kv_tree_seek(&machine->store.tree, readable->spans[rank].start, cursor);
+        }
+    }
+    return record;
+}
+
 /* Fills machine->kvs (unless count_only) with what the query finds, at least one key when there is
  * any. */
 static struct found collect(struct kv_machine *machine, const struct query *query)
@@ -138,8 +188,8 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
     struct kv_tree_cursor cursor;
     uint64_t bytes = 0;
 
-    seek(machine, query, &cursor);
-    for (const struct kv_record *newest; (newest = look(query, &cursor));
+    seek(machine, query, query->has_position, &cursor);
+    for (const struct kv_record *newest; (newest = look_readable(machine, query, &cursor));
          range->descending ? kv_tree_previous(&cursor) : kv_tree_next(&cursor)) {
         const struct kv_record *record =
             query->revision ? kv_store_record_at(&machine->store, newest, query->revision) : newest;
@@ -165,13 +215,96 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
             bytes += cost;
             if (!range->count_only) {
                 kv_machine_reserve_kvs(machine, found.n + 1);
-                kv_key_value_fill(&machine->kvs[found.n], record, range->keys_only);
+                kv_answer_key_value(machine, &machine->kvs[found.n], record, range->keys_only);
             }
             found.n++;
         }
         found.last = kv_record_key(newest);
     }
     return found;
+}
+
+static bool is_inside(const struct query *query, struct kv_slice key)
+{
+    return kv_slice_compare(key, query->bounds.start) >= 0 &&
+           (!query->bounds.has_end || kv_slice_compare(key, query->bounds.end) < 0) &&
+           (!query->readable || kv_spans_have(query->readable, key));
+}
+
+/* Gives the order all keys of the range that pass the filters. The cursor is the key of the last
+ * record that the client has. A key outside of the range must not be looked at. */
+static int feed_order(struct kv_machine *machine,
+                      const struct query *query,
+                      struct kv_order *order,
+                      struct kv_answer *answer)
+{
+    struct kv_store *store = &machine->store;
+    struct kv_tree_cursor cursor;
+    int status = 0;
+
+    if (query->has_position) {
+        const struct kv_record *last =
+            is_inside(query, query->position)
+                ? kv_store_get_at(store, query->position, query->revision)
+                : NULL;
+
+        if (!last) {
+            return kv_error_set(
+                &answer->refusal.error, KV_INVALID, "the cursor is not of this range and revision");
+        }
+        kv_order_start_after(order, last);
+    }
+    seek(machine, query, false, &cursor);
+    for (const struct kv_record *newest;
+         status == 0 && (newest = look_readable(machine, query, &cursor)) &&
+         !is_outside(query, kv_record_key(newest));
+         query->range->descending ? kv_tree_previous(&cursor) : kv_tree_next(&cursor)) {
+        const struct kv_record *record =
+            query->revision ? kv_store_record_at(store, newest, query->revision) : newest;
+        const bool is_wanted = record && passes(query->range, record);
+
+        status = kv_machine_work(machine,
+                                 is_wanted ? kv_order_work(order, record)
+                                           : !kv_store_is_dead(store, newest),
+                                 answer);
+        if (status == 0 && is_wanted) {
+            kv_order_add(order, record);
+        }
+    }
+    return status;
+}
+
+/* As collect(), in another order than by key. KV_TOO_LARGE, KV_INVALID. */
+static int collect_ordered(struct kv_machine *machine,
+                           const struct query *query,
+                           struct kv_answer *answer,
+                           struct found *found)
+{
+    const Kv__Range *range = query->range;
+    struct kv_order order = {.machine = machine,
+                             .by = range->order_by,
+                             .descending = range->descending,
+                             .most = query->max_keys};
+    const int status = feed_order(machine, query, &order, answer);
+    uint64_t bytes = 0;
+
+    if (status != 0) {
+        return status;
+    }
+    kv_order_finish(&order);
+    for (; found->n < order.n; found->n++) {
+        const struct kv_record *record = order.items[found->n].record;
+
+        bytes += wire_cost(record, range->keys_only);
+        if (found->n > 0 && bytes > query->max_bytes) {
+            break;
+        }
+        kv_machine_reserve_kvs(machine, found->n + 1);
+        kv_answer_key_value(machine, &machine->kvs[found->n], record, range->keys_only);
+        found->last = kv_record_key(record);
+    }
+    found->more = order.has_more || found->n < order.n;
+    return 0;
 }
 
 static void fill_result(struct kv_machine *machine,
@@ -194,41 +327,88 @@ static void fill_result(struct kv_machine *machine,
     }
 }
 
-/* Without filters the counts of the tree answer at once. */
-static bool
-count_from_tree(const struct kv_machine *machine, const struct query *query, uint64_t *ret_count)
-{
-    const Kv__Range *range = query->range;
-    const struct kv_bounds *bounds = &query->bounds;
-
-    if (!range->count_only || query->revision != 0 || range->min_mod_revision ||
-        range->max_mod_revision || range->min_create_revision || range->max_create_revision ||
-        query->has_position) {
-        return false;
-    }
-    *ret_count = 0;
-    if (!bounds->has_end || kv_slice_compare(bounds->start, bounds->end) < 0) {
-        *ret_count = (bounds->has_end ? kv_tree_rank(&machine->store.tree, bounds->end)
-                                      : kv_tree_count(&machine->store.tree)) -
-                     kv_tree_rank(&machine->store.tree, bounds->start);
-    }
-    return true;
-}
-
 static uint64_t least(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
 }
 
-int kv_run_range(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
+/* Returns whether neither a filter nor a cursor leaves out keys of the range. */
+static bool wants_all(const struct query *query)
 {
-    const Kv__Range *range = request->range;
+    const Kv__Range *range = query->range;
+
+    return !range->min_mod_revision && !range->max_mod_revision && !range->min_create_revision &&
+           !range->max_create_revision && !query->has_position;
+}
+
+static int count_all(struct kv_machine *machine,
+                     const struct query *query,
+                     struct kv_answer *answer,
+                     uint64_t *ret_count)
+{
+    const struct kv_tally_query counted = {
+        .bounds = &query->bounds, .readable = query->readable, .revision = query->revision};
+    struct kv_tally tally = {0};
+    const int status = kv_tally_keys(&machine->store, &counted, &answer->refusal, &tally);
+
+    *ret_count = tally.keys;
+    return status;
+}
+
+static int too_many_to_count(const struct kv_machine *machine, struct kv_answer *answer)
+{
+    answer->refusal.hint.limit = (char *)(uintptr_t) "work-limit";
+    answer->refusal.hint.limit_value = machine->settings.work_elements;
+    return kv_error_set(&answer->refusal.error,
+                        KV_TOO_LARGE,
+                        "counting looks at more than %" PRIu64
+                        " keys (setting work-limit): count in pieces",
+                        machine->settings.work_elements);
+}
+
+/* Finds the keys, and with with_total the number of all. */
+static int find(struct kv_machine *machine,
+                const struct query *query,
+                struct kv_answer *answer,
+                struct found *found,
+                uint64_t *ret_total)
+{
+    const Kv__Range *range = query->range;
+    int status = 0;
+
+    /* A count of the past without with_total walks: older logs rely on the work that this takes. */
+    if (range->count_only && wants_all(query) && (query->revision == 0 || range->with_total)) {
+        status = count_all(machine, query, answer, ret_total);
+        found->n = least(*ret_total, query->max_keys);
+        return status;
+    }
+    if (range->order_by != KV__RANGE_ORDER__ORDER_KEY && !range->count_only) {
+        status = collect_ordered(machine, query, answer, found);
+    } else {
+        *found = collect(machine, query);
+    }
+    if (found->more && range->count_only && found->n < query->max_keys) {
+        status = too_many_to_count(machine, answer);
+    }
+    *ret_total = found->n;
+    if (status == 0 && range->with_total && (found->more || !wants_all(query)) &&
+        !machine->store.gave_up) {
+        status = count_all(machine, query, answer, ret_total);
+    }
+    machine->store.work += found->visits;
+    return status;
+}
+
+static int
+answer_range(struct kv_machine *machine, const Kv__Range *range, struct kv_answer *answer)
+{
     /* Within a transaction that has changed something, now is the revision that it makes. */
     int64_t revision =
         range->at_revision ? range->at_revision : machine->store.revision + machine->store.changed;
     struct query query = {
         .range = range,
         .revision = kv_store_is_now(&machine->store, range->at_revision) ? 0 : range->at_revision,
+        .readable = range->permitted_only ? kv_caller_readable(&machine->caller) : NULL,
         .has_position = range->cursor.len > 0,
         .position = kv_slice_of_proto(range->cursor),
         .max_keys = range->limit ? range->limit : UINT64_MAX,
@@ -236,32 +416,49 @@ int kv_run_range(struct kv_machine *machine, const Kv__Request *request, struct 
         .max_visits = machine->settings.work_elements,
     };
     struct found found = {0};
-    uint64_t count;
+    uint64_t total = 0;
     int status = kv_store_check_revision(&machine->store, range->at_revision, &answer->refusal);
 
     if (status != 0) {
         return status;
     }
     kv_bounds_of(range->range, &query.bounds);
-    if (count_from_tree(machine, &query, &count)) {
-        found.n = least(count, query.max_keys);
-    } else {
-        found = collect(machine, &query);
-        machine->store.work += found.visits;
-        if (found.more && range->count_only && found.n < query.max_keys) {
-            answer->refusal.hint.limit = (char *)(uintptr_t) "work-limit";
-            answer->refusal.hint.limit_value = machine->settings.work_elements;
-            return kv_error_set(&answer->refusal.error,
-                                KV_TOO_LARGE,
-                                "counting looks at more than %" PRIu64
-                                " keys (setting work-limit): count in pieces",
-                                machine->settings.work_elements);
-        }
+    status = find(machine, &query, answer, &found, &total);
+    if (status != 0) {
+        return status;
     }
     fill_result(machine, &query, &found, revision, &answer->result.range);
-    answer->reply.result_case = KV__REPLY__RESULT_RANGE;
-    answer->reply.range = &answer->result.range;
+    answer->result.range.total = range->with_total ? total : 0;
     return 0;
+}
+
+int kv_run_range(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
+{
+    const int status = answer_range(machine, request->range, answer);
+
+    if (status == 0) {
+        kv_cache_note_range(machine, request->range);
+        KV_ANSWER(answer, RANGE, range, range);
+    }
+    return status;
+}
+
+int kv_count_permitted(struct kv_machine *machine,
+                       const Kv__Count *count,
+                       struct kv_answer *answer,
+                       uint64_t *ret_count)
+{
+    Kv__Range range = KV__RANGE__INIT;
+    int status;
+
+    range.range = count->range;
+    range.at_revision = count->at_revision;
+    range.count_only = range.permitted_only = true;
+    status = answer_range(machine, &range, answer);
+    if (status == 0) {
+        *ret_count = answer->result.range.count;
+    }
+    return status;
 }
 
 /* Remembers where the next piece begins. */
@@ -324,7 +521,10 @@ int kv_machine_range_piece(struct kv_machine *machine,
     query.max_keys = range->limit ? range->limit - stream->returned : UINT64_MAX;
     kv_bounds_of(range->range, &query.bounds);
     machine->store.is_read = true;
+    kv_caller_open(machine, stream->identity, &machine->caller);
+    query.readable = range->permitted_only ? kv_caller_readable(&machine->caller) : NULL;
     found = collect(machine, &query);
+    kv_caller_close(&machine->caller);
     fill_result(machine, &query, &found, stream->revision, &result);
     move_stream(stream, &found);
     /* Stopped by the limit: then nothing more follows, whatever lies behind. */

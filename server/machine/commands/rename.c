@@ -1,7 +1,7 @@
 /* Commands that leave a key's value as it is: type, rename, copy, touch. */
 #include "server/machine/commands/command.h"
 #include "server/machine/store/zset_index.h"
-#include "server/machine/types/collection.h"
+#include "server/machine/types/stream.h"
 
 #include <string.h>
 
@@ -119,7 +119,9 @@ static size_t gather_elements(struct kv_machine *machine, struct kv_collection *
 
 static struct kv_life life_of_copy(const Kv__Copy *command, const struct kv_record *record)
 {
-    return kv_record_life(command->keep_life ? record : NULL);
+    const struct kv_life life = kv_record_life(record);
+
+    return command->keep_life ? life : (struct kv_life){.flags = life.flags};
 }
 
 static int copy_large(struct kv_machine *machine,
@@ -128,7 +130,9 @@ static int copy_large(struct kv_machine *machine,
                       struct kv_answer *answer)
 {
     const enum kv_machine_type type = (enum kv_machine_type)record->type;
-    struct kv_collection source, copy;
+    struct kv_machine_stream stream;
+    struct kv_collection source;
+    struct kv_collection *copy = &stream.collection;
     size_t n;
     int status = kv_collection_open(
         &machine->store, kv_record_key(record), type, 0, &answer->refusal, &source);
@@ -143,21 +147,28 @@ static int copy_large(struct kv_machine *machine,
         return status;
     }
     n = gather_elements(machine, &source);
-    kv_collection_create(&machine->store, kv_slice_of_proto(command->to), type, &copy);
-    copy.life = life_of_copy(command, record);
-    (void)kv_collection_enlarge(&copy);
+    kv_collection_create(&machine->store, kv_slice_of_proto(command->to), type, copy);
+    copy->life = life_of_copy(command, record);
+    (void)kv_collection_enlarge(copy);
     for (size_t i = 0; i < n; i++) {
         struct kv_slice name = kv_element_name(machine->records[i]);
 
-        (void)kv_element_put_until(&copy,
+        (void)kv_element_put_until(copy,
                                    name,
                                    kv_record_value(machine->records[i]),
                                    life_of_copy(command, machine->records[i]).expires_at_ms);
         if (type == KV_MACHINE_TYPE_ZSET) {
-            kv_zset_index_put(&machine->store, kv_element_find(&copy, name));
+            kv_zset_index_put(&machine->store, kv_element_find(copy, name));
         }
     }
-    kv_collection_commit(&copy);
+    if (type == KV_MACHINE_TYPE_STREAM) {
+        stream.head = kv_streams_head_of(record);
+        stream.head.born_revision = 0;
+        stream.has_garbage = record->has_fields;
+        kv_streams_commit(&stream, machine->cluster_time_ms);
+    } else {
+        kv_collection_commit(copy);
+    }
     return 0;
 }
 
@@ -170,6 +181,10 @@ int kv_run_copy(struct kv_machine *machine, const Kv__Request *request, struct k
     struct kv_record *record = NULL;
     int status = find_source(machine, key, to, command->if_absent, answer, &record);
 
+    if (status == 0 && command->keep_life && record->has_lease) {
+        status = kv_access_check_lease(
+            machine, request, kv_record_life(record).lease_id, &answer->refusal.error);
+    }
     if (status == 0 && !is_same && record->is_large) {
         status = copy_large(machine, record, command, answer);
     } else if (status == 0 && !is_same) {

@@ -25,6 +25,7 @@ kv_machine_estimate(const struct kv_machine *machine, const Kv__Request *request
 /* A streamed range: state between two pieces; holds no pin, reads at a fixed revision.
  * Zero-initialise. */
 struct kv_range_stream {
+    uint64_t identity; /* for permitted_only; the node checks the rights before each piece */
     bool started;
     int64_t revision;    /* of all pieces */
     uint64_t returned;   /* keys so far */

@@ -42,9 +42,8 @@ static void renew_leases(struct kv_machine *machine)
  */
 static void move_revision(struct kv_machine *machine, int64_t revision)
 {
-    kv_history_compact(&machine->store.history, machine->store.revision);
     machine->store.revision = revision;
-    machine->store.history.oldest_revision = revision;
+    kv_history_compact(&machine->store.history, revision, kv_machine_keeps_oldest_events(machine));
     machine->topics.lost_until = revision - 1;
     machine->topics.losses++;
 }
@@ -65,11 +64,14 @@ int kv_run_restored(struct kv_machine *machine,
         revision = (int64_t)command->now_us;
     }
     while (sessions->first) {
-        kv_wait_session_ended(machine, sessions->first->id);
-        kv_sessions_remove(sessions, sessions->first);
+        kv_session_remove(machine, sessions->first);
     }
     if (sessions->last_id < (uint64_t)revision) {
         sessions->last_id = (uint64_t)revision;
+    }
+    /* A token of the lost cluster must not name a user of this one. */
+    if (machine->users.revision > 0 && machine->users.last_number < (uint64_t)revision) {
+        machine->users.last_number = (uint64_t)revision;
     }
     renew_leases(machine);
     move_revision(machine, revision);

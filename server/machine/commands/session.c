@@ -75,7 +75,11 @@ int kv_run_session_open(struct kv_machine *machine,
                             "until silent ones have ended",
                             sessions->n);
     }
+    if (kv_access_check_share(machine, KV_SHARED_SESSIONS, &answer->refusal) != 0) {
+        return KV_BUSY;
+    }
     one = kv_sessions_add(sessions, ++sessions->last_id, ttl_ms, 0, request->session_open->ordered);
+    kv_access_adopt_session(machine, one);
     kv_sessions_renew(sessions, one, machine->cluster_time_ms);
     kv__session_open_result__init(&answer->result.session_open);
     answer->result.session_open.session_id = one->id;
@@ -90,7 +94,7 @@ int kv_run_session_renew(struct kv_machine *machine,
                          struct kv_answer *answer)
 {
     struct kv_sessions_one *one = NULL;
-    int status = kv_session_find_live(
+    int status = kv_access_session(
         machine, request->session_renew->session_id, &one, &answer->refusal.error);
 
     if (status == 0) {
@@ -99,9 +103,10 @@ int kv_run_session_renew(struct kv_machine *machine,
     return status;
 }
 
-static void end_session(struct kv_machine *machine, struct kv_sessions_one *one)
+void kv_session_remove(struct kv_machine *machine, struct kv_sessions_one *one)
 {
     kv_wait_session_ended(machine, one->id);
+    kv_users_count_session(&machine->users, one->owner, -1);
     kv_sessions_remove(&machine->sessions, one);
 }
 
@@ -113,7 +118,7 @@ void kv_session_expire(struct kv_machine *machine)
     while (pieces < KV_SESSION_EXPIRE_PIECES &&
            (one = kv_sessions_due(&machine->sessions, machine->cluster_time_ms))) {
         pieces += 1 + one->n_replies;
-        end_session(machine, one);
+        kv_session_remove(machine, one);
     }
 }
 
@@ -122,11 +127,11 @@ int kv_run_session_close(struct kv_machine *machine,
                          struct kv_answer *answer)
 {
     struct kv_sessions_one *one = NULL;
-    int status = kv_session_find_live(
+    int status = kv_access_session(
         machine, request->session_close->session_id, &one, &answer->refusal.error);
 
     if (status == 0) {
-        end_session(machine, one);
+        kv_session_remove(machine, one);
     }
     return status;
 }
@@ -183,12 +188,35 @@ static void hash_append(ProtobufCBuffer *buffer, size_t size, const uint8_t *dat
     (void)XXH3_64bits_update(hash->state, data, size);
 }
 
+/* What the node that is asked draws by chance differs between two tries of a request. */
+union undrawn {
+    Kv__UserSet user_set;
+    Kv__AuthSet auth_set;
+};
+
+static const ProtobufCMessage *command_of(const Kv__Request *request, union undrawn *copy)
+{
+    if (request->command_case == KV__REQUEST__COMMAND_USER_SET &&
+        request->user_set->secret_case == KV__USER_SET__SECRET_VERIFIER) {
+        copy->user_set = *request->user_set;
+        copy->user_set.verifier = (char *)(uintptr_t)protobuf_c_empty_string;
+        return &copy->user_set.base;
+    }
+    if (request->command_case == KV__REQUEST__COMMAND_AUTH_SET) {
+        copy->auth_set = *request->auth_set;
+        copy->auth_set.token_secret.len = 0;
+        return &copy->auth_set.base;
+    }
+    return &request->put->base; /* each is at this place */
+}
+
 /* Of the command alone, as protobuf packs it: id, deadline and stamp differ between two tries of a
  * request, and the same message may come in other bytes. */
 static uint64_t hash_command(struct kv_machine *machine, const Kv__Request *request)
 {
     enum { SMALL_BYTES = 1024 };
-    const ProtobufCMessage *command = &request->put->base; /* each is at this place */
+    union undrawn copy;
+    const ProtobufCMessage *command = command_of(request, &copy);
     const unsigned number = (unsigned)request->command_case;
     struct hash_buffer hash = {{hash_append}, machine->command_hash};
     uint8_t bytes[SMALL_BYTES];
@@ -286,6 +314,12 @@ keep(const struct kv_sessions *sessions, const struct kv_sessions_one *one, Kv__
     return kept;
 }
 
+/* The code alone does not tell which stream or group is missing. */
+static Kv__Hint *kept_hint(const Kv__Reply *reply)
+{
+    return reply->hint && reply->hint->key.len > 0 ? reply->hint : NULL;
+}
+
 static Kv__Reply *without_words(struct kv_machine *machine, const Kv__Reply *reply);
 
 /* The errors of operations that failed alone; others are in no result. Transactions are nested at
@@ -312,7 +346,7 @@ static Kv__Reply *without_words(struct kv_machine *machine, const Kv__Reply *rep
 
     *copy = *reply;
     copy->message = (char *)(uintptr_t)protobuf_c_empty_string;
-    copy->hint = NULL;
+    copy->hint = kept_hint(reply);
     if (reply->result_case == KV__REPLY__RESULT_TXN) {
         copy->txn = txn_without_words(machine, reply->txn);
     }
@@ -326,7 +360,7 @@ keep_unworded(struct kv_machine *machine, const struct kv_sessions_one *one, con
     Kv__Reply unworded = *reply;
 
     unworded.message = (char *)(uintptr_t)protobuf_c_empty_string;
-    unworded.hint = NULL;
+    unworded.hint = kept_hint(reply);
     if (reply->result_case == KV__REPLY__RESULT_TXN) {
         unworded.txn = txn_without_words(machine, reply->txn);
     }
@@ -429,7 +463,7 @@ bool kv_execute_stamped(struct kv_machine *machine,
     int status = kv_stamp_validate(request, kv_command_classify(request), &error);
 
     if (status == 0) {
-        status = kv_session_find_live(machine, stamp->session_id, &one, &error);
+        status = kv_access_session(machine, stamp->session_id, &one, &error);
     }
     if (status == 0) {
         recording.command_hash = hash_command(machine, request);

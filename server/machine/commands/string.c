@@ -28,10 +28,13 @@ int kv_validate_put(const Kv__Request *request,
     if (put->expiry_case == KV__PUT__EXPIRY_TTL_MS) {
         status = kv_check_ttl_given(put->ttl_ms, ret_error);
     } else if (put->expiry_case == KV__PUT__EXPIRY_LEASE_ID) {
-        status = kv_check_lease_id(put->lease_id, ret_error);
+        status = kv_check_lease_id(put->lease_id, settings, ret_error);
     }
     if (status != 0) {
         return status;
+    }
+    if (put->keep_value && put->value.len > 0) {
+        return kv_error_set(ret_error, KV_INVALID, "keep_value takes no value");
     }
     if (put->condition_case == KV__PUT__CONDITION_IF_MOD_REVISION && put->if_mod_revision < 0) {
         return kv_error_set(
@@ -101,31 +104,39 @@ int kv_validate_put_many(const Kv__Request *request,
     return status;
 }
 
-/* What a key is to these commands. */
-struct string {
-    const struct kv_record *record; /* NULL: absent */
-    struct kv_slice text;           /* its bytes; the digits of a counter */
-};
-
-/* KV_WRONG_TYPE: the key is something else. */
-static int get_string(struct kv_machine *machine,
-                      struct kv_slice key,
-                      int64_t revision,
-                      struct string *ret_string,
-                      struct kv_answer *answer)
+int kv_get_string(struct kv_machine *machine,
+                  struct kv_slice key,
+                  int64_t revision,
+                  struct kv_string *ret_string,
+                  struct kv_answer *answer)
 {
     const struct kv_record *record = kv_store_get_at(&machine->store, key, revision);
 
-    *ret_string = (struct string){.record = record};
+    *ret_string = (struct kv_string){.record = record};
     return !record || kv_record_text(machine, record, &ret_string->text)
                ? 0
                : kv_wrong_type(&answer->refusal, record, KV_MACHINE_TYPE_STRING);
 }
 
-/* The record as an answer has it: also a counter has a value here. */
-static void fill_string(struct kv_answer *answer, const struct string *string)
+int kv_read_string(struct kv_machine *machine,
+                   ProtobufCBinaryData key,
+                   int64_t revision,
+                   struct kv_string *ret_string,
+                   struct kv_answer *answer)
 {
-    kv_key_value_fill(&answer->kv, string->record, true);
+    const int status = kv_store_check_revision(&machine->store, revision, &answer->refusal);
+
+    *ret_string = (struct kv_string){0};
+    return status ? status
+                  : kv_get_string(machine, kv_slice_of_proto(key), revision, ret_string, answer);
+}
+
+/* The record as an answer has it: also a counter has a value here. */
+static void fill_string(const struct kv_machine *machine,
+                        struct kv_answer *answer,
+                        const struct kv_string *string)
+{
+    kv_answer_key_value(machine, &answer->kv, string->record, true);
     answer->kv.value =
         (ProtobufCBinaryData){string->text.size, (uint8_t *)(uintptr_t)string->text.data};
 }
@@ -135,8 +146,7 @@ static int not_found(struct kv_answer *answer)
     return kv_error_set(&answer->refusal.error, KV_NOT_FOUND, "the key does not exist");
 }
 
-static int
-check_value_size(const struct kv_machine *machine, uint64_t size, struct kv_answer *answer)
+int kv_check_value_size(const struct kv_machine *machine, uint64_t size, struct kv_answer *answer)
 {
     if (size <= machine->settings.value_bytes) {
         return 0;
@@ -163,6 +173,27 @@ void kv_put_string(struct kv_machine *machine,
         memcpy(record->bytes + key.size, value.data, value.size);
     }
     kv_store_commit(&machine->store, record);
+}
+
+/* Adds to KV_NOT_FOUND what is missing. Sessions keep hints, so the version decides. */
+static int with_missing(const struct kv_machine *machine,
+                        int status,
+                        Kv__Missing missing,
+                        struct kv_answer *answer)
+{
+    if (status == KV_NOT_FOUND && kv_machine_version(machine) >= 10) {
+        answer->refusal.hint.missing = missing;
+    }
+    return status;
+}
+
+/* Makes a new version of the record, with another lease, expiry or flags. */
+static void
+put_same_value(struct kv_machine *machine, const struct kv_record *record, struct kv_life life)
+{
+    life.fields_due_ms = kv_record_life(record).fields_due_ms;
+    kv_store_commit(&machine->store,
+                    kv_store_begin_copy(&machine->store, record, kv_record_key(record), &life));
 }
 
 /* What the put gives the key, whose present record is NULL when it is absent. */
@@ -196,7 +227,7 @@ static int life_of_put(struct kv_machine *machine,
 }
 
 static int
-check_condition(const Kv__Put *put, const struct string *before, struct kv_answer *answer)
+check_condition(const Kv__Put *put, const struct kv_string *before, struct kv_answer *answer)
 {
     const struct kv_record *record = before->record;
     int64_t mod_revision = record ? record->mod_revision : 0;
@@ -233,15 +264,18 @@ int kv_run_put(struct kv_machine *machine, const Kv__Request *request, struct kv
     const Kv__Put *put = request->put;
     struct kv_slice key = kv_slice_of_proto(put->key);
     const struct kv_record *record = kv_store_get(&machine->store, key);
-    struct string before = {.record = record};
+    struct kv_string before = {.record = record};
     struct kv_life life;
-    int status = check_value_size(machine, put->value.len, answer);
+    int status = kv_check_value_size(machine, put->value.len, answer);
 
+    if (put->keep_value && !record) {
+        return with_missing(machine, not_found(answer), KV__MISSING__MISSING_KEY, answer);
+    }
     if (status == 0) {
         status = life_of_put(machine, put, record, answer, &life);
     }
     if (status != 0) {
-        return status;
+        return with_missing(machine, status, KV__MISSING__MISSING_LEASE, answer);
     }
     kv__put_result__init(&answer->result.put);
     answer->reply.result_case = KV__REPLY__RESULT_PUT;
@@ -249,32 +283,42 @@ int kv_run_put(struct kv_machine *machine, const Kv__Request *request, struct kv
     if (record) {
         (void)kv_record_text(machine, record, &before.text); /* others have none */
     }
-    if (put->only_string && record && !before.text.data) {
+    if ((put->only_string && record && !before.text.data) ||
+        (put->keep_value && put->flags != 0 && record->type != KV_MACHINE_TYPE_STRING)) {
         answer->reply.result_case = KV__REPLY__RESULT__NOT_SET;
         return kv_wrong_type(&answer->refusal, record, KV_MACHINE_TYPE_STRING);
     }
     if (put->return_previous && record) {
-        fill_string(answer, &before);
+        fill_string(machine, answer, &before);
         answer->result.put.previous = &answer->kv;
     }
     status = check_condition(put, &before, answer);
     if (status != 0) {
-        return status;
+        return with_missing(machine, status, KV__MISSING__MISSING_KEY, answer);
     }
-    if (life.expires_at_ms != KV_END_PASSED) {
+    if (life.expires_at_ms == KV_END_PASSED) {
+        if (record) {
+            kv_store_delete(&machine->store, key);
+        }
+        return 0;
+    }
+    life.flags = put->flags | (kv_record_life(record).flags & put->keep_flags);
+    if (put->keep_value) {
+        put_same_value(machine, record, life);
+    } else {
         kv_put_string(machine, key, kv_slice_of_proto(put->value), &life);
-        answer->result.put.version = record ? (int64_t)record->version + 1 : 1;
-    } else if (record) {
-        kv_store_delete(&machine->store, key);
     }
+    answer->result.put.version = record ? (int64_t)record->version + 1 : 1;
     return 0;
 }
 
-static void answer_get(struct kv_answer *answer, const struct string *string)
+static void answer_get(const struct kv_machine *machine,
+                       struct kv_answer *answer,
+                       const struct kv_string *string)
 {
     kv__get_result__init(&answer->result.get);
     if (string->record) {
-        fill_string(answer, string);
+        fill_string(machine, answer, string);
         answer->result.get.kv = &answer->kv;
     }
 }
@@ -282,17 +326,13 @@ static void answer_get(struct kv_answer *answer, const struct string *string)
 int kv_run_get(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__Get *get = request->get;
-    struct string string = {0};
-    int status = kv_store_check_revision(&machine->store, get->at_revision, &answer->refusal);
+    struct kv_string string = {0};
+    int status = kv_read_string(machine, get->key, get->at_revision, &string, answer);
 
-    if (status == 0) {
-        status =
-            get_string(machine, kv_slice_of_proto(get->key), get->at_revision, &string, answer);
-    }
     if (status != 0 || !string.record) {
         return status ? status : not_found(answer);
     }
-    answer_get(answer, &string);
+    answer_get(machine, answer, &string);
     answer->reply.result_case = KV__REPLY__RESULT_GET;
     answer->reply.get = &answer->result.get;
     return 0;
@@ -310,13 +350,16 @@ int kv_run_append(struct kv_machine *machine, const Kv__Request *request, struct
 {
     const Kv__Append *append = request->append;
     struct kv_slice key = kv_slice_of_proto(append->key);
-    struct string string = {0};
-    int status = get_string(machine, key, 0, &string, answer);
+    struct kv_string string = {0};
+    int status = kv_get_string(machine, key, 0, &string, answer);
     size_t old_size = string.text.size;
     size_t size = old_size + append->value.len;
 
+    if (append->if_present && !string.record) {
+        return not_found(answer);
+    }
     if (status == 0) {
-        status = check_value_size(machine, size, answer);
+        status = kv_check_value_size(machine, size, answer);
     }
     if (status != 0) {
         return status;
@@ -325,12 +368,13 @@ int kv_run_append(struct kv_machine *machine, const Kv__Request *request, struct
         const struct kv_life life = kv_record_life(string.record);
         struct kv_record *next =
             kv_store_begin(&machine->store, key, KV_MACHINE_TYPE_STRING, size, &life);
+        uint8_t *value = next->bytes + key.size;
 
         if (old_size > 0) {
-            memcpy(next->bytes + key.size, string.text.data, old_size);
+            memcpy(value + (append->front ? append->value.len : 0), string.text.data, old_size);
         }
         if (append->value.len > 0) {
-            memcpy(next->bytes + key.size + old_size, append->value.data, append->value.len);
+            memcpy(value + (append->front ? 0 : old_size), append->value.data, append->value.len);
         }
         kv_store_commit(&machine->store, next);
     }
@@ -342,17 +386,17 @@ int kv_run_getset(struct kv_machine *machine, const Kv__Request *request, struct
 {
     const Kv__GetSet *getset = request->getset;
     struct kv_slice key = kv_slice_of_proto(getset->key);
-    struct string string = {0};
-    int status = get_string(machine, key, 0, &string, answer);
+    struct kv_string string = {0};
+    int status = kv_get_string(machine, key, 0, &string, answer);
 
     if (status == 0) {
-        status = check_value_size(machine, getset->value.len, answer);
+        status = kv_check_value_size(machine, getset->value.len, answer);
     }
     if (status != 0) {
         return status;
     }
     /* The replaced record stays in the history at least until the reply is built. */
-    answer_get(answer, &string);
+    answer_get(machine, answer, &string);
     answer->reply.result_case = KV__REPLY__RESULT_GETSET;
     answer->reply.getset = &answer->result.get;
     kv_put_string(machine, key, kv_slice_of_proto(getset->value), &(struct kv_life){0});
@@ -362,13 +406,13 @@ int kv_run_getset(struct kv_machine *machine, const Kv__Request *request, struct
 int kv_run_getdel(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     struct kv_slice key = kv_slice_of_proto(request->getdel->key);
-    struct string string = {0};
-    int status = get_string(machine, key, 0, &string, answer);
+    struct kv_string string = {0};
+    int status = kv_get_string(machine, key, 0, &string, answer);
 
     if (status != 0 || !string.record) {
         return status ? status : not_found(answer);
     }
-    answer_get(answer, &string);
+    answer_get(machine, answer, &string);
     answer->reply.result_case = KV__REPLY__RESULT_GETDEL;
     answer->reply.getdel = &answer->result.get;
     kv_store_delete(&machine->store, key);
@@ -378,13 +422,9 @@ int kv_run_getdel(struct kv_machine *machine, const Kv__Request *request, struct
 int kv_run_strlen(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__StrLen *command = request->strlen;
-    struct string string = {0};
-    int status = kv_store_check_revision(&machine->store, command->at_revision, &answer->refusal);
+    struct kv_string string = {0};
+    int status = kv_read_string(machine, command->key, command->at_revision, &string, answer);
 
-    if (status == 0) {
-        status = get_string(
-            machine, kv_slice_of_proto(command->key), command->at_revision, &string, answer);
-    }
     if (status != 0) {
         return status;
     }
@@ -400,14 +440,10 @@ int kv_run_get_range(struct kv_machine *machine,
                      struct kv_answer *answer)
 {
     const Kv__GetRange *command = request->get_range;
-    struct string string = {0};
-    int status = kv_store_check_revision(&machine->store, command->at_revision, &answer->refusal);
+    struct kv_string string = {0};
+    int status = kv_read_string(machine, command->key, command->at_revision, &string, answer);
     uint64_t from, to;
 
-    if (status == 0) {
-        status = get_string(
-            machine, kv_slice_of_proto(command->key), command->at_revision, &string, answer);
-    }
     if (status != 0) {
         return status;
     }
@@ -428,8 +464,8 @@ int kv_run_set_range(struct kv_machine *machine,
 {
     const Kv__SetRange *command = request->set_range;
     struct kv_slice key = kv_slice_of_proto(command->key);
-    struct string string = {0};
-    int status = get_string(machine, key, 0, &string, answer);
+    struct kv_string string = {0};
+    int status = kv_get_string(machine, key, 0, &string, answer);
     uint64_t old_size = string.text.size;
     uint64_t end = command->offset + command->value.len;
     uint64_t size = end > old_size ? end : old_size;
@@ -442,9 +478,9 @@ int kv_run_set_range(struct kv_machine *machine,
         return 0;
     }
     if (end < command->offset) {
-        size = end = UINT64_MAX;
+        size = UINT64_MAX;
     }
-    status = check_value_size(machine, size, answer);
+    status = kv_check_value_size(machine, size, answer);
     if (status == 0) {
         const struct kv_life life = kv_record_life(string.record);
         struct kv_record *next =
@@ -519,7 +555,7 @@ int kv_run_put_many(struct kv_machine *machine,
         struct kv_slice key = kv_slice_of_proto(command->pairs[i]->key);
         struct kv_slice value = kv_slice_of_proto(command->pairs[i]->value);
 
-        status = check_value_size(machine, value.size, answer);
+        status = kv_check_value_size(machine, value.size, answer);
         if (status == 0) {
             kv_put_string(machine, key, value, &(struct kv_life){0});
         }

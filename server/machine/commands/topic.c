@@ -1,4 +1,6 @@
 /* Publish and TopicList; what can be told of Subscribe without the state. */
+#include "server/machine/commands/topic.h"
+
 #include "server/machine/commands/command.h"
 #include "server/machine/store/glob.h"
 
@@ -24,12 +26,29 @@ static int check_topic(ProtobufCBinaryData topic, struct kv_error *ret_error)
     return 0;
 }
 
+static int check_name(const Kv__Publish *command, struct kv_error *ret_error)
+{
+    if (!command->transient) {
+        return command->sharded
+                   ? kv_error_set(ret_error, KV_INVALID, "a sharded message must be transient")
+                   : check_topic(command->topic, ret_error);
+    }
+    if (command->topic.len > KV_CHANNEL_BYTES_MAX) {
+        return kv_error_set(ret_error,
+                            KV_TOO_LARGE,
+                            "the channel has %zu bytes, the limit is %u",
+                            command->topic.len,
+                            KV_CHANNEL_BYTES_MAX);
+    }
+    return 0;
+}
+
 int kv_validate_publish(const Kv__Request *request,
                         const struct kv_machine_settings *settings,
                         struct kv_error *ret_error)
 {
     const Kv__Publish *command = request->publish;
-    int status = check_topic(command->topic, ret_error);
+    int status = check_name(command, ret_error);
 
     if (status == 0 && command->payload.len > settings->value_bytes) {
         return kv_error_set(ret_error,
@@ -42,9 +61,46 @@ int kv_validate_publish(const Kv__Request *request,
     return status;
 }
 
-int kv_run_publish(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
+bool kv_machine_keeps_message(const struct kv_machine *machine, const Kv__Publish *command)
 {
-    const Kv__Publish *command = request->publish;
+    const struct kv_slice name = kv_slice_of_proto(command->topic);
+
+    if (!command->transient) {
+        return true;
+    }
+    if (command->sharded || name.size == 0 || name.size > KV_KEY_BYTES_MAX) {
+        return false;
+    }
+    /* Channels leave half of topic-limit to Publish without `transient`, which it can refuse. */
+    return kv_topics_find(&machine->topics, name) ||
+           (machine->settings.transient_channels == 0 &&
+            2 * kv_tree_count(&machine->topics.names) < machine->settings.topics);
+}
+
+int64_t kv_machine_floor_revision(const struct kv_machine *machine)
+{
+    return machine->topics.floor.revision;
+}
+
+static int
+publish_transient(struct kv_machine *machine, const Kv__Publish *command, struct kv_answer *answer)
+{
+    const struct kv_topic_message message = {.topic = kv_slice_of_proto(command->topic),
+                                             .payload = kv_slice_of_proto(command->payload),
+                                             .is_sharded = command->sharded};
+    const uint64_t bytes = KV_MESSAGE_BYTES + message.topic.size + message.payload.size;
+    const int status = kv_machine_check_written(machine, bytes, answer);
+
+    if (status == 0) {
+        machine->store.written_bytes += bytes;
+        kv_topics_publish_transient(&machine->topics, machine->store.revision + 1, &message);
+    }
+    return status;
+}
+
+static int
+publish_kept(struct kv_machine *machine, const Kv__Publish *command, struct kv_answer *answer)
+{
     struct kv_slice name = kv_slice_of_proto(command->topic);
     struct kv_topics *topics = &machine->topics;
     struct kv_topic *topic = kv_topics_find(topics, name);
@@ -69,6 +125,21 @@ int kv_run_publish(struct kv_machine *machine, const Kv__Request *request, struc
                       kv_slice_of_proto(command->payload),
                       &(struct kv_topic_retention){machine->settings.topic_messages,
                                                    machine->settings.topic_bytes});
+    return 0;
+}
+
+int kv_run_publish(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
+{
+    const Kv__Publish *command = request->publish;
+    int status;
+
+    kv_cover_assert(&machine->store.cover, kv_slice_of_proto(command->topic), KV_TOUCH_PUBLISH);
+    status = kv_machine_keeps_message(machine, command)
+                 ? publish_kept(machine, command, answer)
+                 : publish_transient(machine, command, answer);
+    if (status != 0) {
+        return status;
+    }
     machine->store.changed = true;
     kv__publish_result__init(&answer->result.publish);
     answer->result.publish.revision = machine->store.revision + 1;

@@ -7,6 +7,7 @@
  * looks into them, so the recursion here is bounded by KV_TXN_DEPTH_MAX. */
 #include "proto/pack.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/notices.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -45,7 +46,8 @@ static int check_operation(struct check *check, const Kv__Request *operation, un
     if (operation->command_case == KV__REQUEST__COMMAND__NOT_SET) {
         return kv_error_set(check->ret_error, KV_INVALID, "it names no command");
     }
-    if (operation->id || operation->deadline_ms || operation->serializable || operation->session) {
+    if (operation->id || operation->deadline_ms || operation->serializable || operation->session ||
+        operation->identity) {
         return kv_error_set(check->ret_error,
                             KV_INVALID,
                             "id, deadline, session and serializable are the whole request's: only "
@@ -141,6 +143,53 @@ static int evaluate(struct kv_machine *machine,
     return status;
 }
 
+/* The result of a transaction's compares. */
+struct plan {
+    bool succeeded;
+    /* One for each operation of the branch; those of transactions are filled. NULL: nested
+     * transactions evaluate their compares when they run. */
+    struct plan *nested;
+};
+
+/* Evaluates the compares and, if is_deep, those of all transactions in the chosen branch. */
+static int make_plan(struct kv_machine *machine,
+                     const Kv__Txn *txn,
+                     bool is_deep,
+                     struct kv_answer *answer,
+                     struct plan *ret_plan)
+{
+    int status = evaluate(machine, txn, answer, &ret_plan->succeeded);
+    Kv__Request *const *operations = ret_plan->succeeded ? txn->then : txn->otherwise;
+    const size_t n = ret_plan->succeeded ? txn->n_then : txn->n_otherwise;
+
+    ret_plan->nested = NULL;
+    for (size_t i = 0; is_deep && i < n && status == 0; i++) {
+        if (operations[i]->command_case != KV__REQUEST__COMMAND_TXN) {
+            continue;
+        }
+        if (!ret_plan->nested) {
+            ret_plan->nested = kv_reply_alloc(machine, n * sizeof *ret_plan->nested);
+        }
+        status = make_plan(machine, operations[i]->txn, true, answer, &ret_plan->nested[i]);
+        if (status != 0) {
+            prefix_error(&answer->refusal.error, "operation", i);
+            answer->refusal.hint.operation = (uint32_t)i;
+        }
+    }
+    return status;
+}
+
+static int run_branch(struct kv_machine *machine,
+                      const Kv__Txn *txn,
+                      const struct plan *plan,
+                      struct kv_answer *answer);
+
+/* An operation of a branch. */
+struct step {
+    const Kv__Request *request;
+    const struct plan *plan; /* of a transaction whose compares are evaluated; else NULL */
+};
+
 /* For the replies of a transaction's operations. */
 struct room {
     uint64_t left_bytes;
@@ -181,19 +230,21 @@ static int take_room(struct kv_machine *machine, struct kv_answer *answer, struc
 /* One command on the machine as it is now. Its answer has memory of its own: those of other
  * operations are still needed. */
 static int run_operation(struct kv_machine *machine,
-                         const Kv__Request *operation,
+                         const struct step *step,
                          struct room *room,
                          struct kv_answer *answer)
 {
-    const struct kv_command *command = kv_command_find(operation);
+    const Kv__Request *operation = step->request;
     const uint64_t written_bytes = machine->store.written_bytes;
     int status;
 
     kv_machine_reset_scratch(machine);
-    status = command->run(machine, operation, answer);
+    status = step->plan ? run_branch(machine, operation->txn, step->plan, answer)
+                        : kv_command_find(operation)->run(machine, operation, answer);
     /* A read may come between two writes of an entry, on one node alone. */
     machine->operation += !machine->reading;
     if (status == 0) {
+        kv_notices_name(machine, operation, &answer->reply);
         status = kv_machine_work(machine, 1, answer);
     }
     if (status == 0 && machine->store.written_bytes > written_bytes) {
@@ -206,21 +257,27 @@ static int run_operation(struct kv_machine *machine,
  * when not even that fits, or when it is too large for a transaction with a reply limit. */
 static int run_alone(struct kv_machine *machine,
                      const Kv__Txn *txn,
-                     const Kv__Request *operation,
+                     const struct step *step,
                      struct room *room,
                      struct kv_answer *answer)
 {
     const uint64_t live_bytes = kv_machine_live_bytes(machine);
     const uint64_t n_messages = machine->topics.n_new;
     const struct room room_before = *room;
+    const struct kv_arena arena = machine->store.arena;
+    /* A read changes no script. It may run on the read worker, and references are the core's. */
+    struct kv_scripts *scripts = machine->reading ? NULL : kv_scripts_hold(machine->scripts);
     struct kv_store_point point;
     int status;
 
     kv_store_save(&machine->store, &point);
-    status = run_operation(machine, operation, room, answer);
+    status = run_operation(machine, step, room, answer);
     if (status == 0 && !machine->reading) {
+        kv_machine_evict_for_changes(machine, &point, live_bytes);
         status = kv_machine_check_space(machine, live_bytes, &answer->refusal);
+        status = status ? status : kv_check_quotas(machine, &point, &answer->refusal);
     }
+    kv_scripts_settle(&machine->scripts, scripts, machine->reading || status == 0);
     if (status == 0 || machine->store.gave_up || (status == KV_TOO_LARGE && txn->reply_limit > 0)) {
         return status;
     }
@@ -231,11 +288,24 @@ static int run_alone(struct kv_machine *machine,
         kv_store_restore(&machine->store, &point);
         kv_topics_undo_since(&machine->topics, n_messages, &retention);
     }
+    /* Neither work nor room bounds the memory of such operations. Their hints borrow nothing. */
+    if (status == KV_TOO_LARGE) {
+        kv_arena_rewind(&machine->store.arena, &arena);
+        kv_machine_reset_scratch(machine);
+    }
     *room = room_before;
     /* It may borrow from what is gone. */
     answer->reply.result_case = KV__REPLY__RESULT__NOT_SET;
     kv_answer_refuse(answer, status);
     return take_room(machine, answer, room);
+}
+
+int kv_run_alone(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
+{
+    static const Kv__Txn txn = KV__TXN__INIT;
+    struct room room = room_of(machine, &txn);
+
+    return run_alone(machine, &txn, &(struct step){.request = request}, &room, answer);
 }
 
 /* The operation's error is the transaction's, and tells which one it was. */
@@ -247,29 +317,29 @@ static void take_error(struct kv_answer *answer, const struct kv_answer *failed,
     answer->refusal.hint.operation = (uint32_t)i;
 }
 
-int kv_run_txn(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
+static int run_branch(struct kv_machine *machine,
+                      const Kv__Txn *txn,
+                      const struct plan *plan,
+                      struct kv_answer *answer)
 {
-    const Kv__Txn *txn = request->txn;
+    Kv__Request *const *operations = plan->succeeded ? txn->then : txn->otherwise;
     Kv__TxnResult *result = &answer->result.txn;
     struct room room = room_of(machine, txn);
-    bool succeeded = false;
-    Kv__Request **operations;
-    int status = evaluate(machine, txn, answer, &succeeded);
 
-    if (status != 0) {
-        return status;
-    }
-    operations = succeeded ? txn->then : txn->otherwise;
     kv__txn_result__init(result);
-    result->succeeded = succeeded;
-    result->n_replies = succeeded ? txn->n_then : txn->n_otherwise;
+    result->succeeded = plan->succeeded;
+    result->n_replies = plan->succeeded ? txn->n_then : txn->n_otherwise;
     result->replies = kv_reply_alloc(machine, result->n_replies * sizeof(Kv__Reply *));
     for (size_t i = 0; i < result->n_replies; i++) {
+        const bool is_planned =
+            plan->nested && operations[i]->command_case == KV__REQUEST__COMMAND_TXN;
+        const struct step step = {operations[i], is_planned ? &plan->nested[i] : NULL};
         struct kv_answer *one = kv_reply_alloc(machine, sizeof *one);
+        int status;
 
         kv_answer_init(one);
-        status = txn->each_alone ? run_alone(machine, txn, operations[i], &room, one)
-                                 : run_operation(machine, operations[i], &room, one);
+        status = txn->each_alone ? run_alone(machine, txn, &step, &room, one)
+                                 : run_operation(machine, &step, &room, one);
         if (status != 0) {
             take_error(answer, one, i);
             return status;
@@ -278,4 +348,13 @@ int kv_run_txn(struct kv_machine *machine, const Kv__Request *request, struct kv
     }
     KV_ANSWER(answer, TXN, txn, txn);
     return 0;
+}
+
+int kv_run_txn(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
+{
+    const Kv__Txn *txn = request->txn;
+    struct plan plan;
+    const int status = make_plan(machine, txn, txn->compares_first, answer, &plan);
+
+    return status ? status : run_branch(machine, txn, &plan, answer);
 }

@@ -1,9 +1,10 @@
-/* Pops that wait: registered, served, timed out and cancelled by committed entries only, so that
- * every node and a leader to come know them. The result becomes the reply of their sequence: a
- * client that lost its connection gets it by a retry, which joins what waits. */
+/* Pops and reads of streams that wait: registered, served, timed out and cancelled by committed
+ * entries only, so that every node and a leader to come know them. The result becomes the reply of
+ * their sequence: a client that lost its connection gets it by a retry, which joins what waits. */
 #include "common/assert.h"
 #include "common/reached.h"
-#include "server/machine/commands/command.h"
+#include "server/machine/commands/stream.h"
+#include "server/machine/store/memory.h"
 
 #include <inttypes.h>
 
@@ -94,7 +95,7 @@ int kv_run_session_cancel(struct kv_machine *machine,
     const Kv__SessionCancel *command = request->session_cancel;
     struct kv_sessions_one *one = NULL;
     struct kv_waiter *waiter;
-    int status = kv_session_find_live(machine, command->session_id, &one, &answer->refusal.error);
+    int status = kv_access_session(machine, command->session_id, &one, &answer->refusal.error);
 
     if (status != 0) {
         return status;
@@ -248,6 +249,14 @@ static void tell_former_try(struct kv_machine *machine, const struct kv_waiter *
     wake(machine, waiter, &reply);
 }
 
+/* Each queue of the waiter is looked at before the entry ends. */
+static void note_queues(struct kv_machine *machine, const struct kv_waiter *waiter)
+{
+    for (size_t i = 0; i < waiter->n_turns; i++) {
+        kv_waiters_note_queue(&machine->waiters, waiter->turns[i].queue);
+    }
+}
+
 /* Its client is there, maybe again. True: an element is there for it, which it takes as a pop that
  * does not wait. */
 static bool
@@ -255,6 +264,12 @@ resume(struct kv_machine *machine, struct kv_waiter *waiter, const struct kv_com
 {
     const struct kv_record *record = find_free(machine, wait);
 
+    /* It is served as a waiter, because only that knows where "new" began. */
+    if (wait->type == KV__TYPE__TYPE_STREAM) {
+        kv_waiters_resume(&machine->waiters, waiter);
+        note_queues(machine, waiter);
+        return false;
+    }
     if (waiter->parked_until_ms != 0 && record && (Kv__Type)record->type == wait->type) {
         KV_REACHED("waiter-resumed-served");
         tell_former_try(machine, waiter);
@@ -268,10 +283,10 @@ resume(struct kv_machine *machine, struct kv_waiter *waiter, const struct kv_com
     return false;
 }
 
-/* One element of one list needs no request. */
+/* One element of one list needs no request, unless that has an identity. */
 static bool is_plain(const Kv__Request *request)
 {
-    return request->command_case == KV__REQUEST__COMMAND_LIST_POP &&
+    return request->command_case == KV__REQUEST__COMMAND_LIST_POP && request->identity == 0 &&
            request->list_pop->n_keys == 0 && request->list_pop->count <= 1;
 }
 
@@ -285,6 +300,12 @@ static int pack_request(struct kv_machine *machine,
     size_t size;
     uint8_t *bytes;
 
+    /* It is no command's that runs: the memory is that of the next one. */
+    kv_store_start_command(&machine->store, machine->settings.work_elements);
+    kv_machine_reset_scratch(machine);
+    if (request->command_case == KV__REQUEST__COMMAND_STREAM_READ) {
+        command.stream_read = kv_streams_fix_positions(machine, request->stream_read);
+    }
     command.id = 0;
     command.deadline_ms = 0;
     command.session = NULL;
@@ -296,12 +317,57 @@ static int pack_request(struct kv_machine *machine,
                             size,
                             KV_WAITER_REQUEST_BYTES_MAX);
     }
-    /* It is no command's that runs: the memory is that of the next one. */
-    kv_store_start_command(&machine->store, machine->settings.work_elements);
     bytes = kv_reply_alloc(machine, size);
     (void)kv__request__pack(&command, bytes);
     *ret_packed = kv_slice_of(bytes, size);
     return 0;
+}
+
+static bool must_wait(struct kv_machine *machine, const struct kv_command_wait *wait)
+{
+    return wait->type == KV__TYPE__TYPE_STREAM ? kv_streams_must_wait(machine, wait)
+                                               : !find_free(machine, wait);
+}
+
+static void note_code(void *arg, Kv__Reply *reply)
+{
+    *(Kv__Code *)arg = reply->code;
+}
+
+/* Adds the waiter of a read of streams, whose request is packed. As kv_wait_start(). */
+static int wait_for_streams(struct kv_machine *machine,
+                            const Kv__Request *request,
+                            const struct kv_waiter *like,
+                            struct kv_error *ret_error)
+{
+    const struct kv_command_wait asked = kv_command_wait(request);
+    /* Each position of a key is a queue: this bounds the queues of a key by the waiters. */
+    int status =
+        asked.group ? 0 : kv_check_names_in_order(asked.keys, asked.n_keys, "key", NULL, ret_error);
+    struct kv_command_wait wait;
+    struct kv_waiter *waiter;
+    Kv__Request *fixed;
+    Kv__Code code = KV__CODE__OK;
+
+    if (status != 0) {
+        return status;
+    }
+    fixed = kv__request__unpack(&kv_machine_allocator, like->request.size, like->request.data);
+    KV_ASSERT(fixed);
+    wait = kv_command_wait(fixed);
+    waiter = kv_waiters_add(&machine->waiters, like, machine->waiters.last_number + 1, &wait);
+    kv__request__free_unpacked(fixed, &kv_machine_allocator);
+    /* The read finds nothing, but its consumer is created and seen. If that is refused, the caller
+     * runs it again for the error. */
+    if (asked.group) {
+        (void)kv_machine_answer(machine, request, KV_COMMAND_WRITE, note_code, &code);
+    }
+    if (code != KV__CODE__OK) {
+        kv_waiters_remove(&machine->waiters, waiter);
+        return 0;
+    }
+    KV_REACHED("stream-waits");
+    return 1;
 }
 
 int kv_wait_start(struct kv_machine *machine,
@@ -329,7 +395,7 @@ int kv_wait_start(struct kv_machine *machine,
     }
     /* What is wrong, or has an element, ends as a pop that does not wait. */
     if (wait.block_ms == 0 || kv_command_validate(request, &machine->settings, ret_error) != 0 ||
-        find_free(machine, &wait)) {
+        !must_wait(machine, &wait) || kv_access_check(machine, request, ret_error) != 0) {
         return 0;
     }
     if (kv_waiters_is_full(&machine->waiters)) {
@@ -349,6 +415,9 @@ int kv_wait_start(struct kv_machine *machine,
             return status;
         }
     }
+    if (wait.type == KV__TYPE__TYPE_STREAM) {
+        return wait_for_streams(machine, request, &like, ret_error);
+    }
     (void)kv_waiters_add(&machine->waiters, &like, machine->waiters.last_number + 1, &wait);
     return 1;
 }
@@ -367,8 +436,9 @@ static void on_served(void *arg, Kv__Reply *reply)
     const struct kv_waiter *waiter = serving->waiter;
     const enum kv_retry retry = kv_status_retry(-(int)reply->code);
 
-    /* What is to be tried again waits again. */
-    if (retry == KV_RETRY_OK || retry == KV_RETRY_NEVER) {
+    /* What is to be tried again waits again, also after a new login. */
+    if ((retry == KV_RETRY_OK || retry == KV_RETRY_NEVER) &&
+        reply->code != KV__CODE__UNAUTHENTICATED) {
         kv_session_keep(
             serving->machine, serving->one, waiter->sequence, waiter->command_hash, reply);
     }
@@ -407,26 +477,51 @@ static void serve(struct kv_machine *machine, struct kv_waiter *waiter)
     if (waiter->request.size > 0) {
         own = unpack_request(waiter);
     }
-    kv_machine_answer(machine, own ? own : &request, KV_COMMAND_WRITE, on_served, &serving);
+    kv_caller_open(machine, own ? own->identity : 0, &machine->caller);
+    machine->is_asked = false;
+    kv_machine_answer(machine,
+                      own ? own : &request,
+                      own ? kv_command_classify(own) : KV_COMMAND_WRITE,
+                      on_served,
+                      &serving);
+    kv_caller_close(&machine->caller);
     kv_waiters_remove(&machine->waiters, waiter);
     if (own) {
         kv__request__free_unpacked(own, NULL);
     }
 }
 
+bool kv_wait_is_due(struct kv_store *store, const struct kv_waiters_queue *queue)
+{
+    const struct kv_record *record;
+
+    if (queue->type == KV__TYPE__TYPE_STREAM) {
+        return kv_streams_is_due(store, queue);
+    }
+    record = kv_store_get(store, kv_waiters_queue_key(queue));
+    return record && (Kv__Type)record->type == queue->type;
+}
+
 void kv_wait_serve(struct kv_machine *machine)
 {
+    /* Readers of a stream may all get the same many entries: so many count as one more waiter. */
+    enum { WAITER_ELEMENTS = 64 };
     struct kv_waiters_queue *queue;
-    size_t n = 0;
+    size_t n = 0, n_idle = 0;
 
     while (n < machine->serve_per_command && (queue = kv_waiters_ready(&machine->waiters))) {
-        const struct kv_record *record = kv_store_get(&machine->store, kv_waiters_queue_key(queue));
+        const bool is_stream = queue->type == KV__TYPE__TYPE_STREAM;
 
-        if (record && (Kv__Type)record->type == queue->type) {
+        if (kv_wait_is_due(&machine->store, queue)) {
+            machine->store.work = 0;
             serve(machine, kv_waiters_first(queue));
-            n++;
+            n += 1 + (is_stream ? (size_t)machine->store.work / WAITER_ELEMENTS : 0);
         } else {
             kv_waiters_unready(&machine->waiters, queue);
+            n_idle += is_stream;
         }
     }
+    /* A stream can have thousands of queues. Their number differs after a snapshot, so it counts
+     * only as effort, by which the node divides an entry into slices. */
+    machine->store.work += n_idle;
 }

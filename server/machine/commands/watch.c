@@ -41,7 +41,7 @@ static int check_filters(const Kv__Watch *watch, struct kv_error *ret_error)
             return kv_error_set(
                 ret_error, KV_INVALID, "types: no event is of a key without type (TYPE_NONE)");
         }
-        if (watch->types[i] < KV__TYPE__TYPE_NONE || watch->types[i] > KV__TYPE__TYPE_LIMITER) {
+        if (watch->types[i] < KV__TYPE__TYPE_NONE || watch->types[i] > KV__TYPE__TYPE_STREAM) {
             /* unreached: test_watch asks for one */
             return kv_error_set(
                 ret_error, KV_INVALID, "types: unknown type %d", (int)watch->types[i]);

@@ -36,21 +36,35 @@ void kv_leases_deinit(struct kv_leases *leases)
     kv_tree_deinit(&leases->by_id);
 }
 
-struct kv_machine_lease *kv_leases_find(const struct kv_leases *leases, int64_t id)
+static const struct kv_record *find_record(const struct kv_leases *leases, int64_t id)
 {
     uint8_t key[ID_BYTES];
-    const struct kv_record *record;
 
     kv_put_u64_be(key, (uint64_t)id);
-    record = kv_tree_find(&leases->by_id, kv_slice_of(key, sizeof key));
+    return kv_tree_find(&leases->by_id, kv_slice_of(key, sizeof key));
+}
+
+struct kv_machine_lease *kv_leases_find(const struct kv_leases *leases, int64_t id)
+{
+    const struct kv_record *record = find_record(leases, id);
+
     return record ? lease_of(record) : NULL;
+}
+
+int64_t kv_leases_deadline_ms(const struct kv_leases *leases, int64_t id, int64_t absent_ms)
+{
+    const struct kv_record *record = find_record(leases, id);
+
+    return record ? (int64_t)kv_get_u64(kv_record_value(record).data + 16) : absent_ms;
 }
 
 void kv_leases_seek(const struct kv_leases *leases, int64_t id, struct kv_tree_cursor *ret_cursor)
 {
-    uint8_t key[ID_BYTES];
+    uint8_t key[ID_BYTES + 1];
 
-    kv_put_u64_be(key, (uint64_t)id + 1);
+    /* The least key after that of the id. */
+    kv_put_u64_be(key, (uint64_t)id);
+    key[ID_BYTES] = 0;
     kv_tree_seek(&leases->by_id, kv_slice_of(key, sizeof key), ret_cursor);
 }
 
@@ -90,15 +104,17 @@ static void write_record(struct kv_leases *leases, struct kv_machine_lease *leas
     kv_put_u64(p, lease->item.number);
     kv_put_u64(p + 8, lease->ttl_ms);
     kv_put_u64(p + 16, (uint64_t)lease->item.deadline_ms);
-    kv_put_u64(p + 24, lease->revoked);
+    kv_put_u64(p + 24, lease->revoked | lease->owner << 1);
     memcpy(p + KV_LEASE_BODY_BYTES, &lease, sizeof lease);
 }
 
 /* Updates its record, and its part of the hash. */
 static void changed(struct kv_leases *leases, struct kv_machine_lease *lease)
 {
-    const uint64_t content[] = {
-        lease->item.number, (uint64_t)lease->item.deadline_ms, lease->ttl_ms, lease->revoked};
+    const uint64_t content[] = {lease->item.number,
+                                (uint64_t)lease->item.deadline_ms,
+                                lease->ttl_ms,
+                                lease->revoked | lease->owner << 1};
 
     leases->hash -= lease->hash;
     lease->hash = XXH3_64bits(content, sizeof content);
@@ -126,6 +142,14 @@ void kv_leases_remove(struct kv_leases *leases, struct kv_machine_lease *lease)
     kv_heap_remove(&leases->heap, &lease->item);
     leases->hash -= lease->hash;
     free(lease);
+}
+
+void kv_leases_set_owner(struct kv_leases *leases, struct kv_machine_lease *lease, uint64_t owner)
+{
+    if (owner != lease->owner) {
+        lease->owner = owner;
+        changed(leases, lease);
+    }
 }
 
 static void
@@ -191,12 +215,11 @@ int kv_leases_restore(struct kv_leases *leases,
     const uint64_t id = kv_get_u64(body);
     const uint64_t ttl_ms = kv_get_u64(body + 8);
     const int64_t deadline_ms = (int64_t)kv_get_u64(body + 16);
-    const uint64_t revoked = kv_get_u64(body + 24);
+    const uint64_t revoked = kv_get_u64(body + 24) & 1;
 
-    if (id == 0 || id > INT64_MAX || leases->heap.n >= KV_LEASES_MAX ||
-        next_lease(leases, (int64_t)id - 1) || ttl_ms == 0 || ttl_ms > KV_LEASE_TTL_MAX_MS ||
-        deadline_ms < 0 || deadline_ms > now_ms + (int64_t)ttl_ms || revoked > 1 ||
-        (revoked == 1 && deadline_ms > now_ms)) {
+    if (id == 0 || leases->heap.n >= KV_LEASES_MAX || next_lease(leases, (int64_t)(id - 1)) ||
+        ttl_ms == 0 || ttl_ms > KV_LEASE_TTL_LONGEST_MS || deadline_ms < 0 ||
+        deadline_ms > now_ms + (int64_t)ttl_ms || (revoked == 1 && deadline_ms > now_ms)) {
         return kv_error_set(ret_error,
                             KV_CORRUPT,
                             "lease %" PRIu64 " of %" PRIu64 " ms until %" PRId64 " at %" PRId64,
@@ -205,6 +228,8 @@ int kv_leases_restore(struct kv_leases *leases,
                             deadline_ms,
                             now_ms);
     }
-    (void)kv_leases_add(leases, (int64_t)id, ttl_ms, deadline_ms, revoked == 1);
+    kv_leases_set_owner(leases,
+                        kv_leases_add(leases, (int64_t)id, ttl_ms, deadline_ms, revoked == 1),
+                        kv_get_u64(body + 24) >> 1);
     return 0;
 }

@@ -13,7 +13,8 @@
 struct kv_machine_lease {
     struct kv_heap_item item; /* deadline; its number is the id */
     uint64_t ttl_ms;
-    bool revoked; /* its keys are deleted, they do not expire */
+    bool revoked;   /* its keys are deleted, they do not expire */
+    uint64_t owner; /* id of a user; 0: none yet */
     uint64_t hash;
     struct kv_record *record; /* in by_id */
 };
@@ -32,6 +33,8 @@ void kv_leases_init(struct kv_leases *leases, struct kv_slabs *slabs);
 void kv_leases_deinit(struct kv_leases *leases);
 /* NULL: it is not there. */
 struct kv_machine_lease *kv_leases_find(const struct kv_leases *leases, int64_t id);
+/* Returns the deadline, or absent_ms. Looks only at by_id, which may be pinned. */
+int64_t kv_leases_deadline_ms(const struct kv_leases *leases, int64_t id, int64_t absent_ms);
 /* To walk over those with ids above, by kv_tree_next(), while none comes or goes. */
 void kv_leases_seek(const struct kv_leases *leases, int64_t id, struct kv_tree_cursor *ret_cursor);
 /* NULL: behind the last. */
@@ -40,6 +43,7 @@ struct kv_machine_lease *kv_leases_at(const struct kv_tree_cursor *cursor);
 struct kv_machine_lease *kv_leases_add(
     struct kv_leases *leases, int64_t id, uint64_t ttl_ms, int64_t deadline_ms, bool revoked);
 void kv_leases_remove(struct kv_leases *leases, struct kv_machine_lease *lease);
+void kv_leases_set_owner(struct kv_leases *leases, struct kv_machine_lease *lease, uint64_t owner);
 void kv_leases_renew(struct kv_leases *leases, struct kv_machine_lease *lease, int64_t now_ms);
 /* Its deadline is now. */
 void kv_leases_revoke(struct kv_leases *leases, struct kv_machine_lease *lease, int64_t now_ms);

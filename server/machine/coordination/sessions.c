@@ -60,7 +60,7 @@ static uint64_t hash_of(const struct kv_sessions_one *one)
     const uint64_t content[] = {one->id,
                                 one->ttl_ms,
                                 (uint64_t)one->due.deadline_ms,
-                                one->ordered,
+                                one->ordered | one->owner << 1,
                                 one->acknowledged_through,
                                 one->replies_hash};
 
@@ -82,6 +82,14 @@ static void changed(struct kv_sessions *sessions, struct kv_sessions_one *one)
 
     sessions->hash += hash - one->hash;
     one->hash = hash;
+}
+
+void kv_sessions_set_owner(struct kv_sessions *sessions,
+                           struct kv_sessions_one *one,
+                           uint64_t owner)
+{
+    one->owner = owner;
+    changed(sessions, one);
 }
 
 uint64_t kv_sessions_hash(const struct kv_sessions *sessions)

@@ -28,6 +28,7 @@ struct kv_sessions_one {
     uint64_t id;
     uint64_t ttl_ms;
     bool ordered;
+    uint64_t owner; /* id of a user; 0: none yet */
     uint64_t acknowledged_through;
     uint64_t newest; /* the highest sequence done, or acknowledged_through */
     size_t n_replies;
@@ -65,6 +66,9 @@ struct kv_sessions_one *kv_sessions_find(const struct kv_sessions *sessions, uin
 struct kv_sessions_one *kv_sessions_add(
     struct kv_sessions *sessions, uint64_t id, uint64_t ttl_ms, int64_t deadline_ms, bool ordered);
 void kv_sessions_remove(struct kv_sessions *sessions, struct kv_sessions_one *one);
+void kv_sessions_set_owner(struct kv_sessions *sessions,
+                           struct kv_sessions_one *one,
+                           uint64_t owner);
 /* The client was heard of at this time. */
 void kv_sessions_renew(struct kv_sessions *sessions, struct kv_sessions_one *one, int64_t now_ms);
 /* NULL: not done, or acknowledged. */

@@ -1,6 +1,6 @@
 /* Sessions in a snapshot. Body of each (little endian): u64 id, ttl, deadline,
- * acknowledged_through, ordered (0 or 1); then its answers by ascending sequence: u64 sequence,
- * hash of the command, revision, u32 code, u32 size, and so many bytes. */
+ * acknowledged_through, twice the owner plus 1 if it is ordered; then its answers by ascending
+ * sequence: u64 sequence, hash of the command, revision, u32 code, u32 size, and so many bytes. */
 #include "common/limits.h"
 #include "server/machine/coordination/sessions.h"
 
@@ -24,7 +24,7 @@ static uint8_t *write_one(uint8_t *p, const struct kv_sessions_one *one)
     kv_put_u64(p + 8, one->ttl_ms);
     kv_put_u64(p + 16, (uint64_t)one->due.deadline_ms);
     kv_put_u64(p + 24, one->acknowledged_through);
-    kv_put_u64(p + 32, one->ordered);
+    kv_put_u64(p + 32, one->ordered | one->owner << 1);
     p += BODY_FIXED;
     for (uint64_t i = one->acknowledged_through + 1; i <= one->newest; i++) {
         const struct kv_sessions_reply *reply = kv_sessions_reply_of(one, i);
@@ -135,7 +135,7 @@ int kv_sessions_restore(struct kv_sessions *sessions,
     const uint8_t *p = body.data;
     struct kv_sessions_one *one;
     struct kv_slice rest;
-    uint64_t id, ttl_ms, deadline_ms, through, ordered;
+    uint64_t id, ttl_ms, deadline_ms, through, ordered, owner;
     int status = 0;
 
     if (body.size < BODY_FIXED) {
@@ -145,10 +145,11 @@ int kv_sessions_restore(struct kv_sessions *sessions,
     ttl_ms = kv_get_u64(p + 8);
     deadline_ms = kv_get_u64(p + 16);
     through = kv_get_u64(p + 24);
-    ordered = kv_get_u64(p + 32);
+    ordered = kv_get_u64(p + 32) & 1;
+    owner = kv_get_u64(p + 32) >> 1;
     if (id == 0 || id > sessions->last_id || (sessions->last && id <= sessions->last->id) ||
         ttl_ms == 0 || ttl_ms > KV_SESSION_TTL_MAX_MS || deadline_ms > (uint64_t)now_ms + ttl_ms ||
-        through > KV_SESSION_SEQUENCE_MAX || ordered > 1) {
+        through > KV_SESSION_SEQUENCE_MAX) {
         return kv_error_set(ret_error,
                             KV_CORRUPT,
                             "session %" PRIu64 " of %" PRIu64 ", ttl %" PRIu64 " ms, until %" PRIu64
@@ -161,6 +162,7 @@ int kv_sessions_restore(struct kv_sessions *sessions,
     }
     one = kv_sessions_add(sessions, id, ttl_ms, (int64_t)deadline_ms, ordered != 0);
     kv_sessions_acknowledge(sessions, one, through);
+    kv_sessions_set_owner(sessions, one, owner);
     rest = kv_slice_of(p + BODY_FIXED, body.size - BODY_FIXED);
     while (status == 0 && rest.size > 0) {
         status = restore_reply(sessions, one, &rest, ret_error);

@@ -32,6 +32,13 @@ struct kv_topic_position kv_topic_dropped(const struct kv_record *record)
     return (struct kv_topic_position){(int64_t)kv_get_u64(p), kv_get_u64(p + 8)};
 }
 
+struct kv_transient {
+    struct kv_transient *next;
+    struct kv_topic_message message;
+    struct kv_topic_position floor_before;
+    uint8_t bytes[]; /* name and payload */
+};
+
 void kv_topics_init(struct kv_topics *topics, struct kv_slabs *slabs)
 {
     *topics = (struct kv_topics){.drops_per_entry = KV_TOPIC_DROPS_PER_ENTRY};
@@ -330,21 +337,97 @@ void kv_topics_publish(struct kv_topics *topics,
     }
 }
 
-static void tell(const struct kv_topics *topics)
+void kv_topics_publish_transient(struct kv_topics *topics,
+                                 int64_t revision,
+                                 const struct kv_topic_message *message)
 {
+    const struct kv_slice name = message->topic, payload = message->payload;
+    struct kv_transient *transient = malloc(sizeof *transient + name.size + payload.size);
+
+    KV_ASSERT(transient);
+    if (name.size > 0) {
+        memcpy(transient->bytes, name.data, name.size);
+    }
+    if (payload.size > 0) {
+        memcpy(transient->bytes + name.size, payload.data, payload.size);
+    }
+    transient->message = (struct kv_topic_message){
+        .position = {revision, topics->n_new++},
+        .topic = kv_slice_of(transient->bytes, name.size),
+        .payload = kv_slice_of(transient->bytes + name.size, payload.size),
+        .is_sharded = message->is_sharded,
+    };
+    transient->floor_before = topics->floor;
+    transient->next = topics->transients;
+    topics->transients = transient;
+    topics->new_revision = revision;
+    if (!message->is_sharded) {
+        topics->floor = transient->message.position;
+    }
+}
+
+/* Takes back the transient messages from this number on. */
+static void undo_transients(struct kv_topics *topics, uint64_t number)
+{
+    struct kv_transient *newest;
+
+    while ((newest = topics->transients) && newest->message.position.number >= number) {
+        topics->floor = newest->floor_before;
+        topics->transients = newest->next;
+        free(newest);
+    }
+}
+
+/* Returns them, the oldest first. */
+static struct kv_transient *take_transients(struct kv_topics *topics)
+{
+    struct kv_transient *oldest = NULL, *transient;
+
+    while ((transient = topics->transients)) {
+        topics->transients = transient->next;
+        transient->next = oldest;
+        oldest = transient;
+    }
+    return oldest;
+}
+
+static void pass_on(const struct kv_topics *topics, const struct kv_topic_message *message)
+{
+    if (topics->publish) {
+        topics->publish(
+            topics->publish_arg, message, message->position.number + 1 == topics->n_new);
+    }
+}
+
+/* Passes on the kept and the transient messages of the command, in their order. */
+static void tell(struct kv_topics *topics)
+{
+    struct kv_transient *transient = take_transients(topics);
     struct kv_tree_cursor cursor;
-    struct kv_record *record;
     uint8_t revision[8];
 
-    kv_put_u64_be(revision, (uint64_t)topics->new_revision);
-    kv_tree_seek(&topics->messages, kv_slice_of(revision, sizeof revision), &cursor);
-    while ((record = kv_tree_cursor_get(&cursor))) {
-        const struct kv_topic_message message = {
-            kv_message_position(record), kv_message_topic(record), kv_record_value(record)};
-
-        kv_tree_next(&cursor);
-        topics->publish(topics->publish_arg, &message, !kv_tree_cursor_get(&cursor));
+    if (topics->changed) {
+        kv_put_u64_be(revision, (uint64_t)topics->new_revision);
+        kv_tree_seek(&topics->messages, kv_slice_of(revision, sizeof revision), &cursor);
     }
+    for (uint64_t number = 0; number < topics->n_new; number++) {
+        if (transient && transient->message.position.number == number) {
+            struct kv_transient *next = transient->next;
+
+            pass_on(topics, &transient->message);
+            free(transient);
+            transient = next;
+        } else {
+            const struct kv_record *record = kv_tree_cursor_get(&cursor);
+
+            pass_on(topics,
+                    &(struct kv_topic_message){.position = kv_message_position(record),
+                                               .topic = kv_message_topic(record),
+                                               .payload = kv_record_value(record)});
+            kv_tree_next(&cursor);
+        }
+    }
+    KV_ASSERT(!transient);
 }
 
 static struct kv_topic *take_changed(struct kv_topics *topics)
@@ -361,7 +444,7 @@ void kv_topics_commit(struct kv_topics *topics)
 {
     struct kv_topic *topic;
 
-    if (topics->changed && topics->publish) {
+    if (topics->n_new > 0) {
         tell(topics);
     }
     while ((topic = take_changed(topics))) {
@@ -381,6 +464,7 @@ void kv_topics_undo(struct kv_topics *topics)
 {
     struct kv_topic *topic;
 
+    undo_transients(topics, 0);
     while ((topic = take_changed(topics))) {
         for (; topic->n_new > 0; topic->n_new--) {
             struct kv_record *record =
@@ -436,6 +520,7 @@ void kv_topics_undo_since(struct kv_topics *topics,
     struct kv_topic **at = &topics->changed;
     struct kv_topic *topic;
 
+    undo_transients(topics, n_new);
     while (topics->n_new > n_new && (topic = *at)) {
         take_newest(topics, topic, n_new);
         while (topic->n_excess > 0) {

@@ -7,7 +7,9 @@
  *
  * What retention drops is decided by the log: by count and bytes behind each command that
  * published, a bounded number in an entry, by age when an entry begins. A topic without messages is
- * gone; of all that went, the newest message that was dropped is known (the floor). */
+ * gone; of all that went, the newest message that was dropped is known (the floor).
+ *
+ * A transient message is passed on like the others, but is never in a tree. It moves the floor. */
 #ifndef KV_MACHINE_TOPICS_H
 #define KV_MACHINE_TOPICS_H
 
@@ -22,6 +24,7 @@ struct kv_topic_message {
     struct kv_topic_position position;
     struct kv_slice topic; /* borrowed for the call */
     struct kv_slice payload;
+    bool is_sharded; /* only for SSUBSCRIBE of redis */
 };
 static inline int kv_topic_position_compare(struct kv_topic_position a, struct kv_topic_position b)
 {
@@ -53,6 +56,8 @@ struct kv_topic {
     uint64_t excess_bytes;
 };
 
+struct kv_transient;
+
 struct kv_topics {
     struct kv_tree names;    /* key: name; value: TOPIC_* below */
     struct kv_tree messages; /* key: revision and number, 8 bytes each, big endian, then the name */
@@ -67,9 +72,10 @@ struct kv_topics {
     struct kv_tree by_loss;
     /* What publications may drop in this entry besides what each may. */
     uint64_t drops_left;
-    uint64_t drops_per_entry; /* tests lower it */
-    uint64_t n_drawn;         /* from drops_left, by the command being executed */
-    struct kv_topic *changed; /* by the command being executed */
+    uint64_t drops_per_entry;        /* tests lower it */
+    uint64_t n_drawn;                /* from drops_left, by the command being executed */
+    struct kv_topic *changed;        /* by the command being executed */
+    struct kv_transient *transients; /* its messages that are not kept, the newest first */
     int64_t new_revision;
     uint64_t n_new;
     uint64_t excess_bytes;
@@ -124,6 +130,10 @@ void kv_topics_publish(struct kv_topics *topics,
                        int64_t time_ms,
                        struct kv_slice payload,
                        const struct kv_topic_retention *retention);
+/* The same of a message that is not kept. Copies it. No topic has its name, unless is_sharded. */
+void kv_topics_publish_transient(struct kv_topics *topics,
+                                 int64_t revision,
+                                 const struct kv_topic_message *message);
 /* The command has succeeded: its messages are told, what is too much goes. */
 void kv_topics_commit(struct kv_topics *topics);
 /* It has failed: its messages never were. */

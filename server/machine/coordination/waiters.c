@@ -67,7 +67,9 @@ static uint64_t hash_of(const struct kv_waiter *waiter)
 
 static uint64_t cost_of(const struct kv_waiter *waiter)
 {
-    return WAITER_BYTES + kv_waiter_wish(waiter).size + (waiter->n_turns - 1) * TURN_BYTES;
+    const size_t turn_bytes = TURN_BYTES + waiter->turns[0].queue->place.group.size;
+
+    return WAITER_BYTES + kv_waiter_wish(waiter).size + (waiter->n_turns - 1) * turn_bytes;
 }
 
 uint64_t kv_waiters_hash(const struct kv_waiters *waiters)
@@ -113,26 +115,46 @@ static struct kv_waiters_queue **key_slot(const struct kv_waiters *waiters, stru
     return &waiters->queues[XXH3_64bits(key.data, key.size) & (SLOTS - 1)];
 }
 
-static struct kv_waiters_queue *
-find_queue(const struct kv_waiters *waiters, struct kv_slice key, Kv__Type type)
+static bool is_of(const struct kv_waiters_queue *queue, struct kv_slice key, Kv__Type type)
+{
+    return queue->type == type && kv_slice_equal(kv_waiters_queue_key(queue), key);
+}
+
+static bool is_same_place(const struct kv_waiters_place *a, const struct kv_waiters_place *b)
+{
+    return a->after_ms == b->after_ms && a->after_sequence == b->after_sequence &&
+           a->is_of_group == b->is_of_group && kv_slice_equal(a->group, b->group);
+}
+
+static struct kv_waiters_queue *find_queue(const struct kv_waiters *waiters,
+                                           struct kv_slice key,
+                                           Kv__Type type,
+                                           const struct kv_waiters_place *place)
 {
     struct kv_waiters_queue *queue = *key_slot(waiters, key);
 
-    while (queue && (queue->type != type || !kv_slice_equal(kv_waiters_queue_key(queue), key))) {
+    while (queue && !(is_same_place(&queue->place, place) && is_of(queue, key, type))) {
         queue = queue->same_slot;
     }
     return queue;
 }
 
-static struct kv_waiters_queue *
-add_queue(struct kv_waiters *waiters, struct kv_slice key, Kv__Type type)
+static struct kv_waiters_queue *add_queue(struct kv_waiters *waiters,
+                                          struct kv_slice key,
+                                          Kv__Type type,
+                                          const struct kv_waiters_place *place)
 {
     struct kv_waiters_queue **slot = key_slot(waiters, key);
-    struct kv_waiters_queue *queue = alloc_zeroed(1, sizeof *queue + key.size);
+    struct kv_waiters_queue *queue = alloc_zeroed(1, sizeof *queue + key.size + place->group.size);
 
     queue->type = type;
     queue->key_size = key.size;
     memcpy(queue->key, key.data, key.size);
+    queue->place = *place;
+    queue->place.group.data = queue->key + key.size;
+    if (place->group.size > 0) {
+        memcpy(queue->key + key.size, place->group.data, place->group.size);
+    }
     queue->same_slot = *slot;
     *slot = queue;
     return queue;
@@ -166,18 +188,44 @@ static void remove_queue(struct kv_waiters *waiters, struct kv_waiters_queue *qu
     free(queue);
 }
 
+void kv_waiters_note_queue(struct kv_waiters *waiters, struct kv_waiters_queue *queue)
+{
+    if (!queue->is_ready && kv_waiters_first(queue)) {
+        add_to_ready(waiters, queue);
+    }
+}
+
 void kv_waiters_note(struct kv_waiters *waiters, struct kv_slice key, Kv__Type type)
 {
-    struct kv_waiters_queue *queue = waiters->n > 0 ? find_queue(waiters, key, type) : NULL;
+    for (struct kv_waiters_queue *queue = waiters->n > 0 ? *key_slot(waiters, key) : NULL; queue;
+         queue = queue->same_slot) {
+        if (is_of(queue, key, type)) {
+            kv_waiters_note_queue(waiters, queue);
+        }
+    }
+}
 
-    if (queue && !queue->is_ready && kv_waiters_first(queue)) {
-        add_to_ready(waiters, queue);
+void kv_waiters_note_entry(struct kv_waiters *waiters,
+                           struct kv_slice key,
+                           uint64_t ms,
+                           uint64_t sequence)
+{
+    for (struct kv_waiters_queue *queue = waiters->n > 0 ? *key_slot(waiters, key) : NULL; queue;
+         queue = queue->same_slot) {
+        const struct kv_waiters_place *place = &queue->place;
+
+        /* The place of a group has the id 0-0, which is before all entries. */
+        if ((place->after_ms == ms ? place->after_sequence < sequence : place->after_ms < ms) &&
+            is_of(queue, key, KV__TYPE__TYPE_STREAM)) {
+            kv_waiters_note_queue(waiters, queue);
+        }
     }
 }
 
 bool kv_waiters_is_noted(const struct kv_waiters *waiters, struct kv_slice key, Kv__Type type)
 {
-    const struct kv_waiters_queue *queue = waiters->n > 0 ? find_queue(waiters, key, type) : NULL;
+    const struct kv_waiters_queue *queue =
+        waiters->n > 0 ? find_queue(waiters, key, type, &(struct kv_waiters_place){0}) : NULL;
 
     return queue && queue->is_ready;
 }
@@ -297,15 +345,28 @@ static struct kv_waiter *copy_of(const struct kv_waiter *like, size_t n_turns)
     return waiter;
 }
 
+static struct kv_waiters_place place_of(const struct kv_command_wait *wait, size_t i)
+{
+    const Kv__StreamId *id = i < wait->n_positions ? wait->positions[i]->id : NULL;
+
+    if (wait->group) {
+        return (struct kv_waiters_place){.is_of_group = true,
+                                         .group = kv_slice_of(wait->group->data, wait->group->len)};
+    }
+    return (struct kv_waiters_place){.after_ms = id ? id->ms : 0,
+                                     .after_sequence = id ? id->sequence : 0};
+}
+
 static void join_queues(struct kv_waiters *waiters,
                         struct kv_waiter *waiter,
                         const struct kv_command_wait *wait)
 {
     for (size_t i = 0; i < wait->n_keys; i++) {
         const struct kv_slice key = kv_slice_of(wait->keys[i].data, wait->keys[i].len);
-        struct kv_waiters_queue *queue = find_queue(waiters, key, wait->type);
+        const struct kv_waiters_place place = place_of(wait, i);
+        struct kv_waiters_queue *queue = find_queue(waiters, key, wait->type, &place);
 
-        queue = queue ? queue : add_queue(waiters, key, wait->type);
+        queue = queue ? queue : add_queue(waiters, key, wait->type, &place);
         queue->n++;
         waiter->turns[i] = (struct kv_waiter_turn){.waiter = waiter, .queue = queue};
     }

@@ -47,16 +47,26 @@ struct kv_waiter {
     struct kv_waiter_turn turns[]; /* one for each key */
 };
 
-/* Those of one key and type. It is there as long as somebody waits. */
+/* What the waiters of a stream wait for: an entry that is new to a group, or one after an id. All
+ * zero for other types. */
+struct kv_waiters_place {
+    bool is_of_group;
+    struct kv_slice group;
+    uint64_t after_ms;
+    uint64_t after_sequence;
+};
+
+/* Those of one key, type and place. It is there as long as somebody waits. */
 struct kv_waiters_queue {
     struct kv_heap_item ready; /* while is_ready; its number is the first waiter's */
-    bool is_ready;          /* its key has become what they wait for, and was not looked at yet */
-    Kv__Type type;          /* a list, or a sorted set */
+    bool is_ready; /* its key has become what they wait for, and was not looked at yet */
+    Kv__Type type; /* a list, sorted set or stream */
+    struct kv_waiters_place place;
     struct kv_heap waiting; /* those that are not parked: who waits longest, first */
     size_t n;               /* all */
     struct kv_waiters_queue *same_slot;
     size_t key_size;
-    uint8_t key[];
+    uint8_t key[]; /* followed by the group of the place */
 };
 
 struct kv_waiters {
@@ -115,9 +125,17 @@ static inline struct kv_slice kv_waiter_wish(const struct kv_waiter *waiter)
                                     : kv_waiters_queue_key(waiter->turns[0].queue);
 }
 
-/* The key has become this type: those that wait for it are looked at when the command is done. */
+/* The key has become this type, or its stream has changed: those that wait for it are looked at
+ * when the command is done. */
 void kv_waiters_note(struct kv_waiters *waiters, struct kv_slice key, Kv__Type type);
-/* Is it noted, with somebody who waits for it? */
+/* The same for a new entry of a stream. Readers that wait for a later id are left out. */
+void kv_waiters_note_entry(struct kv_waiters *waiters,
+                           struct kv_slice key,
+                           uint64_t ms,
+                           uint64_t sequence);
+/* The same for one queue. */
+void kv_waiters_note_queue(struct kv_waiters *waiters, struct kv_waiters_queue *queue);
+/* Is a list or sorted set noted, with somebody who waits for it? */
 bool kv_waiters_is_noted(const struct kv_waiters *waiters, struct kv_slice key, Kv__Type type);
 /* Of the keys that are noted that of who waits longest; NULL: none is. */
 struct kv_waiters_queue *kv_waiters_ready(const struct kv_waiters *waiters);

@@ -77,7 +77,10 @@ restore_request(struct kv_waiters *waiters, const struct kv_waiter *like, uint64
     Kv__Request *request = kv__request__unpack(NULL, like->request.size, like->request.data);
     const struct kv_command_wait wait =
         request ? kv_command_wait(request) : (struct kv_command_wait){0};
-    bool is_sound = wait.block_ms > 0 && like->request.size <= KV_WAITER_REQUEST_BYTES_MAX;
+    bool is_sound =
+        wait.block_ms > 0 && like->request.size <= KV_WAITER_REQUEST_BYTES_MAX && wait.n_keys > 0 &&
+        (wait.group ? wait.group->len <= KV_STREAM_NAME_BYTES_MAX
+                    : wait.type != KV__TYPE__TYPE_STREAM || wait.n_positions == wait.n_keys);
 
     for (size_t i = 0; i < wait.n_keys && is_sound; i++) {
         is_sound = wait.keys[i].len > 0 && wait.keys[i].len <= KV_KEY_BYTES_MAX;
@@ -141,6 +144,9 @@ int kv_waiters_restore(struct kv_waiters *waiters,
                          ret_error, KV_CORRUPT, "waiter %" PRIu64 " has no request", number);
     }
     (void)kv_waiters_add(
-        waiters, &like, number, &(struct kv_command_wait){0, &key, 1, KV__TYPE__TYPE_LIST});
+        waiters,
+        &like,
+        number,
+        &(struct kv_command_wait){.keys = &key, .n_keys = 1, .type = KV__TYPE__TYPE_LIST});
     return 0;
 }

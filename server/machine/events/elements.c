@@ -2,7 +2,7 @@
  * values, of a large one by the records of its elements. */
 #include "server/machine/events/internal.h"
 
-#include "server/machine/commands/command.h"
+#include "server/machine/commands/stream.h"
 #include "server/machine/store/elements_index.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/collection.h"
@@ -183,6 +183,25 @@ compare_lists(struct kv_event_builder *builder, const struct parts *old, const s
 
 /* ---------------------------------------------------------------- large */
 
+/* Groups, consumers and pending entries are not named. */
+static void add_stream_change(struct kv_event_builder *builder, const struct kv_record *record)
+{
+    struct kv_machine *machine = builder->machine;
+    const bool was_there = kv_event_before(record) != NULL;
+    struct kv_streams_id id;
+
+    if (kv_element_name(record).data[0] != KV_STREAMS_ENTRY || (record->tombstone && !was_there)) {
+        return;
+    }
+    id = kv_streams_id_of_element(record);
+    if (record->tombstone) {
+        KV_REPLY_APPEND(machine, &builder->event, removed_ids, kv_reply_id(machine, id));
+    } else {
+        KV_REPLY_APPEND(machine, &builder->event, entries, kv_reply_entry(machine, id, record));
+    }
+    builder->bytes += kv_cost_of_entry(record->tombstone ? NULL : record).bytes;
+}
+
 /* What the revision made of one element of a large collection. */
 static void add_change(struct kv_event_builder *builder, const struct kv_record *record)
 {
@@ -262,7 +281,8 @@ static bool add_large(struct kv_event_builder *builder,
             return false;
         }
         if (record->is_element && !record->superseded && kv_get_u64_be(record->bytes) == id) {
-            add_change(builder, record);
+            (record->type == KV_MACHINE_TYPE_STREAM ? add_stream_change : add_change)(builder,
+                                                                                      record);
         }
     }
     return true;
@@ -279,6 +299,10 @@ bool kv_event_add_elements(struct kv_event_builder *builder,
 
     if (new->is_large && old &&
         old->is_large &&kv_record_large(old).id == kv_record_large(new).id) {
+        return add_large(builder, event, room);
+    }
+    if (type == KV_MACHINE_TYPE_STREAM && !old &&
+        kv_streams_head_of(new).born_revision == event->revision) {
         return add_large(builder, event, room);
     }
     builder->event.replaced = new->is_large || (old && (old->type != new->type || old->is_large));

@@ -27,6 +27,7 @@ void kv_event_query_of(const Kv__Watch *watch,
             watch->range->special == KV__KEY_RANGE__SPECIAL__NONE && watch->range->end.len == 0,
         .with_previous = watch->with_previous,
         .keys_only = watch->keys_only,
+        .no_elements = watch->no_elements,
     };
     if (bounds.end.data == bounds.end_memory) {
         memcpy(memory, bounds.end_memory, bounds.end.size);
@@ -162,7 +163,7 @@ bool kv_event_pack(struct kv_machine *machine,
     if (room->elements > 0) {
         builder.event.previous = NULL;
     }
-    if (!form->keys_only && !event->record->tombstone &&
+    if (!form->keys_only && !form->no_elements && !event->record->tombstone &&
         kv_machine_type_is_collection((enum kv_machine_type)event->record->type)) {
         is_whole = kv_event_add_elements(&builder, event, room);
     }
@@ -240,8 +241,7 @@ void kv_machine_read_events(struct kv_machine *machine,
     uint64_t at = kv_history_find(history, position->revision) + position->records;
     uint64_t looked = 0;
 
-    KV_ASSERT(position->revision > history->oldest_revision ||
-              history->oldest_revision == KV_REVISION_FIRST);
+    KV_ASSERT(position->revision >= kv_history_oldest_start(history));
     piece->n_events = 0;
     piece->more = false;
     for (; at < end; at++) {

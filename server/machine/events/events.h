@@ -23,6 +23,7 @@ struct kv_event_query {
     uint16_t types; /* bit 1 << Type */
     bool with_previous;
     bool keys_only;
+    bool no_elements;
 };
 /* Of a request that is valid; borrows its bytes, and memory for the end of a prefix. */
 enum { KV_EVENT_QUERY_MEMORY_BYTES = 4098 };
@@ -57,7 +58,7 @@ struct kv_event_room {
  * on. Without memory the process ends. */
 bool kv_event_pack(struct kv_machine *machine,
                    const struct kv_machine_event *event,
-                   const struct kv_event_query *form, /* with_previous, keys_only */
+                   const struct kv_event_query *form, /* its last three fields */
                    struct kv_event_room *room,
                    struct kv_buf *buf);
 
@@ -78,7 +79,7 @@ struct kv_event_piece {
     bool more;           /* it stopped before to_revision's end */
     bool more_fragments; /* within a revision of which some are given */
 };
-/* Appends events to buf, from position on, which must lie behind the oldest revision. */
+/* Appends events to buf, from position on, which is kv_machine_oldest_start_revision() or later. */
 void kv_machine_read_events(struct kv_machine *machine,
                             const struct kv_event_query *query,
                             struct kv_event_position *position,

@@ -18,8 +18,8 @@ struct kv_event_builder {
     size_t bytes; /* of elements so far, about */
 };
 
-/* What was there before the record's revision, or NULL. The revision must lie behind the oldest one
- * (M11). */
+/* What was there before the record's revision, or NULL. The revision must be after the base
+ * revision (M11). */
 const struct kv_record *kv_event_before(const struct kv_record *record);
 /* The elements of a collection that the event's revision changed. As kv_event_pack(). */
 bool kv_event_add_elements(struct kv_event_builder *builder,

@@ -138,7 +138,7 @@ int kv_machine_topics_read(const struct kv_machine *machine,
     begin_walk(&machine->topics, query, start, &walk);
     for (; (record = walk_get(&walk)); walk_next(&walk)) {
         const struct kv_topic_message message = {
-            kv_message_position(record), kv_message_topic(record), kv_record_value(record)};
+            kv_message_position(record), kv_message_topic(record), kv_record_value(record), false};
         const size_t bytes = message.topic.size + message.payload.size;
 
         if (is_tired(&walk)) {

@@ -5,14 +5,24 @@
  *
  * In this order, by ascending kind:
  *   HEAD     one: u32 format, u32 machine version, u64 revision, oldest revision, cluster time,
- *            applied index, last number of a collection
- *   SETTING  one for each: u64 value; the key is its name
+ *            applied index, last number of a collection. The value is u64 base revision, the one
+ *            before the oldest (machine version 10); without a value the base is the oldest
+ *   SETTING  one for each: u64 value; the key is its name; of a text u64 size, and the value
  *   MARKS    history can end at these: n times u64 revision, u64 time, ascending
  *   SESSIONS one when a session was ever opened: u64 last id given, number of sessions, their bytes
  *   SESSION  one for each, by ascending id: sessions_snapshot.c
  *   WAITERS  one when a pop ever waited: u64 last number given, number of those that wait
  *   WAITER   one for each, by ascending number: waiters_snapshot.c
- *   LEASES   n times u64 id, ttl, deadline, 1 when it was revoked; by ascending id: leases.c
+ *   LEASES   n times u64 id, ttl, deadline, twice the owner plus 1 when it was revoked; by
+ *            ascending id: leases.c
+ *   USERS    one when a user, role, quota or mode was ever set (machine version 9); the value is
+ *            u64 revision of the users, last number given, mode, then the secret of tokens, if any
+ *   ROLE     one for each, by ascending name; the value is a packed Role
+ *   USER     one for each, by ascending name; the key is the verifier, the value a packed User
+ *   QUOTA    one for each, by ascending prefix, which is the key; the value is u64 limit of keys,
+ *            bytes, leased keys, requests, 1 while it counts, then the least key not counted yet
+ *   SCRIPT   one for each item of script/stored.h (machine version 10), in their order: u64 kind,
+ *            number; the key is its name, the value its body
  *   TOPICS   one when a topic ever was: u64 revision and number of the newest message of those that
  *            are gone, number of topics, of messages, their bytes; after a restore (machine version
  *            4) the value is u64 revision: up to it messages of any topic may be missing
@@ -20,19 +30,22 @@
  *            was dropped; the key is its name
  *   MESSAGE  one for each, in the order of their publication: u64 revision, number in it, cluster
  *            time; key is the topic, value the payload
- *   BASE     a live key as of the oldest revision, by ascending key: u64 mod revision, create
+ *   BASE     a live key as of the base revision, by ascending key: u64 mod revision, create
  *            revision, version; type
  *   ELEMENT  an element of those of them that are large collections, by ascending key: u64 mod
  *            revision; type of the collection
  *   CHANGE, ELEMENT_CHANGE
  *            what came later, in the order of the event log: u64 mod revision; type. A key that was
  *            deleted has type NONE, an element that was removed has DROPS
+ *   EVICTED  one when a key was ever evicted (machine version 10): u64 how many were
+ *   USE      one for each live key that was read after its last change, by ascending key: u64
+ *            revision of the read
  *   END      one: u64 counts of MARKS' marks, BASE, ELEMENT and (both) CHANGE items, live keys,
  * data bytes, history bytes, replaced versions, state hash, hash of all bytes before this item
  *
- * The life of a record is up to three u64 and a u32, as they stand behind its value (record.h), and
+ * The life of a record is up to four u64, as they stand behind its value (record.h), and
  * a byte that tells which: 1 an expiry, 2 a lease, 4 the earliest deadline of fields, 8 flags. An
- * element has at most the first. No command sets flags yet.
+ * element has at most the first.
  *
  * A kind or type that is not here was made by a newer version. */
 #ifndef KV_MACHINE_SNAPSHOT_FORMAT_H
@@ -50,7 +63,7 @@ enum {
     KV_ITEM_MARK_BYTES = 16,
     KV_ITEM_MARKS_MAX = 64,    /* of one item: of any snapshot of some seconds there are several */
     KV_ITEM_LEASES_MAX = 1024, /* of one item */
-    KV_ITEM_LIFE_BYTES_MAX = 29,
+    KV_ITEM_LIFE_BYTES_MAX = 33,
 };
 
 enum kv_item_kind {
@@ -62,6 +75,11 @@ enum kv_item_kind {
     KV_ITEM_WAITERS = 18,
     KV_ITEM_WAITER = 19,
     KV_ITEM_LEASES = 24,
+    KV_ITEM_USERS = 32,
+    KV_ITEM_ROLE = 33,
+    KV_ITEM_USER = 34,
+    KV_ITEM_QUOTA = 35,
+    KV_ITEM_SCRIPT = 36,
     KV_ITEM_TOPICS = 48,
     KV_ITEM_TOPIC = 49,
     KV_ITEM_MESSAGE = 50,
@@ -69,6 +87,8 @@ enum kv_item_kind {
     KV_ITEM_ELEMENT = 65,
     KV_ITEM_CHANGE = 128,
     KV_ITEM_ELEMENT_CHANGE = 129,
+    KV_ITEM_EVICTED = 192,
+    KV_ITEM_USE = 193,
     KV_ITEM_END = 255,
 };
 
@@ -85,10 +105,12 @@ enum { KV_ITEM_HEAD_FIXED = 48, KV_ITEM_BASE_FIXED = 24, KV_ITEM_CHANGE_FIXED = 
 enum {
     KV_ITEM_SESSIONS_FIXED = 24,
     KV_ITEM_WAITERS_FIXED = 16,
+    KV_ITEM_SCRIPT_FIXED = 16,
     KV_ITEM_TOPICS_FIXED = 40,
     KV_ITEM_TOPIC_FIXED = 16,
     KV_ITEM_MESSAGE_FIXED = 24,
     KV_ITEM_SETTING_FIXED = 8,
+    KV_ITEM_CACHE_FIXED = 8,
     KV_ITEM_END_FIXED = 80
 };
 

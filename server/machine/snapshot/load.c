@@ -86,10 +86,19 @@ static size_t fixed_size_of(enum kv_item_kind kind)
         return KV_ITEM_TOPIC_FIXED;
     case KV_ITEM_MESSAGE:
         return KV_ITEM_MESSAGE_FIXED;
+    case KV_ITEM_SCRIPT:
+        return KV_ITEM_SCRIPT_FIXED;
+    case KV_ITEM_EVICTED:
+    case KV_ITEM_USE:
+        return KV_ITEM_CACHE_FIXED;
     case KV_ITEM_MARKS:
     case KV_ITEM_SESSION:
     case KV_ITEM_WAITER:
     case KV_ITEM_LEASES:
+    case KV_ITEM_USERS:
+    case KV_ITEM_ROLE:
+    case KV_ITEM_USER:
+    case KV_ITEM_QUOTA:
         break;
     }
     return 0;
@@ -102,7 +111,8 @@ static bool is_known(unsigned kind)
            kind == KV_ITEM_WAITER || kind == KV_ITEM_LEASES || kind == KV_ITEM_TOPICS ||
            kind == KV_ITEM_TOPIC || kind == KV_ITEM_MESSAGE || kind == KV_ITEM_BASE ||
            kind == KV_ITEM_ELEMENT || kind == KV_ITEM_CHANGE || kind == KV_ITEM_ELEMENT_CHANGE ||
-           kind == KV_ITEM_END;
+           kind == KV_ITEM_EVICTED || kind == KV_ITEM_USE || kind == KV_ITEM_END ||
+           (kind >= KV_ITEM_USERS && kind <= KV_ITEM_SCRIPT);
 }
 
 /* Changes of keys and of elements are one log. */
@@ -181,6 +191,41 @@ static int split_item(const struct kv_machine_loader *loader,
     return p[1] & KV_ITEM_HAS_LIFE ? kv_loader_take_life(loader, ret_item, ret_error) : 0;
 }
 
+static int load_script(struct kv_machine_loader *loader,
+                       const struct kv_item *item,
+                       struct kv_error *ret_error)
+{
+    const uint64_t kind = kv_item_number(item, 0);
+    const struct kv_scripts_item stored = {
+        .kind = kind < KV_SCRIPTS_KINDS ? (enum kv_scripts_kind)kind : KV_SCRIPTS_KINDS,
+        .number = kv_item_number(item, 1),
+        .name = item->key,
+        .body = item->value};
+
+    if (!kv_scripts_may_append(loader->machine->scripts, &stored)) {
+        return kv_loader_refuse(loader, KV_CORRUPT, ret_error, "a script or library is malformed");
+    }
+    kv_scripts_put(&loader->machine->scripts, &stored);
+    return 0;
+}
+
+static int load_base_revision(struct kv_machine_loader *loader,
+                              struct kv_slice value,
+                              struct kv_error *ret_error)
+{
+    struct kv_machine_history *history = &loader->machine->store.history;
+
+    history->base_revision = history->oldest_revision - (value.size > 0);
+    loader->change_revision = history->base_revision;
+    if (value.size > 0 && (value.size != 8 || !kv_machine_keeps_oldest_events(loader->machine) ||
+                           history->base_revision < KV_REVISION_FIRST ||
+                           kv_get_u64(value.data) != (uint64_t)history->base_revision)) {
+        return kv_loader_refuse(
+            loader, KV_CORRUPT, ret_error, "the base revision is not the one before the oldest");
+    }
+    return 0;
+}
+
 static int
 load_head(struct kv_machine_loader *loader, const struct kv_item *item, struct kv_error *ret_error)
 {
@@ -216,7 +261,6 @@ load_head(struct kv_machine_loader *loader, const struct kv_item *item, struct k
     machine->expired_ms = machine->cluster_time_ms - 1;
     machine->applied_index = kv_item_number(item, 4);
     machine->store.last_collection_id = kv_item_number(item, 5);
-    loader->change_revision = machine->store.history.oldest_revision;
     if (format == 0 || version == 0 || machine->store.history.oldest_revision < KV_REVISION_FIRST ||
         machine->store.history.oldest_revision > machine->store.revision) {
         return kv_loader_refuse(loader,
@@ -229,13 +273,14 @@ load_head(struct kv_machine_loader *loader, const struct kv_item *item, struct k
                                 machine->store.revision,
                                 machine->store.history.oldest_revision);
     }
-    return 0;
+    return load_base_revision(loader, item->value, ret_error);
 }
 
 static int load_setting(struct kv_machine_loader *loader,
                         const struct kv_item *item,
                         struct kv_error *ret_error)
 {
+    const struct kv_setting *setting;
     struct kv_error error;
     char name[64] = {0};
     int status;
@@ -254,10 +299,18 @@ static int load_setting(struct kv_machine_loader *loader,
                                 "setting \"%s\" is not known here: it was made by a newer version",
                                 name);
     }
+    setting = kv_settings_find(name);
+    if (status == 0 && setting->text_offset != 0) {
+        status = kv_settings_check_text(setting, item->value, &error);
+    }
     if (status != 0) {
         return kv_loader_refuse(loader, KV_CORRUPT, ret_error, "%s", error.message);
     }
-    kv_settings_set(&loader->machine->settings, kv_settings_find(name), kv_item_number(item, 0));
+    if (setting->text_offset != 0) {
+        kv_settings_set_text(&loader->machine->settings, setting, item->value);
+    } else {
+        kv_settings_set(&loader->machine->settings, setting, kv_item_number(item, 0));
+    }
     return 0;
 }
 
@@ -395,8 +448,8 @@ static int load_leases(struct kv_machine_loader *loader,
     return status == 0 ? 0 : kv_loader_refuse(loader, status, ret_error, "%s", error.message);
 }
 
-/* The numbers are those that were said; a list or sorted set for which somebody waits is to be
- * served. */
+/* The numbers are those that were said; a list, sorted set or stream for which somebody waits is
+ * to be looked at. */
 static int finish_waiters(struct kv_machine_loader *loader, struct kv_error *ret_error)
 {
     struct kv_machine *machine = loader->machine;
@@ -417,7 +470,9 @@ static int finish_waiters(struct kv_machine_loader *loader, struct kv_error *ret
             const struct kv_slice key = kv_waiters_queue_key(waiter->turns[i].queue);
             const struct kv_record *record = kv_store_get(&machine->store, key);
 
-            if (record) {
+            if (waiter->turns[i].queue->type == KV__TYPE__TYPE_STREAM) {
+                kv_waiters_note_queue(waiters, waiter->turns[i].queue);
+            } else if (record) {
                 kv_waiters_note(waiters, key, (Kv__Type)record->type);
             }
         }
@@ -467,6 +522,13 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
         return load_waiter(loader, item, ret_error);
     case KV_ITEM_LEASES:
         return load_leases(loader, item, ret_error);
+    case KV_ITEM_USERS:
+    case KV_ITEM_ROLE:
+    case KV_ITEM_USER:
+    case KV_ITEM_QUOTA:
+        return kv_loader_access(loader, item, ret_error);
+    case KV_ITEM_SCRIPT:
+        return load_script(loader, item, ret_error);
     case KV_ITEM_TOPICS:
         return kv_loader_topics(loader, item, ret_error);
     case KV_ITEM_TOPIC:
@@ -481,6 +543,10 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
         return kv_loader_change(loader, item, ret_error);
     case KV_ITEM_ELEMENT_CHANGE:
         return kv_loader_element_change(loader, item, ret_error);
+    case KV_ITEM_EVICTED:
+        return kv_loader_evicted(loader, item, ret_error);
+    case KV_ITEM_USE:
+        return kv_loader_use(loader, item, ret_error);
     case KV_ITEM_END:
         return load_end(loader, item, ret_error);
     }
@@ -637,6 +703,7 @@ int kv_machine_loader_finish(struct kv_machine_loader *loader,
     if (status != 0) {
         return status;
     }
+    kv_loader_count_owned(machine);
     *ret_machine = machine;
     loader->machine = NULL;
     return 0;

@@ -73,6 +73,12 @@ int kv_loader_check_leases(const struct kv_machine_loader *loader,
                            struct kv_error *ret_error) KV_MUST_CHECK;
 /* Gives the machine the marks that lie before the revision. */
 void kv_loader_take_marks(struct kv_machine_loader *loader, int64_t revision);
+/* access.c: the four kinds of users and quotas. */
+int kv_loader_access(struct kv_machine_loader *loader,
+                     const struct kv_item *item,
+                     struct kv_error *ret_error);
+/* At the end: counts the leases and sessions of each user. */
+void kv_loader_count_owned(struct kv_machine *machine);
 /* topics.c: the three kinds of topics. */
 int kv_loader_topics(struct kv_machine_loader *loader,
                      const struct kv_item *item,
@@ -100,5 +106,11 @@ int kv_loader_change(struct kv_machine_loader *loader,
 int kv_loader_element_change(struct kv_machine_loader *loader,
                              const struct kv_item *item,
                              struct kv_error *ret_error);
+int kv_loader_evicted(struct kv_machine_loader *loader,
+                      const struct kv_item *item,
+                      struct kv_error *ret_error);
+int kv_loader_use(struct kv_machine_loader *loader,
+                  const struct kv_item *item,
+                  struct kv_error *ret_error);
 
 #endif

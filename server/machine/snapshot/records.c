@@ -1,10 +1,11 @@
-/* Records of a snapshot: keys and elements as they were at the oldest revision, then every change
+/* Records of a snapshot: keys and elements as they were at the base revision, then every change
  * as its command made it, so that costs, versions, sums and hashes are computed anew. */
 #include "server/machine/snapshot/load_internal.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/collection.h"
 #include "server/machine/types/limiter.h"
+#include "server/machine/types/stream.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -26,9 +27,11 @@ static int check_large(const struct kv_machine_loader *loader,
                        const struct kv_item *item,
                        struct kv_error *ret_error)
 {
+    const size_t size =
+        KV_LARGE_BYTES + (item->type == KV_MACHINE_TYPE_STREAM ? KV_STREAM_HEAD_BYTES : 0);
     uint64_t id;
 
-    if (!kv_machine_type_is_collection(item->type) || item->value.size != KV_LARGE_BYTES) {
+    if (!kv_machine_type_is_collection(item->type) || item->value.size != size) {
         return corrupt(loader, ret_error, "a large collection that is none");
     }
     id = kv_get_u64(item->value.data);
@@ -61,6 +64,8 @@ static int check_value(const struct kv_machine_loader *loader,
         return kv_packed_is_sound(&packed)
                    ? 0
                    : corrupt(loader, ret_error, "a small collection's elements are damaged");
+    case KV_MACHINE_TYPE_STREAM:
+        return corrupt(loader, ret_error, "a stream that is not large");
     default:
         return 0;
     }
@@ -80,7 +85,7 @@ static int check_record(const struct kv_machine_loader *loader,
                                 item->key.size,
                                 item->value.size);
     }
-    if (item->type > KV_MACHINE_TYPE_LIMITER) {
+    if (item->type > KV_MACHINE_TYPE_STREAM) {
         return kv_loader_refuse(loader,
                                 KV_UNSUPPORTED,
                                 ret_error,
@@ -131,6 +136,9 @@ static int check_element(const struct kv_machine_loader *loader,
         sound = item->kind == KV_ITEM_ELEMENT_CHANGE && item->value.size == 0;
     } else if (item->type == KV_MACHINE_TYPE_ZSET) {
         sound = is_score(item->value);
+    } else if (item->type == KV_MACHINE_TYPE_STREAM) {
+        sound = kv_streams_element_is_sound(
+            kv_slice_of(item->key.data + KV_COLLECTION_ID_BYTES, name_size), item->value);
     } else {
         sound = item->type != KV_MACHINE_TYPE_SET || item->value.size == 0;
     }
@@ -149,7 +157,8 @@ static bool life_fits(const struct kv_item *item)
     case KV_ITEM_CHANGE:
         return item->type != KV_MACHINE_TYPE_NONE &&
                (life->expires_at_ms == 0 || life->lease_id == 0) &&
-               (life->fields_due_ms == 0 || (item->type == KV_MACHINE_TYPE_HASH && item->is_large));
+               (life->fields_due_ms == 0 || item->type == KV_MACHINE_TYPE_STREAM ||
+                (item->type == KV_MACHINE_TYPE_HASH && item->is_large));
     case KV_ITEM_ELEMENT:
     case KV_ITEM_ELEMENT_CHANGE:
         return item->type == KV_MACHINE_TYPE_HASH && !item->drops && life->lease_id == 0 &&
@@ -167,12 +176,12 @@ static bool take_number(bool is_there, const uint8_t **p, int64_t *ret_number)
     }
     *ret_number = (int64_t)kv_get_u64(*p);
     *p += 8;
-    return *ret_number > 0;
+    return *ret_number != 0;
 }
 
-static bool take_flags(bool are_there, const uint8_t *p, uint32_t *ret_flags)
+static bool take_flags(bool are_there, const uint8_t *p, uint64_t *ret_flags)
 {
-    *ret_flags = are_there ? kv_get_u32(p) : 0;
+    *ret_flags = are_there ? kv_get_u64(p) : 0;
     return !are_there || *ret_flags != 0;
 }
 
@@ -183,7 +192,7 @@ int kv_loader_take_life(const struct kv_machine_loader *loader,
     const size_t size = item->value.size;
     const unsigned which = size > 0 ? item->value.data[size - 1] : 0;
     const size_t life_size =
-        8 * ((which & 1) + (which >> 1 & 1) + (which >> 2 & 1)) + 4 * (which >> 3 & 1) + 1;
+        8 * ((which & 1) + (which >> 1 & 1) + (which >> 2 & 1) + (which >> 3 & 1)) + 1;
     struct kv_life *life = &item->life;
     const uint8_t *p;
 
@@ -195,7 +204,8 @@ int kv_loader_take_life(const struct kv_machine_loader *loader,
     if (!take_number(which & KV_ITEM_LIFE_EXPIRY, &p, &life->expires_at_ms) ||
         !take_number(which & KV_ITEM_LIFE_LEASE, &p, &life->lease_id) ||
         !take_number(which & KV_ITEM_LIFE_FIELDS, &p, &life->fields_due_ms) ||
-        !take_flags(which & KV_ITEM_LIFE_FLAGS, p, &life->flags) || !life_fits(item)) {
+        !take_flags(which & KV_ITEM_LIFE_FLAGS, p, &life->flags) || life->expires_at_ms < 0 ||
+        life->fields_due_ms < 0 || !life_fits(item)) {
         return corrupt(loader, ret_error, "a life is damaged");
     }
     return 0;
@@ -217,9 +227,12 @@ int kv_loader_check_leases(const struct kv_machine_loader *loader, struct kv_err
         if (!kv_leases_find(&machine->leases, (int64_t)kv_get_u64_be(record->bytes))) {
             return kv_error_set(ret_error,
                                 KV_CORRUPT,
-                                "the snapshot is damaged: it has keys of lease %" PRIu64
+                                "the snapshot is damaged: it has keys of lease %" PRId64
                                 ", which it does not have",
-                                kv_get_u64_be(record->bytes));
+                                (int64_t)kv_get_u64_be(record->bytes));
+        }
+        if (kv_get_u64_be(record->bytes) == UINT64_MAX) {
+            return 0;
         }
         kv_put_u64_be(next, kv_get_u64_be(record->bytes) + 1);
     }
@@ -274,7 +287,7 @@ int kv_loader_base(struct kv_machine_loader *loader,
     if (status != 0) {
         return status;
     }
-    if (mod > (uint64_t)machine->store.history.oldest_revision || create == 0 || create > mod ||
+    if (mod > (uint64_t)machine->store.history.base_revision || create == 0 || create > mod ||
         version == 0 || version > LOADED_VERSION_MAX) {
         return kv_loader_refuse(loader,
                                 KV_CORRUPT,
@@ -297,6 +310,7 @@ int kv_loader_base(struct kv_machine_loader *loader,
         return corrupt(loader, ret_error, "its key is not behind the one before");
     }
     kv_deadlines_add(&machine->store, record);
+    kv_quotas_note(&machine->store.quotas, record, 1);
     machine->store.data_bytes += kv_record_data_bytes(record);
     machine->store.state_hash += kv_record_hash(record);
     loader->read.base++;
@@ -336,7 +350,7 @@ int kv_loader_element(struct kv_machine_loader *loader,
     }
     sum = kv_sums_find(&loader->sums, kv_get_u64_be(item->key.data));
     if (!sum || sum->type != item->type || kv_item_number(item, 0) == 0 ||
-        kv_item_number(item, 0) > (uint64_t)machine->store.history.oldest_revision) {
+        kv_item_number(item, 0) > (uint64_t)machine->store.history.base_revision) {
         return corrupt(loader, ret_error, "an element of no collection, or of no revision");
     }
     record = new_element(machine, item);
@@ -363,7 +377,8 @@ static bool is_whole(const struct kv_machine_loader *loader,
     int64_t due_ms = 0;
 
     (void)kv_fields_first(&loader->machine->store, large->id, &due_ms, &field);
-    return sum && memcmp(&sum->large, large, sizeof *large) == 0 && due_ms == fields_due_ms;
+    return sum && memcmp(&sum->large, large, sizeof *large) == 0 &&
+           (due_ms == fields_due_ms || sum->type == KV_MACHINE_TYPE_STREAM);
 }
 
 int kv_loader_check_base(struct kv_machine_loader *loader, struct kv_error *ret_error)
@@ -395,7 +410,7 @@ void kv_loader_take_marks(struct kv_machine_loader *loader, int64_t revision)
     }
 }
 
-/* Revisions of changes ascend, behind the oldest that can be read. */
+/* Revisions of changes ascend, after the base revision. */
 static int move_revision(struct kv_machine_loader *loader,
                          const struct kv_item *item,
                          struct kv_error *ret_error)
@@ -404,7 +419,7 @@ static int move_revision(struct kv_machine_loader *loader,
     uint64_t mod = kv_item_number(item, 0);
 
     if (mod > (uint64_t)machine->store.revision || (int64_t)mod < loader->change_revision ||
-        (int64_t)mod <= machine->store.history.oldest_revision) {
+        (int64_t)mod <= machine->store.history.base_revision) {
         return kv_loader_refuse(loader,
                                 KV_CORRUPT,
                                 ret_error,
@@ -478,6 +493,11 @@ int kv_loader_change(struct kv_machine_loader *loader,
 
     if (status == 0) {
         status = move_revision(loader, item, ret_error);
+    }
+    if (status == 0 && item->type == KV_MACHINE_TYPE_STREAM &&
+        !kv_sums_find(&loader->sums, kv_get_u64(item->value.data))) {
+        /* A stream may begin without elements. */
+        (void)kv_sums_add(&loader->sums, kv_get_u64(item->value.data), item->type);
     }
     if (status == 0) {
         status = check_change(loader, item, ret_error);
@@ -561,5 +581,37 @@ int kv_loader_element_change(struct kv_machine_loader *loader,
     sum->is_untold = true;
     kv_history_note(&machine->store.history, record);
     loader->read.changes++;
+    return 0;
+}
+
+/* ---------------------------------------------------------------- the cache */
+
+int kv_loader_evicted(struct kv_machine_loader *loader,
+                      const struct kv_item *item,
+                      struct kv_error *ret_error)
+{
+    struct kv_cache *cache = &loader->machine->store.cache;
+
+    if (cache->evictions != 0 || kv_item_number(item, 0) == 0 ||
+        item->key.size + item->value.size > 0) {
+        return corrupt(loader, ret_error, "the count of evictions is damaged");
+    }
+    cache->evictions = kv_item_number(item, 0);
+    return 0;
+}
+
+int kv_loader_use(struct kv_machine_loader *loader,
+                  const struct kv_item *item,
+                  struct kv_error *ret_error)
+{
+    struct kv_store *store = &loader->machine->store;
+    const struct kv_record *record = kv_store_peek(store, item->key);
+    const uint64_t revision = kv_item_number(item, 0);
+
+    if (!record || item->value.size > 0 || revision < (uint64_t)record->mod_revision ||
+        revision > (uint64_t)store->revision) {
+        return corrupt(loader, ret_error, "a read of a key that was not there at its revision");
+    }
+    kv_cache_use(&store->cache, item->key, (int64_t)revision);
     return 0;
 }

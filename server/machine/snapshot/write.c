@@ -2,6 +2,7 @@
 #include "server/machine/snapshot/snapshot.h"
 
 #include "common/assert.h"
+#include "server/machine/snapshot/access.h"
 #include "server/machine/snapshot/format.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/types/collection.h"
@@ -22,12 +23,16 @@ enum step {
     STEP_WAITERS,
     STEP_WAITER,
     STEP_LEASES,
+    STEP_ACCESS,
+    STEP_SCRIPTS,
     STEP_TOPICS,
     STEP_TOPIC,
     STEP_MESSAGE,
     STEP_BASE,
     STEP_ELEMENTS,
     STEP_CHANGES,
+    STEP_EVICTED,
+    STEP_USES,
     STEP_END,
     STEP_DONE
 };
@@ -44,6 +49,7 @@ struct kv_machine_view {
     struct kv_machine_settings settings;
     int64_t revision;
     int64_t oldest_revision;
+    int64_t base_revision;
     int64_t cluster_time_ms;
     uint64_t applied_index;
     uint32_t version;
@@ -53,9 +59,13 @@ struct kv_machine_view {
     struct kv_sessions_copy sessions;
     struct kv_waiters_copy waiters;
     struct kv_tree_pin leases;
+    struct kv_tree_pin uses;
+    uint64_t evictions;
+    struct kv_buf access; /* whole items */
+    struct kv_scripts *scripts;
     /* Where the reader is; the reader's alone. */
     enum step step;
-    size_t at; /* setting, mark or lease */
+    size_t at; /* setting, mark, lease, script, or byte of `access` */
     size_t session_at, session_next;
     size_t waiter_at, waiter_next;
     struct kv_tree_cursor cursor; /* of names, messages, keys, then of elements */
@@ -88,6 +98,8 @@ static void free_view(struct kv_machine_view *view)
     free(view->ids);
     kv_sessions_copy_deinit(&view->sessions);
     kv_waiters_copy_deinit(&view->waiters);
+    kv_buf_deinit(&view->access);
+    kv_scripts_release(view->scripts);
     (void)XXH3_freeState(view->hash);
     free(view);
 }
@@ -111,6 +123,7 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
         .settings = machine->settings,
         .revision = machine->store.revision,
         .oldest_revision = machine->store.history.oldest_revision,
+        .base_revision = machine->store.history.base_revision,
         .cluster_time_ms = machine->cluster_time_ms,
         .applied_index = machine->applied_index,
         .version = kv_machine_version(machine),
@@ -118,6 +131,8 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
         .n_marks = machine->store.history.n_marks,
         .topics_floor = machine->topics.floor,
         .topics_bytes = machine->topics.bytes,
+        .evictions = machine->store.cache.evictions,
+        .scripts = kv_scripts_hold(machine->scripts),
         .totals = {.keys = kv_tree_count(&machine->store.tree),
                    .data_bytes = machine->store.data_bytes,
                    .history_bytes = machine->store.history.bytes,
@@ -129,7 +144,8 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
     view->hash = XXH3_createState();
     if (!view->marks || !view->hash || XXH3_64bits_reset(view->hash) != XXH_OK ||
         kv_sessions_copy(&machine->sessions, &view->sessions) != 0 ||
-        kv_waiters_copy(&machine->waiters, &view->waiters) != 0) {
+        kv_waiters_copy(&machine->waiters, &view->waiters) != 0 ||
+        kv_access_items(machine, &view->access) != 0) {
         free_view(view);
         return KV_NO_MEMORY;
     }
@@ -137,6 +153,7 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
     kv_history_read(&machine->store.history, &view->events);
     kv_tree_pin(&machine->store.tree, &view->pin);
     kv_tree_pin(&machine->store.elements, &view->elements);
+    kv_tree_pin(&machine->store.cache.uses, &view->uses);
     kv_tree_pin(&machine->leases.by_id, &view->leases);
     kv_tree_pin(&machine->topics.names, &view->topics);
     kv_tree_pin(&machine->topics.messages, &view->messages);
@@ -151,6 +168,7 @@ void kv_machine_view_close(struct kv_machine *machine, struct kv_machine_view *v
     }
     kv_tree_unpin(&machine->store.tree, &view->pin);
     kv_tree_unpin(&machine->store.elements, &view->elements);
+    kv_tree_unpin(&machine->store.cache.uses, &view->uses);
     kv_tree_unpin(&machine->leases.by_id, &view->leases);
     kv_tree_unpin(&machine->topics.names, &view->topics);
     kv_tree_unpin(&machine->topics.messages, &view->messages);
@@ -176,6 +194,9 @@ static bool head_item(const struct kv_machine_view *view, struct item *item)
     put_fixed(item, (uint64_t)view->cluster_time_ms);
     put_fixed(item, view->applied_index);
     put_fixed(item, view->last_collection_id);
+    if (view->base_revision != view->oldest_revision) {
+        put_fixed(item, (uint64_t)view->base_revision);
+    }
     return true;
 }
 
@@ -188,6 +209,7 @@ static bool setting_item(const struct kv_machine_view *view, struct item *item)
     }
     item->kind = KV_ITEM_SETTING;
     item->key = kv_slice_str(setting->name);
+    item->value = kv_settings_text(&view->settings, setting);
     put_fixed(item, kv_settings_get(&view->settings, setting));
     return true;
 }
@@ -318,6 +340,36 @@ static bool leases_item(const struct kv_machine_view *view, struct item *item)
     return n > 0;
 }
 
+static bool access_item(const struct kv_machine_view *view, struct item *item)
+{
+    const uint8_t *p;
+
+    if (view->at == view->access.size) {
+        return false;
+    }
+    p = view->access.data + view->at;
+    item->kind = (enum kv_item_kind)p[0];
+    item->key = kv_slice_of(p + KV_ITEM_HEAD_BYTES, kv_get_u16(p + 2));
+    item->value = kv_slice_of(item->key.data + item->key.size, kv_get_u32(p + 4) - item->key.size);
+    return true;
+}
+
+static bool script_item(const struct kv_machine_view *view, struct item *item)
+{
+    const struct kv_scripts_item *stored;
+
+    if (view->at == kv_scripts_place(view->scripts, KV_SCRIPTS_KINDS)) {
+        return false;
+    }
+    stored = kv_scripts_at(view->scripts, view->at);
+    item->kind = KV_ITEM_SCRIPT;
+    item->key = stored->name;
+    item->value = stored->body;
+    put_fixed(item, stored->kind);
+    put_fixed(item, stored->number);
+    return true;
+}
+
 /* The record's value, and its life behind it. */
 static void set_value(struct item *item, const struct kv_record *record)
 {
@@ -342,7 +394,7 @@ static bool base_item(struct kv_machine_view *view, struct item *item)
 
     while ((newest = kv_tree_cursor_get(&view->cursor))) {
         kv_tree_cursor_prefetch(&view->cursor, RECORDS_AHEAD);
-        record = kv_record_at(newest, view->oldest_revision);
+        record = kv_record_at(newest, view->base_revision);
         if (record) {
             break;
         }
@@ -389,7 +441,7 @@ static int reserve_id(struct kv_machine_view *view)
 static void note_id(struct kv_machine_view *view)
 {
     const struct kv_record *record =
-        kv_record_at(kv_tree_cursor_get(&view->cursor), view->oldest_revision);
+        kv_record_at(kv_tree_cursor_get(&view->cursor), view->base_revision);
 
     if (record->is_large) {
         view->ids[view->n_ids++] = kv_record_large(record).id;
@@ -426,7 +478,7 @@ static bool element_item(struct kv_machine_view *view, struct item *item)
             continue;
         }
         kv_tree_cursor_prefetch(&view->cursor, RECORDS_AHEAD);
-        record = kv_record_at(newest, view->oldest_revision);
+        record = kv_record_at(newest, view->base_revision);
         if (record) {
             item->kind = KV_ITEM_ELEMENT;
             item->type = record->type;
@@ -454,7 +506,7 @@ static bool change_item(struct kv_machine_view *view, struct item *item)
 
     /* Events whose memory was not reclaimed yet count no more. */
     while ((record = kv_history_reader_get(&view->events)) &&
-           record->mod_revision <= view->oldest_revision) {
+           record->mod_revision <= view->base_revision) {
         kv_history_reader_next(&view->events);
     }
     if (!record) {
@@ -465,6 +517,26 @@ static bool change_item(struct kv_machine_view *view, struct item *item)
     item->key = kv_record_key(record);
     set_value(item, record);
     put_fixed(item, (uint64_t)record->mod_revision);
+    return true;
+}
+
+static bool evicted_item(const struct kv_machine_view *view, struct item *item)
+{
+    item->kind = KV_ITEM_EVICTED;
+    put_fixed(item, view->evictions);
+    return view->at == 0 && view->evictions > 0;
+}
+
+static bool use_item(const struct kv_machine_view *view, struct item *item)
+{
+    const struct kv_record *use = kv_tree_cursor_get(&view->cursor);
+
+    if (!use) {
+        return false;
+    }
+    item->kind = KV_ITEM_USE;
+    item->key = kv_record_key(use);
+    put_fixed(item, (uint64_t)use->mod_revision);
     return true;
 }
 
@@ -514,6 +586,10 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
         return waiter_item(view, item);
     case STEP_LEASES:
         return leases_item(view, item);
+    case STEP_ACCESS:
+        return access_item(view, item);
+    case STEP_SCRIPTS:
+        return script_item(view, item);
     case STEP_TOPICS:
         return topics_item(view, item);
     case STEP_TOPIC:
@@ -526,6 +602,10 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
         return element_item(view, item);
     case STEP_CHANGES:
         return change_item(view, item);
+    case STEP_EVICTED:
+        return evicted_item(view, item);
+    case STEP_USES:
+        return use_item(view, item);
     case STEP_END:
         return end_item(view, item);
     case STEP_DONE: /* unreached: kv_machine_view_read ends there */
@@ -550,8 +630,12 @@ static void advance(struct kv_machine_view *view)
     case STEP_LEASES:
         view->at += leases_of_item(view);
         return;
+    case STEP_ACCESS:
+        view->at += KV_ITEM_HEAD_BYTES + kv_get_u32(view->access.data + view->at + 4);
+        return;
     case STEP_TOPIC:
     case STEP_MESSAGE:
+    case STEP_USES:
         kv_tree_next(&view->cursor);
         return;
     case STEP_BASE:
@@ -626,6 +710,8 @@ static void begin_step(struct kv_machine_view *view, enum step step)
         kv_tree_seek(&view->pin.view, kv_slice_of(NULL, 0), &view->cursor);
     } else if (step == STEP_ELEMENTS) {
         begin_elements(view);
+    } else if (step == STEP_USES) {
+        kv_tree_seek(&view->uses.view, kv_slice_of(NULL, 0), &view->cursor);
     }
 }
 

@@ -10,7 +10,7 @@
 #include "common/reached.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/deadlines.h"
-#include "server/machine/types/collection.h"
+#include "server/machine/types/stream.h"
 
 const int64_t kv_lateness_bounds_ms[KV_LATENESS_BUCKETS] = {
     1, 2, 5, 10, 20, 50, 100, 200, 500, 1000};
@@ -48,11 +48,31 @@ static size_t expire_fields(struct kv_machine *machine, struct kv_record *record
         done++;
     }
     hash.expires = true;
+    kv_changes_name_rest(machine);
     kv_collection_commit(&hash);
+    kv_changes_name_removal(machine, 'h', "hexpired");
     return done;
 }
 
-/* Ends the key, or fields of it. */
+/* Frees garbage of the stream, at most n elements; returns how many. The rest gets a new deadline,
+ * so that it does not delay keys that are due. */
+static size_t sweep_stream(struct kv_machine *machine, struct kv_record *record, size_t n)
+{
+    struct kv_machine_stream stream;
+    struct kv_refusal unused;
+    size_t done;
+    int status = kv_streams_open(&machine->store, kv_record_key(record), 0, &unused, &stream);
+
+    KV_ASSERT(status == 0);
+    done = (size_t)kv_streams_sweep(&stream, n);
+    stream.collection.life.fields_due_ms = 0;
+    kv_changes_name_rest(machine);
+    kv_streams_commit(&stream, machine->cluster_time_ms);
+    (void)kv_changes_next_unnamed(machine); /* the trim has had its notice */
+    return done;
+}
+
+/* Ends the key, or elements of it. */
 static size_t expire_key(struct kv_machine *machine, struct kv_slice key, size_t n)
 {
     struct kv_record *record = kv_store_get(&machine->store, key);
@@ -61,7 +81,8 @@ static size_t expire_key(struct kv_machine *machine, struct kv_slice key, size_t
     KV_ASSERT(record);
     life = kv_record_life(record);
     if (life.expires_at_ms == 0 || life.expires_at_ms > machine->expired_ms) {
-        return expire_fields(machine, record, n);
+        return record->type == KV_MACHINE_TYPE_STREAM ? sweep_stream(machine, record, n)
+                                                      : expire_fields(machine, record, n);
     }
     note_lateness(machine, life.expires_at_ms);
     /* The index's key goes with this: the record's own stays. */
@@ -77,7 +98,7 @@ static void expire_lease(struct kv_machine *machine, struct kv_machine_lease *le
 
     if (!kv_lease_keys_next(
             &machine->store, kv_machine_lease_id(lease), kv_slice_of(NULL, 0), &key)) {
-        kv_leases_remove(&machine->leases, lease);
+        kv_machine_remove_lease(machine, lease);
         return;
     }
     record = kv_store_get(&machine->store, key);
@@ -119,9 +140,12 @@ void kv_machine_expire(struct kv_machine *machine, size_t max_pieces)
     if (left == 0) {
         KV_REACHED("expiry-in-pieces");
     }
-    if (machine->store.changed) {
-        machine->store.revision++;
-        machine->store.changed = false;
-        machine->entry_changed = true;
-    }
+    kv_machine_count_revision(machine);
+    kv_changes_report(machine, NULL);
+}
+
+void kv_machine_remove_lease(struct kv_machine *machine, struct kv_machine_lease *lease)
+{
+    kv_users_count_lease(&machine->users, lease->owner, -1);
+    kv_leases_remove(&machine->leases, lease);
 }

@@ -3,14 +3,30 @@
 #define KV_MACHINE_STATE_INTERNAL_H
 
 #include "common/limits.h"
+#include "server/machine/access/users.h"
 #include "server/machine/coordination/leases.h"
 #include "server/machine/coordination/sessions.h"
 #include "server/machine/coordination/topics.h"
 #include "server/machine/coordination/waiters.h"
+#include "server/machine/script/stored.h"
+#include "server/machine/state/changes.h"
 #include "server/machine/state/state.h"
 #include "server/machine/store/store.h"
 
 #include <xxhash.h>
+
+struct kv_script_engine;
+struct kv_trial_refusal;
+
+/* The origin of a request, as of the state in which it runs (commands/access.c). */
+struct kv_caller {
+    uint64_t identity;
+    Kv__AuthMode mode;
+    uint64_t user_id;         /* 0: none; KV_IDENTITY_ADMINISTRATOR */
+    bool is_root;             /* also the administrator */
+    struct kv_rights *rights; /* one reference; NULL: no user, or the administrator */
+    uint64_t lease_looks;     /* keys of other users' leases that the request has looked at */
+};
 
 struct kv_machine {
     struct kv_store store;
@@ -18,9 +34,25 @@ struct kv_machine {
     struct kv_sessions sessions;
     struct kv_waiters waiters;
     struct kv_topics topics;
+    struct kv_users users;
+    struct kv_scripts *scripts;
+    /* No state. NULL: no script has needed one yet. */
+    struct kv_script_engine *engine;
+    struct kv_script_engine *readers_engine;    /* lent to one reader at a time */
+    uint64_t free_texts[KV_LUA_FREE_TEXTS_MAX]; /* of the running command: their hashes */
+    size_t n_free_texts;
+    uint64_t narrow_elements; /* of a reader that is widened: the setting work-limit; else 0 */
+    struct kv_caller caller;  /* of the running command; of a reader, for its life */
+    bool is_asked;            /* this node's client, or a follower's, waits for that command */
+    /* kv_machine_on_trial(); may be NULL. */
+    void (*on_trial)(void *arg, const struct kv_trial_refusal *refusal);
+    void *on_trial_arg;
+    size_t count_per_entry; /* keys, for new quotas; tests lower it */
     /* kv_machine_on_wake(); may be NULL. */
     void (*wake)(void *arg, void *tag, Kv__Reply *reply);
     void *wake_arg;
+    kv_changes_fn on_changes; /* may be NULL */
+    void *on_changes_arg;
     struct kv_machine_settings settings;
     int64_t cluster_time_ms;
     uint64_t applied_index;
@@ -32,6 +64,9 @@ struct kv_machine {
     size_t serve_per_command; /* tests lower it */
     bool served_rest;        /* this entry has served what its commands, or earlier entries, left */
     bool is_first_entry;     /* the one being applied, of all */
+    bool is_founding_entry;  /* it gives a new cluster its first version, which is 10 or later */
+    uint64_t entry_sequence; /* of the entry's first event */
+    uint64_t evictions_left; /* for the running command, or after the entry's commands */
     bool reading;            /* outside the log: an answer may differ from other nodes' */
     uint64_t random_reads;   /* so that each chooses anew */
     uint64_t trial_elements; /* that the next read may touch before it gives up; 0: all */
@@ -46,13 +81,23 @@ struct kv_machine {
     size_t records_capacity;
 };
 
+/* --- state.c --- */
+/* Makes the changes so far a revision, if there are any. */
+void kv_machine_count_revision(struct kv_machine *machine);
+
 /* --- usage.c --- */
 /* Of keys, values and elements with their overhead. */
 uint64_t kv_machine_live_bytes(const struct kv_machine *machine);
+/* The same with sessions, leases and scripts: all that counts against the data limit, except
+ * history. */
+uint64_t kv_machine_held_bytes(const struct kv_machine *machine);
 /* What counts against the data limit: live data, sessions with their answers, history. */
 uint64_t kv_machine_used_bytes(const struct kv_machine *machine);
 /* What history may take. */
 uint64_t kv_machine_history_room(const struct kv_machine *machine);
+/* Whether the running entry has taken history far beyond what the data limit leaves. History is cut
+ * at the end of an entry, so this is false at the start of the next one. */
+bool kv_machine_is_flooded(const struct kv_machine *machine);
 /* KV_NO_SPACE: a command has made the live data larger than before, and than the data limit. */
 int kv_machine_check_space(const struct kv_machine *machine,
                            uint64_t live_before,
@@ -62,7 +107,22 @@ int kv_machine_check_room(const struct kv_machine *machine,
                           uint64_t bytes,
                           struct kv_refusal *refusal) KV_MUST_CHECK;
 
+/* --- evict.c: these do nothing without the setting cache-prefix --- */
+/* Evicts for the running command, so that its changes since the point pass the data limit and the
+ * quotas. The caller checks these afterwards, and takes the evictions back with the command. */
+void kv_machine_evict_for_changes(struct kv_machine *machine,
+                                  const struct kv_store_point *since,
+                                  uint64_t live_before);
+/* Likewise, so that `more` bytes fit the data limit. Stops when `most` bytes are freed. */
+void kv_machine_evict_for_bytes(struct kv_machine *machine, uint64_t more, uint64_t most);
+/* Evicts after the commands of an entry, a bounded number of keys in a revision of their own. */
+void kv_machine_evict(struct kv_machine *machine);
+/* Returns whether kv_machine_evict() has something to do. */
+bool kv_machine_must_evict(const struct kv_machine *machine);
+
 /* --- expire.c --- */
+/* Also counts the lease out of those of its owner. */
+void kv_machine_remove_lease(struct kv_machine *machine, struct kv_machine_lease *lease);
 /* Ends what is due, a bounded number of pieces, in the order of (deadline, key), once an entry. */
 void kv_machine_expire(struct kv_machine *machine, size_t max_pieces);
 

@@ -11,6 +11,12 @@
 static const struct kv_gate voters_gate = {.since = 6, .message = "setting", .name = "voters"};
 static const struct kv_gate backup_gate = {.since = 6, .message = "setting", .name = "last-backup"};
 static const struct kv_gate epoch_gate = {.since = 7, .message = "setting", .name = "epoch"};
+static const struct kv_gate cache_gate = {
+    .since = 10, .message = "setting", .name = "cache-prefix"};
+static const struct kv_gate channels_gate = {
+    .since = 10, .message = "setting", .name = "transient-channels"};
+static const struct kv_gate events_gate = {
+    .since = 10, .message = "setting", .name = "keyspace-events"};
 
 /* In the order of the versions that they need. */
 static const struct kv_setting settings_table[] = {
@@ -20,7 +26,8 @@ static const struct kv_setting settings_table[] = {
      1024,
      KV_VALUE_BYTES_MAX,
      "bytes",
-     .help = "largest value that a command may make"},
+     .help = "largest value that a command may make",
+     .new_value = KV_VALUE_BYTES_NEW},
     {"work-limit",
      offsetof(struct kv_machine_settings, work_elements),
      KV_WORK_ELEMENTS_DEFAULT,
@@ -104,7 +111,9 @@ static const struct kv_setting settings_table[] = {
      1000,
      KV_LEASE_TTL_MAX_MS,
      "ms",
-     .help = "longest time that a lease may ask for"},
+     .help = "longest time that a lease may ask for",
+     .new_value = KV_LEASE_TTL_LONGEST_MS,
+     .new_max = KV_LEASE_TTL_LONGEST_MS},
     {"topic-limit",
      offsetof(struct kv_machine_settings, topics),
      KV_TOPICS_DEFAULT,
@@ -158,6 +167,31 @@ static const struct kv_setting settings_table[] = {
      "ms",
      .help = "the Unix time at cluster time 0; the leader sets it by its clock",
      .gate = &epoch_gate},
+    {"cache-prefix",
+     offsetof(struct kv_machine_settings, cache_prefix_size),
+     0,
+     0,
+     KV_CACHE_PREFIX_BYTES_MAX,
+     "text",
+     .help = "keys with this prefix are evicted at the data limit and at quotas, empty: none",
+     .gate = &cache_gate,
+     .text_offset = offsetof(struct kv_machine_settings, cache_prefix)},
+    {"transient-channels",
+     offsetof(struct kv_machine_settings, transient_channels),
+     0,
+     0,
+     1,
+     "flag",
+     .help = "1: PUBLISH of redis keeps no message, unless a topic of that name has messages",
+     .gate = &channels_gate},
+    {"keyspace-events",
+     offsetof(struct kv_machine_settings, keyspace_events),
+     0,
+     0,
+     (1u << 14) - 1,
+     "bits",
+     .help = "events for clients of redis; CONFIG SET notify-keyspace-events sets it, 0: none",
+     .gate = &events_gate},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };
 
@@ -252,13 +286,13 @@ int kv_settings_check(const char *name,
     if (status != 0) {
         return status;
     }
-    if (value < setting->min || value > setting->max) {
+    if (value < setting->min || value > kv_settings_max(setting, version)) {
         return kv_error_set(ret_error,
                             KV_OUT_OF_BOUNDS,
                             "%s is %" PRIu64 " to %" PRIu64 " %s, not %" PRIu64,
                             name,
                             setting->min,
-                            setting->max,
+                            kv_settings_max(setting, version),
                             setting->unit,
                             value);
     }
@@ -283,4 +317,54 @@ void kv_settings_set(struct kv_machine_settings *settings,
                      uint64_t value)
 {
     memcpy((char *)settings + setting->offset, &value, sizeof value);
+}
+
+uint64_t kv_settings_max(const struct kv_setting *setting, uint32_t version)
+{
+    return version >= 10 && setting->new_max != 0 ? setting->new_max : setting->max;
+}
+
+struct kv_slice kv_settings_text(const struct kv_machine_settings *settings,
+                                 const struct kv_setting *setting)
+{
+    return setting->text_offset == 0 ? kv_slice_of(NULL, 0)
+                                     : kv_slice_of((const char *)settings + setting->text_offset,
+                                                   kv_settings_get(settings, setting));
+}
+
+void kv_settings_set_text(struct kv_machine_settings *settings,
+                          const struct kv_setting *setting,
+                          struct kv_slice text)
+{
+    char *memory = (char *)settings + setting->text_offset;
+
+    memset(memory, 0, setting->max + 1);
+    if (text.size > 0) {
+        memcpy(memory, text.data, text.size);
+    }
+    kv_settings_set(settings, setting, text.size);
+}
+
+int kv_settings_check_text(const struct kv_setting *setting,
+                           struct kv_slice text,
+                           struct kv_error *ret_error)
+{
+    if (text.size > setting->max) {
+        return kv_error_set(ret_error,
+                            KV_OUT_OF_BOUNDS,
+                            "%s has at most %" PRIu64 " bytes, not %zu",
+                            setting->name,
+                            setting->max,
+                            text.size);
+    }
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] < ' ' || text.data[i] == 0x7f) {
+            return kv_error_set(ret_error,
+                                KV_INVALID,
+                                "byte %zu of %s is a control character",
+                                i + 1,
+                                setting->name);
+        }
+    }
+    return 0;
 }

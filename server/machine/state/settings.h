@@ -2,6 +2,8 @@
 #ifndef KV_MACHINE_SETTINGS_H
 #define KV_MACHINE_SETTINGS_H
 
+#include "common/bytes.h"
+#include "common/limits.h"
 #include "common/status.h"
 
 #include <stdbool.h>
@@ -30,10 +32,18 @@ struct kv_machine_settings {
     uint64_t topic_messages; /* retention, of each topic */
     uint64_t topic_bytes;
     uint64_t topic_age_ms;
-    uint64_t voters;        /* by themselves no more members become voters */
-    uint64_t last_backup_s; /* since 1970; 0: there has been none */
-    uint64_t epoch_ms;      /* the Unix time at cluster time 0 */
+    uint64_t voters;             /* by themselves no more members become voters */
+    uint64_t last_backup_s;      /* since 1970; 0: there has been none */
+    uint64_t epoch_ms;           /* the Unix time at cluster time 0 */
+    uint64_t transient_channels; /* 0: PUBLISH of redis makes a topic */
+    uint64_t keyspace_events;    /* notify-keyspace-events of redis, a bit for each letter */
+    uint64_t cache_prefix_size;  /* 0: nothing is evicted */
+    char cache_prefix[KV_CACHE_PREFIX_BYTES_MAX + 1]; /* ends with a zero byte */
 };
+static inline struct kv_slice kv_settings_cache_prefix(const struct kv_machine_settings *settings)
+{
+    return kv_slice_of(settings->cache_prefix, settings->cache_prefix_size);
+}
 /* The loosest settings that there can be: what they refuse is refused whatever the state's are. */
 const struct kv_machine_settings *kv_machine_settings_loosest(void);
 void kv_settings_init(struct kv_machine_settings *settings);
@@ -48,6 +58,10 @@ struct kv_setting {
     const struct kv_gate
         *gate; /* the version that it needs; NULL: it was there from the first on */
     bool is_odd;
+    /* From machine version 10 on; 0 each: as before. */
+    uint64_t new_value; /* that the first entries of a new cluster set */
+    uint64_t new_max;
+    size_t text_offset; /* not 0: the setting is a text there, and its value is the text's size */
 };
 enum { KV_SETTINGS_MAX = 32 }; /* at most so many */
 
@@ -60,6 +74,18 @@ uint64_t kv_settings_get(const struct kv_machine_settings *settings,
 void kv_settings_set(struct kv_machine_settings *settings,
                      const struct kv_setting *setting,
                      uint64_t value);
+uint64_t kv_settings_max(const struct kv_setting *setting, uint32_t version);
+/* Borrows from the settings; empty for a number. */
+struct kv_slice kv_settings_text(const struct kv_machine_settings *settings,
+                                 const struct kv_setting *setting);
+/* Copies a text that kv_settings_check_text() has accepted. */
+void kv_settings_set_text(struct kv_machine_settings *settings,
+                          const struct kv_setting *setting,
+                          struct kv_slice text);
+/* 0, KV_INVALID or KV_OUT_OF_BOUNDS. */
+int kv_settings_check_text(const struct kv_setting *setting,
+                           struct kv_slice text,
+                           struct kv_error *ret_error) KV_MUST_CHECK;
 /* 0 or KV_NOT_FOUND. */
 int kv_settings_check_name(const char *name,
                            uint32_t version,

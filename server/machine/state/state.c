@@ -1,5 +1,6 @@
 #include "server/machine/state/state.h"
 
+#include "server/machine/script/engine.h"
 #include "server/machine/state/internal.h"
 
 #include <stdlib.h>
@@ -32,6 +33,7 @@ int kv_machine_open(struct kv_machine **ret_machine)
     machine->reclaim_per_entry = KV_RECLAIM_PER_ENTRY;
     machine->expire_per_entry = KV_EXPIRE_PIECES;
     machine->serve_per_command = KV_WAITERS_SERVED_MAX;
+    machine->count_per_entry = KV_QUOTA_COUNT_KEYS;
     *ret_machine = machine;
     return 0;
 }
@@ -46,6 +48,10 @@ void kv_machine_close(struct kv_machine *machine)
     (void)XXH3_freeState(machine->command_hash);
     kv_waiters_deinit(&machine->waiters);
     kv_topics_deinit(&machine->topics);
+    kv_users_deinit(&machine->users);
+    kv_scripts_release(machine->scripts);
+    kv_script_engine_close(machine->engine);
+    kv_script_engine_close(machine->readers_engine);
     kv_store_deinit(&machine->store);
     free(machine->records);
     free(machine);
@@ -53,8 +59,17 @@ void kv_machine_close(struct kv_machine *machine)
 
 const char *kv_machine_release(uint32_t version)
 {
-    static const char *const releases[] = {
-        "0.1.0", "0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"};
+    static const char *const releases[] = {"0.1.0",
+                                           "0.1.0",
+                                           "0.2.0",
+                                           "0.3.0",
+                                           "0.4.0",
+                                           "0.5.0",
+                                           "0.6.0",
+                                           "0.7.0",
+                                           "0.8.0",
+                                           "0.9.0",
+                                           "0.10.0"};
 
     _Static_assert(sizeof releases / sizeof releases[0] == KV_MACHINE_VERSION + 1, "one for each");
     return version <= KV_MACHINE_VERSION ? releases[version] : "a newer one";
@@ -72,7 +87,7 @@ bool kv_machine_has_version(const struct kv_machine *machine)
 
 bool kv_machine_has_key(const struct kv_machine *machine, struct kv_slice key)
 {
-    return kv_store_get(&machine->store, key) != NULL;
+    return kv_store_peek(&machine->store, key) != NULL;
 }
 
 int64_t kv_machine_revision(const struct kv_machine *machine)
@@ -83,6 +98,16 @@ int64_t kv_machine_revision(const struct kv_machine *machine)
 int64_t kv_machine_oldest_revision(const struct kv_machine *machine)
 {
     return machine->store.history.oldest_revision;
+}
+
+int64_t kv_machine_oldest_start_revision(const struct kv_machine *machine)
+{
+    return kv_history_oldest_start(&machine->store.history);
+}
+
+bool kv_machine_keeps_oldest_events(const struct kv_machine *machine)
+{
+    return kv_machine_version(machine) >= 10;
 }
 
 int64_t kv_machine_cluster_time_ms(const struct kv_machine *machine)
@@ -104,5 +129,17 @@ uint64_t kv_machine_state_hash(const struct kv_machine *machine)
 {
     return machine->store.state_hash + kv_sessions_hash(&machine->sessions) +
            kv_waiters_hash(&machine->waiters) + kv_topics_hash(&machine->topics) +
-           machine->leases.hash;
+           machine->leases.hash + kv_users_hash(&machine->users) +
+           kv_quotas_hash(&machine->store.quotas) + kv_cache_hash(&machine->store.cache) +
+           kv_scripts_hash(machine->scripts);
+}
+
+void kv_machine_count_revision(struct kv_machine *machine)
+{
+    if (machine->store.changed) {
+        kv_cache_forget_changed(&machine->store);
+        machine->store.revision++;
+        machine->store.changed = false;
+        machine->entry_changed = true;
+    }
 }

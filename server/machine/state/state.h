@@ -24,8 +24,11 @@ void kv_machine_close(struct kv_machine *machine);
  *   5  for the machine the same as 4; the members of the cluster may change
  *   6  the settings `voters` and `last-backup`
  *   7  the same of "since 7"; strings of digits are counters, and counters strings
- *   8  the same of "since 8" */
-#define KV_MACHINE_VERSION 8u
+ *   8  the same of "since 8"
+ *   9  the same of "since 9": users, roles and quotas
+ *  10  the same of "since 10"; the events of the oldest readable revision are kept; eviction;
+ *      negative lease ids, and leases of more than 31 days */
+#define KV_MACHINE_VERSION 10u
 /* The first release that knows a version. */
 const char *kv_machine_release(uint32_t version);
 
@@ -39,6 +42,10 @@ bool kv_machine_has_key(const struct kv_machine *machine, struct kv_slice key);
 
 int64_t kv_machine_revision(const struct kv_machine *machine);
 int64_t kv_machine_oldest_revision(const struct kv_machine *machine); /* oldest that can be read */
+/* Returns the lowest revision that a watch can start from. */
+int64_t kv_machine_oldest_start_revision(const struct kv_machine *machine);
+/* Returns whether the events of the oldest revision stay when history is cut. */
+bool kv_machine_keeps_oldest_events(const struct kv_machine *machine);
 int64_t kv_machine_cluster_time_ms(const struct kv_machine *machine);
 uint64_t kv_machine_applied_index(const struct kv_machine *machine);
 const struct kv_machine_settings *kv_machine_settings_of(const struct kv_machine *machine);

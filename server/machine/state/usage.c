@@ -19,7 +19,13 @@ uint64_t kv_machine_live_bytes(const struct kv_machine *machine)
 /* Of what is not data. */
 static uint64_t other_bytes(const struct kv_machine *machine)
 {
-    return machine->sessions.bytes + kv_leases_bytes(&machine->leases);
+    return machine->sessions.bytes + kv_leases_bytes(&machine->leases) +
+           kv_scripts_bytes(machine->scripts);
+}
+
+uint64_t kv_machine_held_bytes(const struct kv_machine *machine)
+{
+    return kv_machine_live_bytes(machine) + other_bytes(machine);
 }
 
 uint64_t kv_machine_used_bytes(const struct kv_machine *machine)
@@ -35,6 +41,15 @@ uint64_t kv_machine_history_room(const struct kv_machine *machine)
 
     return limit == 0 || room > machine->settings.history_bytes ? machine->settings.history_bytes
                                                                 : room;
+}
+
+bool kv_machine_is_flooded(const struct kv_machine *machine)
+{
+    const uint64_t limit = machine->settings.data_bytes;
+
+    return machine->store.history.bytes > KV_FLOOD_BYTES && limit > 0 &&
+           kv_machine_used_bytes(machine) > limit + KV_FLOOD_BYTES &&
+           kv_machine_version(machine) >= 10;
 }
 
 static int no_space(const struct kv_machine *machine,

@@ -161,6 +161,10 @@ uint64_t kv_lease_keys_count(const struct kv_store *store, int64_t lease_id)
     uint64_t before =
         kv_tree_rank(&store->lease_keys, make_key(&key, &from, 1, kv_slice_of(NULL, 0)));
 
+    /* No id comes after -1. */
+    if (to == 0) {
+        return kv_tree_count(&store->lease_keys) - before;
+    }
     return kv_tree_rank(&store->lease_keys, make_key(&key, &to, 1, kv_slice_of(NULL, 0))) - before;
 }
 

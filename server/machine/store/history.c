@@ -25,6 +25,7 @@ struct kv_history_chunk {
 void kv_history_init(struct kv_machine_history *history)
 {
     *history = (struct kv_machine_history){.oldest_revision = KV_REVISION_FIRST,
+                                           .base_revision = KV_REVISION_FIRST,
                                            .marks_max = KV_HISTORY_MARKS_MAX};
 }
 
@@ -98,6 +99,11 @@ void kv_history_note(struct kv_machine_history *history, struct kv_record *recor
     const bool replaced = record->older && !record->older->tombstone;
 
     append_event(history, record);
+    /* Only a snapshot brings such an event. */
+    if (record->mod_revision <= history->oldest_revision) {
+        history->oldest_bytes += cost;
+        return;
+    }
     history->bytes += cost;
     history->new_bytes += cost;
     history->versions += replaced;
@@ -197,27 +203,6 @@ static void take_mark(struct kv_machine_history *history)
     history->n_marks--;
 }
 
-/* Moves the oldest revision over one mark, if the limits want that. */
-static bool move_oldest(struct kv_machine_history *history, const struct kv_history_limits *limits)
-{
-    const struct kv_history_mark *mark = history->n_marks ? mark_at(history, 0) : NULL;
-    bool too_old = mark && limits->now_ms > mark->time_ms &&
-                   (uint64_t)(limits->now_ms - mark->time_ms) > limits->age_ms;
-
-    if (!mark || (!too_old && history->bytes <= limits->bytes)) {
-        return false;
-    }
-    kv_fiber_step();
-    take_mark(history);
-    return true;
-}
-
-void kv_history_trim(struct kv_machine_history *history, const struct kv_history_limits *limits)
-{
-    while (move_oldest(history, limits)) {
-    }
-}
-
 /* What the events behind `from` up to `to` cost. */
 static void sum_events(const struct kv_machine_history *history,
                        int64_t from,
@@ -233,24 +218,60 @@ static void sum_events(const struct kv_machine_history *history,
         if (record->mod_revision > to) {
             return;
         }
+        kv_fiber_step();
         ret->bytes += event_cost(record);
         ret->versions += record->older && !record->older->tombstone;
     }
 }
 
-void kv_history_compact(struct kv_machine_history *history, int64_t revision)
+/* Moves the base after the oldest revision has moved. */
+static void move_base(struct kv_machine_history *history, bool keeps_oldest)
+{
+    struct kv_history_mark kept;
+
+    history->base_revision = history->oldest_revision - keeps_oldest;
+    sum_events(history, history->base_revision, history->oldest_revision, &kept);
+    history->oldest_bytes = kept.bytes;
+}
+
+/* Moves the oldest revision over one mark, if the limits want that. Without a mark the oldest
+ * revision is the newest: its events stay, however large they are. */
+static bool move_oldest(struct kv_machine_history *history, const struct kv_history_limits *limits)
+{
+    const struct kv_history_mark *mark = history->n_marks ? mark_at(history, 0) : NULL;
+    bool too_old = mark && limits->now_ms > mark->time_ms &&
+                   (uint64_t)(limits->now_ms - mark->time_ms) > limits->age_ms;
+
+    if (!mark || (!too_old && history->bytes + history->oldest_bytes <= limits->bytes)) {
+        return false;
+    }
+    kv_fiber_step();
+    take_mark(history);
+    move_base(history, limits->keeps_oldest);
+    return true;
+}
+
+void kv_history_trim(struct kv_machine_history *history, const struct kv_history_limits *limits)
+{
+    while (move_oldest(history, limits)) {
+    }
+}
+
+void kv_history_compact(struct kv_machine_history *history, int64_t revision, bool keeps_oldest)
 {
     struct kv_history_mark part;
 
+    if (revision < history->oldest_revision ||
+        (revision == history->oldest_revision && keeps_oldest)) {
+        return;
+    }
     while (history->n_marks > 0 && mark_at(history, 0)->revision <= revision) {
         take_mark(history);
     }
-    if (revision <= history->oldest_revision) {
-        return;
-    }
-    /* It lies within the oldest mark, or behind the newest: a part of that goes. */
+    /* A revision within the oldest mark, or after the newest, takes a part of that. */
     sum_events(history, history->oldest_revision, revision, &part);
     history->oldest_revision = revision;
+    move_base(history, keeps_oldest);
     history->bytes -= part.bytes;
     history->versions -= part.versions;
     if (history->n_marks > 0) {
@@ -260,6 +281,13 @@ void kv_history_compact(struct kv_machine_history *history, int64_t revision)
         history->new_bytes -= part.bytes;
         history->new_versions -= part.versions;
     }
+}
+
+/* The first revision has no events, so none of it is ever gone. */
+int64_t kv_history_oldest_start(const struct kv_machine_history *history)
+{
+    return history->oldest_revision == KV_REVISION_FIRST ? KV_REVISION_FIRST
+                                                         : history->base_revision + 1;
 }
 
 /* ---------------------------------------------------------------- memory */
@@ -292,7 +320,7 @@ struct kv_record *kv_history_take_dead(struct kv_machine_history *history, struc
 {
     struct kv_record *record = first_event(history);
 
-    if (!record || record->mod_revision > history->oldest_revision) {
+    if (!record || record->mod_revision > history->base_revision) {
         return NULL;
     }
     drop_first_event(history, tree);
@@ -345,6 +373,8 @@ void kv_history_save(const struct kv_machine_history *history, struct kv_history
         .last_n = history->last ? history->last->n : 0,
         .n_events = history->n_events,
         .n_noted = history->n_noted,
+        .key_writes = history->key_writes,
+        .key_deletions = history->key_deletions,
         .bytes = history->bytes,
         .versions = history->versions,
         .new_bytes = history->new_bytes,
@@ -389,6 +419,8 @@ void kv_history_undo(struct kv_machine_history *history,
     cut_events(history, point);
     history->n_events = point->n_events;
     history->n_noted = point->n_noted;
+    history->key_writes = point->key_writes;
+    history->key_deletions = point->key_deletions;
     history->bytes = point->bytes;
     history->versions = point->versions;
     history->new_bytes = point->new_bytes;
@@ -402,6 +434,36 @@ void kv_history_undo(struct kv_machine_history *history,
 void kv_history_read(const struct kv_machine_history *history, struct kv_history_reader *ret_reader)
 {
     *ret_reader = (struct kv_history_reader){history->first, history->first_at, history->n_events};
+}
+
+void kv_history_read_after(const struct kv_machine_history *history,
+                           int64_t revision,
+                           struct kv_history_reader *ret_reader)
+{
+    struct kv_history_reader reader;
+    size_t n;
+
+    kv_history_read(history, &reader);
+    /* Whole chunks first. One that is followed by more events is full. */
+    while (reader.left > CHUNK_EVENTS - reader.at &&
+           reader.chunk->events[CHUNK_EVENTS - 1]->mod_revision <= revision) {
+        reader.left -= CHUNK_EVENTS - reader.at;
+        reader.chunk = reader.chunk->next;
+        reader.at = 0;
+    }
+    n = reader.left < CHUNK_EVENTS - reader.at ? (size_t)reader.left : CHUNK_EVENTS - reader.at;
+    while (n > 0) {
+        const size_t half = n / 2;
+
+        if (reader.chunk->events[reader.at + half]->mod_revision <= revision) {
+            reader.at += half + 1;
+            reader.left -= half + 1;
+            n -= half + 1;
+        } else {
+            n = half;
+        }
+    }
+    *ret_reader = reader;
 }
 
 const struct kv_record *kv_history_reader_get(const struct kv_history_reader *reader)
@@ -423,6 +485,7 @@ void kv_history_check_invariants(const struct kv_machine_history *history, int64
     uint64_t bytes = history->new_bytes;
     uint64_t versions = history->new_versions;
     int64_t before = history->oldest_revision;
+    struct kv_history_mark kept;
 
     for (size_t i = 0; i < history->n_marks; i++) {
         const struct kv_history_mark *mark = mark_at(history, i);
@@ -433,6 +496,10 @@ void kv_history_check_invariants(const struct kv_machine_history *history, int64
         versions += mark->versions;
     }
     KV_ASSERT(before == revision);
+    KV_ASSERT(history->base_revision == history->oldest_revision ||
+              history->base_revision == history->oldest_revision - 1);
+    sum_events(history, history->base_revision, history->oldest_revision, &kept);
+    KV_ASSERT(kept.bytes == history->oldest_bytes);
     KV_ASSERT(bytes == history->bytes && versions == history->versions);
     KV_ASSERT(history->n_marks <= history->marks_max);
 }

@@ -3,8 +3,8 @@
  * watches tell is made of them (events.h).
  *
  * Two things that must not be mixed (docs/internals/machine.md, M9 to M11):
- * - What is kept, and its size, is a function of the log alone: the events behind the oldest
- *   revision that can be read. Moving that revision takes them out of the count at once.
+ * - What is kept, and its size, is a function of the log alone: the events after the base
+ *   revision. Moving the oldest readable revision takes events out of the count at once.
  * - Memory follows in bounded steps, when nothing pinned sees it. How far it has come is nobody's
  *   concern: a node restored from a snapshot holds none of it. */
 #ifndef KV_MACHINE_HISTORY_H
@@ -35,9 +35,14 @@ struct kv_machine_history {
     size_t n_chunks;
     uint64_t first_sequence; /* of the first chunk's first place */
     uint64_t n_events;
-    uint64_t n_noted; /* since memory was last given back */
+    uint64_t n_noted;                   /* since memory was last given back */
+    uint64_t key_writes, key_deletions; /* applied here, for metrics; not of the state */
     /* What counts. */
     int64_t oldest_revision; /* that can be read */
+    /* The events up to this revision are gone. It is the oldest, or from machine version 10 on as
+     * a rule the one before: clients watch from the revision that they have read. */
+    int64_t base_revision;
+    uint64_t oldest_bytes; /* of the oldest revision's events, if they are kept; not in `bytes` */
     uint64_t bytes; /* of the events behind it: by content, with what they replaced, tombstones */
     uint64_t versions;  /* values that they replaced */
     uint64_t new_bytes; /* of these, those behind the newest mark */
@@ -53,6 +58,7 @@ struct kv_history_limits {
     int64_t now_ms; /* cluster time */
     uint64_t age_ms;
     uint64_t bytes;
+    bool keeps_oldest; /* the events of the oldest revision stay */
 };
 
 void kv_history_init(struct kv_machine_history *history);
@@ -66,8 +72,11 @@ void kv_history_mark(struct kv_machine_history *history, int64_t revision, int64
 void kv_history_restore_mark(struct kv_machine_history *history, int64_t revision, int64_t time_ms);
 /* Moves the oldest revision as the limits demand. */
 void kv_history_trim(struct kv_machine_history *history, const struct kv_history_limits *limits);
-/* Moves the oldest revision to this one, if it lies behind it; it is none of the future. */
-void kv_history_compact(struct kv_machine_history *history, int64_t revision);
+/* Moves the oldest revision forward to this one, which is none of the future. Without keeps_oldest
+ * its events go, also if it is the oldest already. */
+void kv_history_compact(struct kv_machine_history *history, int64_t revision, bool keeps_oldest);
+/* Returns the lowest revision from which on all events are kept. */
+int64_t kv_history_oldest_start(const struct kv_machine_history *history);
 /* Takes out the oldest event that no read can see any more; NULL: there is none. Its chunk goes to
  * the tree, which frees it behind all pins. */
 struct kv_record *kv_history_take_dead(struct kv_machine_history *history, struct kv_tree *tree);
@@ -82,7 +91,7 @@ uint64_t kv_history_find(const struct kv_machine_history *history, int64_t revis
 struct kv_history_point {
     struct kv_history_chunk *last;
     size_t last_n;
-    uint64_t n_events, n_noted;
+    uint64_t n_events, n_noted, key_writes, key_deletions;
     uint64_t bytes, versions, new_bytes, new_versions;
 };
 void kv_history_save(const struct kv_machine_history *history, struct kv_history_point *ret_point);
@@ -103,6 +112,11 @@ struct kv_history_reader {
 };
 void kv_history_read(const struct kv_machine_history *history,
                      struct kv_history_reader *ret_reader);
+/* The same for the events after a revision that can be read. Uses only first, first_at and
+ * n_events: so a copy of these works, too, while a pin is held. */
+void kv_history_read_after(const struct kv_machine_history *history,
+                           int64_t revision,
+                           struct kv_history_reader *ret_reader);
 /* NULL: behind the last. */
 const struct kv_record *kv_history_reader_get(const struct kv_history_reader *reader);
 void kv_history_reader_next(struct kv_history_reader *reader);

@@ -113,7 +113,8 @@ bool kv_store_reclaim(struct kv_store *store, size_t n)
     bool tree = kv_tree_reclaim(&store->tree, n);
     bool retired = kv_tree_reclaim(&store->elements, n);
     bool scores = kv_tree_reclaim(&store->scores, n);
+    bool uses = kv_tree_reclaim(&store->cache.uses, n);
 
     store->history.n_noted = 0;
-    return history || elements || tree || retired || scores;
+    return history || elements || tree || retired || scores || uses;
 }

@@ -13,7 +13,7 @@
 const char *kv_machine_type_name(enum kv_machine_type type)
 {
     static const char *const names[] = {
-        "nothing", "string", "counter", "hash", "list", "set", "zset", "limiter"};
+        "nothing", "string", "counter", "hash", "list", "set", "zset", "limiter", "stream"};
 
     return (size_t)type < sizeof names / sizeof names[0] ? names[type] : "unknown type";
 }
@@ -28,6 +28,20 @@ void *kv_machine_alloc(size_t size)
     return memory;
 }
 
+static void *allocate(void *arg, size_t size)
+{
+    (void)arg;
+    return kv_machine_alloc(size > 0 ? size : 1);
+}
+
+static void release(void *arg, void *memory)
+{
+    (void)arg;
+    free(memory);
+}
+
+ProtobufCAllocator kv_machine_allocator = {allocate, release, NULL};
+
 struct kv_record *kv_record_new(struct kv_slabs *slabs, struct kv_slice key, size_t value_size)
 {
     return kv_record_new_living(slabs, key, value_size, &(struct kv_life){0});
@@ -38,10 +52,10 @@ struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
                                        size_t value_size,
                                        const struct kv_life *life)
 {
-    const int64_t numbers[] = {life->expires_at_ms, life->lease_id, life->fields_due_ms};
+    const int64_t numbers[] = {
+        life->expires_at_ms, life->lease_id, life->fields_due_ms, (int64_t)life->flags};
     const size_t life_bytes =
-        8 * ((size_t)(numbers[0] != 0) + (numbers[1] != 0) + (numbers[2] != 0)) +
-        4 * (size_t)(life->flags != 0);
+        8 * ((size_t)(numbers[0] != 0) + (numbers[1] != 0) + (numbers[2] != 0) + (numbers[3] != 0));
     uint8_t *p;
     struct kv_record *record = kv_slabs_alloc(
         slabs, offsetof(struct kv_record, bytes) + key.size + value_size + life_bytes);
@@ -60,9 +74,6 @@ struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
             kv_put_u64(p, (uint64_t)numbers[i]);
             p += 8;
         }
-    }
-    if (life->flags != 0) {
-        kv_put_u32(p, life->flags);
     }
     return record;
 }
@@ -85,7 +96,7 @@ struct kv_life kv_record_life(const struct kv_record *record)
         life.expires_at_ms = next_number(&p, record->has_expiry);
         life.lease_id = next_number(&p, record->has_lease);
         life.fields_due_ms = next_number(&p, record->has_fields);
-        life.flags = record->has_flags ? kv_get_u32(p) : 0;
+        life.flags = (uint64_t)next_number(&p, record->has_flags);
     }
     return life;
 }

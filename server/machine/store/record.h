@@ -20,6 +20,7 @@ enum kv_machine_type {
     KV_MACHINE_TYPE_SET,
     KV_MACHINE_TYPE_ZSET,
     KV_MACHINE_TYPE_LIMITER,
+    KV_MACHINE_TYPE_STREAM,
 };
 
 #define KV_VERSION_MAX ((UINT64_C(1) << 42) - 1)
@@ -40,10 +41,9 @@ struct kv_record {
     uint32_t type : 4;
     uint32_t has_expiry : 1; /* it ends at a time of its own ... */
     uint32_t has_lease : 1;  /* ... or with a lease */
-    uint32_t has_fields : 1; /* a large hash of which fields have times */
+    uint32_t has_fields : 1; /* a large hash of which fields have times, or a stream with garbage */
     uint32_t expired : 1;    /* a key's tombstone: its time, or its lease's, was over */
-    uint8_t bytes[];         /* key, value, then 8 bytes for each has_* but 4 for
-                              has_flags, which is last */
+    uint8_t bytes[];         /* key, value, then 8 bytes for each has_* */
 };
 _Static_assert(KV_VALUE_BYTES_MAX < 1 << 24, "the size of a value fits its bits");
 _Static_assert(offsetof(struct kv_record, bytes) == 36, "a record costs no more than it must");
@@ -53,8 +53,9 @@ _Static_assert(offsetof(struct kv_record, bytes) == 36, "a record costs no more 
 struct kv_life {
     int64_t expires_at_ms; /* cluster time; then lease_id is 0 */
     int64_t lease_id;
-    int64_t fields_due_ms; /* of a large hash: the least expires_at_ms of its fields */
-    uint32_t flags;        /* of a key: they mean something to clients alone */
+    int64_t fields_due_ms; /* of a large hash: the least expires_at_ms of its fields; of a stream:
+                              since when it has garbage */
+    uint64_t flags;        /* of a string: they mean something to clients alone */
 };
 
 static inline struct kv_slice kv_record_key(const struct kv_record *record)
@@ -78,8 +79,8 @@ static inline struct kv_slice kv_record_value(const struct kv_record *record)
 
 static inline size_t kv_record_life_bytes(const struct kv_record *record)
 {
-    return 8 * ((size_t)record->has_expiry + record->has_lease + record->has_fields) +
-           4 * (size_t)record->has_flags;
+    return 8 * ((size_t)record->has_expiry + record->has_lease + record->has_fields +
+                record->has_flags);
 }
 
 /* Of NULL: it never ends. */
@@ -95,7 +96,10 @@ struct kv_large {
     uint64_t bytes; /* the sum of their costs ... */
     uint64_t hash;  /* ... and of their hashes */
 };
-enum { KV_LARGE_BYTES = 32 };
+enum {
+    KV_LARGE_BYTES = 32,
+    KV_STREAM_HEAD_BYTES = 80, /* follow in a stream's record; the first number is its length */
+};
 
 static inline struct kv_large kv_record_large(const struct kv_record *record)
 {
@@ -122,13 +126,17 @@ const char *kv_machine_type_name(enum kv_machine_type type);
 static inline bool kv_machine_type_is_collection(enum kv_machine_type type)
 {
     return type == KV_MACHINE_TYPE_HASH || type == KV_MACHINE_TYPE_LIST ||
-           type == KV_MACHINE_TYPE_SET || type == KV_MACHINE_TYPE_ZSET;
+           type == KV_MACHINE_TYPE_SET || type == KV_MACHINE_TYPE_ZSET ||
+           type == KV_MACHINE_TYPE_STREAM;
 }
-/* Elements of a collection; 0 for other types. */
+/* Elements of a collection, entries of a stream; 0 for other types. */
 static inline uint64_t kv_record_elements(const struct kv_record *record)
 {
     if (!kv_machine_type_is_collection((enum kv_machine_type)record->type)) {
         return 0;
+    }
+    if (record->type == KV_MACHINE_TYPE_STREAM) {
+        return kv_get_u64(kv_record_value(record).data + KV_LARGE_BYTES);
     }
     return record->is_large ? kv_record_large(record).count : *kv_record_value(record).data;
 }

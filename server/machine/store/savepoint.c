@@ -26,6 +26,9 @@ void kv_store_save(const struct kv_store *store, struct kv_store_point *ret_poin
     ret_point->last_collection_id = store->last_collection_id;
     ret_point->data_bytes = store->data_bytes;
     ret_point->state_hash = store->state_hash;
+    ret_point->evictions = store->cache.evictions;
+    ret_point->n_notices = store->notices.n;
+    ret_point->named_until = store->notices.named_until;
 }
 
 /* The record was made by the command: no pin has seen it. */
@@ -50,9 +53,11 @@ static void undo(void *arg, struct kv_record *record)
     KV_ASSERT(found == record);
     if (!record->tombstone) {
         kv_deadlines_remove(store, record);
+        kv_quotas_note(&store->quotas, record, -1);
     }
     if (record->older && !record->older->tombstone) {
         kv_deadlines_add(store, record->older);
+        kv_quotas_note(&store->quotas, record->older, 1);
     }
     kv_record_free(&store->slabs, record);
 }
@@ -64,4 +69,7 @@ void kv_store_restore(struct kv_store *store, const struct kv_store_point *point
     store->data_bytes = point->data_bytes;
     store->state_hash = point->state_hash;
     store->changed = point->changed;
+    store->cache.evictions = point->evictions;
+    store->notices.n = point->n_notices;
+    store->notices.named_until = point->named_until;
 }

@@ -26,6 +26,7 @@ void kv_store_init(struct kv_store *store)
     kv_tree_init(&store->deadlines, &store->slabs);
     kv_tree_init(&store->fields, &store->slabs);
     kv_tree_init(&store->lease_keys, &store->slabs);
+    kv_cache_init(&store->cache, &store->slabs);
     kv_history_init(&store->history);
     kv_arena_init(&store->arena, KV_REPLY_MEMORY_BYTES_MAX);
 }
@@ -39,8 +40,11 @@ void kv_store_deinit(struct kv_store *store)
     kv_tree_deinit(&store->deadlines);
     kv_tree_deinit(&store->fields);
     kv_tree_deinit(&store->lease_keys);
+    kv_cache_deinit(&store->cache);
     kv_slabs_deinit(&store->slabs);
     kv_dropped_deinit(&store->dropped);
+    kv_quotas_deinit(&store->quotas);
+    free(store->notices.all);
     kv_elements_index_free(store->elements_index);
     kv_arena_deinit(&store->arena);
 }
@@ -55,6 +59,7 @@ void kv_store_start_command(struct kv_store *store, uint64_t work_max)
     store->is_read = false;
     store->is_trial = false;
     store->gave_up = false;
+    store->quotas.is_touched_over = false;
 }
 
 bool kv_store_gives_up(struct kv_store *store, uint64_t n)
@@ -63,11 +68,17 @@ bool kv_store_gives_up(struct kv_store *store, uint64_t n)
     return store->gave_up;
 }
 
-struct kv_record *kv_store_get(const struct kv_store *store, struct kv_slice key)
+struct kv_record *kv_store_peek(const struct kv_store *store, struct kv_slice key)
 {
     struct kv_record *record = kv_tree_find(&store->tree, key);
 
     return record && !record->tombstone ? record : NULL;
+}
+
+struct kv_record *kv_store_get(const struct kv_store *store, struct kv_slice key)
+{
+    kv_cover_assert(&store->cover, key, KV_TOUCH_LOOK);
+    return kv_store_peek(store, key);
 }
 
 const struct kv_record *kv_record_at(const struct kv_record *newest, int64_t revision)
@@ -121,7 +132,8 @@ kv_store_record_at(struct kv_store *store, const struct kv_record *newest, int64
     unsigned n = 0;
 
     while (record && record->mod_revision > revision) {
-        if (store->is_read && store->history.n_events > 0 && ++n > VERSIONS_DIRECT) {
+        /* A reader on another thread cannot find events by their sequence. */
+        if (store->is_read && store->history.n_chunks > 0 && ++n > VERSIONS_DIRECT) {
             record = search(store, record, revision);
             break;
         }
@@ -138,8 +150,14 @@ const struct kv_record *
 kv_store_get_at(struct kv_store *store, struct kv_slice key, int64_t revision)
 {
     if (revision == 0) {
-        return kv_store_get(store, key);
+        const struct kv_record *record = kv_store_get(store, key);
+
+        if (record && store->cache.read_prefix.size > 0) {
+            kv_cache_note_read(store, record);
+        }
+        return record;
     }
+    kv_cover_assert(&store->cover, key, KV_TOUCH_LOOK);
     return kv_store_record_at(store, kv_tree_find(&store->tree, key), revision);
 }
 
@@ -192,12 +210,9 @@ struct kv_record *kv_store_begin_copy(struct kv_store *store,
                                       struct kv_slice key,
                                       const struct kv_life *life)
 {
-    struct kv_life kept = *life;
-    struct kv_record *version;
+    struct kv_record *version =
+        kv_store_begin(store, key, (enum kv_machine_type)record->type, record->value_size, life);
 
-    kept.flags = kv_record_life(record).flags;
-    version =
-        kv_store_begin(store, key, (enum kv_machine_type)record->type, record->value_size, &kept);
     version->is_large = record->is_large;
     if (record->value_size > 0) {
         memcpy(version->bytes + key.size, kv_record_value(record).data, record->value_size);
@@ -216,11 +231,26 @@ static bool is_same_collection(const struct kv_record *a, const struct kv_record
     return a->is_large && b->is_large && kv_record_large(a).id == kv_record_large(b).id;
 }
 
+static void
+tell_waiters(struct kv_store *store, const struct kv_record *record, const struct kv_record *older)
+{
+    const bool stays = older && is_same_collection(older, record);
+
+    if (record->type == KV_MACHINE_TYPE_LIST || record->type == KV_MACHINE_TYPE_ZSET ||
+        (record->type == KV_MACHINE_TYPE_STREAM && !stays)) {
+        store->on_queue(store->on_queue_arg, record);
+    }
+    if (older && older->type == KV_MACHINE_TYPE_STREAM && !stays) {
+        store->on_queue(store->on_queue_arg, older);
+    }
+}
+
 static void commit(struct kv_store *store, struct kv_record *record, bool keeps_collection)
 {
     struct kv_record *older = kv_tree_put(&store->tree, record);
     bool was_live = older && !older->tombstone;
 
+    kv_cover_assert(&store->cover, kv_record_key(record), KV_TOUCH_CHANGE);
     record->older = older;
     kv_record_supersede(older, record);
     if (!record->tombstone) {
@@ -235,21 +265,24 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
         }
         store->data_bytes += kv_record_data_bytes(record);
         store->state_hash += kv_record_hash(record);
-        if ((record->type == KV_MACHINE_TYPE_LIST || record->type == KV_MACHINE_TYPE_ZSET) &&
-            store->on_queue) {
-            store->on_queue(store->on_queue_arg, record);
-        }
+    }
+    if (store->on_queue) {
+        tell_waiters(store, record, was_live ? older : NULL);
     }
     if (was_live) {
         uncount(store, older);
         kv_deadlines_remove(store, older);
+        kv_quotas_note(&store->quotas, older, -1);
         record->drops = older->is_large && !keeps_collection && !is_same_collection(older, record);
     }
     if (!record->tombstone) {
         kv_deadlines_add(store, record);
+        kv_quotas_note(&store->quotas, record, 1);
     }
     kv_history_note(&store->history, record);
     store->written_bytes += kv_record_cost(record);
+    store->history.key_writes += !record->tombstone;
+    store->history.key_deletions += record->tombstone;
     store->changed = true;
     kv_fiber_step();
 }

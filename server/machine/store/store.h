@@ -10,7 +10,11 @@
 #include "common/arena.h"
 #include "common/status.h"
 #include "proto/kv.pb-c.h"
+#include "server/machine/store/cache.h"
+#include "server/machine/store/cover.h"
 #include "server/machine/store/history.h"
+#include "server/machine/store/notices.h"
+#include "server/machine/store/quotas.h"
 #include "server/machine/store/tree.h"
 
 /* Large collections that no read can see any more, in the order in which they are freed. A ring. */
@@ -32,13 +36,16 @@ struct kv_store {
     struct kv_tree lease_keys;
     struct kv_machine_history history;
     struct kv_dropped dropped;
+    struct kv_quotas quotas;
+    struct kv_cache cache;
     int64_t revision; /* the newest */
     uint64_t last_collection_id;
     uint64_t data_bytes;                      /* keys, values and elements, live */
     uint64_t state_hash;                      /* sum over the live records */
     struct kv_elements_index *elements_index; /* NULL: none was needed */
     uint64_t elements_direct; /* so many records are looked at without it; tests lower it */
-    /* Gets each list and sorted set that a change leaves; may be NULL. */
+    /* Gets each list and sorted set that a change leaves, and each stream that comes to a key or
+     * leaves it; may be NULL. */
     void (*on_queue)(void *arg, const struct kv_record *record);
     void *on_queue_arg;
 
@@ -52,6 +59,8 @@ struct kv_store {
     uint64_t passed;        /* versions that it passed over, not yet counted as work */
     uint64_t written_bytes; /* of the versions that it has made */
     struct kv_arena arena;  /* memory until the next command */
+    struct kv_cover cover;
+    struct kv_notices notices;
 };
 
 /* Why a command is refused. */
@@ -77,7 +86,9 @@ kv_store_grow(struct kv_store *store, void *array, size_t n, size_t *capacity, s
 /* --- reading --- */
 /* Live now, or NULL. */
 struct kv_record *kv_store_get(const struct kv_store *store, struct kv_slice key);
-/* Live at the revision (0: now), or NULL. */
+/* The same outside of a command, or beside one that has paused. */
+struct kv_record *kv_store_peek(const struct kv_store *store, struct kv_slice key);
+/* Live at the revision (0: now), or NULL. A read of now is a use of a key in the cache. */
 const struct kv_record *
 kv_store_get_at(struct kv_store *store, struct kv_slice key, int64_t revision);
 /* Looks at no `older` of a record with mod_revision <= revision (M11). */
@@ -118,7 +129,7 @@ struct kv_record *kv_store_begin(struct kv_store *store,
                                  enum kv_machine_type type,
                                  size_t value_size,
                                  const struct kv_life *life);
-/* The same value and flags and, under the same key, the same elements of a large collection. */
+/* The same value and, under the same key, the same elements of a large collection. */
 struct kv_record *kv_store_begin_copy(struct kv_store *store,
                                       const struct kv_record *record,
                                       struct kv_slice key,
@@ -139,6 +150,9 @@ struct kv_store_point {
     uint64_t last_collection_id;
     uint64_t data_bytes;
     uint64_t state_hash;
+    uint64_t evictions;
+    size_t n_notices;
+    uint64_t named_until;
 };
 void kv_store_save(const struct kv_store *store, struct kv_store_point *ret_point);
 /* Takes back all changes since. No entry ended and nothing was reclaimed in between. */

@@ -197,9 +197,8 @@ const struct kv_record *kv_element_find(struct kv_collection *collection, struct
         collection, kv_tree_find(&collection->store->elements, kv_element_key(collection, name)));
 }
 
-/* Puts the version in, and keeps the sums. Returns the live one that it replaced. */
-static const struct kv_record *commit_element(struct kv_collection *collection,
-                                              struct kv_record *record)
+const struct kv_record *kv_element_commit(struct kv_collection *collection,
+                                          struct kv_record *record)
 {
     struct kv_store *store = collection->store;
     struct kv_record *older = kv_tree_put(&store->elements, record);
@@ -245,6 +244,12 @@ static struct kv_record *new_element(struct kv_collection *collection,
     return record;
 }
 
+struct kv_record *
+kv_element_begin(struct kv_collection *collection, struct kv_slice name, size_t value_size)
+{
+    return new_element(collection, name, value_size, 0);
+}
+
 const struct kv_record *
 kv_element_put(struct kv_collection *collection, struct kv_slice name, struct kv_slice value)
 {
@@ -261,7 +266,7 @@ const struct kv_record *kv_element_put_until(struct kv_collection *collection,
     if (value.size > 0) {
         memcpy(record->bytes + record->key_size, value.data, value.size);
     }
-    return commit_element(collection, record);
+    return kv_element_commit(collection, record);
 }
 
 const struct kv_record *kv_element_remove(struct kv_collection *collection, struct kv_slice name)
@@ -273,7 +278,7 @@ const struct kv_record *kv_element_remove(struct kv_collection *collection, stru
     }
     record = new_element(collection, name, 0, 0);
     record->tombstone = 1;
-    return commit_element(collection, record);
+    return kv_element_commit(collection, record);
 }
 
 uint64_t kv_element_rank(struct kv_collection *collection, struct kv_slice name)

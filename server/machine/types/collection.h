@@ -1,4 +1,4 @@
-/* Collections: hash, list, set, sorted set.
+/* Collections: hash, list, set, sorted set, and streams (stream.h).
  *
  * A small one is inline: all of it is the value of its key's record (packed.h). A larger one is
  * `large`: the record holds a number and sums (struct kv_large), and each element is a record of
@@ -69,6 +69,12 @@ const struct kv_record *kv_element_put_until(struct kv_collection *collection,
                                              struct kv_slice name,
                                              struct kv_slice value,
                                              int64_t expires_at_ms);
+/* A new version of an element with room for the value, which the caller fills before
+ * kv_element_commit(). That returns the live one that it replaced, or NULL. */
+struct kv_record *
+kv_element_begin(struct kv_collection *collection, struct kv_slice name, size_t value_size);
+const struct kv_record *kv_element_commit(struct kv_collection *collection,
+                                          struct kv_record *record);
 /* Returns what was there and live, or NULL. */
 const struct kv_record *kv_element_remove(struct kv_collection *collection, struct kv_slice name);
 /* Live elements with names below, now. */

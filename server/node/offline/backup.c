@@ -66,6 +66,7 @@ int kv_backup_open(const char *path, struct kv_backup **ret_backup, struct kv_er
         kv_backup_close(backup);
         return status;
     }
+    kv_snapshot_reader_allow_padding(backup->reader);
     backup->next_ms = isatty(STDERR_FILENO) ? now_ms() + PROGRESS_FIRST_MS : 0;
     *ret_backup = backup;
     return 0;

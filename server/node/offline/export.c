@@ -1,6 +1,7 @@
 /* The notation is that of `kvctl export --lines` (client/kvctl/lines.c). */
 #include "server/node/offline/export.h"
 
+#include "common/base64.h"
 #include "common/text.h"
 #include "raft/io/disk_posix.h"
 #include "raft/meta.h"
@@ -40,6 +41,7 @@ struct export
     const char *open; /* what begins its value, and ends it */
     char close;
     uint64_t ttl_ms;
+    uint64_t flags;
     size_t line_bytes; /* of elements on the present line */
     bool is_first;     /* no element is there yet */
     uint8_t cursor[KV_KEY_BYTES_MAX + 64];
@@ -82,18 +84,16 @@ static void put_text(FILE *out, struct kv_slice text)
 
 static void put_base64(FILE *out, struct kv_slice bytes)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    enum { PIECE_BYTES = 3 * 256 };
+    char text[PIECE_BYTES / 3 * 4];
 
-    for (size_t i = 0; i < bytes.size; i += 3) {
-        const size_t n = bytes.size - i < 3 ? bytes.size - i : 3;
-        const uint8_t *p = bytes.data + i;
-        const unsigned bits =
-            (unsigned)p[0] << 16 | (n > 1 ? (unsigned)p[1] << 8 : 0) | (n > 2 ? (unsigned)p[2] : 0);
+    for (size_t i = 0; i < bytes.size; i += PIECE_BYTES) {
+        const size_t n = bytes.size - i < PIECE_BYTES ? bytes.size - i : PIECE_BYTES;
 
-        fputc(digits[bits >> 18 & 63], out);
-        fputc(digits[bits >> 12 & 63], out);
-        fputc(n > 1 ? digits[bits >> 6 & 63] : '=', out);
-        fputc(n > 2 ? digits[bits & 63] : '=', out);
+        fwrite(text,
+               1,
+               kv_base64_encode(kv_slice_of(bytes.data + i, n), KV_BASE64_STANDARD, text),
+               out);
     }
 }
 
@@ -143,6 +143,12 @@ static void end_line(struct export *export, bool more)
     }
     if (export->ttl_ms > 0) {
         fprintf(export->out, ",\"$ttl_ms\":%" PRIu64, export->ttl_ms);
+    }
+    if (export->flags != 0) {
+        /* Readers of JSON refuse a number from 2^63 on. */
+        const char *quote = export->flags > INT64_MAX ? "\"" : "";
+
+        fprintf(export->out, ",\"$flags\":%s%" PRIu64 "%s", quote, export->flags, quote);
     }
     fputs(more ? "},\"more\":true}\n" : "}}\n", export->out);
 }
@@ -284,6 +290,7 @@ static void read_page(struct export *export, Kv__Type type, uint64_t n)
         request.command_case = KV__REQUEST__COMMAND_LIST_RANGE;
         request.list_range = &list;
     }
+    request.identity = KV_IDENTITY_ADMINISTRATOR;
     kv_machine_read(export->machine, &request, on_elements, export);
 }
 
@@ -302,6 +309,134 @@ static void put_collection(struct export *export, Kv__Type type)
     for (uint64_t n = 0; export->has_more; n += PAGE) {
         read_page(export, type, n);
     }
+    end_line(export, false);
+}
+
+/* ---------------------------------------------------------------- streams */
+
+/* Of a record in a stream's array, besides its names and values. */
+enum { RECORD_BYTES = 96 };
+
+static void put_id(FILE *out, const char *before, const Kv__StreamId *id)
+{
+    fprintf(out, "%s\"%" PRIu64 "-%" PRIu64 "\"", before, id->ms, id->sequence);
+}
+
+static void put_entry(struct export *export, const Kv__StreamEntry *entry)
+{
+    begin_element(export, RECORD_BYTES + kv__stream_entry__get_packed_size(entry));
+    put_id(export->out, "{\"id\":", entry->id);
+    for (size_t i = 0; i < entry->n_pairs; i++) {
+        fputs(i == 0 ? ",\"pairs\":[" : ",", export->out);
+        put_value(export->out, slice_of(entry->pairs[i]));
+    }
+    fputs("]}", export->out);
+}
+
+/* `consumer` may be NULL. */
+static void begin_of_group(struct export *export,
+                           const Kv__StreamGroup *group,
+                           const ProtobufCBinaryData *consumer)
+{
+    begin_element(export, RECORD_BYTES + group->name.len + (consumer ? consumer->len : 0));
+    fputs("{\"group\":", export->out);
+    put_value(export->out, slice_of(group->name));
+    if (consumer) {
+        fputs(",\"consumer\":", export->out);
+        put_value(export->out, slice_of(*consumer));
+    }
+}
+
+static void put_group(struct export *export, const Kv__StreamGroup *group, bool is_first_part)
+{
+    FILE *out = export->out;
+
+    if (is_first_part) {
+        begin_of_group(export, group, NULL);
+        put_id(out, ",\"last_id\":", group->last_id);
+        fprintf(out, ",\"entries_read\":%" PRId64 "}", group->entries_read);
+    }
+    for (size_t i = 0; i < group->n_consumers; i++) {
+        const Kv__StreamConsumer *consumer = group->consumers[i];
+
+        begin_of_group(export, group, &consumer->name);
+        fprintf(out,
+                ",\"seen_ms\":%" PRId64 ",\"active_ms\":%" PRId64 "}",
+                consumer->seen_ms,
+                consumer->active_ms);
+    }
+    for (size_t i = 0; i < group->n_pending; i++) {
+        const Kv__StreamPending *pending = group->pending[i];
+
+        begin_of_group(export, group, &pending->consumer);
+        put_id(out, ",\"id\":", pending->id);
+        fprintf(out,
+                ",\"delivered_ms\":%" PRId64 ",\"deliveries\":%" PRIu64 "}",
+                pending->delivered_ms,
+                pending->deliveries);
+    }
+}
+
+struct stream_export {
+    struct export *export;
+    uint8_t group[KV_STREAM_NAME_BYTES_MAX]; /* the last one, which may go on in the next piece */
+    size_t group_size;
+    bool has_group;
+};
+
+static void on_stream_piece(void *arg, Kv__Reply *reply)
+{
+    struct stream_export *stream = arg;
+    struct export *export = stream->export;
+    const Kv__StreamContent *content;
+
+    export->has_more = false;
+    if (reply->result_case != KV__REPLY__RESULT_STREAM_DUMP) {
+        return;
+    }
+    content = reply->stream_dump->content;
+    if (export->cursor_size == 0) {
+        begin_element(export, RECORD_BYTES);
+        put_id(export->out, "{\"last_id\":", content->last_id);
+        put_id(export->out, ",\"max_deleted_id\":", content->max_deleted_id);
+        fprintf(export->out, ",\"entries_added\":%" PRIu64 "}", content->entries_added);
+    }
+    for (size_t i = 0; i < content->n_entries; i++) {
+        put_entry(export, content->entries[i]);
+    }
+    for (size_t i = 0; i < content->n_groups; i++) {
+        const struct kv_slice name = slice_of(content->groups[i]->name);
+
+        put_group(export,
+                  content->groups[i],
+                  !stream->has_group ||
+                      !kv_slice_equal(name, kv_slice_of(stream->group, stream->group_size)));
+        memcpy(stream->group, name.data, name.size);
+        stream->group_size = name.size;
+        stream->has_group = true;
+    }
+    note_cursor(export, reply->stream_dump->more, reply->stream_dump->cursor);
+}
+
+static void put_stream(struct export *export)
+{
+    struct stream_export stream = {.export = export};
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__StreamDump dump = KV__STREAM_DUMP__INIT;
+
+    dump.key = (ProtobufCBinaryData){export->key_size, export->key};
+    dump.limit = PAGE;
+    request.command_case = KV__REQUEST__COMMAND_STREAM_DUMP;
+    request.stream_dump = &dump;
+    request.identity = KV_IDENTITY_ADMINISTRATOR;
+    export->open = "$stream\":[";
+    export->close = ']';
+    export->cursor_size = 0;
+    begin_line(export);
+    do {
+        dump.cursor = (ProtobufCBinaryData){export->cursor_size, export->cursor};
+        kv_machine_read(export->machine, &request, on_stream_piece, &stream);
+    } while (export->has_more);
     end_line(export, false);
 }
 
@@ -352,6 +487,7 @@ static void on_key(void *arg, Kv__Reply *reply)
     export->ttl_ms = kv->expires_at_ms == 0       ? 0
                      : kv->expires_at_ms > now_ms ? (uint64_t)(kv->expires_at_ms - now_ms)
                                                   : 1;
+    export->flags = kv->flags;
     found->type = kv->type;
     if (kv->type == KV__TYPE__TYPE_STRING) {
         put_string(export, slice_of(kv->value));
@@ -381,16 +517,95 @@ static Kv__Type put_next(struct export *export, struct kv_slice prefix)
     range.limit = 1;
     request.command_case = KV__REQUEST__COMMAND_RANGE;
     request.range = &range;
+    request.identity = KV_IDENTITY_ADMINISTRATOR;
     kv_machine_read(export->machine, &request, on_key, &found);
     if (found.type != KV__TYPE__TYPE_NONE && found.type != KV__TYPE__TYPE_LIMITER) {
         export->n_keys++;
-        if (found.type != KV__TYPE__TYPE_STRING && found.type != KV__TYPE__TYPE_COUNTER) {
+        if (found.type == KV__TYPE__TYPE_STREAM) {
+            put_stream(export);
+        } else if (found.type != KV__TYPE__TYPE_STRING && found.type != KV__TYPE__TYPE_COUNTER) {
             put_collection(export, found.type);
         }
     }
     export->key[export->key_size++] = 0; /* the least key after it */
     return found.type;
 }
+
+/* ---------------------------------------------------------------- libraries */
+
+static void
+list_libraries(struct kv_machine *machine, struct kv_slice name, kv_machine_reply_fn fn, void *arg)
+{
+    Kv__LibraryList list = KV__LIBRARY_LIST__INIT;
+    Kv__Request request = KV__REQUEST__INIT;
+
+    list.pattern = (ProtobufCBinaryData){name.size, (uint8_t *)(uintptr_t)name.data};
+    list.with_text = name.size > 0;
+    request.command_case = KV__REQUEST__COMMAND_LIBRARY_LIST;
+    request.library_list = &list;
+    request.identity = KV_IDENTITY_ADMINISTRATOR;
+    kv_machine_read(machine, &request, fn, arg);
+}
+
+struct libraries {
+    struct kv_buf names; /* each with a null byte after it */
+    const char *name;    /* that is being read */
+    bool has_failed;
+};
+
+/* Machines before version 10 answer UNSUPPORTED. */
+static void on_library_names(void *arg, Kv__Reply *reply)
+{
+    struct libraries *libraries = arg;
+
+    libraries->has_failed = reply->code != KV__CODE__OK && reply->code != KV__CODE__UNSUPPORTED;
+    for (size_t i = 0; reply->code == KV__CODE__OK && i < reply->library_list->n_libraries; i++) {
+        const ProtobufCBinaryData name = reply->library_list->libraries[i]->name;
+
+        libraries->has_failed |= kv_buf_append(&libraries->names, name.data, name.len) != 0 ||
+                                 kv_buf_append(&libraries->names, "", 1) != 0;
+    }
+}
+
+static void on_library(void *arg, Kv__Reply *reply)
+{
+    struct libraries *libraries = arg;
+
+    libraries->has_failed = reply->code != KV__CODE__OK;
+    for (size_t i = 0; reply->code == KV__CODE__OK && i < reply->library_list->n_libraries; i++) {
+        const Kv__Library *library = reply->library_list->libraries[i];
+
+        if (kv_slice_equal(slice_of(library->name), kv_slice_str(libraries->name))) {
+            fputs("{\"library\":", stdout);
+            put_value(stdout, slice_of(library->text));
+            fputs("}\n", stdout);
+        }
+    }
+}
+
+/* Writes the first line, and the libraries if they are wanted. False: one of them cannot be read.
+ */
+static bool put_head(struct kv_machine *machine, bool with_libraries)
+{
+    struct libraries libraries = {0};
+
+    kv_buf_init(&libraries.names, KV_LUA_STORED_BYTES_MAX);
+    if (with_libraries) {
+        list_libraries(machine, kv_slice_str(""), on_library_names, &libraries);
+    }
+    printf("{\"version\":%d,\"revision\":%" PRId64 "}\n",
+           libraries.names.size > 0 ? 2 : 1,
+           kv_machine_revision(machine));
+    for (size_t at = 0; at < libraries.names.size && !libraries.has_failed;
+         at += strlen(libraries.name) + 1) {
+        libraries.name = (const char *)libraries.names.data + at;
+        list_libraries(machine, kv_slice_str(libraries.name), on_library, &libraries);
+    }
+    kv_buf_deinit(&libraries.names);
+    return !libraries.has_failed;
+}
+
+/* ---------------------------------------------------------------- all of it */
 
 static int export_all(struct kv_machine *machine, const char *prefix, struct kv_error *ret_error)
 {
@@ -404,7 +619,10 @@ static int export_all(struct kv_machine *machine, const char *prefix, struct kv_
     export->out = stdout;
     export->key_size = strlen(prefix);
     memcpy(export->key, prefix, export->key_size);
-    printf("{\"version\":1,\"revision\":%" PRId64 "}\n", kv_machine_revision(machine));
+    if (!put_head(machine, prefix[0] == '\0')) {
+        free(export);
+        return kv_error_set(ret_error, KV_TOO_LARGE, "a library of functions exceeds reply-limit");
+    }
     while (put_next(export, kv_slice_str(prefix)) != KV__TYPE__TYPE_NONE && !ferror(stdout)) {
     }
     printf("{\"keys\":%" PRIu64 "}\n", export->n_keys);

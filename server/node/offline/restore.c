@@ -3,6 +3,7 @@
 
 #include "proto/entry.h"
 #include "raft/io/disk_posix.h"
+#include "server/node/config_open_to.h"
 #include "server/node/offline/backup.h"
 #include "server/node/offline/past.h"
 
@@ -162,6 +163,9 @@ static int restore_into(const char *directory,
     }
     if (status == 0) {
         status = kv_restore_write(&disk, &restore, ret_error);
+    }
+    if (status == 0) {
+        status = kv_open_to_mark(&disk, ret_error);
     }
     if (status == 0) {
         status = kv_restore_hand_over(directory, ret_error);

@@ -1,0 +1,280 @@
+/* kvctl's commands on places. */
+#include "client/kvctl/kvctl.h"
+
+#include <string.h>
+#include <strings.h>
+
+#define B KVCTL_BIT
+#define MORE KVCTL_MORE_BIT
+
+/* ---------------------------------------------------------------- words */
+
+/* Returns 0 for an unknown unit. */
+static double meters_of(const char *unit)
+{
+    return strcasecmp(unit, "m") == 0    ? 1
+           : strcasecmp(unit, "km") == 0 ? 1000
+           : strcasecmp(unit, "ft") == 0 ? 0.3048
+           : strcasecmp(unit, "mi") == 0 ? 1609.34
+                                         : 0;
+}
+
+/* Reads the number at *text, and moves after it. */
+static bool take_length(const char **text, double *ret_length)
+{
+    const size_t size = strspn(*text, "0123456789.");
+    char digits[32];
+
+    if (size >= sizeof digits) {
+        return false;
+    }
+    memcpy(digits, *text, size);
+    digits[size] = '\0';
+    *text += size;
+    return kvctl_parse_score(digits, ret_length);
+}
+
+static int
+read_point(struct kvctl_call *call, size_t i, double *ret_longitude, double *ret_latitude)
+{
+    const int code = kvctl_score(call, i, "LONGITUDE", ret_longitude);
+
+    return code == KVCTL_OK ? kvctl_score(call, i + 1, "LATITUDE", ret_latitude) : code;
+}
+
+/* ---------------------------------------------------------------- output */
+
+/* A line, or an object of JSON. Six decimals of a degree are finer than a stored position. */
+static void print_place(struct kvctl_call *call, const Kv__GeoPlace *place, bool with_distance)
+{
+    const bool json = call->args->format == KVCTL_JSON;
+    FILE *out = call->kvctl->out;
+
+    fputs(json ? "{" : "", out);
+    kvctl_show_bytes(call, "member", kv_bytes_of(place->member.data, place->member.len));
+    if (call->args->format != KVCTL_VALUE) {
+        fprintf(out, "%s%.6f", json ? ",\"longitude\":" : "\t", place->longitude);
+        fprintf(out, "%s%.6f", json ? ",\"latitude\":" : "\t", place->latitude);
+        if (with_distance) {
+            fprintf(out, "%s%.4f", json ? ",\"distance\":" : "\t", place->distance);
+        }
+    }
+    fputs(json ? "}" : "\n", out);
+}
+
+static void print_places(struct kvctl_call *call, const Kv__Reply *reply, bool with_distances)
+{
+    const Kv__GeoResult *result = reply->geo_search;
+    const bool json = call->args->format == KVCTL_JSON;
+
+    fputs(json ? "{\"places\":[" : "", call->kvctl->out);
+    for (size_t i = 0; i < result->n_places; i++) {
+        fputs(json && i > 0 ? "," : "", call->kvctl->out);
+        print_place(call, result->places[i], with_distances);
+    }
+    if (json) {
+        fputc(']', call->kvctl->out);
+        kvctl_show_end(call, reply);
+    }
+}
+
+static int print_count(struct kvctl_call *call, const Kv__Reply *reply, uint64_t n)
+{
+    Kv__CountResult count = {.count = n};
+
+    return kvctl_show_count(call, &(Kv__Reply){.revision = reply->revision, .count = &count});
+}
+
+/* ---------------------------------------------------------------- commands */
+
+static int fill_geoadd(struct kvctl_call *call)
+{
+    Kv__GeoAdd *command = kvctl_begin(call, KV__REQUEST__COMMAND_GEO_ADD);
+    int code = KVCTL_OK;
+
+    if (call->args->n_arguments % 3 != 1) {
+        return kvctl_usage(call->kvctl, "geoadd: each place needs LONGITUDE LATITUDE MEMBER");
+    }
+    command->key = kvctl_word(call, 0);
+    command->if_absent = call->args->set[KVCTL_NX];
+    command->if_present = call->args->set[KVCTL_XX];
+    command->places = kvctl_alloc(call, call->args->n_arguments / 3 * sizeof(Kv__GeoPlace *));
+    for (size_t i = 1; i < call->args->n_arguments && code == KVCTL_OK; i += 3) {
+        Kv__GeoPlace *place = kvctl_alloc(call, sizeof *place);
+
+        kv__geo_place__init(place);
+        place->member = kvctl_word(call, i + 2);
+        command->places[command->n_places++] = place;
+        code = read_point(call, i, &place->longitude, &place->latitude);
+    }
+    return code;
+}
+
+static int print_geoadd(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__ZSetAddResult *result = reply->geo_add;
+
+    return print_count(call, reply, call->args->set[KVCTL_CH] ? result->changed : result->added);
+}
+
+static int fill_geopos(struct kvctl_call *call)
+{
+    Kv__GeoGet *command = kvctl_begin(call, KV__REQUEST__COMMAND_GEO_GET);
+
+    command->key = kvctl_word(call, 0);
+    command->members = kvctl_words(call, 1, &command->n_members);
+    command->at_revision = call->args->numbers[KVCTL_AT];
+    return KVCTL_OK;
+}
+
+static int print_geopos(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    print_places(call, reply, false);
+    return reply->geo_get->n_places + 1 < call->args->n_arguments ? KVCTL_NOT_MET : KVCTL_OK;
+}
+
+static double unit_of_geodist(const struct kvctl_args *args)
+{
+    return args->n_arguments > 3 ? meters_of(args->arguments[3]) : 1;
+}
+
+static int fill_geodist(struct kvctl_call *call)
+{
+    if (unit_of_geodist(call->args) == 0) {
+        return kvctl_usage(call->kvctl,
+                           "geodist: the unit must be m, km, ft or mi, not \"%.100s\"",
+                           call->args->arguments[3]);
+    }
+    fill_geopos(call);
+    call->request.geo_get->n_members = 2;
+    return KVCTL_OK;
+}
+
+static int print_geodist(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const bool json = call->args->format == KVCTL_JSON;
+
+    if (reply->geo_get->n_places < 2) {
+        kvctl_show_nil(call);
+        return KVCTL_NOT_MET;
+    }
+    fprintf(call->kvctl->out,
+            json ? "{\"distance\":%.4f" : "%.4f\n",
+            reply->geo_get->places[1]->distance / unit_of_geodist(call->args));
+    if (json) {
+        kvctl_show_end(call, reply);
+    }
+    return KVCTL_OK;
+}
+
+static int read_area(struct kvctl_call *call, Kv__GeoSearch *command)
+{
+    const struct kvctl_args *args = call->args;
+    const char *given = args->strings[args->set[KVCTL_BOX] ? KVCTL_BOX : KVCTL_RADIUS];
+    const char *rest = given;
+    bool has_lengths;
+
+    if (args->set[KVCTL_BOX] == args->set[KVCTL_RADIUS]) {
+        return kvctl_usage(call->kvctl, "geosearch: give either --radius or --box");
+    }
+    command->in_box = args->set[KVCTL_BOX];
+    has_lengths = command->in_box ? take_length(&rest, &command->width) && *rest++ == 'x' &&
+                                        take_length(&rest, &command->height)
+                                  : take_length(&rest, &command->radius);
+    command->unit_m = has_lengths ? meters_of(rest) : 0;
+    if (command->unit_m == 0) {
+        return kvctl_usage(call->kvctl,
+                           "geosearch: %s, with the unit m, km, ft or mi, not \"%.100s\"",
+                           command->in_box ? "--box is written as 4x2.5km"
+                                           : "--radius is written as 2.5km",
+                           given);
+    }
+    return KVCTL_OK;
+}
+
+static int fill_geosearch(struct kvctl_call *call)
+{
+    const struct kvctl_args *args = call->args;
+    Kv__GeoSearch *command = kvctl_begin(call, KV__REQUEST__COMMAND_GEO_SEARCH);
+    const char *store = args->set[KVCTL_STORE] ? args->strings[KVCTL_STORE] : "";
+    int code = KVCTL_OK;
+
+    command->key = kvctl_word(call, 0);
+    command->order =
+        args->set[KVCTL_DESC] ? KV__GEO_ORDER__GEO_FARTHEST : KV__GEO_ORDER__GEO_NEAREST;
+    command->limit = (uint64_t)args->numbers[KVCTL_LIMIT];
+    command->any = args->set[KVCTL_ANY];
+    command->store = (ProtobufCBinaryData){strlen(store), (uint8_t *)store};
+    command->store_distances = args->set[KVCTL_DISTANCES];
+    if ((args->set[KVCTL_STORE] || command->store_distances) && command->store.len == 0) {
+        return kvctl_usage(call->kvctl, "geosearch: --store needs a TOKEY that is not empty");
+    }
+    if (args->n_arguments == 2) {
+        command->center_case = KV__GEO_SEARCH__CENTER_FROM_MEMBER;
+        command->from_member = kvctl_word(call, 1);
+    } else {
+        code = read_point(call, 1, &command->longitude, &command->latitude);
+    }
+    return code == KVCTL_OK ? read_area(call, command) : code;
+}
+
+static int print_geosearch(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    if (call->args->set[KVCTL_STORE]) {
+        return print_count(call, reply, reply->geo_search->stored);
+    }
+    print_places(call, reply, true);
+    return KVCTL_OK;
+}
+
+/* ---------------------------------------------------------------- the table */
+
+static const struct kvctl_command geo_commands[] = {
+    {.name = "geoadd",
+     .arguments = "KEY LONGITUDE LATITUDE MEMBER...",
+     .min_arguments = 4,
+     .max_arguments = -1,
+     .options = B(KVCTL_NX) | B(KVCTL_XX) | B(KVCTL_CH),
+     .summary = "add places to a sorted set, or move them",
+     .details = "Each place has the three words. Prints the number of new members. zrem removes a "
+                "place.",
+     .example = "kvctl geoadd cities 13.405 52.52 berlin 9.993 53.551 hamburg",
+     .fill = fill_geoadd,
+     .print = print_geoadd},
+    {.name = "geopos",
+     .arguments = "KEY MEMBER...",
+     .min_arguments = 2,
+     .max_arguments = -1,
+     .options = B(KVCTL_AT),
+     .columns = "MEMBER\tLONGITUDE\tLATITUDE",
+     .summary = "print the positions of places",
+     .details = "A missing member is left out, and the exit code is 2.",
+     .example = "kvctl geopos cities berlin",
+     .fill = fill_geopos,
+     .print = print_geopos},
+    {.name = "geodist",
+     .arguments = "KEY MEMBER MEMBER [m|km|ft|mi]",
+     .min_arguments = 3,
+     .max_arguments = 4,
+     .options = B(KVCTL_AT),
+     .summary = "print the distance between two places",
+     .details = "The default unit is m. Prints (nil) with exit code 2 if a member is missing.",
+     .example = "kvctl geodist cities berlin hamburg km",
+     .fill = fill_geodist,
+     .print = print_geodist},
+    {.name = "geosearch",
+     .arguments = "KEY MEMBER | KEY LONGITUDE LATITUDE",
+     .min_arguments = 2,
+     .max_arguments = 3,
+     .options = B(KVCTL_LIMIT) | B(KVCTL_DESC) | B(KVCTL_STORE),
+     .more_options = MORE(KVCTL_RADIUS) | MORE(KVCTL_BOX) | MORE(KVCTL_ANY) | MORE(KVCTL_DISTANCES),
+     .columns = "MEMBER\tLONGITUDE\tLATITUDE\tDISTANCE",
+     .summary = "print the places around a center, nearest first",
+     .details = "Needs --radius or --box. Distances have the same unit: m, km, ft or mi. Text: "
+                "member, longitude, latitude\nand distance, with tabs between them.",
+     .example = "kvctl geosearch cities 11 53 --radius 200km --limit 10",
+     .fill = fill_geosearch,
+     .print = print_geosearch},
+};
+const struct kvctl_group kvctl_geo_group = {
+    "places", geo_commands, sizeof geo_commands / sizeof geo_commands[0]};

@@ -1,0 +1,104 @@
+/* kvctl sort. */
+#include "client/kvctl/kvctl.h"
+
+#include <string.h>
+
+#define B KVCTL_BIT
+#define MORE KVCTL_MORE_BIT
+
+static ProtobufCBinaryData text_of(const struct kvctl_args *args, enum kvctl_option_id option)
+{
+    const char *text = args->set[option] ? args->strings[option] : "";
+
+    return (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
+}
+
+static int fill_sort(struct kvctl_call *call)
+{
+    const struct kvctl_args *args = call->args;
+    Kv__Sort *command = kvctl_begin(call, KV__REQUEST__COMMAND_SORT);
+
+    /* Such a word is mostly an option of redis, as in `sort KEY DESC`. */
+    for (size_t i = 1; i < args->n_arguments; i++) {
+        if (strcmp(args->arguments[i], "#") != 0 && !strchr(args->arguments[i], '*')) {
+            return kvctl_usage(call->kvctl,
+                               "sort: a PATTERN has a * or is #, not \"%.100s\"; options begin "
+                               "with dashes: --desc",
+                               args->arguments[i]);
+        }
+    }
+    command->key = kvctl_word(call, 0);
+    command->get = kvctl_words(call, 1, &command->n_get);
+    command->by = text_of(args, KVCTL_BY);
+    command->unsorted = args->set[KVCTL_BY] && !strchr(args->strings[KVCTL_BY], '*');
+    command->alpha = args->set[KVCTL_ALPHA];
+    command->descending = args->set[KVCTL_DESC];
+    command->offset = (uint64_t)args->numbers[KVCTL_OFFSET];
+    command->limit = (uint64_t)args->numbers[KVCTL_LIMIT];
+    command->store = text_of(args, KVCTL_STORE);
+    command->at_revision = args->numbers[KVCTL_AT];
+    if (args->set[KVCTL_STORE] && command->store.len == 0) {
+        return kvctl_usage(call->kvctl, "sort: TOKEY is empty");
+    }
+    return KVCTL_OK;
+}
+
+static void print_value(struct kvctl_call *call, const Kv__SortResult *result, size_t i)
+{
+    const bool json = call->args->format == KVCTL_JSON;
+    FILE *out = call->kvctl->out;
+
+    if (i >= result->n_present || !result->present[i]) {
+        fputs(json ? "null" : call->args->format == KVCTL_TEXT ? "(nil)" : "", out);
+        return;
+    }
+    fputs(json ? "{" : "", out);
+    kvctl_show_bytes(call, "value", kv_bytes_of(result->values[i].data, result->values[i].len));
+    fputs(json ? "}" : "", out);
+}
+
+/* Text: a line for each element, with a column for each pattern. */
+static int print_sort(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__SortResult *result = reply->sort;
+    const size_t width = call->args->n_arguments > 1 ? call->args->n_arguments - 1 : 1;
+    const bool json = call->args->format == KVCTL_JSON;
+    FILE *out = call->kvctl->out;
+
+    if (call->args->set[KVCTL_STORE]) {
+        Kv__CountResult count = {.count = result->stored};
+
+        return kvctl_show_count(call, &(Kv__Reply){.revision = reply->revision, .count = &count});
+    }
+    fputs(json ? "{\"values\":[" : "", out);
+    for (size_t i = 0; i < result->n_values; i++) {
+        fputs(json && i > 0 ? "," : "", out);
+        print_value(call, result, i);
+        fputs(json ? "" : (i + 1) % width == 0 ? "\n" : "\t", out);
+    }
+    if (json) {
+        fputc(']', out);
+        kvctl_show_end(call, reply);
+    }
+    return KVCTL_OK;
+}
+
+static const struct kvctl_command sort_commands[] = {
+    {.name = "sort",
+     .arguments = "KEY [PATTERN...]",
+     .min_arguments = 1,
+     .max_arguments = -1,
+     .options = B(KVCTL_DESC) | B(KVCTL_OFFSET) | B(KVCTL_LIMIT) | B(KVCTL_STORE) | B(KVCTL_AT),
+     .more_options = MORE(KVCTL_BY) | MORE(KVCTL_ALPHA),
+     .summary = "print the elements of a list, set or sorted set in order",
+     .details =
+         "A pattern names a value for each element, which replaces its *: name:* is a string, "
+         "user:*->age a field of a\nhash, and # the element itself. With PATTERNs their "
+         "values are printed, in columns. --by with a pattern\nwithout * keeps the order of "
+         "the key. --store makes a list.",
+     .example = "kvctl sort team 'user:*->name' --by 'user:*->age' --desc --limit 10",
+     .fill = fill_sort,
+     .print = print_sort},
+};
+const struct kvctl_group kvctl_sort_group = {
+    "sorting", sort_commands, sizeof sort_commands / sizeof sort_commands[0]};

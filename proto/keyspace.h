@@ -1,0 +1,39 @@
+/* What the state machine, the node and the front of redis agree on: the keys of databases, and the
+ * bits of the setting keyspace-events. */
+#ifndef KV_PROTO_KEYSPACE_H
+#define KV_PROTO_KEYSPACE_H
+
+#include "common/bytes.h"
+
+#include <string.h>
+
+/* The keys of databases 1 to 15 begin with this, and then have a byte with the number. */
+#define KV_DATABASE_PREFIX "\xff\xffkvd\0d"
+enum { KV_DATABASE_BYTES = sizeof KV_DATABASE_PREFIX };
+
+/* Takes the prefix of a database from a key, and returns the database. */
+static inline uint8_t kv_keyspace_split(struct kv_slice *key)
+{
+    const bool has_prefix = key->size >= KV_DATABASE_BYTES &&
+                            memcmp(key->data, KV_DATABASE_PREFIX, KV_DATABASE_BYTES - 1) == 0;
+    const uint8_t database = has_prefix ? key->data[KV_DATABASE_BYTES - 1] : 0;
+
+    if (database > 0) {
+        *key = kv_slice_of(key->data + KV_DATABASE_BYTES, key->size - KV_DATABASE_BYTES);
+    }
+    return database;
+}
+
+/* The letters of notify-keyspace-events. The first one is the lowest bit of the setting. */
+#define KV_KEYSPACE_LETTERS "g$lshzxetdnKEm"
+
+/* 0: it is no such letter. */
+static inline uint64_t kv_keyspace_bit(char letter)
+{
+    const char *letters = KV_KEYSPACE_LETTERS;
+    const char *found = letter ? strchr(letters, letter) : NULL;
+
+    return found ? UINT64_C(1) << (found - letters) : 0;
+}
+
+#endif

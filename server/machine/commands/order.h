@@ -1,0 +1,35 @@
+/* The first records in an order other than by key, chosen from records that come one by one. A heap
+ * holds the best so far, with the last of them at its root. Its memory is the running command's. */
+#ifndef KV_MACHINE_ORDER_H
+#define KV_MACHINE_ORDER_H
+
+#include "server/machine/commands/answer.h"
+
+struct kv_order_item {
+    const struct kv_record *record;
+    int64_t number;       /* the version or revision that decides; else 0 */
+    struct kv_slice text; /* the value that decides; else empty */
+};
+
+/* The caller sets the first four fields, and zeroes the rest. */
+struct kv_order {
+    struct kv_machine *machine;
+    Kv__RangeOrder by;
+    bool descending; /* records that compare equal ascend by key nevertheless */
+    uint64_t most;   /* records that are kept; at least 1 */
+
+    struct kv_order_item after; /* without a record: from the first on */
+    struct kv_order_item *items;
+    size_t n, capacity;
+    bool has_more; /* a record was dropped that comes after the kept ones */
+};
+
+/* Leaves out this record, and all that come before it. */
+void kv_order_start_after(struct kv_order *order, const struct kv_record *record);
+/* Returns the work of adding the record, in elements. */
+uint64_t kv_order_work(const struct kv_order *order, const struct kv_record *record);
+void kv_order_add(struct kv_order *order, const struct kv_record *record);
+/* Sorts the items. No record may be added afterwards. */
+void kv_order_finish(struct kv_order *order);
+
+#endif

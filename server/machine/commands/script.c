@@ -1,0 +1,568 @@
+/* Scripts: the commands that store and run them, and what a running script does to the machine
+ * (docs/internals/scripts.md). Each call of a script is an operation, as those of a transaction
+ * are.
+ */
+#include "server/machine/commands/script.h"
+
+#include "common/reached.h"
+#include "proto/frame.h"
+#include "proto/gates.h"
+#include "proto/pack.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum {
+    COPIED_PER_ELEMENT = 64, /* items of the table */
+    PRESENT_BYTES = 2,       /* of one boolean in a reply */
+    /* With its text, an image of this size takes less than its share of the engine. */
+    FREE_IMAGE_BYTES = KV_LUA_MEMORY_BYTES / KV_LUA_FREE_TEXTS_MAX / 2,
+};
+_Static_assert(KV_LUA_MEMORY_BYTES <= KV_LUA_IMAGES_BYTES_MAX, "an engine keeps the free images");
+
+ProtobufCBinaryData kv_reply_bytes(struct kv_machine *machine, struct kv_slice bytes)
+{
+    uint8_t *copy = kv_reply_alloc(machine, bytes.size);
+
+    if (bytes.size > 0) {
+        memcpy(copy, bytes.data, bytes.size);
+    }
+    return (ProtobufCBinaryData){bytes.size, copy};
+}
+
+/* ---------------------------------------------------------------- compiling */
+
+int kv_check_script_text(ProtobufCBinaryData text, struct kv_error *ret_error)
+{
+    return text.len <= KV_LUA_TEXT_BYTES_MAX
+               ? 0
+               : kv_error_set(ret_error,
+                              KV_TOO_LARGE,
+                              "the text has %zu bytes, the limit is %llu",
+                              text.len,
+                              KV_LUA_TEXT_BYTES_MAX);
+}
+
+struct kv_script_text kv_script_text_of(ProtobufCBinaryData text, bool is_library)
+{
+    const struct kv_slice bytes = kv_slice_of_proto(text);
+
+    return (struct kv_script_text){bytes, kv_scripts_hash_body(bytes), is_library};
+}
+
+/* The work may not depend on the images that this node has. So the first few texts of a command
+ * count as compiled, and all others as new. Their images must fit the engine together, or they
+ * would replace each other at no cost. */
+static bool counts_as_compiled(struct kv_machine *machine, const struct kv_script_image *image)
+{
+    const struct kv_script_text *text = &image->text;
+
+    if (image->state.size > FREE_IMAGE_BYTES) {
+        return false;
+    }
+    for (size_t i = 0; i < machine->n_free_texts; i++) {
+        if (machine->free_texts[i] == text->hash) {
+            return true;
+        }
+    }
+    if (machine->n_free_texts == KV_LUA_FREE_TEXTS_MAX) {
+        return false;
+    }
+    machine->free_texts[machine->n_free_texts++] = text->hash;
+    return true;
+}
+
+int kv_compile(struct kv_machine *machine,
+               const struct kv_script_text *text,
+               struct kv_answer *answer,
+               const struct kv_script_image **ret_image)
+{
+    uint64_t elements = 0;
+    int status = kv_machine_work(machine, 0, answer);
+
+    if (status != 0) {
+        return status;
+    }
+    if (!machine->engine) {
+        machine->engine = kv_script_engine_open();
+    }
+    status = kv_script_compile(machine->engine, text, ret_image, &elements, &answer->refusal);
+    if (status != 0) {
+        machine->store.work += elements;
+        return status;
+    }
+    return counts_as_compiled(machine, *ret_image) ? 0 : kv_machine_work(machine, elements, answer);
+}
+
+/* ---------------------------------------------------------------- storing */
+
+int kv_work_on_scripts(struct kv_machine *machine, struct kv_answer *answer)
+{
+    return kv_machine_work(
+        machine, kv_scripts_place(machine->scripts, KV_SCRIPTS_KINDS) / COPIED_PER_ELEMENT, answer);
+}
+
+static bool has_room(const struct kv_scripts *scripts, const struct kv_scripts_item *item)
+{
+    const bool is_text = item->kind == KV_SCRIPTS_SCRIPT || item->kind == KV_SCRIPTS_LIBRARY;
+
+    return kv_scripts_place(scripts, KV_SCRIPTS_FUNCTION) + is_text <= KV_LUA_STORED_MAX &&
+           kv_scripts_bytes(scripts) + kv_scripts_cost(item) <= KV_LUA_STORED_BYTES_MAX;
+}
+
+static int refuse_full(struct kv_answer *answer)
+{
+    answer->refusal.hint.limit = (char *)(uintptr_t) "scripts";
+    answer->refusal.hint.limit_value = KV_LUA_STORED_MAX;
+    return kv_error_set(&answer->refusal.error,
+                        KV_TOO_LARGE,
+                        "at most %u scripts and libraries, with %llu bytes, can be loaded: flush "
+                        "the scripts, or delete a library",
+                        KV_LUA_STORED_MAX,
+                        KV_LUA_STORED_BYTES_MAX);
+}
+
+int kv_store_script(struct kv_machine *machine,
+                    const struct kv_scripts_item *item,
+                    struct kv_answer *answer)
+{
+    int status = 0;
+
+    while (status == 0 && !has_room(machine->scripts, item)) {
+        const struct kv_scripts_item *oldest =
+            kv_scripts_oldest(machine->scripts, KV_SCRIPTS_SCRIPT);
+
+        if (!oldest) {
+            return refuse_full(answer);
+        }
+        kv_scripts_remove(&machine->scripts, oldest);
+        status = kv_work_on_scripts(machine, answer);
+    }
+    if (status == 0) {
+        kv_scripts_put(&machine->scripts, item);
+    }
+    return status;
+}
+
+int kv_check_scripts_space(const struct kv_machine *machine,
+                           uint64_t bytes_before,
+                           struct kv_answer *answer)
+{
+    return kv_scripts_bytes(machine->scripts) <= bytes_before
+               ? 0
+               : kv_machine_check_room(machine, 0, &answer->refusal);
+}
+
+/* Stores what a run leaves behind, if there is room. The run succeeds without it, too. */
+static void keep_if_room(struct kv_machine *machine, struct kv_scripts_item item)
+{
+    struct kv_scripts *saved = kv_scripts_hold(machine->scripts);
+    struct kv_answer ignored;
+    bool is_kept;
+
+    kv_answer_init(&ignored);
+    item.number = machine->applied_index;
+    if (item.kind == KV_SCRIPTS_CURSOR &&
+        kv_scripts_count(saved, item.kind) == KV_LUA_CURSORS_MAX) {
+        kv_scripts_remove(&machine->scripts, kv_scripts_oldest(saved, item.kind));
+    }
+    is_kept = kv_work_on_scripts(machine, &ignored) == 0 &&
+              kv_store_script(machine, &item, &ignored) == 0 &&
+              kv_check_scripts_space(machine, kv_scripts_bytes(saved), &ignored) == 0;
+    kv_scripts_settle(&machine->scripts, saved, is_kept);
+}
+
+static struct kv_scripts_item item_of(const struct kv_script_image *image)
+{
+    return (struct kv_scripts_item){
+        .kind = KV_SCRIPTS_SCRIPT, .name = kv_slice_str(image->sha1), .body = image->text.bytes};
+}
+
+static const struct kv_scripts_item *
+find(const struct kv_machine *machine, enum kv_scripts_kind kind, struct kv_slice name)
+{
+    uint8_t small[KV_LUA_NAME_BYTES_MAX];
+
+    return kv_scripts_find(machine->scripts, kind, kv_script_small_name(name, small));
+}
+
+/* ---------------------------------------------------------------- what a script does */
+
+struct script {
+    struct kv_machine *machine;
+    struct kv_answer *answer;
+    uint64_t own_elements; /* of Lua itself */
+    bool has_written;
+};
+
+static int refuse_work(const struct script *script, uint64_t limit)
+{
+    struct kv_refusal *refusal = &script->answer->refusal;
+
+    KV_REACHED("script-over-work-limit");
+    refusal->hint.limit = (char *)(uintptr_t) "work-limit";
+    refusal->hint.limit_value = limit;
+    return kv_error_set(&refusal->error,
+                        KV_TOO_LARGE,
+                        "the script is stopped and has changed nothing: it does more work than "
+                        "%" PRIu64 " elements or %" PRIu64
+                        " instructions (setting work-limit): do it in pieces",
+                        limit,
+                        limit * KV_LUA_STEPS_PER_ELEMENT);
+}
+
+/* A wider reader has more elements for the calls, and no more for Lua. */
+static int count_work(void *arg, uint64_t elements)
+{
+    struct script *script = arg;
+    struct kv_machine *machine = script->machine;
+
+    script->own_elements += elements;
+    if (kv_machine_work(machine, elements, script->answer) != 0) {
+        return refuse_work(script, machine->store.work_max);
+    }
+    return machine->narrow_elements > 0 && script->own_elements > machine->narrow_elements
+               ? refuse_work(script, machine->narrow_elements)
+               : 0;
+}
+
+/* Programs rely on Redis to finish a script that has begun to write. So a limit that kvd meets in
+ * the middle is no error for the script to handle: all of it is taken back. */
+static int check_limits(const struct script *script, const struct kv_answer *call)
+{
+    struct kv_store *store = &script->machine->store;
+    const int status = -(int)call->reply.code;
+
+    if (kv_store_gives_up(store, 0) || store->work > store->work_max) {
+        return refuse_work(script, store->work_max);
+    }
+    if (!script->has_written ||
+        (status != KV_TOO_LARGE && status != KV_NO_SPACE && status != KV_QUOTA)) {
+        return 0;
+    }
+    script->answer->refusal.hint = call->refusal.hint;
+    return kv_error_set(&script->answer->refusal.error,
+                        status,
+                        "the script is stopped and has changed nothing: %s",
+                        call->refusal.error.message);
+}
+
+/* No node has seen the request, so the gates of the active version are checked here. */
+static int
+check_gates(struct kv_machine *machine, const Kv__Request *request, struct kv_error *ret_error)
+{
+    const struct kv_gate *gate = NULL;
+    struct kv_slice packed;
+    uint8_t *bytes;
+    bool has_unknown;
+    int status;
+
+    if (kv_machine_version(machine) == KV_MACHINE_VERSION) {
+        return 0;
+    }
+    bytes = kv_reply_alloc(machine, kv_proto_size(&request->base));
+    packed = kv_slice_of(bytes, kv_proto_pack(&request->base, bytes));
+    status = kv_proto_scan_gates(
+        &kv__request__descriptor, packed, SIZE_MAX, &has_unknown, &gate, ret_error);
+    if (status != 0 || !gate || gate->since <= kv_machine_version(machine)) {
+        return status;
+    }
+    return kv_error_set(ret_error, KV_UNSUPPORTED, "%s is not active yet", gate->name);
+}
+
+static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_reply)
+{
+    struct script *script = arg;
+    struct kv_machine *machine = script->machine;
+    const uint64_t written_bytes = machine->store.written_bytes;
+    struct kv_answer *call = kv_reply_alloc(machine, sizeof *call);
+    int status;
+
+    kv_answer_init(call);
+    status = check_gates(machine, request, &call->refusal.error);
+    status =
+        status ? status : kv_command_validate(request, &machine->settings, &call->refusal.error);
+    status = status ? status : kv_access_check(machine, request, &call->refusal.error);
+    if (status == 0) {
+        kv_cover_begin(&machine->store.cover, request);
+        status = kv_run_alone(machine, request, call);
+        kv_cover_end(&machine->store.cover);
+    }
+    if (status != 0) {
+        kv_answer_refuse(call, status);
+    }
+    if (call->reply.code != KV__CODE__OK) {
+        machine->store.work++;
+    } else if (machine->store.written_bytes > written_bytes) {
+        script->has_written = true;
+    }
+    *ret_reply = &call->reply;
+    /* A refused write has copied its bytes, too. Only this limit bounds their sum. */
+    if (machine->store.written_bytes > written_bytes &&
+        machine->store.written_bytes > KV_COMMAND_WRITTEN_BYTES_MAX) {
+        return kv_script_refuse(&script->answer->refusal,
+                                "written-bytes",
+                                KV_COMMAND_WRITTEN_BYTES_MAX,
+                                "it writes too many bytes");
+    }
+    return check_limits(script, call);
+}
+
+/* ---------------------------------------------------------------- script, script_read */
+
+int kv_validate_script(const Kv__Request *request,
+                       const struct kv_machine_settings *settings,
+                       struct kv_error *ret_error)
+{
+    const Kv__Script *command = request->script;
+
+    (void)settings;
+    if (command->source_case == KV__SCRIPT__SOURCE__NOT_SET) {
+        return kv_error_set(ret_error, KV_INVALID, "the command names no text, SHA1 or function");
+    }
+    if (command->database >= KV_REDIS_DATABASES) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "there is no database %u: 0 to %u",
+                            command->database,
+                            KV_REDIS_DATABASES - 1);
+    }
+    return command->source_case == KV__SCRIPT__SOURCE_TEXT
+               ? kv_check_script_text(command->text, ret_error)
+               : 0;
+}
+
+int kv_validate_script_read(const Kv__Request *request,
+                            const struct kv_machine_settings *settings,
+                            struct kv_error *ret_error)
+{
+    return kv_validate_script(request, settings, ret_error);
+}
+
+/* Finds the text to run, and of a function its name and flags. KV_NOT_FOUND. */
+static int find_text(const struct kv_machine *machine,
+                     const Kv__Script *command,
+                     struct kv_script_text *ret_text,
+                     struct kv_scripts_function *ret_function,
+                     struct kv_error *ret_error)
+{
+    const bool is_function = command->source_case == KV__SCRIPT__SOURCE_FUNCTION;
+    const struct kv_scripts_item *item;
+
+    if (command->source_case == KV__SCRIPT__SOURCE_TEXT) {
+        *ret_text = kv_script_text_of(command->text, false);
+        return 0;
+    }
+    item = is_function ? find(machine, KV_SCRIPTS_FUNCTION, kv_slice_of_proto(command->function))
+                       : find(machine, KV_SCRIPTS_SCRIPT, kv_slice_of_proto(command->sha1));
+    if (!item) {
+        return kv_error_set(ret_error,
+                            KV_NOT_FOUND,
+                            is_function ? "no library has this function: load its library"
+                                        : "no script has this SHA1: send its text");
+    }
+    if (is_function) {
+        *ret_function = kv_scripts_function_of(item);
+        item = kv_scripts_find(machine->scripts, KV_SCRIPTS_LIBRARY, ret_function->library);
+    }
+    *ret_text = (struct kv_script_text){item->body, item->body_hash, is_function};
+    return 0;
+}
+
+/* The flags of a function, or of a script's first line, say whether it writes. */
+static int
+apply_flags(struct kv_script_run *run, uint8_t function_flags, struct kv_error *ret_error)
+{
+    const bool writes = !((run->image->flags | function_flags) & KV_SCRIPT_NO_WRITES);
+
+    if (run->is_read_only && writes && run->image->has_shebang) {
+        return kv_error_set(
+            ret_error, KV_INVALID, "Can not execute a script with write flag using *_ro command.");
+    }
+    run->is_read_only |= !writes;
+    return 0;
+}
+
+static void keep_for_later(struct kv_machine *machine,
+                           const struct kv_script_run *run,
+                           const struct kv_script_outcome *outcome)
+{
+    if (run->command->source_case == KV__SCRIPT__SOURCE_TEXT &&
+        !find(machine, KV_SCRIPTS_SCRIPT, kv_slice_str(run->image->sha1))) {
+        keep_if_room(machine, item_of(run->image));
+    }
+    for (size_t i = 0; i < outcome->n_cursors; i++) {
+        keep_if_room(machine, outcome->cursors[i]);
+    }
+}
+
+static int perform(struct kv_machine *machine,
+                   const struct kv_script_run *run,
+                   struct kv_answer *answer,
+                   struct kv_script_outcome *ret_outcome)
+{
+    const bool is_checked = machine->store.cover.is_checked;
+    struct kv_cover cover;
+    int status;
+
+    /* The calls have their own needs. Those of a transaction around the script hold again later. */
+    if (is_checked) {
+        cover = machine->store.cover;
+    }
+    status = kv_script_run(machine->engine, run, ret_outcome, &answer->refusal);
+    if (is_checked) {
+        machine->store.cover = cover;
+    }
+    kv_machine_reset_scratch(machine);
+    return status;
+}
+
+int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
+{
+    static const struct kv_script_ops ops = {count_work, execute};
+    const bool is_read = request->command_case == KV__REQUEST__COMMAND_SCRIPT_READ;
+    const struct kv_caller *caller = &machine->caller;
+    struct script script = {.machine = machine, .answer = answer};
+    struct kv_script_run run = {
+        .command = request->script,
+        .is_read_only = is_read || request->script->read_only,
+        .unix_ms = machine->settings.epoch_ms + (uint64_t)machine->cluster_time_ms,
+        .seed = kv_random_seed(machine) + (uint64_t)machine->cluster_time_ms,
+        .reply_bytes = kv_reply_room(machine),
+        .user_id = caller->user_id,
+        .rights = caller->mode == KV__AUTH_MODE__AUTH_ON ? caller->rights : NULL,
+        .stored = machine->scripts,
+        .arena = &machine->store.arena,
+        .ops = &ops,
+        .arg = &script,
+    };
+    struct kv_scripts_function function = {0};
+    struct kv_script_outcome outcome;
+    struct kv_script_text text;
+    int status = find_text(machine, run.command, &text, &function, &answer->refusal.error);
+
+    run.function = function.name;
+    status = status ? status : kv_compile(machine, &text, answer, &run.image);
+    status = status ? status : apply_flags(&run, function.flags, &answer->refusal.error);
+    status = status ? status : perform(machine, &run, answer, &outcome);
+    if (status != 0) {
+        return status;
+    }
+    if (!is_read) {
+        keep_for_later(machine, &run, &outcome);
+    }
+    answer->result.script = outcome.result;
+    KV_ANSWER(answer, SCRIPT, script, script);
+    answer->reply.result_case = is_read ? KV__REPLY__RESULT_SCRIPT_READ : KV__REPLY__RESULT_SCRIPT;
+    return 0;
+}
+
+int kv_run_script_read(struct kv_machine *machine,
+                       const Kv__Request *request,
+                       struct kv_answer *answer)
+{
+    return kv_run_script(machine, request, answer);
+}
+
+/* ---------------------------------------------------------------- load, exists, flush */
+
+int kv_validate_script_load(const Kv__Request *request,
+                            const struct kv_machine_settings *settings,
+                            struct kv_error *ret_error)
+{
+    (void)settings;
+    return kv_check_script_text(request->script_load->text, ret_error);
+}
+
+/* A script that was only run so far is stored again, so that it makes no room for others. */
+static int
+load(struct kv_machine *machine, const struct kv_script_image *image, struct kv_answer *answer)
+{
+    const uint64_t bytes = kv_scripts_bytes(machine->scripts);
+    const struct kv_scripts_item item = item_of(image);
+    const struct kv_scripts_item *former = find(machine, KV_SCRIPTS_SCRIPT, item.name);
+    int status;
+
+    if (former && !kv_slice_equal(former->body, item.body)) {
+        return kv_error_set(&answer->refusal.error,
+                            KV_EXISTS,
+                            "another text with the SHA1 %s is stored: change this one",
+                            image->sha1);
+    }
+    if (former && former->number == 0) {
+        return 0;
+    }
+    if (former) {
+        kv_scripts_remove(&machine->scripts, former);
+    }
+    status = kv_work_on_scripts(machine, answer);
+    status = status ? status : kv_store_script(machine, &item, answer);
+    return status ? status : kv_check_scripts_space(machine, bytes, answer);
+}
+
+int kv_run_script_load(struct kv_machine *machine,
+                       const Kv__Request *request,
+                       struct kv_answer *answer)
+{
+    const struct kv_script_text text = kv_script_text_of(request->script_load->text, false);
+    Kv__ElementsResult *result = &answer->result.elements;
+    const struct kv_script_image *image = NULL;
+    int status = kv_compile(machine, &text, answer, &image);
+
+    status = status ? status : load(machine, image, answer);
+    if (status != 0) {
+        return status;
+    }
+    kv__elements_result__init(result);
+    result->elements = kv_reply_alloc(machine, sizeof *result->elements);
+    result->elements[result->n_elements++] = kv_reply_bytes(machine, kv_slice_str(image->sha1));
+    KV_ANSWER(answer, SCRIPT_LOAD, script_load, elements);
+    return 0;
+}
+
+KV_VALIDATE_NOTHING(script_exists)
+
+int kv_run_script_exists(struct kv_machine *machine,
+                         const Kv__Request *request,
+                         struct kv_answer *answer)
+{
+    const Kv__ScriptExists *command = request->script_exists;
+    Kv__PresentResult *result = &answer->result.present;
+    const int status = kv_machine_work(machine, command->n_sha1s, answer);
+
+    if (status != 0) {
+        return status;
+    }
+    if (command->n_sha1s * PRESENT_BYTES > kv_reply_room(machine)) {
+        return kv_reply_too_large(machine, answer, "ask for fewer scripts");
+    }
+    kv__present_result__init(result);
+    result->n_present = command->n_sha1s;
+    result->present = kv_reply_alloc(machine, command->n_sha1s * sizeof *result->present);
+    for (size_t i = 0; i < command->n_sha1s; i++) {
+        result->present[i] =
+            find(machine, KV_SCRIPTS_SCRIPT, kv_slice_of_proto(command->sha1s[i])) != NULL;
+    }
+    KV_ANSWER(answer, SCRIPT_EXISTS, script_exists, present);
+    return 0;
+}
+
+KV_VALIDATE_NOTHING(script_flush)
+
+int kv_run_script_flush(struct kv_machine *machine,
+                        const Kv__Request *request,
+                        struct kv_answer *answer)
+{
+    const int status = kv_work_on_scripts(machine, answer);
+
+    (void)request;
+    if (status != 0) {
+        return status;
+    }
+    kv__count_result__init(&answer->result.count);
+    answer->result.count.count =
+        kv_scripts_remove_all(&machine->scripts, KV_SCRIPTS_SCRIPT, NULL, NULL);
+    (void)kv_scripts_remove_all(&machine->scripts, KV_SCRIPTS_CURSOR, NULL, NULL);
+    KV_ANSWER(answer, SCRIPT_FLUSH, script_flush, count);
+    return 0;
+}

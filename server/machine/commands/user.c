@@ -1,0 +1,437 @@
+/* Users, and the mode of the cluster. */
+#include "server/machine/commands/command.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum { SHA256_BYTES = 32 };
+
+/* ---------------------------------------------------------------- without the state */
+
+static int check_secret(const Kv__UserSet *set, struct kv_error *ret_error)
+{
+    switch (set->secret_case) {
+    case KV__USER_SET__SECRET_PASSWORD:
+        return set->password.len > 0 && set->password.len <= KV_PASSWORD_BYTES_MAX
+                   ? 0
+                   : kv_error_set(ret_error,
+                                  KV_INVALID,
+                                  "a password has 1 to %u bytes",
+                                  KV_PASSWORD_BYTES_MAX);
+    case KV__USER_SET__SECRET_PASSWORD_SHA256:
+        return set->password_sha256.len == SHA256_BYTES
+                   ? 0
+                   : kv_error_set(ret_error, KV_INVALID, "a SHA-256 has %d bytes", SHA256_BYTES);
+    case KV__USER_SET__SECRET_VERIFIER:
+        return set->verifier[0] && strlen(set->verifier) <= KV_VERIFIER_BYTES_MAX
+                   ? 0
+                   : kv_error_set(ret_error, KV_INVALID, "the verifier is malformed");
+    case KV__USER_SET__SECRET_NO_PASSWORD:
+        return set->no_password ? 0 : kv_error_set(ret_error, KV_INVALID, "no_password is false");
+    default:
+        return 0;
+    }
+}
+
+static int check_roles(char *const *roles, size_t n, struct kv_error *ret_error)
+{
+    int status = 0;
+
+    if (n > KV_USER_ROLES_MAX) {
+        return kv_error_set(ret_error,
+                            KV_TOO_LARGE,
+                            "the command names %zu roles, at most %u",
+                            n,
+                            KV_USER_ROLES_MAX);
+    }
+    for (size_t i = 0; i < n && status == 0; i++) {
+        status = kv_users_check_name(roles[i], "role", ret_error);
+    }
+    return status;
+}
+
+int kv_check_rate(uint64_t per_s, struct kv_error *ret_error)
+{
+    return per_s <= KV_RATE_MAX
+               ? 0
+               : kv_error_set(ret_error,
+                              KV_OUT_OF_BOUNDS,
+                              "a rate of %" PRIu64 " a second: at most %llu, or 0 for no limit",
+                              per_s,
+                              KV_RATE_MAX);
+}
+
+int kv_validate_user_set(const Kv__Request *request,
+                         const struct kv_machine_settings *settings,
+                         struct kv_error *ret_error)
+{
+    const Kv__UserSet *set = request->user_set;
+    int status = kv_users_check_name(set->name, "user", ret_error);
+
+    (void)settings;
+    status = status ? status : check_secret(set, ret_error);
+    status = status ? status : check_roles(set->add_roles, set->n_add_roles, ret_error);
+    status = status ? status : check_roles(set->remove_roles, set->n_remove_roles, ret_error);
+    status = status ? status : kv_check_grant_change(set->grants, ret_error);
+    if (status == 0 && set->set_requests_per_s_case) {
+        status = kv_check_rate(set->requests_per_s, ret_error);
+    }
+    if (status == 0 && set->set_bytes_per_s_case) {
+        status = kv_check_rate(set->bytes_per_s, ret_error);
+    }
+    if (status == 0 && set->set_redis_rules_case &&
+        strlen(set->redis_rules) > KV_REDIS_RULES_BYTES_MAX) {
+        status = kv_error_set(ret_error,
+                              KV_TOO_LARGE,
+                              "the rules have more than %u bytes: use categories such as +@read",
+                              KV_REDIS_RULES_BYTES_MAX);
+    }
+    return status;
+}
+
+int kv_validate_user_delete(const Kv__Request *request,
+                            const struct kv_machine_settings *settings,
+                            struct kv_error *ret_error)
+{
+    (void)settings;
+    return kv_users_check_name(request->user_delete->name, "user", ret_error);
+}
+
+int kv_validate_user_list(const Kv__Request *request,
+                          const struct kv_machine_settings *settings,
+                          struct kv_error *ret_error)
+{
+    const char *name = request->user_list->name;
+
+    (void)settings;
+    return name[0] ? kv_users_check_name(name, "user", ret_error) : 0;
+}
+
+int kv_validate_auth_set(const Kv__Request *request,
+                         const struct kv_machine_settings *settings,
+                         struct kv_error *ret_error)
+{
+    const Kv__AuthSet *set = request->auth_set;
+
+    (void)settings;
+    if ((unsigned)set->mode > KV__AUTH_MODE__AUTH_ON) {
+        return kv_error_set(ret_error, KV_INVALID, "unknown mode %d", (int)set->mode);
+    }
+    return set->token_secret.len == 0 || set->token_secret.len == KV_TOKEN_SECRET_BYTES
+               ? 0
+               : kv_error_set(ret_error, KV_INVALID, "the secret of tokens is malformed");
+}
+
+KV_VALIDATE_NOTHING(who_am_i)
+
+/* ---------------------------------------------------------------- the last root */
+
+static bool can_administer(const Kv__User *user)
+{
+    return user->enabled && kv_user_has_role(user, KV_ROLE_ROOT) &&
+           (user->has_password || user->by_certificate || strcmp(user->name, KV_USER_DEFAULT) == 0);
+}
+
+static bool has_root_besides(const struct kv_users *users, const struct kv_user *user)
+{
+    for (size_t i = 0; i < users->n; i++) {
+        if (users->by_name[i] != user && can_administer(users->by_name[i]->record)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A3. changed: what becomes of the user; NULL: it is deleted. */
+static int check_root_stays(const struct kv_users *users,
+                            const struct kv_user *user,
+                            const Kv__User *changed,
+                            struct kv_error *ret_error)
+{
+    if (users->mode != KV__AUTH_MODE__AUTH_ON || !user || !can_administer(user->record) ||
+        (changed && can_administer(changed)) || has_root_besides(users, user)) {
+        return 0;
+    }
+    return kv_error_set(ret_error,
+                        KV_CONDITION_FAILED,
+                        "nobody could administer the cluster any more: no other user has role root "
+                        "and a way in");
+}
+
+/* ---------------------------------------------------------------- UserSet */
+
+/* A user as a command changes it; borrows from the former user and from the request. */
+struct draft {
+    Kv__User user;
+    Kv__UserLimits limits;
+    char *roles[2 * KV_USER_ROLES_MAX];
+    const char *verifier;
+};
+
+static bool is_named(char *const *names, size_t n, const char *name)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (strcmp(names[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int check_user_presence(const struct kv_machine *machine,
+                               const char *name,
+                               bool if_absent,
+                               bool if_present,
+                               struct kv_error *ret_error)
+{
+    return kv_check_presence(
+        &(struct kv_presence){.what = "user",
+                              .name = name,
+                              .is_there = kv_users_find(&machine->users, name) != NULL,
+                              .if_absent = if_absent,
+                              .if_present = if_present,
+                              .n = machine->users.n,
+                              .most = KV_USERS_MAX},
+        ret_error);
+}
+
+/* A misspelt role is an error on removal, too: the user would keep the role that was meant. */
+static int
+check_known(const struct kv_users *users, char *const *roles, size_t n, struct kv_error *ret_error)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (strcmp(roles[i], KV_ROLE_ROOT) != 0 && !kv_users_find_role(users, roles[i])) {
+            return kv_error_set(ret_error,
+                                KV_NOT_FOUND,
+                                "there is no role %s: kvctl role list shows them",
+                                roles[i]);
+        }
+    }
+    return 0;
+}
+
+static int change_roles(const struct kv_users *users,
+                        const Kv__UserSet *set,
+                        struct draft *draft,
+                        struct kv_error *ret_error)
+{
+    Kv__User *user = &draft->user;
+    size_t n = 0;
+    int status = check_known(users, set->add_roles, set->n_add_roles, ret_error);
+
+    status =
+        status ? status : check_known(users, set->remove_roles, set->n_remove_roles, ret_error);
+    for (size_t i = 0; i < user->n_roles && !set->clear_roles; i++) {
+        if (!is_named(set->remove_roles, set->n_remove_roles, user->roles[i])) {
+            draft->roles[n++] = user->roles[i];
+        }
+    }
+    for (size_t i = 0; i < set->n_add_roles; i++) {
+        if (!is_named(draft->roles, n, set->add_roles[i])) {
+            draft->roles[n++] = set->add_roles[i];
+        }
+    }
+    user->roles = draft->roles;
+    user->n_roles = n;
+    if (status == 0 && n > KV_USER_ROLES_MAX) {
+        return kv_error_set(ret_error,
+                            KV_TOO_LARGE,
+                            "the user would have %zu roles, at most %u",
+                            n,
+                            KV_USER_ROLES_MAX);
+    }
+    return status;
+}
+
+static void change_fields(const Kv__UserSet *set, struct draft *draft)
+{
+    Kv__UserLimits *limits = &draft->limits;
+    Kv__User *user = &draft->user;
+
+    if (set->secret_case) {
+        draft->verifier = set->secret_case == KV__USER_SET__SECRET_VERIFIER ? set->verifier : "";
+    }
+    user->has_password = draft->verifier[0] != '\0';
+    user->enabled = set->set_enabled_case ? set->enabled != 0 : user->enabled;
+    user->by_certificate =
+        set->set_by_certificate_case ? set->by_certificate != 0 : user->by_certificate;
+    user->redis_rules = set->set_redis_rules_case ? set->redis_rules : user->redis_rules;
+    limits->requests_per_s =
+        set->set_requests_per_s_case ? set->requests_per_s : limits->requests_per_s;
+    limits->bytes_per_s = set->set_bytes_per_s_case ? set->bytes_per_s : limits->bytes_per_s;
+    limits->leases = set->set_leases_case ? set->leases : limits->leases;
+    limits->watches = set->set_watches_case ? set->watches : limits->watches;
+}
+
+static void begin_draft(const Kv__UserSet *set, const struct kv_user *former, struct draft *draft)
+{
+    kv__user__init(&draft->user);
+    kv__user_limits__init(&draft->limits);
+    draft->user.enabled = true;
+    draft->verifier = former ? former->verifier : "";
+    if (former) {
+        draft->user = *former->record;
+        draft->limits = *former->record->limits;
+    }
+    draft->user.name = set->name;
+    draft->user.limits = &draft->limits;
+}
+
+static bool
+ends_logins(const Kv__UserSet *set, const struct kv_user *former, const struct draft *draft)
+{
+    return set->logout || strcmp(former->verifier, draft->verifier) != 0 ||
+           (former->record->enabled && !draft->user.enabled) ||
+           (former->record->by_certificate && !draft->user.by_certificate);
+}
+
+int kv_run_user_set(struct kv_machine *machine,
+                    const Kv__Request *request,
+                    struct kv_answer *answer)
+{
+    const Kv__UserSet *set = request->user_set;
+    struct kv_users *users = &machine->users;
+    const struct kv_user *former = kv_users_find(users, set->name);
+    struct kv_error *error = &answer->refusal.error;
+    struct kv_grants grants;
+    struct draft draft;
+    int status;
+
+    if (kv_command_has_password(request)) {
+        return kv_error_set(error, KV_INVALID, "the password was not hashed");
+    }
+    if (set->at_bootstrap && !machine->is_first_entry) {
+        return 0;
+    }
+    begin_draft(set, former, &draft);
+    change_fields(set, &draft);
+    grants = (struct kv_grants){draft.user.grants, draft.user.n_grants};
+    status = check_user_presence(machine, set->name, set->if_absent, set->if_present, error);
+    status = status ? status : change_roles(users, set, &draft, error);
+    status = status ? status : kv_change_grants(machine, set->grants, &grants, error);
+    draft.user.grants = grants.grants;
+    draft.user.n_grants = grants.n;
+    status = status ? status : check_root_stays(users, former, &draft.user, error);
+    if (status == 0) {
+        status =
+            kv_check_users_room(machine, &draft.user.base, former ? former->stored.size : 0, error);
+    }
+    if (status != 0) {
+        return status;
+    }
+    if (!former || ends_logins(set, former, &draft)) {
+        draft.user.identity = kv_users_new_number(users);
+        draft.user.id = former ? draft.user.id : draft.user.identity;
+    }
+    kv_users_put(users, &draft.user, draft.verifier);
+    users->revision++;
+    return 0;
+}
+
+/* ---------------------------------------------------------------- the other commands */
+
+int kv_run_user_delete(struct kv_machine *machine,
+                       const Kv__Request *request,
+                       struct kv_answer *answer)
+{
+    const char *name = request->user_delete->name;
+    struct kv_user *user = kv_users_find(&machine->users, name);
+    int status = check_user_presence(machine, name, false, true, &answer->refusal.error);
+
+    if (status == 0) {
+        status = check_root_stays(&machine->users, user, NULL, &answer->refusal.error);
+    }
+    if (status == 0) {
+        kv_users_remove(&machine->users, user);
+        machine->users.revision++;
+    }
+    return status;
+}
+
+int kv_run_user_list(struct kv_machine *machine,
+                     const Kv__Request *request,
+                     struct kv_answer *answer)
+{
+    const Kv__UserList *list = request->user_list;
+    const struct kv_users *users = &machine->users;
+    const bool is_one = list->name[0] != '\0';
+    struct kv_list_room room = {.limit = list->limit, .bytes = kv_reply_room(machine)};
+    Kv__UserListResult *result = &answer->result.user_list;
+    size_t at = kv_users_place(users, is_one ? list->name : list->cursor);
+    const size_t end = is_one ? at + 1 : users->n;
+    const int status =
+        is_one ? check_user_presence(machine, list->name, false, true, &answer->refusal.error) : 0;
+
+    if (status != 0) {
+        return status;
+    }
+    at += !is_one && kv_users_find(users, list->cursor);
+    kv__user_list_result__init(result);
+    result->users = kv_reply_alloc(machine, (end - at) * sizeof(void *));
+    for (; at < end && kv_list_has_room(&room, users->by_name[at]->stored.size); at++) {
+        result->users[result->n_users++] = (Kv__User *)(void *)users->by_name[at]->stored.message;
+    }
+    result->more = at < end;
+    KV_ANSWER(answer, USER_LIST, user_list, user_list);
+    return 0;
+}
+
+int kv_run_who_am_i(struct kv_machine *machine,
+                    const Kv__Request *request,
+                    struct kv_answer *answer)
+{
+    const struct kv_user *user = kv_users_find_id(&machine->users, machine->caller.user_id);
+    struct kv_list_room room = {.bytes = kv_reply_room(machine)};
+    Kv__WhoAmIResult *result = &answer->result.who_am_i;
+
+    kv__who_am_iresult__init(result);
+    result->mode = machine->users.mode;
+    result->administrator = request->identity == KV_IDENTITY_ADMINISTRATOR;
+    if (user && kv_list_has_room(&room, user->stored.size)) {
+        result->user = (Kv__User *)(void *)user->stored.message;
+        result->roles = kv_reply_alloc(machine, user->record->n_roles * sizeof(void *));
+        for (size_t i = 0; i < user->record->n_roles; i++) {
+            const struct kv_users_role *role =
+                kv_users_find_role(&machine->users, user->record->roles[i]);
+
+            if (role && kv_list_has_room(&room, role->stored.size)) {
+                result->roles[result->n_roles++] = (Kv__Role *)(void *)role->stored.message;
+            }
+        }
+    }
+    KV_ANSWER(answer, WHO_AM_I, who_am_i, who_am_i);
+    return 0;
+}
+
+int kv_run_auth_set(struct kv_machine *machine,
+                    const Kv__Request *request,
+                    struct kv_answer *answer)
+{
+    const Kv__AuthSet *set = request->auth_set;
+    struct kv_users *users = &machine->users;
+
+    if (set->at_bootstrap && !machine->is_first_entry) {
+        return 0;
+    }
+    if (set->mode == KV__AUTH_MODE__AUTH_ON && !has_root_besides(users, NULL)) {
+        return kv_error_set(&answer->refusal.error,
+                            KV_CONDITION_FAILED,
+                            "no user could administer the cluster: first run kvctl user add root "
+                            "--role root");
+    }
+    /* While users are on, the command's rule has demanded root already. */
+    if (set->mode == KV__AUTH_MODE__AUTH_ON && !machine->caller.is_root && !set->without_login) {
+        return kv_error_set(&answer->refusal.error,
+                            KV_PERMISSION,
+                            "only a login with the role root may switch users on, which shows that "
+                            "it works: kvctl --user root auth on");
+    }
+    users->mode = set->mode;
+    users->has_secret = set->token_secret.len > 0;
+    memset(users->secret, 0, sizeof users->secret);
+    if (users->has_secret) {
+        memcpy(users->secret, set->token_secret.data, sizeof users->secret);
+    }
+    users->revision++;
+    return 0;
+}

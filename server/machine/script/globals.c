@@ -1,0 +1,136 @@
+/* The globals that every script begins with. As in Redis 7, they and the tables of the libraries
+ * are read-only. Lua 5.1 has no such tables, so each is an empty proxy for a hidden table. This is
+ * for the errors that programs expect: no run could leave anything to the next one anyway. */
+#include "server/machine/script/internal.h"
+
+#include "common/assert.h"
+
+#define READ_ONLY "Attempt to modify a readonly table"
+
+static int refuse_write(lua_State *lua)
+{
+    return luaL_error(lua, READ_ONLY);
+}
+
+static int refuse_unknown(lua_State *lua)
+{
+    if (!lua_isstring(lua, 2)) {
+        return luaL_error(lua, "the name of a global variable must be a string or number");
+    }
+    return luaL_error(
+        lua, "Script attempted to access nonexistent global variable '%s'", lua_tostring(lua, 2));
+}
+
+/* Replaces the table on top of the stack by a proxy for it. */
+static void make_proxy(lua_State *lua)
+{
+    lua_newtable(lua);
+    lua_createtable(lua, 0, 2);
+    lua_pushvalue(lua, -3);
+    lua_setfield(lua, -2, "__index");
+    lua_pushcfunction(lua, refuse_write);
+    lua_setfield(lua, -2, "__newindex");
+    lua_setmetatable(lua, -2);
+    lua_replace(lua, -2);
+}
+
+static bool is_proxy(lua_State *lua, int index)
+{
+    bool refuses_writes;
+
+    if (!luaL_getmetafield(lua, index, "__newindex")) {
+        return false;
+    }
+    refuses_writes = lua_tocfunction(lua, -1) == refuse_write;
+    lua_pop(lua, 1);
+    return refuses_writes;
+}
+
+/* ---------------------------------------------------------------- raw access */
+
+/* The wrapped function runs in the frame of its wrapper. So its errors have its name, and it finds
+ * its own upvalue. */
+static int call_wrapped(lua_State *lua)
+{
+    return lua_tocfunction(lua, lua_upvalueindex(2))(lua);
+}
+
+static int read_raw(lua_State *lua)
+{
+    if (is_proxy(lua, 1) && luaL_getmetafield(lua, 1, "__index")) {
+        lua_replace(lua, 1);
+    }
+    return call_wrapped(lua);
+}
+
+static int write_raw(lua_State *lua)
+{
+    if (is_proxy(lua, 1)) {
+        lua_pushliteral(lua, READ_ONLY);
+        return lua_error(lua);
+    }
+    return call_wrapped(lua);
+}
+
+static void wrap(lua_State *lua, const char *name, lua_CFunction wrapper)
+{
+    lua_getglobal(lua, name);
+    KV_ASSERT(lua_iscfunction(lua, -1) && !lua_getupvalue(lua, -1, 2));
+    if (!lua_getupvalue(lua, -1, 1)) {
+        lua_pushnil(lua);
+    }
+    lua_insert(lua, -2);
+    lua_pushcclosure(lua, wrapper, 2);
+    lua_setglobal(lua, name);
+}
+
+/* ---------------------------------------------------------------- the base state */
+
+static void protect_libraries(lua_State *lua)
+{
+    lua_pushnil(lua);
+    while (lua_next(lua, LUA_GLOBALSINDEX)) {
+        if (lua_istable(lua, -1)) {
+            make_proxy(lua);
+        }
+        lua_pushvalue(lua, -2);
+        lua_insert(lua, -2);
+        lua_rawset(lua, LUA_GLOBALSINDEX);
+    }
+}
+
+static void protect_globals(lua_State *lua)
+{
+    lua_createtable(lua, 0, 1);
+    lua_pushcfunction(lua, refuse_unknown);
+    lua_setfield(lua, -2, "__index");
+    lua_setmetatable(lua, LUA_GLOBALSINDEX);
+    lua_pushvalue(lua, LUA_GLOBALSINDEX);
+    lua_pushvalue(lua, -1);
+    lua_rawseti(lua, LUA_REGISTRYINDEX, KV_SCRIPT_GLOBALS);
+    make_proxy(lua);
+    lua_pushvalue(lua, -1);
+    lua_setglobal(lua, "_G");
+    lua_replace(lua, LUA_GLOBALSINDEX);
+}
+
+int kv_script_open_globals(lua_State *lua)
+{
+    /* Each step of the collector is a whole cycle. Smaller steps fall behind large strings. */
+    (void)lua_gc(lua, LUA_GCSETSTEPMUL, 0);
+    kv_lua_open_libraries(lua);
+    kv_script_open_redis(lua);
+    lua_setglobal(lua, "redis");
+    wrap(lua, "next", read_raw);
+    wrap(lua, "pairs", read_raw);
+    wrap(lua, "rawget", read_raw);
+    wrap(lua, "rawset", write_raw);
+    wrap(lua, "setmetatable", write_raw);
+    protect_libraries(lua);
+    protect_globals(lua);
+    lua_pushcfunction(lua, kv_script_locate_error);
+    lua_rawseti(lua, LUA_REGISTRYINDEX, KV_SCRIPT_HANDLER);
+    lua_settop(lua, 0);
+    (void)lua_gc(lua, LUA_GCCOLLECT, 0);
+    return 0;
+}

@@ -1,0 +1,30 @@
+# Writes OUTPUT, a copy of the archive INPUT in which the calls of imports.txt go to their replacements.
+# AR, NM and OBJCOPY are the tools of the target.
+set(folder ${OUTPUT}.members)
+file(REMOVE_RECURSE ${folder} ${OUTPUT})
+file(MAKE_DIRECTORY ${folder})
+set(there WORKING_DIRECTORY ${folder} COMMAND_ERROR_IS_FATAL ANY)
+execute_process(COMMAND ${AR} x ${INPUT} ${there})
+file(GLOB members RELATIVE ${folder} ${folder}/*.o)
+execute_process(COMMAND ${NM} --undefined-only --print-file-name ${members} OUTPUT_VARIABLE calls ${there})
+
+file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/imports.txt rows REGEX "^[^#]")
+foreach(row IN LISTS rows)
+    separate_arguments(callers UNIX_COMMAND "${row}")
+    list(POP_FRONT callers symbol replacement)
+    foreach(caller IN LISTS callers)
+        if(NOT calls MATCHES "${caller}[.]o: +U ${symbol}\n")
+            message(FATAL_ERROR "${caller}.o of ${INPUT} does not call ${symbol}. Scripts would give other results "
+                                "than on other nodes. Build with Debian's liblua5.1-0-dev: run deploy/deps.")
+        endif()
+        list(APPEND renames_${caller}.o --redefine-sym ${symbol}=${replacement})
+    endforeach()
+endforeach()
+
+foreach(member IN LISTS members)
+    if(DEFINED renames_${member})
+        execute_process(COMMAND ${OBJCOPY} ${renames_${member}} ${member} ${there})
+    endif()
+endforeach()
+execute_process(COMMAND ${AR} rcsD ${OUTPUT} ${members} ${there})
+file(REMOVE_RECURSE ${folder})

@@ -1,0 +1,13 @@
+/* Users, roles and quotas for a snapshot. */
+#ifndef KV_MACHINE_SNAPSHOT_ACCESS_H
+#define KV_MACHINE_SNAPSHOT_ACCESS_H
+
+#include "common/bytes.h"
+
+struct kv_machine;
+
+/* Initialises the buffer, also on failure, and copies them into it as whole items (format.h).
+ * KV_NO_MEMORY. */
+int kv_access_items(const struct kv_machine *machine, struct kv_buf *ret_items) KV_MUST_CHECK;
+
+#endif

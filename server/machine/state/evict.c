@@ -1,0 +1,229 @@
+/* Eviction: keys below the setting cache-prefix make room, the least recently used first
+ * (docs/internals/eviction.md). Each choice depends on the state alone.
+ *
+ * The order is approximate. The oldest eighth of a sample is evicted, so the keys need no index
+ * by their last use. */
+#include "common/reached.h"
+#include "server/machine/state/internal.h"
+
+#include <stdlib.h>
+
+/* What to evict. */
+struct demand {
+    struct kv_slice prefix; /* the cache's, or a longer one */
+    bool counts_keys;       /* the amount is a number of keys, not of bytes */
+    uint64_t amount;
+};
+
+struct candidate {
+    const struct kv_record *record;
+    uint64_t last_use;
+};
+
+/* ---------------------------------------------------------------- the choice */
+
+static int compare_candidates(const void *a, const void *b)
+{
+    const struct candidate *x = a, *y = b;
+
+    if (x->last_use != y->last_use) {
+        return x->last_use < y->last_use ? -1 : 1;
+    }
+    return kv_slice_compare(kv_record_key(x->record), kv_record_key(y->record));
+}
+
+/* Takes a key from each of n equal parts of the prefix, the least recently used first. Returns how
+ * many of them may be evicted: all, if the prefix has no other keys. */
+static size_t
+sample(const struct kv_store *store, struct kv_slice prefix, size_t n, struct candidate *candidates)
+{
+    uint64_t first;
+    const uint64_t count = kv_cache_count(store, prefix, &first);
+
+    n = count < n ? (size_t)count : n;
+    for (size_t i = 0; i < n; i++) {
+        const uint64_t from = count * i / n, to = count * (i + 1) / n;
+        const uint64_t seed[] = {(uint64_t)store->revision, store->cache.evictions, i};
+        const struct kv_record *record =
+            kv_tree_nth(&store->tree, first + from + XXH3_64bits(seed, sizeof seed) % (to - from));
+
+        candidates[i] = (struct candidate){record, kv_cache_last_use(&store->cache, record)};
+    }
+    qsort(candidates, n, sizeof *candidates, compare_candidates);
+    return n == count ? n : n / KV_EVICT_SAMPLES_PER_KEY;
+}
+
+static void evict_key(struct kv_store *store, const struct candidate *victim, struct demand *demand)
+{
+    const struct kv_record *record = victim->record;
+    const uint64_t bytes =
+        kv_record_cost(record) + (record->is_large ? kv_record_large(record).bytes : 0);
+    const uint64_t freed = demand->counts_keys ? 1 : bytes;
+    const bool is_checked = store->cover.is_checked;
+
+    /* The command that needs the room needs no right to the key. */
+    store->cover.is_checked = false;
+    kv_store_delete(store, kv_record_key(record));
+    store->cover.is_checked = is_checked;
+    store->cache.evictions++;
+    store->cache.evicted_use = (int64_t)(victim->last_use / 2);
+    demand->amount -= freed < demand->amount ? freed : demand->amount;
+}
+
+/* Evicts at most machine->evictions_left keys, and none that the running command has written.
+ * Returns whether that was enough. */
+static bool evict(struct kv_machine *machine, struct demand demand)
+{
+    struct kv_store *store = &machine->store;
+    struct candidate candidates[KV_EVICT_SAMPLES_MAX];
+    size_t n_samples = KV_EVICT_SAMPLES_MIN;
+
+    while (demand.amount > 0 && machine->evictions_left > 0) {
+        const size_t n = sample(store, demand.prefix, n_samples, candidates);
+        size_t i = 0;
+
+        for (; i < n && demand.amount > 0 && machine->evictions_left > 0 &&
+               candidates[i].record->mod_revision <= store->revision;
+             i++) {
+            kv_changes_name_rest(machine);
+            evict_key(store, &candidates[i], &demand);
+            kv_changes_name_removal(machine, 'e', "evicted");
+            machine->evictions_left--;
+        }
+        if (n_samples < KV_EVICT_SAMPLES_MAX) {
+            n_samples *= 2;
+        } else if (i == 0) {
+            break;
+        }
+    }
+    return demand.amount == 0;
+}
+
+/* ---------------------------------------------------------------- the demands */
+
+/* Gives the keys that both the quota and the cache have. False: eviction does not serve it. */
+static bool demand_of_quota(const struct kv_machine *machine,
+                            const struct kv_quota *quota,
+                            enum kv_quota_amount amount,
+                            struct demand *ret_demand)
+{
+    const struct kv_slice cache = kv_settings_cache_prefix(&machine->settings);
+    const struct kv_slice own = kv_quota_prefix(quota);
+    const bool is_inside = kv_slice_has_prefix(own, cache);
+
+    *ret_demand = (struct demand){.prefix = is_inside ? own : cache,
+                                  .counts_keys = amount == KV_QUOTA_KEYS,
+                                  .amount = quota->used[amount] - quota->limit[amount]};
+    return amount != KV_QUOTA_LEASED_KEYS && !quota->cursor &&
+           (is_inside || kv_slice_has_prefix(cache, own));
+}
+
+static bool has_keys(const struct kv_machine *machine, const struct demand *demand)
+{
+    uint64_t first;
+
+    return kv_cache_count(&machine->store, demand->prefix, &first) > 0;
+}
+
+/* The rest of the data limit is for history, and for writes that then need not evict. */
+static uint64_t fill_limit(const struct kv_machine_settings *settings)
+{
+    const uint64_t most = settings->data_bytes / KV_CACHE_HISTORY_SHARE;
+    const uint64_t least = most / KV_CACHE_HISTORY_SHARE;
+    const uint64_t wanted = settings->history_bytes > least ? settings->history_bytes : least;
+
+    return settings->data_bytes - (wanted < most ? wanted : most);
+}
+
+/* Finds the first limit that is exceeded while the cache has keys that count against it. */
+static bool next_demand(const struct kv_machine *machine, struct demand *ret_demand)
+{
+    const struct kv_quotas *quotas = &machine->store.quotas;
+    const uint64_t held = kv_machine_held_bytes(machine);
+    const uint64_t limit = fill_limit(&machine->settings);
+
+    for (size_t i = 0; i < quotas->n; i++) {
+        const struct kv_quota *quota = quotas->sorted[i];
+
+        for (enum kv_quota_amount a = KV_QUOTA_KEYS; a <= KV_QUOTA_BYTES; a++) {
+            if (quota->limit[a] != 0 && quota->used[a] > quota->limit[a] &&
+                demand_of_quota(machine, quota, a, ret_demand) && has_keys(machine, ret_demand)) {
+                return true;
+            }
+        }
+    }
+    *ret_demand = (struct demand){.prefix = kv_settings_cache_prefix(&machine->settings),
+                                  .amount = held - limit};
+    return limit != 0 && held > limit && has_keys(machine, ret_demand);
+}
+
+bool kv_machine_must_evict(const struct kv_machine *machine)
+{
+    struct demand demand;
+
+    return machine->settings.cache_prefix_size > 0 && next_demand(machine, &demand);
+}
+
+void kv_machine_evict(struct kv_machine *machine)
+{
+    const uint64_t n_changes =
+        kv_history_end_sequence(&machine->store.history) - machine->entry_sequence;
+    struct demand demand;
+
+    if (machine->settings.cache_prefix_size == 0) {
+        return;
+    }
+    machine->evictions_left = KV_EVICT_KEYS + 2 * n_changes;
+    while (machine->evictions_left > 0 && next_demand(machine, &demand)) {
+        KV_REACHED("evicted-after-entry");
+        (void)evict(machine, demand);
+    }
+    kv_machine_count_revision(machine);
+    kv_changes_report(machine, NULL);
+}
+
+void kv_machine_evict_for_bytes(struct kv_machine *machine, uint64_t more, uint64_t most)
+{
+    const uint64_t limit = machine->settings.data_bytes;
+    const uint64_t held = kv_machine_held_bytes(machine) + more;
+    const struct demand demand = {.prefix = kv_settings_cache_prefix(&machine->settings),
+                                  .amount = held - limit < most ? held - limit : most};
+
+    if (demand.prefix.size > 0 && limit != 0 && held > limit && evict(machine, demand)) {
+        KV_REACHED("evicted-in-command");
+    }
+}
+
+/* False: a quota stays exceeded. */
+static bool evict_for_quotas(struct kv_machine *machine, const struct kv_store_point *since)
+{
+    struct kv_store *store = &machine->store;
+    struct kv_quota_excess excess;
+    struct demand demand;
+
+    while (store->quotas.is_touched_over &&
+           kv_quotas_exceeded(&store->quotas,
+                              &store->history,
+                              store->history.n_events - since->history.n_events,
+                              &excess)) {
+        if (!demand_of_quota(machine, excess.quota, excess.amount, &demand)) {
+            return false;
+        }
+        KV_REACHED("evicted-for-quota");
+        demand.amount = excess.growth < demand.amount ? excess.growth : demand.amount;
+        if (!evict(machine, demand)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void kv_machine_evict_for_changes(struct kv_machine *machine,
+                                  const struct kv_store_point *since,
+                                  uint64_t live_before)
+{
+    if (machine->settings.cache_prefix_size > 0 && evict_for_quotas(machine, since) &&
+        kv_machine_live_bytes(machine) > live_before) {
+        kv_machine_evict_for_bytes(machine, 0, kv_machine_live_bytes(machine) - live_before);
+    }
+}

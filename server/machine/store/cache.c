@@ -1,0 +1,220 @@
+#include "server/machine/store/cache.h"
+
+#include "common/assert.h"
+#include "server/machine/store/bounds.h"
+#include "server/machine/store/store.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+enum { SEEN_BITS = 13, KNOWN_BITS = 19 };
+_Static_assert(1 << SEEN_BITS >= 2 * KV_CACHE_USES_MAX, "a search finds a free slot soon");
+
+/* The last use of a record, as a search of the tree has found it. */
+struct known_use {
+    uint32_t tag;      /* of the record's address */
+    uint32_t revision; /* its low bits */
+};
+
+struct kv_cache_reads {
+    size_t n, bytes;
+    /* The set of the noted records, by address. They are compared, never followed. */
+    uintptr_t seen[1 << SEEN_BITS];
+    ProtobufCBinaryData keys[KV_CACHE_USES_MAX];
+    uint8_t memory[KV_CACHE_USES_BYTES_MAX];
+    struct known_use known[1 << KNOWN_BITS]; /* by the hash of the address */
+};
+
+void kv_cache_init(struct kv_cache *cache, struct kv_slabs *slabs)
+{
+    *cache = (struct kv_cache){0};
+    kv_tree_init(&cache->uses, slabs);
+}
+
+void kv_cache_deinit(struct kv_cache *cache)
+{
+    kv_tree_deinit(&cache->uses);
+    free(cache->reads);
+}
+
+/* ---------------------------------------------------------------- the state */
+
+uint64_t kv_cache_count(const struct kv_store *store, struct kv_slice prefix, uint64_t *ret_first)
+{
+    const struct kv_tree *tree = &store->tree;
+    struct kv_bounds bounds;
+
+    kv_bounds_of_prefix(prefix, &bounds);
+    *ret_first = kv_tree_rank(tree, prefix);
+    return (bounds.has_end ? kv_tree_rank(tree, bounds.end) : kv_tree_count(tree)) - *ret_first;
+}
+
+uint64_t kv_cache_last_use(const struct kv_cache *cache, const struct kv_record *record)
+{
+    const struct kv_record *use = kv_tree_find(&cache->uses, kv_record_key(record));
+
+    /* A key that the running command has changed still has its former use. */
+    return use && use->mod_revision >= record->mod_revision ? 2 * (uint64_t)use->mod_revision + 1
+                                                            : 2 * (uint64_t)record->mod_revision;
+}
+
+static uint64_t use_hash(const struct kv_record *use)
+{
+    return XXH3_64bits_withSeed(use->bytes, use->key_size, (uint64_t)use->mod_revision);
+}
+
+static void retire_use(struct kv_cache *cache, struct kv_record *use)
+{
+    if (use) {
+        cache->uses_hash -= use_hash(use);
+        kv_tree_retire_record(&cache->uses, use);
+    }
+}
+
+void kv_cache_use(struct kv_cache *cache, struct kv_slice key, int64_t revision)
+{
+    struct kv_record *use = kv_record_new(cache->uses.slabs, key, 0);
+
+    use->mod_revision = revision;
+    cache->uses_hash += use_hash(use);
+    retire_use(cache, kv_tree_put(&cache->uses, use));
+}
+
+void kv_cache_forget_changed(struct kv_store *store)
+{
+    struct kv_cache *cache = &store->cache;
+    const uint64_t end = kv_history_end_sequence(&store->history);
+
+    for (uint64_t n = 1; n <= store->history.n_events && kv_tree_count(&cache->uses) > 0; n++) {
+        const struct kv_record *change = kv_history_at(&store->history, end - n);
+
+        if (change->mod_revision <= store->revision) {
+            return;
+        }
+        if (!change->is_element && kv_tree_find(&cache->uses, kv_record_key(change))) {
+            retire_use(cache, kv_tree_remove(&cache->uses, kv_record_key(change)));
+        }
+    }
+}
+
+uint64_t kv_cache_hash(const struct kv_cache *cache)
+{
+    return cache->uses_hash + cache->evictions * UINT64_C(0x9e3779b97f4a7c15);
+}
+
+void kv_cache_check_invariants(const struct kv_store *store)
+{
+    struct kv_tree_cursor cursor;
+    uint64_t hash = 0;
+
+    kv_tree_check_invariants(&store->cache.uses);
+    kv_tree_seek(&store->cache.uses, kv_slice_of(NULL, 0), &cursor);
+    for (const struct kv_record *use; (use = kv_tree_cursor_get(&cursor)); kv_tree_next(&cursor)) {
+        const struct kv_record *record = kv_store_peek(store, kv_record_key(use));
+
+        KV_ASSERT(record && record->mod_revision <= use->mod_revision);
+        KV_ASSERT(use->mod_revision <= store->revision);
+        hash += use_hash(use);
+    }
+    KV_ASSERT(hash == store->cache.uses_hash);
+}
+
+/* ---------------------------------------------------------------- the reads of this node */
+
+/* A key that was used within the newest eighth of the cache's span is far from eviction. The span
+ * is a revision for each key, or less if the evicted keys show that revisions write many keys. */
+int64_t kv_cache_stale_age(struct kv_store *store, struct kv_slice prefix)
+{
+    struct kv_cache *cache = &store->cache;
+
+    if (cache->stale_age_revision != store->revision) {
+        uint64_t first;
+        const int64_t keys = (int64_t)kv_cache_count(store, prefix, &first);
+        const int64_t survived = store->revision - cache->evicted_use;
+
+        cache->stale_age = 1 + (survived < keys ? survived : keys) / KV_EVICT_SAMPLES_PER_KEY;
+        cache->stale_age_revision = store->revision;
+    }
+    return cache->stale_age;
+}
+
+static uint64_t hash_of_address(const struct kv_record *record)
+{
+    return (uint64_t)(uintptr_t)record * UINT64_C(0x9e3779b97f4a7c15);
+}
+
+/* Saves most reads the search of the tree. A later record at the same address was written after the
+ * known use, so that use never makes it look fresher than it is. */
+static bool is_stale(struct kv_store *store, const struct kv_record *record, int64_t stale_age)
+{
+    const uint64_t hash = hash_of_address(record);
+    struct known_use *known = &store->cache.reads->known[hash >> (64 - KNOWN_BITS)];
+    int64_t used;
+
+    if (known->tag == (uint32_t)hash && (uint32_t)store->revision - known->revision < stale_age) {
+        return false;
+    }
+    used = (int64_t)(kv_cache_last_use(&store->cache, record) / 2);
+    *known = (struct known_use){(uint32_t)hash, (uint32_t)used};
+    return store->revision - used >= stale_age;
+}
+
+/* Returns the slot of the record, or the free one that it would get. */
+static uintptr_t *find_seen(struct kv_cache_reads *reads, const struct kv_record *record)
+{
+    size_t at = hash_of_address(record) >> (64 - SEEN_BITS);
+
+    while (reads->seen[at] != 0 && reads->seen[at] != (uintptr_t)record) {
+        at = (at + 1) % (1 << SEEN_BITS);
+    }
+    return &reads->seen[at];
+}
+
+void kv_cache_note_read(struct kv_store *store, const struct kv_record *record)
+{
+    struct kv_cache *cache = &store->cache;
+    const struct kv_slice key = kv_record_key(record);
+    struct kv_cache_reads *reads = cache->reads;
+    int64_t stale_age;
+    uintptr_t *seen;
+
+    if (cache->read_prefix.size == 0 || !kv_slice_has_prefix(key, cache->read_prefix) ||
+        (reads &&
+         (reads->n == KV_CACHE_USES_MAX || key.size > KV_CACHE_USES_BYTES_MAX - reads->bytes))) {
+        return;
+    }
+    stale_age = kv_cache_stale_age(store, cache->read_prefix);
+    if (store->revision - record->mod_revision < stale_age) {
+        return;
+    }
+    if (!reads) {
+        reads = cache->reads = calloc(1, sizeof *reads);
+    }
+    seen = reads ? find_seen(reads, record) : NULL;
+    if (!seen || *seen != 0 || !is_stale(store, record, stale_age)) {
+        return;
+    }
+    *seen = (uintptr_t)record;
+    memcpy(reads->memory + reads->bytes, key.data, key.size);
+    reads->keys[reads->n++] = (ProtobufCBinaryData){key.size, reads->memory + reads->bytes};
+    reads->bytes += key.size;
+}
+
+bool kv_cache_has_reads(const struct kv_cache *cache)
+{
+    return cache->reads && cache->reads->n > 0;
+}
+
+void kv_cache_take_reads(struct kv_cache *cache, Kv__CacheUse *ret_report)
+{
+    struct kv_cache_reads *reads = cache->reads;
+
+    kv__cache_use__init(ret_report);
+    if (reads) {
+        ret_report->keys = reads->keys;
+        ret_report->n_keys = reads->n;
+        reads->n = reads->bytes = 0;
+        memset(reads->seen, 0, sizeof reads->seen);
+    }
+}

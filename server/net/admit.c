@@ -1,0 +1,93 @@
+#include "server/net/admit.h"
+
+#include "proto/gates.h"
+#include "server/net/net_internal.h"
+
+#include <string.h>
+
+enum { IDENTITY_TAG = 5 << 3 };
+
+static int lack_memory(struct kv_decoded_request *decoded)
+{
+    return kv_error_set(&decoded->error, KV_BUSY, "the server has no memory for a request");
+}
+
+static int draw_token_secret(struct kv_arena *arena, struct kv_decoded_request *decoded)
+{
+    uint8_t *secret = kv_arena_alloc(arena, KV_TOKEN_SECRET_BYTES);
+
+    if (!secret || kv_crypto_random(secret, KV_TOKEN_SECRET_BYTES) != 0) {
+        return lack_memory(decoded);
+    }
+    decoded->request->auth_set->token_secret = (ProtobufCBinaryData){KV_TOKEN_SECRET_BYTES, secret};
+    return kv_decoded_pack(arena, decoded) == 0 ? 0 : lack_memory(decoded);
+}
+
+/* Of a field that occurs twice, the last one counts. */
+static int
+append_identity(struct kv_arena *arena, struct kv_decoded_request *decoded, uint64_t identity)
+{
+    uint8_t *bytes = (uint8_t *)(uintptr_t)decoded->bytes.data;
+    size_t size = decoded->bytes.size;
+
+    if (decoded->identity_room != bytes + size) {
+        bytes = kv_arena_alloc(arena, size + KV_IDENTITY_FIELD_BYTES);
+        if (!bytes) {
+            return lack_memory(decoded);
+        }
+        memcpy(bytes, decoded->bytes.data, size);
+    }
+    bytes[size++] = IDENTITY_TAG;
+    for (; identity >= 0x80; identity >>= 7) {
+        bytes[size++] = (uint8_t)(identity | 0x80);
+    }
+    bytes[size++] = (uint8_t)identity;
+    decoded->bytes = kv_slice_of(bytes, size);
+    decoded->identity_room = NULL;
+    return 0;
+}
+
+/* Older nodes refuse a write with a field that they do not know. */
+static bool log_takes_identity(const struct kv_conn *conn, const struct kv_decoded_request *decoded)
+{
+    return conn->thread->login.directory->machine_version >= KV_USERS_VERSION ||
+           (decoded->gate && decoded->gate->since >= KV_USERS_VERSION);
+}
+
+static int sign(struct kv_conn *conn, struct kv_arena *arena, struct kv_decoded_request *decoded)
+{
+    Kv__Request *request = (Kv__Request *)(uintptr_t)decoded->request;
+    const uint64_t identity = kv_login_of(conn)->identity;
+
+    if (identity == request->identity) {
+        return 0;
+    }
+    if (decoded->cls != KV_COMMAND_WRITE) {
+        request->identity = identity;
+        return 0;
+    }
+    if (!log_takes_identity(conn, decoded)) {
+        return 0;
+    }
+    request->identity = identity;
+    return append_identity(arena, decoded, identity);
+}
+
+int kv_net_admit(struct kv_conn *conn, struct kv_arena *arena, struct kv_decoded_request *decoded)
+{
+    const Kv__Request__CommandCase command = decoded->request->command_case;
+    int status;
+
+    /* Only login_attempt.c submits it, as a barrier. */
+    if (command == KV__REQUEST__COMMAND_LOGIN) {
+        return 0;
+    }
+    status = kv_login_check(conn, &decoded->error);
+    status = status ? status : kv_usage_admit(conn, decoded);
+    if (status != 0) {
+        kv_usage_refuse(conn, NULL, decoded->request, &decoded->error);
+    } else if (command == KV__REQUEST__COMMAND_AUTH_SET) {
+        status = draw_token_secret(arena, decoded);
+    }
+    return status == 0 ? sign(conn, arena, decoded) : status;
+}

@@ -1,0 +1,109 @@
+// Bytes and numbers as text, and text as elements.
+//
+// Bytes are kept in strings, one byte in each character. Such strings compare as keys do.
+
+export const byId = id => document.getElementById(id);
+
+// Strings among the children become text nodes, never markup.
+export function element(tag, className, ...children) {
+    const made = document.createElement(tag);
+
+    made.className = className;
+    made.append(...children);
+    return made;
+}
+
+export const cell = (className, ...children) => element("td", className, ...children);
+export const row = (...cells) => element("tr", "", ...cells);
+
+export function facts(pairs) {
+    return pairs.map(([name, value]) =>
+        element("div", "", element("dt", "", name), element("dd", "", value)));
+}
+
+// ---------------------------------------------------------------- bytes
+
+export const toWire = bytes => btoa(bytes).replace(/[+/=]/g, c => ({"+": "-", "/": "_", "=": ""})[c]);
+export const fromWire = text => atob(text.replaceAll("-", "+").replaceAll("_", "/"));
+
+const hex = byte => byte.charCodeAt(0).toString(16).padStart(2, "0");
+const escaped = bytes => [...bytes].map(byte => `\\x${hex(byte)}`).join("");
+const encoded = text => String.fromCharCode(...new TextEncoder().encode(text));
+
+// Returns null for bytes that are not UTF-8. isCut: the last character may be incomplete.
+function decoded(bytes, isCut = false) {
+    try {
+        return new TextDecoder("utf-8", {fatal: true, ignoreBOM: true})
+            .decode(Uint8Array.from(bytes, byte => byte.charCodeAt(0)), {stream: isCut});
+    } catch {
+        return null;
+    }
+}
+
+// Returns one line. Invisible characters are escaped, so different keys look different.
+export function lineOf(bytes, isCut = false) {
+    return decoded(bytes, isCut)?.replace(/[\\\p{Cc}\p{Cf}]/gu, c => escaped(encoded(c))) ??
+        bytes.replace(/[^ -~]|\\/g, escaped);
+}
+
+// The reverse of lineOf(), for what a person types.
+export function bytesOf(line) {
+    return encoded(line).replace(/\\x([0-9a-f]{2})/gi,
+        (_, digits) => String.fromCharCode(parseInt(digits, 16)));
+}
+
+// Returns {bytes, size, isCut} of a field of an answer.
+export function valueOf(field) {
+    const bytes = fromWire(field.start ?? field);
+
+    return {bytes, size: field.size ?? bytes.length, isCut: field.size !== undefined};
+}
+
+export function briefOf(field) {
+    const {bytes, size, isCut} = valueOf(field);
+
+    return lineOf(bytes, isCut) + (isCut ? `… (${sizeText(size)})` : "");
+}
+
+// Returns text as it is, and other bytes as a hex dump.
+export function blockOf({bytes, isCut}) {
+    const text = decoded(bytes, isCut);
+
+    if (text !== null && !/[^\P{Cc}\t\r\n]/u.test(text)) {
+        return text;
+    }
+    return bytes.match(/[^]{1,8}/g).map((line, i) => [
+        (i * 8).toString(16).padStart(4, "0"),
+        [...line].map(hex).join(" ").padEnd(23),
+        line.replace(/[^ -~]/g, "."),
+    ].join("  ")).join("\n");
+}
+
+// ---------------------------------------------------------------- numbers
+
+export const countText = count => BigInt(count).toLocaleString("en");
+export const rateText = rate => rate < 10 ? rate.toFixed(1) : countText(Math.round(rate));
+export const idText = id => `${id?.ms ?? 0}-${id?.sequence ?? 0}`;
+
+// The fields of an entry of a stream.
+export const pairsText = ({pairs, pairs_omitted: omitted}) => [
+    ...pairs.flatMap((name, i) => i % 2 || i + 1 === pairs.length ? [] : `${briefOf(name)} = ${briefOf(pairs[i + 1])}`),
+    ...omitted ? ["…"] : [],
+].join(", ");
+
+export const typeText = type => type.replace("TYPE_", "").toLowerCase();
+
+export function sizeText(size) {
+    const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+    const unit = Math.min(Math.floor(Math.log2(Math.max(size, 1)) / 10), units.length - 1);
+    const value = size / 1024 ** unit;
+
+    return `${value.toFixed(unit > 0 && value < 10 ? 1 : 0)} ${units[unit]}`;
+}
+
+export function durationText(ms) {
+    const [unit, unitMs] = [["d", 864e5], ["h", 36e5], ["min", 6e4]]
+        .find(([, size]) => ms >= 2 * size) ?? ["s", 1e3];
+
+    return `${Math.floor(Math.max(ms, 0) / unitMs)} ${unit}`;
+}

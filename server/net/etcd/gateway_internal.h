@@ -1,0 +1,41 @@
+/* What gateway.c, which runs calls, shares with gateway_pages.c. */
+#ifndef KV_NET_ETCD_GATEWAY_INTERNAL_H
+#define KV_NET_ETCD_GATEWAY_INTERNAL_H
+
+#include "server/net/etcd/gateway.h"
+
+struct kv_exchange {
+    struct kv_gateway *gateway;
+    const struct kv_exchange_ops *ops;
+    void *owner;
+    bool has_answer; /* ops->answer has queued it */
+    bool is_finished;
+    /* Of a call. */
+    const struct kv_etcd_method *method;
+    struct kv_rpc *rpc;
+    struct kv_buf body;
+    size_t unsent_bytes; /* that the driver counts; an error is not among them */
+    bool is_refused;     /* the body is malformed or too large, so no stream has begun */
+    /* Of a page. */
+    void (*serve)(struct kv_exchange *exchange);
+    bool is_serializable;     /* the parameter of /health */
+    bool has_scraped;         /* and the core has answered */
+    struct kv_scrape *scrape; /* that the core has not answered */
+};
+
+/* --- gateway.c --- */
+/* Queues a whole answer, and finishes. */
+void kv_exchange_answer(struct kv_exchange *exchange, const struct kv_http_answer *answer);
+/* The same of a line of text. fields: may be NULL. */
+void kv_exchange_answer_text(struct kv_exchange *exchange,
+                             unsigned code,
+                             const char *fields,
+                             const char *text);
+
+/* --- gateway_pages.c --- */
+/* Answers, now or later. False: the path is that of no page. */
+bool kv_exchange_serve_page(struct kv_exchange *exchange, const struct kv_http_request *head);
+/* The exchange waits no longer for a login, or for the core. */
+void kv_exchange_forget_page(struct kv_exchange *exchange);
+
+#endif

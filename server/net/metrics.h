@@ -1,0 +1,34 @@
+/* The page /metrics, in the text format of Prometheus. */
+#ifndef KV_NET_METRICS_H
+#define KV_NET_METRICS_H
+
+#include "common/bytes.h"
+
+struct kv_net_thread;
+struct kv_node_status;
+struct kv_quota_rows;
+
+/* A page that is being written. The functions do nothing after the first failure. */
+struct kv_metrics {
+    struct kv_buf *text;
+    int status;
+    const char *name; /* of the current metric */
+};
+
+/* Appends a text of less than 512 bytes. */
+void kv_metrics_add(struct kv_metrics *page, const char *format, ...) KV_PRINTF(2, 3);
+/* Appends the lines HELP and TYPE of the next metric. */
+void kv_metrics_begin(struct kv_metrics *page,
+                      const char *name,
+                      const char *type,
+                      const char *help);
+uint64_t kv_metrics_resident_bytes(void);
+
+/* Appends all metrics of kvd. On `thread`, which belongs to the client port or to the http port.
+ * KV_TOO_LARGE, KV_NO_MEMORY: of the page. */
+int kv_metrics_write(struct kv_buf *page,
+                     const struct kv_net_thread *thread,
+                     const struct kv_node_status *status,
+                     const struct kv_quota_rows *quotas) KV_MUST_CHECK;
+
+#endif

@@ -1,0 +1,16 @@
+/* Verifiers of passwords: argon2id (RFC 9106) of the password's SHA-256, in PHC form. So a password
+ * and its SHA-256 give the same kind of verifier. Each call takes about 25 ms. Any thread. */
+#ifndef KV_NET_PASSWORD_H
+#define KV_NET_PASSWORD_H
+
+#include "common/limits.h"
+#include "tls/crypto.h"
+
+/* Makes a verifier with a new salt. KV_NO_MEMORY, KV_INTERNAL. */
+int kv_password_hash(const uint8_t sha256[KV_SHA256_BYTES],
+                     char ret_verifier[KV_VERIFIER_BYTES_MAX + 1]) KV_MUST_CHECK;
+/* KV_UNAUTHENTICATED: the password is wrong. The verifier "" takes as long as another, and matches
+ * no password. KV_NO_MEMORY. */
+int kv_password_verify(const uint8_t sha256[KV_SHA256_BYTES], const char *verifier) KV_MUST_CHECK;
+
+#endif

@@ -1,0 +1,59 @@
+/* Reports of the reads of cache keys (docs/internals/eviction.md). A report is a write of the node
+ * itself, and goes the way of a client's. No read waits for it. A report that fails is dropped:
+ * keys that are read again come into the next one. */
+#include "common/reached.h"
+#include "proto/pack.h"
+#include "server/node/node_internal.h"
+
+/* Copies the machine's keys into the report's own request. False: no memory. */
+static bool fill_report(struct kv_node *node, struct kv_cache_report *report)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+    ProtobufCAllocator allocator;
+    Kv__CacheUse use;
+    uint8_t *bytes;
+    size_t size;
+
+    kv_machine_take_cache_reads(node->machine, &use);
+    request.command_case = KV__REQUEST__COMMAND_CACHE_USE;
+    request.cache_use = &use;
+    size = kv_proto_size(&request.base);
+    kv_arena_reset(&report->arena);
+    bytes = kv_arena_alloc(&report->arena, size);
+    if (!bytes) {
+        return false;
+    }
+    kv_proto_pack(&request.base, bytes);
+    kv_arena_protobuf_allocator(&report->arena, &allocator);
+    report->op = (struct kv_op){
+        .request = kv__request__unpack(&allocator, size, bytes),
+        .bytes = kv_slice_of(bytes, size),
+        .cls = KV_COMMAND_WRITE,
+        .deadline_ns = kv_node_now_ns(node) + KV_DEADLINE_DEFAULT_MS * 1000000ull,
+    };
+    return report->op.request != NULL;
+}
+
+/* Sets no timer: only writes evict, and each of them causes a turn on every node. */
+void kv_node_cache_turn(struct kv_node *node)
+{
+    struct kv_cache_report *report = &node->cache_report;
+    uint64_t now_ms;
+
+    if (!kv_machine_has_cache_reads(node->machine) || report->op.state != KV_OP_NONE ||
+        node->stopping) {
+        return;
+    }
+    now_ms = kv_node_now_ns(node) / 1000000;
+    if (now_ms < report->due_ms &&
+        !kv_machine_cache_reads_are_urgent(node->machine, report->revision)) {
+        return;
+    }
+    report->due_ms = now_ms + KV_CACHE_REPORT_MS;
+    report->revision = kv_machine_revision(node->machine);
+    if (fill_report(node, report)) {
+        KV_REACHED("cache-reads-reported");
+        kv_node_submit(node, &report->op);
+        node->again = true;
+    }
+}

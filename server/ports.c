@@ -1,0 +1,83 @@
+#include "server/ports.h"
+
+#include "common/format.h"
+#include "common/log.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+#include <uv.h>
+
+static unsigned count_threads(const struct kv_config *config)
+{
+    const long cores = sysconf(_SC_NPROCESSORS_ONLN);
+
+    if (config->net_threads != 0) {
+        return (unsigned)config->net_threads;
+    }
+    return cores >= 8 ? 4 : cores >= 4 ? (unsigned)cores / 2 : cores > 2 ? 1 : 0;
+}
+
+int kv_ports_open_client(const struct kv_config *config,
+                         const struct kv_security *security,
+                         struct uv_loop_s *loop,
+                         struct kv_server **ret_server,
+                         struct kv_error *ret_error)
+{
+    const struct kv_server_options options = {
+        .loop = loop,
+        .listen = config->listen_client,
+        .speaks_etcd = config->speaks_etcd,
+        .speaks_memcached = config->speaks_memcached,
+        .etcd_version = config->etcd_version,
+        .etcd_member_names = config->etcd_member_names,
+        .etcd_progress_ms = (unsigned)config->etcd_progress_ms,
+        .memcached_prefix = config->memcached_prefix,
+        .listen_redis = config->listen_redis[0] ? config->listen_redis : NULL,
+        .may_lack_redis = kv_config_may_lack_redis(config),
+        .redis_address = config->advertise_redis,
+        .cluster_name = config->cluster,
+        .n_threads = count_threads(config),
+        .max_connections = (unsigned)config->max_connections,
+        .security = security->net,
+        .audit = security->audit,
+        .version = KVD_VERSION,
+        .now_ns = uv_hrtime,
+    };
+
+    return kv_server_open(&options, ret_server, ret_error);
+}
+
+int kv_ports_announce(const struct kv_config *config,
+                      const struct kv_ports *ports,
+                      struct kv_error *ret_error)
+{
+    char path[KV_CONFIG_TEXT_BYTES + 8];
+    char line[64];
+    FILE *file;
+    bool failed;
+
+    kv_format(line,
+              sizeof line,
+              "client=%d peer=%d http=%d redis=%d",
+              ports->client,
+              ports->peer,
+              ports->http,
+              ports->redis);
+    KV_LOG(INFO, "kvd", "listening", "%s", line);
+    if (!config->ports_file[0]) {
+        return 0;
+    }
+    kv_format(path, sizeof path, "%s.tmp", config->ports_file);
+    file = fopen(path, "we");
+    failed = !file || fprintf(file, "%s\n", line) < 0;
+    failed = (file && fclose(file) != 0) || failed;
+    if (failed || rename(path, config->ports_file) != 0) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "cannot write ports-file %.300s: %s",
+                            config->ports_file,
+                            strerror(errno));
+    }
+    return 0;
+}

@@ -1,0 +1,30 @@
+/* kvd's ports: from the options to the client side, and the numbers that were bound. */
+#ifndef KV_SERVER_PORTS_H
+#define KV_SERVER_PORTS_H
+
+#include "server/net/server.h"
+#include "server/node/config.h"
+#include "server/security.h"
+
+/* 0: not open. */
+struct kv_ports {
+    int client; /* of the first address */
+    int peer;
+    int http;
+    int redis;
+};
+
+/* Binds client-listen and redis-listen. The server borrows config and security. Errors of
+ * kv_server_open(). */
+int kv_ports_open_client(const struct kv_config *config,
+                         const struct kv_security *security,
+                         struct uv_loop_s *loop,
+                         struct kv_server **ret_server,
+                         struct kv_error *ret_error) KV_MUST_CHECK;
+/* Logs the numbers, and writes ports-file for scripts that let the system choose them. KV_INVALID:
+ * the file cannot be written. */
+int kv_ports_announce(const struct kv_config *config,
+                      const struct kv_ports *ports,
+                      struct kv_error *ret_error) KV_MUST_CHECK;
+
+#endif

@@ -1,0 +1,14 @@
+/* Totals, orders and digests of ranges, computed in the plainest way: every key of the tree is
+ * looked at. The machine uses ranks, the event log and a heap, so the two can disagree. */
+#ifndef KV_TESTS_SIM_RANGES_H
+#define KV_TESTS_SIM_RANGES_H
+
+#include "server/machine/machine.h"
+
+/* Returns what is wrong with the reply to a read in the machine's present state, or NULL. It judges
+ * a Range or Digest that succeeded, and takes all keys as readable. */
+const char *ranges_objection(const struct kv_machine *machine,
+                             const Kv__Request *request,
+                             const Kv__Reply *reply);
+
+#endif
