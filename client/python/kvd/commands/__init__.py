@@ -1,0 +1,37 @@
+"""The commands of kv.proto. Each is written once, as a function that describes a request.
+
+The decorators of base.py make a method of it for Client, AsyncClient and transactions.
+"""
+
+from .admin import AdminCommands
+from .bits import BitCommands, HllCommands
+from .collections import HashCommands, ListCommands, SetCommands
+from .geo import GeoCommands
+from .keys import KeyCommands, NumberCommands, StringCommands
+from .scripts import ScriptCommands
+from .sort import SortCommands
+from .streams import StreamCommands
+from .xstreams import XGroupCommands, XStreamCommands
+from .zsets import ZSetCommands
+
+
+class DataCommands(
+    StringCommands,
+    KeyCommands,
+    NumberCommands,
+    HashCommands,
+    ListCommands,
+    SetCommands,
+    ZSetCommands,
+    BitCommands,
+    HllCommands,
+    GeoCommands,
+    XStreamCommands,
+    XGroupCommands,
+    SortCommands,
+    ScriptCommands,
+):
+    """The commands that a transaction may contain."""
+
+
+__all__ = ["AdminCommands", "DataCommands", "StreamCommands"]
