@@ -107,7 +107,8 @@ def test_leadership_that_moves_between_wrong_clocks(cluster):
         node.set_clock(ahead_s=10_000 * number, wall_s=-10**6 * number)
     wait_until(lambda: all(node.serves() for node in cluster.nodes.values()), "all serve")
     first = cluster.leader()
-    other = cluster.followers()[0]
+    # The jumps of the clocks can cause an election at any moment, so the leader is asked for once.
+    other = next(node for node in cluster.nodes.values() if node is not first)
     lease = Lease(other, 3000)
     long = Lease(other, 60_000)
     first.kill()

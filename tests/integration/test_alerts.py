@@ -6,6 +6,7 @@ import re
 import subprocess
 
 import pytest
+from certs import Authority
 from kvcluster import ROOT, Cluster, kv, wait_until
 from monitoring import (
     DASHBOARD,
@@ -99,10 +100,13 @@ def about_members(prometheus):
 
 @needs_prometheus
 def test_a_real_prometheus_finds_what_is_wrong(tmp_path):
-    with Cluster(tmp_path) as cluster, Prometheus(tmp_path, cluster) as prometheus:
+    tls = ["--tls=allow", *Authority(tmp_path / "certs").node().options()]
+    with Cluster(tmp_path, options=tls) as cluster, Prometheus(tmp_path, cluster) as prometheus:
         # The dashboard marks a change of leader.
         wait_until(lambda: prometheus.query("count(kvd_leader) == 3"), "all nodes are watched")
         client = cluster.leader().client()
+        assert client.call(user_set=kv.UserSet(name="default")).code == kv.OK
+        assert client.call(quota_set=kv.QuotaSet(quota=kv.Quota(keys=100))).code == kv.OK
         assert client.call(leader_transfer=kv.LeaderTransfer()).code == kv.OK
 
         def has_data(expression):

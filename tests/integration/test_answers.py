@@ -94,6 +94,16 @@ def test_keys_of_the_past_are_counted_however_many(client):
         reply = client.call(
             range=kv.Range(range=many, count_only=True, at_revision=past, limit=20000))
         assert reply.range.count == 20000
+        page = kv.Range(range=many, at_revision=past, limit=1, with_total=True)
+        assert client.call(range=page).range.total == 24001
+        # After many changes a total is too much work, unless it is the count of the pieces.
+        put_many(client, b"many/later/", range(4000))
+        assert client.call(config_set=kv.ConfigSet(name="work-limit", value=100)).code == kv.OK
+        assert client.call(range=page).code == kv.TOO_LARGE
+        page.count_only = True
+        assert client.call(range=page).code == kv.TOO_LARGE
+        page.limit = 0
+        assert client.call(range=page).range.total == 24001
     finally:
         client.call(config_set=kv.ConfigSet(name="work-limit", value=limit.config_set.previous))
 

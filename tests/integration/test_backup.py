@@ -9,6 +9,7 @@ import pytest
 
 import released
 from kvcluster import KVCTL, KVD, PATIENCE_S, Cluster, Node, kv, wait_until
+from resp import Resp, decode
 
 
 def run(program, *words, code=0, **options):
@@ -113,6 +114,40 @@ def test_a_restored_cluster_contradicts_nothing(backup, tmp_path):
         client = node.client()
         assert client.get(b"a").get.kv.value == b"new"
         client.close()
+
+
+def test_scripts_survive_a_failover_a_restart_and_a_restore(tmp_path):
+    count = "return redis.call('rpush', 'draws', math.random(1e9) .. redis.call('time')[2])"
+    library = f"#!lua name=lib\nredis.register_function('count', function() {count} end)"
+    options = ["--redis-listen=127.0.0.1:0"]
+    draws = []
+
+    def check(node):
+        """Runs both, and finds the draws that other nodes or an earlier process have made."""
+        with Resp(("127.0.0.1", node.ports["redis"])) as client:
+            assert decode(client.call("EVALSHA", sha1, 0)) == len(draws) + 1
+            assert decode(client.call("FCALL", "count", 0)) == len(draws) + 2
+            found = decode(client.call("LRANGE", "draws", 0, -1))
+        assert found[:-2] == draws
+        draws[:] = found
+
+    with Cluster(tmp_path, options=options) as cluster:
+        first = cluster.leader()
+        with Resp(("127.0.0.1", first.ports["redis"])) as client:
+            sha1 = decode(client.call("SCRIPT", "LOAD", count))
+            assert decode(client.call("FUNCTION", "LOAD", library)) == b"lib"
+        check(first)
+        first.kill()
+        check(cluster.leader())
+        first.start()
+        cluster.wait_serving()
+        check(first)
+        # This backup has what the restarted node has computed from its log.
+        save(f"127.0.0.1:{first.ports['client']}", tmp_path / "b.snap")
+    restored = restore(tmp_path / "new", tmp_path / "b.snap")
+    restored.options = options
+    with restored:
+        check(restored.nodes[1])
 
 
 def test_clients_cannot_restore(tmp_path):

@@ -188,9 +188,9 @@ def talk(port, data, shut=False):
 
 
 @pytest.mark.parametrize("data, word", [
-    (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"HTTP/1.1 400"),
+    (b"GET / HTTP/1.1\r\nConnection: close\r\n\r\n", b"HTTP/1.1 404"),
     (b"*1\r\n$4\r\nPING\r\n", b"-ERR"),
-    (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03" + b"x" * 100, b"TLS"),
+    (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03" + b"x" * 100, b"\x15\x03\x03\x00\x02\x02\x28"),
     (b"\xff" * 64, b"not a frame"),
     (struct.pack("<IBBH", 0xFFFFFFFF, 4, 0, 0), b"bytes"),
     (struct.pack("<IBBH", 4, 1, 0, 0) + b"abcd", b"hello"),
@@ -257,7 +257,7 @@ def test_requests_that_are_wrong_say_how(one):
     for command, code, words in [
         ({"put": kv.Put(key=b"", value=b"x")}, kv.INVALID, ["key is empty"]),
         ({"put": kv.Put(key=b"k" * 4097, value=b"x")}, kv.TOO_LARGE, ["4097", "4096"]),
-        ({"put": kv.Put(key=b"k", value=b"x" * (1 << 20) + b"x")}, kv.TOO_LARGE, ["1048577", "value-limit"]),
+        ({"put": kv.Put(key=b"k", value=b"x" * (3 << 19) + b"x")}, kv.TOO_LARGE, ["1572865", "value-limit"]),
         ({"put": kv.Put(key=b"k", ttl_ms=0)}, kv.INVALID, ["ttl", "1 or more"]),
         ({"get": kv.Get(key=b"k", at_revision=99)}, kv.FUTURE_REVISION, ["99"]),
         ({"get": kv.Get(key=b"k", at_revision=-1)}, kv.INVALID, ["negative"]),
@@ -289,7 +289,7 @@ def test_leases_and_times_that_are_wrong_say_how(one):
         ({"lease_keep_alive": kv.LeaseKeepAlive(lease_ids=[8])}, kv.NOT_FOUND, ["lease 8"]),
         ({"lease_keep_alive": kv.LeaseKeepAlive()}, kv.INVALID, ["no lease"]),
         ({"lease_grant": kv.LeaseGrant(lease_id=7, ttl_ms=5000)}, kv.EXISTS, ["lease"]),
-        ({"lease_grant": kv.LeaseGrant(lease_id=-7, ttl_ms=5000)}, kv.INVALID, ["-7"]),
+        ({"lease_revoke": kv.LeaseRevoke(lease_id=-7)}, kv.NOT_FOUND, ["-7"]),
         ({"lease_grant": kv.LeaseGrant()}, kv.INVALID, ["ttl", "1 or more"]),
         ({"lease_grant": kv.LeaseGrant(ttl_ms=10)}, kv.OUT_OF_BOUNDS, ["lease-ttl-min"]),
         ({"lease_grant": kv.LeaseGrant(ttl_ms=too_long)}, kv.OUT_OF_BOUNDS, ["lease-ttl-max"]),
@@ -409,7 +409,7 @@ def test_settings_are_replicated_and_survive_a_restart(tmp_path):
     with Cluster(tmp_path) as cluster:
         client = cluster.nodes[1].client()
         reply = client.call(config_set=kv.ConfigSet(name="value-limit", value=2000))
-        assert reply.code == kv.OK and reply.config_set.previous == 1 << 20
+        assert reply.code == kv.OK and reply.config_set.previous == 3 << 19
         for node in cluster.nodes.values():
             node.terminate()
         for node in cluster.nodes.values():

@@ -153,7 +153,7 @@ def test_pipelined_requests_of_one_connection_apply_in_their_order(cluster):
 def test_http_port_tells_state_and_metrics(cluster):
     node = cluster.leader()
     assert node.http("/livez") == (200, "alive\n")
-    assert node.http("/ready")[0] == 200
+    assert node.http("/ready")[0] == 200 and node.http("/readyz")[0] == 200
     code, text = node.http("/metrics")
     assert code == 200 and "kvd_leader 1\n" in text
     for line in text.splitlines():

@@ -1,5 +1,8 @@
-"""The image and the compose file, with a docker daemon that this test starts and ends itself."""
+"""The image, the compose files and the pods of deploy/kubernetes, with a docker daemon that this test starts and ends.
 
+KVD_TEST_DOCKER_DATA names a directory that keeps the images and the build cache for the next run."""
+
+import gzip
 import json
 import os
 import pathlib
@@ -9,12 +12,14 @@ import socket
 import subprocess
 import tempfile
 import time
+import urllib.parse
 import urllib.request
 
 import pytest
 
 import examplecase
 from debian import own_mirror
+from pods import Pods
 
 ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[2]))
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
@@ -96,8 +101,9 @@ def docker():
     environment = {"PATH": PATH, "HOME": str(directory), "DOCKER_HOST": address, "DOCKER_BUILDKIT": "1",
                    "COMPOSE_DOCKER_CLI_BUILD": "1"}
     log = open(directory / "log", "w")
+    data = os.environ.get("KVD_TEST_DOCKER_DATA", directory / "data")
     daemon = subprocess.Popen(
-        ["/usr/sbin/dockerd", "-H", address, "--data-root", directory / "data", "--exec-root", directory / "exec",
+        ["/usr/sbin/dockerd", "-H", address, "--data-root", data, "--exec-root", directory / "exec",
          "--pidfile", directory / "dockerd.pid", "--mtu", "1400"],
         stdout=log, stderr=log, env={**os.environ, "PATH": PATH})
 
@@ -128,11 +134,15 @@ def docker():
 
 
 def make_base_image(docker):
+    """Like the published one, it has no manuals and no translations."""
+    if docker("docker", "image", "inspect", IMAGE, check=False).returncode == 0:
+        return
     mirror = own_mirror()
+    slim = " ".join(f"--dpkgopt='path-exclude=/usr/share/{name}/*'" for name in ("doc", "info", "locale", "man"))
     if not mirror:
         pytest.skip("this machine has no Debian mirror to make the base image from")
     make = subprocess.run(
-        f"set -o pipefail; mmdebstrap --quiet --variant=minbase bookworm - {mirror} |"
+        f"set -o pipefail; mmdebstrap --quiet --variant=minbase {slim} bookworm - {mirror} |"
         f" docker import -c 'CMD [\"bash\"]' - {IMAGE}",
         shell=True, executable="/bin/bash", env=docker.environment, capture_output=True, text=True)
     if make.returncode != 0:
@@ -153,9 +163,10 @@ class Compose:
     def __init__(self, docker):
         self.docker = docker
         self.files = []  # after the first one
-        ports = free_ports(9)
-        self.ports, self.http_ports, redis_ports = ports[:3], ports[3:6], ports[6:]
-        self.environment = {**docker.environment, "DEBIAN_MIRROR": own_mirror() or ""}
+        ports = free_ports(10)
+        self.ports, self.http_ports, redis_ports, self.prometheus_port = ports[:3], ports[3:6], ports[6:9], ports[9]
+        self.environment = {**docker.environment, "DEBIAN_MIRROR": own_mirror() or "",
+                            "KVD_PROMETHEUS_PORT": str(self.prometheus_port)}
         for i, (port, http_port) in enumerate(zip(self.ports, self.http_ports), 1):
             self.environment[f"KVD_PORT_{i}"] = str(port)
             self.environment[f"KVD_HTTP_PORT_{i}"] = str(http_port)
@@ -166,10 +177,12 @@ class Compose:
                            *self.files, *arguments, env=self.environment, check=check)
 
     def kvctl(self, node, *arguments, check=True):
-        return self("exec", "-T", node, "kvctl", *arguments, check=check)
+        return self.docker("docker", "exec", self.container(node), "kvctl", *arguments, check=check)
 
     def container(self, node):
-        return self("ps", "-q", "-a", node).stdout.strip()
+        """Asks docker: each start of docker-compose costs half a second."""
+        return self.docker("docker", "ps", "-q", "-a", "--filter=label=com.docker.compose.project=kvdtest",
+                           f"--filter=label=com.docker.compose.service={node}").stdout.strip()
 
     def inspect(self, node):
         return json.loads(self.docker("docker", "inspect", self.container(node)).stdout)[0]
@@ -214,9 +227,18 @@ def compose(docker):
 
 def test_image_runs_as_an_ordinary_user(compose):
     config = compose.inspect("node1")["Config"]
-    assert config["User"] == "kvd"
+    assert config["User"] == "10001:10001"
     assert config["StopSignal"] == "SIGTERM"
     assert compose("exec", "-T", "node1", "id", "-u").stdout.strip() == "10001"
+
+
+def test_image_has_the_packages_and_is_small(compose, tmp_path):
+    assert compose("exec", "-T", "node1", "dpkg-query", "-S", "/usr/bin/kvd").stdout == "kvd: /usr/bin/kvd\n"
+    compose.docker("docker", "save", "-o", tmp_path / "image.tar", "kvd")
+    size = len(gzip.compress((tmp_path / "image.tar").read_bytes(), compresslevel=6))
+    (tmp_path / "image.tar").unlink()
+    print(f"the image has {size / 1e6:.1f} MB with gzip")
+    assert size < 60e6
 
 
 def test_write_through_one_read_through_another(compose):
@@ -237,6 +259,34 @@ def test_metrics_are_published(compose):
     for port in compose.http_ports:
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=30) as answer:
             assert b"\nkvd_serving 1\n" in answer.read()
+
+
+def test_the_profile_monitoring_scrapes_the_nodes(compose, tmp_path):
+    """Debian's Prometheus takes the place of the published image, with the same user and entry point."""
+    if not shutil.which("prometheus", path=PATH):
+        pytest.skip("prometheus is not installed: deploy/deps --test")
+    services = compose("--profile", "monitoring", "config").stdout
+    shutil.copy(shutil.which("prometheus", path=PATH), tmp_path)
+    (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\nCOPY prometheus /bin/\nRUN install -d -o nobody /prometheus\n"
+                                         'USER nobody\nENTRYPOINT ["/bin/prometheus"]\n')
+    compose.docker("docker", "build", "-t", re.search(r"image: (prom/\S+)", services)[1], tmp_path)
+    mounted = re.findall(r"^\s*- (/\S+?):/etc/\S+:ro$", services, re.M)
+    assert len(mounted) == 5 and all(os.path.isfile(path) for path in mounted)
+
+    def ask(path):
+        try:
+            with urllib.request.urlopen(f"http://127.0.0.1:{compose.prometheus_port}/api/v1/{path}", timeout=30) as answer:
+                return json.load(answer)["data"]
+        except OSError:
+            return {}
+
+    compose("--profile", "monitoring", "up", "-d", "--no-build", "prometheus")
+    try:
+        query = "query?" + urllib.parse.urlencode({"query": 'kvd_serving{job="kvd"} == 1'})
+        wait_for("metrics of three nodes", lambda: len(ask(query).get("result", [])) == 3)
+        assert "KvdNoLeader" in json.dumps(ask("rules"))
+    finally:
+        compose("--profile", "monitoring", "rm", "-s", "-f", "prometheus")
 
 
 def test_ports_are_published_on_loopback_alone(compose):
@@ -347,16 +397,16 @@ def test_stop_is_clean(compose):
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 
-def type_in(compose, words, folder):
-    """The block of docs/operations/members.md that has these words: only the project is another.
-    Its second compose file stays in use."""
-    page = (ROOT / "docs" / "operations" / "members.md").read_text()
-    text = next(block for block in BLOCK.findall(page) if words in block)
-    name = re.search(r"cat >deploy/(\S+)", text)[1]
-    text = text.replace(f"deploy/{name}", str(folder / name)).replace("deploy_", "kvdtest_")
-    compose.docker("bash", "-ec", text, cwd=ROOT,
+def block_of(page, words):
+    """The commands of a page that have these words."""
+    text = (ROOT / "docs" / "operations" / page).read_text()
+    return next(block for block in BLOCK.findall(text) if words in block)
+
+
+def type_in(compose, text):
+    """Only the project is another."""
+    compose.docker("bash", "-ec", text.replace("deploy_", "kvdtest_"), cwd=ROOT,
                    env={**compose.environment, "COMPOSE_PROJECT_NAME": "kvdtest"})
-    compose.files = ["-f", str(folder / name)]
 
 
 def voters(compose, through):
@@ -364,18 +414,16 @@ def voters(compose, through):
     return "standby" not in listed and re.findall(r"^node (\d+):.*\bvoter\b", listed, re.M)
 
 
-def test_a_lost_container_is_replaced(compose, tmp_path):
+def test_a_container_with_an_empty_volume_rejoins(compose):
     compose("up", "-d", "--no-build")
     wait_for("healthy nodes", lambda: compose.healthy(*compose.NODES))
     compose.kvctl("node1", "put", "color", "blue")
-    compose.kill("node3")
     try:
-        type_in(compose, "replaced.yml", tmp_path)
+        type_in(compose, block_of("containers.md", "volume rm"))
         wait_for("another voter", lambda: voters(compose, "node1") == ["1", "2", "4"])
         assert "blue" in compose.kvctl("node3", "get", "color").stdout
-        # The file stays true for later starts.
-        compose("up", "-d", "--no-build", "--force-recreate", "node3")
         wait_for("healthy node3", lambda: compose.healthy("node3"))
+        assert compose.inspect("node3")["RestartCount"] == 0
     finally:
         compose("down", "-v", check=False)
 
@@ -383,7 +431,8 @@ def test_a_lost_container_is_replaced(compose, tmp_path):
 def test_one_container_becomes_three(compose, tmp_path):
     """After the end of the cluster before."""
     try:
-        type_in(compose, "grown.yml", tmp_path)
+        compose.files = ["-f", str(tmp_path / "grown.yml")]
+        type_in(compose, block_of("members.md", "grown.yml").replace("deploy/grown.yml", compose.files[1]))
         wait_for("three voters", lambda: voters(compose, "node1") == ["1", "2", "3"])
         compose.kvctl("node3", "put", "color", "blue")
         compose.kill("node1")
@@ -392,3 +441,47 @@ def test_one_container_becomes_three(compose, tmp_path):
     finally:
         compose("down", "-v", check=False)
         compose.files = []
+
+
+def test_the_service_certs_gives_the_nodes_tls(compose, tmp_path):
+    """After the end of the cluster before."""
+    compose.files = ["-f", str(ROOT / "deploy" / "docker-compose.tls.yml")]
+    try:
+        compose("up", "-d", "--no-build")
+        wait_for("healthy nodes", lambda: compose.healthy(*compose.NODES), 90)
+        assert "ca.key" not in compose("exec", "-T", "node1", "ls", "/etc/kvd/tls").stdout
+        ca = tmp_path / "ca.pem"
+        ca.write_text(compose("exec", "-T", "node1", "cat", "/etc/kvd/tls/ca.pem").stdout)
+        kvctl = os.environ.get("KVCTL_BIN", ROOT / "build" / "dev" / "client" / "kvctl")
+        put = [kvctl, "--endpoints", compose.endpoints("node1"), "put", "color", "blue"]
+        assert subprocess.run([*put, "--ca", ca], capture_output=True).returncode == 0
+        assert "TLS" in subprocess.run(put, capture_output=True, text=True).stderr
+        compose("rm", "-s", "-f", "node3")
+        compose.docker("docker", "volume", "rm", "kvdtest_node3")
+        compose("up", "-d", "--no-build", "--no-deps", "node3")
+        wait_for("a node that rejoins with its certificate", lambda: compose.healthy("node3"))
+    finally:
+        compose("down", "-v", check=False)
+        compose.files = []
+
+
+def test_the_pods_of_the_stateful_set(compose, tmp_path):
+    with Pods(compose.docker, tmp_path) as pods:
+        pods.start(0)
+        wait_for("a live pod", lambda: pods.passes(0, "startupProbe"))
+        assert pods.passes(0, "livenessProbe") and not pods.passes(0, "readinessProbe")
+        pods.start(1)
+        pods.start(2)
+        wait_for("ready pods", lambda: all(pods.passes(i, "readinessProbe") for i in range(3)))
+        assert pods.kvctl(1, "--endpoints", "kvd-0.kvd-peers.orders.svc:4700", "put", "color", "blue").returncode == 0
+
+        pods.delete(0, with_volume=True)
+        pods.start(0)
+        wait_for("another voter", lambda: re.findall(r"^node (\d+):.*\bvoter\b", pods.kvctl(1, "member", "list").stdout,
+                                                     re.M) == ["2", "3", "4"])
+        assert pods.passes(0, "readinessProbe") and "blue" in pods.kvctl(0, "get", "color").stdout
+
+        pods.delete(1)
+        pods.delete(2)
+        wait_for("a pod that is not ready", lambda: not pods.passes(0, "readinessProbe"))
+        assert pods.passes(0, "livenessProbe")

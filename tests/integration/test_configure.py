@@ -47,14 +47,14 @@ def test_right_libraft_is_taken(tmp_path):
 
 def unused(dependencies, lists):
     """Names of what is looked for and that nothing links."""
-    names = re.findall(r"^pkg_check_modules\((\w+) .*IMPORTED_TARGET", dependencies, re.MULTILINE)
+    names = re.findall(r"^ *pkg_check_modules\((\w+) .*IMPORTED_TARGET", dependencies, re.MULTILINE)
     assert names
     return [name for name in names if f"PkgConfig::{name}" not in lists]
 
 
 def test_nothing_is_wanted_that_nothing_links():
     dependencies = (ROOT / "cmake" / "KvDependencies.cmake").read_text()
-    folders = ["common", "proto", "raft", "server", "client", "tests"]
+    folders = ["common", "tls", "proto", "raft", "server", "client", "tests"]
     lists = "".join(path.read_text() for folder in folders for path in (ROOT / folder).rglob("CMakeLists.txt"))
     assert unused(dependencies, lists) == []
     assert unused(dependencies + "pkg_check_modules(NOTHING IMPORTED_TARGET nothing)\n", lists) == ["NOTHING"]

@@ -40,7 +40,7 @@ def broken_links(root):
 def missing_sources(root):
     """A name may leave out the first folders of its path."""
     paths = [f"/{path.relative_to(root).as_posix()}"
-             for top in ("common", "proto", "raft", "server", "client", "tests", "docs")
+             for top in ("common", "tls", "proto", "raft", "server", "client", "tests", "docs")
              for path in (root / top).rglob("*.*")]
     return [f"{page.relative_to(root)}: {name}" for page in pages(root)
             for name in sorted(set(SOURCE.findall(page.read_text())) - MADE)

@@ -23,6 +23,7 @@ OUTPUT = {
                      "off 50%: 0 of 1000 users have it, 489 lost it\n",
     "cache": "8 callers served, computed 1 time\n",
     "job_queue": "1 given back\n9 jobs done\ngot a message\n",
+    "order_stream": "ada takes book\nbob packs book\nbob packs lamp\nbob packs chair\n0 pending\n",
     "bank_transfer": "done, ada has 3000\nrefused, ada has 3000\nbob has 7500\naccount:ada -> account:bob: 7000\n",
 }
 

@@ -80,7 +80,7 @@ def test_strangers_are_answered_or_closed(one, data):
             pass
         nobody_is_disturbed(one)
         answer = until_closed(stranger)
-        assert answer == b"" or re.match(rb"HTTP/1.[01] 4\d\d ", answer), answer
+        assert answer in (b"", b"\x15\x03\x03\x00\x02\x02\x28") or re.match(rb"HTTP/1.[01] 4\d\d ", answer), answer
     nobody_is_disturbed(one)
 
 

@@ -130,3 +130,9 @@ def test_keys_with_a_time(cluster):
     assert 3000000 < client.call(ttl={"key": b"ttl000000000007"}).ttl.remaining_ms <= 3600000
     bench(cluster, "--op=put", "--sequential", "--count=20", "--keys=20", "--prefix=all", "--expire-in=7200")
     assert 3600000 < client.call(ttl={"key": b"all000000000007"}).ttl.remaining_ms <= 7201000
+
+
+@pytest.mark.parametrize("operation", ["put", "get"])
+def test_the_protocol_of_memcached(cluster, operation):
+    result = bench_json(cluster, "--target=memcached", f"--op={operation}", "--count=200", "--keys=50", "--pipeline=4")
+    assert (result["operations"], result["failed"]) == (200, 0)

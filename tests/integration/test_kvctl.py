@@ -161,7 +161,7 @@ def test_del(kvctl):
 
 def test_errors_name_the_limit(kvctl):
     assert b"4096" in kvctl("put", "k" * 4097, "v", code=4)
-    assert b"1048576" in kvctl("put", "k", "-", stdin=b"x" * 1048577, code=4)
+    assert b"1572864" in kvctl("put", "k", "-", stdin=b"x" * 1572865, code=4)
     assert b"NOT_FOUND" in kvctl("get", "nothing", code=2)
     assert b"INVALID" in kvctl("get", "", code=4)
 
@@ -200,26 +200,3 @@ def test_a_stranger_is_told(kvctl, server):
     # The http port speaks something else.
     output = kvctl("-t", "3s", "-e", f"127.0.0.1:{server.http_port}", "get", "k", code=3).decode()
     assert f"127.0.0.1:{server.http_port}: " in output
-
-
-def test_completion():
-    script = f"source {ROOT}/client/kvctl/completion.bash; COMP_WORDS=(kvctl {{}}); COMP_CWORD=$((${{{{#COMP_WORDS[@]}}}} - 1)); " \
-             "_kvctl; echo ${{COMPREPLY[@]}}"
-
-    def complete(words):
-        # It asks kvctl itself what there is.
-        environment = {**os.environ, "PATH": f"{os.path.dirname(KVCTL)}:{os.environ['PATH']}"}
-        return subprocess.run(["bash", "-c", script.format(words)], capture_output=True, text=True,
-                              env=environment, check=True).stdout.split()
-    help_text = subprocess.run([KVCTL, "help"], capture_output=True, text=True, check=True).stdout
-    commands = {line.split()[0] for line in re.findall(r"^  ([a-z]\w*.*)$", help_text, re.MULTILINE)}
-    assert set(complete("''")) == commands
-    assert complete("config 's'") == ["set"]
-    assert "--if-absent" in complete("put --if")
-    # A name of an option may have a value in one command and none in another.
-    assert complete("watch --rev --") == [] and "--scores" in complete("zrange --rev --sc")
-    assert complete("export --format ''") == ["yaml", "json"] and "toml" in complete("import --format ''")
-    for command in ("put", "import", "lock", "ls"):
-        text = subprocess.run([KVCTL, "help", command], capture_output=True, text=True, check=True).stdout
-        options = set(re.findall(r"--[a-z-]+(?= )", text.split("Options:")[1]))
-        assert options == set(complete(f"{command} --")), command

@@ -260,8 +260,8 @@ class Timed:
         pair = kv.KeyValue(key=b"k", value=b"v", type=kv.TYPE_STRING, mod_revision=5, version=1, lease_id=7,
                            expires_at_ms=9000)
         command = request.WhichOneof("command")
-        if command == "exists":
-            return kv.Reply(revision=8, exists=kv.ExistsResult(present=[False]))
+        if command == "config_get":
+            return kv.Reply(revision=8, config_get=kv.ConfigGetResult())
         if command == "range":
             if request.range.at_revision == 3:
                 pair.value = b"old"

@@ -223,7 +223,7 @@ def test_an_import_that_stops_says_where(types, tmp_path):
         start = time.monotonic()
         wait_until(lambda: time.monotonic() > start + 1, "the second after which it is shown")
         process.send_signal(signal.SIGCONT)
-        wait_until(lambda: tells("% of 30000 keys"), "progress")
+        wait_until(lambda: tells("of 30000 keys applied"), "progress")
         process.send_signal(signal.SIGINT)
         wait_until(lambda: tells("the same command applies the rest"), "where it stands")
         assert process.wait(60) == 130
@@ -312,8 +312,8 @@ def test_an_export_outlives_the_history():
 
     def answer(request):
         command = request.WhichOneof("command")
-        if command == "exists":
-            return kv.Reply(revision=9, exists=kv.ExistsResult(present=[False]))
+        if command == "config_get":
+            return kv.Reply(revision=9, config_get=kv.ConfigGetResult())
         if command == "range":
             keys = [pair(b"gone", 3, kv.TYPE_SET, elements=1),
                     pair(b"hash", 3, kv.TYPE_HASH, elements=2),

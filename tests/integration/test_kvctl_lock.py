@@ -263,6 +263,7 @@ def test_wrong_words(endpoints, words):
 
 
 def test_bad_numbers(endpoints):
+    run(endpoints, "config", "set", "lease-ttl-max", "31d")
     for words, message in ((("lock", "n", "--permits", "0"), "1 to 4096 permits"),
                            (("lock", "n", "--permits", "5000"), "1 to 4096 permits"),
                            (("lock", "n" * 4078), "1 to 4077 bytes"),

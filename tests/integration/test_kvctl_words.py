@@ -47,6 +47,17 @@ MEMBERS = kv.ZSetMembersResult(members=[kv.ZSetMember(member=b"p", score=0.1),
 STORED = kv.ElementsResult(stored=3)
 ZSTORED = kv.ZSetMembersResult(stored=3)
 
+TREE = kv.ScriptResult(values=[
+    kv.ScriptValue(kind=kv.SCRIPT_ARRAY, integer=4), kv.ScriptValue(kind=kv.SCRIPT_INTEGER, integer=1),
+    kv.ScriptValue(kind=kv.SCRIPT_MAP, integer=1), kv.ScriptValue(kind=kv.SCRIPT_STRING, text=b"a"),
+    kv.ScriptValue(kind=kv.SCRIPT_DOUBLE, number=0.5), kv.ScriptValue(kind=kv.SCRIPT_MAP), kv.ScriptValue()])
+RAISED = kv.ScriptResult(values=[kv.ScriptValue(kind=kv.SCRIPT_ERROR, text=b"ERR no")], raised=True)
+LIBRARIES = kv.LibraryListResult(libraries=[kv.Library(name=b"shop", text=b"one\ntwo", functions=[
+    kv.LibraryFunction(name=b"f", description=b"reads", flags=[b"no-writes", b"allow-oom"])])])
+BIT = kv.BitsResult(numbers=[1], done=[True])
+PLACES = kv.GeoResult(places=[kv.GeoPlace(member=b"p", longitude=1.5, latitude=-2),
+                              kv.GeoPlace(member=b"q", distance=2500)])
+
 LEASE = kv.LeaseResult(lease_id=7, ttl_ms=30000)
 RENEWED = kv.LeaseKeepAliveResult(leases=[LEASE, kv.LeaseResult(lease_id=9)])
 LEASE_INFO = kv.LeaseInfoResult(lease_id=7, ttl_ms=30000, remaining_ms=1234, keys=[b"a", b"b\n"], key_count=2)
@@ -55,7 +66,24 @@ TOPICS = kv.TopicListResult(topics=[kv.TopicInfo(topic=b"chat", messages=2, byte
 
 PAIR = kv.KeyValue(key=b"k", value=b"v", type=kv.TYPE_STRING, mod_revision=5, version=2)
 
+SHOP = kv.Grant(range=kv.KeyRange(start=b"shop/", special=kv.KeyRange.PREFIX), read=True, write=True)
+NEWS = kv.Grant(range=kv.KeyRange(start=b"a b"), topics=True, read=True)
+ROLE = kv.Role(name="r", grants=[SHOP], operate=True, audit=True)
+USER = kv.User(name="u", enabled=True, has_password=True, roles=["r", "root"], grants=[NEWS],
+               limits=kv.UserLimits(requests_per_s=5, bytes_per_s=2048))
+USER_TEXT = "user u: password, roles r,root, 5 requests/s, 2KiB/s\n  read --topics 'a b'\n"
+ROLE_TEXT = "role r: operate, audit\n  readwrite --prefix shop/\n"
+USE = kv.QuotaUse(quota=kv.Quota(prefix=b"ci/", keys=9, requests_per_s=5), keys=2, bytes=70, refused=1, counting=True)
+
 # Words, the request that they are, the reply, what is printed, exit code. Each command has one: tests/layers/test_commands.py.
+XID = kv.StreamId(ms=5, sequence=1)
+XENTRY = kv.StreamEntry(id=XID, pairs=[b"a", b"1", b"b", b"x\ty"])
+XENTRIES = kv.StreamEntries(key=b"k", entries=[XENTRY, kv.StreamEntry(id=XID, deleted=True)])
+XLINES = "5-1\ta=1\tb=x\\ty\n5-1\t(deleted)\n"
+CLAIMED = kv.GroupClaimResult(entries=[XENTRY], deleted=[XID], next=XID)
+XINFO = kv.StreamInfoResult(length=2, last_id=XID, entries_added=3, group_count=1, now_ms=9, groups=[kv.StreamGroup(
+    name=b"g", lag=-1, pending_count=4, consumer_count=1, consumers=[kv.StreamConsumer(name=b"c", seen_ms=2)])])
+
 CASES = [
     ("get k --at 4", 'get { key: "k" at_revision: 4 }', reply(get=kv.GetResult(kv=PAIR)), "v\n", 0),
     ("mget k j --at 4", 'get_many { keys: "k" keys: "j" at_revision: 4 }',
@@ -217,10 +245,73 @@ CASES = [
      reply(zset_combine=ZSTORED), "3\n", 0),
     ("zdiff a b", 'zset_combine { combination: COMBINE_DIFFERENCE keys: "a" keys: "b" }', reply(zset_combine=MEMBERS),
      "p\nq\n", 0),
+    ("sort k # n:* --by w:* --alpha --desc --offset 1 --limit 2",
+     'sort { key: "k" get: "#" get: "n:*" by: "w:*" alpha: true descending: true offset: 1 limit: 2 }',
+     reply(sort=kv.SortResult(present=[True, False], values=[b"a", b""])), "a\t(nil)\n", 0),
+    ("sort k --by none --store d", 'sort { key: "k" by: "none" unsorted: true store: "d" }',
+     reply(sort=kv.SortResult(stored=3)), "3\n", 0),
+    ("eval lua 1 k a b", 'script { text: "lua" keys: "k" arguments: "a" arguments: "b" }',
+     reply(script=TREE), "1\na\t0.5\n\n(nil)\n", 0),
+    ("evalsha s --read-only", 'script_read { sha1: "s" }',
+     reply(script_read=kv.ScriptResult(values=[kv.ScriptValue()])), "(nil)\n", 2),
+    ("fcall f 0 a", 'script { function: "f" arguments: "a" }', reply(script=RAISED), "", 4),
+    ("script load lua", 'script_load { text: "lua" }', reply(script_load=TWO), "a\n", 0),
+    ("script exists a b", 'script_exists { sha1s: "a" sha1s: "b" }', reply(script_exists=PRESENT),
+     "a\tyes\nb\tno\n", 2),
+    ("script flush", "script_flush { }", reply(script_flush=COUNT), "3\n", 0),
+    ("function load --replace a b", 'library_load { texts: "a" texts: "b" replace: true }',
+     reply(library_load=TWO), "a\n\\(nil)\n", 0),
+    ("function list s*", 'library_list { pattern: "s*" }', reply(library_list=LIBRARIES),
+     "shop\tf\tno-writes,allow-oom\treads\n", 0),
+    ("function list --with-code", "library_list { with_text: true }", reply(library_list=LIBRARIES),
+     "one\\ntwo\n", 0),
+    ("function delete a", 'library_delete { name: "a" }', reply(library_delete=COUNT), "OK\n", 0),
+    ("function flush", "library_delete { all: true }", reply(library_delete=COUNT), "3\n", 0),
     ("type k --at 3", 'type { key: "k" at_revision: 3 }', reply(type=kv.TypeResult(type=kv.TYPE_ZSET)), "zset\n", 0),
     ("rename a b --nx", 'rename { key: "a" to: "b" if_absent: true }', reply(rename=DONE), "OK\n", 0),
     ("copy a b", 'copy { key: "a" to: "b" }', reply(copy=DONE), "OK\n", 0),
     ("copy a b --keep", 'copy { key: "a" to: "b" keep_life: true }', reply(copy=DONE), "OK\n", 0),
+    ("whoami", 'who_am_i { }', reply(who_am_i=kv.WhoAmIResult(mode=kv.AUTH_ON, user=USER, roles=[ROLE])),
+     f"{USER_TEXT}role root: may do everything\n{ROLE_TEXT}auth on\n", 0),
+    ("auth status", 'who_am_i { }', reply(who_am_i=kv.WhoAmIResult(mode=kv.AUTH_TRIAL)), "trial\n", 0),
+    ("auth off", 'auth_set { }', reply(), "OK\n", 0),
+    ("auth trial", 'auth_set { mode: AUTH_TRIAL }', reply(), "OK\n", 0),
+    ("auth on", 'auth_set { mode: AUTH_ON }', reply(), "OK\n", 0),
+    ("user add u --certificate --role a,b --role c --bytes-per-s 1KiB",
+     'user_set { name: "u" if_absent: true by_certificate: true add_roles: ["a", "b", "c"] bytes_per_s: 1024 }',
+     reply(), "OK\n", 0),
+    ("user add default --no-password --disable",
+     'user_set { name: "default" if_absent: true no_password: true enabled: false }', reply(), "OK\n", 0),
+    ("user set u --enable --no-certificate --remove-role a --requests-per-s 0 --leases 2 --watches 3",
+     'user_set { name: "u" if_present: true enabled: true by_certificate: false remove_roles: "a" requests_per_s: 0 '
+     'leases: 2 watches: 3 }', reply(), "OK\n", 0),
+    ("user set u --clear-roles --clear-grants",
+     'user_set { name: "u" if_present: true clear_roles: true grants { clear_keys: true clear_topics: true } }',
+     reply(), "OK\n", 0),
+    ("user logout u", 'user_set { name: "u" if_present: true logout: true }', reply(), "OK\n", 0),
+    ("user grant u read k j", 'user_set { name: "u" if_present: true grants { grant { range { start: "k" } read: true } '
+     'grant { range { start: "j" } read: true } } }', reply(), "OK\n", 0),
+    ("user revoke u write --all --topics", 'user_set { name: "u" if_present: true grants { '
+     'revoke { range { special: ALL } topics: true write: true } } }', reply(), "OK\n", 0),
+    ("user delete u", 'user_delete { name: "u" }', reply(), "OK\n", 0),
+    ("user list u", 'user_list { name: "u" }', reply(user_list=kv.UserListResult(users=[USER])), USER_TEXT, 0),
+    ("role add r --operate", 'role_set { name: "r" if_absent: true operate: true }', reply(), "OK\n", 0),
+    ("role set r --no-operate --audit", 'role_set { name: "r" if_present: true operate: false audit: true }', reply(),
+     "OK\n", 0),
+    ("role grant r write --prefix a --prefix b", 'role_set { name: "r" if_present: true grants { '
+     'grant { range { start: "a" special: PREFIX } write: true } grant { range { start: "b" special: PREFIX } write: true } '
+     '} }', reply(), "OK\n", 0),
+    ("role revoke r readwrite --from a --to b", 'role_set { name: "r" if_present: true grants { '
+     'revoke { range { start: "a" end: "b" } read: true write: true } } }', reply(), "OK\n", 0),
+    ("role delete r", 'role_delete { name: "r" }', reply(), "OK\n", 0),
+    ("role list", 'role_list { }', reply(role_list=kv.RoleListResult(roles=[ROLE])), ROLE_TEXT, 0),
+    ("quota delete ci/", 'quota_set { quota { prefix: "ci/" } remove: true }', reply(), "OK\n", 0),
+    ("quota list c", 'quota_list { from: "c" }', reply(quota_list=kv.QuotaListResult(quotas=[USE])),
+     "ci/\t2 of 9 keys, 70 bytes, 0 leased keys, at most 5 requests/s, 1 refused, still counting\n", 0),
+    ("dump k", 'dump { key: "k" }', reply(dump=kv.Content(type=kv.TYPE_STRING, value=b"hi")), "CAESAmhp\n", 0),
+    ("restore k CAESAmhp --nx --ttl 2s",
+     'restore { key: "k" content { type: TYPE_STRING value: "hi" } if_absent: true ttl_ms: 2000 }',
+     reply(restore=kv.DoneResult(done=True)), "OK\n", 0),
     ("size k", 'key_size { key: "k" }', reply(key_size=COUNT), "3\n", 0),
     ("randomkey --prefix a", 'key_random { ranges { start: "a" special: PREFIX } }', reply(key_random=TWO), "a\n", 0),
     ("incrbyfloat k -0.5", 'decimal_add { key: "k" delta: "-0.5" }', reply(decimal_add=TWO), "a\n", 0),
@@ -245,6 +336,69 @@ CASES = [
          kv.KeyVersion(kv=kv.KeyValue(key=b"k", mod_revision=6), deleted=True),
          kv.KeyVersion(kv=kv.KeyValue(key=b"k", value=b"v", type=1, mod_revision=5, version=2))])),
      "6\t(deleted)\n5\t2\tstring\tv\n", 0),
+    ("digest --prefix p --at 5", 'digest { range { start: "p" special: PREFIX } at_revision: 5 }',
+     reply(digest=kv.DigestResult(hash=0xABC, keys=2, revision=5)), "0000000000000abc\t2\t5\n", 0),
+    ("ls --sort-by created --desc --limit 1",
+     "range { range { special: ALL } limit: 1 descending: true keys_only: true order_by: ORDER_CREATE }",
+     reply(range=kv.RangeResult(kvs=[kv.KeyValue(key=b"k")], revision=7)), "k\n", 0),
+    ("setbit k 7 1", 'bits { key: "k" fields { offset: 7 action: BIT_SET value: 1 } }', reply(bits=BIT), "1\n", 0),
+    ("getbit k 7 --at 4", 'bits_get { key: "k" fields { offset: 7 } at_revision: 4 }', reply(bits_get=BIT), "1\n", 0),
+    ("bitfield k GET u4 #2 overflow fail incrby i64 1 -3",
+     'bits { key: "k" fields { offset: 8 width: 4 } '
+     'fields { offset: 1 width: 64 is_signed: true action: BIT_ADD value: -3 overflow: BIT_FAIL } }',
+     reply(bits=kv.BitsResult(numbers=[-5, 0], done=[True, False])), "-5\n(nil)\n", 2),
+    ("bitcount k 1 -2 BIT", 'bit_count { key: "k" first: 1 last: -2 in_bits: true }', reply(bit_count=COUNT), "3\n", 0),
+    ("bitpos k 0", 'bit_find { key: "k" last: -1 past_end: true }', reply(bit_find=kv.CounterResult(value=-1)), "-1\n", 2),
+    ("bitop xor t a b", 'bit_combine { operation: BIT_XOR keys: "a" keys: "b" store: "t" }', reply(bit_combine=COUNT), "3\n", 0),
+    ("pfadd k a", 'hll_add { key: "k" elements: "a" }', reply(hll_add=DONE), "1\n", 0),
+    ("pfcount k j", 'hll_count { keys: "k" keys: "j" }', reply(hll_count=COUNT), "3\n", 0),
+    ("pfmerge k j", 'hll_merge { key: "k" sources: "j" }', reply(hll_merge=DONE), "OK\n", 0),
+    ("geoadd k -1.5 2 p --nx", 'geo_add { key: "k" places { member: "p" longitude: -1.5 latitude: 2 } if_absent: true }',
+     reply(geo_add=kv.ZSetAddResult(added=1)), "1\n", 0),
+    ("geopos k p x q", 'geo_get { key: "k" members: ["p", "x", "q"] }', reply(geo_get=PLACES),
+     "p\t1.500000\t-2.000000\nq\t0.000000\t0.000000\n", 2),
+    ("geodist k p q km", 'geo_get { key: "k" members: ["p", "q"] }', reply(geo_get=PLACES), "2.5000\n", 0),
+    ("geosearch k 1 2 --radius 2.5km --limit 2",
+     'geo_search { key: "k" longitude: 1 latitude: 2 radius: 2.5 unit_m: 1000 order: GEO_NEAREST limit: 2 }',
+     reply(geo_search=PLACES), "p\t1.500000\t-2.000000\t0.0000\nq\t0.000000\t0.000000\t2500.0000\n", 0),
+    ("geosearch k p --box 4x3m --desc --store t --distances",
+     'geo_search { key: "k" from_member: "p" in_box: true width: 4 height: 3 unit_m: 1 order: GEO_FARTHEST store: "t" '
+     'store_distances: true }', reply(geo_search=kv.GeoResult(stored=3)), "3\n", 0),
+    ("xadd k a 1 --maxlen 0", 'stream_add { key: "k" pairs: "a" pairs: "1" trim { max_length: 0 } }',
+     reply(stream_add=kv.StreamAddResult(id=XID)), "5-1\n", 0),
+    ("xadd k 5-* a 1 --xx",
+     'stream_add { key: "k" pairs: "a" pairs: "1" id { ms: 5 } next_sequence: true if_present: true }',
+     reply(stream_add=kv.StreamAddResult()), "(nil)\n", 2),
+    ("xtrim k --minid 5-1", 'stream_trim { key: "k" trim { min_id { ms: 5 sequence: 1 } } }',
+     reply(stream_trim=COUNT), "3\n", 0),
+    ("xdel k 1 2", 'stream_delete { key: "k" ids { ms: 1 } ids { ms: 2 } }', reply(stream_delete=COUNT), "3\n", 0),
+    ("xlen k --at 4", 'stream_len { key: "k" at_revision: 4 }', reply(stream_len=COUNT), "3\n", 0),
+    ("xsetid k 9", 'stream_set { key: "k" last_id { ms: 9 } }', reply(stream_set=DONE), "OK\n", 0),
+    ("xrange k - 5 --desc", 'stream_range { key: "k" max { ms: 5 sequence: 18446744073709551615 } descending: true }',
+     reply(stream_range=XENTRIES), XLINES, 0),
+    ("xread k --after 3", 'stream_read { keys: "k" positions { id { ms: 3 } } }',
+     reply(stream_read=kv.StreamReadResult()), "(nil)\n", 2),
+    ("xgroup create k g $ --create", 'group_set { key: "k" group: "g" at_end: true create_stream: true }',
+     reply(group_set=DONE), "OK\n", 0),
+    ("xgroup destroy k g", 'group_set { key: "k" group: "g" action: GROUP_DESTROY }', reply(group_set=kv.DoneResult()),
+     "(nil)\n", 2),
+    ("xgroup delconsumer k g c", 'group_consumer { key: "k" group: "g" consumer: "c" remove: true }',
+     reply(group_consumer=COUNT), "3\n", 0),
+    ("xreadgroup k g c --pending", 'group_read { keys: "k" positions { } group: "g" consumer: "c" }',
+     reply(group_read=kv.StreamReadResult(streams=[XENTRIES])), XLINES, 0),
+    ("xack k g 1", 'group_ack { key: "k" group: "g" ids { ms: 1 } }', reply(group_ack=COUNT), "3\n", 0),
+    ("xclaim k g c 1 --idle 1m", 'group_claim { key: "k" group: "g" consumer: "c" min_idle_ms: 60000 ids { ms: 1 } }',
+     reply(group_claim=CLAIMED), XLINES, 0),
+    ("xautoclaim k g c 4", 'group_claim { key: "k" group: "g" consumer: "c" scan: 100 start { ms: 4 } }',
+     reply(group_claim=CLAIMED), XLINES, 0),
+    ("xpending k g --consumer c", 'group_pending { key: "k" group: "g" consumer: "c" }',
+     reply(group_pending=kv.GroupPendingResult(now_ms=9, next=XID, pending=[
+         kv.StreamPending(id=XID, consumer=b"c", delivered_ms=2, deliveries=3)] * 2)), "5-1\tc\t7\t3\n" * 2, 0),
+    ("xinfo stream k", 'stream_info { key: "k" }', reply(stream_info=XINFO), "2\t0-0\t5-1\t3\t1\n", 0),
+    ("xinfo groups k", 'stream_info { key: "k" detail: INFO_GROUPS }', reply(stream_info=XINFO),
+     "g\t0-0\t?\t4\t1\n", 0),
+    ("xinfo consumers k g", 'stream_info { key: "k" detail: INFO_CONSUMERS group: "g" }', reply(stream_info=XINFO),
+     "c\t0\t7\n", 0),
     ("compact 44", "compact { revision: 44 }", reply(compact=kv.CompactResult(oldest_revision=44)), "44\n", 0),
 ]
 
@@ -265,6 +419,16 @@ WRONG = {
     "decrby k -9223372036854775808": "N cannot be -2^63",
     "counter k 3 --at 2": "the past cannot be changed",
     "incr k --min x": "--min must be a whole number",
+    "setbit k -1 1": "OFFSET must be a bit from 0",
+    "setbit k 1 2": "BIT must be 0 or 1",
+    "bitfield k get u64 0": "TYPE must be u1 to u63",
+    "bitfield k set u8 0": "need TYPE OFFSET N",
+    "bitfield k overflow": "overflow is wrap, sat or fail",
+    "bitop nand t a": "the operator must be",
+    "geoadd k 1 2 a 3": "each place needs",
+    "geosearch k p": "either --radius or --box",
+    "geosearch k p --radius 5": "with the unit m, km",
+    "geosearch k p --box 5": "4x2.5km",
     "limit k": "limit needs --rate",
     "limit k --rate 100": "100/s",
     "limit k --rate 100/y": "100/s",
@@ -273,6 +437,13 @@ WRONG = {
     "mset k v j": "mset needs a value after each key",
     "hscan k --cursor 6": "--cursor must be",
     "hscan k --cursor xy": "--cursor must be",
+    "xadd k a 1 b": "a FIELD lacks its VALUE",
+    "xadd k a 1 --maxlen 1 --minid 1": "not both",
+    "xtrim k": "needs --maxlen N or --minid ID",
+    "xack k g 1-x": "ID must be an id",
+    "xread k --block 11m": "at most 10m",
+    "xread k --follow --block 1s": "without --block",
+    "xreadgroup k g c --pending --block 1s": "does not wait",
     "lpop k 0": "COUNT must be a whole number above zero",
     "blpop k 0": "at most 10m",
     "blpop k 11m": "at most 10m",
@@ -304,8 +475,11 @@ WRONG = {
     "expire k 5s --lease 1": "expire needs KEY TIME",
     "expire k 5": "TIME must be 500ms",
     "lease grant 0s": "TIME must be 500ms",
-    "lease grant 5s --id 0": "--id must be a number above zero",
-    "lease revoke -1": "must be a number above zero",
+    "range --sort-by size": "--sort-by takes key, version, created, modified or value",
+    "lease grant 5s --id 0": "--id must be a number other than 0",
+    "lease revoke 0": "must be a number other than 0",
+    "sort k DESC": "a PATTERN has a * or is #",
+    "eval lua 2 k": "NUMKEYS says how many of the 1 words",
     "compact x": "REVISION must be a whole number",
     "hget k": "usage: kvctl hget KEY FIELD",
     "get k --scores": "get has no option --scores",
@@ -335,6 +509,12 @@ def test_times(text):
     assert f"ttl_ms: {TIMES[text]}" in request
     request, _, _ = run(reply(put=kv.PutResult()), "put", "k", "v", "--ttl", text)
     assert f"ttl_ms: {TIMES[text]}" in request
+
+
+def test_the_result_of_a_script():
+    assert json.loads(run(reply(script=TREE), "-o", "json", "eval", "lua")[1])["result"] == [1, [["a", 0.5]], [], None]
+    assert run(reply(script=TREE), "-o", "table", "eval", "lua")[1].split() == ["RESULT", "1", "a", "0.5", "(nil)"]
+    assert "ERR no" in run(reply(script=RAISED), "eval", "-", stdin="lua", code=4)[2]
 
 
 def test_words_in_any_case():

@@ -124,7 +124,7 @@ def test_many_keys_and_options(ctl, tmp_path):
     [
         ('{"version":1}\n{"key":"a","value":"b"}\n', "last line must be"),
         ('{"version":1}\n{"key":"a","value":"b"}\n{"keys":2}\n', "keys are missing"),
-        ('{"version":2}\n{"keys":0}\n', "newer kvctl"),
+        ('{"version":3}\n{"keys":0}\n', "newer kvctl"),
         ('{"a":"b"}\n{"keys":0}\n', "without --lines"),
         ('{"version":1}\n{"key":"a"}\n{"keys":1}\n', "expected"),
         ('{"version":1}\nnonsense\n{"keys":1}\n', "not a JSON object"),
@@ -179,3 +179,34 @@ def test_the_directory_of_a_stopped_node(tmp_path):
         assert lines[-1] == '{"keys":50}'
         other.nodes[1].start()
         other.wait_serving()
+
+
+def test_streams_of_a_backup(cluster, ctl, tmp_path):
+    """The entries fill several lines, and the pending entries of a group several pieces."""
+    client = cluster.leader().client(timeout_s=60)
+    ids = [kv.StreamId(ms=i, sequence=2**64 - 1) for i in range(1, 1501)]
+    group = kv.StreamGroup(
+        name=b"\xff",
+        last_id=ids[-1],
+        entries_read=-1,
+        consumers=[kv.StreamConsumer(name=b"", seen_ms=7, active_ms=-1)],
+        pending=[kv.StreamPending(id=one, delivered_ms=5, deliveries=3) for one in ids],
+    )
+    content = kv.StreamContent(
+        last_id=kv.StreamId(ms=2000),
+        max_deleted_id=kv.StreamId(ms=1999),
+        entries_added=1600,
+        entries=[kv.StreamEntry(id=one, pairs=[b"\x00", b"v" * 700]) for one in ids],
+        groups=[kv.StreamGroup(name=b"idle", last_id=ids[0], entries_read=1), group],
+    )
+    nothing = kv.StreamContent(last_id=ids[0], max_deleted_id=ids[0], entries_added=1)
+    streams = {b"full": content, b"empty": nothing}
+    for key, one in streams.items():
+        assert client.call(stream_load=kv.StreamLoad(key=key, content=one)).code == kv.OK
+    ctl("snapshot", "save", tmp_path / "all.snap")
+    (tmp_path / "all.lines").write_text(run(KVD, "export", tmp_path / "all.snap")[0])
+    ctl("del", "--all")
+    ctl("import", "--lines", tmp_path / "all.lines")
+    for key, one in streams.items():
+        assert client.call(stream_dump=kv.StreamDump(key=key)).stream_dump.content == one
+    client.close()

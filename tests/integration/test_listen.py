@@ -6,8 +6,10 @@ import subprocess
 
 import pytest
 
+from etcdapi import Etcd
 from kvcluster import KVCTL
 from kvd_process import Kvd
+from ports import free_ports
 
 
 def answers(host, port):
@@ -43,3 +45,16 @@ def test_a_listener_takes_the_addresses_that_it_names(tmp_path, address, hosts):
                 assert answers(host, int(port)), (host, port)
             assert subprocess.run([KVCTL, "-e", f"[{host}]:{server.client_port}" if ":" in host else
                                    f"localhost:{server.client_port}", "count"]).returncode == 0
+
+
+def test_each_address_of_clients_speaks_the_protocols_that_are_named(tmp_path):
+    ports = free_ports(2)
+    addresses = ",".join(f"127.0.0.1:{port}" for port in ports)
+    with Kvd(tmp_path, f"--client-listen={addresses}", "--protocols=kvd,etcd", "--net-threads=2"):
+        for port in ports:
+            assert subprocess.run([KVCTL, "-e", f"127.0.0.1:{port}", "count"]).returncode == 0
+            with Etcd(port) as etcd:
+                assert etcd.MemberList().members[0].clientURLs == [f"http://127.0.0.1:{ports[0]}"]
+            with socket.create_connection(("127.0.0.1", port), timeout=30) as connection:
+                connection.sendall(b"set a 0 0 1\r\n1\r\n")
+                assert b"the option protocols lacks it" in connection.makefile("rb").read()

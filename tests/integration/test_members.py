@@ -4,6 +4,7 @@ import subprocess
 
 import pytest
 from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, Client, free_ports, kv, wait_until
+from kvd_process import SMALL_SEGMENTS
 
 import ended
 
@@ -21,7 +22,7 @@ class Joiner:
     def start(self, *options):
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
-                [KVD, "--cluster=test", f"--data-dir={self.directory}",
+                [KVD, SMALL_SEGMENTS, "--cluster=test", f"--data-dir={self.directory}",
                  f"--peer-listen={self.peer}", f"--client-listen={HOST}:{self.client_port}",
                  "--http-listen=", *options],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)

@@ -23,7 +23,8 @@ def recover(directory, *options, code=0):
 @pytest.fixture
 def survivor(tmp_path):
     """A cluster of which the last node has all that was acknowledged, and has stopped."""
-    with Cluster(tmp_path) as cluster:
+    # kvd recover opens the log with the default size, and deletes a spare segment of another size.
+    with Cluster(tmp_path, options=["--wal-segment-size=64MiB"]) as cluster:
         client = cluster.leader().client()
         for number in range(300):
             assert client.put(b"key-%03d" % number, b"%d" % number).code == kv.OK

@@ -11,7 +11,7 @@ import pytest
 
 import redis_commands
 from kvd_process import Kvd
-from redis_server import redis_server
+from redis_server import redis_server, version_of
 from resp import Resp, Value, decode, encode
 
 STEPS = 500
@@ -84,6 +84,11 @@ def rows_of(client: Resp) -> dict[bytes, Value]:
     return rows
 
 
+# Their flags or their arity are those of redis 7.0.
+CHANGED_AFTER_7_0 = set(b"""blmove blpop brpop brpoplpush bzpopmax bzpopmin wait cluster|shards
+    cluster|slots command|getkeys command|getkeysandflags""".split())
+
+
 def test_command_tells_what_redis_tells(redis: str, kvd: tuple[str, int]) -> None:
     # What redis 7.0 does not have: the commands, and WITHSCORE.
     later = {b"client|setinfo", b"client|no-touch", b"zrank", b"zrevrank", b"waitaof",
@@ -93,7 +98,10 @@ def test_command_tells_what_redis_tells(redis: str, kvd: tuple[str, int]) -> Non
         # A redis that is no sentinel does not have them.
         later |= {name for name in rows if name.startswith(b"sentinel")}
         later |= {name for name in rows if re.match(rb"hp?(expire|ttl)|hpersist", name)}
+        later.add(b"migrate")  # kvd refuses it, so it has no keys
         assert len(rows) == len(set(rows)) > 100
+        if version_of(theirs) >= (7, 2):
+            later |= CHANGED_AFTER_7_0
         assert {name: known.get(name) for name in rows if name not in later} == \
             {name: row for name, row in rows.items() if name not in later}
 

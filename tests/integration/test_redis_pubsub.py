@@ -1,12 +1,13 @@
 """Channels: subscribers get what redis gives them, byte by byte, from every node."""
 
+import random
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from kvcluster import HOST, Cluster
-from resp import Resp, encode
+from kvcluster import HOST, STREAM_ITEM, Cluster, kv, wait_until
+from resp import Resp, decode, encode
 from test_redis import redis  # noqa: F401 (a fixture)
 
 Address = tuple[str, int] | str
@@ -76,5 +77,110 @@ def test_publish_counts_who_hears_it_here(cluster: Cluster) -> None:
         two.call("SUBSCRIBE", "count")
         two.call("PSUBSCRIBE", "c*")
         assert one.call("PUBLISH", "count", "") == b":2\r\n"
-        assert one.call("SUBSCRIBE", "x" * 5000).startswith(b"-ERR")
+        assert one.call("SUBSCRIBE", "x" * 65537).startswith(b"-ERR")
         assert one.call("PING") == b"+PONG\r\n"
+
+
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_random_commands_give_the_messages_of_redis(
+        redis: str, cluster: Cluster, protocol: int) -> None:  # noqa: F811
+    names = ["", "a", "ab", "b\0", "long" * 2000]
+    seed = random.randrange(10**9)
+
+    def heard(address: Address) -> list[bytes]:
+        r = random.Random(seed)
+        answers = []
+        with Resp(address) as one, Resp(address) as two:
+            for client in (one, two):
+                client.call("HELLO", protocol)
+            two.call("SUBSCRIBE", "end")
+            for _ in range(60):
+                kind = r.choice(["", "P", "S"])
+                # The order of two patterns that match is not defined.
+                some = r.sample(["x", "a*", "[^a]?"] if kind == "P" else names, 2)
+                two.send(encode(kind + r.choice(["SUBSCRIBE", "UNSUBSCRIBE"]), *some))
+                answers += [two.read(), two.read()]
+                commands = [[r.choice(["PUBLISH", "SPUBLISH"]), r.choice(names), i]
+                            for i in range(4)]
+                if r.random() < 0.3:
+                    commands = [["MULTI"], *commands, ["EXEC"]]
+                commands += [["PUBSUB", r.choice(["NUMSUB", "SHARDNUMSUB"]), *some],
+                             ["PUBSUB", r.choice(["CHANNELS", "SHARDCHANNELS"]), "a?"],
+                             ["PUBSUB", "NUMPAT"], ["PUBLISH", "end", "."]]
+                one.send(b"".join(encode(*words) for words in commands))
+                answers += [one.read() for _ in commands]
+                while not answers[-1].endswith(b"end\r\n$1\r\n.\r\n"):
+                    answers.append(two.read())
+            return answers
+
+    def here(address: Address) -> list[bytes]:
+        with Resp(address) as client:
+            wait_until(lambda: client.call("PUBSUB", "CHANNELS") + client.call("PUBSUB", "NUMPAT")
+                       == b"*0\r\n:0\r\n", "the subscribers of other tests have gone")
+        return heard(address)
+
+    assert here((HOST, cluster.nodes[2].ports["redis"])) == here(redis), f"seed {seed}"
+
+
+def test_channels_make_topics_up_to_half_of_the_limit(cluster: Cluster) -> None:
+    node = cluster.leader()
+    client = node.client()
+
+    def configure(name: str, value: int) -> None:
+        assert client.call(config_set=kv.ConfigSet(name=name, value=value)).code == kv.OK
+
+    def topics() -> list[bytes]:
+        return [t.topic for t in client.call(topic_list=kv.TopicList()).topic_list.topics]
+
+    with Resp((HOST, node.ports["redis"])) as one:
+        one.call("PUBLISH", "kept", "x")
+    before = topics()
+    assert b"kept" in before
+    configure("topic-limit", 2 * len(before) + 4)
+    configure("transient-channels", 1)
+    channels = [f"socket:{i}" for i in range(1500)]
+    with Resp((HOST, node.ports["redis"])) as one, Resp((HOST, node.ports["redis"])) as two:
+        two.send(encode("SUBSCRIBE", *channels) + encode("PING"))
+        assert [decode(two.read()) for _ in range(1501)][-1] == [b"pong", b""]
+        native = cluster.followers()[0].client()
+        native.send_request(subscribe=kv.Subscribe(topic=b"socket:7", credit=1 << 20))
+        native.receive(STREAM_ITEM)
+        one.send(b"".join(encode("PUBLISH", name, "x") for name in channels))
+        assert {one.read() for _ in channels} == {b":1\r\n"}
+        assert [decode(two.read())[1] for _ in channels] == [name.encode() for name in channels]
+        assert native.receive(STREAM_ITEM).topic.messages[0].payload == b"x"
+        assert topics() == before
+        client.call(publish=kv.Publish(topic=b"socket:1", payload=b"native"))
+        assert decode(two.read()) == [b"message", b"socket:1", b"native"]
+        configure("transient-channels", 0)
+        for name in channels[2:4]:
+            assert one.call("PUBLISH", name, "x") == b":1\r\n"
+        assert set(topics()) - set(before) == {b"socket:1", b"socket:2"}
+        assert client.call(publish=kv.Publish(topic=b"own", payload=b"x")).code == kv.OK
+
+
+def test_too_much_matching_closes_only_subscribers_of_patterns(cluster: Cluster) -> None:
+    address = (HOST, cluster.nodes[3].ports["redis"])
+    with Resp(address) as one, Resp(address) as patterns, Resp(address) as plain:
+        name = b"x" * 65536
+        plain.call("SUBSCRIBE", name)
+        patterns.send(encode("PSUBSCRIBE", *(f"*{i}" + "?" * 200 for i in range(1025))))
+        assert b"1024 different patterns" in [patterns.read() for _ in range(1025)][-1]
+        one.call("PUBLISH", name, "m")
+        assert patterns.read() == b""
+        assert decode(plain.read()) == [b"message", name, b"m"]
+
+
+def test_a_subscriber_that_does_not_read_is_closed(tmp_path: Path) -> None:
+    with Cluster(tmp_path, nodes=1, options=[f"--redis-listen={HOST}:0"]) as alone:
+        address = (HOST, alone.leader().ports["redis"])
+        with Resp(address) as one, Resp(address) as slow:
+            slow.call("SUBSCRIBE", "c")
+            n = 0
+            while one.call("PUBLISH", "c", b"%04d" % n * 250000) == b":1\r\n":
+                n += 1
+                assert n < 100
+            assert n > 30
+            heard = slow.file.read()
+            sent = (encode("message", "c", b"%04d" % i * 250000) for i in range(n))
+            assert heard and b"".join(sent).startswith(heard)

@@ -113,6 +113,17 @@ def test_set_answers_with_the_old_value(both: Both) -> None:
             assert theirs == ours, pipeline
 
 
+def test_a_negative_offset_selects_nothing(both: Both) -> None:
+    """Only for a small set: in a large set, redis 8.0 counts such an offset from the end."""
+    limit: Words = ["LIMIT", -1, 2]
+    pipeline: list[Words] = [
+        ["ZADD", "small", 1, "a", 2, "b"], ["ZRANGEBYSCORE", "small", 0, 9, *limit],
+        ["ZRANGE", "small", 9, 0, "BYSCORE", "REV", *limit],
+        ["ZRANGESTORE", "stored", "small", 0, 9, "BYSCORE", *limit]]
+    for side in both:
+        assert ask(side, pipeline) == [b":2\r\n", b"*0\r\n", b"*0\r\n", b":0\r\n"]
+
+
 @pytest.mark.parametrize("walk, add, has_values", [
     ("HSCAN", "HSET", True), ("SSCAN", "SADD", False), ("ZSCAN", "ZADD", True)])
 def test_a_walk_finds_each_element_once(

@@ -10,6 +10,7 @@ import pytest
 
 import released_build
 from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, Cluster, Node, free_ports, kv, wait_until
+from resp import Resp, decode
 
 pytestmark = pytest.mark.skipif(
     os.environ.get("KVD_SANITIZE", "") != "", reason="the programs of then have no sanitizer"
@@ -17,6 +18,9 @@ pytestmark = pytest.mark.skipif(
 THREADS = 8
 COMPARED_ENTRIES = 4096
 OPTIONS = ["--wal-segment-size=20MiB", "--snapshot-log-size=1MiB"]
+NEW_TYPES = ["XADD log * a b", "XGROUP CREATE log g 0", "XLEN log", "XREAD BLOCK 0 STREAMS log 0",
+             "XREADGROUP GROUP g c BLOCK 0 STREAMS log >", "SETBIT bits 1 1", "BITCOUNT bits",
+             "PFADD seen a", "GEORADIUS places 1 2 3 m"]
 
 
 class MixedNode(Node):
@@ -26,7 +30,9 @@ class MixedNode(Node):
 
     def command(self, *options):
         command = super().command(*options)
-        return [str(released_build.KVD_THEN), *command[1:]] if self.is_then else command
+        if self.is_then:
+            return [str(released_build.KVD_THEN), *command[1:]]
+        return [*command, f"--redis-listen={HOST}:0"]
 
     def status(self):
         client = self.client()
@@ -181,6 +187,23 @@ def upgrade(node):
     return kvctl(node, "cluster", "upgrade")
 
 
+def publish_as_before(node, topic):
+    """PUBLISH reaches subscribers of redis, and its message is kept for those of kvctl."""
+    with Resp((HOST, node.ports["redis"])) as one, Resp((HOST, node.ports["redis"])) as two:
+        two.call("SUBSCRIBE", topic)
+        assert one.call("PUBLISH", topic, "kept") == b":1\r\n"
+        assert decode(two.read())[2] == b"kept"
+        assert "kept" in kvctl(node, "subscribe", topic, "--last", "1", "--count", "1")[1]
+        return one.call("SPUBLISH", topic, "x") + one.call(
+            "CONFIG", "SET", "notify-keyspace-events", "KEA")
+
+
+def new_types_of_redis(node):
+    """Returns the answers to NEW_TYPES."""
+    with Resp((HOST, node.ports["redis"])) as client:
+        return b"".join(client.call(*line.split()) for line in NEW_TYPES)
+
+
 def test_the_rise(load_program, tmp_path):
     """Only when no member of then is left, not even one that is down; then there is no way back."""
     with MixedCluster(tmp_path, options=OPTIONS) as cluster, Load(load_program, cluster) as load:
@@ -195,6 +218,8 @@ def test_the_rise(load_program, tmp_path):
         # A command that the member of then does not know is refused by the others, too.
         code, said = kvctl(others[0], "hkeys", "none")
         assert code == 4 and f"kvd 0.3.0 or newer: node {last.number} does not" in said, said
+        assert publish_as_before(others[0], "before").count(b"kvd 0.10.0 or newer") == 2
+        assert new_types_of_redis(others[0]).count(b"kvd 0.10.0 or newer") == len(NEW_TYPES)
         last.kill()
         code, said = upgrade(others[0])
         assert code == 2 and f"node {last.number}" in said, said
@@ -204,6 +229,8 @@ def test_the_rise(load_program, tmp_path):
         code, said = upgrade(others[0])
         assert code == 0, said
         load.goes_on()
+        assert publish_as_before(others[0], "after") == b":0\r\n+OK\r\n"
+        assert b"-ERR" not in new_types_of_redis(others[0])
         for node in cluster.nodes.values():
             status = node.status()
             assert status.active_machine_version == status.machine_version > 1, status

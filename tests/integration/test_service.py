@@ -52,6 +52,10 @@ def test_all_parts_are_there(installed):
     assert headers == {path.name for path in installed.one("include/kv").iterdir()}
     assert installed.one("share/kvd/kv.proto").exists()
     assert "complete " in installed.one("share/bash-completion/completions/kvctl").read_text()
+    for path in ("zsh/site-functions/_kvctl", "fish/vendor_completions.d/kvctl.fish", "man/man1/kvctl.1",
+                 "man/man5/kvd.yaml.5", "man/man8/kvd.8", "man/man8/kvd-etcd.8"):
+        assert installed.one(f"share/{path}").exists()
+    assert os.access(installed.one("bin/kvd-etcd"), os.X_OK)
     assert installed.one("lib*/**/libkv.so").exists()
     sample = installed.one("share/doc/kvd/examples/kvd.yaml")
     result = subprocess.run([installed.one("bin/kvd"), f"--config={sample}", "--check-config"], capture_output=True)
@@ -63,7 +67,7 @@ def test_the_unit_starts_what_is_installed(installed):
     program, arguments = exec_start(unit)
     assert installed.at(program) == installed.one("bin/kvd")
     assert arguments == "--config /etc/kvd/kvd.yaml"
-    assert "@" not in unit.read_text()
+    assert "@CMAKE" not in unit.read_text()
     # Codes of docs/operations/configuration.md that no restart mends.
     assert "\nRestartPreventExitStatus=1 4 5 7\n" in unit.read_text()
 
@@ -105,6 +109,15 @@ def test_systemd_takes_the_unit(installed, tmp_path, name):
     if program:
         assert verify(lambda text: text.replace(program, "/bin/nothing ")).returncode != 0
     assert str(tmp_path) in verify(lambda text: text.replace(word, f"{word}onds")).stderr
+
+
+def test_the_unit_confines_the_node(installed):
+    if shutil.which("systemd-analyze") is None:
+        pytest.skip("systemd-analyze is not here")
+    # The threshold is the exposure in tenths; a unit without restrictions has 9.6.
+    result = subprocess.run(["systemd-analyze", "security", "--offline=true", "--threshold=16",
+                             installed.one("lib/systemd/system/kvd.service")], capture_output=True, text=True)
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
 @pytest.mark.skipif(SANITIZE != "", reason="a plain program cannot load a sanitized library")

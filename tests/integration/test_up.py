@@ -120,6 +120,22 @@ def test_one_node(make_cluster):
     cluster.kvctl("put", "a", "b")
     result = run(UP, "--no-install", "--data", cluster.directory, "--nodes", "3")
     assert result.returncode == 1 and "holds a cluster of 1" in result.stderr
+    assert "holds a cluster without TLS" in cluster.up("--tls").stderr
+
+
+def test_tls_works_as_it_is_printed(make_cluster):
+    cluster = make_cluster(3)
+    result = cluster.up("--tls")
+    assert result.returncode == 0, result.stdout + result.stderr
+    typed = "\n".join(line for line in result.stdout.splitlines() if line.startswith("  "))
+    assert run("bash", "-ec", typed).stdout.split()[-1] == "hello"
+    assert "TLS" in run(KVCTL, "--endpoints", cluster.endpoints, "get", "greeting").stderr
+
+    # The directory remembers it.
+    assert cluster.down("--node", 2).returncode == 0
+    assert "KVCTL_CA=" in cluster.up().stdout
+    assert cluster.down("--purge").returncode == 0
+    assert not cluster.directory.exists()
 
 
 @pytest.mark.parametrize("offset", [0, 11, 22])

@@ -262,10 +262,10 @@ def test_a_compacted_start_names_the_oldest(cluster):
     for i in range(20):
         revision = put(client, b"co/%d" % i)
     assert client.call(compact=kv.Compact(revision=revision - 5)).code == kv.OK
-    item = refused(client, start_revision=revision - 5)
+    item = refused(client, start_revision=revision - 6)
     assert (item.code, item.hint.oldest_revision) == (kv.COMPACTED, revision - 5), item
-    with watching(cluster.leader(), prefix(b"co/"), start_revision=revision - 4) as watcher:
-        assert watcher.until(revision).revisions() == list(range(revision - 4, revision + 1))
+    with watching(cluster.leader(), prefix(b"co/"), start_revision=revision - 5) as watcher:
+        assert watcher.until(revision).revisions() == list(range(revision - 5, revision + 1))
     client.close()
 
 

@@ -3,7 +3,7 @@
 call, how long files and functions may be. Each function returns a list of complaints, one a line.
 
     layers.py includes|lengths ROOT
-    layers.py symbols redis|machine|raft|node ARCHIVE
+    layers.py symbols redis|etcd|memcached|machine|raft|node ARCHIVE
 """
 
 import pathlib
@@ -14,15 +14,16 @@ import sys
 # Layer -> what it may include besides itself.
 LAYERS = {
     "common": [],
+    "tls": ["common"],
     "proto": ["common"],
     "server/front": ["common", "proto"],
     "server/machine": ["common", "proto"],
-    "raft": ["common", "proto"],
-    "server/node": ["common", "proto", "server/machine", "raft"],
-    "server/net": ["common", "proto", "server/front", "server/machine", "raft", "server/node"],
+    "raft": ["common", "tls", "proto"],
+    "server/node": ["common", "tls", "proto", "server/machine", "raft"],
+    "server/net": ["common", "tls", "proto", "server/front", "server/machine", "raft", "server/node"],
     # The program itself: what is in server/ but in no folder of it.
-    "server": ["common", "proto", "server/machine", "raft", "server/node", "server/net"],
-    "client": ["common", "proto"],
+    "server": ["common", "tls", "proto", "server/machine", "raft", "server/node", "server/net"],
+    "client": ["common", "tls", "proto"],
 }
 # The same within a layer: folder -> the folders beside it that it may include. No folder includes a
 # header from above it; what lies above may include every folder.
@@ -30,6 +31,8 @@ ROOMS = {
     # A protocol each.
     "server/front": {
         "redis": [],
+        "etcd": [],
+        "memcached": [],
     },
     "raft": {
         "io": [],
@@ -40,12 +43,19 @@ ROOMS = {
         "store": [],
         "types": ["store"],
         "coordination": ["store"],
-        "state": ["store", "types", "coordination"],
-        "commands": ["store", "types", "coordination", "state"],
+        "access": ["store"],
+        "script": ["store", "access"],
+        "state": ["store", "types", "coordination", "access", "script"],
+        "commands": ["store", "types", "coordination", "access", "script", "state"],
         "events": ["store", "types", "coordination", "state", "commands"],
-        "snapshot": ["store", "types", "coordination", "state"],
+        "snapshot": ["store", "types", "coordination", "access", "state"],
     },
 }
+# File -> a layer that it alone may include. kvctl pipe translates the commands of redis as a node does,
+# and kvctl import matches its patterns.
+EXCEPTIONS = {"client/kvctl/pipe_redis.c": "server/front", "client/kvctl/move_keys.c": "server/front"}
+# Folder -> a folder of another layer that it may include. Scripts call the commands of redis.
+BRIDGES = {"server/machine/script": "server/front/redis", "server/machine/commands": "server/front/redis"}
 # The replica carries opaque bytes: the public API is none of its business.
 FORBIDDEN_INCLUDES = {"raft": ["proto/kv.pb-c.h"]}
 
@@ -53,6 +63,7 @@ MAX_FILE_LINES = 800
 MAX_FUNCTION_LINES = 70
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
+OPENSSL_INCLUDE = re.compile(r"^\s*#\s*include\s*<openssl/", re.MULTILINE)
 
 # What a pure part must not call, and the kind that a complaint names.
 IMPURE = {
@@ -77,8 +88,10 @@ IMPURE = {kind: re.compile("(?:%s)" % "|".join(names.split())) for kind, names i
 # Archive members that are adapters to the outside world and may call what they wrap.
 ADAPTERS = {
     "redis": None,
+    "etcd": None,
+    "memcached": None,
     "machine": None,
-    "raft": re.compile(r"(acceptor|transport|disk_posix|worker|wakeup)"),
+    "raft": re.compile(r"(acceptor|crypto_pool|tls_keeper|transport|disk_posix|worker|wakeup)"),
     # Of server/node the core is node*.c; the rest (configuration) runs before it.
     "node": re.compile(r"(?!node)"),
 }
@@ -105,7 +118,7 @@ def may_enter(layer, path, included):
 
 
 def sources(root):
-    for top in ("common", "proto", "raft", "server", "client"):
+    for top in ("common", "tls", "proto", "raft", "server", "client"):
         for path in sorted((root / top).rglob("*.[ch]")):
             yield path, path.relative_to(root).as_posix()
 
@@ -117,11 +130,15 @@ def check_includes(root):
         if layer is None:
             complaints.append(f"{name}: belongs to no layer")
             continue
+        if layer != "tls" and OPENSSL_INCLUDE.search(path.read_text()):
+            complaints.append(f"{name}: only tls may include OpenSSL")
         for included in INCLUDE.findall(path.read_text()):
             target = layer_of(included)
             if target is None and not (root / included).exists():
                 continue  # beside the file itself
-            if target is None or (target != layer and target not in LAYERS[layer]):
+            if BRIDGES.get(name.rpartition("/")[0]) == included.rpartition("/")[0]:
+                continue
+            if target is None or target not in (layer, *LAYERS[layer], EXCEPTIONS.get(name)):
                 complaints.append(f"{name}: {layer} may not include {included}")
             elif target == layer and not may_enter(layer, name, included):
                 complaints.append(f"{name}: {room_of(layer, name)}/ may not include {included}")

@@ -10,18 +10,30 @@ import pytest
 
 ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[2]))
 ROW = re.compile(r"^    X\((\w+), (\w+), (\w+), ", re.M)
-# libkv opens and renews sessions by itself; nodes and `kvd restore` write the last two.
+# libkv opens and renews sessions by itself; nodes and `kvd restore` write the last three.
 OF_LIBKV = {
     "session_open",
     "session_renew",
     "session_close",
     "session_cancel",
     "session_park",
+    "cache_use",
     "restored",
 }
 # kvctl makes more than one request for them.
 SETTINGS = {"config_list", "config_get", "config_set"}
+# export and import send them: test_python_stream_keys.py has their tests.
+OF_FILES = {"stream_dump", "stream_load"}
 OTHER_NAMES = {"type": "type_of", "txn": "txn_commit", "lease_info": "lease_info_of"}
+# "stream" names watches and subscriptions in libkv, so these have the names of redis.
+OTHER_NAMES |= {
+    "stream_add": "xadd", "stream_trim": "xtrim", "stream_delete": "xdel", "stream_len": "xlen",
+    "stream_range": "xrange", "stream_read": "xread", "stream_set": "xsetid",
+    "stream_info": "xinfo", "stream_dump": "xdump", "stream_load": "xload",
+    "group_set": "xgroup_create", "group_consumer": "xgroup_delconsumer",
+    "group_read": "xreadgroup", "group_ack": "xack", "group_claim": "xclaim",
+    "group_pending": "xpending",
+}
 
 
 def read(*patterns):
@@ -99,7 +111,9 @@ def test_the_guide_has_the_commands_of_kvctl():
 def test_tests_ask_for_each():
     commands = [(name, tag) for name, tag in OF_CLIENTS if name not in SETTINGS]
     words = read("tests/integration/test_kvctl_words.py")
-    lack = missing(commands, lambda name, _: re.search(rf"['\"]{name} ?\{{", words))
+    lack = missing(
+        commands, lambda name, _: name in OF_FILES or re.search(rf"['\"]{name} ?\{{", words)
+    )
     assert lack == [], "add what kvctl makes of its words to test_kvctl_words.py"
     programs = read("tests/unit/client_*_test.c")
     lack = missing(commands, lambda name, _: function_of(name) in programs)

@@ -9,7 +9,7 @@ ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).pare
 
 DEFINITION = re.compile(r"^- \*\*(?:Guard (\d+)|([A-Z]\d+))\*\*", re.MULTILINE)
 GUARD = re.compile(r"\bguard[ -]0*(\d+)\b", re.IGNORECASE)
-INVARIANT = re.compile(r"\b[CEFKLMQRSTW]\d{1,2}\b")
+INVARIANT = re.compile(r"\b[ACEFKLMQRSTW]\d{1,2}\b")
 COMMENT = re.compile(r"/\*.*?\*/", re.DOTALL)
 LANGUAGE = "C11"
 
@@ -23,7 +23,7 @@ def defined(root):
 
 def cited(root):
     """(number, file) of each citation: of invariants in comments and pages, of guards anywhere."""
-    for top in ("common", "proto", "raft", "server", "client", "tests", "docs"):
+    for top in ("common", "tls", "proto", "raft", "server", "client", "tests", "docs"):
         for path in sorted((root / top).rglob("*")):
             if path.suffix not in (".c", ".h", ".md", ".patch", ".txt") or not path.is_file():
                 continue

@@ -15,6 +15,8 @@ BUILD = pathlib.Path(os.environ.get("KVD_BUILD_DIR", ROOT / "build" / "dev"))
 
 ARCHIVES = {
     "redis": BUILD / "server" / "libkvredis.a",
+    "etcd": BUILD / "server" / "libkvetcd.a",
+    "memcached": BUILD / "server" / "libkvmemcached.a",
     "machine": BUILD / "server" / "libkvmachine.a",
     "raft": BUILD / "raft" / "libkvraft.a",
     "node": BUILD / "server" / "libkvnode.a",
@@ -46,6 +48,9 @@ def test_core_calls_nothing_outside(part):
     ("raft/replica.c", "proto/kv.pb-c.h"),
     ("server/node/node.c", "server/net/listener.h"),
     ("server/front/redis/string.c", "server/machine/machine.h"),
+    ("server/machine/store/tree.c", "server/front/redis/redis.h"),
+    ("server/machine/script/call.c", "server/front/etcd/etcd.h"),
+    ("server/machine/script/call.c", "server/machine/state/internal.h"),
     ("server/machine/store/tree.c", "server/machine/types/collection.h"),
     ("server/machine/types/list.c", "server/machine/commands/command.h"),
     ("server/machine/types/list.c", "server/machine/machine.h"),

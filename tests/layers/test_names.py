@@ -27,7 +27,8 @@ def include(headers: Iterable[pathlib.Path], folder: pathlib.Path) -> str:
     source.write_text("".join(f'#include "{header}"\n' for header in headers))
     places = [ROOT, ROOT / "client" / "include", BUILD / "client" / "include", BUILD]
     command = ["gcc", "-std=c11", "-D_POSIX_C_SOURCE=200809L", "-fsyntax-only", source]
-    return complaints_of(command + [f"-I{place}" for place in places])
+    lua = subprocess.check_output(["pkg-config", "--cflags", "lua5.1"], text=True).split()
+    return complaints_of(command + lua + [f"-I{place}" for place in places])
 
 
 def test_functions_stand_once(tmp_path):

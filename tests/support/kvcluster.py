@@ -1,5 +1,7 @@
 """Real kvd processes on loopback with ephemeral ports, and a client that speaks the protocol with nothing but protobuf."""
 
+import base64
+import contextlib
 import importlib
 import os
 import pathlib
@@ -12,6 +14,7 @@ import time
 import urllib.request
 
 import ended
+from kvd_process import SMALL_SEGMENTS
 from ports import free_ports
 
 ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[2]))
@@ -57,14 +60,20 @@ def select_pause(seconds):
     select.select([], [], [], seconds)
 
 
+def basic(name, password):
+    """The value of Authorization for a name and a password in bytes."""
+    return "Basic " + base64.b64encode(name.encode() + b":" + password).decode()
+
+
 class Client:
     """One connection."""
 
-    def __init__(self, port, timeout_s=PATIENCE_S, lz4=False):
+    def __init__(self, port, timeout_s=PATIENCE_S, lz4=False, login=None):
+        """login: a kv.Login for the hello, whose reply is `hello`."""
         self.socket = socket.create_connection((HOST, port), timeout=timeout_s)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.last_id = 0
-        self.send(HELLO, kv.Hello(protocol_version=1, client_name="test", lz4=lz4))
+        self.send(HELLO, kv.Hello(protocol_version=1, client_name="test", lz4=lz4, login=login))
         self.hello = self.receive(HELLO_REPLY)
 
     def send(self, kind, message):
@@ -123,7 +132,7 @@ class Node:
         return [KVD, f"--node-id={self.number}", "--cluster=test", f"--members={cluster.members}",
                 f"--data-dir={self.directory}", f"--client-listen={HOST}:{cluster.client_ports[self.number]}",
                 f"--peer-listen={HOST}:{cluster.peer_ports[self.number]}", f"--http-listen={HOST}:0",
-                f"--ports-file={self.ports_file}", *cluster.options, *options]
+                f"--ports-file={self.ports_file}", SMALL_SEGMENTS, *cluster.options, *options]
 
     def start(self, *options, wait=True):
         assert not self.is_running()
@@ -169,19 +178,43 @@ class Node:
     def client(self, **options):
         return self.connect(Client, **options)
 
-    def http(self, path):
-        """Status code and body."""
+    def admin_key(self):
+        """The lines of admin.key: {"address": ..., "secret": ..., with TLS "fingerprint": ...}."""
+        return dict(line.split() for line in (self.directory / "admin.key").read_text().splitlines())
+
+    def admin(self, **options):
+        """A client that is logged in as the administrator of this node."""
+        return self.client(login=kv.Login(admin_key=bytes.fromhex(self.admin_key()["secret"])), **options)
+
+    def user(self, name, password, **options):
+        """A client that has tried to log in: see its hello.code."""
+        return self.client(login=kv.Login(user=name, password=password), **options)
+
+    def http(self, path, authorization=None):
+        """Status code and body. authorization: the value of that field, such as basic() makes."""
+        request = urllib.request.Request(f"http://{HOST}:{self.ports['http']}{path}",
+                                         headers={"Authorization": authorization} if authorization else {})
         try:
-            with urllib.request.urlopen(f"http://{HOST}:{self.ports['http']}{path}", timeout=PATIENCE_S) as answer:
+            with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
                 return answer.status, answer.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
 
     def serves(self):
         try:
-            return self.is_running() and self.http("/health")[0] == 200
-        except OSError:
+            code = self.is_running() and self.http("/health")[0]
+            return self.ask_status().state == "serving" if code == 401 else code == 200
+        except (OSError, EOFError):
             return False
+
+    def ask_status(self, **options):
+        """While users are on, as the administrator."""
+        for connect in self.client, self.admin:
+            with contextlib.closing(connect(**options)) as client:
+                reply = client.call(status=kv.Status())
+            if reply.code != kv.UNAUTHENTICATED:
+                break
+        return reply.status
 
 
 class Cluster:
@@ -221,9 +254,7 @@ class Cluster:
                 if not node.is_running():
                     continue
                 try:
-                    client = node.client(timeout_s=2)
-                    status = client.call(status=kv.Status()).status
-                    client.close()
+                    status = node.ask_status(timeout_s=2)
                 except (OSError, EOFError):
                     continue
                 if status.role == "leader" and status.state == "serving":

@@ -10,6 +10,9 @@ import ended
 
 BUILD = pathlib.Path(os.environ.get("KVD_BUILD_DIR", pathlib.Path(__file__).parents[2] / "build" / "dev"))
 KVD = os.environ.get("KVD_BIN", str(BUILD / "server" / "kvd"))
+# A new node fills two segments with zeros, which is most of the cost of its start. This is the
+# smallest size. The nodes of deploy/up, of the image and of test_service.py have the default.
+SMALL_SEGMENTS = "--wal-segment-size=20MiB"
 
 
 class Kvd:
@@ -22,7 +25,7 @@ class Kvd:
         with open(self.folder / "log", "w") as log:
             self.process = subprocess.Popen(
                 [KVD, "--data-dir", self.folder / "data", "--client-listen", "127.0.0.1:0", "--peer-listen",
-                 "127.0.0.1:0", "--http-listen", "127.0.0.1:0", "--ports-file", ports, *self.options],
+                 "127.0.0.1:0", "--http-listen", "127.0.0.1:0", "--ports-file", ports, SMALL_SEGMENTS, *self.options],
                 stdout=log, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
         try:
             self.wait_for(lambda: ports.exists() and "client" in ports.read_text())

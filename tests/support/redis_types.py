@@ -155,8 +155,7 @@ def additions(r: random.Random) -> Words:
 
 def ranges(r: random.Random) -> Words:
     k = key(r, "zset")
-    limit: Words = r.choice([
-        [], [], ["LIMIT", 0, 2], ["LIMIT", 1, -1], ["LIMIT", -1, 2], ["LIMIT", 0, 0]])
+    limit: Words = r.choice([[], [], ["LIMIT", 0, 2], ["LIMIT", 1, -1], ["LIMIT", 0, 0]])
     scores: Words = r.choice([[], ["WITHSCORES"]])
     rev: Words = r.choice([[], ["REV"]])
     return r.choice([

@@ -36,6 +36,12 @@ class Messages:
         self.pool.Add(self.file)
 
     def __getattr__(self, name):
+        """Keeps the class: older versions of protobuf make it again on each call, with the classes
+        of all its fields."""
+        setattr(self, name, self.make_class(name))
+        return getattr(self, name)
+
+    def make_class(self, name):
         descriptor = self.pool.FindMessageTypeByName(f"{self.file.package}.{name}")
         if hasattr(message_factory, "GetMessageClass"):
             return message_factory.GetMessageClass(descriptor)

@@ -1,0 +1,89 @@
+"""The Python client repeats some facts of the C tree. These tests hold each copy to its source."""
+
+import re
+import subprocess
+
+from pythoncase import PROJECT, ROOT, kvd
+
+from kvd import errors
+from kvd import kv_pb2 as pb
+from kvd.core import call, limits
+
+# Commands without a method, with the reason.
+NOT_FOR_PROGRAMS = {
+    "restored": "nodes alone send it",
+    "session_park": "nodes alone send it",
+    "cache_use": "nodes alone send it",
+    "member_add": "kvd --join sends it, with the nonce of its directory",
+    "backup": "kvctl snapshot",
+    "backup_resume": "kvctl snapshot",
+    "log_read": "kvctl snapshot follow",
+}
+
+
+def test_generated_files_are_those_of_kv_proto(tmp_path):
+    subprocess.run([PROJECT / "generate", tmp_path], check=True)
+    for name in "kv_pb2.py", "kv_pb2.pyi":
+        is_same = (tmp_path / name).read_text() == (PROJECT / "kvd" / name).read_text()
+        assert is_same, f"{name} differs from proto/kv.proto: run client/python/generate"
+
+
+def test_the_version_is_that_of_the_project():
+    version = re.search(r"project\(kvd VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
+    assert kvd.__version__ == version, "change client/python/kvd/version.py"
+
+
+def test_every_command_is_sent():
+    sources = "".join(path.read_text() for path in (PROJECT / "kvd").rglob("*.py"))
+    sent = set(re.findall(r"pb\.Request\((?:id=[^\n]*?, )?(\w+)=(?!self\.)", sources))
+    commands = {field.name for field in pb.Request.DESCRIPTOR.oneofs_by_name["command"].fields}
+    assert commands - sent - {"login"} == set(NOT_FOR_PROGRAMS), (
+        "add a method to client/python/kvd/commands"
+    )
+
+
+def test_every_method_is_tested():
+    tests = "".join(path.read_text() for path in ROOT.glob("tests/integration/test_python*.py"))
+    methods = [name for name in dir(kvd.Client) if not name.startswith("_")]
+    assert [name for name in methods if not re.search(rf"\.{name}\b", tests)] == []
+    assert methods == [name for name in dir(kvd.AsyncClient) if not name.startswith("_")]
+
+
+def test_commands_are_classified_as_in_libkv():
+    text = (ROOT / "proto" / "commands.h").read_text()
+    rows = re.findall(r"^ +X\((\w+), \w+, (\w+), ([^,]+), \w+\)", text, re.MULTILINE)
+    assert len(rows) == len(pb.Request.DESCRIPTOR.oneofs_by_name["command"].fields)
+
+    def having(*words):
+        return {name for name, *row in rows if set(words) & set(re.findall(r"\w+", " ".join(row)))}
+
+    reads = having("READ", "READ_OR_STREAM", "SUBSCRIPTION", "NODE_STREAM")
+    assert call.REPEATABLE == reads | having("KV_REPEATABLE")
+    assert call.WRITE_IF_STORED == having("WRITE_IF_STORED")
+    assert call.WRITE_IF_WAITS == having("WRITE_IF_WAITS")
+    assert call.OF_LEADER == having("KV_OF_LEADER")
+    assert call.OF_SESSION == having("KV_OF_SESSION")
+    assert call.LASTS == having("KV_LASTS")
+    fields = pb.Request.DESCRIPTOR.oneofs_by_name["command"].fields
+    assert call.MAY_WAIT == {f.name for f in fields if "block_ms" in f.message_type.fields_by_name}
+
+
+def test_limits_are_those_of_libkv(tmp_path):
+    header = (ROOT / "common" / "limits.h").read_text()
+    lines = ['#include "common/limits.h"']
+    for name, value in vars(limits).items():
+        if name.isupper():
+            macro = f"KV_CLIENT_{name}" if f"#define KV_CLIENT_{name} " in header else f"KV_{name}"
+            lines.append(f'_Static_assert({macro} == {value}, "core/limits.py: {name}");')
+    (tmp_path / "limits.c").write_text("\n".join(lines))
+    subprocess.run(["cc", "-fsyntax-only", f"-I{ROOT}", tmp_path / "limits.c"], check=True)
+
+
+def test_every_refusal_has_an_exception_of_its_own():
+    kinds = [type(errors.error_of(code, "")) for code in pb.Code.values() if 0 < code < 20]
+    assert len(set(kinds) - {kvd.Refused}) == len(kinds)
+    assert all(kind.__name__ in kvd.__all__ for kind in kinds)
+    for code in pb.OUTCOME_UNKNOWN, pb.DEADLINE, pb.SESSION_EXPIRED, 49:
+        assert type(errors.error_of(code, "")) is kvd.OutcomeUnknown
+        assert type(errors.error_of(code, "", read=True)) is kvd.Timeout
+    assert not issubclass(kvd.OutcomeUnknown, (kvd.Unavailable, kvd.Refused))
