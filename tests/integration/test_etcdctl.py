@@ -2,14 +2,16 @@
 
 import contextlib
 import hashlib
+import http.client
 import re
+import signal
 import subprocess
 
 import pytest
 
 from etcdapi import Etcd, pb
 from etcdctl import Etcdctl
-from kvcluster import HOST, KVD, Cluster, kv, wait_until
+from kvcluster import HOST, KVD, PATIENCE_S, Cluster, kv, wait_until
 from ports import free_ports
 
 SMALL_LOG = "--wal-segment-size=20MiB"
@@ -290,7 +292,21 @@ def test_a_change_applies_to_a_login_at_once(cluster, users, api):
     assert api.error("Range", key=b"price")[0] == 7
     root("user passwd shop --interactive=false", "newsecret\n")
     assert api.error("Range", key=b"shop/open") == (16, "etcdserver: invalid auth token")
-    assert root("auth disable") == "Authentication Disabled\n"
+    # This follower gets the call with the dead token before it has applied "auth disable".
+    late, other = cluster.followers()
+    gateway = http.client.HTTPConnection(HOST, late.ports["client"], timeout=PATIENCE_S)
+    gateway.request("GET", "/version")
+    gateway.getresponse().read()
+    late.signal(signal.SIGSTOP)
+    try:
+        root = Etcdctl([other.ports["client"]]).using("--user=root:rootsecret")
+        assert root("auth disable") == "Authentication Disabled\n"
+        gateway.request("POST", "/v3/kv/put", b'{"key": "cHJpY2U="}',
+                        {"Authorization": api.metadata["token"]})
+    finally:
+        late.signal(signal.SIGCONT)
+    with contextlib.closing(gateway), gateway.getresponse() as answer:
+        assert answer.status == 200, answer.read()
     api.Put(key=b"price", value=b"1")
     for node in cluster.nodes.values():
         files = [node.log, *(path for path in node.directory.rglob("*") if path.is_file())]

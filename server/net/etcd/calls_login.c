@@ -108,17 +108,21 @@ static void take_identity(struct kv_rpc *rpc, uint64_t identity)
     kv_usage_login(calls->conn, kv_login_of(calls->conn)->user->name, "token", 0);
 }
 
+static bool needs_login(const struct kv_rpc *rpc)
+{
+    return rpc->calls->conn->thread->login.directory->mode == KV__AUTH_MODE__AUTH_ON &&
+           !rpc->call.method->is_open;
+}
+
 void kv_rpc_identify(struct kv_rpc *rpc, struct kv_slice token)
 {
     struct kv_conn *conn = rpc->calls->conn;
     const uint64_t identity = identity_of(conn, token);
-    const bool needs_login =
-        conn->thread->login.directory->mode == KV__AUTH_MODE__AUTH_ON && !rpc->call.method->is_open;
 
     rpc->caller = by_certificate;
     if (identity != 0) {
         take_identity(rpc, identity);
-    } else if (needs_login) {
+    } else if (needs_login(rpc)) {
         /* This node may not have applied the entry that makes the token or certificate valid. */
         kv_calls_act_as(rpc->calls, by_certificate);
         if (token.size > 0 || (conn->certificate_user[0] && kv_login_of(conn)->is_stranger)) {
@@ -133,11 +137,12 @@ void kv_rpc_admit(struct kv_rpc *rpc, int status, const char *message)
 {
     const struct kv_conn_login *login = &rpc->calls->conn->login;
 
-    if (status != 0) {
+    /* The barrier may have brought the entry that turns users off. Then the token is ignored. */
+    if (status != 0 && (status != KV_UNAUTHENTICATED || needs_login(rpc))) {
         fail(rpc, kv_etcd_status_of((Kv__Code)-status, message));
         return;
     }
-    rpc->caller = (struct kv_caller){login->way, login->identity};
+    rpc->caller = status == 0 ? (struct kv_caller){login->way, login->identity} : by_certificate;
     admit_caller(rpc);
 }
 
