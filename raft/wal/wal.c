@@ -13,6 +13,7 @@
 enum {
     IDLE_MS = 1000,
     SEGMENT_BYTES_MIN = 4096,
+    BLOCK_BYTES = 4096,
     KEPT_BATCH_BYTES = 4 * 1024 * 1024, /* a larger buffer is not kept for the next batch */
 };
 /* A segment always keeps room for the record that names the next, and before it for one that
@@ -22,6 +23,11 @@ enum {
 
 _Static_assert(KV_ENTRY_BYTES_MAX + 16 * KV_WAL_RECORD_HEADER_BYTES < KV_WAL_SEGMENT_BYTES,
                "the largest entry fits a segment, with its head and end");
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
 
 void kv_wal_die(struct kv_wal *wal, int errnum, const char *what, const char *name)
 {
@@ -94,6 +100,23 @@ static int end_former(struct kv_wal_batch *batch)
     return status == 0 ? disk->ops->datasync(disk->disk, file) : status;
 }
 
+/* Writes the batch with zeros up to the end of its last block, which has zeros there already (L2).
+ * For a part of a block that is not in memory, the kernel would first read the block. */
+static int write_padded(struct kv_wal_batch *batch)
+{
+    const struct kv_disk *disk = &batch->wal->options.disk;
+    const uint64_t end = batch->file_offset + batch->data.size;
+    const size_t padding = (size_t)least(-end % BLOCK_BYTES, batch->segment->file_bytes - end);
+
+    KV_ASSERT(batch->data.size + padding <= batch->data.capacity);
+    memset(batch->data.data + batch->data.size, 0, padding);
+    return disk->ops->pwrite(disk->disk,
+                             batch->segment->file,
+                             batch->data.data,
+                             batch->data.size + padding,
+                             batch->file_offset);
+}
+
 static void run_batch(struct kv_job *job)
 {
     struct kv_wal_batch *batch = (struct kv_wal_batch *)job;
@@ -112,8 +135,7 @@ static void run_batch(struct kv_job *job)
         return;
     }
     batch->failed = "writing";
-    batch->status = disk->ops->pwrite(
-        disk->disk, batch->segment->file, batch->data.data, batch->data.size, batch->file_offset);
+    batch->status = write_padded(batch);
     if (batch->status == 0) {
         batch->failed = "syncing";
         start_ns = now_ns ? now_ns(disk->disk) : 0;
@@ -298,7 +320,7 @@ static void append_record(struct kv_wal *wal, struct kv_wal_record *record)
     if (!batch || batch->segment != segment) {
         batch = push_batch(wal, segment);
     }
-    p = kv_buf_reserve(&batch->data, (size_t)size);
+    p = kv_buf_reserve(&batch->data, (size_t)size + BLOCK_BYTES);
     if (!p) {
         kv_out_of_memory("a record of the log");
     }
@@ -456,7 +478,7 @@ void kv_wal_hasten_release(struct kv_wal *wal)
     wal->next_record = next.sequence;
     wal->link = next.link;
     batch = new_batch(wal, waiting->former, waiting->former_offset);
-    p = kv_buf_reserve(&batch->data, KV_WAL_RECORD_HEADER_BYTES);
+    p = kv_buf_reserve(&batch->data, KV_WAL_RECORD_HEADER_BYTES + BLOCK_BYTES);
     if (!p) {
         kv_out_of_memory("a record of the log");
     }
@@ -498,11 +520,6 @@ uint64_t kv_wal_write_vote(struct kv_wal *wal, uint64_t term, uint64_t voted_for
         wal->voted_for = voted_for;
     }
     return number_write(wal);
-}
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 /* Entries from index on are void; those that are not written yet, too. */

@@ -290,6 +290,17 @@ static uint64_t used_bytes(const struct fake_disk *disk)
     return used;
 }
 
+/* A cut within the zeros that pad a write would tear nothing. */
+static size_t without_padding(const uint8_t *data, size_t size)
+{
+    size_t end = size;
+
+    while (end > 0 && data[end - 1] == 0) {
+        end--;
+    }
+    return end > 0 ? end : size;
+}
+
 static int
 disk_pwrite(void *arg, struct kv_file *file, const void *data, size_t size, uint64_t offset)
 {
@@ -299,7 +310,8 @@ disk_pwrite(void *arg, struct kv_file *file, const void *data, size_t size, uint
     int status = begin_change(disk, error_in(disk, disk->write_error, file, false));
 
     if (status != 0 && disk->is_cut && !was_cut && size > 0) {
-        size = next_random(disk) % size; /* the power goes in the middle */
+        /* The power goes in the middle. */
+        size = next_random(disk) % without_padding(data, size);
     } else if (status != 0) {
         return status;
     }

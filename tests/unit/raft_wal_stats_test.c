@@ -90,6 +90,36 @@ static void each_sync_is_counted_once(void **state)
     assert_int_equal(n, stats.syncs);
 }
 
+static unsigned n_writes;
+
+static int
+write_whole_blocks(void *arg, struct kv_file *file, const void *data, size_t size, uint64_t offset)
+{
+    n_writes++;
+    assert_int_equal((offset + size) % 4096, 0);
+    return fake_disk_ops(disk)->ops->pwrite(arg, file, data, size, offset);
+}
+
+/* The kernel reads a block that is written in part, unless it is in memory. */
+static void a_write_ends_with_a_whole_block(void **state)
+{
+    static struct kv_disk_ops ops;
+    static struct kv_disk watched;
+
+    (void)state;
+    append_many(1, 1);
+    wal_rig_close(&rig);
+    ops = *fake_disk_ops(disk)->ops;
+    watched = (struct kv_disk){&ops, fake_disk_ops(disk)->disk, "data"};
+    wal_rig_init(&rig, &watched, SEGMENT_BYTES);
+    assert_int_equal(wal_rig_open(&rig), 0);
+    ops.pwrite = write_whole_blocks;
+    for (uint64_t i = 2; i <= 16; i++) {
+        append_many(i, i);
+    }
+    assert_true(n_writes >= 15);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -99,6 +129,7 @@ int main(void)
         TEST(the_size_from_an_entry_on_is_that_of_the_entries),
         TEST(truncated_entries_are_not_counted),
         TEST(each_sync_is_counted_once),
+        TEST(a_write_ends_with_a_whole_block),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
