@@ -525,6 +525,9 @@ static void arm_timer(struct kv_node *node)
     if (node->led_term != 0 && node->clock_wake_ms < deadline) {
         deadline = node->clock_wake_ms;
     }
+    if (node->paced_until_ms != 0 && node->paced_until_ms < deadline) {
+        deadline = node->paced_until_ms;
+    }
     if (deadline != node->timer_ms) {
         node->timer_ms = deadline;
         node->env.clock.ops->set_timer(node->env.clock.clock, deadline);
@@ -578,6 +581,7 @@ void kv_node_turn(struct kv_node *node)
     }
     kv_node_begin_turn(node);
     node->again = false;
+    node->paced_until_ms = 0;
     kv_replica_status(node->replica, &node->replica_status);
     kv_node_clock_leads(node);
     kv_node_gates_turn(node);

@@ -60,6 +60,7 @@ struct kv_op_list {
 struct kv_proposal {
     uint64_t index;
     uint64_t term;
+    uint64_t proposed_ms;
     struct kv_op **slots;
     uint32_t n_slots;
     bool is_of_time; /* without commands, but for renewals */
@@ -195,6 +196,8 @@ struct kv_node {
     struct kv_proposal proposals[KV_PROPOSALS_MAX];
     size_t proposals_first;
     size_t n_proposals;
+    uint64_t commit_took_ms; /* from the proposal of the last applied one */
+    uint64_t paced_until_ms; /* queued writes wait for their entry; 0: they do not */
     struct kv_applying applying;
     struct kv_apply_slice slice;
     struct kv_fiber *fiber;

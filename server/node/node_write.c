@@ -17,6 +17,8 @@ enum {
     EFFORT_BYTES = 64,
     /* So much, about 0.2 ms, is applied without a look at the clock. */
     EFFORT_UNTIMED = 512,
+    /* Entries in flight from which on the next ones are paced. */
+    UNPACED_ENTRIES = KV_INFLIGHT_ENTRIES_MAX / 2,
 };
 
 /* What the next entry is made of: renewals come first (machine.h, kv_machine_begin). */
@@ -118,6 +120,7 @@ static bool propose_entry(struct kv_node *node,
         free(proposal->slots);
         return false;
     }
+    proposal->proposed_ms = kv_node_now_ns(node) / 1000000;
     fill_proposal(node, batch, proposal);
     node->proposals[(node->proposals_first + node->n_proposals++) % KV_PROPOSALS_MAX] = *proposal;
     node->entries_proposed++;
@@ -232,13 +235,33 @@ bool kv_node_propose_time(struct kv_node *node)
     return true;
 }
 
+/* Small entries would fill the window at once, and later writes would wait for a whole round trip.
+ * So the second half of the window is spread over the time that a commit takes. */
+static bool is_paced(struct kv_node *node, const struct batch *batch)
+{
+    uint64_t due_ms;
+
+    if (node->n_proposals < UNPACED_ENTRIES || batch->n_renewals > 0 ||
+        batch->from != KV_OP_QUEUED || batch->n_queued < node->lists[KV_OP_QUEUED].count) {
+        return false;
+    }
+    due_ms = newest_proposal(node)->proposed_ms +
+             node->commit_took_ms / (KV_INFLIGHT_ENTRIES_MAX - UNPACED_ENTRIES);
+    if (due_ms <= kv_node_now_ns(node) / 1000000) {
+        return false;
+    }
+    KV_REACHED("entry-paced");
+    node->paced_until_ms = due_ms;
+    return true;
+}
+
 /* False when nothing more can be proposed now. */
 static bool propose_some(struct kv_node *node, enum kv_op_state from)
 {
     struct batch batch;
 
     choose_batch(node, from, &batch);
-    return size_of_batch(&batch) > 0 && propose_batch(node, &batch);
+    return size_of_batch(&batch) > 0 && !is_paced(node, &batch) && propose_batch(node, &batch);
 }
 
 void kv_node_queue_write(struct kv_node *node, struct kv_op *op)
@@ -656,8 +679,11 @@ bool kv_node_apply(
         drop_proposal(node, &proposal);
         node->proposals_first = (node->proposals_first + 1) % KV_PROPOSALS_MAX;
         node->n_proposals--;
+        node->commit_took_ms = kv_node_now_ns(node) / 1000000 - proposal.proposed_ms;
         /* The next of its kind may go. */
-        node->again = node->again || (proposal.is_large && node->lists[KV_OP_LARGE].first) ||
+        node->again = node->again ||
+                      (node->paced_until_ms != 0 && node->n_proposals < UNPACED_ENTRIES) ||
+                      (proposal.is_large && node->lists[KV_OP_LARGE].first) ||
                       (proposal.renews && node->lists[KV_OP_RENEWAL].first);
     }
     if (is_compared_at(node, index) && !node->dead) {
