@@ -7,11 +7,14 @@
  */
 #define _GNU_SOURCE
 #include "server/machine/machine.h"
+#include "server/machine/prefetch.h"
 #include "server/machine/snapshot/snapshot.h"
 #include "server/machine/state/internal.h"
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "proto/pack.h"
+#include "proto/unpack.h"
 
 #include <inttypes.h>
 #include <malloc.h>
@@ -65,9 +68,7 @@ static void end_entry(struct bench *bench)
 
     kv_machine_end(bench->machine);
     took_ms = (now_s() - start) * 1e3;
-    if (took_ms > bench->longest_end_ms) {
-        bench->longest_end_ms = took_ms;
-    }
+    bench->longest_end_ms = took_ms > bench->longest_end_ms ? took_ms : bench->longest_end_ms;
 }
 
 static void expect_ok(void *arg, Kv__Reply *reply)
@@ -115,10 +116,87 @@ static void report(struct bench *bench, const char *name, size_t commands, doubl
     bench->longest_end_ms = 0;
 }
 
-/* Puts of all keys: in order, or each one once in an order that looks random. */
-static void bench_put(struct bench *bench, const char *name, bool shuffled)
+typedef void (*next_fn)(struct bench *bench, Kv__Request *request, size_t i);
+
+static const Kv__Request *copy_request(struct kv_arena *arena, const Kv__Request *request)
 {
-    double start = now_s();
+    return kv_proto_unpack_in(
+        arena, &kv__request__descriptor, kv_proto_pack_in(arena, &request->base));
+}
+
+/* Runs the requests as a node does: prefetched in groups, and writes as one entry. */
+static void run_requests(struct bench *bench, const Kv__Request *const *requests, size_t n)
+{
+    const bool is_read = kv_command_classify(requests[0]) == KV_COMMAND_READ;
+
+    if (!is_read) {
+        begin_entry(bench);
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (i % KV_PREFETCH_REQUESTS == 0) {
+            kv_machine_prefetch(bench->machine,
+                                requests + i,
+                                n - i < KV_PREFETCH_REQUESTS ? n - i : KV_PREFETCH_REQUESTS);
+        }
+        if (is_read) {
+            kv_machine_read(bench->machine, requests[i], expect_ok, bench);
+        } else {
+            kv_machine_execute(bench->machine, requests[i], expect_ok, bench);
+        }
+    }
+    if (!is_read) {
+        end_entry(bench);
+    }
+}
+
+/* Runs n commands. `next` makes each out of its number, and that time does not count. */
+static void
+bench_commands(struct bench *bench, const char *name, size_t n, Kv__Request *request, next_fn next)
+{
+    const Kv__Request *requests[COMMANDS_PER_ENTRY];
+    struct kv_arena arena;
+    double took = 0;
+
+    kv_arena_init_small(&arena, SIZE_MAX, KV_MIB);
+    for (size_t i = 0; i < n;) {
+        size_t n_requests = 0;
+
+        kv_arena_reset(&arena);
+        while (i < n && n_requests < COMMANDS_PER_ENTRY) {
+            next(bench, request, i++);
+            requests[n_requests++] = copy_request(&arena, request);
+        }
+        took -= now_s();
+        run_requests(bench, requests, n_requests);
+        took += now_s();
+    }
+    kv_arena_deinit(&arena);
+    if (name) {
+        report(bench, name, n, now_s() - took);
+    }
+}
+
+/* The number in a key of KEY_BYTES. */
+static void next_key(struct bench *bench, ProtobufCBinaryData key, uint64_t n)
+{
+    format_key(key.data, next_random(bench) % n);
+}
+
+static void next_put(struct bench *bench, Kv__Request *request, size_t i)
+{
+    (void)bench;
+    format_key(request->put->key.data, i);
+}
+
+/* Each key once, in an order that looks random. */
+static void next_shuffled_put(struct bench *bench, Kv__Request *request, size_t i)
+{
+    /* A large prime that divides no usual number of keys: a permutation. */
+    format_key(request->put->key.data, i * UINT64_C(2654435761) % bench->keys);
+}
+
+static void bench_put(struct bench *bench, const char *name, next_fn next)
+{
     uint8_t key[KEY_BYTES];
     Kv__Put put = KV__PUT__INIT;
     Kv__Request request = KV__REQUEST__INIT;
@@ -127,19 +205,11 @@ static void bench_put(struct bench *bench, const char *name, bool shuffled)
     request.put = &put;
     put.key = (ProtobufCBinaryData){KEY_BYTES, key};
     put.value = (ProtobufCBinaryData){bench->value_bytes, bench->value};
-    for (size_t i = 0; i < bench->keys; i++) {
-        if (i % COMMANDS_PER_ENTRY == 0) {
-            begin_entry(bench);
-        }
-        /* A large prime that divides no usual number of keys: a permutation. */
-        format_key(key, shuffled ? i * UINT64_C(2654435761) % bench->keys : i);
-        kv_machine_execute(bench->machine, &request, expect_ok, bench);
-        if ((i + 1) % COMMANDS_PER_ENTRY == 0 || i + 1 == bench->keys) {
-            end_entry(bench);
-        }
-    }
-    report(bench, name, bench->keys, start);
+    bench_commands(bench, name, bench->keys, &request, next);
 }
+
+enum { CLIENTS = 64, UNDER_WAY = 16 };
+static uint64_t sessions[CLIENTS];
 
 static void note_session(void *arg, Kv__Reply *reply)
 {
@@ -147,16 +217,21 @@ static void note_session(void *arg, Kv__Reply *reply)
     *(uint64_t *)arg = reply->session_open->session_id;
 }
 
+static void next_stamped_put(struct bench *bench, Kv__Request *request, size_t i)
+{
+    static Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
+
+    next_shuffled_put(bench, request, i);
+    stamp.session_id = sessions[i % CLIENTS];
+    stamp.sequence = i / CLIENTS + 1;
+    stamp.acknowledged_through = stamp.sequence > UNDER_WAY ? stamp.sequence - UNDER_WAY : 0;
+    request->session = &stamp;
+}
+
 /* The same puts by clients with sessions, each with some under way. */
 static void bench_put_once(struct bench *bench)
 {
-    enum { CLIENTS = 64, UNDER_WAY = 16 };
-    uint64_t sessions[CLIENTS];
-    uint8_t key[KEY_BYTES];
-    double start;
-    Kv__Put put = KV__PUT__INIT;
     Kv__SessionOpen open = KV__SESSION_OPEN__INIT;
-    Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__Request request = KV__REQUEST__INIT;
 
     request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
@@ -166,31 +241,17 @@ static void bench_put_once(struct bench *bench)
         kv_machine_execute(bench->machine, &request, note_session, &sessions[i]);
     }
     end_entry(bench);
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
-    request.session = &stamp;
-    put.key = (ProtobufCBinaryData){KEY_BYTES, key};
-    put.value = (ProtobufCBinaryData){bench->value_bytes, bench->value};
-    start = now_s();
-    for (size_t i = 0; i < bench->keys; i++) {
-        if (i % COMMANDS_PER_ENTRY == 0) {
-            begin_entry(bench);
-        }
-        format_key(key, i * UINT64_C(2654435761) % bench->keys);
-        stamp.session_id = sessions[i % CLIENTS];
-        stamp.sequence = i / CLIENTS + 1;
-        stamp.acknowledged_through = stamp.sequence > UNDER_WAY ? stamp.sequence - UNDER_WAY : 0;
-        kv_machine_execute(bench->machine, &request, expect_ok, bench);
-        if ((i + 1) % COMMANDS_PER_ENTRY == 0 || i + 1 == bench->keys) {
-            end_entry(bench);
-        }
-    }
-    report(bench, "put again, exactly once", bench->keys, start);
+    bench_put(bench, "put again, exactly once", next_stamped_put);
+}
+
+static void next_get(struct bench *bench, Kv__Request *request, size_t i)
+{
+    (void)i;
+    next_key(bench, request->get->key, bench->keys);
 }
 
 static void bench_get(struct bench *bench)
 {
-    double start = now_s();
     uint8_t key[KEY_BYTES];
     Kv__Get get = KV__GET__INIT;
     Kv__Request request = KV__REQUEST__INIT;
@@ -198,11 +259,7 @@ static void bench_get(struct bench *bench)
     request.command_case = KV__REQUEST__COMMAND_GET;
     request.get = &get;
     get.key = (ProtobufCBinaryData){KEY_BYTES, key};
-    for (size_t i = 0; i < bench->keys; i++) {
-        format_key(key, next_random(bench) % bench->keys);
-        kv_machine_read(bench->machine, &request, expect_ok, bench);
-    }
-    report(bench, "get at random", bench->keys, start);
+    bench_commands(bench, "get at random", bench->keys, &request, next_get);
 }
 
 static void bench_count(struct bench *bench)
@@ -255,9 +312,13 @@ static void bench_stream(struct bench *bench, const char *name, int64_t at_revis
     report(bench, name, bench->found, start);
 }
 
+static void next_delete(struct bench *bench, Kv__Request *request, size_t i)
+{
+    format_key(request->delete_->keys[0].data, i * UINT64_C(2654435761) % bench->keys);
+}
+
 static void bench_delete(struct bench *bench)
 {
-    double start = now_s();
     uint8_t key[KEY_BYTES];
     ProtobufCBinaryData keys[1] = {{KEY_BYTES, key}};
     Kv__Delete command = KV__DELETE__INIT;
@@ -267,17 +328,7 @@ static void bench_delete(struct bench *bench)
     request.delete_ = &command;
     command.n_keys = 1;
     command.keys = keys;
-    for (size_t i = 0; i < bench->keys; i++) {
-        if (i % COMMANDS_PER_ENTRY == 0) {
-            begin_entry(bench);
-        }
-        format_key(key, i * UINT64_C(2654435761) % bench->keys);
-        kv_machine_execute(bench->machine, &request, expect_ok, bench);
-        if ((i + 1) % COMMANDS_PER_ENTRY == 0 || i + 1 == bench->keys) {
-            end_entry(bench);
-        }
-    }
-    report(bench, "delete at random", bench->keys, start);
+    bench_commands(bench, "delete at random", bench->keys, &request, next_delete);
 }
 
 /* Time passes, and nothing of the history is left: entries until its memory is free. */
@@ -345,48 +396,11 @@ static void bench_snapshot(const struct bench *bench, const char *name)
     kv_buf_deinit(&bytes);
     start = now_s();
     kv_machine_close(loaded);
-    printf("%-28s %9.0f/s  %.3f s\n",
-           "  closed",
-           (double)bench->keys / (now_s() - start),
-           now_s() - start);
+    took = now_s() - start;
+    printf("%-28s %9.0f/s  %.3f s\n", "  closed", (double)bench->keys / took, took);
 }
 
 /* ---------------------------------------------------------------- other types */
-
-/* n commands, each made by `next` out of its number; writes in entries. */
-static void bench_commands(struct bench *bench,
-                           const char *name,
-                           size_t n,
-                           Kv__Request *request,
-                           void (*next)(struct bench *bench, Kv__Request *request, size_t i))
-{
-    const bool is_read = kv_command_classify(request) == KV_COMMAND_READ;
-    double start = now_s();
-
-    for (size_t i = 0; i < n; i++) {
-        next(bench, request, i);
-        if (is_read) {
-            kv_machine_read(bench->machine, request, expect_ok, bench);
-            continue;
-        }
-        if (i % COMMANDS_PER_ENTRY == 0) {
-            begin_entry(bench);
-        }
-        kv_machine_execute(bench->machine, request, expect_ok, bench);
-        if ((i + 1) % COMMANDS_PER_ENTRY == 0 || i + 1 == n) {
-            end_entry(bench);
-        }
-    }
-    if (name) {
-        report(bench, name, n, start);
-    }
-}
-
-/* The number in a key of KEY_BYTES. */
-static void next_key(struct bench *bench, ProtobufCBinaryData key, uint64_t n)
-{
-    format_key(key.data, next_random(bench) % n);
-}
 
 enum { BENCH_COUNTERS = 100000, BENCH_HASHES = 100000, BENCH_FIELDS = 10 };
 
@@ -664,9 +678,11 @@ static void run(struct bench *bench, bool shuffled)
 {
     KV_ASSERT(kv_machine_open(&bench->machine) == 0);
     bench->index = 0;
-    bench_put(bench, shuffled ? "put new at random" : "put new in order", shuffled);
+    bench_put(bench,
+              shuffled ? "put new at random" : "put new in order",
+              shuffled ? next_shuffled_put : next_put);
     bench_snapshot(bench, "snapshot of new keys");
-    bench_put(bench, "put again at random", true);
+    bench_put(bench, "put again at random", next_shuffled_put);
     bench_put_once(bench);
     bench_snapshot(bench, "snapshot with history");
     bench_get(bench);
@@ -682,12 +698,6 @@ static void run(struct bench *bench, bool shuffled)
 
 enum { BENCH_LEASES = 100000, BENCH_TTL_MS = 10000000 };
 
-static void next_ttl_put(struct bench *bench, Kv__Request *request, size_t i)
-{
-    /* A large prime that divides no usual number of keys: a permutation. */
-    format_key(request->put->key.data, i * UINT64_C(2654435761) % bench->keys);
-}
-
 /* All keys get a time, then it has come for all of them. */
 static void bench_expiry(struct bench *bench)
 {
@@ -702,8 +712,8 @@ static void bench_expiry(struct bench *bench)
     put.value = (ProtobufCBinaryData){bench->value_bytes, bench->value};
     put.expiry_case = KV__PUT__EXPIRY_TTL_MS;
     put.ttl_ms = BENCH_TTL_MS;
-    bench_commands(bench, "put with ttl, new keys", bench->keys, &request, next_ttl_put);
-    bench_commands(bench, "put with ttl, again", bench->keys, &request, next_ttl_put);
+    bench_commands(bench, "put with ttl, new keys", bench->keys, &request, next_shuffled_put);
+    bench_commands(bench, "put with ttl, again", bench->keys, &request, next_shuffled_put);
     start = now_s();
     bench->time_ms += BENCH_TTL_MS;
     for (uint64_t left = bench->keys; left > 0;) {
