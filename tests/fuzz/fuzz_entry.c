@@ -9,6 +9,7 @@
 #include "proto/entry.h"
 #include "proto/log.pb-c.h"
 #include "server/machine/machine.h"
+#include "server/machine/prefetch.h"
 #include "server/machine/snapshot/snapshot.h"
 #include "tests/fuzz/requests.h"
 
@@ -205,6 +206,7 @@ static void run_request(struct fuzz *fuzz, struct kv_slice bytes)
     kv_machine_execute(fuzz->leader, request, on_reply, request);
     request = unpack(fuzz, bytes);
     KV_ASSERT(request);
+    kv_machine_prefetch(fuzz->follower, &(const Kv__Request *){request}, 1);
     kv_machine_execute(fuzz->follower, request, NULL, NULL);
     KV_ASSERT(kv_machine_revision(fuzz->leader) <= revision + is_write + fuzz->may_end_keys);
     fuzz->may_end_keys = fuzz->may_end_keys && renews;

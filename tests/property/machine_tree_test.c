@@ -1,5 +1,5 @@
-/* The counted tree against a sorted array: puts and removals at random and in order, with pins
- * taken and released meanwhile whose views must not change. KV_SEED replays one run. */
+/* The counted tree against a sorted array: puts and removals at random and in order, with
+ * prefetches, and with pins whose views must not change. KV_SEED replays one run. */
 #include "server/machine/store/tree.h"
 
 #include "tests/support/seeds.h"
@@ -199,6 +199,19 @@ static void bury(int step)
     }
 }
 
+/* Leaves hints for the key and others. These are used at once, or after the tree has changed. */
+static void prefetch(unsigned number)
+{
+    char texts[KV_TREE_PREFETCH_KEYS][24];
+    struct kv_slice keys[KV_TREE_PREFETCH_KEYS];
+    const size_t n = rnd(KV_TREE_PREFETCH_KEYS + 1);
+
+    for (size_t i = 0; i < n; i++) {
+        keys[i] = key_of(i == 0 ? number : (unsigned)rnd(KEYS), texts[i]);
+    }
+    kv_tree_prefetch_many(&tree, keys, n);
+}
+
 static void toggle_pin(void)
 {
     struct pinned *pinned = &pins[rnd(PINS)];
@@ -223,11 +236,17 @@ static void run(uint64_t seed)
     memset(&model, 0, sizeof model);
     kv_slabs_init(&slabs);
     kv_tree_init(&tree, &slabs);
+    if (seed % 12 >= 6) {
+        tree.slots = 8;
+    }
     for (int step = 1; step <= STEPS; step++) {
         unsigned number = seed % 3 == 0 ? order[step % KEYS] : (unsigned)rnd(KEYS);
 
         if (rnd(2000) == 0) {
             grows = !grows;
+        }
+        if (rnd(20) == 0) {
+            prefetch(number);
         }
         if (rnd(10) < (grows ? 8 : 2)) {
             put(number, step, rnd(5) == 0);

@@ -2,6 +2,7 @@
 
 #include "common/limits.h"
 #include "server/machine/machine.h"
+#include "server/machine/prefetch.h"
 #include "server/machine/snapshot/snapshot.h"
 
 #include <setjmp.h>
@@ -87,6 +88,7 @@ static void apply(struct machine_rig *rig, Kv__Request *request, Kv__Reply **ret
     assert_int_equal(
         kv_machine_begin(rig->machine, rig->log_index, rig->version, rig->cluster_time_ms), 0);
     if (request) {
+        kv_machine_prefetch(rig->machine, &(const Kv__Request *){request}, 1);
         kv_machine_execute(rig->machine, request, capture, ret_reply);
     }
     kv_machine_end(rig->machine);

@@ -121,12 +121,15 @@ void kv_machine_expire(struct kv_machine *machine, size_t max_pieces)
     }
     machine->expired = true;
     machine->expired_ms = passed_ms;
-    while (left > 0) {
+    for (size_t i = 0; left > 0; i++) {
         struct kv_machine_lease *lease = kv_leases_first(&machine->leases);
         const int64_t lease_due_ms = lease ? lease->item.deadline_ms : INT64_MAX;
         int64_t key_due_ms = INT64_MAX;
         struct kv_slice key;
 
+        if (i % KV_TREE_PREFETCH_KEYS == 0) {
+            kv_deadlines_prefetch(&machine->store, passed_ms);
+        }
         (void)kv_deadlines_first(&machine->store, &key_due_ms, &key);
         if (key_due_ms <= passed_ms && key_due_ms <= lease_due_ms) {
             left -= expire_key(machine, key, left);

@@ -113,6 +113,23 @@ bool kv_deadlines_first(const struct kv_store *store, int64_t *ret_due_ms, struc
     return true;
 }
 
+void kv_deadlines_prefetch(struct kv_store *store, int64_t due_ms)
+{
+    struct kv_slice keys[KV_TREE_PREFETCH_KEYS] = {0};
+    struct kv_tree_cursor cursor;
+    const struct kv_record *record;
+    size_t n = 0;
+
+    kv_tree_seek(&store->deadlines, kv_slice_of(NULL, 0), &cursor);
+    while (n < KV_TREE_PREFETCH_KEYS && (record = kv_tree_cursor_get(&cursor)) &&
+           (int64_t)kv_get_u64_be(record->bytes) <= due_ms) {
+        keys[n++] = name_of(record, 1);
+        kv_tree_cursor_prefetch(&cursor, KV_TREE_PREFETCH_KEYS);
+        kv_tree_next(&cursor);
+    }
+    kv_tree_prefetch_many(&store->tree, keys, n);
+}
+
 bool kv_fields_first(const struct kv_store *store,
                      uint64_t id,
                      int64_t *ret_due_ms,

@@ -27,6 +27,8 @@ static inline bool kv_has_life(const struct kv_record *record)
 bool kv_deadlines_first(const struct kv_store *store,
                         int64_t *ret_due_ms,
                         struct kv_slice *ret_key);
+/* Prefetches the first KV_TREE_PREFETCH_KEYS keys whose deadline is at or before due_ms. */
+void kv_deadlines_prefetch(struct kv_store *store, int64_t due_ms);
 /* The least deadline of the large hash's fields, and whose it is; false: none has any. */
 bool kv_fields_first(const struct kv_store *store,
                      uint64_t id,

@@ -50,16 +50,56 @@ static void reclaim_event(struct kv_store *store, struct kv_record *record)
     }
 }
 
+/* Prefetches what reclaim_event() touches: all of it was last used long ago. */
+static void prefetch_events(struct kv_store *store, struct kv_record *const *records, size_t n)
+{
+    struct kv_slice keys[KV_TREE_PREFETCH_KEYS] = {0}, elements[KV_TREE_PREFETCH_KEYS] = {0};
+    size_t n_keys = 0, n_elements = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        const struct kv_record *record = records[i];
+
+        if (record->older) {
+            __builtin_prefetch(record->older);
+            __builtin_prefetch(record->older->bytes);
+        }
+        if (record->tombstone && record->is_element) {
+            elements[n_elements++] = kv_record_key(record);
+        } else if (record->tombstone) {
+            keys[n_keys++] = kv_record_key(record);
+        }
+    }
+    kv_tree_prefetch_many(&store->tree, keys, n_keys);
+    kv_tree_prefetch_many(&store->elements, elements, n_elements);
+}
+
+/* Reclaims up to KV_TREE_PREFETCH_KEYS events, and at most `most`. Returns how many. */
+static size_t reclaim_events(struct kv_store *store, size_t most)
+{
+    struct kv_record *records[KV_TREE_PREFETCH_KEYS];
+    size_t n = 0;
+
+    while (n < most && n < KV_TREE_PREFETCH_KEYS &&
+           (records[n] = kv_history_take_dead(&store->history, &store->tree))) {
+        __builtin_prefetch(records[n++]);
+    }
+    prefetch_events(store, records, n);
+    for (size_t i = 0; i < n; i++) {
+        kv_fiber_step();
+        reclaim_event(store, records[i]);
+    }
+    return n;
+}
+
 static bool reclaim_history(struct kv_store *store, size_t n)
 {
-    for (; n > 0; n--) {
-        struct kv_record *record = kv_history_take_dead(&store->history, &store->tree);
+    while (n > 0) {
+        const size_t done = reclaim_events(store, n);
 
-        if (!record) {
+        if (done == 0) {
             return false;
         }
-        kv_fiber_step();
-        reclaim_event(store, record);
+        n -= done;
     }
     return true;
 }

@@ -146,31 +146,60 @@ static bool leads_to_end(const struct kv_tree_path *path)
     return path->depth > 0;
 }
 
-/* Sets tree->path to the key's leaf, without a key to the last one; every node on the way may be
- * changed afterwards. Keys that come in order mostly need no walk. */
-static void descend_owned(struct kv_tree *tree, const struct kv_slice *key)
+static struct kv_tree_node *leaf_of(const struct kv_tree_path *path)
+{
+    return path->steps[path->depth - 1].node;
+}
+
+/* Sets tree->path to the key's place; returns whether the key is there. Keys that come in order
+ * mostly need no walk. */
+static bool move_to(struct kv_tree *tree, struct kv_slice key)
 {
     struct kv_tree_path *path = &tree->path;
-    const struct kv_tree_node *former = path->depth ? path->steps[path->depth - 1].node : NULL;
-    struct kv_tree_node *node;
+    const struct kv_tree_node *former = path->depth > 0 ? leaf_of(path) : NULL;
+    bool is_there;
 
-    if (tree->is_run && (key ? kv_tree_leads_to(path, *key) : leads_to_end(path))) {
-        return;
+    if (tree->is_run && kv_tree_leads_to(path, key)) {
+        path->steps[path->depth - 1].at = kv_tree_leaf_position(former, key, &is_there);
+        return is_there;
     }
-    node = tree->root = own(tree, tree->root);
-    path->depth = 0;
-    while (!kv_tree_is_leaf(node)) {
-        unsigned at = key ? kv_tree_child_position(node, *key) : node->n - 1;
-
-        KV_ASSERT(path->depth + 1 < KV_TREE_DEPTH_MAX);
-        path->steps[path->depth].node = node;
-        path->steps[path->depth++].at = at;
-        node->nodes[at] = own(tree, kv_tree_step_down(node, at));
-        node = node->nodes[at];
-    }
-    path->steps[path->depth++].node = node;
+    is_there = kv_tree_locate(tree, key, path);
     /* After a split there is no former leaf: a run goes on. */
-    tree->is_run = former ? node == former : tree->is_run;
+    tree->is_run = former ? leaf_of(path) == former : tree->is_run;
+    return is_there;
+}
+
+/* Sets tree->path to the place after the last record. */
+static void move_to_end(struct kv_tree *tree)
+{
+    struct kv_tree_path *path = &tree->path;
+
+    if (!leads_to_end(path)) {
+        struct kv_tree_node *node = tree->root;
+
+        for (path->depth = 0; !kv_tree_is_leaf(node); node = node->nodes[node->n - 1]) {
+            KV_ASSERT(path->depth + 1 < KV_TREE_DEPTH_MAX);
+            path->steps[path->depth].node = node;
+            path->steps[path->depth++].at = node->n - 1;
+        }
+        path->steps[path->depth++].node = node;
+    }
+    path->steps[path->depth - 1].at = leaf_of(path)->n;
+}
+
+/* Makes every node of tree->path one that may be changed. Returns its leaf. */
+static struct kv_tree_node *own_path(struct kv_tree *tree)
+{
+    struct kv_tree_path *path = &tree->path;
+    struct kv_tree_node **link = &tree->root;
+
+    for (unsigned level = 0; tree->newest_pin != 0 && level < path->depth; level++) {
+        struct kv_tree_node *node = own(tree, *link);
+
+        *link = path->steps[level].node = node;
+        link = kv_tree_is_leaf(node) ? NULL : &node->nodes[path->steps[level].at];
+    }
+    return leaf_of(path);
 }
 
 /* Nodes of the path were moved, or belong to a pin now. */
@@ -179,8 +208,11 @@ void kv_tree_forget_path(struct kv_tree *tree)
     tree->path.depth = 0;
 }
 
-static void add_live(struct kv_tree_path *path, int64_t more)
+static void add_live(struct kv_tree *tree, int64_t more)
 {
+    const struct kv_tree_path *path = &tree->path;
+
+    tree->live += (uint64_t)more;
     for (unsigned i = 0; more != 0 && i + 1 < path->depth; i++) {
         path->steps[i].node->live[path->steps[i].at] += (uint64_t)more;
     }
@@ -216,6 +248,8 @@ static struct kv_tree_node *split_node(struct kv_tree *tree,
     struct kv_tree_node *right = new_node(tree, node->height);
 
     right->n = node->n - keep;
+    right->skip = node->skip;
+    memcpy(right->common, node->common, sizeof right->common);
     copy_entries(right, 0, node, keep, right->n);
     if (kv_tree_is_leaf(node)) {
         right->dead = node->dead >> keep;
@@ -226,8 +260,8 @@ static struct kv_tree_node *split_node(struct kv_tree *tree,
         right->separators[0] = NULL;
     }
     node->n = keep;
-    kv_tree_find_skip(node);
-    kv_tree_find_skip(right);
+    kv_tree_extend_skip(node);
+    kv_tree_extend_skip(right);
     return right;
 }
 
@@ -289,15 +323,16 @@ static void put_into_leaf(struct kv_tree_node *leaf, unsigned at, struct kv_reco
     set_dead(leaf, at, record->tombstone);
 }
 
-/* Puts a record with a new key at position `at` of the path's leaf. */
-static void insert_record(struct kv_tree *tree, unsigned at, struct kv_record *record)
+/* Puts a record with a new key at the place of tree->path. */
+static void insert_record(struct kv_tree *tree, struct kv_record *record)
 {
     struct kv_tree_path *path = &tree->path;
-    struct kv_tree_node *leaf = path->steps[path->depth - 1].node;
+    struct kv_tree_node *leaf = own_path(tree);
+    const unsigned at = path->steps[path->depth - 1].at;
     struct kv_tree_node *right;
     struct separator *separator;
 
-    add_live(path, !record->tombstone);
+    add_live(tree, !record->tombstone);
     if (leaf->n < tree->slots) {
         put_into_leaf(leaf, at, record);
         return;
@@ -321,37 +356,34 @@ static void insert_record(struct kv_tree *tree, unsigned at, struct kv_record *r
 
 struct kv_record *kv_tree_put(struct kv_tree *tree, struct kv_record *record)
 {
-    struct kv_slice key = kv_record_key(record);
     struct kv_record *former;
     struct kv_tree_node *leaf;
     unsigned at;
-    bool equal;
 
-    descend_owned(tree, &key);
-    leaf = tree->path.steps[tree->path.depth - 1].node;
-    at = kv_tree_leaf_position(leaf, key, &equal);
-    if (!equal) {
-        insert_record(tree, at, record);
+    if (!move_to(tree, kv_record_key(record))) {
+        insert_record(tree, record);
         return NULL;
     }
+    leaf = own_path(tree);
+    at = tree->path.steps[tree->path.depth - 1].at;
     former = leaf->records[at];
     leaf->records[at] = record;
     set_dead(leaf, at, record->tombstone);
-    add_live(&tree->path, (int64_t)former->tombstone - (int64_t)record->tombstone);
+    add_live(tree, (int64_t)former->tombstone - (int64_t)record->tombstone);
     return former;
 }
 
 bool kv_tree_append(struct kv_tree *tree, struct kv_record *record)
 {
-    struct kv_tree_node *leaf;
+    const struct kv_tree_node *leaf;
 
-    descend_owned(tree, NULL);
-    leaf = tree->path.steps[tree->path.depth - 1].node;
+    move_to_end(tree);
+    leaf = leaf_of(&tree->path);
     if (leaf->n > 0 &&
         kv_slice_compare(kv_record_key(leaf->records[leaf->n - 1]), kv_record_key(record)) >= 0) {
         return false;
     }
-    insert_record(tree, leaf->n, record);
+    insert_record(tree, record);
     return true;
 }
 
@@ -437,26 +469,20 @@ remove_record(struct kv_tree *tree, struct kv_slice key, const struct kv_record 
     struct kv_record *record;
     struct kv_tree_node *leaf;
     unsigned at;
-    bool equal;
 
-    /* Under a pin the way there is copied: not for nothing. */
-    if (tree->newest_pin != 0) {
-        record = kv_tree_find(tree, key);
-        if (!record || (only && record != only)) {
-            return NULL;
-        }
-    }
-    descend_owned(tree, &key);
-    leaf = tree->path.steps[tree->path.depth - 1].node;
-    at = kv_tree_leaf_position(leaf, key, &equal);
-    if (!equal || (only && leaf->records[at] != only)) {
+    if (!move_to(tree, key)) {
         return NULL;
     }
-    record = leaf->records[at];
+    at = tree->path.steps[tree->path.depth - 1].at;
+    record = leaf_of(&tree->path)->records[at];
+    if (only && record != only) {
+        return NULL;
+    }
+    leaf = own_path(tree);
     copy_entries(leaf, at, leaf, at + 1, leaf->n - at - 1);
     leaf->dead = (leaf->dead & ((UINT64_C(1) << at) - 1)) | leaf->dead >> at >> 1 << at;
     leaf->n--;
-    add_live(&tree->path, -(int64_t)!record->tombstone);
+    add_live(tree, -(int64_t)!record->tombstone);
     tidy(tree);
     return record;
 }

@@ -19,7 +19,9 @@
 struct kv_tree_node;
 struct kv_tree_retired;
 
-/* The way from the root to a leaf. */
+enum { KV_TREE_HINTS = 256 };
+
+/* The way from the root to a place in a leaf. */
 struct kv_tree_path {
     struct {
         struct kv_tree_node *node;
@@ -31,6 +33,7 @@ struct kv_tree_path {
 struct kv_tree {
     struct kv_slabs *slabs; /* memory of its nodes and records */
     struct kv_tree_node *root;
+    uint64_t live;       /* records that are no tombstones */
     uint64_t epoch;      /* birth of nodes made now; grows with each pin */
     uint64_t newest_pin; /* 0: none */
     struct kv_tree_pin *pins;
@@ -40,9 +43,10 @@ struct kv_tree {
     size_t retired_new; /* since the last kv_tree_reclaim() */
     size_t n_nodes;
     unsigned slots; /* of a node: when they are full it is split; tests lower it, to 8 at least */
-    /* Where the last change went, while its nodes can still be changed. */
+    /* Where the last change went, until nodes move. */
     struct kv_tree_path path;
     bool is_run; /* the change before went to the same leaf: the next one is tried there, too */
+    uint64_t hints[KV_TREE_HINTS]; /* ways to prefetched keys, by their hash (tree_find.c) */
 };
 
 /* A stable view. Read it with kv_tree_view_*() or a cursor on `view`. */
@@ -100,11 +104,13 @@ void kv_tree_previous(struct kv_tree_cursor *cursor);
 /* From where it stands, itself included, on to the next live record, or back to the one before.
  * Subtrees without one are passed at once. */
 void kv_tree_skip_dead(struct kv_tree_cursor *cursor, bool forward);
-/* A hint to the processor: the key will be put soon. */
+/* Fetches the key's leaf into the processor's cache. */
 void kv_tree_prefetch(const struct kv_tree *tree, struct kv_slice key);
-/* The same for the leaves and records of several keys, whose waits for memory overlap. */
+/* Fetches the leaves and records of several keys, so that their waits for memory overlap. The tree
+ * remembers the ways for a while: the next look-ups and changes of these keys search no inner node.
+ */
 enum { KV_TREE_PREFETCH_KEYS = 16 };
-void kv_tree_prefetch_many(const struct kv_tree *tree, const struct kv_slice *keys, size_t n);
+void kv_tree_prefetch_many(struct kv_tree *tree, const struct kv_slice *keys, size_t n);
 /* A hint to the processor: the record so many steps ahead is wanted soon. */
 void kv_tree_cursor_prefetch(const struct kv_tree_cursor *cursor, unsigned ahead);
 

@@ -48,6 +48,13 @@ static inline bool kv_tree_is_leaf(const struct kv_tree_node *node)
     return node->height == 0;
 }
 
+static inline void kv_tree_fetch(const void *memory, size_t size)
+{
+    for (size_t i = 0; i < size; i += 64) {
+        __builtin_prefetch((const char *)memory + i);
+    }
+}
+
 /* The child, whose memory is fetched as a whole if it is a leaf: a search in it would wait for one
  * line after the other. */
 static inline struct kv_tree_node *kv_tree_step_down(const struct kv_tree_node *node, unsigned at)
@@ -55,9 +62,7 @@ static inline struct kv_tree_node *kv_tree_step_down(const struct kv_tree_node *
     struct kv_tree_node *child = node->nodes[at];
 
     if (node->height == 1) {
-        for (size_t i = 0; i < LEAF_BYTES; i += 64) {
-            __builtin_prefetch((const char *)child + i);
-        }
+        kv_tree_fetch(child, LEAF_BYTES);
     }
     return child;
 }
@@ -72,6 +77,8 @@ struct kv_slice kv_tree_separator_key(const struct separator *separator);
 struct kv_slice kv_tree_key_in(const struct kv_tree_node *node);
 /* Looks anew at what the keys have in common, and sets the prefixes. */
 void kv_tree_find_skip(struct kv_tree_node *node);
+/* The same after the node has lost keys; its prefixes are valid. */
+void kv_tree_extend_skip(struct kv_tree_node *node);
 /* Before the key comes into the node. */
 void kv_tree_admit_key(struct kv_tree_node *node, struct kv_slice key);
 /* First record whose key is at or behind `key`; *ret_equal: it is that key. */
@@ -79,8 +86,9 @@ unsigned
 kv_tree_leaf_position(const struct kv_tree_node *leaf, struct kv_slice key, bool *ret_equal);
 /* Of a key that is there: without a look at its record where prefixes tell. */
 unsigned kv_tree_leaf_position_of(const struct kv_tree_node *leaf, struct kv_slice key);
-/* The record that a search would look at first. The leaf is not empty. */
-const struct kv_record *kv_tree_leaf_guess(const struct kv_tree_node *leaf, struct kv_slice key);
+/* Prefetches the records that a search for the key looks at. Returns that record if it is one, or
+ * NULL. */
+const struct kv_record *kv_tree_leaf_prefetch(const struct kv_tree_node *leaf, struct kv_slice key);
 /* The child that the key belongs to. */
 unsigned kv_tree_child_position(const struct kv_tree_node *node, struct kv_slice key);
 /* Does the key belong into the leaf at the end of the path? */
@@ -99,6 +107,10 @@ static inline unsigned kv_tree_dead_before(const struct kv_tree_node *leaf, unsi
     return (unsigned)__builtin_popcountll(leaf->dead & ((UINT64_C(1) << n) - 1));
 }
 
+/* tree_find.c */
+/* Sets the path to the first record at or after the key in the key's leaf. Returns whether that is
+ * the key's record. */
+bool kv_tree_locate(const struct kv_tree *tree, struct kv_slice key, struct kv_tree_path *ret_path);
 /* tree.c */
 void kv_tree_free_node(struct kv_tree *tree, struct kv_tree_node *node);
 void kv_tree_forget_path(struct kv_tree *tree);

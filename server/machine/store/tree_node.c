@@ -5,6 +5,9 @@
 #include <endian.h>
 #include <string.h>
 
+/* Of records with one prefix: a search looks at few of many. */
+enum { TIES_FETCHED = 4 };
+
 uint64_t kv_tree_prefix(struct kv_slice key, size_t skip)
 {
     uint64_t prefix = 0;
@@ -94,18 +97,31 @@ static void set_skip(struct kv_tree_node *node, size_t skip)
     }
 }
 
-/* Looks anew at what the keys have in common: the first and the last tell for all. */
+/* Returns how many bytes the keys have in common: the first and the last tell for all. */
+static size_t longest_skip(const struct kv_tree_node *node)
+{
+    const struct kv_slice last = kv_tree_is_leaf(node)
+                                     ? kv_record_key(node->records[node->n - 1])
+                                     : kv_tree_separator_key(node->separators[node->n - 1]);
+
+    return kv_tree_common_length(kv_tree_key_in(node), last, UINT16_MAX);
+}
+
 void kv_tree_find_skip(struct kv_tree_node *node)
 {
-    struct kv_slice last;
-
-    if (!has_keys(node)) {
+    if (has_keys(node)) {
+        set_skip(node, longest_skip(node));
+    } else {
         node->skip = 0;
-        return;
     }
-    last = kv_tree_is_leaf(node) ? kv_record_key(node->records[node->n - 1])
-                                 : kv_tree_separator_key(node->separators[node->n - 1]);
-    set_skip(node, kv_tree_common_length(kv_tree_key_in(node), last, UINT16_MAX));
+}
+
+/* New prefixes cost a miss of the cache for each key, and mostly they would be the old ones. */
+void kv_tree_extend_skip(struct kv_tree_node *node)
+{
+    if (!has_keys(node) || longest_skip(node) != node->skip) {
+        kv_tree_find_skip(node);
+    }
 }
 
 /* Before the key comes into the node. */
@@ -123,7 +139,8 @@ void kv_tree_admit_key(struct kv_tree_node *node, struct kv_slice key)
     }
 }
 
-/* First of prefixes[low..n) that is not below `prefix`, without branches to guess. */
+/* First of prefixes[low..n) that is not below `prefix`. The processor would guess every second
+ * branch wrong, so a mask takes each step: gcc makes a branch of "?". */
 static unsigned lower_bound(const struct kv_tree_node *node, unsigned low, uint64_t prefix)
 {
     unsigned left = node->n - low;
@@ -131,7 +148,7 @@ static unsigned lower_bound(const struct kv_tree_node *node, unsigned low, uint6
     while (left > 1) {
         unsigned half = left / 2;
 
-        low += node->prefixes[low + half - 1] < prefix ? half : 0;
+        low += half & -(unsigned)(node->prefixes[low + half - 1] < prefix);
         left -= half;
     }
     return low + (left == 1 && node->prefixes[low] < prefix);
@@ -182,11 +199,17 @@ unsigned kv_tree_leaf_position_of(const struct kv_tree_node *leaf, struct kv_sli
     return kv_tree_leaf_position(leaf, key, &equal);
 }
 
-const struct kv_record *kv_tree_leaf_guess(const struct kv_tree_node *leaf, struct kv_slice key)
+const struct kv_record *kv_tree_leaf_prefetch(const struct kv_tree_node *leaf, struct kv_slice key)
 {
-    const unsigned at = lower_bound(leaf, 0, kv_tree_prefix(key, leaf->skip));
+    const uint64_t prefix = kv_tree_prefix(key, leaf->skip);
+    const unsigned first = lower_bound(leaf, 0, prefix);
+    unsigned at = first;
 
-    return leaf->records[at < leaf->n ? at : leaf->n - 1];
+    for (; at < leaf->n && at < first + TIES_FETCHED && leaf->prefixes[at] == prefix; at++) {
+        __builtin_prefetch(leaf->records[at]);
+        __builtin_prefetch((const char *)leaf->records[at] + 64);
+    }
+    return at == first + 1 ? leaf->records[first] : NULL;
 }
 
 /* The child that the key belongs to. */

@@ -1,62 +1,10 @@
-/* Looking: find, count, rank, cursors, pins' checks. Nothing here changes a tree. */
+/* Looking: count, rank, cursors, pins' checks. Nothing here changes a tree. */
 #include "common/assert.h"
 #include "server/machine/store/tree_internal.h"
 
-struct kv_record *kv_tree_find(const struct kv_tree *tree, struct kv_slice key)
-{
-    const struct kv_tree_node *node = tree->root;
-    bool equal;
-    unsigned at;
-
-    if (tree->is_run && kv_tree_leads_to(&tree->path, key)) {
-        node = tree->path.steps[tree->path.depth - 1].node;
-    }
-    while (!kv_tree_is_leaf(node)) {
-        node = kv_tree_step_down(node, kv_tree_child_position(node, key));
-    }
-    at = kv_tree_leaf_position(node, key, &equal);
-    return equal ? node->records[at] : NULL;
-}
-
-/* Does not look into the leaf. */
-static const struct kv_tree_node *fetch_leaf(const struct kv_tree *tree, struct kv_slice key)
-{
-    const struct kv_tree_node *node = tree->root;
-
-    for (unsigned height = node->height; height > 0; height--) {
-        node = kv_tree_step_down(node, kv_tree_child_position(node, key));
-    }
-    return node;
-}
-
-void kv_tree_prefetch(const struct kv_tree *tree, struct kv_slice key)
-{
-    __builtin_prefetch(fetch_leaf(tree, key));
-}
-
-void kv_tree_prefetch_many(const struct kv_tree *tree, const struct kv_slice *keys, size_t n)
-{
-    const struct kv_tree_node *leaves[KV_TREE_PREFETCH_KEYS];
-
-    KV_ASSERT(n <= KV_TREE_PREFETCH_KEYS);
-    /* A lower tree is in the cache. */
-    if (n < 2 || tree->root->height < 2) {
-        return;
-    }
-    for (size_t i = 0; i < n; i++) {
-        leaves[i] = fetch_leaf(tree, keys[i]);
-    }
-    for (size_t i = 0; i < n; i++) {
-        const struct kv_record *record = kv_tree_leaf_guess(leaves[i], keys[i]);
-
-        __builtin_prefetch(record);
-        __builtin_prefetch(record->bytes + keys[i].size);
-    }
-}
-
 uint64_t kv_tree_count(const struct kv_tree *tree)
 {
-    return kv_tree_live_count(tree->root);
+    return tree->live;
 }
 
 static uint64_t rank(const struct kv_tree *tree, struct kv_slice key, bool is_there)
@@ -311,5 +259,6 @@ static unsigned check_node(const struct kv_tree_node *node,
 
 void kv_tree_check_invariants(const struct kv_tree *tree)
 {
+    KV_ASSERT(tree->live == kv_tree_live_count(tree->root));
     (void)check_node(tree->root, kv_slice_of(NULL, 0), false, kv_slice_of(NULL, 0), false, true);
 }
