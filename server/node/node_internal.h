@@ -551,8 +551,6 @@ void kv_node_receive_verdict(struct kv_node *node, const Kv__StateVerdict *verdi
 void kv_node_become_unfit(struct kv_node *node, uint64_t index, uint64_t hash);
 
 /* node_read.c */
-/* Prefetches for this op and the next of its list, once for every so many ops: it is the i-th. */
-void kv_node_prefetch(const struct kv_node *node, const struct kv_op *op, size_t i);
 void kv_node_start_reads(struct kv_node *node);
 void kv_node_serve_reads(struct kv_node *node);
 /* Answers a read whose index is applied, or that needs none: now, or when its client may have more.

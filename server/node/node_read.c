@@ -206,7 +206,8 @@ void kv_node_start_reads(struct kv_node *node)
     }
 }
 
-void kv_node_prefetch(const struct kv_node *node, const struct kv_op *op, size_t i)
+/* Prefetches for this op and the next of its list, once for every so many ops: it is the i-th. */
+static void prefetch(const struct kv_node *node, const struct kv_op *op, size_t i)
 {
     const Kv__Request *requests[KV_PREFETCH_REQUESTS];
     size_t n = 0;
@@ -240,7 +241,7 @@ void kv_node_serve_reads(struct kv_node *node)
         struct kv_op *next = op->next;
 
         if (op->index <= status.applied_index) {
-            kv_node_prefetch(node, op, i++);
+            prefetch(node, op, i++);
             kv_node_serve_read(node, op);
         }
         op = next;

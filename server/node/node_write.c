@@ -4,6 +4,7 @@
 #include "common/reached.h"
 #include "proto/entry.h"
 #include "proto/unpack.h"
+#include "server/machine/prefetch.h"
 #include "server/machine/store/memory.h"
 #include "server/node/node_internal.h"
 
@@ -19,6 +20,8 @@ enum {
     EFFORT_UNTIMED = 512,
     /* Entries in flight from which on the next ones are paced. */
     UNPACED_ENTRIES = KV_INFLIGHT_ENTRIES_MAX / 2,
+    /* Of a request that is decoded before its turn, without a pause. */
+    SMALL_BYTES = 2048,
 };
 
 /* What the next entry is made of: renewals come first (machine.h, kv_machine_begin). */
@@ -507,11 +510,15 @@ static void execute_unbounded(struct kv_node *node, struct kv_slice bytes)
     }
 }
 
-/* True: the op waits on, and is none of its proposal any more. term: of an entry of ours, or 0. */
-static bool execute(struct kv_node *node, struct kv_op *op, struct kv_slice bytes, uint64_t term)
+/* Returns true if the op waits on, and is none of its proposal any more. request: the bytes
+ * decoded, or NULL. term: of an entry of ours, or 0. */
+static bool execute(struct kv_node *node,
+                    struct kv_op *op,
+                    const Kv__Request *request,
+                    struct kv_slice bytes,
+                    uint64_t term)
 {
     struct reply_target target = {node, op};
-    const Kv__Request *request;
 
     node->commands_applied++;
     node->slice.op = op;
@@ -527,8 +534,7 @@ static bool execute(struct kv_node *node, struct kv_op *op, struct kv_slice byte
         }
         return true;
     }
-    kv_arena_reset(&node->arena);
-    request = kv_proto_unpack_in(&node->arena, &kv__request__descriptor, bytes);
+    request = request ? request : kv_proto_unpack_in(&node->arena, &kv__request__descriptor, bytes);
     if (request) {
         if (!run(node, request, bytes.size, NULL, NULL) && term != 0) {
             /* Its client has left meanwhile. */
@@ -593,6 +599,48 @@ static bool is_slice_over(struct kv_node *node, struct kv_slice request)
     return kv_node_now_ns(node) > node->busy.began_ns + KV_APPLY_SLICE_NS;
 }
 
+/* The next requests of an entry, whose keys were prefetched together. */
+struct group {
+    size_t n, next;
+    const Kv__Request *decoded[KV_PREFETCH_REQUESTS]; /* in the node's arena; NULL: not yet */
+};
+
+static struct kv_op *op_at(const struct kv_proposal *proposal, size_t slot)
+{
+    return slot < proposal->n_slots ? proposal->slots[slot] : NULL;
+}
+
+/* Prefetches for the request `bytes` and those after it, and decodes the small ones that have no
+ * op. A large one ends the group. An op can end in a pause, so the group keeps nothing of it. */
+static void begin_group(struct kv_node *node,
+                        const struct kv_proposal *proposal,
+                        struct kv_slice bytes,
+                        struct kv_entry_reader after,
+                        struct group *ret_group)
+{
+    const Kv__Request *requests[KV_PREFETCH_REQUESTS];
+    size_t n = 0, n_requests = 0;
+
+    (void)kv_fiber_allow(0);
+    kv_arena_reset(&node->arena);
+    do {
+        const struct kv_op *op = op_at(proposal, node->applying.slot + n);
+        const Kv__Request *decoded = NULL;
+
+        if (!op && bytes.size <= SMALL_BYTES) {
+            decoded = kv_proto_unpack_in(&node->arena, &kv__request__descriptor, bytes);
+        }
+        if (op || decoded) {
+            requests[n_requests++] = op ? op->request : decoded;
+        }
+        ret_group->decoded[n++] = decoded;
+    } while (n < KV_PREFETCH_REQUESTS && bytes.size <= SMALL_BYTES &&
+             kv_entry_read_request(&after, &bytes) == 1);
+    ret_group->n = n;
+    ret_group->next = 0;
+    kv_machine_prefetch(node->machine, requests, n_requests);
+}
+
 /* False: a part of it. Each request is atomic, and those before it are committed: reads between two
  * slices see a state that was. */
 static bool apply_command(struct kv_node *node,
@@ -604,6 +652,7 @@ static bool apply_command(struct kv_node *node,
     struct kv_applying *applying = &node->applying;
     struct kv_entry_reader reader;
     struct kv_slice request;
+    struct group group = {0};
 
     if (kv_entry_read_head(data, &reader) != 0) {
         return true;
@@ -615,11 +664,14 @@ static bool apply_command(struct kv_node *node,
         return true;
     }
     while (kv_entry_read_request(&reader, &request) == 1) {
-        const uint32_t i = applying->slot++;
-        struct kv_op *op = i < proposal->n_slots ? proposal->slots[i] : NULL;
+        const uint32_t i = applying->slot;
 
-        kv_node_prefetch(node, op, i);
-        if (execute(node, op, request, proposal->term)) {
+        if (group.next == group.n) {
+            begin_group(node, proposal, request, reader, &group);
+        }
+        applying->slot++;
+        if (execute(
+                node, op_at(proposal, i), group.decoded[group.next++], request, proposal->term)) {
             proposal->slots[i] = NULL;
         }
         if (is_slice_over(node, request) && reader.rest.size > 0) {
