@@ -2,11 +2,8 @@
 
 static unsigned bucket_of(uint64_t value)
 {
-    unsigned shift = 0;
+    const unsigned shift = (unsigned)(63 - __builtin_clzll(value / HISTOGRAM_STEPS | 1));
 
-    while (value >> shift >= 2 * HISTOGRAM_STEPS) {
-        shift++;
-    }
     /* Below two doublings each value has its own bucket. */
     return shift * HISTOGRAM_STEPS + (unsigned)(value >> shift);
 }

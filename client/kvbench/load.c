@@ -2,12 +2,11 @@
 #include "client/kvbench/fanout.h"
 #include "client/kvbench/watchers.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
-enum { FIELDS_PER_HASH = 10 };
+enum { FIELDS_PER_HASH = 10, DIGITS = 12, DIGITS_MAX = 20 };
 
 static const struct load loads[] = {
     {"put", "set a string", {OPERATION_PUT, OPERATION_PUT}, false, NULL},
@@ -101,35 +100,46 @@ void load_print_help(void)
     }
 }
 
+/* Writes the text and at least n_digits digits. snprintf took a quarter of kvbench's time. */
+static struct kv_slice
+write_name(char *to, size_t size, const char *text, uint64_t number, unsigned n_digits)
+{
+    char *const end = to + size;
+    const size_t text_size = strnlen(text, size - DIGITS_MAX);
+    char *p = end;
+
+    for (; number > 0; number /= 10) {
+        *--p = (char)('0' + number % 10);
+    }
+    while (p > end - n_digits) {
+        *--p = '0';
+    }
+    p -= text_size;
+    memcpy(p, text, text_size);
+    return kv_slice_of(p, (size_t)(end - p));
+}
+
 void load_name(struct bench_request *request,
                uint64_t number,
                const char *prefix,
                struct load_names *names)
 {
-    int key_size;
-    int element_size = 0;
-
+    request->element = kv_slice_of(names->element, 0);
     switch (request->operation) {
     case OPERATION_HASH_SET:
-        key_size = snprintf(names->key,
-                            sizeof names->key,
-                            "%s%012" PRIu64,
-                            prefix,
-                            number / (uint64_t)FIELDS_PER_HASH);
-        element_size = snprintf(names->element,
-                                sizeof names->element,
-                                "field%" PRIu64,
-                                number % (uint64_t)FIELDS_PER_HASH);
+        request->key =
+            write_name(names->key, sizeof names->key, prefix, number / FIELDS_PER_HASH, DIGITS);
+        request->element =
+            write_name(names->element, sizeof names->element, "field", number % FIELDS_PER_HASH, 1);
         break;
     case OPERATION_ZSET_ADD:
     case OPERATION_ZSET_RANK:
-        key_size = snprintf(names->key, sizeof names->key, "%sboard", prefix);
-        element_size =
-            snprintf(names->element, sizeof names->element, "player:%012" PRIu64, number);
+        snprintf(names->key, sizeof names->key, "%sboard", prefix);
+        request->key = kv_slice_of(names->key, strlen(names->key));
+        request->element =
+            write_name(names->element, sizeof names->element, "player:", number, DIGITS);
         break;
     default:
-        key_size = snprintf(names->key, sizeof names->key, "%s%012" PRIu64, prefix, number);
+        request->key = write_name(names->key, sizeof names->key, prefix, number, DIGITS);
     }
-    request->key = kv_slice_of(names->key, (size_t)key_size);
-    request->element = kv_slice_of(names->element, (size_t)element_size);
 }

@@ -22,7 +22,7 @@ void load_print_help(void);
 
 /* Memory of a request's key and element. */
 struct load_names {
-    char key[64];
+    char key[80];
     char element[32];
 };
 /* Key and element of the number-th of the things that the operation goes on; they lie in *names.

@@ -14,23 +14,38 @@
 
 enum { EVENTS_MAX = 256, SCORES = 1000000 };
 #define WAIT_NS 1e7 /* at most, for whatever may come */
+/* From this rate on, an open loop cannot afford a system call for each request. */
+#define BURST_RATE_MIN 50000
+#define BURST_SECONDS 1e-3
+/* Between two looks at the answers. */
+#define SENDS_MAX 16
+
+/* The slots of a connection that have no request; of an open loop. */
+struct free_slots {
+    unsigned n;
+    uint16_t slots[BENCH_DEPTH_MAX];
+};
 
 static struct {
     struct options options;
     struct bench_conn *conns;
     int epoll;
     struct histogram histogram;
+    struct histogram failures;
     struct histogram second; /* since second_began_ns */
     uint64_t second_began_ns;
+    uint64_t read_ns;      /* when the answers of the current read came; 0: none yet */
     uint64_t worst_p99_ns; /* of any second */
-    uint64_t issued, completed, failed;
+    uint64_t issued, answered, completed, failed;
+    uint64_t issued_before, failed_before; /* in the warm-up */
     char first_failure[200];
     bool measuring;
     bool ending;
     uint64_t random;
     uint64_t next_key;
     uint8_t *values;
-    double next_due_ns; /* open loop */
+    double next_due_ns;      /* open loop */
+    struct free_slots *free; /* by connection; NULL: closed loop */
     uint64_t expire_at_ns;
     int64_t *leases;
 } bench;
@@ -102,10 +117,12 @@ static void end_second(uint64_t now)
 
 static void on_completed(struct bench_conn *conn, unsigned slot, bool ok, const char *text)
 {
-    uint64_t now = bench_now_ns();
-    uint64_t started = conn->started_ns[slot];
+    const uint64_t now = bench.read_ns ? bench.read_ns : bench_now_ns();
+    const uint64_t started = conn->started_ns[slot];
 
     conn->started_ns[slot] = 0;
+    bench.read_ns = now;
+    bench.answered++;
     if (bench.measuring && ok) {
         histogram_add(&bench.histogram, now > started ? now - started : 0);
         histogram_add(&bench.second, now > started ? now - started : 0);
@@ -114,15 +131,34 @@ static void on_completed(struct bench_conn *conn, unsigned slot, bool ok, const 
             end_second(now);
         }
     }
+    if (bench.measuring && !ok) {
+        histogram_add(&bench.failures, now > started ? now - started : 0);
+    }
     if (!ok) {
         bench.failed++;
         if (!bench.first_failure[0]) {
             snprintf(bench.first_failure, sizeof bench.first_failure, "%s", text);
         }
     }
-    if (may_issue() && bench.options.rate == 0) {
+    if (bench.free) {
+        struct free_slots *idle = &bench.free[conn->number];
+
+        idle->slots[idle->n++] = (uint16_t)slot;
+    } else if (may_issue()) {
         issue(conn, slot, now);
     }
+}
+
+/* Returns how many requests of an open loop leave together on one connection. */
+static unsigned burst_size(void)
+{
+    const double wanted = bench.options.rate * BURST_SECONDS;
+    const unsigned most = (bench.options.depth + 3) / 4;
+
+    if (bench.options.rate < BURST_RATE_MIN) {
+        return 1;
+    }
+    return wanted < most ? (unsigned)wanted : most;
 }
 
 /* Open loop: what is due goes to free slots; what finds none waits, and its latency counts from
@@ -130,42 +166,52 @@ static void on_completed(struct bench_conn *conn, unsigned slot, bool ok, const 
 static double issue_due(void)
 {
     static unsigned at;
-    uint64_t now = bench_now_ns();
+    const unsigned burst = burst_size();
+    const double gap_ns = 1e9 / bench.options.rate;
+    const double span_ns = (burst - 1) * gap_ns;
+    const double now_ns = (double)bench_now_ns();
+    unsigned n_full = 0;
+    unsigned n_sends = 0;
+    double wait_ns;
 
-    while (bench.next_due_ns <= (double)now && may_issue()) {
-        bool found = false;
+    while (bench.next_due_ns + span_ns <= now_ns && may_issue() && n_sends < SENDS_MAX) {
+        struct bench_conn *conn = &bench.conns[at];
+        struct free_slots *idle = &bench.free[at];
 
-        for (unsigned tried = 0; tried < bench.options.connections * bench.options.depth && !found;
-             tried++) {
-            struct bench_conn *conn = &bench.conns[at % bench.options.connections];
-            unsigned slot = at / bench.options.connections % bench.options.depth;
-
-            at++;
-            if (conn->started_ns[slot] == 0) {
-                issue(conn, slot, (uint64_t)bench.next_due_ns);
-                conn_flush(conn);
-                found = true;
+        at = (at + 1) % bench.options.connections;
+        if (idle->n == 0) {
+            if (++n_full == bench.options.connections) {
+                return WAIT_NS;
             }
+            continue;
         }
-        if (!found) {
-            return WAIT_NS;
+        n_full = 0;
+        for (unsigned i = 0; i < burst && idle->n > 0 && may_issue(); i++) {
+            issue(conn, idle->slots[--idle->n], (uint64_t)bench.next_due_ns);
+            bench.next_due_ns += gap_ns;
         }
-        bench.next_due_ns += 1e9 / bench.options.rate;
+        conn_flush(conn);
+        n_sends++;
     }
-    now = bench_now_ns();
-    return bench.next_due_ns - (double)now < WAIT_NS ? bench.next_due_ns - (double)now : WAIT_NS;
+    wait_ns = bench.next_due_ns + span_ns - (double)bench_now_ns();
+    return wait_ns < WAIT_NS && may_issue() ? wait_ns : WAIT_NS;
+}
+
+static struct free_slots *new_free_slots(const struct options *options)
+{
+    struct free_slots *all = bench_alloc(options->connections, sizeof *all);
+
+    for (unsigned i = 0; i < options->connections; i++) {
+        for (unsigned slot = options->depth; slot > 0; slot--) {
+            all[i].slots[all[i].n++] = (uint16_t)(slot - 1);
+        }
+    }
+    return all;
 }
 
 static uint64_t outstanding(void)
 {
-    uint64_t n = 0;
-
-    for (unsigned i = 0; i < bench.options.connections; i++) {
-        for (unsigned k = 0; k < bench.options.depth; k++) {
-            n += bench.conns[i].started_ns[k] != 0;
-        }
-    }
-    return n;
+    return bench.issued - bench.answered;
 }
 
 static void run_until(uint64_t end_ns)
@@ -177,6 +223,7 @@ static void run_until(uint64_t end_ns)
         int n = conn_wait(bench.epoll, events, EVENTS_MAX, wait_ns);
 
         for (int i = 0; i < n; i++) {
+            bench.read_ns = 0;
             conn_serve(events[i].data.ptr, events[i].events, on_completed);
         }
     }
@@ -204,6 +251,10 @@ static void report(double seconds, double cpu)
                     (double)histogram_percentile(h, 99.9) / 1e3,
                     (double)h->max / 1e3};
     double rate = (double)bench.completed / seconds;
+    double sent_rate = (double)(bench.issued - bench.issued_before) / seconds;
+    double failed_rate = (double)(bench.failed - bench.failed_before) / seconds;
+    double failed_us[2] = {(double)histogram_percentile(&bench.failures, 50) / 1e3,
+                           (double)histogram_percentile(&bench.failures, 99) / 1e3};
     double worst_us =
         (double)(bench.worst_p99_ns ? bench.worst_p99_ns : histogram_percentile(h, 99)) / 1e3;
 
@@ -211,7 +262,8 @@ static void report(double seconds, double cpu)
         printf("{\"target\":\"%s\",\"operations\":%" PRIu64 ",\"failed\":%" PRIu64
                ",\"seconds\":%.3f,\"rate\":%.1f,"
                "\"p50_us\":%.1f,\"p90_us\":%.1f,\"p99_us\":%.1f,\"p999_us\":%.1f,\"max_us\":%.1f,"
-               "\"worst_second_p99_us\":%.1f,\"cpu\":%.3f}\n",
+               "\"worst_second_p99_us\":%.1f,\"cpu\":%.3f,\"sent_rate\":%.1f,"
+               "\"failed_rate\":%.1f,\"failed_p50_us\":%.1f,\"failed_p99_us\":%.1f}\n",
                bench.options.target->name,
                bench.completed,
                bench.failed,
@@ -223,7 +275,11 @@ static void report(double seconds, double cpu)
                us[3],
                us[4],
                worst_us,
-               cpu / seconds);
+               cpu / seconds,
+               sent_rate,
+               failed_rate,
+               failed_us[0],
+               failed_us[1]);
         return;
     }
     printf("%s: %.0f/s over %.1f s, latency us p50 %.0f p90 %.0f p99 %.0f p99.9 %.0f max %.0f, "
@@ -240,6 +296,17 @@ static void report(double seconds, double cpu)
            bench.failed,
            bench.failed ? ": " : "",
            bench.first_failure);
+    if (failed_rate > 0) {
+        printf("failures: %.0f/s, latency us p50 %.0f p99 %.0f\n",
+               failed_rate,
+               failed_us[0],
+               failed_us[1]);
+    }
+    if (sent_rate < 0.95 * bench.options.rate) {
+        printf("note: only %.0f requests a second were sent, the others found no free slot or no "
+               "CPU\n",
+               sent_rate);
+    }
     if (cpu / seconds > 0.9) {
         printf("note: kvbench itself used %.0f %% of a core, it may be the limit\n",
                cpu / seconds * 100);
@@ -254,6 +321,8 @@ static void run(void)
     start_load();
     if (bench.options.count == 0 && bench.options.warmup > 0) {
         run_until(bench_now_ns() + (uint64_t)(bench.options.warmup * 1e9));
+        bench.issued_before = bench.issued;
+        bench.failed_before = bench.failed;
     }
     bench.measuring = true;
     begin = bench_now_ns();
@@ -274,6 +343,7 @@ int rates_run(const struct options *options)
     bench.values = bench_make_values(options->value_size);
     bench.conns = bench_alloc(options->connections, sizeof *bench.conns);
     bench.leases = bench_alloc(options->batch, sizeof *bench.leases);
+    bench.free = options->rate > 0 ? new_free_slots(options) : NULL;
     bench.epoll = conn_epoll();
     for (unsigned i = 0; i < options->connections; i++) {
         conn_open(&bench.conns[i], options, i, options->depth, bench.epoll);
@@ -284,6 +354,7 @@ int rates_run(const struct options *options)
         conn_close(&bench.conns[i]);
     }
     close(bench.epoll);
+    free(bench.free);
     free(bench.leases);
     free(bench.conns);
     free(bench.values);

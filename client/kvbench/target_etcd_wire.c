@@ -9,14 +9,9 @@ enum { HEAD_BYTES = ETCD_WIRE_HEAD_BYTES, COMPARE_TARGET_MOD = 2 };
 
 static int put_varint(struct kv_buf *out, uint64_t value)
 {
-    uint8_t bytes[10];
-    size_t n = 0;
+    uint8_t bytes[WIRE_VARINT_BYTES_MAX];
 
-    for (; value >= 0x80; value >>= 7) {
-        bytes[n++] = (uint8_t)(value | 0x80);
-    }
-    bytes[n++] = (uint8_t)value;
-    return kv_buf_append(out, bytes, n);
+    return kv_buf_append(out, bytes, (size_t)(wire_write_varint(bytes, value) - bytes));
 }
 
 static int put_number(struct kv_buf *out, unsigned field, uint64_t value)

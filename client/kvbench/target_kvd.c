@@ -211,7 +211,43 @@ static bool is_stamped(enum operation operation)
            operation != OPERATION_LEASE_RENEW;
 }
 
-static int kvd_encode(struct bench_conn *conn, unsigned slot, const struct bench_request *request)
+/* Of a field with a number below 16. An empty one is left out. */
+static size_t field_size(struct kv_slice bytes)
+{
+    return bytes.size > 0 ? 1 + wire_varint_size(bytes.size) + bytes.size : 0;
+}
+
+static uint8_t *write_field(uint8_t *to, unsigned field, struct kv_slice bytes)
+{
+    if (bytes.size > 0) {
+        to = wire_write_head(to, field, WIRE_BYTES, bytes.size);
+        memcpy(to, bytes.data, bytes.size);
+    }
+    return to + bytes.size;
+}
+
+/* Packs a plain put or get by hand: an overload needs several times the rate of the server. */
+static int encode_plain(struct kv_buf *out, uint64_t id, const struct bench_request *request)
+{
+    const bool is_put = request->operation == OPERATION_PUT;
+    const struct kv_slice value = is_put ? request->value : kv_slice_of(NULL, 0);
+    const size_t size = field_size(request->key) + field_size(value);
+    uint8_t *frame = kv_buf_reserve(out, KV_FRAME_HEADER_BYTES + 4 * WIRE_VARINT_BYTES_MAX + size);
+    uint8_t *p;
+
+    if (!frame) {
+        return KV_NO_MEMORY;
+    }
+    p = wire_write_head(frame + KV_FRAME_HEADER_BYTES, 1, WIRE_VARINT, id);
+    p = wire_write_head(
+        p, is_put ? KV__REQUEST__COMMAND_PUT : KV__REQUEST__COMMAND_GET, WIRE_BYTES, size);
+    p = write_field(write_field(p, 1, request->key), 2, value);
+    kv_frame_write_header(frame, KV_FRAME_REQUEST, 0, (size_t)(p - frame) - KV_FRAME_HEADER_BYTES);
+    out->size += (size_t)(p - frame);
+    return 0;
+}
+
+static int encode_any(struct bench_conn *conn, unsigned slot, const struct bench_request *request)
 {
     struct state *state = conn->state;
     Kv__Request message = KV__REQUEST__INIT;
@@ -254,13 +290,22 @@ static int kvd_encode(struct bench_conn *conn, unsigned slot, const struct bench
     return kv_frame_append(&conn->out, KV_FRAME_REQUEST, &message.base, false);
 }
 
+static int kvd_encode(struct bench_conn *conn, unsigned slot, const struct bench_request *request)
+{
+    const bool is_plain = request->operation == OPERATION_PUT
+                              ? request->ttl_ms == 0 && !conn->in_session
+                              : request->operation == OPERATION_GET && !conn->serializable;
+
+    return is_plain ? encode_plain(&conn->out, slot + 1, request) : encode_any(conn, slot, request);
+}
+
 /* Only id (1) and code (2) are of interest; they come first. */
 static void read_reply(struct kv_slice rest, uint64_t *ret_id, uint64_t *ret_code)
 {
     struct wire_field field;
 
     *ret_id = *ret_code = 0;
-    while (wire_next(&rest, &field) && field.number <= 2) {
+    while (rest.size > 0 && rest.data[0] >> 3 <= 2 && wire_next(&rest, &field)) {
         *(field.number == 1 ? ret_id : ret_code) = field.value;
     }
 }
@@ -338,11 +383,11 @@ static int take_frame(struct bench_conn *conn, const struct kv_frame *frame, com
 
 static int kvd_parse(struct bench_conn *conn, completed_fn completed)
 {
+    struct kv_error error = {0};
     size_t offset = 0;
 
     for (;;) {
         struct kv_frame frame;
-        struct kv_error error = {0};
         int64_t size = kv_frame_peek(kv_slice_of(conn->in.data + offset, conn->in.size - offset),
                                      KV_REPLY_FRAME_BYTES_MAX,
                                      &frame,

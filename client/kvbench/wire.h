@@ -1,4 +1,4 @@
-/* Protobuf bytes, read field by field. */
+/* Protobuf bytes, read and written field by field. */
 #ifndef KVBENCH_WIRE_H
 #define KVBENCH_WIRE_H
 
@@ -73,6 +73,36 @@ static inline bool wire_find(struct kv_slice rest, uint64_t number, struct wire_
         }
     }
     return false;
+}
+
+/* ---------------------------------------------------------------- writing; `to` has room */
+
+enum { WIRE_VARINT_BYTES_MAX = 10 };
+
+static inline size_t wire_varint_size(uint64_t value)
+{
+    size_t size = 1;
+
+    for (; value >= 0x80; value >>= 7) {
+        size++;
+    }
+    return size;
+}
+
+/* Returns the end of what it has written. */
+static inline uint8_t *wire_write_varint(uint8_t *to, uint64_t value)
+{
+    for (; value >= 0x80; value >>= 7) {
+        *to++ = (uint8_t)(value | 0x80);
+    }
+    *to++ = (uint8_t)value;
+    return to;
+}
+
+/* Writes a number, or the size of the bytes that follow. */
+static inline uint8_t *wire_write_head(uint8_t *to, unsigned field, unsigned type, uint64_t value)
+{
+    return wire_write_varint(wire_write_varint(to, field << 3 | type), value);
 }
 
 #endif

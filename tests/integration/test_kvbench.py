@@ -50,6 +50,17 @@ def test_open_loop(cluster):
     assert bench_json(cluster, "--rate=500", "--count=100")["operations"] == 100
 
 
+def test_open_loop_in_bursts_and_its_failures(cluster):
+    options = ["--sequential", "--keys=3000", "--prefix=burst", "--rate=1000000", "--pipeline=64"]
+    assert bench_json(cluster, *options, "--count=1001", "--value-size=200")["failed"] == 0
+    client = next(iter(cluster.nodes.values())).client()
+    assert len(client.call(get={"key": b"burst000000001000"}).get.kv.value) == 200
+    result = bench_json(cluster, *options, "--count=3000", "--op=list-push")
+    assert (result["operations"], result["failed"]) == (1999, 1001)
+    assert result["sent_rate"] == pytest.approx(result["rate"] + result["failed_rate"], abs=1)
+    assert 0 < result["failed_p50_us"] <= result["failed_p99_us"]
+
+
 def test_writes_in_sessions(cluster):
     result = bench_json(cluster, "--session", "--op=counter-add", "--keys=1", "--prefix=once", "--count=2000", "--pipeline=16")
     assert (result["operations"], result["failed"]) == (2000, 0)
