@@ -10,7 +10,6 @@ import json
 import os
 import pathlib
 import platform
-import random
 import re
 import shutil
 import socket
@@ -22,7 +21,6 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs" / "benchmarks.md"
 PEERS = ROOT / "build" / "peers"
 HOST = "127.0.0.1"
-TICKS = os.sysconf("SC_CLK_TCK")
 
 
 def support(name):
@@ -63,17 +61,7 @@ def describe_machine():
 
 
 def free_ports(count):
-    found = []
-    while len(found) < count:
-        port = random.randrange(10000, 31000)
-        with socket.socket() as probe:
-            try:
-                probe.bind((HOST, port))
-            except OSError:
-                continue
-        if port not in found:
-            found.append(port)
-    return found
+    return support("ports").free_ports(count)
 
 
 def wait_until(condition, what, seconds=60):
@@ -105,8 +93,8 @@ def http_get(port, path):
 
 
 def cpu_seconds(pid):
-    fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / TICKS
+    """Reads the clock that clock_getcpuclockid() names. /proc counts only in steps of 10 ms."""
+    return time.clock_gettime(~pid << 3 | 2)
 
 
 def rss_bytes(pid):

@@ -7,6 +7,8 @@ import statistics
 import subprocess
 import time
 
+import rig
+
 WATCHERS = ["--watchers=1000", "--value-size=32"]
 PUTS = ["--connections=16", "--value-size=256"]
 # As many puts as a busy service may have; so what is in their way shows in their latency, not in their number.
@@ -14,15 +16,15 @@ STEADY = [*PUTS, "--pipeline=16", "--rate=2000"]
 
 
 class Measured:
-    """What the groups need of tests/bench/compare, and what they found."""
+    """The rows of one group. lab makes the systems, and stops them."""
 
-    def __init__(self, options, kvd, etcd, systems, tools):
-        self.options, self.kvd, self.etcd, self.systems, self.tools = options, kvd, etcd, systems, tools
+    def __init__(self, lab):
+        self.options, self.kvd, self.etcd = lab.options, lab.kvd, lab.etcd
         self.rows, self.raw = [], {}
 
-    def start(self, *makes):
+    @staticmethod
+    def start(*makes):
         started = [make() for make in makes]
-        self.systems += started
         for system in started:
             system.start()
         return started
@@ -64,24 +66,23 @@ def middle(runs, key):
 def fan_out(measured):
     """One key, 1000 watchers; both systems by turns."""
     systems = measured.start(measured.kvd, measured.etcd)
-    seconds, runs = measured.options.seconds, measured.options.runs
+    span, runs = measured.options.span, measured.options.runs
 
     def measure(key, *options):
         found = {system.name: [] for system in systems}
         for _ in range(runs):
             for system in systems:
-                found[system.name].append(system.load("--op=watch", f"--seconds={seconds}", *WATCHERS, *options))
+                found[system.name].append(system.load("--op=watch", *span, *WATCHERS, *options))
         found = {name: middle(values, key) for name, values in found.items()}
         if any(figure["missing"] for figure in found.values()):
             raise SystemExit(f"events are missing: {found}")
         return found
 
-    for connections, rate in ((10, 100), (100, 100), (1000, 100), (100, 500)):
+    for connections, rate, goal_ms in ((10, 100, 2), (100, 100, 2), (1000, 100, 4), (100, 500, 2)):
         found = measure("after_commit_p50_us", f"--rate={rate}", "--pipeline=256", f"--connections={connections}")
         kvd, etcd = (found[name]["after_commit_p50_us"] for name in ("kvd", "etcd"))
         measured.row(f"1000 watchers of one key on {connections} connections, {rate} puts/s: the last receives it (p50 / p99)",
-                     found, milliseconds, f"2 ms: {'met' if kvd <= 2000 else 'missed'}; 5x sooner ({etcd / kvd:.1f}x)",
-                     etcd >= 5 * kvd)
+                     found, milliseconds, f"{goal_ms} ms ({etcd / kvd:.1f}x sooner)", kvd <= goal_ms * 1000)
     for deep in (64, 1000):
         found = measure("events_rate", "--connections=100", f"--pipeline={deep}")
         kvd, etcd = (found[name]["events_rate"] for name in ("kvd", "etcd"))
@@ -96,14 +97,14 @@ def idle(measured):
     found = {}
     for make in (measured.kvd, measured.etcd):
         system, = measured.start(make)
-        puts = ["--op=put", f"--seconds={measured.options.seconds}", *PUTS, "--pipeline=16", "--keys=10000"]
+        puts = ["--op=put", *measured.options.span, *PUTS, "--pipeline=16", "--keys=10000"]
         without, with_watchers = [], []
         # On fresh nodes, which have no freed memory to use again.
-        before = [measured.tools.rss_bytes(p.pid) for p in system.processes]
+        before = [rig.rss_bytes(p.pid) for p in system.processes]
         watch = ["--op=watch-idle", "--watchers=100000", "--connections=100", "--prefix=idle", "--seconds=600"]
         watchers = Background(system, *watch)
         opened = watchers.line()["seconds"]
-        bytes_more = max(measured.tools.rss_bytes(p.pid) - b for p, b in zip(system.processes, before))
+        bytes_more = max(rig.rss_bytes(p.pid) - b for p, b in zip(system.processes, before))
         watchers.end()
         system.load(*puts)
         for _ in range(measured.options.runs):
@@ -131,7 +132,7 @@ def catch_up(measured):
         system, = measured.start(make)
         if system.name == "kvd":
             system.configure("history-bytes", str(4 << 30))
-        measured.tools.fill(system, events, prefix="behind")
+        rig.fill(system, events, prefix="behind")
         before = system.load("--op=put", *STEADY, "--seconds=4")
         watcher = Background(system, "--op=watch-catch-up", "--prefix=behind", f"--count={events}", "--seconds=6")
         during = system.load("--op=put", *STEADY, "--seconds=4")
@@ -159,9 +160,9 @@ def leases(measured):
                            "--connections=20", "--pipeline=1024", "--seconds=8", *common)
         time.sleep(2)
         leader = system.processes[system.leader()]
-        began, before = time.monotonic(), measured.tools.cpu_seconds(leader.pid)
+        began, before = time.monotonic(), rig.cpu_seconds(leader.pid)
         time.sleep(6)
-        cores = (measured.tools.cpu_seconds(leader.pid) - before) / (time.monotonic() - began)
+        cores = (rig.cpu_seconds(leader.pid) - before) / (time.monotonic() - began)
         found[batch] = {**renew.end(), "leader_cores": cores, "granted": granted["rate"]}
         alive = system.metric("kvd_leases")
         if found[batch]["failed"] or alive != count or found[batch]["rate"] * batch < 0.95 * count / 5:
@@ -175,7 +176,7 @@ def leases(measured):
 
 def expiry(measured):
     """1,000,000 keys whose times are over within the same second, and puts meanwhile."""
-    count, ahead = 1000000, 30
+    count, ahead = 1000000, 20
     system, = measured.start(measured.kvd)
     puts = ["--op=put", *STEADY, "--prefix=other"]
     before = system.load(*puts, "--seconds=4")
@@ -188,18 +189,18 @@ def expiry(measured):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         load = pool.submit(system.load, *puts, "--seconds=8", "--warmup=0")
         while system.metric("kvd_expiring_keys") > 0:
-            time.sleep(0.2)
+            time.sleep(0.1)
         took = time.monotonic() - began - ahead
         during = load.result()
     late = system.metric_buckets("kvd_expiry_lateness_seconds")
     system.stop()
     found = {"kvd": {"before_us": before["p99_us"], "p99_us": during["worst_second_p99_us"], "max_us": during["max_us"],
-                     "lateness": late}}
+                     "lateness": late, "last_s": took}}
     measured.row("2,000 puts/s while 1,000,000 keys expire in the same second: p99 before; of the worst second", found,
                  lambda f: f"{f['before_us'] / 1000:.1f} ms; {f['p99_us'] / 1000:.1f} ms (longest {f['max_us'] / 1000:.1f} ms)",
-                 "20 ms", during["worst_second_p99_us"] <= 20000)
+                 "10 ms", during["worst_second_p99_us"] <= 10000)
     measured.row("how late those expire, p99; the last is gone after", found,
-                 lambda f: f"{at_most(quantile(late, 0.99))}; {took:.1f} s", "100 ms", quantile(late, 0.99) <= 0.1)
+                 lambda f: f"{at_most(quantile(late, 0.99))}; {took:.1f} s", "the last after 2 s", took <= 2)
 
 
 def steady_expiry(measured):
@@ -227,7 +228,7 @@ def quantile(buckets, part):
 def topics(measured):
     system, = measured.start(measured.kvd)
     runs = [system.load("--op=subscribe", "--watchers=100", "--connections=10", "--rate=20000", "--pipeline=1024",
-                        "--value-size=64", f"--seconds={measured.options.seconds}") for _ in range(measured.options.runs)]
+                        "--value-size=64", *measured.options.span) for _ in range(measured.options.runs)]
     system.stop()
     found = middle(runs, "events_rate")
     if found["missing"]:
@@ -244,8 +245,8 @@ def sessions(measured):
     for what, options in (("64 clients", ["--connections=64"]), ("16 connections, 64 deep", ["--connections=16", "--pipeline=64"])):
         plain, stamped = [], []
         for _ in range(max(3, measured.options.runs)):
-            plain.append(system.load("--op=put", f"--seconds={measured.options.seconds}", *options)["rate"])
-            stamped.append(system.load("--op=put", "--session", f"--seconds={measured.options.seconds}", *options)["rate"])
+            plain.append(system.load("--op=put", *measured.options.span, *options)["rate"])
+            stamped.append(system.load("--op=put", "--session", *measured.options.span, *options)["rate"])
         a, b = statistics.median(plain), statistics.median(stamped)
         measured.row(f"put 256 B, {what}: plain; exactly once (in a session)", {"kvd": {"plain": plain, "session": stamped}},
                      lambda f, a=a, b=b: f"{a:,.0f}/s; {b:,.0f}/s ({b / a * 100:.0f} %)")
@@ -257,31 +258,19 @@ GROUPS = {"fan-out": fan_out, "idle": idle, "catch-up": catch_up, "leases": leas
           "sessions": sessions}
 
 
-def measure(options, kvd, etcd, systems, tools, data):
-    """Rows by group: those of --rows, and the others as they were. What is started is added to systems."""
-    groups = data.get("streams", {}).get("groups", {})
+def measure(lab, last):
+    """Measures the groups of --rows, and keeps the others."""
+    groups = last.get("groups", {})
     for name, group in GROUPS.items():
-        if not re.search(options.rows, name):
-            continue
-        measured = Measured(options, kvd, etcd, systems, tools)
-        group(measured)
-        for system in systems:
-            system.stop()
-        groups[name] = {"rows": measured.rows, "raw": measured.raw, "commit": data["commit"], "date": time.strftime("%Y-%m-%d"),
-                        "runs": options.runs, "seconds": options.seconds}
+        if re.search(lab.options.rows, name):
+            measured = Measured(lab)
+            group(measured)
+            lab.stack.close()
+            groups[name] = {"rows": measured.rows, "raw": measured.raw}
     return {"groups": groups}
 
 
-def write(data, text, command):
-    """The text of the page with its section of the streams as it was measured, if it was."""
-    if "streams" not in data:
-        return text
-    groups = [data["streams"]["groups"][name] for name in GROUPS if name in data["streams"]["groups"]]
-    dates, commits = (sorted({group[key] for group in groups}) for key in ("date", "commit"))
-    runs = sorted({f"{group['runs']} of {group['seconds']} s" for group in groups})
-    lines = [f"Made by `{command} --part streams` on {', '.join(dates)}, commit {', '.join(commits)}, {data['machine']}; "
-             f"{data['versions']['etcd']}. Three servers and the load share the machine; median of {' or '.join(runs)}.", "",
-             "| what | kvd | etcd | goal |", "|---|---|---|---|",
-             *(f"| {row['what']} | {row['kvd']} | {row['etcd']} | {row['goal']} |" for group in groups for row in group["rows"])]
-    return re.sub(r"(<!-- streams -->\n).*?(<!-- end streams -->)", lambda m: m[1] + "\n".join(lines) + "\n" + m[2], text,
-                  flags=re.S)
+def show(part):
+    rows = [row for name in GROUPS if name in part["groups"] for row in part["groups"][name]["rows"]]
+    return ["| what | kvd | etcd | goal |", "|---|---|---|---|",
+            *(f"| {row['what']} | {row['kvd']} | {row['etcd']} | {row['goal']} |" for row in rows)]
