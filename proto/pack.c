@@ -1,3 +1,5 @@
+/* One walk through a message's fields, compiled once for each mode. The recursion is as deep as the
+ * message, as in protobuf-c. */
 #include "proto/pack.h"
 
 #include "proto/kv.pb-c.h"
@@ -5,22 +7,40 @@
 #include <stdbool.h>
 #include <string.h>
 
-struct writer {
-    uint8_t *to; /* NULL: it only counts */
-    size_t size;
-    bool measures; /* each message before it is written */
+/* So the mode is a constant, and the writer stays in registers. */
+#define INLINED __attribute__((always_inline)) static inline
+
+enum mode {
+    COUNT,
+    WRITE,
+    MEASURE_AND_WRITE, /* counts each message before it is written */
 };
 
-static size_t pack(const ProtobufCMessage *message, uint8_t *to, bool measures);
+struct writer {
+    enum mode mode;
+    uint8_t *to;
+    size_t size;
+};
 
-static size_t number_size(uint64_t value)
+/* Sets of ProtobufCType. */
+enum {
+    INTEGERS_64 = 1 << PROTOBUF_C_TYPE_INT64 | 1 << PROTOBUF_C_TYPE_UINT64,
+    NUMBERS_64 = INTEGERS_64 | 1 << PROTOBUF_C_TYPE_SINT64 | 1 << PROTOBUF_C_TYPE_FIXED64 |
+                 1 << PROTOBUF_C_TYPE_SFIXED64 | 1 << PROTOBUF_C_TYPE_DOUBLE,
+    /* These begin with a pointer or a size. */
+    DELIMITED =
+        1 << PROTOBUF_C_TYPE_STRING | 1 << PROTOBUF_C_TYPE_BYTES | 1 << PROTOBUF_C_TYPE_MESSAGE,
+    WIDE = NUMBERS_64 | (sizeof(void *) == 8 ? DELIMITED : 0),
+};
+
+INLINED size_t number_size(uint64_t value)
 {
-    return (size_t)(70 - __builtin_clzll(value | 1)) / 7;
+    return value < 0x80 ? 1 : (size_t)(70 - __builtin_clzll(value)) / 7;
 }
 
-static inline void put_number(struct writer *writer, uint64_t value)
+INLINED void put_number(struct writer *writer, uint64_t value)
 {
-    if (!writer->to) {
+    if (writer->mode == COUNT) {
         writer->size += number_size(value);
         return;
     }
@@ -30,88 +50,100 @@ static inline void put_number(struct writer *writer, uint64_t value)
     writer->to[writer->size++] = (uint8_t)value;
 }
 
-static inline void put_integer(struct writer *writer, uint32_t id, uint64_t value)
+INLINED void put_bytes(struct writer *writer, uint32_t id, const ProtobufCBinaryData *bytes)
 {
-    if (value != 0) {
-        put_number(writer, id << 3 | PROTOBUF_C_WIRE_TYPE_VARINT);
-        put_number(writer, value);
-    }
-}
-
-static inline void put_bytes(struct writer *writer, uint32_t id, const ProtobufCBinaryData *bytes)
-{
-    put_number(writer, id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
-    put_number(writer, bytes->len);
-    if (writer->to && bytes->len > 0) {
-        memcpy(writer->to + writer->size, bytes->data, bytes->len);
-    }
-    writer->size += bytes->len;
-}
-
-/* Most lengths take one byte; a longer one moves the message. */
-static inline void put_message(struct writer *writer, uint32_t id, const ProtobufCMessage *message)
-{
-    uint8_t *at;
-    size_t size;
+    const size_t size = bytes->len;
 
     put_number(writer, id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
-    at = writer->to ? writer->to + writer->size : NULL;
-    if (writer->measures && message) {
-        put_number(writer, kv_proto_size(message));
-        writer->size += pack(message, writer->to + writer->size, true);
-        return;
-    }
-    size = message ? pack(message, at ? at + 1 : NULL, false) : 0;
-    if (at && size >= 0x80) {
-        memmove(at + number_size(size), at + 1, size);
-    }
     put_number(writer, size);
+    if (writer->mode != COUNT && size > 0) {
+        memcpy(writer->to + writer->size, bytes->data, size);
+    }
     writer->size += size;
 }
 
-/* These two return false for a field that is left to protobuf-c. */
-__attribute__((always_inline)) static inline bool
+INLINED void put_message(struct writer *writer, uint32_t id, const ProtobufCMessage *message)
+{
+    size_t size;
+
+    put_number(writer, id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
+    if (!message) {
+        put_number(writer, 0);
+        return;
+    }
+    if (writer->mode == WRITE) {
+        /* Most lengths take one byte; a longer one moves the message. */
+        uint8_t *at = writer->to + writer->size;
+
+        size = kv_proto_pack(message, at + 1);
+        if (size >= 0x80) {
+            memmove(at + number_size(size), at + 1, size);
+        }
+    } else {
+        size = kv_proto_size(message);
+    }
+    put_number(writer, size);
+    if (writer->mode == MEASURE_AND_WRITE) {
+        kv_proto_pack_large(message, writer->to + writer->size);
+    }
+    writer->size += size;
+}
+
+/* These three return false for a field that is left to protobuf-c. */
+INLINED bool put_scalar(struct writer *writer, uint32_t id, ProtobufCType type, const void *value)
+{
+    uint64_t number;
+
+    if (INTEGERS_64 >> type & 1) {
+        number = *(const uint64_t *)value;
+    } else if (type == PROTOBUF_C_TYPE_ENUM) {
+        number = (uint64_t) * (const int32_t *)value;
+    } else if (type == PROTOBUF_C_TYPE_UINT32) {
+        number = *(const uint32_t *)value;
+    } else if (type == PROTOBUF_C_TYPE_BOOL) {
+        number = *(const protobuf_c_boolean *)value != 0;
+    } else if (type == PROTOBUF_C_TYPE_DOUBLE && *(const double *)value != 0) {
+        put_number(writer, id << 3 | PROTOBUF_C_WIRE_TYPE_64BIT);
+        if (writer->mode != COUNT) {
+            kv_put_u64(writer->to + writer->size, *(const uint64_t *)value);
+        }
+        writer->size += sizeof(double);
+        return true;
+    } else {
+        return false;
+    }
+    put_number(writer, id << 3 | PROTOBUF_C_WIRE_TYPE_VARINT);
+    put_number(writer, number);
+    return true;
+}
+
+/* Writes a field that is not zero, or the chosen member of a oneof. */
+INLINED bool
 put_single(struct writer *writer, const ProtobufCFieldDescriptor *field, const void *value)
 {
     const ProtobufCMessage *const *message = value;
-    const ProtobufCBinaryData *bytes = value;
     const char *const *string = value;
 
-    switch (field->type) {
-    case PROTOBUF_C_TYPE_INT64:
-    case PROTOBUF_C_TYPE_UINT64:
-        put_integer(writer, field->id, *(const uint64_t *)value);
+    if (field->type == PROTOBUF_C_TYPE_BYTES) {
+        put_bytes(writer, field->id, value);
         return true;
-    case PROTOBUF_C_TYPE_UINT32:
-        put_integer(writer, field->id, *(const uint32_t *)value);
-        return true;
-    case PROTOBUF_C_TYPE_ENUM:
-        put_integer(writer, field->id, (uint64_t) * (const int32_t *)value);
-        return true;
-    case PROTOBUF_C_TYPE_BOOL:
-        put_integer(writer, field->id, *(const protobuf_c_boolean *)value != 0);
-        return true;
-    case PROTOBUF_C_TYPE_BYTES:
-        if (bytes->len > 0) {
-            put_bytes(writer, field->id, bytes);
-        }
-        return true;
-    case PROTOBUF_C_TYPE_MESSAGE:
-        if (*message) {
-            put_message(writer, field->id, *message);
-        }
-        return true;
-    case PROTOBUF_C_TYPE_STRING:
-        return !*string || **string == '\0';
-    default:
-        return false;
     }
+    if (field->type == PROTOBUF_C_TYPE_STRING) {
+        return field->quantifier_offset == 0 && **string == '\0';
+    }
+    if (field->type != PROTOBUF_C_TYPE_MESSAGE) {
+        return put_scalar(writer, field->id, field->type, value);
+    }
+    if (*message) {
+        put_message(writer, field->id, *message);
+    }
+    return true;
 }
 
-static inline bool put_repeated(struct writer *writer,
-                                const ProtobufCFieldDescriptor *field,
-                                const void *array,
-                                size_t n)
+INLINED bool put_repeated(struct writer *writer,
+                          const ProtobufCFieldDescriptor *field,
+                          const void *array,
+                          size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         if (field->type == PROTOBUF_C_TYPE_BYTES) {
@@ -125,54 +157,65 @@ static inline bool put_repeated(struct writer *writer,
     return true;
 }
 
-/* The recursion is as deep as the message, as in protobuf-c. */
-static size_t pack(const ProtobufCMessage *message, uint8_t *to, bool measures)
+INLINED bool is_zero(ProtobufCType type, const void *value)
+{
+    return WIDE >> type & 1 ? *(const uint64_t *)value == 0 : *(const uint32_t *)value == 0;
+}
+
+/* Returns false for a message that is left to protobuf-c. */
+INLINED bool put_fields(struct writer *writer, const ProtobufCMessage *message)
 {
     const ProtobufCMessageDescriptor *type = message->descriptor;
-    struct writer writer = {to, 0, measures};
-    bool is_plain = message->n_unknown_fields == 0;
+    const ProtobufCFieldDescriptor *field = type->fields;
 
-    for (unsigned i = 0; i < type->n_fields && is_plain; i++) {
-        const ProtobufCFieldDescriptor *field = &type->fields[i];
+    for (unsigned left = type->n_fields; left > 0; left--, field++) {
         const void *value = (const char *)message + field->offset;
         const void *quantifier = (const char *)message + field->quantifier_offset;
 
-        if (field->label == PROTOBUF_C_LABEL_REPEATED) {
-            is_plain =
-                put_repeated(&writer, field, *(void *const *)value, *(const size_t *)quantifier);
-        } else if (!(field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF)) {
-            is_plain = put_single(&writer, field, value);
-        } else if (type != &kv__request__descriptor && type != &kv__reply__descriptor) {
-            is_plain =
-                *(const uint32_t *)quantifier != field->id ||
-                (field->type == PROTOBUF_C_TYPE_MESSAGE && put_single(&writer, field, value));
-        } else {
+        if (field->quantifier_offset == 0) {
+            if (is_zero(field->type, value)) {
+                continue;
+            }
+        } else if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+            if (!put_repeated(writer, field, *(void *const *)value, *(const size_t *)quantifier)) {
+                return false;
+            }
+            continue;
+        } else if (type == &kv__request__descriptor || type == &kv__reply__descriptor) {
             /* All members are messages at one place, and no field follows them. */
             if (*(const uint32_t *)quantifier != 0 && *(void *const *)value) {
-                put_message(&writer, *(const uint32_t *)quantifier, *(void *const *)value);
+                put_message(writer, *(const uint32_t *)quantifier, *(void *const *)value);
             }
             break;
+        } else if (*(const uint32_t *)quantifier != field->id) {
+            continue;
+        }
+        if (!put_single(writer, field, value)) {
+            return false;
         }
     }
-    if (is_plain) {
-        return writer.size;
-    }
-    return to ? protobuf_c_message_pack(message, to) : protobuf_c_message_get_packed_size(message);
+    return message->n_unknown_fields == 0;
 }
 
 size_t kv_proto_size(const ProtobufCMessage *message)
 {
-    return pack(message, NULL, false);
+    struct writer writer = {.mode = COUNT};
+
+    return put_fields(&writer, message) ? writer.size : protobuf_c_message_get_packed_size(message);
 }
 
 size_t kv_proto_pack(const ProtobufCMessage *message, uint8_t *to)
 {
-    return pack(message, to, false);
+    struct writer writer = {.mode = WRITE, .to = to};
+
+    return put_fields(&writer, message) ? writer.size : protobuf_c_message_pack(message, to);
 }
 
 size_t kv_proto_pack_large(const ProtobufCMessage *message, uint8_t *to)
 {
-    return pack(message, to, true);
+    struct writer writer = {.mode = MEASURE_AND_WRITE, .to = to};
+
+    return put_fields(&writer, message) ? writer.size : protobuf_c_message_pack(message, to);
 }
 
 struct kv_slice kv_proto_pack_in(struct kv_arena *arena, const ProtobufCMessage *message)

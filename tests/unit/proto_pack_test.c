@@ -18,11 +18,13 @@ static void check_bytes(const ProtobufCMessage *message)
     const size_t size = protobuf_c_message_pack(message, expected);
 
     assert_int_equal(kv_proto_size(message), size);
+    bytes[size] = 0xa5;
     assert_int_equal(kv_proto_pack(message, bytes), size);
     assert_memory_equal(bytes, expected, size);
     memset(bytes, 0, size);
     assert_int_equal(kv_proto_pack_large(message, bytes), size);
     assert_memory_equal(bytes, expected, size);
+    assert_int_equal(bytes[size], 0xa5);
 }
 
 static void check_each_member(ProtobufCMessage *message)
@@ -108,6 +110,9 @@ draw_value(struct kv_arena *arena, const ProtobufCFieldDescriptor *field, void *
     case PROTOBUF_C_TYPE_UINT32:
         *(uint32_t *)to = (uint32_t)number;
         return sizeof(uint32_t);
+    case PROTOBUF_C_TYPE_DOUBLE:
+        *(uint64_t *)to = number | draw() % 2 << 63; /* also -0.0 */
+        return sizeof number;
     default:
         *(uint64_t *)to = number;
         return sizeof number;
@@ -143,13 +148,14 @@ draw_message(struct kv_arena *arena, const ProtobufCMessageDescriptor *type, int
 /* The state hash has the packed commands and replies of sessions. */
 static void test_random_messages(void **state)
 {
+    const ProtobufCMessageDescriptor *const types[] = {
+        &kv__request__descriptor, &kv__reply__descriptor, &kv__stream_item__descriptor};
     struct kv_arena arena;
 
     (void)state;
     kv_arena_init(&arena, SIZE_MAX / 2);
-    for (int i = 0; i < 100000; i++) {
-        check_bytes(
-            draw_message(&arena, i % 2 ? &kv__request__descriptor : &kv__reply__descriptor, 4));
+    for (int i = 0; i < 120000; i++) {
+        check_bytes(draw_message(&arena, types[i % 3], 4));
         kv_arena_reset(&arena);
     }
     kv_arena_deinit(&arena);
