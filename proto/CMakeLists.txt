@@ -10,9 +10,9 @@ foreach(name kv log peer)
 endforeach()
 
 add_custom_command(
-    OUTPUT ${generated}/gates.inc
+    OUTPUT ${generated}/gates.inc ${generated}/gate_ends.inc
     COMMAND ${CMAKE_COMMAND} -DPROTO=${CMAKE_CURRENT_SOURCE_DIR}/kv.proto -DOUT=${generated}/gates.inc
-            -P ${CMAKE_CURRENT_SOURCE_DIR}/gates.cmake
+            -DOUT_ENDS=${generated}/gate_ends.inc -P ${CMAKE_CURRENT_SOURCE_DIR}/gates.cmake
     DEPENDS kv.proto gates.cmake
     VERBATIM)
 

@@ -8,21 +8,23 @@
     {&kv__##message##__descriptor, number, since, #message, name},
 #define KV_GATE_ENUM KV_GATE_MESSAGE
 
-/* In the order of their numbers. The last row ends every search. */
+/* In the order of their numbers. */
 static const struct kv_gate gates[] = {
 #include "proto/gates.inc"
-    {NULL, UINT32_MAX, 0, "", ""}};
+};
+
+/* The rows of a number end before this index; 0: it has none. */
+static const uint16_t ends[] = {
+#include "proto/gate_ends.inc"
+};
 
 const struct kv_gate *kv_gate_find(const void *descriptor, uint64_t number)
 {
-    const struct kv_gate *gate = gates;
+    size_t end = number < sizeof ends / sizeof ends[0] ? ends[number] : 0;
 
-    for (size_t n = sizeof gates / sizeof gates[0]; n > 1; n -= n / 2) {
-        gate += gate[n / 2 - 1].number < number ? n / 2 : 0;
-    }
-    for (; gate->descriptor && gate->number == number; gate++) {
-        if (gate->descriptor == descriptor) {
-            return gate;
+    for (; end > 0 && gates[end - 1].number == number; end--) {
+        if (gates[end - 1].descriptor == descriptor) {
+            return &gates[end - 1];
         }
     }
     return NULL;

@@ -1,4 +1,5 @@
-# Makes the rows of proto/gates.c of the comments "since N" in kv.proto: cmake -DPROTO=... -DOUT=... -P gates.cmake
+# Makes the rows of proto/gates.c of the comments "since N" in kv.proto:
+# cmake -DPROTO=... -DOUT=... -DOUT_ENDS=... -P gates.cmake
 file(STRINGS ${PROTO} lines REGEX "^(message|enum) |// since [0-9]+")
 set(rows "")
 foreach(line IN LISTS lines)
@@ -15,8 +16,20 @@ foreach(line IN LISTS lines)
         message(FATAL_ERROR "${PROTO}: \"since\" belongs behind a field or a value: ${line}")
     endif()
 endforeach()
-# gates.c searches the rows by their numbers.
 list(SORT rows COMPARE NATURAL)
+
+# The index of gates.c: for each number, the count of the rows up to its last one.
+set(ends "")
+set(count 0)
+foreach(row IN LISTS rows)
+    string(REGEX MATCH "^[0-9]+" number "${row}")
+    math(EXPR count "${count} + 1")
+    list(FILTER ends EXCLUDE REGEX "^.${number}[^0-9]")
+    list(APPEND ends "[${number}] = ${count},\n")
+endforeach()
+list(JOIN ends "" ends)
+file(WRITE ${OUT_ENDS} "${ends}")
+
 list(TRANSFORM rows REPLACE "^[0-9]+ (.*)$" "\\1")
 list(JOIN rows "" rows)
 file(WRITE ${OUT} "${rows}")
