@@ -68,37 +68,43 @@ void kv_arena_rewind(struct kv_arena *arena, const struct kv_arena *former)
     *arena = *former;
 }
 
+/* Is a function of its own, so that the usual case is small enough to be inlined. */
+__attribute__((noinline)) static void *alloc_in_new_chunk(struct kv_arena *arena, size_t size)
+{
+    size_t chunk_size = size > arena->chunk_bytes ? size : arena->chunk_bytes;
+    struct kv_arena_chunk *chunk;
+
+    if (chunk_size > arena->max_bytes - arena->used_bytes) {
+        chunk_size = size;
+    }
+    if (chunk_size > arena->max_bytes - arena->used_bytes) {
+        return NULL;
+    }
+    chunk = malloc(sizeof *chunk + chunk_size);
+    if (!chunk) {
+        return NULL;
+    }
+    chunk->size = chunk_size;
+    chunk->older = arena->chunks;
+    arena->chunks = chunk;
+    arena->used_bytes += chunk_size;
+    arena->next = chunk->data + size;
+    arena->end = chunk->data + chunk_size;
+    return chunk->data;
+}
+
 void *kv_arena_alloc(struct kv_arena *arena, size_t size)
 {
-    struct kv_arena_chunk *chunk;
-    size_t chunk_size;
-    uint8_t *memory;
+    uint8_t *memory = arena->next;
 
     if (size > arena->max_bytes) {
         return NULL;
     }
     size = (size + ALIGNMENT - 1) & ~(size_t)(ALIGNMENT - 1);
-    if (!arena->next || (size_t)(arena->end - arena->next) < size) {
-        chunk_size = size > arena->chunk_bytes ? size : arena->chunk_bytes;
-        if (chunk_size > arena->max_bytes - arena->used_bytes) {
-            chunk_size = size;
-        }
-        if (chunk_size > arena->max_bytes - arena->used_bytes) {
-            return NULL;
-        }
-        chunk = malloc(sizeof *chunk + chunk_size);
-        if (!chunk) {
-            return NULL;
-        }
-        chunk->size = chunk_size;
-        chunk->older = arena->chunks;
-        arena->chunks = chunk;
-        arena->used_bytes += chunk_size;
-        arena->next = chunk->data;
-        arena->end = chunk->data + chunk_size;
+    if (!memory || (size_t)(arena->end - memory) < size) {
+        return alloc_in_new_chunk(arena, size);
     }
-    memory = arena->next;
-    arena->next += size;
+    arena->next = memory + size;
     return memory;
 }
 

@@ -56,7 +56,7 @@ void kv_buf_clear(struct kv_buf *buf)
 }
 
 /* 0, or why `more` bytes cannot be had. */
-static int buf_grow(struct kv_buf *buf, size_t more)
+__attribute__((noinline)) static int buf_grow(struct kv_buf *buf, size_t more)
 {
     size_t capacity = buf->capacity ? buf->capacity : 256;
     uint8_t *data;
@@ -64,9 +64,6 @@ static int buf_grow(struct kv_buf *buf, size_t more)
     KV_ASSERT(buf->max_size > 0);
     if (more > buf->max_size - buf->size) {
         return KV_TOO_LARGE;
-    }
-    if (buf->capacity - buf->size >= more) {
-        return 0;
     }
     while (capacity - buf->size < more) {
         capacity *= 2;
@@ -83,9 +80,16 @@ static int buf_grow(struct kv_buf *buf, size_t more)
     return 0;
 }
 
+static int make_room(struct kv_buf *buf, size_t more)
+{
+    const bool fits = more <= buf->capacity - buf->size && more <= buf->max_size - buf->size;
+
+    return fits ? 0 : buf_grow(buf, more);
+}
+
 uint8_t *kv_buf_reserve(struct kv_buf *buf, size_t more)
 {
-    if (buf_grow(buf, more ? more : 1) != 0) {
+    if (make_room(buf, more ? more : 1) != 0) {
         return NULL;
     }
     return buf->data + buf->size;
@@ -93,7 +97,7 @@ uint8_t *kv_buf_reserve(struct kv_buf *buf, size_t more)
 
 int kv_buf_append(struct kv_buf *buf, const void *data, size_t size)
 {
-    int status = buf_grow(buf, size);
+    int status = make_room(buf, size);
 
     if (status != 0) {
         return status;
