@@ -45,19 +45,22 @@ static void unlink_conn(struct kv_conn *conn)
     }
 }
 
-/* Keeps count of the memory that the buffers hold; gives back what is empty and large. */
+/* Frees a buffer that is empty and large. Returns the bytes that the buffer still holds. */
+static inline size_t trim(struct kv_buf *buf)
+{
+    if (buf->capacity > KEEP_BYTES && buf->size == 0) {
+        kv_buf_deinit(buf);
+    }
+    return buf->capacity;
+}
+
+/* Keeps count of the memory that the buffers hold. */
 static void account(struct kv_conn *conn)
 {
-    struct kv_buf *bufs[] = {&conn->in, &conn->out.small, &conn->waiting};
     size_t held = conn->out.large_bytes - conn->out.shared_bytes + conn->protocol_bytes;
 
     held += conn->tls.session || conn->tls.handshake ? KV_NET_TLS_STATE_BYTES : 0;
-    for (size_t i = 0; i < sizeof bufs / sizeof bufs[0]; i++) {
-        if (bufs[i]->size == 0 && bufs[i]->capacity > KEEP_BYTES) {
-            kv_buf_deinit(bufs[i]);
-        }
-        held += bufs[i]->capacity;
-    }
+    held += trim(&conn->in) + trim(&conn->out.small) + trim(&conn->waiting);
     kv_stats_add(&conn->thread->stats.buffered_bytes, held - conn->accounted_bytes);
     conn->accounted_bytes = held;
 }

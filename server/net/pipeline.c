@@ -238,9 +238,12 @@ int kv_pipeline_answer(struct kv_pipeline *pipeline, uint64_t place, struct kv_s
 void kv_pipeline_hold(struct kv_pipeline *pipeline)
 {
     struct kv_conn *conn = pipeline->conn;
+    const uint64_t held_bytes = pipeline->order.large_bytes;
 
-    kv_net_room_hold(
-        conn->room, pipeline->order.first, pipeline->order.large_bytes, conn->thread->server);
+    /* The core needs the next place only to discount what is held. */
+    if (held_bytes > 0 || atomic_load_explicit(&conn->room->held_bytes, memory_order_relaxed) > 0) {
+        kv_net_room_hold(conn->room, pipeline->order.first, held_bytes, conn->thread->server);
+    }
 }
 
 /* ---------------------------------------------------------------- on the core */

@@ -59,7 +59,7 @@ int kv_resp_render_item(const struct kv_net_request *request,
                         struct kv_buf *to)
 {
     (void)request;
-    kv__stream_item__pack(item, to->data + to->size);
+    kv_proto_pack(&item->base, to->data + to->size);
     to->size += size;
     return 0;
 }

@@ -116,9 +116,11 @@ static struct kv_net_room *room_of(const struct kv_op *op)
     return (struct kv_net_room *)op->listener;
 }
 
-static void add_to(struct kv_net_answers *answers, const struct kv_net_answer *answer)
+/* Counts an answer of `size` bytes. Returns its place, whose other fields are zero. */
+static struct kv_net_answer *add_answer(struct kv_net_request *request, size_t size)
 {
-    const struct kv_net_request *request = answer->request;
+    struct kv_net_answers *answers = filling(request->batch->thread);
+    const bool is_counted = request->is_subscription || request->op.is_paced;
     struct kv_net_answer *added;
 
     /* Bounded by what is admitted; without memory for an answer the node cannot go on. */
@@ -130,14 +132,14 @@ static void add_to(struct kv_net_answers *answers, const struct kv_net_answer *a
         }
     }
     added = &answers->answers[answers->n_answers++];
-    *added = *answer;
-    added->is_counted = request->is_subscription || request->op.is_paced;
-    if (added->is_counted) {
-        atomic_fetch_add(&request->conn->room->bytes, answer->size);
+    *added = (struct kv_net_answer){.request = request, .size = size, .is_counted = is_counted};
+    if (is_counted) {
+        atomic_fetch_add(&request->conn->room->bytes, size);
         if (room_of(&request->op) != request->conn->room) {
-            atomic_fetch_add(&room_of(&request->op)->bytes, answer->size);
+            atomic_fetch_add(&room_of(&request->op)->bytes, size);
         }
     }
+    return added;
 }
 
 /* An answer that is being made. */
@@ -172,6 +174,7 @@ static size_t end_answer(const struct making *making, unsigned code, bool final,
     struct kv_net_request *request = making->request;
     struct kv_net_thread *thread = request->batch->thread;
     const size_t size = making->to->size - making->offset;
+    struct kv_net_answer *answer;
 
     if (status != 0) {
         kv_out_of_memory("an answer to a client");
@@ -185,14 +188,12 @@ static size_t end_answer(const struct making *making, unsigned code, bool final,
         atomic_fetch_add(&thread->server->answer_bytes, size);
         atomic_fetch_add(&request->conn->room->reply_bytes, size);
     }
-    add_to(thread->filling,
-           &(struct kv_net_answer){.request = request,
-                                   .large = making->large,
-                                   .offset = making->offset,
-                                   .size = size,
-                                   .revision = making->revision,
-                                   .code = (uint8_t)code,
-                                   .final = final});
+    answer = add_answer(request, size);
+    answer->large = making->large;
+    answer->offset = making->offset;
+    answer->revision = making->revision;
+    answer->code = (uint8_t)code;
+    answer->final = final;
     request->core_done = final;
     if (request->op.tracking && code != KV__CODE__PERMISSION && code != KV__CODE__UNAUTHENTICATED &&
         thread->server->node) {
@@ -322,7 +323,6 @@ void kv_server_on_reply_long(void *arg, struct kv_op *op, int code, struct kv_bu
     }
     making.large = answer->size >= KV_NET_LARGE_BYTES ? calloc(1, sizeof *making.large) : NULL;
     if (making.large) {
-        (void)filling(making.request->batch->thread);
         making.large->buf = *answer;
         making.to = &making.large->buf;
         kv_buf_init(answer, answer->max_size);
@@ -336,7 +336,7 @@ void kv_server_on_reply_long(void *arg, struct kv_op *op, int code, struct kv_bu
 size_t kv_server_on_stream_item(void *arg, struct kv_op *op, const Kv__StreamItem *item)
 {
     struct kv_net_request *request = (struct kv_net_request *)op;
-    const size_t size = kv__stream_item__get_packed_size(item);
+    const size_t size = kv_proto_size(&item->base);
     struct making making = begin_answer(request, size);
 
     (void)arg;
@@ -357,9 +357,7 @@ size_t kv_server_on_stream_shared(void *arg, struct kv_op *op, struct kv_shared 
     const size_t size = kv_stream_id_pack(request->id, id) + item->size;
 
     (void)arg;
-    add_to(
-        filling(request->batch->thread),
-        &(struct kv_net_answer){.request = request, .shared = kv_shared_hold(item), .size = size});
+    add_answer(request, size)->shared = kv_shared_hold(item);
     return size;
 }
 
