@@ -13,7 +13,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { BUF_BYTES_MAX = 256 * 1024 * 1024, READ_BYTES = 256 * 1024, HOST_BYTES = 256 };
+enum {
+    BUF_BYTES_MAX = 256 * 1024 * 1024,
+    /* Reads grow from the one to the other: large buffers of many connections miss the caches. */
+    READ_BYTES_MIN = 1024,
+    READ_BYTES = 256 * 1024,
+    HOST_BYTES = 256
+};
 
 /* Returns the port. */
 static const char *split(const char *endpoint, char ret_host[HOST_BYTES])
@@ -114,9 +120,9 @@ void conn_flush(struct bench_conn *conn)
 }
 
 /* Returns the number of bytes; 0: there are none yet. */
-static size_t receive(struct bench_conn *conn, uint8_t p[READ_BYTES], int flags)
+static size_t receive(struct bench_conn *conn, uint8_t *p, size_t size, int flags)
 {
-    const ssize_t n = recv(conn->fd, p, READ_BYTES, flags);
+    const ssize_t n = recv(conn->fd, p, size, flags);
 
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) {
         return 0;
@@ -133,7 +139,7 @@ static struct kv_slice receive_records(struct bench_conn *conn, int flags)
 {
     static uint8_t records[READ_BYTES];
 
-    return kv_slice_of(records, receive(conn, records, flags));
+    return kv_slice_of(records, receive(conn, records, sizeof records, flags));
 }
 
 static bool open_records(struct bench_conn *conn, struct kv_slice records)
@@ -157,12 +163,15 @@ static bool read_some(struct bench_conn *conn, int flags)
     if (conn->tls) {
         return open_records(conn, receive_records(conn, flags));
     }
-    p = kv_buf_reserve(&conn->in, READ_BYTES);
+    p = kv_buf_reserve(&conn->in, conn->read_bytes);
     if (!p) {
         bench_fail("out of memory");
     }
-    n = receive(conn, p, flags);
+    n = receive(conn, p, conn->read_bytes, flags);
     conn->in.size += n;
+    if (n == conn->read_bytes && n < READ_BYTES) {
+        conn->read_bytes *= 2;
+    }
     return n > 0;
 }
 
@@ -229,6 +238,7 @@ begin(struct bench_conn *conn, const struct options *options, unsigned depth, co
     conn->serializable = options->serializable;
     conn->in_session = options->session;
     conn->depth = depth;
+    conn->read_bytes = READ_BYTES_MIN;
     conn->user = options->user;
     conn->password = options->password;
     conn->fd = connect_to(endpoint);

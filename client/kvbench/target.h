@@ -86,6 +86,7 @@ struct bench_conn {
     bool serializable;
     bool in_session; /* each write is stamped */
     struct kv_buf in;
+    size_t read_bytes; /* that the next read takes at most */
     struct kv_buf out;
     struct kv_tls *tls;    /* NULL: plain */
     struct kv_buf records; /* with TLS: sealed and not sent yet */
@@ -96,11 +97,11 @@ struct bench_conn {
     void *state;
     unsigned depth;
     uint64_t *started_ns; /* per slot; 0: free */
-    char leader[280];     /* kvd: where the server says that its leader is */
-    char error[200];
     unsigned number;
     const struct watch_hooks *hooks;
-    void *owner; /* of the hooks */
+    void *owner;      /* of the hooks */
+    char leader[280]; /* kvd: where the server says that its leader is */
+    char error[200];
 };
 
 extern const struct target target_kvd;

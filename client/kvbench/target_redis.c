@@ -1,4 +1,5 @@
 #include "client/kvbench/in_order.h"
+#include "common/number.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,11 +19,19 @@ static const char *const names[] = {
 static const unsigned values =
     1u << OPERATION_PUT | 1u << OPERATION_HASH_SET | 1u << OPERATION_LIST_PUSH;
 
+static int append_head(struct kv_buf *out, char type, size_t number)
+{
+    char head[1 + KV_INT64_DIGITS_MAX + 2] = {type};
+    size_t size = 1 + kv_int64_format((int64_t)number, head + 1);
+
+    head[size++] = '\r';
+    head[size++] = '\n';
+    return kv_buf_append(out, head, size);
+}
+
 static int append_bulk(struct kv_buf *out, struct kv_slice bytes)
 {
-    char head[32];
-    int n = snprintf(head, sizeof head, "$%zu\r\n", bytes.size);
-    int status = kv_buf_append(out, head, (size_t)n);
+    int status = append_head(out, '$', bytes.size);
 
     status = status ? status : kv_buf_append(out, bytes.data, bytes.size);
     return status ? status : kv_buf_append(out, "\r\n", 2);
@@ -30,8 +39,7 @@ static int append_bulk(struct kv_buf *out, struct kv_slice bytes)
 
 static int append_command(struct kv_buf *out, const struct kv_slice *words, size_t n_words)
 {
-    char head[32];
-    int status = kv_buf_append(out, head, (size_t)snprintf(head, sizeof head, "*%zu\r\n", n_words));
+    int status = append_head(out, '*', n_words);
 
     for (size_t i = 0; i < n_words && status == 0; i++) {
         status = append_bulk(out, words[i]);
