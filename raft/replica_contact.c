@@ -84,10 +84,21 @@ void kv_replica_on_met(void *arg,
     }
 }
 
+/* The cluster has had a leader, and this node has heard of none since its start. */
+static bool awaits_leader_after_restart(struct kv_replica *r)
+{
+    return r->started && r->start_term > 1 && r->leader_heard_ms == 0 &&
+           raft_current_term(&r->raft) == r->start_term && raft_state(&r->raft) == RAFT_FOLLOWER;
+}
+
 void kv_replica_hear_leader(struct kv_replica *r,
                             const struct kv_peer *teller,
                             const struct kv_net_identity *theirs)
 {
+    if (theirs->leader_id == 0 && awaits_leader_after_restart(r)) {
+        KV_REACHED("restart-without-leader");
+        kv_replica_hasten_election(r);
+    }
     if (r->started && theirs->leader_id != 0 && theirs->leader_id != teller->id) {
         meet(r, theirs->leader_id, theirs->leader_address, kv_replica_is_stranger(r, teller));
     }

@@ -318,6 +318,8 @@ void kv_replica_on_wal_failed(void *arg, const struct kv_error *error);
 void kv_replica_note_commit(struct kv_replica *r, uint64_t index);
 void kv_replica_on_receive(void *arg, uint64_t from_id, const uint8_t *message, size_t size);
 void kv_replica_on_connected(void *arg, uint64_t peer_id);
+/* On a follower: moves its pre-vote to the next 42 ms. Pre-vote keeps a mistake harmless. */
+void kv_replica_hasten_election(struct kv_replica *r);
 void kv_replica_on_disconnected(void *arg, uint64_t peer_id, bool reset);
 void kv_replica_on_peer_info(void *arg, uint64_t peer_id, const struct kv_peer_info *info);
 

@@ -9,8 +9,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* Spread of the early elections after the leader's connection was reset, so that they seldom
- * collide. */
+/* Spread of early elections, so that they seldom collide. */
 enum { EARLY_ELECTION_MIN_MS = 2, EARLY_ELECTION_SPREAD_MS = 40 };
 
 static bool log_matches(const struct kv_replica *r, raft_index index, raft_term term)
@@ -428,20 +427,26 @@ void kv_replica_on_connected(void *arg, uint64_t peer_id)
     r->options.ops->peer_connected(r->options.arg, peer_id);
 }
 
-/* The leader's process is probably gone: forget it, so that we neither wait out the whole election
- * timeout nor refuse others our vote. Pre-vote keeps a mistake harmless. */
-static void leader_was_reset(struct kv_replica *r)
+void kv_replica_hasten_election(struct kv_replica *r)
 {
     raft_time now = kv_replica_now_ms(r);
     raft_time wait = EARLY_ELECTION_MIN_MS +
                      r->env.clock.ops->random(r->env.clock.clock) % EARLY_ELECTION_SPREAD_MS;
     raft_time randomized = r->raft.follower_state.randomized_election_timeout;
 
-    KV_REACHED("leader-was-reset");
-    r->raft.follower_state.current_leader.id = 0;
+    KV_ASSERT(raft_state(&r->raft) == RAFT_FOLLOWER);
     if (now + wait < raft_timeout(&r->raft) && now + wait > randomized) {
         r->raft.election_timer_start = now + wait - randomized;
     }
+}
+
+/* The leader's process is probably gone: forget it, so that we neither wait out the whole election
+ * timeout nor refuse others our vote. */
+static void leader_was_reset(struct kv_replica *r)
+{
+    KV_REACHED("leader-was-reset");
+    r->raft.follower_state.current_leader.id = 0;
+    kv_replica_hasten_election(r);
     r->changed = true;
     r->last_leader = 0;
 }

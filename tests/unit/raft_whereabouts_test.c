@@ -220,6 +220,29 @@ static void seeds_are_forgotten_when_there_is_a_leader(void **state)
     assert_null(replica_rig_dials(&rig, 0));
 }
 
+/* Does the node ask for votes within 50 ms after a peer has said whom it follows? */
+static bool asks_early(uint64_t leader_id)
+{
+    rig.handler.connected(rig.handler.arg, 3);
+    replica_rig_forget(&rig);
+    assert_int_equal(hear_leader(3, leader_id, ""), KV_NET_ACCEPT);
+    replica_rig_wait(&rig, 50);
+    replica_rig_settle(&rig);
+    return replica_rig_sent(&rig, 3, KV__PEER_MESSAGE__BODY_REQUEST_VOTE) != NULL;
+}
+
+static void a_restart_of_all_does_not_wait_for_the_election_timeout(void **state)
+{
+    (void)state;
+    change_members();
+    assert_false(asks_early(0)); /* it hears a leader */
+    replica_rig_kill(&rig);
+    replica_rig_start(&rig);
+    replica_rig_settle(&rig);
+    assert_false(asks_early(2));
+    assert_true(asks_early(0));
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -229,6 +252,7 @@ int main(void)
         CASE(whoever_answers_tells_who_leads),
         CASE(without_a_leader_people_hear_whom_it_waits_for),
         CASE(only_some_are_named),
+        CASE(a_restart_of_all_does_not_wait_for_the_election_timeout),
         CASE(a_node_without_data_asks_the_seeds),
         CASE(seeds_are_forgotten_when_there_is_a_leader),
     };
