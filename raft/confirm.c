@@ -2,7 +2,11 @@
 
 #include "common/assert.h"
 
-void kv_read_queue_push(struct kv_read_queue *queue, struct kv_read *read)
+/* Between the starts of rounds that overlap. A local network answers sooner, and has one round at a
+ * time. With KV_CONFIRM_TIMEOUT_MS it bounds the rounds in progress. */
+enum { OVERLAP_MS = 2 };
+
+static void push(struct kv_read_queue *queue, struct kv_read *read)
 {
     read->next = NULL;
     if (queue->last) {
@@ -14,19 +18,69 @@ void kv_read_queue_push(struct kv_read_queue *queue, struct kv_read *read)
     queue->count++;
 }
 
-void kv_read_queue_finish(struct kv_read_queue *queue, int status, uint64_t index)
+static struct kv_read *pop(struct kv_read_queue *queue)
 {
     struct kv_read *read = queue->first;
 
-    /* done() may queue new reads. */
-    *queue = (struct kv_read_queue){0};
-    while (read) {
-        struct kv_read *next = read->next;
+    queue->first = read->next;
+    queue->last = queue->first ? queue->last : NULL;
+    queue->count--;
+    read->next = NULL;
+    return read;
+}
 
-        read->next = NULL;
+void kv_rounds_add(struct kv_rounds *rounds, struct kv_read *read, uint64_t now_ms)
+{
+    read->since_ms = now_ms;
+    push(&rounds->waiting, read);
+}
+
+uint64_t kv_rounds_next_ms(const struct kv_rounds *rounds)
+{
+    if (!rounds->waiting.first) {
+        return UINT64_MAX;
+    }
+    return rounds->asking.first ? rounds->started_ms + OVERLAP_MS : 0;
+}
+
+void kv_rounds_start(struct kv_rounds *rounds, uint64_t index, uint64_t now_ms)
+{
+    rounds->round++;
+    rounds->started_ms = now_ms;
+    while (rounds->waiting.first) {
+        struct kv_read *read = pop(&rounds->waiting);
+
         read->index = index;
+        read->round = rounds->round;
+        read->since_ms = now_ms;
+        push(&rounds->asking, read);
+    }
+}
+
+void kv_rounds_finish(struct kv_rounds *rounds, uint64_t round, int status, uint64_t index)
+{
+    if (round > rounds->round) {
+        return;
+    }
+    while (rounds->asking.first && rounds->asking.first->round <= round) {
+        struct kv_read *read = pop(&rounds->asking);
+
+        read->index = index > read->index ? index : read->index;
         read->done(read, status);
-        read = next;
+    }
+}
+
+void kv_rounds_fail(struct kv_rounds *rounds)
+{
+    /* done() may add new reads, which stay. */
+    struct kv_read_queue waiting = rounds->waiting;
+
+    rounds->waiting = (struct kv_read_queue){0};
+    kv_rounds_finish(rounds, rounds->round, KV_NO_LEADER, 0);
+    while (waiting.first) {
+        struct kv_read *read = pop(&waiting);
+
+        read->done(read, KV_NO_LEADER);
     }
 }
 
@@ -35,65 +89,54 @@ void kv_confirm_start(struct kv_confirm *confirm,
                       uint64_t commit_index,
                       uint64_t now_ms)
 {
-    KV_ASSERT(!confirm->under_way);
-    KV_ASSERT(confirm->asking.first == NULL);
-    confirm->asking = confirm->waiting;
-    confirm->waiting = (struct kv_read_queue){0};
+    KV_ASSERT(term == confirm->term || !confirm->rounds.asking.first);
     confirm->term = term;
-    confirm->round++;
-    confirm->index = commit_index;
-    confirm->started_ms = now_ms;
-    confirm->n_acks = 0;
-    confirm->under_way = true;
+    kv_rounds_start(&confirm->rounds, commit_index, now_ms);
 }
 
-bool kv_confirm_has_answered(const struct kv_confirm *confirm, uint64_t id)
+void kv_confirm_ack(struct kv_confirm *confirm, uint64_t term, uint64_t round, uint64_t id)
 {
-    for (size_t i = 0; i < confirm->n_acks; i++) {
-        if (confirm->acks[i] == id) {
-            return true;
+    /* A new member takes the place of the oldest answer, which is soon that of a former member. */
+    struct kv_confirm_ack *ack = &confirm->acks[0];
+
+    for (size_t i = 1; i < KV_MEMBERS_MAX && ack->id != id; i++) {
+        if (confirm->acks[i].id == id || confirm->acks[i].round < ack->round) {
+            ack = &confirm->acks[i];
         }
     }
-    return false;
+    if (term == confirm->term && round <= confirm->rounds.round && round > ack->round) {
+        *ack = (struct kv_confirm_ack){id, round};
+    }
 }
 
-bool kv_confirm_ack(struct kv_confirm *confirm, uint64_t term, uint64_t round, uint64_t id)
+uint64_t kv_confirm_round_of(const struct kv_confirm *confirm, uint64_t id)
 {
-    if (!confirm->under_way || term != confirm->term || round != confirm->round) {
-        return false;
+    for (size_t i = 0; i < KV_MEMBERS_MAX; i++) {
+        if (confirm->acks[i].id == id) {
+            return confirm->acks[i].round;
+        }
     }
-    /* It is full only when members went and came within the round, which is then repeated. */
-    if (!kv_confirm_has_answered(confirm, id) && confirm->n_acks < KV_MEMBERS_MAX) {
-        confirm->acks[confirm->n_acks++] = id;
-    }
-    return true;
+    return 0;
 }
 
-bool kv_confirm_has_majority(const struct kv_confirm *confirm,
-                             const uint64_t *voters,
-                             size_t n_voters)
+static bool has_majority(const struct kv_confirm *confirm,
+                         uint64_t round,
+                         const uint64_t *voters,
+                         size_t n_voters)
 {
     size_t n = 0;
 
     for (size_t i = 0; i < n_voters; i++) {
-        n += kv_confirm_has_answered(confirm, voters[i]);
+        n += kv_confirm_round_of(confirm, voters[i]) >= round;
     }
-    return confirm->under_way && n > n_voters / 2;
+    return n > n_voters / 2;
 }
 
-void kv_confirm_finish(struct kv_confirm *confirm)
+void kv_confirm_finish(struct kv_confirm *confirm, const uint64_t *voters, size_t n_voters)
 {
-    KV_ASSERT(confirm->under_way);
-    confirm->under_way = false;
-    kv_read_queue_finish(&confirm->asking, 0, confirm->index);
-}
+    const struct kv_read_queue *asking = &confirm->rounds.asking;
 
-void kv_confirm_fail(struct kv_confirm *confirm)
-{
-    struct kv_read_queue waiting = confirm->waiting;
-
-    confirm->under_way = false;
-    confirm->waiting = (struct kv_read_queue){0};
-    kv_read_queue_finish(&confirm->asking, KV_NO_LEADER, 0);
-    kv_read_queue_finish(&waiting, KV_NO_LEADER, 0);
+    while (asking->first && has_majority(confirm, asking->first->round, voters, n_voters)) {
+        kv_rounds_finish(&confirm->rounds, asking->first->round, 0, 0);
+    }
 }

@@ -1,7 +1,11 @@
 /* Confirm rounds: reads without the log (Raft thesis 6.4, ReadIndex). A leader of term T takes its
  * commit index, asks all voters "is your term still T?", and serves the reads when a majority,
- * asked after the reads came in, has said yes. One round serves all reads queued before it; the
- * next collects while one is under way. No clock.
+ * asked after the reads came in, has said yes. One round serves all reads queued before it. No
+ * clock decides whether a read may be served.
+ *
+ * The next round collects reads while one is in progress. On a slow network it starts before that
+ * one ends, so that a read waits for one round trip and not for two. An answer counts for its round
+ * and for all earlier ones, because it was asked for after they began.
  *
  * Pure bookkeeping: the replica sends and receives. */
 #ifndef KV_RAFT_CONFIRM_H
@@ -23,7 +27,8 @@ struct kv_read {
     uint64_t index;
     /* the queue's */
     struct kv_read *next;
-    uint64_t queued_ms;
+    uint64_t round;
+    uint64_t since_ms; /* of its arrival, and then of the start of its round */
 };
 
 struct kv_read_queue {
@@ -32,38 +37,48 @@ struct kv_read_queue {
     size_t count;
 };
 
-void kv_read_queue_push(struct kv_read_queue *queue, struct kv_read *read);
-/* Empties the queue and calls done() of each. */
-void kv_read_queue_finish(struct kv_read_queue *queue, int status, uint64_t index);
-
-struct kv_confirm {
+/* The rounds in which a leader asks the voters, or a follower asks the leader. */
+struct kv_rounds {
     struct kv_read_queue waiting; /* for the next round */
-    struct kv_read_queue asking;  /* of the round under way */
-    uint64_t term;
-    uint64_t round; /* number of the round under way, or of the last one; never reused within a
-                       process */
-    uint64_t index; /* the read index of the round under way */
-    uint64_t started_ms;
-    uint64_t acks[KV_MEMBERS_MAX]; /* ids of who has answered: the configuration may change */
-    size_t n_acks;
-    bool under_way;
+    struct kv_read_queue asking;  /* of the rounds in progress, oldest first */
+    uint64_t round;               /* the newest; never reused within a process */
+    uint64_t started_ms;          /* of the newest */
 };
 
-/* Begins a round over what waits; the caller sends (term, round) to every voter. */
+void kv_rounds_add(struct kv_rounds *rounds, struct kv_read *read, uint64_t now_ms);
+/* Returns from when on the next round may start, or UINT64_MAX if no read waits for it. */
+uint64_t kv_rounds_next_ms(const struct kv_rounds *rounds);
+/* Begins a round over the reads that wait. They get the index. */
+void kv_rounds_start(struct kv_rounds *rounds, uint64_t index, uint64_t now_ms);
+/* Ends a round and all earlier ones, and calls done() of their reads. Their indexes are raised to
+ * `index`. Ignores a round that has not begun. */
+void kv_rounds_finish(struct kv_rounds *rounds, uint64_t round, int status, uint64_t index);
+/* Gives KV_NO_LEADER to all reads, oldest first. */
+void kv_rounds_fail(struct kv_rounds *rounds);
+
+/* The newest round that a member has confirmed. */
+struct kv_confirm_ack {
+    uint64_t id; /* not a position, because the configuration may change */
+    uint64_t round;
+};
+
+struct kv_confirm {
+    struct kv_rounds rounds;
+    uint64_t term; /* of the rounds in progress */
+    struct kv_confirm_ack acks[KV_MEMBERS_MAX];
+};
+
+/* Begins a round; the caller sends (term, round) to every voter. The rounds of an earlier term must
+ * have been failed. */
 void kv_confirm_start(struct kv_confirm *confirm,
                       uint64_t term,
                       uint64_t commit_index,
                       uint64_t now_ms);
-/* Notes an answer from a voter; false: not of this round and term. */
-bool kv_confirm_ack(struct kv_confirm *confirm, uint64_t term, uint64_t round, uint64_t id);
-bool kv_confirm_has_answered(const struct kv_confirm *confirm, uint64_t id);
-/* Of the voters of the newest configuration. */
-bool kv_confirm_has_majority(const struct kv_confirm *confirm,
-                             const uint64_t *voters,
-                             size_t n_voters);
-/* Ends the round: the reads get the index. */
-void kv_confirm_finish(struct kv_confirm *confirm);
-/* Leadership is gone, or nobody answered: all reads get KV_NO_LEADER. */
-void kv_confirm_fail(struct kv_confirm *confirm);
+/* Notes the answer of a member, unless it is for another term or a round that has not begun. */
+void kv_confirm_ack(struct kv_confirm *confirm, uint64_t term, uint64_t round, uint64_t id);
+/* Returns the newest round that the member has confirmed, or 0. */
+uint64_t kv_confirm_round_of(const struct kv_confirm *confirm, uint64_t id);
+/* Ends the rounds that a majority has confirmed. voters: of the newest configuration. */
+void kv_confirm_finish(struct kv_confirm *confirm, const uint64_t *voters, size_t n_voters);
 
 #endif

@@ -139,7 +139,8 @@ int kv_replica_open(const struct kv_replica_options *options,
     r->room = KV_ROOM_ENOUGH;
     r->free_bytes = -1;
     r->notice_ms = UINT64_MAX;
-    r->remote_id = kv_env_random_u64(&r->env);
+    /* Late answers to an earlier process must not fit, and the numbers must not wrap. */
+    r->remote.round = kv_env_random_u64(&r->env) / 2;
     kv_arena_init(&r->arena, MESSAGE_ARENA_BYTES);
     kv_buf_init(&r->buf, KV_PEER_MESSAGE_BYTES_MAX);
     kv_entry_cache_init(&r->cache, 0);
@@ -575,9 +576,8 @@ void kv_replica_status(const struct kv_replica *r, struct kv_replica_status *ret
         .waits_for = r->waits_for,
         .applied_index = r->applied_index,
         .elections = r->elections,
-        .confirm_rounds = r->confirm.round,
-        .reads_waiting = r->confirm.waiting.count + r->confirm.asking.count +
-                         r->remote_waiting.count + r->remote_asking.count,
+        .confirm_rounds = r->confirm.rounds.round,
+        .reads_waiting = kv_replica_count_reads(r),
     };
     if (r->started) {
         ret_status->role = roles[r->raft.state];

@@ -140,11 +140,8 @@ struct kv_replica {
     uint64_t restored_term;
 
     struct kv_confirm confirm;
-    struct kv_read_queue remote_waiting;
-    struct kv_read_queue remote_asking;
-    uint64_t remote_id; /* of the request under way; 0 none */
-    uint64_t remote_leader_id;
-    uint64_t remote_started_ms;
+    struct kv_rounds remote;   /* a round is a request to the leader, and its number the id */
+    uint64_t remote_leader_id; /* of the newest request */
     uint64_t remote_sent_ms;
     size_t n_remote_reads; /* of followers, being answered */
     uint64_t term_start;   /* first index that proves this leader's term */
@@ -345,7 +342,9 @@ void kv_replica_receive_read_index(struct kv_replica *r,
 void kv_replica_receive_read_index_result(struct kv_replica *r,
                                           uint64_t from_id,
                                           const Kv__ReadIndexResult *result);
-/* When kv_replica_reads_on_time wants to be called; UINT64_MAX: nothing waits. */
+/* When reads need kv_replica_reads_on_time and a turn; UINT64_MAX: nothing waits. */
 uint64_t kv_replica_reads_deadline_ms(const struct kv_replica *r);
+/* Counts the reads that have no index yet. */
+size_t kv_replica_count_reads(const struct kv_replica *r);
 
 #endif

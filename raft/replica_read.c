@@ -35,26 +35,24 @@ static void send_confirms(struct kv_replica *r)
     const size_t n_voters = kv_members_list_voters(&r->members.newest, voters);
 
     confirm.term = r->confirm.term;
-    confirm.round = r->confirm.round;
+    confirm.round = r->confirm.rounds.round;
     message.body_case = KV__PEER_MESSAGE__BODY_CONFIRM;
     message.confirm = &confirm;
     for (size_t i = 0; i < n_voters; i++) {
         struct kv_peer *peer = kv_replica_peer(r, voters[i]);
 
-        if (peer && !kv_confirm_has_answered(&r->confirm, voters[i])) {
+        if (peer && kv_confirm_round_of(&r->confirm, voters[i]) < confirm.round) {
             send_peer_message(r, peer, &message);
         }
     }
 }
 
-static void finish_round_if_majority(struct kv_replica *r)
+static void finish_confirmed_rounds(struct kv_replica *r)
 {
     uint64_t voters[KV_MEMBERS_MAX];
     const size_t n_voters = kv_members_list_voters(&r->members.newest, voters);
 
-    if (kv_confirm_has_majority(&r->confirm, voters, n_voters)) {
-        kv_confirm_finish(&r->confirm);
-    }
+    kv_confirm_finish(&r->confirm, voters, n_voters);
 }
 
 static void start_round(struct kv_replica *r)
@@ -63,9 +61,9 @@ static void start_round(struct kv_replica *r)
 
     kv_confirm_start(&r->confirm, raft_current_term(&r->raft), raft_commit_index(&r->raft), now);
     r->resent_ms = now;
-    (void)kv_confirm_ack(&r->confirm, r->confirm.term, r->confirm.round, r->options.node_id);
+    kv_confirm_ack(&r->confirm, r->confirm.term, r->confirm.rounds.round, r->options.node_id);
     send_confirms(r);
-    finish_round_if_majority(r);
+    finish_confirmed_rounds(r);
 }
 
 /* Asks the leader, or asks again: what was lost is not told to us. */
@@ -76,7 +74,7 @@ static void send_read_index(struct kv_replica *r, uint64_t now_ms)
     struct kv_peer *peer = kv_replica_peer(r, r->remote_leader_id);
 
     r->remote_sent_ms = now_ms;
-    request.id = r->remote_id;
+    request.id = r->remote.round;
     message.body_case = KV__PEER_MESSAGE__BODY_READ_INDEX;
     message.read_index = &request;
     if (peer) {
@@ -86,73 +84,82 @@ static void send_read_index(struct kv_replica *r, uint64_t now_ms)
 
 static void start_read_index(struct kv_replica *r)
 {
-    r->remote_asking = r->remote_waiting;
-    r->remote_waiting = (struct kv_read_queue){0};
-    r->remote_id++;
+    kv_rounds_start(&r->remote, 0, kv_replica_now_ms(r));
     r->remote_leader_id = r->last_leader;
-    r->remote_started_ms = kv_replica_now_ms(r);
-    send_read_index(r, r->remote_started_ms);
+    send_read_index(r, r->remote.started_ms);
+}
+
+/* Returns from when on this node may start its next round, or UINT64_MAX. */
+static uint64_t next_round_ms(const struct kv_replica *r)
+{
+    if (kv_replica_is_leader(r)) {
+        const bool knows_commit = raft_commit_index(&r->raft) >= r->term_start;
+
+        return knows_commit ? kv_rounds_next_ms(&r->confirm.rounds) : UINT64_MAX;
+    }
+    return kv_replica_is_connected(r, r->last_leader) ? kv_rounds_next_ms(&r->remote) : UINT64_MAX;
 }
 
 void kv_replica_reads_turn(struct kv_replica *r)
 {
-    if (kv_replica_is_leader(r)) {
-        /* Rounds of a single voter end at once and may queue more. */
-        while (r->confirm.waiting.first && !r->confirm.under_way &&
-               raft_commit_index(&r->raft) >= r->term_start) {
+    uint64_t next_ms;
+
+    /* Rounds of a single voter end at once and may queue more. */
+    while ((next_ms = next_round_ms(r)) != UINT64_MAX && next_ms <= kv_replica_now_ms(r)) {
+        if (kv_replica_is_leader(r)) {
             start_round(r);
+        } else {
+            start_read_index(r);
         }
-    } else if (r->remote_waiting.first && !r->remote_asking.first &&
-               kv_replica_is_connected(r, r->last_leader)) {
-        start_read_index(r);
     }
 }
 
 static void fail_remote(struct kv_replica *r)
 {
-    struct kv_read_queue waiting = r->remote_waiting;
-
     KV_REACHED("read-index-lost");
-    r->remote_waiting = (struct kv_read_queue){0};
-    kv_read_queue_finish(&r->remote_asking, KV_NO_LEADER, 0);
-    kv_read_queue_finish(&waiting, KV_NO_LEADER, 0);
+    kv_rounds_fail(&r->remote);
 }
 
 void kv_replica_reads_role_changed(struct kv_replica *r)
 {
     if (!kv_replica_is_leader(r)) {
-        kv_confirm_fail(&r->confirm);
+        kv_rounds_fail(&r->confirm.rounds);
     }
     fail_remote(r);
 }
 
 void kv_replica_reads_peer_lost(struct kv_replica *r, uint64_t peer_id)
 {
-    if (r->remote_asking.first && r->remote_leader_id == peer_id) {
+    if (r->remote.asking.first && r->remote_leader_id == peer_id) {
         fail_remote(r);
     }
 }
 
-static bool is_overdue(const struct kv_read_queue *queue, uint64_t now_ms)
+/* Returns when the oldest read has waited too long, or UINT64_MAX. */
+static uint64_t timeout_ms(const struct kv_rounds *rounds)
 {
-    return queue->first && now_ms >= queue->first->queued_ms + KV_CONFIRM_TIMEOUT_MS;
+    const struct kv_read *read =
+        rounds->asking.first ? rounds->asking.first : rounds->waiting.first;
+
+    return read ? read->since_ms + KV_CONFIRM_TIMEOUT_MS : UINT64_MAX;
+}
+
+static uint64_t resend_ms(const struct kv_rounds *rounds, uint64_t sent_ms)
+{
+    return rounds->asking.first ? sent_ms + RESEND_MS : UINT64_MAX;
 }
 
 void kv_replica_reads_on_time(struct kv_replica *r, uint64_t now_ms)
 {
-    if (r->confirm.under_way && now_ms >= r->confirm.started_ms + KV_CONFIRM_TIMEOUT_MS) {
-        kv_confirm_fail(&r->confirm);
-    } else if (r->confirm.under_way && now_ms >= r->resent_ms + RESEND_MS) {
+    if (now_ms >= timeout_ms(&r->confirm.rounds)) {
+        kv_rounds_fail(&r->confirm.rounds);
+    } else if (now_ms >= resend_ms(&r->confirm.rounds, r->resent_ms)) {
         r->resent_ms = now_ms;
         send_confirms(r);
     }
-    if (!r->confirm.under_way && is_overdue(&r->confirm.waiting, now_ms)) {
-        kv_confirm_fail(&r->confirm);
-    }
-    if (is_overdue(&r->remote_waiting, now_ms) ||
-        (r->remote_asking.first && now_ms >= r->remote_started_ms + KV_CONFIRM_TIMEOUT_MS)) {
+    if (now_ms >= timeout_ms(&r->remote)) {
         fail_remote(r);
-    } else if (r->remote_asking.first && now_ms >= r->remote_sent_ms + RESEND_MS) {
+    } else if (now_ms >= resend_ms(&r->remote, r->remote_sent_ms)) {
         send_read_index(r, now_ms);
     }
 }
@@ -164,20 +171,17 @@ static uint64_t least(uint64_t a, uint64_t b)
 
 uint64_t kv_replica_reads_deadline_ms(const struct kv_replica *r)
 {
-    uint64_t deadline = UINT64_MAX;
+    const uint64_t timeout = least(timeout_ms(&r->confirm.rounds), timeout_ms(&r->remote));
+    const uint64_t resend = least(resend_ms(&r->confirm.rounds, r->resent_ms),
+                                  resend_ms(&r->remote, r->remote_sent_ms));
 
-    if (r->confirm.under_way) {
-        deadline = r->resent_ms + RESEND_MS;
-    } else if (r->confirm.waiting.first) {
-        deadline = r->confirm.waiting.first->queued_ms + KV_CONFIRM_TIMEOUT_MS;
-    }
-    if (r->remote_asking.first) {
-        deadline = least(deadline, r->remote_sent_ms + RESEND_MS);
-    }
-    if (r->remote_waiting.first) {
-        deadline = least(deadline, r->remote_waiting.first->queued_ms + KV_CONFIRM_TIMEOUT_MS);
-    }
-    return deadline;
+    return least(next_round_ms(r), least(timeout, resend));
+}
+
+size_t kv_replica_count_reads(const struct kv_replica *r)
+{
+    return r->confirm.rounds.waiting.count + r->confirm.rounds.asking.count +
+           r->remote.waiting.count + r->remote.asking.count;
 }
 
 int kv_replica_read(struct kv_replica *r, struct kv_read *read)
@@ -185,14 +189,13 @@ int kv_replica_read(struct kv_replica *r, struct kv_read *read)
     if (!r->started || r->dead) {
         return KV_NO_LEADER;
     }
-    read->queued_ms = kv_replica_now_ms(r);
-    if (r->confirm.waiting.count + r->remote_waiting.count >= KV_READS_MAX) {
+    if (kv_replica_count_reads(r) >= KV_READS_MAX) {
         return KV_BUSY;
     }
     if (kv_replica_is_leader(r)) {
-        kv_read_queue_push(&r->confirm.waiting, read);
+        kv_rounds_add(&r->confirm.rounds, read, kv_replica_now_ms(r));
     } else if (r->last_leader != 0) {
-        kv_read_queue_push(&r->remote_waiting, read);
+        kv_rounds_add(&r->remote, read, kv_replica_now_ms(r));
     } else {
         return KV_NO_LEADER;
     }
@@ -222,8 +225,8 @@ void kv_replica_receive_confirm_result(struct kv_replica *r,
         result->term != raft_current_term(&r->raft)) {
         return;
     }
-    (void)kv_confirm_ack(&r->confirm, result->term, result->round, from_id);
-    finish_round_if_majority(r);
+    kv_confirm_ack(&r->confirm, result->term, result->round, from_id);
+    finish_confirmed_rounds(r);
 }
 
 static void send_read_index_result(
@@ -269,22 +272,23 @@ void kv_replica_receive_read_index(struct kv_replica *r,
         return;
     }
     *remote = (struct remote_read){
-        .read = {.done = remote_read_done, .queued_ms = kv_replica_now_ms(r)},
+        .read = {.done = remote_read_done},
         .replica = r,
         .from_id = peer->id,
         .id = request->id,
     };
     remote->read.arg = remote;
     r->n_remote_reads++;
-    kv_read_queue_push(&r->confirm.waiting, &remote->read);
+    kv_rounds_add(&r->confirm.rounds, &remote->read, kv_replica_now_ms(r));
 }
 
 void kv_replica_receive_read_index_result(struct kv_replica *r,
                                           uint64_t from_id,
                                           const Kv__ReadIndexResult *result)
 {
-    if (!r->remote_asking.first || result->id != r->remote_id || from_id != r->remote_leader_id) {
-        return;
+    /* The index was asked for after the reads of earlier requests came, so it serves them, too. */
+    if (from_id == r->remote_leader_id) {
+        kv_rounds_finish(
+            &r->remote, result->id, result->status == 0 ? 0 : KV_NO_LEADER, result->index);
     }
-    kv_read_queue_finish(&r->remote_asking, result->status == 0 ? 0 : KV_NO_LEADER, result->index);
 }

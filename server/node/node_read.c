@@ -153,8 +153,8 @@ static void on_index(struct kv_read *read, int status)
     struct kv_node *node = batch->node;
     struct kv_op *op = node->lists[KV_OP_ASKED].first;
 
-    /* op->index holds the batch's number until the index is known. */
-    while (op) {
+    /* op->index holds the batch's number until the index is known. The numbers ascend. */
+    while (op && op->index <= batch->number) {
         struct kv_op *next = op->next;
 
         if (op->index == batch->number) {

@@ -662,7 +662,7 @@ static void a_new_leader_reads_nothing_before_its_own_term_is_committed(void **s
     assert_null(replica_rig_sent(&rig, 2, KV__PEER_MESSAGE__BODY_CONFIRM));
     replica_rig_answer_append(&rig, 2, 0, raft_last_index(&rig.replica->raft));
     assert_non_null(replica_rig_sent(&rig, 2, KV__PEER_MESSAGE__BODY_CONFIRM));
-    answer_confirm(2, rig.replica->confirm.term, rig.replica->confirm.round, true);
+    answer_confirm(2, rig.replica->confirm.term, rig.replica->confirm.rounds.round, true);
     assert_int_equal(status, 0);
     assert_true(read.index > 4);
 }
