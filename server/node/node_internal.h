@@ -258,7 +258,8 @@ struct kv_node {
     bool again; /* something is left for another turn at once */
     uint64_t stop_deadline_ms;
     uint64_t started_ns;
-    uint64_t expire_ms; /* next look at deadlines */
+    uint64_t expire_ms;            /* next look at deadlines */
+    uint64_t earliest_deadline_ns; /* no op has an earlier one */
     uint64_t timer_ms;
     struct kv_arena arena;
     struct kv_buf reply_buf;

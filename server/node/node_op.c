@@ -77,12 +77,20 @@ static void append_op(struct kv_op_list *list, struct kv_op *op)
     list->count++;
 }
 
+static void note_deadline(struct kv_node *node, const struct kv_op *op)
+{
+    if (op->deadline_ns < node->earliest_deadline_ns) {
+        node->earliest_deadline_ns = op->deadline_ns;
+    }
+}
+
 void kv_node_move(struct kv_node *node, struct kv_op *op, enum kv_op_state state)
 {
     unlink_op(node, op);
     op->state = (uint8_t)state;
     if (state != KV_OP_NONE) {
         append_op(&node->lists[state], op);
+        note_deadline(node, op);
     }
     if (op->cls == KV_COMMAND_SUBSCRIBE && op->listener) {
         kv_node_progress_wake(node, op->listener);
@@ -97,6 +105,7 @@ void kv_node_move_first(struct kv_node *node, struct kv_op *op, enum kv_op_state
     unlink_op(node, op);
     op->state = (uint8_t)state;
     count(op, 1);
+    note_deadline(node, op);
     op->next = list->first;
     *(list->first ? &list->first->prev : &list->last) = op;
     list->first = op;
@@ -499,6 +508,11 @@ void kv_node_expire(struct kv_node *node)
         return;
     }
     node->expire_ms = now_ns / 1000000 + EXPIRE_INTERVAL_MS;
+    /* A walk over a long queue misses the cache for each op. */
+    if (now_ns < node->earliest_deadline_ns) {
+        return;
+    }
+    node->earliest_deadline_ns = UINT64_MAX;
     for (int state = KV_OP_QUEUED; state < KV_OP_BEGUN; state++) {
         struct kv_op *op = node->lists[state].first;
 
@@ -508,6 +522,8 @@ void kv_node_expire(struct kv_node *node)
             if (now_ns >= op->deadline_ns && !(op->is_patient && state == KV_OP_UNREAD) &&
                 !is_in_use(node, op)) {
                 give_up(node, op);
+            } else {
+                note_deadline(node, op);
             }
             op = next;
         }

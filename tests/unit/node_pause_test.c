@@ -107,7 +107,7 @@ static void a_running_write_outlives_its_cancel_and_deadline(void **state)
 
     (void)state;
     begin_large(call_put(&arena, "last", ""));
-    large->op.deadline_ns = node->expire_ms = 0;
+    large->op.deadline_ns = node->earliest_deadline_ns = node->expire_ms = 0;
     kv_node_cancel(node, &large->op);
     assert_int_equal(cluster_await(cluster, large, 5000), KV__CODE__OK);
 }
