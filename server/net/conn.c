@@ -527,6 +527,7 @@ static size_t share_of_turn(struct kv_conn *conn)
 
         conn->read_turn = thread->turn;
         conn->turn_bytes = share > KV_NET_READ_BYTES_MIN ? share : KV_NET_READ_BYTES_MIN;
+        conn->turn_bytes += kv_overload_excess_bytes(conn, conn->turn_bytes);
     }
     return conn->turn_bytes;
 }
@@ -586,6 +587,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     if (n == UV_ENOBUFS && conn->turn_bytes == 0) {
         /* The socket stays readable, so the next turn comes at once. */
         conn->thread->n_eager++;
+        kv_overload_count_unread(conn);
         return;
     }
     if (n == UV_EOF && conn->protocol->half_close && !conn->lingering &&
@@ -607,13 +609,16 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     conn->read_ms = uv_now(conn->thread->loop);
     if (conn->is_tls) {
         kv_records_receive(conn, kv_slice_of(buf->base, (size_t)n));
-        return;
+    } else {
+        conn->in.size += (size_t)n;
+        if ((size_t)n == buf->len && conn->read_bytes < KV_NET_READ_BYTES) {
+            conn->read_bytes *= 2;
+        }
+        kv_conn_take(conn);
     }
-    conn->in.size += (size_t)n;
-    if ((size_t)n == buf->len && conn->read_bytes < KV_NET_READ_BYTES) {
-        conn->read_bytes *= 2;
+    if ((size_t)n < buf->len) {
+        kv_overload_drained(conn);
     }
-    kv_conn_take(conn);
 }
 
 void kv_conn_pause(struct kv_conn *conn)

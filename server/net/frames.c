@@ -188,10 +188,13 @@ static void end(struct kv_conn *conn)
 static void done(struct kv_conn *conn, struct kv_net_request *request)
 {
     kv_id_table_remove(&kv_frames_of(conn)->requests, request->id);
+    kv_overload_end(request);
 }
 
 static void deinit(struct kv_conn *conn)
 {
+    kv_overload_drained(conn);
+    kv_overload_sent(conn);
     kv_id_table_deinit(&kv_frames_of(conn)->requests);
     kv_buf_deinit(&kv_frames_of(conn)->user_set);
 }
@@ -248,11 +251,13 @@ const struct kv_protocol kv_protocol_frames = {
     .take = take,
     .answer = answer,
     .more = more,
+    .fill = kv_overload_sent,
     .refuse = refuse,
     .goodbye = goodbye,
     .end = end,
     .done = done,
     .deinit = deinit,
+    .turn = kv_overload_turn,
     .reply = pack_reply,
     .reply_packed = pack_packed,
     .stream_item = pack_item,

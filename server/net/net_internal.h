@@ -15,6 +15,7 @@
 #include "server/net/etcd/calls_thread.h"
 #include "server/net/login.h"
 #include "server/net/output.h"
+#include "server/net/overload.h"
 #include "server/net/protocol.h"
 #include "server/net/resp_thread.h"
 #include "server/net/ring.h"
@@ -67,7 +68,8 @@ struct kv_net_request {
     uint16_t command;
     bool is_stream;
     bool is_subscription;
-    bool core_done; /* core: the node has given its final answer */
+    bool is_backlog; /* counted by overload.c */
+    bool core_done;  /* core: the node has given its final answer */
     struct kv_request_usage usage;
 };
 
@@ -140,6 +142,7 @@ struct kv_conn {
     struct kv_conn_tls tls;
     struct kv_conn_login login;
     struct kv_conn_usage usage;
+    struct kv_conn_backlog backlog;
     struct kv_calls *calls;     /* of a client of etcd; NULL for others */
     struct kv_gateway *gateway; /* likewise */
     unsigned read_turn;         /* of the thread, ... */
@@ -256,6 +259,7 @@ struct kv_net_thread {
     struct kv_thread_tls tls;
     struct kv_thread_login login;
     struct kv_thread_usage usage;
+    struct kv_thread_overload overload;
     struct kv_thread_calls calls;
 };
 

@@ -201,6 +201,8 @@ submit(struct kv_conn *conn, struct kv_net_batch *batch, struct kv_decoded_reque
     status = kv_net_request_submit(request, conn, batch, decoded);
     if (status != 0) {
         kv_id_table_remove(requests, request->id);
+    } else {
+        kv_overload_begin(request);
     }
     return status;
 }
@@ -258,8 +260,12 @@ int kv_frames_request(struct kv_frames_conn *frames,
     struct kv_conn *conn = &frames->conn;
     struct kv_decoded_request decoded;
     struct kv_net_batch *batch = NULL;
-    int status = decode(conn, body, &batch, &decoded, ret_error);
+    int status;
 
+    if (kv_overload_refuses(conn, body)) {
+        return 0;
+    }
+    status = decode(conn, body, &batch, &decoded, ret_error);
     if (status != 0) {
         return status;
     }

@@ -28,7 +28,7 @@
 
 #include "proto/frame.h"
 
-enum { HELD_MAX = 4096, WAIT_MS = 10000, BIG_BYTES = 1024 * 1024 };
+enum { HELD_MAX = 32768, WAIT_MS = 10000, BIG_BYTES = 1024 * 1024 };
 
 /* ---------------------------------------------------------------- the stand-in for the node */
 
@@ -249,7 +249,7 @@ static inline struct kv_node *start_with(struct kv_server_options options)
     options.loop = &node->loop;
     options.listen = "127.0.0.1:0";
     options.version = "1.2.3";
-    options.now_ns = now_ns;
+    options.now_ns = options.now_ns ? options.now_ns : now_ns;
     options.n_threads = options.n_threads ? options.n_threads : default_threads;
     options.max_connections = options.max_connections ? options.max_connections : 2000;
     assert_int_equal(kv_server_open(&options, &node->server, &error), 0);

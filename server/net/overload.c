@@ -1,0 +1,286 @@
+#include "server/net/overload.h"
+
+#include "common/assert.h"
+#include "server/net/frames.h"
+
+#include <string.h>
+#include <sys/ioctl.h>
+
+enum { FIELD_ID = 1, FIELD_FIRST_COMMAND = 16, WIRE_NUMBER = 0, WIRE_BYTES = 2, MEAN_FRAMES = 8 };
+
+static size_t smaller(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+static size_t larger(size_t a, size_t b)
+{
+    return a > b ? a : b;
+}
+
+/* ---------------------------------------------------------------- the backlog */
+
+/* The other commands keep sessions, leases and the cluster alive. Looks only at command_case. */
+static bool is_about_data(const Kv__Request *request)
+{
+    return kv_command_flags(request) & KV_IN_TXN;
+}
+
+/* A connection counts for no more than its client may have in progress. The rest of a longer
+ * pipeline gets back pressure. */
+static void recount(struct kv_conn *conn)
+{
+    struct kv_conn_backlog *backlog = &conn->backlog;
+    const size_t n = smaller(backlog->n_unread + backlog->n_submitted + backlog->n_unsent,
+                             KV_CONNECTION_REQUESTS_MAX);
+
+    conn->thread->overload.backlog += n - backlog->n_counted;
+    backlog->n_counted = n;
+}
+
+void kv_overload_begin(struct kv_net_request *request)
+{
+    const struct kv_op *op = &request->op;
+    const bool waits = op->cls == KV_COMMAND_WRITE && kv_command_waits(op->request);
+
+    /* A stream, or a pop that waits, takes as long as its client wants. */
+    if (!request->is_stream && !waits && is_about_data(op->request)) {
+        request->is_backlog = true;
+        request->conn->backlog.n_submitted++;
+        recount(request->conn);
+    }
+}
+
+void kv_overload_end(struct kv_net_request *request)
+{
+    struct kv_conn *conn = request->conn;
+
+    if (request->is_backlog) {
+        conn->backlog.n_submitted--;
+        /* A full socket is the client's overload. */
+        conn->backlog.n_unsent += kv_conn_is_open(conn) && !conn->write_under_way;
+        conn->thread->overload.n_answered++;
+        recount(conn);
+    }
+}
+
+void kv_overload_sent(struct kv_conn *conn)
+{
+    conn->backlog.n_unsent = 0;
+    recount(conn);
+}
+
+void kv_overload_drained(struct kv_conn *conn)
+{
+    conn->backlog.n_unread = 0;
+    recount(conn);
+}
+
+void kv_overload_count_unread(struct kv_conn *conn)
+{
+    struct kv_conn_backlog *backlog = &conn->backlog;
+    /* An incomplete frame shows that the rest is no crowd of small ones. */
+    const size_t frame_bytes = larger(backlog->frame_bytes, conn->in.size - conn->in_start);
+    uv_os_fd_t fd;
+    int bytes;
+
+    if (backlog->frame_bytes > 0 && uv_fileno((uv_handle_t *)&conn->tcp, &fd) == 0 &&
+        ioctl(fd, FIONREAD, &bytes) == 0) {
+        backlog->n_unread = (size_t)bytes / frame_bytes;
+        recount(conn);
+    }
+}
+
+static void count_frame(struct kv_conn *conn, size_t size)
+{
+    struct kv_conn_backlog *backlog = &conn->backlog;
+    const size_t mean = backlog->frame_bytes ? backlog->frame_bytes : size;
+
+    backlog->frame_bytes = (mean * (MEAN_FRAMES - 1) + size + MEAN_FRAMES - 1) / MEAN_FRAMES;
+    if (backlog->n_unread > 0) {
+        backlog->n_unread--;
+        recount(conn);
+    }
+}
+
+/* ---------------------------------------------------------------- the decision */
+
+static size_t backlog_of_others(const struct kv_net_thread *thread)
+{
+    const struct kv_server *server = thread->server;
+    size_t sum = 0;
+
+    for (unsigned i = 0; i < server->n_threads; i++) {
+        if (&server->threads[i] != thread) {
+            sum +=
+                atomic_load_explicit(&server->threads[i].overload.published, memory_order_relaxed);
+        }
+    }
+    return sum;
+}
+
+/* A burst, or a stall of the disk, empties the queue again within a window. Overload does not. */
+static void end_window(struct kv_net_thread *thread, uint64_t window_ms)
+{
+    struct kv_thread_overload *overload = &thread->overload;
+    const size_t others = smaller(backlog_of_others(thread), KV_OVERLOAD_BACKLOG_MIN);
+    const size_t answered = overload->n_answered * KV_OVERLOAD_WAIT_MS / window_ms;
+
+    overload->limit = larger(KV_OVERLOAD_BACKLOG_MIN - others, answered);
+    overload->share = overload->limit / larger(thread->stats.connections, 1);
+    overload->is_overloaded = overload->has_refused || overload->least_backlog > overload->limit;
+    overload->began_ns = thread->now_ns;
+    overload->least_backlog = overload->backlog;
+    overload->n_answered = 0;
+    overload->has_refused = false;
+}
+
+void kv_overload_turn(struct kv_net_thread *thread)
+{
+    struct kv_thread_overload *overload = &thread->overload;
+    const uint64_t window_ms = (thread->now_ns - overload->began_ns) / 1000000;
+
+    atomic_store_explicit(&overload->published, overload->backlog, memory_order_relaxed);
+    overload->least_backlog = smaller(overload->least_backlog, overload->backlog);
+    overload->refusal_size = 0;
+    if (window_ms >= KV_OVERLOAD_WINDOW_MS) {
+        end_window(thread, window_ms);
+    }
+}
+
+/* Returns how many requests of the connection are too many. */
+static size_t excess(const struct kv_conn *conn)
+{
+    const struct kv_thread_overload *overload = &conn->thread->overload;
+    const size_t own = conn->backlog.n_counted;
+
+    if (!overload->is_overloaded || overload->backlog <= overload->limit ||
+        own <= overload->share) {
+        return 0;
+    }
+    return smaller(overload->backlog - overload->limit, own - overload->share);
+}
+
+size_t kv_overload_excess_bytes(struct kv_conn *conn, size_t share_bytes)
+{
+    if (!conn->thread->overload.is_overloaded) {
+        return 0;
+    }
+    kv_overload_count_unread(conn);
+    return smaller(excess(conn) * conn->backlog.frame_bytes, KV_OVERLOAD_READ_SHARES * share_bytes);
+}
+
+/* ---------------------------------------------------------------- refusals */
+
+static inline bool read_number(struct kv_slice *rest, uint64_t *ret_number)
+{
+    uint64_t number = 0;
+
+    for (size_t i = 0; i < rest->size && i < 10; i++) {
+        number |= (uint64_t)(rest->data[i] & 0x7f) << (7 * i);
+        if (rest->data[i] < 0x80) {
+            *rest = (struct kv_slice){rest->data + i + 1, rest->size - i - 1};
+            *ret_number = number;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reads id and command of a packed Request. False: it does not end with its only command. */
+static bool peek(struct kv_slice rest, uint64_t *ret_id, Kv__Request__CommandCase *ret_command)
+{
+    uint64_t id = 0;
+    uint64_t tag;
+    uint64_t number;
+
+    while (read_number(&rest, &tag) && read_number(&rest, &number)) {
+        if (tag >> 3 >= FIELD_FIRST_COMMAND) {
+            *ret_id = id;
+            *ret_command = (Kv__Request__CommandCase)(uint16_t)(tag >> 3);
+            return (tag & 7) == WIRE_BYTES && tag >> 3 <= UINT16_MAX && number == rest.size;
+        }
+        if ((tag & 7) == WIRE_NUMBER) {
+            id = tag >> 3 == FIELD_ID ? number : id;
+        } else if ((tag & 7) == WIRE_BYTES && number <= rest.size) {
+            rest = (struct kv_slice){rest.data + number, rest.size - number};
+        } else {
+            break;
+        }
+    }
+    return false;
+}
+
+/* The answer to a range may be a stream, which ends in another frame. */
+static bool may_refuse(Kv__Request__CommandCase command)
+{
+    Kv__Request request;
+
+    request.command_case = command;
+    return command != KV__REQUEST__COMMAND_RANGE && is_about_data(&request);
+}
+
+static void pack_refusal(struct kv_net_thread *thread)
+{
+    struct kv_thread_overload *overload = &thread->overload;
+    Kv__Reply reply = KV__REPLY__INIT;
+    Kv__Hint hint = KV__HINT__INIT;
+
+    hint.limit = (char *)(uintptr_t) "backlog";
+    hint.limit_value = overload->limit;
+    reply.code = KV__CODE__BUSY;
+    reply.message = (char *)(uintptr_t) "the node is overloaded";
+    reply.hint = &hint;
+    reply.revision = atomic_load_explicit(&thread->server->revision, memory_order_acquire);
+    KV_ASSERT(kv__reply__get_packed_size(&reply) <= sizeof overload->refusal);
+    overload->refusal_size = kv__reply__pack(&reply, overload->refusal);
+}
+
+static void refuse(struct kv_conn *conn, uint64_t id)
+{
+    struct kv_net_thread *thread = conn->thread;
+    struct kv_thread_overload *overload = &thread->overload;
+    struct kv_buf *out = &conn->out.small;
+    uint8_t *frame = kv_buf_reserve(
+        out, KV_FRAME_HEADER_BYTES + KV_STREAM_ID_BYTES_MAX + sizeof overload->refusal);
+    size_t size;
+
+    if (!frame) {
+        kv_conn_put(conn, KV_NO_MEMORY);
+        return;
+    }
+    if (overload->refusal_size == 0) {
+        pack_refusal(thread);
+    }
+    size = kv_stream_id_pack(id, frame + KV_FRAME_HEADER_BYTES);
+    memcpy(frame + KV_FRAME_HEADER_BYTES + size, overload->refusal, overload->refusal_size);
+    size += overload->refusal_size;
+    kv_frame_write_header(frame, KV_FRAME_REPLY, 0, size);
+    out->size += KV_FRAME_HEADER_BYTES + size;
+    overload->has_refused = true;
+    kv_stats_add(&thread->stats.requests, 1);
+    kv_stats_code(&thread->stats, KV__CODE__BUSY);
+    /* The flush counts the memory of further refusals. */
+    if (!conn->dirty) {
+        kv_conn_put(conn, 0);
+    }
+}
+
+bool kv_overload_refuses(struct kv_conn *conn, struct kv_slice body)
+{
+    /* The estimate of the unread requests must not hit a client that has only a few. */
+    const bool is_too_many =
+        excess(conn) > 0 &&
+        conn->backlog.n_submitted + conn->backlog.n_unsent >= KV_OVERLOAD_SHARE_MIN;
+    Kv__Request__CommandCase command;
+    uint64_t id;
+
+    count_frame(conn, KV_FRAME_HEADER_BYTES + body.size);
+    /* The decoding has other answers for a stranger, and for a malformed request. */
+    if (!is_too_many || !peek(body, &id, &command) || !may_refuse(command) ||
+        kv_login_of(conn)->is_stranger) {
+        return false;
+    }
+    refuse(conn, id);
+    return true;
+}
