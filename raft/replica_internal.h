@@ -178,8 +178,8 @@ uint64_t kv_replica_choose_successor(struct kv_replica *r, enum kv_room room);
 
 /* replica_snapshot.c: the replica's side of raft/snapshot/snapshots.h */
 void kv_replica_snapshots_init(struct kv_replica *r);
-/* At start: loads the newest that is sound into the owner's state, if there is one. */
-int kv_replica_load_snapshot(struct kv_replica *r, struct kv_error *ret_error) KV_MUST_CHECK;
+/* At start: gives the owner the state of the newest kept snapshot. Takes it, or NULL. */
+void kv_replica_restore(struct kv_replica *r, void *restore);
 void kv_replica_note_configuration(struct kv_replica *r, uint64_t index, struct kv_slice encoded);
 /* With the decoded configuration, which the core takes. */
 int kv_replica_metadata(const struct kv_snapshot_descriptor *descriptor,

@@ -191,13 +191,11 @@ void kv_replica_quiesce(struct kv_replica *r)
 
 /* ---------------------------------------------------------------- at start */
 
-int kv_replica_load_snapshot(struct kv_replica *r, struct kv_error *ret_error)
+void kv_replica_restore(struct kv_replica *r, void *restore)
 {
     const struct kv_kept_snapshot *kept = &r->snapshots.kept[0];
-    void *restore;
-    int status = kv_snapshots_load(&r->snapshots, kv_wal_first_index(r->wal), &restore, ret_error);
 
-    if (status == 0 && restore) {
+    if (restore) {
         kv_replica_note_configuration(
             r,
             kept->descriptor.configuration_index,
@@ -206,7 +204,6 @@ int kv_replica_load_snapshot(struct kv_replica *r, struct kv_error *ret_error)
         r->restored_index = kept->descriptor.index;
         r->restored_term = kept->descriptor.term;
     }
-    return status;
 }
 
 /* ---------------------------------------------------------------- what the snapshots need */

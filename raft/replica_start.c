@@ -200,6 +200,7 @@ static int visit_entry(void *arg, uint64_t index, const struct kv_wal_entry *ent
     struct kv_replica *r = visit->replica;
     struct raft_entry *target = &r->log_entries[r->n_log_entries++];
 
+    (void)index;
     if (check_command(visit, entry) != 0) {
         return KV_UNSUPPORTED;
     }
@@ -213,24 +214,17 @@ static int visit_entry(void *arg, uint64_t index, const struct kv_wal_entry *ent
         memcpy(copy, entry->data.data, entry->data.size);
         target->buf = (struct raft_buffer){copy, entry->data.size};
     }
-    return kv_terms_append(&r->terms, index, entry->term);
+    return 0;
 }
 
-/* Fills the terms, and the entries as START wants them: data only of configurations. */
+/* Fills the entries as START wants them: data only of configurations. */
 static int load_log(struct kv_replica *r, struct kv_error *ret_error)
 {
-    const struct kv_wal_state *state = kv_wal_recovered(r->wal);
     uint64_t first = kv_wal_first_index(r->wal);
     uint64_t last = kv_wal_last_index(r->wal);
-    uint64_t base_term = r->restored_index == first - 1       ? r->restored_term
-                         : state->boundary_index == first - 1 ? state->boundary_term
-                                                              : 0;
     struct log_visit visit = {.replica = r};
     int status;
 
-    if (kv_terms_init(&r->terms, first - 1, first > 1 ? base_term : 0) != 0) {
-        return kv_error_set(ret_error, KV_NO_MEMORY, "no memory");
-    }
     r->log_entries = calloc(last - first + 2, sizeof *r->log_entries);
     if (!r->log_entries) {
         return kv_error_set(ret_error,
@@ -243,6 +237,22 @@ static int load_log(struct kv_replica *r, struct kv_error *ret_error)
         *ret_error = visit.error;
     }
     return status;
+}
+
+/* Fills the terms from the loaded entries. The snapshot may know the term before the first. */
+static int load_terms(struct kv_replica *r, struct kv_error *ret_error)
+{
+    const struct kv_wal_state *state = kv_wal_recovered(r->wal);
+    uint64_t first = kv_wal_first_index(r->wal);
+    uint64_t base_term = r->restored_index == first - 1       ? r->restored_term
+                         : state->boundary_index == first - 1 ? state->boundary_term
+                                                              : 0;
+    int status = kv_terms_init(&r->terms, first - 1, first > 1 ? base_term : 0);
+
+    for (size_t i = 0; i < r->n_log_entries && status == 0; i++) {
+        status = kv_terms_append(&r->terms, first + i, r->log_entries[i].term);
+    }
+    return status == 0 ? 0 : kv_error_set(ret_error, status, "no memory");
 }
 
 void kv_replica_unload_log(struct kv_replica *r)
@@ -266,11 +276,29 @@ static int log_is_missing(struct kv_replica *r, struct kv_error *ret_error)
         r->env.disk.name);
 }
 
-int kv_replica_recover(struct kv_replica *r, struct kv_error *ret_error)
+/* The log and the snapshot are read side by side; each has its own part of the replica. */
+struct recovery {
+    struct kv_replica *replica;
+    uint64_t seed;
+    int log_status;
+    struct kv_error log_error;
+    struct kv_snapshots_found found;
+};
+
+static bool is_log_empty(const struct kv_replica *r)
 {
-    const struct kv_wal_state *state;
+    const struct kv_wal_state *state = kv_wal_recovered(r->wal);
+
+    return state->last_index == 0 && state->boundary_index == 0;
+}
+
+static void read_log(void *arg)
+{
     static const struct kv_wal_ops ops = {kv_replica_on_synced, kv_replica_on_wal_failed};
-    int status = kv_wal_open(
+    struct recovery *recovery = arg;
+    struct kv_replica *r = recovery->replica;
+
+    recovery->log_status = kv_wal_open(
         &(struct kv_wal_options){
             .disk = r->env.disk,
             .log_worker = r->env.log_worker,
@@ -278,30 +306,48 @@ int kv_replica_recover(struct kv_replica *r, struct kv_error *ret_error)
             .file_worker = r->env.file_worker,
             .cluster_id = r->options.cluster_id,
             .node_id = r->options.node_id,
-            .seed = kv_env_random_u64(&r->env),
+            .seed = recovery->seed,
             .segment_bytes = r->options.wal_segment_bytes,
             .ops = &ops,
             .arg = r,
         },
         &r->wal,
-        ret_error);
-    if (status != 0) {
-        return status;
+        &recovery->log_error);
+    if (recovery->log_status == 0 && !(r->meta_missing && is_log_empty(r))) {
+        recovery->log_status = load_log(r, &recovery->log_error);
     }
-    state = kv_wal_recovered(r->wal);
+}
+
+static void read_snapshot(void *arg)
+{
+    struct recovery *recovery = arg;
+
+    /* Without meta the directory may be new: the log tells. */
+    if (!recovery->replica->meta_missing) {
+        kv_snapshots_load(&recovery->replica->snapshots, &recovery->found);
+    }
+}
+
+/* 1: the log is new, and has its first records now. */
+static int judge_log(struct kv_replica *r, struct kv_error *ret_error)
+{
+    const struct kv_wal_state *state = kv_wal_recovered(r->wal);
+
     r->start_term = state->term;
     r->start_vote = state->voted_for;
-    if (state->last_index == 0 && state->boundary_index == 0 && r->is_joined) {
+    if (is_log_empty(r) && r->is_joined) {
         if (r->meta_missing) {
             begin_empty_log(r);
-            return 0;
+            return 1;
         }
         if (state->term == 0) {
             return log_is_missing(r, ret_error);
         }
-    } else if (state->last_index == 0 && state->boundary_index == 0) {
-        return r->meta_missing && !r->identity.has_begun ? bootstrap(r, ret_error)
-                                                         : log_is_missing(r, ret_error);
+    } else if (is_log_empty(r)) {
+        const int status = r->meta_missing && !r->identity.has_begun ? bootstrap(r, ret_error)
+                                                                     : log_is_missing(r, ret_error);
+
+        return status == 0 ? 1 : status;
     }
     /* Only the first configuration may be there without meta: the first start was cut short. */
     if (r->meta_missing && state->last_index > 1) {
@@ -311,10 +357,34 @@ int kv_replica_recover(struct kv_replica *r, struct kv_error *ret_error)
                             "(docs/operations tells how)",
                             r->env.disk.name);
     }
-    status = kv_replica_load_snapshot(r, ret_error);
-    if (status == 0) {
-        status = load_log(r, ret_error);
+    return 0;
+}
+
+int kv_replica_recover(struct kv_replica *r, struct kv_error *ret_error)
+{
+    struct recovery recovery = {.replica = r, .seed = kv_env_random_u64(&r->env)};
+    int status;
+
+    kv_env_run_both(
+        &r->env, (struct kv_task){read_log, &recovery}, (struct kv_task){read_snapshot, &recovery});
+    status = recovery.log_status;
+    if (status != 0) {
+        *ret_error = recovery.log_error;
+    } else {
+        status = judge_log(r, ret_error);
     }
+    if (status == 0 && r->meta_missing) {
+        kv_snapshots_load(&r->snapshots, &recovery.found);
+    }
+    if (status == 0) {
+        status = kv_snapshots_judge(&recovery.found, kv_wal_first_index(r->wal), ret_error);
+    }
+    if (status != 0) {
+        r->options.ops->state.restore_close(recovery.found.restore);
+        return status < 0 ? status : 0;
+    }
+    kv_replica_restore(r, recovery.found.restore);
+    status = load_terms(r, ret_error);
     if (status == 0) {
         status = reconcile(r, ret_error);
     }
@@ -380,6 +450,7 @@ void kv_replica_start_core(struct kv_replica *r)
     }
     if (status == 0 && r->is_bootstrap) {
         status = load_log(r, &error);
+        status = status ? status : load_terms(r, &error);
     }
     if (status == 0 && r->restored_index > 0) {
         status = kv_replica_metadata(

@@ -497,6 +497,7 @@ static int open_node(struct app *app, struct kv_error *ret_error)
         .read_worker = kv_worker_of(app->read_worker),
         .net = kv_transport_net(app->transport),
         .clock = {&clock_ops, app},
+        .run_both = kv_worker_run_both,
     };
     struct kv_node_member members[KV_MEMBERS_MAX];
     struct kv_node_options options = {

@@ -2,7 +2,7 @@
  * (raft/, machine, server/node) reaches all five through these tables only, so that the simulator
  * runs the very same code.
  *
- * Everything runs on the core's thread except what a kv_job's run() does. */
+ * Everything runs on the core's thread except the run() of a kv_job or kv_task. */
 #ifndef KV_RAFT_IO_ENV_H
 #define KV_RAFT_IO_ENV_H
 
@@ -85,6 +85,12 @@ struct kv_worker_ops {
 struct kv_worker {
     const struct kv_worker_ops *ops;
     void *worker;
+};
+
+/* One of two parts of the start that share no memory. Both may use the disk. */
+struct kv_task {
+    void (*run)(void *arg);
+    void *arg;
 };
 
 /* ------------------------------------------------------------------ network
@@ -225,6 +231,20 @@ struct kv_env {
     struct kv_worker read_worker;     /* reads that take long; without ops the core does them */
     struct kv_net net;
     struct kv_clock clock;
+    /* Runs `here` on the calling thread and `beside` on another, and waits for both. May be NULL.
+     */
+    void (*run_both)(struct kv_task beside, struct kv_task here);
 };
+
+static inline void
+kv_env_run_both(const struct kv_env *env, struct kv_task beside, struct kv_task here)
+{
+    if (env->run_both) {
+        env->run_both(beside, here);
+    } else {
+        beside.run(beside.arg);
+        here.run(here.arg);
+    }
+}
 
 #endif

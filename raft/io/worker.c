@@ -188,3 +188,23 @@ void kv_worker_stop(struct kv_worker_thread *worker)
     pthread_cond_destroy(&worker->wake);
     kv_wakeup_close(&worker->wakeup, on_closed);
 }
+
+static void *run_task(void *arg)
+{
+    const struct kv_task *task = arg;
+
+    task->run(task->arg);
+    return NULL;
+}
+
+void kv_worker_run_both(struct kv_task beside, struct kv_task here)
+{
+    pthread_t thread;
+    const bool has_thread = pthread_create(&thread, NULL, run_task, &beside) == 0;
+
+    if (!has_thread) {
+        beside.run(beside.arg);
+    }
+    here.run(here.arg);
+    KV_ASSERT(!has_thread || pthread_join(thread, NULL) == 0);
+}

@@ -20,4 +20,7 @@ struct kv_worker kv_worker_of(struct kv_worker_thread *worker);
  * reported is not called. The loop must run once more to free the handle. Takes NULL. */
 void kv_worker_stop(struct kv_worker_thread *worker);
 
+/* kv_env.run_both over a thread of its own. Without a thread the caller runs both. */
+void kv_worker_run_both(struct kv_task beside, struct kv_task here);
+
 #endif

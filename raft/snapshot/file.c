@@ -3,13 +3,13 @@
 
 #include "common/assert.h"
 #include "common/crc32c.h"
+#include "common/xxh3.h"
 #include "raft/snapshot/internal.h"
 
 #include <errno.h>
 #include <lz4.h>
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 struct kv_snapshot_writer {
     const struct kv_disk *disk;
@@ -297,7 +297,7 @@ static int write_head(struct kv_snapshot_writer *writer,
         memcpy(p + KV_SNAPSHOT_HEAD_BYTES, configuration.data, configuration.size);
     }
     writer->buf.size = KV_SNAPSHOT_HEAD_BYTES + configuration.size;
-    XXH3_64bits_update(writer->hash, writer->buf.data, writer->buf.size);
+    kv_xxh3_update(writer->hash, writer->buf.data, writer->buf.size);
     return write_buf(writer, ret_error);
 }
 
@@ -432,7 +432,7 @@ int kv_snapshot_writer_append(struct kv_snapshot_writer *writer,
     kv_snapshot_block_encode(p, &block, writer->seed);
     writer->buf.size = KV_SNAPSHOT_BLOCK_HEADER_BYTES + block.stored_bytes;
     writer->raw_bytes += raw.size;
-    XXH3_64bits_update(writer->hash, writer->buf.data, writer->buf.size);
+    kv_xxh3_update(writer->hash, writer->buf.data, writer->buf.size);
     return write_buf(writer, ret_error);
 }
 
@@ -451,7 +451,7 @@ write_trailer(struct kv_snapshot_writer *writer, uint64_t *ret_hash, struct kv_e
 
     KV_ASSERT(p);
     kv_snapshot_block_encode(p, &block, writer->seed);
-    XXH3_64bits_update(writer->hash, p, KV_SNAPSHOT_BLOCK_HEADER_BYTES);
+    kv_xxh3_update(writer->hash, p, KV_SNAPSHOT_BLOCK_HEADER_BYTES);
     *ret_hash = XXH3_64bits_digest(writer->hash);
     kv_put_u64(p + KV_SNAPSHOT_BLOCK_HEADER_BYTES, *ret_hash);
     writer->buf.size = KV_SNAPSHOT_TRAILER_BYTES;

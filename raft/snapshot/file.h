@@ -77,6 +77,10 @@ const struct kv_snapshot_meta *kv_snapshot_reader_meta(const struct kv_snapshot_
 int kv_snapshot_reader_next(struct kv_snapshot_reader *reader,
                             struct kv_buf *raw,
                             struct kv_error *ret_error) KV_MUST_CHECK;
+/* The same, but the block comes after what *raw holds. It must have that much room left. */
+int kv_snapshot_reader_append(struct kv_snapshot_reader *reader,
+                              struct kv_buf *raw,
+                              struct kv_error *ret_error) KV_MUST_CHECK;
 /* How far it has come: blocks and bytes in the file. */
 uint64_t kv_snapshot_reader_blocks(const struct kv_snapshot_reader *reader);
 uint64_t kv_snapshot_reader_offset(const struct kv_snapshot_reader *reader);

@@ -5,6 +5,7 @@
 #include "common/assert.h"
 #include "common/backup_padding.h"
 #include "common/crc32c.h"
+#include "common/xxh3.h"
 #include "raft/snapshot/internal.h"
 
 #include <errno.h>
@@ -12,7 +13,6 @@
 #include <lz4.h>
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 struct kv_snapshot_reader {
     const struct kv_disk *disk;
@@ -166,7 +166,7 @@ static int read_configuration(struct kv_snapshot_reader *reader,
                        "the checksum of its configuration is wrong",
                        ret_error);
     }
-    XXH3_64bits_update(reader->hash_state, reader->configuration, size);
+    kv_xxh3_update(reader->hash_state, reader->configuration, size);
     return 0;
 }
 
@@ -189,7 +189,7 @@ read_head(struct kv_snapshot_reader *reader, uint64_t cluster_id, struct kv_erro
     if (status != 0) {
         return status;
     }
-    XXH3_64bits_update(reader->hash_state, bytes, sizeof bytes);
+    kv_xxh3_update(reader->hash_state, bytes, sizeof bytes);
     status = read_configuration(reader, &head, ret_error);
     if (status != 0) {
         return status;
@@ -311,7 +311,7 @@ static void forget(struct kv_snapshot_reader *reader, uint64_t offset)
     }
 }
 
-/* The block's bytes into raw, which is empty. */
+/* Appends the block's bytes to raw. */
 static int read_block(struct kv_snapshot_reader *reader,
                       const struct kv_snapshot_block *block,
                       struct kv_buf *raw,
@@ -347,8 +347,8 @@ static int read_block(struct kv_snapshot_reader *reader,
         return damaged(
             reader, reader->offset, "a block does not unpack to what it says", ret_error);
     }
-    XXH3_64bits_update(reader->hash_state, stored, block->stored_bytes);
-    raw->size = block->raw_bytes;
+    kv_xxh3_update(reader->hash_state, stored, block->stored_bytes);
+    raw->size += block->raw_bytes;
     reader->raw_bytes += block->raw_bytes;
     reader->offset = offset + block->stored_bytes;
     return 1;
@@ -369,7 +369,7 @@ read_next(struct kv_snapshot_reader *reader, struct kv_buf *raw, struct kv_error
     if (wrong) {
         return damaged(reader, reader->offset, wrong, ret_error);
     }
-    XXH3_64bits_update(reader->hash_state, bytes, sizeof bytes);
+    kv_xxh3_update(reader->hash_state, bytes, sizeof bytes);
     if (block.kind == KV_SNAPSHOT_TRAILER) {
         return read_end(reader, &block, ret_error);
     }
@@ -381,12 +381,11 @@ read_next(struct kv_snapshot_reader *reader, struct kv_buf *raw, struct kv_error
     return read_block(reader, &block, raw, ret_error);
 }
 
-int kv_snapshot_reader_next(struct kv_snapshot_reader *reader,
-                            struct kv_buf *raw,
-                            struct kv_error *ret_error)
+int kv_snapshot_reader_append(struct kv_snapshot_reader *reader,
+                              struct kv_buf *raw,
+                              struct kv_error *ret_error)
 {
-    KV_ASSERT(raw->max_size >= KV_SNAPSHOT_BLOCK_BYTES_MAX);
-    kv_buf_clear(raw);
+    KV_ASSERT(raw->max_size - raw->size >= KV_SNAPSHOT_BLOCK_BYTES_MAX);
     if (reader->status == 1) {
         reader->status = read_next(reader, raw, ret_error);
     } else if (reader->status < 0) {
@@ -397,6 +396,14 @@ int kv_snapshot_reader_next(struct kv_snapshot_reader *reader,
                             reader->path);
     }
     return reader->status;
+}
+
+int kv_snapshot_reader_next(struct kv_snapshot_reader *reader,
+                            struct kv_buf *raw,
+                            struct kv_error *ret_error)
+{
+    kv_buf_clear(raw);
+    return kv_snapshot_reader_append(reader, raw, ret_error);
 }
 
 void kv_snapshot_reader_allow_padding(struct kv_snapshot_reader *reader)

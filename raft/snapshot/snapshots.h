@@ -235,13 +235,20 @@ void kv_snapshots_serve(struct kv_snapshots *snapshots,
                         const Kv__SnapshotFetch *fetch,
                         bool is_unfit);
 
-/* load.c. At start: loads the newest file that is sound, and keeps it and the older ones.
- * *ret_restore: the state, NULL when there is none. An error only when the log, which begins at
- * log_first_index, needs more than there is, or when a newer release has written the file. */
-int kv_snapshots_load(struct kv_snapshots *snapshots,
-                      uint64_t log_first_index,
-                      void **ret_restore,
-                      struct kv_error *ret_error) KV_MUST_CHECK;
+/* load.c. What a start finds in snap/. */
+struct kv_snapshots_found {
+    void *restore;          /* owned: the state of the newest sound file; NULL: there is none */
+    uint64_t index;         /* of that */
+    struct kv_error fatal;  /* no start: a newer release has written a file, or resources lack */
+    struct kv_error passed; /* the first file that is of another cluster, or could not be read */
+};
+/* At start: loads the newest file that is sound, and keeps it and the older ones. */
+void kv_snapshots_load(struct kv_snapshots *snapshots, struct kv_snapshots_found *ret_found);
+/* Returns the fatal error, or that of a passed file if the log, which begins at log_first_index,
+ * needs more than was loaded. */
+int kv_snapshots_judge(const struct kv_snapshots_found *found,
+                       uint64_t log_first_index,
+                       struct kv_error *ret_error) KV_MUST_CHECK;
 /* Of what was received, or NULL: the complete file. */
 int kv_snapshot_load_open(struct kv_snapshot_load *load,
                           const struct kv_snapshots *snapshots,

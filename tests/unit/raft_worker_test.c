@@ -5,6 +5,7 @@
 #include "raft/wal/wal.h"
 #include "tests/support/wal_rig.h"
 
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -240,12 +241,39 @@ static void the_log_runs_on_threads(void **state)
     assert_int_equal(rmdir(path), 0);
 }
 
+struct meeting {
+    pthread_barrier_t *barrier;
+    pthread_t thread;
+};
+
+static void meet(void *arg)
+{
+    struct meeting *meeting = arg;
+
+    (void)pthread_barrier_wait(meeting->barrier);
+    meeting->thread = pthread_self();
+}
+
+static void two_tasks_run_at_the_same_time(void **state)
+{
+    pthread_barrier_t barrier;
+    struct meeting beside = {&barrier, pthread_self()}, here = {.barrier = &barrier};
+
+    (void)state;
+    assert_int_equal(pthread_barrier_init(&barrier, NULL, 2), 0);
+    kv_worker_run_both((struct kv_task){meet, &beside}, (struct kv_task){meet, &here});
+    assert_true(pthread_equal(here.thread, pthread_self()));
+    assert_false(pthread_equal(beside.thread, pthread_self()));
+    assert_int_equal(pthread_barrier_destroy(&barrier), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(jobs_run_in_order_and_report_on_the_loop),
         cmocka_unit_test(a_stop_runs_what_is_queued),
         cmocka_unit_test(the_log_runs_on_threads),
+        cmocka_unit_test(two_tasks_run_at_the_same_time),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "common/format.h"
+#include "common/xxh3.h"
 #include "server/machine/snapshot/load_internal.h"
 
 #include <inttypes.h>
@@ -10,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 int kv_machine_loader_open(struct kv_machine_loader **ret_loader)
 {
@@ -553,22 +553,33 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
     return KV_INTERNAL; /* unreached: all cases return */
 }
 
-/* The leaf that the next change goes to is fetched while this one is worked on: in the order of the
- * log each is a miss of the cache. */
-static void prefetch_change(const struct kv_machine_loader *loader, struct kv_slice items)
+/* Fetches the leaves and records that the next changes go to: in the order of the log each is a
+ * miss of the cache. Returns how many items it has looked at, one at least. */
+static size_t prefetch_changes(struct kv_store *store, struct kv_slice items)
 {
     const size_t before_key = KV_ITEM_HEAD_BYTES + KV_ITEM_CHANGE_FIXED;
+    struct kv_slice keys[KV_TREE_PREFETCH_KEYS], elements[KV_TREE_PREFETCH_KEYS];
+    size_t n_keys = 0, n_elements = 0;
 
-    if (items.size > before_key && phase_of((enum kv_item_kind)items.data[0]) == KV_ITEM_CHANGE) {
-        const struct kv_machine *machine = loader->machine;
-        size_t key_size = kv_get_u16(items.data + 2);
+    while (n_keys + n_elements < KV_TREE_PREFETCH_KEYS && items.size > before_key &&
+           phase_of((enum kv_item_kind)items.data[0]) == KV_ITEM_CHANGE) {
+        const struct kv_slice key = {items.data + before_key, kv_get_u16(items.data + 2)};
+        const uint64_t size = KV_ITEM_HEAD_BYTES + (uint64_t)kv_get_u32(items.data + 4);
 
-        if (key_size <= items.size - before_key) {
-            kv_tree_prefetch(items.data[0] == KV_ITEM_CHANGE ? &machine->store.tree
-                                                             : &machine->store.elements,
-                             kv_slice_of(items.data + before_key, key_size));
+        if (size > items.size || before_key + key.size > size) {
+            break;
         }
+        if (items.data[0] == KV_ITEM_CHANGE) {
+            keys[n_keys++] = key;
+        } else {
+            elements[n_elements++] = key;
+        }
+        items = kv_slice_of(items.data + size, items.size - (size_t)size);
     }
+    /* Keys that come in order find their leaf in the cache. */
+    kv_tree_prefetch_many(&store->tree, keys, store->tree.is_run ? 0 : n_keys);
+    kv_tree_prefetch_many(&store->elements, elements, store->elements.is_run ? 0 : n_elements);
+    return n_keys + n_elements > 0 ? n_keys + n_elements : 1;
 }
 
 int kv_machine_loader_feed(struct kv_machine_loader *loader,
@@ -576,21 +587,25 @@ int kv_machine_loader_feed(struct kv_machine_loader *loader,
                            struct kv_error *ret_error)
 {
     const uint8_t *hashed = items.data;
+    size_t n_prefetched = 0;
     int status = 0;
 
     KV_ASSERT(!loader->failed);
     while (items.size > 0 && status == 0) {
         struct kv_item item = {0};
 
+        if (n_prefetched == 0) {
+            n_prefetched = prefetch_changes(&loader->machine->store, items);
+        }
+        n_prefetched--;
         loader->n_items++;
         status = split_item(loader, items, &item, ret_error);
         if (status == 0 && item.kind == KV_ITEM_END) {
-            (void)XXH3_64bits_update(loader->hash, hashed, (size_t)(items.data - hashed));
+            kv_xxh3_update(loader->hash, hashed, (size_t)(items.data - hashed));
             hashed = items.data + item.size;
         }
         if (status == 0) {
             items = kv_slice_of(items.data + item.size, items.size - item.size);
-            prefetch_change(loader, items);
             if (phase_of(item.kind) > KV_ITEM_ELEMENT &&
                 phase_of(loader->kind) <= KV_ITEM_ELEMENT) {
                 status = kv_loader_check_base(loader, ret_error);
@@ -605,7 +620,7 @@ int kv_machine_loader_feed(struct kv_machine_loader *loader,
     }
     loader->failed = status != 0;
     if (status == 0 && items.data > hashed) {
-        (void)XXH3_64bits_update(loader->hash, hashed, (size_t)(items.data - hashed));
+        kv_xxh3_update(loader->hash, hashed, (size_t)(items.data - hashed));
     }
     return status;
 }

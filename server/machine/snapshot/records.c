@@ -436,7 +436,9 @@ static int check_change(const struct kv_machine_loader *loader,
                         const struct kv_item *item,
                         struct kv_error *ret_error)
 {
-    const struct kv_record *older = kv_store_get(&loader->machine->store, item->key);
+    const bool needs_older = item->type == KV_MACHINE_TYPE_NONE || item->drops;
+    const struct kv_record *older =
+        needs_older ? kv_store_get(&loader->machine->store, item->key) : NULL;
 
     if (item->expired && item->type != KV_MACHINE_TYPE_NONE) {
         return corrupt(loader, ret_error, "a key that expired is there");

@@ -2,6 +2,7 @@
 #include "server/machine/snapshot/snapshot.h"
 
 #include "common/assert.h"
+#include "common/xxh3.h"
 #include "server/machine/snapshot/access.h"
 #include "server/machine/snapshot/format.h"
 #include "server/machine/state/internal.h"
@@ -9,7 +10,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 /* Each record is a miss of the cache: fetched some ahead. */
 enum { RECORDS_AHEAD = 8 };
@@ -693,7 +693,7 @@ static int append_item(struct kv_buf *buf, const struct item *item)
 static void hash_behind(struct kv_machine_view *view, const struct kv_buf *buf, size_t *hashed)
 {
     if (buf->size > *hashed) {
-        (void)XXH3_64bits_update(view->hash, buf->data + *hashed, buf->size - *hashed);
+        kv_xxh3_update(view->hash, buf->data + *hashed, buf->size - *hashed);
     }
     *hashed = buf->size;
 }

@@ -8,7 +8,7 @@
 #include <string.h>
 /* Most inputs are short: a call would cost as much as the hash. */
 #define XXH_INLINE_ALL
-#include <xxhash.h>
+#include "common/xxh3.h"
 
 const char *kv_machine_type_name(enum kv_machine_type type)
 {
@@ -136,16 +136,15 @@ static uint64_t key_hash(const struct kv_record *record)
                               record->key_size,
                               record->type | life_flags(record)};
 
-    return XXH3_64bits_withSeed(
-        record->bytes, content_size(record), XXH3_64bits(head, sizeof head));
+    return kv_xxh3_seeded(record->bytes, content_size(record), XXH3_64bits(head, sizeof head));
 }
 
 uint64_t kv_record_hash(const struct kv_record *record)
 {
     if (record->is_element) {
-        return XXH3_64bits_withSeed(record->bytes,
-                                    content_size(record),
-                                    (uint64_t)record->mod_revision ^ life_flags(record) << 32);
+        return kv_xxh3_seeded(record->bytes,
+                              content_size(record),
+                              (uint64_t)record->mod_revision ^ life_flags(record) << 32);
     }
     return key_hash(record);
 }
