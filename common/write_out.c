@@ -13,6 +13,9 @@
 #include <time.h>
 #include <unistd.h>
 
+/* Five times as long as a step: most syncs of the log meet none. */
+enum { SHRINK_REST_US = 5000 };
+
 int kv_write_out(int fd, uint64_t offset, uint64_t size)
 {
     const uint64_t end = offset + size;
@@ -65,17 +68,23 @@ static int sync_parent(int directory, const char *path)
 }
 
 /* A journal frees blocks at its commit, hence the syncs. Closing the file frees the rest. */
-static void shrink(int fd, off_t size)
+static void shrink(int fd, off_t size, bool rests)
 {
     const int64_t end_ms = now_ms() + KV_SHRINK_MS;
     const off_t step = (off_t)KV_SHRINK_BYTES + size / KV_SHRINK_STEPS_MAX;
+    const long share_us = KV_SHRINK_MS * 1000L / 2 / (long)(size / step + 1);
+    const struct timespec rest = {
+        .tv_nsec = 1000 * (share_us < SHRINK_REST_US ? share_us : SHRINK_REST_US)};
 
     do {
+        if (rests) {
+            (void)nanosleep(&rest, NULL);
+        }
         size -= step;
     } while (size > 0 && ftruncate(fd, size) == 0 && fdatasync(fd) == 0 && now_ms() < end_ms);
 }
 
-int kv_unlink_in_steps(int directory, const char *path)
+static int unlink_in_steps(int directory, const char *path, bool rests)
 {
     const int fd = openat(directory, path, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     int status = unlinkat(directory, path, 0) == 0 ? 0 : -errno;
@@ -89,9 +98,19 @@ int kv_unlink_in_steps(int directory, const char *path)
         /* After a loss of power the name must not return with a part of the file. */
         status = sync_parent(directory, path);
         if (status == 0) {
-            shrink(fd, file.st_size);
+            shrink(fd, file.st_size, rests);
         }
     }
     (void)close(fd);
     return status;
+}
+
+int kv_unlink_in_steps(int directory, const char *path)
+{
+    return unlink_in_steps(directory, path, false);
+}
+
+int kv_unlink_slowly(int directory, const char *path)
+{
+    return unlink_in_steps(directory, path, true);
 }

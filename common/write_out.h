@@ -20,5 +20,7 @@ int kv_write_out(int fd, uint64_t offset, uint64_t size) KV_MUST_CHECK;
  * of other files, so a large file then shrinks in steps, for up to KV_SHRINK_MS. A file that is
  * open elsewhere or has another name keeps its bytes. 0 or a negative errno. */
 int kv_unlink_in_steps(int directory, const char *path) KV_MUST_CHECK;
+/* The same, with a rest after each step. The rests take half of KV_SHRINK_MS at most. */
+int kv_unlink_slowly(int directory, const char *path) KV_MUST_CHECK;
 
 #endif

@@ -517,7 +517,9 @@ uint64_t kv_replica_deadline_ms(const struct kv_replica *r)
     if (r->started && !r->dead) {
         uint64_t core = kv_guard_20_deadline(kv_replica_election_deadline_ms(r), r->on_time_ms);
         uint64_t reads = kv_replica_reads_deadline_ms(r);
+        uint64_t snapshots = kv_snapshots_deadline_ms(&r->snapshots);
 
+        deadline = snapshots < deadline ? snapshots : deadline;
         deadline = core < deadline ? core : deadline;
         deadline = reads < deadline ? reads : deadline;
         deadline = r->notice_ms < deadline ? r->notice_ms : deadline;

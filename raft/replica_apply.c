@@ -35,7 +35,8 @@ static bool apply_one(struct kv_replica *r, uint64_t term, uint16_t type, struct
         return false;
     }
     r->applied_index = index;
-    r->snapshots.log_bytes += data.size + KV_WAL_RECORD_HEADER_BYTES;
+    kv_snapshots_note_applied(
+        &r->snapshots, data.size + KV_WAL_RECORD_HEADER_BYTES, r->last_now_ms);
     if (type == RAFT_CHANGE && !r->dead) {
         kv_replica_note_configuration(r, index, data);
         apply_configuration(r, index, data);

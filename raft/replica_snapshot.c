@@ -45,6 +45,13 @@ static uint64_t least_index(const struct kv_replica *r)
     return index > 0 && !is_kept ? index : index + 1;
 }
 
+/* A snapshot would slow the start down, and be out of date at its end. */
+static bool is_replaying(const struct kv_replica *r)
+{
+    return r->applied_index < kv_wal_recovered(r->wal)->last_index &&
+           r->applied_index < raft_commit_index(&r->raft);
+}
+
 /* The index of a snapshot must be stored here and applied, and newer than the last one. */
 static bool applied(void *arg, struct kv_snapshot_meta *ret_meta)
 {
@@ -52,7 +59,7 @@ static bool applied(void *arg, struct kv_snapshot_meta *ret_meta)
 
     if (r->is_unfit || r->has_applied_part || kv_replica_is_installing(r) ||
         r->applied_configuration_index == 0 || r->applied_index < least_index(r) ||
-        r->applied_index > r->raft.last_stored) {
+        r->applied_index > r->raft.last_stored || is_replaying(r)) {
         return false;
     }
     ret_meta->index = r->applied_index;

@@ -161,6 +161,11 @@ static int disk_unlink(void *arg, const char *path)
     return kv_unlink_in_steps(((struct kv_disk_posix *)arg)->directory, path);
 }
 
+static int disk_unlink_slowly(void *arg, const char *path)
+{
+    return kv_unlink_slowly(((struct kv_disk_posix *)arg)->directory, path);
+}
+
 static int disk_mkdir(void *arg, const char *path)
 {
     if (mkdirat(((struct kv_disk_posix *)arg)->directory, path, DIRECTORY_MODE) < 0 &&
@@ -447,6 +452,7 @@ static const struct kv_disk_ops ops = {
     .size = disk_size,
     .rename = disk_rename,
     .unlink = disk_unlink,
+    .unlink_slowly = disk_unlink_slowly,
     .mkdir = disk_mkdir,
     .sync_dir = disk_sync_dir,
     .overwrite_in_place = disk_overwrite_in_place,

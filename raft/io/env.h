@@ -35,6 +35,8 @@ struct kv_disk_ops {
     int64_t (*size)(void *disk, struct kv_file *file);
     int (*rename)(void *disk, const char *from, const char *to);
     int (*unlink)(void *disk, const char *path);
+    /* kv_unlink_slowly() of common/write_out.h. NULL: unlink delays no other file. */
+    int (*unlink_slowly)(void *disk, const char *path);
     int (*mkdir)(void *disk, const char *path); /* 0 if it is there */
     int (*sync_dir)(void *disk, const char *path);
     /* From now on new files of the directory are overwritten in place, also where the file system

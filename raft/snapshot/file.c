@@ -211,16 +211,17 @@ int kv_snapshot_list(const struct kv_disk *disk,
     return status;
 }
 
-int kv_snapshot_remove(const struct kv_disk *disk,
-                       uint64_t index,
-                       uint64_t term,
-                       struct kv_error *ret_error)
+static int remove_by(int (*unlink)(void *disk, const char *path),
+                     const struct kv_disk *disk,
+                     uint64_t index,
+                     uint64_t term,
+                     struct kv_error *ret_error)
 {
     char name[KV_SNAPSHOT_NAME_BYTES];
     int status;
 
     kv_snapshot_name(name, index, term, KV_SNAPSHOT_COMPLETE);
-    status = disk->ops->unlink(disk->disk, name);
+    status = unlink(disk->disk, name);
     if (status == -ENOENT) {
         return 0;
     }
@@ -228,6 +229,25 @@ int kv_snapshot_remove(const struct kv_disk *disk,
         status = disk->ops->sync_dir(disk->disk, "snap");
     }
     return status == 0 ? 0 : kv_snapshot_io_error(disk, status, "remove", name, ret_error);
+}
+
+int kv_snapshot_remove(const struct kv_disk *disk,
+                       uint64_t index,
+                       uint64_t term,
+                       struct kv_error *ret_error)
+{
+    return remove_by(disk->ops->unlink, disk, index, term, ret_error);
+}
+
+int kv_snapshot_remove_slowly(const struct kv_disk *disk,
+                              uint64_t index,
+                              uint64_t term,
+                              struct kv_error *ret_error)
+{
+    const struct kv_disk_ops *ops = disk->ops;
+
+    return remove_by(
+        ops->unlink_slowly ? ops->unlink_slowly : ops->unlink, disk, index, term, ret_error);
 }
 
 /* ---------------------------------------------------------------- writer */

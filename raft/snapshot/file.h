@@ -158,5 +158,10 @@ int kv_snapshot_remove(const struct kv_disk *disk,
                        uint64_t index,
                        uint64_t term,
                        struct kv_error *ret_error) KV_MUST_CHECK;
+/* The same, with rests that leave the disk to the log. */
+int kv_snapshot_remove_slowly(const struct kv_disk *disk,
+                              uint64_t index,
+                              uint64_t term,
+                              struct kv_error *ret_error) KV_MUST_CHECK;
 
 #endif

@@ -11,6 +11,7 @@ void kv_snapshots_init(struct kv_snapshots *s, const struct kv_snapshots_options
     kv_buf_init(&s->take.raw, KV_SNAPSHOT_BLOCK_BYTES_MAX);
     kv_buf_init(&s->check.raw, KV_SNAPSHOT_BLOCK_BYTES_MAX);
     s->take.snapshots = s->removal.snapshots = s->check.snapshots = s;
+    s->take.pace.rest_ms = KV_SNAPSHOT_TAKE_REST_MS;
     kv_fetch_init(&s->fetch, s);
 }
 
@@ -159,11 +160,15 @@ uint64_t kv_snapshots_release_index(const struct kv_snapshots *s)
 static void run_removal(struct kv_job *job)
 {
     const struct kv_snapshot_removal *removal = (struct kv_snapshot_removal *)job;
+    const struct kv_disk *disk = &removal->snapshots->options.env->disk;
     struct kv_error error;
 
     /* What stays is removed at the next start. */
-    (void)!kv_snapshot_remove(
-        &removal->snapshots->options.env->disk, removal->index, removal->term, &error);
+    if (removal->gives_way) {
+        (void)!kv_snapshot_remove_slowly(disk, removal->index, removal->term, &error);
+    } else {
+        (void)!kv_snapshot_remove(disk, removal->index, removal->term, &error);
+    }
 }
 
 static void removal_done(struct kv_job *job)
@@ -182,6 +187,7 @@ static void submit_removal(struct kv_snapshots *s, uint64_t index, uint64_t term
     s->removal.index = index;
     s->removal.term = term;
     s->removal.under_way = true;
+    s->removal.gives_way = kv_snapshots_give_way(s);
     s->removal.job.run = run_removal;
     s->removal.job.done = removal_done;
     kv_snapshots_submit(s, &s->removal.job);

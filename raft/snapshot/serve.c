@@ -55,6 +55,34 @@ static void serve_done(struct kv_job *job)
     send_piece(serve, serve->status);
 }
 
+/* Beside writes a piece is shorter than was asked for, unless the network is slow. */
+static void rest_or_read(struct kv_snapshots *s, struct kv_snapshot_serve *serve)
+{
+    const size_t least =
+        serve->size < KV_SNAPSHOT_BLOCK_BYTES ? serve->size : (size_t)KV_SNAPSHOT_BLOCK_BYTES;
+    uint64_t allowed;
+
+    if (kv_pace_rest(&serve->pace, s, least)) {
+        KV_REACHED("snapshot-piece-rests");
+        return;
+    }
+    allowed = kv_pace_allowed_bytes(&serve->pace, s);
+    if (allowed >= least && allowed < serve->size && kv_snapshots_give_way(s)) {
+        serve->size = (size_t)(allowed - allowed % least);
+    }
+    kv_pace_step(&serve->pace, s);
+    kv_snapshots_submit(s, &serve->job);
+}
+
+void kv_snapshots_serve_turn(struct kv_snapshots *s)
+{
+    for (size_t i = 0; i < KV_MEMBERS_MAX; i++) {
+        if (s->serves[i].pace.is_resting) {
+            rest_or_read(s, &s->serves[i]);
+        }
+    }
+}
+
 /* Each peer has one of its own, unless it takes over that of a peer that reads nothing now: members
  * come and go. NULL: all are busy. */
 static struct kv_snapshot_serve *serve_of(struct kv_snapshots *s, uint64_t peer_id)
@@ -71,6 +99,7 @@ static struct kv_snapshot_serve *serve_of(struct kv_snapshots *s, uint64_t peer_
     }
     if (idle && idle->peer_id == 0) {
         idle->snapshots = s;
+        idle->pace.rest_ms = KV_SNAPSHOT_SERVE_REST_MS;
         kv_buf_init(&idle->data, KV_SNAPSHOT_PIECE_BYTES);
     }
     if (idle) {
@@ -114,5 +143,5 @@ void kv_snapshots_serve(struct kv_snapshots *s,
     serve->under_way = true;
     serve->job.run = run_serve;
     serve->job.done = serve_done;
-    kv_snapshots_submit(s, &serve->job);
+    rest_or_read(s, serve);
 }

@@ -54,6 +54,24 @@ struct kv_kept_snapshot {
     uint64_t fetched_ms;         /* when a peer last asked for a piece of it; 0: never */
 };
 
+/* How snapshots give way to writes: docs/adr/0025-snapshots-give-way.md. */
+enum {
+    KV_SNAPSHOT_BUSY_MS = 20,      /* after an entry: rarer writes seldom meet a step */
+    KV_SNAPSHOT_TAKE_REST_MS = 4,  /* 64 MB/s: most syncs of the log meet no block */
+    KV_SNAPSHOT_SERVE_REST_MS = 2, /* 128 MB/s: the cluster lacks a member meanwhile */
+    KV_SNAPSHOT_LOG_TIMES = 4,     /* a snapshot goes at least so much faster than the log */
+    KV_SNAPSHOT_REST_LOG_BYTES =
+        KV_PIN_BYTES_MAX / 4, /* applied meanwhile: then it rests no more */
+};
+
+/* The steps of a long work that gives way to writes. */
+struct kv_pace {
+    unsigned rest_ms;       /* from one step of KV_SNAPSHOT_BLOCK_BYTES to the next */
+    bool is_resting;        /* no job is submitted; a turn continues the work */
+    uint64_t step_ms;       /* when the last step began */
+    uint64_t applied_bytes; /* of the snapshots then */
+};
+
 /* The one own snapshot that is being written, a slice per job. */
 struct kv_snapshot_take {
     struct kv_job job;
@@ -63,6 +81,9 @@ struct kv_snapshot_take {
     atomic_bool is_cancelled; /* the next job gives up */
     void *state;              /* of state->snapshot_open */
     uint64_t log_bytes;
+    size_t job_bytes; /* a job ends with the block that reaches so many */
+    struct kv_pace pace;
+    bool is_hurried; /* the last one was given up: this one does not rest */
     struct kv_snapshot_meta meta;
     struct kv_buf configuration;
     struct kv_snapshot_writer *writer;
@@ -77,6 +98,7 @@ struct kv_snapshot_removal {
     struct kv_job job;
     struct kv_snapshots *snapshots;
     bool under_way;
+    bool gives_way;
     uint64_t index;
     uint64_t term;
 };
@@ -106,6 +128,7 @@ struct kv_snapshot_serve {
     uint64_t term;
     uint64_t offset;
     size_t size;
+    struct kv_pace pace;
     struct kv_buf data;
     int status;
 };
@@ -172,9 +195,11 @@ struct kv_snapshots {
     size_t n_kept;
     struct kv_snapshot_id unwanted[KV_SNAPSHOTS_MAX]; /* files to be removed */
     size_t n_unwanted;
-    uint64_t log_bytes; /* applied since the newest */
-    uint64_t retry_ms;  /* no own one is begun before */
-    bool is_take_due;   /* one that was kept is gone */
+    uint64_t log_bytes;     /* applied since the newest */
+    uint64_t applied_bytes; /* since the start */
+    uint64_t busy_until_ms; /* more entries are likely before this time */
+    uint64_t retry_ms;      /* no own one is begun before */
+    bool is_take_due;       /* one that was kept is gone */
     bool is_quiescing;
     struct kv_snapshot_take take;
     struct kv_snapshot_removal removal;
@@ -221,7 +246,22 @@ size_t kv_snapshots_slice_bytes(const struct kv_snapshots *snapshots, size_t usu
 /* Gives the snapshot worker a job. */
 void kv_snapshots_submit(const struct kv_snapshots *snapshots, struct kv_job *job);
 
-/* take.c: own ones. Begins one when it is due, or when is_due says so. */
+/* pace.c. Counts an entry that was applied at this time. */
+void kv_snapshots_note_applied(struct kv_snapshots *snapshots, size_t bytes, uint64_t at_ms);
+/* Do writes wait for the disk and the core now? Not on a short disk, where snapshots make room. */
+bool kv_snapshots_give_way(const struct kv_snapshots *snapshots);
+/* Returns what the next step may have beside writes. It grows with the time since the last step,
+ * and faster than the log, which a restart or the peer has to apply afterwards. */
+uint64_t kv_pace_allowed_bytes(const struct kv_pace *pace, const struct kv_snapshots *snapshots);
+/* Begins or continues a rest, if a step of `bytes` has to wait. At most KV_SNAPSHOT_BLOCK_BYTES. */
+bool kv_pace_rest(struct kv_pace *pace, const struct kv_snapshots *snapshots, size_t bytes);
+/* Notes that a step begins. */
+void kv_pace_step(struct kv_pace *pace, const struct kv_snapshots *snapshots);
+/* Returns when the next rest ends; UINT64_MAX: nothing rests. */
+uint64_t kv_snapshots_deadline_ms(const struct kv_snapshots *snapshots);
+
+/* take.c: own ones. Begins one when it is due, or when is_due says so. Continues what has rested,
+ * also for peers. */
 void kv_snapshots_turn(struct kv_snapshots *snapshots, bool is_due);
 /* Ends one that is being written; the next begins no sooner than after a pause. */
 void kv_snapshots_cancel_take(struct kv_snapshots *snapshots);
@@ -234,6 +274,8 @@ void kv_snapshots_serve(struct kv_snapshots *snapshots,
                         uint64_t peer_id,
                         const Kv__SnapshotFetch *fetch,
                         bool is_unfit);
+/* Reads the pieces whose rest is over. */
+void kv_snapshots_serve_turn(struct kv_snapshots *snapshots);
 
 /* load.c. What a start finds in snap/. */
 struct kv_snapshots_found {

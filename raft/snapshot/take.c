@@ -18,7 +18,7 @@ static void run_take(struct kv_job *job)
 {
     struct kv_snapshot_take *take = (struct kv_snapshot_take *)job;
     const struct kv_snapshots *s = take->snapshots;
-    size_t slice = kv_snapshots_slice_bytes(s, KV_SNAPSHOT_SLICE_BYTES);
+    const size_t block_bytes = kv_snapshots_slice_bytes(s, KV_SNAPSHOT_BLOCK_BYTES);
     size_t bytes = 0;
 
     take->status = 1;
@@ -30,12 +30,11 @@ static void run_take(struct kv_job *job)
 
         take->status = status == 0 ? 1 : status;
     }
-    while (take->status == 1 && bytes < slice) {
+    while (take->status == 1 && bytes < take->job_bytes) {
         int more;
 
         kv_buf_clear(&take->raw);
-        more = s->options.state->snapshot_read(
-            take->state, &take->raw, kv_snapshots_slice_bytes(s, KV_SNAPSHOT_BLOCK_BYTES));
+        more = s->options.state->snapshot_read(take->state, &take->raw, block_bytes);
         bytes += take->raw.size;
         if (more < 0) {
             /* no memory */
@@ -54,6 +53,34 @@ static void run_take(struct kv_job *job)
     if (take->status != 1) {
         kv_snapshot_writer_close(take->writer);
         take->writer = NULL;
+    }
+}
+
+/* The view keeps in memory what is replaced meanwhile, so the rests end long before its limit. */
+static bool gives_way(const struct kv_snapshots *s)
+{
+    const struct kv_snapshot_take *take = &s->take;
+
+    return kv_snapshots_give_way(s) && !take->is_hurried && !take->is_cancelled &&
+           s->log_bytes < take->log_bytes + KV_SNAPSHOT_REST_LOG_BYTES;
+}
+
+static void write_next(struct kv_snapshots *s)
+{
+    struct kv_snapshot_take *take = &s->take;
+
+    kv_pace_step(&take->pace, s);
+    take->job_bytes = gives_way(s) ? 1 : kv_snapshots_slice_bytes(s, KV_SNAPSHOT_SLICE_BYTES);
+    kv_snapshots_submit(s, &take->job);
+}
+
+static void rest_or_write(struct kv_snapshots *s)
+{
+    if (gives_way(s) &&
+        kv_pace_rest(&s->take.pace, s, kv_snapshots_slice_bytes(s, KV_SNAPSHOT_BLOCK_BYTES))) {
+        KV_REACHED("snapshot-rests");
+    } else {
+        write_next(s);
     }
 }
 
@@ -95,10 +122,11 @@ static void take_done(struct kv_job *job)
     bool has_ended = s->options.ops->has_ended(s->options.arg);
 
     if (take->status == 1 && !has_ended) {
-        kv_snapshots_submit(s, &take->job);
+        rest_or_write(s);
         return;
     }
     take->under_way = false;
+    take->is_hurried = take->is_cancelled;
     state->snapshot_close(s->options.state_arg, take->state);
     take->state = NULL;
     if (has_ended) {
@@ -151,11 +179,15 @@ static void start_take(struct kv_snapshots *s)
     take->under_way = true;
     take->job.run = run_take;
     take->job.done = take_done;
-    kv_snapshots_submit(s, &take->job);
+    write_next(s);
 }
 
 void kv_snapshots_turn(struct kv_snapshots *s, bool is_due)
 {
+    kv_snapshots_serve_turn(s);
+    if (s->take.pace.is_resting) {
+        rest_or_write(s);
+    }
     if (s->take.under_way || kv_fetch_has_all(&s->fetch) || kv_snapshots_is_removing(s) ||
         s->options.ops->now_ms(s->options.arg) < s->retry_ms) {
         return;

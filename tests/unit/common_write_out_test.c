@@ -58,7 +58,7 @@ static void test_what_cannot_be_brought_to_a_disk_is_an_error(void **state)
 enum { LARGE_BYTES = 5 * KV_SHRINK_BYTES };
 
 /* Returns the size that a large file has after its deletion. O_PATH does not count as a user. */
-static off_t size_after_unlink(int open_flags, bool has_other_name)
+static off_t size_after_unlink(int (*way)(int, const char *), int open_flags, bool has_other_name)
 {
     char path[] = "/tmp/kvd-unlink-XXXXXX";
     char other[sizeof path + 1];
@@ -70,8 +70,8 @@ static off_t size_after_unlink(int open_flags, bool has_other_name)
     (void)snprintf(other, sizeof other, "%s2", path);
     assert_true(!has_other_name || link(path, other) == 0);
     fd = open(path, open_flags);
-    assert_int_equal(kv_unlink_in_steps(AT_FDCWD, path), 0);
-    assert_int_equal(kv_unlink_in_steps(AT_FDCWD, path), -ENOENT);
+    assert_int_equal(way(AT_FDCWD, path), 0);
+    assert_int_equal(way(AT_FDCWD, path), -ENOENT);
     assert_int_equal(fstat(fd, &file), 0);
     assert_int_equal(close(fd), 0);
     assert_true(!has_other_name || unlink(other) == 0);
@@ -80,10 +80,14 @@ static off_t size_after_unlink(int open_flags, bool has_other_name)
 
 static void test_a_deleted_file_shrinks_unless_others_have_it(void **state)
 {
+    int (*const ways[])(int, const char *) = {kv_unlink_in_steps, kv_unlink_slowly};
+
     (void)state;
-    assert_true(size_after_unlink(O_PATH, false) < LARGE_BYTES);
-    assert_int_equal(size_after_unlink(O_RDONLY, false), LARGE_BYTES);
-    assert_int_equal(size_after_unlink(O_PATH, true), LARGE_BYTES);
+    for (size_t i = 0; i < sizeof ways / sizeof ways[0]; i++) {
+        assert_true(size_after_unlink(ways[i], O_PATH, false) < LARGE_BYTES);
+        assert_int_equal(size_after_unlink(ways[i], O_RDONLY, false), LARGE_BYTES);
+        assert_int_equal(size_after_unlink(ways[i], O_PATH, true), LARGE_BYTES);
+    }
 }
 
 int main(void)
