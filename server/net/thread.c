@@ -342,16 +342,22 @@ static void on_timer(uv_timer_t *timer)
     uv_timer_set_repeat(timer, is_fast ? TICK_FAST_MS : TICK_MS);
 }
 
+__attribute__((cold, noinline)) static void copy_status(struct kv_net_thread *thread,
+                                                        unsigned version)
+{
+    uv_mutex_lock(&thread->server->lock);
+    thread->status = thread->server->status;
+    uv_mutex_unlock(&thread->server->lock);
+    thread->status_version = version;
+}
+
 const struct kv_node_status *kv_net_thread_status(struct kv_net_thread *thread)
 {
-    struct kv_server *server = thread->server;
-    unsigned version = atomic_load_explicit(&server->status_version, memory_order_acquire);
+    const unsigned version =
+        atomic_load_explicit(&thread->server->status_version, memory_order_acquire);
 
     if (thread->status_version != version) {
-        uv_mutex_lock(&server->lock);
-        thread->status = server->status;
-        uv_mutex_unlock(&server->lock);
-        thread->status_version = version;
+        copy_status(thread, version);
     }
     return &thread->status;
 }

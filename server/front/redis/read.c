@@ -139,8 +139,11 @@ measure_array(struct kv_redis_reader *reader, struct kv_slice in, struct kv_erro
 /* The words of a whole command that was measured. */
 static void split_array(const uint8_t *bytes, struct kv_redis_words *words)
 {
-    const uint8_t *p = memchr(bytes, '\r', KV_REDIS_LINE_BYTES_MAX);
+    const uint8_t *p = bytes;
 
+    while (*p != '\r') {
+        p++;
+    }
     for (uint32_t i = 0; i < words->n; i++) {
         size_t size = 0;
 
