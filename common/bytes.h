@@ -42,7 +42,7 @@ int kv_buf_append(struct kv_buf *buf, const void *data, size_t size) KV_MUST_CHE
 /* Drops the first `size` bytes. */
 void kv_buf_consume(struct kv_buf *buf, size_t size);
 
-/* Little-endian integers at any alignment. */
+/* Little-endian integers at any alignment. gcc does not merge a loop of bytes into one store. */
 static inline void kv_put_u16(uint8_t *p, uint16_t v)
 {
     p[0] = (uint8_t)v;
@@ -50,31 +50,13 @@ static inline void kv_put_u16(uint8_t *p, uint16_t v)
 }
 static inline void kv_put_u32(uint8_t *p, uint32_t v)
 {
-    for (int i = 0; i < 4; i++) {
-        p[i] = (uint8_t)(v >> (8 * i));
-    }
+    v = __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ ? v : __builtin_bswap32(v);
+    __builtin_memcpy(p, &v, sizeof v);
 }
 static inline void kv_put_u64(uint8_t *p, uint64_t v)
 {
-    for (int i = 0; i < 8; i++) {
-        p[i] = (uint8_t)(v >> (8 * i));
-    }
-}
-/* Big endian: the bytes are in the order of the numbers. */
-static inline void kv_put_u64_be(uint8_t *p, uint64_t v)
-{
-    for (int i = 0; i < 8; i++) {
-        p[i] = (uint8_t)(v >> (56 - 8 * i));
-    }
-}
-static inline uint64_t kv_get_u64_be(const uint8_t *p)
-{
-    uint64_t v = 0;
-
-    for (int i = 0; i < 8; i++) {
-        v = v << 8 | p[i];
-    }
-    return v;
+    v = __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ ? v : __builtin_bswap64(v);
+    __builtin_memcpy(p, &v, sizeof v);
 }
 static inline uint16_t kv_get_u16(const uint8_t *p)
 {
@@ -87,6 +69,15 @@ static inline uint32_t kv_get_u32(const uint8_t *p)
 static inline uint64_t kv_get_u64(const uint8_t *p)
 {
     return (uint64_t)kv_get_u32(p) | (uint64_t)kv_get_u32(p + 4) << 32;
+}
+/* Big endian: the bytes are in the order of the numbers. */
+static inline void kv_put_u64_be(uint8_t *p, uint64_t v)
+{
+    kv_put_u64(p, __builtin_bswap64(v));
+}
+static inline uint64_t kv_get_u64_be(const uint8_t *p)
+{
+    return __builtin_bswap64(kv_get_u64(p));
 }
 
 #endif

@@ -100,6 +100,11 @@ static void integers_are_little_endian(void **state)
     kv_put_u32(p + 1, 0xffffffff);
     kv_put_u16(p + 1, 0x1234);
     assert_true(kv_get_u32(p + 1) == 0xffff1234u);
+    kv_put_u32(p + 1, 0x04030201);
+    assert_memory_equal(p + 1, "\1\2\3\4\x55", 5);
+    kv_put_u64_be(p + 1, UINT64_C(0x0102030405060708));
+    assert_memory_equal(p + 1, "\1\2\3\4\5\6\7\10", 8);
+    assert_true(kv_get_u64_be(p + 1) == UINT64_C(0x0102030405060708));
 }
 
 int main(void)
