@@ -226,6 +226,15 @@ void kv_slabs_free(struct kv_slabs *slabs, void *piece, size_t size)
     }
 }
 
+void kv_slabs_prefetch_free(const void *piece)
+{
+    const uintptr_t at = (uintptr_t)piece % KV_BLOCK_BYTES / SLAB_BYTES;
+
+    __builtin_prefetch((const void *)((uintptr_t)block_of(piece) +
+                                      offsetof(struct kv_slabs_block, slabs) +
+                                      at * sizeof(struct kv_slabs_slab)));
+}
+
 void kv_slabs_check_invariants(const struct kv_slabs *slabs)
 {
     const struct kv_slabs_block *block;

@@ -37,6 +37,8 @@ void kv_slabs_deinit(struct kv_slabs *slabs);
 void *kv_slabs_alloc(struct kv_slabs *slabs, size_t size) __attribute__((returns_nonnull));
 /* The size is that of the allocation; takes NULL. */
 void kv_slabs_free(struct kv_slabs *slabs, void *piece, size_t size);
+/* Prefetches what kv_slabs_free() reads besides the piece. Takes any pointer. */
+void kv_slabs_prefetch_free(const void *piece);
 /* Asserts that the numbers of blocks, slabs and pieces agree. */
 void kv_slabs_check_invariants(const struct kv_slabs *slabs);
 

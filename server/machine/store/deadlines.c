@@ -103,7 +103,7 @@ bool kv_deadlines_first(const struct kv_store *store, int64_t *ret_due_ms, struc
     struct kv_tree_cursor cursor;
     const struct kv_record *record;
 
-    kv_tree_seek(&store->deadlines, kv_slice_of(NULL, 0), &cursor);
+    kv_tree_seek_first(&store->deadlines, &cursor);
     record = kv_tree_cursor_get(&cursor);
     if (!record) {
         return false;
@@ -120,10 +120,11 @@ void kv_deadlines_prefetch(struct kv_store *store, int64_t due_ms)
     const struct kv_record *record;
     size_t n = 0;
 
-    kv_tree_seek(&store->deadlines, kv_slice_of(NULL, 0), &cursor);
+    kv_tree_seek_first(&store->deadlines, &cursor);
     while (n < KV_TREE_PREFETCH_KEYS && (record = kv_tree_cursor_get(&cursor)) &&
            (int64_t)kv_get_u64_be(record->bytes) <= due_ms) {
         keys[n++] = name_of(record, 1);
+        kv_slabs_prefetch_free(record);
         kv_tree_cursor_prefetch(&cursor, KV_TREE_PREFETCH_KEYS);
         kv_tree_next(&cursor);
     }

@@ -62,6 +62,7 @@ static void prefetch_events(struct kv_store *store, struct kv_record *const *rec
         if (record->older) {
             __builtin_prefetch(record->older);
             __builtin_prefetch(record->older->bytes);
+            kv_slabs_prefetch_free(record->older);
         }
         if (record->tombstone && record->is_element) {
             elements[n_elements++] = kv_record_key(record);

@@ -69,7 +69,7 @@ struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
     record->has_flags = life->flags != 0;
     memcpy(record->bytes, key.data, key.size);
     p = record->bytes + key.size + value_size;
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+    for (size_t i = 0; life_bytes > 0 && i < sizeof numbers / sizeof numbers[0]; i++) {
         if (numbers[i] != 0) {
             kv_put_u64(p, (uint64_t)numbers[i]);
             p += 8;

@@ -158,9 +158,10 @@ static bool move_to(struct kv_tree *tree, struct kv_slice key)
     struct kv_tree_path *path = &tree->path;
     const struct kv_tree_node *former = path->depth > 0 ? leaf_of(path) : NULL;
     bool is_there;
+    unsigned at;
 
-    if (tree->is_run && kv_tree_leads_to(path, key)) {
-        path->steps[path->depth - 1].at = kv_tree_leaf_position(former, key, &is_there);
+    if (kv_tree_locate_in_run(tree, key, &at, &is_there)) {
+        path->steps[path->depth - 1].at = at;
         return is_there;
     }
     is_there = kv_tree_locate(tree, key, path);

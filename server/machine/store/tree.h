@@ -92,6 +92,7 @@ struct kv_tree_cursor {
 void kv_tree_seek(const struct kv_tree *tree,
                   struct kv_slice key,
                   struct kv_tree_cursor *ret_cursor);
+void kv_tree_seek_first(const struct kv_tree *tree, struct kv_tree_cursor *ret_cursor);
 /* To the last record with a key below `key`; has_key false: the very last. */
 void kv_tree_seek_before(const struct kv_tree *tree,
                          struct kv_slice key,

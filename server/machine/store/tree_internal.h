@@ -48,10 +48,12 @@ static inline bool kv_tree_is_leaf(const struct kv_tree_node *node)
     return node->height == 0;
 }
 
-static inline void kv_tree_fetch(const void *memory, size_t size)
+/* Prefetches the first bytes of a node. */
+static inline void kv_tree_fetch(const struct kv_tree_node *node, size_t size)
 {
+#pragma GCC unroll 32
     for (size_t i = 0; i < size; i += 64) {
-        __builtin_prefetch((const char *)memory + i);
+        __builtin_prefetch((const char *)node + i);
     }
 }
 
@@ -86,12 +88,12 @@ unsigned
 kv_tree_leaf_position(const struct kv_tree_node *leaf, struct kv_slice key, bool *ret_equal);
 /* Of a key that is there: without a look at its record where prefixes tell. */
 unsigned kv_tree_leaf_position_of(const struct kv_tree_node *leaf, struct kv_slice key);
-/* Prefetches the records that a search for the key looks at. Returns that record if it is one, or
- * NULL. */
-const struct kv_record *kv_tree_leaf_prefetch(const struct kv_tree_node *leaf, struct kv_slice key);
+/* Prefetches the records that a search for the key looks at. Returns the position of that record if
+ * it is one, or else LEAF_SLOTS. */
+unsigned kv_tree_leaf_prefetch(const struct kv_tree_node *leaf, struct kv_slice key);
 /* The child that the key belongs to. */
 unsigned kv_tree_child_position(const struct kv_tree_node *node, struct kv_slice key);
-/* Does the key belong into the leaf at the end of the path? */
+/* Does the key belong into the leaf at the end of the path? The path is not empty. */
 bool kv_tree_leads_to(const struct kv_tree_path *path, struct kv_slice key);
 /* M5: what a node keeps of its keys' common bytes are those. */
 bool kv_tree_has_common(const struct kv_tree_node *node);
@@ -111,6 +113,12 @@ static inline unsigned kv_tree_dead_before(const struct kv_tree_node *leaf, unsi
 /* Sets the path to the first record at or after the key in the key's leaf. Returns whether that is
  * the key's record. */
 bool kv_tree_locate(const struct kv_tree *tree, struct kv_slice key, struct kv_tree_path *ret_path);
+/* Returns whether the key belongs to the leaf of a run of changes. Then *ret_at is its position
+ * there, and *ret_is_there says whether that is the key's record. */
+bool kv_tree_locate_in_run(const struct kv_tree *tree,
+                           struct kv_slice key,
+                           unsigned *ret_at,
+                           bool *ret_is_there);
 /* tree.c */
 void kv_tree_free_node(struct kv_tree *tree, struct kv_tree_node *node);
 void kv_tree_forget_path(struct kv_tree *tree);

@@ -199,7 +199,7 @@ unsigned kv_tree_leaf_position_of(const struct kv_tree_node *leaf, struct kv_sli
     return kv_tree_leaf_position(leaf, key, &equal);
 }
 
-const struct kv_record *kv_tree_leaf_prefetch(const struct kv_tree_node *leaf, struct kv_slice key)
+unsigned kv_tree_leaf_prefetch(const struct kv_tree_node *leaf, struct kv_slice key)
 {
     const uint64_t prefix = kv_tree_prefix(key, leaf->skip);
     const unsigned first = lower_bound(leaf, 0, prefix);
@@ -209,7 +209,7 @@ const struct kv_record *kv_tree_leaf_prefetch(const struct kv_tree_node *leaf, s
         __builtin_prefetch(leaf->records[at]);
         __builtin_prefetch((const char *)leaf->records[at] + 64);
     }
-    return at == first + 1 ? leaf->records[first] : NULL;
+    return at == first + 1 ? first : LEAF_SLOTS;
 }
 
 /* The child that the key belongs to. */
@@ -246,9 +246,6 @@ bool kv_tree_leads_to(const struct kv_tree_path *path, struct kv_slice key)
 {
     bool has_lower = false, has_upper = false;
 
-    if (path->depth == 0) {
-        return false;
-    }
     for (unsigned level = path->depth - 1; level > 0 && !(has_lower && has_upper); level--) {
         const struct kv_tree_node *node = path->steps[level - 1].node;
         const unsigned at = path->steps[level - 1].at;

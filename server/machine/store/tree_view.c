@@ -38,7 +38,7 @@ uint64_t kv_tree_rank_of(const struct kv_tree *tree, struct kv_slice key)
 struct kv_record *kv_tree_nth(const struct kv_tree *tree, uint64_t n)
 {
     const struct kv_tree_node *node = tree->root;
-    uint64_t live = 0;
+    uint64_t live;
 
     while (!kv_tree_is_leaf(node)) {
         unsigned i = 0;
@@ -48,18 +48,17 @@ struct kv_record *kv_tree_nth(const struct kv_tree *tree, uint64_t n)
             i++;
             KV_ASSERT(i < node->n);
         }
-        live = node->live[i];
         node = node->nodes[i];
     }
-    if (live == node->n && n < live) {
+    KV_ASSERT(n < node->n);
+    if (node->dead == 0) {
         return node->records[n];
     }
-    for (unsigned i = 0;; i++) {
-        KV_ASSERT(i < node->n);
-        if (!kv_tree_is_dead(node, i) && n-- == 0) {
-            return node->records[i];
-        }
+    for (live = ~node->dead & ((UINT64_C(1) << node->n) - 1); n > 0; n--) {
+        live &= live - 1;
     }
+    KV_ASSERT(live != 0);
+    return node->records[__builtin_ctzll(live)];
 }
 
 /* ---------------------------------------------------------------- cursors */
@@ -187,6 +186,14 @@ void kv_tree_seek(const struct kv_tree *tree,
     if (ret_cursor->path[ret_cursor->depth - 1].at >=
         ret_cursor->path[ret_cursor->depth - 1].node->n) {
         step_up(ret_cursor, true);
+    }
+}
+
+void kv_tree_seek_first(const struct kv_tree *tree, struct kv_tree_cursor *ret_cursor)
+{
+    ret_cursor->depth = 0;
+    if (tree->root->n > 0) {
+        go_down(ret_cursor, tree->root, false);
     }
 }
 

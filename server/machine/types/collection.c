@@ -269,16 +269,21 @@ const struct kv_record *kv_element_put_until(struct kv_collection *collection,
     return kv_element_commit(collection, record);
 }
 
+const struct kv_record *kv_element_remove_live(struct kv_collection *collection,
+                                               struct kv_slice name)
+{
+    struct kv_record *tombstone = new_element(collection, name, 0, 0);
+    const struct kv_record *former;
+
+    tombstone->tombstone = 1;
+    former = kv_element_commit(collection, tombstone);
+    KV_ASSERT(former);
+    return former;
+}
+
 const struct kv_record *kv_element_remove(struct kv_collection *collection, struct kv_slice name)
 {
-    struct kv_record *record;
-
-    if (!kv_element_find(collection, name)) {
-        return NULL;
-    }
-    record = new_element(collection, name, 0, 0);
-    record->tombstone = 1;
-    return kv_element_commit(collection, record);
+    return kv_element_find(collection, name) ? kv_element_remove_live(collection, name) : NULL;
 }
 
 uint64_t kv_element_rank(struct kv_collection *collection, struct kv_slice name)

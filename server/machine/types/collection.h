@@ -77,6 +77,9 @@ const struct kv_record *kv_element_commit(struct kv_collection *collection,
                                           struct kv_record *record);
 /* Returns what was there and live, or NULL. */
 const struct kv_record *kv_element_remove(struct kv_collection *collection, struct kv_slice name);
+/* The same of an element that is known to be live. */
+const struct kv_record *kv_element_remove_live(struct kv_collection *collection,
+                                               struct kv_slice name);
 /* Live elements with names below, now. */
 uint64_t kv_element_rank(struct kv_collection *collection, struct kv_slice name);
 /* The n-th live element, now; there are so many. */

@@ -27,7 +27,7 @@ static void remove_at(struct kv_collection *list, uint64_t position)
     uint8_t name[POSITION_BYTES];
 
     kv_put_u64_be(name, position);
-    (void)kv_element_remove(list, kv_slice_of(name, sizeof name));
+    (void)kv_element_remove_live(list, kv_slice_of(name, sizeof name));
 }
 
 static uint64_t rank_of(struct kv_collection *list, uint64_t position)
