@@ -10,6 +10,14 @@
 /* After a proposal that was not taken: the log or the window is full. */
 enum { RETRY_MS = 10 };
 
+enum {
+    MS_NS = 1000000,
+    /* Of the core's time, for entries without commands. */
+    EXPIRY_PERCENT = 66,
+    /* An entry that took longer was interrupted: that says nothing about the next one. */
+    EXPIRY_TOOK_MAX_NS = 5 * MS_NS,
+};
+
 int64_t kv_node_cluster_time_ms(const struct kv_node *node)
 {
     return node->time_base_ms + (int64_t)((kv_node_now_ns(node) - node->time_base_ns) / 1000000);
@@ -30,7 +38,7 @@ void kv_node_clock_leads(struct kv_node *node)
         node->led_index = node->replica_status.last_index;
         node->time_proposed_ms = node->time_base_ms;
         node->expiring_wanted = 1;
-        node->expiring_n = 0;
+        node->expiring_took_ns = 0;
         node->epoch_due_ms = 0;
         node->renewed_ms = node->time_base_ms - KV_RENEWAL_MS;
         kv_node_renewals_lead(node);
@@ -44,7 +52,7 @@ static bool has_left_some(const struct kv_node *node)
     return kv_machine_next_due_ms(node->machine) <= kv_machine_cluster_time_ms(node->machine);
 }
 
-void kv_node_clock_applied(struct kv_node *node)
+void kv_node_clock_applied(struct kv_node *node, uint64_t began_ns)
 {
     /* Entries of former leaders that we had not applied when we began to lead. */
     if (node->led_term != 0 &&
@@ -58,8 +66,14 @@ void kv_node_clock_applied(struct kv_node *node)
         node->expiring_wanted = node->expiring_wanted < KV_EXPIRING_ENTRIES_MAX
                                     ? node->expiring_wanted + 1
                                     : KV_EXPIRING_ENTRIES_MAX;
+        if (node->applying.slot == 0) {
+            const uint64_t took_ns = kv_node_now_ns(node) - began_ns;
+
+            node->expiring_took_ns = took_ns < EXPIRY_TOOK_MAX_NS ? took_ns : EXPIRY_TOOK_MAX_NS;
+        }
     } else {
         node->expiring_wanted = 1;
+        node->expiring_took_ns = 0;
     }
 }
 
@@ -93,18 +107,30 @@ static int64_t next_entry_ms(const struct kv_node *node, int64_t due_ms)
                : next_ms;
 }
 
-/* Entries without commands leave time for others: only so many in one millisecond. */
+/* Entries without commands leave time for others. Returns the cluster time of the next one. */
 static int64_t paced_ms(const struct kv_node *node, int64_t at_ms)
 {
-    return node->expiring_n >= KV_EXPIRING_ENTRIES_PER_MS && at_ms <= node->expiring_ms
-               ? node->expiring_ms + 1
-               : at_ms;
+    int64_t free_ms;
+
+    if (node->expiring_free_ns <= kv_node_now_ns(node)) {
+        return at_ms;
+    }
+    free_ms = node->time_base_ms + (int64_t)((node->expiring_free_ns - node->time_base_ns) / MS_NS);
+    return at_ms > free_ms ? at_ms : free_ms + 1;
 }
 
-static void note_expiring(struct kv_node *node, int64_t now_ms)
+/* Charges the entry with what the last one took. Timers have whole milliseconds, so a millisecond
+ * that was left unused counts, too. */
+static void note_expiring(struct kv_node *node)
 {
-    node->expiring_n = now_ms == node->expiring_ms ? node->expiring_n + 1 : 1;
-    node->expiring_ms = now_ms;
+    const uint64_t now_ns = kv_node_now_ns(node);
+    const uint64_t least_ns = MS_NS / KV_EXPIRING_ENTRIES_PER_MS;
+    const uint64_t cost_ns = node->expiring_took_ns * 100 / EXPIRY_PERCENT;
+
+    if (node->expiring_free_ns + MS_NS < now_ns) {
+        node->expiring_free_ns = now_ns - MS_NS;
+    }
+    node->expiring_free_ns += cost_ns > least_ns ? cost_ns : least_ns;
 }
 
 /* The monotonic time, in ms, at which the cluster time is reached. */
@@ -140,7 +166,7 @@ void kv_node_clock_turn(struct kv_node *node)
     at_ms = paced_ms(node, next_entry_ms(node, due_ms));
     if (now_ms >= at_ms) {
         if (kv_node_propose_time(node)) {
-            note_expiring(node, now_ms);
+            note_expiring(node);
             at_ms = now_ms + KV_TIME_LOG_MS;
             node->again = node->again || has_left_some(node);
         } else {

@@ -214,21 +214,21 @@ struct kv_node {
 
     int64_t time_base_ms; /* cluster time at time_base_ns; while we lead */
     uint64_t time_base_ns;
-    uint64_t led_term;        /* the term that we lead, or 0 */
-    uint64_t led_index;       /* the end of the log when we began to */
-    uint64_t bootstrap_term;  /* in which the settings of a new cluster were proposed */
-    uint64_t rise_term;       /* in which we proposed the machine's next version, which is ... */
-    uint32_t rise_version;    /* ... this */
-    uint32_t known_by_all;    /* the newest version of the machine that all members know, ... */
-    uint64_t known_since_ns;  /* ... and since when */
-    uint64_t version_due_ns;  /* see kv_node_awaits_version(); 0 until a leader is known */
-    int64_t renewed_ms;       /* cluster time of our newest entry with renewals */
-    int64_t time_proposed_ms; /* cluster time of our newest entry */
-    unsigned expiring_wanted; /* entries without commands that may be under way at once */
-    int64_t expiring_ms;      /* cluster time at which we proposed the newest of them */
-    unsigned expiring_n;      /* how many at that time */
-    int64_t epoch_due_ms;     /* cluster time of the next look at the Unix time */
-    uint64_t clock_wake_ms;   /* when the next one may be needed */
+    uint64_t led_term;         /* the term that we lead, or 0 */
+    uint64_t led_index;        /* the end of the log when we began to */
+    uint64_t bootstrap_term;   /* in which the settings of a new cluster were proposed */
+    uint64_t rise_term;        /* in which we proposed the machine's next version, which is ... */
+    uint32_t rise_version;     /* ... this */
+    uint32_t known_by_all;     /* the newest version of the machine that all members know, ... */
+    uint64_t known_since_ns;   /* ... and since when */
+    uint64_t version_due_ns;   /* see kv_node_awaits_version(); 0 until a leader is known */
+    int64_t renewed_ms;        /* cluster time of our newest entry with renewals */
+    int64_t time_proposed_ms;  /* cluster time of our newest entry */
+    unsigned expiring_wanted;  /* entries without commands that may be under way at once */
+    uint64_t expiring_took_ns; /* to apply the last of them, if it has left some */
+    uint64_t expiring_free_ns; /* the next one is not proposed earlier */
+    int64_t epoch_due_ms;      /* cluster time of the next look at the Unix time */
+    uint64_t clock_wake_ms;    /* when the next one may be needed */
 
     struct kv_leavings leavings;       /* while we lead: what the machine is to be told */
     uint64_t parked_term;              /* of ours, which has begun with parking what waited */
@@ -375,8 +375,8 @@ bool kv_node_has_undecided(const struct kv_node *node);
 int64_t kv_node_cluster_time_ms(const struct kv_node *node);
 /* Role or term may have changed. */
 void kv_node_clock_leads(struct kv_node *node);
-/* An entry was applied. */
-void kv_node_clock_applied(struct kv_node *node);
+/* An entry was applied; its commands were done at began_ns. */
+void kv_node_clock_applied(struct kv_node *node, uint64_t began_ns);
 /* Proposes an empty entry when the time is due, and says when to look again. The leader's. */
 void kv_node_clock_turn(struct kv_node *node);
 /* Logs how cluster time relates to Unix time, if that has changed. Precedes the writes of a turn.

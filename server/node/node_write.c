@@ -572,13 +572,15 @@ static bool begin_entry(struct kv_node *node,
 
 static void end_entry(struct kv_node *node, int64_t revision)
 {
+    const uint64_t began_ns = kv_node_now_ns(node);
+
     kv_node_allow_pauses(node);
     kv_machine_pass_time(node->machine);
     kv_machine_serve_rest(node->machine);
     kv_watch_note(node, revision);
     kv_machine_end(node->machine);
     node->applying.index = 0;
-    kv_node_clock_applied(node);
+    kv_node_clock_applied(node, began_ns);
 }
 
 /* Has this turn applied enough? Looks at the clock only now and then. */

@@ -2,6 +2,7 @@
  * renewals are gathered, go first into an entry, come through any node, and none that was answered
  * is lost. */
 #include "tests/support/cluster.h"
+#include "tests/support/cluster_internal.h"
 #include "tests/support/machine_calls.h"
 #include "tests/support/seeds.h"
 
@@ -135,9 +136,15 @@ static void many_keys_end_in_pieces(void **state)
 
 enum { EXPIRING_KEYS = 2000, AT_ONCE = 20, EXPIRING_TTL_MS = 2000 };
 
+static void take_a_millisecond(void *arg, struct kv_changes *changes)
+{
+    (void)changes;
+    ((struct cluster *)arg)->now_ns += 1000000;
+}
+
 /* How long a node that is alone and idle needs for a hundred entries' work, after the last deadline
  * but for the time that the puts took. Nothing but the entries themselves wakes it. */
-static int64_t expiring_takes_ms(unsigned sync_max_us)
+static int64_t expiring_takes_ms(unsigned sync_max_us, bool is_slow)
 {
     struct cluster *cluster = cluster_new(&(struct cluster_options){
         .seed = 9, .n_nodes = 1, .sync_max_us = sync_max_us, .wal_segment_bytes = 64 * KV_MIB});
@@ -159,6 +166,10 @@ static int64_t expiring_takes_ms(unsigned sync_max_us)
     }
     written_ms = (int64_t)cluster_now_ms(cluster);
     cluster_node(cluster, 1)->machine->expire_per_entry = AT_ONCE;
+    if (is_slow) {
+        kv_machine_on_changes(cluster_node(cluster, 1)->machine, take_a_millisecond, cluster);
+        kv_machine_want_changes(cluster_node(cluster, 1)->machine, true);
+    }
     assert_true(cluster_run_until(cluster, no_key_of_one_is_left, NULL, 10000));
     took_ms = (int64_t)cluster_now_ms(cluster) - written_ms - EXPIRING_TTL_MS;
     end_cluster(cluster);
@@ -171,14 +182,21 @@ static void many_keys_end_at_a_steady_pace(void **state)
     const int64_t at_least_ms = EXPIRING_KEYS / AT_ONCE / KV_EXPIRING_ENTRIES_PER_MS;
 
     (void)state;
-    assert_in_range(expiring_takes_ms(400), at_least_ms - 10, at_least_ms + 30);
+    assert_in_range(expiring_takes_ms(400, false), at_least_ms - 10, at_least_ms + 30);
+}
+
+/* A hundred entries of a millisecond each. */
+static void slow_expiry_leaves_a_third_of_the_core(void **state)
+{
+    (void)state;
+    assert_in_range(expiring_takes_ms(400, true), 135, 170);
 }
 
 /* Several entries are under way while the disk syncs. */
 static void a_slow_disk_makes_no_backlog(void **state)
 {
     (void)state;
-    assert_in_range(expiring_takes_ms(10000), 0, 120);
+    assert_in_range(expiring_takes_ms(10000, false), 0, 120);
 }
 
 static void expiry_goes_on_after_a_leader_has_died(void **state)
@@ -446,6 +464,7 @@ int main(void)
         cmocka_unit_test(a_key_ends_in_time_everywhere),
         cmocka_unit_test(many_keys_end_in_pieces),
         cmocka_unit_test(many_keys_end_at_a_steady_pace),
+        cmocka_unit_test(slow_expiry_leaves_a_third_of_the_core),
         cmocka_unit_test(a_slow_disk_makes_no_backlog),
         cmocka_unit_test(expiry_goes_on_after_a_leader_has_died),
         cmocka_unit_test(keepalives_are_gathered),
