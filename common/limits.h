@@ -134,7 +134,7 @@
 #define KV_EXPIRE_PIECES 250u       /* keys and fields ended by one entry: about 1 ms */
 #define KV_EXPIRE_PIECES_BESIDE 25u /* by one with commands: a tenth, many are under way */
 #define KV_EXPIRING_ENTRIES_PER_MS \
-    2u /* without commands, from the leader: they take two thirds of a core at most */
+    4u /* without commands, from the leader: a million keys a second, where the core allows it */
 #define KV_EXPIRING_ENTRIES_MAX                                                              \
     16u /* of these, under way at once: the disk syncs them together, and a write that comes \
            behind them waits 6 ms */
