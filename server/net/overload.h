@@ -22,6 +22,8 @@
 #define KV_OVERLOAD_SHARE_MIN 16u
 /* Read in a turn beyond a connection's share: a refusal takes a tenth of the time of a get. */
 #define KV_OVERLOAD_READ_SHARES 7u
+/* Budgets for writing in one turn: all answers of the core's turn, and as many bytes of refusals. */
+#define KV_OVERLOAD_WRITE_TURNS 4u
 
 struct kv_conn;
 struct kv_net_request;

@@ -173,12 +173,16 @@ static void resume_answered(struct kv_net_thread *thread)
 /* Each has its share of the turn. When there is more to write the next turn comes at once. */
 static void flush_dirty(struct kv_net_thread *thread)
 {
+    /* Refusals that wait behind the budget would no longer be quick. */
+    const size_t bytes_max =
+        (thread->overload.is_overloaded ? KV_OVERLOAD_WRITE_TURNS : 1) * KV_NET_WRITE_TURN_BYTES;
+
     thread->turn++;
     thread->written_bytes = thread->read_bytes = 0;
     thread->n_eager_before = thread->n_eager;
     thread->n_eager = 0;
     while (thread->dirty && thread->dirty->flushed_turn != thread->turn &&
-           thread->written_bytes < KV_NET_WRITE_TURN_BYTES) {
+           thread->written_bytes < bytes_max) {
         struct kv_conn *conn = thread->dirty;
 
         thread->dirty = conn->next_dirty;
