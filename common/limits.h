@@ -445,6 +445,19 @@
 #define KV_BUSY_PREFIXES_MAX 512u  /* counted at a time; the rest is one sum */
 #define KV_BUSY_PREFIX_BYTES 48u   /* of a counted prefix, with the terminator: a column */
 
+/* --- overload (docs/internals/overload.md) --- */
+/* A backlog that stays too long for a whole window is overload. Shorter bursts are queued. */
+#define KV_OVERLOAD_WINDOW_MS 100u
+/* A backlog is too long if the node needs longer for it, and if it has more requests. */
+#define KV_OVERLOAD_WAIT_MS 50u
+#define KV_OVERLOAD_BACKLOG_MIN (16u * KV_CONNECTION_REQUESTS_MAX)
+/* Of one connection, never refused: all connections together then fill the node's queue. */
+#define KV_OVERLOAD_SHARE_MIN 16u
+/* Read in a turn beyond a connection's share: a refusal takes a tenth of the time of a get. */
+#define KV_OVERLOAD_READ_SHARES 7u
+/* Budgets for writing in one turn: room for the core's answers, and as much for refusals. */
+#define KV_OVERLOAD_WRITE_TURNS 4u
+
 /* --- admission on one node --- */
 #define KV_NODE_REQUESTS_MAX 65536u /* all that wait or are under way: BUSY beyond */
 #define KV_NODE_REQUEST_BYTES_MAX (256 * KV_MIB)
@@ -666,6 +679,7 @@
 
 _Static_assert(KV_CONNECTION_REQUESTS_MAX <= KV_SESSION_WINDOW,
                "a full connection is within the window");
+_Static_assert(KV_OVERLOAD_BACKLOG_MIN < KV_NODE_REQUESTS_MAX, "cheap refusals come first");
 _Static_assert(KV_ETCD_COMMANDS_MAX < KV_CONNECTION_REQUESTS_MAX,
                "window updates are read while commands wait for them");
 _Static_assert(KV_SCRIPT_ENTRIES_MAX <= KV_CONNECTION_REQUESTS_MAX, "a node reads a whole round");

@@ -7,23 +7,10 @@
 #define KV_NET_OVERLOAD_H
 
 #include "common/bytes.h"
-#include "common/limits.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
-
-/* A backlog that stays too long for a whole window is overload. Shorter bursts are queued. */
-#define KV_OVERLOAD_WINDOW_MS 100u
-/* A backlog is too long if the node needs longer for it, and if it has more requests. */
-#define KV_OVERLOAD_WAIT_MS 50u
-#define KV_OVERLOAD_BACKLOG_MIN (16u * KV_CONNECTION_REQUESTS_MAX)
-/* Of one connection, never refused: all connections together then fill the node's queue. */
-#define KV_OVERLOAD_SHARE_MIN 16u
-/* Read in a turn beyond a connection's share: a refusal takes a tenth of the time of a get. */
-#define KV_OVERLOAD_READ_SHARES 7u
-/* Budgets for writing in one turn: all answers of the core's turn, and as many bytes of refusals. */
-#define KV_OVERLOAD_WRITE_TURNS 4u
 
 struct kv_conn;
 struct kv_net_request;
