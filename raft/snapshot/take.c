@@ -65,12 +65,19 @@ static bool gives_way(const struct kv_snapshots *s)
            s->log_bytes < take->log_bytes + KV_SNAPSHOT_REST_LOG_BYTES;
 }
 
+/* Beside writes a job has the blocks that the pace allows by now, one at least. A busy core looks
+ * at its jobs too seldom for one block at a time. */
 static void write_next(struct kv_snapshots *s)
 {
     struct kv_snapshot_take *take = &s->take;
+    const size_t block = kv_snapshots_slice_bytes(s, KV_SNAPSHOT_BLOCK_BYTES);
+    const uint64_t allowed = kv_pace_allowed_bytes(&take->pace, s);
 
+    take->job_bytes = kv_snapshots_slice_bytes(s, KV_SNAPSHOT_SLICE_BYTES);
+    if (gives_way(s) && allowed < take->job_bytes + block) {
+        take->job_bytes = allowed > block ? (size_t)allowed - block : 1;
+    }
     kv_pace_step(&take->pace, s);
-    take->job_bytes = gives_way(s) ? 1 : kv_snapshots_slice_bytes(s, KV_SNAPSHOT_SLICE_BYTES);
     kv_snapshots_submit(s, &take->job);
 }
 
@@ -179,6 +186,7 @@ static void start_take(struct kv_snapshots *s)
     take->under_way = true;
     take->job.run = run_take;
     take->job.done = take_done;
+    kv_pace_step(&take->pace, s);
     write_next(s);
 }
 

@@ -108,6 +108,23 @@ static void a_snapshot_rests_only_beside_a_slow_log(void **state)
     cluster_free(rig.cluster);
 }
 
+static void a_snapshot_keeps_ahead_of_a_log_of_large_entries(void **state)
+{
+    struct rig rig = new_rig(1, 0);
+    const struct kv_snapshots *snapshots = snapshots_of(&rig, 1);
+
+    (void)state;
+    fill(&rig);
+    put(&rig, 0, 1);
+    assert_int_equal(kv_replica_take_snapshot(cluster_node(rig.cluster, 1)->replica), 0);
+    for (unsigned i = 0; i < BLOCKS / KV_SNAPSHOT_LOG_TIMES + 2; i++) {
+        put(&rig, 0, KV_SNAPSHOT_BLOCK_BYTES);
+    }
+    cluster_run_ms(rig.cluster, 1);
+    assert_int_equal(snapshots->n_taken, 1);
+    cluster_free(rig.cluster);
+}
+
 static bool is_resting(struct cluster *cluster, void *arg)
 {
     (void)cluster;
@@ -212,6 +229,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_snapshot_rests_only_beside_a_slow_log),
+        cmocka_unit_test(a_snapshot_keeps_ahead_of_a_log_of_large_entries),
         cmocka_unit_test(a_rest_ends_without_further_writes),
         cmocka_unit_test(a_node_stops_during_a_rest),
         cmocka_unit_test(the_snapshot_after_one_that_was_given_up_does_not_rest),
