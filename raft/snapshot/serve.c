@@ -63,7 +63,6 @@ static void rest_or_read(struct kv_snapshots *s, struct kv_snapshot_serve *serve
     uint64_t allowed;
 
     if (kv_pace_rest(&serve->pace, s, least)) {
-        KV_REACHED("snapshot-piece-rests");
         return;
     }
     allowed = kv_pace_allowed_bytes(&serve->pace, s);
