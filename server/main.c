@@ -385,6 +385,8 @@ static void on_check(uv_check_t *check)
     uv_idle_stop(&app->turn_due);
     kv_server_gather(app->server);
     kv_node_turn(app->node);
+    /* So the other nodes work while this one writes to its clients. */
+    kv_transport_flush(app->transport);
     kv_users_host_turn(&app->users, app->node);
     /* What changes without a notice, as a setting by another node's client, is soon told too. */
     if (app->publish_due || uv_now(&app->loop) - app->published_ms >= PUBLISH_INTERVAL_MS) {

@@ -312,17 +312,22 @@ int kv_transport_peer_stats(const struct kv_transport *transport,
 
 /* ---------------------------------------------------------------- the loop's side */
 
+void kv_transport_flush(struct kv_transport *transport)
+{
+    for (struct kv_peer_conn *conn = transport->conns; conn; conn = conn->next) {
+        if (!conn->closing && conn->state != KV_PEER_CONN_CONNECTING) {
+            kv_peer_conn_flush(conn);
+        }
+    }
+}
+
 static void on_prepare(uv_prepare_t *prepare)
 {
     struct kv_transport *transport = prepare->data;
 
     transport->turn++;
     kv_transport_accept_due(transport);
-    for (struct kv_peer_conn *conn = transport->conns; conn; conn = conn->next) {
-        if (!conn->closing && conn->state != KV_PEER_CONN_CONNECTING) {
-            kv_peer_conn_flush(conn);
-        }
-    }
+    kv_transport_flush(transport);
 }
 
 static bool bulk_is_idle(struct kv_peer_conn *conn, uint64_t now_ms)

@@ -52,6 +52,8 @@ int kv_transport_open(const struct kv_transport_options *options,
  */
 void kv_transport_close(struct kv_transport *transport, void (*cb)(void *arg), void *arg);
 struct kv_net kv_transport_net(struct kv_transport *transport);
+/* Writes the queued messages now. Otherwise they are written before the loop waits. */
+void kv_transport_flush(struct kv_transport *transport);
 int kv_transport_port(const struct kv_transport *transport);
 /* Sets whether a node that asks to join without TLS is refused. A new member gets all data, so this
  * belongs to a cluster with users. */

@@ -85,6 +85,17 @@ static void each_class_keeps_its_order(void **state)
     assert_int_equal(rig_stats(&rig, 1, 2).queued_bytes, 0);
 }
 
+static void a_flush_writes_without_the_loop(void **state)
+{
+    (void)state;
+    rig_connect_all(&rig, 2);
+    assert_int_equal(rig_send(&rig, 1, 2, KV_NET_URGENT, 1, 100), 0);
+    assert_true(rig_stats(&rig, 1, 2).queued_bytes > 0);
+    kv_transport_flush(rig_node(&rig, 1)->transport);
+    assert_int_equal(rig_stats(&rig, 1, 2).queued_bytes, 0);
+    rig_run_until(&rig, rig_node(&rig, 2)->n_messages == 1);
+}
+
 static void urgent_passes_large_ordered_ones(void **state)
 {
     struct rig_node *two;
@@ -566,6 +577,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(nodes_connect_and_introduce_themselves),
         T(each_class_keeps_its_order),
+        T(a_flush_writes_without_the_loop),
         T(urgent_passes_large_ordered_ones),
         T(the_queue_is_bounded_in_bytes),
         T(the_queue_is_bounded_in_messages),
