@@ -89,7 +89,11 @@ void kv_confirm_start(struct kv_confirm *confirm,
                       uint64_t commit_index,
                       uint64_t now_ms)
 {
-    KV_ASSERT(term == confirm->term || !confirm->rounds.asking.first);
+    const struct kv_rounds *rounds = &confirm->rounds;
+
+    KV_ASSERT(term == confirm->term || !rounds->asking.first);
+    confirm->asks_quick_only =
+        term == confirm->term && !rounds->asking.first && now_ms < rounds->started_ms + OVERLAP_MS;
     confirm->term = term;
     kv_rounds_start(&confirm->rounds, commit_index, now_ms);
 }
@@ -117,6 +121,20 @@ uint64_t kv_confirm_round_of(const struct kv_confirm *confirm, uint64_t id)
         }
     }
     return 0;
+}
+
+bool kv_confirm_asks(const struct kv_confirm *confirm, uint64_t id)
+{
+    const uint64_t behind = confirm->rounds.round - kv_confirm_round_of(confirm, id);
+
+    return confirm->asks_quick_only ? behind == 1 : behind > 0;
+}
+
+uint64_t kv_confirm_widen_ms(const struct kv_confirm *confirm)
+{
+    return confirm->asks_quick_only && confirm->rounds.asking.first
+               ? confirm->rounds.started_ms + OVERLAP_MS
+               : UINT64_MAX;
 }
 
 static bool has_majority(const struct kv_confirm *confirm,

@@ -1,11 +1,14 @@
 /* Confirm rounds: reads without the log (Raft thesis 6.4, ReadIndex). A leader of term T takes its
- * commit index, asks all voters "is your term still T?", and serves the reads when a majority,
+ * commit index, asks the voters "is your term still T?", and serves the reads when a majority,
  * asked after the reads came in, has said yes. One round serves all reads queued before it. No
  * clock decides whether a read may be served.
  *
  * The next round collects reads while one is in progress. On a slow network it starts before that
  * one ends, so that a read waits for one round trip and not for two. An answer counts for its round
  * and for all earlier ones, because it was asked for after they began.
+ *
+ * A round that closely follows a finished one asks only the voters that have confirmed that one.
+ * The others are asked when it takes long. A majority is needed either way.
  *
  * Pure bookkeeping: the replica sends and receives. */
 #ifndef KV_RAFT_CONFIRM_H
@@ -64,12 +67,13 @@ struct kv_confirm_ack {
 
 struct kv_confirm {
     struct kv_rounds rounds;
-    uint64_t term; /* of the rounds in progress */
+    uint64_t term;        /* of the rounds in progress */
+    bool asks_quick_only; /* the newest round: only the voters that confirmed the one before */
     struct kv_confirm_ack acks[KV_MEMBERS_MAX];
 };
 
-/* Begins a round; the caller sends (term, round) to every voter. The rounds of an earlier term must
- * have been failed. */
+/* Begins a round; the caller sends (term, round) to the voters that it asks. The rounds of an
+ * earlier term must have been failed. */
 void kv_confirm_start(struct kv_confirm *confirm,
                       uint64_t term,
                       uint64_t commit_index,
@@ -78,6 +82,10 @@ void kv_confirm_start(struct kv_confirm *confirm,
 void kv_confirm_ack(struct kv_confirm *confirm, uint64_t term, uint64_t round, uint64_t id);
 /* Returns the newest round that the member has confirmed, or 0. */
 uint64_t kv_confirm_round_of(const struct kv_confirm *confirm, uint64_t id);
+/* Tells whether the newest round asks this voter, and lacks its answer. */
+bool kv_confirm_asks(const struct kv_confirm *confirm, uint64_t id);
+/* Returns when the caller must clear asks_quick_only and ask again, or UINT64_MAX. */
+uint64_t kv_confirm_widen_ms(const struct kv_confirm *confirm);
 /* Ends the rounds that a majority has confirmed. voters: of the newest configuration. */
 void kv_confirm_finish(struct kv_confirm *confirm, const uint64_t *voters, size_t n_voters);
 

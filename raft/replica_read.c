@@ -41,7 +41,7 @@ static void send_confirms(struct kv_replica *r)
     for (size_t i = 0; i < n_voters; i++) {
         struct kv_peer *peer = kv_replica_peer(r, voters[i]);
 
-        if (peer && kv_confirm_round_of(&r->confirm, voters[i]) < confirm.round) {
+        if (peer && kv_confirm_asks(&r->confirm, voters[i])) {
             send_peer_message(r, peer, &message);
         }
     }
@@ -60,6 +60,8 @@ static void start_round(struct kv_replica *r)
     uint64_t now = kv_replica_now_ms(r);
 
     kv_confirm_start(&r->confirm, raft_current_term(&r->raft), raft_commit_index(&r->raft), now);
+    /* A follower that is busy with entries may answer late. */
+    r->confirm.asks_quick_only &= raft_last_index(&r->raft) == raft_commit_index(&r->raft);
     r->resent_ms = now;
     kv_confirm_ack(&r->confirm, r->confirm.term, r->confirm.rounds.round, r->options.node_id);
     send_confirms(r);
@@ -149,11 +151,22 @@ static uint64_t resend_ms(const struct kv_rounds *rounds, uint64_t sent_ms)
     return rounds->asking.first ? sent_ms + RESEND_MS : UINT64_MAX;
 }
 
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t confirm_again_ms(const struct kv_replica *r)
+{
+    return least(resend_ms(&r->confirm.rounds, r->resent_ms), kv_confirm_widen_ms(&r->confirm));
+}
+
 void kv_replica_reads_on_time(struct kv_replica *r, uint64_t now_ms)
 {
     if (now_ms >= timeout_ms(&r->confirm.rounds)) {
         kv_rounds_fail(&r->confirm.rounds);
-    } else if (now_ms >= resend_ms(&r->confirm.rounds, r->resent_ms)) {
+    } else if (now_ms >= confirm_again_ms(r)) {
+        r->confirm.asks_quick_only = false;
         r->resent_ms = now_ms;
         send_confirms(r);
     }
@@ -164,16 +177,10 @@ void kv_replica_reads_on_time(struct kv_replica *r, uint64_t now_ms)
     }
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint64_t kv_replica_reads_deadline_ms(const struct kv_replica *r)
 {
     const uint64_t timeout = least(timeout_ms(&r->confirm.rounds), timeout_ms(&r->remote));
-    const uint64_t resend = least(resend_ms(&r->confirm.rounds, r->resent_ms),
-                                  resend_ms(&r->remote, r->remote_sent_ms));
+    const uint64_t resend = least(confirm_again_ms(r), resend_ms(&r->remote, r->remote_sent_ms));
 
     return least(next_round_ms(r), least(timeout, resend));
 }

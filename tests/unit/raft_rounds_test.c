@@ -78,7 +78,7 @@ static uint64_t begin_read(struct reader *reader)
     return take_round();
 }
 
-static void answer_confirm(uint64_t round)
+static void answer_confirm_of(uint64_t from_id, uint64_t round)
 {
     Kv__PeerMessage message = KV__PEER_MESSAGE__INIT;
     Kv__ConfirmResult result = KV__CONFIRM_RESULT__INIT;
@@ -88,7 +88,17 @@ static void answer_confirm(uint64_t round)
     result.same_term = true;
     message.body_case = KV__PEER_MESSAGE__BODY_CONFIRM_RESULT;
     message.confirm_result = &result;
-    replica_rig_receive_other(&rig, 2, &message, kv_slice_of(NULL, 0));
+    replica_rig_receive_other(&rig, from_id, &message, kv_slice_of(NULL, 0));
+}
+
+static void answer_confirm(uint64_t round)
+{
+    answer_confirm_of(2, round);
+}
+
+static bool is_asked(uint64_t id)
+{
+    return replica_rig_sent(&rig, id, KV__PEER_MESSAGE__BODY_CONFIRM) != NULL;
 }
 
 static void answer_read_index(uint64_t from_id, uint64_t round, uint64_t index)
@@ -135,6 +145,42 @@ static void a_fast_network_has_one_round_at_a_time(void **state)
     answer_confirm(round + 1);
     assert_int_equal(readers[1].status, 0);
     assert_int_equal(readers[2].status, 0);
+}
+
+static void a_quick_round_asks_the_others_only_when_it_takes_long(void **state)
+{
+    uint64_t round;
+
+    (void)state;
+    lead();
+    round = begin_read(&readers[0]);
+    assert_int_equal(begin_read(&readers[1]), 0);
+    answer_confirm(round);
+    assert_false(is_asked(3));
+    assert_int_equal(take_round(), round + 1);
+    /* Node 2 stays silent, and no other read starts a round. */
+    assert_int_equal(kv_replica_deadline_ms(rig.replica), rig.now_ns / 1000000 + OVERLAP_MS);
+    replica_rig_wait(&rig, OVERLAP_MS);
+    assert_true(is_asked(3));
+    assert_true(kv_replica_deadline_ms(rig.replica) > rig.now_ns / 1000000 + OVERLAP_MS);
+    assert_int_equal(readers[1].status, PENDING);
+    answer_confirm_of(3, round + 1);
+    assert_int_equal(readers[1].status, 0);
+    /* After a slow round all are asked, also node 2. */
+    replica_rig_forget(&rig);
+    assert_int_equal(begin_read(&readers[2]), round + 2);
+}
+
+static void a_round_beside_writes_asks_all(void **state)
+{
+    (void)state;
+    lead();
+    answer_confirm(begin_read(&readers[0]));
+    assert_int_equal(replica_rig_propose(&rig), 0);
+    readers[1] = (struct reader){.read = {.done = on_read, .arg = &readers[1]}};
+    assert_int_equal(kv_replica_read(rig.replica, &readers[1].read), 0);
+    kv_replica_turn(rig.replica);
+    assert_true(is_asked(2) && is_asked(3));
 }
 
 static void a_leader_does_not_wait_for_a_slow_round(void **state)
@@ -192,6 +238,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(a_fast_network_has_one_round_at_a_time),
+        CASE(a_quick_round_asks_the_others_only_when_it_takes_long),
+        CASE(a_round_beside_writes_asks_all),
         CASE(a_leader_does_not_wait_for_a_slow_round),
         CASE(a_follower_does_not_wait_for_a_slow_request),
         CASE(newer_rounds_do_not_put_off_the_timeout),
