@@ -59,6 +59,7 @@ enum {
     KV_SNAPSHOT_BUSY_MS = 20,      /* after an entry: rarer writes seldom meet a step */
     KV_SNAPSHOT_TAKE_REST_MS = 4,  /* 64 MB/s: most syncs of the log meet no block */
     KV_SNAPSHOT_SERVE_REST_MS = 2, /* 128 MB/s: the cluster lacks a member meanwhile */
+    KV_SNAPSHOT_RESTS_MS = 60000,  /* then it rests no more: a backup waits for it */
     KV_SNAPSHOT_LOG_TIMES = 4,     /* a snapshot goes at least so much faster than the log */
     KV_SNAPSHOT_REST_LOG_BYTES =
         KV_PIN_BYTES_MAX / 4, /* applied meanwhile: then it rests no more */
@@ -83,6 +84,7 @@ struct kv_snapshot_take {
     uint64_t log_bytes;
     size_t job_bytes; /* a job ends with the block that reaches so many */
     struct kv_pace pace;
+    uint64_t rests_until_ms;
     bool is_hurried; /* the last one was given up: this one does not rest */
     struct kv_snapshot_meta meta;
     struct kv_buf configuration;

@@ -62,7 +62,8 @@ static bool gives_way(const struct kv_snapshots *s)
     const struct kv_snapshot_take *take = &s->take;
 
     return kv_snapshots_give_way(s) && !take->is_hurried && !take->is_cancelled &&
-           s->log_bytes < take->log_bytes + KV_SNAPSHOT_REST_LOG_BYTES;
+           s->log_bytes < take->log_bytes + KV_SNAPSHOT_REST_LOG_BYTES &&
+           s->options.ops->now_ms(s->options.arg) < take->rests_until_ms;
 }
 
 /* Beside writes a job has the blocks that the pace allows by now, one at least. A busy core looks
@@ -186,6 +187,7 @@ static void start_take(struct kv_snapshots *s)
     take->under_way = true;
     take->job.run = run_take;
     take->job.done = take_done;
+    take->rests_until_ms = s->options.ops->now_ms(s->options.arg) + KV_SNAPSHOT_RESTS_MS;
     kv_pace_step(&take->pace, s);
     write_next(s);
 }

@@ -125,6 +125,28 @@ static void a_snapshot_keeps_ahead_of_a_log_of_large_entries(void **state)
     cluster_free(rig.cluster);
 }
 
+/* A large state would otherwise take longer than kvctl waits. */
+static void a_snapshot_rests_for_a_limited_time(void **state)
+{
+    struct rig rig = new_rig(1, 0);
+    struct kv_snapshots *snapshots = snapshots_of(&rig, 1);
+    uint64_t began_ms;
+
+    (void)state;
+    fill(&rig);
+    put(&rig, 0, 1);
+    began_ms = cluster_now_ms(rig.cluster);
+    assert_int_equal(kv_replica_take_snapshot(cluster_node(rig.cluster, 1)->replica), 0);
+    put(&rig, 0, 1);
+    assert_in_range(snapshots->take.rests_until_ms - KV_SNAPSHOT_RESTS_MS, began_ms, began_ms + 1);
+    snapshots->take.rests_until_ms -= KV_SNAPSHOT_RESTS_MS;
+    while (snapshots->n_taken == 0) {
+        put(&rig, 0, 1);
+    }
+    assert_true(cluster_now_ms(rig.cluster) - began_ms < BLOCKS * KV_SNAPSHOT_TAKE_REST_MS / 4);
+    cluster_free(rig.cluster);
+}
+
 static bool is_resting(struct cluster *cluster, void *arg)
 {
     (void)cluster;
@@ -230,6 +252,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_snapshot_rests_only_beside_a_slow_log),
         cmocka_unit_test(a_snapshot_keeps_ahead_of_a_log_of_large_entries),
+        cmocka_unit_test(a_snapshot_rests_for_a_limited_time),
         cmocka_unit_test(a_rest_ends_without_further_writes),
         cmocka_unit_test(a_node_stops_during_a_rest),
         cmocka_unit_test(the_snapshot_after_one_that_was_given_up_does_not_rest),
