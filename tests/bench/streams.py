@@ -83,7 +83,8 @@ def fan_out(measured):
         kvd, etcd = (found[name]["after_commit_p50_us"] for name in ("kvd", "etcd"))
         measured.row(f"1000 watchers of one key on {connections} connections, {rate} puts/s: the last receives it (p50 / p99)",
                      found, milliseconds, f"{goal_ms} ms ({etcd / kvd:.1f}x sooner)", kvd <= goal_ms * 1000)
-    for deep in (64, 1000):
+    # With 1,000 such puts, the writes to etcd fail.
+    for deep in (64, 256):
         found = measure("events_rate", "--connections=100", f"--pipeline={deep}")
         kvd, etcd = (found[name]["events_rate"] for name in ("kvd", "etcd"))
         measured.row(f"the same on 100 connections, {deep} puts not yet received by all: events delivered", found,
