@@ -150,9 +150,8 @@ static uint64_t job_ns(struct sim_node *node, const struct sim_worker *worker)
 
     ns *= node->slow_disk && feels_disk(worker) ? node->slow_disk : 1;
     if (worker == &node->workers[SNAPSHOT_WORKER]) {
-        /* A slower disk is a fault: many new members that share it would never catch up. */
-        const uint64_t most_ms =
-            sim->has_healed && profile->n_first > 0 ? HEALED_JOB_MAX_MS : SNAPSHOT_JOB_MAX_MS;
+        /* A slower disk is a fault: a member that needs a snapshot would catch up too late. */
+        const uint64_t most_ms = sim->has_healed ? HEALED_JOB_MAX_MS : SNAPSHOT_JOB_MAX_MS;
 
         ns *= profile->snapshot_job_times;
         /* One snapshot takes many; some must come to their end. */
