@@ -547,6 +547,15 @@
     10000 /* nothing heard: the fetch is given up, its file is kept no longer for it */
 #define KV_SNAPSHOT_OFFER_MS 1000  /* then a leader offers its newest snapshot instead */
 #define KV_SNAPSHOT_RETRY_MS 10000 /* after a snapshot that could not be written or fetched */
+/* How snapshots give way to writes (docs/internals/snapshots.md). */
+#define KV_SNAPSHOT_BUSY_MS 20      /* after an entry: rarer writes seldom meet a step */
+#define KV_SNAPSHOT_TAKE_REST_MS 4  /* 64 MB/s: most syncs of the log meet no block */
+#define KV_SNAPSHOT_SERVE_REST_MS 2 /* 128 MB/s: the cluster lacks a member meanwhile */
+#define KV_SNAPSHOT_RESTS_MS 60000  /* then it rests no more: a backup waits for it */
+#define KV_SNAPSHOT_LOG_TIMES 4     /* a snapshot goes at least so much faster than the log */
+#define KV_SNAPSHOT_REST_LOG_BYTES                                                    \
+    (KV_PIN_BYTES_MAX / 4)                     /* applied meanwhile: it rests no more \
+                                                */
 #define KV_SNAPSHOT_BLOCK_BYTES (256 * KV_KIB) /* raw: large enough for lz4, small in memory */
 #define KV_SNAPSHOT_LZ4_HASTE 32               /* acceleration of lz4: more saves little time */
 #define KV_SNAPSHOT_STIFF_BLOCKS                                                                 \
@@ -559,6 +568,7 @@
 #define KV_WRITE_OUT_BYTES \
     (256 *                 \
      KV_KIB) /* of a large file at a time: with 1 MiB the log's syncs took three times as long */
+#define KV_SHRINK_REST_US 5000 /* five times as long as a step: most syncs of the log meet none */
 #define KV_SHRINK_BYTES                                                                       \
     (1 * KV_MIB)                 /* of a deleted file freed at a time: about 1 ms of the disk \
                                   */

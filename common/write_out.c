@@ -13,9 +13,6 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Five times as long as a step: most syncs of the log meet none. */
-enum { SHRINK_REST_US = 5000 };
-
 int kv_write_out(int fd, uint64_t offset, uint64_t size)
 {
     const uint64_t end = offset + size;
@@ -74,7 +71,7 @@ static void shrink(int fd, off_t size, bool rests)
     const off_t step = (off_t)KV_SHRINK_BYTES + size / KV_SHRINK_STEPS_MAX;
     const long share_us = KV_SHRINK_MS * 1000L / 2 / (long)(size / step + 1);
     const struct timespec rest = {
-        .tv_nsec = 1000 * (share_us < SHRINK_REST_US ? share_us : SHRINK_REST_US)};
+        .tv_nsec = 1000 * (share_us < KV_SHRINK_REST_US ? share_us : KV_SHRINK_REST_US)};
 
     do {
         if (rests) {

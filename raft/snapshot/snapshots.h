@@ -54,17 +54,6 @@ struct kv_kept_snapshot {
     uint64_t fetched_ms;         /* when a peer last asked for a piece of it; 0: never */
 };
 
-/* How snapshots give way to writes: docs/adr/0025-snapshots-give-way.md. */
-enum {
-    KV_SNAPSHOT_BUSY_MS = 20,      /* after an entry: rarer writes seldom meet a step */
-    KV_SNAPSHOT_TAKE_REST_MS = 4,  /* 64 MB/s: most syncs of the log meet no block */
-    KV_SNAPSHOT_SERVE_REST_MS = 2, /* 128 MB/s: the cluster lacks a member meanwhile */
-    KV_SNAPSHOT_RESTS_MS = 60000,  /* then it rests no more: a backup waits for it */
-    KV_SNAPSHOT_LOG_TIMES = 4,     /* a snapshot goes at least so much faster than the log */
-    KV_SNAPSHOT_REST_LOG_BYTES =
-        KV_PIN_BYTES_MAX / 4, /* applied meanwhile: then it rests no more */
-};
-
 /* The steps of a long work that gives way to writes. */
 struct kv_pace {
     unsigned rest_ms;       /* from one step of KV_SNAPSHOT_BLOCK_BYTES to the next */
