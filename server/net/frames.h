@@ -5,15 +5,18 @@
 
 #include "server/net/net_internal.h"
 
-/* Outstanding requests of a connection by id: open addressing. */
+/* Outstanding requests of a connection by id. A request is in one table at most. */
 struct kv_id_table {
-    struct kv_net_request **slots;
-    size_t capacity; /* 0 or a power of two */
+    struct kv_net_request **chains;
+    size_t capacity; /* 0, or a power of two less one: ids in steps of a power of two spread too */
     size_t count;
 };
 struct kv_net_request *kv_id_table_find(const struct kv_id_table *table, uint64_t id);
 int kv_id_table_add(struct kv_id_table *table, struct kv_net_request *request) KV_MUST_CHECK;
 void kv_id_table_remove(struct kv_id_table *table, uint64_t id);
+/* Returns the request after `previous` in any order, or the first for NULL. NULL: no more. */
+struct kv_net_request *kv_id_table_next(const struct kv_id_table *table,
+                                        const struct kv_net_request *previous);
 void kv_id_table_deinit(struct kv_id_table *table);
 
 struct kv_frames_conn {

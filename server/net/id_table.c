@@ -2,51 +2,63 @@
 
 #include <stdlib.h>
 
-static size_t slot_of(const struct kv_id_table *table, uint64_t id)
+enum { FIRST_CAPACITY = 15 };
+
+/* Clients count their ids up. Those then have neighbouring chains of one request each. */
+static struct kv_net_request **chain_of(const struct kv_id_table *table, uint64_t id)
 {
-    return (size_t)(id * UINT64_C(0x9E3779B97F4A7C15) >> 32) & (table->capacity - 1);
+    return &table->chains[id % table->capacity];
+}
+
+/* Returns the link to the request with this id, or the end of its chain. */
+static struct kv_net_request **link_to(const struct kv_id_table *table, uint64_t id)
+{
+    struct kv_net_request **link = chain_of(table, id);
+
+    while (*link && (*link)->id != id) {
+        link = &(*link)->next_by_id;
+    }
+    return link;
 }
 
 struct kv_net_request *kv_id_table_find(const struct kv_id_table *table, uint64_t id)
 {
-    if (table->count == 0) {
-        return NULL;
-    }
-    for (size_t i = slot_of(table, id); table->slots[i]; i = (i + 1) & (table->capacity - 1)) {
-        if (table->slots[i]->id == id) {
-            return table->slots[i];
-        }
-    }
-    return NULL;
+    return table->count > 0 ? *link_to(table, id) : NULL;
 }
 
 static void insert(struct kv_id_table *table, struct kv_net_request *request)
 {
-    size_t i = slot_of(table, request->id);
+    struct kv_net_request **chain = chain_of(table, request->id);
 
-    while (table->slots[i]) {
-        i = (i + 1) & (table->capacity - 1);
-    }
-    table->slots[i] = request;
+    request->next_by_id = *chain;
+    *chain = request;
     table->count++;
+}
+
+static int grow(struct kv_id_table *table)
+{
+    struct kv_id_table larger = {.capacity =
+                                     table->capacity ? 2 * table->capacity + 1 : FIRST_CAPACITY};
+
+    larger.chains = calloc(larger.capacity, sizeof(struct kv_net_request *));
+    if (!larger.chains) {
+        return KV_NO_MEMORY;
+    }
+    for (size_t i = 0; i < table->capacity; i++) {
+        for (struct kv_net_request *request = table->chains[i], *next; request; request = next) {
+            next = request->next_by_id;
+            insert(&larger, request);
+        }
+    }
+    free(table->chains);
+    *table = larger;
+    return 0;
 }
 
 int kv_id_table_add(struct kv_id_table *table, struct kv_net_request *request)
 {
-    if (table->count * 2 >= table->capacity) {
-        struct kv_id_table larger = {.capacity = table->capacity ? table->capacity * 2 : 16};
-
-        larger.slots = calloc(larger.capacity, sizeof(struct kv_net_request *));
-        if (!larger.slots) {
-            return KV_NO_MEMORY;
-        }
-        for (size_t i = 0; i < table->capacity; i++) {
-            if (table->slots[i]) {
-                insert(&larger, table->slots[i]);
-            }
-        }
-        free(table->slots);
-        *table = larger;
+    if (table->count == table->capacity && grow(table) != 0) {
+        return KV_NO_MEMORY;
     }
     insert(table, request);
     return 0;
@@ -54,29 +66,28 @@ int kv_id_table_add(struct kv_id_table *table, struct kv_net_request *request)
 
 void kv_id_table_remove(struct kv_id_table *table, uint64_t id)
 {
-    size_t i = slot_of(table, id);
+    struct kv_net_request **link = link_to(table, id);
 
-    while (table->slots[i] && table->slots[i]->id != id) {
-        i = (i + 1) & (table->capacity - 1);
-    }
-    if (!table->slots[i]) {
-        return;
-    }
-    table->slots[i] = NULL;
-    table->count--;
-    /* What was pushed past the gap moves back. */
-    for (size_t k = (i + 1) & (table->capacity - 1); table->slots[k];
-         k = (k + 1) & (table->capacity - 1)) {
-        struct kv_net_request *request = table->slots[k];
-
-        table->slots[k] = NULL;
+    if (*link) {
+        *link = (*link)->next_by_id;
         table->count--;
-        insert(table, request);
     }
+}
+
+struct kv_net_request *kv_id_table_next(const struct kv_id_table *table,
+                                        const struct kv_net_request *previous)
+{
+    struct kv_net_request *next = previous ? previous->next_by_id : NULL;
+
+    for (size_t i = previous ? previous->id % table->capacity + 1 : 0; !next && i < table->capacity;
+         i++) {
+        next = table->chains[i];
+    }
+    return next;
 }
 
 void kv_id_table_deinit(struct kv_id_table *table)
 {
-    free(table->slots);
+    free(table->chains);
     *table = (struct kv_id_table){0};
 }

@@ -64,6 +64,7 @@ struct kv_net_request {
     struct kv_net_batch *batch;
     void *owner; /* for the protocol */
     uint64_t id;
+    struct kv_net_request *next_by_id; /* in its struct kv_id_table */
     uint64_t arrived_ns;
     uint16_t command;
     bool is_stream;

@@ -337,14 +337,11 @@ int kv_frames_credit(struct kv_frames_conn *frames,
 
 void kv_frames_cancel_all(struct kv_frames_conn *frames)
 {
+    struct kv_net_request *request = NULL;
     struct kv_error error;
 
-    for (size_t i = 0; i < frames->requests.capacity; i++) {
-        struct kv_net_request *request = frames->requests.slots[i];
-
+    while ((request = kv_id_table_next(&frames->requests, request))) {
         /* Without memory for it the request ends by its deadline. */
-        if (request) {
-            (void)!add_item(frames, KV_ITEM_CANCEL, request->id, 0, &error);
-        }
+        (void)!kv_net_request_tell(request, KV_ITEM_CANCEL, 0, &error);
     }
 }

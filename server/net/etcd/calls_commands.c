@@ -364,10 +364,9 @@ void kv_rpc_credit(struct kv_etcd_call *call, uint64_t tag, uint64_t bytes)
 
 void kv_rpc_cancel_streams(struct kv_rpc *rpc)
 {
-    for (size_t i = 0; i < rpc->streams.capacity; i++) {
-        if (rpc->streams.slots[i]) {
-            tell(rpc->streams.slots[i], KV_ITEM_CANCEL, 0);
-        }
+    for (struct kv_net_request *request = NULL;
+         (request = kv_id_table_next(&rpc->streams, request));) {
+        tell(request, KV_ITEM_CANCEL, 0);
     }
 }
 
