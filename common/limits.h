@@ -275,7 +275,9 @@
 #define KV_NET_WRITE_BYTES (256 * KV_KIB) /* to one connection at a time: about 0.1 ms */
 #define KV_NET_WRITE_TURN_BYTES (1280 * KV_KIB) /* and to all of a thread in one turn */
 #define KV_NET_READ_TURN_BYTES (256 * KV_KIB)   /* read by a thread in a turn: 2 ms of decoding */
-#define KV_NET_BATCH_BYTES (1 * KV_MIB)         /* a batch of requests; then the next is begun */
+/* A request counts for so much more in that budget: a turn has about 2,000 small ones. */
+#define KV_NET_REQUEST_COST_BYTES 96u
+#define KV_NET_BATCH_BYTES (1 * KV_MIB) /* a batch of requests; then the next is begun */
 
 /* --- connections without ids of requests (server/net/pipeline.h) --- */
 #define KV_PIPELINE_GROUP_MAX 128u            /* commands in one transaction: about 0.1 ms */
@@ -453,8 +455,8 @@
 #define KV_OVERLOAD_BACKLOG_MIN (16u * KV_CONNECTION_REQUESTS_MAX)
 /* Of one connection, never refused: all connections together then fill the node's queue. */
 #define KV_OVERLOAD_SHARE_MIN 16u
-/* Read in a turn beyond a connection's share: a refusal takes a tenth of the time of a get. */
-#define KV_OVERLOAD_READ_SHARES 7u
+/* Read in a turn beyond a connection's share, to be refused: about 0.1 ms. */
+#define KV_OVERLOAD_READ_BYTES (128 * KV_KIB)
 /* Budgets for writing in one turn: room for the core's answers, and as much for refusals. */
 #define KV_OVERLOAD_WRITE_TURNS 4u
 

@@ -33,7 +33,7 @@ static struct kv_conn *new_conn(struct kv_net_port *port)
     conn->certificate_user = "";
     conn->opened_ms = conn->read_ms = uv_now(thread->loop);
     conn->read_bytes = KV_NET_READ_BYTES_MIN;
-    conn->read_turn = thread->turn - 1;
+    conn->share.turn = thread->turn - 1;
     kv_buf_init(&conn->in, port->protocol->message_bytes_max + KV_NET_READ_BYTES);
     conn->took_ms = conn->opened_ms;
     kv_output_init(&conn->out, KV_CONNECTION_OUT_BYTES_MAX + 2 * KV_REPLY_FRAME_BYTES_MAX);

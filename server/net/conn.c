@@ -115,6 +115,7 @@ void kv_conn_close(struct kv_conn *conn)
     if (conn->dirty) {
         remove_dirty(conn);
     }
+    kv_share_leave(conn);
     kv_login_abandon(conn);
     kv_usage_stop_waiting(conn);
     conn->protocol->end(conn);
@@ -444,6 +445,7 @@ void kv_conn_end(struct kv_conn *conn)
     }
     conn->last_word = true;
     conn->ended_ms = uv_now(conn->thread->loop);
+    kv_share_leave(conn);
     kv_login_abandon(conn);
     conn->protocol->end(conn);
     if (!conn->dirty) {
@@ -514,28 +516,10 @@ static void take_messages(struct kv_conn *conn)
     }
 }
 
-/* Bytes that the connection may still read in this turn. Those that had more than their share in
- * the turn before divide the budget; the others always get a little. */
-static size_t share_of_turn(struct kv_conn *conn)
-{
-    struct kv_net_thread *thread = conn->thread;
-
-    if (conn->read_turn != thread->turn) {
-        const size_t share = thread->read_bytes < KV_NET_READ_TURN_BYTES
-                                 ? KV_NET_READ_TURN_BYTES / (thread->n_eager_before + 1)
-                                 : 0;
-
-        conn->read_turn = thread->turn;
-        conn->turn_bytes = share > KV_NET_READ_BYTES_MIN ? share : KV_NET_READ_BYTES_MIN;
-        conn->turn_bytes += kv_overload_excess_bytes(conn, conn->turn_bytes);
-    }
-    return conn->turn_bytes;
-}
-
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
 {
     struct kv_conn *conn = handle->data;
-    const size_t share = share_of_turn(conn);
+    const size_t share = kv_share_left(conn);
     size_t room;
     uint8_t *p;
 
@@ -584,9 +568,8 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct kv_conn *conn = stream->data;
 
-    if (n == UV_ENOBUFS && conn->turn_bytes == 0) {
-        /* The socket stays readable, so the next turn comes at once. */
-        conn->thread->n_eager++;
+    if (n == UV_ENOBUFS && conn->share.bytes == 0) {
+        kv_share_await(conn);
         kv_overload_count_unread(conn);
         return;
     }
@@ -600,8 +583,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         kv_conn_close(conn);
         return;
     }
-    conn->turn_bytes -= (size_t)n;
-    conn->thread->read_bytes += (size_t)n;
+    kv_share_spend(conn, (size_t)n);
     kv_stats_add(&conn->thread->stats.received_bytes, (uint64_t)n);
     if (conn->last_word || conn->closing) {
         return;
@@ -643,7 +625,7 @@ void kv_conn_resume(struct kv_conn *conn)
         return;
     }
     take_messages(conn);
-    if (may_read(conn)) {
+    if (may_read(conn) && !conn->share.is_queued) {
         conn->read_ms = uv_now(conn->thread->loop);
         conn->reading = uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read) == 0;
     }

@@ -157,6 +157,7 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
 {
     struct kv_frame frame;
     struct kv_slice body;
+    struct kv_slice rest;
     uint8_t *raw;
     int status;
     const int64_t size = kv_frame_peek(
@@ -167,7 +168,9 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
     }
     kv_frames_of(conn)->has_spoken = true;
     status = kv_decode_body(&frame, kv_frames_of(conn)->lz4, &body, &raw, ret_error);
-    if (status == 0) {
+    rest = kv_slice_of(in.data + size, in.size - (size_t)size);
+    if (status == 0 && !(conn->greeted && frame.kind == KV_FRAME_REQUEST &&
+                         kv_overload_refuses(conn, body, &rest))) {
         status = receive_body(conn, frame.kind, body, ret_error);
     }
     /* A frame that is refused may have a secret, too. */
@@ -177,7 +180,7 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
         kv_crypto_cleanse(raw, raw ? body.size : 0);
     }
     free(raw);
-    return status < 0 ? status : size;
+    return status < 0 ? status : (int64_t)(in.size - rest.size);
 }
 
 static void end(struct kv_conn *conn)

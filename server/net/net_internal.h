@@ -20,6 +20,7 @@
 #include "server/net/resp_thread.h"
 #include "server/net/ring.h"
 #include "server/net/server.h"
+#include "server/net/shares.h"
 #include "server/net/tls.h"
 #include "server/net/usage.h"
 #include "server/net/usage_report.h"
@@ -144,10 +145,9 @@ struct kv_conn {
     struct kv_conn_login login;
     struct kv_conn_usage usage;
     struct kv_conn_backlog backlog;
+    struct kv_conn_share share;
     struct kv_calls *calls;     /* of a client of etcd; NULL for others */
     struct kv_gateway *gateway; /* likewise */
-    unsigned read_turn;         /* of the thread, ... */
-    size_t turn_bytes;          /* ... in which it may still read so much */
     bool is_busy;               /* the protocol takes nothing more until it has answered */
     bool greeted;   /* the client has said what the protocol wants first: it may be silent */
     bool last_word; /* nothing more is read; ends when all is written and the client closes */
@@ -232,8 +232,8 @@ struct kv_net_thread {
     struct kv_conn *dirty;
     struct kv_conn **dirty_end;
     unsigned turn;
-    size_t written_bytes, read_bytes; /* in this turn */
-    size_t n_eager, n_eager_before;   /* connections that read their whole share: now, a turn ago */
+    size_t written_bytes; /* in this turn */
+    struct kv_thread_shares shares;
     size_t n_lingering;
     size_t n_console_requests;  /* without a final answer */
     struct kv_net_batch *batch; /* being filled */

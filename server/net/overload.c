@@ -26,15 +26,21 @@ static bool is_about_data(const Kv__Request *request)
     return kv_command_flags(request) & KV_IN_TXN;
 }
 
+static size_t waiting_of(const struct kv_conn_backlog *backlog)
+{
+    return backlog->n_unread + backlog->n_submitted + backlog->n_unsent;
+}
+
 /* A connection counts for no more than its client may have in progress. The rest of a longer
  * pipeline gets back pressure. */
 static void recount(struct kv_conn *conn)
 {
     struct kv_conn_backlog *backlog = &conn->backlog;
-    const size_t n = smaller(backlog->n_unread + backlog->n_submitted + backlog->n_unsent,
-                             KV_CONNECTION_REQUESTS_MAX);
+    struct kv_thread_overload *overload = &conn->thread->overload;
+    const size_t n = smaller(waiting_of(backlog) + backlog->n_refused, KV_CONNECTION_REQUESTS_MAX);
 
-    conn->thread->overload.backlog += n - backlog->n_counted;
+    overload->n_active += (size_t)(n > 0) - (backlog->n_counted > 0);
+    overload->backlog += n - backlog->n_counted;
     backlog->n_counted = n;
 }
 
@@ -76,6 +82,12 @@ void kv_overload_drained(struct kv_conn *conn)
     recount(conn);
 }
 
+void kv_overload_forget_refused(struct kv_conn *conn)
+{
+    conn->backlog.n_refused = 0;
+    recount(conn);
+}
+
 void kv_overload_count_unread(struct kv_conn *conn)
 {
     struct kv_conn_backlog *backlog = &conn->backlog;
@@ -91,16 +103,18 @@ void kv_overload_count_unread(struct kv_conn *conn)
     }
 }
 
-static void count_frame(struct kv_conn *conn, size_t size)
+static void note_frame_size(struct kv_conn *conn, size_t size)
 {
     struct kv_conn_backlog *backlog = &conn->backlog;
     const size_t mean = backlog->frame_bytes ? backlog->frame_bytes : size;
 
     backlog->frame_bytes = (mean * (MEAN_FRAMES - 1) + size + MEAN_FRAMES - 1) / MEAN_FRAMES;
-    if (backlog->n_unread > 0) {
-        backlog->n_unread--;
-        recount(conn);
-    }
+}
+
+static void count_read(struct kv_conn *conn, size_t n)
+{
+    conn->backlog.n_unread -= smaller(n, conn->backlog.n_unread);
+    recount(conn);
 }
 
 /* ---------------------------------------------------------------- the decision */
@@ -127,7 +141,7 @@ static void end_window(struct kv_net_thread *thread, uint64_t window_ms)
     const size_t answered = overload->n_answered * KV_OVERLOAD_WAIT_MS / window_ms;
 
     overload->limit = larger(KV_OVERLOAD_BACKLOG_MIN - others, answered);
-    overload->share = overload->limit / larger(thread->stats.connections, 1);
+    overload->share = overload->limit / larger(overload->n_active, 1);
     overload->is_overloaded = overload->has_refused || overload->least_backlog > overload->limit;
     overload->began_ns = thread->now_ns;
     overload->least_backlog = overload->backlog;
@@ -152,22 +166,22 @@ void kv_overload_turn(struct kv_net_thread *thread)
 static size_t excess(const struct kv_conn *conn)
 {
     const struct kv_thread_overload *overload = &conn->thread->overload;
-    const size_t own = conn->backlog.n_counted;
+    const size_t own = smaller(waiting_of(&conn->backlog), KV_CONNECTION_REQUESTS_MAX);
 
     if (!overload->is_overloaded || overload->backlog <= overload->limit ||
         own <= overload->share) {
         return 0;
     }
-    return smaller(overload->backlog - overload->limit, own - overload->share);
+    return own - overload->share;
 }
 
-size_t kv_overload_excess_bytes(struct kv_conn *conn, size_t share_bytes)
+size_t kv_overload_excess_bytes(struct kv_conn *conn)
 {
     if (!conn->thread->overload.is_overloaded) {
         return 0;
     }
     kv_overload_count_unread(conn);
-    return smaller(excess(conn) * conn->backlog.frame_bytes, KV_OVERLOAD_READ_SHARES * share_bytes);
+    return smaller(excess(conn) * conn->backlog.frame_bytes, KV_OVERLOAD_READ_BYTES);
 }
 
 /* ---------------------------------------------------------------- refusals */
@@ -187,8 +201,14 @@ static inline bool read_number(struct kv_slice *rest, uint64_t *ret_number)
     return false;
 }
 
-/* Reads id and command of a packed Request. False: it does not end with its only command. */
-static bool peek(struct kv_slice rest, uint64_t *ret_id, Kv__Request__CommandCase *ret_command)
+/* What a refusal needs of a Request. */
+struct head {
+    uint64_t id;
+    Kv__Request__CommandCase command;
+};
+
+/* Reads a packed Request. False: it does not end with its only command. */
+static inline bool peek(struct kv_slice rest, struct head *ret_head)
 {
     uint64_t id = 0;
     uint64_t tag;
@@ -196,8 +216,7 @@ static bool peek(struct kv_slice rest, uint64_t *ret_id, Kv__Request__CommandCas
 
     while (read_number(&rest, &tag) && read_number(&rest, &number)) {
         if (tag >> 3 >= FIELD_FIRST_COMMAND) {
-            *ret_id = id;
-            *ret_command = (Kv__Request__CommandCase)(uint16_t)(tag >> 3);
+            *ret_head = (struct head){id, (Kv__Request__CommandCase)(uint16_t)(tag >> 3)};
             return (tag & 7) == WIRE_BYTES && tag >> 3 <= UINT16_MAX && number == rest.size;
         }
         if ((tag & 7) == WIRE_NUMBER) {
@@ -236,51 +255,84 @@ static void pack_refusal(struct kv_net_thread *thread)
     overload->refusal_size = kv__reply__pack(&reply, overload->refusal);
 }
 
-static void refuse(struct kv_conn *conn, uint64_t id)
+static int
+append_refusal(const struct kv_thread_overload *overload, uint64_t id, struct kv_buf *out)
 {
-    struct kv_net_thread *thread = conn->thread;
-    struct kv_thread_overload *overload = &thread->overload;
-    struct kv_buf *out = &conn->out.small;
     uint8_t *frame = kv_buf_reserve(
         out, KV_FRAME_HEADER_BYTES + KV_STREAM_ID_BYTES_MAX + sizeof overload->refusal);
     size_t size;
 
     if (!frame) {
-        kv_conn_put(conn, KV_NO_MEMORY);
-        return;
-    }
-    if (overload->refusal_size == 0) {
-        pack_refusal(thread);
+        return KV_NO_MEMORY;
     }
     size = kv_stream_id_pack(id, frame + KV_FRAME_HEADER_BYTES);
-    memcpy(frame + KV_FRAME_HEADER_BYTES + size, overload->refusal, overload->refusal_size);
+    /* A copy of a fixed size needs no call. */
+    memcpy(frame + KV_FRAME_HEADER_BYTES + size, overload->refusal, sizeof overload->refusal);
     size += overload->refusal_size;
     kv_frame_write_header(frame, KV_FRAME_REPLY, 0, size);
     out->size += KV_FRAME_HEADER_BYTES + size;
-    overload->has_refused = true;
-    kv_stats_add(&thread->stats.requests, 1);
-    kv_stats_code(&thread->stats, KV__CODE__BUSY);
-    /* The flush counts the memory of further refusals. */
-    if (!conn->dirty) {
-        kv_conn_put(conn, 0);
-    }
+    return 0;
 }
 
-bool kv_overload_refuses(struct kv_conn *conn, struct kv_slice body)
+/* Takes the body of the first frame, if that is a whole request without compression. */
+static bool take_plain_request(struct kv_slice *in, struct kv_slice *ret_body)
+{
+    size_t size;
+
+    if (in->size < KV_FRAME_HEADER_BYTES || kv_get_u32(in->data + 4) != KV_FRAME_REQUEST) {
+        return false;
+    }
+    size = kv_get_u32(in->data);
+    if (size > smaller(in->size - KV_FRAME_HEADER_BYTES, KV_REQUEST_BYTES_MAX)) {
+        return false;
+    }
+    *ret_body = (struct kv_slice){in->data + KV_FRAME_HEADER_BYTES, size};
+    *in = (struct kv_slice){ret_body->data + size, in->size - KV_FRAME_HEADER_BYTES - size};
+    return true;
+}
+
+/* Refuses one request, and those at the front of `rest` with the same command, n_max in all. */
+static void refuse_run(struct kv_conn *conn, struct head first, size_t n_max, struct kv_slice *rest)
+{
+    struct kv_net_thread *thread = conn->thread;
+    struct kv_slice in = *rest;
+    struct kv_slice body;
+    struct head head = first;
+    size_t n = 0;
+    int status;
+
+    if (thread->overload.refusal_size == 0) {
+        pack_refusal(thread);
+    }
+    do {
+        status = append_refusal(&thread->overload, head.id, &conn->out.small);
+        *rest = in;
+    } while (++n < n_max && status == 0 && take_plain_request(&in, &body) && peek(body, &head) &&
+             head.command == first.command);
+    thread->overload.has_refused = true;
+    conn->backlog.n_refused += n;
+    count_read(conn, n - 1);
+    kv_share_await(conn);
+    kv_stats_add(&thread->stats.requests, n);
+    kv_stats_add(&thread->stats.codes[KV__CODE__BUSY], n);
+    kv_conn_put(conn, status);
+}
+
+bool kv_overload_refuses(struct kv_conn *conn, struct kv_slice body, struct kv_slice *rest)
 {
     /* The estimate of the unread requests must not hit a client that has only a few. */
-    const bool is_too_many =
-        excess(conn) > 0 &&
+    const bool has_many =
         conn->backlog.n_submitted + conn->backlog.n_unsent >= KV_OVERLOAD_SHARE_MIN;
-    Kv__Request__CommandCase command;
-    uint64_t id;
+    const size_t n_max = has_many ? excess(conn) : 0;
+    struct head head;
 
-    count_frame(conn, KV_FRAME_HEADER_BYTES + body.size);
+    note_frame_size(conn, KV_FRAME_HEADER_BYTES + body.size);
+    count_read(conn, 1);
     /* The decoding has other answers for a stranger, and for a malformed request. */
-    if (!is_too_many || !peek(body, &id, &command) || !may_refuse(command) ||
+    if (n_max == 0 || !peek(body, &head) || !may_refuse(head.command) ||
         kv_login_of(conn)->is_stranger) {
         return false;
     }
-    refuse(conn, id);
+    refuse_run(conn, head, n_max, rest);
     return true;
 }

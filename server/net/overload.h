@@ -21,6 +21,7 @@ struct kv_conn_backlog {
     size_t n_unread; /* an estimate, from the bytes in the socket */
     size_t n_submitted;
     size_t n_unsent;    /* answers that wait for the thread to write them */
+    size_t n_refused;   /* at its last read: as many come again while it awaits its next share */
     size_t n_counted;   /* of all these, in the thread's backlog */
     size_t frame_bytes; /* moving mean of its requests; 0: it has sent none in this protocol */
 };
@@ -28,6 +29,7 @@ struct kv_conn_backlog {
 /* Zero-initialised. */
 struct kv_thread_overload {
     size_t backlog;          /* of all its connections */
+    size_t n_active;         /* connections that have a part of it */
     atomic_size_t published; /* the same at the end of the last turn, for the other threads */
     bool is_overloaded;
     size_t limit; /* of the backlog, while the thread is overloaded ... */
@@ -42,8 +44,9 @@ struct kv_thread_overload {
     size_t refusal_size;
 };
 
-/* Called for each request frame. True: it has been answered with BUSY. */
-bool kv_overload_refuses(struct kv_conn *conn, struct kv_slice body);
+/* Called with the body of a request, and the input after its frame. True: it has been answered with
+ * BUSY, and so have the frames that are then gone from the front of `rest`. */
+bool kv_overload_refuses(struct kv_conn *conn, struct kv_slice body, struct kv_slice *rest);
 /* Count a request from its submission to its final answer. */
 void kv_overload_begin(struct kv_net_request *request);
 void kv_overload_end(struct kv_net_request *request);
@@ -54,8 +57,10 @@ void kv_overload_sent(struct kv_conn *conn);
 void kv_overload_count_unread(struct kv_conn *conn);
 /* Notes that the socket is empty, or gone. */
 void kv_overload_drained(struct kv_conn *conn);
+/* Notes that a connection awaits its share no longer. */
+void kv_overload_forget_refused(struct kv_conn *conn);
 /* Returns the bytes that a connection reads beyond its share of a turn, to refuse them. */
-size_t kv_overload_excess_bytes(struct kv_conn *conn, size_t share_bytes);
+size_t kv_overload_excess_bytes(struct kv_conn *conn);
 
 /* Ends a turn: decides whether the thread is overloaded. */
 void kv_overload_turn(struct kv_net_thread *thread);

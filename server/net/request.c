@@ -260,12 +260,8 @@ int kv_frames_request(struct kv_frames_conn *frames,
     struct kv_conn *conn = &frames->conn;
     struct kv_decoded_request decoded;
     struct kv_net_batch *batch = NULL;
-    int status;
+    const int status = decode(conn, body, &batch, &decoded, ret_error);
 
-    if (kv_overload_refuses(conn, body)) {
-        return 0;
-    }
-    status = decode(conn, body, &batch, &decoded, ret_error);
     if (status != 0) {
         return status;
     }

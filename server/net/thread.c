@@ -177,10 +177,7 @@ static void flush_dirty(struct kv_net_thread *thread)
     const size_t bytes_max =
         (thread->overload.is_overloaded ? KV_OVERLOAD_WRITE_TURNS : 1) * KV_NET_WRITE_TURN_BYTES;
 
-    thread->turn++;
-    thread->written_bytes = thread->read_bytes = 0;
-    thread->n_eager_before = thread->n_eager;
-    thread->n_eager = 0;
+    thread->written_bytes = 0;
     while (thread->dirty && thread->dirty->flushed_turn != thread->turn &&
            thread->written_bytes < bytes_max) {
         struct kv_conn *conn = thread->dirty;
@@ -322,6 +319,8 @@ static void on_prepare(uv_prepare_t *prepare)
     }
     kv_detect_turn(thread);
     kv_recheck_turn(thread);
+    thread->turn++;
+    kv_shares_turn(thread);
     flush_dirty(thread);
     /* A connection that closed while it was written to has left something for the core. */
     send_batch(thread);

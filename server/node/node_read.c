@@ -227,7 +227,8 @@ void kv_node_serve_reads(struct kv_node *node)
 
     /* Reads of earlier turns come first, or new ones would pass them for ever. Clients with large
      * answers leave the others a share of the turn. */
-    while ((op = node->lists[KV_OP_LATER].first)) {
+    for (size_t i = 0; (op = node->lists[KV_OP_LATER].first); i++) {
+        prefetch(node, op, i);
         kv_node_serve_read(node, op);
         if (op == node->lists[KV_OP_LATER].first) {
             break;

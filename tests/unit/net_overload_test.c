@@ -24,20 +24,27 @@ static struct kv_node *start_with_clock(void)
     return start_with((struct kv_server_options){.now_ns = test_now_ns});
 }
 
-/* With the ids 0 to n - 1. */
-static void send_gets(int fd, size_t n, const char *key)
+/* With the ids first to end - 1. */
+static void append_gets(struct kv_buf *buf, uint64_t first, uint64_t end, const char *key)
 {
     Kv__Request request = KV__REQUEST__INIT;
     Kv__Get get = KV__GET__INIT;
-    struct kv_buf buf;
 
     request.command_case = KV__REQUEST__COMMAND_GET;
     request.get = &get;
     get.key = (ProtobufCBinaryData){strlen(key), (uint8_t *)(uintptr_t)key};
-    kv_buf_init(&buf, KV_MIB);
-    for (; request.id < n; request.id++) {
-        assert_int_equal(kv_frame_append(&buf, KV_FRAME_REQUEST, &request.base, false), 0);
+    for (request.id = first; request.id < end; request.id++) {
+        assert_int_equal(kv_frame_append(buf, KV_FRAME_REQUEST, &request.base, false), 0);
     }
+}
+
+/* With the ids 0 to n - 1. */
+static void send_gets(int fd, size_t n, const char *key)
+{
+    struct kv_buf buf;
+
+    kv_buf_init(&buf, KV_MIB);
+    append_gets(&buf, 0, n, key);
     send_bytes(fd, buf.data, buf.size);
     kv_buf_deinit(&buf);
 }
@@ -61,8 +68,7 @@ static size_t count_refused(int fd, size_t n)
     return n_refused;
 }
 
-/* A renewal is no backlog, and is never refused. */
-static void renew(int fd)
+static void append_renewal(struct kv_buf *buf)
 {
     Kv__Request request = KV__REQUEST__INIT;
     Kv__LeaseKeepAlive renewal = KV__LEASE_KEEP_ALIVE__INIT;
@@ -73,7 +79,18 @@ static void renew(int fd)
     request.id = FREE_ID;
     request.command_case = KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE;
     request.lease_keep_alive = &renewal;
-    send_message(fd, KV_FRAME_REQUEST, &request.base);
+    assert_int_equal(kv_frame_append(buf, KV_FRAME_REQUEST, &request.base, false), 0);
+}
+
+/* A renewal is no backlog, and is never refused. */
+static void renew(int fd)
+{
+    struct kv_buf buf;
+
+    kv_buf_init(&buf, KV_MIB);
+    append_renewal(&buf);
+    send_bytes(fd, buf.data, buf.size);
+    kv_buf_deinit(&buf);
     expect_code(fd, FREE_ID, KV__CODE__OK);
 }
 
@@ -172,6 +189,57 @@ static void test_modest_clients_and_renewals_are_served(void **state)
     disperse(&crowd);
 }
 
+static void test_idle_connections_take_nothing_of_a_share(void **state)
+{
+    struct crowd crowd = gather(ALLOWED + 1);
+    int idle[4 * ALLOWED];
+
+    (void)state;
+    for (size_t i = 0; i < sizeof idle / sizeof idle[0]; i++) {
+        idle[i] = dial_and_greet(crowd.node);
+    }
+    pass_window(&crowd);
+    pass_window(&crowd);
+    expect_refusal(crowd.greedy, FREE_ID);
+    send_gets(idle[0], GREEDY / 2, "hold");
+    await_held(crowd.node, ALLOWED * FULL + GREEDY + GREEDY / 2);
+    for (size_t i = 0; i < sizeof idle / sizeof idle[0]; i++) {
+        close(idle[i]);
+    }
+    disperse(&crowd);
+}
+
+static void test_a_run_of_refusals_spares_other_frames(void **state)
+{
+    enum { FIRST = 2000, MIDDLE = FIRST + 5, END = FIRST + 200 };
+    struct crowd crowd = gather(ALLOWED + 1);
+    uint64_t next_id = FIRST;
+    struct kv_buf buf;
+
+    (void)state;
+    pass_window(&crowd);
+    pass_window(&crowd);
+    kv_buf_init(&buf, KV_MIB);
+    append_gets(&buf, FIRST, MIDDLE, "echo");
+    append_renewal(&buf);
+    append_gets(&buf, MIDDLE, END + 1, "echo");
+    /* The last request lacks a byte. */
+    send_bytes(crowd.greedy, buf.data, buf.size - 1);
+    for (size_t i = 0; i < END - FIRST + 1; i++) {
+        Kv__Reply *reply = receive(crowd.greedy, KV_FRAME_REPLY, &kv__reply__descriptor);
+
+        assert_non_null(reply);
+        assert_int_equal(reply->id, reply->code == KV__CODE__BUSY ? next_id++ : FREE_ID);
+        kv__reply__free_unpacked(reply, NULL);
+    }
+    assert_int_equal(next_id, END);
+    assert_int_equal(stats_of(crowd.node).codes[KV__CODE__BUSY], END - FIRST);
+    send_bytes(crowd.greedy, buf.data + buf.size - 1, 1);
+    expect_code(crowd.greedy, END, KV__CODE__BUSY);
+    kv_buf_deinit(&buf);
+    disperse(&crowd);
+}
+
 static void test_sixteen_deep_pipelines_are_never_refused(void **state)
 {
     struct crowd crowd = gather(ALLOWED);
@@ -220,6 +288,8 @@ static void test_a_malformed_request_still_ends_the_connection(void **state)
 
 enum { FLOODERS = 96, FLOOD = 400 };
 static int flooders[FLOODERS];
+static uv_check_t turn_check;
+static size_t n_crowded_turns;
 
 /* Runs on the loop that reads the sockets, so all requests are there for its next turn. */
 static void flood(struct kv_node *node)
@@ -231,6 +301,11 @@ static void flood(struct kv_node *node)
     for (size_t i = 0; i < FLOODERS; i++) {
         send_gets(flooders[i], FLOOD, key);
     }
+}
+
+static void flood_for_long(struct kv_node *node)
+{
+    flood(node);
     step_ns = KV_OVERLOAD_WINDOW_MS * 1000000ULL;
 }
 
@@ -248,7 +323,7 @@ static void test_requests_in_the_sockets_are_backlog(void **state)
     for (size_t i = 0; i < FLOODERS; i++) {
         flooders[i] = dial_and_greet(node);
     }
-    call(node, flood);
+    call(node, flood_for_long);
     for (size_t i = 0; i < FLOODERS; i++) {
         n_refused += count_refused(flooders[i], FLOOD);
     }
@@ -259,15 +334,72 @@ static void test_requests_in_the_sockets_are_backlog(void **state)
     stop(node);
 }
 
+static void count_readers(uv_check_t *check)
+{
+    const struct kv_net_thread *thread = check->data;
+    size_t n = 0;
+
+    for (const struct kv_conn *conn = thread->conns; conn; conn = conn->next) {
+        n += conn->share.turn == thread->turn && conn->share.bytes == 0;
+    }
+    n_crowded_turns += n > FLOODERS / 3;
+}
+
+static void flood_and_count(struct kv_node *node)
+{
+    flood(node);
+    /* These are gone while they await their second share. */
+    for (size_t i = 0; i < FLOODERS; i += 3) {
+        close(flooders[i]);
+    }
+    uv_check_init(&node->loop, &turn_check);
+    turn_check.data = &node->server->threads[0];
+    uv_check_start(&turn_check, count_readers);
+}
+
+static void stop_counting(struct kv_node *node)
+{
+    (void)node;
+    uv_close((uv_handle_t *)&turn_check, NULL);
+}
+
+static void test_eager_connections_take_turns(void **state)
+{
+    struct kv_node *node;
+
+    (void)state;
+    if (default_threads > 0) {
+        return;
+    }
+    node = start_with_clock();
+    for (size_t i = 0; i < FLOODERS; i++) {
+        flooders[i] = dial_and_greet(node);
+    }
+    call(node, flood_and_count);
+    for (size_t i = 0; i < FLOODERS; i++) {
+        if (i % 3 != 0) {
+            assert_int_equal(count_refused(flooders[i], FLOOD), 0);
+            close(flooders[i]);
+        }
+    }
+    call(node, stop_counting);
+    /* The first turn finds out that they are eager. */
+    assert_int_equal(n_crowded_turns, 1);
+    stop(node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_backlog_that_stays_is_refused_until_it_shrinks),
         cmocka_unit_test(test_modest_clients_and_renewals_are_served),
+        cmocka_unit_test(test_idle_connections_take_nothing_of_a_share),
+        cmocka_unit_test(test_a_run_of_refusals_spares_other_frames),
         cmocka_unit_test(test_sixteen_deep_pipelines_are_never_refused),
         cmocka_unit_test(test_a_fast_node_keeps_a_longer_backlog),
         cmocka_unit_test(test_a_malformed_request_still_ends_the_connection),
         cmocka_unit_test(test_requests_in_the_sockets_are_backlog),
+        cmocka_unit_test(test_eager_connections_take_turns),
     };
 
     return run_net_tests(tests, sizeof tests / sizeof tests[0]);

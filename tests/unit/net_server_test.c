@@ -546,7 +546,9 @@ static void note_read_bytes(uv_check_t *check)
 {
     const struct kv_net_thread *thread = check->data;
 
-    most_read_bytes = thread->read_bytes > most_read_bytes ? thread->read_bytes : most_read_bytes;
+    if (thread->shares.read_bytes > most_read_bytes) {
+        most_read_bytes = thread->shares.read_bytes;
+    }
 }
 
 /* On the loop, so that all of it is there in one turn. */

@@ -1,0 +1,40 @@
+/* Divides what a thread reads in a turn among its connections. A short turn answers soon, and its
+ * requests are still in the processor's cache when they are served.
+ *
+ * A connection is eager when it has read its whole share. Eager connections wait in a queue, and
+ * each turn reads only the first of them. All functions run on the connection's thread. */
+#ifndef KV_NET_SHARES_H
+#define KV_NET_SHARES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+struct kv_conn;
+struct kv_net_thread;
+
+struct kv_conn_share {
+    unsigned turn; /* of the thread, ... */
+    size_t bytes;  /* ... in which the connection may still read so much */
+    bool is_queued;
+    unsigned queued_turn;
+    struct kv_conn *next, *prev;
+};
+
+/* Zero-initialised. */
+struct kv_thread_shares {
+    size_t read_bytes; /* in this turn */
+    size_t n_called;   /* eager connections that read in this turn */
+    struct kv_conn *first, *last;
+};
+
+/* Returns the bytes that the connection may still read in this turn. */
+size_t kv_share_left(struct kv_conn *conn);
+void kv_share_spend(struct kv_conn *conn, size_t bytes);
+/* Queues a connection that has read its whole share. */
+void kv_share_await(struct kv_conn *conn);
+/* Takes a connection out of the queue, if it is there. */
+void kv_share_leave(struct kv_conn *conn);
+/* Begins a turn: the first eager connections are read again, and the others pause. */
+void kv_shares_turn(struct kv_net_thread *thread);
+
+#endif
