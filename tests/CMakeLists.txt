@@ -103,6 +103,10 @@ endif()
 add_executable(kv_coordination_play integration/coordination_play.c)
 target_link_libraries(kv_coordination_play PRIVATE kv)
 
+# What the pytest files run or install. tests/break/run builds only this for them.
+add_custom_target(pytest_programs)
+add_dependencies(pytest_programs kvd kvctl kvbench kv_shared kv_static kv_coordination_play kv_check_history)
+
 # One ctest test for a pytest file; its single cases are counted by tests/run from the XML report.
 # Debian's Python, since the modules come from Debian packages. Further arguments: test properties.
 function(kv_add_pytest label file timeout_s)

@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import re
 import subprocess
 
 ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[2]))
@@ -22,3 +23,15 @@ def test_a_stale_patch_is_seen(tmp_path: pathlib.Path) -> None:
     text = (ROOT / "tests" / "break" / "applied-twice.patch").read_text()
     (tmp_path / "stale.patch").write_text(text.replace("\n-    r->", "\n-    other->"))
     assert not applies(tmp_path / "stale.patch")
+
+
+def test_each_patch_names_tests_that_exist():
+    files = {"ctest": "{}/{}.c", "pytest": "{}/test_{}.py"}
+    missing = [
+        f"{patch.name}: {kind} {folder}/{name}"
+        for patch in sorted((ROOT / "tests" / "break").glob("*.patch"))
+        for kind, folder, name in re.findall(r"^Found-by: (ctest|pytest) (\w+)/(\w+)",
+                                             patch.read_text(), re.MULTILINE)
+        if not (ROOT / "tests" / files[kind].format(folder, name)).exists()
+    ]
+    assert not missing
