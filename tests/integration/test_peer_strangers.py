@@ -107,7 +107,9 @@ def goes_on(cluster, key=b"goes"):
         client = node.client()
         value = b"%s by %d" % (key, node.number)
         wait_until(lambda: client.put(key, value, deadline_ms=5000).code == kv.OK, f"node {node.number} writes")
-        assert client.get(key).get.kv.value == value
+        # The leader has answered the put. This node may first have to apply all that it has missed.
+        read = client.get(key, deadline_ms=PATIENCE_S * 1000)
+        assert (read.code, read.get.kv.value) == (kv.OK, value), read.message
         client.close()
 
 
