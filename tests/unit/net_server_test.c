@@ -434,8 +434,9 @@ static void release_all_big(struct kv_node *node)
 
 static void test_answers_have_a_bound_together(void **state)
 {
-    enum { CLIENTS = 13, EACH = 20 };
-    struct kv_node *node = start();
+    enum { CLIENTS = 13, EACH = 20, NEVER_MS = 3600000 };
+    /* The last client takes nothing while the others read. That must not close it. */
+    struct kv_node *node = start_with((struct kv_server_options){.hello_timeout_ms = NEVER_MS});
     int fds[CLIENTS];
     size_t n_ok = 0;
     size_t n_busy = 0;

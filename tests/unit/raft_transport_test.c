@@ -101,6 +101,8 @@ static void urgent_passes_large_ordered_ones(void **state)
     struct rig_node *two;
 
     (void)state;
+    /* The clock stands: making the message may take longer than a peer may be silent. */
+    rig.now_ms = 1000000;
     rig_connect_all(&rig, 2);
     two = rig_node(&rig, 2);
     assert_int_equal(rig_send(&rig, 1, 2, KV_NET_ORDERED, 1, KV_PEER_MESSAGE_BYTES_MAX), 0);
