@@ -555,9 +555,8 @@
 #define KV_SNAPSHOT_SERVE_REST_MS 2 /* 128 MB/s: the cluster lacks a member meanwhile */
 #define KV_SNAPSHOT_RESTS_MS 60000  /* then it rests no more: a backup waits for it */
 #define KV_SNAPSHOT_LOG_TIMES 4     /* a snapshot goes at least so much faster than the log */
-#define KV_SNAPSHOT_REST_LOG_BYTES                                                    \
-    (KV_PIN_BYTES_MAX / 4)                     /* applied meanwhile: it rests no more \
-                                                */
+/* Applied during a snapshot: then it rests no more. */
+#define KV_SNAPSHOT_REST_LOG_BYTES (KV_PIN_BYTES_MAX / 4)
 #define KV_SNAPSHOT_BLOCK_BYTES (256 * KV_KIB) /* raw: large enough for lz4, small in memory */
 #define KV_SNAPSHOT_LZ4_HASTE 32               /* acceleration of lz4: more saves little time */
 #define KV_SNAPSHOT_STIFF_BLOCKS                                                                 \
