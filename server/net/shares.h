@@ -1,8 +1,9 @@
 /* Divides what a thread reads in a turn among its connections. A short turn answers soon, and its
  * requests are still in the processor's cache when they are served.
  *
- * A connection is eager when it has read its whole share. Eager connections wait in a queue, and
- * each turn reads only the first of them. All functions run on the connection's thread. */
+ * A connection is eager when it has read its whole share, or an overload has refused its requests.
+ * Eager connections wait in a queue. Each turn reads as many as its budget allows. All functions
+ * run on the connection's thread. */
 #ifndef KV_NET_SHARES_H
 #define KV_NET_SHARES_H
 
@@ -30,7 +31,7 @@ struct kv_thread_shares {
 /* Returns the bytes that the connection may still read in this turn. */
 size_t kv_share_left(struct kv_conn *conn);
 void kv_share_spend(struct kv_conn *conn, size_t bytes);
-/* Queues a connection that has read its whole share. */
+/* Queues an eager connection. */
 void kv_share_await(struct kv_conn *conn);
 /* Takes a connection out of the queue, if it is there. */
 void kv_share_leave(struct kv_conn *conn);
