@@ -12,3 +12,8 @@ if(KV_PROGRAMS)
     target_sources(kvcommon PRIVATE ${kvcommon_sources})
     target_link_libraries(kvcommon PRIVATE PkgConfig::ISAL m)
 endif()
+if(KV_SANITIZE STREQUAL "thread")
+    target_sources(kvcommon PRIVATE ${PROJECT_SOURCE_DIR}/cmake/tsan_syscall.c)
+    # Otherwise the linker leaves it in the archive: only libuv calls it.
+    target_link_options(kvcommon INTERFACE LINKER:--undefined=syscall)
+endif()
