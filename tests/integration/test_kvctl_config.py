@@ -206,7 +206,7 @@ def test_one_value_is_too_large(types, tmp_path):
     prefix = types.key("")
     file = tmp_path / "f.json"
     file.write_text(json.dumps({f"{prefix}a": "x", f"{prefix}b": "x" * (9 << 20)}))
-    code, output, errors = run(types, "import", file)
+    code, output, errors = run(types, "import", file, "--timeout=60s")
     assert (code, output) == (5, "") and f"the change of {prefix}b is too large" in errors
     assert "--atomic" not in errors and "nothing was applied" not in errors
     assert types.ctl("get", f"{prefix}a") == "x\n"

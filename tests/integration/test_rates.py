@@ -174,9 +174,8 @@ def test_a_user_leaves_room_for_the_requests_of_others(node, new_user):
     pop = kv.ListPop(keys=[b"hog/%04000d" % i for i in range(60)], block_ms=60_000)
     fit = (112 << 20) // pop.ByteSize()
     for i in range(fit + 1):
-        client.send_request(
-            list_pop=pop, session=kv.SessionStamp(session_id=session, sequence=i + 1)
-        )
+        stamp = kv.SessionStamp(session_id=session, sequence=i + 1)
+        client.send_request(list_pop=pop, session=stamp, deadline_ms=pop.block_ms)
     refusal = client.receive(REPLY)
     assert (refusal.code, refusal.hint.limit) == (kv.BUSY, "user-waiting-bytes")
 
