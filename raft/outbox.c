@@ -41,6 +41,12 @@ void kv_outbox_clear(struct kv_outbox *outbox)
         outbox->queues[cls].first = outbox->queues[cls].last = NULL;
     }
     outbox->n_items = 0;
+    outbox->sent.term = 0;
+}
+
+void kv_outbox_note_rejection(struct kv_outbox *outbox)
+{
+    outbox->sent.term = 0;
 }
 
 void kv_outbox_deinit(struct kv_outbox *outbox)
@@ -114,6 +120,43 @@ void kv_outbox_send(struct kv_outbox *outbox, enum kv_net_class cls, struct kv_s
     push(outbox, cls, item);
 }
 
+static bool continues_sent(const struct kv_outbox *outbox, const struct raft_append_entries *append)
+{
+    return append->term == outbox->sent.term && append->prev_log_index >= outbox->sent.prev_index &&
+           append->prev_log_index <= outbox->sent.last_index;
+}
+
+static void note_sent(struct kv_outbox *outbox, const struct raft_append_entries *append, size_t n)
+{
+    const uint64_t prev = append->prev_log_index;
+
+    if (!continues_sent(outbox, append)) {
+        outbox->sent = (struct kv_outbox_sent){append->term, prev, prev + n};
+    } else if (outbox->sent.last_index < prev + n) {
+        outbox->sent.last_index = prev + n;
+    }
+}
+
+/* The core repeats unconfirmed entries at each heartbeat of a silent peer. On a slow link the
+ * copies would delay the answer that ends them. So the message begins after the entries that are on
+ * their way. A peer that has dropped those rejects it. */
+static void skip_sent(const struct kv_outbox *outbox, struct kv_outbox_item *item)
+{
+    const uint64_t index =
+        item->last_index < outbox->sent.last_index ? item->last_index : outbox->sent.last_index;
+    uint64_t term;
+
+    if (!continues_sent(outbox, &item->append) || index == item->append.prev_log_index) {
+        return;
+    }
+    term = kv_terms_of(&outbox->replica->terms, index);
+    if (term != 0) {
+        KV_REACHED("outbox-skips-sent");
+        item->append.prev_log_index = index;
+        item->append.prev_log_term = term;
+    }
+}
+
 /* Sends entries (n may be 0) that follow item->append.prev_log_index, and moves prev behind them.
  */
 static int send_piece(struct kv_outbox *outbox,
@@ -133,6 +176,9 @@ static int send_piece(struct kv_outbox *outbox,
     if (status == 0) {
         status = net_send(
             outbox, KV_NET_ORDERED, kv_slice_of(r->buf.data, r->buf.size), bulk, n_entries);
+    }
+    if (status == 0 && n_entries > 0) {
+        note_sent(outbox, &item->append, n_entries);
     }
     if (n_entries > 0) {
         item->append.prev_log_index += n_entries;
@@ -241,6 +287,7 @@ static enum pump pump_append(struct kv_outbox *outbox, struct kv_outbox_item *it
         item->append.term != raft_current_term(&r->raft)) {
         return PUMP_DONE;
     }
+    skip_sent(outbox, item);
     while (item->append.prev_log_index < item->last_index || !item->sent_some) {
         uint64_t first = item->append.prev_log_index + 1;
         unsigned n = gather(r, first, item->last_index, entries);

@@ -28,7 +28,13 @@ struct kv_outbox {
     size_t n_items;
     uint64_t last_prev_index; /* of the last AppendEntries with entries: the same again is a probe
                                  to a peer that took none */
-    struct kv_wal_read read;  /* for the first item of the ordered queue */
+    /* The newest run of entries that the connection has taken, and the peer has not rejected. */
+    struct kv_outbox_sent {
+        uint64_t term; /* of the messages; 0: no such run */
+        uint64_t prev_index;
+        uint64_t last_index;
+    } sent;
+    struct kv_wal_read read; /* for the first item of the ordered queue */
     bool reading;
 };
 
@@ -40,6 +46,8 @@ void kv_outbox_clear(struct kv_outbox *outbox);
 /* Copies the head when it must wait. */
 void kv_outbox_send(struct kv_outbox *outbox, enum kv_net_class cls, struct kv_slice head);
 void kv_outbox_send_append(struct kv_outbox *outbox, const struct raft_append_entries *append);
+/* The peer lacks entries that it was sent: they may be sent again. */
+void kv_outbox_note_rejection(struct kv_outbox *outbox);
 /* The gate may have opened. */
 void kv_outbox_pump(struct kv_outbox *outbox);
 

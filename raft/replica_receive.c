@@ -311,6 +311,9 @@ static void receive_raft(struct kv_replica *r, struct kv_peer *peer, struct raft
     if (message->type == RAFT_APPEND_ENTRIES_RESULT &&
         message->append_entries_result.term == raft_current_term(&r->raft)) {
         kv_replica_note_room(peer, &message->append_entries_result);
+        if (message->append_entries_result.rejected != 0) {
+            kv_outbox_note_rejection(&peer->outbox);
+        }
     }
     /* Who may not lead is not made to. */
     if (is_late(r, peer, message) || (message->type == RAFT_TIMEOUT_NOW && r->is_unfit)) {

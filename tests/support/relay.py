@@ -1,4 +1,4 @@
-"""A relay on loopback that makes a link as slow as a long distance does."""
+"""A relay on loopback that makes a link as slow as a long distance or a narrow line does."""
 
 import contextlib
 import queue
@@ -13,10 +13,13 @@ PIECES_MAX = 4096
 
 
 class DelayingRelay:
-    """Passes the connections to one port on to another. Bytes take `delay_s` in each direction."""
+    """Passes the connections to one port on to another. Bytes take `delay_s` in each direction.
 
-    def __init__(self, port, target_port, delay_s):
-        self.target_port, self.delay_s = target_port, delay_s
+    `bytes_per_s` limits each direction of each connection. `passed` counts the bytes of all."""
+
+    def __init__(self, port, target_port, delay_s, bytes_per_s=None):
+        self.target_port, self.delay_s, self.bytes_per_s = target_port, delay_s, bytes_per_s
+        self.passed, self.counting = 0, threading.Lock()
         self.listener = socket.create_server((HOST, port))
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -48,6 +51,10 @@ class DelayingRelay:
     def receive(self, source, pieces):
         with contextlib.suppress(OSError):
             while piece := source.recv(PIECE_BYTES):
+                with self.counting:
+                    self.passed += len(piece)
+                if self.bytes_per_s:
+                    time.sleep(len(piece) / self.bytes_per_s)
                 pieces.put((time.monotonic() + self.delay_s, piece))
         pieces.put(None)
 

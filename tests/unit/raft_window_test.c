@@ -125,6 +125,83 @@ static void a_full_window_is_left_alone(void **state)
     assert_non_null(replica_rig_sent(&rig, 3, APPEND));
 }
 
+/* Peer 3 confirms the first entries, gets a window of the next ones, and falls silent. */
+static raft_index fall_silent(void)
+{
+    raft_index first;
+
+    replica_rig_lead(&rig);
+    first = raft_last_index(&rig.replica->raft);
+    replica_rig_answer_append(&rig, 2, 0, first);
+    commit(2 * KV_WINDOW_ENTRIES_MAX, 8);
+    replica_rig_answer_append(&rig, 3, 0, first);
+    replica_rig_settle(&rig);
+    assert_int_equal(sent_after(first), KV_WINDOW_ENTRIES_MAX);
+    return first;
+}
+
+/* Returns what peer 3 gets at the next heartbeat. */
+static const Kv__AppendEntries *next_heartbeat(void)
+{
+    replica_rig_forget(&rig);
+    replica_rig_wait(&rig, rig.replica->options.heartbeat_ms);
+    replica_rig_answer_append(&rig, 2, 0, raft_last_index(&rig.replica->raft));
+    replica_rig_settle(&rig);
+    assert_non_null(replica_rig_sent(&rig, 3, APPEND));
+    return replica_rig_sent(&rig, 3, APPEND)->append_entries;
+}
+
+/* Returns the index that the heartbeats ask about, once the core probes. */
+static raft_index expect_only_heartbeats(void)
+{
+    raft_index prev = 0;
+
+    for (int i = 0; i < 10; i++) {
+        const Kv__AppendEntries *append = next_heartbeat();
+
+        assert_int_equal(append->n_entries, 0);
+        assert_int_equal(append->prev_log_term, raft_current_term(&rig.replica->raft));
+        prev = append->prev_log_index;
+    }
+    return prev;
+}
+
+static void entries_on_their_way_are_not_sent_again(void **state)
+{
+    const raft_index first = fall_silent();
+
+    (void)state;
+    assert_int_equal(expect_only_heartbeats(), first + KV_INFLIGHT_ENTRIES_MAX);
+    /* The core now sends a whole window. Only its end is new. */
+    replica_rig_forget(&rig);
+    replica_rig_answer_append(&rig, 3, 0, first + 100);
+    replica_rig_settle(&rig);
+    assert_int_equal(sent_after(first + KV_WINDOW_ENTRIES_MAX), 100);
+}
+
+static void rejected_entries_are_sent_again(void **state)
+{
+    const raft_index first = fall_silent();
+
+    (void)state;
+    replica_rig_answer_append(&rig, 3, expect_only_heartbeats(), first);
+    next_heartbeat();
+    assert_int_equal(sent_after(first), KV_INFLIGHT_ENTRIES_MAX);
+    expect_only_heartbeats();
+}
+
+static void entries_of_a_lost_connection_are_sent_again(void **state)
+{
+    const raft_index first = fall_silent();
+
+    (void)state;
+    expect_only_heartbeats();
+    kv_replica_on_disconnected(rig.replica, 3, false);
+    kv_replica_on_connected(rig.replica, 3);
+    next_heartbeat();
+    assert_int_equal(sent_after(first), KV_INFLIGHT_ENTRIES_MAX);
+}
+
 /* Follower: a message of `n` entries after `prev`, of which the cluster has committed `committed`.
  */
 static void receive(raft_index prev, unsigned n, raft_index committed)
@@ -187,6 +264,9 @@ int main(void)
         CASE(a_laggard_gets_a_window_of_entries_at_once),
         CASE(large_entries_fill_the_window_sooner),
         CASE(a_full_window_is_left_alone),
+        CASE(entries_on_their_way_are_not_sent_again),
+        CASE(rejected_entries_are_sent_again),
+        CASE(entries_of_a_lost_connection_are_sent_again),
         CASE(committed_entries_are_confirmed_together),
         CASE(other_entries_are_confirmed_one_by_one),
     };
