@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from kvcluster import KVCTL, Cluster, kv, wait_until
+from kvcluster import KVCTL, PATIENCE_S, Cluster, kv, wait_until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
 
@@ -135,7 +135,8 @@ def fill_state(node, count, size=100_000):
 def check_state(node, values):
     client = node.client()
     for key, value in values.items():
-        reply = client.get(key)
+        # The node may first have to apply all that it has missed.
+        reply = client.get(key, deadline_ms=PATIENCE_S * 1000)
         assert reply.code == kv.OK, (key, reply)
         assert reply.get.kv.value == value
     client.close()
