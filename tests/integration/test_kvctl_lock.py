@@ -1,6 +1,7 @@
 """Locks and elections: mutual exclusion among processes, fairness, fencing of who was paused, what crashes leave."""
 
 import json
+import re
 import signal
 import subprocess
 import threading
@@ -143,7 +144,9 @@ def test_timeout_while_the_lease_or_the_place_is_asked_for(unclear):
     with FakeServer(answer) as server:
         result = subprocess.run([KVCTL, "-e", f"{HOST}:{server.port}", "lock", "n", "--timeout", "200ms", "--", "true"],
                                 capture_output=True, text=True, timeout=PATIENCE_S)
-    assert result.returncode == 2 and "not its turn in time: " in result.stderr and "who knows" in result.stderr, result
+    assert result.returncode == 2 and result.stderr.startswith("kvctl lock: DEADLINE: "), result
+    # The time ends between two tries, or during one.
+    assert re.search("not its turn in time: .*who knows|did not answer before the deadline", result.stderr), result
 
 
 def test_ctrl_c_while_the_cluster_is_away(tmp_path):

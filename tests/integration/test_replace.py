@@ -9,6 +9,7 @@ import subprocess
 from typing import List, Optional, Set
 
 import pytest
+from ended import SANITIZE
 from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, free_ports, wait_until
 from programs import compile_program
 from test_up import Cluster, ended
@@ -111,9 +112,11 @@ def test_each_member_is_replaced(members, tmp_path):
     """Two of them with their machines lost, one as it runs. Each time the leader is killed before
     the new node has all. No request fails, and no acknowledged write is lost."""
     program = compile_program("libkv_load", tmp_path)
+    # No majority is left until the leader has read its log again. A sanitizer makes that slow.
+    patience = [f"deadline_ms={PATIENCE_S * 1000}"] if SANITIZE else []
     load = subprocess.Popen(
-        [program, members.endpoints(), "8"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-        text=True)
+        [program, members.endpoints(), "8", *patience], stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE, text=True)
     for number in 1, 2, 3:
         if number != 2:
             members.lose(number)
