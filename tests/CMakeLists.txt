@@ -103,9 +103,13 @@ endif()
 add_executable(kv_coordination_play integration/coordination_play.c)
 target_link_libraries(kv_coordination_play PRIVATE kv)
 
+# Many clients of libkv that overload a node.
+add_executable(kv_crowd integration/crowd.c)
+target_link_libraries(kv_crowd PRIVATE kv PkgConfig::UV)
+
 # What the pytest files run or install. tests/break/run builds only this for them.
 add_custom_target(pytest_programs)
-add_dependencies(pytest_programs kvd kvctl kvbench kv_shared kv_static kv_coordination_play kv_check_history)
+add_dependencies(pytest_programs kvd kvctl kvbench kv_shared kv_static kv_coordination_play kv_crowd kv_check_history)
 
 # One ctest test for a pytest file; its single cases are counted by tests/run from the XML report.
 # Debian's Python, since the modules come from Debian packages. Further arguments: test properties.
@@ -126,6 +130,7 @@ function(kv_add_pytest label file timeout_s)
         KVCTL_BIN=${CMAKE_BINARY_DIR}/client/kvctl
         KVBENCH_BIN=${CMAKE_BINARY_DIR}/client/kvbench
         KV_COORDINATION_PLAY_BIN=${CMAKE_BINARY_DIR}/tests/kv_coordination_play
+        KV_CROWD_BIN=${CMAKE_BINARY_DIR}/tests/kv_crowd
         KV_CHECK_HISTORY_BIN=${CMAKE_BINARY_DIR}/tests/sim/kv_check_history
         PYTHONDONTWRITEBYTECODE=1)
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout_s} ${ARGN} ENVIRONMENT "${environment}"
