@@ -85,7 +85,9 @@ void sim_node_arm(struct sim_node *node)
 {
     uint64_t local_ns = sim_node_now_ns(node);
     uint64_t wanted_ns = node->timer_ms < UINT64_MAX / SIM_MS ? node->timer_ms * SIM_MS : 0;
-    uint64_t turn_ns = node->node && kv_node_is_paused(node->node) ? PAUSE_NS : 1000;
+    /* Long pauses are a fault: with them a walk of a large list takes a third of a second. */
+    const bool is_slowed = node->node && kv_node_is_paused(node->node) && !node->sim->has_healed;
+    uint64_t turn_ns = is_slowed ? PAUSE_NS : 1000;
     uint64_t left_ns = wanted_ns > local_ns ? wanted_ns - local_ns : turn_ns;
     uint64_t at_ns = node->sim->now_ns + left_ns * PPM / node->clock.rate_ppm + 1;
 
