@@ -39,8 +39,8 @@ def broken_links(root):
 
 def missing_sources(root):
     """A name may leave out the first folders of its path."""
-    paths = [f"/{path.relative_to(root).as_posix()}"
-             for top in ("common", "tls", "proto", "raft", "server", "client", "tests", "docs")
+    tops = "cmake", "common", "tls", "proto", "raft", "server", "client", "tests", "docs"
+    paths = [f"/{path.relative_to(root).as_posix()}" for top in tops
              for path in (root / top).rglob("*.*")]
     return [f"{page.relative_to(root)}: {name}" for page in pages(root)
             for name in sorted(set(SOURCE.findall(page.read_text())) - MADE)
