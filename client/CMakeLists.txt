@@ -18,7 +18,7 @@ target_link_libraries(kv PUBLIC kvproto PRIVATE kvtls PkgConfig::UV PkgConfig::L
 
 # Rises with each change of a struct that programs know (tests/integration/test_libkv_released.py compares). It begins the
 # file's name, so that an installation leaves the library of older programs where it is.
-set(kv_soversion 9)
+set(kv_soversion 10)
 # Only what an installed header declares, or libkv.map names, is exported.
 file(GLOB kv_public_headers CONFIGURE_DEPENDS include/kv/*.h)
 list(APPEND kv_public_headers ${PROJECT_SOURCE_DIR}/common/status.h)
@@ -75,7 +75,7 @@ file(GLOB kvctl_sources CONFIGURE_DEPENDS kvctl/*.c)
 list(FILTER kvctl_sources EXCLUDE REGEX "/main\\.c$")
 if(kvctl_sources)
     add_library(kvkvctl STATIC ${kvctl_sources})
-    target_link_libraries(kvkvctl PUBLIC kv PRIVATE kvredis kvtls PkgConfig::JANSSON PkgConfig::YAML PkgConfig::EDIT
+    target_link_libraries(kvkvctl PUBLIC kv PRIVATE kvbackups kvredis kvtls PkgConfig::JANSSON PkgConfig::YAML PkgConfig::EDIT
                                            PkgConfig::UV PkgConfig::XXHASH PkgConfig::NGHTTP2 kvproto_etcd m)
     set_source_files_properties(kvctl/run.c PROPERTIES COMPILE_DEFINITIONS KVCTL_VERSION_TEXT="${PROJECT_VERSION}")
     add_executable(kvctl kvctl/main.c)

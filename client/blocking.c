@@ -2,6 +2,7 @@
  * requests and sleep. */
 #include "client/blocking.h"
 #include "client/driver_uv.h"
+#include "client/session_internal.h"
 #include "common/assert.h"
 #include "proto/pack.h"
 
@@ -256,6 +257,19 @@ void kv_client_do(struct kv_client *client,
     KV_ASSERT(kv_client_post(client, &visit.task));
     uv_sem_wait(&visit.done);
     uv_sem_destroy(&visit.done);
+}
+
+static void set_no_space(void *listener, struct kv_async *async)
+{
+    kv_async_enter(async)->no_space = *(const struct kv_no_space_listener *)listener;
+    kv_async_leave(async);
+}
+
+void kv_client_on_no_space(struct kv_client *client,
+                           void (*fn)(void *arg, const char *text),
+                           void *arg)
+{
+    kv_client_do(client, set_no_space, &(struct kv_no_space_listener){.fn = fn, .arg = arg});
 }
 
 static void cancel_job(struct kv_task *task, struct kv_async *async)

@@ -53,4 +53,10 @@ void kv_client_do(struct kv_client *client,
                   void (*fn)(void *arg, struct kv_async *async),
                   void *arg);
 
+/* Has the client's thread call fn when a request is tried again after NO_SPACE, at most every ten
+ * seconds. text is the server's message. Not from the client's own thread. */
+void kv_client_on_no_space(struct kv_client *client,
+                           void (*fn)(void *arg, const char *text),
+                           void *arg);
+
 #endif

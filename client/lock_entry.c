@@ -46,6 +46,10 @@ int kv_wait_outcome(const struct kv_wait *wait, int status, struct kv_error *ret
     if (ret_error) {
         snprintf(why, sizeof why, "%s", ret_error->message);
     }
+    /* Without space for its entry it has not waited for its turn. */
+    if (status == KV_NO_SPACE && end.status == KV_DEADLINE) {
+        return kv_error_set(ret_error, end.status, "%s", why);
+    }
     return kv_error_set(ret_error, end.status, "%s: %s", end.message, why);
 }
 

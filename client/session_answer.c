@@ -218,6 +218,17 @@ static bool on_refusal(struct kv_session *session,
            leave_untrusted(session, now_ns, request, false, kv_reply_text(reply));
 }
 
+/* Thousands of requests may wait for space together, and each is tried many times. */
+enum { NO_SPACE_QUIET_MS = 10000 };
+
+static void tell_no_space(struct kv_session *session, uint64_t now_ns, const char *text)
+{
+    if (session->no_space.fn && now_ns >= session->no_space.quiet_until_ns) {
+        session->no_space.quiet_until_ns = now_ns + NO_SPACE_QUIET_MS * KV_NS_PER_MS;
+        session->no_space.fn(session->no_space.arg, text);
+    }
+}
+
 /* Of the classes "later" and "elsewhere". False: the request ends with this reply. */
 static bool try_later(struct kv_session *session,
                       uint64_t now_ns,
@@ -243,6 +254,9 @@ static bool try_later(struct kv_session *session,
     if (reply->code == KV__CODE__BUSY || reply->code == KV__CODE__NO_SPACE) {
         if (request->is_asked_once) {
             return false;
+        }
+        if (reply->code == KV__CODE__NO_SPACE) {
+            tell_no_space(session, now_ns, text);
         }
         kv_session_again(session, now_ns, request, true, status, text);
         return true;

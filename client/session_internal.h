@@ -173,6 +173,13 @@ struct kv_session_login {
     struct kv_error why;      /* the password was refused */
 };
 
+/* Of kv_client_on_no_space(). */
+struct kv_no_space_listener {
+    void (*fn)(void *arg, const char *text); /* NULL: there is none */
+    void *arg;
+    uint64_t quiet_until_ns;
+};
+
 struct kv_session {
     char name[KV_NAME_BYTES_MAX + 1];
     uint64_t deadline_default_ns;
@@ -205,6 +212,7 @@ struct kv_session {
     size_t request_bytes;
     struct kv_request_list queue;
     struct kv_request_list waiting;
+    struct kv_no_space_listener no_space;
     struct kv_once once;
     struct kv_session_login login;
     struct kv_arena arena;

@@ -5,6 +5,7 @@
 #include "common/limits.h"
 #include "common/status.h"
 
+#include <malloc.h>
 #include <pthread.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -17,6 +18,8 @@ static pthread_cond_t has_work = PTHREAD_COND_INITIALIZER;
 /* Under the mutex. */
 static void *kept[KV_BLOCKS_KEPT_MAX];
 static size_t n_kept;
+static size_t kept_max = KV_BLOCKS_KEPT_MAX, ahead = KV_BLOCKS_AHEAD;
+static bool is_trim_due;
 static bool is_wanted; /* a block was taken since KV_BLOCKS_AHEAD were ready */
 static bool has_thread;
 static void *unfreed[KV_BLOCKS_UNFREED_MAX];
@@ -60,7 +63,7 @@ void *kv_block_take(bool small)
     if (n_kept > 0) {
         block = kept[--n_kept];
     }
-    if (n_kept < KV_BLOCKS_AHEAD) {
+    if (n_kept < ahead) {
         is_wanted = true;
         (void)pthread_cond_signal(&has_work);
     }
@@ -73,7 +76,7 @@ void kv_block_give(void *block, bool small)
     bool is_kept;
 
     (void)pthread_mutex_lock(&mutex);
-    is_kept = !small && n_kept < KV_BLOCKS_KEPT_MAX;
+    is_kept = !small && n_kept < kept_max;
     if (is_kept) {
         kept[n_kept++] = block;
     }
@@ -81,6 +84,20 @@ void kv_block_give(void *block, bool small)
     if (!is_kept) {
         (void)munmap(block, KV_BLOCK_BYTES);
     }
+}
+
+void kv_blocks_keep(size_t n)
+{
+    kept_max = n < KV_BLOCKS_KEPT_MAX ? n : KV_BLOCKS_KEPT_MAX;
+    ahead = n < KV_BLOCKS_AHEAD ? n : KV_BLOCKS_AHEAD;
+}
+
+void kv_blocks_trim_later(void)
+{
+    (void)pthread_mutex_lock(&mutex);
+    is_trim_due = true;
+    (void)pthread_cond_signal(&has_work);
+    (void)pthread_mutex_unlock(&mutex);
 }
 
 size_t kv_blocks_kept(void)
@@ -109,19 +126,35 @@ void kv_blocks_free_later(void *memory)
     }
 }
 
+void kv_buf_deinit_later(struct kv_buf *buf)
+{
+    if (buf->capacity > KV_NET_TURN_BYTES) {
+        kv_blocks_free_later(buf->data);
+        buf->data = NULL;
+    }
+    kv_buf_deinit(buf);
+}
+
 /* Returns memory to be freed, or NULL when another block has to be made ready. */
 static void *wait_for_work(void)
 {
     void *memory = NULL;
 
     (void)pthread_mutex_lock(&mutex);
-    while (!is_wanted || n_kept >= KV_BLOCKS_AHEAD) {
+    while (!is_wanted || n_kept >= ahead) {
         is_wanted = false;
         if (n_unfreed > 0) {
             memory = unfreed[--n_unfreed];
             break;
         }
-        (void)pthread_cond_wait(&has_work, &mutex);
+        if (is_trim_due) {
+            is_trim_due = false;
+            (void)pthread_mutex_unlock(&mutex);
+            (void)malloc_trim(0);
+            (void)pthread_mutex_lock(&mutex);
+        } else {
+            (void)pthread_cond_wait(&has_work, &mutex);
+        }
     }
     (void)pthread_mutex_unlock(&mutex);
     return memory;

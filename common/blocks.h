@@ -5,6 +5,8 @@
 #ifndef KV_COMMON_BLOCKS_H
 #define KV_COMMON_BLOCKS_H
 
+#include "common/bytes.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -15,6 +17,12 @@
 void *kv_block_take(bool small);
 /* As it was taken. KV_BLOCKS_KEPT_MAX stay; others, and small ones, go back to the kernel. */
 void kv_block_give(void *block, bool small);
+/* Lets fewer blocks stay, and be made ready ahead. Before the thread starts. */
+void kv_blocks_keep(size_t n);
+/* Makes that thread give the free pages of malloc back to the kernel. */
+void kv_blocks_trim_later(void);
+/* As kv_buf_deinit(), with kv_blocks_free_later() for a large buffer. */
+void kv_buf_deinit_later(struct kv_buf *buf);
 /* Frees memory of malloc on that thread: the kernel takes 0.5 ms for each MiB that it gets back.
  * Takes no NULL. Without the thread, or when it is busy, the caller frees. */
 void kv_blocks_free_later(void *memory);

@@ -34,6 +34,15 @@ void kv_buf_init(struct kv_buf *buf, size_t max_size);
 void kv_buf_deinit(struct kv_buf *buf);
 /* Keeps the memory. */
 void kv_buf_clear(struct kv_buf *buf);
+/* Frees the memory of an empty buffer, if it has more than keep_bytes. Returns what it still has.
+ */
+static inline size_t kv_buf_trim(struct kv_buf *buf, size_t keep_bytes)
+{
+    if (buf->capacity > keep_bytes && buf->size == 0) {
+        kv_buf_deinit(buf);
+    }
+    return buf->capacity;
+}
 /* Makes room for `more` bytes behind size and returns where they go; does not change size.
  * NULL: KV_TOO_LARGE (over max_size) or no memory. */
 uint8_t *kv_buf_reserve(struct kv_buf *buf, size_t more) KV_MUST_CHECK;

@@ -16,4 +16,12 @@ bool kv_decimal_is_valid(struct kv_slice text);
  * KV_OVERFLOW. */
 int kv_decimal_sum(struct kv_slice a, struct kv_slice b, char sum[KV_DECIMAL_BYTES]) KV_MUST_CHECK;
 
+/* Reads a number as strtod() does in the locale "C", and rounds it correctly, ties to even.
+ * Versions of glibc differ in subnormal numbers (its bug 30220). Sets no errno, and gives a NaN no
+ * payload. ret_end may be NULL. Takes time in proportion to the text. */
+double kv_decimal_read(const char *text, char **ret_end);
+/* The function that reads the numbers in a command's words on this thread: kv_decimal_read(),
+ * except while a script of a machine version before 11 runs. That must see what strtod() gives. */
+extern _Thread_local double (*kv_decimal_reader)(const char *text, char **ret_end);
+
 #endif

@@ -33,6 +33,7 @@ struct kv_fiber {
     void *arg;
     char *memory;
     bool is_paused;
+    bool is_abandoned;
 };
 
 _Thread_local unsigned kv_fiber_steps;
@@ -114,7 +115,7 @@ void kv_fiber_close(struct kv_fiber *fiber)
     if (!fiber) {
         return;
     }
-    KV_ASSERT(!fiber->is_paused && fiber != running);
+    KV_ASSERT(fiber != running);
 #if KV_ASAN
     __asan_unpoison_memory_region(fiber->memory + GUARD_BYTES, KV_FIBER_STACK_BYTES);
 #elif KV_TSAN
@@ -143,6 +144,16 @@ void kv_fiber_pause(void)
 {
     running->is_paused = true;
     go(&running->own, &running->caller);
+}
+
+void kv_fiber_abandon(struct kv_fiber *fiber)
+{
+    fiber->is_abandoned = true;
+}
+
+bool kv_fiber_is_abandoned(void)
+{
+    return running && running->is_abandoned;
 }
 
 void kv_fiber_steps_used(void)

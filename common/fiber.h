@@ -6,6 +6,7 @@
 #include "common/status.h"
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct kv_fiber;
 
@@ -19,15 +20,19 @@ struct kv_fiber_ops {
 int kv_fiber_open(const struct kv_fiber_ops *ops,
                   void *arg,
                   struct kv_fiber **ret_fiber) KV_MUST_CHECK;
-/* The fiber is not paused. Takes NULL. */
+/* Takes NULL. Of a paused fiber, the memory that only its stack knows is lost. */
 void kv_fiber_close(struct kv_fiber *fiber);
 /* Calls ops->run, or goes on where that paused. Returns at its end or its next pause. */
 void kv_fiber_run(struct kv_fiber *fiber);
 bool kv_fiber_is_paused(const struct kv_fiber *fiber);
 /* On a fiber: returns from kv_fiber_run(). */
 void kv_fiber_pause(void);
+/* Notes that nobody wants the result of a paused fiber. It still has to run to its end. */
+void kv_fiber_abandon(struct kv_fiber *fiber);
+/* Returns whether this code runs on such a fiber: then a long loop may end early. */
+bool kv_fiber_is_abandoned(void);
 
-/* For the two functions below. */
+/* For the functions below. */
 extern _Thread_local unsigned kv_fiber_steps;
 void kv_fiber_steps_used(void);
 
@@ -47,6 +52,15 @@ static inline void kv_fiber_step(void)
     if (kv_fiber_steps != 0 && --kv_fiber_steps == 0) {
         kv_fiber_steps_used();
     }
+}
+
+/* The same for work that is worth n steps, and one at least. */
+static inline void kv_fiber_step_by(uint64_t n)
+{
+    if (n > 1 && kv_fiber_steps > 1) {
+        kv_fiber_steps = n < kv_fiber_steps ? kv_fiber_steps - (unsigned)(n - 1) : 1;
+    }
+    kv_fiber_step();
 }
 
 #endif

@@ -1,4 +1,4 @@
-/* Every bound of kvd, each with its reason, related by static assertions at the end. Sizes are in
+/* Every bound of kvd, each with its reason, related by static assertions in limits.c. Sizes are in
  * bytes, times in milliseconds. */
 #ifndef KV_COMMON_LIMITS_H
 #define KV_COMMON_LIMITS_H
@@ -35,7 +35,6 @@
     (64 * KV_MIB) /* of versions that one makes: appends to a large value copy it each time */
 /* Within an entry, history may exceed the data limit by what one command writes. After that only
  * small writes go on: a whole entry of them makes 32 MiB. */
-#define KV_FLOOD_BYTES KV_COMMAND_WRITTEN_BYTES_MAX
 #define KV_FLOOD_WRITE_BYTES (16 * KV_KIB)
 #define KV_VERSIONS_PER_ELEMENT \
     64u /* passed over by a read of the past: a look, where an element is a search */
@@ -61,6 +60,38 @@
 #define KV_BLOCKS_AHEAD 4u        /* ready before they are needed: 100 ms of writes at full speed */
 #define KV_BLOCKS_UNFREED_MAX 16u /* large buffers that wait for the thread that frees them */
 #define KV_RECLAIM_PER_ENTRY 512u /* pieces of memory freed after one entry: about 1 ms */
+
+/* --- the memory of a node (docs/internals/memory.md). A share divides memory-limit --- */
+#define KV_BUDGET_BYTES_MIN (128 * KV_MIB) /* a start reads a whole segment of the log */
+/* Not for the store: the program, the log's buffers, a committed command, clients. */
+#define KV_BUDGET_BESIDE_BYTES (192 * KV_MIB)
+#define KV_BUDGET_BESIDE_SHARE 8u
+/* Kept free for a committed command: its allowance, and the entry that carries it. */
+#define KV_BUDGET_COMMAND_BYTES (32 * KV_MIB)
+#define KV_BUDGET_COMMAND_SHARE 10u
+#define KV_BUDGET_COMMAND_BYTES_MAX (1024 * KV_MIB)
+#define KV_BUDGET_CLIENT_BYTES_MIN (32 * KV_MIB)   /* two of the largest frames */
+#define KV_BUDGET_CLIENT_BYTES_MAX (1024 * KV_MIB) /* more only hides clients that do not read */
+#define KV_BUDGET_CLIENT_SHARE 6u                  /* at most: the store may grow meanwhile */
+#define KV_BUDGET_FEW_SHARE 16u    /* of the clients' share: one client may always hold so much */
+#define KV_BUDGET_BUFFER_SHARE 32u /* for each cache or queue that has a bound of its own */
+#define KV_BUDGET_SUBSCRIPTIONS_SHARE 16u /* for subscriptions, and for the pushes of a turn */
+#define KV_SUBSCRIPTION_BYTES KV_KIB      /* about what one takes */
+#define KV_PUSH_BYTES 64ULL               /* of one on its way to a thread */
+#define KV_REQUEST_COPIES 6u /* of a write: entry, log record, two peers, decoded again, stored */
+#define KV_CONNECTION_KEEP_BYTES (128 * KV_KIB)  /* an empty buffer that is larger is freed */
+#define KV_CONNECTION_SHORT_BYTES (256 * KV_KIB) /* one that holds less is never slowed */
+#define KV_CONNECTION_SPARED_BYTES (64 * KV_KIB) /* one that holds less is never closed */
+#define KV_SOCKET_UNSENT_BYTES_MAX (4 * KV_MIB)  /* in the kernel: Linux's default */
+#define KV_SOCKET_UNSENT_SHARE 8192u /* so the default max-connections get half of the memory */
+#define KV_RELIEF_CLOSES_MAX 64u     /* in one turn: each looks at all connections of the thread */
+#define KV_DATA_ROOM_STEPS 64u       /* the setting data-room follows the memory in such parts */
+#define KV_DATA_ROOM_BYTES_MIN (4 * KV_MIB)      /* a full store can still replace a value */
+#define KV_DROPPED_STATE_BYTES_MIN (16 * KV_MIB) /* a smaller state is kept during a fetch */
+#define KV_DEFRAG_SLACK_SHARE 8u               /* of the slabs' content: more slack is given back */
+#define KV_DEFRAG_SLACK_BYTES_MIN (8 * KV_MIB) /* about what one open slab of each size leaves */
+#define KV_DEFRAG_BLOCKS_MAX 4096u             /* looked at for one defragmentation: about 2 ms */
+#define KV_DEFRAG_WORK 100000u                 /* of one turn, in looks at a pointer: about 1 ms */
 
 /* --- topics --- */
 #define KV_TOPICS_DEFAULT 10000u            /* setting topic-limit */
@@ -262,8 +293,6 @@
 #define KV_CONTROL_FRAME_BYTES_MAX (64 * KV_KIB) /* of a hello, cancel or credit */
 #define KV_FRAME_TIMEOUT_MS 30000 /* half a frame and silence: its buffer is wanted back */
 #define KV_LINGER_MS 200 /* after a last word, until the client closes: else it may not be read */
-#define KV_NET_BUFFER_BYTES_MAX \
-    (1024 * KV_MIB) /* of all connections; beyond it those that hold much are closed */
 #define KV_NET_ANSWER_BYTES_MAX \
     (256 * KV_MIB) /* large answers that clients have not taken: BUSY beyond */
 #define KV_NET_ANSWER_BYTES_READS                                                                \
@@ -277,7 +306,9 @@
 #define KV_NET_READ_TURN_BYTES (256 * KV_KIB)   /* read by a thread in a turn: 2 ms of decoding */
 /* A request counts for so much more in that budget: a turn has about 2,000 small ones. */
 #define KV_NET_REQUEST_COST_BYTES 96u
-#define KV_NET_BATCH_BYTES (1 * KV_MIB) /* a batch of requests; then the next is begun */
+#define KV_NET_SLICE_NS 2000000u /* of decoding for one connection, or of rendering, in a turn */
+#define KV_NET_RENDER_BYTES (64 * KV_KIB) /* a reply that is rendered at once: 10 ms of numbers */
+#define KV_NET_BATCH_BYTES (1 * KV_MIB)   /* a batch of requests; then the next is begun */
 
 /* --- connections without ids of requests (server/net/pipeline.h) --- */
 #define KV_PIPELINE_GROUP_MAX 128u            /* commands in one transaction: about 0.1 ms */
@@ -297,7 +328,13 @@
 #define KV_REDIS_WATCHED_BYTES_MAX (64 * KV_KIB) /* keys of WATCH: 15 of the longest */
 #define KV_REDIS_PLACES_MAX 65536u               /* where walks by SCAN are; the oldest go first */
 #define KV_REDIS_PLACE_BYTES_MAX (16 * KV_MIB)
-#define KV_REDIS_PATTERN_BYTES_MAX 1024u  /* of MATCH and KEYS: each key is compared with it */
+#define KV_REDIS_PATTERN_BYTES_MAX 1024u /* of MATCH and KEYS: each key is compared with it */
+/* Of a command that holds each name against all commands, settings or clients: about 10 ms. */
+#define KV_REDIS_NAMES_MAX 1024u
+#define KV_REDIS_NAMES_BYTES_MAX (64 * KV_KIB)
+/* Of one SUBSCRIBE or its kin in a turn: the core compiles each pattern, too. */
+#define KV_REDIS_TURN_TOPICS 256u
+#define KV_REDIS_TURN_PATTERN_BYTES (8 * KV_KIB)
 #define KV_REDIS_SLOW_MAX 128u            /* commands in SLOWLOG, as in redis at first */
 #define KV_REDIS_SLOW_US 10000            /* that took so long, as in redis at first */
 #define KV_REDIS_COMMANDS_MAX 448u        /* rows of the table, which are counted one by one */
@@ -389,7 +426,6 @@
 #define KV_TLS_SECURE_HEAP_BYTES KV_MIB     /* private keys and random generators ... */
 #define KV_TLS_SECURE_CONNECTION_BYTES 128u /* ... and the ephemeral key of each connection */
 #define KV_CRYPTO_THREADS_MAX 4u            /* about 10,000 handshakes a second */
-#define KV_CRYPTO_NICE 10                   /* requests and heartbeats come before handshakes */
 
 /* --- http --- */
 #define KV_HTTP_CONNECTIONS_MAX 1024u /* at once: idle ones have gone before a probe gives up */
@@ -464,11 +500,15 @@
 #define KV_NODE_REQUESTS_MAX 65536u /* all that wait or are under way: BUSY beyond */
 #define KV_NODE_REQUEST_BYTES_MAX (256 * KV_MIB)
 #define KV_NODE_STREAMS_MAX 1024u
-#define KV_COUNT_PIECE_KEYS 10000u        /* looked at in one turn for one count: about 1 ms */
-#define KV_READ_ELEMENTS 1024u            /* touched by a read on the core; a longer one is lent */
-#define KV_READ_BYTES (256 * KV_KIB)      /* packed there for a read of many elements */
-#define KV_PROGRESS_MIN_MS 100u           /* of a subscription: ten items a second say enough */
-#define KV_PROGRESS_MAX_MS 86400000u      /* a day */
+#define KV_COUNT_PIECE_KEYS 10000u   /* looked at in one turn for one count: about 1 ms */
+#define KV_READ_ELEMENTS 1024u       /* touched by a read on the core; a longer one is lent */
+#define KV_READ_BYTES (256 * KV_KIB) /* packed there for a read of many elements */
+#define KV_READS_TURN_NS 5000000u    /* of reads on the core; the others wait for the next turn */
+#define KV_READS_AT_ONCE 2u          /* on the read worker: a slow one, and one beside it */
+#define KV_READ_SLICE_STEPS 16384u   /* of one, then the other has its turn: about 5 ms */
+#define KV_READ_SLICES_MAX 8u        /* a read that needs more is slow */
+#define KV_PROGRESS_MIN_MS 100u      /* of a subscription: ten items a second say enough */
+#define KV_PROGRESS_MAX_MS 86400000u /* a day */
 #define KV_CATCH_UP_BYTES (64 * KV_KIB)   /* one item of the past */
 #define KV_CATCH_UP_RECORDS 4096u         /* looked at for it: about 0.2 ms */
 #define KV_CATCH_UP_TURN_NS 100000u       /* of a turn for all that are behind */
@@ -687,56 +727,5 @@
 #define KV_NOTIFY_PATIENCE_MS 10000u    /* an election and a reconnect take less */
 #define KV_NOTIFY_START_MAX_MS 3600000u /* loading as much as fits into a large machine */
 #define KV_NOTIFY_STATUS_MS 1000u       /* a line for people: no more often */
-
-_Static_assert(KV_CONNECTION_REQUESTS_MAX <= KV_SESSION_WINDOW,
-               "a full connection is within the window");
-_Static_assert(KV_OVERLOAD_BACKLOG_MIN < KV_NODE_REQUESTS_MAX, "cheap refusals come first");
-_Static_assert(KV_ETCD_COMMANDS_MAX < KV_CONNECTION_REQUESTS_MAX,
-               "window updates are read while commands wait for them");
-_Static_assert(KV_SCRIPT_ENTRIES_MAX <= KV_CONNECTION_REQUESTS_MAX, "a node reads a whole round");
-_Static_assert(KV_REQUEST_BYTES_MAX < KV_ENTRY_BYTES_MAX, "the largest request fits an entry");
-_Static_assert(KV_ENTRY_BYTES_MAX < KV_PEER_MESSAGE_BYTES_MAX,
-               "the largest entry fits a peer message");
-_Static_assert(KV_PEER_MESSAGE_BYTES_MAX +
-                       16 * (KV_PEER_MESSAGE_BYTES_MAX / KV_PEER_FRAGMENT_BYTES) <
-                   KV_PEER_QUEUE_BYTES_MAX,
-               "the largest peer message fits an empty queue");
-_Static_assert(4 * KV_MEMBERS_MAX < KV_PEER_ACCEPTED_MAX, "members leave room for newcomers");
-_Static_assert(KV_ENTRY_BYTES_MAX < KV_WAL_SEGMENT_BYTES, "the largest entry fits a segment");
-_Static_assert(KV_MEMBERS_MAX *(KV_NAME_BYTES_MAX + 32) < KV_CONFIGURATION_BYTES_MAX,
-               "all members fit a configuration");
-_Static_assert(KV_SNAPSHOT_FETCH_TIMEOUT_MAX_MS < KV_SNAPSHOT_FETCH_IDLE_MS,
-               "a slow piece comes before the fetch is given up");
-_Static_assert(KV_SNAPSHOT_PIECE_BYTES < KV_PEER_MESSAGE_BYTES_MAX, "a piece fits a peer message");
-_Static_assert(KV_WAL_SEQUENCE_SKIP * 48 > 4 * KV_WAL_QUEUE_BYTES_MAX,
-               "a start leaves out more record numbers than the log's queue can hold");
-_Static_assert(KV_VALUE_BYTES_MAX * 2 <= KV_REQUEST_BYTES_MAX, "two largest values fit a request");
-_Static_assert((KV_LIMITER_FULL_MS_MAX + 1) * KV_LIMITER_RATE_MAX < 1ULL << 63 &&
-                   KV_LIMITER_BURST_MAX * KV_LIMITER_PERIOD_MS_MAX < 1ULL << 63 &&
-                   KV_LIMITER_RATE_MAX * KV_LIMITER_RATE_MAX < 1ULL << 63,
-               "a limiter's numbers do not overflow");
-_Static_assert(KV_REQUEST_BYTES_MAX * 2 <= KV_COMMAND_WRITTEN_BYTES_MAX,
-               "what one request carries can be written");
-_Static_assert(2 * KV_TXN_DEPTH_MAX + 8 <= KV_NESTING_DEPTH_MAX,
-               "a request, for each transaction itself and its operation, then a restored stream: "
-               "command, content, stream, group, consumer, pending entry, id");
-_Static_assert(KV_INLINE_ELEMENTS_MAX <= 255 && KV_INLINE_BYTES_MAX < 128 * 128,
-               "numbers and sizes of the inline form fit their bytes");
-_Static_assert(KV_RENEWAL_BYTES_MAX + 2 * KV_BATCH_BYTES_MAX <= KV_ENTRY_BYTES_MAX,
-               "renewals and commands fit an entry");
-_Static_assert(2 * KV_RENEWAL_MS <= KV_LEASE_TTL_MIN_MS, "two renewals in the shortest lease");
-_Static_assert(KV_BATCH_BYTES_MAX <= KV_INFLIGHT_BYTES_MAX, "a batch fits the window");
-_Static_assert(KV_ENTRY_BYTES_MAX <= KV_INFLIGHT_BYTES_MAX, "a largest entry fits the window");
-_Static_assert(KV_HEARTBEAT_TIMEOUT_MS * 3 <= KV_ELECTION_TIMEOUT_MS, "two heartbeats may be lost");
-_Static_assert(KV_REQUEST_BYTES_MAX < KV_CLIENT_OUT_BYTES_MAX, "the largest request can be sent");
-_Static_assert(KV_CLIENT_STREAM_CREDIT_BYTES <= KV_STREAM_CREDIT_MAX,
-               "a stream's credit is granted");
-_Static_assert(KV_CONNECTION_REQUESTS_MAX *KV_NET_LARGE_BYTES <= KV_REPLY_FRAME_BYTES_MAX &&
-                   KV_NODE_REQUESTS_MAX * KV_NET_LARGE_BYTES <= KV_NET_BUFFER_BYTES_MAX,
-               "small answers to all requests of a connection, and of all, have room");
-_Static_assert(2 * KV_CLIENT_ENTRY_WATCHES_MAX <= KV_CONNECTION_SUBSCRIPTIONS_MAX,
-               "programs have room for watches beside their locks");
-_Static_assert(2 * KV_NOTIFY_INTERVAL_MS <= KV_NOTIFY_EXTENSION_MS, "one may be lost");
-_Static_assert(KV_MEMBERS_MAX < KV_CLIENT_ENDPOINTS_MAX, "every member can be an endpoint");
 
 #endif

@@ -1,5 +1,6 @@
 #include "common/log.h"
 #include "common/format.h"
+#include "common/text.h"
 
 #include <pthread.h>
 #include <stdarg.h>
@@ -82,11 +83,7 @@ void kv_log_write(
         va_end(arguments);
         size += strlen(line + size);
     }
-    for (size_t i = 0; i < size; i++) {
-        if ((unsigned char)line[i] < 0x20 || line[i] == 0x7f) {
-            line[i] = '?';
-        }
-    }
+    kv_text_mask(line, size);
     pthread_mutex_lock(&sink_lock);
     if (sink) {
         line[size] = '\0';

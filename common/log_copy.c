@@ -4,8 +4,7 @@
 
 #include <string.h>
 
-static const char magic[8] = {'k', 'v', 'd', 'p', 'i', 'e', 'c', 'e'};
-enum { TIME_OFFSET = 8, SIZE_OFFSET = 16, CRC_OFFSET = 20 };
+enum { MAGIC_BYTES = 8, TIME_OFFSET = 8, SIZE_OFFSET = 16, CRC_OFFSET = 20 };
 
 static uint32_t crc_of(const uint8_t *head, struct kv_slice body, uint32_t former_crc)
 {
@@ -19,7 +18,7 @@ uint32_t kv_log_piece_encode(uint8_t head[KV_LOG_PIECE_HEAD_BYTES],
 {
     uint32_t crc;
 
-    memcpy(head, magic, sizeof magic);
+    memcpy(head, KV_LOG_PIECE_MAGIC, MAGIC_BYTES);
     kv_put_u64(head + TIME_OFFSET, time_ms);
     kv_put_u32(head + SIZE_OFFSET, (uint32_t)body.size);
     crc = crc_of(head, body, former_crc);
@@ -31,7 +30,8 @@ bool kv_log_piece_decode(struct kv_slice bytes, uint32_t former_crc, struct kv_l
 {
     size_t size;
 
-    if (bytes.size < KV_LOG_PIECE_HEAD_BYTES || memcmp(bytes.data, magic, sizeof magic) != 0) {
+    if (bytes.size < KV_LOG_PIECE_HEAD_BYTES ||
+        memcmp(bytes.data, KV_LOG_PIECE_MAGIC, MAGIC_BYTES) != 0) {
         return false;
     }
     size = kv_get_u32(bytes.data + SIZE_OFFSET);

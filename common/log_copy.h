@@ -1,5 +1,5 @@
 /* The copy of a log that is kept beside a backup: NAME.log for NAME.snap. Pieces follow each other,
- * each a head of 24 bytes and the packed LogReadResult of kv.proto:
+ * each a head of 24 bytes and the packed CopyPiece of log.proto:
  *
  *    0  "kvdpiece"
  *    8  time at which it was copied, ms since 1970
@@ -14,6 +14,7 @@
 #include "common/bytes.h"
 
 #define KV_LOG_COPY_SUFFIX ".log"
+#define KV_LOG_PIECE_MAGIC "kvdpiece"
 #define KV_LOG_PIECE_HEAD_BYTES 24u
 
 /* Returns the checksum with which the next piece begins. */

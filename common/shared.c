@@ -1,5 +1,7 @@
 #include "common/shared.h"
 
+#include "common/budget.h"
+
 #include <stdlib.h>
 
 struct kv_shared *kv_shared_new(size_t size)
@@ -10,6 +12,7 @@ struct kv_shared *kv_shared_new(size_t size)
     if (shared) {
         atomic_init(&shared->references, 1);
         shared->size = size;
+        kv_budget_charge(KV_BUDGET_EVENTS, (int64_t)(sizeof *shared + size));
     }
     return shared;
 }
@@ -23,6 +26,7 @@ struct kv_shared *kv_shared_hold(struct kv_shared *shared)
 void kv_shared_release(struct kv_shared *shared)
 {
     if (shared && atomic_fetch_sub_explicit(&shared->references, 1, memory_order_acq_rel) == 1) {
+        kv_budget_charge(KV_BUDGET_EVENTS, -(int64_t)(sizeof *shared + shared->size));
         free(shared);
     }
 }

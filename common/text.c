@@ -4,8 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-enum encoding { UTF8, UTF16_LE, UTF16_BE, UTF32 };
-
 size_t kv_utf8_length(const uint8_t *p, size_t size)
 {
     uint8_t low = 0x80;
@@ -43,6 +41,23 @@ size_t kv_utf8_put(uint8_t *p, uint32_t character)
     }
     p[0] = (uint8_t)(first[size] | character);
     return size;
+}
+
+uint32_t kv_utf8_get(const uint8_t *p, size_t length)
+{
+    uint32_t character = length == 1 ? p[0] : p[0] & (0x7fU >> length);
+
+    for (size_t i = 1; i < length; i++) {
+        character = character << 6 | (p[i] & 0x3fU);
+    }
+    return character;
+}
+
+void kv_text_mask(char *text, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        memset(text + i, '?', kv_utf8_control((const uint8_t *)text + i, size - i));
+    }
 }
 
 bool kv_text_is_null(const char *text, size_t size)
@@ -96,18 +111,18 @@ const char *kv_text_hidden(struct kv_slice text, size_t line, size_t *ret_line)
 }
 
 /* By the mark, or, since a file begins with a character of ASCII, by where its zero byte is. */
-static enum encoding find_encoding(struct kv_slice raw, size_t *ret_mark_size)
+enum kv_encoding kv_text_encoding(struct kv_slice raw, size_t *ret_mark_size)
 {
     static const struct {
         const char *bytes;
         size_t size;
-        enum encoding encoding;
+        enum kv_encoding encoding;
     } marks[] = {
-        {"\xef\xbb\xbf", 3, UTF8},
-        {"\xff\xfe\0\0", 4, UTF32},
-        {"\0\0\xfe\xff", 4, UTF32},
-        {"\xff\xfe", 2, UTF16_LE},
-        {"\xfe\xff", 2, UTF16_BE},
+        {"\xef\xbb\xbf", 3, KV_UTF8},
+        {"\xff\xfe\0\0", 4, KV_UTF32},
+        {"\0\0\xfe\xff", 4, KV_UTF32},
+        {"\xff\xfe", 2, KV_UTF16_LE},
+        {"\xfe\xff", 2, KV_UTF16_BE},
     };
 
     for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
@@ -118,12 +133,12 @@ static enum encoding find_encoding(struct kv_slice raw, size_t *ret_mark_size)
     }
     *ret_mark_size = 0;
     if (raw.size >= 4 && raw.data[0] && !raw.data[1] && raw.data[2] && !raw.data[3]) {
-        return UTF16_LE;
+        return KV_UTF16_LE;
     }
     if (raw.size >= 4 && !raw.data[0] && raw.data[1] && !raw.data[2] && raw.data[3]) {
-        return UTF16_BE;
+        return KV_UTF16_BE;
     }
-    return UTF8;
+    return KV_UTF8;
 }
 
 size_t kv_text_line(struct kv_slice text, size_t offset)
@@ -148,41 +163,65 @@ static int no_room(struct kv_error *ret_error, const char *name)
     return kv_error_set(ret_error, KV_TOO_LARGE, "%.300s: the text is too large", name);
 }
 
+static uint32_t get_unit(const uint8_t *p, enum kv_encoding encoding)
+{
+    return encoding == KV_UTF16_BE ? (uint32_t)p[0] << 8 | p[1] : (uint32_t)p[1] << 8 | p[0];
+}
+
+bool kv_text_ends_line(struct kv_slice raw, enum kv_encoding encoding)
+{
+    if (encoding != KV_UTF16_LE && encoding != KV_UTF16_BE) {
+        return raw.size > 0 && raw.data[raw.size - 1] == '\n';
+    }
+    return raw.size > 0 && raw.size % 2 == 0 && get_unit(raw.data + raw.size - 2, encoding) == '\n';
+}
+
+int kv_text_from_utf16(struct kv_slice *raw, enum kv_encoding encoding, struct kv_buf *to)
+{
+    while (raw->size >= 2) {
+        uint32_t character = get_unit(raw->data, encoding);
+        const size_t size = character >= 0xd800 && character < 0xdc00 ? 4 : 2;
+        uint32_t low;
+        uint8_t *p;
+
+        if (raw->size < size) {
+            break;
+        }
+        low = size == 4 ? get_unit(raw->data + 2, encoding) : 0;
+        if (low >= 0xdc00 && low < 0xe000) {
+            character = 0x10000 + ((character - 0xd800) << 10) + (low - 0xdc00);
+        } else if (character >= 0xd800 && character < 0xe000) {
+            return KV_INVALID;
+        }
+        p = kv_buf_reserve(to, 4);
+        if (!p) {
+            return KV_TOO_LARGE;
+        }
+        to->size += kv_utf8_put(p, character);
+        *raw = kv_slice_of(raw->data + size, raw->size - size);
+    }
+    return 0;
+}
+
 static int from_utf16(struct kv_slice raw,
                       const char *name,
-                      bool big_endian,
+                      enum kv_encoding encoding,
                       struct kv_buf *scratch,
                       struct kv_error *ret_error)
 {
-    size_t line = 1;
+    if (kv_text_from_utf16(&raw, encoding, scratch) == KV_TOO_LARGE) {
+        return no_room(ret_error, name);
+    }
+    if (raw.size > 0) {
+        const size_t line = kv_text_line(kv_slice_of(scratch->data, scratch->size), scratch->size);
 
-    for (size_t i = 0; i < raw.size; i += 2) {
-        uint8_t *p = kv_buf_reserve(scratch, 4);
-        uint32_t unit[2] = {0, 0};
-
-        for (size_t k = 0; k < 2 && i + 2 * k + 1 < raw.size; k++) {
-            const uint8_t *at = raw.data + i + 2 * k;
-
-            unit[k] = big_endian ? (uint32_t)at[0] << 8 | at[1] : (uint32_t)at[1] << 8 | at[0];
-        }
-        if (!p) {
-            return no_room(ret_error, name);
-        }
-        if (unit[0] >= 0xd800 && unit[0] < 0xdc00 && unit[1] >= 0xdc00 && unit[1] < 0xe000) {
-            unit[0] = 0x10000 + ((unit[0] - 0xd800) << 10) + (unit[1] - 0xdc00);
-            i += 2;
-        }
-        if (i + 1 >= raw.size || (unit[0] >= 0xd800 && unit[0] < 0xe000)) {
-            return wrong(ret_error, name, line, "this UTF-16 text is corrupt");
-        }
-        line += unit[0] == '\n';
-        scratch->size += kv_utf8_put(p, unit[0]);
+        return wrong(ret_error, name, line, "this UTF-16 text is corrupt");
     }
     return 0;
 }
 
 /* gzip, zstd, xz, and zip, which spreadsheets are, too. */
-static bool is_packed(struct kv_slice raw)
+bool kv_text_is_packed(struct kv_slice raw)
 {
     static const char *const marks[] = {"\x1f\x8b", "\x28\xb5\x2f\xfd", "\3757zXZ", "PK\x03\x04"};
 
@@ -240,14 +279,14 @@ int kv_text_decode(struct kv_slice raw,
                    struct kv_error *ret_error)
 {
     size_t mark_size;
-    enum encoding encoding = find_encoding(raw, &mark_size);
+    enum kv_encoding encoding = kv_text_encoding(raw, &mark_size);
     struct kv_slice text = kv_slice_of(raw.data + (raw.size ? mark_size : 0), raw.size - mark_size);
     int status = 0;
 
-    if (encoding == UTF32) {
+    if (encoding == KV_UTF32) {
         return wrong(ret_error, name, 1, "this is UTF-32");
     }
-    if (kind == KV_TEXT_SETTINGS && is_packed(raw)) {
+    if (kind == KV_TEXT_SETTINGS && kv_text_is_packed(raw)) {
         return kv_error_set(
             ret_error,
             KV_INVALID,
@@ -255,14 +294,14 @@ int kv_text_decode(struct kv_slice raw,
             "as text",
             name);
     }
-    if (encoding != UTF8) {
-        status = from_utf16(text, name, encoding == UTF16_BE, scratch, ret_error);
+    if (encoding != KV_UTF8) {
+        status = from_utf16(text, name, encoding, scratch, ret_error);
         text = kv_slice_of(scratch->data, scratch->size);
     }
     if (status == 0 && kind == KV_TEXT_SETTINGS) {
         status = check(text, name, ret_error);
         if (status == 0 && text.size > 0 && memchr(text.data, '\r', text.size)) {
-            uint8_t *out = encoding == UTF8 ? kv_buf_reserve(scratch, text.size) : scratch->data;
+            uint8_t *out = encoding == KV_UTF8 ? kv_buf_reserve(scratch, text.size) : scratch->data;
 
             if (!out) {
                 return no_room(ret_error, name);
@@ -273,6 +312,30 @@ int kv_text_decode(struct kv_slice raw,
     }
     if (status == 0) {
         *ret_text = text.data ? text : kv_slice_of("", 0);
+    }
+    return status;
+}
+
+int kv_text_password(struct kv_slice raw,
+                     const char *name,
+                     struct kv_buf *scratch,
+                     struct kv_slice *ret_text,
+                     struct kv_error *ret_error)
+{
+    struct kv_slice text = {0};
+    /* A buffer that grows would leave copies of the password behind. */
+    const int status = kv_buf_reserve(scratch, raw.size / 2 * 3 + 4)
+                           ? kv_text_decode(raw, name, KV_TEXT_COPIED, scratch, &text, ret_error)
+                           : no_room(ret_error, name);
+
+    for (size_t i = text.size; i > 0 && text.data[i - 1] && strchr(" \t\r\n", text.data[i - 1]);
+         i--) {
+        if (text.data[i - 1] == '\r' || text.data[i - 1] == '\n') {
+            text.size = i - 1;
+        }
+    }
+    if (status == 0) {
+        *ret_text = text;
     }
     return status;
 }

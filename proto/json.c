@@ -1,6 +1,7 @@
 #include "proto/json.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "common/format.h"
 #include "common/number.h"
 #include "common/text.h"
@@ -9,6 +10,8 @@
 #include <math.h>
 #include <stdarg.h>
 #include <string.h>
+
+enum { BYTES_PER_STEP = 512 };
 
 /* ---------------------------------------------------------------- scalars */
 
@@ -42,8 +45,8 @@ void kv_json_add_string(struct kv_json_writer *writer, const char *text)
         const uint8_t *p = all.data + i;
         const size_t length = kv_utf8_length(p, all.size - i);
 
-        if (length == 0 || *p < 0x20 || strchr("\"\\<>&", *p)) {
-            kv_json_add_format(writer, "\\u%04x", length == 0 ? 0xfffdU : *p);
+        if (length == 0 || kv_utf8_control(p, length) || strchr("\"\\<>&", *p)) {
+            kv_json_add_format(writer, "\\u%04x", length == 0 ? 0xfffdU : kv_utf8_get(p, length));
         } else {
             add_raw(writer, p, length);
         }
@@ -177,8 +180,11 @@ static void add_list(struct kv_json_writer *writer,
 
     kv_json_add(writer, "[");
     for (size_t i = 0; i < n && i < most && writer->status == 0; i++) {
+        const size_t before = writer->to->size;
+
         kv_json_add(writer, i > 0 ? "," : "");
         add_value(writer, message, field, values, i);
+        kv_fiber_step_by((writer->to->size - before) / BYTES_PER_STEP);
     }
     kv_json_add(writer, "]");
     if (n > most) {

@@ -1,4 +1,5 @@
-/* Writes any message of protobuf-c as JSON, in one pass. Pure; any thread.
+/* Writes any message of protobuf-c as JSON, in one pass. Pure; any thread. A fiber may
+ * pause after each element of a list.
  *
  * A message becomes an object with the names of its fields, in the order of their numbers. Numbers
  * of 64 bits are strings, enums are names, and bytes are base64. Bytes that are cut become

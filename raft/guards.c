@@ -7,7 +7,7 @@
 #include "raft/members.h"
 
 /* What the core of 0.22.1 puts into its own results. */
-enum { RESULT_VERSION = 2, FEATURE_CAPACITY = 1 };
+enum { RESULT_VERSION = 2 };
 
 bool kv_guard_1_is_stale(const struct raft_message *message,
                          raft_term current_term,
@@ -30,7 +30,7 @@ bool kv_guard_1_is_stale(const struct raft_message *message,
         .term = current_term,
         .rejected = 0,
         .last_log_index = 0,
-        .features = FEATURE_CAPACITY,
+        .features = KV_RAFT_FEATURE_CAPACITY,
         .capacity = 0,
     };
     return true;

@@ -17,8 +17,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* The bit of libraft's features with which a result has a capacity. */
+enum { KV_RAFT_FEATURE_CAPACITY = 1 };
+
 /* 1: an AppendEntries or InstallSnapshot of an older term never reaches the core. True: answer with
- * *ret_result instead, behind the term gate; last_log_index 0 acknowledges nothing. */
+ * *ret_result instead, behind the term gate; last_log_index 0 acknowledges nothing. The caller
+ * sets its capacity. */
 bool kv_guard_1_is_stale(const struct raft_message *message,
                          raft_term current_term,
                          struct raft_append_entries_result *ret_result);

@@ -55,7 +55,7 @@ int kv_meta_write_file(const struct kv_disk *disk,
                        size_t size,
                        struct kv_error *ret_error)
 {
-    char temporary[32];
+    char temporary[128];
     struct kv_file *file;
     int status;
 

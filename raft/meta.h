@@ -13,6 +13,8 @@
 #define KV_META_RESTORING "restoring"
 /* This empty file says that the directory began with a version that has the option open-to. */
 #define KV_META_OPEN_TO "open-to-private"
+/* This file says which entry a process applies (server/node/offline/deaths.h). */
+#define KV_META_APPLYING "applying"
 
 struct kv_meta {
     uint64_t cluster_id;

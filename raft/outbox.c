@@ -298,6 +298,13 @@ static enum pump pump_append(struct kv_outbox *outbox, struct kv_outbox_item *it
             }
             return PUMP_BLOCKED;
         }
+        if (n > 0 && entries[0].data.size > KV_APPEND_BYTES_MAX) {
+            if (r->has_copied_large) {
+                r->large_waits = true;
+                return PUMP_BLOCKED;
+            }
+            r->has_copied_large = true;
+        }
         if (send_piece(outbox, item, entries, n) != 0 || item->is_repeated) {
             return PUMP_DONE;
         }

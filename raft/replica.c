@@ -1,6 +1,7 @@
 #include "raft/replica.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/format.h"
 #include "common/reached.h"
 #include "raft/joining.h"
@@ -224,10 +225,15 @@ bool kv_replica_can_propose(const struct kv_replica *r, size_t size)
     unsigned entries;
     uint64_t bytes;
 
-    if (!kv_replica_is_leader(r) || raft_transferee(&r->raft) != 0) {
+    if (!kv_replica_is_leader(r) || raft_transferee(&r->raft) != 0 ||
+        (size > KV_BATCH_BYTES_MAX / 2 && r->has_copied_large)) {
         return false;
     }
     inflight(r, &entries, &bytes);
+    /* The log and the queue of each peer have a copy of what is in flight. */
+    if (bytes > 0 && bytes + size > KV_APPEND_BYTES_MAX && kv_budget_is_tight()) {
+        return false;
+    }
     return kv_guard_18_may_propose(entries, bytes, size) && kv_replica_log_takes(r);
 }
 
@@ -253,6 +259,8 @@ int kv_replica_propose(
     event.submit.n = 1;
     *ret_index = raft_last_index(&r->raft) + 1;
     *ret_term = term;
+    r->proposed_bytes += size;
+    r->has_copied_large = r->has_copied_large || r->proposed_bytes > KV_APPEND_BYTES_MAX;
     rv = kv_replica_step(r, &event);
     if (rv != 0) {
         /* no memory: kv_replica_can_propose has ruled out the rest */
@@ -382,6 +390,42 @@ static void tell_owner(struct kv_replica *r)
     }
 }
 
+/* To the other members the node is now as if it had crashed. Its state does not change any more. */
+static void withdraw(struct kv_replica *r)
+{
+    const struct kv_net *net = &r->env.net;
+
+    r->was_alone = kv_replica_is_leader(r) && kv_members_count_voters(&r->members.newest) == 1;
+    r->dead = true;
+    for (size_t i = 0; i < r->n_peers; i++) {
+        if (r->peers[i].id != 0) {
+            net->ops->remove_peer(net->net, r->peers[i].id);
+        }
+        if (r->peers[i].id != 0 && r->peers[i].outbox.connected) {
+            kv_replica_on_disconnected(r, r->peers[i].id, false);
+        }
+    }
+    kv_replica_reads_role_changed(r);
+    r->options.ops->changed(r->options.arg);
+}
+
+/* Returns whether a large entry may have been left for the next turn. */
+static bool send_large(struct kv_replica *r)
+{
+    bool has_copied;
+
+    if (r->large_waits) {
+        r->large_waits = false;
+        for (size_t i = 0; i < r->n_peers; i++) {
+            kv_outbox_pump(&r->peers[i].outbox);
+        }
+    }
+    has_copied = r->has_copied_large;
+    r->has_copied_large = false;
+    r->proposed_bytes = 0;
+    return has_copied;
+}
+
 bool kv_replica_turn(struct kv_replica *r)
 {
     bool more = false;
@@ -397,9 +441,15 @@ bool kv_replica_turn(struct kv_replica *r)
         tell_owner(r);
         kv_replica_members_turn(r);
         kv_wal_flush(r->wal); /* the disk works while entries are applied */
-        more = kv_replica_apply_some(r);
+        more = send_large(r);
+        more = kv_replica_apply_some(r) || more;
         if (r->dead) {
             return false;
+        }
+        if (r->is_log_gone && !r->has_applied_part &&
+            (r->applied_index >= raft_commit_index(&r->raft) || kv_replica_is_installing(r))) {
+            withdraw(r);
+            return true;
         }
         kv_replica_reads_turn(r);
         kv_snapshots_turn(&r->snapshots, kv_replica_snapshot_makes_room(r));
@@ -512,7 +562,7 @@ void kv_replica_on_time(struct kv_replica *r)
 
 uint64_t kv_replica_deadline_ms(const struct kv_replica *r)
 {
-    uint64_t deadline = r->last_tick_ms + TICK_MS;
+    uint64_t deadline = (r->dead ? r->last_now_ms : r->last_tick_ms) + TICK_MS;
 
     if (r->started && !r->dead) {
         uint64_t core = kv_guard_20_deadline(kv_replica_election_deadline_ms(r), r->on_time_ms);
@@ -590,6 +640,12 @@ void kv_replica_status(const struct kv_replica *r, struct kv_replica_status *ret
             r->told_commit > ret_status->commit_index ? r->told_commit : ret_status->commit_index;
         ret_status->last_index = r->cache.last_index;
         ret_status->transferring = raft_transferee(&r->raft) != 0;
+    }
+    if (r->is_log_gone && r->dead) {
+        ret_status->is_data_gone = true;
+        ret_status->was_alone = r->was_alone;
+        ret_status->role = KV_ROLE_STARTING;
+        ret_status->leader_id = 0;
     }
     ret_status->room = r->room;
     ret_status->disk_free_bytes = r->free_bytes;

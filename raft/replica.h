@@ -18,6 +18,7 @@
 #include "raft/wal/wal.h"
 
 struct kv_replica;
+struct kv_snapshot_meta;
 
 /* As raft_entry_type of the core. */
 enum kv_entry_type { KV_ENTRY_COMMAND = 1, KV_ENTRY_BARRIER = 2, KV_ENTRY_CHANGE = 3 };
@@ -162,6 +163,10 @@ struct kv_held_snapshot {
 /* Keeps a snapshot for a reader, for KV_SNAPSHOT_FETCH_IDLE_MS after each call: that of this index
  * and term, or of index 0 the newest. Fills *held. False: there is none. */
 bool kv_replica_hold_snapshot(struct kv_replica *replica, struct kv_held_snapshot *held);
+/* Describes what is applied, for a backup that the caller makes. The configuration is borrowed
+ * until the next turn. False: the state is not to be trusted, or not that of a whole entry. */
+bool kv_replica_describe_applied(const struct kv_replica *replica,
+                                 struct kv_snapshot_meta *ret_meta);
 /* Begins to read the applied entries after one, which has this term. The caller has set max_bytes,
  * done and arg of the read. 0: done() is called, as of kv_wal_read. 1: nothing newer is applied
  * here. KV_COMPACTED: the log begins later. KV_CONDITION_FAILED: it has another entry there. */
@@ -169,8 +174,9 @@ int kv_replica_read_log(struct kv_replica *replica,
                         uint64_t after_index,
                         uint64_t after_term,
                         struct kv_wal_read *read) KV_MUST_CHECK;
-/* Ends an own snapshot that is being written, to be tried again later. False: there is none. */
-bool kv_replica_give_up_snapshot(struct kv_replica *replica);
+/* Ends an own snapshot that is being written, to be tried again later. False: none has ended.
+ * may_hold: after several in a row, applying pauses instead, until this one is written. */
+bool kv_replica_give_up_snapshot(struct kv_replica *replica, bool may_hold);
 /* Gives up what is under way in the background, so that the replica becomes idle soon. */
 void kv_replica_quiesce(struct kv_replica *replica);
 
@@ -230,7 +236,11 @@ struct kv_replica_status {
     uint64_t disk_reserve_bytes; /* with less than this free it is short */
     bool has_room;               /* leader: what grows may be admitted */
     bool can_write;              /* leader: anything may */
-    bool idle;                   /* no disk job under way: may be closed */
+    /* The files of the log are gone. The replica has left consensus for good, and applies nothing.
+     */
+    bool is_data_gone;
+    bool was_alone; /* then: it was the only voter, so no node has a newer state */
+    bool idle;      /* no disk job under way: may be closed */
 };
 void kv_replica_status(const struct kv_replica *replica, struct kv_replica_status *ret_status);
 /* Leader only: what the member has stored; 0 when unknown. */

@@ -126,12 +126,17 @@ static enum outcome apply_from_reader(struct kv_replica *r)
     return APPLIED_ENTRY;
 }
 
+static bool is_held(const struct kv_replica *r)
+{
+    return r->snapshots.take.holds_applying && !r->has_applied_part;
+}
+
 static enum outcome apply_next(struct kv_replica *r)
 {
     const struct kv_cached_entry *entry;
     enum outcome outcome;
 
-    if (r->apply_reader.active) {
+    if (r->apply_reader.active || is_held(r)) {
         return APPLIED_NOTHING;
     }
     outcome = apply_from_reader(r);
@@ -164,8 +169,9 @@ static uint64_t delivered_index(const struct kv_replica *r, uint64_t index)
 
 static void trim_cache(struct kv_replica *r)
 {
-    uint64_t keep_behind =
-        r->applied_index < r->raft.last_stored ? r->applied_index : r->raft.last_stored;
+    /* What is committed while applying is held is read back from the log. */
+    const uint64_t done = is_held(r) ? raft_commit_index(&r->raft) : r->applied_index;
+    const uint64_t keep_behind = done < r->raft.last_stored ? done : r->raft.last_stored;
     size_t max_bytes = r->options.entry_cache_bytes;
 
     kv_entry_cache_trim(&r->cache, keep_behind, max_bytes ? max_bytes : KV_ENTRY_CACHE_BYTES_MAX);

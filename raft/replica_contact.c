@@ -159,7 +159,7 @@ static void describe_missing(const struct kv_replica *r, char *text, size_t size
             text + used,
             size - used,
             "; if they were replaced, start this node with --join HOST:PORT of a present "
-            "member");
+            "member; if they moved, put their addresses in members or join");
     }
 }
 

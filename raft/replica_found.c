@@ -167,7 +167,10 @@ enum kv_net_verdict kv_replica_judge_hello(void *arg,
     bool has_changed;
 
     if (r->dead) {
-        (void)!kv_error_set(ret_reason, KV_CLOSED, "this node is ending");
+        (void)!kv_error_set(ret_reason,
+                            KV_CLOSED,
+                            "%s",
+                            r->is_log_gone ? "its data directory is gone" : "this node is ending");
         return KV_NET_REFUSE;
     }
     switch (

@@ -122,10 +122,7 @@ static bool answer_stale(struct kv_replica *r, struct kv_peer *peer, uint64_t te
             &offered, raft_current_term(&r->raft), &answer.append_entries_result)) {
         return false;
     }
-    kv_buf_clear(&r->buf);
-    if (kv_peer_encode_raft(&r->buf, &answer) == 0) {
-        kv_replica_send_buf(r, peer, KV_NET_URGENT);
-    }
+    kv_replica_answer_stale(r, peer, &answer);
     return true;
 }
 

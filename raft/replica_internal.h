@@ -97,8 +97,10 @@ struct kv_replica {
     bool started;               /* the core has had its START */
     bool stepping;
     bool dead;
-    bool is_unfit; /* kv_replica_become_unfit */
-    bool changed;  /* tell the owner at the end of the turn */
+    bool is_log_gone; /* its files are: the replica applies what is committed, then withdraws */
+    bool was_alone;   /* when it withdrew, it led as the only voter */
+    bool is_unfit;    /* kv_replica_become_unfit */
+    bool changed;     /* tell the owner at the end of the turn */
     /* A TimeoutNow that waits until its receiver has stored the whole log; server_id 0: none. */
     struct raft_message handover;
 
@@ -161,6 +163,10 @@ struct kv_replica {
     uint64_t last_term;
     struct kv_arena arena; /* of the message being received */
     struct kv_buf buf;     /* of the message being sent */
+    /* A turn copies at most one entry above KV_APPEND_BYTES_MAX, or proposes that much in all. */
+    bool has_copied_large;
+    size_t proposed_bytes; /* in this turn */
+    bool large_waits;      /* in an outbox */
 };
 
 /* replica.c */
@@ -313,6 +319,10 @@ void kv_replica_on_wal_failed(void *arg, const struct kv_error *error);
 
 /* replica_receive.c */
 void kv_replica_note_commit(struct kv_replica *r, uint64_t index);
+/* Sends the answer of guard 1, with the room of this disk as the core would report it. */
+void kv_replica_answer_stale(struct kv_replica *r,
+                             struct kv_peer *peer,
+                             struct raft_message *answer);
 void kv_replica_on_receive(void *arg, uint64_t from_id, const uint8_t *message, size_t size);
 void kv_replica_on_connected(void *arg, uint64_t peer_id);
 /* On a follower: moves its pre-vote to the next 42 ms. Pre-vote keeps a mistake harmless. */

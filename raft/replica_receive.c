@@ -264,6 +264,17 @@ static void receive_append_result(struct kv_replica *r, struct raft_message *mes
     kv_replica_hand_over(r);
 }
 
+void kv_replica_answer_stale(struct kv_replica *r,
+                             struct kv_peer *peer,
+                             struct raft_message *answer)
+{
+    answer->append_entries_result.capacity = (unsigned short)r->room;
+    kv_buf_clear(&r->buf);
+    if (kv_peer_encode_raft(&r->buf, answer) == 0) {
+        kv_replica_send_buf(r, peer, KV_NET_URGENT);
+    }
+}
+
 static void receive_raft(struct kv_replica *r, struct kv_peer *peer, struct raft_message *message)
 {
     struct raft_message answer = {.type = RAFT_APPEND_ENTRIES_RESULT};
@@ -278,10 +289,7 @@ static void receive_raft(struct kv_replica *r, struct kv_peer *peer, struct raft
     if (kv_guard_1_is_stale(message, raft_current_term(&r->raft), &answer.append_entries_result)) {
         KV_REACHED("guard-1-stale-term");
         free_entries(message);
-        kv_buf_clear(&r->buf);
-        if (kv_peer_encode_raft(&r->buf, &answer) == 0) {
-            kv_replica_send_buf(r, peer, KV_NET_URGENT);
-        }
+        kv_replica_answer_stale(r, peer, &answer);
         return;
     }
     if (message->type == RAFT_APPEND_ENTRIES) {
@@ -398,6 +406,7 @@ void kv_replica_on_receive(void *arg, uint64_t from_id, const uint8_t *bytes, si
     if (!peer || !r->started || r->dead) {
         return;
     }
+    r->has_copied_large = r->has_copied_large || size > KV_APPEND_BYTES_MAX;
     kv_arena_reset(&r->arena);
     if (kv_peer_decode(&r->arena, kv_slice_of(bytes, size), &message, &bulk, &error) != 0) {
         KV_LOG(WARN,

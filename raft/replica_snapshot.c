@@ -52,22 +52,29 @@ static bool is_replaying(const struct kv_replica *r)
            r->applied_index < raft_commit_index(&r->raft);
 }
 
-/* The index of a snapshot must be stored here and applied, and newer than the last one. */
-static bool applied(void *arg, struct kv_snapshot_meta *ret_meta)
+bool kv_replica_describe_applied(const struct kv_replica *r, struct kv_snapshot_meta *ret_meta)
 {
-    const struct kv_replica *r = arg;
-
     if (r->is_unfit || r->has_applied_part || kv_replica_is_installing(r) ||
-        r->applied_configuration_index == 0 || r->applied_index < least_index(r) ||
-        r->applied_index > r->raft.last_stored || is_replaying(r)) {
+        r->applied_configuration_index == 0) {
         return false;
     }
+    ret_meta->cluster_id = r->identity.cluster_id;
+    ret_meta->node_id = r->options.node_id;
     ret_meta->index = r->applied_index;
     ret_meta->term = kv_terms_of(&r->terms, r->applied_index);
     ret_meta->configuration_index = r->applied_configuration_index;
     ret_meta->configuration =
         kv_slice_of(r->applied_configuration.data, r->applied_configuration.size);
     return ret_meta->term != 0;
+}
+
+/* The index of a snapshot must be stored here and applied, and newer than the last one. */
+static bool applied(void *arg, struct kv_snapshot_meta *ret_meta)
+{
+    const struct kv_replica *r = arg;
+
+    return r->applied_index >= least_index(r) && r->applied_index <= r->raft.last_stored &&
+           !is_replaying(r) && kv_replica_describe_applied(r, ret_meta);
 }
 
 /* Tells the core of the newest; then the log may be released, never before. */
@@ -177,9 +184,26 @@ int kv_replica_take_snapshot(struct kv_replica *r)
     return 0;
 }
 
-bool kv_replica_give_up_snapshot(struct kv_replica *r)
+/* Without a snapshot the log fills the disk, and no member can catch up. */
+enum { GIVE_UPS_MAX = 4 };
+
+bool kv_replica_give_up_snapshot(struct kv_replica *r, bool may_hold)
 {
-    if (!r->snapshots.take.under_way || r->snapshots.take.is_cancelled) {
+    struct kv_snapshot_take *take = &r->snapshots.take;
+
+    if (!take->under_way || take->is_cancelled || (may_hold && take->holds_applying)) {
+        return false;
+    }
+    if (may_hold && take->n_given_up >= GIVE_UPS_MAX) {
+        KV_REACHED("snapshot-holds-applying");
+        take->holds_applying = true;
+        KV_LOG(WARN,
+               "raft",
+               "snapshot_holds_writes",
+               "index=%" PRIu64 " reason=\"%u were given up for their memory\" "
+               "advice=\"add memory, or write less\"",
+               take->meta.index,
+               take->n_given_up);
         return false;
     }
     kv_snapshots_cancel_take(&r->snapshots);
@@ -187,7 +211,7 @@ bool kv_replica_give_up_snapshot(struct kv_replica *r)
            "raft",
            "snapshot_given_up",
            "index=%" PRIu64 " reason=\"it keeps too much memory from being freed\"",
-           r->snapshots.take.meta.index);
+           take->meta.index);
     return true;
 }
 

@@ -224,6 +224,7 @@ static void update_state(struct kv_replica *r)
         r->term_start = raft_last_index(&r->raft);
         for (size_t i = 0; i < r->n_peers; i++) {
             r->peers[i].told_commit = 0;
+            r->peers[i].room = KV_ROOM_ENOUGH; /* a report of an earlier term is outdated */
         }
     }
     if (state == RAFT_CANDIDATE && r->last_state != RAFT_CANDIDATE) {
@@ -376,5 +377,11 @@ void kv_replica_on_synced(void *arg, uint64_t sequence)
 
 void kv_replica_on_wal_failed(void *arg, const struct kv_error *error)
 {
-    kv_replica_die(arg, error->status, "%s", error->message);
+    struct kv_replica *r = arg;
+
+    /* The memory may hold the only copy of the data now, so the process must stay. */
+    r->is_log_gone = error->status == KV_NOT_FOUND && r->started;
+    if (!r->is_log_gone) {
+        kv_replica_die(r, error->status, "%s", error->message);
+    }
 }

@@ -57,6 +57,7 @@ static void note_file(void *arg, const char *name)
     static const char *const others[] = {"LOCK",
                                          "lost+found",
                                          KV_META_RESTORING ".tmp",
+                                         KV_META_APPLYING,
                                          KV_META_OPEN_TO,
                                          KV_META_OPEN_TO ".tmp",
                                          NULL};

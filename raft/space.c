@@ -153,7 +153,11 @@ bool kv_replica_can_write(const struct kv_replica *r)
 
 void kv_replica_note_room(struct kv_peer *peer, const struct raft_append_entries_result *result)
 {
-    if (result->features & 1) {
+    /* Releases before 0.11.0 report a full disk in each answer of guard 1. */
+    const bool is_of_guard_1 =
+        result->rejected == 0 && result->last_log_index == 0 && result->capacity == KV_ROOM_NONE;
+
+    if ((result->features & KV_RAFT_FEATURE_CAPACITY) && !is_of_guard_1) {
         peer->room =
             result->capacity < KV_ROOM_ENOUGH ? (enum kv_room)result->capacity : KV_ROOM_ENOUGH;
     }

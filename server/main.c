@@ -8,12 +8,14 @@
 #include "raft/io/worker.h"
 #include "server/addresses.h"
 #include "server/member.h"
+#include "server/memory.h"
 #include "server/net/http.h"
 #include "server/net/server.h"
 #include "server/net/usage_report.h"
 #include "server/node/config.h"
 #include "server/node/inspect.h"
 #include "server/node/node.h"
+#include "server/node/offline/deaths.h"
 #include "server/node/offline/export.h"
 #include "server/node/offline/recover.h"
 #include "server/node/offline/restore.h"
@@ -23,6 +25,7 @@
 #include "server/security.h"
 #include "server/turn_cpu.h"
 #include "server/users.h"
+#include "server/warnings.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -61,6 +64,7 @@ struct app {
     struct kv_worker_thread *read_worker;
     struct kv_security security;
     struct kv_users_host users;
+    struct kv_warnings warnings;
     struct kv_transport *transport;
     struct kv_server *server;
     struct kv_http *http;
@@ -72,7 +76,7 @@ struct app {
     uv_signal_t sigint;
     uv_signal_t sighup;
     uint64_t random;
-    unsigned http_connections;
+    struct kv_descriptors descriptors;
     struct kv_addresses addresses;
     struct kv_membership membership; /* with --join */
     uint64_t published_ms;
@@ -85,6 +89,7 @@ struct app {
     bool was_serving;
     struct kv_notify notify;
     struct kv_turn_cpu turn_cpu;
+    struct kv_memory memory;
 };
 
 /* ---------------------------------------------------------------- clock, timer, randomness */
@@ -234,6 +239,9 @@ static void on_fatal(void *arg, int exit_code, const struct kv_error *error)
         _exit(exit_code);
     }
     KV_LOG(ERROR, "kvd", "fatal", "exit_code=%d error=\"%s\"", exit_code, error->message);
+    if (error->status == KV_BUSY) {
+        kv_member_restart(app->argv);
+    }
     if (exit_code == EXIT_REMOVED) {
         leave_cluster(app);
         return;
@@ -249,6 +257,7 @@ static void on_stopped(void *arg)
 static void get_status(struct app *app, struct kv_node_status *ret_status)
 {
     kv_node_status_get(app->node, ret_status);
+    kv_warnings_update(&app->warnings, app->node, ret_status);
     app->has_started = app->has_started || strcmp(ret_status->role, "unavailable") != 0;
 }
 
@@ -321,7 +330,8 @@ static void on_status(void *arg, Kv__StatusResult *status)
     struct app *app = arg;
 
     kv_server_fill_status(app->server, status);
-    kv_security_fill_status(&app->security, &app->config, on_time_ms(app), status);
+    kv_security_fill_status(&app->security, status);
+    kv_warnings_fill_status(&app->warnings, app->node, status);
 }
 
 static void on_usage(void *arg, Kv__UsageReportResult *usage)
@@ -383,6 +393,7 @@ static void on_check(uv_check_t *check)
     struct app *app = check->data;
 
     uv_idle_stop(&app->turn_due);
+    kv_memory_turn(&app->memory, app->node, uv_now(&app->loop));
     kv_server_gather(app->server);
     kv_node_turn(app->node);
     /* So the other nodes work while this one writes to its clients. */
@@ -441,7 +452,8 @@ static int exit_code_of(int status)
 static int open_ports(struct app *app, struct kv_error *ret_error)
 {
     const struct kv_config *config = &app->config;
-    int status = kv_ports_open_client(config, &app->security, &app->loop, &app->server, ret_error);
+    int status = kv_ports_open_client(
+        config, &app->security, app->descriptors.over_limit, &app->loop, &app->server, ret_error);
 
     if (status == 0) {
         kv_server_set_status_source(app->server, get_http_status, app);
@@ -454,7 +466,7 @@ static int open_ports(struct app *app, struct kv_error *ret_error)
                                                         .security = app->security.net,
                                                         .get_status = get_http_status,
                                                         .arg = app,
-                                                        .max_connections = app->http_connections},
+                                                        .max_connections = app->descriptors.http},
                               &app->http,
                               ret_error);
     }
@@ -480,6 +492,7 @@ static int open_transport(struct app *app, struct kv_error *ret_error)
             .machine_version = KV_MACHINE_VERSION,
             .compress = app->config.peer_compression,
             .bulk_bytes_per_s = app->config.snapshot_bytes_per_s,
+            .accepted_max = app->descriptors.peers,
             .tls = peer_tls(app),
             .open_to = app->security.net.open_to,
             .random = clock_random,
@@ -520,6 +533,7 @@ static int open_node(struct app *app, struct kv_error *ret_error)
         .wal_segment_bytes = app->config.wal_segment_bytes,
         .snapshot_log_bytes = app->config.snapshot_log_bytes,
         .max_data_bytes = kv_process_data_limit(&app->config),
+        .entry_cache_bytes = kv_budget_bound(KV_ENTRY_CACHE_BYTES_MAX, KV_BUDGET_BUFFER_SHARE),
         .cache_prefix = app->config.speaks_memcached ? app->config.memcached_prefix : NULL,
         .root_verifier = app->users.root_verifier[0] ? app->users.root_verifier : NULL,
         .backup_bytes_per_s = app->config.snapshot_bytes_per_s,
@@ -612,6 +626,7 @@ static int start(struct app *app, struct kv_error *ret_error)
         app->storage_failed = status == KV_IO;
         return exit_code_of(status);
     }
+    kv_deaths_watch(app->config.data_dir, app->node);
     publish(app);
     kv_users_host_start(&app->users,
                         &(struct kv_users_host_parts){&app->config,
@@ -665,10 +680,12 @@ static void stop(struct app *app)
 static void prepare_process(struct app *app)
 {
     signal(SIGPIPE, SIG_IGN);
+    kv_memory_init(&app->memory, kv_process_budget(&app->config));
     if (!app->config.core_dumps) {
         kv_process_forbid_core_dumps();
     }
-    app->http_connections = kv_process_raise_descriptors(&app->config);
+    kv_warnings_init(&app->warnings, &app->config, &app->security);
+    app->descriptors = kv_process_raise_descriptors(&app->config);
     if (getrandom(&app->random, sizeof app->random, 0) != (ssize_t)sizeof app->random ||
         app->random == 0) {
         app->random = now_ns() | 1;

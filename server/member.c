@@ -173,7 +173,6 @@ void kv_member_restart_to_join(const struct kv_config *config,
                                char *const *argv)
 {
     const struct kv_disk disk = kv_disk_posix_disk(posix);
-    char program[PATH_MAX] = "";
 
     if (!has_successor(config, &disk)) {
         return;
@@ -184,6 +183,13 @@ void kv_member_restart_to_join(const struct kv_config *config,
            "directory=%s address=%s reason=\"the cluster exists, and the directory is empty\"",
            disk.name,
            find_member(config, config->node_id)->address);
+    kv_member_restart(argv);
+}
+
+void kv_member_restart(char *const *argv)
+{
+    char program[PATH_MAX] = "";
+
     /* By its path: the process would otherwise be named "exe". */
     if (readlink("/proc/self/exe", program, sizeof program - 1) > 0) {
         execv(program, argv);

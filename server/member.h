@@ -47,5 +47,7 @@ int kv_member_check_cluster(const struct kv_config *config,
 void kv_member_restart_to_join(const struct kv_config *config,
                                struct kv_disk_posix *posix,
                                char *const *argv);
+/* Replaces the process by a new start with the same arguments. Returns only after a failure. */
+void kv_member_restart(char *const *argv);
 
 #endif

@@ -1,25 +1,26 @@
 #include "server/ports.h"
 
+#include "common/available.h"
 #include "common/format.h"
 #include "common/log.h"
 
 #include <errno.h>
 #include <string.h>
-#include <unistd.h>
 #include <uv.h>
 
-static unsigned count_threads(const struct kv_config *config)
+unsigned kv_ports_count_threads(const struct kv_config *config)
 {
-    const long cores = sysconf(_SC_NPROCESSORS_ONLN);
+    const unsigned cores = kv_available_cores("");
 
     if (config->net_threads != 0) {
         return (unsigned)config->net_threads;
     }
-    return cores >= 8 ? 4 : cores >= 4 ? (unsigned)cores / 2 : cores > 2 ? 1 : 0;
+    return cores >= 8 ? 4 : cores >= 4 ? cores / 2 : cores > 2 ? 1 : 0;
 }
 
 int kv_ports_open_client(const struct kv_config *config,
                          const struct kv_security *security,
+                         unsigned max_over_limit,
                          struct uv_loop_s *loop,
                          struct kv_server **ret_server,
                          struct kv_error *ret_error)
@@ -37,8 +38,9 @@ int kv_ports_open_client(const struct kv_config *config,
         .may_lack_redis = kv_config_may_lack_redis(config),
         .redis_address = config->advertise_redis,
         .cluster_name = config->cluster,
-        .n_threads = count_threads(config),
+        .n_threads = kv_ports_count_threads(config),
         .max_connections = (unsigned)config->max_connections,
+        .max_over_limit = max_over_limit,
         .security = security->net,
         .audit = security->audit,
         .version = KVD_VERSION,

@@ -14,10 +14,13 @@ struct kv_ports {
     int redis;
 };
 
+/* Returns the number of network threads: net-threads, or what fits the cores. */
+unsigned kv_ports_count_threads(const struct kv_config *config);
 /* Binds client-listen and redis-listen. The server borrows config and security. Errors of
  * kv_server_open(). */
 int kv_ports_open_client(const struct kv_config *config,
                          const struct kv_security *security,
+                         unsigned max_over_limit,
                          struct uv_loop_s *loop,
                          struct kv_server **ret_server,
                          struct kv_error *ret_error) KV_MUST_CHECK;

@@ -5,6 +5,7 @@
 #include "common/limits.h"
 #include "common/log.h"
 #include "server/notify.h"
+#include "server/ports.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -14,55 +15,81 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
-/* For peers, snapshots, wake-ups, libraries. */
-enum { DESCRIPTORS_RESERVED = 256 };
+enum {
+    /* For loops, listeners, snapshots, backups, TLS files and look-ups; and to dial each member. */
+    DESCRIPTORS_OF_NODE = 48 + 2 * KV_MEMBERS_MAX,
+    DESCRIPTORS_OF_THREAD = 8, /* a network thread's loop, wake-ups and Redis port */
+};
 
 /* Tells the watcher that the start is over. A cancelled thread could take a SIGTERM with it. */
 enum { STARTED = SIGUSR1 };
 
 static pthread_t watcher;
 
-/* Each segment of the log is an open file. The log goes back to the older of two snapshots; the
- * next one is due after snapshot_log_bytes, or half of a state that fits into memory. */
-static uint64_t log_segments(const struct kv_config *config)
+static uint64_t least(uint64_t a, uint64_t b)
 {
-    long pages = sysconf(_SC_PHYS_PAGES);
-    uint64_t half_of_state = pages > 0 ? (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE) / 2 : 0;
-    uint64_t between =
-        config->snapshot_log_bytes > half_of_state ? config->snapshot_log_bytes : half_of_state;
+    return a < b ? a : b;
+}
+
+static uint64_t minus(uint64_t a, uint64_t b)
+{
+    return a - least(a, b);
+}
+
+/* Each segment of the log is an open file. The log goes back to the older of two snapshots; the
+ * next one is due after snapshot_log_bytes, or half of the state. */
+static uint64_t log_segments(const struct kv_config *config, uint64_t state_bytes)
+{
+    const uint64_t between =
+        config->snapshot_log_bytes > state_bytes / 2 ? config->snapshot_log_bytes : state_bytes / 2;
 
     return 2 * (between / config->wal_segment_bytes + 1);
 }
 
-unsigned kv_process_raise_descriptors(struct kv_config *config)
+/* Shares `left` descriptors between clients and the log. The log gets enough for a state that fills
+ * the memory, unless that leaves clients less than half of the limit. */
+static uint64_t fit_clients(const struct kv_config *config, uint64_t limit, uint64_t left)
 {
-    unsigned http_connections = KV_HTTP_CONNECTIONS_MAX;
+    const uint64_t safe = minus(left, log_segments(config, kv_process_memory(config)));
+    const uint64_t fair =
+        least(least(limit / 2, left - left / 4), minus(left, log_segments(config, 0)));
+    const uint64_t n = safe > fair ? safe : fair;
+
+    return n > limit / 32 ? n : limit / 32 + 1;
+}
+
+struct kv_descriptors kv_process_raise_descriptors(struct kv_config *config)
+{
+    const uint64_t of_threads =
+        kv_ports_count_threads(config) * (DESCRIPTORS_OF_THREAD + config->n_client_listeners);
+    struct kv_descriptors shares = {0};
     struct rlimit limit;
-    uint64_t reserved;
+    uint64_t left, clients;
 
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
-        return http_connections;
+        return shares;
     }
     limit.rlim_cur = limit.rlim_max;
     (void)setrlimit(RLIMIT_NOFILE, &limit);
-    if (limit.rlim_max / 8 < KV_HTTP_CONNECTIONS_MAX) {
-        http_connections = (unsigned)(limit.rlim_max / 8) + 1;
-    }
-    reserved = DESCRIPTORS_RESERVED + http_connections + log_segments(config);
-    if (limit.rlim_max != RLIM_INFINITY && limit.rlim_max < config->max_connections + reserved) {
-        uint64_t possible =
-            limit.rlim_max > 2 * reserved ? limit.rlim_max - reserved : limit.rlim_max / 2;
-
+    shares.http = (unsigned)least(limit.rlim_max / 8 + 1, KV_HTTP_CONNECTIONS_MAX);
+    shares.peers = (unsigned)least(limit.rlim_max / 8 + 1, KV_PEER_ACCEPTED_MAX);
+    shares.over_limit = (unsigned)least(limit.rlim_max / 32 + 1, KV_NET_OVER_LIMIT_MAX);
+    left = minus(limit.rlim_max,
+                 DESCRIPTORS_OF_NODE + of_threads + shares.http + shares.peers + shares.over_limit);
+    clients = fit_clients(config, limit.rlim_max, left);
+    if (clients < config->max_connections) {
         KV_LOG(WARN,
                "kvd",
                "few_descriptors",
-               "limit=%" PRIu64 " max_connections=%" PRIu64 " lowered_to=%" PRIu64,
+               "limit=%" PRIu64 " max_connections=%" PRIu64 " lowered_to=%" PRIu64
+               " log_segments=%" PRIu64 " remedy=\"raise the limit of open files\"",
                (uint64_t)limit.rlim_max,
                config->max_connections,
-               possible);
-        config->max_connections = possible;
+               clients,
+               minus(left, clients));
+        config->max_connections = clients;
     }
-    return http_connections;
+    return shares;
 }
 
 /* The kernel writes no file below a page, and starts no handler of core_pattern at exactly 1 byte.
@@ -111,9 +138,31 @@ static void *watch(void *arg)
     _exit(0);
 }
 
+uint64_t kv_process_memory(const struct kv_config *config)
+{
+    const uint64_t available = kv_available_memory("");
+
+    if (config->memory_limit_bytes == KV_CONFIG_AUTO) {
+        return available;
+    }
+    return available != 0 && available < config->memory_limit_bytes ? available
+                                                                    : config->memory_limit_bytes;
+}
+
+/* A cgroup is taken to be this node's alone. */
+uint64_t kv_process_budget(const struct kv_config *config)
+{
+    const long pages = sysconf(_SC_PHYS_PAGES);
+    const uint64_t host_share =
+        (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE) / kv_config_members_here(config);
+    const uint64_t memory = kv_process_memory(config);
+
+    return pages > 0 && host_share < memory ? host_share : memory;
+}
+
 uint64_t kv_process_data_limit(const struct kv_config *config)
 {
-    return kv_config_data_limit(config, kv_available_memory(""));
+    return kv_config_data_limit(config, kv_process_memory(config));
 }
 
 int kv_process_starts(void)

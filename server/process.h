@@ -4,13 +4,26 @@
 
 #include "server/node/config.h"
 
-/* Raises the limit of open files as far as the system allows. Lowers config->max_connections to
- * what that leaves beside the log's segments, and says so. Returns how many http connections fit.
- */
-unsigned kv_process_raise_descriptors(struct kv_config *config);
+/* The most connections that are open at once, beside max-connections. 0: the usual limit. */
+struct kv_descriptors {
+    unsigned http;
+    unsigned peers;      /* accepted on the peer port */
+    unsigned over_limit; /* of clients that are being refused */
+};
+
+/* Raises the limit of open files as far as the system allows, and gives each port a share of it, so
+ * that no connections take the descriptors of the log or of snapshots. Lowers
+ * config->max_connections if need be, and says so. */
+struct kv_descriptors kv_process_raise_descriptors(struct kv_config *config);
 
 /* Keeps the memory of this process out of core files: it holds data, passwords and private keys. */
 void kv_process_forbid_core_dumps(void);
+
+/* Returns the bytes of memory that this process may use; 0: not known. Reads files. */
+uint64_t kv_process_memory(const struct kv_config *config);
+
+/* The same for the budget (common/budget.h): first members with the same host share its memory. */
+uint64_t kv_process_budget(const struct kv_config *config);
 
 /* Of a new cluster: config->max_data_bytes, or what fits the memory of this process. */
 uint64_t kv_process_data_limit(const struct kv_config *config);

@@ -1,10 +1,9 @@
 #include "server/security.h"
 
-#include "common/format.h"
+#include "common/available.h"
 #include "common/log.h"
 
-#include <unistd.h>
-
+#include <time.h>
 enum { CORES_FOR_MORE_THREADS = 8, CORES_PER_THREAD = 4 };
 
 static const char open_by_age[] = "open-to is any, because the data directory is of an older "
@@ -56,8 +55,8 @@ int kv_security_check(const struct kv_config *config, struct kv_error *ret_error
 
 static unsigned count_threads(void)
 {
-    const long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    const unsigned n = cores >= CORES_FOR_MORE_THREADS ? (unsigned)cores / CORES_PER_THREAD : 1;
+    const unsigned cores = kv_available_cores("");
+    const unsigned n = cores >= CORES_FOR_MORE_THREADS ? cores / CORES_PER_THREAD : 1;
 
     return n < KV_CRYPTO_THREADS_MAX ? n : KV_CRYPTO_THREADS_MAX;
 }
@@ -74,6 +73,7 @@ int kv_security_open(struct kv_security *security,
     if (status != 0) {
         return status;
     }
+    security->config = config;
     net->tls = config->tls;
     net->is_admin_plain = config->tls == KV_TLS_OFF || client_files(config).require_client_cert;
     if (config->tls == KV_TLS_OFF && config->peer_tls == KV_TLS_OFF) {
@@ -122,18 +122,6 @@ int kv_security_mark(const struct kv_security *security,
     return security->data_age == KV_DATA_NONE ? kv_open_to_mark(disk, ret_error) : 0;
 }
 
-static void add_warning(void *arg, const char *warning)
-{
-    struct kv_security *security = arg;
-
-    if (security->n_warnings < KV_SECURITY_WARNINGS_MAX) {
-        char *text = security->warning_texts[security->n_warnings];
-
-        kv_format(text, sizeof security->warning_texts[0], "%s", warning);
-        security->warnings[security->n_warnings++] = text;
-    }
-}
-
 static void note_expiry(struct kv_tls_keeper *keeper, Kv__StatusResult *status)
 {
     struct kv_tls_keeper_status files;
@@ -145,33 +133,61 @@ static void note_expiry(struct kv_tls_keeper *keeper, Kv__StatusResult *status)
     }
 }
 
-void kv_security_fill_status(struct kv_security *security,
-                             const struct kv_config *config,
-                             int64_t now_ms,
-                             Kv__StatusResult *status)
+void kv_security_fill_status(const struct kv_security *security, Kv__StatusResult *status)
 {
-    struct kv_tls_keeper *const keepers[] = {security->net.keeper, security->net.peer_keeper};
+    if (security->net.keeper) {
+        note_expiry(security->net.keeper, status);
+    }
+    if (security->net.peer_keeper) {
+        note_expiry(security->net.peer_keeper, status);
+    }
+}
 
-    security->n_warnings = 0;
-    for (size_t i = 0; i < sizeof keepers / sizeof keepers[0]; i++) {
-        if (keepers[i]) {
-            note_expiry(keepers[i], status);
-            kv_tls_keeper_warn(keepers[i], now_ms, add_warning, security);
-        }
+/* A restored node has a new id. It serves alone, so the fault would show only when others join. */
+static void warn_of_node_id(const struct kv_security *security,
+                            void (*fn)(void *arg, const char *warning),
+                            void *arg)
+{
+    struct kv_tls_keeper_status files;
+
+    kv_tls_keeper_status(security->net.peer_keeper, &files);
+    if (files.info.node_id != 0 && files.info.node_id != security->config->node_id) {
+        fn(arg,
+           "the certificate for peers has the id of another node, so other nodes refuse this one: "
+           "make one without --node-id (kvctl cert node HOST)");
     }
-    kv_config_warn_security(config, add_warning, security);
+}
+
+void kv_security_warn_of_files(const struct kv_security *security,
+                               void (*fn)(void *arg, const char *warning),
+                               void *arg)
+{
+    const int64_t now_ms = (int64_t)time(NULL) * 1000;
+
+    if (security->net.keeper) {
+        kv_tls_keeper_warn(security->net.keeper, now_ms, fn, arg);
+    }
+    if (security->net.peer_keeper) {
+        kv_tls_keeper_warn(security->net.peer_keeper, now_ms, fn, arg);
+        warn_of_node_id(security, fn, arg);
+    }
+}
+
+void kv_security_warn_of_options(const struct kv_security *security,
+                                 const struct kv_config *config,
+                                 bool has_users_on,
+                                 void (*fn)(void *arg, const char *warning),
+                                 void *arg)
+{
+    kv_config_warn_security(config, fn, arg);
     if (security->is_open_by_age) {
-        add_warning(security, open_by_age);
+        fn(arg, open_by_age);
     }
-    if (status->auth_mode != KV__AUTH_MODE__AUTH_ON && kv_config_listens_beyond_loopback(config)) {
-        add_warning(security,
-                    "clients can connect from beyond loopback, and need no login: see kvctl auth");
+    if (has_users_on) {
+        kv_config_warn_with_users(config, fn, arg);
+    } else if (kv_config_listens_beyond_loopback(config)) {
+        fn(arg, "clients can connect from beyond loopback, and need no login: see kvctl auth");
     }
-    if (status->auth_mode == KV__AUTH_MODE__AUTH_ON) {
-        kv_config_warn_with_users(config, add_warning, security);
-    }
-    status->warnings = security->warnings;
-    status->n_warnings = security->n_warnings;
 }
 
 void kv_security_reload(struct kv_security *security)

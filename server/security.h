@@ -9,18 +9,12 @@
 #include "server/node/config.h"
 #include "server/node/config_open_to.h"
 
-/* Three of each keeper, four of the options, and two more. */
-enum { KV_SECURITY_WARNINGS_MAX = 12 };
-
 struct kv_security {
     struct kv_net_security net; /* for the ports; each pointer is NULL where TLS is off */
+    const struct kv_config *config;
     struct kv_audit_log *audit;
     enum kv_data_age data_age;
     bool is_open_by_age; /* open-to is `any` only because the data is of an older version */
-    /* Of the newest status. */
-    char warning_texts[KV_SECURITY_WARNINGS_MAX][KV_ERROR_MESSAGE_SIZE];
-    char *warnings[KV_SECURITY_WARNINGS_MAX];
-    size_t n_warnings;
 };
 
 /* Reads the files as a start would, for --check-config. KV_INVALID, KV_NO_MEMORY. */
@@ -38,12 +32,19 @@ void kv_security_choose_open_to(struct kv_security *security,
 int kv_security_mark(const struct kv_security *security,
                      const struct kv_disk *disk,
                      struct kv_error *ret_error) KV_MUST_CHECK;
-/* Fills in the certificate's dates and the warnings, whose texts last until the next call. Reads
- * status->auth_mode. now_ms is the wall clock. */
-void kv_security_fill_status(struct kv_security *security,
-                             const struct kv_config *config,
-                             int64_t now_ms,
-                             Kv__StatusResult *status);
+/* Fills in the dates of the certificate that expires first. */
+void kv_security_fill_status(const struct kv_security *security, Kv__StatusResult *status);
+/* Calls fn for each warning of kv_tls_keeper_warn(), of both ports, and if the certificate for
+ * peers has the id of another node. */
+void kv_security_warn_of_files(const struct kv_security *security,
+                               void (*fn)(void *arg, const char *warning),
+                               void *arg);
+/* Calls fn for each thing that the options leave open to strangers. */
+void kv_security_warn_of_options(const struct kv_security *security,
+                                 const struct kv_config *config,
+                                 bool has_users_on,
+                                 void (*fn)(void *arg, const char *warning),
+                                 void *arg);
 /* Reads the files again, on a crypto thread, and has the audit log opened again. */
 void kv_security_reload(struct kv_security *security);
 /* After the ports and the transport are closed; the loop must run once more. */

@@ -2,12 +2,14 @@
 
 #include "common/format.h"
 #include "common/log.h"
+#include "common/text.h"
 #include "raft/meta.h"
 #include "server/machine/access/users.h"
 #include "server/net/logins.h"
 #include "server/net/password.h"
 #include "server/net/token.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -21,8 +23,6 @@
 #define NOT_KNOWN UINT64_MAX
 
 enum { INDEX_TEXT_BYTES = 24 };
-
-static const char byte_order_mark[] = "\xef\xbb\xbf";
 
 /* ---------------------------------------------------------------- root-password-file */
 
@@ -43,20 +43,6 @@ static ssize_t read_file(const char *path, uint8_t *bytes, size_t size)
     return total;
 }
 
-/* Removes what editors add: a byte order mark, and the end of the line. */
-static struct kv_slice strip(struct kv_slice text)
-{
-    const size_t mark = sizeof byte_order_mark - 1;
-
-    if (text.size >= mark && memcmp(text.data, byte_order_mark, mark) == 0) {
-        text = kv_slice_of(text.data + mark, text.size - mark);
-    }
-    if (text.size > 0 && text.data[text.size - 1] == '\n') {
-        text.size -= text.size > 1 && text.data[text.size - 2] == '\r' ? 2 : 1;
-    }
-    return text;
-}
-
 static int hash_root(struct kv_users_host *host,
                      const char *path,
                      struct kv_slice password,
@@ -74,6 +60,13 @@ static int hash_root(struct kv_users_host *host,
                             path,
                             KV_PASSWORD_BYTES_MAX);
     }
+    if (isblank(password.data[0]) || isblank(password.data[password.size - 1])) {
+        KV_LOG(WARN,
+               "config",
+               "root_password_has_blanks",
+               "path=\"%s\" note=\"the spaces or tabs around the password are part of it\"",
+               path);
+    }
     status = kv_crypto_sha256(password, sha256);
     status = status ? status : kv_password_hash(sha256, host->root_verifier);
     status = status ? status : kv_crypto_random(host->token_secret, sizeof host->token_secret);
@@ -82,6 +75,27 @@ static int hash_root(struct kv_users_host *host,
                        : kv_error_set(ret_error,
                                       KV_NO_MEMORY,
                                       "no memory or no random bytes to hash the password of root");
+}
+
+static int take_root(struct kv_users_host *host,
+                     const char *path,
+                     struct kv_slice content,
+                     struct kv_error *ret_error)
+{
+    char name[sizeof "root-password-file " + 300];
+    struct kv_buf scratch;
+    int status = 0;
+
+    kv_format(name, sizeof name, "root-password-file %s", path);
+    kv_buf_init(&scratch, 2 * KV_PASSWORD_FILE_BYTES_MAX);
+    /* hash_root() refuses a longer file. */
+    if (content.size <= KV_PASSWORD_FILE_BYTES_MAX) {
+        status = kv_text_password(content, name, &scratch, &content, ret_error);
+    }
+    status = status ? status : hash_root(host, path, content, ret_error);
+    kv_crypto_cleanse(scratch.data, scratch.size);
+    kv_buf_deinit(&scratch);
+    return status;
 }
 
 static bool has_data(const struct kv_config *config)
@@ -97,8 +111,8 @@ int kv_users_host_read(struct kv_users_host *host,
                        struct kv_error *ret_error)
 {
     const char *path = config->root_password_file;
-    /* With the mark, CRLF, and a byte that shows a file that is too long. */
-    uint8_t text[KV_PASSWORD_BYTES_MAX + sizeof byte_order_mark + 2];
+    /* With a byte that shows a file that is too long. */
+    uint8_t text[KV_PASSWORD_FILE_BYTES_MAX + 1];
     const ssize_t size = path[0] ? read_file(path, text, sizeof text) : 0;
     int status = 0;
 
@@ -112,7 +126,7 @@ int kv_users_host_read(struct kv_users_host *host,
                               path,
                               strerror((int)-size));
     } else if (path[0]) {
-        status = hash_root(host, path, strip(kv_slice_of(text, (size_t)size)), ret_error);
+        status = take_root(host, path, kv_slice_of(text, (size_t)size), ret_error);
     }
     kv_crypto_cleanse(text, sizeof text);
     return status;

@@ -65,11 +65,13 @@ target_compile_definitions(redis_docs_test PRIVATE KV_SOURCE_DIR="${CMAKE_SOURCE
 target_sources(client_script_test PRIVATE support/request_text.c)
 # It reads tests/scenarios.
 target_compile_definitions(client_scenarios_test PRIVATE KV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-# Logs of the first release, and what its machine made of them.
-set(released ${CMAKE_CURRENT_SOURCE_DIR}/fixtures/a35bb3f/machine.tar.xz)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${released})
-file(ARCHIVE_EXTRACT INPUT ${released} DESTINATION ${CMAKE_CURRENT_BINARY_DIR}/fixtures/a35bb3f)
-target_compile_definitions(machine_released_test PRIVATE KV_RELEASED_DIR="${CMAKE_CURRENT_BINARY_DIR}/fixtures/a35bb3f")
+# Logs of the releases, and what their machines made of them.
+foreach(commit a35bb3f 1e0d0cec)
+    set(released ${CMAKE_CURRENT_SOURCE_DIR}/fixtures/${commit}/machine.tar.xz)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${released})
+    file(ARCHIVE_EXTRACT INPUT ${released} DESTINATION ${CMAKE_CURRENT_BINARY_DIR}/fixtures/${commit})
+endforeach()
+target_compile_definitions(machine_released_test PRIVATE KV_RELEASED_DIR="${CMAKE_CURRENT_BINARY_DIR}/fixtures")
 target_compile_definitions(machine_history_test PRIVATE KV_FIXTURES_DIR="${CMAKE_CURRENT_SOURCE_DIR}/fixtures")
 target_compile_definitions(machine_streams_test PRIVATE KV_FIXTURES_DIR="${CMAKE_CURRENT_SOURCE_DIR}/fixtures")
 # Their allocations fail when they want them to.
@@ -142,7 +144,7 @@ endfunction()
 
 # More than there are: no other test runs meanwhile. tests/run finds these tests by their second label, alone.
 set(alone PROCESSORS 1000)
-file(GLOB pytest_files CONFIGURE_DEPENDS layers/test_*.py integration/test_*.py fault/test_*.py fuzz/test_*.py)
+file(GLOB pytest_files CONFIGURE_DEPENDS layers/test_*.py integration/test_*.py fault/test_*.py fuzz/test_*.py memory/test_*.py)
 foreach(file ${pytest_files})
     if(file MATCHES "/layers/")
         kv_add_pytest(unit ${file} 60)
@@ -155,7 +157,7 @@ foreach(file ${pytest_files})
     elseif(file MATCHES "/test_(redis_clients|node_core)")
         kv_add_pytest(clients ${file} 300 ${alone})
     elseif(file MATCHES "/test_released")
-        # It builds the first release, once.
+        # It builds the releases, once.
         kv_add_pytest(released ${file} 900 ${alone})
     elseif(file MATCHES "/test_docs")
         kv_add_pytest(docs ${file} 300)

@@ -74,6 +74,7 @@ static int check_chain(const char *path,
         if (i == 0 || end_ms < ret_info->expires_at_ms) {
             ret_info->expires_at_ms = end_ms;
             ret_info->lifetime_ms = end_ms - kv_tls_time_ms(X509_get0_notBefore(cert));
+            ret_info->is_expiry_of_ca = i > 0;
         }
     }
     return 0;
@@ -99,6 +100,7 @@ static int use_identity(struct kv_tls_context *context,
         goto out;
     }
     leaf = sk_X509_shift(certs);
+    context->info.node_id = kv_tls_cert_node_id(leaf);
     if (X509_check_private_key(leaf, key) != 1) {
         status = kv_error_set(ret_error,
                               KV_INVALID,
@@ -125,17 +127,17 @@ out:
 
 /* ---------------------------------------------------------------- CAs and CRLs */
 
-static bool is_signed_by_one_of(X509_CRL *crl, STACK_OF(X509) * cas)
+static X509 *find_signer(X509_CRL *crl, STACK_OF(X509) * cas)
 {
     for (int i = 0; i < sk_X509_num(cas); i++) {
         X509 *ca = sk_X509_value(cas, i);
 
         if (X509_NAME_cmp(X509_CRL_get_issuer(crl), X509_get_subject_name(ca)) == 0 &&
             X509_CRL_verify(crl, X509_get0_pubkey(ca)) == 1) {
-            return true;
+            return ca;
         }
     }
-    return false;
+    return NULL;
 }
 
 static int use_crls(struct kv_tls_context *context,
@@ -147,12 +149,14 @@ static int use_crls(struct kv_tls_context *context,
     char name[KV_TLS_NAME_TEXT_BYTES];
     const int status = kv_tls_read_crls(path, &context->crls, ret_error);
 
+    context->crl_signers = sk_X509_new_null();
     for (int i = 0; status == 0 && i < sk_X509_CRL_num(context->crls); i++) {
         X509_CRL *crl = sk_X509_CRL_value(context->crls, i);
         const ASN1_TIME *end = X509_CRL_get0_nextUpdate(crl);
+        X509 *signer = find_signer(crl, cas);
 
         /* The CRL of another CA would revoke nothing, and no error would show that. */
-        if (!is_signed_by_one_of(crl, cas)) {
+        if (!signer) {
             return kv_error_set(ret_error,
                                 KV_INVALID,
                                 "the CRL of %s in %.250s is signed by no CA of the CA file: add "
@@ -160,6 +164,11 @@ static int use_crls(struct kv_tls_context *context,
                                 kv_tls_name_text(X509_CRL_get_issuer(crl), name),
                                 path);
         }
+        if (!X509_add_cert(context->crl_signers, signer, X509_ADD_FLAG_UP_REF)) {
+            return no_memory(ret_error);
+        }
+        /* Otherwise the first handshake sorts it, while others wait. */
+        sk_X509_REVOKED_sort(X509_CRL_get_REVOKED(crl));
         if (end && (*first_ms == 0 || kv_tls_time_ms(end) < *first_ms)) {
             *first_ms = kv_tls_time_ms(end);
         }
@@ -324,7 +333,14 @@ static int fill(struct kv_tls_context *context,
         status = kv_error_set(
             ret_error, KV_INVALID, "the key %.300s needs its certificate", options->key_file);
     }
-    return status == 0 ? use_trust(context, options, ret_error) : status;
+    if (status == 0) {
+        status = use_trust(context, options, ret_error);
+    }
+    if (status == 0 && is_given(options->cert_file) &&
+        (options->only_accepts || options->is_for_peers)) {
+        status = kv_tls_examine_own(context, options, ret_error);
+    }
+    return status;
 }
 
 int kv_tls_context_open(const struct kv_tls_context_options *options,
@@ -364,6 +380,8 @@ void kv_tls_context_release(struct kv_tls_context *context)
     SSL_CTX_free(context->ssl);
     X509_STORE_free(context->store);
     sk_X509_CRL_pop_free(context->crls, X509_CRL_free);
+    sk_X509_pop_free(context->crl_signers, X509_free);
+    kv_tls_peer_release(context->own);
     free(context);
 }
 

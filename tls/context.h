@@ -20,6 +20,7 @@ struct kv_tls_context_options {
     const char *crl_file; /* each CRL is signed by a CA of ca_file */
     bool require_client_cert;
     bool only_accepts; /* no connection is made with it, so the CAs of the system are not read */
+    bool is_for_peers; /* the other side verifies the own certificate by the same CAs */
     bool only_tls13;   /* otherwise also 1.2, with ECDHE and AEAD */
     bool no_tickets;   /* no session is resumed */
     /* ALPN names, ended by NULL, the preferred one first. A client offers them, a server chooses
@@ -31,10 +32,13 @@ struct kv_tls_context_options {
 
 /* Times are milliseconds since 1970. */
 struct kv_tls_context_info {
-    /* Of the certificate in cert_file that expires first; 0 without that file. */
+    /* Of the certificate in cert_file that expires first; 0 without that file. With only_accepts or
+     * is_for_peers, its CAs in ca_file count too. */
     int64_t expires_at_ms;
     int64_t lifetime_ms;
+    bool is_expiry_of_ca;
     int64_t crl_expires_at_ms;            /* of the CRL that expires first; 0: none does */
+    uint64_t node_id;                     /* of the own certificate, as in struct kv_tls_peer */
     uint8_t fingerprint[KV_SHA256_BYTES]; /* of the own certificate */
 };
 
@@ -58,5 +62,7 @@ uint64_t kv_tls_files_stamp(const struct kv_tls_context_options *options);
 #define KV_TLS_TIME_TEXT_BYTES 24u
 /* Writes a time as the messages of this layer have it, and returns the text. */
 const char *kv_tls_time_text(int64_t time_ms, char ret_text[KV_TLS_TIME_TEXT_BYTES]);
+/* Replaces quotes, and bytes other than printable ASCII, in a name from the other side. */
+void kv_tls_make_printable(char *text);
 
 #endif

@@ -34,8 +34,7 @@ const char *kv_tls_time_text(int64_t time_ms, char ret_text[KV_TLS_TIME_TEXT_BYT
     return ret_text;
 }
 
-/* The other side has chosen these bytes, and they go into a log. */
-static void make_printable(char *text)
+void kv_tls_make_printable(char *text)
 {
     for (; *text; text++) {
         if ((uint8_t)*text < ' ' || (uint8_t)*text > '~' || *text == '"') {
@@ -51,7 +50,7 @@ const char *kv_tls_name_text(const X509_NAME *name, char ret_text[KV_TLS_NAME_TE
         return ret_text;
     }
     memmove(ret_text, ret_text + 1, strlen(ret_text));
-    make_printable(ret_text);
+    kv_tls_make_printable(ret_text);
     return ret_text;
 }
 
@@ -99,9 +98,6 @@ static void describe_fault(int code, X509 *cert, bool is_of_server, char *ret_te
                   size,
                   "is not for this use: get one with the extended key usage %s",
                   is_of_server ? "serverAuth" : "clientAuth");
-        break;
-    case X509_V_ERR_UNABLE_TO_GET_CRL:
-        kv_format(ret_text, size, "has no matching CRL of %s: add it to the CRL file", issuer);
         break;
     default:
         kv_format(ret_text, size, "is refused: %s", X509_verify_cert_error_string(code));
@@ -163,7 +159,7 @@ int kv_tls_explain_name(X509 *cert, const char *host, struct kv_error *ret_error
         append_host(sk_GENERAL_NAME_value(names, i), text);
     }
     GENERAL_NAMES_free(names);
-    make_printable(text);
+    kv_tls_make_printable(text);
     return kv_error_set(ret_error,
                         KV_PERMISSION,
                         "the server's certificate is for %s, not for %.200s: use one of its names, "

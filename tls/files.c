@@ -5,9 +5,12 @@
 #include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/pkcs12.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+enum { DER_FIRST_BYTE = V_ASN1_SEQUENCE | V_ASN1_CONSTRUCTED };
 
 static int no_memory(const char *path, struct kv_error *ret_error)
 {
@@ -74,6 +77,79 @@ static int read_file(const char *what,
                         strerror(code));
 }
 
+/* A form of a file that is not read, and the command that makes PEM of it. */
+struct form {
+    const char *name; /* NULL: no known one */
+    const char *command;
+};
+
+static struct form utf16_form(const uint8_t *data, long size)
+{
+    if (size < 2) {
+        return (struct form){0};
+    }
+    if (memcmp(data, "\xff\xfe", 2) == 0 || memcmp(data, "\xfe\xff", 2) == 0) {
+        return (struct form){"UTF-16", "iconv -f UTF-16 -t UTF-8"};
+    }
+    if ((data[0] == 0) != (data[1] == 0)) {
+        return (struct form){"UTF-16",
+                             data[0] ? "iconv -f UTF-16LE -t UTF-8" : "iconv -f UTF-16BE -t UTF-8"};
+    }
+    return (struct form){0};
+}
+
+static bool is_der_of(const ASN1_ITEM *type, const uint8_t *data, long size)
+{
+    ASN1_VALUE *value = ASN1_item_d2i(NULL, &data, size, type);
+
+    ASN1_item_free(value, type);
+    return value != NULL;
+}
+
+static bool is_der_key(const uint8_t *data, long size)
+{
+    EVP_PKEY *key = d2i_AutoPrivateKey(NULL, &data, size);
+
+    EVP_PKEY_free(key);
+    return key != NULL;
+}
+
+/* Looks at bytes that are not read yet. */
+static struct form form_of(BIO *bytes, bool is_for_key)
+{
+    uint8_t *data = NULL;
+    const long size = BIO_get_mem_data(bytes, &data);
+
+    if (size == 0 || data[0] != DER_FIRST_BYTE) {
+        return utf16_form(data, size);
+    }
+    if (is_der_of(ASN1_ITEM_rptr(PKCS12), data, size)) {
+        return (struct form){"PFX (PKCS #12)",
+                             is_for_key ? "openssl pkcs12 -nocerts -noenc -in"
+                                        : "openssl pkcs12 -nokeys -in"};
+    }
+    if (is_for_key) {
+        return (struct form){is_der_key(data, size) ? "DER" : NULL, "openssl pkey -inform der -in"};
+    }
+    if (is_der_of(ASN1_ITEM_rptr(PKCS7), data, size)) {
+        return (struct form){"P7B (PKCS #7)", "openssl pkcs7 -inform der -print_certs -in"};
+    }
+    return (struct form){is_der_of(ASN1_ITEM_rptr(X509), data, size) ? "DER" : NULL,
+                         "openssl x509 -inform der -in"};
+}
+
+static int
+refuse_form(const char *what, const char *path, struct form form, struct kv_error *ret_error)
+{
+    return kv_error_set(ret_error,
+                        KV_INVALID,
+                        "the %s file %.300s is %s, and must be PEM: convert it with %s FILE >NEW",
+                        what,
+                        path,
+                        form.name,
+                        form.command);
+}
+
 /* Tells whether the last read of PEM found no further block, rather than a damaged one. */
 static bool is_at_end(void)
 {
@@ -104,6 +180,7 @@ int kv_tls_read_certs(const char *what,
     X509 *cert;
     int status = certs ? read_file(what, path, KV_TLS_FILE_BYTES_MAX, &bytes, ret_error)
                        : no_memory(path, ret_error);
+    const struct form form = status == 0 ? form_of(bytes, false) : (struct form){0};
 
     while (status == 0 && (cert = PEM_read_bio_X509_AUX(bytes, NULL, refuse_passphrase, NULL))) {
         if (sk_X509_push(certs, cert) <= 0) {
@@ -111,7 +188,9 @@ int kv_tls_read_certs(const char *what,
             status = no_memory(path, ret_error);
         }
     }
-    if (status == 0 && !is_at_end()) {
+    if (status == 0 && sk_X509_num(certs) == 0 && form.name) {
+        status = refuse_form(what, path, form, ret_error);
+    } else if (status == 0 && !is_at_end()) {
         status =
             kv_error_set(ret_error,
                          KV_INVALID,
@@ -141,18 +220,23 @@ int kv_tls_read_key(const char *path, EVP_PKEY **ret_key, struct kv_error *ret_e
 {
     BIO *bytes = NULL;
     EVP_PKEY *key;
+    struct form form;
     bool is_encrypted = false;
     const int status = read_file("key", path, KV_TLS_FILE_BYTES_MAX, &bytes, ret_error);
 
     if (status != 0) {
         return status;
     }
+    form = form_of(bytes, true);
     key = PEM_read_bio_PrivateKey(bytes, NULL, refuse_passphrase, &is_encrypted);
     ERR_clear_error();
     BIO_free(bytes);
     if (key) {
         *ret_key = key;
         return 0;
+    }
+    if (form.name) {
+        return refuse_form("key", path, form, ret_error);
     }
     if (is_encrypted) {
         return kv_error_set(ret_error,
@@ -177,9 +261,10 @@ static X509_CRL *next_crl(BIO *bytes, bool is_der)
 static int
 parse_crls(const char *path, BIO *bytes, STACK_OF(X509_CRL) * ret_crls, struct kv_error *ret_error)
 {
-    char *first = NULL;
-    const bool is_der =
-        BIO_get_mem_data(bytes, &first) > 0 && first[0] == (V_ASN1_SEQUENCE | V_ASN1_CONSTRUCTED);
+    uint8_t *data = NULL;
+    const long size = BIO_get_mem_data(bytes, &data);
+    const bool is_der = size > 0 && data[0] == DER_FIRST_BYTE;
+    const struct form form = is_der ? (struct form){0} : utf16_form(data, size);
     bool is_whole = true;
 
     while (!BIO_eof(bytes)) {
@@ -193,6 +278,9 @@ parse_crls(const char *path, BIO *bytes, STACK_OF(X509_CRL) * ret_crls, struct k
             X509_CRL_free(crl);
             return no_memory(path, ret_error);
         }
+    }
+    if (sk_X509_CRL_num(ret_crls) == 0 && form.name) {
+        return refuse_form("CRL", path, form, ret_error);
     }
     if (!is_whole || sk_X509_CRL_num(ret_crls) == 0) {
         return kv_error_set(ret_error,

@@ -17,6 +17,9 @@ struct kv_tls_context {
     /* CAs and CRLs. They are not in `ssl`, which lives as long as its last connection. */
     X509_STORE *store;
     STACK_OF(X509_CRL) * crls;
+    STACK_OF(X509) * crl_signers; /* the CA of each CRL */
+    struct kv_tls_peer *own;      /* of a node; may be NULL */
+    struct kv_error own_fault;    /* why the other side would refuse it; status 0: it would not */
     bool has_ca_file;
     bool require_client_cert;
     bool is_pinned;
@@ -69,10 +72,13 @@ struct kv_tls_chain {
 };
 struct kv_tls_check {
     const char *host; /* may be NULL */
+    int64_t at_ms;    /* since 1970; 0: now */
     bool ignore_dates;
+    bool ignore_crls;
     /* Results. */
-    int code; /* X509_V_... */
-    int64_t expires_at_ms;
+    int code;              /* X509_V_... */
+    int64_t expires_at_ms; /* of the certificate that expires first */
+    int64_t lifetime_ms;
 };
 /* Verifies a chain against the context. KV_PERMISSION with the reason; KV_NO_MEMORY. */
 int kv_tls_verify(const struct kv_tls_context *context,
@@ -82,8 +88,15 @@ int kv_tls_verify(const struct kv_tls_context *context,
 /* Replaces OpenSSL's verification in a handshake. */
 int kv_tls_on_certificate(X509_STORE_CTX *sent, void *arg);
 
+/* own.c. Verifies the certificate of a node against its CAs, and completes the context. KV_INVALID:
+ * one of its CAs is outside of its dates. KV_NO_MEMORY. */
+int kv_tls_examine_own(struct kv_tls_context *context,
+                       const struct kv_tls_context_options *options,
+                       struct kv_error *ret_error) KV_MUST_CHECK;
+
 /* peer.c. Takes references of its own. NULL: no memory. */
 struct kv_tls_peer *kv_tls_peer_new(const struct kv_tls_chain *chain, int64_t expires_at_ms);
+uint64_t kv_tls_cert_node_id(X509 *cert);
 bool kv_tls_cert_names_host(X509 *cert, const char *host);
 /* Copies the host without brackets, zone and final dot. Returns whether it is an IP address. */
 bool kv_tls_bare_host(const char *host, char ret_host[KV_NAME_BYTES_MAX + 1]);

@@ -105,6 +105,13 @@ static bool read_names(struct kv_tls_peer *facts, X509 *cert)
     return true;
 }
 
+uint64_t kv_tls_cert_node_id(X509 *cert)
+{
+    struct kv_tls_peer facts = {0};
+
+    return read_names(&facts, cert) ? facts.node_id : KV_TLS_NO_NODE;
+}
+
 struct kv_tls_peer *kv_tls_peer_new(const struct kv_tls_chain *chain, int64_t expires_at_ms)
 {
     struct peer *peer = calloc(1, sizeof *peer);

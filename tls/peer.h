@@ -30,5 +30,10 @@ bool kv_tls_peer_names_host(const struct kv_tls_peer *peer, const char *host);
 int kv_tls_peer_verify(const struct kv_tls_peer *peer,
                        const struct kv_tls_context *context,
                        struct kv_error *ret_error) KV_MUST_CHECK;
+/* Gives the certificate of a context with only_accepts or is_for_peers, borrowed; NULL if its names
+ * cannot be read. KV_PERMISSION: the other side would refuse it. CRLs do not count. */
+int kv_tls_peer_of_context(const struct kv_tls_context *context,
+                           const struct kv_tls_peer **ret_peer,
+                           struct kv_error *ret_error) KV_MUST_CHECK;
 
 #endif

@@ -3,47 +3,50 @@
 
 #include <openssl/err.h>
 
-static bool has_crl_of(const struct kv_tls_context *context, const X509_NAME *issuer)
+/* OpenSSL's own check chooses one CRL for a certificate, and refuses the certificate if none fits.
+ * Here each list counts that the key of the certificate's issuer has signed, whatever its dates and
+ * its scope. */
+static bool is_revoked(const struct kv_tls_context *context, X509 *cert)
 {
     for (int i = 0; i < sk_X509_CRL_num(context->crls); i++) {
-        if (X509_NAME_cmp(X509_CRL_get_issuer(sk_X509_CRL_value(context->crls, i)), issuer) == 0) {
+        X509_REVOKED *entry;
+
+        /* 2 would be an entry of a delta CRL that ends a hold. */
+        if (X509_CRL_get0_by_cert(sk_X509_CRL_value(context->crls, i), &entry, cert) == 1 &&
+            X509_verify(cert, X509_get0_pubkey(sk_X509_value(context->crl_signers, i))) != 0) {
             return true;
         }
     }
     return false;
 }
 
-/* Lets the faults pass that would refuse all certificates of a CA. OpenSSL then goes on, and still
- * refuses what an expired CRL lists. */
-static int on_fault(int is_good, X509_STORE_CTX *verification)
+/* Marks the first revoked certificate of a verified chain as the fault. */
+static bool find_revoked(const struct kv_tls_context *context, X509_STORE_CTX *verification)
 {
-    const struct kv_tls_context *context = X509_STORE_CTX_get_app_data(verification);
+    STACK_OF(X509) *certs = X509_STORE_CTX_get0_chain(verification);
 
-    if (is_good) {
-        return 1;
+    for (int depth = 0; depth < sk_X509_num(certs); depth++) {
+        if (is_revoked(context, sk_X509_value(certs, depth))) {
+            X509_STORE_CTX_set_error(verification, X509_V_ERR_CERT_REVOKED);
+            X509_STORE_CTX_set_error_depth(verification, depth);
+            X509_STORE_CTX_set_current_cert(verification, sk_X509_value(certs, depth));
+            return true;
+        }
     }
-    switch (X509_STORE_CTX_get_error(verification)) {
-    case X509_V_ERR_CRL_HAS_EXPIRED:
-    case X509_V_ERR_CRL_NOT_YET_VALID:
-        return 1;
-    case X509_V_ERR_UNABLE_TO_GET_CRL:
-        return !has_crl_of(context,
-                           X509_get_issuer_name(X509_STORE_CTX_get_current_cert(verification)));
-    default:
-        return 0;
-    }
+    return false;
 }
 
-static int64_t first_expiry_ms(STACK_OF(X509) * certs)
+static void note_first_expiry(STACK_OF(X509) * certs, struct kv_tls_check *check)
 {
-    int64_t first_ms = INT64_MAX;
-
     for (int i = 0; i < sk_X509_num(certs); i++) {
-        const int64_t end_ms = kv_tls_time_ms(X509_get0_notAfter(sk_X509_value(certs, i)));
+        const X509 *cert = sk_X509_value(certs, i);
+        const int64_t end_ms = kv_tls_time_ms(X509_get0_notAfter(cert));
 
-        first_ms = end_ms < first_ms ? end_ms : first_ms;
+        if (i == 0 || end_ms < check->expires_at_ms) {
+            check->expires_at_ms = end_ms;
+            check->lifetime_ms = end_ms - kv_tls_time_ms(X509_get0_notBefore(cert));
+        }
     }
-    return first_ms;
 }
 
 static int verify_pinned(const uint8_t *pinned,
@@ -69,26 +72,17 @@ static int verify_pinned(const uint8_t *pinned,
 static bool prepare(X509_STORE_CTX *verification,
                     const struct kv_tls_context *context,
                     const struct kv_tls_chain *chain,
-                    bool ignore_dates)
+                    const struct kv_tls_check *check)
 {
-    /* OpenSSL only hands the pointer back. */
-    const union {
-        const struct kv_tls_context *context;
-        void *data;
-    } app = {context};
-
     if (!X509_STORE_CTX_init(verification, context->store, chain->leaf, chain->issuers) ||
         !X509_STORE_CTX_set_default(verification,
-                                    chain->is_of_server ? "ssl_server" : "ssl_client") ||
-        !X509_STORE_CTX_set_app_data(verification, app.data)) {
+                                    chain->is_of_server ? "ssl_server" : "ssl_client")) {
         return false;
     }
-    X509_STORE_CTX_set_verify_cb(verification, on_fault);
-    if (context->crls) {
-        X509_STORE_CTX_set0_crls(verification, context->crls);
-        X509_STORE_CTX_set_flags(verification, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
+    if (check->at_ms != 0) {
+        X509_STORE_CTX_set_time(verification, 0, check->at_ms / 1000);
     }
-    if (ignore_dates) {
+    if (check->ignore_dates) {
         X509_STORE_CTX_set_flags(verification, X509_V_FLAG_NO_CHECK_TIME);
     }
     return true;
@@ -107,10 +101,11 @@ int kv_tls_verify(const struct kv_tls_context *context,
     }
     ERR_set_mark();
     verification = X509_STORE_CTX_new();
-    if (!verification || !prepare(verification, context, chain, check->ignore_dates)) {
+    if (!verification || !prepare(verification, context, chain, check)) {
         check->code = X509_V_ERR_OUT_OF_MEM;
         status = kv_error_set(ret_error, KV_NO_MEMORY, "no memory to verify a certificate");
-    } else if (X509_verify_cert(verification) != 1) {
+    } else if (X509_verify_cert(verification) != 1 ||
+               (!check->ignore_crls && find_revoked(context, verification))) {
         check->code = X509_STORE_CTX_get_error(verification);
         status = kv_tls_explain_chain(verification, chain->is_of_server, ret_error);
     } else if (check->host && !kv_tls_cert_names_host(chain->leaf, check->host)) {
@@ -118,7 +113,7 @@ int kv_tls_verify(const struct kv_tls_context *context,
         status = kv_tls_explain_name(chain->leaf, check->host, ret_error);
     } else {
         check->code = X509_V_OK;
-        check->expires_at_ms = first_expiry_ms(X509_STORE_CTX_get0_chain(verification));
+        note_first_expiry(X509_STORE_CTX_get0_chain(verification), check);
     }
     X509_STORE_CTX_free(verification);
     ERR_pop_to_mark();

@@ -1,5 +1,6 @@
 /* Small collections, as redis keeps them in one string. They are read from the front, so the sizes
  * that lead backwards are skipped. */
+#include "common/fiber.h"
 #include "proto/rdb/internal.h"
 
 enum { ZIPLIST_HEAD_BYTES = 10, INTSET_HEAD_BYTES = 8, ZIPLIST_LONG_PREVIOUS = 0xfe };
@@ -172,6 +173,7 @@ struct kv_slice kv_rdb_pack_next(struct kv_rdb_pack *pack)
     const size_t before = pack->rest.size;
     struct kv_slice entry;
 
+    kv_fiber_step();
     pack->n++;
     pack->reader->steps += KV_RDB_STRING_STEPS;
     if (pack->kind == KV_RDB_INTSET) {

@@ -1,4 +1,5 @@
 /* Numbers and strings of the format, from a payload or from the blocks of a file. */
+#include "common/fiber.h"
 #include "proto/rdb/internal.h"
 
 #include <inttypes.h>
@@ -230,6 +231,7 @@ static struct head get_head(struct kv_rdb_reader *reader)
     const uint64_t first = kv_rdb_get_fixed(reader, 1);
     struct head head = {0};
 
+    kv_fiber_step();
     reader->steps += KV_RDB_STRING_STEPS;
     if (first < 0xc0) {
         head.stored = head.size = get_length_after(reader, first);

@@ -1,6 +1,8 @@
 /* Values of all types but streams, and the pieces in which they leave. */
 #include "proto/rdb/internal.h"
 
+#include "common/decimal.h"
+
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -140,7 +142,7 @@ static double parse_score(struct kv_slice text)
     }
     memcpy(copy, text.data, text.size);
     copy[text.size] = '\0';
-    score = strtod(copy, &end);
+    score = kv_decimal_reader(copy, &end);
     return end == copy + text.size ? score : NAN;
 }
 

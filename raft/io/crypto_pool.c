@@ -8,8 +8,6 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 /* Each list is a ring around a job that stands for its head. One mutex guards all lists. */
 struct kv_crypto_pool {
@@ -84,10 +82,7 @@ static void run_job(struct kv_crypto_pool *pool, struct kv_crypto_job *job)
 static void *run_thread(void *arg)
 {
     struct kv_crypto_pool *pool = arg;
-    const id_t self = (id_t)gettid();
 
-    /* On Linux each thread has a nice value of its own. */
-    (void)setpriority(PRIO_PROCESS, self, getpriority(PRIO_PROCESS, self) + KV_CRYPTO_NICE);
     pthread_mutex_lock(&pool->mutex);
     while (!pool->is_stopping) {
         struct kv_crypto_job *job = first_job(pool);

@@ -1,6 +1,6 @@
-/* Threads of low priority for cryptography that takes long, such as handshakes. Any loop submits
- * jobs through an inbox of its own, and gets them back there. The submitters bound the queue: a
- * connection has one job at a time. */
+/* Threads for cryptography that takes long, such as handshakes. Any loop submits jobs through an
+ * inbox of its own, and gets them back there. The submitters bound the queue: a connection has one
+ * job at a time. */
 #ifndef KV_RAFT_IO_CRYPTO_POOL_H
 #define KV_RAFT_IO_CRYPTO_POOL_H
 

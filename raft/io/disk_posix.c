@@ -1,4 +1,4 @@
-#define _GNU_SOURCE /* F_OFD_SETLK */
+#define _GNU_SOURCE /* F_OFD_SETLK, statx */
 #include "raft/io/disk_posix.h"
 
 #include "common/log.h"
@@ -359,6 +359,7 @@ static bool is_name_of_kvd(const char *name)
                                            "joining",
                                            "removed",
                                            "restoring",
+                                           "applying",
                                            "admin.key",
                                            "users-on",
                                            "open-to-private",
@@ -431,6 +432,25 @@ static int disk_lock(void *arg, const char *path)
     return 0;
 }
 
+/* Asks for the inode's number alone: a file whose times were read gets finer ones from Linux 6.13
+ * on, and each write then changes its inode. */
+static bool disk_is_gone(void *arg, struct kv_file *file, const char *path)
+{
+    const struct kv_disk_posix *disk = arg;
+    char whole[PATH_MAX];
+    struct statx named, held;
+
+    if (snprintf(whole, sizeof whole, "%s/%s", disk->path, path) >= (int)sizeof whole) {
+        return false;
+    }
+    if (statx(AT_FDCWD, whole, 0, STATX_INO, &named) < 0) {
+        return errno == ENOENT || errno == ENOTDIR;
+    }
+    return statx(file->fd, "", AT_EMPTY_PATH, STATX_INO, &held) == 0 &&
+           (named.stx_ino != held.stx_ino || named.stx_dev_major != held.stx_dev_major ||
+            named.stx_dev_minor != held.stx_dev_minor);
+}
+
 static uint64_t disk_now_ns(void *arg)
 {
     struct timespec now;
@@ -460,6 +480,7 @@ static const struct kv_disk_ops ops = {
     .free_bytes = disk_free_bytes,
     .lock = disk_lock,
     .forget = disk_forget,
+    .is_gone = disk_is_gone,
     .now_ns = disk_now_ns,
 };
 

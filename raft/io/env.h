@@ -53,6 +53,9 @@ struct kv_disk_ops {
     /* These bytes are on disk and will not be read soon: memory need not hold them. NULL: it may
      * as well. */
     void (*forget)(void *disk, struct kv_file *file, uint64_t offset, uint64_t size);
+    /* Whether a new start would not find this open file at its path: it was deleted or replaced, or
+     * a directory above it was. False in doubt. NULL: no file is ever gone. */
+    bool (*is_gone)(void *disk, struct kv_file *file, const char *path);
     /* Monotonic, for statistics alone; NULL: they stay 0. */
     uint64_t (*now_ns)(void *disk);
 };

@@ -7,11 +7,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
-#include <time.h>
 #include <uv.h>
-
-/* A warning that stays true is logged again after so many looks at the files: each hour. */
-enum { CHECKS_PER_WARNING = 60 };
 
 /* One look at the files. The crypto thread owns it while the job is out. */
 struct reload {
@@ -31,27 +27,14 @@ struct kv_tls_keeper {
     bool is_reloading;
     bool is_reload_due; /* a signal came during a reload */
     bool is_closing;
-    unsigned n_quiet_checks; /* until the next warning */
+    kv_tls_judge_fn judge; /* may be NULL */
+    void *judge_arg;
     atomic_uint_fast64_t generation;
     pthread_mutex_t mutex; /* guards the rest */
     struct kv_tls_context *context;
     uint64_t n_failed_reloads;
     bool has_failed;
 };
-
-static void log_warning(void *arg, const char *warning)
-{
-    struct kv_tls_keeper *keeper = arg;
-
-    keeper->n_quiet_checks = CHECKS_PER_WARNING;
-    KV_LOG(WARN, "tls", "attention", "warning=\"%s\"", warning);
-}
-
-static void log_warnings(struct kv_tls_keeper *keeper)
-{
-    keeper->n_quiet_checks = 0;
-    kv_tls_keeper_warn(keeper, (int64_t)time(NULL) * 1000, log_warning, keeper);
-}
 
 static void log_context(struct kv_tls_keeper *keeper, const char *event)
 {
@@ -63,7 +46,6 @@ static void log_context(struct kv_tls_keeper *keeper, const char *event)
            "for=%s expires=%s",
            keeper->options.name,
            kv_tls_time_text(kv_tls_context_info(keeper->context)->expires_at_ms, date));
-    log_warnings(keeper);
 }
 
 /* ---------------------------------------------------------------- reloading */
@@ -112,13 +94,41 @@ static void note_failure(struct kv_tls_keeper *keeper)
     keeper->n_failed_reloads++;
     keeper->has_failed = true;
     pthread_mutex_unlock(&keeper->mutex);
-    keeper->n_quiet_checks = CHECKS_PER_WARNING;
     KV_LOG(ERROR,
            "tls",
            "reload_failed",
            "for=%s error=\"%s\"",
            keeper->options.name,
            keeper->reload.error.message);
+}
+
+static int check_own(const struct kv_tls_keeper *keeper,
+                     const struct kv_tls_context *context,
+                     struct kv_error *ret_error)
+{
+    const struct kv_tls_peer *own = NULL;
+    const int status = kv_tls_peer_of_context(context, &own, ret_error);
+
+    return status == 0 && keeper->judge ? keeper->judge(keeper->judge_arg, own, ret_error) : status;
+}
+
+/* Tells whether new files would get the node's certificate refused. If the present ones fail the
+ * same check, it says nothing: the other nodes may have other CAs, or other addresses for this one.
+ */
+static bool would_lock_out(struct kv_tls_keeper *keeper, const struct kv_tls_context *context)
+{
+    struct kv_error fault;
+
+    if (check_own(keeper, keeper->context, &fault) != 0 ||
+        check_own(keeper, context, &fault) == 0) {
+        return false;
+    }
+    kv_error_set(&keeper->reload.error,
+                 KV_INVALID,
+                 "with these files %s would refuse this node: %.440s",
+                 keeper->options.name,
+                 fault.message);
+    return true;
 }
 
 static void on_reloaded(struct kv_crypto_job *job)
@@ -132,12 +142,11 @@ static void on_reloaded(struct kv_crypto_job *job)
         kv_tls_context_release(context);
         return;
     }
-    if (context) {
+    if (context && !would_lock_out(keeper, context)) {
         install(keeper, context);
     } else if (keeper->reload.has_read) {
+        kv_tls_context_release(context);
         note_failure(keeper);
-    } else if (keeper->n_quiet_checks == 0 || --keeper->n_quiet_checks == 0) {
-        log_warnings(keeper);
     }
     if (keeper->is_reload_due) {
         keeper->is_reload_due = false;
@@ -162,6 +171,12 @@ void kv_tls_keeper_reload(struct kv_tls_keeper *keeper)
     } else if (keeper) {
         start_reload(keeper, true);
     }
+}
+
+void kv_tls_keeper_set_judge(struct kv_tls_keeper *keeper, kv_tls_judge_fn judge, void *arg)
+{
+    keeper->judge = judge;
+    keeper->judge_arg = arg;
 }
 
 /* ---------------------------------------------------------------- life */
@@ -265,7 +280,8 @@ void kv_tls_keeper_warn(struct kv_tls_keeper *keeper,
     if (info->expires_at_ms != 0 && info->expires_at_ms - now_ms <= info->lifetime_ms / 3) {
         kv_format(text,
                   sizeof text,
-                  "the certificate for %s %s at %s: renew it",
+                  "%sthe certificate for %s %s at %s: renew it",
+                  info->is_expiry_of_ca ? "a CA of " : "",
                   status.name,
                   info->expires_at_ms > now_ms ? "expires" : "expired",
                   kv_tls_time_text(info->expires_at_ms, date));

@@ -1,10 +1,11 @@
 /* Holds the current TLS context of a port, and replaces it when its files change. Files that are
- * not sound leave the old context in place, and the log says why. */
+ * not sound leave the old context in place, and the log says why. So do files with which the other
+ * side would refuse the node's certificate, for another reason than its revocation. */
 #ifndef KV_RAFT_IO_TLS_KEEPER_H
 #define KV_RAFT_IO_TLS_KEEPER_H
 
 #include "raft/io/crypto_pool.h"
-#include "tls/context.h"
+#include "tls/peer.h"
 
 struct kv_tls_keeper_options {
     struct uv_loop_s *loop;
@@ -27,6 +28,12 @@ int kv_tls_keeper_open(const struct kv_tls_keeper_options *options,
 void kv_tls_keeper_close(struct kv_tls_keeper *keeper);
 /* Has a crypto thread read the files again, changed or not. Takes NULL. */
 void kv_tls_keeper_reload(struct kv_tls_keeper *keeper);
+/* Says why the other side would refuse the node's certificate (may be NULL) for its names. */
+typedef int (*kv_tls_judge_fn)(void *arg,
+                               const struct kv_tls_peer *own,
+                               struct kv_error *ret_error);
+/* Adds that check to reloads. NULL ends it. */
+void kv_tls_keeper_set_judge(struct kv_tls_keeper *keeper, kv_tls_judge_fn judge, void *arg);
 
 /* On any thread: */
 /* Returns the current context; the caller releases it. ret_generation may be NULL. */

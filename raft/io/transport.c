@@ -3,6 +3,7 @@
 #include "common/assert.h"
 #include "common/log.h"
 #include "raft/io/crypto_pool.h"
+#include "raft/io/tls_keeper.h"
 #include "raft/io/transport_internal.h"
 #include "raft/io/transport_listen.h"
 
@@ -360,7 +361,7 @@ static void tend_conn(struct kv_peer_conn *conn, uint64_t now_ms)
     note_progress(conn, now_ms);
     kv_peer_tls_tend(conn);
     if (conn->state != KV_PEER_CONN_READY) {
-        /* A handshake waits for the other side's crypto threads, which have a low priority. */
+        /* A handshake waits for the other side's crypto threads, which may have a queue. */
         const bool shakes_hands = conn->tls && conn->state == KV_PEER_CONN_HELLO;
         const uint64_t limit_ms = conn->accepted || shakes_hands ? KV_HELLO_TIMEOUT_MS : CONNECT_MS;
 
@@ -554,6 +555,9 @@ int kv_transport_open(const struct kv_transport_options *options,
         kv_transport_close(transport, NULL, NULL);
         return status;
     }
+    if (transport->inbox) {
+        kv_tls_keeper_set_judge(options->tls.keeper, kv_peer_trust_own, transport);
+    }
     *ret_transport = transport;
     return 0;
 }
@@ -605,6 +609,9 @@ void kv_transport_close(struct kv_transport *transport, void (*cb)(void *arg), v
     for (struct kv_peer_link *link = transport->links; link; link = link->next) {
         kv_peer_lookup_abandon(link->lookup);
         link->lookup = NULL;
+    }
+    if (transport->inbox) {
+        kv_tls_keeper_set_judge(transport->options.tls.keeper, NULL, NULL);
     }
     kv_crypto_inbox_close(transport->inbox);
     uv_close((uv_handle_t *)&transport->wake, on_handle_closed);

@@ -35,6 +35,7 @@ struct kv_transport_options {
     uint64_t machine_version;
     bool compress;             /* lz4 for large messages when it pays */
     uint64_t bulk_bytes_per_s; /* to each peer; 0: KV_PEER_BULK_BYTES_PER_S_DEFAULT */
+    unsigned accepted_max;     /* connections at once; 0: KV_PEER_ACCEPTED_MAX */
     struct kv_transport_tls tls;
     enum kv_open_to open_to; /* from other addresses only TLS is served */
     uint64_t (*random)(void *arg);

@@ -27,9 +27,10 @@ static struct kv_peer_conn *oldest_stranger(const struct kv_transport *transport
 /* False: not before the next turn. */
 static bool make_room(struct kv_transport *transport)
 {
+    const unsigned most = transport->options.accepted_max;
     struct kv_peer_conn *oldest;
 
-    if (transport->n_accepted < KV_PEER_ACCEPTED_MAX) {
+    if (transport->n_accepted < (most ? most : KV_PEER_ACCEPTED_MAX)) {
         return true;
     }
     oldest = oldest_stranger(transport);

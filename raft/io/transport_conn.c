@@ -1,5 +1,6 @@
 /* One socket: reading frames, queueing and writing them. */
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/log.h"
 #include "proto/frame.h"
 #include "proto/peer.pb-c.h"
@@ -225,7 +226,7 @@ static bool flush_some(struct kv_peer_conn *conn)
     kv_buf_clear(&conn->urgent);
     conn->ordered_sent = end;
     if (conn->ordered_sent == conn->ordered.size) {
-        kv_buf_clear(&conn->ordered);
+        kv_budget_clear(&conn->ordered);
         conn->ordered_sent = 0;
     }
     return !conn->write_under_way;

@@ -1,5 +1,6 @@
 #include "raft/io/transport_frame.h"
 
+#include "common/budget.h"
 #include "common/crc32c.h"
 
 #include <lz4.h>
@@ -9,6 +10,8 @@
  * will at all. */
 enum {
     COMPRESS_MIN_BYTES = 16 * 1024,
+    COMPRESS_MAX_BYTES =
+        2 * KV_APPEND_BYTES_MAX, /* a larger message would hold the core too long */
     SAMPLE_BYTES = 4096,
     SAMPLE_GOOD_BYTES = SAMPLE_BYTES * 3 / 4
 };
@@ -144,7 +147,8 @@ int kv_peer_frame_append(struct kv_buf *buf,
     if (total > KV_PEER_MESSAGE_BYTES_MAX) {
         return KV_TOO_LARGE;
     }
-    if (compress && total >= COMPRESS_MIN_BYTES && promises(pieces, n_pieces) &&
+    if (compress && total >= COMPRESS_MIN_BYTES && total <= COMPRESS_MAX_BYTES &&
+        promises(pieces, n_pieces) &&
         append_compressed(buf, (uint8_t)kind, pieces, n_pieces, total) == 1) {
         return 0;
     }
@@ -228,6 +232,10 @@ int kv_peer_assembly_add(struct kv_peer_assembly *assembly,
 {
     struct kv_slice message = frame->body;
 
+    if (assembly->buf.size == 0) {
+        kv_budget_clear(&assembly->buf);
+        kv_budget_clear(&assembly->raw);
+    }
     if (assembly->buf.size > 0 || !(frame->flags & KV_PEER_FRAME_LAST)) {
         if (frame->body.size == 0) {
             return kv_error_set(ret_error, KV_INVALID, "a fragment of a message is empty");

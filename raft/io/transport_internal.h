@@ -180,6 +180,8 @@ int kv_peer_trust_node(const struct kv_tls_peer *certificate,
 int kv_peer_trust_hello(const struct kv_peer_conn *conn,
                         const Kv__PeerHello *hello,
                         struct kv_error *ret_error) KV_MUST_CHECK;
+/* A kv_tls_judge_fn: checks this node's certificate as its peers would. arg is the transport. */
+int kv_peer_trust_own(void *arg, const struct kv_tls_peer *own, struct kv_error *ret_error);
 
 /* transport_accept.c */
 /* Of the acceptor: arg is the transport. */

@@ -262,7 +262,11 @@ static int ask(const struct kv_join_options *options,
         /* Another member may have TLS already. */
         return status == KV_UNSUPPORTED ? KV_BUSY : status;
     }
-    if (!reply->join) {
+    if (!reply->join && reply->peer_address[0]) {
+        /* A member of release 0.10.0 answers so during its start. The first release has no field
+         * for its address. */
+        status = kv_error_set(ret_error, KV_BUSY, "the member is starting");
+    } else if (!reply->join) {
         status = kv_error_set(ret_error,
                               KV_INVALID,
                               "%s runs a kvd that no node can join: upgrade the cluster first",

@@ -35,6 +35,14 @@ static enum kv_net_verdict judge(void *arg,
 }
 
 static void
+on_join(void *arg, const struct kv_net_join *join, struct kv_net_join_answer *ret_answer)
+{
+    (void)arg;
+    (void)join;
+    (void)!kv_error_set(&ret_answer->reason, 0, "the member is starting");
+}
+
+static void
 on_met(void *arg, uint64_t node_id, const char *address, const struct kv_net_identity *theirs)
 {
     struct meeting *meeting = arg;
@@ -68,7 +76,7 @@ bool kv_transport_meet(struct kv_transport *transport,
     struct meeting meeting = {
         .cluster_id = cluster_id, .node_id = transport->options.node_id, .address = own_address};
     const struct kv_net_handler handler = {
-        .arg = &meeting, .identity = tell_identity, .judge = judge, .met = on_met};
+        .arg = &meeting, .identity = tell_identity, .judge = judge, .met = on_met, .join = on_join};
     const struct kv_net net = kv_transport_net(transport);
     const uint64_t deadline_ms = kv_transport_now_ms(transport) + KV_MEET_MS;
     struct kv_slice item;

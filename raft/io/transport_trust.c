@@ -147,3 +147,16 @@ int kv_peer_trust_hello(const struct kv_peer_conn *conn,
                : NULL;
     return trust_sender(certificate, link, hello, ret_error);
 }
+
+int kv_peer_trust_own(void *arg, const struct kv_tls_peer *own, struct kv_error *ret_error)
+{
+    const struct kv_transport *transport = arg;
+    const int status = kv_peer_trust_node(own, transport->options.node_id, ret_error);
+    struct kv_net_identity ours = {0};
+
+    if (transport->handler.identity) {
+        transport->handler.identity(transport->handler.arg, &ours);
+    }
+    return status == 0 && ours.peer_address[0] ? check_name(own, ours.peer_address, ret_error)
+                                               : status;
+}

@@ -74,7 +74,8 @@ struct kv_snapshot_take {
     size_t job_bytes; /* a job ends with the block that reaches so many */
     struct kv_pace pace;
     uint64_t rests_until_ms;
-    bool is_hurried; /* the last one was given up: this one does not rest */
+    unsigned n_given_up; /* in a row, before this one; then it does not rest */
+    bool holds_applying; /* no further entry is applied until it ends */
     struct kv_snapshot_meta meta;
     struct kv_buf configuration;
     struct kv_snapshot_writer *writer;

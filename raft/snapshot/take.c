@@ -61,7 +61,7 @@ static bool gives_way(const struct kv_snapshots *s)
 {
     const struct kv_snapshot_take *take = &s->take;
 
-    return kv_snapshots_give_way(s) && !take->is_hurried && !take->is_cancelled &&
+    return kv_snapshots_give_way(s) && take->n_given_up == 0 && !take->is_cancelled &&
            s->log_bytes < take->log_bytes + KV_SNAPSHOT_REST_LOG_BYTES &&
            s->options.ops->now_ms(s->options.arg) < take->rests_until_ms;
 }
@@ -134,7 +134,8 @@ static void take_done(struct kv_job *job)
         return;
     }
     take->under_way = false;
-    take->is_hurried = take->is_cancelled;
+    take->holds_applying = false;
+    take->n_given_up = take->is_cancelled ? take->n_given_up + 1 : 0;
     state->snapshot_close(s->options.state_arg, take->state);
     take->state = NULL;
     if (has_ended) {

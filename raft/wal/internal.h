@@ -67,6 +67,14 @@ struct kv_wal_chore {
     bool is_fatal; /* the failure leaves a name that may or may not be there */
 };
 
+/* The log worker's look at the last segment, while no batch takes one. */
+struct kv_wal_probe {
+    struct kv_job job;
+    struct kv_wal *wal;
+    const struct kv_wal_segment *segment; /* NULL: none is under way */
+    bool is_gone;
+};
+
 enum kv_wal_spare {
     KV_WAL_SPARE_NONE,
     KV_WAL_SPARE_FAILED,  /* tried again at the next tick */
@@ -115,7 +123,9 @@ struct kv_wal {
     enum kv_wal_spare spare;
 
     struct kv_wal_plan *reads; /* under way */
+    struct kv_wal_probe probe;
     bool is_dead;
+    bool is_gone; /* it is dead because its files are gone */
 
     uint64_t idle_since_ms; /* UINT64_MAX: the synced record is written */
     uint64_t tick_record;   /* next_record at the last tick */

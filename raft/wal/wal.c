@@ -29,6 +29,24 @@ static uint64_t least(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+static bool is_gone(const struct kv_wal *wal, const struct kv_wal_segment *segment)
+{
+    const struct kv_disk *disk = &wal->options.disk;
+
+    return disk->ops->is_gone && disk->ops->is_gone(disk->disk, segment->file, segment->name);
+}
+
+/* Any call can be the first to miss the directory. The newest segment on disk tells. */
+static bool are_files_gone(const struct kv_wal *wal)
+{
+    for (size_t i = wal->n_segments; i > 0; i--) {
+        if (wal->segments[i - 1]->is_placed) {
+            return is_gone(wal, wal->segments[i - 1]);
+        }
+    }
+    return false;
+}
+
 void kv_wal_die(struct kv_wal *wal, int errnum, const char *what, const char *name)
 {
     struct kv_error error;
@@ -37,6 +55,15 @@ void kv_wal_die(struct kv_wal *wal, int errnum, const char *what, const char *na
         return;
     }
     wal->is_dead = true;
+    wal->is_gone = are_files_gone(wal);
+    if (wal->is_gone) {
+        (void)!kv_error_set(&error,
+                            KV_NOT_FOUND,
+                            "the data directory %s was deleted, moved or replaced",
+                            wal->options.disk.name);
+        wal->options.ops->failed(wal->options.arg, &error);
+        return;
+    }
     (void)!kv_error_set(&error,
                         KV_IO,
                         "the log failed: %s %s/%s: %s; the node stops, since what is on disk is "
@@ -141,6 +168,11 @@ static void run_batch(struct kv_job *job)
         start_ns = now_ns ? now_ns(disk->disk) : 0;
         batch->status = disk->ops->datasync(disk->disk, batch->segment->file);
         batch->sync_ns = now_ns ? now_ns(disk->disk) - start_ns : 0;
+    }
+    /* L6: writes and syncs of a deleted file succeed. */
+    if (batch->status == 0 && is_gone(batch->wal, batch->segment)) {
+        batch->failed = "finding";
+        batch->status = -ENOENT;
     }
 }
 
@@ -588,6 +620,36 @@ uint64_t kv_wal_write_boundary(struct kv_wal *wal, uint64_t index, uint64_t term
     return number_write(wal);
 }
 
+static void run_probe(struct kv_job *job)
+{
+    struct kv_wal_probe *probe = (struct kv_wal_probe *)job;
+
+    probe->is_gone = is_gone(probe->wal, probe->segment);
+}
+
+static void probe_done(struct kv_job *job)
+{
+    struct kv_wal_probe *probe = (struct kv_wal_probe *)job;
+
+    probe->segment = NULL;
+    if (probe->is_gone) {
+        kv_wal_die(probe->wal, -ENOENT, "finding the last segment in", "wal");
+    }
+}
+
+/* The segment stays until a later one is on disk, and that job comes after this one. */
+static void start_probe(struct kv_wal *wal)
+{
+    const struct kv_wal_segment *last = kv_wal_last_segment(wal);
+
+    if (wal->options.disk.ops->is_gone && last && last->is_placed && !wal->batch_under_way &&
+        !wal->probe.segment) {
+        wal->probe = (struct kv_wal_probe){
+            .job = {.run = run_probe, .done = probe_done}, .wal = wal, .segment = last};
+        wal->options.log_worker.ops->submit(wal->options.log_worker.worker, &wal->probe.job);
+    }
+}
+
 void kv_wal_tick(struct kv_wal *wal, uint64_t now_ms)
 {
     if (wal->is_dead) {
@@ -599,6 +661,7 @@ void kv_wal_tick(struct kv_wal *wal, uint64_t now_ms)
     if (wal->n_segments > 0) {
         kv_wal_chores(wal);
     }
+    start_probe(wal);
     if (wal->batch_under_way || wal->first_batch || wal->n_segments == 0 ||
         wal->next_record != wal->tick_record) {
         wal->tick_record = wal->next_record;
@@ -669,7 +732,8 @@ const struct kv_wal_state *kv_wal_recovered(const struct kv_wal *wal)
 
 bool kv_wal_is_full(const struct kv_wal *wal)
 {
-    return wal->queued_bytes >= KV_WAL_QUEUE_BYTES_MAX || kv_wal_is_out_of_room(wal);
+    return wal->queued_bytes >= KV_WAL_QUEUE_BYTES_MAX || kv_wal_is_out_of_room(wal) ||
+           wal->is_gone;
 }
 
 bool kv_wal_is_out_of_room(const struct kv_wal *wal)
@@ -679,7 +743,8 @@ bool kv_wal_is_out_of_room(const struct kv_wal *wal)
 
 bool kv_wal_is_idle(const struct kv_wal *wal)
 {
-    return !wal->batch_under_way && !wal->first_batch && !wal->chore.under_way && !wal->reads;
+    return !wal->batch_under_way && !wal->first_batch && !wal->chore.under_way && !wal->reads &&
+           !wal->probe.segment;
 }
 
 uint64_t kv_wal_first_index(const struct kv_wal *wal)

@@ -11,7 +11,11 @@
  * kv_wal_tick; nothing is lost.
  *
  * After any failed write or sync the log is dead: kv_wal_ops.failed is called once, nothing is
- * reported synced any more, and the process must stop (a sync is never tried again). */
+ * reported synced any more, and the process must stop (a sync is never tried again).
+ *
+ * A write into a file that a new start would not find fails, too. Then the error is KV_NOT_FOUND,
+ * the log stays full, and its entries can still be read. An idle log notices that at kv_wal_tick.
+ */
 #ifndef KV_RAFT_WAL_WAL_H
 #define KV_RAFT_WAL_WAL_H
 

@@ -35,6 +35,7 @@ int kv_machine_begin(struct kv_machine *machine,
     machine->operation = 0;
     machine->expired = false;
     machine->served_rest = false;
+    machine->store.dropped_bytes = 0;
     kv_wait_expire(machine);
     kv_session_expire(machine);
     kv_topics_begin_entry(&machine->topics);
@@ -51,6 +52,9 @@ bool kv_machine_execute(struct kv_machine *machine,
 
     if (request->command_case != KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE) {
         kv_machine_expire(machine, KV_EXPIRE_PIECES_BESIDE);
+    }
+    if (kv_store_is_halted(&machine->store)) {
+        return true;
     }
     kv_caller_open(machine, request->identity, &machine->caller);
     machine->is_asked = fn != NULL;
@@ -96,6 +100,11 @@ bool kv_machine_try_read(struct kv_machine *machine,
     return is_answered;
 }
 
+void kv_machine_halt_at(struct kv_machine *machine, int64_t revision)
+{
+    machine->store.halt_revision = revision;
+}
+
 void kv_machine_pass_time(struct kv_machine *machine)
 {
     kv_machine_expire(machine, KV_EXPIRE_PIECES);
@@ -106,7 +115,9 @@ void kv_machine_serve_rest(struct kv_machine *machine)
     if (!machine->served_rest) {
         machine->served_rest = true;
         kv_wait_serve(machine);
-        kv_machine_evict(machine);
+        if (!kv_store_is_halted(&machine->store)) {
+            kv_machine_evict(machine);
+        }
     }
 }
 

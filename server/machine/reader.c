@@ -11,7 +11,7 @@ struct kv_machine_reader {
     struct kv_tree_pin tree;
     struct kv_tree_pin elements;
     struct kv_tree_pin scores;
-    struct kv_tree_pin leases; /* for their deadlines: a script may ask for a ttl */
+    struct kv_tree_pin leases; /* for their deadlines: a read may ask for a ttl */
 };
 
 static bool can_all(Kv__Request *const *operations, size_t n)
@@ -28,7 +28,6 @@ static bool can_all(Kv__Request *const *operations, size_t n)
 bool kv_machine_reader_can(const Kv__Request *request)
 {
     switch (request->command_case) {
-    case KV__REQUEST__COMMAND_TTL:
     case KV__REQUEST__COMMAND_LEASE_INFO:
     case KV__REQUEST__COMMAND_LEASE_LIST:
     case KV__REQUEST__COMMAND_TOPIC_LIST:
@@ -95,6 +94,11 @@ void kv_machine_reader_widen(struct kv_machine_reader *reader)
                   KV_REPLY_MEMORY_BYTES_MAX * (KV_WHOLE_BYTES_MAX / KV_REPLY_BYTES_DEFAULT));
 }
 
+void kv_machine_reader_stop(struct kv_machine_reader *reader)
+{
+    reader->machine.store.work_max = 0;
+}
+
 void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reader *reader)
 {
     if (!reader) {
@@ -108,6 +112,7 @@ void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reade
     kv_script_engine_close(machine->readers_engine);
     machine->readers_engine = reader->machine.engine;
     kv_caller_close(&reader->machine.caller);
+    kv_arena_deinit(&reader->machine.store.arena);
     free(reader->machine.records);
     free(reader);
 }

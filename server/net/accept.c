@@ -1,6 +1,10 @@
 /* Accepts connections, up to max-connections. Runs on a network thread. */
 #include "server/net/net_internal.h"
 
+#include "common/budget.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -8,8 +12,6 @@ enum {
     KEEPALIVE_S = 60,
     /* Records that a full socket has left: of one write, or of a handshake. */
     WAITING_BYTES_MAX = 2 * KV_NET_SEAL_BYTES + KV_TLS_HANDSHAKE_BYTES_MAX,
-    /* Connections over the limit that may hear why. */
-    TELL_OVER_LIMIT = 64,
 };
 
 static struct kv_conn *new_conn(struct kv_net_port *port)
@@ -61,6 +63,23 @@ void kv_conn_refuse_one_too_many(struct kv_conn *conn)
     kv_conn_refuse(conn, &error);
 }
 
+static unsigned most_open(const struct kv_server_options *options)
+{
+    return options->max_connections +
+           (options->max_over_limit ? options->max_over_limit : KV_NET_OVER_LIMIT_MAX);
+}
+
+/* A cgroup counts the kernel's buffers, but the budget cannot. So what a client does not read
+ * stays in the node's own buffers. Bytes in flight do not count against this bound. */
+static void bound_unsent(int fd)
+{
+    const int bytes = (int)kv_budget_bound(KV_SOCKET_UNSENT_BYTES_MAX, KV_SOCKET_UNSENT_SHARE);
+
+    if (bytes < (int)KV_SOCKET_UNSENT_BYTES_MAX) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+    }
+}
+
 bool kv_conn_accept(struct kv_net_port *port)
 {
     struct kv_net_thread *thread = port->thread;
@@ -91,12 +110,13 @@ bool kv_conn_accept(struct kv_net_port *port)
         kv_conn_close(conn);
         return true;
     }
+    bound_unsent(fd);
     uv_tcp_nodelay(&conn->tcp, 1);
     uv_tcp_keepalive(&conn->tcp, 1, KEEPALIVE_S);
     if (open > thread->server->options.max_connections && kv_login_drop_stranger(thread)) {
         open = thread->server->options.max_connections;
     }
-    if (open > thread->server->options.max_connections + TELL_OVER_LIMIT) {
+    if (open > most_open(&thread->server->options)) {
         kv_stats_add(&thread->stats.refused, 1);
         kv_conn_close(conn);
         return true;

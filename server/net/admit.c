@@ -1,5 +1,6 @@
 #include "server/net/admit.h"
 
+#include "common/budget.h"
 #include "proto/gates.h"
 #include "server/net/net_internal.h"
 
@@ -73,7 +74,31 @@ static int sign(struct kv_conn *conn, struct kv_arena *arena, struct kv_decoded_
     return append_identity(arena, decoded, identity);
 }
 
-int kv_net_admit(struct kv_conn *conn, struct kv_arena *arena, struct kv_decoded_request *decoded)
+/* A request up to this size is never refused for the memory of its batch. */
+enum { SMALL_REQUEST_BYTES = 256 };
+
+/* A request that stays does not slow its connection (relief.h). */
+static bool fits_memory(const struct kv_conn *conn,
+                        const struct kv_net_batch *batch,
+                        const struct kv_decoded_request *decoded)
+{
+    if (decoded->bytes.size > KV_CONNECTION_SHORT_BYTES) {
+        return kv_budget_fits_write(decoded->bytes.size);
+    }
+    /* A list of short names takes fifty times its size once it is decoded. */
+    if (decoded->bytes.size > SMALL_REQUEST_BYTES &&
+        batch->arena.used_bytes > batch->charged_bytes + KV_NET_LARGE_BYTES &&
+        kv_budget_pressure() >= KV_BUDGET_EXHAUSTED) {
+        return false;
+    }
+    return conn->n_requests - conn->n_subscriptions < KV_OVERLOAD_SHARE_MIN ||
+           kv_budget_pressure() < KV_BUDGET_EXCEEDED ||
+           (decoded->cls != KV_COMMAND_STREAM && !kv_command_waits(decoded->request));
+}
+
+int kv_net_admit(struct kv_conn *conn,
+                 struct kv_net_batch *batch,
+                 struct kv_decoded_request *decoded)
 {
     const Kv__Request__CommandCase command = decoded->request->command_case;
     int status;
@@ -83,11 +108,19 @@ int kv_net_admit(struct kv_conn *conn, struct kv_arena *arena, struct kv_decoded
         return 0;
     }
     status = kv_login_check(conn, &decoded->error);
+    if (status == 0 && !fits_memory(conn, batch, decoded)) {
+        decoded->limit = "memory-limit";
+        decoded->limit_value = kv_budget_limit();
+        return kv_error_set(&decoded->error,
+                            KV_BUSY,
+                            "the node has too little free memory for this request (option "
+                            "memory-limit): try again later, or send less at a time");
+    }
     status = status ? status : kv_usage_admit(conn, decoded);
     if (status != 0) {
         kv_usage_refuse(conn, NULL, decoded->request, &decoded->error);
     } else if (command == KV__REQUEST__COMMAND_AUTH_SET) {
-        status = draw_token_secret(arena, decoded);
+        status = draw_token_secret(&batch->arena, decoded);
     }
-    return status == 0 ? sign(conn, arena, decoded) : status;
+    return status == 0 ? sign(conn, &batch->arena, decoded) : status;
 }

@@ -28,6 +28,11 @@ static inline size_t kv_answer_order_count(const struct kv_answer_order *order)
 {
     return (size_t)(order->next - order->first);
 }
+/* As kv_buf_trim(), of the held answers. */
+static inline size_t kv_answer_order_trim(struct kv_answer_order *order, size_t keep_bytes)
+{
+    return kv_buf_trim(&order->held, keep_bytes) + order->capacity * sizeof *order->places;
+}
 /* The next request takes its place: its number is order->next - 1. KV_NO_MEMORY. */
 int kv_answer_order_add(struct kv_answer_order *order) KV_MUST_CHECK;
 /* One that is answered already: the answer was appended to order->held, from `at` on. */

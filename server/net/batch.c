@@ -2,12 +2,13 @@
 #include "server/net/net_internal.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
 
 #include <stdlib.h>
 
-enum { SPARE_BATCHES_MAX = 16 };
+enum { SPARE_BATCHES_MAX = 16, ALONE_CHUNK_BYTES = 2048 };
 
-struct kv_net_batch *kv_net_batch_make(struct kv_net_thread *thread)
+static struct kv_net_batch *make_batch(struct kv_net_thread *thread)
 {
     struct kv_net_batch *batch = calloc(1, sizeof *batch);
 
@@ -19,15 +20,45 @@ struct kv_net_batch *kv_net_batch_make(struct kv_net_thread *thread)
     return batch;
 }
 
-struct kv_net_batch *kv_net_batch_make_small(struct kv_net_thread *thread)
+static struct kv_net_batch *make_small(struct kv_net_thread *thread, size_t chunk_bytes)
 {
-    struct kv_net_batch *batch = kv_net_batch_make(thread);
+    struct kv_net_batch *batch = make_batch(thread);
 
     if (batch) {
-        kv_arena_init_small(&batch->arena, KV_NET_ARENA_BYTES, sizeof(struct kv_net_subscription));
+        kv_arena_init_small(&batch->arena, KV_NET_ARENA_BYTES, chunk_bytes);
         batch->is_small = true;
     }
     return batch;
+}
+
+struct kv_net_batch *kv_net_batch_make_alone(struct kv_net_thread *thread)
+{
+    return make_small(thread, ALONE_CHUNK_BYTES);
+}
+
+struct kv_net_batch *kv_net_batch_make_small(struct kv_net_thread *thread)
+{
+    return make_small(thread, sizeof(struct kv_net_subscription));
+}
+
+size_t kv_net_batch_charge(struct kv_net_batch *batch)
+{
+    const size_t bytes = batch->arena.used_bytes;
+    const size_t more = bytes > batch->charged_bytes ? bytes - batch->charged_bytes : 0;
+
+    if (more > 0) {
+        kv_budget_charge(KV_BUDGET_REQUESTS, (int64_t)more);
+        batch->charged_bytes = bytes;
+    }
+    return more;
+}
+
+void kv_net_batch_empty(struct kv_net_batch *batch)
+{
+    kv_budget_charge(KV_BUDGET_REQUESTS, -(int64_t)batch->charged_bytes);
+    batch->charged_bytes = 0;
+    kv_arena_reset(&batch->arena);
+    batch->first = batch->last = NULL;
 }
 
 struct kv_net_batch *kv_net_batch_new(struct kv_net_thread *thread)
@@ -35,7 +66,7 @@ struct kv_net_batch *kv_net_batch_new(struct kv_net_thread *thread)
     struct kv_net_batch *batch = thread->spare_batches;
 
     if (!batch) {
-        return kv_net_batch_make(thread);
+        return make_batch(thread);
     }
     thread->spare_batches = batch->next;
     thread->n_spare_batches--;
@@ -51,6 +82,7 @@ static bool drop(struct kv_net_batch *batch)
 
 static void free_batch(struct kv_net_batch *batch)
 {
+    kv_budget_charge(KV_BUDGET_REQUESTS, -(int64_t)batch->charged_bytes);
     kv_arena_deinit(&batch->arena);
     free(batch);
 }
@@ -74,8 +106,7 @@ void kv_net_batch_recycle(struct kv_net_batch *batch)
         free_batch(batch);
         return;
     }
-    kv_arena_reset(&batch->arena);
-    batch->first = batch->last = NULL;
+    kv_net_batch_empty(batch);
     batch->next = thread->spare_batches;
     thread->spare_batches = batch;
     thread->n_spare_batches++;
@@ -117,7 +148,7 @@ void kv_net_answers_recycle(struct kv_net_thread *thread, struct kv_net_answers 
                     answers->capacity * sizeof *answers->answers <= KV_NET_SPARE_BYTES;
 
     kv_buf_clear(&answers->bytes);
-    answers->n_answers = 0;
+    answers->n_answers = answers->n_taken = 0;
     if (!is_small || !kv_ring_put(&thread->spare, answers)) {
         kv_net_answers_free(answers);
     }
@@ -130,7 +161,6 @@ void kv_net_large_done(struct kv_conn *conn, struct kv_net_large *large)
 
     kv_large_put(&server->larges, large);
     if (bytes > 0) {
-        atomic_fetch_sub_explicit(&server->answer_bytes, bytes, memory_order_relaxed);
         kv_net_room_make(conn->room, 0, bytes, server);
     }
 }

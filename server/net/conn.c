@@ -1,6 +1,7 @@
 /* One client's connection: socket, buffers, time-outs, accounting. What the bytes mean is the
  * protocol's. Runs on its network thread. */
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/log.h"
 #include "server/net/net_internal.h"
 
@@ -11,9 +12,6 @@
 #include <unistd.h>
 
 enum {
-    /* An empty buffer that is larger is given back; a connection that holds more is one to close
-       when memory is short. */
-    KEEP_BYTES = 128 * 1024,
     /* What a full socket is offered first, from a copy. */
     WAITING_BYTES = 16 * 1024,
     /* Pieces that one write gathers. */
@@ -45,26 +43,6 @@ static void unlink_conn(struct kv_conn *conn)
     }
 }
 
-/* Frees a buffer that is empty and large. Returns the bytes that the buffer still holds. */
-static inline size_t trim(struct kv_buf *buf)
-{
-    if (buf->capacity > KEEP_BYTES && buf->size == 0) {
-        kv_buf_deinit(buf);
-    }
-    return buf->capacity;
-}
-
-/* Keeps count of the memory that the buffers hold. */
-static void account(struct kv_conn *conn)
-{
-    size_t held = conn->out.large_bytes - conn->out.shared_bytes + conn->protocol_bytes;
-
-    held += conn->tls.session || conn->tls.handshake ? KV_NET_TLS_STATE_BYTES : 0;
-    held += trim(&conn->in) + trim(&conn->out.small) + trim(&conn->waiting);
-    kv_stats_add(&conn->thread->stats.buffered_bytes, held - conn->accounted_bytes);
-    conn->accounted_bytes = held;
-}
-
 static void on_closed(uv_handle_t *handle)
 {
     struct kv_conn *conn = handle->data;
@@ -80,13 +58,13 @@ static void on_closed(uv_handle_t *handle)
     kv_tls_free(conn->tls.session);
     conn->tls.session = NULL;
     conn->protocol_bytes = 0;
-    account(conn);
+    conn->closed = true;
+    kv_relief_account(conn);
     atomic_fetch_sub(&thread->server->connections, 1);
     kv_stats_add(&thread->stats.connections, (uint64_t)-1);
     if (conn->protocol->is_brief) {
         kv_acceptor_resume(&conn->port->acceptor);
     }
-    conn->closed = true;
     kv_conn_free_if_done(conn);
 }
 
@@ -116,6 +94,7 @@ void kv_conn_close(struct kv_conn *conn)
         remove_dirty(conn);
     }
     kv_share_leave(conn);
+    kv_relief_leave(conn);
     kv_login_abandon(conn);
     kv_usage_stop_waiting(conn);
     conn->protocol->end(conn);
@@ -131,6 +110,7 @@ void kv_conn_request_done(struct kv_conn *conn, struct kv_net_request *request)
     if (request->usage.is_followed) {
         kv_usage_end(request);
     }
+    conn->memory.request_bytes -= request->held_bytes;
     request->protocol->done(conn, request);
     conn->n_requests--;
     conn->n_subscriptions -= request->is_subscription;
@@ -139,12 +119,12 @@ void kv_conn_request_done(struct kv_conn *conn, struct kv_net_request *request)
 
 /* ---------------------------------------------------------------- writing */
 
-static size_t unread_bytes(const struct kv_conn *conn)
+size_t kv_conn_unread_bytes(const struct kv_conn *conn)
 {
     return kv_output_size(&conn->out) + conn->waiting_bytes;
 }
 
-static void close_slow(struct kv_conn *conn)
+void kv_conn_close_slow(struct kv_conn *conn)
 {
     kv_stats_add(&conn->thread->stats.too_slow, 1);
     if (kv_net_thread_may_log(conn->thread)) {
@@ -152,58 +132,10 @@ static void close_slow(struct kv_conn *conn)
                "net",
                "client_too_slow",
                "bytes=%zu nothing_taken_ms=%llu",
-               unread_bytes(conn),
+               kv_conn_unread_bytes(conn),
                (unsigned long long)(uv_now(conn->thread->loop) - conn->took_ms));
     }
     kv_conn_close(conn);
-}
-
-static uint64_t bytes_max(const struct kv_net_thread *thread)
-{
-    return KV_NET_BUFFER_BYTES_MAX / thread->server->n_threads;
-}
-
-static bool is_short_of_memory(struct kv_conn *conn)
-{
-    const struct kv_net_thread *thread = conn->thread;
-
-    /* A stranger's large frame can only be refused, so it must not displace those of users. */
-    if (conn->in.size - conn->in_start > KV_CONTROL_FRAME_BYTES_MAX &&
-        thread->stats.buffered_bytes > bytes_max(thread) / 16 && kv_login_of(conn)->is_stranger) {
-        return true;
-    }
-    return conn->accounted_bytes > KEEP_BYTES * 3 &&
-           thread->stats.buffered_bytes > bytes_max(thread);
-}
-
-/* The one with most to be read, of those that have taken nothing for so long; NULL: none has much.
- */
-static struct kv_conn *find_fullest(const struct kv_net_thread *thread, uint64_t idle_ms)
-{
-    struct kv_conn *fullest = NULL;
-
-    for (struct kv_conn *conn = thread->conns; conn; conn = conn->next) {
-        if (!conn->closing && unread_bytes(conn) > (fullest ? unread_bytes(fullest) : KEEP_BYTES) &&
-            uv_now(thread->loop) - conn->took_ms >= idle_ms) {
-            fullest = conn;
-        }
-    }
-    return fullest;
-}
-
-void kv_net_thread_relieve(struct kv_net_thread *thread)
-{
-    struct kv_server *server = thread->server;
-    struct kv_conn *conn;
-
-    while (thread->stats.buffered_bytes > bytes_max(thread) && (conn = find_fullest(thread, 0))) {
-        close_slow(conn);
-    }
-    if (atomic_load_explicit(&server->answer_bytes, memory_order_relaxed) >
-            KV_NET_ANSWER_BYTES_READS &&
-        (conn = find_fullest(thread, server->options.hello_timeout_ms))) {
-        close_slow(conn);
-    }
 }
 
 bool kv_conn_is_open(const struct kv_conn *conn)
@@ -224,10 +156,10 @@ static void become_dirty(struct kv_conn *conn)
 void kv_conn_put(struct kv_conn *conn, int status)
 {
     if (status != 0) {
-        close_slow(conn);
+        kv_conn_close_slow(conn);
         return;
     }
-    account(conn);
+    kv_relief_account(conn);
     if (!conn->dirty && !conn->write_under_way) {
         conn->took_ms = uv_now(conn->thread->loop);
     }
@@ -239,6 +171,22 @@ void kv_conn_put_large(struct kv_conn *conn, struct kv_net_answer *answer)
     kv_output_add(&conn->out, answer->large);
     answer->large = NULL;
     kv_conn_put(conn, 0);
+}
+
+int kv_conn_put_buffer(struct kv_conn *conn, struct kv_buf *reply)
+{
+    struct kv_net_large *large = calloc(1, sizeof *large);
+
+    if (!large) {
+        return KV_NO_MEMORY;
+    }
+    large->buf = *reply;
+    kv_buf_init(reply, reply->max_size);
+    large->counted_bytes = large->buf.size;
+    kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)large->counted_bytes);
+    atomic_fetch_add(&conn->room->reply_bytes, large->counted_bytes);
+    kv_output_add(&conn->out, large);
+    return 0;
 }
 
 int kv_conn_put_shared(struct kv_conn *conn, struct kv_shared *shared)
@@ -258,7 +206,7 @@ void kv_conn_count_stream(struct kv_conn *conn, size_t bytes)
     struct kv_stream_bytes *count = &conn->stream_bytes[conn->stream_bytes[0].bytes > 0];
 
     count->bytes += bytes;
-    count->until = conn->sent_bytes + unread_bytes(conn);
+    count->until = conn->sent_bytes + kv_conn_unread_bytes(conn);
 }
 
 /* So many bytes are with the socket. */
@@ -405,7 +353,7 @@ static void write_some(struct kv_conn *conn)
     } else if (kv_output_size(&conn->out) > 0) {
         become_dirty(conn);
     }
-    account(conn);
+    kv_relief_account(conn);
 }
 
 static void write_some_sealed(struct kv_conn *conn)
@@ -414,7 +362,7 @@ static void write_some_sealed(struct kv_conn *conn)
     if (!conn->closing && !conn->write_under_way && kv_output_size(&conn->out) > 0) {
         become_dirty(conn);
     }
-    account(conn);
+    kv_relief_account(conn);
 }
 
 void kv_conn_flush(struct kv_conn *conn)
@@ -430,7 +378,7 @@ void kv_conn_flush(struct kv_conn *conn)
     } else if (kv_output_size(&conn->out) > 0) {
         write_some(conn);
     }
-    if (conn->closing || unread_bytes(conn) > 0) {
+    if (conn->closing || kv_conn_unread_bytes(conn) > 0) {
         return;
     }
     if (conn->last_word && !conn->lingering && conn->n_requests == 0) {
@@ -476,7 +424,8 @@ static bool may_read(const struct kv_conn *conn)
            !conn->yields && !conn->usage.queue && !conn->thread->stalled &&
            conn->n_requests - conn->n_subscriptions - conn->n_renewals <
                KV_CONNECTION_REQUESTS_MAX &&
-           unread_bytes(conn) < conn->protocol->unread_bytes_max;
+           kv_conn_unread_bytes(conn) < conn->protocol->unread_bytes_max &&
+           !kv_relief_holds_requests(conn);
 }
 
 /* Handles whole messages in the buffer, until it is empty or the connection has enough under way.
@@ -544,22 +493,23 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
 /* A message that grows is paid for in memory before it is a request. */
 static bool has_room(struct kv_conn *conn)
 {
-    struct kv_error error;
+    /* A stranger's large frame can only be refused, so it must not displace those of users. */
+    const bool is_unwanted = conn->in.size - conn->in_start > KV_CONTROL_FRAME_BYTES_MAX &&
+                             kv_relief_is_short_for_strangers() && kv_login_of(conn)->is_stranger;
 
-    account(conn);
-    if (!is_short_of_memory(conn) || conn->tls.stage != KV_CONN_DECIDED) {
+    kv_relief_account(conn);
+    if ((!is_unwanted && !kv_relief_is_flooding(conn)) || conn->tls.stage != KV_CONN_DECIDED) {
         return true;
     }
-    error.status = kv_error_set(
-        &error, KV_BUSY, "the server has no memory left for large frames: try again later");
-    kv_conn_refuse(conn, &error);
+    kv_relief_refuse(conn);
     return false;
 }
 
 void kv_conn_take(struct kv_conn *conn)
 {
     take_messages(conn);
-    if (!conn->closing && has_room(conn) && !may_read(conn) && !conn->last_word) {
+    if (!conn->closing && has_room(conn) && !conn->last_word &&
+        (!may_read(conn) || kv_relief_holds_bytes(conn))) {
         kv_conn_pause(conn);
     }
 }
@@ -574,7 +524,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         return;
     }
     if (n == UV_EOF && conn->protocol->half_close && !conn->lingering &&
-        (conn->n_requests > 0 || unread_bytes(conn) > 0)) {
+        (conn->n_requests > 0 || kv_conn_unread_bytes(conn) > 0)) {
         kv_conn_pause(conn);
         conn->protocol->half_close(conn);
         return;
@@ -625,7 +575,7 @@ void kv_conn_resume(struct kv_conn *conn)
         return;
     }
     take_messages(conn);
-    if (may_read(conn) && !conn->share.is_queued) {
+    if (may_read(conn) && !conn->share.is_queued && !kv_relief_holds_bytes(conn)) {
         conn->read_ms = uv_now(conn->thread->loop);
         conn->reading = uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read) == 0;
     }
@@ -634,8 +584,8 @@ void kv_conn_resume(struct kv_conn *conn)
 /* Its requests wait until it takes something. */
 static bool is_stuck(const struct kv_conn *conn)
 {
-    return unread_bytes(conn) >= conn->protocol->unread_bytes_max ||
-           (unread_bytes(conn) > 0 && atomic_load(&conn->room->is_reply_awaited));
+    return kv_conn_unread_bytes(conn) >= conn->protocol->unread_bytes_max ||
+           (kv_conn_unread_bytes(conn) > 0 && atomic_load(&conn->room->is_reply_awaited));
 }
 
 static bool has_half_message(const struct kv_conn *conn)
@@ -684,7 +634,7 @@ void kv_conn_check_time(struct kv_conn *conn, uint64_t now_ms)
         return;
     }
     if (is_stuck(conn) && now_ms - conn->took_ms >= limit_ms) {
-        close_slow(conn);
+        kv_conn_close_slow(conn);
         return;
     }
     if (!conn->greeted && now_ms - conn->opened_ms >= options->hello_timeout_ms) {

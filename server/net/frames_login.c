@@ -121,8 +121,14 @@ int kv_frames_hello(struct kv_frames_conn *frames, struct kv_slice body, struct 
     frames->has_secret = hello.has_login;
     frames->lz4 = hello.lz4;
     conn->greeted = true;
-    status = check_gate(conn, login, ret_error);
-    if (status == 0 && (login || conn->certificate_user[0])) {
+    /* The administrator needs a way in most of all when clients have taken every connection. */
+    if (login && login->admin_key.len > 0) {
+        conn->tls.is_one_too_many = false;
+    }
+    status = conn->tls.is_one_too_many ? 0 : check_gate(conn, login, ret_error);
+    if (conn->tls.is_one_too_many) {
+        kv_conn_refuse_one_too_many(conn);
+    } else if (status == 0 && (login || conn->certificate_user[0])) {
         status = begin_login(conn, login, answer_hello, ret_error);
     } else if (status == 0) {
         answer_hello(conn, &(struct kv_login_outcome){.token = ""});

@@ -91,8 +91,10 @@ int kv_http_login_check(struct kv_conn *conn, struct kv_error *ret_error)
     if (status != 0) {
         kv_usage_refuse(conn, "page", NULL, ret_error);
     }
-    return status == KV_UNAUTHENTICATED ? kv_error_set(ret_error, status, "%s", how_to_log_in)
-                                        : status;
+    if (status == KV_UNAUTHENTICATED && !conn->tls.peer) {
+        return kv_error_set(ret_error, status, "%s", how_to_log_in);
+    }
+    return status;
 }
 
 unsigned kv_http_login_code(int status)

@@ -69,16 +69,16 @@ static int bind_all(struct sockaddr_storage *address,
         ret_fds[i] = kv_listen_socket(address, size, n > 1);
         status = ret_fds[i] < 0 ? ret_fds[i] : 0;
         *ret_n_bound += status == 0;
+        /* Only listen() takes the address for good. */
+        if (status == 0 && listen(ret_fds[i], SOMAXCONN) < 0) {
+            status = -errno;
+        }
         if (status == 0 && i == 0) {
             socklen_t bound = sizeof *address;
 
             /* The others take the port that the first was given. */
             status = getsockname(ret_fds[0], (struct sockaddr *)address, &bound) < 0 ? -errno : 0;
         }
-    }
-    /* An address is taken for good only by listen(); several listeners were probed above. */
-    if (status == 0 && n == 1 && listen(ret_fds[0], SOMAXCONN) < 0) {
-        status = -errno;
     }
     return status;
 }

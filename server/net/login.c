@@ -1,4 +1,5 @@
 /* The user of a connection, by the directory of its thread. */
+#include "common/format.h"
 #include "server/net/net_internal.h"
 
 void kv_login_refresh(struct kv_net_thread *thread)
@@ -59,6 +60,32 @@ const struct kv_conn_login *kv_login_of(struct kv_conn *conn)
     return &conn->login;
 }
 
+/* A certificate is no login. The reason is only about the name that the CA has given its holder. */
+static int refuse_certificate(const struct kv_conn *conn, struct kv_error *ret_error)
+{
+    const struct kv_directory_user *user =
+        kv_directory_find(conn->thread->login.directory, kv_slice_str(conn->certificate_user));
+    char name[KV_NAME_BYTES_MAX + 1];
+
+    if (!conn->certificate_user[0]) {
+        return kv_error_set(ret_error,
+                            KV_UNAUTHENTICATED,
+                            "log in first: the client's certificate names no user: it needs one "
+                            "URI kvd://user/NAME, or else one common name");
+    }
+    kv_format(name, sizeof name, "%s", conn->certificate_user);
+    kv_tls_make_printable(name);
+    return kv_error_set(ret_error,
+                        KV_UNAUTHENTICATED,
+                        "log in first: the client's certificate names \"%s\", but %s",
+                        name,
+                        !user ? "no user has this name (kvctl user add NAME --certificate)"
+                        : !user->enabled
+                            ? "this user is disabled (kvctl user set NAME --enable)"
+                            : "this user may not log in by certificate (kvctl user set NAME "
+                              "--certificate)");
+}
+
 int kv_login_check(struct kv_conn *conn, struct kv_error *ret_error)
 {
     const struct kv_conn_login *login = kv_login_of(conn);
@@ -77,6 +104,9 @@ int kv_login_check(struct kv_conn *conn, struct kv_error *ret_error)
             ret_error,
             KV_NO_LEADER,
             "this node waits for a leader, and has not read its users yet; nothing was done");
+    }
+    if (conn->tls.peer) {
+        return refuse_certificate(conn, ret_error);
     }
     return kv_error_set(
         ret_error, KV_UNAUTHENTICATED, "log in first: this cluster has users (kvctl --user NAME)");

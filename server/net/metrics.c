@@ -1,9 +1,11 @@
 #include "server/net/metrics.h"
 
+#include "common/available.h"
 #include "common/format.h"
 #include "server/net/net_internal.h"
 #include "server/net/pages.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,17 +30,39 @@ void kv_metrics_begin(struct kv_metrics *page, const char *name, const char *typ
     kv_metrics_add(page, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
-/* The kernel's count costs nothing; asking the allocator walks all that it holds. */
-uint64_t kv_metrics_resident_bytes(void)
+static int write_warnings(struct kv_buf *text, const struct kv_node_status *status)
 {
-    FILE *file = fopen("/proc/self/statm", "re");
-    char line[128];
-    const char *second = file && fgets(line, sizeof line, file) ? strchr(line, ' ') : NULL;
+    struct kv_metrics page = {.text = text};
 
-    if (file) {
-        (void)fclose(file);
+    kv_metrics_begin(&page, "kvd_warnings", "gauge", "Warnings in this node's status, by kind.");
+    for (size_t i = 0; i < KV_WARNING_KINDS; i++) {
+        const struct kv_warning_count *each = &status->warnings[i];
+
+        kv_metrics_add(&page, "%s{kind=\"%s\"} %u\n", page.name, each->kind, each->count);
     }
-    return second ? strtoull(second, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+    return page.status;
+}
+
+static int add_memory(struct kv_buf *text, const struct kv_node_status *status)
+{
+    struct kv_metrics page = {.text = text};
+
+    kv_metrics_begin(&page, "kvd_memory_limit_bytes", "gauge", "Memory that the node may use.");
+    kv_metrics_add(&page, "%s %" PRIu64 "\n", page.name, status->memory.limit_bytes);
+    kv_metrics_begin(&page, "kvd_memory_bytes", "gauge", "Resident memory, by what holds it.");
+    for (size_t i = 0; i < KV_MEMORY_PARTS; i++) {
+        kv_metrics_add(&page,
+                       "%s{part=\"%s\"} %" PRIu64 "\n",
+                       page.name,
+                       status->memory.parts[i].name,
+                       status->memory.parts[i].bytes);
+    }
+    kv_metrics_begin(&page,
+                     "kvd_data_room_bytes",
+                     "gauge",
+                     "A lower data limit that the leader's memory sets; 0: none.");
+    kv_metrics_add(&page, "%s %" PRIu64 "\n", page.name, status->settings.data_room_bytes);
+    return page.status;
 }
 
 int kv_metrics_write(struct kv_buf *page,
@@ -52,8 +76,10 @@ int kv_metrics_write(struct kv_buf *page,
     int rv;
 
     kv_server_stats(clients, &stats);
-    stats.resident_bytes = kv_metrics_resident_bytes();
+    stats.resident_bytes = kv_resident_memory();
     rv = kv_page_metrics(page, status, &stats, options->version);
+    rv = rv == 0 ? write_warnings(page, status) : rv;
+    rv = rv == 0 ? add_memory(page, status) : rv;
     rv = rv == 0 ? kv_net_tls_metrics(page, clients) : rv;
     return rv == 0 ? kv_usage_metrics(page, clients, thread->login.directory, quotas) : rv;
 }

@@ -22,7 +22,6 @@ void kv_metrics_begin(struct kv_metrics *page,
                       const char *name,
                       const char *type,
                       const char *help);
-uint64_t kv_metrics_resident_bytes(void);
 
 /* Appends all metrics of kvd. On `thread`, which belongs to the client port or to the http port.
  * KV_TOO_LARGE, KV_NO_MEMORY: of the page. */

@@ -17,6 +17,8 @@
 #include "server/net/output.h"
 #include "server/net/overload.h"
 #include "server/net/protocol.h"
+#include "server/net/relief.h"
+#include "server/net/render.h"
 #include "server/net/resp_thread.h"
 #include "server/net/ring.h"
 #include "server/net/server.h"
@@ -52,6 +54,7 @@ struct kv_net_batch {
     struct kv_net_item *last;
     atomic_size_t references; /* the filler's, then the core's; one of each request and item */
     struct kv_net_thread *thread;
+    size_t charged_bytes;      /* of the arena, to the budget */
     bool is_small;             /* no other use for it */
     struct kv_net_batch *next; /* of the thread's spare ones */
 };
@@ -67,6 +70,7 @@ struct kv_net_request {
     uint64_t id;
     struct kv_net_request *next_by_id; /* in its struct kv_id_table */
     uint64_t arrived_ns;
+    uint32_t held_bytes; /* in its connection's request_bytes */
     uint16_t command;
     bool is_stream;
     bool is_subscription;
@@ -108,6 +112,7 @@ struct kv_net_answers {
     struct kv_buf bytes; /* small ones, one after the other */
     struct kv_net_answer *answers;
     size_t n_answers;
+    size_t n_taken; /* by the thread */
     size_t capacity;
 };
 
@@ -171,7 +176,7 @@ struct kv_conn {
     size_t waiting_bytes;  /* of the output that these stand for; records are longer */
     uv_write_t write;
     bool write_under_way;
-    size_t accounted_bytes;
+    struct kv_conn_memory memory;
     size_t protocol_bytes;  /* that the protocol holds; counted at the next read or kv_conn_put() */
     size_t n_requests;      /* without a final answer */
     size_t n_subscriptions; /* of these */
@@ -232,8 +237,11 @@ struct kv_net_thread {
     struct kv_conn *dirty;
     struct kv_conn **dirty_end;
     unsigned turn;
-    size_t written_bytes; /* in this turn */
+    size_t written_bytes;          /* in this turn */
+    size_t taken_bytes;            /* of answers, in this turn */
+    struct kv_net_answers *taking; /* out of the ring, and not all taken; may be NULL */
     struct kv_thread_shares shares;
+    struct kv_thread_memory memory;
     size_t n_lingering;
     size_t n_console_requests;  /* without a final answer */
     struct kv_net_batch *batch; /* being filled */
@@ -299,11 +307,11 @@ struct kv_server {
     struct kv_memcached_tally memcached_at_reset;
     _Atomic uint64_t clients;            /* of redis, ever: their ids */
     _Atomic(struct kv_net_room *) rooms; /* that are awaited and were made; told with the wake */
-    _Atomic uint64_t answer_bytes;       /* large answers that are not with their sockets */
     struct kv_large_pool larges;
-    size_t turn_bytes;         /* core: of answers since the last flush */
-    size_t turn_largest_bytes; /* of one of these */
-    _Atomic int64_t revision;  /* no answer that has left the core tells a newer one of the store */
+    struct kv_renderer renderer; /* core */
+    size_t turn_bytes;           /* core: of answers since the last flush */
+    size_t turn_largest_bytes;   /* of one of these */
+    _Atomic int64_t revision; /* no answer that has left the core tells a newer one of the store */
     /* What the newest status told, on the core. */
     uint64_t latency_counts[KV_STATS_BUCKETS + 1];
     uint64_t latency_bounds_us[KV_STATS_BUCKETS];
@@ -317,6 +325,10 @@ void kv_conn_refuse_one_too_many(struct kv_conn *conn);
 
 /* --- conn.c, on the thread --- */
 void kv_conn_close(struct kv_conn *conn);
+/* Closes it, and counts and logs that its client did not read. */
+void kv_conn_close_slow(struct kv_conn *conn);
+/* Returns the bytes of output that the socket has not taken. */
+size_t kv_conn_unread_bytes(const struct kv_conn *conn);
 /* Whether what is put into `out` would be sent. */
 bool kv_conn_is_open(const struct kv_conn *conn);
 /* Something was put into `out.small`: status 0. Otherwise there was no room for it, which ends the
@@ -324,6 +336,8 @@ bool kv_conn_is_open(const struct kv_conn *conn);
 void kv_conn_put(struct kv_conn *conn, int status);
 /* The same of a large answer's memory, which it takes from the answer. */
 void kv_conn_put_large(struct kv_conn *conn, struct kv_net_answer *answer);
+/* Takes the memory of a reply that was made on this thread. KV_NO_MEMORY. */
+int kv_conn_put_buffer(struct kv_conn *conn, struct kv_buf *reply) KV_MUST_CHECK;
 /* Of a large item that other connections send, too. KV_NO_MEMORY. */
 int kv_conn_put_shared(struct kv_conn *conn, struct kv_shared *shared) KV_MUST_CHECK;
 /* The answer that was put last is one that the room counts as a stream's. */
@@ -351,6 +365,14 @@ void kv_conn_yield(struct kv_conn *conn);
 void kv_conn_check_time(struct kv_conn *conn, uint64_t now_ms);
 /* Frees what is left of a connection whose handle is closed and whose requests are all gone. */
 void kv_conn_free_if_done(struct kv_conn *conn);
+
+/* --- server.c, on the core --- */
+/* Gives the last answer, which is made already, and may take its memory. answer NULL: there was no
+ * memory for it. revision 0: not known. */
+void kv_net_answer_with(struct kv_net_request *request,
+                        int code,
+                        int64_t revision,
+                        struct kv_buf *answer);
 
 /* --- resp_host.c --- */
 void kv_resp_host_init(struct kv_server *server);
@@ -390,8 +412,6 @@ struct kv_net_batch *kv_net_thread_batch_alone(struct kv_net_thread *thread);
 void kv_net_thread_send(struct kv_net_thread *thread);
 void kv_net_thread_add(struct kv_net_thread *thread, struct kv_net_item *item);
 const struct kv_node_status *kv_net_thread_status(struct kv_net_thread *thread);
-/* While all connections together hold too much, those with most to be read are closed. */
-void kv_net_thread_relieve(struct kv_net_thread *thread);
 /* Tells the client that this server is shutting down. */
 void kv_net_thread_say_goodbye(struct kv_conn *conn);
 /* Time-outs are looked at more often for a while. */
@@ -416,6 +436,8 @@ void kv_net_room_release(struct kv_net_room *room);
 /* Core: not full; when it is, kv_node_stream_room() comes. all: the room of the connection. A
  * stream of HTTP/2 has a room of its own, whose bytes count in both. */
 bool kv_net_room_has(struct kv_net_room *room, const struct kv_net_room *all);
+/* Returns how many bytes of large replies all reads together may have ahead. */
+uint64_t kv_net_read_replies_max(void);
 /* Core: whether its client may have the answer of another read, as of struct kv_node_ops. */
 enum kv_reply_room
 kv_net_room_for_reply(struct kv_server *server, struct kv_net_room *room, uint64_t request_id);
@@ -434,10 +456,14 @@ void kv_net_rooms_take(struct kv_server *server);
 
 /* --- batch.c --- */
 struct kv_net_batch *kv_net_batch_new(struct kv_net_thread *thread); /* thread; NULL: no memory */
-/* As new, but never one that served before and may be large. */
-struct kv_net_batch *kv_net_batch_make(struct kv_net_thread *thread);
+/* As new, but a small one that has not served before. */
+struct kv_net_batch *kv_net_batch_make_alone(struct kv_net_thread *thread);
 /* For one subscription. */
 struct kv_net_batch *kv_net_batch_make_small(struct kv_net_thread *thread);
+/* Thread: charges what it has grown by to the budget, and returns that. */
+size_t kv_net_batch_charge(struct kv_net_batch *batch);
+/* Thread: forgets its content, which nobody refers to. */
+void kv_net_batch_empty(struct kv_net_batch *batch);
 /* Thread: the last reference gives it back to the spare ones. */
 void kv_net_batch_recycle(struct kv_net_batch *batch);
 /* Core. */

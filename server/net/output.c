@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/blocks.h"
+#include "common/budget.h"
 #include "common/limits.h"
 
 #include <stdlib.h>
@@ -25,11 +26,7 @@ static unsigned list_of(size_t size, size_t *ret_capacity)
 
 static void free_large(struct kv_net_large *large)
 {
-    if (large->buf.capacity > KV_NET_TURN_BYTES) {
-        kv_blocks_free_later(large->buf.data);
-    } else {
-        kv_buf_deinit(&large->buf);
-    }
+    kv_buf_deinit_later(&large->buf);
     free(large);
 }
 
@@ -84,6 +81,7 @@ void kv_large_put(struct kv_large_pool *pool, struct kv_net_large *large)
     const size_t bytes = large->buf.capacity;
     size_t capacity = 0;
 
+    kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)large->counted_bytes);
     kv_shared_release(large->shared);
     large->shared = NULL;
     kv_buf_clear(&large->buf);
@@ -95,7 +93,8 @@ void kv_large_put(struct kv_large_pool *pool, struct kv_net_large *large)
         free_large(large);
         return;
     }
-    if (atomic_fetch_add(&pool->spare_bytes, bytes) + bytes > KV_NET_LARGE_SPARE_BYTES) {
+    if (atomic_fetch_add(&pool->spare_bytes, bytes) + bytes >
+        kv_budget_bound(KV_NET_LARGE_SPARE_BYTES, KV_BUDGET_BUFFER_SHARE)) {
         atomic_fetch_sub(&pool->spare_bytes, bytes);
         free_large(large);
         return;

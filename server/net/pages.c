@@ -118,8 +118,14 @@ static void add_consensus(struct kv_buf *page, int *ret, const struct kv_node_st
 static void add_state(struct kv_buf *page, int *ret, const struct kv_node_status *status)
 {
     /* As struct kv_node_status has them. */
-    static const char *const states[] = {
-        "starting", "founding", "serving", "no-leader", "no-space", "corrupt", "stopping"};
+    static const char *const states[] = {"starting",
+                                         "founding",
+                                         "serving",
+                                         "no-leader",
+                                         "no-space",
+                                         "corrupt",
+                                         "data-gone",
+                                         "stopping"};
 
     add_head(page, ret, &(struct metric){"state", "gauge", "1 for the state of this node.", 0});
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
@@ -753,6 +759,9 @@ const char *kv_page_unhealthy(const struct kv_node_status *status)
     }
     if (strcmp(status->state, "stopping") == 0) {
         return "stopping: this node is shutting down";
+    }
+    if (status->is_data_gone) {
+        return "data-gone: the data directory of this node was deleted, moved or replaced";
     }
     if (strcmp(status->state, "corrupt") == 0) {
         return "corrupt: the state of this node differs from the majority's";

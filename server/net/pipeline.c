@@ -1,5 +1,6 @@
 #include "server/net/pipeline.h"
 
+#include "common/budget.h"
 #include "proto/gates.h"
 #include "server/net/pipeline_sessions.h"
 
@@ -131,8 +132,14 @@ int kv_pipeline_submit(struct kv_pipeline *pipeline,
 {
     struct kv_decoded_request *decoded = &pipeline->decoded;
     Kv__Request *asked = request_of(pipeline);
-    int status = stamp(pipeline, request, &batch->arena);
+    int status;
 
+    if (pipeline->lacks_session && decoded->status != 0) {
+        /* A pop whose session was refused. */
+        kv_pipeline_leave_session(pipeline);
+        return 0;
+    }
+    status = stamp(pipeline, request, &batch->arena);
     request->op.render = kv_pipeline_render_long;
     asked->identity = KV_IDENTITY_NOBODY; /* admission sets it, each time the request goes */
     status = status ? status : make_bytes(pipeline, &batch->arena, sent);
@@ -167,8 +174,7 @@ uint32_t kv_pipeline_group_room(struct kv_pipeline *pipeline)
 
     /* The answers of a group do not wait for room, as those of reads do. */
     if (kv_net_thread_status(thread)->machine_version < GROUPS_VERSION ||
-        atomic_load_explicit(&thread->server->answer_bytes, memory_order_relaxed) >=
-            KV_NET_ANSWER_BYTES_READS / 2 ||
+        kv_budget_charged(KV_BUDGET_REPLIES) >= kv_net_read_replies_max() / 2 ||
         kv_usage_needs_alone(pipeline->conn, pipeline->decoded.request)) {
         return 0;
     }

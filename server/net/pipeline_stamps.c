@@ -2,7 +2,9 @@
 #include "server/net/pipeline.h"
 #include "server/net/pipeline_sessions.h"
 
-/* The answer that opens a session: its id and its life. */
+#include <string.h>
+
+/* The answer that opens a session: its id and its life. The message of a refusal follows. */
 enum { OPENED_BYTES = 16 };
 
 /* A command about the session, which no client has asked for. */
@@ -10,12 +12,14 @@ struct own_request {
     struct kv_net_request request; /* first */
     struct kv_pipeline *pipeline;
     Kv__Request asked;
+    bool is_for_pop; /* the command that waits for the session cannot go without one */
 };
 
 static int
 render(const struct kv_net_request *request, const Kv__Reply *reply, size_t size, struct kv_buf *to)
 {
     uint8_t opened[OPENED_BYTES] = {0};
+    int status;
 
     (void)request;
     (void)size;
@@ -23,10 +27,32 @@ render(const struct kv_net_request *request, const Kv__Reply *reply, size_t size
         kv_put_u64(opened, reply->session_open->session_id);
         kv_put_u64(opened + 8, reply->session_open->ttl_ms);
     }
-    return kv_buf_append(to, opened, sizeof opened);
+    status = kv_buf_append(to, opened, sizeof opened);
+    return status != 0 || reply->code == KV__CODE__OK
+               ? status
+               : kv_buf_append(to, reply->message, strlen(reply->message));
 }
 
-/* Without a session the write goes unstamped, and gets its own error. */
+/* Ends the pop in `decoded` with the reason why it has no session. The pop itself has not gone, so
+ * its outcome is certain. A user who may open no session gets the refusal of the pop. */
+static void refuse_pop(struct kv_pipeline *pipeline, int code, struct kv_slice answer)
+{
+    if (code == KV__CODE__PERMISSION || code == KV__CODE__UNAUTHENTICATED) {
+        return;
+    }
+    pipeline->decoded.status =
+        code == KV__CODE__OK || kv_status_retry(code) == KV_RETRY_UNKNOWN
+            ? kv_error_set(&pipeline->decoded.error,
+                           KV_BUSY,
+                           "no session was opened in time for the blocking command")
+            : kv_error_set(&pipeline->decoded.error,
+                           -code,
+                           "no session was opened for the blocking command: %.*s",
+                           (int)(answer.size - OPENED_BYTES),
+                           (const char *)answer.data + OPENED_BYTES);
+}
+
+/* Without a session a write that does not wait goes unstamped, and gets its own error. */
 static void on_answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes)
 {
     const struct own_request *own = (const struct own_request *)answer->request;
@@ -39,6 +65,9 @@ static void on_answer(struct kv_conn *conn, struct kv_net_answer *answer, struct
             id ? kv_pipeline_session_new(id, pipeline->opened_for, kv_get_u64(bytes.data + 8))
                : NULL;
         pipeline->lacks_session = !pipeline->session;
+        if (pipeline->lacks_session && own->is_for_pop) {
+            refuse_pop(pipeline, (int)answer->code, bytes);
+        }
     }
 }
 
@@ -81,6 +110,8 @@ static int ask(struct kv_pipeline *pipeline,
     }
     /* Each may be done twice: a spare session expires. */
     *own = (struct own_request){.request.op.repeats = true, .pipeline = pipeline};
+    own->is_for_pop =
+        command == KV__REQUEST__COMMAND_SESSION_OPEN && kv_command_waits(pipeline->decoded.request);
     kv__request__init(&own->asked);
     own->asked.command_case = command;
     own->asked.session_open = copy; /* each command is a pointer at this place */

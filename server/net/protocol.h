@@ -80,6 +80,9 @@ struct kv_protocol {
     void (*done)(struct kv_conn *conn, struct kv_net_request *request);
     /* Frees what its struct holds: no request is left. */
     void (*deinit)(struct kv_conn *conn);
+    /* Frees its own buffers that are empty and larger than keep_bytes. Returns what they still
+     * hold. NULL: it has none, or sets conn->protocol_bytes. */
+    size_t (*trim)(struct kv_conn *conn, size_t keep_bytes);
     /* Twice a second at least, while the connection is open. NULL: nothing is to be done. */
     void (*tick)(struct kv_conn *conn);
     /* The end of each turn of a thread. NULL: nothing is to be done. */

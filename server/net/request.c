@@ -97,6 +97,7 @@ static void fill_request(struct kv_net_request *request,
     request->op.listener = &conn->room->listener;
     request->op.is_patient = conn->protocol->is_patient;
     request->op.follows_leader = conn->protocol->follows_leader;
+    request->op.is_one_of_many = conn->n_requests - conn->n_subscriptions >= KV_OVERLOAD_SHARE_MIN;
     request->op.gate = decoded->gate;
     request->op.deadline_ns = deadline_ns(conn->thread->now_ns, decoded->request, decoded->cls);
 }
@@ -123,7 +124,7 @@ int kv_net_subscription_submit(struct kv_conn *conn,
                             "(limit connection-subscriptions): use another for more",
                             KV_CONNECTION_SUBSCRIPTIONS_MAX);
     }
-    status = kv_net_admit(conn, &batch->arena, decoded);
+    status = kv_net_admit(conn, batch, decoded);
     if (status != 0) {
         return status;
     }
@@ -155,6 +156,18 @@ int kv_net_subscription_submit(struct kv_conn *conn,
     return 0;
 }
 
+/* The request pays for what its batch has grown by. A stream and a pop that waits may need the
+ * connection's next bytes to end, so they do not slow it. */
+static void charge(struct kv_net_request *request, const struct kv_decoded_request *decoded)
+{
+    const size_t bytes = kv_net_batch_charge(request->batch);
+
+    if (bytes > 0 && !request->is_stream && !kv_command_waits(decoded->request)) {
+        request->held_bytes = (uint32_t)bytes;
+        request->conn->memory.request_bytes += bytes;
+    }
+}
+
 int kv_net_request_submit(struct kv_net_request *request,
                           struct kv_conn *conn,
                           struct kv_net_batch *batch,
@@ -164,7 +177,7 @@ int kv_net_request_submit(struct kv_net_request *request,
     struct kv_net_batch *joined = batch == thread->batch ? batch : kv_net_thread_batch(thread);
     struct kv_net_item *item = joined ? new_item(joined, KV_ITEM_REQUEST, request) : NULL;
     const int status =
-        item ? kv_net_admit(conn, &batch->arena, decoded)
+        item ? kv_net_admit(conn, batch, decoded)
              : kv_error_set(&decoded->error, KV_BUSY, "the server has no memory for a request");
 
     if (!item || status != 0) {
@@ -172,6 +185,7 @@ int kv_net_request_submit(struct kv_net_request *request,
     }
     fill_request(request, conn, decoded);
     request->batch = batch;
+    charge(request, decoded);
     kv_usage_begin(request);
     conn->n_requests++;
     atomic_fetch_add_explicit(&batch->references, 1, memory_order_relaxed);

@@ -41,6 +41,9 @@ static void on_deinit(struct kv_conn *conn)
     struct resp_conn *resp = resp_of(conn);
 
     forget_waiting(resp);
+    if (resp->paused.call) {
+        kv_net_batch_recycle(resp->paused.batch);
+    }
     kv_resp_group_forget(resp);
     kv_resp_dialog_forget(resp);
     kv_buf_deinit(&resp->early);
@@ -103,7 +106,9 @@ static void push_news(struct resp_conn *resp)
     }
     if (resp->client.is_monitor && kv_answer_order_count(&resp->pipeline.order) == 0 &&
         kv_conn_is_open(&resp->conn)) {
-        kv_conn_put(&resp->conn, kv_redis_monitor_take(&resp->client, &resp->conn.out.small));
+        kv_conn_put(&resp->conn,
+                    kv_redis_monitor_take(
+                        &resp->client, kv_conn_unread_bytes(&resp->conn), &resp->conn.out.small));
     }
 }
 
@@ -296,12 +301,20 @@ static struct kv_redis_call *translate(struct resp_conn *resp,
 {
     const struct kv_node_status *status = kv_net_thread_status(resp->conn.thread);
     const size_t before = out->to->size;
-    struct kv_redis_call *call;
+    struct kv_redis_call *call = resp->paused.call;
     struct kv_error error;
 
     resp->client.lacks_channels =
         status->machine_version < CHANNELS_VERSION && !status->awaits_version;
-    call = kv_redis_translate(&resp->client, &(*batch)->arena, words, out);
+    resp->client.pause_ns = resp->conn.thread->now_ns + KV_NET_SLICE_NS;
+    if (call) {
+        kv_redis_translate_more(call, out);
+    } else {
+        call = kv_redis_translate(&resp->client, &(*batch)->arena, words, out);
+    }
+    if (call && call->is_partial) {
+        return call;
+    }
     if (call && call->request && kv_command_waits(call->request)) {
         const bool is_silent = call->is_silent;
 
@@ -325,6 +338,19 @@ static struct kv_redis_call *translate(struct resp_conn *resp,
     return call;
 }
 
+void kv_resp_pause(struct resp_conn *resp, const struct resp_paused *paused)
+{
+    resp->paused = *paused;
+    atomic_fetch_add_explicit(&paused->batch->references, 1, memory_order_relaxed);
+    (void)kv_net_batch_charge(paused->batch);
+    kv_conn_yield(&resp->conn);
+}
+
+static bool is_slice_over(const struct resp_conn *resp)
+{
+    return resp->conn.thread->server->options.now_ns() >= resp->client.pause_ns;
+}
+
 /* One command, and those of *rest that go with it. What it answers at once goes out, or is held
  * until its turn. */
 static int run(struct resp_conn *resp,
@@ -338,14 +364,19 @@ static int run(struct resp_conn *resp,
     struct kv_redis_out out = {.to = to};
     struct kv_redis_call *call = translate(resp, &batch, words, &out);
 
-    atomic_store_explicit(&resp->client.spoke_ns, resp->conn.thread->now_ns, memory_order_relaxed);
-    kv_stats_add(&resp->conn.thread->stats.requests, 1);
+    resp->paused.call = NULL;
     if (!call) {
         return KV_NO_MEMORY;
     }
-    if (call->is_long) {
+    if (call->is_partial) {
+        kv_resp_pause(resp, &(struct resp_paused){call, batch, *words});
+        return 0;
+    }
+    if (call->is_long || (!call->request && is_slice_over(resp))) {
         kv_conn_yield(&resp->conn);
     }
+    atomic_store_explicit(&resp->client.spoke_ns, resp->conn.thread->now_ns, memory_order_relaxed);
+    kv_stats_add(&resp->conn.thread->stats.requests, 1);
     kv_redis_monitor(call);
     if (call->is_secret) {
         kv_login_cleanse_input(&resp->conn,
@@ -387,10 +418,23 @@ static int run(struct resp_conn *resp,
     return out.status;
 }
 
+static int run_paused(struct resp_conn *resp)
+{
+    const struct resp_paused paused = resp->paused;
+    struct kv_slice nothing = kv_slice_str("");
+    const int status = paused.call->topics != KV_REDIS_LEAVES_TOPICS
+                           ? kv_resp_change_topics(resp, paused.batch, paused.call)
+                           : run(resp, paused.batch, &paused.words, &nothing);
+
+    kv_net_batch_recycle(paused.batch);
+    kv_resp_tracking_cancel_former(resp);
+    return status;
+}
+
 /* Asks for the commands that were taken and have not gone yet, as far as they may go. */
 static int go_on(struct resp_conn *resp)
 {
-    int status = resp->waiting ? submit_waiting(resp) : 0;
+    int status = resp->waiting ? submit_waiting(resp) : resp->paused.call ? run_paused(resp) : 0;
 
     hold_if_needed(resp);
     while (status == 0 && resp->split.group && !resp->conn.is_busy) {
@@ -412,7 +456,7 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
 
     kv_resp_find_user(resp);
     status = go_on(resp);
-    if (status == 0 && (conn->is_busy || resp->blocked)) {
+    if (status == 0 && (conn->is_busy || conn->yields || resp->blocked)) {
         return 0;
     }
     if (status == 0 && resp->client.users.are_loading && in.size > 0 &&
@@ -678,8 +722,8 @@ goodbye(struct kv_conn *conn, int status, const char *message, const char *leade
     }
 }
 
-/* Redis does what it has read, also when the client has gone. But nobody takes an element for it.
- */
+/* Redis does what it has read, also when the client has gone. But nobody takes an element for it,
+ * and its long reads end. */
 static void end(struct kv_conn *conn)
 {
     struct resp_conn *resp = resp_of(conn);
@@ -689,9 +733,25 @@ static void end(struct kv_conn *conn)
         /* Without memory for it the pop ends by its deadline. */
         (void)!kv_net_request_tell(resp->blocked, KV_ITEM_CANCEL, 0, &error);
     }
+    if (conn->closing) {
+        atomic_store_explicit(&conn->room->listener.has_gone, true, memory_order_relaxed);
+    }
+    if (conn->closing && resp->client.slices) {
+        kv_resp_find_user(resp);
+        kv_redis_abandon(&resp->client);
+    }
     kv_resp_leave_topics(resp);
     kv_resp_tracking_leave(resp);
     kv_pipeline_end(&resp->pipeline);
+}
+
+static size_t trim(struct kv_conn *conn, size_t keep_bytes)
+{
+    struct resp_conn *resp = resp_of(conn);
+
+    return kv_answer_order_trim(&resp->pipeline.order, keep_bytes) + resp->client.queued.capacity +
+           resp->client.watched.capacity + resp->client.listed.capacity + resp->early.capacity +
+           resp->dialog.answer.capacity + kv_redis_partial_bytes(&resp->client);
 }
 
 const struct kv_protocol kv_protocol_redis = {
@@ -717,6 +777,7 @@ const struct kv_protocol kv_protocol_redis = {
     .done = done,
     .tick = tick,
     .turn = kv_resp_take_mail,
+    .trim = trim,
     .deinit = on_deinit,
     .reply_size = kv_resp_reply_size,
     .reply = kv_resp_render,

@@ -28,6 +28,13 @@ struct resp_dialog {
     int status; /* of writing the answer */
 };
 
+/* A command that goes on in a later turn. Nothing is taken meanwhile. */
+struct resp_paused {
+    struct kv_redis_call *call; /* NULL: there is none */
+    struct kv_net_batch *batch; /* its memory */
+    struct kv_redis_words words;
+};
+
 /* Invalidations that connections of other threads have redirected. Under the host's lock. */
 struct resp_mail {
     struct kv_buf items; /* each after its size (u32) */
@@ -58,6 +65,7 @@ struct resp_conn {
     uint64_t leader_id, leader_term;
     struct resp_split split;
     struct resp_dialog dialog;
+    struct resp_paused paused;
     /* What client.user was found by. */
     uint64_t directory_number, identity;
     /* Of the pop that waits: the directory by which the user may do it; 0: by none. */
@@ -73,6 +81,8 @@ int kv_resp_ask_again(struct resp_conn *resp,
                       struct kv_net_batch *batch,
                       struct kv_redis_call *call,
                       uint64_t place) KV_MUST_CHECK;
+/* Lets a command go on in the connection's next turn. Takes a reference of its batch. */
+void kv_resp_pause(struct resp_conn *resp, const struct resp_paused *paused);
 /* Counts a command, or those of a group, with the answer. */
 void kv_resp_tally(struct resp_conn *resp,
                    const struct kv_redis_call *call,
@@ -165,7 +175,7 @@ int kv_resp_render_item(const struct kv_net_request *request,
 /* SUBSCRIBE and its kin, with their answers. KV_NO_MEMORY. */
 int kv_resp_change_topics(struct resp_conn *resp,
                           struct kv_net_batch *batch,
-                          const struct kv_redis_call *call) KV_MUST_CHECK;
+                          struct kv_redis_call *call) KV_MUST_CHECK;
 /* A subscription for the node (node/push.h). */
 struct resp_listening {
     enum kv_listening listens;

@@ -1,6 +1,7 @@
 /* What the clients of redis of this process share: its lock, its clock, and what INFO tells. */
 #include "server/net/resp_conn.h"
 
+#include "common/fiber.h"
 #include "common/number.h"
 
 #include <arpa/inet.h>
@@ -10,14 +11,19 @@
 #include <time.h>
 #include <unistd.h>
 
+/* A fiber must not pause while it has the lock. */
+static _Thread_local unsigned steps_before_lock;
+
 static void lock(void *arg)
 {
+    steps_before_lock = kv_fiber_allow(0);
     uv_mutex_lock(&((struct kv_server *)arg)->redis_lock);
 }
 
 static void unlock(void *arg)
 {
     uv_mutex_unlock(&((struct kv_server *)arg)->redis_lock);
+    (void)kv_fiber_allow(steps_before_lock);
 }
 
 static uint64_t unix_us(void)
@@ -96,6 +102,7 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
         .keyspace_events = server->status.settings.keyspace_events,
         .commit_index = server->status.commit_index,
         .peak_bytes = server->peak_bytes,
+        .memory = server->status.memory,
         .cluster_id = server->status.cluster_id,
         .leader_id = server->status.leader_id,
         .self = {.id = server->status.node_id, .is_connected = true},

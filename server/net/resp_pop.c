@@ -28,6 +28,7 @@ struct kv_redis_call *kv_resp_translate_pop(struct resp_conn *resp,
     struct kv_redis_words own;
     struct kv_redis_call *call = NULL;
 
+    resp->client.pause_ns = 0;
     /* The words are there. */
     atomic_fetch_add_explicit(&former->references, 1, memory_order_relaxed);
     *batch = kv_net_thread_batch_alone(resp->conn.thread);

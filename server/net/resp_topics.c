@@ -82,11 +82,9 @@ void kv_resp_push_early(struct resp_conn *resp)
 /* Each subscriber gets a copy, and the thread relieves its memory only after all of them. */
 static bool lacks_memory_for(const struct resp_conn *resp, const struct kv_push *message)
 {
-    const struct kv_net_thread *thread = resp->conn.thread;
-
-    return thread->stats.buffered_bytes > 2 * KV_NET_BUFFER_BYTES_MAX / thread->server->n_threads &&
-           resp->conn.out.small.size + message->name.size + message->payload.size >=
-               KV_NET_LARGE_BYTES;
+    return resp->conn.out.small.size + message->name.size + message->payload.size >=
+               KV_NET_LARGE_BYTES &&
+           kv_relief_forbids_growth(&resp->conn);
 }
 
 static void
@@ -402,24 +400,36 @@ static int unsubscribe_all(struct resp_conn *resp, enum kv_redis_topic_kind kind
     return status;
 }
 
+/* call->options: how many names earlier turns have done. */
 int kv_resp_change_topics(struct resp_conn *resp,
                           struct kv_net_batch *batch,
-                          const struct kv_redis_call *call)
+                          struct kv_redis_call *call)
 {
     const enum kv_redis_topic_kind kind = kv_redis_topic_kind_of(call->command);
+    size_t n = 0, pattern_bytes = 0;
     int status = 0;
 
+    resp->paused.call = NULL;
     if (call->topics == KV_REDIS_UNSUBSCRIBES && call->n_words == 1) {
         return unsubscribe_all(resp, kind);
     }
-    /* A cancellation may send the batch, in which the words lie. */
+    /* The batch, in which the words lie, may be sent meanwhile. */
     atomic_fetch_add_explicit(&batch->references, 1, memory_order_relaxed);
-    for (uint32_t i = 1; i < call->n_words && status == 0; i++) {
+    while (call->options + 1 < call->n_words && status == 0) {
+        if (n++ == KV_REDIS_TURN_TOPICS || pattern_bytes >= KV_REDIS_TURN_PATTERN_BYTES) {
+            kv_resp_pause(resp, &(struct resp_paused){.call = call, .batch = batch});
+            break;
+        }
+        const struct kv_slice *name = &call->words[++call->options];
+
+        pattern_bytes += call->is_pattern ? name->size : 0;
         if (call->topics == KV_REDIS_UNSUBSCRIBES) {
-            status = unsubscribe(resp, kind, &call->words[i]);
+            status = unsubscribe(resp, kind, name);
         } else {
-            status = kv_answer_order_add(&resp->pipeline.order);
-            status = status ? status : subscribe(resp, batch, kind, call->words[i]);
+            struct kv_net_batch *items = kv_net_thread_batch(resp->conn.thread);
+
+            status = items ? kv_answer_order_add(&resp->pipeline.order) : KV_NO_MEMORY;
+            status = status ? status : subscribe(resp, items, kind, *name);
         }
     }
     kv_net_batch_recycle(batch);

@@ -2,6 +2,8 @@
  * invalidation to the connection or to the target of its REDIRECT. */
 #include "server/net/resp_conn.h"
 
+#include "common/budget.h"
+
 #include <string.h>
 
 #define INVALIDATION_CHANNEL "__redis__:invalidate"
@@ -43,8 +45,13 @@ int kv_resp_tracking_update(struct resp_conn *resp,
     resp->former_tracker = resp->tracker;
     resp->tracker = NULL;
     resp->tracker_identity = resp->identity;
+    /* The batch of a command that has paused takes no more items. */
+    if (batch != resp->conn.thread->batch) {
+        batch = kv_net_thread_batch(resp->conn.thread);
+    }
     if (tracking->mode != KV_REDIS_TRACKS_NOTHING) {
-        status = kv_resp_listen(resp, batch, &listening, &resp->tracker, ret_error);
+        status = batch ? kv_resp_listen(resp, batch, &listening, &resp->tracker, ret_error)
+                       : kv_error_set(ret_error, KV_BUSY, "the server has no memory for tracking");
     }
     if (status != 0) {
         kv_redis_tracking_end(&resp->client);
@@ -118,7 +125,7 @@ static void post(struct resp_conn *target, struct kv_slice item)
 {
     struct kv_net_thread *thread = target->conn.thread;
     struct resp_mail *mail = &target->mail;
-    uint8_t *p = kv_buf_reserve(&mail->items, 4 + item.size);
+    uint8_t *p = kv_budget_reserve(&mail->items, 4 + item.size);
 
     if (p) {
         kv_put_u32(p, (uint32_t)item.size);
@@ -185,7 +192,7 @@ void kv_resp_take_mail(struct kv_net_thread *thread)
         if (mail.is_lost && kv_conn_is_open(&resp->conn)) {
             kv_conn_put(&resp->conn, KV_TOO_LARGE);
         }
-        kv_buf_deinit(&mail.items);
+        kv_budget_release(&mail.items);
     }
 }
 
@@ -231,6 +238,6 @@ void kv_resp_tracking_leave(struct resp_conn *resp)
         before->mail.next = resp->mail.next;
     }
     resp->mail.is_listed = false;
-    kv_buf_deinit(&resp->mail.items);
+    kv_budget_release(&resp->mail.items);
     host->unlock(host->arg);
 }

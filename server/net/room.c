@@ -3,6 +3,7 @@
 #include "server/net/net_internal.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
 
 #include <stdlib.h>
 
@@ -40,24 +41,30 @@ bool kv_net_room_has(struct kv_net_room *room, const struct kv_net_room *all)
     return atomic_load(&room->bytes) < max_bytes;
 }
 
-/* All reads together have KV_NET_ANSWER_BYTES_READS. Who has more than half of what is left of it
- * waits: so those with most are short first, and some is always left for who comes new. */
-static bool has_share(const struct kv_server *server, uint64_t bytes)
+uint64_t kv_net_read_replies_max(void)
 {
-    const uint64_t all = atomic_load_explicit(&server->answer_bytes, memory_order_relaxed);
-    const uint64_t left = all < KV_NET_ANSWER_BYTES_READS ? KV_NET_ANSWER_BYTES_READS - all : 0;
+    const uint64_t share = kv_budget_client_share() / 8 * 3;
 
-    return bytes == 0 || (bytes < KV_CONNECTION_OUT_BYTES_MAX && bytes < left / 2);
+    return share < KV_NET_ANSWER_BYTES_READS ? share : KV_NET_ANSWER_BYTES_READS;
+}
+
+/* All reads together have kv_net_read_replies_max(). Who has more than half of what is left of it
+ * waits: so those with most are short first, and some is always left for who comes new. */
+static bool has_share(uint64_t bytes)
+{
+    return bytes == 0 ||
+           (bytes < KV_CONNECTION_OUT_BYTES_MAX &&
+            2 * bytes + kv_budget_charged(KV_BUDGET_REPLIES) < kv_net_read_replies_max());
 }
 
 /* The replies that are held cannot leave before the next one: they do not count against it. */
-static bool may_have(const struct kv_server *server, struct kv_net_room *room, uint64_t request_id)
+static bool may_have(struct kv_net_room *room, uint64_t request_id)
 {
     const uint64_t held =
         atomic_load(&room->next_id) == request_id ? atomic_load(&room->held_bytes) : 0;
     const uint64_t bytes = atomic_load(&room->reply_bytes);
 
-    return has_share(server, bytes > held ? bytes - held : 0);
+    return has_share(bytes > held ? bytes - held : 0);
 }
 
 enum kv_reply_room
@@ -69,12 +76,12 @@ kv_net_room_for_reply(struct kv_server *server, struct kv_net_room *room, uint64
                                    : 2 * KV_NET_TURN_BYTES + server->turn_largest_bytes)) {
         return KV_REPLY_NEXT_TURN;
     }
-    if (may_have(server, room, request_id)) {
+    if (may_have(room, request_id)) {
         return KV_REPLY_NOW;
     }
     atomic_store(&room->is_reply_awaited, true);
     /* As in kv_net_room_has. */
-    return may_have(server, room, request_id) ? KV_REPLY_NOW : KV_REPLY_WHEN_READ;
+    return may_have(room, request_id) ? KV_REPLY_NOW : KV_REPLY_WHEN_READ;
 }
 
 /* The core looks again. */

@@ -2,6 +2,8 @@
 #include "server/net/server.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
+#include "common/fiber.h"
 #include "common/log.h"
 #include "common/spelling.h"
 #include "proto/pack.h"
@@ -11,6 +13,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+enum { LARGE_BATCH_BYTES = 4 * KV_NET_BATCH_BYTES, TURN_ITEMS = 16384 };
 
 /* ---------------------------------------------------------------- requests */
 
@@ -42,24 +46,35 @@ static void take_batches(struct kv_server *server)
 {
     for (unsigned i = 0; i < server->n_threads; i++) {
         struct kv_net_thread *thread = &server->threads[i];
+        size_t n = 0;
         void *entry;
 
-        while ((entry = kv_ring_take(&thread->to_core))) {
+        /* A thread may decode as fast as the core takes. */
+        while (n < TURN_ITEMS / server->n_threads && (entry = kv_ring_take(&thread->to_core))) {
             struct kv_net_batch *batch = entry;
 
             for (struct kv_net_item *item = batch->first, *next; item; item = next) {
                 next = item->next;
                 do_item(server, item);
+                n++;
             }
             kv_net_batch_release(batch);
+        }
+        if (n >= TURN_ITEMS / server->n_threads) {
+            kv_wakeup_send(&server->wake);
         }
     }
 }
 
 void kv_server_gather(struct kv_server *server)
 {
-    if (server->is_single && server->node && server->threads[0].running) {
-        kv_net_thread_gather(&server->threads[0]);
+    struct kv_net_thread *thread = &server->threads[0];
+
+    /* Decoding a large request fills a turn, so the core gets it in the next one. */
+    if (server->is_single && server->node && thread->running) {
+        if (!thread->batch || thread->batch->arena.used_bytes < LARGE_BATCH_BYTES) {
+            kv_net_thread_gather(thread);
+        }
         take_batches(server);
     }
 }
@@ -185,7 +200,7 @@ static size_t end_answer(const struct making *making, unsigned code, bool final,
     }
     if (making->large) {
         making->large->counted_bytes = size;
-        atomic_fetch_add(&thread->server->answer_bytes, size);
+        kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)size);
         atomic_fetch_add(&request->conn->room->reply_bytes, size);
     }
     answer = add_answer(request, size);
@@ -204,6 +219,8 @@ static size_t end_answer(const struct making *making, unsigned code, bool final,
 
 static void add_reply(struct kv_net_request *request, const Kv__Reply *reply, size_t size)
 {
+    /* The answers of a turn share a buffer, so nothing pauses while it is written. */
+    const unsigned steps = kv_fiber_allow(0);
     struct making making = begin_answer(request, size);
 
     making.revision = reply->revision;
@@ -217,14 +234,15 @@ static void add_reply(struct kv_net_request *request, const Kv__Reply *reply, si
                (unsigned)reply->code,
                true,
                request->protocol->reply(request, reply, size, making.to));
+    (void)kv_fiber_allow(steps);
 }
 
 /* Whether an answer would only add to what the clients do not take. */
-static bool is_too_much(const struct kv_server *server, size_t size)
+static bool is_too_much(size_t size)
 {
     return size >= KV_NET_LARGE_BYTES &&
-           atomic_load_explicit(&server->answer_bytes, memory_order_relaxed) + size >
-               KV_NET_ANSWER_BYTES_MAX;
+           (kv_budget_charged(KV_BUDGET_REPLIES) + size > KV_NET_ANSWER_BYTES_MAX ||
+            !kv_budget_may_hold(size));
 }
 
 /* What a client gets instead of a large answer when too much is on its way already: a read has
@@ -253,8 +271,14 @@ void kv_server_on_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)
     const size_t size = request->protocol->reply_size ? request->protocol->reply_size(reply)
                                                       : kv_proto_size(&reply->base);
 
-    if (is_too_much(arg, size)) {
+    if (is_too_much(size)) {
         answer_too_much(request, reply->revision);
+        return;
+    }
+    /* The read worker has the other reads that take long. */
+    if (reply->code == KV__CODE__OK &&
+        (op->cls == KV_COMMAND_WRITE || reply->result_case == KV__REPLY__RESULT_TXN) &&
+        kv_render_takes_long(op, size) && kv_render_later(arg, request, reply)) {
         return;
     }
     add_reply(request, reply, size);
@@ -299,11 +323,15 @@ void kv_server_on_reply_packed(void *arg, struct kv_op *op, struct kv_slice repl
 
     /* The leader's, which may be ahead of this node. */
     note_revision(arg, revision);
-    if (is_too_much(arg, reply.size)) {
+    if (is_too_much(reply.size)) {
         answer_too_much(request, 0);
         return;
     }
     kv_usage_note_packed(request, reply);
+    if (kv_reply_packed_code(reply) == KV__CODE__OK && kv_render_takes_long(op, reply.size) &&
+        kv_render_packed_later(arg, request, reply, revision)) {
+        return;
+    }
     making = begin_answer(request, reply.size);
     making.revision = revision;
     end_answer(&making,
@@ -312,13 +340,16 @@ void kv_server_on_reply_packed(void *arg, struct kv_op *op, struct kv_slice repl
                request->protocol->reply_packed(request, reply, making.to));
 }
 
-void kv_server_on_reply_long(void *arg, struct kv_op *op, int code, struct kv_buf *answer)
+void kv_net_answer_with(struct kv_net_request *request,
+                        int code,
+                        int64_t revision,
+                        struct kv_buf *answer)
 {
-    struct making making = {.request = (struct kv_net_request *)op};
+    struct making making = {.request = request};
     int status = 0;
 
-    if (is_too_much(arg, answer->size)) {
-        answer_too_much(making.request, 0);
+    if (!answer || is_too_much(answer->size)) {
+        answer_too_much(request, revision);
         return;
     }
     making.large = answer->size >= KV_NET_LARGE_BYTES ? calloc(1, sizeof *making.large) : NULL;
@@ -330,7 +361,14 @@ void kv_server_on_reply_long(void *arg, struct kv_op *op, int code, struct kv_bu
         making = begin_answer(making.request, answer->size);
         status = kv_buf_append(making.to, answer->data, answer->size);
     }
+    making.revision = revision;
     end_answer(&making, (unsigned)code, true, status);
+}
+
+void kv_server_on_reply_long(void *arg, struct kv_op *op, int code, struct kv_buf *answer)
+{
+    (void)arg;
+    kv_net_answer_with((struct kv_net_request *)op, code, 0, answer);
 }
 
 size_t kv_server_on_stream_item(void *arg, struct kv_op *op, const Kv__StreamItem *item)
@@ -378,6 +416,11 @@ enum kv_reply_room kv_server_reply_room(void *arg, struct kv_op *op)
 
 static void send_answers(struct kv_server *server)
 {
+    /* A thread that sleeps may be the one whose clients hold most. */
+    const bool wakes_all = !server->is_single && kv_budget_pressure() >= KV_BUDGET_EXCEEDED;
+    /* Converting a large answer takes long, so it gets the next turn. */
+    const bool delivers = server->is_single && server->turn_largest_bytes <= KV_NET_TURN_BYTES;
+
     server->turn_bytes = server->turn_largest_bytes = 0;
     for (unsigned i = 0; i < server->n_threads; i++) {
         struct kv_net_thread *thread = &server->threads[i];
@@ -387,11 +430,13 @@ static void send_answers(struct kv_server *server)
         if (thread->filling && thread->running &&
             kv_ring_put(&thread->from_core, thread->filling)) {
             thread->filling = NULL;
-            if (server->is_single) {
+            if (delivers) {
                 kv_net_thread_deliver(thread);
             } else {
                 kv_wakeup_send(&thread->wake);
             }
+        } else if (wakes_all && thread->running) {
+            kv_wakeup_send(&thread->wake);
         }
     }
 }
@@ -402,6 +447,7 @@ void kv_server_flush(struct kv_server *server)
         note_revision(server, kv_node_revision(server->node));
         kv_logins_publish(server->logins, kv_node_machine(server->node));
     }
+    kv_render_turn(server);
     send_answers(server);
     if (server->companion) {
         send_answers(server->companion);
@@ -636,6 +682,7 @@ void kv_server_free(struct kv_server *server)
     if (!server) {
         return;
     }
+    kv_render_drop(server);
     for (unsigned i = 0; i < server->n_threads; i++) {
         kv_net_thread_free(&server->threads[i]);
     }
@@ -672,7 +719,7 @@ void kv_server_stats(const struct kv_server *server, struct kv_stats_total *ret_
     for (unsigned i = 0; i < server->n_threads; i++) {
         kv_stats_sum(ret_stats, &server->threads[i].stats);
     }
-    ret_stats->answer_bytes = atomic_load_explicit(&server->answer_bytes, memory_order_relaxed);
+    ret_stats->answer_bytes = kv_budget_charged(KV_BUDGET_REPLIES);
 }
 
 /* Their time is that of what they wait for. */

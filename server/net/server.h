@@ -17,6 +17,9 @@ struct kv_protocol;
 struct kv_server;
 struct uv_loop_s;
 
+/* Connections over max_connections that may hear why, or show the admin key. Others are closed. */
+#define KV_NET_OVER_LIMIT_MAX 64u
+
 struct kv_server_options {
     struct uv_loop_s *loop;             /* the core's */
     const char *listen;                 /* host:port,...; port 0: any */
@@ -34,6 +37,7 @@ struct kv_server_options {
     const char *cluster_name;           /* for SENTINEL; may be NULL */
     unsigned n_threads;                 /* 0: clients are served on the core's loop itself */
     unsigned max_connections;
+    unsigned max_over_limit; /* 0: KV_NET_OVER_LIMIT_MAX */
     struct kv_net_security security;
     struct kv_server *logins_of; /* its users and its node serve here; NULL: this one */
     struct kv_audit_log *audit;  /* borrowed; NULL: none, or that of logins_of */

@@ -24,13 +24,15 @@ static void send_batch(struct kv_net_thread *thread)
     if (!batch->first) {
         /* Nothing of it came to be a request; its memory serves again, but for what waits there. */
         if (atomic_load_explicit(&batch->references, memory_order_relaxed) == 1) {
-            kv_arena_reset(&batch->arena);
+            kv_net_batch_empty(batch);
         } else {
+            (void)kv_net_batch_charge(batch);
             thread->batch = NULL;
             kv_net_batch_release(batch);
         }
         return;
     }
+    (void)kv_net_batch_charge(batch);
     thread->stalled = !kv_ring_put(&thread->to_core, batch);
     if (!thread->stalled) {
         thread->batch = NULL;
@@ -68,7 +70,7 @@ struct kv_net_batch *kv_net_thread_batch_alone(struct kv_net_thread *thread)
         /* The ring is full: it goes with the others. */
         return thread->batch;
     }
-    batch = kv_net_batch_make(thread);
+    batch = kv_net_batch_make_alone(thread);
     if (batch) {
         if (thread->batch) {
             kv_net_batch_recycle(thread->batch);
@@ -144,19 +146,42 @@ static void take_answer(struct kv_net_thread *thread,
     }
 }
 
+/* A protocol may copy each answer, also one that many connections share. A buffer that grows for it
+ * is copied, too. */
+static size_t copy_bytes_of(const struct kv_net_answer *answer)
+{
+    const struct kv_conn *conn = answer->request->conn;
+    const struct kv_buf *out = &conn->out.small;
+
+    if (conn->closing) {
+        return 0;
+    }
+    return answer->size + (answer->size > out->capacity - out->size ? out->size : 0);
+}
+
+/* A turn takes only so many bytes, and the rest waits for the next. */
 static void take_answers(struct kv_net_thread *thread)
 {
+    enum { TAKEN_TURN_BYTES = 8 * KV_MIB };
     const uint64_t now_ns = thread->server->options.now_ns();
-    void *entry;
 
     thread->now_ns = now_ns;
-    while ((entry = kv_ring_take(&thread->from_core))) {
-        struct kv_net_answers *answers = entry;
+    while (thread->taking || (thread->taking = kv_ring_take(&thread->from_core))) {
+        struct kv_net_answers *answers = thread->taking;
 
         kv_login_refresh(thread);
-        for (size_t i = 0; i < answers->n_answers; i++) {
-            take_answer(thread, answers, &answers->answers[i], now_ns);
+        while (answers->n_taken < answers->n_answers) {
+            struct kv_net_answer *answer = &answers->answers[answers->n_taken];
+
+            if (thread->taken_bytes >= TAKEN_TURN_BYTES) {
+                kv_wakeup_send(&thread->wake);
+                return;
+            }
+            thread->taken_bytes += copy_bytes_of(answer);
+            answers->n_taken++;
+            take_answer(thread, answers, answer, now_ns);
         }
+        thread->taking = NULL;
         kv_net_answers_recycle(thread, answers);
     }
 }
@@ -320,13 +345,12 @@ static void on_prepare(uv_prepare_t *prepare)
     kv_detect_turn(thread);
     kv_recheck_turn(thread);
     thread->turn++;
+    thread->taken_bytes = 0;
     kv_shares_turn(thread);
     flush_dirty(thread);
     /* A connection that closed while it was written to has left something for the core. */
     send_batch(thread);
-    if (thread->stats.buffered_bytes > KV_NET_BUFFER_BYTES_MAX / thread->server->n_threads) {
-        kv_net_thread_relieve(thread);
-    }
+    kv_relief_turn(thread);
     check_stop(thread);
 }
 
@@ -336,12 +360,12 @@ static void on_timer(uv_timer_t *timer)
     bool is_fast;
 
     for_each(thread, check_time);
-    kv_net_thread_relieve(thread);
+    kv_relief_tick(thread);
     for (unsigned i = 0; i < KV_NET_PORTS; i++) {
         kv_acceptor_resume(&thread->ports[i].acceptor);
     }
-    is_fast =
-        thread->is_hurried || thread->n_lingering > 0 || thread->stopping_ms > 0 || thread->stalled;
+    is_fast = thread->is_hurried || thread->n_lingering > 0 || thread->stopping_ms > 0 ||
+              thread->stalled || thread->memory.has_slowed;
     uv_timer_set_repeat(timer, is_fast ? TICK_FAST_MS : TICK_MS);
 }
 
@@ -518,7 +542,7 @@ static void drop_request(struct kv_net_request *request)
 
 static void drop_answers(struct kv_net_thread *thread, struct kv_net_answers *answers)
 {
-    for (size_t i = 0; i < answers->n_answers; i++) {
+    for (size_t i = answers->n_taken; i < answers->n_answers; i++) {
         kv_shared_release(answers->answers[i].shared);
         if (answers->answers[i].large) {
             kv_large_put(&thread->server->larges, answers->answers[i].large);
@@ -551,6 +575,9 @@ void kv_net_thread_free(struct kv_net_thread *thread)
         if (thread->ports[i].listen_fd >= 0) {
             close(thread->ports[i].listen_fd);
         }
+    }
+    if (thread->taking) {
+        drop_answers(thread, thread->taking);
     }
     while ((entry = kv_ring_take(&thread->from_core))) {
         drop_answers(thread, entry);

@@ -138,7 +138,7 @@ void kv_gate_check_time(struct kv_conn *conn, uint64_t now_ms)
     const struct kv_handshake *handshake = conn->tls.handshake;
 
     if (!conn->tls.is_newcomer) {
-        /* One too many, which has not shown its protocol. */
+        /* One too many, which has not shown its protocol or sent its hello. */
         if (now_ms - conn->opened_ms >= KV_NET_NEWCOMER_GRACE_MS) {
             kv_conn_refuse_one_too_many(conn);
         }
@@ -208,16 +208,21 @@ static bool may_bring_admin_key(struct kv_conn *conn)
 static void decide(struct kv_conn *conn)
 {
     struct kv_error error;
+    bool is_admitted;
 
     give_up_place(conn);
     conn->tls.stage = KV_CONN_DECIDED;
     if (conn->is_choosing) {
         return;
     }
-    if (conn->tls.is_one_too_many) {
+    is_admitted = conn->protocol->checks_gate || kv_gate_check(conn, &error) == 0 ||
+                  may_bring_admin_key(conn);
+    if (conn->tls.is_one_too_many && is_admitted && conn->protocol == &kv_protocol_frames) {
+        /* Its hello may have the admin key. The time for that begins now. */
+        conn->opened_ms = uv_now(conn->thread->loop);
+    } else if (conn->tls.is_one_too_many) {
         kv_conn_refuse_one_too_many(conn);
-    } else if (!conn->protocol->checks_gate && kv_gate_check(conn, &error) != 0 &&
-               !may_bring_admin_key(conn)) {
+    } else if (!is_admitted) {
         kv_conn_refuse(conn, &error);
     }
 }

@@ -60,6 +60,7 @@ struct kv_config {
     uint64_t wal_segment_bytes;
     uint64_t snapshot_log_bytes;
     uint64_t snapshot_bytes_per_s; /* to each node */
+    uint64_t memory_limit_bytes;   /* KV_CONFIG_AUTO: by the cgroup or the host */
     uint64_t max_data_bytes; /* of a new cluster; 0: no limit; KV_CONFIG_AUTO: by the memory */
     char log_level[KV_CONFIG_TEXT_BYTES];
     bool peer_compression;
@@ -134,7 +135,9 @@ void kv_config_print(const struct kv_config *config, FILE *out);
 
 /* max-data-bytes as a number. By default it is 70 % of the memory that a node may use, without what
  * it needs for itself. Members with as much memory thus reach the limit, and none is killed. First
- * members with the same host have equal shares of its memory. */
+ * members with the same host have equal shares of its memory, unless memory-limit is given. */
 uint64_t kv_config_data_limit(const struct kv_config *config, uint64_t memory_bytes);
+/* Returns how many nodes share the host's memory: 1 if memory-limit is given. */
+uint64_t kv_config_members_here(const struct kv_config *config);
 
 #endif

@@ -396,8 +396,7 @@ static struct kv_slice host_of(const char *address)
     return kv_slice_of(address, colon ? (size_t)(colon - address) : strlen(address));
 }
 
-/* The first members, this one too, that have the memory of this machine among them. */
-static uint64_t count_members_here(const struct kv_config *config)
+uint64_t kv_config_members_here(const struct kv_config *config)
 {
     const char *own = "";
     uint64_t n = 0;
@@ -408,12 +407,12 @@ static uint64_t count_members_here(const struct kv_config *config)
     for (size_t i = 0; i < config->n_members; i++) {
         n += kv_slice_equal(host_of(config->members[i].address), host_of(own));
     }
-    return n > 0 ? n : 1;
+    return n > 0 && config->memory_limit_bytes == KV_CONFIG_AUTO ? n : 1;
 }
 
 uint64_t kv_config_data_limit(const struct kv_config *config, uint64_t memory_bytes)
 {
-    const uint64_t memory = memory_bytes / count_members_here(config);
+    const uint64_t memory = memory_bytes / kv_config_members_here(config);
     const uint64_t share = memory / 100 * 70 / KV_MIB * KV_MIB;
 
     if (config->max_data_bytes != KV_CONFIG_AUTO) {

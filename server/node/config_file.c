@@ -396,6 +396,10 @@ int kv_config_read_file(struct kv_config *config, const char *path, struct kv_er
     if (status == 0) {
         status = read_text(&reader, text);
     }
+    if (status != 0) {
+        /* It quotes the file, where an escape can stand for any character. */
+        kv_text_mask(ret_error->message, strlen(ret_error->message));
+    }
     kv_buf_deinit(&scratch);
     kv_buf_deinit(&raw);
     return status;

@@ -85,6 +85,7 @@ struct kv_tls_context_options kv_config_peer_tls(const struct kv_config *config)
         .ca_file = trust->ca,
         .crl_file = own->crl[0] ? own->crl : trust->crl,
         .require_client_cert = true,
+        .is_for_peers = true,
         .only_tls13 = true,
         .no_tickets = true,
     };

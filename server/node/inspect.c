@@ -3,6 +3,7 @@
 
 #include "raft/inspect.h"
 #include "raft/io/disk_posix.h"
+#include "server/backups/folder.h"
 #include "server/node/offline/backup.h"
 
 #include <errno.h>
@@ -62,6 +63,7 @@ static int exit_code_of(int status)
     case 0:
         return EXIT_SOUND;
     case KV_CORRUPT:
+    case KV_WRONG_TYPE:
         return EXIT_DAMAGED;
     case KV_WRONG_NODE:
     case KV_UNSUPPORTED:
@@ -111,6 +113,10 @@ static int inspect_path(bool is_wal, const char *path, struct kv_error *ret_erro
     }
     if (S_ISDIR(what.st_mode)) {
         return inspect(is_wal, path, NULL, ret_error);
+    }
+    status = is_wal ? 0 : kv_folder_check_format(path, ret_error);
+    if (status != 0) {
+        return status;
     }
     copy = strdup(path);
     if (!copy) {

@@ -44,6 +44,7 @@ void kv_node_die(struct kv_node *node, int status, const char *message)
 
     if (!node->dead) {
         node->dead = true;
+        kv_apply_mark_set(node->mark, node->replica_status.applied_index, KV_APPLY_DONE);
         if (node->replica) {
             kv_replica_end(node->replica);
         }
@@ -83,6 +84,7 @@ static void on_changed(void *arg)
 
     kv_replica_status(node->replica, &node->replica_status);
     kv_node_clock_leads(node);
+    kv_node_end_if_data_gone(node);
     kv_node_transfers_changed(node);
     node->read_retry_ms = 0;
     KV_LOG(INFO,
@@ -289,6 +291,7 @@ void kv_node_close(struct kv_node *node)
     }
     node->dead = true;
     kv_node_end_pause(node);
+    kv_apply_mark_set(node->mark, node->replica_status.applied_index, KV_APPLY_DONE);
     kv_fiber_close(node->fiber);
     node->fiber = NULL;
     for (int state = KV_OP_QUEUED; state < KV_OP_STATES; state++) {
@@ -328,131 +331,6 @@ void kv_node_close(struct kv_node *node)
     kv_arena_deinit(&node->arena);
     kv_arena_deinit(&node->cache_report.arena);
     free(node);
-}
-
-/* 0, or why the op is not taken at all. */
-static int admit(struct kv_node *node, struct kv_op *op)
-{
-    if (node->stopping || node->dead) {
-        kv_node_fail_stopping(node, op);
-        return KV_SHUTTING_DOWN;
-    }
-    if (node->n_ops > KV_NODE_REQUESTS_MAX || node->ops_bytes > KV_NODE_REQUEST_BYTES_MAX) {
-        kv_node_fail(node,
-                     op,
-                     KV_BUSY,
-                     "%zu requests of %zu bytes are waiting here (limits %u and %llu)",
-                     node->n_ops,
-                     node->ops_bytes,
-                     KV_NODE_REQUESTS_MAX,
-                     KV_NODE_REQUEST_BYTES_MAX);
-        return KV_BUSY;
-    }
-    if (node->replica_status.cluster_id == 0 && node->replica_status.waits_for[0] &&
-        op->cls != KV_COMMAND_NODE) {
-        kv_node_fail(node,
-                     op,
-                     KV_NO_LEADER,
-                     "a new cluster begins when all its first members are up: node %" PRIu64
-                     " waits for %s; nothing was done",
-                     node->options.node_id,
-                     node->replica_status.waits_for);
-        return KV_NO_LEADER;
-    }
-    if (kv_machine_applied_index(node->machine) < node->restored_index &&
-        op->cls != KV_COMMAND_NODE) {
-        kv_node_fail(node, op, KV_NO_LEADER, "the restored cluster begins; nothing was done");
-        return KV_NO_LEADER;
-    }
-    if (node->unfit_index != 0 && op->cls != KV_COMMAND_NODE) {
-        kv_node_fail_unfit(node, op);
-        return KV_CORRUPT;
-    }
-    if (op->request->command_case == KV__REQUEST__COMMAND_SESSION_PARK) {
-        /* unreached: test_answers sends one */
-        kv_node_fail(node,
-                     op,
-                     KV_INVALID,
-                     "session_park is for the nodes alone: session_cancel ends a wait of your own");
-        return KV_INVALID;
-    }
-    if (op->request->command_case == KV__REQUEST__COMMAND_CACHE_USE && !op->remote &&
-        op != &node->cache_report.op) {
-        kv_node_fail(node, op, KV_INVALID, "cache_use is for the nodes alone: read the keys");
-        return KV_INVALID;
-    }
-    if (op->request->command_case == KV__REQUEST__COMMAND_RESTORED) {
-        kv_node_fail(node, op, KV_INVALID, "restored is for `kvd restore` alone");
-        return KV_INVALID;
-    }
-    if (kv_command_has_password(op->request)) {
-        kv_node_fail(node, op, KV_INVALID, "a password goes into the log only as its hash");
-        return KV_INVALID;
-    }
-    if (op->remote && !kv_node_is_member_change(op) &&
-        (op->cls != KV_COMMAND_WRITE || node->replica_status.role != KV_ROLE_LEADER)) {
-        kv_node_fail(node,
-                     op,
-                     op->cls == KV_COMMAND_WRITE ? KV_NOT_LEADER : KV_INVALID,
-                     "this node (%" PRIu64 ") does not lead",
-                     node->options.node_id);
-        return KV_NOT_LEADER;
-    }
-    return 0;
-}
-
-void kv_node_submit(struct kv_node *node, struct kv_op *op)
-{
-    op->state = KV_OP_NONE;
-    op->next = op->prev = NULL;
-    op->stream = NULL;
-    op->subscription = NULL;
-    op->backup = NULL;
-    op->log_read = NULL;
-    op->long_read = NULL;
-    node->n_ops++;
-    node->ops_bytes += op->bytes.size;
-    if (op->tracking) {
-        kv_tracking_submit(node, op);
-    }
-    /* The request of a subscription is borrowed only now, so it meets the gate when it begins. */
-    if (admit(node, op) == 0 &&
-        (op->cls == KV_COMMAND_SUBSCRIBE || kv_node_passes_gate(node, op))) {
-        kv_node_dispatch(node, op);
-    }
-}
-
-void kv_node_dispatch(struct kv_node *node, struct kv_op *op)
-{
-    if (op->is_progress) {
-        kv_node_progress(node, op);
-        return;
-    }
-    switch (op->cls) {
-    case KV_COMMAND_WRITE:
-        if (!op->may_skip_log || !kv_channels_publish_direct(node, op)) {
-            kv_node_queue_write(node, op);
-        }
-        return;
-    case KV_COMMAND_READ:
-    case KV_COMMAND_STREAM:
-        op->index = 0;
-        kv_node_move(node, op, op->request->serializable ? KV_OP_INDEXED : KV_OP_READ);
-        return;
-    case KV_COMMAND_SUBSCRIBE:
-        kv_subscription_submit(node, op);
-        return;
-    default:
-        /* Validation has refused what is none, or not supported. */
-        KV_ASSERT(op->cls == KV_COMMAND_NODE);
-        if (kv_node_needs_index(node, op)) {
-            op->index = 0;
-            kv_node_move(node, op, KV_OP_READ);
-        } else {
-            kv_node_admin(node, op);
-        }
-        return;
-    }
 }
 
 void kv_node_stop(struct kv_node *node)
@@ -572,6 +450,7 @@ static void lead(struct kv_node *node)
     }
     kv_node_clock_turn(node);
     kv_node_room_turn(node);
+    kv_node_data_room_turn(node);
 }
 
 void kv_node_turn(struct kv_node *node)
@@ -583,6 +462,9 @@ void kv_node_turn(struct kv_node *node)
     node->again = false;
     node->paced_until_ms = 0;
     kv_replica_status(node->replica, &node->replica_status);
+    if (!kv_node_memory_turn(node)) {
+        return;
+    }
     kv_node_clock_leads(node);
     kv_node_gates_turn(node);
     kv_node_waits_follow(node);
@@ -668,6 +550,7 @@ static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret
              sizeof ret_status->state,
              "%s",
              node->stopping                     ? "stopping"
+             : status->is_data_gone             ? "data-gone"
              : node->unfit_index != 0           ? "corrupt"
              : is_short(status)                 ? "no-space"
              : ret_status->serving              ? "serving"
@@ -695,6 +578,7 @@ static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret
     ret_status->wal_sync_ns_max = status->wal.sync_ns_max;
     memcpy(
         ret_status->wal_sync_counts, status->wal.sync_counts, sizeof ret_status->wal_sync_counts);
+    ret_status->is_data_gone = status->is_data_gone;
     ret_status->disk_free_bytes = status->disk_free_bytes;
     ret_status->disk_reserve_bytes = status->disk_reserve_bytes;
 }
@@ -750,6 +634,7 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->topic_deliveries = node->topics.messages + node->channels.messages;
     ret_status->topic_gaps = node->topics.gaps;
     ret_status->unreclaimed_bytes = stats.unreclaimed_bytes;
+    kv_node_memory_report(node, &ret_status->memory);
     ret_status->entries_proposed = node->entries_proposed;
     ret_status->commands_proposed = node->commands_proposed;
     ret_status->commands_applied = node->commands_applied;

@@ -8,6 +8,7 @@
 #ifndef KV_NODE_NODE_H
 #define KV_NODE_NODE_H
 
+#include "common/budget.h"
 #include "common/bytes.h"
 #include "common/limits.h"
 #include "common/shared.h"
@@ -18,6 +19,8 @@
 #include "raft/wal/wal.h"
 #include "server/machine/machine.h"
 #include "server/node/push.h"
+
+#include <stdatomic.h>
 
 struct kv_node;
 
@@ -36,6 +39,9 @@ struct kv_listener {
 
     size_t n_writes;            /* without an answer */
     struct kv_tracker *tracker; /* its newest one; NULL: none */
+
+    uint64_t last_long_read; /* its number among those of the node */
+    atomic_bool has_gone;    /* set by the submitter, on any thread: its long reads end */
 };
 
 /* One request on its way. The submitter allocates it and keeps request and bytes alive until
@@ -54,13 +60,14 @@ struct kv_op {
     /* For a protocol without pages: makes the answer of a long read on the read worker, which may
      * exceed work-limit and reply-limit. Such an op is not cancelled. NULL: the reply is packed. */
     int (*render)(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf *to);
-    bool is_long; /* a read for the read worker, however little it touches */
+    bool is_long; /* its answer takes long to render, however little it touches */
     /* A progress request: the command, a read, is not run. The reply is OK with a revision up to
      * which every subscription of the listener has received everything, after those items. It waits
      * until all are live, at most until the deadline. BUSY: the listener has one already. */
     bool is_progress;
     /* Of a change of members: a follower sends it to the leader, where it would say NOT_LEADER. */
     bool follows_leader;
+    bool is_one_of_many; /* part of a long pipeline: it may not use the queue's reserve */
     /* For clients of redis (push.h). */
     uint8_t listens;                 /* of a Subscribe: enum kv_listening */
     bool may_skip_log;               /* of a transient Publish: its client needs no revision */
@@ -75,6 +82,8 @@ struct kv_op {
     bool repeats;
     bool is_extended; /* its deadline has the time besides that it may wait */
     bool is_paced;    /* a range with so much credit that it waits for room, as subscriptions do */
+    bool is_slow;     /* a long read that has needed more than KV_READ_SLICES_MAX */
+    bool skips_turn;  /* a long read that does not begin in the turn in which it came */
     bool is_sent_again; /* so that the log may have it already */
     uint32_t elements;  /* that a write will touch, as it was told when it came */
     uint64_t index;     /* of its entry, its read, or its forwarding */
@@ -118,7 +127,7 @@ struct kv_node_ops {
     /* Asked before a read or a piece of a range. NULL: always now. */
     enum kv_reply_room (*reply_room)(void *arg, struct kv_op *op);
     /* The node cannot go on (storage fault, divergence, newer machine version): stop the process
-     * with exit_code. */
+     * with exit_code. KV_BUSY: a new start of the process mends it. */
     void (*fatal)(void *arg, int exit_code, const struct kv_error *error);
     /* kv_node_stop is complete. */
     void (*stopped)(void *arg);
@@ -168,6 +177,7 @@ struct kv_node_options {
     /* For tests: small ones; 0: default. */
     size_t snapshot_slice_bytes;
     uint64_t snapshot_pin_bytes; /* of what is replaced while one is taken */
+    uint64_t room_history_bytes; /* less history is kept on a short disk */
     size_t entry_cache_bytes;
     uint64_t state_hash_entries; /* between two comparisons of states */
     uint64_t large_elements;     /* of a write that waits as a large one */
@@ -186,6 +196,25 @@ int kv_node_open(const struct kv_node_options *options,
                  struct kv_error *ret_error) KV_MUST_CHECK;
 /* When no job is under way, or the process ends. */
 void kv_node_close(struct kv_node *node);
+
+/* What is being applied, in memory that outlives the process (offline/deaths.h). */
+struct kv_apply_mark {
+    volatile uint64_t entry;   /* its index; 0: none yet */
+    volatile uint32_t command; /* its place in the entry from 1, or one of the two values below */
+};
+#define KV_APPLY_NO_COMMAND 0u /* the work at the end of an entry, such as expiry */
+#define KV_APPLY_DONE UINT32_MAX
+
+/* Takes NULL for the mark. */
+static inline void kv_apply_mark_set(struct kv_apply_mark *mark, uint64_t entry, uint32_t command)
+{
+    if (mark) {
+        mark->command = command;
+        mark->entry = entry;
+    }
+}
+/* Borrows the mark for the node's life, and keeps it up to date. */
+void kv_node_set_mark(struct kv_node *node, struct kv_apply_mark *mark);
 
 /* Takes an op; it ends by reply, reply_packed or a final stream_item, maybe at once. */
 void kv_node_submit(struct kv_node *node, struct kv_op *op);
@@ -231,6 +260,13 @@ struct kv_node_turns {
     size_t n_slow;
 };
 
+/* The warnings of one kind that are in force (server/warnings.h). */
+enum { KV_WARNING_KINDS = 6 };
+struct kv_warning_count {
+    const char *kind; /* static */
+    unsigned count;
+};
+
 enum { KV_LACKS_BYTES = 192 }; /* of a text that says who lacks a version */
 
 struct kv_node_status {
@@ -241,7 +277,7 @@ struct kv_node_status {
     uint32_t machine_version; /* the active one */
     bool awaits_version; /* the first one is still to come, with the settings of a new cluster */
     char upgrade_waits[KV_LACKS_BYTES]; /* what a newer one waits for; "": none is known here */
-    char state[16]; /* starting founding serving no-leader no-space corrupt stopping */
+    char state[16]; /* starting founding serving no-leader no-space corrupt data-gone stopping */
     /* Founding, or without a leader for long: the members that are missing; "" when it is not known
      * yet. */
     char waits_for[320];
@@ -261,6 +297,7 @@ struct kv_node_status {
     uint64_t topic_subscriptions, topic_patterns; /* here */
     uint64_t topic_deliveries, topic_gaps;        /* messages told and gaps named here, ever */
     uint64_t unreclaimed_bytes; /* of what is gone: held for views, or not yet freed */
+    struct kv_memory_report memory;
     struct kv_member_status members[KV_MEMBERS_MAX];
     uint64_t member_versions[KV_MEMBERS_MAX]; /* the newest machine versions that they know */
     size_t n_members;                         /* 0: there is no log yet */
@@ -269,6 +306,7 @@ struct kv_node_status {
     uint64_t wal_sync_counts[KV_WAL_SYNC_BUCKETS + 1];
     int64_t disk_free_bytes; /* below 0: not known */
     uint64_t disk_reserve_bytes;
+    bool is_data_gone;                       /* the data directory was deleted, moved or replaced */
     uint64_t snapshot_index, snapshot_bytes; /* of the newest */
     uint64_t snapshots_taken, snapshots_installed;
     uint64_t snapshot_fetch_index, snapshot_fetch_bytes; /* being fetched from the leader */
@@ -284,6 +322,7 @@ struct kv_node_status {
     uint64_t watch_events;                    /* told, ever: each once for each watch */
     uint64_t turn_ns_max;                     /* longest turn since kv_node_forget_longest_turn */
     uint64_t turn_cpu_ns_max, long_cpu_turns; /* set by the owner of the loop */
+    struct kv_warning_count warnings[KV_WARNING_KINDS]; /* likewise */
     struct kv_node_turns turns;
     uint64_t uptime_ms;
     struct kv_machine_settings settings;

@@ -21,11 +21,34 @@ static void fill_slow_turns(const struct kv_node_turns *turns, Kv__StatusResult 
     }
 }
 
+struct memory_parts {
+    Kv__MemoryPart parts[KV_MEMORY_PARTS];
+    Kv__MemoryPart *pointers[KV_MEMORY_PARTS];
+};
+
+static void fill_memory(const struct kv_node_status *status,
+                        struct memory_parts *memory,
+                        Kv__StatusResult *result)
+{
+    for (size_t i = 0; i < KV_MEMORY_PARTS; i++) {
+        kv__memory_part__init(&memory->parts[i]);
+        memory->parts[i].name = (char *)(uintptr_t)status->memory.parts[i].name;
+        memory->parts[i].bytes = status->memory.parts[i].bytes;
+        memory->pointers[i] = &memory->parts[i];
+    }
+    result->memory = memory->pointers;
+    result->n_memory = KV_MEMORY_PARTS;
+    result->memory_limit_bytes = status->memory.limit_bytes;
+    result->resident_bytes = status->memory.resident_bytes;
+    result->data_room_bytes = status->settings.data_room_bytes;
+}
+
 static void answer_status(struct kv_node *node, struct kv_op *op)
 {
     Kv__Reply reply = KV__REPLY__INIT;
     Kv__StatusResult result = KV__STATUS_RESULT__INIT;
     struct kv_node_status status;
+    struct memory_parts memory;
     char state[sizeof status.state + sizeof status.waits_for + 16];
 
     kv_node_status_get(node, &status);
@@ -79,6 +102,7 @@ static void answer_status(struct kv_node *node, struct kv_op *op)
     result.snapshot_fetch_bytes = status.snapshot_fetch_bytes;
     result.auth_mode = kv_machine_users(node->machine)->mode;
     fill_slow_turns(&status.turns, &result);
+    fill_memory(&status, &memory, &result);
     if (node->options.ops->clients) {
         node->options.ops->clients(node->options.arg, &result);
     }

@@ -1,7 +1,10 @@
 /* Backups: the file of a snapshot, streamed to a client as it is. A node keeps a snapshot for a
- * client as it does for a peer that fetches one. The snapshot worker reads the pieces. */
+ * client as it does for a peer that fetches one. The snapshot worker reads the pieces.
+ *
+ * A node whose data directory is gone has no file. It makes the bytes from its state twice: to
+ * learn their number, which the first piece states, and to send them. */
 #include "common/reached.h"
-#include "raft/snapshot/file.h"
+#include "raft/snapshot/stream.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
@@ -19,6 +22,8 @@ struct kv_node_backup {
     uint64_t offset;              /* of the next piece */
     uint64_t next_ns;             /* no piece before */
     struct kv_buf piece;          /* read, and not sent yet */
+    struct kv_snapshot_stream *stream; /* in place of a file; NULL: none */
+    void *view;                        /* that the stream reads */
     bool is_reading;
     int status; /* of the last job */
     struct kv_error error;
@@ -42,10 +47,28 @@ static void run_read(struct kv_job *job)
                                &backup->error);
 }
 
+static void run_stream(struct kv_job *job)
+{
+    struct kv_node_backup *backup = (struct kv_node_backup *)job;
+
+    backup->status = kv_snapshot_stream_read(backup->stream, &backup->piece, &backup->error);
+}
+
 /* ---------------------------------------------------------------- on the core */
+
+static void close_stream(struct kv_node_backup *backup)
+{
+    kv_snapshot_stream_close(backup->stream);
+    if (backup->view) {
+        kv_node_snapshot_close(backup->node, backup->view);
+    }
+    backup->stream = NULL;
+    backup->view = NULL;
+}
 
 static void free_backup(struct kv_node_backup *backup)
 {
+    close_stream(backup);
     kv_buf_deinit(&backup->piece);
     free(backup);
 }
@@ -77,7 +100,7 @@ static void read_piece(struct kv_node *node, struct kv_node_backup *backup)
 {
     backup->is_reading = true;
     node->n_backup_reads++;
-    backup->job.run = run_read;
+    backup->job.run = backup->stream ? run_stream : run_read;
     backup->job.done = read_done;
     node->env.snapshot_worker.ops->submit(node->env.snapshot_worker.worker, &backup->job);
 }
@@ -118,6 +141,50 @@ static bool choose_file(struct kv_node *node, struct kv_op *op)
                                          "one, or the last try has failed; see its log"
                                        : "node %" PRIu64 " has no data yet",
                      node->options.node_id);
+    }
+    return false;
+}
+
+/* From the first byte on. False: the op has ended. */
+static bool open_stream(struct kv_node *node, struct kv_op *op)
+{
+    struct kv_node_backup *backup = op->backup;
+    struct kv_snapshot_meta meta = {0};
+
+    close_stream(backup);
+    backup->offset = 0;
+    if (!kv_replica_describe_applied(node->replica, &meta)) {
+        kv_node_fail(
+            node, op, KV_CORRUPT, "node %" PRIu64 " has no sound state", node->options.node_id);
+        return false;
+    }
+    backup->view = kv_node_snapshot_open(node);
+    if (!backup->view ||
+        kv_snapshot_stream_open(
+            &meta, kv_node_snapshot_read, backup->view, &backup->stream, &backup->error) != 0) {
+        kv_node_fail(node, op, KV_BUSY, "no memory for a backup");
+        return false;
+    }
+    return true;
+}
+
+/* Takes one step of the first pass. False: the size is not known yet, or the op has ended. */
+static bool measure_stream(struct kv_node *node, struct kv_op *op)
+{
+    struct kv_node_backup *backup = op->backup;
+
+    if (backup->head.size > 0) {
+        fail_gone(node, op);
+        return false;
+    }
+    if (backup->stream && backup->piece.size == 0) {
+        backup->file.size_bytes = backup->offset;
+        return open_stream(node, op);
+    }
+    if (backup->stream || open_stream(node, op)) {
+        backup->offset += backup->piece.size;
+        kv_buf_clear(&backup->piece);
+        read_piece(node, backup);
     }
     return false;
 }
@@ -182,12 +249,16 @@ static void serve(struct kv_node *node, struct kv_op *op)
 {
     struct kv_node_backup *backup = op->backup;
 
-    if (backup->is_reading || (backup->file.size_bytes == 0 && !choose_file(node, op))) {
+    if (backup->is_reading) {
         return;
     }
     if (backup->status != 0) {
         /* The client may ask another node; this one checks the file when a peer wants it. */
         kv_node_fail(node, op, KV_CORRUPT, "the backup cannot be read: %s", backup->error.message);
+        return;
+    }
+    if (backup->file.size_bytes == 0 &&
+        !(node->replica_status.is_data_gone ? measure_stream(node, op) : choose_file(node, op))) {
         return;
     }
     if (backup->head.size > 0 && backup->piece.size > 0) {
@@ -206,7 +277,9 @@ static void serve(struct kv_node *node, struct kv_op *op)
         end_stream(node, op);
     } else if (kv_node_now_ns(node) >= backup->next_ns) {
         /* It is kept for as long as pieces are asked for. */
-        (void)kv_replica_hold_snapshot(node->replica, &backup->file);
+        if (!backup->stream) {
+            (void)kv_replica_hold_snapshot(node->replica, &backup->file);
+        }
         read_piece(node, backup);
     }
 }

@@ -52,11 +52,12 @@ static Kv__ConfigSet *add_setting(struct founding *founding, const char *name, u
 
 /* The log sets them, because the machine's own defaults are those of all older clusters. So an
  * upgrade never makes stored keys a cache. */
-static void add_new_settings(const struct kv_node *node, struct founding *founding)
+static void
+add_new_settings(const struct kv_node *node, uint32_t version, struct founding *founding)
 {
     const struct kv_setting *setting;
 
-    for (size_t i = 0; (setting = kv_settings_at(i, KV_MACHINE_VERSION)); i++) {
+    for (size_t i = 0; (setting = kv_settings_at(i, version)); i++) {
         if (setting->new_value != 0) {
             (void)add_setting(founding, setting->name, setting->new_value);
         }
@@ -72,7 +73,7 @@ bool kv_node_propose_first_version(struct kv_node *node, uint32_t version)
     struct founding founding = {0};
 
     if (version >= 10) {
-        add_new_settings(node, &founding);
+        add_new_settings(node, version, &founding);
     }
     return kv_node_propose_requests(node, version, founding.requests, founding.n_requests);
 }
@@ -97,7 +98,7 @@ static bool propose_root(struct kv_node *node)
     add_request(&founding, KV__REQUEST__COMMAND_USER_SET)->user_set = &user;
     add_request(&founding, KV__REQUEST__COMMAND_AUTH_SET)->auth_set = &auth;
     (void)add_setting(&founding, "data-limit", node->options.max_data_bytes);
-    add_new_settings(node, &founding);
+    add_new_settings(node, KV_MACHINE_VERSION, &founding);
     return kv_node_propose_requests(
         node, KV_MACHINE_VERSION, founding.requests, founding.n_requests);
 }

@@ -2,8 +2,10 @@
  * back the same way. A command is forwarded once and never from node to node: a leader that is none
  * any more says NOT_LEADER. */
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/reached.h"
 #include "proto/frame.h"
+#include "proto/unpack.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
@@ -238,6 +240,7 @@ struct remote_batch {
     struct kv_arena arena;
     uint64_t from_id;
     size_t n_left;
+    size_t charged_bytes; /* of the arena, to the budget */
 };
 
 struct remote_op {
@@ -246,11 +249,12 @@ struct remote_op {
     uint64_t forward_id;
 };
 
-static void flush_peer(struct kv_node *node, struct kv_node_peer *peer)
+/* last: the bytes of the last reply, if the peer's buffer lacks them. */
+static void flush_peer(struct kv_node *node, struct kv_node_peer *peer, struct kv_slice last)
 {
     Kv__PeerMessage message = KV__PEER_MESSAGE__INIT;
     Kv__ForwardReply replies = KV__FORWARD_REPLY__INIT;
-    const struct kv_slice bulk = {peer->replies.data, peer->replies.size};
+    const struct kv_slice bulk[] = {{peer->replies.data, peer->replies.size}, last};
 
     if (peer->n_replies == 0) {
         return;
@@ -261,7 +265,8 @@ static void flush_peer(struct kv_node *node, struct kv_node_peer *peer)
     message.body_case = KV__PEER_MESSAGE__BODY_FORWARD_REPLY;
     message.forward_reply = &replies;
     /* When the connection is gone, the follower has told its clients so by itself. */
-    (void)!kv_replica_send(node->replica, peer->id, KV_NET_ORDERED, &message, &bulk, 1);
+    (void)!kv_replica_send(
+        node->replica, peer->id, KV_NET_ORDERED, &message, bulk, last.size > 0 ? 2 : 1);
     peer->n_replies = 0;
     kv_buf_clear(&peer->replies);
 }
@@ -269,7 +274,7 @@ static void flush_peer(struct kv_node *node, struct kv_node_peer *peer)
 void kv_node_flush_replies(struct kv_node *node)
 {
     for (size_t i = 0; i < node->n_peers; i++) {
-        flush_peer(node, &node->peers[i]);
+        flush_peer(node, &node->peers[i], kv_slice_of(NULL, 0));
     }
 }
 
@@ -288,6 +293,7 @@ static struct remote_batch *new_remote_batch(uint64_t from_id)
 static void release_remote_batch(struct remote_batch *batch)
 {
     if (--batch->n_left == 0) {
+        kv_budget_charge(KV_BUDGET_REQUESTS, -(int64_t)batch->charged_bytes);
         kv_arena_deinit(&batch->arena);
         free(batch);
     }
@@ -335,12 +341,12 @@ add_reply(struct kv_node *node, uint64_t to_id, uint64_t forward_id, struct kv_s
     if (!peer || !has_reply_room(peer)) {
         return;
     }
-    if (peer->n_replies == FORWARD_COMMANDS_MAX || peer->replies.size > REPLIES_BYTES_FLUSH) {
-        flush_peer(node, peer); /* unreached: a turn seldom has so many replies */
-    }
-    if (kv_buf_append(&peer->replies, reply.data, reply.size) == 0) {
-        peer->reply_ids[peer->n_replies] = forward_id;
-        peer->reply_sizes[peer->n_replies++] = (uint32_t)reply.size;
+    peer->reply_ids[peer->n_replies] = forward_id;
+    peer->reply_sizes[peer->n_replies++] = (uint32_t)reply.size;
+    if (peer->n_replies == FORWARD_COMMANDS_MAX ||
+        peer->replies.size + reply.size > REPLIES_BYTES_FLUSH ||
+        kv_buf_append(&peer->replies, reply.data, reply.size) != 0) {
+        flush_peer(node, peer, reply);
     }
 }
 
@@ -368,21 +374,27 @@ static void refuse_remote(struct kv_node *node, uint64_t from_id, uint64_t forwa
     add_reply(node, from_id, forward_id, kv_slice_of(packed, size));
 }
 
-/* Decodes a command into the batch's arena; NULL: it is not even a request. */
+/* The leader cannot slow the client of another node. */
+static bool fits_memory(size_t size)
+{
+    return size <= KV_CONNECTION_SHORT_BYTES ||
+           (kv_budget_fits_write(size) && kv_budget_pressure() < KV_BUDGET_FLOODED);
+}
+
+/* Decodes a command into the batch's arena; NULL: it is no request, or there is no memory. */
 static struct remote_op *decode_remote(struct remote_batch *batch, struct kv_slice bytes)
 {
-    ProtobufCAllocator allocator;
     struct remote_op *remote;
     struct kv_error error;
     bool unknown;
 
-    if (kv_proto_scan(&kv__request__descriptor, bytes, KV_DECODED_BYTES_MAX, &unknown, &error) !=
-        0) {
+    if (!fits_memory(bytes.size) ||
+        kv_proto_scan(&kv__request__descriptor, bytes, KV_DECODED_BYTES_MAX, &unknown, &error) !=
+            0) {
         return NULL;
     }
     remote = kv_arena_alloc(&batch->arena, sizeof *remote);
     bytes.data = kv_arena_copy(&batch->arena, bytes.data, bytes.size);
-    kv_arena_protobuf_allocator(&batch->arena, &allocator);
     if (!remote || !bytes.data) {
         return NULL;
     }
@@ -390,7 +402,9 @@ static struct remote_op *decode_remote(struct remote_batch *batch, struct kv_sli
     remote->batch = batch;
     remote->op.remote = remote;
     remote->op.bytes = bytes;
-    remote->op.request = kv__request__unpack(&allocator, bytes.size, bytes.data);
+    remote->op.request = kv_proto_unpack_in(&batch->arena, &kv__request__descriptor, bytes);
+    kv_budget_charge(KV_BUDGET_REQUESTS, (int64_t)(batch->arena.used_bytes - batch->charged_bytes));
+    batch->charged_bytes = batch->arena.used_bytes;
     return remote->op.request ? remote : NULL;
 }
 

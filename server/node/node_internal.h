@@ -133,6 +133,7 @@ struct kv_leavings {
 /* What the present turn was busy with. */
 struct kv_busy {
     uint64_t began_ns;
+    uint64_t reads_began_ns;
     uint64_t since_ns; /* the last look at the clock */
     uint64_t longest_ns;
     const char *cause; /* of that */
@@ -177,17 +178,29 @@ struct kv_cache_report {
     int64_t revision;      /* when the last one was made */
 };
 
+struct kv_node_memory {
+    uint64_t proposed_room;     /* the setting data-room, as this node proposed it last */
+    uint64_t again_ms;          /* another one is proposed no earlier, unless that one is applied */
+    uint64_t pin_room_bytes;    /* of the store's share: left free for what a snapshot keeps */
+    uint64_t pin_room_until_ms; /* then it is halved, unless it is needed before */
+    bool must_drop_state;       /* for a snapshot, as soon as no view is open */
+    bool has_no_state;          /* the machine is a stand-in, until a snapshot is installed */
+};
+
 struct kv_node {
     struct kv_node_options options;
     struct kv_env env;
     struct kv_replica *replica;
     struct kv_machine *machine;
-    size_t n_views;                          /* of it that are open, the long read's too */
-    uint64_t pin_bytes;                      /* that a snapshot may keep from being freed, ... */
-    uint64_t pin_snapshots_taken;            /* ... until one more than so many is taken */
-    struct kv_node_long_read *long_read;     /* NULL: the read worker is idle */
-    struct kv_retired_machine *retired;      /* former ones, not freed yet */
-    struct kv_replica_status replica_status; /* as of the start of the turn */
+    size_t n_views;               /* of it that are open, the long reads' too */
+    uint64_t pin_bytes;           /* that a snapshot may keep from being freed, ... */
+    uint64_t pin_snapshots_taken; /* ... until one more than so many is taken */
+    struct kv_node_long_read *long_reads[KV_READS_AT_ONCE]; /* of the read worker, or NULL */
+    uint64_t n_long_reads;                                  /* that have begun */
+    struct kv_retired_machine *retired;                     /* former ones, not freed yet */
+    struct kv_replica_status replica_status;                /* as of the start of the turn */
+
+    struct kv_node_memory memory;
 
     struct kv_op_list lists[KV_OP_STATES];
     size_t n_ops; /* but for subscriptions that have begun */
@@ -199,6 +212,7 @@ struct kv_node {
     uint64_t commit_took_ms; /* from the proposal of the last applied one */
     uint64_t paced_until_ms; /* queued writes wait for their entry; 0: they do not */
     struct kv_applying applying;
+    struct kv_apply_mark *mark; /* NULL: none */
     struct kv_apply_slice slice;
     struct kv_fiber *fiber;
 
@@ -250,7 +264,8 @@ struct kv_node {
     struct kv_channels channels;
 
     struct kv_hash_note hashes[KV_STATE_HASH_NOTES];
-    uint64_t unfit_index; /* here our state was not that of the majority; 0: fit */
+    /* Here our state was not that of the majority, or the data directory was gone; 0: fit. */
+    uint64_t unfit_index;
 
     bool stopping;
     bool stop_told;
@@ -272,7 +287,8 @@ struct kv_node {
     uint64_t turn_ns_max;
     struct kv_node_turns turns;
     struct kv_busy busy;
-    uint64_t slow_logged_ms; /* 0: never */
+    uint64_t slow_logged_ms; /* when a slow turn was last logged */
+    uint64_t slow_logged_ns; /* how long that turn was; 0: none yet */
     unsigned slow_not_logged;
     struct kv_cache_report cache_report;
 };
@@ -326,6 +342,13 @@ void kv_node_expire(struct kv_node *node);
 void kv_node_extend_deadline(struct kv_op *op);
 /* Nothing was done, since this node ends. */
 void kv_node_fail_stopping(struct kv_node *node, struct kv_op *op);
+/* Once the replica has withdrawn: the node serves no longer, and ends what is under way. */
+void kv_node_end_if_data_gone(struct kv_node *node);
+/* Whether a read needs no read index: it is serializable, or a backup of a node that has withdrawn.
+ */
+bool kv_node_reads_here(const struct kv_node *node, const struct kv_op *op);
+/* Whether the node serves no longer, and the op is none of the few that it still answers. */
+bool kv_node_refuses_as_unfit(const struct kv_node *node, const struct kv_op *op);
 /* Ends it, or everything, with CORRUPT. */
 void kv_node_fail_unfit(struct kv_node *node, struct kv_op *op);
 void kv_node_fail_all_unfit(struct kv_node *node);
@@ -413,6 +436,21 @@ bool kv_node_propose_requests(struct kv_node *node,
                               size_t n);
 /* Proposes an empty entry that makes the machine's version active. False: not now. */
 bool kv_node_propose_version(struct kv_node *node, uint32_t version);
+/* --- node_memory.c --- */
+/* Begins each turn. False: the node has ended. */
+bool kv_node_memory_turn(struct kv_node *node);
+/* The leader logs how much data its memory holds. */
+void kv_node_data_room_turn(struct kv_node *node);
+/* Tells whether views must end, because the node needs the memory that they keep. */
+bool kv_node_must_end_views(const struct kv_node *node);
+/* Notes that a snapshot was given up when it kept so much, so that the next one has more room. */
+void kv_node_widen_pin_room(struct kv_node *node, uint64_t pinned_bytes);
+/* Ends an op that needs the state, while the node has none. */
+void kv_node_fail_stateless(struct kv_node *node, struct kv_op *op);
+/* Ends a node that has no state and needs one now. Its next start reads the data directory. */
+void kv_node_restart_stateless(struct kv_node *node);
+void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *ret_report);
+
 /* --- node_cache.c --- */
 /* Reports the reads of cache keys, if a report is due. Not while the machine is paused. */
 void kv_node_cache_turn(struct kv_node *node);
@@ -540,6 +578,8 @@ void kv_node_snapshot_done(
     void *arg, int status, uint64_t index, uint64_t size_bytes, const struct kv_error *error);
 /* At the end: those whose freeing has not run. */
 void kv_node_free_retired(struct kv_node *node);
+/* Takes a machine in place of the present one, which the snapshot worker frees. */
+void kv_node_replace_machine(struct kv_node *node, struct kv_machine *machine);
 
 /* node_hash.c */
 /* tell: the leader, too. */

@@ -1,6 +1,12 @@
 /* Reads that would hold the core for long: it begins each read, and one that turns out to touch
  * much goes to the read worker, which answers it from the state of that moment while the core goes
- * on. One at a time; the others wait in the list of KV_OP_LONG_READ. */
+ * on.
+ *
+ * The worker has up to two reads, each on a fiber, and runs a slice of each in turn. Only one of
+ * them may take more than KV_READ_SLICES_MAX slices. The other one is then given up, and begins
+ * again when the first has ended. So slow reads delay only each other, and only one takes much
+ * memory. All wait in the list of KV_OP_LONG_READ. */
+#include "common/fiber.h"
 #include "common/reached.h"
 #include "proto/pack.h"
 #include "server/machine/reader.h"
@@ -8,7 +14,7 @@
 
 #include <stdlib.h>
 
-/* The one that is being read. Its op may end meanwhile, unless it is rendered. */
+/* One that is being read. Its op may end meanwhile, unless it is rendered. */
 struct kv_node_long_read {
     struct kv_job job;
     struct kv_node *node;
@@ -18,9 +24,15 @@ struct kv_node_long_read {
     struct kv_machine_reader *reader;
     uint8_t *request; /* packed */
     size_t request_size;
-    struct kv_buf reply; /* packed or rendered */
-    int code;            /* of it */
-    bool has_memory;     /* for both */
+    struct kv_buf reply;  /* packed or rendered */
+    int code;             /* of it */
+    bool has_memory;      /* for both */
+    size_t charged_bytes; /* for the reply, until the core has it */
+    Kv__Request *unpacked;
+    struct kv_fiber *fiber;
+    unsigned n_slices;
+    bool is_slow;      /* it is the one that may take any number of slices */
+    bool is_abandoned; /* it only runs to its end */
 };
 
 /* ---------------------------------------------------------------- on the worker */
@@ -28,34 +40,95 @@ struct kv_node_long_read {
 static void on_reply(void *arg, Kv__Reply *reply)
 {
     struct kv_node_long_read *read = arg;
+    const uint64_t room = kv_budget_room();
+    const size_t size = read->is_abandoned ? 0 : kv_proto_size(&reply->base);
 
+    /* The reply only refers to the values, and may name one many times. */
+    if (read->is_abandoned || size > room) {
+        return;
+    }
+    kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)size);
+    read->charged_bytes = size;
+    kv_buf_init(&read->reply, room < KV_NET_ANSWER_BYTES_MAX ? room : KV_NET_ANSWER_BYTES_MAX);
     read->code = (int)reply->code;
     if (read->rendered) {
         read->has_memory = read->rendered->render(read->rendered, reply, &read->reply) == 0;
-    } else if (kv_buf_reserve(&read->reply, kv_proto_size(&reply->base))) {
+    } else if (kv_buf_reserve(&read->reply, size)) {
         read->has_memory = true;
         read->reply.size = kv_proto_pack_large(&reply->base, read->reply.data);
     }
 }
 
-static void run(struct kv_job *job)
+static void read_all(void *arg)
 {
-    struct kv_node_long_read *read = (struct kv_node_long_read *)job;
-    Kv__Request *request = kv__request__unpack(NULL, read->request_size, read->request);
+    struct kv_node_long_read *read = arg;
 
-    if (request) {
-        kv_machine_reader_read(read->reader, request, on_reply, read);
-        kv__request__free_unpacked(request, NULL);
+    (void)kv_fiber_allow(KV_READ_SLICE_STEPS);
+    read->unpacked = kv__request__unpack(NULL, read->request_size, read->request);
+    if (read->unpacked) {
+        kv_machine_reader_read(read->reader, read->unpacked, on_reply, read);
+        kv__request__free_unpacked(read->unpacked, NULL);
+        read->unpacked = NULL;
     }
+}
+
+static void end_slice(void *arg)
+{
+    (void)arg;
+    kv_fiber_pause();
+    (void)kv_fiber_allow(KV_READ_SLICE_STEPS);
+}
+
+static void run_slice(struct kv_job *job)
+{
+    kv_fiber_run(((struct kv_node_long_read *)job)->fiber);
 }
 
 /* ---------------------------------------------------------------- on the core */
 
+static void uncharge(struct kv_node_long_read *read)
+{
+    kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)read->charged_bytes);
+    read->charged_bytes = 0;
+}
+
 static void free_read(struct kv_node_long_read *read)
 {
+    if (read->unpacked) {
+        kv__request__free_unpacked(read->unpacked, NULL);
+    }
+    uncharge(read);
+    kv_fiber_close(read->fiber);
     kv_buf_deinit(&read->reply);
     free(read->request);
     free(read);
+}
+
+/* Returns the node's place that has this read; NULL: none has. A free place has the read NULL. */
+static struct kv_node_long_read **place_of(struct kv_node *node,
+                                           const struct kv_node_long_read *read)
+{
+    for (size_t i = 0; i < KV_READS_AT_ONCE; i++) {
+        if (node->long_reads[i] == read) {
+            return &node->long_reads[i];
+        }
+    }
+    return NULL;
+}
+
+static bool has_slow_read(const struct kv_node *node)
+{
+    for (size_t i = 0; i < KV_READS_AT_ONCE; i++) {
+        if (node->long_reads[i] && node->long_reads[i]->is_slow) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_unwanted(const struct kv_op *op)
+{
+    return op->listener && atomic_load_explicit(&op->listener->has_gone, memory_order_relaxed);
 }
 
 static void finish(struct kv_node *node, struct kv_node_long_read *read)
@@ -63,8 +136,11 @@ static void finish(struct kv_node *node, struct kv_node_long_read *read)
     struct kv_op *op = read->op;
 
     op->long_read = NULL;
+    uncharge(read);
     if (node->unfit_index != 0) {
         kv_node_fail_unfit(node, op);
+    } else if (read->is_abandoned && !kv_budget_is_critical()) {
+        op->is_slow = true;
     } else if (!read->has_memory) {
         kv_node_fail(node, op, KV_BUSY, "no memory for the answer now");
     } else if (kv_node_count_again(node, op, read->code)) {
@@ -77,12 +153,35 @@ static void finish(struct kv_node *node, struct kv_node_long_read *read)
     }
 }
 
-static void done(struct kv_job *job)
+/* Decides, between two slices, whether the read is to reach its result. */
+static bool may_go_on(struct kv_node *node, struct kv_node_long_read *read)
+{
+    if (read->is_abandoned || !read->op || is_unwanted(read->op) || kv_budget_is_critical() ||
+        kv_node_must_end_views(node)) {
+        return false;
+    }
+    if (++read->n_slices < KV_READ_SLICES_MAX) {
+        return true;
+    }
+    read->is_slow = read->is_slow || !has_slow_read(node);
+    return read->is_slow;
+}
+
+static void slice_done(struct kv_job *job)
 {
     struct kv_node_long_read *read = (struct kv_node_long_read *)job;
     struct kv_node *node = read->node;
 
-    node->long_read = NULL;
+    if (kv_fiber_is_paused(read->fiber)) {
+        if (!may_go_on(node, read)) {
+            read->is_abandoned = true;
+            kv_fiber_abandon(read->fiber);
+            kv_machine_reader_stop(read->reader);
+        }
+        node->env.read_worker.ops->submit(node->env.read_worker.worker, job);
+        return;
+    }
+    *place_of(node, read) = NULL;
     node->again = true;
     kv_machine_reader_close(read->machine, read->reader);
     kv_node_view_closed(node, read->machine);
@@ -95,14 +194,14 @@ static void done(struct kv_job *job)
 /* False: no memory. */
 static bool start(struct kv_node *node, struct kv_op *op)
 {
+    static const struct kv_fiber_ops fiber_ops = {read_all, end_slice};
     struct kv_node_long_read *read = calloc(1, sizeof *read);
 
     if (!read) {
         return false;
     }
-    kv_buf_init(&read->reply, KV_NET_ANSWER_BYTES_MAX);
     read->request = malloc(kv_proto_size(&op->request->base));
-    if (!read->request ||
+    if (!read->request || kv_fiber_open(&fiber_ops, read, &read->fiber) != 0 ||
         kv_machine_reader_open(node->machine, op->request->identity, &read->reader) != 0) {
         free_read(read);
         return false;
@@ -115,31 +214,95 @@ static bool start(struct kv_node *node, struct kv_op *op)
     read->node = node;
     read->op = op;
     read->machine = node->machine;
-    read->job.run = run;
-    read->job.done = done;
+    read->is_slow = op->is_slow;
+    read->job.run = run_slice;
+    read->job.done = slice_done;
     node->n_views++;
-    node->long_read = read;
+    node->n_long_reads++;
+    if (op->listener) {
+        op->listener->last_long_read = node->n_long_reads;
+    }
+    *place_of(node, NULL) = read;
     op->long_read = read;
     node->env.read_worker.ops->submit(node->env.read_worker.worker, &read->job);
     return true;
+}
+
+static uint64_t last_read_of(const struct kv_op *op)
+{
+    return op->listener ? op->listener->last_long_read : 0;
+}
+
+/* Returns whether the worker has a read of the same client. */
+static bool is_served(const struct kv_node *node, const struct kv_op *op)
+{
+    for (size_t i = 0; i < KV_READS_AT_ONCE; i++) {
+        const struct kv_op *other = node->long_reads[i] ? node->long_reads[i]->op : NULL;
+
+        if (other && (other == op || (op->listener && other->listener == op->listener))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Others were answered since it came, maybe to the same client. */
+static bool has_room(struct kv_node *node, struct kv_op *op)
+{
+    const enum kv_reply_room room = kv_node_reply_room(node, op);
+
+    if (room == KV_REPLY_WHEN_READ) {
+        KV_REACHED("long-read-waits-for-reader");
+        kv_node_await_reader(node, op);
+    }
+    node->again = node->again || room == KV_REPLY_NEXT_TURN;
+    return room == KV_REPLY_NOW;
+}
+
+/* Returns the first read of the client that was served longest ago; NULL: none may begin. Ends the
+ * reads of clients that have gone. */
+static struct kv_op *choose(struct kv_node *node)
+{
+    const bool slow_ones_wait = has_slow_read(node);
+    struct kv_op *chosen = NULL;
+
+    for (struct kv_op *op = node->lists[KV_OP_LONG_READ].first, *next; op; op = next) {
+        next = op->next;
+        if (!op->long_read && is_unwanted(op)) {
+            kv_node_fail(node, op, KV_DEADLINE, "the client has gone");
+        } else if (!is_served(node, op) && !(op->is_slow && slow_ones_wait) &&
+                   (!chosen || last_read_of(op) < last_read_of(chosen)) && has_room(node, op)) {
+            chosen = op;
+        }
+    }
+    return chosen;
+}
+
+/* Each read may take as much memory as a committed command. */
+static bool has_place(struct kv_node *node)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < KV_READS_AT_ONCE; i++) {
+        n += node->long_reads[i] != NULL;
+    }
+    if (node->memory.must_drop_state) {
+        return false;
+    }
+    return n == 0 || (n < KV_READS_AT_ONCE && !kv_budget_is_tight());
 }
 
 void kv_node_long_reads_turn(struct kv_node *node)
 {
     struct kv_op *op;
 
-    while (!node->long_read && (op = node->lists[KV_OP_LONG_READ].first)) {
-        /* Others were answered since it came, maybe to the same client. */
-        const enum kv_reply_room room = kv_node_reply_room(node, op);
-
-        if (room == KV_REPLY_NEXT_TURN) {
+    while (has_place(node) && (op = choose(node))) {
+        if (op->skips_turn) {
+            op->skips_turn = false;
             node->again = true;
             return;
         }
-        if (room == KV_REPLY_WHEN_READ) {
-            KV_REACHED("long-read-waits-for-reader");
-            kv_node_await_reader(node, op);
-        } else if (!start(node, op)) {
+        if (!start(node, op)) {
             kv_node_fail(node, op, KV_BUSY, "no memory for a long read now");
         }
     }
@@ -160,8 +323,9 @@ bool kv_node_read_short(struct kv_node *node, struct kv_op *op, kv_machine_reply
 void kv_node_read_long(struct kv_node *node, struct kv_op *op)
 {
     KV_REACHED("long-read");
+    /* Its copy for the worker takes about as long as its decoding did. */
+    op->skips_turn = op->bytes.size > KV_MIB;
     kv_node_move(node, op, KV_OP_LONG_READ);
-    kv_node_long_reads_turn(node);
 }
 
 void kv_node_long_read_left(struct kv_op *op)
@@ -172,12 +336,14 @@ void kv_node_long_read_left(struct kv_op *op)
 
 void kv_node_long_read_close(struct kv_node *node)
 {
-    struct kv_node_long_read *read = node->long_read;
-
     /* The worker has stopped. */
-    if (read) {
-        kv_machine_reader_close(read->machine, read->reader);
-        free_read(read);
-        node->long_read = NULL;
+    for (size_t i = 0; i < KV_READS_AT_ONCE; i++) {
+        struct kv_node_long_read *read = node->long_reads[i];
+
+        if (read) {
+            kv_machine_reader_close(read->machine, read->reader);
+            free_read(read);
+            node->long_reads[i] = NULL;
+        }
     }
 }

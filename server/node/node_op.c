@@ -1,5 +1,6 @@
 /* Ops: lists by state, the ways to end, deadlines. */
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/format.h"
 #include "common/reached.h"
 #include "proto/pack.h"
@@ -11,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { EXPIRE_INTERVAL_MS = 20 };
+enum { EXPIRE_INTERVAL_MS = 20, EXPIRE_TURN_OPS = 8192 };
 
 static void leave_unread(struct kv_op *op)
 {
@@ -241,6 +242,7 @@ void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
     kv_proto_pack(&reply->base, p);
     node->reply_buf.size = size;
     kv_node_finish_packed(node, op, kv_slice_of(node->reply_buf.data, node->reply_buf.size));
+    kv_budget_clear(&node->reply_buf);
 }
 
 static void fill_hint(struct kv_node *node, int status, Kv__Hint *hint)
@@ -441,11 +443,56 @@ void kv_node_cancel(struct kv_node *node, struct kv_op *op)
     }
 }
 
+void kv_node_end_if_data_gone(struct kv_node *node)
+{
+    if (node->replica_status.is_data_gone) {
+        node->unfit_index = node->replica_status.applied_index + 1;
+        kv_node_fail_all_unfit(node);
+    }
+}
+
+bool kv_node_reads_here(const struct kv_node *node, const struct kv_op *op)
+{
+    return op->request->serializable || node->replica_status.is_data_gone;
+}
+
+bool kv_node_refuses_as_unfit(const struct kv_node *node, const struct kv_op *op)
+{
+    const struct kv_replica_status *status = &node->replica_status;
+
+    if (!status->is_data_gone) {
+        return node->unfit_index != 0 && op->cls != KV_COMMAND_NODE;
+    }
+    switch (op->request->command_case) {
+    case KV__REQUEST__COMMAND_LOGIN:
+    case KV__REQUEST__COMMAND_STATUS:
+    case KV__REQUEST__COMMAND_MEMBER_LIST:
+    case KV__REQUEST__COMMAND_BACKUP_RESUME:
+        return false;
+    case KV__REQUEST__COMMAND_BACKUP:
+        /* The other voters may have gone on. */
+        return !status->was_alone && !op->request->serializable;
+    default:
+        return true;
+    }
+}
+
 void kv_node_fail_unfit(struct kv_node *node, struct kv_op *op)
 {
     /* The node that it came from is none the worse: another leads soon. */
     if (op->remote) {
         kv_node_fail(node, op, KV_NO_LEADER, "the leader hands over; nothing was done");
+        return;
+    }
+    if (node->replica_status.is_data_gone) {
+        kv_node_fail(node,
+                     op,
+                     KV_CORRUPT,
+                     "the data directory of node %" PRIu64 " is gone; nothing was done: %s",
+                     node->options.node_id,
+                     node->replica_status.was_alone
+                         ? "run kvctl snapshot save before you stop the node"
+                         : "use another node, or kvctl snapshot save --serializable on this one");
         return;
     }
     kv_node_fail(node,
@@ -480,8 +527,11 @@ void kv_node_fail_all_unfit(struct kv_node *node)
                     node,
                     op,
                     KV_OUTCOME_UNKNOWN,
-                    "the state of this node differs from the other nodes': what it would "
-                    "answer is not to be trusted; the write may or may not have been done");
+                    "%s; the write may or may not have been done",
+                    node->replica_status.is_data_gone
+                        ? "the data directory of this node is gone"
+                        : "the state of this node differs from the other nodes': what it would "
+                          "answer is not to be trusted");
             } else if (state != KV_OP_FORWARDED && !is_in_use(node, op)) {
                 kv_node_fail_unfit(node, op);
             }
@@ -503,6 +553,7 @@ void kv_node_extend_deadline(struct kv_op *op)
 void kv_node_expire(struct kv_node *node)
 {
     uint64_t now_ns = kv_node_now_ns(node);
+    size_t n_expired = 0;
 
     if (now_ns / 1000000 < node->expire_ms) {
         return;
@@ -522,8 +573,13 @@ void kv_node_expire(struct kv_node *node)
             if (now_ns >= op->deadline_ns && !(op->is_patient && state == KV_OP_UNREAD) &&
                 !is_in_use(node, op)) {
                 give_up(node, op);
+                n_expired++;
             } else {
                 note_deadline(node, op);
+            }
+            if (n_expired == EXPIRE_TURN_OPS) {
+                node->earliest_deadline_ns = node->expire_ms = 0;
+                return;
             }
             op = next;
         }

@@ -83,10 +83,18 @@ enum kv_reply_room kv_node_reply_room(struct kv_node *node, struct kv_op *op)
                                          : KV_REPLY_NOW;
 }
 
+/* Reads with small answers can take long, too. The clock is as of kv_node_end_command(). */
+static enum kv_reply_room room_for_read(struct kv_node *node, struct kv_op *op)
+{
+    return node->busy.since_ns - node->busy.reads_began_ns > KV_READS_TURN_NS
+               ? KV_REPLY_NEXT_TURN
+               : kv_node_reply_room(node, op);
+}
+
 /* A read's answer may be large, and nobody knows before it is read. */
 static bool may_answer(struct kv_node *node, struct kv_op *op)
 {
-    switch (op->cls == KV_COMMAND_READ ? kv_node_reply_room(node, op) : KV_REPLY_NOW) {
+    switch (op->cls == KV_COMMAND_READ ? room_for_read(node, op) : KV_REPLY_NOW) {
     case KV_REPLY_NEXT_TURN:
         if (op->state != KV_OP_LATER) {
             kv_node_move(node, op, KV_OP_LATER);
@@ -225,6 +233,7 @@ void kv_node_serve_reads(struct kv_node *node)
     struct kv_replica_status status;
     struct kv_op *op;
 
+    node->busy.reads_began_ns = node->busy.since_ns;
     /* Reads of earlier turns come first, or new ones would pass them for ever. Clients with large
      * answers leave the others a share of the turn. */
     for (size_t i = 0; (op = node->lists[KV_OP_LATER].first); i++) {

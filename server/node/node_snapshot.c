@@ -4,6 +4,8 @@
 #include "server/machine/snapshot/snapshot.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
+#include "common/log.h"
 #include "common/reached.h"
 #include "server/machine/events/messages.h"
 #include "server/node/node_internal.h"
@@ -40,6 +42,7 @@ uint64_t kv_node_state_bytes(void *arg)
 
 void kv_node_room_turn(struct kv_node *node)
 {
+    const uint64_t least = node->options.room_history_bytes;
     Kv__Request request = KV__REQUEST__INIT;
     Kv__Compact compact = KV__COMPACT__INIT;
     struct kv_machine_stats stats;
@@ -50,12 +53,10 @@ void kv_node_room_turn(struct kv_node *node)
     }
     kv_machine_stats(node->machine, &stats);
     history_bytes = stats.history_bytes + stats.oldest_bytes;
-    /* unreached: test_full_disk has so much history */
-    if (history_bytes < KV_ROOM_HISTORY_BYTES ||
+    if (history_bytes < (least ? least : KV_ROOM_HISTORY_BYTES) ||
         history_bytes < (stats.data_bytes + stats.topic_bytes) / 2) {
         return;
     }
-    /* unreached: as above */
     compact.revision = kv_machine_revision(node->machine);
     if (compact.revision == node->room_revision) {
         return; /* it is under way */
@@ -67,6 +68,15 @@ void kv_node_room_turn(struct kv_node *node)
     if (kv_node_propose_own(node, &request)) {
         KV_REACHED("history-gives-way");
         node->room_revision = compact.revision;
+        KV_LOG(WARN,
+               "node",
+               "history_cut",
+               "revision=%" PRId64 " bytes=%" PRIu64 " reason=\"%s\"",
+               compact.revision,
+               history_bytes,
+               node->replica_status.room != KV_ROOM_ENOUGH
+                   ? "the disk of this node is at its reserve"
+                   : "the disks of too many other voters are at their reserve");
     }
 }
 
@@ -88,8 +98,16 @@ void kv_node_bound_snapshot(struct kv_node *node)
             node->options.snapshot_pin_bytes ? node->options.snapshot_pin_bytes : KV_PIN_BYTES_MAX;
     }
     kv_machine_stats(node->machine, &stats);
-    if (stats.unreclaimed_bytes > node->pin_bytes && kv_replica_give_up_snapshot(node->replica)) {
+    if (node->memory.must_drop_state) {
+        (void)kv_replica_give_up_snapshot(node->replica, false);
+    } else if (kv_node_must_end_views(node)) {
+        if (kv_replica_give_up_snapshot(node->replica, true)) {
+            kv_node_widen_pin_room(node, stats.unreclaimed_bytes);
+        }
+    } else if (stats.unreclaimed_bytes > node->pin_bytes &&
+               kv_replica_give_up_snapshot(node->replica, true)) {
         most = max_of(KV_PIN_BYTES_MAX, max_of(data_limit, stats.used_bytes) / KV_PIN_DATA_SHARE);
+        most = max_of(most, kv_budget_limit() / KV_PIN_DATA_SHARE);
         node->pin_bytes = 2 * node->pin_bytes < most ? 2 * node->pin_bytes : most;
     }
 }
@@ -100,7 +118,8 @@ void *kv_node_snapshot_open(void *arg)
     struct node_view *view = malloc(sizeof *view);
     struct kv_replica_status status;
 
-    if (!view || kv_machine_view_open(node->machine, &view->view) != 0) {
+    if (!view || node->memory.has_no_state || node->memory.must_drop_state ||
+        kv_machine_view_open(node->machine, &view->view) != 0) {
         free(view);
         return NULL;
     }
@@ -190,6 +209,7 @@ void kv_node_free_retired(struct kv_node *node)
 struct node_restore {
     struct kv_machine_loader *loader;
     struct kv_machine *machine; /* once it is whole */
+    uint64_t charged_bytes;
 };
 
 void *kv_node_restore_open(void)
@@ -206,8 +226,12 @@ void *kv_node_restore_open(void)
 int kv_node_restore_feed(void *arg, struct kv_slice piece, struct kv_error *ret_error)
 {
     struct node_restore *restore = arg;
+    const int status = kv_machine_loader_feed(restore->loader, piece, ret_error);
+    const uint64_t bytes = kv_machine_loader_bytes(restore->loader);
 
-    return kv_machine_loader_feed(restore->loader, piece, ret_error);
+    kv_budget_charge(KV_BUDGET_LOADING, (int64_t)(bytes - restore->charged_bytes));
+    restore->charged_bytes = bytes;
+    return status;
 }
 
 int kv_node_restore_finish(void *arg, struct kv_error *ret_error)
@@ -222,6 +246,7 @@ void kv_node_restore_close(void *arg)
     struct node_restore *restore = arg;
 
     if (restore) {
+        kv_budget_charge(KV_BUDGET_LOADING, -(int64_t)restore->charged_bytes);
         kv_machine_loader_close(restore->loader);
         kv_machine_close(restore->machine);
         free(restore);
@@ -255,28 +280,36 @@ static void retire(struct kv_node *node, struct kv_machine *machine)
     free_if_unseen(node, retired);
 }
 
-void kv_node_restore_install(void *arg, void *restore_arg, uint64_t index)
+void kv_node_replace_machine(struct kv_node *node, struct kv_machine *machine)
 {
-    struct kv_node *node = arg;
-    struct node_restore *restore = restore_arg;
     struct kv_machine *former = node->machine;
-    struct kv_error error;
 
-    KV_ASSERT(restore->machine && kv_machine_applied_index(restore->machine) <= index);
     kv_node_fail_waiting(node, "the state of this node was replaced while the pop waited");
     kv_watch_flush(node);
     kv_topic_flush(node);
     kv_subscriptions_restart(node);
-    node->machine = restore->machine;
+    node->machine = machine;
     node->applying.index = 0;
     kv_machine_on_wake(node->machine, kv_node_woken, node);
     kv_machine_on_trial(node->machine, kv_node_note_trial, node);
     kv_machine_on_publish(node->machine, kv_topic_published, node);
     kv_topic_restarted(node);
     kv_channels_attach(node);
+    retire(node, former);
+}
+
+void kv_node_restore_install(void *arg, void *restore_arg, uint64_t index)
+{
+    struct kv_node *node = arg;
+    struct node_restore *restore = restore_arg;
+    struct kv_error error;
+
+    KV_ASSERT(restore->machine && kv_machine_applied_index(restore->machine) <= index);
+    kv_node_replace_machine(node, restore->machine);
+    kv_apply_mark_set(node->mark, index, KV_APPLY_DONE);
+    node->memory.has_no_state = false;
     restore->machine = NULL;
     kv_node_restore_close(restore);
-    retire(node, former);
     if (node->replica &&
         kv_node_check_active(node, kv_machine_version(node->machine), &error) != 0) {
         /* unreached: a newer release seldom leads before the cluster has its version */

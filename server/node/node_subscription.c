@@ -2,6 +2,7 @@
 #include "server/node/subscription.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/reached.h"
 #include "server/machine/access/users.h"
 #include "server/node/node_internal.h"
@@ -358,14 +359,27 @@ uint64_t kv_subscriptions_bytes(const struct kv_node *node)
     return node->watches.index.bytes + node->topics.bytes + node->channels.bytes;
 }
 
+static uint64_t subscriptions_max(void)
+{
+    return kv_budget_bound(KV_NODE_SUBSCRIPTIONS_MAX * KV_SUBSCRIPTION_BYTES,
+                           KV_BUDGET_SUBSCRIPTIONS_SHARE) /
+           KV_SUBSCRIPTION_BYTES;
+}
+
+static uint64_t bytes_max(void)
+{
+    return kv_budget_bound(KV_NODE_SUBSCRIPTION_BYTES_MAX, KV_BUDGET_BUFFER_SHARE);
+}
+
 static void fail_too_many(struct kv_node *node, struct kv_op *op)
 {
     kv_node_fail_limit(node,
                        op,
-                       &(struct kv_node_limit){"node-subscriptions", KV_NODE_SUBSCRIPTIONS_MAX},
-                       "this node has %u watches and subscriptions (limit node-subscriptions): use "
+                       &(struct kv_node_limit){"node-subscriptions", subscriptions_max()},
+                       "this node has %" PRIu64
+                       " watches and subscriptions (limit node-subscriptions): use "
                        "another",
-                       KV_NODE_SUBSCRIPTIONS_MAX);
+                       subscriptions_max());
 }
 
 static void fail_too_long(struct kv_node *node, struct kv_op *op)
@@ -373,10 +387,11 @@ static void fail_too_long(struct kv_node *node, struct kv_op *op)
     kv_node_fail_limit(
         node,
         op,
-        &(struct kv_node_limit){"node-subscription-bytes", KV_NODE_SUBSCRIPTION_BYTES_MAX},
-        "the watches and subscriptions of this node ask for ranges, topics and patterns of %llu "
+        &(struct kv_node_limit){"node-subscription-bytes", bytes_max()},
+        "the watches and subscriptions of this node ask for ranges, topics and patterns of %" PRIu64
+        " "
         "bytes together (limit node-subscription-bytes): use another node, or shorter ones",
-        KV_NODE_SUBSCRIPTION_BYTES_MAX);
+        bytes_max());
 }
 
 void kv_subscription_submit(struct kv_node *node, struct kv_op *op)
@@ -385,7 +400,7 @@ void kv_subscription_submit(struct kv_node *node, struct kv_op *op)
     struct kv_subscription *sub;
     struct start start;
 
-    if (subs->n >= KV_NODE_SUBSCRIPTIONS_MAX) {
+    if (subs->n >= subscriptions_max()) {
         fail_too_many(node, op);
         return;
     }
@@ -400,7 +415,7 @@ void kv_subscription_submit(struct kv_node *node, struct kv_op *op)
     op->bytes = kv_slice_of(NULL, 0);
     op->credit = start.credit;
     subs->n++;
-    if (kv_subscriptions_bytes(node) > KV_NODE_SUBSCRIPTION_BYTES_MAX) {
+    if (kv_subscriptions_bytes(node) > bytes_max()) {
         fail_too_long(node, op);
         return;
     }

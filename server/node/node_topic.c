@@ -1,6 +1,7 @@
 /* What subscriptions of topics are told (topic.h): of the past pieces from the machine, then what
  * is published as it comes. */
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/reached.h"
 #include "server/node/node_internal.h"
 #include "server/node/topic_group.h"
@@ -182,7 +183,8 @@ static void add_pending(struct kv_node *node,
 {
     const size_t size = message->topic.size + message->payload.size + MESSAGE_OVERHEAD_BYTES;
 
-    if (node->subscriptions.live_bytes + size > KV_NODE_LIVE_BYTES_MAX) {
+    if (node->subscriptions.live_bytes + size >
+        kv_budget_bound(KV_NODE_LIVE_BYTES_MAX, KV_BUDGET_BUFFER_SHARE)) {
         leave_behind(node, group, message);
         return;
     }

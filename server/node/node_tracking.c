@@ -1,6 +1,7 @@
 /* Client tracking (channel.h): a listener is notified when a key changes that it has read, or that
  * has one of its prefixes. */
 #include "common/assert.h"
+#include "common/budget.h"
 #include "proto/keyspace.h"
 #include "server/machine/access/users.h"
 #include "server/machine/commands/notices.h"
@@ -117,7 +118,8 @@ add_key(struct kv_node *node, struct kv_tracker *tracker, struct kv_slice name, 
     if (tracker->n_keys == KV_TRACKING_KEYS_MAX) {
         evict_key(node, tracker->oldest);
     }
-    while (channels->key_bytes + cost_of(name) > KV_TRACKING_BYTES_MAX) {
+    while (channels->key_bytes + cost_of(name) >
+           kv_budget_bound(KV_TRACKING_BYTES_MAX, KV_BUDGET_BUFFER_SHARE)) {
         evict_key(node, channels->oldest_key);
     }
     key = calloc(1, sizeof *key);

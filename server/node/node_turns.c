@@ -127,7 +127,8 @@ static void note_slow(struct kv_node *node, uint64_t spent_ns)
 
     row->count++;
     row->longest_ns = spent_ns > row->longest_ns ? spent_ns : row->longest_ns;
-    if (node->slow_logged_ms > 0 && now_ms - node->slow_logged_ms < LOG_INTERVAL_MS) {
+    /* A short turn must not hide the one that costs a leader its term. */
+    if (spent_ns < 2 * node->slow_logged_ns && now_ms - node->slow_logged_ms < LOG_INTERVAL_MS) {
         node->slow_not_logged++;
         return;
     }
@@ -140,6 +141,7 @@ static void note_slow(struct kv_node *node, uint64_t spent_ns)
            node->busy.longest_ns / 1000000,
            node->slow_not_logged);
     node->slow_logged_ms = now_ms;
+    node->slow_logged_ns = spent_ns;
     node->slow_not_logged = 0;
 }
 

@@ -1,4 +1,5 @@
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/reached.h"
 #include "server/machine/store/memory.h"
 #include "server/node/node_internal.h"
@@ -346,7 +347,8 @@ static bool pack_form(const struct match *match,
 /* A large event that many groups want, each of which gets a copy of it. */
 static bool is_crowded(struct kv_node *node, size_t bytes)
 {
-    if (node->subscriptions.live_bytes + bytes <= KV_NODE_LIVE_BYTES_MAX) {
+    if (node->subscriptions.live_bytes + bytes <=
+        kv_budget_bound(KV_NODE_LIVE_BYTES_MAX, KV_BUDGET_BUFFER_SHARE)) {
         return false;
     }
     KV_REACHED("watch-left-behind");

@@ -546,6 +546,11 @@ static bool execute(struct kv_node *node,
     return false;
 }
 
+void kv_node_set_mark(struct kv_node *node, struct kv_apply_mark *mark)
+{
+    node->mark = mark;
+}
+
 /* False: it changes nothing, on every node alike, or this one has ended. */
 static bool begin_entry(struct kv_node *node,
                         uint64_t index,
@@ -574,11 +579,13 @@ static void end_entry(struct kv_node *node, int64_t revision)
 {
     const uint64_t began_ns = kv_node_now_ns(node);
 
+    kv_apply_mark_set(node->mark, node->applying.index, KV_APPLY_NO_COMMAND);
     kv_node_allow_pauses(node);
     kv_machine_pass_time(node->machine);
     kv_machine_serve_rest(node->machine);
     kv_watch_note(node, revision);
     kv_machine_end(node->machine);
+    kv_apply_mark_set(node->mark, node->applying.index, KV_APPLY_DONE);
     node->applying.index = 0;
     kv_node_clock_applied(node, began_ns);
 }
@@ -668,6 +675,7 @@ static bool apply_command(struct kv_node *node,
     while (kv_entry_read_request(&reader, &request) == 1) {
         const uint32_t i = applying->slot;
 
+        kv_apply_mark_set(node->mark, index, i + 1);
         if (group.next == group.n) {
             begin_group(node, proposal, request, reader, &group);
         }
@@ -722,6 +730,9 @@ bool kv_node_apply(
     struct kv_proposal proposal = {0};
     bool ours;
 
+    if (node->memory.has_no_state) {
+        kv_node_restart_stateless(node);
+    }
     if (node->dead) {
         return true;
     }

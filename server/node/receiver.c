@@ -1,4 +1,5 @@
 /* What subscribers of channels and trackers share (channel.h). */
+#include "common/budget.h"
 #include "server/node/node_internal.h"
 
 #include <stdlib.h>
@@ -50,6 +51,12 @@ void kv_receiver_lose(struct kv_node *node, struct kv_receiver *receiver, const 
     node->again = true;
 }
 
+static uint64_t pushes_max(void)
+{
+    return kv_budget_bound(KV_CHANNEL_PUSHES_MAX * KV_PUSH_BYTES, KV_BUDGET_SUBSCRIPTIONS_SHARE) /
+           KV_PUSH_BYTES;
+}
+
 static struct kv_shared *pack(const struct kv_push *push)
 {
     struct kv_shared *item =
@@ -86,7 +93,7 @@ void kv_receiver_send(struct kv_node *node,
         return;
     }
     *item = *item ? *item : pack(push);
-    if (!*item || node->channels.n_pushes >= KV_CHANNEL_PUSHES_MAX) {
+    if (!*item || node->channels.n_pushes >= pushes_max()) {
         kv_receiver_lose(node, receiver, TOO_MANY);
         return;
     }
@@ -185,7 +192,7 @@ struct kv_seat *kv_audience_visit(struct kv_node *node, struct kv_audience *audi
     if (!audience || audience->is_lost) {
         return NULL;
     }
-    if (node->channels.n_visits + audience->n <= KV_CHANNEL_PUSHES_MAX) {
+    if (node->channels.n_visits + audience->n <= pushes_max()) {
         node->channels.n_visits += audience->n;
         node->applying.effort += audience->n;
         return audience->first;

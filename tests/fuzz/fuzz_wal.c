@@ -6,6 +6,7 @@
 #include "raft/wal/format.h"
 #include "tests/support/fake_disk.h"
 
+#include "raft/wal/scan.h"
 #include "raft/wal/wal.h"
 
 #include <stdio.h>
@@ -231,6 +232,15 @@ static void write_on(struct kv_wal *wal, const uint64_t *synced)
     check(*synced == sequence && kv_wal_is_idle(wal));
 }
 
+/* No real log comes near them, and recovery refuses what is written beyond them. Each start skips
+ * some numbers of records. */
+static bool is_near_the_highest_numbers(const struct kv_wal *wal)
+{
+    const uint64_t highest = KV_WAL_NUMBER_MAX - 4 * (uint64_t)KV_WAL_SEQUENCE_SKIP;
+
+    return kv_wal_last_index(wal) > highest || wal->next_record > highest;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fake_disk *disk = fake_disk_new(1);
@@ -245,7 +255,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         put_records(disk, &input);
     }
     wal = open_log(disk, &synced);
-    if (wal) {
+    if (wal && is_near_the_highest_numbers(wal)) {
+        kv_wal_close(wal);
+    } else if (wal) {
         uint64_t last_index = kv_wal_last_index(wal);
         uint64_t term = kv_wal_recovered(wal)->term;
 

@@ -99,6 +99,17 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
 /* The part of history_check() after the log has explained the answers. The revision of an answer is
  * its place in the order of all commands: not before what was answered when it was asked. */
 void history_check_real_time(struct history *history, struct checkers *checkers);
+/* A step of the log that has moved the oldest readable revision. */
+struct history_cut {
+    uint64_t index;
+    int64_t revision;           /* the oldest one now */
+    const Kv__Request *request; /* that has moved it; NULL: the end of the entry has */
+    bool was_too_large;         /* the history, for history-bytes or data-limit */
+    uint64_t age_ms;            /* of the revision */
+    uint64_t max_age_ms;        /* history-age */
+};
+/* The part of history_check() that demands a stated reason for each cut. */
+void history_check_cut(const struct history_cut *cut, struct checkers *checkers);
 /* Returns the name of the call's command in Request. */
 const char *history_call_name(const struct history_call *call);
 

@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { CHECKERS_NODES_MAX = 12, CHECKERS_SNAPSHOTS_MAX = 16 };
+enum { CHECKERS_NODES_MAX = 12, CHECKERS_SNAPSHOTS_MAX = 16, CHECKERS_TERMS = 1024 };
 
 /* One index of the log that all nodes share. */
 struct checked_entry {
@@ -73,6 +73,8 @@ struct checkers {
     struct checked_leader *leaders; /* by term */
     uint64_t n_leaders;
     size_t history_marks; /* that machines keep at most, for shape_history(); 0: as many as ever */
+    /* By term, modulo the size: a node of that term had a short disk. */
+    bool is_short_in[CHECKERS_TERMS];
     bool has_failed;
     char message[480];
 };

@@ -20,7 +20,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PIECE_BYTES = 1024 * 1024 };
+enum {
+    PIECE_BYTES = 1024 * 1024,
+    /* Revisions within this time leave the history together, at the age of the first. */
+    AGE_STEP_MS = 100,
+};
+
+/* How far the store was at the end of an entry. */
+struct moment {
+    int64_t revision, time_ms;
+};
 
 struct oracle {
     struct history *history;
@@ -36,7 +45,77 @@ struct oracle {
     /* every id in the log so far */
     uint64_t *ids;
     size_t n_ids, ids_capacity;
+    struct moment *moments; /* of each entry of commands so far */
+    size_t n_moments;
+    size_t oldest_moment; /* no earlier one has made the oldest revision */
 };
+
+/* ---------------------------------------------------------------- cuts of the history */
+
+void history_check_cut(const struct history_cut *cut, struct checkers *checkers)
+{
+    const uint64_t term = checkers_entry(checkers, cut->index)->term;
+    const char *objection = NULL;
+
+    if (!cut->request) {
+        objection = cut->was_too_large || cut->age_ms + AGE_STEP_MS > cut->max_age_ms
+                        ? NULL
+                        : "it is neither too old nor too large";
+    } else if (cut->request->command_case != KV__REQUEST__COMMAND_COMPACT) {
+        objection = "the command is no compaction";
+    } else if (history_is_of_leader(cut->request) &&
+               !checkers->is_short_in[term % CHECKERS_TERMS]) {
+        objection = "no client has asked for it, and no disk was short in that term";
+    }
+    if (objection) {
+        checkers_fail(checkers,
+                      "entry %" PRIu64 " cuts the history at revision %" PRId64 ", though %s",
+                      cut->index,
+                      cut->revision,
+                      objection);
+    }
+}
+
+/* After a request. former: the oldest revision before it. */
+static void judge_cut(struct oracle *oracle, const Kv__Request *request, int64_t former)
+{
+    const struct history_cut cut = {.index = oracle->index,
+                                    .revision = kv_machine_oldest_revision(oracle->machine),
+                                    .request = request};
+
+    if (cut.revision != former) {
+        history_check_cut(&cut, oracle->checkers);
+    }
+    if (oracle->truth && request->command_case == KV__REQUEST__COMMAND_COMPACT &&
+        request->compact->with_events && request->compact->revision == cut.revision) {
+        oracle->truth->oldest_without_events = cut.revision;
+    }
+}
+
+/* Ends the entry, which trims the history. */
+static void end_entry(struct oracle *oracle)
+{
+    struct kv_machine *machine = oracle->machine;
+    const struct kv_machine_history *kept = &machine->store.history;
+    const int64_t oldest = kept->oldest_revision;
+    const int64_t now_ms = kv_machine_cluster_time_ms(machine);
+    struct history_cut cut = {
+        .index = oracle->index,
+        .was_too_large = kept->bytes + kept->oldest_bytes > kv_machine_history_room(machine),
+        .max_age_ms = machine->settings.history_age_ms,
+    };
+
+    kv_machine_end(machine);
+    oracle->moments[oracle->n_moments++] = (struct moment){kv_machine_revision(machine), now_ms};
+    cut.revision = kept->oldest_revision;
+    while (oracle->moments[oracle->oldest_moment].revision < cut.revision) {
+        oracle->oldest_moment++;
+    }
+    cut.age_ms = (uint64_t)(now_ms - oracle->moments[oracle->oldest_moment].time_ms);
+    if (cut.revision != oldest) {
+        history_check_cut(&cut, oracle->checkers);
+    }
+}
 
 /* ---------------------------------------------------------------- writes */
 
@@ -297,6 +376,7 @@ static void run_request(struct oracle *oracle, struct kv_slice bytes)
     struct history_call *call;
     struct access *access = oracle->history->access;
     struct expected expected = {0};
+    const int64_t oldest = kv_machine_oldest_revision(oracle->machine);
     int64_t revision;
 
     if (!request) {
@@ -341,6 +421,7 @@ static void run_request(struct oracle *oracle, struct kv_slice bytes)
         }
     }
     look(oracle);
+    judge_cut(oracle, request, oldest);
     kv__request__free_unpacked(request, NULL);
 }
 
@@ -385,7 +466,7 @@ static void run_entry(struct oracle *oracle)
     }
     let_time_pass(oracle, KV_EXPIRE_PIECES);
     finish_entry(oracle);
-    kv_machine_end(oracle->machine);
+    end_entry(oracle);
     if (oracle->truth) {
         truth_note_oldest(oracle->truth, oracle->machine);
     }
@@ -644,6 +725,8 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
 {
     struct oracle oracle = {.history = history, .checkers = checkers, .truth = truth};
 
+    oracle.moments = calloc(checkers->n_entries + 1, sizeof *oracle.moments);
+    KV_ASSERT(oracle.moments);
     KV_ASSERT(kv_machine_open(&oracle.machine) == 0);
     shape_history(oracle.machine, checkers->history_marks);
     kv_machine_on_wake(oracle.machine, on_wake, &oracle);
@@ -680,4 +763,5 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
     kv_machine_close(oracle.machine);
     free(oracle.reads);
     free(oracle.ids);
+    free(oracle.moments);
 }

@@ -381,6 +381,63 @@ static void a_read_of_what_was_compacted(void **state)
     complains("before it was asked a compaction had left 3");
 }
 
+static void the_leader_compacts(void)
+{
+    Kv__Compact command = KV__COMPACT__INIT;
+    Kv__Request request = KV__REQUEST__INIT;
+
+    put_call(1, 10, 20, 2);
+    commit_put(1, 1);
+    request.command_case = KV__REQUEST__COMMAND_COMPACT;
+    request.compact = &command;
+    command.revision = 2;
+    commit(2, &request);
+    history_check(&history, &checkers, NULL);
+}
+
+static void history_is_cut_for_a_short_disk(void **state)
+{
+    (void)state;
+    checkers.is_short_in[1] = true;
+    the_leader_compacts();
+    is_content();
+}
+
+static void history_is_cut_for_a_disk_of_another_term(void **state)
+{
+    (void)state;
+    checkers.is_short_in[2] = true;
+    the_leader_compacts();
+    complains("no disk was short");
+}
+
+static void history_is_cut_by_a_put(void **state)
+{
+    Kv__Put put;
+    const Kv__Request request = put_request(&put, "v", id_of(1));
+
+    (void)state;
+    commit(1, &request);
+    history_check_cut(&(struct history_cut){.index = 1, .request = &request}, &checkers);
+    complains("no compaction");
+}
+
+static void history_is_cut_within_its_limits(void **state)
+{
+    struct history_cut cut = {.index = 1, .age_ms = 1001, .max_age_ms = 1000};
+
+    (void)state;
+    commit_put(1, 1);
+    history_check_cut(&cut, &checkers);
+    cut.age_ms = 900;
+    cut.was_too_large = true;
+    history_check_cut(&cut, &checkers);
+    is_content();
+    cut.was_too_large = false;
+    history_check_cut(&cut, &checkers);
+    complains("neither too old nor too large");
+}
+
 /* ---------------------------------------------------------------- queues */
 
 static struct kv_slice slice(const char *text)
@@ -524,6 +581,10 @@ int main(void)
         WITH(call_without_end),
         WITH(a_read_beside_a_compaction),
         WITH(a_read_of_what_was_compacted),
+        WITH(history_is_cut_for_a_short_disk),
+        WITH(history_is_cut_for_a_disk_of_another_term),
+        WITH(history_is_cut_by_a_put),
+        WITH(history_is_cut_within_its_limits),
         WITH(a_good_queue),
         WITH(a_value_is_given_twice),
         WITH(a_value_is_given_and_stays),

@@ -22,6 +22,11 @@ void shape_machine(struct kv_machine *machine)
     machine->reclaim_per_entry = RECLAIM_PIECES;
 }
 
+void shape_defragmentation(struct kv_machine *machine)
+{
+    machine->store.slabs.defrag.moves_all = true;
+}
+
 void shape_history(struct kv_machine *machine, size_t marks)
 {
     if (marks > 0) {

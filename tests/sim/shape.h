@@ -9,6 +9,8 @@ struct kv_machine;
 /* A hundred keys make a tree of several levels, and memory comes back slowly. No answer of the
  * machine may depend on it: nodes with such machines and with others run in one cluster. */
 void shape_machine(struct kv_machine *machine);
+/* Its records move all the time. No answer may depend on that either. */
+void shape_defragmentation(struct kv_machine *machine);
 /* So many marks say where its history can end; 0: as many as ever. With few marks a new quota
  * also counts few keys an entry. Both decide the state, so all machines of a run have the same. */
 void shape_history(struct kv_machine *machine, size_t marks);

@@ -462,7 +462,7 @@ void sim_etcd_choose(struct sim *sim)
 {
     struct sim_profile *profile = &sim->profile;
 
-    profile->is_upgraded = false; /* the calls need the newest version of the machine */
+    profile->is_upgraded = false; /* the calls need version 10 of the machine */
     if (profile->n_followers == 0) {
         profile->n_followers = 1; /* so that the run finds the truth */
     }
@@ -512,12 +512,11 @@ void sim_etcd_on_event(struct sim *sim, const struct sim_event *event)
     }
 }
 
-/* A member that is lost early can keep the newest version of the machine from becoming active. */
+/* A member that is lost early can keep version 10 of the machine from becoming active. */
 static bool serves_watches(const struct sim *sim)
 {
     for (unsigned i = 1; i <= sim->profile.n_nodes; i++) {
-        if (sim->nodes[i].is_up &&
-            kv_machine_version(sim->nodes[i].node->machine) == KV_MACHINE_VERSION) {
+        if (sim->nodes[i].is_up && kv_machine_version(sim->nodes[i].node->machine) >= 10) {
             return true;
         }
     }

@@ -436,6 +436,9 @@ void sim_node_shape_machine(struct sim_node *node)
     if ((node->id + node->sim->options.seed) % 2 == 0) {
         shape_machine(node->node->machine);
     }
+    if ((node->id + node->sim->options.seed) % 16 == 0) {
+        shape_defragmentation(node->node->machine);
+    }
     shape_history(node->node->machine, node->sim->checkers.history_marks);
 }
 
@@ -485,6 +488,7 @@ void sim_node_start(struct sim_node *node)
         .entry_cache_bytes = sim->profile.entry_cache_bytes,
         .state_hash_entries = sim->profile.state_hash_entries,
         .snapshot_pin_bytes = sim->profile.snapshot_pin_bytes,
+        .room_history_bytes = 1,
         .large_elements = (sim->options.seed + node->id) % 3 == 2 ? LARGE_WRITE : 0,
         .read_elements = (sim->options.seed + node->id) % 3 == 1 ? SHORT_READ : 0,
         .apply_pause_steps =

@@ -148,12 +148,13 @@ static void check_bounds(struct sim_node *node)
     const struct kv_node *kv_node = node->node;
     const struct kv_replica *replica = kv_node->replica;
 
-    checkers_bound(checkers, node->id, "requests", kv_node->n_ops, KV_NODE_REQUESTS_MAX + 1);
+    checkers_bound(
+        checkers, node->id, "requests", kv_node->n_ops, KV_NODE_REQUESTS_MAX / 2 * 3 + 1);
     checkers_bound(checkers,
                    node->id,
                    "bytes of requests",
                    kv_node->ops_bytes,
-                   KV_NODE_REQUEST_BYTES_MAX + KV_REQUEST_BYTES_MAX);
+                   KV_NODE_REQUEST_BYTES_MAX / 2 * 3 + KV_REQUEST_BYTES_MAX);
     checkers_bound(checkers, node->id, "proposals", kv_node->n_proposals, KV_PROPOSALS_MAX);
     checkers_bound(
         checkers, node->id, "streams", kv_node->lists[KV_OP_STREAM].count, KV_NODE_STREAMS_MAX);
@@ -233,6 +234,16 @@ static void watch_timer(struct sim_node *node)
     }
 }
 
+/* Only a fault makes a disk short, and only then may a leader cut the history by itself. */
+static void watch_room(struct sim_node *node, const struct kv_replica_status *status)
+{
+    struct checkers *checkers = &node->sim->checkers;
+
+    if (status->room != KV_ROOM_ENOUGH && checkers->nodes[node->id].was_full) {
+        checkers->is_short_in[status->term % CHECKERS_TERMS] = true;
+    }
+}
+
 void sim_watch_turn(struct sim_node *node)
 {
     static const char *const roles[] = {"starting", "follower", "candidate", "leader"};
@@ -280,6 +291,7 @@ void sim_watch_turn(struct sim_node *node)
     watch_commits(node, status);
     watch_window(node, status);
     watch_timer(node);
+    watch_room(node, status);
     if (sim->counts.events % BOUNDS_EVERY == 0) {
         check_bounds(node);
     }

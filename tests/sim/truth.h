@@ -75,7 +75,7 @@ struct truth {
     int64_t time_ms; /* of the cluster, in it */
     int64_t revision;
     int64_t oldest;                /* that could be read at last */
-    int64_t oldest_without_events; /* the last oldest revision before machine version 10 */
+    int64_t oldest_without_events; /* the last one before version 10, or of Compact.with_events */
     struct kv_arena arena;
 };
 

@@ -74,6 +74,17 @@ static inline void etcd_rig_send(struct kv_etcd_call *call, const ProtobufCMessa
     rig->responses[rig->response_count++] = etcd_rig_copy(response);
 }
 
+static inline void
+etcd_rig_send_packed(struct kv_etcd_call *call, struct kv_slice head, struct kv_shared *rest)
+{
+    ProtobufCMessage *response =
+        protobuf_c_message_unpack(call->method->response, NULL, head.size, head.data);
+
+    KV_ASSERT(response != NULL && rest == NULL);
+    etcd_rig_send(call, response);
+    protobuf_c_message_free_unpacked(response, NULL);
+}
+
 static inline bool etcd_rig_has_room(struct kv_etcd_call *call)
 {
     return !((struct etcd_rig *)call)->is_full;
@@ -204,6 +215,7 @@ static inline void etcd_rig_begin(struct etcd_rig *rig, const struct kv_etcd_met
 {
     static const struct kv_etcd_host host = {.submit = etcd_rig_submit,
                                              .send = etcd_rig_send,
+                                             .send_packed = etcd_rig_send_packed,
                                              .has_room = etcd_rig_has_room,
                                              .end = etcd_rig_end,
                                              .hold = etcd_rig_hold};

@@ -5,6 +5,7 @@
 #define KV_TESTS_SUPPORT_HTTP2_RIG_H
 
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/log.h"
 #include "server/net/net_internal.h"
 
@@ -209,7 +210,7 @@ static inline void rig_hang_up(struct kv_node *node, int fd)
            (thread->batch && thread->batch->first)) {
         rig_turn(node);
     }
-    KV_ASSERT(thread->stats.buffered_bytes == 0 && node->server->answer_bytes == 0);
+    KV_ASSERT(thread->stats.buffered_bytes == 0 && kv_budget_charged(KV_BUDGET_REPLIES) == 0);
     for (size_t i = 0; i < KV_ETCD_METHODS_MAX; i++) {
         uint64_t n_open = thread->calls.methods[i].started;
 

@@ -2,8 +2,10 @@
 
 #include "common/limits.h"
 #include "server/machine/machine.h"
+#include "server/machine/memory.h"
 #include "server/machine/prefetch.h"
 #include "server/machine/snapshot/snapshot.h"
+#include "server/machine/state/internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,6 +14,8 @@
 #include <string.h>
 
 #include <cmocka.h>
+
+enum { DEFRAG_WORK = 1500 };
 
 /* What the machine answers borrows its memory: a copy by way of the wire. */
 static void capture(void *arg, Kv__Reply *reply)
@@ -92,6 +96,9 @@ static void apply(struct machine_rig *rig, Kv__Request *request, Kv__Reply **ret
         kv_machine_execute(rig->machine, request, capture, ret_reply);
     }
     kv_machine_end(rig->machine);
+    /* Records move between any two entries, in walks that span several. */
+    rig->machine->store.slabs.defrag.moves_all = true;
+    (void)kv_machine_defragment(rig->machine, DEFRAG_WORK);
     if (rig->checks) {
         kv_machine_check_invariants(rig->machine);
     }

@@ -1,12 +1,13 @@
-/* The memory that a process may use, read from files as the kernel has them. */
-/* nftw */
-#define _XOPEN_SOURCE 700
+/* The memory and the cores that a process may use, read from files as the kernel has them. */
+/* nftw, sched_setaffinity */
+#define _GNU_SOURCE
 #include "common/available.h"
 
 #include "common/limits.h"
 
 #include <errno.h>
 #include <ftw.h>
+#include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -99,6 +100,43 @@ static void without_files_nothing_is_known(void **state)
     assert_true(kv_available_memory("") > 0);
 }
 
+static void cores_follow_the_affinity(void **state)
+{
+    cpu_set_t usual, one;
+
+    (void)state;
+    assert_int_equal(sched_getaffinity(0, sizeof usual, &usual), 0);
+    assert_int_equal(kv_available_cores(root), CPU_COUNT(&usual));
+    CPU_ZERO(&one);
+    CPU_SET((size_t)sched_getcpu(), &one);
+    assert_int_equal(sched_setaffinity(0, sizeof one, &one), 0);
+    assert_int_equal(kv_available_cores(root), 1);
+    assert_int_equal(sched_setaffinity(0, sizeof usual, &usual), 0);
+}
+
+static void cores_follow_the_quota(void **state)
+{
+    const unsigned all = kv_available_cores(root);
+
+    (void)state;
+    write_file("proc/self/cgroup", "0::/pods/1\n");
+    write_file("sys/fs/cgroup/pods/1/cpu.max", "max 100000\n");
+    assert_int_equal(kv_available_cores(root), all);
+    write_file("sys/fs/cgroup/pods/1/cpu.max", "150000 100000\n");
+    assert_int_equal(kv_available_cores(root), all < 2 ? all : 2);
+    write_file("sys/fs/cgroup/pods/cpu.max", "10000 100000\n");
+    assert_int_equal(kv_available_cores(root), 1);
+
+    write_file("proc/self/cgroup", "5:cpuset:/small\n4:cpuacct,cpu:/docker/1\n");
+    write_file("sys/fs/cgroup/cpu/small/cpu.cfs_period_us", "100000\n");
+    write_file("sys/fs/cgroup/cpu/small/cpu.cfs_quota_us", "100000\n");
+    write_file("sys/fs/cgroup/cpu/cpu.cfs_period_us", "50000\n");
+    write_file("sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1\n");
+    assert_int_equal(kv_available_cores(root), all);
+    write_file("sys/fs/cgroup/cpu/cpu.cfs_quota_us", "50000\n");
+    assert_int_equal(kv_available_cores(root), 1);
+}
+
 int main(void)
 {
 #define AVAILABLE_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -107,6 +145,8 @@ int main(void)
         AVAILABLE_TEST(the_least_limit_counts),
         AVAILABLE_TEST(groups_of_version_1_count),
         AVAILABLE_TEST(without_files_nothing_is_known),
+        AVAILABLE_TEST(cores_follow_the_affinity),
+        AVAILABLE_TEST(cores_follow_the_quota),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

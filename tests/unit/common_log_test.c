@@ -81,6 +81,13 @@ static void control_bytes_are_replaced(void **state)
     (void)state;
     KV_LOG(INFO, "net", "refused", "name=\"%s\"", "a\nb\rc\x1b[d\x7f");
     assert_non_null(strstr(last, "name=\"a?b?c?[d?\""));
+    /* U+009B, U+202E and U+202C, then a letter and a dash. */
+    KV_LOG(INFO,
+           "net",
+           "refused",
+           "name=%s",
+           "\xc2\x9b \xe2\x80\xae\xe2\x80\xac \xc3\x9b\xe2\x80\x93");
+    assert_non_null(strstr(last, "name=?? ?????? \xc3\x9b\xe2\x80\x93"));
 }
 
 static void long_lines_are_cut(void **state)

@@ -155,6 +155,41 @@ static void test_null(void **state)
     }
 }
 
+static void test_controls(void **state)
+{
+    (void)state;
+    for (uint32_t c = 0; c <= 0x10ffff; c++) {
+        const bool is_control = c < 0x20 || (c >= 0x7f && c <= 0x9f) ||
+                                (c >= 0x202a && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
+        uint8_t bytes[4];
+        const size_t length = kv_utf8_put(bytes, c);
+
+        assert_int_equal(kv_utf8_get(bytes, length), c);
+        assert_int_equal(kv_utf8_control(bytes, length), is_control ? length : 0);
+        assert_true(length == 1 || kv_utf8_control(bytes, length - 1) == 0);
+    }
+}
+
+static void test_utf16_in_pieces(void **state)
+{
+    static const char text[] = "a\0\x3d\xd8\x42\xde\x0a\x01\n"; /* a, U+1F642, U+010A, \n */
+
+    (void)state;
+    for (size_t cut = 0; cut <= sizeof text; cut++) {
+        struct kv_slice raw = kv_slice_of(text, cut);
+        struct kv_buf to;
+
+        kv_buf_init(&to, ROOM);
+        assert_int_equal(kv_text_ends_line(raw, KV_UTF16_LE), cut == sizeof text);
+        assert_int_equal(kv_text_from_utf16(&raw, KV_UTF16_LE, &to), 0);
+        raw.size += sizeof text - cut;
+        assert_int_equal(kv_text_from_utf16(&raw, KV_UTF16_LE, &to), 0);
+        assert_int_equal(to.size, 8);
+        assert_memory_equal(to.data, "a\xf0\x9f\x99\x82\xc4\x8a\n", 8);
+        kv_buf_deinit(&to);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -163,6 +198,8 @@ int main(void)
         cmocka_unit_test(test_copied),
         cmocka_unit_test(test_no_room),
         cmocka_unit_test(test_null),
+        cmocka_unit_test(test_controls),
+        cmocka_unit_test(test_utf16_in_pieces),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -193,9 +193,8 @@ static Kv__Code execute(struct kv_machine *machine, Kv__Request *request)
 }
 
 /* The estimate fails when the string grows within the entry. */
-static void one_entry_cannot_fill_the_memory_with_versions(void **state)
+static void flood_an_entry(struct access_rig *rig, int flood_mib)
 {
-    struct access_rig *rig = *state;
     struct kv_machine *machine = rig->rig.machine;
     int n = 0;
 
@@ -206,13 +205,24 @@ static void one_entry_cannot_fill_the_memory_with_versions(void **state)
     while (n < 100 && execute(machine, request_of(SET_BIT, n ? n : 8000000, 1)) == KV__CODE__OK) {
         n++;
     }
-    assert_in_range(n, 64, 75);
+    assert_in_range(n, flood_mib, flood_mib + 11);
     assert_int_equal(execute(machine, request_of("append { key: 'b' value: 'x' }")),
                      KV__CODE__BUSY);
     assert_int_equal(execute(machine, request_of("put { key: 'other' }")), KV__CODE__OK);
     kv_machine_end(machine);
     ASK(OK, SET_BIT, n, 1);
     assert_int_equal(rig->reply->bits->numbers[0], 0);
+}
+
+static void one_entry_cannot_fill_the_memory_with_versions(void **state)
+{
+    struct access_rig *rig = *state;
+
+    rig->rig.version = rig->rig.machine->settings.version = 10;
+    flood_an_entry(rig, 64);
+    rig->rig.version = KV_MACHINE_VERSION;
+    ASK(OK, "delete { ranges { start: 'b' } }");
+    flood_an_entry(rig, 16);
 }
 
 /* ---------------------------------------------------------------- HyperLogLogs */

@@ -1,8 +1,10 @@
 /* Commands that are sound in themselves and ask for much more than they seem to: each ends with an
  * answer, in bounded memory and time. */
 #include "common/limits.h"
+#include "server/machine/state/internal.h"
 #include "tests/support/machine_calls.h"
 #include "tests/support/machine_rig.h"
+#include "tests/support/request_text.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -327,6 +329,143 @@ static void what_was_taken_back_is_not_told(void **state)
     kv__reply__free_unpacked(reply, NULL);
 }
 
+/* ---------------------------------------------------------------- the allowance */
+
+#define LEAST_DATA_LIMIT (32 * KV_MIB)
+
+/* Returns a request that is valid until the next call. */
+static Kv__Request *ask(Kv__Request *request)
+{
+    static Kv__Request *former;
+
+    kv__request__free_unpacked(former, NULL);
+    return former = request;
+}
+
+static Kv__Request *script_of(const char *text)
+{
+    return ask(request_of("script { text: '%s' }", text));
+}
+
+/* The process ends when the arena is full. */
+static void copies_of_members_are_bounded(void **state)
+{
+    (void)state;
+    rig.checks = false;
+    for (unsigned i = 0; i < 4; i++) {
+        expect(script_of("local n = redis.call(\"zcard\", \"z\") for i = n, n + 199 do "
+                         "redis.call(\"zadd\", \"z\", i, i .. (\"m\"):rep(60000)) end"),
+               KV__CODE__OK);
+    }
+    machine_rig_set(&rig, "data-limit", 2 * LEAST_DATA_LIMIT);
+    rig.machine->store.arena.max_bytes = 33 * KV_MIB;
+    refuse(ask(request_of("zset_random { key: 'z' count: 100000 repeats: 1 }")), "reply-limit");
+    refuse(ask(request_of("dump { key: 'z' }")), "reply-limit");
+    refuse(ask(request_of("zset_range { key: 'z' span { ranks { last: -1 } } store: 'copy' }")),
+           "command-memory");
+    refuse(ask(request_of("copy { key: 'z' to: 'copy' }")), "written-bytes");
+}
+
+static void the_least_allowance_holds_two_values_and_a_reply(void **state)
+{
+    char *value = calloc(1, KV_VALUE_BYTES_NEW + 1);
+    Kv__Request *txn = call_txn(&arena);
+
+    (void)state;
+    memset(value, 'v', KV_VALUE_BYTES_NEW);
+    machine_rig_set(&rig, "value-limit", KV_VALUE_BYTES_NEW);
+    machine_rig_set(&rig, "data-limit", LEAST_DATA_LIMIT);
+    call_then(&arena, txn, call_put(&arena, "a", value));
+    call_then(&arena, txn, call_put(&arena, "b", value));
+    for (unsigned i = 0; i < KV_REPLY_BYTES_DEFAULT / KV_VALUE_BYTES_NEW; i++) {
+        call_then(&arena, txn, call_get(&arena, "a", 0));
+    }
+    expect(txn, KV__CODE__OK);
+    free(value);
+}
+
+static void note_code(void *code, Kv__Reply *reply)
+{
+    *(Kv__Code *)code = reply->code;
+}
+
+static void begin_entry(void)
+{
+    assert_int_equal(
+        kv_machine_begin(rig.machine, ++rig.log_index, rig.version, rig.cluster_time_ms), 0);
+}
+
+/* OK also if the request waits. */
+static Kv__Code execute(const Kv__Request *request)
+{
+    Kv__Code code = KV__CODE__OK;
+
+    (void)kv_machine_execute(rig.machine, request, note_code, &code);
+    return code;
+}
+
+#define MEGABYTES(n, call) \
+    "local s = (\"x\"):rep(1e6) for i = 1, " #n " do redis.call(" call ", s) end"
+
+/* Replaced versions and dropped messages stay in memory until the entry ends. */
+static void the_writes_of_an_entry_share_the_allowance(void **state)
+{
+    static const char *const floods[] = {MEGABYTES(10, "\"publish\", \"c\""),
+                                         MEGABYTES(10, "\"set\", \"k\"")};
+    static const char large_heap[] =
+        "local s, t = (\"x\"):rep(1e6), {} for i = 1, 20 do t[i] = s .. i end";
+
+    (void)state;
+    machine_rig_set(&rig, "data-limit", LEAST_DATA_LIMIT);
+    for (size_t i = 0; i < sizeof floods / sizeof floods[0]; i++) {
+        Kv__Code code;
+        unsigned n = 0;
+
+        begin_entry();
+        while ((code = execute(script_of(floods[i]))) == KV__CODE__OK) {
+            assert_true(++n * 10000000ULL <= 2 * LEAST_DATA_LIMIT);
+        }
+        assert_int_equal(code, KV__CODE__BUSY);
+        assert_int_equal(execute(script_of(large_heap)), KV__CODE__BUSY);
+        assert_int_equal(execute(call_put(&arena, "small", "value")), KV__CODE__OK);
+        kv_machine_end(rig.machine);
+        expect(script_of(large_heap), KV__CODE__OK);
+    }
+}
+
+static void waiters_and_kept_answers_follow_the_data_limit(void **state)
+{
+    const uint64_t most = LEAST_DATA_LIMIT / 4;
+    char key[KV_KEY_BYTES_MAX + 1] = {0};
+    Kv__Code code = KV__CODE__OK;
+
+    (void)state;
+    rig.checks = false;
+    machine_rig_set(&rig, "data-limit", LEAST_DATA_LIMIT);
+    for (unsigned id = 1; id <= 10; id++) {
+        expect(ask(request_of("session_open { ttl_ms: 600000 }")), KV__CODE__OK);
+        expect(ask(request_of("session { session_id: %u sequence: 1 } "
+                              "script { text: 'return (\"x\"):rep(1e6)' }",
+                              id)),
+               KV__CODE__OK);
+    }
+    assert_in_range(rig.machine->sessions.reply_bytes, most - KV_MIB, most);
+    memset(key, 'k', KV_KEY_BYTES_MAX);
+    begin_entry();
+    for (unsigned i = 0; i < 10000 && code == KV__CODE__OK; i++) {
+        Kv__Request *pop =
+            ask(request_of("session { session_id: %u sequence: %u } list_pop { block_ms: 1000 }",
+                           1 + i % 10,
+                           2 + i / 10));
+
+        pop->list_pop->key = machine_rig_bytes(strdup(key));
+        code = execute(pop);
+    }
+    kv_machine_end(rig.machine);
+    assert_int_equal(code, KV__CODE__BUSY);
+    assert_in_range(rig.machine->waiters.bytes, most, most + KV_WAITER_REQUEST_BYTES_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -338,6 +477,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_stored_set_is_bounded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_stored_sorted_set_is_bounded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_was_taken_back_is_not_told, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(copies_of_members_are_bounded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            the_least_allowance_holds_two_values_and_a_reply, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            the_writes_of_an_entry_share_the_allowance, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            waiters_and_kept_answers_follow_the_data_limit, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,6 +2,7 @@
  * host. test_redis_lua.py compares the results with those of redis. */
 #include "common/limits.h"
 #include "server/machine/script/vm.h"
+#include "server/machine/state/state.h"
 
 #include <lauxlib.h>
 #include <setjmp.h>
@@ -14,6 +15,9 @@
 #include <cmocka.h>
 
 enum { STEPS_MAX = 2000000, REPEATS = 5000, TEXT_BYTES = 1024 };
+
+/* Begins a script whose collector works as that of an engine. */
+#define WHOLE_CYCLES "--whole cycles\n"
 
 struct run {
     const char *script;
@@ -36,6 +40,9 @@ static int run_script(lua_State *lua)
     struct run *run = kv_lua_arg();
 
     kv_lua_open_libraries(lua);
+    if (strstr(run->script, WHOLE_CYCLES)) {
+        (void)lua_gc(lua, LUA_GCSETSTEPMUL, 0);
+    }
     if (luaL_loadbuffer(lua, run->script, strlen(run->script), "=test") != 0) {
         return lua_error(lua);
     }
@@ -52,11 +59,13 @@ static int run_script(lua_State *lua)
     return 0;
 }
 
+static uint32_t version = KV_MACHINE_VERSION;
+
 static struct run run_with_seed(void **state, const char *script, uint64_t seed)
 {
     struct run run = {.script = script};
     const struct kv_lua_task task = {
-        .body = run_script, .work = count_work, .arg = &run, .seed = seed};
+        .body = run_script, .work = count_work, .arg = &run, .version = version, .seed = seed};
     const char *text;
 
     run.end = kv_lua_vm_run(*state, &task, &text);
@@ -192,6 +201,35 @@ static void one_call_cannot_run_away(void **state)
     assert_int_equal(run_with_seed(state, "return ('x'):rep(2^31 - 1)", 0).end, KV_LUA_NO_ROOM);
 }
 
+/* Version 10 has undercounted these, and still must. */
+static void rehashes_and_cycles_are_counted(void **state)
+{
+    static const char cycles[] = WHOLE_CYCLES
+        "local t = {} for i = 1, 40000 do t[i] = {} end for i = 1, 200000 do local x = {} end";
+    const uint64_t steps = run_with_seed(state, cycles, 0).steps;
+    static const char *const scripts[] = {
+        "local t = {} for i = 1, 4095 do t['k' .. i] = 1 end "
+        "for i = 1, 40 do t[-i] = 1 t[-i] = nil end",
+        "local t = {a = 1} for i = 1, 2^14 do t[i] = 1 end "
+        "for i = 1, 1000 do t[-i] = 1 t[-i] = nil end",
+    };
+
+    for (size_t i = 0; i < sizeof scripts / sizeof scripts[0]; i++) {
+        version = 10;
+        expect(state, scripts[i], "");
+        version = KV_MACHINE_VERSION;
+        if (run_with_seed(state, scripts[i], 0).end != KV_LUA_CANCELLED) {
+            fail_msg("not stopped: %s", scripts[i]);
+        }
+    }
+    version = 10;
+    assert_true(run_with_seed(state, cycles, 0).steps + 200000 < steps);
+    version = KV_MACHINE_VERSION;
+    /* A table that grows, or a queue that is half full, pays for its rehashes by its keys. */
+    expect(state, "local t = {} for i = 1, 20000 do t[-i] = 1 end", "");
+    expect(state, "local t = {} for i = 1, 10000 do t[-i] = 1 t[600 - i] = nil end", "");
+}
+
 static void similar_long_keys_do_not_collide(void **state)
 {
     expect(state,
@@ -237,6 +275,10 @@ static void nothing_reaches_the_host(void **state)
 static void numbers_are_the_same_on_all_processors(void **state)
 {
     expect(state,
+           "local s = '0x20d07305b6e6e3p-1076' return ('%.17g %.17g %.17g'):format(tonumber(s), "
+           "s + 0, cjson.decode(s))",
+           "1.1408459564437774e-308 1.1408459564437774e-308 1.1408459564437774e-308");
+    expect(state,
            "local z = 0 local n = z / z return n .. '', -n .. '', ('%f %f'):format(n, -n)",
            "nan nan nan nan");
     expect(state,
@@ -265,18 +307,22 @@ static void random_numbers_follow_from_the_seed(void **state)
 /* Whether a script is stopped must be the same in each build that replays its entry. */
 static void counts_never_change(void **state)
 {
-    const struct run run = run_with_seed(
-        state,
+    static const char script[] =
         "local t, order = {}, 0 "
         "for i = 1, 500 do t[{}] = i t[i * 1.5] = i t[('%x'):format(i):rep(20)] = i end "
         "for k, v in pairs(t) do order = (order * 31 + v) % 1000003 "
         "  local text = cjson.encode({v, math.sin(v), tostring(k)}):gsub('%d+', '<%0>') "
         "  cmsgpack.unpack(cmsgpack.pack({text, struct.pack('d', v)})) end "
-        "return order",
-        0);
+        "return order";
+    static const uint64_t steps[KV_MACHINE_VERSION + 1] = {[10] = 993600, [11] = 993800};
 
-    assert_string_equal(run.result, "527877");
-    assert_int_equal(run.steps, 993600);
+    for (version = 10; version <= KV_MACHINE_VERSION; version++) {
+        const struct run run = run_with_seed(state, script, 0);
+
+        assert_string_equal(run.result, "527877");
+        assert_int_equal(run.steps, steps[version]);
+    }
+    version = KV_MACHINE_VERSION;
 }
 
 static int open_vm(void **state)
@@ -296,6 +342,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hidden_work_is_counted),
         cmocka_unit_test(one_call_cannot_run_away),
+        cmocka_unit_test(rehashes_and_cycles_are_counted),
         cmocka_unit_test(similar_long_keys_do_not_collide),
         cmocka_unit_test(sizes_that_break_lua_are_errors),
         cmocka_unit_test(nothing_reaches_the_host),

@@ -1,10 +1,11 @@
-/* Logs that the machine of commit a35bb3f has run, and what came of them (tests/fixtures/a35bb3f):
+/* Logs that the machines of the releases have run, and what came of them (tests/fixtures/COMMIT):
  * today's gives the same replies, state hashes and snapshots, and goes on from those of then. */
 #include "common/crc32c.h"
 #include "common/limits.h"
 #include "proto/entry.h"
 #include "server/machine/machine.h"
 #include "server/machine/snapshot/snapshot.h"
+#include "server/machine/state/internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,7 +16,22 @@
 
 #include <cmocka.h>
 
+struct recording {
+    const char *name;
+    uint32_t version; /* of the machine, at the end */
+};
+
+static const struct recording recordings[] = {
+    {"a35bb3f/random", 1},
+    {"a35bb3f/one", 1},
+    {"1e0d0cec/random", 10},
+    {"1e0d0cec/one", 10},
+    {"1e0d0cec/ports", 10},
+};
+enum { N_RECORDINGS = sizeof recordings / sizeof recordings[0] };
+
 struct log {
+    const struct recording *recording;
     struct kv_machine *machine;
     struct kv_buf entries;
     struct kv_slice left;
@@ -77,11 +93,12 @@ static void on_wake(void *arg, void *tag, Kv__Reply *reply)
     add_reply(arg, reply);
 }
 
-static void log_open(struct log *log, const char *name)
+static void log_open(struct log *log, const struct recording *recording)
 {
+    const char *name = recording->name;
     char path[4096];
 
-    *log = (struct log){.entries = read_file(name, "log")};
+    *log = (struct log){.recording = recording, .entries = read_file(name, "log")};
     log->left = kv_slice_of(log->entries.data, log->entries.size);
     snprintf(path, sizeof path, "%s/%s.results", KV_RELEASED_DIR, name);
     log->results = fopen(path, "r");
@@ -103,7 +120,6 @@ static void apply(struct log *log, struct kv_slice entry)
     struct kv_slice bytes;
 
     assert_int_equal(kv_entry_read_head(entry, &reader), 0);
-    assert_int_equal(reader.machine_version, 1);
     assert_int_equal(
         kv_machine_begin(log->machine, log->index, reader.machine_version, reader.cluster_time_ms),
         0);
@@ -113,6 +129,13 @@ static void apply(struct log *log, struct kv_slice entry)
         assert_non_null(request);
         if (!kv_machine_execute(log->machine, request, on_reply, log) && request->session) {
             kv_machine_tag_waiter(log->machine, request->session, log);
+        }
+        /* It decides where a script is stopped. */
+        if (request->command_case == KV__REQUEST__COMMAND_SCRIPT) {
+            uint8_t work[8];
+
+            kv_put_u64(work, log->machine->store.work);
+            log->crc = kv_crc32c(work, sizeof work, log->crc);
         }
         kv__request__free_unpacked(request, NULL);
     }
@@ -136,11 +159,13 @@ static void judge(struct log *log, const char *what)
                  (unsigned long long)kv_machine_state_hash(log->machine));
     }
     if (log->is_judged && strcmp(line, is) != 0) {
-        fail_msg("entry %llu: replies and state hash were %sand are %s: machine version 1 must "
-                 "give the same for ever",
+        fail_msg("%s, entry %llu: replies, work of scripts and state hash were %sand are %s: "
+                 "machine version %u must give the same for ever",
+                 log->recording->name,
                  (unsigned long long)log->index,
                  line,
-                 is);
+                 is,
+                 log->recording->version);
     }
 }
 
@@ -197,13 +222,14 @@ static void same_bytes(const struct kv_buf *is, const struct kv_buf *was)
     assert_memory_equal(is->data, was->data, was->size);
 }
 
-/* Members of either version read one another's snapshots, as long as version 1 is active. */
-static void end(struct log *log, const char *name)
+/* Members of either version read one another's snapshots, as long as the older one is active. */
+static void end(struct log *log)
 {
-    struct kv_buf was = read_file(name, "state");
+    struct kv_buf was = read_file(log->recording->name, "state");
     struct kv_buf is = snapshot_of(log->machine);
     struct kv_machine *loaded = load(&was);
 
+    assert_int_equal(kv_machine_version(log->machine), log->recording->version);
     judge(log, "end");
     same_bytes(&is, &was);
     kv_machine_check_invariants(loaded);
@@ -215,17 +241,15 @@ static void end(struct log *log, const char *name)
 
 static void a_log_gives_what_it_gave(void **state)
 {
-    static const char *const names[] = {"random", "one"};
-
     (void)state;
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < N_RECORDINGS; i++) {
         struct log log;
 
-        log_open(&log, names[i]);
+        log_open(&log, &recordings[i]);
         log.is_judged = true;
         run(&log, UINT64_MAX);
-        assert_true(log.index > 500);
-        end(&log, names[i]);
+        assert_true(log.index > 400);
+        end(&log);
         log_close(&log);
     }
 }
@@ -233,22 +257,23 @@ static void a_log_gives_what_it_gave(void **state)
 /* As after a restart: what was read from a snapshot goes on as what was not. */
 static void it_does_so_from_a_snapshot_on(void **state)
 {
-    struct log log;
-
     (void)state;
-    log_open(&log, "random");
-    log.is_judged = true;
-    for (uint64_t last = 300; log.left.size > 0; last += 300) {
-        struct kv_buf bytes = snapshot_of(log.machine);
+    for (size_t i = 0; i < N_RECORDINGS; i++) {
+        struct log log;
 
-        kv_machine_close(log.machine);
-        log.machine = load(&bytes);
-        kv_machine_on_wake(log.machine, on_wake, &log);
-        kv_buf_deinit(&bytes);
-        run(&log, last);
+        log_open(&log, &recordings[i]);
+        log.is_judged = true;
+        for (run(&log, 300); log.left.size > 0; run(&log, log.index + 300)) {
+            struct kv_buf bytes = snapshot_of(log.machine);
+
+            kv_machine_close(log.machine);
+            log.machine = load(&bytes);
+            kv_machine_on_wake(log.machine, on_wake, &log);
+            kv_buf_deinit(&bytes);
+        }
+        end(&log);
+        log_close(&log);
     }
-    end(&log, "random");
-    log_close(&log);
 }
 
 /* The judge can find a difference: an entry that is left out shows at the next hash. */
@@ -259,7 +284,7 @@ static void a_difference_shows(void **state)
     unsigned long long was = 0;
 
     (void)state;
-    log_open(&log, "random");
+    log_open(&log, &recordings[0]);
     run(&log, 20);
     log.left = kv_slice_of(log.left.data + 4 + kv_get_u32(log.left.data),
                            log.left.size - 4 - kv_get_u32(log.left.data));

@@ -7,9 +7,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define DIGEST_OF_LIBRARIES UINT64_C(0xf2e9ed51e69a1604)
-#define DIGEST_OF_CALLS UINT64_C(0x298e40629cd07a1f)
-#define DIGEST_OF_BOUNDS UINT64_C(0xe78af2157d442644)
+static const struct digests {
+    uint32_t version;
+    uint64_t libraries, calls, bounds;
+} versions[] = {
+    {10, 0xf2e9ed51e69a1604, 0x298e40629cd07a1f, 0xe78af2157d442644},
+    {11, 0xf2e9ed51e69a1604, 0x298e40629cd07a1f, 0x04c0bdab18ce9ebc},
+};
+static const struct digests *pinned;
 
 enum { TEXT_BYTES = 1024, WORK_LIMIT = 1000 };
 
@@ -184,7 +189,7 @@ static void libraries_never_change(void **state)
         assert_int_equal(run(*state, "%s", library_scripts[i]),
                          i < n - 1); /* the last one raises */
     }
-    expect_digest(*state, DIGEST_OF_LIBRARIES);
+    expect_digest(*state, pinned->libraries);
 }
 
 static bool is_called(const char *row)
@@ -226,7 +231,7 @@ static void calls_never_change(void **state)
                      command->name);
         }
     }
-    expect_digest(pinning, DIGEST_OF_CALLS);
+    expect_digest(pinning, pinned->calls);
 }
 
 static bool is_stopped_by(struct pinning *pinning, const char *script, const char *limit, int n)
@@ -264,7 +269,20 @@ static void bounds_never_move(void **state)
                "for i = 1, n do cjson.encode({('k' .. i):match('%d+')}) end",
                "work-limit",
                10000);
-    expect_digest(pinning, DIGEST_OF_BOUNDS);
+    if (pinned->version >= 11) {
+        EXPECT(&pinning->rig, ADMIN, OK, "config_set { name: 'data-limit' value: 1000000 }");
+        find_bound(pinning,
+                   "redis.call('zadd', 'z', 1, 'm') redis.call('publish', 'c', 'm') "
+                   "return ('x'):rep(n)",
+                   "command-memory",
+                   KV_LUA_MEMORY_BYTES / 2);
+        find_bound(pinning,
+                   "local t = {} for i = 1, 500 do t[i], t[-i] = i, i end "
+                   "for i = 1, n do t[i / 7] = 1 t[i / 7] = nil end",
+                   "work-limit",
+                   10000);
+    }
+    expect_digest(pinning, pinned->bounds);
 }
 
 static int open_rig(void **state)
@@ -272,6 +290,7 @@ static int open_rig(void **state)
     static struct pinning pinning;
 
     access_rig_open(&pinning.rig, 1);
+    pinning.rig.rig.version = pinning.rig.rig.machine->settings.version = pinned->version;
     pinning.digest = 0;
     *state = &pinning;
     return 0;
@@ -290,6 +309,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(calls_never_change, open_rig, close_rig),
         cmocka_unit_test_setup_teardown(bounds_never_move, open_rig, close_rig),
     };
+    int n_failed = 0;
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    for (size_t i = 0; i < sizeof versions / sizeof versions[0]; i++) {
+        pinned = &versions[i];
+        n_failed += cmocka_run_group_tests(tests, NULL, NULL);
+    }
+    return n_failed;
 }

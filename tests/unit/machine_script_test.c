@@ -1,5 +1,6 @@
 /* Scripts in the machine: what they change, where they stop, and that all nodes agree. The answers
  * of single commands are compared with redis-server in tests/integration. */
+#include "common/fiber.h"
 #include "server/machine/script/engine.h"
 #include "server/machine/script/memory.h"
 #include "tests/support/access_rig.h"
@@ -601,6 +602,147 @@ static void blocks_keep_their_bytes_and_all_memory_comes_back(void **state)
     free(memory);
 }
 
+/* ---------------------------------------------------------------- the allowance */
+
+#define MEGABYTE "local s = ('x'):rep(1e6) "
+#define HEAP_OF(n) MEGABYTE "local t = {} for i = 1, " #n " do t[i] = s .. i end "
+
+static void set_data_limit(struct access_rig *rig, unsigned mib)
+{
+    EXPECT(rig, ADMIN, OK, "config_set { name: 'work-limit' value: %u }", KV_WORK_ELEMENTS_DEFAULT);
+    EXPECT(rig, ADMIN, OK, "config_set { name: 'data-limit' value: %llu }", mib * KV_MIB);
+}
+
+static void heap_writes_and_result_share_one_allowance(void **state)
+{
+    struct access_rig *rig = *state;
+
+    set_data_limit(rig, 42);
+    assert_stopped(rig,
+                   MEGABYTE "for i = 1, 500 do redis.call('publish', 'c', s) end",
+                   KV__CODE__TOO_LARGE,
+                   "written-bytes");
+    assert_returns(rig, HEAP_OF(20) "return #t", ":20");
+    assert_stopped(rig, HEAP_OF(34), KV__CODE__TOO_LARGE, "command-memory");
+    assert_stopped(rig,
+                   HEAP_OF(20) "for i = 1, 15 do redis.call('set', 'a', s) end",
+                   KV__CODE__TOO_LARGE,
+                   "command-memory");
+    assert_stopped(
+        rig, HEAP_OF(20) "return {unpack(t, 1, 15)}", KV__CODE__TOO_LARGE, "command-memory");
+    /* The answer of a call is freed before the next one. */
+    assert_returns(
+        rig, MEGABYTE "redis.call('set', 'a', s) for i = 1, 40 do redis.call('get', 'a') end", "_");
+    assert_int_equal(
+        eval_as(rig, ADMIN, MEGABYTE "local t = {} for i = 1, 16 do t[i] = s end return t"),
+        KV__CODE__OK);
+    set_data_limit(rig, 512);
+    assert_returns(rig, HEAP_OF(34) "return #t", ":34");
+}
+
+/* The process ends when the arena is full. */
+static void a_call_expands_only_what_has_room(void **state)
+{
+    struct access_rig *rig = *state;
+
+    rig->rig.checks = false;
+    EXPECT(rig, ADMIN, OK, "config_set { name: 'work-limit' value: %u }", KV_WORK_ELEMENTS_MAX);
+    assert_returns(rig,
+                   "for i = 1, 50 do redis.call('rpush', 'l', ('x'):rep(5000):byte(1, -1)) end "
+                   "redis.call('mset', 'd', redis.call('dump', 'l'), 's', ('x'):rep(3000)) "
+                   "redis.call('del', 'l') return redis.call('lcs', 's', 's', 'len')",
+                   ":3000");
+    set_data_limit(rig, 42);
+    rig->rig.machine->store.arena.max_bytes = 10 * KV_MIB;
+    assert_stopped(rig,
+                   "redis.pcall('restore', 'l', 0, redis.call('get', 'd'))",
+                   KV__CODE__TOO_LARGE,
+                   "command-memory");
+    assert_stopped(
+        rig, HEAP_OF(20) "redis.pcall('lcs', 's', 's')", KV__CODE__TOO_LARGE, "command-memory");
+}
+
+/* A node that has kept an image must refuse what a node without it refuses. */
+static void an_image_does_not_outlive_its_settings(void **state)
+{
+    static const char load[] = "library_load { replace: 1 texts: '" LIBRARY(
+        "large", "local t = {} for i = 1, 6e5 do t[i] = i end " FUNCTION("f", "")) "' }";
+    struct access_rig *rig = *state;
+
+    set_data_limit(rig, 4096);
+    EXPECT(rig, ADMIN, OK, load);
+    set_data_limit(rig, 42);
+    EXPECT(rig, ADMIN, TOO_LARGE, load);
+    assert_string_equal(rig->reply->hint->limit, "script-memory");
+}
+
+static Kv__Code load_as(struct access_rig *rig, uint64_t identity, size_t size, unsigned number)
+{
+    Kv__Request *request = request_of("script_load { text: 'x' }");
+    char *text = realloc(request->script_load->text.data, size + 1);
+
+    (void)snprintf(text, size + 1, "--%*u", (int)size - 2, number);
+    request->script_load->text = machine_rig_bytes(text);
+    return send_as(rig, identity, request);
+}
+
+static void each_user_has_a_share_of_the_scripts(void **state)
+{
+    enum { SIZE = 1000000 };
+    struct access_rig *rig = *state;
+    const uint64_t greedy = add_user(rig, "greedy", ""), other = add_user(rig, "other", "");
+
+    set_data_limit(rig, 42);
+    for (unsigned i = 0; i < 10; i++) {
+        assert_int_equal(load_as(rig, greedy, SIZE, i), i < 4 ? KV__CODE__OK : KV__CODE__TOO_LARGE);
+    }
+    assert_has(rig, "user greedy has loaded 4 scripts");
+    machine_rig_reload(&rig->rig);
+    assert_int_equal(load_as(rig, greedy, SIZE, 4), KV__CODE__TOO_LARGE);
+    assert_int_equal(load_as(rig, greedy, SIZE, 0), KV__CODE__OK);
+    assert_int_equal(load_as(rig, other, SIZE, 4), KV__CODE__OK);
+    EXPECT(rig, ADMIN, OK, "library_load { texts: '" LIBRARY("l", FUNCTION("f", "")) "' }");
+    /* Root has no share. No loaded script makes room. */
+    for (unsigned i = 5; i < 9; i++) {
+        assert_int_equal(load_as(rig, ADMIN, SIZE, i), i < 8 ? KV__CODE__OK : KV__CODE__TOO_LARGE);
+    }
+    EXPECT(rig, ADMIN, OK, "script_flush {}");
+    assert_int_equal(load_as(rig, greedy, SIZE, 9), KV__CODE__OK);
+}
+
+/* ---------------------------------------------------------------- pauses */
+
+static unsigned n_looks;
+
+static void look_at_clock(void *arg)
+{
+    (void)arg;
+    n_looks++;
+    (void)kv_fiber_allow(KV_APPLY_STEPS);
+}
+
+static void run_large_steps(void *rig)
+{
+    (void)kv_fiber_allow(KV_APPLY_STEPS);
+    assert_stopped(rig,
+                   "local t = {} for i = 1, 1e9 do t[1] = ('x'):rep(2e5 + i) end",
+                   KV__CODE__TOO_LARGE,
+                   "work-limit");
+}
+
+/* Each instruction of this script is worth hundreds of elements. */
+static void large_steps_lead_to_pauses(void **state)
+{
+    static const struct kv_fiber_ops ops = {run_large_steps, look_at_clock};
+    struct kv_fiber *fiber;
+
+    set_data_limit(*state, 0);
+    assert_int_equal(kv_fiber_open(&ops, *state, &fiber), 0);
+    kv_fiber_run(fiber);
+    kv_fiber_close(fiber);
+    assert_true(n_looks > KV_WORK_ELEMENTS_DEFAULT / KV_APPLY_STEPS / 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_rig, close_rig)
 
 int main(void)
@@ -627,6 +769,11 @@ int main(void)
         TEST(compiling_a_large_image_is_work),
         TEST(libraries_are_loaded_all_or_none),
         TEST(blocks_keep_their_bytes_and_all_memory_comes_back),
+        TEST(heap_writes_and_result_share_one_allowance),
+        TEST(a_call_expands_only_what_has_room),
+        TEST(an_image_does_not_outlive_its_settings),
+        TEST(each_user_has_a_share_of_the_scripts),
+        TEST(large_steps_lead_to_pauses),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

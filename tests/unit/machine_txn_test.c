@@ -564,8 +564,8 @@ static void only_what_finds_no_space_fails(void **state)
     (void)state;
     memset(large, 'x', sizeof large - 1);
     machine_rig_set(&rig, "history-bytes", 0);
-    machine_rig_set(&rig, "data-limit", 16 * KV_MIB);
-    for (unsigned i = 0; i < 170; i++) {
+    machine_rig_set(&rig, "data-limit", 8 * KV_MIB);
+    for (unsigned i = 0; i < 85; i++) {
         char *key = kv_arena_alloc(&arena, 8);
 
         assert_non_null(key);
@@ -577,8 +577,8 @@ static void only_what_finds_no_space_fails(void **state)
     reply = ask(txn);
     assert_int_equal(reply->code, KV__CODE__OK);
     assert_int_equal(reply->txn->replies[0]->code, KV__CODE__OK);
-    assert_int_equal(reply->txn->replies[169]->code, KV__CODE__NO_SPACE);
-    assert_int_equal(reply->txn->replies[171]->code, KV__CODE__OK);
+    assert_int_equal(reply->txn->replies[84]->code, KV__CODE__NO_SPACE);
+    assert_int_equal(reply->txn->replies[86]->code, KV__CODE__OK);
     kv__reply__free_unpacked(reply, NULL);
 }
 

@@ -2,8 +2,10 @@
  * changes nothing, and everybody else goes on. */
 #include "tests/support/cluster.h"
 
+#include "common/budget.h"
 #include "common/limits.h"
 #include "proto/entry.h"
+#include "raft/replica_internal.h"
 #include "server/machine/state/internal.h"
 #include "server/node/node_internal.h"
 
@@ -66,19 +68,19 @@ static void get_is(struct cluster *cluster, unsigned node, const char *key, cons
 
 /* ---------------------------------------------------------------- what waits */
 
-/* As if so many bytes waited, or so many requests. */
+/* As if so many bytes waited, or so many requests, that even the reserve is full. */
 static void one_request_more_is_refused(void **state)
 {
     struct cluster *cluster = new_led_cluster(1);
     struct kv_node *node = cluster_node(cluster, 1);
 
     (void)state;
-    node->ops_bytes += KV_NODE_REQUEST_BYTES_MAX + 1;
+    node->ops_bytes += KV_NODE_REQUEST_BYTES_MAX / 2 * 3 + 1;
     expect(cluster, cluster_put(cluster, 1, "k", "v"), KV__CODE__BUSY);
-    node->ops_bytes -= KV_NODE_REQUEST_BYTES_MAX + 1;
-    node->n_ops += KV_NODE_REQUESTS_MAX + 1;
+    node->ops_bytes -= KV_NODE_REQUEST_BYTES_MAX / 2 * 3 + 1;
+    node->n_ops += KV_NODE_REQUESTS_MAX / 2 * 3 + 1;
     expect(cluster, cluster_get(cluster, 1, "k"), KV__CODE__BUSY);
-    node->n_ops -= KV_NODE_REQUESTS_MAX + 1;
+    node->n_ops -= KV_NODE_REQUESTS_MAX / 2 * 3 + 1;
     expect(cluster, cluster_put(cluster, 1, "k", "v"), KV__CODE__OK);
     get_is(cluster, 1, "k", "v");
     cluster_free(cluster);
@@ -670,6 +672,70 @@ static void the_next_snapshot_may_hold_more(void **state)
     cluster_free(cluster);
 }
 
+/* A follower gives up four snapshots. During the fifth it applies nothing, and caches no more. */
+static void the_fifth_snapshot_holds_the_entries_back(void **state)
+{
+    static char value[KV_MIB];
+    struct cluster *cluster = new_led_cluster(3);
+    const unsigned leader = cluster_leader(cluster), follower = leader % 3 + 1;
+    struct kv_node *node = cluster_node(cluster, follower);
+    uint64_t applied_index;
+
+    (void)state;
+    memset(value, 'v', sizeof value - 1);
+    for (int i = 0; i < 5; i++) {
+        cluster_run_ms(cluster, KV_SNAPSHOT_RETRY_MS + 5000);
+        expect(cluster, cluster_put(cluster, follower, "k", "v"), KV__CODE__OK);
+        cluster_run_ms(cluster, 100);
+        cluster_stall(cluster, follower, CLUSTER_SNAPSHOT, 4000);
+        assert_int_equal(kv_replica_take_snapshot(node->replica), 0);
+        cluster_run_ms(cluster, 100);
+        node->machine->store.tree.retired_bytes += KV_PIN_BYTES_MAX + 1;
+        cluster_run_ms(cluster, 100);
+        node->machine->store.tree.retired_bytes -= KV_PIN_BYTES_MAX + 1;
+    }
+    applied_index = node->replica->applied_index;
+    for (uint64_t i = 0; i < KV_ENTRY_CACHE_BYTES_MAX / sizeof value + 8; i++) {
+        expect(cluster, cluster_put(cluster, leader, "k", value), KV__CODE__OK);
+    }
+    assert_int_equal(node->replica->applied_index, applied_index);
+    assert_in_range(node->replica->cache.bytes, 0, 2 * KV_ENTRY_CACHE_BYTES_MIN);
+    assert_int_equal(node->replica->snapshots.n_taken, 0);
+    get_is(cluster, follower, "k", value);
+    assert_int_not_equal(node->replica->snapshots.n_taken, 0);
+    cluster_check_same(cluster);
+    cluster_free(cluster);
+}
+
+/* Without that room, a full cache under steady writes finishes no snapshot. */
+static void the_store_leaves_room_after_a_snapshot_was_given_up(void **state)
+{
+    const uint64_t limit = 2048 * KV_MIB, pinned = 100 * KV_MIB;
+    struct cluster *cluster = new_led_cluster(1);
+    struct kv_machine *machine = cluster_node(cluster, 1)->machine;
+    uint64_t share;
+
+    (void)state;
+    kv_budget_set_limit(limit);
+    kv_budget_note_resident(limit - KV_MIB);
+    share = kv_budget_store_share();
+    machine->settings.data_bytes = 2 * limit;
+    expect_snapshot(cluster, pinned, KV__CODE__OK);
+
+    machine->store.slabs.plain_bytes += share + pinned;
+    machine->store.tree.retired_bytes += pinned;
+    expect_snapshot(cluster, 0, KV__CODE__BUSY);
+    machine->store.tree.retired_bytes -= pinned;
+    machine->store.slabs.plain_bytes -= share + pinned;
+    cluster_run_ms(cluster, 2000);
+    assert_in_range(machine->settings.data_room_bytes, share - 3 * pinned, share - 2 * pinned);
+
+    cluster_run_ms(cluster, 200000);
+    assert_in_range(machine->settings.data_room_bytes, share - pinned, share);
+    kv_budget_set_limit(0);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -691,6 +757,8 @@ int main(void)
         cmocka_unit_test(without_a_majority_the_leader_stops),
         cmocka_unit_test(a_snapshot_that_holds_too_much_is_given_up),
         cmocka_unit_test(the_next_snapshot_may_hold_more),
+        cmocka_unit_test(the_fifth_snapshot_holds_the_entries_back),
+        cmocka_unit_test(the_store_leaves_room_after_a_snapshot_was_given_up),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

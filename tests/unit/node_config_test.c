@@ -422,6 +422,7 @@ static void test_bad_files(void **state)
         {"node-id: [1, 2]\n", "line 1: node-id must be one value"},
         {"node-id: 1\ncluster:\n  1: a:1\n", "line 3: cluster must be one value"},
         {"db: x\n", "line 1: unknown key \"db\"; kvd --help lists the keys"},
+        {"\"\\e[1m\\x9b\": x\n", "line 1: unknown key \"?[1m?\?\""},
         {"- node-id\n", "line 1: expected lines of \"option: value\""},
         {"node-id\n", "line 1: expected lines of \"option: value\""},
         {"node-id: 1\nnode-id: 2\n", "line 2: node-id appears twice, first on line 1"},

@@ -47,7 +47,7 @@ static struct cluster *new_cluster(void)
 
 static void end_cluster(struct cluster *cluster)
 {
-    assert_null(cluster_node(cluster, 1)->long_read);
+    assert_null(cluster_node(cluster, 1)->long_reads[0]);
     assert_int_equal(cluster_node(cluster, 1)->n_views, 0);
     cluster_free(cluster);
     kv_arena_deinit(&arena);
@@ -70,7 +70,7 @@ static struct cluster_request *range(struct cluster *cluster, uint64_t limit)
 static bool is_lent(struct cluster *cluster, void *arg)
 {
     (void)arg;
-    return cluster_node(cluster, 1)->long_read != NULL;
+    return cluster_node(cluster, 1)->long_reads[0] != NULL;
 }
 
 static void assert_all_are(const struct cluster_request *request, size_t n, const char *value)
@@ -139,22 +139,23 @@ static void long_reads_wait_for_each_other_and_may_end_early(void **state)
 static void a_long_read_waits_for_its_reader(void **state)
 {
     struct cluster *cluster = new_cluster();
-    struct cluster_request *reads[3];
+    struct cluster_request *reads[KV_READS_AT_ONCE + 2], *full;
 
     (void)state;
     cluster_stall(cluster, 1, CLUSTER_READ, STALL_MS);
-    for (unsigned i = 0; i < 3; i++) {
+    for (unsigned i = 0; i < KV_READS_AT_ONCE + 2; i++) {
         reads[i] = range(cluster, 0);
     }
-    reads[1]->is_full = true;
-    assert_int_equal(cluster_await(cluster, reads[2], 2000), KV__CODE__OK);
+    full = reads[KV_READS_AT_ONCE];
+    full->is_full = true;
+    assert_int_equal(cluster_await(cluster, reads[KV_READS_AT_ONCE + 1], 2000), KV__CODE__OK);
     assert_true(reads[0]->done);
     cluster_run_ms(cluster, 1000);
-    assert_false(reads[1]->done);
-    cluster_make_room(reads[1]);
-    assert_int_equal(cluster_await(cluster, reads[1], 1000), KV__CODE__OK);
-    assert_all_are(reads[1], KEYS, "before");
-    for (unsigned i = 0; i < 3; i++) {
+    assert_false(full->done);
+    cluster_make_room(full);
+    assert_int_equal(cluster_await(cluster, full, 1000), KV__CODE__OK);
+    assert_all_are(full, KEYS, "before");
+    for (unsigned i = 0; i < KV_READS_AT_ONCE + 2; i++) {
         cluster_request_free(reads[i]);
     }
     end_cluster(cluster);

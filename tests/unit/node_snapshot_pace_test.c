@@ -193,7 +193,7 @@ static void the_snapshot_after_one_that_was_given_up_does_not_rest(void **state)
     struct rig rig = rig_that_rests();
 
     (void)state;
-    assert_true(kv_replica_give_up_snapshot(cluster_node(rig.cluster, 1)->replica));
+    assert_true(kv_replica_give_up_snapshot(cluster_node(rig.cluster, 1)->replica, true));
     cluster_run_ms(rig.cluster, KV_SNAPSHOT_RETRY_MS + 100);
     assert_in_range(snapshot_ms(&rig, 10), 0, rests_ms / 4);
     assert_in_range(snapshot_ms(&rig, 10), rests_ms, 2 * rests_ms);

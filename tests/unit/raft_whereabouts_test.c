@@ -152,7 +152,8 @@ static void without_a_leader_people_hear_whom_it_waits_for(void **state)
     kv_replica_status(rig.replica, &status);
     assert_string_equal(status.waits_for,
                         "node 2 (node2:4701), node 3 (node3:4701); if they were replaced, start "
-                        "this node with --join HOST:PORT of a present member");
+                        "this node with --join HOST:PORT of a present member; if they moved, put "
+                        "their addresses in members or join");
     change_members();
     replica_rig_wait(&rig, SECOND_MS);
     kv_replica_status(rig.replica, &status);

@@ -23,6 +23,16 @@ static int set_up(void **state)
     return 0;
 }
 
+static int set_up_with_large_segments(void **state)
+{
+    (void)state;
+    replica_rig_init(&rig, 3);
+    rig.wal_segment_bytes = 4 * KV_APPEND_BYTES_MAX;
+    replica_rig_start(&rig);
+    replica_rig_settle(&rig);
+    return 0;
+}
+
 static int tear_down(void **state)
 {
     (void)state;
@@ -64,6 +74,39 @@ static unsigned sent_after(raft_index from)
         }
     }
     return n;
+}
+
+static size_t n_messages_with_entries(void)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < rig.n_sent; i++) {
+        const Kv__PeerMessage *message = rig.sent[i].message;
+
+        n += message->body_case == APPEND && message->append_entries->n_entries > 0;
+    }
+    return n;
+}
+
+static void a_turn_copies_a_large_entry_once(void **state)
+{
+    const size_t size = KV_APPEND_BYTES_MAX + 1;
+    uint64_t index, term;
+
+    (void)state;
+    replica_rig_lead(&rig);
+    replica_rig_answer_append(&rig, 2, 0, raft_last_index(&rig.replica->raft));
+    replica_rig_answer_append(&rig, 3, 0, raft_last_index(&rig.replica->raft));
+    replica_rig_settle(&rig);
+    replica_rig_forget(&rig);
+    assert_int_equal(kv_replica_propose(rig.replica, raft_calloc(1, size), size, &index, &term), 0);
+    assert_false(kv_replica_can_propose(rig.replica, size));
+    assert_true(kv_replica_can_propose(rig.replica, 1));
+    for (size_t n = 0; n <= 2; n++) {
+        assert_true(kv_replica_turn(rig.replica));
+        assert_int_equal(n_messages_with_entries(), n);
+    }
+    assert_true(kv_replica_can_propose(rig.replica, size));
 }
 
 static void a_laggard_gets_a_window_of_entries_at_once(void **state)
@@ -261,6 +304,8 @@ int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            a_turn_copies_a_large_entry_once, set_up_with_large_segments, tear_down),
         CASE(a_laggard_gets_a_window_of_entries_at_once),
         CASE(large_entries_fill_the_window_sooner),
         CASE(a_full_window_is_left_alone),

@@ -116,6 +116,38 @@ static bool matches(const char *pattern, const char *text)
     return kv_redis_glob(kv_slice_str(pattern), kv_slice_str(text));
 }
 
+/* Random patterns of up to 200 parts, with texts that they nearly match. */
+static void test_the_matcher_agrees_with_glob(void **state)
+{
+    static const char *const parts[] = {"a", "a", "?", "*", "[ab]", "[^b]", "\\a", "[a-b]", "**"};
+    static const char *const ends[] = {"", "b", "\\", "[a", "[", "[]", "*"};
+    static struct kv_redis_matcher matcher;
+    unsigned seed = 1, n_matches = 0;
+
+    (void)state;
+    for (unsigned round = 0; round < 2000; round++) {
+        const unsigned n_parts = (unsigned)rand_r(&seed) % (round % 2 ? 200 : 6);
+        char pattern[KV_REDIS_PATTERN_BYTES_MAX], text[256], *end = pattern;
+
+        for (unsigned i = 0; i < n_parts; i++) {
+            end = stpcpy(end, parts[rand_r(&seed) % (sizeof parts / sizeof parts[0])]);
+        }
+        stpcpy(end, ends[rand_r(&seed) % (sizeof ends / sizeof ends[0])]);
+        kv_redis_matcher_init(&matcher, kv_slice_str(pattern));
+        for (unsigned k = 0; k < 20; k++) {
+            const size_t size = (size_t)rand_r(&seed) % (n_parts + 4);
+
+            memset(text, 'a', size);
+            text[rand_r(&seed) % (size + 1)] = "ab\\"[k % 3];
+            text[size] = '\0';
+            assert_int_equal(kv_redis_matcher_accepts(&matcher, kv_slice_str(text)),
+                             matches(pattern, text));
+            n_matches += matches(pattern, text);
+        }
+    }
+    assert_in_range(n_matches, 2000, 38000);
+}
+
 static void test_glob(void **state)
 {
     char pattern[201];
@@ -148,6 +180,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_places_have_a_size, setup, teardown),
         cmocka_unit_test_setup_teardown(test_slow_commands, setup, teardown),
         cmocka_unit_test(test_glob),
+        cmocka_unit_test(test_the_matcher_agrees_with_glob),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1739,6 +1739,14 @@ class MemberUpdate(_message.Message):
     peer_address: str
     def __init__(self, node_id: _Optional[int] = ..., peer_address: _Optional[str] = ...) -> None: ...
 
+class MemoryPart(_message.Message):
+    __slots__ = ["bytes", "name"]
+    BYTES_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    bytes: int
+    name: str
+    def __init__(self, name: _Optional[str] = ..., bytes: _Optional[int] = ...) -> None: ...
+
 class NumbersResult(_message.Message):
     __slots__ = ["numbers"]
     NUMBERS_FIELD_NUMBER: _ClassVar[int]
@@ -2890,7 +2898,7 @@ class Status(_message.Message):
     def __init__(self) -> None: ...
 
 class StatusResult(_message.Message):
-    __slots__ = ["active_machine_version", "applied_index", "auth_mode", "cache_keys", "cluster_id", "cluster_time_ms", "commit_index", "connections", "data_bytes", "data_limit_bytes", "evictions", "expiring_keys", "history_bytes", "keys", "last_index", "latency_bounds_us", "latency_counts", "leader_address", "leader_id", "leased_keys", "leases", "machine_version", "node_id", "oldest_revision", "requests", "revision", "role", "session_bytes", "sessions", "slow_turns", "slowest_turn_cause", "slowest_turn_us", "snapshot_bytes", "snapshot_fetch_bytes", "snapshot_fetch_index", "snapshot_index", "state", "subscription_bytes", "term", "tls_expires_at_ms", "tls_lifetime_ms", "topic_bytes", "topic_messages", "topic_subscriptions", "topics", "upgrade_waits", "uptime_ms", "used_bytes", "version", "wal_bytes", "warnings", "watches", "watches_behind"]
+    __slots__ = ["active_machine_version", "applied_index", "auth_mode", "cache_keys", "cluster_id", "cluster_time_ms", "commit_index", "connections", "data_bytes", "data_limit_bytes", "data_room_bytes", "evictions", "expiring_keys", "history_bytes", "keys", "last_index", "latency_bounds_us", "latency_counts", "leader_address", "leader_id", "leased_keys", "leases", "machine_version", "memory", "memory_limit_bytes", "node_id", "oldest_revision", "requests", "resident_bytes", "revision", "role", "session_bytes", "sessions", "slow_turns", "slowest_turn_cause", "slowest_turn_us", "snapshot_bytes", "snapshot_fetch_bytes", "snapshot_fetch_index", "snapshot_index", "state", "subscription_bytes", "term", "tls_expires_at_ms", "tls_lifetime_ms", "topic_bytes", "topic_messages", "topic_subscriptions", "topics", "upgrade_waits", "uptime_ms", "used_bytes", "version", "wal_bytes", "warnings", "watches", "watches_behind"]
     ACTIVE_MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
     APPLIED_INDEX_FIELD_NUMBER: _ClassVar[int]
     AUTH_MODE_FIELD_NUMBER: _ClassVar[int]
@@ -2901,6 +2909,7 @@ class StatusResult(_message.Message):
     CONNECTIONS_FIELD_NUMBER: _ClassVar[int]
     DATA_BYTES_FIELD_NUMBER: _ClassVar[int]
     DATA_LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    DATA_ROOM_BYTES_FIELD_NUMBER: _ClassVar[int]
     EVICTIONS_FIELD_NUMBER: _ClassVar[int]
     EXPIRING_KEYS_FIELD_NUMBER: _ClassVar[int]
     HISTORY_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -2913,9 +2922,12 @@ class StatusResult(_message.Message):
     LEASED_KEYS_FIELD_NUMBER: _ClassVar[int]
     LEASES_FIELD_NUMBER: _ClassVar[int]
     MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
+    MEMORY_FIELD_NUMBER: _ClassVar[int]
+    MEMORY_LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
     NODE_ID_FIELD_NUMBER: _ClassVar[int]
     OLDEST_REVISION_FIELD_NUMBER: _ClassVar[int]
     REQUESTS_FIELD_NUMBER: _ClassVar[int]
+    RESIDENT_BYTES_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     SESSIONS_FIELD_NUMBER: _ClassVar[int]
@@ -2954,6 +2966,7 @@ class StatusResult(_message.Message):
     connections: int
     data_bytes: int
     data_limit_bytes: int
+    data_room_bytes: int
     evictions: int
     expiring_keys: int
     history_bytes: int
@@ -2966,9 +2979,12 @@ class StatusResult(_message.Message):
     leased_keys: int
     leases: int
     machine_version: int
+    memory: _containers.RepeatedCompositeFieldContainer[MemoryPart]
+    memory_limit_bytes: int
     node_id: int
     oldest_revision: int
     requests: int
+    resident_bytes: int
     revision: int
     role: str
     session_bytes: int
@@ -2997,7 +3013,7 @@ class StatusResult(_message.Message):
     warnings: _containers.RepeatedScalarFieldContainer[str]
     watches: int
     watches_behind: int
-    def __init__(self, cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., version: _Optional[str] = ..., role: _Optional[str] = ..., leader_id: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., last_index: _Optional[int] = ..., revision: _Optional[int] = ..., keys: _Optional[int] = ..., data_bytes: _Optional[int] = ..., cluster_time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., uptime_ms: _Optional[int] = ..., oldest_revision: _Optional[int] = ..., connections: _Optional[int] = ..., wal_bytes: _Optional[int] = ..., state: _Optional[str] = ..., snapshot_index: _Optional[int] = ..., snapshot_bytes: _Optional[int] = ..., snapshot_fetch_index: _Optional[int] = ..., snapshot_fetch_bytes: _Optional[int] = ..., history_bytes: _Optional[int] = ..., data_limit_bytes: _Optional[int] = ..., used_bytes: _Optional[int] = ..., sessions: _Optional[int] = ..., session_bytes: _Optional[int] = ..., leases: _Optional[int] = ..., leased_keys: _Optional[int] = ..., expiring_keys: _Optional[int] = ..., topics: _Optional[int] = ..., topic_messages: _Optional[int] = ..., topic_bytes: _Optional[int] = ..., topic_subscriptions: _Optional[int] = ..., watches: _Optional[int] = ..., watches_behind: _Optional[int] = ..., subscription_bytes: _Optional[int] = ..., requests: _Optional[int] = ..., latency_counts: _Optional[_Iterable[int]] = ..., latency_bounds_us: _Optional[_Iterable[int]] = ..., active_machine_version: _Optional[int] = ..., upgrade_waits: _Optional[str] = ..., slow_turns: _Optional[int] = ..., slowest_turn_us: _Optional[int] = ..., slowest_turn_cause: _Optional[str] = ..., auth_mode: _Optional[_Union[AuthMode, str]] = ..., tls_expires_at_ms: _Optional[int] = ..., tls_lifetime_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., cache_keys: _Optional[int] = ..., evictions: _Optional[int] = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., version: _Optional[str] = ..., role: _Optional[str] = ..., leader_id: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., last_index: _Optional[int] = ..., revision: _Optional[int] = ..., keys: _Optional[int] = ..., data_bytes: _Optional[int] = ..., cluster_time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., uptime_ms: _Optional[int] = ..., oldest_revision: _Optional[int] = ..., connections: _Optional[int] = ..., wal_bytes: _Optional[int] = ..., state: _Optional[str] = ..., snapshot_index: _Optional[int] = ..., snapshot_bytes: _Optional[int] = ..., snapshot_fetch_index: _Optional[int] = ..., snapshot_fetch_bytes: _Optional[int] = ..., history_bytes: _Optional[int] = ..., data_limit_bytes: _Optional[int] = ..., used_bytes: _Optional[int] = ..., sessions: _Optional[int] = ..., session_bytes: _Optional[int] = ..., leases: _Optional[int] = ..., leased_keys: _Optional[int] = ..., expiring_keys: _Optional[int] = ..., topics: _Optional[int] = ..., topic_messages: _Optional[int] = ..., topic_bytes: _Optional[int] = ..., topic_subscriptions: _Optional[int] = ..., watches: _Optional[int] = ..., watches_behind: _Optional[int] = ..., subscription_bytes: _Optional[int] = ..., requests: _Optional[int] = ..., latency_counts: _Optional[_Iterable[int]] = ..., latency_bounds_us: _Optional[_Iterable[int]] = ..., active_machine_version: _Optional[int] = ..., upgrade_waits: _Optional[str] = ..., slow_turns: _Optional[int] = ..., slowest_turn_us: _Optional[int] = ..., slowest_turn_cause: _Optional[str] = ..., auth_mode: _Optional[_Union[AuthMode, str]] = ..., tls_expires_at_ms: _Optional[int] = ..., tls_lifetime_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., cache_keys: _Optional[int] = ..., evictions: _Optional[int] = ..., memory_limit_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., memory: _Optional[_Iterable[_Union[MemoryPart, _Mapping]]] = ..., data_room_bytes: _Optional[int] = ...) -> None: ...
 
 class StrLen(_message.Message):
     __slots__ = ["at_revision", "key"]

@@ -255,6 +255,16 @@ bool kv_etcd_hold(struct kv_etcd_call *call, int64_t bytes)
     return true;
 }
 
+void kv_etcd_answer_large(struct kv_etcd_call *call, struct kv_buf *packed)
+{
+    if (!call->is_ended && call->host->send_large != NULL) {
+        call->host->send_large(call, packed);
+    } else {
+        kv_etcd_send_packed(call, kv_etcd_after_headroom(packed), NULL);
+    }
+    kv_etcd_end(call, KV_GRPC_OK, "");
+}
+
 void *kv_etcd_keep(struct kv_etcd_call *call, const void *data, size_t size)
 {
     size_t before = call->kept.used_bytes;

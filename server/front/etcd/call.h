@@ -36,6 +36,9 @@ struct kv_etcd_context {
     struct kv_etcd_watch_cache *watch_cache; /* of the thread */
 };
 
+/* Free bytes before a large packed response, for the transport. */
+enum { KV_ETCD_HEADROOM_BYTES = 5 };
+
 struct kv_etcd_host {
     /* Submits a command, which the host copies. The tag is the call's own. Each command gets one
      * final answer, also when it is refused or cancelled: a reply, or an item with `end`. A stream
@@ -56,6 +59,9 @@ struct kv_etcd_host {
     void (*send)(struct kv_etcd_call *call, const ProtobufCMessage *response);
     /* The same for a packed response, which consists of these two parts. `rest` may be NULL. */
     void (*send_packed)(struct kv_etcd_call *call, struct kv_slice head, struct kv_shared *rest);
+    /* The same for the one response of a unary call, after KV_ETCD_HEADROOM_BYTES. May take the
+     * memory of `packed`. NULL: send_packed gets it. */
+    void (*send_large)(struct kv_etcd_call *call, struct kv_buf *packed);
     /* Whether little is queued. After false, kv_etcd_call_room() follows when that is so again. */
     bool (*has_room)(struct kv_etcd_call *call);
     /* Ends the call after the queued responses. Called exactly once. The host cancels the streams
@@ -69,6 +75,12 @@ struct kv_etcd_host {
      * memory. */
     bool (*sha256)(struct kv_etcd_call *call, struct kv_slice bytes, uint8_t *ret_sum);
 };
+
+static inline struct kv_slice kv_etcd_after_headroom(const struct kv_buf *packed)
+{
+    return kv_slice_of(packed->data + KV_ETCD_HEADROOM_BYTES,
+                       packed->size - KV_ETCD_HEADROOM_BYTES);
+}
 
 /* A row of the method table. Handlers other than `message` may be NULL. After the end of the call
  * only `deinit` runs, unless the method has `abort`: then `reply` runs too, for the clean-up. */

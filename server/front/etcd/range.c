@@ -2,7 +2,10 @@
 #include "server/front/etcd/kv.h"
 
 #include "common/assert.h"
+#include "common/blocks.h"
 #include "common/limits.h"
+#include "proto/pack.h"
+#include "proto/unpack.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -218,20 +221,13 @@ bool kv_etcd_range_response(struct kv_etcd_call *call,
 
 /* --- pages --- */
 
-/* A key of an earlier page. Its name and value follow. */
-struct kept_key {
-    struct kept_key *previous;
-    Etcd__KeyValue kv;
-    uint8_t bytes[];
-};
-
 /* What exists only after a first page that was not the last. */
 struct pages {
     int64_t header_revision;
     uint64_t total;
     uint64_t found;
     uint64_t bytes;
-    struct kept_key *newest;
+    struct kv_buf packed; /* the response so far: packed parts of a message add up to it */
     bool waits_for_room;
     uint8_t cursor[KV_KEY_BYTES_MAX + 1];
 };
@@ -300,6 +296,7 @@ static struct pages *turn_page(struct kv_etcd_call *call, const Kv__Reply *reply
         }
         *pages = (struct pages){.header_revision = reply->revision,
                                 .total = total_of(&reading->plan, result)};
+        kv_buf_init(&pages->packed, KV_ETCD_KEPT_BYTES_MAX);
         range->at_revision = result->revision;
         range->with_total = false;
     }
@@ -318,48 +315,82 @@ static uint64_t size_of(const Etcd__KeyValue *kv)
 }
 
 /* False has ended the call. */
-static bool keep_key(struct kv_etcd_call *call, struct pages *pages, const Etcd__KeyValue *kv)
+static bool
+pack_part(struct kv_etcd_call *call, struct pages *pages, const Etcd__RangeResponse *part)
 {
-    struct kept_key *kept;
+    const size_t before = pages->packed.size == 0 ? KV_ETCD_HEADROOM_BYTES : 0;
+    const size_t size = before + kv_proto_size(&part->base);
+    uint8_t *place =
+        kv_etcd_hold(call, (int64_t)size) ? kv_buf_reserve(&pages->packed, size) : NULL;
 
-    pages->bytes += size_of(kv);
+    if (place == NULL) {
+        kv_etcd_fail_memory(call);
+        return false;
+    }
+    kv_proto_pack_large(&part->base, place + before);
+    pages->packed.size += size;
+    return true;
+}
+
+/* kvs: the newest of the keys that were found. False has ended the call. */
+static bool
+pack_page(struct kv_etcd_call *call, struct reading *reading, Etcd__KeyValue **kvs, size_t n)
+{
+    const struct kv_etcd_range_plan *plan = &reading->plan;
+    struct pages *pages = reading->pages;
+    Etcd__ResponseHeader header = kv_etcd_header(call, pages->header_revision);
+    Etcd__RangeResponse part = ETCD__RANGE_RESPONSE__INIT;
+
+    for (size_t i = 0; i < n; i++) {
+        pages->bytes += size_of(kvs[i]);
+    }
     if (pages->bytes > KV_ETCD_ANSWER_BYTES_MAX) {
         kv_etcd_end(call,
                     KV_GRPC_RESOURCE_EXHAUSTED,
                     "kvd: the response would exceed 64 MiB; read the range in pages, with a limit");
         return false;
     }
-    kept = kv_etcd_keep(call, NULL, sizeof *kept + kv->key.len + kv->value.len);
-    if (kept == NULL) {
-        return false;
-    }
-    kept->previous = pages->newest;
-    kept->kv = *kv;
-    kept->kv.key.data = memcpy(kept->bytes, kv->key.data, kv->key.len);
-    if (kv->value.len > 0) {
-        kept->kv.value.data = memcpy(kept->bytes + kv->key.len, kv->value.data, kv->value.len);
-    }
-    pages->newest = kept;
-    return true;
+    part.header = pages->packed.size == 0 ? &header : NULL;
+    part.kvs = kvs;
+    /* The key above the limit is only needed for a sort. */
+    part.n_kvs =
+        n - (n > 0 && plan->sort_by == BY_KEY && plan->limit > 0 && pages->found > plan->limit);
+    return pack_part(call, pages, &part);
 }
 
-static void answer_pages(struct kv_etcd_call *call, const struct reading *reading)
+static void answer_sorted(struct kv_etcd_call *call, const struct reading *reading)
 {
     const struct pages *pages = reading->pages;
-    Etcd__ResponseHeader header = kv_etcd_header(call, pages->header_revision);
-    Etcd__KeyValue **kvs = kv_etcd_alloc(call, pages->found, sizeof(Etcd__KeyValue *));
+    const Etcd__RangeResponse *all = kv_proto_unpack_in(
+        call->scratch, &etcd__range_response__descriptor, kv_etcd_after_headroom(&pages->packed));
     Etcd__RangeResponse response;
-    size_t position = pages->found;
 
-    if (kvs == NULL) {
+    if (all == NULL) {
+        kv_etcd_fail_memory(call);
         return;
     }
-    for (struct kept_key *kept = pages->newest; kept != NULL; kept = kept->previous) {
-        kvs[--position] = &kept->kv;
-    }
-    finish(&reading->plan, kvs, pages->found, pages->total, &response);
-    response.header = &header;
+    finish(&reading->plan, all->kvs, all->n_kvs, pages->total, &response);
+    response.header = all->header;
     kv_etcd_answer(call, &response.base);
+}
+
+/* One copy of the whole response would hold the thread for too long, so its memory changes hands.
+ */
+static void answer_pages(struct kv_etcd_call *call, const struct reading *reading)
+{
+    struct pages *pages = reading->pages;
+    Etcd__RangeResponse last;
+
+    if (reading->plan.sort_by != BY_KEY) {
+        answer_sorted(call, reading);
+        return;
+    }
+    finish(&reading->plan, NULL, pages->found, pages->total, &last);
+    last.n_kvs = 0;
+    if (pack_part(call, pages, &last)) {
+        (void)kv_etcd_hold(call, -(int64_t)pages->packed.size);
+        kv_etcd_answer_large(call, &pages->packed);
+    }
 }
 
 static void take_page(struct kv_etcd_call *call, struct reading *reading, const Kv__Reply *reply)
@@ -369,13 +400,8 @@ static void take_page(struct kv_etcd_call *call, struct reading *reading, const 
     Etcd__KeyValue **kvs = kv_etcd_key_values(call, result->kvs, result->n_kvs, needs_values(plan));
     struct pages *pages = kvs != NULL ? turn_page(call, reply) : NULL;
 
-    if (pages == NULL) {
+    if (pages == NULL || !pack_page(call, reading, kvs, result->n_kvs)) {
         return;
-    }
-    for (size_t i = 0; i < result->n_kvs; i++) {
-        if (!keep_key(call, pages, kvs[i])) {
-            return;
-        }
     }
     if (!kv_etcd_range_is_partial(plan, result, pages->found)) {
         answer_pages(call, reading);
@@ -413,6 +439,15 @@ void kv_etcd_range_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Repl
     } else if (kv_etcd_range_response(call, &reading->plan, reply->range, &response)) {
         response.header = &header;
         kv_etcd_answer(call, &response.base);
+    }
+}
+
+void kv_etcd_range_deinit(struct kv_etcd_call *call)
+{
+    struct pages *pages = KV_ETCD_STATE(call, struct reading)->pages;
+
+    if (pages != NULL) {
+        kv_buf_deinit_later(&pages->packed);
     }
 }
 

@@ -28,6 +28,8 @@ void kv_etcd_send_packed(struct kv_etcd_call *call, struct kv_slice head, struct
 bool kv_etcd_has_room(struct kv_etcd_call *call);
 /* Sends the last response, and ends the call with KV_GRPC_OK. */
 void kv_etcd_answer(struct kv_etcd_call *call, const ProtobufCMessage *response);
+/* The same for a packed response, as the host's send_large takes it. */
+void kv_etcd_answer_large(struct kv_etcd_call *call, struct kv_buf *packed);
 
 /* --- ends: each does nothing if the call has ended --- */
 void kv_etcd_end(struct kv_etcd_call *call, enum kv_grpc_code code, const char *text);

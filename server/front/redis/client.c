@@ -269,7 +269,7 @@ void kv_redis_translate_client_list(struct kv_redis_call *call)
     struct kv_buf lines;
     int status = 0;
 
-    if (!check_list_options(call)) {
+    if (!check_list_options(call) || !kv_redis_check_names(call, 3)) {
         return;
     }
     kv_buf_init(&lines, KV_REPLY_FRAME_BYTES_MAX);
@@ -324,6 +324,9 @@ void kv_redis_translate_client_kill(struct kv_redis_call *call)
     enum verdict verdict = SPARED;
     int64_t n = 0;
 
+    if (!kv_redis_check_names(call, 2)) {
+        return;
+    }
     call->host->lock(call->host->arg);
     for (struct kv_redis_client *client = call->host->clients; client; client = client->next) {
         verdict = judge(call, client);

@@ -200,6 +200,7 @@ kv_redis_key_in(struct kv_redis_call *call, uint8_t database, struct kv_slice na
 {
     uint8_t *key;
 
+    kv_redis_step(call);
     if (database == 0) {
         return (ProtobufCBinaryData){name.size, (uint8_t *)(uintptr_t)name.data};
     }
@@ -305,6 +306,34 @@ bool kv_redis_integer(struct kv_redis_call *call, uint32_t word, int64_t *ret_va
         return true;
     }
     kv_redis_write_error(call->out, "ERR value is not an integer or out of range");
+    return false;
+}
+
+bool kv_redis_check_pattern(struct kv_redis_call *call, struct kv_slice pattern)
+{
+    if (pattern.size <= KV_REDIS_PATTERN_BYTES_MAX) {
+        return true;
+    }
+    kv_redis_write_error(
+        call->out, "ERR a pattern has at most %u bytes", KV_REDIS_PATTERN_BYTES_MAX);
+    return false;
+}
+
+bool kv_redis_check_names(struct kv_redis_call *call, uint32_t first)
+{
+    size_t bytes = 0;
+
+    for (uint32_t i = first; i < call->n_words; i++) {
+        bytes += call->words[i].size;
+    }
+    if (call->n_words <= first + KV_REDIS_NAMES_MAX && bytes <= KV_REDIS_NAMES_BYTES_MAX) {
+        return true;
+    }
+    kv_redis_write_error(call->out,
+                         "ERR '%s' takes at most %u names of %llu bytes together: ask for fewer",
+                         call->command->name,
+                         KV_REDIS_NAMES_MAX,
+                         KV_REDIS_NAMES_BYTES_MAX);
     return false;
 }
 
@@ -444,6 +473,15 @@ static bool may_run(struct kv_redis_call *call)
     return is_found && kv_redis_admit(call) && kv_redis_may_now(call);
 }
 
+static void translate(struct kv_redis_call *call)
+{
+    kv_redis_translate_slice(call);
+    if (!call->is_partial && call->client->is_readonly && call->request &&
+        !kv_command_writes(call->request)) {
+        call->request->serializable = true;
+    }
+}
+
 struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
                                          struct kv_arena *arena,
                                          const struct kv_redis_words *words,
@@ -475,12 +513,16 @@ struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
         client->aborted = client->in_multi;
     } else if (!client->in_multi || !kv_redis_queue(call)) {
         call->has_run = true;
-        call->command->translate(call);
-        if (client->is_readonly && call->request && !kv_command_writes(call->request)) {
-            call->request->serializable = true;
-        }
+        translate(call);
     }
     return call;
+}
+
+void kv_redis_translate_more(struct kv_redis_call *call, struct kv_redis_out *out)
+{
+    out->protocol = call->protocol;
+    call->out = out;
+    translate(call);
 }
 
 /* ---------------------------------------------------------------- from a reply to bytes */

@@ -7,6 +7,7 @@
 #ifndef KV_FRONT_REDIS_COMMAND_H
 #define KV_FRONT_REDIS_COMMAND_H
 
+#include "common/fiber.h"
 #include "server/front/redis/host.h"
 #include "server/front/redis/redis.h"
 #include "server/front/redis/table.h"
@@ -113,6 +114,10 @@ bool kv_redis_queue(struct kv_redis_call *call) KV_MUST_CHECK;
 /* Forgets what WATCH and MULTI have kept. */
 void kv_redis_forget(struct kv_redis_client *client);
 
+/* --- slices.c --- */
+/* Runs the command's `translate`, or the next slice of it. Sets call->is_partial. */
+void kv_redis_translate_slice(struct kv_redis_call *call);
+
 /* --- scan.c --- */
 /* Notes whether another piece of the flush follows this reply. False: there are too many pieces. */
 bool kv_redis_plan_piece(const struct kv_redis_call *call, const Kv__Reply *reply) KV_MUST_CHECK;
@@ -120,6 +125,14 @@ bool kv_redis_plan_piece(const struct kv_redis_call *call, const Kv__Reply *repl
 bool kv_redis_flush_has_deleted(const struct kv_redis_call *call);
 
 /* --- for translate --- */
+
+/* Marks the work on one word, where a translation may pause. That of a script has few words. */
+static inline void kv_redis_step(const struct kv_redis_call *call)
+{
+    if (kv_fiber_steps != 0 && !call->host->is_of_machine) {
+        kv_fiber_step();
+    }
+}
 
 /* Makes call->request with this command, and returns the command's message, initialised. NULL: no
  * memory, which is answered.
@@ -165,6 +178,7 @@ ProtobufCBinaryData *kv_redis_keys(struct kv_redis_call *call,
 /* The bytes of a word. */
 static inline ProtobufCBinaryData kv_redis_bytes(const struct kv_redis_call *call, uint32_t word)
 {
+    kv_redis_step(call);
     return (ProtobufCBinaryData){call->words[word].size,
                                  (uint8_t *)(uintptr_t)call->words[word].data};
 }
@@ -172,6 +186,7 @@ static inline ProtobufCBinaryData kv_redis_bytes(const struct kv_redis_call *cal
 bool kv_redis_word_is(struct kv_slice word, const char *name);
 static inline bool kv_redis_is(const struct kv_redis_call *call, uint32_t word, const char *name)
 {
+    kv_redis_step(call);
     return kv_redis_word_is(call->words[word], name);
 }
 /* Takes the word as the client's name, library or version, and keeps it there. False: it is none,
@@ -186,6 +201,11 @@ bool kv_redis_time_ms(struct kv_redis_call *call, uint32_t word, int64_t *ret_ms
 bool kv_redis_find_cursor(struct kv_redis_call *call,
                           uint32_t word,
                           ProtobufCBinaryData *ret_place) KV_MUST_CHECK;
+/* False: the pattern is too long, which is answered. */
+bool kv_redis_check_pattern(struct kv_redis_call *call, struct kv_slice pattern) KV_MUST_CHECK;
+/* For words, from this one on, that are each compared with a whole table. False: they are too many,
+ * which is answered. */
+bool kv_redis_check_names(struct kv_redis_call *call, uint32_t first) KV_MUST_CHECK;
 /* Answers "ERR syntax error". */
 void kv_redis_syntax_error(struct kv_redis_call *call);
 /* Answers that a time is none that a key can have. */

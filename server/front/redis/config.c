@@ -204,32 +204,41 @@ static void write_value(struct kv_redis_call *call, size_t row, const struct kv_
     host->unlock(host->arg);
 }
 
-/* Patterns are compared in small letters. */
-static bool is_asked(const struct kv_redis_call *call, const char *name)
+/* Marks the settings that the words name. Patterns are compared in small letters. False: answered.
+ */
+static bool find_asked(struct kv_redis_call *call, bool is_asked[SETTINGS])
 {
+    struct kv_redis_matcher matcher;
+
     for (uint32_t i = 2; i < call->n_words; i++) {
-        if (kv_redis_is(call, i, name) || kv_redis_glob(call->words[i], kv_slice_str(name))) {
-            return true;
+        if (!kv_redis_check_pattern(call, call->words[i])) {
+            return false;
+        }
+        kv_redis_matcher_init(&matcher, call->words[i]);
+        for (size_t row = 0; row < SETTINGS; row++) {
+            is_asked[row] = is_asked[row] || kv_redis_is(call, i, settings[row].name) ||
+                            kv_redis_matcher_accepts(&matcher, kv_slice_str(settings[row].name));
         }
     }
-    return false;
+    return true;
 }
 
 void kv_redis_translate_config_get(struct kv_redis_call *call)
 {
     struct kv_redis_facts facts = {0};
+    bool is_asked[SETTINGS] = {false};
     size_t n = 0;
 
-    if (ask_events(call)) {
+    if (ask_events(call) || !kv_redis_check_names(call, 2) || !find_asked(call, is_asked)) {
         return;
     }
     call->host->facts(call->host->arg, &facts);
     for (size_t i = 0; i < SETTINGS; i++) {
-        n += is_asked(call, settings[i].name);
+        n += is_asked[i];
     }
     kv_redis_write_map(call->out, n);
     for (size_t i = 0; i < SETTINGS; i++) {
-        if (is_asked(call, settings[i].name)) {
+        if (is_asked[i]) {
             kv_redis_write_string(call->out, settings[i].name);
             write_value(call, i, &facts);
         }
@@ -390,7 +399,7 @@ void kv_redis_translate_config_set(struct kv_redis_call *call)
 {
     size_t row = 0;
 
-    if (!check_settings(call)) {
+    if (!kv_redis_check_names(call, 2) || !check_settings(call)) {
         return;
     }
     for (uint32_t i = 2; i < call->n_words && find_row(call, i, &row); i += 2) {

@@ -100,12 +100,22 @@ static void account(struct kv_redis_call *call, uint64_t steps)
     call->is_long |= steps > KV_PIPELINE_GROUP_BYTES;
 }
 
+/* Returns `most`, or less if a script has no room for so many of this size. */
+static size_t fitting(const struct kv_redis_out *out, uint64_t most, uint64_t bytes_each)
+{
+    const uint64_t n = out->room_bytes / bytes_each + 1;
+
+    return out->room_bytes > 0 && n < most ? n : most;
+}
+
 /* Returns the content of the payload, or NULL and the answer in ret_error. */
 static Kv__Content *read_payload(struct kv_redis_call *call, struct kv_error *ret_error)
 {
+    /* An element takes a struct and its place in a growing array. A byte is expanded and copied. */
+    const size_t n_elements = fitting(call->out, KV_WORK_ELEMENTS_MAX, 256);
+    const size_t n_bytes = fitting(call->out, KV_REQUEST_BYTES_MAX, 3);
     Kv__Content *content = NULL;
-    const struct kv_rdb_sink sink = {
-        call->arena, KV_WORK_ELEMENTS_MAX, KV_REQUEST_BYTES_MAX, take_whole, &content};
+    const struct kv_rdb_sink sink = {call->arena, n_elements, n_bytes, take_whole, &content};
     struct kv_error why;
     struct kv_slice body;
     unsigned version;
@@ -120,11 +130,15 @@ static Kv__Content *read_payload(struct kv_redis_call *call, struct kv_error *re
         kv_error_set(ret_error, KV_TOO_LARGE, "the payloads are too large for one transaction");
         return NULL;
     }
-    status = kv_rdb_read_value(body, version, KV_REQUEST_BYTES_MAX, &sink, &steps, &why);
+    status = kv_rdb_read_value(body, version, n_bytes, &sink, &steps, &why);
     if (status == KV_NO_MEMORY && call->host->is_of_machine) {
         kv_out_of_memory("a call of a script");
     }
     account(call, steps);
+    if (status == KV_TOO_LARGE &&
+        (n_elements < KV_WORK_ELEMENTS_MAX || n_bytes < KV_REQUEST_BYTES_MAX)) {
+        call->out->lacks_room = true;
+    }
     if (status == KV_CORRUPT) {
         kv_error_set(ret_error, status, "Bad data format");
     } else if (status != 0) {

@@ -1,7 +1,5 @@
 #include "server/front/redis/elements.h"
 
-#include "server/front/redis/glob.h"
-
 #include <string.h>
 
 ProtobufCBinaryData *
@@ -74,12 +72,16 @@ uint64_t kv_redis_walk_limit(const struct kv_redis_call *call)
     return filter->limit > SMALL_ELEMENTS ? filter->limit : SMALL_ELEMENTS;
 }
 
-bool kv_redis_is_wanted(const struct kv_redis_call *call, ProtobufCBinaryData name)
+void kv_redis_begin_matching(const struct kv_redis_call *call, struct kv_redis_matcher *matcher)
 {
     const struct kv_redis_filter *filter = call->memo;
 
-    return filter->pattern.size == 0 ||
-           kv_redis_glob(filter->pattern, kv_slice_of(name.data, name.len));
+    kv_redis_matcher_init(matcher, filter->pattern.size > 0 ? filter->pattern : kv_slice_str("*"));
+}
+
+bool kv_redis_is_wanted(struct kv_redis_matcher *matcher, ProtobufCBinaryData name)
+{
+    return kv_redis_matcher_accepts(matcher, kv_slice_of(name.data, name.len));
 }
 
 void kv_redis_write_bytes(struct kv_redis_out *out, ProtobufCBinaryData bytes)

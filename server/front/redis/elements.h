@@ -4,6 +4,7 @@
 #define KV_FRONT_REDIS_ELEMENTS_H
 
 #include "server/front/redis/command.h"
+#include "server/front/redis/glob.h"
 
 /* --- for translate --- */
 
@@ -46,8 +47,10 @@ uint64_t kv_redis_walk_limit(const struct kv_redis_call *call);
 
 /* --- for render --- */
 
-/* Whether a walk gives this name or member. */
-bool kv_redis_is_wanted(const struct kv_redis_call *call, ProtobufCBinaryData name);
+/* Makes the matcher of a walk's pattern. */
+void kv_redis_begin_matching(const struct kv_redis_call *call, struct kv_redis_matcher *matcher);
+/* Whether the walk gives this name or member. */
+bool kv_redis_is_wanted(struct kv_redis_matcher *matcher, ProtobufCBinaryData name);
 void kv_redis_write_bytes(struct kv_redis_out *out, ProtobufCBinaryData bytes);
 void kv_redis_write_elements(const Kv__ElementsResult *result, struct kv_redis_out *out);
 /* False: there are more elements than an answer holds. The error names the command that walks. */

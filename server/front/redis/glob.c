@@ -1,6 +1,12 @@
 #include "server/front/redis/glob.h"
 
+#include "common/assert.h"
+#include "common/fiber.h"
+
 #include <string.h>
+
+/* Steps of matching that take as long as a step of a fiber. */
+enum { FIBER_STEP = 512 };
 
 /* Whether c is of the set whose first byte (behind the bracket) is at *at, which moves behind the
  * set. One without an end ends with the pattern. */
@@ -61,6 +67,7 @@ bool kv_redis_glob(struct kv_slice pattern, struct kv_slice text)
         } else if (at < pattern.size && matches_one(pattern, &at, text.data[i])) {
             i++;
         } else if (star != SIZE_MAX) {
+            kv_fiber_step();
             at = star;
             i = ++left;
         } else {
@@ -71,6 +78,86 @@ bool kv_redis_glob(struct kv_slice pattern, struct kv_slice text)
         at++;
     }
     return at == pattern.size;
+}
+
+void kv_redis_matcher_init(struct kv_redis_matcher *matcher, struct kv_slice pattern)
+{
+    size_t place = 0;
+
+    KV_ASSERT(pattern.size <= KV_REDIS_PATTERN_BYTES_MAX);
+    memset(matcher, 0, offsetof(struct kv_redis_matcher, passes));
+    for (size_t at = 0; at < pattern.size;) {
+        if (pattern.data[at] == '*') {
+            matcher->stays[place / 64] |= UINT64_C(1) << place % 64;
+            at++;
+        } else {
+            (void)matches_one(pattern, &at, 0);
+            place++;
+        }
+    }
+    matcher->pattern = pattern;
+    matcher->n_places = place;
+    matcher->n_words = place / 64 + 1;
+}
+
+/* Finds the places that a byte passes. */
+static void learn(struct kv_redis_matcher *matcher, uint8_t c)
+{
+    const struct kv_slice pattern = matcher->pattern;
+    uint64_t *passes = memset(matcher->passes[c], 0, matcher->n_words * sizeof(uint64_t));
+
+    for (size_t at = 0, place = 0; at < pattern.size;) {
+        if (pattern.data[at] == '*') {
+            at++;
+        } else {
+            passes[place / 64] |= (uint64_t)matches_one(pattern, &at, c) << place % 64;
+            place++;
+        }
+    }
+    matcher->is_known[c] = true;
+    matcher->steps += pattern.size;
+}
+
+/* Moves the places that the text has come to by one byte. False: none is left. */
+static bool advance(struct kv_redis_matcher *matcher, uint64_t *places, uint8_t c)
+{
+    const size_t n_words = matcher->n_words;
+    uint64_t carry = 0, any = 0;
+
+    if (!matcher->is_known[c]) {
+        learn(matcher, c);
+    }
+    for (size_t word = 0; word < n_words; word++) {
+        const uint64_t passed = places[word] & matcher->passes[c][word];
+
+        places[word] = (places[word] & matcher->stays[word]) | passed << 1 | carry;
+        carry = passed >> 63;
+        any |= places[word];
+    }
+    matcher->steps += n_words;
+    return any != 0;
+}
+
+bool kv_redis_matcher_accepts(struct kv_redis_matcher *matcher, struct kv_slice text)
+{
+    const size_t last_word = matcher->n_places / 64;
+    const uint64_t end = UINT64_C(1) << matcher->n_places % 64;
+    const uint64_t open_end = end & matcher->stays[last_word]; /* the rest may be anything */
+    uint64_t places[KV_REDIS_MATCHER_WORDS] = {1};
+
+    for (size_t i = 0; i < text.size && !(places[last_word] & open_end); i++) {
+        if (matcher->steps >= FIBER_STEP) {
+            kv_fiber_step();
+            if (kv_fiber_is_abandoned()) {
+                return false;
+            }
+            matcher->steps -= FIBER_STEP;
+        }
+        if (!advance(matcher, places, text.data[i])) {
+            return false;
+        }
+    }
+    return (places[last_word] & end) != 0;
 }
 
 size_t kv_redis_glob_prefix(struct kv_slice pattern)

@@ -250,18 +250,20 @@ void kv_redis_render_hscan(const struct kv_redis_call *call,
                            struct kv_redis_out *out)
 {
     const Kv__HashFieldsResult *result = reply->hash_scan;
+    struct kv_redis_matcher matcher;
     size_t n = 0;
 
     if (!kv_redis_write_cursor(
             call, result->more ? result->cursor : (ProtobufCBinaryData){0}, out)) {
         return;
     }
+    kv_redis_begin_matching(call, &matcher);
     for (size_t i = 0; i < result->n_fields; i++) {
-        n += kv_redis_is_wanted(call, result->fields[i]->name);
+        n += kv_redis_is_wanted(&matcher, result->fields[i]->name);
     }
     kv_redis_write_array(out, 2 * n);
     for (size_t i = 0; i < result->n_fields; i++) {
-        if (kv_redis_is_wanted(call, result->fields[i]->name)) {
+        if (kv_redis_is_wanted(&matcher, result->fields[i]->name)) {
             kv_redis_write_bytes(out, result->fields[i]->name);
             kv_redis_write_bytes(out, result->fields[i]->value);
         }

@@ -3,6 +3,7 @@
 #ifndef KV_FRONT_REDIS_HOST_H
 #define KV_FRONT_REDIS_HOST_H
 
+#include "common/budget.h"
 #include "common/bytes.h"
 #include "common/limits.h"
 #include "common/names.h"
@@ -32,6 +33,7 @@ struct kv_redis_facts {
     uint64_t scripts, libraries, functions, script_bytes;
     uint64_t peak_bytes; /* the most of used_bytes */
     uint64_t data_bytes, used_bytes, data_limit_bytes, value_limit_bytes;
+    struct kv_memory_report memory;
     uint64_t keyspace_events; /* the setting */
     uint64_t commit_index;
     uint64_t connections, accepted, refused, max_connections;
@@ -114,8 +116,9 @@ struct kv_redis_host {
     uint32_t process_id;
     uint64_t run; /* random: of this start of the process */
 
-    struct kv_redis_client *clients;                                     /* all, the newest first */
-    struct kv_redis_client *_Atomic monitors;                            /* those of MONITOR */
+    struct kv_redis_client *clients;          /* all, the newest first */
+    struct kv_redis_client *_Atomic monitors; /* those of MONITOR */
+    size_t n_monitors;
     char master_names[KV_REDIS_MASTER_NAMES_MAX][KV_NAME_BYTES_MAX + 1]; /* a ring; "": free */
     uint64_t n_master_names;                                             /* ever */
     struct kv_names topics[KV_REDIS_KINDS];

@@ -97,6 +97,15 @@ add_memory(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
     add(text, "maxmemory:%llu\r\n", (unsigned long long)facts->data_limit_bytes);
     add_human(text, "maxmemory_human", facts->data_limit_bytes);
     add(text, "maxmemory_policy:noeviction\r\n");
+    add(text, "used_memory_rss:%llu\r\n", (unsigned long long)facts->memory.resident_bytes);
+    add_human(text, "used_memory_rss_human", facts->memory.resident_bytes);
+    add(text, "kvd_memory_limit:%llu\r\n", (unsigned long long)facts->memory.limit_bytes);
+    for (size_t i = 0; i < KV_MEMORY_PARTS && facts->memory.parts[i].name; i++) {
+        add(text,
+            "kvd_memory_%s:%llu\r\n",
+            facts->memory.parts[i].name,
+            (unsigned long long)facts->memory.parts[i].bytes);
+    }
 }
 
 static void

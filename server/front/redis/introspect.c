@@ -232,11 +232,16 @@ static void write_categories(const struct kv_redis_command *command, struct kv_r
     }
 }
 
+static bool has_parts(const struct kv_redis_command *command)
+{
+    return command->translate == kv_redis_translate_container;
+}
+
 static size_t count_parts(const struct kv_redis_command *command)
 {
     size_t n = 0;
 
-    for (size_t i = 0; kv_redis_command_at(i); i++) {
+    for (size_t i = 0; has_parts(command) && kv_redis_command_at(i); i++) {
         n += kv_redis_is_part_of(kv_redis_command_at(i), command);
     }
     return n;
@@ -263,7 +268,7 @@ static void write_command(const struct kv_redis_command *command, struct kv_redi
 {
     write_row(command, out);
     kv_redis_write_array(out, count_parts(command));
-    for (size_t i = 0; kv_redis_command_at(i); i++) {
+    for (size_t i = 0; has_parts(command) && kv_redis_command_at(i); i++) {
         if (kv_redis_is_part_of(kv_redis_command_at(i), command)) {
             write_row(kv_redis_command_at(i), out);
             kv_redis_write_array(out, 0);
@@ -296,6 +301,9 @@ void kv_redis_translate_command_info(struct kv_redis_call *call)
                 write_command(kv_redis_command_at(i), call->out);
             }
         }
+        return;
+    }
+    if (!kv_redis_check_names(call, 2)) {
         return;
     }
     kv_redis_write_array(call->out, call->n_words - 2);
@@ -345,6 +353,9 @@ void kv_redis_translate_command_docs(struct kv_redis_call *call)
 {
     size_t n = call->n_words == 2 ? count_commands() : 0;
 
+    if (!kv_redis_check_names(call, 2)) {
+        return;
+    }
     for (uint32_t i = 2; i < call->n_words; i++) {
         n += kv_redis_command_find(call->words[i]) != NULL;
     }
@@ -385,6 +396,9 @@ void kv_redis_translate_command_list(struct kv_redis_call *call)
 
     if (call->n_words != 2 && !has_filter) {
         kv_redis_syntax_error(call);
+        return;
+    }
+    if (has_filter && !kv_redis_check_pattern(call, call->words[4])) {
         return;
     }
     for (size_t i = 0; kv_redis_command_at(i); i++) {

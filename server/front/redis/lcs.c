@@ -2,9 +2,12 @@
 #include "server/front/redis/command.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+enum { CELLS_PER_STEP = 512 };
 
 struct options {
     bool wants_length, wants_matches, wants_match_lengths;
@@ -82,6 +85,9 @@ static void fill(const struct table *table)
         for (size_t k = 0; k < table->b.len; k++) {
             const uint16_t longer = above[k + 1] > row[k] ? above[k + 1] : row[k];
 
+            if (k % CELLS_PER_STEP == 0) {
+                kv_fiber_step();
+            }
             row[k + 1] = table->a.data[i] == table->b.data[k] ? (uint16_t)(above[k] + 1) : longer;
         }
     }
@@ -183,6 +189,10 @@ void kv_redis_render_lcs(const struct kv_redis_call *call,
             out,
             "ERR String too long for LCS: the product of the lengths is at most %u",
             KV_REDIS_LCS_STEPS_MAX);
+        return;
+    }
+    if (out->room_bytes > 0 && steps * sizeof *table.lengths > out->room_bytes) {
+        out->lacks_room = true;
         return;
     }
     out->steps += steps;

@@ -1,6 +1,8 @@
 /* MONITOR: a line for each command that the clients of this node send. */
 #include "server/front/redis/access.h"
 
+#include "common/budget.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,6 +20,7 @@ void kv_redis_translate_monitor(struct kv_redis_call *call)
         client->is_monitor = true;
         client->next_monitor = host->monitors;
         host->monitors = client;
+        host->n_monitors++;
         host->unlock(host->arg);
     }
     kv_redis_write_text(call->out, "OK");
@@ -36,8 +39,9 @@ void kv_redis_monitor_leave(struct kv_redis_client *client)
         link = &(*link)->next_monitor;
     }
     *link = client->next_monitor;
+    host->n_monitors--;
     client->is_monitor = false;
-    kv_buf_deinit(&client->monitored);
+    kv_budget_release(&client->monitored);
     host->unlock(host->arg);
 }
 
@@ -95,6 +99,13 @@ static size_t format_line(const struct kv_redis_call *call, char *line)
     return (size_t)(p + sprintf(p, "\r\n") - line);
 }
 
+/* Each monitor has a copy of the lines, and all copies grow in the same turn. So more than two
+ * monitors share one bound. */
+static bool may_have(const struct kv_redis_host *host, size_t bytes)
+{
+    return host->n_monitors <= 2 || bytes <= KV_REDIS_MONITOR_BYTES_MAX / host->n_monitors;
+}
+
 void kv_redis_monitor(const struct kv_redis_call *call)
 {
     struct kv_redis_host *host = call->host;
@@ -109,9 +120,17 @@ void kv_redis_monitor(const struct kv_redis_call *call)
     size = format_line(call, line);
     host->lock(host->arg);
     for (struct kv_redis_client *client = host->monitors; client; client = client->next_monitor) {
+        uint8_t *place = client->is_killed || !may_have(host, client->monitored.size)
+                             ? NULL
+                             : kv_budget_reserve(&client->monitored, size);
+
         wakes = wakes || client->monitored.size == 0;
-        if (kv_buf_append(&client->monitored, line, size) != 0) {
+        if (place) {
+            memcpy(place, line, size);
+            client->monitored.size += size;
+        } else {
             client->is_killed = true;
+            kv_budget_release(&client->monitored);
         }
     }
     host->unlock(host->arg);
@@ -120,13 +139,15 @@ void kv_redis_monitor(const struct kv_redis_call *call)
     }
 }
 
-int kv_redis_monitor_take(struct kv_redis_client *client, struct kv_buf *to)
+int kv_redis_monitor_take(struct kv_redis_client *client, size_t unread_bytes, struct kv_buf *to)
 {
     int status;
 
     client->host->lock(client->host->arg);
-    status = kv_buf_append(to, client->monitored.data, client->monitored.size);
-    kv_buf_clear(&client->monitored);
+    status = may_have(client->host, unread_bytes)
+                 ? kv_buf_append(to, client->monitored.data, client->monitored.size)
+                 : KV_TOO_LARGE;
+    kv_budget_release(&client->monitored);
     client->host->unlock(client->host->arg);
     return status;
 }

@@ -2,6 +2,7 @@
  * one transaction of kv.proto: so what one of them changes of the connection holds for the next. */
 #include "server/front/redis/access.h"
 
+#include "common/budget.h"
 #include "proto/commands.h"
 
 #include <string.h>
@@ -11,6 +12,8 @@ enum {
     WATCHED_HEAD_BYTES = 12,
     /* In place of a revision. */
     FAILED = -1,
+    /* Of a transaction that is rendered at once: each is held against all patterns. */
+    QUICK_MESSAGES_MAX = 32,
 };
 
 /* ---------------------------------------------------------------- multi and what follows */
@@ -185,24 +188,62 @@ translate_part(struct kv_redis_call *exec, const uint8_t **p, struct kv_buf *ans
     return part->answer.data || answers->size == 0 ? part : NULL;
 }
 
-static bool translate_parts(struct kv_redis_call *exec, uint32_t n)
-{
-    const struct kv_buf *queued = &exec->client->queued;
-    const uint8_t *p = kv_arena_copy(exec->arena, queued->data, queued->size);
-    struct kv_buf answers;
+/* The commands of an EXEC that are not translated yet. */
+struct rest {
+    const uint8_t *words;
+    uint32_t n;
+    size_t answer_bytes; /* of the others, which have had their answer at once */
+};
 
-    leave_multi(exec->client);
-    exec->client->exec_steps = 0;
-    exec->parts = kv_arena_alloc(exec->arena, (n + 1) * sizeof(struct kv_redis_call *));
-    if (!p || !exec->parts) {
+/* Takes the queue from the client. False: no memory. */
+static bool begin_parts(struct kv_redis_call *exec)
+{
+    struct kv_redis_client *client = exec->client;
+    struct rest *rest = kv_arena_alloc(exec->arena, sizeof *rest);
+
+    if (!rest) {
         return false;
     }
+    *rest =
+        (struct rest){.words = kv_arena_copy(exec->arena, client->queued.data, client->queued.size),
+                      .n = client->n_queued};
+    leave_multi(client);
+    client->exec_steps = 0;
+    exec->memo = rest;
+    exec->parts = kv_arena_alloc(exec->arena, (rest->n + 1) * sizeof(struct kv_redis_call *));
+    return rest->words && exec->parts;
+}
+
+static bool lacks_memory(const struct rest *rest)
+{
+    return rest->answer_bytes > KV_CONNECTION_SHORT_BYTES &&
+           kv_budget_pressure() >= KV_BUDGET_EXCEEDED;
+}
+
+/* Translates commands until none is left or the time is over. KV_BUSY, KV_TOO_LARGE. */
+static int translate_parts(struct kv_redis_call *exec)
+{
+    const uint64_t pause_ns = exec->client->pause_ns;
+    struct rest *rest = exec->memo;
+    struct kv_buf answers;
+    int status = 0;
+
     kv_buf_init(&answers, KV_REPLY_FRAME_BYTES_MAX);
-    while (exec->n_parts < n && (exec->parts[exec->n_parts] = translate_part(exec, &p, &answers))) {
-        exec->n_parts++;
+    exec->is_partial = false;
+    while (rest->n > 0 && status == 0 && !exec->is_partial) {
+        struct kv_redis_call *part = translate_part(exec, &rest->words, &answers);
+
+        exec->parts[exec->n_parts++] = part;
+        rest->n--;
+        rest->answer_bytes += answers.size;
+        status = !part                                              ? KV_BUSY
+                 : rest->answer_bytes > KV_CONNECTION_OUT_BYTES_MAX ? KV_TOO_LARGE
+                                                                    : 0;
+        status = kv_fiber_is_abandoned() || lacks_memory(rest) ? KV_BUSY : status;
+        exec->is_partial = status == 0 && pause_ns > 0 && exec->host->now_ns() >= pause_ns;
     }
     kv_buf_deinit(&answers);
-    return exec->n_parts == n;
+    return status;
 }
 
 /* Each watched key is as it was: a compare of the transaction. */
@@ -283,36 +324,66 @@ static void render_parts(const struct kv_redis_call *exec,
     }
 }
 
-void kv_redis_translate_exec(struct kv_redis_call *call)
+/* False: it is answered. */
+static bool may_exec(struct kv_redis_call *call)
 {
-    struct kv_redis_client *client = call->client;
-    bool needs_store = client->watched.size > 0;
-
-    if (!client->in_multi) {
+    if (!call->client->in_multi) {
         kv_redis_write_error(call->out, "ERR EXEC without MULTI");
-        return;
+        return false;
     }
-    if (client->aborted) {
-        kv_redis_forget(client);
+    if (call->client->aborted) {
+        kv_redis_forget(call->client);
         kv_redis_write_error(call->out,
                              "EXECABORT Transaction discarded because of previous errors.");
-        return;
+        return false;
     }
-    if (!translate_parts(call, client->n_queued)) {
-        kv_redis_forget(client);
-        kv_redis_refuse(call, KV_BUSY, "the server has no memory for a transaction", "");
-        return;
+    return true;
+}
+
+static void end_parts(struct kv_redis_call *exec)
+{
+    const struct rest *rest = exec->memo;
+    bool needs_store = exec->client->watched.size > 0;
+    uint32_t n_messages = 0;
+
+    for (uint32_t i = 0; i < exec->n_parts; i++) {
+        const struct kv_redis_call *part = exec->parts[i];
+
+        exec->is_long = exec->is_long || part->is_long;
+        needs_store = needs_store || part->request;
+        n_messages += part->command && part->command->render == kv_redis_render_publish;
     }
-    for (uint32_t i = 0; i < call->n_parts; i++) {
-        call->is_long = call->is_long || call->parts[i]->is_long;
-        needs_store = needs_store || call->parts[i]->request;
-    }
+    exec->is_long = exec->is_long || rest->answer_bytes > KV_NET_RENDER_BYTES ||
+                    n_messages > QUICK_MESSAGES_MAX;
     if (needs_store) {
-        ask_txn(call);
+        ask_txn(exec);
     } else {
-        render_parts(call, NULL, call->out);
+        render_parts(exec, NULL, exec->out);
     }
-    kv_redis_forget(client);
+}
+
+void kv_redis_translate_exec(struct kv_redis_call *call)
+{
+    int status;
+
+    if (!call->is_partial && !may_exec(call)) {
+        return;
+    }
+    status = call->is_partial || begin_parts(call) ? translate_parts(call) : KV_BUSY;
+    if (call->is_partial) {
+        return;
+    }
+    if (status == 0) {
+        end_parts(call);
+    } else if (status == KV_TOO_LARGE) {
+        kv_redis_write_error(call->out,
+                             "ERR the answers of the transaction exceed %llu bytes: no key was "
+                             "changed; send fewer commands in one",
+                             KV_CONNECTION_OUT_BYTES_MAX);
+    } else {
+        kv_redis_refuse(call, KV_BUSY, "the server has no memory for a transaction", "");
+    }
+    kv_redis_forget(call->client);
 }
 
 void kv_redis_render_exec(const struct kv_redis_call *call,

@@ -1,6 +1,8 @@
 /* Numbers as redis reads and prints them. */
 #include "server/front/redis/redis.h"
 
+#include "common/decimal.h"
+
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +21,7 @@ bool kv_redis_parse_double(struct kv_slice word, double *ret_value)
     }
     memcpy(text, word.data, word.size);
     text[word.size] = '\0';
-    value = strtod(text, &end);
+    value = kv_decimal_reader(text, &end);
     if (end != text + word.size || isnan(value)) {
         return false;
     }
@@ -52,7 +54,7 @@ size_t kv_redis_format_double(char text[KV_REDIS_DOUBLE_BYTES], double value)
     }
     for (int digits = 15; digits <= 17; digits++) {
         size = snprintf(text, KV_REDIS_DOUBLE_BYTES, "%.*g", digits, value);
-        if (strtod(text, NULL) == value) {
+        if (kv_decimal_read(text, NULL) == value) {
             break;
         }
     }

@@ -54,6 +54,9 @@ struct kv_redis_out {
     uint8_t protocol; /* 2 or 3 */
     int status;       /* 0, KV_TOO_LARGE (the maximum of `to`) or KV_NO_MEMORY */
     uint64_t steps;   /* computed for this answer: the commands of an EXEC share a limit */
+    /* Of a script's call: the memory that its command has left. A call that needs more says so. */
+    uint64_t room_bytes; /* 0: no bound */
+    bool lacks_room;
 };
 
 /* +text; neither text nor an error's may have a line's end. */
@@ -140,6 +143,8 @@ struct kv_redis_client {
     bool lacks_channels; /* of an older cluster: PUBLISH makes a topic, and no event is notified */
     bool runs_exec;      /* the commands of a transaction are being translated */
     uint64_t exec_steps; /* that their payloads have taken */
+    uint64_t pause_ns;   /* translation pauses when the host's clock reaches it; 0: never */
+    struct kv_redis_slices *slices; /* of a large command that has paused; else NULL */
     uint64_t opened_ns;
     _Atomic uint64_t spoke_ns; /* the last command came */
     _Atomic uint8_t protocol;  /* 2 or 3 */
@@ -200,6 +205,7 @@ struct kv_redis_call {
     bool is_silent;   /* its answer is dropped */
     bool has_run;     /* it was neither rejected nor queued */
     bool is_long;     /* `translate` took long, or `render` may */
+    bool is_partial;  /* `translate` has paused: kv_redis_translate_more() goes on */
     bool is_denied;   /* with NOAUTH or NOPERM, by this front */
     bool is_secret;   /* its words may have a password: they are shown nowhere, and are cleansed */
     bool logs_out;    /* the connection becomes the user `default` */
@@ -229,6 +235,8 @@ struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
                                          struct kv_arena *arena,
                                          const struct kv_redis_words *words,
                                          struct kv_redis_out *out) KV_MUST_CHECK;
+/* Goes on with a partial call, before any other command of its client. */
+void kv_redis_translate_more(struct kv_redis_call *call, struct kv_redis_out *out);
 /* The request is not to be made: answers with redis's words for this status. limit: what is
  * exceeded, as in kv.proto's Hint; "": nothing. */
 void kv_redis_refuse(struct kv_redis_call *call,
@@ -248,6 +256,13 @@ void kv_redis_learn(struct kv_redis_client *client, const struct kv_redis_call *
 void kv_redis_continue(struct kv_redis_call *call,
                        const Kv__Reply *reply,
                        struct kv_redis_out *out);
+
+/* --- slices.c --- */
+
+/* Ends a partial call of a client that has gone, while the call's arena is still there. */
+void kv_redis_abandon(struct kv_redis_client *client);
+/* Returns the memory of the answer that a partial call has made so far. */
+size_t kv_redis_partial_bytes(const struct kv_redis_client *client);
 
 /* --- access.c --- */
 
@@ -303,8 +318,11 @@ enum kv_redis_topic_kind kv_redis_topic_kind_of(const struct kv_redis_command *c
 void kv_redis_monitor(const struct kv_redis_call *call);
 /* Ends MONITOR if the client may not have it any more, and writes why. False: it has ended. */
 bool kv_redis_monitor_goes_on(struct kv_redis_client *client, struct kv_redis_out *out);
-/* Moves the lines for a client of MONITOR to `to`. KV_TOO_LARGE, KV_NO_MEMORY. */
-int kv_redis_monitor_take(struct kv_redis_client *client, struct kv_buf *to) KV_MUST_CHECK;
+/* Moves the lines for a client of MONITOR to `to`, where it has so many bytes to read already.
+ * KV_TOO_LARGE, KV_NO_MEMORY. */
+int kv_redis_monitor_take(struct kv_redis_client *client,
+                          size_t unread_bytes,
+                          struct kv_buf *to) KV_MUST_CHECK;
 
 /* --- cluster.c --- */
 

@@ -2,6 +2,7 @@
  *
  * Databases 1 to 15 have a prefix each. Database 0 has every other key, so it lies before and
  * behind the range of the prefixes. */
+#include "common/fiber.h"
 #include "server/front/redis/access.h"
 #include "server/front/redis/elements.h"
 #include "server/front/redis/glob.h"
@@ -86,13 +87,15 @@ static const Kv__Reply *reply_of(const Kv__Reply *reply, size_t span)
 
 /* ---------------------------------------------------------------- scan, keys */
 
-static bool is_wanted(const struct kv_redis_call *call, const Kv__KeyValue *kv)
+static bool is_wanted(const struct kv_redis_call *call,
+                      struct kv_redis_matcher *matcher,
+                      const Kv__KeyValue *kv)
 {
     const struct kv_redis_filter *filter = call->memo;
     const char *type = kv_redis_type_name(kv->type);
 
-    return (filter->pattern.size == 0 ||
-            kv_redis_glob(filter->pattern, kv_redis_name_of(call, kv->key))) &&
+    kv_fiber_step();
+    return kv_redis_matcher_accepts(matcher, kv_redis_name_of(call, kv->key)) &&
            (!filter->has_slot || kv_redis_slot(kv_redis_name_of(call, kv->key)) == filter->slot) &&
            (filter->type.size == 0 || kv_slice_equal(filter->type, kv_slice_str(type)));
 }
@@ -123,11 +126,13 @@ static void ask_keys(struct kv_redis_call *call, ProtobufCBinaryData cursor)
 
 static size_t count_keys(const struct kv_redis_call *call, const Kv__RangeResult *const *results)
 {
+    struct kv_redis_matcher matcher;
     size_t n = 0;
 
+    kv_redis_begin_matching(call, &matcher);
     for (size_t i = 0; i < SPANS_MAX && results[i]; i++) {
         for (size_t k = 0; k < results[i]->n_kvs; k++) {
-            n += is_wanted(call, results[i]->kvs[k]);
+            n += is_wanted(call, &matcher, results[i]->kvs[k]);
         }
     }
     return n;
@@ -139,12 +144,14 @@ static void write_keys(const struct kv_redis_call *call,
                        struct kv_redis_out *out)
 {
     size_t n = count_keys(call, results);
+    struct kv_redis_matcher matcher;
 
+    kv_redis_begin_matching(call, &matcher);
     n = n < most ? n : most;
     kv_redis_write_array(out, n);
     for (size_t i = 0; i < SPANS_MAX && results[i]; i++) {
         for (size_t k = 0; k < results[i]->n_kvs && n > 0; k++) {
-            if (is_wanted(call, results[i]->kvs[k])) {
+            if (is_wanted(call, &matcher, results[i]->kvs[k])) {
                 kv_redis_write_bulk(out, kv_redis_name_of(call, results[i]->kvs[k]->key));
                 n--;
             }
@@ -162,16 +169,6 @@ static const Kv__RangeResult *gather(const Kv__Reply *reply, const Kv__RangeResu
         }
     }
     return NULL;
-}
-
-static bool check_pattern(struct kv_redis_call *call, struct kv_slice pattern)
-{
-    if (pattern.size <= KV_REDIS_PATTERN_BYTES_MAX) {
-        return true;
-    }
-    kv_redis_write_error(
-        call->out, "ERR a pattern has at most %u bytes", KV_REDIS_PATTERN_BYTES_MAX);
-    return false;
 }
 
 static bool
@@ -200,7 +197,7 @@ read_scan_options(struct kv_redis_call *call, uint32_t first, struct kv_redis_fi
         }
     }
     filter->limit = (uint64_t)limit;
-    return check_pattern(call, filter->pattern);
+    return kv_redis_check_pattern(call, filter->pattern);
 }
 
 bool kv_redis_begin_walk(struct kv_redis_call *call, uint32_t word, ProtobufCBinaryData *ret_cursor)
@@ -241,7 +238,7 @@ void kv_redis_translate_keys(struct kv_redis_call *call)
 {
     struct kv_redis_filter *filter = kv_redis_alloc(call, sizeof *filter);
 
-    if (filter && check_pattern(call, call->words[1])) {
+    if (filter && kv_redis_check_pattern(call, call->words[1])) {
         *filter = (struct kv_redis_filter){.pattern = call->words[1]};
         call->memo = filter;
         ask_keys(call, (ProtobufCBinaryData){0});

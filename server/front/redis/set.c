@@ -188,18 +188,20 @@ void kv_redis_render_sscan(const struct kv_redis_call *call,
                            struct kv_redis_out *out)
 {
     const Kv__ElementsResult *result = reply->set_members;
+    struct kv_redis_matcher matcher;
     size_t n = 0;
 
     if (!kv_redis_write_cursor(
             call, result->more ? result->cursor : (ProtobufCBinaryData){0}, out)) {
         return;
     }
+    kv_redis_begin_matching(call, &matcher);
     for (size_t i = 0; i < result->n_elements; i++) {
-        n += kv_redis_is_wanted(call, result->elements[i]);
+        n += kv_redis_is_wanted(&matcher, result->elements[i]);
     }
     kv_redis_write_array(out, n);
     for (size_t i = 0; i < result->n_elements; i++) {
-        if (kv_redis_is_wanted(call, result->elements[i])) {
+        if (kv_redis_is_wanted(&matcher, result->elements[i])) {
             kv_redis_write_bytes(out, result->elements[i]);
         }
     }

@@ -1,4 +1,5 @@
-/* Answers in both versions of RESP. */
+/* Answers in both versions of RESP. Each write is a step at which a fiber may pause. */
+#include "common/fiber.h"
 #include "common/format.h"
 #include "server/front/redis/redis.h"
 
@@ -13,6 +14,7 @@ static uint8_t *reserve(struct kv_redis_out *out, size_t size)
     struct kv_buf *to = out->to;
     uint8_t *p = NULL;
 
+    kv_fiber_step();
     if (out->status == 0 && to->capacity - to->size >= size) {
         return to->data + to->size;
     }

@@ -339,19 +339,21 @@ void kv_redis_render_zscan(const struct kv_redis_call *call,
     const Kv__ZSetMembersResult *result = reply->zset_range;
     const ProtobufCBinaryData last =
         result->more ? result->members[result->n_members - 1]->member : (ProtobufCBinaryData){0};
+    struct kv_redis_matcher matcher;
     size_t n = 0;
 
     if (!kv_redis_write_cursor(call, last, out)) {
         return;
     }
+    kv_redis_begin_matching(call, &matcher);
     for (size_t i = 0; i < result->n_members; i++) {
-        n += kv_redis_is_wanted(call, result->members[i]->member);
+        n += kv_redis_is_wanted(&matcher, result->members[i]->member);
     }
     kv_redis_write_array(out, 2 * n);
     for (size_t i = 0; i < result->n_members; i++) {
         char text[KV_REDIS_DOUBLE_BYTES];
 
-        if (kv_redis_is_wanted(call, result->members[i]->member)) {
+        if (kv_redis_is_wanted(&matcher, result->members[i]->member)) {
             kv_redis_write_bytes(out, result->members[i]->member);
             /* A string in both protocols. */
             kv_redis_write_bulk(

@@ -8,21 +8,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-int kv_machine_check_written(const struct kv_machine *machine,
-                             uint64_t more,
-                             struct kv_answer *answer)
+int kv_machine_check_written(struct kv_machine *machine, uint64_t more, struct kv_answer *answer)
 {
     const uint64_t written = machine->store.written_bytes;
+    const uint64_t most = machine->store.written_max;
 
-    if (more <= KV_COMMAND_WRITTEN_BYTES_MAX && written <= KV_COMMAND_WRITTEN_BYTES_MAX - more) {
-        return 0;
+    if (more <= most && written <= most - more) {
+        return kv_held_check(&machine->store.held, more, &answer->refusal);
     }
     answer->refusal.hint.limit = (char *)(uintptr_t) "written-bytes";
-    answer->refusal.hint.limit_value = KV_COMMAND_WRITTEN_BYTES_MAX;
+    answer->refusal.hint.limit_value = most;
     return kv_error_set(&answer->refusal.error,
                         KV_TOO_LARGE,
                         "the command would write more than %llu bytes: do it in pieces",
-                        KV_COMMAND_WRITTEN_BYTES_MAX);
+                        (unsigned long long)most);
 }
 
 uint64_t kv_reply_room(const struct kv_machine *machine)
@@ -125,6 +124,7 @@ void kv_machine_reserve_kvs(struct kv_machine *machine, size_t n)
     }
     machine->kvs = kv_reply_alloc(machine, capacity * sizeof *machine->kvs);
     machine->kv_pointers = kv_reply_alloc(machine, capacity * sizeof(Kv__KeyValue *));
+    machine->store.held.scratch_bytes += capacity * KV_HELD_KEY_BYTES;
     if (machine->kvs_capacity > 0) {
         memcpy(machine->kvs, kvs, machine->kvs_capacity * sizeof *kvs);
     }
@@ -170,20 +170,26 @@ void kv_answer_refuse(struct kv_answer *answer, int status)
     answer->reply.hint = &answer->refusal.hint;
 }
 
+static int refuse_in_flood(const struct kv_machine *machine, struct kv_answer *answer)
+{
+    answer->refusal.hint.limit = (char *)(uintptr_t) "data-limit";
+    answer->refusal.hint.limit_value = kv_settings_data_limit(&machine->settings);
+    return kv_error_set(&answer->refusal.error,
+                        KV_BUSY,
+                        "the writes just before this one have filled the memory with versions "
+                        "(setting data-limit): try again");
+}
+
 /* A small request can copy a large string, and the leader's estimate knows only strings that exist
  * already. Without this bound one entry could take more memory than a node has, at each replay. */
 static int
 check_flood(const struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
-    if (machine->store.written_bytes <= KV_FLOOD_WRITE_BYTES || !kv_command_grows(request)) {
-        return 0;
-    }
-    answer->refusal.hint.limit = (char *)(uintptr_t) "data-limit";
-    answer->refusal.hint.limit_value = machine->settings.data_bytes;
-    return kv_error_set(&answer->refusal.error,
-                        KV_BUSY,
-                        "the writes just before this one have filled the memory with versions "
-                        "(setting data-limit): try again");
+    const uint64_t most = kv_allowance_part(&machine->settings, KV_ALLOWANCE_FLOOD_WRITE);
+
+    return machine->store.written_bytes > most && kv_command_grows(request)
+               ? refuse_in_flood(machine, answer)
+               : 0;
 }
 
 /* What a write that failed had changed is taken back. */
@@ -193,7 +199,7 @@ static int run_write(struct kv_machine *machine,
                      struct kv_answer *answer)
 {
     const uint64_t live_bytes = kv_machine_live_bytes(machine);
-    const bool is_flooded = kv_machine_is_flooded(machine);
+    const bool is_flooded = kv_allowance_is_flooded(machine);
     const struct kv_machine_settings settings = machine->settings;
     struct kv_scripts *scripts = kv_scripts_hold(machine->scripts);
     struct kv_store_point point;
@@ -203,6 +209,10 @@ static int run_write(struct kv_machine *machine,
     status = command->run(machine, request, answer);
     if (status == 0 && is_flooded) {
         status = check_flood(machine, request, answer);
+    }
+    if (kv_allowance_was_short(machine)) {
+        answer->reply.result_case = KV__REPLY__RESULT__NOT_SET;
+        status = refuse_in_flood(machine, answer);
     }
     if (status == 0) {
         kv_notices_name(machine, request, &answer->reply);
@@ -260,6 +270,7 @@ static void start_command(struct kv_machine *machine, enum kv_command_class cls)
 
     machine->trial_elements = 0;
     kv_store_start_command(&machine->store, is_trial ? trial : most);
+    kv_allowance_start(machine, cls == KV_COMMAND_WRITE);
     machine->store.is_read = cls == KV_COMMAND_READ;
     machine->store.is_trial = is_trial;
     kv_machine_reset_scratch(machine);
@@ -293,6 +304,7 @@ bool kv_machine_answer(struct kv_machine *machine,
     if (machine->store.changed) {
         KV_ASSERT(status == 0);
         kv_machine_count_revision(machine);
+        machine->store.dropped_bytes += machine->topics.excess_bytes;
         kv_topics_commit(&machine->topics);
     }
     if (cls == KV_COMMAND_WRITE) {

@@ -4,6 +4,7 @@
 #define KV_MACHINE_ANSWER_H
 
 #include "server/machine/commands/requests.h"
+#include "server/machine/state/allowance.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/bounds.h"
 
@@ -76,8 +77,8 @@ static inline int KV_MUST_CHECK kv_machine_work(struct kv_machine *machine,
     return kv_store_work(&machine->store, n, &answer->refusal);
 }
 /* KV_TOO_LARGE: the versions that the command has made, and `more` bytes, are over what one may
- * make. */
-int kv_machine_check_written(const struct kv_machine *machine,
+ * make or hold. */
+int kv_machine_check_written(struct kv_machine *machine,
                              uint64_t more,
                              struct kv_answer *answer) KV_MUST_CHECK;
 void kv_machine_reset_scratch(struct kv_machine *machine);

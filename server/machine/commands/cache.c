@@ -48,7 +48,8 @@ int kv_run_cache_use(struct kv_machine *machine,
 
 struct kv_slice kv_cache_read_prefix(const struct kv_machine *machine, const Kv__Request *request)
 {
-    const bool has_limit = machine->settings.data_bytes != 0 || machine->store.quotas.n > 0;
+    const bool has_limit =
+        kv_settings_data_limit(&machine->settings) != 0 || machine->store.quotas.n > 0;
     /* Other writes that read a key change it, which is a use by itself. */
     const bool reads = machine->reading || request->command_case == KV__REQUEST__COMMAND_TXN ||
                        request->command_case == KV__REQUEST__COMMAND_SCRIPT ||
@@ -86,7 +87,8 @@ bool kv_machine_cache_reads_are_urgent(struct kv_machine *machine, int64_t repor
     const struct kv_machine_settings *settings = &machine->settings;
     struct kv_store *store = &machine->store;
 
-    return (store->quotas.n > 0 || kv_machine_held_bytes(machine) > settings->data_bytes / 2) &&
+    return (store->quotas.n > 0 ||
+            kv_machine_held_bytes(machine) > kv_settings_data_limit(settings) / 2) &&
            store->revision - reported_revision >=
                kv_cache_stale_age(store, kv_settings_cache_prefix(settings));
 }
@@ -94,4 +96,46 @@ bool kv_machine_cache_reads_are_urgent(struct kv_machine *machine, int64_t repor
 void kv_machine_take_cache_reads(struct kv_machine *machine, Kv__CacheUse *ret_report)
 {
     kv_cache_take_reads(&machine->store.cache, ret_report);
+}
+
+/* Three samples of so many keys take about 0.1 ms. */
+enum { WEIGHED_KEYS = 128 };
+
+/* Extrapolates from evenly spaced keys among `count` keys, beginning at the rank `first`. */
+static uint64_t weigh(const struct kv_tree *tree, uint64_t first, uint64_t count)
+{
+    const uint64_t n = count < WEIGHED_KEYS ? count : WEIGHED_KEYS;
+    uint64_t bytes = 0;
+
+    for (uint64_t i = 0; i < n; i++) {
+        const struct kv_record *record = kv_tree_nth(tree, first + count * i / n);
+
+        bytes += kv_record_cost(record) + (record->is_large ? kv_record_large(record).bytes : 0);
+    }
+    return n == count ? bytes : bytes / n * count;
+}
+
+uint64_t kv_machine_estimate_cache_bytes(const struct kv_machine *machine)
+{
+    const struct kv_slice prefix = kv_settings_cache_prefix(&machine->settings);
+    const struct kv_tree *tree = &machine->store.tree;
+    const uint64_t live = kv_machine_live_bytes(machine);
+    uint64_t first;
+    const uint64_t count = prefix.size > 0 ? kv_cache_count(&machine->store, prefix, &first) : 0;
+    uint64_t cache, others;
+
+    if (count == 0) {
+        return 0;
+    }
+    cache = weigh(tree, first, count);
+    if (count <= WEIGHED_KEYS) {
+        return cache;
+    }
+    /* A sample misses rare large values, so what the other keys leave is a second estimate. */
+    others = weigh(tree, 0, first) + machine->topics.bytes +
+             weigh(tree, first + count, kv_tree_count(tree) - first - count);
+    if (cache + others < live) {
+        return live - others;
+    }
+    return cache < live ? cache : live;
 }

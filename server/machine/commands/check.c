@@ -1,5 +1,7 @@
 /* What can be told of a request without the state. */
+#include "common/assert.h"
 #include "common/fiber.h"
+#include "common/xxh3.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/memory.h"
 
@@ -93,41 +95,55 @@ int kv_check_range(const Kv__KeyRange *range, struct kv_error *ret_error)
     }
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    kv_fiber_step();
-    return kv_slice_compare(kv_slice_of_proto(*(const ProtobufCBinaryData *)a),
-                            kv_slice_of_proto(*(const ProtobufCBinaryData *)b));
-}
-
 static bool ascend(const ProtobufCBinaryData *names, size_t n)
 {
     for (size_t i = 1; i < n; i++) {
-        if (compare_names(&names[i - 1], &names[i]) >= 0) {
+        kv_fiber_step();
+        if (kv_slice_compare(kv_slice_of_proto(names[i - 1]), kv_slice_of_proto(names[i])) >= 0) {
             return false;
         }
     }
     return true;
 }
 
-/* Sorts a copy, unless they come in order: commands name a hundred thousand. */
+/* Finds a duplicate with a hash table. The table's address is the seed, so a client cannot choose
+ * names that collide. The result does not depend on the seed. A slot has some bits of the hash
+ * above the number of its name, which spares most looks at the names. */
+static bool has_twice(const ProtobufCBinaryData *names, size_t n)
+{
+    enum { NUMBER_BITS = 24 }; /* no request has so many names */
+    const size_t n_slots = 2 * n;
+    uint32_t *slots = memset(kv_machine_alloc(n_slots * sizeof *slots), 0, n_slots * sizeof *slots);
+    bool is_found = false;
+
+    KV_ASSERT(n < 1 << NUMBER_BITS);
+    for (size_t i = 0; i < n && !is_found; i++) {
+        const struct kv_slice name = kv_slice_of_proto(names[i]);
+        const uint64_t hash = kv_xxh3_seeded(name.data, name.size, (uintptr_t)slots);
+        const uint32_t tag = (uint32_t)hash << NUMBER_BITS;
+        size_t at = (size_t)((hash >> 32) * n_slots >> 32);
+
+        kv_fiber_step();
+        for (; slots[at] != 0 && !is_found; at = at + 1 < n_slots ? at + 1 : 0) {
+            const uint32_t number = slots[at] ^ tag;
+
+            is_found = number < 1 << NUMBER_BITS &&
+                       kv_slice_equal(name, kv_slice_of_proto(names[number - 1]));
+        }
+        slots[at] = tag | ((uint32_t)i + 1);
+    }
+    free(slots);
+    return is_found;
+}
+
 static int check_distinct(const ProtobufCBinaryData *names,
                           size_t n,
                           const char *what,
                           struct kv_error *ret_error)
 {
-    ProtobufCBinaryData *sorted;
-    bool distinct;
-
-    if (ascend(names, n)) {
-        return 0;
-    }
-    sorted = kv_machine_alloc(n * sizeof *sorted);
-    memcpy(sorted, names, n * sizeof *sorted);
-    qsort(sorted, n, sizeof *sorted, compare_names);
-    distinct = ascend(sorted, n);
-    free(sorted);
-    return distinct ? 0 : kv_error_set(ret_error, KV_INVALID, "the command names a %s twice", what);
+    return ascend(names, n) || !has_twice(names, n)
+               ? 0
+               : kv_error_set(ret_error, KV_INVALID, "the command names a %s twice", what);
 }
 
 static bool takes_any_name(const struct kv_machine_settings *settings)

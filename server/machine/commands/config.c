@@ -60,8 +60,10 @@ int kv_run_config_list(struct kv_machine *machine,
     size_t n = 0;
 
     (void)request;
-    for (; (setting = kv_settings_at(n, machine->settings.version)); n++) {
-        entries[n] = make_entry(machine, setting);
+    for (size_t i = 0; (setting = kv_settings_at(i, machine->settings.version)); i++) {
+        if (!setting->is_unlisted) {
+            entries[n++] = make_entry(machine, setting);
+        }
     }
     kv__config_list_result__init(&answer->result.config_list);
     answer->result.config_list.n_entries = n;

@@ -101,7 +101,8 @@ static int dump_zset(struct dump *dump)
     content->members = kv_reply_alloc(dump->machine, dump->n * sizeof(Kv__ZSetMember *));
     content->n_members = dump->n;
     kv_machine_zset_seek(&view, 0, false, &cursor);
-    for (size_t i = 0; i < dump->n; i++) {
+    /* Each member is copied, so this ends as soon as the reply is too large. */
+    for (size_t i = 0; i < dump->n && dump->bytes <= kv_reply_room(dump->machine); i++) {
         struct kv_machine_zset_member member;
 
         kv_machine_zset_next(&cursor, &member);

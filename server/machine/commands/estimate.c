@@ -8,6 +8,12 @@
 /* Bytes that are as much work as an element. */
 enum { ELEMENT_BYTES = 2048 };
 
+/* Such a write gets an entry of its own, so further look-ups would change nothing. */
+static bool fills_entry(uint64_t elements)
+{
+    return elements > KV_BATCH_ELEMENTS_MAX;
+}
+
 static uint64_t elements_of(const struct kv_machine *machine, ProtobufCBinaryData key)
 {
     const struct kv_record *record = kv_store_peek(&machine->store, kv_slice_of_proto(key));
@@ -18,9 +24,9 @@ static uint64_t elements_of(const struct kv_machine *machine, ProtobufCBinaryDat
 static uint64_t
 elements_of_all(const struct kv_machine *machine, const ProtobufCBinaryData *keys, size_t n)
 {
-    uint64_t sum = 0;
+    uint64_t sum = n;
 
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n && !fills_entry(sum); i++) {
         sum += elements_of(machine, keys[i]);
     }
     return sum;
@@ -43,13 +49,12 @@ estimate_copies(const struct kv_machine *machine, const ProtobufCBinaryData *key
 {
     uint64_t sum = n;
 
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n && !fills_entry(sum); i++) {
         sum += estimate_copy(machine, keys[i], 0);
     }
     return sum;
 }
 
-/* Of strings that are changed in part, and of places. */
 static uint64_t estimate_load(const Kv__StreamContent *stream)
 {
     uint64_t sum = stream ? stream->n_entries : 0;
@@ -93,12 +98,12 @@ static uint64_t estimate_group(const struct kv_machine *machine,
 static uint64_t estimate_group_read(const struct kv_machine *machine, const Kv__GroupRead *read)
 {
     enum { SMALL_LIMIT = 128 };
-    uint64_t sum = 0;
+    uint64_t sum = read->n_keys;
 
     if (read->limit > 0 && read->limit <= SMALL_LIMIT) {
         return read->n_keys * read->limit;
     }
-    for (size_t i = 0; i < read->n_keys; i++) {
+    for (size_t i = 0; i < read->n_keys && !fills_entry(sum); i++) {
         const bool is_again =
             i < read->n_positions && read->positions[i]->from == KV__STREAM_FROM__FROM_ID;
         const uint64_t n =
@@ -133,6 +138,7 @@ static uint64_t estimate_streams(const struct kv_machine *machine, const Kv__Req
     }
 }
 
+/* Of strings that are changed in part, and of places. */
 static uint64_t estimate_other(const struct kv_machine *machine, const Kv__Request *request)
 {
     switch (request->command_case) {
@@ -161,10 +167,10 @@ static uint64_t estimate_other(const struct kv_machine *machine, const Kv__Reque
 
 static uint64_t estimate_delete(const struct kv_machine *machine, const Kv__Delete *command)
 {
-    uint64_t sum = command->n_keys;
+    uint64_t sum = command->n_keys + command->n_ranges;
     uint64_t first;
 
-    for (size_t i = 0; i < command->n_ranges; i++) {
+    for (size_t i = 0; i < command->n_ranges && !fills_entry(sum); i++) {
         sum += kv_count_keys(machine, command->ranges[i], &first);
     }
     return sum;
@@ -185,7 +191,7 @@ estimate_all(const struct kv_machine *machine, Kv__Request *const *operations, s
 {
     uint64_t sum = n;
 
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n && !fills_entry(sum); i++) {
         sum += kv_machine_estimate(machine, operations[i], 0);
     }
     return sum;

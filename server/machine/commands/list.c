@@ -397,7 +397,7 @@ keep_copies(struct kv_collection *list, uint64_t from, uint64_t to, struct kv_an
 /* Is what copies of [from, to) take within what one command may write? */
 static bool may_copy(struct kv_collection *list, uint64_t from, uint64_t to)
 {
-    uint64_t room = KV_COMMAND_WRITTEN_BYTES_MAX;
+    uint64_t room = list->store->written_max;
 
     room -= list->store->written_bytes < room ? list->store->written_bytes : room;
     for (uint64_t i = from; i < to; i++) {

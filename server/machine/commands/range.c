@@ -2,6 +2,7 @@
 #include "server/machine/commands/command.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "server/machine/commands/order.h"
 #include "server/machine/commands/tally.h"
 
@@ -179,6 +180,15 @@ static const struct kv_record *look_readable(const struct kv_machine *machine,
     return record;
 }
 
+/* A page ends at the allowance, as it does at the limit of a reply. */
+static bool holds_too_much(const struct kv_machine *machine, const struct query *query, size_t n)
+{
+    const struct kv_held *held = &machine->store.held;
+
+    return !query->range->count_only &&
+           kv_held_bytes(held) + n * KV_HELD_ELEMENT_BYTES > held->max_bytes;
+}
+
 /* Fills machine->kvs (unless count_only) with what the query finds, at least one key when there is
  * any. */
 static struct found collect(struct kv_machine *machine, const struct query *query)
@@ -200,15 +210,17 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
         if (kv_store_is_dead(&machine->store, newest)) {
             continue;
         }
+        kv_fiber_step();
         if (found.n == query->max_keys || ++found.visits > query->max_visits ||
-            kv_store_gives_up(&machine->store, found.visits)) {
+            kv_store_gives_up(&machine->store, found.visits) || kv_fiber_is_abandoned()) {
             found.more = true;
             return found;
         }
         if (record && passes(range, record)) {
             uint64_t cost = range->count_only ? 0 : wire_cost(record, range->keys_only);
 
-            if (found.n > 0 && bytes + cost > query->max_bytes) {
+            if (found.n > 0 &&
+                (bytes + cost > query->max_bytes || holds_too_much(machine, query, found.n))) {
                 found.more = true;
                 return found;
             }

@@ -18,7 +18,7 @@ int kv_command_validate(const Kv__Request *request,
                         struct kv_error *ret_error) KV_MUST_CHECK;
 
 /* About how many elements a write would touch now; of a single element 0 or 1. size: of the packed
- * request. Takes about as long as to look up the keys that it names. */
+ * request. Looks up the keys that it names, until the sum exceeds KV_BATCH_ELEMENTS_MAX. */
 uint64_t
 kv_machine_estimate(const struct kv_machine *machine, const Kv__Request *request, size_t size);
 

@@ -4,21 +4,21 @@
  */
 #include "server/machine/commands/script.h"
 
+#include "common/assert.h"
 #include "common/reached.h"
 #include "proto/frame.h"
 #include "proto/gates.h"
 #include "proto/pack.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum {
     COPIED_PER_ELEMENT = 64, /* items of the table */
     PRESENT_BYTES = 2,       /* of one boolean in a reply */
-    /* With its text, an image of this size takes less than its share of the engine. */
     FREE_IMAGE_BYTES = KV_LUA_MEMORY_BYTES / KV_LUA_FREE_TEXTS_MAX / 2,
 };
-_Static_assert(KV_LUA_MEMORY_BYTES <= KV_LUA_IMAGES_BYTES_MAX, "an engine keeps the free images");
 
 ProtobufCBinaryData kv_reply_bytes(struct kv_machine *machine, struct kv_slice bytes)
 {
@@ -56,8 +56,10 @@ struct kv_script_text kv_script_text_of(ProtobufCBinaryData text, bool is_librar
 static bool counts_as_compiled(struct kv_machine *machine, const struct kv_script_image *image)
 {
     const struct kv_script_text *text = &image->text;
+    const uint64_t share =
+        kv_allowance_part(&machine->settings, KV_ALLOWANCE_IMAGES) / KV_LUA_FREE_TEXTS_MAX;
 
-    if (image->state.size > FREE_IMAGE_BYTES) {
+    if (image->state.size > FREE_IMAGE_BYTES || image->state.size + text->bytes.size > share) {
         return false;
     }
     for (size_t i = 0; i < machine->n_free_texts; i++) {
@@ -77,6 +79,10 @@ int kv_compile(struct kv_machine *machine,
                struct kv_answer *answer,
                const struct kv_script_image **ret_image)
 {
+    const struct kv_script_limits limits = {
+        .version = kv_machine_version(machine),
+        .compiling_bytes = kv_allowance_part(&machine->settings, KV_ALLOWANCE_COMPILING),
+        .images_bytes = kv_allowance_part(&machine->settings, KV_ALLOWANCE_IMAGES)};
     uint64_t elements = 0;
     int status = kv_machine_work(machine, 0, answer);
 
@@ -86,12 +92,15 @@ int kv_compile(struct kv_machine *machine,
     if (!machine->engine) {
         machine->engine = kv_script_engine_open();
     }
+    kv_script_engine_follow(machine->engine, &limits);
     status = kv_script_compile(machine->engine, text, ret_image, &elements, &answer->refusal);
     if (status != 0) {
         machine->store.work += elements;
         return status;
     }
-    return counts_as_compiled(machine, *ret_image) ? 0 : kv_machine_work(machine, elements, answer);
+    return counts_as_compiled(machine, *ret_image)
+               ? 0
+               : kv_store_steps(&machine->store, elements, &answer->refusal);
 }
 
 /* ---------------------------------------------------------------- storing */
@@ -102,24 +111,27 @@ int kv_work_on_scripts(struct kv_machine *machine, struct kv_answer *answer)
         machine, kv_scripts_place(machine->scripts, KV_SCRIPTS_KINDS) / COPIED_PER_ELEMENT, answer);
 }
 
-static bool has_room(const struct kv_scripts *scripts, const struct kv_scripts_item *item)
+static bool has_room(const struct kv_machine *machine, const struct kv_scripts_item *item)
 {
+    const struct kv_scripts *scripts = machine->scripts;
     const bool is_text = item->kind == KV_SCRIPTS_SCRIPT || item->kind == KV_SCRIPTS_LIBRARY;
 
     return kv_scripts_place(scripts, KV_SCRIPTS_FUNCTION) + is_text <= KV_LUA_STORED_MAX &&
-           kv_scripts_bytes(scripts) + kv_scripts_cost(item) <= KV_LUA_STORED_BYTES_MAX;
+           kv_scripts_bytes(scripts) + kv_scripts_cost(item) <=
+               kv_allowance_part(&machine->settings, KV_ALLOWANCE_SCRIPTS);
 }
 
-static int refuse_full(struct kv_answer *answer)
+static int refuse_full(const struct kv_machine *machine, struct kv_answer *answer)
 {
     answer->refusal.hint.limit = (char *)(uintptr_t) "scripts";
     answer->refusal.hint.limit_value = KV_LUA_STORED_MAX;
     return kv_error_set(&answer->refusal.error,
                         KV_TOO_LARGE,
-                        "at most %u scripts and libraries, with %llu bytes, can be loaded: flush "
+                        "at most %u scripts and libraries, with %" PRIu64
+                        " bytes, can be loaded: flush "
                         "the scripts, or delete a library",
                         KV_LUA_STORED_MAX,
-                        KV_LUA_STORED_BYTES_MAX);
+                        kv_allowance_part(&machine->settings, KV_ALLOWANCE_SCRIPTS));
 }
 
 int kv_store_script(struct kv_machine *machine,
@@ -128,17 +140,18 @@ int kv_store_script(struct kv_machine *machine,
 {
     int status = 0;
 
-    while (status == 0 && !has_room(machine->scripts, item)) {
+    while (status == 0 && !has_room(machine, item)) {
         const struct kv_scripts_item *oldest =
             kv_scripts_oldest(machine->scripts, KV_SCRIPTS_SCRIPT);
 
         if (!oldest) {
-            return refuse_full(answer);
+            return refuse_full(machine, answer);
         }
         kv_scripts_remove(&machine->scripts, oldest);
         status = kv_work_on_scripts(machine, answer);
     }
     if (status == 0) {
+        machine->store.held.made_bytes += kv_scripts_cost(item);
         kv_scripts_put(&machine->scripts, item);
     }
     return status;
@@ -218,7 +231,7 @@ static int count_work(void *arg, uint64_t elements)
     struct kv_machine *machine = script->machine;
 
     script->own_elements += elements;
-    if (kv_machine_work(machine, elements, script->answer) != 0) {
+    if (kv_store_steps(&machine->store, elements, &script->answer->refusal) != 0) {
         return refuse_work(script, machine->store.work_max);
     }
     return machine->narrow_elements > 0 && script->own_elements > machine->narrow_elements
@@ -260,10 +273,15 @@ check_gates(struct kv_machine *machine, const Kv__Request *request, struct kv_er
     if (kv_machine_version(machine) == KV_MACHINE_VERSION) {
         return 0;
     }
-    bytes = kv_reply_alloc(machine, kv_proto_size(&request->base));
+    /* Not in the arena, which would keep the copy of each call until the script ends. */
+    bytes = malloc(kv_proto_size(&request->base));
+    if (!bytes) {
+        kv_out_of_memory("a script");
+    }
     packed = kv_slice_of(bytes, kv_proto_pack(&request->base, bytes));
     status = kv_proto_scan_gates(
         &kv__request__descriptor, packed, SIZE_MAX, &has_unknown, &gate, ret_error);
+    free(bytes);
     if (status != 0 || !gate || gate->since <= kv_machine_version(machine)) {
         return status;
     }
@@ -299,10 +317,10 @@ static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_
     *ret_reply = &call->reply;
     /* A refused write has copied its bytes, too. Only this limit bounds their sum. */
     if (machine->store.written_bytes > written_bytes &&
-        machine->store.written_bytes > KV_COMMAND_WRITTEN_BYTES_MAX) {
+        machine->store.written_bytes > machine->store.written_max) {
         return kv_script_refuse(&script->answer->refusal,
                                 "written-bytes",
-                                KV_COMMAND_WRITTEN_BYTES_MAX,
+                                machine->store.written_max,
                                 "it writes too many bytes");
     }
     return check_limits(script, call);
@@ -433,6 +451,7 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
         .rights = caller->mode == KV__AUTH_MODE__AUTH_ON ? caller->rights : NULL,
         .stored = machine->scripts,
         .arena = &machine->store.arena,
+        .held = &machine->store.held,
         .ops = &ops,
         .arg = &script,
     };
@@ -474,12 +493,65 @@ int kv_validate_script_load(const Kv__Request *request,
     return kv_check_script_text(request->script_load->text, ret_error);
 }
 
+struct amount {
+    uint64_t n, bytes;
+};
+
+static void add_to(struct amount *amount, const struct kv_scripts_item *item)
+{
+    amount->n += item->kind == KV_SCRIPTS_SCRIPT || item->kind == KV_SCRIPTS_LIBRARY;
+    amount->bytes += kv_scripts_cost(item);
+}
+
+/* Any user may load scripts, and only a flush removes them. So a user gets at most as much of the
+ * table as stays free, in texts and in bytes. */
+static int check_share(const struct kv_machine *machine,
+                       const struct kv_scripts_item *loaded,
+                       struct kv_answer *answer)
+{
+    const uint64_t most = kv_allowance_part(&machine->settings, KV_ALLOWANCE_SCRIPTS);
+    struct amount own = {0}, all = {0};
+
+    for (size_t i = 0; i < kv_scripts_place(machine->scripts, KV_SCRIPTS_KINDS); i++) {
+        const struct kv_scripts_item *item = kv_scripts_at(machine->scripts, i);
+
+        if (item->number == loaded->number) {
+            add_to(&own, item);
+        }
+        if (!kv_scripts_is_passing(item)) {
+            add_to(&all, item);
+        }
+    }
+    if (own.n + all.n + 2 <= KV_LUA_STORED_MAX &&
+        own.bytes + all.bytes + 2 * kv_scripts_cost(loaded) <= most) {
+        return 0;
+    }
+    answer->refusal.hint.limit = (char *)(uintptr_t) "scripts";
+    answer->refusal.hint.limit_value = KV_LUA_STORED_MAX;
+    return kv_error_set(&answer->refusal.error,
+                        KV_TOO_LARGE,
+                        "user %s has loaded %" PRIu64 " scripts with %" PRIu64
+                        " bytes, and the rest is for other users: send the text with each run, or "
+                        "flush the scripts",
+                        machine->caller.rights->name,
+                        own.n,
+                        own.bytes);
+}
+
+static bool has_share(const struct kv_machine *machine)
+{
+    const struct kv_caller *caller = &machine->caller;
+
+    return kv_machine_version(machine) >= 11 && caller->mode == KV__AUTH_MODE__AUTH_ON &&
+           caller->rights && !caller->is_root;
+}
+
 /* A script that was only run so far is stored again, so that it makes no room for others. */
 static int
 load(struct kv_machine *machine, const struct kv_script_image *image, struct kv_answer *answer)
 {
     const uint64_t bytes = kv_scripts_bytes(machine->scripts);
-    const struct kv_scripts_item item = item_of(image);
+    struct kv_scripts_item item = item_of(image);
     const struct kv_scripts_item *former = find(machine, KV_SCRIPTS_SCRIPT, item.name);
     int status;
 
@@ -489,13 +561,17 @@ load(struct kv_machine *machine, const struct kv_script_image *image, struct kv_
                             "another text with the SHA1 %s is stored: change this one",
                             image->sha1);
     }
-    if (former && former->number == 0) {
+    if (former && !kv_scripts_is_passing(former)) {
         return 0;
     }
     if (former) {
         kv_scripts_remove(&machine->scripts, former);
     }
     status = kv_work_on_scripts(machine, answer);
+    if (status == 0 && has_share(machine)) {
+        item.number = KV_SCRIPTS_OF_USER + machine->caller.user_id;
+        status = check_share(machine, &item, answer);
+    }
     status = status ? status : kv_store_script(machine, &item, answer);
     return status ? status : kv_check_scripts_space(machine, bytes, answer);
 }

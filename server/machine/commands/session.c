@@ -298,15 +298,19 @@ static void reply_recorded(const Kv__Request *request,
 
 /* Packs the reply without id. */
 static struct kv_sessions_reply *
-keep(const struct kv_sessions *sessions, const struct kv_sessions_one *one, Kv__Reply *reply)
+keep(const struct kv_machine *machine, const struct kv_sessions_one *one, Kv__Reply *reply)
 {
+    const struct kv_sessions *sessions = &machine->sessions;
+    const uint64_t most = kv_allowance_part(&machine->settings, KV_ALLOWANCE_ANSWERS);
     const uint64_t id = reply->id;
     struct kv_sessions_reply *kept;
     size_t size;
 
     reply->id = 0;
     size = kv_proto_size(&reply->base);
-    kept = kv_sessions_reply_new(kv_sessions_has_room(sessions, one, size) ? size : 0);
+    kept = kv_sessions_reply_new(
+        kv_sessions_has_room(sessions, one, size) && sessions->reply_bytes + size <= most ? size
+                                                                                          : 0);
     if (kept->size > 0) {
         (void)kv_proto_pack(&reply->base, kept->bytes);
     }
@@ -364,7 +368,7 @@ keep_unworded(struct kv_machine *machine, const struct kv_sessions_one *one, con
     if (reply->result_case == KV__REPLY__RESULT_TXN) {
         unworded.txn = txn_without_words(machine, reply->txn);
     }
-    return keep(&machine->sessions, one, &unworded);
+    return keep(machine, one, &unworded);
 }
 
 void kv_session_keep(struct kv_machine *machine,
@@ -375,7 +379,7 @@ void kv_session_keep(struct kv_machine *machine,
 {
     struct kv_sessions_reply *kept = kv_machine_version(machine) >= 2
                                          ? keep_unworded(machine, one, reply)
-                                         : keep(&machine->sessions, one, reply);
+                                         : keep(machine, one, reply);
 
     kept->command_hash = command_hash;
     kept->revision = reply->revision;

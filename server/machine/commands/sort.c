@@ -1,11 +1,11 @@
 /* Sort: the elements of a list, set or sorted set, ordered and replaced by what other keys hold. */
+#include "common/decimal.h"
 #include "common/fiber.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/types/list.h"
 #include "server/machine/types/map.h"
 #include "server/machine/types/zset.h"
 
-#include <errno.h>
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -224,7 +224,8 @@ static int collect(struct sorting *sorting)
 /* ---------------------------------------------------------------- the order */
 
 /* As redis reads a weight: the empty text is 0. */
-static bool parse_weight(struct kv_slice weight, double *ret_number)
+static bool
+parse_weight(const struct kv_machine *machine, struct kv_slice weight, double *ret_number)
 {
     char text[NUMBER_BYTES_MAX + 1];
     char *end;
@@ -235,11 +236,11 @@ static bool parse_weight(struct kv_slice weight, double *ret_number)
     }
     memcpy(text, weight.data, weight.size);
     text[weight.size] = '\0';
-    errno = 0;
-    *ret_number = strtod(text, &end);
+    *ret_number =
+        kv_machine_version(machine) >= 11 ? kv_decimal_read(text, &end) : strtod(text, &end);
     /* Only overflow is refused: CPUs disagree on when a result has underflowed. */
     return end == text + weight.size && !isnan(*ret_number) &&
-           !(errno == ERANGE && isinf(*ret_number));
+           (!isinf(*ret_number) || strpbrk(text, "iI"));
 }
 
 static int weigh(const struct sorting *sorting, const struct pattern *by, struct item *item)
@@ -254,7 +255,7 @@ static int weigh(const struct sorting *sorting, const struct pattern *by, struct
     item->has_weight = found;
     if (found && sorting->command->alpha) {
         item->text = weight;
-    } else if (found && !parse_weight(weight, &item->number)) {
+    } else if (found && !parse_weight(sorting->machine, weight, &item->number)) {
         kv_quote_name(item->element, name, sizeof name);
         return kv_error_set(&sorting->answer->refusal.error,
                             KV_NOT_A_NUMBER,

@@ -236,6 +236,8 @@ kv_reply_entry(struct kv_machine *machine, struct kv_streams_id id, const struct
     if (entry) {
         message->n_pairs = kv_streams_entry_strings(entry);
         message->pairs = kv_reply_alloc(machine, message->n_pairs * sizeof *message->pairs);
+        /* kv_entry_work() has counted the other half of them. */
+        machine->store.held.scratch_bytes += message->n_pairs * sizeof(uint64_t);
         kv_streams_entry_unpack(entry, message->pairs);
     }
     return message;

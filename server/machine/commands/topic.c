@@ -83,16 +83,27 @@ int64_t kv_machine_floor_revision(const struct kv_machine *machine)
 }
 
 static int
+count_message(struct kv_machine *machine, const Kv__Publish *command, struct kv_answer *answer)
+{
+    const uint64_t bytes = KV_MESSAGE_BYTES + command->topic.len + command->payload.len;
+    const int status = kv_machine_check_written(machine, bytes, answer);
+
+    if (status == 0) {
+        machine->store.written_bytes += bytes;
+        machine->store.held.made_bytes += bytes + KV_HELD_VERSION_BYTES;
+    }
+    return status;
+}
+
+static int
 publish_transient(struct kv_machine *machine, const Kv__Publish *command, struct kv_answer *answer)
 {
     const struct kv_topic_message message = {.topic = kv_slice_of_proto(command->topic),
                                              .payload = kv_slice_of_proto(command->payload),
                                              .is_sharded = command->sharded};
-    const uint64_t bytes = KV_MESSAGE_BYTES + message.topic.size + message.payload.size;
-    const int status = kv_machine_check_written(machine, bytes, answer);
+    const int status = count_message(machine, command, answer);
 
     if (status == 0) {
-        machine->store.written_bytes += bytes;
         kv_topics_publish_transient(&machine->topics, machine->store.revision + 1, &message);
     }
     return status;
@@ -104,6 +115,7 @@ publish_kept(struct kv_machine *machine, const Kv__Publish *command, struct kv_a
     struct kv_slice name = kv_slice_of_proto(command->topic);
     struct kv_topics *topics = &machine->topics;
     struct kv_topic *topic = kv_topics_find(topics, name);
+    int status;
 
     if (!topic && kv_tree_count(&topics->names) >= machine->settings.topics) {
         answer->refusal.hint.limit = (char *)(uintptr_t) "topic-limit";
@@ -114,6 +126,11 @@ publish_kept(struct kv_machine *machine, const Kv__Publish *command, struct kv_a
                             " (setting topic-limit); those without messages go",
                             kv_tree_count(&topics->names),
                             machine->settings.topics);
+    }
+    /* Retention drops older messages only when the command has succeeded. */
+    status = kv_machine_version(machine) >= 11 ? count_message(machine, command, answer) : 0;
+    if (status != 0) {
+        return status;
     }
     if (!topic) {
         topic = kv_topics_add(topics, name, topics->floor);

@@ -227,6 +227,14 @@ static int take_room(struct kv_machine *machine, struct kv_answer *answer, struc
                         room->asked_bytes);
 }
 
+/* With each_alone, operations go on after one has exceeded the work limit, and each may do much
+ * before it fails. At twice the limit they are refused before they begin. */
+static bool is_exhausted(const struct kv_machine *machine)
+{
+    return machine->store.work / 2 > machine->store.work_max &&
+           (machine->reading || kv_machine_version(machine) >= 11);
+}
+
 /* One command on the machine as it is now. Its answer has memory of its own: those of other
  * operations are still needed. */
 static int run_operation(struct kv_machine *machine,
@@ -238,6 +246,9 @@ static int run_operation(struct kv_machine *machine,
     const uint64_t written_bytes = machine->store.written_bytes;
     int status;
 
+    if (is_exhausted(machine)) {
+        return kv_machine_work(machine, 0, answer);
+    }
     kv_machine_reset_scratch(machine);
     status = step->plan ? run_branch(machine, operation->txn, step->plan, answer)
                         : kv_command_find(operation)->run(machine, operation, answer);
@@ -265,6 +276,7 @@ static int run_alone(struct kv_machine *machine,
     const uint64_t n_messages = machine->topics.n_new;
     const struct room room_before = *room;
     const struct kv_arena arena = machine->store.arena;
+    const uint64_t scratch_bytes = machine->store.held.scratch_bytes;
     /* A read changes no script. It may run on the read worker, and references are the core's. */
     struct kv_scripts *scripts = machine->reading ? NULL : kv_scripts_hold(machine->scripts);
     struct kv_store_point point;
@@ -292,6 +304,7 @@ static int run_alone(struct kv_machine *machine,
     if (status == KV_TOO_LARGE) {
         kv_arena_rewind(&machine->store.arena, &arena);
         kv_machine_reset_scratch(machine);
+        machine->store.held.scratch_bytes = scratch_bytes;
     }
     *room = room_before;
     /* It may borrow from what is gone. */

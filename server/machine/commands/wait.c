@@ -405,6 +405,12 @@ int kv_wait_start(struct kv_machine *machine,
                             "%u pops wait, which is the limit: try again later",
                             KV_WAITERS_MAX);
     }
+    if (machine->waiters.bytes >= kv_allowance_part(&machine->settings, KV_ALLOWANCE_WAITERS)) {
+        return kv_error_set(ret_error,
+                            KV_BUSY,
+                            "the pops that wait have filled their memory: try again later, or "
+                            "raise the setting data-limit");
+    }
     like.until_ms = machine->cluster_time_ms + (int64_t)wait.block_ms;
     if (is_plain(request)) {
         like.last_end = request->list_pop->end == KV__LIST_END__LIST_RIGHT;
@@ -509,7 +515,8 @@ void kv_wait_serve(struct kv_machine *machine)
     struct kv_waiters_queue *queue;
     size_t n = 0, n_idle = 0;
 
-    while (n < machine->serve_per_command && (queue = kv_waiters_ready(&machine->waiters))) {
+    while (n < machine->serve_per_command && !kv_store_is_halted(&machine->store) &&
+           (queue = kv_waiters_ready(&machine->waiters))) {
         const bool is_stream = queue->type == KV__TYPE__TYPE_STREAM;
 
         if (kv_wait_is_due(&machine->store, queue)) {

@@ -1,4 +1,5 @@
 /* Sorted sets: spans of members by rank, score or name, and their ends. */
+#include "common/fiber.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/zset.h"
@@ -209,6 +210,10 @@ give_members(struct kv_machine *machine, const struct part *part, struct kv_answ
     if (kv_store_gives_up(&machine->store, n)) {
         return kv_machine_work(machine, n, answer);
     }
+    /* One more than the work limit is enough to be refused. */
+    if (n > machine->store.work_max) {
+        n = machine->store.work_max + 1;
+    }
     members = kv_reply_alloc(machine, n * sizeof *members);
     result->members = kv_reply_alloc(machine, n * sizeof *result->members);
     if (n > 0) {
@@ -217,6 +222,7 @@ give_members(struct kv_machine *machine, const struct part *part, struct kv_answ
     for (uint64_t i = 0; i < n; i++) {
         uint64_t cost;
 
+        kv_fiber_step();
         kv_machine_zset_next(&cursor, &member);
         cost = member.member.size + MEMBER_OVERHEAD_BYTES;
         if (i > 0 && cost > room) {
@@ -288,6 +294,7 @@ static int store_part(struct kv_machine *machine,
     const uint64_t n = part->to - part->from;
     struct kv_machine_zset_cursor cursor;
     struct kv_machine_zset_member *members;
+    int status = 0;
 
     if (n > machine->settings.work_elements) {
         return kv_machine_work(machine, n, answer);
@@ -296,10 +303,11 @@ static int store_part(struct kv_machine *machine,
     if (n > 0) {
         seek_part(part, &cursor);
     }
-    for (uint64_t i = 0; i < n; i++) {
+    for (uint64_t i = 0; i < n && status == 0; i++) {
         kv_machine_zset_next(&cursor, &members[i]);
+        status = kv_held_check(&machine->store.held, 0, &answer->refusal);
     }
-    return kv_store_zset(machine, key, members, n, answer);
+    return status ? status : kv_store_zset(machine, key, members, n, answer);
 }
 
 /* ---------------------------------------------------------------- commands */
@@ -453,10 +461,11 @@ int kv_run_zset_random(struct kv_machine *machine,
     }
     kv__zset_members_result__init(result);
     result->members = kv_reply_alloc(machine, choice.n * sizeof *result->members);
-    for (size_t i = 0; i < choice.n; i++) {
+    for (size_t i = 0; i < choice.n && bytes <= kv_reply_room(machine); i++) {
         struct kv_machine_zset_cursor cursor;
         struct kv_machine_zset_member member;
 
+        kv_fiber_step();
         kv_machine_zset_seek(&part.view, choice.positions[i], false, &cursor);
         kv_machine_zset_next(&cursor, &member);
         add_member(result, kv_reply_alloc(machine, sizeof(Kv__ZSetMember)), &member);

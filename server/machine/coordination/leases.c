@@ -27,6 +27,14 @@ static struct kv_machine_lease *lease_of(const struct kv_record *record)
     return lease;
 }
 
+struct kv_record *kv_leases_move_record(struct kv_leases *leases, struct kv_record *record)
+{
+    struct kv_machine_lease *lease = lease_of(record);
+
+    lease->record = kv_record_move(leases->by_id.slabs, record);
+    return lease->record;
+}
+
 void kv_leases_deinit(struct kv_leases *leases)
 {
     for (size_t i = 0; i < leases->heap.n; i++) {

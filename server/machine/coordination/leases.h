@@ -42,6 +42,8 @@ struct kv_machine_lease *kv_leases_at(const struct kv_tree_cursor *cursor);
 /* There is none with this id. */
 struct kv_machine_lease *kv_leases_add(
     struct kv_leases *leases, int64_t id, uint64_t ttl_ms, int64_t deadline_ms, bool revoked);
+/* As kv_record_move(), of a record of by_id. */
+struct kv_record *kv_leases_move_record(struct kv_leases *leases, struct kv_record *record);
 void kv_leases_remove(struct kv_leases *leases, struct kv_machine_lease *lease);
 void kv_leases_set_owner(struct kv_leases *leases, struct kv_machine_lease *lease, uint64_t owner);
 void kv_leases_renew(struct kv_leases *leases, struct kv_machine_lease *lease, int64_t now_ms);

@@ -74,6 +74,29 @@ struct kv_topic *kv_topics_find(const struct kv_topics *topics, struct kv_slice 
     return record ? kv_topic_of(record) : NULL;
 }
 
+struct kv_record *kv_topics_move_message(struct kv_topics *topics, struct kv_record *record)
+{
+    struct kv_topic *topic = kv_topics_find(topics, kv_message_topic(record));
+    size_t low = 0, high = topic->n;
+
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        struct kv_record **place = &topic->messages[(topic->first + middle) % topic->capacity];
+
+        if (*place == record) {
+            *place = kv_record_move(topics->names.slabs, record);
+            return *place;
+        }
+        if (kv_topic_position_compare(kv_message_position(*place), kv_message_position(record)) <
+            0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return record;
+}
+
 /* ---------------------------------------------------------------- losses */
 
 static struct kv_slice key_of_loss(uint64_t loss, uint8_t memory[8])

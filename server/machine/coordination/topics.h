@@ -114,6 +114,8 @@ void kv_topics_deinit(struct kv_topics *topics);
 /* NULL: not there. */
 struct kv_topic *kv_topics_find(const struct kv_topics *topics, struct kv_slice name);
 struct kv_topic *kv_topic_of(const struct kv_record *name);
+/* As kv_record_move(), of a record of the tree of messages. */
+struct kv_record *kv_topics_move_message(struct kv_topics *topics, struct kv_record *record);
 /* There is none of this name. */
 struct kv_topic *
 kv_topics_add(struct kv_topics *topics, struct kv_slice name, struct kv_topic_position dropped);

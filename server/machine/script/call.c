@@ -159,6 +159,11 @@ static struct kv_slice format_number(struct kv_arena *arena, double number)
     return kv_slice_of(text, kv_redis_format_double(text, number));
 }
 
+static uint64_t room_of(const struct kv_held *held)
+{
+    return held->max_bytes > kv_held_bytes(held) ? held->max_bytes - kv_held_bytes(held) : 1;
+}
+
 /* Makes a call of the stack. Returns the error; NULL: none. */
 static const char *
 begin_call(lua_State *lua, struct kv_redis_out *out, struct kv_redis_call *ret_call)
@@ -173,7 +178,7 @@ begin_call(lua_State *lua, struct kv_redis_out *out, struct kv_redis_call *ret_c
         return "ERR a library cannot call commands while it is loaded";
     }
     arena = engine->run->arena;
-    kv_arena_reset(arena);
+    kv_script_forget_call(engine, arena);
     kv_buf_clear(&engine->answer);
     engine->lacks_cursor = false;
     words = kv_script_alloc(arena, NULL, (size_t)n * sizeof *words);
@@ -191,7 +196,9 @@ begin_call(lua_State *lua, struct kv_redis_out *out, struct kv_redis_call *ret_c
         kv_script_exceed("request-bytes", KV_REQUEST_BYTES_MAX, "a call has too many bytes");
     }
     kv_lua_charge((uint64_t)n * WORD_STEPS + bytes / KV_LUA_STEP_BYTES);
-    *out = (struct kv_redis_out){.to = &engine->answer, .protocol = engine->client.protocol};
+    *out = (struct kv_redis_out){.to = &engine->answer,
+                                 .protocol = engine->client.protocol,
+                                 .room_bytes = room_of(engine->run->held)};
     *ret_call = (struct kv_redis_call){.words = words,
                                        .n_words = (uint32_t)n,
                                        .host = &engine->host,
@@ -323,20 +330,24 @@ bool kv_script_call(lua_State *lua)
     struct kv_redis_call call;
     struct kv_redis_out out;
     const char *error = begin_call(lua, &out, &call);
+    bool is_error;
 
     if (!error && !(error = admit(lua, &call))) {
         translate(&call);
-        kv_lua_vm_resume(engine->vm);
         /* On the port such a walk begins again. A script that calls itself so would never end. */
         error = engine->lacks_cursor ? "ERR invalid cursor: no recent script has got it" : NULL;
     }
+    kv_lua_vm_resume(engine->vm);
     if (error) {
         kv_script_push_error(lua, error);
         return false;
     }
-    if (call.request) {
+    if (call.request && !out.lacks_room) {
         execute(engine, &call);
         kv_lua_vm_resume(engine->vm);
+    }
+    if (out.lacks_room) {
+        kv_script_exceed_allowance();
     }
     if (out.status == KV_NO_MEMORY) {
         kv_out_of_memory("a script");
@@ -345,8 +356,11 @@ bool kv_script_call(lua_State *lua)
         kv_script_exceed("script-memory", KV_LUA_MEMORY_BYTES, "an answer has too many bytes");
     }
     kv_lua_charge(out.steps / RENDERED_PER_STEP + engine->answer.size / KV_LUA_STEP_BYTES);
+    kv_script_hold(&engine->run->held->scratch_bytes, engine->answer.size);
     kv_script_push_answer(lua, kv_slice_of(engine->answer.data, engine->answer.size));
-    return engine->answer.data[0] != '-';
+    is_error = engine->answer.data[0] == '-';
+    kv_script_forget_call(engine, call.arena);
+    return !is_error;
 }
 
 /* ---------------------------------------------------------------- redis.acl_check_cmd */
@@ -369,6 +383,7 @@ int kv_script_acl_check_cmd(lua_State *lua)
         return kv_script_raise(lua, error);
     }
     has_words = kv_redis_find_row(&call);
+    kv_lua_vm_resume(engine->vm);
     if (!has_words && !is_known(&call)) {
         return kv_script_raise(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
     }

@@ -49,8 +49,10 @@ uint64_t kv_script_keep_place(void *arg, struct kv_slice place)
         engine->cursors = kv_machine_alloc(KV_LUA_CURSORS_MAX * sizeof *engine->cursors);
     }
     if (engine->n_cursors++ >= KV_LUA_CURSORS_MAX) {
+        engine->run->held->script_bytes -= cursor_at(engine, 0)->item.body.size;
         free_cursor(cursor_at(engine, 0));
     }
+    engine->run->held->script_bytes += item.body.size;
     *cursor_at(engine, 0) = (struct kv_script_cursor){.item = item};
     return number;
 }

@@ -61,6 +61,38 @@ void kv_script_exceed(const char *limit, uint64_t value, const char *why)
     kv_lua_cancel();
 }
 
+void kv_script_exceed_allowance(void)
+{
+    struct kv_held *held = kv_script_running()->run->held;
+
+    held->was_exceeded = true;
+    kv_script_exceed("command-memory",
+                     held->max_bytes,
+                     "it needs more bytes of memory than the setting data-limit allows");
+}
+
+void kv_script_hold(uint64_t *sum, uint64_t bytes)
+{
+    const struct kv_held *held = kv_script_running()->run->held;
+
+    *sum += bytes;
+    if (kv_held_bytes(held) > held->max_bytes) {
+        kv_script_exceed_allowance();
+    }
+}
+
+void kv_script_forget_call(struct kv_script_engine *engine, struct kv_arena *arena)
+{
+    kv_arena_reset(arena);
+    if (arena->used_bytes > ANSWER_KEPT_BYTES) {
+        kv_arena_deinit(arena);
+    }
+    if (engine->answer.capacity > ANSWER_KEPT_BYTES) {
+        kv_buf_deinit(&engine->answer);
+    }
+    engine->run->held->scratch_bytes = engine->scratch_bytes;
+}
+
 static int perform(struct kv_script_engine *engine, const struct kv_lua_task *task)
 {
     struct kv_refusal *refusal = engine->refusal;
@@ -175,11 +207,37 @@ static void keep(struct kv_script_engine *engine, struct kv_script_kept *kept)
 {
     engine->images_bytes += kept->arena.used_bytes;
     while (engine->n_images == KV_LUA_IMAGES_MAX ||
-           (engine->n_images > 0 && engine->images_bytes > KV_LUA_IMAGES_BYTES_MAX)) {
+           (engine->n_images > 0 && engine->images_bytes > engine->limits.images_bytes)) {
         drop_least_recent(engine);
     }
     engine->images[engine->n_images].hash = kept->image.text.hash;
     engine->images[engine->n_images++].kept = kept;
+}
+
+void kv_script_engine_follow(struct kv_script_engine *engine, const struct kv_script_limits *limits)
+{
+    const bool builds_alike = limits->version == engine->limits.version &&
+                              limits->compiling_bytes == engine->limits.compiling_bytes;
+
+    while (engine->n_images > 0 &&
+           (!builds_alike || limits->images_bytes < engine->limits.images_bytes)) {
+        drop_least_recent(engine);
+    }
+    engine->limits = *limits;
+}
+
+static bool hold_compiling(void *arg, uint64_t bytes)
+{
+    struct kv_script_engine *engine = arg;
+    const uint64_t most = engine->limits.compiling_bytes;
+
+    engine->compiled->heap_bytes += bytes;
+    if (engine->compiled->heap_bytes <= most) {
+        return true;
+    }
+    engine->status = kv_script_refuse(
+        engine->refusal, "script-memory", most, "it needs too many bytes of memory to load");
+    return false;
 }
 
 static bool count_compiling(void *arg, uint64_t elements)
@@ -196,7 +254,7 @@ static bool count_compiling(void *arg, uint64_t elements)
     return false;
 }
 
-/* Nothing but the text goes into an image: it has no seed, and its own limit of steps. */
+/* Only the text and engine->limits go into an image: it has no seed, and its own steps. */
 static int build(struct kv_script_engine *engine,
                  const struct kv_script_text *text,
                  struct kv_script_kept *ret_kept)
@@ -204,7 +262,9 @@ static int build(struct kv_script_engine *engine,
     const struct kv_lua_task task = {.state = kv_slice_of(engine->base.data, engine->base.size),
                                      .body = kv_script_load_text,
                                      .work = count_compiling,
-                                     .arg = engine};
+                                     .hold = hold_compiling,
+                                     .arg = engine,
+                                     .version = engine->limits.version};
     struct kv_script_image *image = &ret_kept->image;
     int status;
 
@@ -258,6 +318,14 @@ static bool count_running(void *arg, uint64_t elements)
 
     engine->status = engine->run->ops->work(engine->run->arg, elements);
     return engine->status == 0;
+}
+
+static bool hold_running(void *arg, uint64_t bytes)
+{
+    const struct kv_script_engine *engine = arg;
+
+    kv_script_hold(&engine->run->held->script_bytes, bytes);
+    return true;
 }
 
 static void push_strings(lua_State *lua, const ProtobufCBinaryData *strings, size_t n)
@@ -318,7 +386,9 @@ int kv_script_run(struct kv_script_engine *engine,
     const struct kv_lua_task task = {.state = run->image->state,
                                      .body = run_code,
                                      .work = count_running,
+                                     .hold = hold_running,
                                      .arg = engine,
+                                     .version = engine->limits.version,
                                      .seed = run->seed};
     int status;
 
@@ -326,6 +396,8 @@ int kv_script_run(struct kv_script_engine *engine,
     engine->run = run;
     engine->outcome = ret_outcome;
     engine->refusal = refusal;
+    engine->scratch_bytes = run->held->scratch_bytes;
+    engine->result_bytes = 0;
     engine->arena.max_bytes = run->arena->max_bytes; /* a wide reader has more */
     swap_arenas(run->arena, &engine->arena);
     status = kv_script_begin_calls(engine)
@@ -336,14 +408,10 @@ int kv_script_run(struct kv_script_engine *engine,
                                 run->rights->name);
     kv_script_end_cursors(engine);
     swap_arenas(run->arena, &engine->arena);
+    kv_script_forget_call(engine, &engine->arena);
+    run->held->scratch_bytes += engine->result_bytes;
+    run->held->script_bytes = 0;
     engine->run = NULL;
-    kv_arena_reset(&engine->arena);
-    if (engine->arena.used_bytes > ANSWER_KEPT_BYTES) {
-        kv_arena_deinit(&engine->arena);
-    }
-    if (engine->answer.capacity > ANSWER_KEPT_BYTES) {
-        kv_buf_deinit(&engine->answer);
-    }
     kv_lua_vm_trim(engine->vm);
     return status;
 }

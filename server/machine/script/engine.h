@@ -42,6 +42,17 @@ struct kv_script_image {
     size_t n_functions;
 };
 
+/* What the settings say of scripts. */
+struct kv_script_limits {
+    uint32_t version;         /* of the machine */
+    uint64_t compiling_bytes; /* of Lua's heap for a text */
+    uint64_t images_bytes;    /* that the engine keeps */
+};
+
+/* Holds for the next texts and runs. Drops the images that other limits have made. */
+void kv_script_engine_follow(struct kv_script_engine *engine,
+                             const struct kv_script_limits *limits);
+
 /* Returns the image, which is borrowed until the next call of this function. *ret_elements is the
  * work of compiling the text, also if that fails or was done before. KV_INVALID, KV_TOO_LARGE. */
 int kv_script_compile(struct kv_script_engine *engine,
@@ -72,6 +83,7 @@ struct kv_script_run {
     const struct kv_scripts *stored; /* has the cursors of earlier runs */
     /* Each call has a fresh arena in its place. The result lies in the one that was there. */
     struct kv_arena *arena;
+    struct kv_held *held; /* of the command; the result stays in its scratch_bytes */
     const struct kv_script_ops *ops;
     void *arg;
 };

@@ -25,6 +25,7 @@ struct kv_lua_string *kv_lua_intern(struct kv_lua_thread *thread, const char *by
 int kv_lua_compare(const char *left, const char *right);
 int kv_lua_print_number(char *text, int flag, size_t capacity, const char *format, ...);
 int kv_lua_read_number(const char *text, double *ret_number);
+double kv_lua_read_double(const char *text, char **ret_end);
 unsigned long kv_lua_read_unsigned(const char *text, char **ret_end, int base);
 lua_Integer kv_lua_to_integer(lua_State *lua, int index);
 int kv_lua_enter(struct kv_lua_thread *thread, struct kv_lua_value *function, int n_results);
@@ -33,6 +34,7 @@ void *kv_lua_find_upvalue(struct kv_lua_thread *thread, struct kv_lua_value *var
 int kv_lua_reserve(lua_State *lua, int n_values);
 int kv_lua_find_frame(lua_State *lua, int level, lua_Debug *ret_frame);
 const char *kv_lua_word_error(struct kv_lua_thread *thread, const char *format, va_list arguments);
+void kv_lua_collect(struct kv_lua_thread *thread);
 
 /* --- imports_tables.c --- */
 struct kv_lua_value *kv_lua_get(struct kv_lua_table *table, const struct kv_lua_value *key);

@@ -9,6 +9,8 @@
 
 /* A table of so few nodes, or a chain of so few, costs nothing beyond the instruction. */
 enum { FREE_NODES = 8 };
+/* To count a key, hash it and insert it. In a large table each of these misses the CPU's caches. */
+enum { CACHED_NODES = 2048, CACHED_NODE_STEPS = 8, FAR_NODE_STEPS = 64 };
 
 static size_t n_nodes_of(const struct kv_lua_table *table)
 {
@@ -120,15 +122,43 @@ struct kv_lua_value *kv_lua_get_name(struct kv_lua_table *table, struct kv_lua_s
     return luaH_getstr(table, name);
 }
 
+/* What tells whether a new key has caused a rehash, which always allocates new nodes. */
+struct shape {
+    const struct kv_lua_node *nodes;
+    size_t n_nodes;
+    int array_size;
+};
+
+static struct shape shape_of(const struct kv_lua_table *table)
+{
+    return (struct shape){table->nodes, n_nodes_of(table), table->array_size};
+}
+
+/* A rehash visits both parts of a table. The keys that have filled a part pay for its doubling. But
+ * keys that come and go can cause a rehash each, without growth. Returns the slot. */
+static struct kv_lua_value *
+charge_churn(const struct kv_lua_table *table, struct shape former, struct kv_lua_value *slot)
+{
+    const size_t n_nodes = former.n_nodes;
+
+    if (table->nodes != former.nodes && n_nodes_of(table) <= n_nodes &&
+        table->array_size <= former.array_size && kv_lua_version() >= 11) {
+        kv_lua_charge(n_nodes * (n_nodes > CACHED_NODES ? FAR_NODE_STEPS : CACHED_NODE_STEPS) +
+                      (uint64_t)former.array_size);
+    }
+    return slot;
+}
+
 struct kv_lua_value *
 kv_lua_set(struct kv_lua_thread *thread, struct kv_lua_table *table, const struct kv_lua_value *key)
 {
+    const struct shape former = shape_of(table);
     bool is_nan = key->type == LUA_TNUMBER && isnan(key->as.number);
     struct kv_lua_value *slot;
 
     /* Lua raises an error for nil and NaN, so the note would stay. */
     if (!needs_search(table, key) || search(table, key, false) != NULL || is_nan) {
-        return luaH_set(thread, table, key);
+        return charge_churn(table, former, luaH_set(thread, table, key));
     }
     /* A new key may move another key, for which Lua searches the chain of that one. */
     if (table->nodes[position_of(key, n_nodes_of(table))].value.type != LUA_TNIL) {
@@ -137,16 +167,18 @@ kv_lua_set(struct kv_lua_thread *thread, struct kv_lua_table *table, const struc
     kv_lua_notes()->growing = table;
     slot = luaH_set(thread, table, key);
     kv_lua_notes()->growing = NULL;
-    return slot;
+    return charge_churn(table, former, slot);
 }
 
 struct kv_lua_value *
 kv_lua_set_index(struct kv_lua_thread *thread, struct kv_lua_table *table, int index)
 {
     struct kv_lua_value key = {.as.number = index, .type = LUA_TNUMBER};
+    const struct shape former = shape_of(table);
 
-    return needs_search(table, &key) ? kv_lua_set(thread, table, &key)
-                                     : luaH_setnum(thread, table, index);
+    return needs_search(table, &key)
+               ? kv_lua_set(thread, table, &key)
+               : charge_churn(table, former, luaH_setnum(thread, table, index));
 }
 
 struct kv_lua_value *kv_lua_set_name(struct kv_lua_thread *thread,
@@ -164,8 +196,17 @@ static void charge_rehash(const struct kv_lua_table *table, uint32_t *lengths, s
 {
     uint64_t steps = n_nodes_of(table) + (uint64_t)table->array_size / KV_LUA_MOVED_VALUES;
 
-    memset(lengths, 0, n_nodes * sizeof *lengths);
+    /* Lua cannot pause while it moves the keys. So their pages are touched here. */
+    for (size_t i = 0; i < n_nodes; i += CACHED_NODES) {
+        const size_t n = n_nodes < CACHED_NODES ? n_nodes : CACHED_NODES;
+
+        memset((struct kv_lua_node *)(void *)lengths + i, 0, n * sizeof(struct kv_lua_node));
+        kv_lua_may_pause(n * CACHED_NODE_STEPS);
+    }
     for (size_t i = 0; i < n_nodes_of(table); i++) {
+        if (i % CACHED_NODES == CACHED_NODES - 1) {
+            kv_lua_may_pause((uint64_t)CACHED_NODES * CACHED_NODE_STEPS);
+        }
         if (table->nodes[i].value.type != LUA_TNIL) {
             steps += lengths[position_of(&table->nodes[i].key, n_nodes)]++;
         }

@@ -1,9 +1,22 @@
-/* Strings, numbers, calls and errors. */
+/* Strings, numbers, calls, errors and the collector. */
 #include "server/machine/script/imports.h"
 
+#include "common/decimal.h"
+#include "common/limits.h"
 #include "server/machine/script/lib.h"
 
 #include <stdlib.h>
+
+enum {
+    HASHED_PIECE_BYTES = 64 * KV_KIB,
+    MOVED_PIECE_BUCKETS = 1024,
+    MOVED_PIECE_STEPS = 16 * MOVED_PIECE_BUCKETS,
+    /* A piece of a cycle marks 16 KiB of objects or one larger table, or sweeps 1,600 objects. */
+    COLLECTED_PIECE_PERCENT = 1600,
+    COLLECTED_PIECE_STEPS = 8000,
+    COLLECTED_FREE_KIB =
+        1024, /* the allocations have paid for a heap that is in the CPU's caches */
+};
 
 /* Reads every byte, as redis 7 does. Lua skips bytes of long strings, so that similar keys collide.
  * The hash decides the order of pairs(), and with it the bytes of cjson and cmsgpack. */
@@ -13,8 +26,38 @@ static uint32_t hash_of(const char *bytes, size_t size)
 
     while (size > 0) {
         hash ^= (hash << 5) + (hash >> 2) + (uint8_t)bytes[--size];
+        if (size % HASHED_PIECE_BYTES == HASHED_PIECE_BYTES - 1) {
+            kv_lua_may_pause(HASHED_PIECE_BYTES / KV_LUA_SCANNED_BYTES);
+        }
     }
     return hash;
+}
+
+/* Allocates and orders as luaS_resize() does, but can pause. */
+static void double_buckets(struct kv_lua_thread *thread)
+{
+    struct kv_lua_shared *shared = thread->shared;
+    const size_t n = (size_t)shared->n_buckets;
+    struct kv_lua_string **buckets = luaM_realloc_(thread, NULL, 0, 2 * n * sizeof(void *));
+
+    for (size_t i = 0; i < n; i++) {
+        struct kv_lua_string *string, *next;
+
+        buckets[i] = buckets[n + i] = NULL;
+        for (string = shared->buckets[i]; string != NULL; string = next) {
+            struct kv_lua_string **bucket = &buckets[string->hash & (2 * n - 1)];
+
+            next = string->next;
+            string->next = *bucket;
+            *bucket = string;
+        }
+        if (i % MOVED_PIECE_BUCKETS == MOVED_PIECE_BUCKETS - 1) {
+            kv_lua_may_pause(MOVED_PIECE_STEPS);
+        }
+    }
+    (void)luaM_realloc_(thread, shared->buckets, n * sizeof(void *), 0);
+    shared->buckets = buckets;
+    shared->n_buckets *= 2;
 }
 
 static struct kv_lua_string *
@@ -33,8 +76,9 @@ add_string(struct kv_lua_thread *thread, const char *bytes, size_t size, uint32_
     memcpy(copy, bytes, size);
     copy[size] = '\0';
     *bucket = string;
-    if (++shared->n_strings > (uint32_t)shared->n_buckets) {
-        luaS_resize(thread, 2 * shared->n_buckets);
+    if (++shared->n_strings > (uint32_t)shared->n_buckets &&
+        shared->collector_phase != KV_LUA_COLLECTOR_SWEEPS_STRINGS) {
+        double_buckets(thread);
     }
     return string;
 }
@@ -95,6 +139,11 @@ int kv_lua_read_number(const char *text, double *ret_number)
 {
     kv_lua_charge_reading(strlen(text));
     return luaO_str2d(text, ret_number);
+}
+
+double kv_lua_read_double(const char *text, char **ret_end)
+{
+    return kv_decimal_reader(text, ret_end);
 }
 
 unsigned long kv_lua_read_unsigned(const char *text, char **ret_end, int base)
@@ -174,4 +223,29 @@ const char *kv_lua_word_error(struct kv_lua_thread *thread, const char *format, 
     }
     kv_lua_charge(steps);
     return luaO_pushvfstring(thread, format, arguments);
+}
+
+/* Runs a whole cycle, in pieces. No script runs between them, so the heap ends as after one piece.
+ * Garbage was paid for by its allocation, but what survives is marked again in each cycle. */
+void kv_lua_collect(struct kv_lua_thread *thread)
+{
+    lua_State *lua = (void *)thread;
+    const int percent = lua_gc(lua, LUA_GCSETSTEPMUL, COLLECTED_PIECE_PERCENT);
+    int live_kib;
+
+    /* A state that has not asked for whole cycles keeps Lua's incremental steps. */
+    if (percent != 0) {
+        (void)lua_gc(lua, LUA_GCSETSTEPMUL, percent);
+        luaC_step(thread);
+        return;
+    }
+    do {
+        luaC_step(thread);
+        kv_lua_may_pause(COLLECTED_PIECE_STEPS);
+    } while (thread->shared->collector_phase != KV_LUA_COLLECTOR_RESTS);
+    (void)lua_gc(lua, LUA_GCSETSTEPMUL, 0);
+    live_kib = lua_gc(lua, LUA_GCCOUNT, 0);
+    if (live_kib > COLLECTED_FREE_KIB && kv_lua_version() >= 11) {
+        kv_lua_charge((uint64_t)(live_kib - COLLECTED_FREE_KIB) * KV_KIB / KV_LUA_STEP_BYTES);
+    }
 }

@@ -25,8 +25,9 @@ struct kv_script_kept {
     struct kv_script_image image;
     struct kv_arena arena;
     size_t functions_capacity;
-    uint64_t elements; /* of work, to compile it */
-    uint64_t used;     /* the engine's clock then */
+    uint64_t elements;   /* of work, to compile it */
+    uint64_t heap_bytes; /* likewise */
+    uint64_t used;       /* the engine's clock then */
 };
 
 /* A cursor of the running script. */
@@ -37,6 +38,7 @@ struct kv_script_cursor {
 
 struct kv_script_engine {
     struct kv_lua_vm *vm;
+    struct kv_script_limits limits;
     struct kv_buf base; /* the state with the libraries, and no text */
     struct {
         uint64_t hash;
@@ -60,7 +62,9 @@ struct kv_script_engine {
     const struct kv_script_run *run; /* NULL: a text is compiled */
     struct kv_script_outcome *outcome;
     struct kv_refusal *refusal;
-    int status;                       /* why the task was cancelled */
+    int status;             /* why the task was cancelled */
+    uint64_t scratch_bytes; /* that the command held before the run */
+    uint64_t result_bytes;
     struct kv_script_cursor *cursors; /* a ring of KV_LUA_CURSORS_MAX */
     uint64_t n_cursors;               /* ever */
     bool lacks_cursor;                /* the call names one that is not known */
@@ -89,6 +93,11 @@ static inline void kv_script_push(lua_State *lua, struct kv_slice bytes)
 void *kv_script_alloc(struct kv_arena *arena, const void *bytes, size_t size);
 /* Stops the running task at a limit. */
 _Noreturn void kv_script_exceed(const char *limit, uint64_t value, const char *why);
+_Noreturn void kv_script_exceed_allowance(void);
+/* Adds to a sum of run->held, and stops the running script above the command's allowance. */
+void kv_script_hold(uint64_t *sum, uint64_t bytes);
+/* Frees the memory of the last call. */
+void kv_script_forget_call(struct kv_script_engine *engine, struct kv_arena *arena);
 
 /* --- globals.c --- */
 /* The body of the task that makes the base state. */

@@ -87,6 +87,7 @@ struct kv_lua_shared {
     int n_buckets;
     void *allocator[2];
     uint8_t current_white;
+    uint8_t collector_phase;
     /* ... */
 };
 
@@ -124,7 +125,9 @@ struct kv_lua_expression {
 };
 
 enum {
-    KV_LUA_WHITES = 3,    /* bits of `marks` */
+    KV_LUA_WHITES = 3,          /* bits of `marks` */
+    KV_LUA_COLLECTOR_RESTS = 0, /* a phase: between two cycles */
+    KV_LUA_COLLECTOR_SWEEPS_STRINGS = 2,
     KV_LUA_DEAD_KEY = 11, /* a type: the collector has taken the key of an empty node */
     KV_LUA_NUMERAL = 5,   /* a kind of expression */
     KV_LUA_NO_JUMP = -1,
@@ -135,7 +138,7 @@ enum {
 };
 
 void *luaM_realloc_(struct kv_lua_thread *thread, void *block, size_t old_size, size_t size);
-void luaS_resize(struct kv_lua_thread *thread, int n_buckets);
+void luaC_step(struct kv_lua_thread *thread);
 int luaO_str2d(const char *text, double *ret_number);
 const char *luaO_pushvfstring(struct kv_lua_thread *thread, const char *format, va_list arguments);
 void *luaF_findupval(struct kv_lua_thread *thread, struct kv_lua_value *variable);

@@ -111,7 +111,8 @@ static int base_collectgarbage(lua_State *lua)
 
     if (option == COLLECT || option == STEP) {
         kv_lua_charge(size / sizeof(lua_Number));
-        (void)lua_gc(lua, LUA_GCCOLLECT, 0);
+        /* A step is a whole cycle too, but one that can pause (kv_lua_collect). */
+        (void)lua_gc(lua, kv_lua_version() >= 11 ? LUA_GCSTEP : LUA_GCCOLLECT, 0);
     }
     if (option == STEP) {
         lua_pushboolean(lua, true);

@@ -1,5 +1,6 @@
 #include "server/machine/script/lib_json.h"
 
+#include "common/decimal.h"
 #include "common/limits.h"
 #include "common/number.h"
 
@@ -159,7 +160,7 @@ static enum token read_number(struct decoder *decoder)
     }
     /* strtod() may read further than the number that it returns. */
     kv_lua_charge_reading(strcspn(decoder->at, ",]} \n"));
-    number = strtod(decoder->at, &end);
+    number = kv_decimal_reader(decoder->at, &end);
     if (end == decoder->at) {
         return invalid(decoder, "invalid number");
     }

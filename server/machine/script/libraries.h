@@ -23,6 +23,10 @@ void kv_lua_open_libraries(lua_State *lua);
 /* Counts steps, each about as long as an instruction of Lua. Does not return beyond the limit. May
  * pause the fiber. Memory that Lua allocates and strings that it makes are counted already. */
 void kv_lua_charge(uint64_t steps);
+/* Lets the fiber pause as if so many steps had passed, and counts none. */
+void kv_lua_may_pause(uint64_t steps);
+/* Returns the active version of the machine. */
+uint32_t kv_lua_version(void);
 /* Ends the script, whatever pcall it is in, and takes its changes back. reason: static, completes
  * "the script is stopped: ". */
 _Noreturn void kv_lua_stop(const char *reason);

@@ -154,7 +154,7 @@ const struct kv_scripts_item *kv_scripts_oldest(const struct kv_scripts *scripts
     for (size_t i = 0; i < kv_scripts_count(scripts, kind); i++) {
         const struct kv_scripts_item *item = kv_scripts_at(scripts, first + i);
 
-        if (item->number != 0 && (!oldest || item->number < oldest->number)) {
+        if (kv_scripts_is_passing(item) && (!oldest || item->number < oldest->number)) {
             oldest = item;
         }
     }

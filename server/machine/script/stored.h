@@ -10,7 +10,8 @@
 
 /* The values are in snapshots. */
 enum kv_scripts_kind {
-    /* Name: the SHA1. Body: the text. Number: the entry that has first run it; 0: it was loaded. */
+    /* Name: the SHA1. Body: the text. Number: the entry that has first run it; of one that was
+     * loaded, 0 or KV_SCRIPTS_OF_USER. */
     KV_SCRIPTS_SCRIPT,
     KV_SCRIPTS_LIBRARY, /* Body: the text. */
     /* Name: in small letters. Body: see kv_scripts_function. Number: its place in the library. */
@@ -28,6 +29,17 @@ struct kv_scripts_item {
     uint64_t body_hash; /* set by the table */
 };
 
+/* Plus the id of the user in whose share a loaded script lies. From machine version 11 on. */
+#define KV_SCRIPTS_OF_USER (UINT64_C(1) << 60)
+
+/* Returns whether the item is a script that was only run, or a cursor: newer ones may replace it.
+ */
+static inline bool kv_scripts_is_passing(const struct kv_scripts_item *item)
+{
+    return item->kind != KV_SCRIPTS_FUNCTION && item->number != 0 &&
+           item->number < KV_SCRIPTS_OF_USER;
+}
+
 struct kv_scripts;
 
 /* Returns the table with one more reference. */
@@ -44,7 +56,7 @@ const struct kv_scripts_item *kv_scripts_at(const struct kv_scripts *scripts, si
 /* NULL: there is none. */
 const struct kv_scripts_item *
 kv_scripts_find(const struct kv_scripts *scripts, enum kv_scripts_kind kind, struct kv_slice name);
-/* Returns the item with the least number that is not 0; NULL: there is none. */
+/* Returns the passing item with the least number; NULL: there is none. */
 const struct kv_scripts_item *kv_scripts_oldest(const struct kv_scripts *scripts,
                                                 enum kv_scripts_kind kind);
 

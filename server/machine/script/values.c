@@ -3,6 +3,7 @@
 #include "server/machine/script/internal.h"
 
 #include "common/assert.h"
+#include "common/decimal.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -106,7 +107,7 @@ static void push_next(lua_State *lua, const char **at)
         wrap_in(lua, type == '+' ? "ok" : "err");
         break;
     case ',':
-        lua_pushnumber(lua, strtod(line, NULL));
+        lua_pushnumber(lua, kv_decimal_read(line, NULL));
         wrap_in(lua, "double");
         break;
     case '#':
@@ -138,7 +139,7 @@ struct writer {
     uint64_t bytes;
 };
 
-static void take_room(struct writer *writer, size_t size)
+static void take_room(struct writer *writer, size_t size, size_t memory_size)
 {
     const uint64_t most = writer->engine->run->reply_bytes;
 
@@ -146,6 +147,8 @@ static void take_room(struct writer *writer, size_t size)
     if (writer->bytes > most) {
         kv_script_exceed("reply-limit", most, "it returns too many bytes");
     }
+    kv_script_hold(&writer->engine->run->held->script_bytes, memory_size);
+    writer->engine->result_bytes += memory_size;
 }
 
 static Kv__ScriptValue *add_value(struct writer *writer, Kv__ScriptKind kind)
@@ -156,7 +159,7 @@ static Kv__ScriptValue *add_value(struct writer *writer, Kv__ScriptKind kind)
     Kv__ScriptValue *value;
 
     kv_lua_charge(VALUE_STEPS);
-    take_room(writer, VALUE_BYTES);
+    take_room(writer, VALUE_BYTES, KV_HELD_ELEMENT_BYTES);
     if (result->n_values == writer->capacity) {
         writer->capacity = 2 * writer->capacity + 8;
         result->values = kv_script_alloc(arena, NULL, writer->capacity * sizeof(void *));
@@ -174,7 +177,7 @@ static Kv__ScriptValue *add_text(struct writer *writer, Kv__ScriptKind kind, str
 {
     Kv__ScriptValue *value = add_value(writer, kind);
 
-    take_room(writer, text.size);
+    take_room(writer, text.size, text.size);
     kv_lua_charge(text.size / KV_LUA_STEP_BYTES);
     value->text.data = kv_script_alloc(&writer->engine->arena, text.data, text.size);
     value->text.len = text.size;

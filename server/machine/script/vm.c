@@ -3,6 +3,8 @@
 #include "server/machine/script/vm.h"
 
 #include "common/assert.h"
+#include "common/decimal.h"
+#include "common/fiber.h"
 #include "common/limits.h"
 #include "common/region.h"
 #include "server/machine/script/imports.h"
@@ -17,6 +19,7 @@ enum {
     ALLOCATION_STEPS = 2,
     ALLOCATED_STEP_BYTES = 64, /* this also pays for the collector, and for tables that grow */
     KEPT_BYTES = 4 * KV_MIB,   /* of memory, between runs */
+    HELD_PIECE_BYTES = 64 * KV_KIB,
 };
 
 struct kv_lua_vm {
@@ -26,7 +29,8 @@ struct kv_lua_vm {
     lua_State *lua; /* the first block of every state */
     bool is_large;  /* more than KEPT_BYTES were used */
     const struct kv_lua_task *task;
-    uint64_t steps; /* not counted as work yet */
+    uint64_t steps;      /* not counted as work yet */
+    uint64_t held_bytes; /* of the region, counted by `hold` */
     struct kv_lua_notes notes;
     jmp_buf start;
     enum kv_lua_end end;
@@ -73,6 +77,17 @@ void kv_lua_cancel(void)
     leave(KV_LUA_CANCELLED, "");
 }
 
+void kv_lua_may_pause(uint64_t steps)
+{
+    struct kv_lua_vm *vm = running;
+    const uint64_t elements = steps / KV_LUA_STEPS_PER_ELEMENT;
+
+    for (uint64_t i = 0; i < elements && i < KV_APPLY_STEPS; i++) {
+        kv_fiber_step();
+    }
+    kv_lua_vm_resume(vm);
+}
+
 void kv_lua_charge(uint64_t steps)
 {
     struct kv_lua_vm *vm = running;
@@ -85,12 +100,21 @@ void kv_lua_charge(uint64_t steps)
     if (vm->steps < KV_LUA_STEPS_PER_ELEMENT) {
         return;
     }
+    /* `work` is one step of the fiber, however many elements it gets. */
+    if (vm->steps >= 2 * (uint64_t)KV_LUA_STEPS_PER_ELEMENT) {
+        kv_lua_may_pause(vm->steps - KV_LUA_STEPS_PER_ELEMENT);
+    }
     goes_on = vm->task->work(vm->task->arg, vm->steps / KV_LUA_STEPS_PER_ELEMENT);
     vm->steps %= KV_LUA_STEPS_PER_ELEMENT;
     kv_lua_vm_resume(vm);
     if (!goes_on) {
         kv_lua_cancel();
     }
+}
+
+uint32_t kv_lua_version(void)
+{
+    return running->task->version;
 }
 
 uint64_t kv_lua_seed(void)
@@ -111,6 +135,21 @@ void *kv_lua_arg(void)
 void kv_lua_vm_resume(struct kv_lua_vm *vm)
 {
     running = vm;
+    kv_decimal_reader = vm && vm->task->version < 11 ? strtod : kv_decimal_read;
+}
+
+/* Pages stay in memory when the top falls again, so its highest place counts. */
+static void hold_up_to(struct kv_lua_vm *vm, uint64_t top)
+{
+    const uint64_t former = vm->held_bytes;
+
+    if (top <= former) {
+        return;
+    }
+    vm->held_bytes = (top + HELD_PIECE_BYTES - 1) / HELD_PIECE_BYTES * HELD_PIECE_BYTES;
+    if (vm->task->hold && !vm->task->hold(vm->task->arg, vm->held_bytes - former)) {
+        kv_lua_cancel();
+    }
 }
 
 /* ---------------------------------------------------------------- what Lua calls */
@@ -130,6 +169,7 @@ static void *allocate(void *arg, void *bytes, size_t former_size, size_t size)
         leave(KV_LUA_NO_ROOM, "");
     }
     vm->is_large |= vm->memory->top > KEPT_BYTES;
+    hold_up_to(vm, vm->memory->top);
     if (size > former_size) {
         kv_lua_charge(ALLOCATION_STEPS + size / ALLOCATED_STEP_BYTES);
     }
@@ -156,6 +196,7 @@ static void run(struct kv_lua_vm *vm)
     const struct kv_slice state = vm->task->state;
 
     if (state.size > 0) {
+        hold_up_to(vm, state.size);
         memcpy(vm->memory, state.data, state.size);
         vm->is_large |= state.size > KEPT_BYTES;
     } else {
@@ -174,14 +215,15 @@ kv_lua_vm_run(struct kv_lua_vm *vm, const struct kv_lua_task *task, const char *
 {
     vm->task = task;
     vm->steps = 0;
+    vm->held_bytes = 0;
     vm->notes = (struct kv_lua_notes){0};
     vm->end = KV_LUA_RETURNED;
     vm->text = "";
-    running = vm;
+    kv_lua_vm_resume(vm);
     if (setjmp(vm->start) == 0) {
         run(vm);
     }
-    running = NULL;
+    kv_lua_vm_resume(NULL);
     vm->task = NULL;
     *ret_text = vm->text;
     return vm->end;

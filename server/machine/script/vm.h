@@ -18,7 +18,11 @@ struct kv_lua_task {
     lua_CFunction body;    /* runs in protected mode, with an empty stack */
     /* Counts KV_LUA_STEPS_PER_ELEMENT steps for each element. False: the task is stopped. */
     bool (*work)(void *arg, uint64_t elements);
+    /* Counts bytes of the region that the task is first to use. False: it is stopped. May be NULL.
+     */
+    bool (*hold)(void *arg, uint64_t bytes);
     void *arg;
+    uint32_t version; /* of the machine */
     uint64_t seed;
 };
 
@@ -27,7 +31,7 @@ enum kv_lua_end {
     KV_LUA_RAISED,    /* the body has raised an error */
     KV_LUA_STOPPED,   /* by kv_lua_stop() */
     KV_LUA_NO_ROOM,   /* in KV_LUA_MEMORY_BYTES */
-    KV_LUA_CANCELLED, /* by `work`, or by kv_lua_cancel() */
+    KV_LUA_CANCELLED, /* by `work` or `hold`, or by kv_lua_cancel() */
 };
 
 /* *ret_text: the error, or the reason of the stop; borrowed until the next run. */

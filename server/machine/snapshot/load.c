@@ -32,6 +32,13 @@ int kv_machine_loader_open(struct kv_machine_loader **ret_loader)
     return 0;
 }
 
+uint64_t kv_machine_loader_bytes(const struct kv_machine_loader *loader)
+{
+    const struct kv_slabs *slabs = loader->machine ? &loader->machine->store.slabs : NULL;
+
+    return slabs ? slabs->n_blocks * KV_BLOCK_BYTES + slabs->plain_bytes : 0;
+}
+
 void kv_machine_loader_close(struct kv_machine_loader *loader)
 {
     if (!loader) {

@@ -37,6 +37,8 @@ struct kv_machine_loader;
 int kv_machine_loader_open(struct kv_machine_loader **ret_loader) KV_MUST_CHECK;
 /* Takes NULL, and frees what is half built. */
 void kv_machine_loader_close(struct kv_machine_loader *loader);
+/* Returns the memory of what it has built so far. */
+uint64_t kv_machine_loader_bytes(const struct kv_machine_loader *loader);
 /* Whole items as they were read, in any grouping; nothing about them is trusted. KV_CORRUPT: the
  * message names the item's number and what is wrong; KV_UNSUPPORTED: a newer version made it;
  * KV_NO_MEMORY for marks; records and nodes that find no memory end the process, as in apply. After

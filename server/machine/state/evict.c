@@ -128,11 +128,11 @@ static bool has_keys(const struct kv_machine *machine, const struct demand *dema
 /* The rest of the data limit is for history, and for writes that then need not evict. */
 static uint64_t fill_limit(const struct kv_machine_settings *settings)
 {
-    const uint64_t most = settings->data_bytes / KV_CACHE_HISTORY_SHARE;
+    const uint64_t most = kv_settings_data_limit(settings) / KV_CACHE_HISTORY_SHARE;
     const uint64_t least = most / KV_CACHE_HISTORY_SHARE;
     const uint64_t wanted = settings->history_bytes > least ? settings->history_bytes : least;
 
-    return settings->data_bytes - (wanted < most ? wanted : most);
+    return kv_settings_data_limit(settings) - (wanted < most ? wanted : most);
 }
 
 /* Finds the first limit that is exceeded while the cache has keys that count against it. */
@@ -184,7 +184,7 @@ void kv_machine_evict(struct kv_machine *machine)
 
 void kv_machine_evict_for_bytes(struct kv_machine *machine, uint64_t more, uint64_t most)
 {
-    const uint64_t limit = machine->settings.data_bytes;
+    const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t held = kv_machine_held_bytes(machine) + more;
     const struct demand demand = {.prefix = kv_settings_cache_prefix(&machine->settings),
                                   .amount = held - limit < most ? held - limit : most};

@@ -28,6 +28,14 @@ struct kv_caller {
     uint64_t lease_looks;     /* keys of other users' leases that the request has looked at */
 };
 
+/* How far a defragmentation has come (defrag.c). Not of the state. */
+struct kv_machine_defrag {
+    bool is_running;
+    size_t stage;
+    uint64_t sequence; /* of the next event */
+    struct kv_buf key; /* where the walk of a tree goes on */
+};
+
 struct kv_machine {
     struct kv_store store;
     struct kv_leases leases;
@@ -36,6 +44,7 @@ struct kv_machine {
     struct kv_topics topics;
     struct kv_users users;
     struct kv_scripts *scripts;
+    struct kv_machine_defrag defrag;
     /* No state. NULL: no script has needed one yet. */
     struct kv_script_engine *engine;
     struct kv_script_engine *readers_engine;    /* lent to one reader at a time */
@@ -95,9 +104,6 @@ uint64_t kv_machine_held_bytes(const struct kv_machine *machine);
 uint64_t kv_machine_used_bytes(const struct kv_machine *machine);
 /* What history may take. */
 uint64_t kv_machine_history_room(const struct kv_machine *machine);
-/* Whether the running entry has taken history far beyond what the data limit leaves. History is cut
- * at the end of an entry, so this is false at the start of the next one. */
-bool kv_machine_is_flooded(const struct kv_machine *machine);
 /* KV_NO_SPACE: a command has made the live data larger than before, and than the data limit. */
 int kv_machine_check_space(const struct kv_machine *machine,
                            uint64_t live_before,

@@ -17,6 +17,7 @@ static const struct kv_gate channels_gate = {
     .since = 10, .message = "setting", .name = "transient-channels"};
 static const struct kv_gate events_gate = {
     .since = 10, .message = "setting", .name = "keyspace-events"};
+static const struct kv_gate room_gate = {.since = 11, .message = "setting", .name = "data-room"};
 
 /* In the order of the versions that they need. */
 static const struct kv_setting settings_table[] = {
@@ -192,6 +193,15 @@ static const struct kv_setting settings_table[] = {
      "bits",
      .help = "events for clients of redis; CONFIG SET notify-keyspace-events sets it, 0: none",
      .gate = &events_gate},
+    {"data-room",
+     offsetof(struct kv_machine_settings, data_room_bytes),
+     0,
+     0,
+     KV_DATA_BYTES_MAX,
+     "bytes",
+     .help = "a lower data limit, which the leader sets by its memory, 0: none",
+     .gate = &room_gate,
+     .is_unlisted = true},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };
 
@@ -244,7 +254,7 @@ static int no_setting(const char *name, uint32_t version, struct kv_error *ret_e
     size_t size = 0;
 
     for (size_t i = 0; i < N_SETTINGS && size < sizeof names; i++) {
-        if (has_setting(version, &settings_table[i])) {
+        if (has_setting(version, &settings_table[i]) && !settings_table[i].is_unlisted) {
             size += (size_t)snprintf(names + size,
                                      sizeof names - size,
                                      "%s%s",

@@ -20,7 +20,8 @@ struct kv_machine_settings {
     uint64_t reply_bytes;
     uint64_t history_age_ms;
     uint64_t history_bytes;
-    uint64_t data_bytes; /* live data and history together; 0: no limit */
+    uint64_t data_bytes;      /* live data and history together; 0: no limit */
+    uint64_t data_room_bytes; /* the leader's memory holds no more of these; 0: it holds them all */
     uint64_t sessions;
     uint64_t session_ttl_min_ms;
     uint64_t session_ttl_max_ms;
@@ -44,6 +45,13 @@ static inline struct kv_slice kv_settings_cache_prefix(const struct kv_machine_s
 {
     return kv_slice_of(settings->cache_prefix, settings->cache_prefix_size);
 }
+/* Returns the data limit in force: the lower one of data-limit and data-room; 0: none. */
+static inline uint64_t kv_settings_data_limit(const struct kv_machine_settings *settings)
+{
+    const uint64_t limit = settings->data_bytes, room = settings->data_room_bytes;
+
+    return room != 0 && (limit == 0 || room < limit) ? room : limit;
+}
 /* The loosest settings that there can be: what they refuse is refused whatever the state's are. */
 const struct kv_machine_settings *kv_machine_settings_loosest(void);
 void kv_settings_init(struct kv_machine_settings *settings);
@@ -58,6 +66,7 @@ struct kv_setting {
     const struct kv_gate
         *gate; /* the version that it needs; NULL: it was there from the first on */
     bool is_odd;
+    bool is_unlisted; /* the nodes keep it themselves */
     /* From machine version 10 on; 0 each: as before. */
     uint64_t new_value; /* that the first entries of a new cluster set */
     uint64_t new_max;

@@ -30,6 +30,7 @@ int kv_machine_open(struct kv_machine **ret_machine)
     kv_waiters_init(&machine->waiters);
     kv_topics_init(&machine->topics, &machine->store.slabs);
     kv_settings_init(&machine->settings);
+    kv_buf_init(&machine->defrag.key, UINT16_MAX);
     machine->reclaim_per_entry = KV_RECLAIM_PER_ENTRY;
     machine->expire_per_entry = KV_EXPIRE_PIECES;
     machine->serve_per_command = KV_WAITERS_SERVED_MAX;
@@ -53,6 +54,7 @@ void kv_machine_close(struct kv_machine *machine)
     kv_script_engine_close(machine->engine);
     kv_script_engine_close(machine->readers_engine);
     kv_store_deinit(&machine->store);
+    kv_buf_deinit(&machine->defrag.key);
     free(machine->records);
     free(machine);
 }
@@ -69,7 +71,8 @@ const char *kv_machine_release(uint32_t version)
                                            "0.7.0",
                                            "0.8.0",
                                            "0.9.0",
-                                           "0.10.0"};
+                                           "0.10.0",
+                                           "0.11.0"};
 
     _Static_assert(sizeof releases / sizeof releases[0] == KV_MACHINE_VERSION + 1, "one for each");
     return version <= KV_MACHINE_VERSION ? releases[version] : "a newer one";

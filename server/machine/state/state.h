@@ -27,8 +27,11 @@ void kv_machine_close(struct kv_machine *machine);
  *   8  the same of "since 8"
  *   9  the same of "since 9": users, roles and quotas
  *  10  the same of "since 10"; the events of the oldest readable revision are kept; eviction;
- *      negative lease ids, and leases of more than 31 days */
-#define KV_MACHINE_VERSION 10u
+ *      negative lease ids, and leases of more than 31 days
+ *  11  the same of "since 11"; the allowance of memory (allowance.h); a share of the stored scripts
+ *      for each user; rehashes and the collector of Lua count more; numbers are read without libc;
+ *      a transaction runs no operation beyond twice the work limit; the setting data-room */
+#define KV_MACHINE_VERSION 11u
 /* The first release that knows a version. */
 const char *kv_machine_release(uint32_t version);
 
@@ -39,6 +42,10 @@ uint32_t kv_machine_version(const struct kv_machine *machine);
 bool kv_machine_has_version(const struct kv_machine *machine);
 
 bool kv_machine_has_key(const struct kv_machine *machine, struct kv_slice key);
+
+/* Makes an entry stop changing keys at this revision; 0: never. Its expiry, each request, each pop
+ * that is served, and its eviction take a revision each. For a restore, never for a node. */
+void kv_machine_halt_at(struct kv_machine *machine, int64_t revision);
 
 int64_t kv_machine_revision(const struct kv_machine *machine);
 int64_t kv_machine_oldest_revision(const struct kv_machine *machine); /* oldest that can be read */

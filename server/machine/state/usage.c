@@ -35,7 +35,7 @@ uint64_t kv_machine_used_bytes(const struct kv_machine *machine)
 
 uint64_t kv_machine_history_room(const struct kv_machine *machine)
 {
-    const uint64_t limit = machine->settings.data_bytes;
+    const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t live = kv_machine_live_bytes(machine) + other_bytes(machine);
     const uint64_t room = limit > live ? limit - live : 0;
 
@@ -43,37 +43,42 @@ uint64_t kv_machine_history_room(const struct kv_machine *machine)
                                                                 : room;
 }
 
-bool kv_machine_is_flooded(const struct kv_machine *machine)
-{
-    const uint64_t limit = machine->settings.data_bytes;
-
-    return machine->store.history.bytes > KV_FLOOD_BYTES && limit > 0 &&
-           kv_machine_used_bytes(machine) > limit + KV_FLOOD_BYTES &&
-           kv_machine_version(machine) >= 10;
-}
-
 static int no_space(const struct kv_machine *machine,
                     uint64_t holds,
                     uint64_t would_hold,
                     struct kv_refusal *refusal)
 {
+    const uint64_t limit = kv_settings_data_limit(&machine->settings);
+
     refusal->hint.limit = (char *)(uintptr_t) "data-limit";
-    refusal->hint.limit_value = machine->settings.data_bytes;
+    refusal->hint.limit_value = limit;
+    if (kv_machine_version(machine) < 11) {
+        return kv_error_set(&refusal->error,
+                            KV_NO_SPACE,
+                            "the store holds %" PRIu64 " bytes and would hold %" PRIu64
+                            ", the limit is %" PRIu64
+                            " (setting data-limit): delete something, or raise it",
+                            holds,
+                            would_hold,
+                            limit);
+    }
     return kv_error_set(&refusal->error,
                         KV_NO_SPACE,
-                        "the store holds %" PRIu64 " bytes and would hold %" PRIu64
-                        ", the limit is %" PRIu64
-                        " (setting data-limit): delete something, or raise it",
+                        "the store is full: it holds %" PRIu64 " bytes and would hold %" PRIu64
+                        ", the limit is %" PRIu64 " (%s",
                         holds,
                         would_hold,
-                        machine->settings.data_bytes);
+                        limit,
+                        limit == machine->settings.data_bytes
+                            ? "setting data-limit): delete something, or raise it"
+                            : "what the leader's memory holds): delete something, or add memory");
 }
 
 int kv_machine_check_space(const struct kv_machine *machine,
                            uint64_t live_before,
                            struct kv_refusal *refusal)
 {
-    const uint64_t limit = machine->settings.data_bytes;
+    const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t live = kv_machine_live_bytes(machine);
     const uint64_t other = other_bytes(machine);
 
@@ -88,7 +93,7 @@ int kv_machine_check_room(const struct kv_machine *machine,
                           uint64_t bytes,
                           struct kv_refusal *refusal)
 {
-    const uint64_t limit = machine->settings.data_bytes;
+    const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t holds = kv_machine_live_bytes(machine) + other_bytes(machine);
 
     if (limit == 0 || holds + bytes <= limit) {

@@ -329,27 +329,39 @@ struct kv_record *kv_history_take_dead(struct kv_machine_history *history, struc
 
 /* ---------------------------------------------------------------- by sequence */
 
-static uint64_t first_sequence(const struct kv_machine_history *history)
+uint64_t kv_history_first_sequence(const struct kv_machine_history *history)
 {
     return history->first_sequence + history->first_at;
 }
 
 uint64_t kv_history_end_sequence(const struct kv_machine_history *history)
 {
-    return first_sequence(history) + history->n_events;
+    return kv_history_first_sequence(history) + history->n_events;
 }
 
-struct kv_record *kv_history_at(const struct kv_machine_history *history, uint64_t sequence)
+static struct kv_record **place_of(const struct kv_machine_history *history, uint64_t sequence)
 {
     const uint64_t place = sequence - history->first_sequence;
     const size_t chunk = (history->chunks_first + place / CHUNK_EVENTS) % history->chunks_capacity;
 
-    return history->chunks[chunk]->events[place % CHUNK_EVENTS];
+    return &history->chunks[chunk]->events[place % CHUNK_EVENTS];
+}
+
+struct kv_record *kv_history_at(const struct kv_machine_history *history, uint64_t sequence)
+{
+    return *place_of(history, sequence);
+}
+
+void kv_history_replace(struct kv_machine_history *history,
+                        uint64_t sequence,
+                        struct kv_record *record)
+{
+    *place_of(history, sequence) = record;
 }
 
 uint64_t kv_history_find(const struct kv_machine_history *history, int64_t revision)
 {
-    uint64_t low = first_sequence(history);
+    uint64_t low = kv_history_first_sequence(history);
     uint64_t high = kv_history_end_sequence(history);
 
     while (low < high) {
@@ -409,7 +421,7 @@ void kv_history_undo(struct kv_machine_history *history,
                      void (*fn)(void *arg, struct kv_record *record),
                      void *arg)
 {
-    const uint64_t first = first_sequence(history) + point->n_events;
+    const uint64_t first = kv_history_first_sequence(history) + point->n_events;
     const size_t n = (size_t)(history->n_events - point->n_events);
     struct kv_record **events = kv_machine_alloc((n + 1) * sizeof(struct kv_record *));
 

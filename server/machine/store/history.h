@@ -81,9 +81,15 @@ int64_t kv_history_oldest_start(const struct kv_machine_history *history);
  * the tree, which frees it behind all pins. */
 struct kv_record *kv_history_take_dead(struct kv_machine_history *history, struct kv_tree *tree);
 
+/* The sequence of the oldest event whose memory is there. */
+uint64_t kv_history_first_sequence(const struct kv_machine_history *history);
 /* The sequence that the next event gets. */
 uint64_t kv_history_end_sequence(const struct kv_machine_history *history);
 struct kv_record *kv_history_at(const struct kv_machine_history *history, uint64_t sequence);
+/* Notes that the event's record has moved. No pin may be held. */
+void kv_history_replace(struct kv_machine_history *history,
+                        uint64_t sequence,
+                        struct kv_record *record);
 /* The first one of the revision or a later one. */
 uint64_t kv_history_find(const struct kv_machine_history *history, int64_t revision);
 

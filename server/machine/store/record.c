@@ -121,6 +121,11 @@ void kv_record_free(struct kv_slabs *slabs, struct kv_record *record)
     }
 }
 
+struct kv_record *kv_record_move(struct kv_slabs *slabs, struct kv_record *record)
+{
+    return kv_slabs_move(slabs, record, offsetof(struct kv_record, bytes) + content_size(record));
+}
+
 /* Above the types; 0 of what never ends and has no flags. */
 static uint64_t life_flags(const struct kv_record *record)
 {

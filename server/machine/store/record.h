@@ -163,6 +163,14 @@ struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
                                        const struct kv_life *life);
 /* Into the slabs that it is from; takes NULL. */
 void kv_record_free(struct kv_slabs *slabs, struct kv_record *record);
+/* As kv_slabs_move(). */
+struct kv_record *kv_record_move(struct kv_slabs *slabs, struct kv_record *record);
+/* Work of a defragmentation: to read a record's head, which is not in the cache, and to move it. */
+enum { KV_RECORD_LOOK_WORK = 16 };
+static inline size_t kv_record_move_work(const struct kv_record *record)
+{
+    return KV_RECORD_LOOK_WORK + kv_record_cost(record) / 16;
+}
 /* Of a live record's content, for the state hash. A large collection's tells that of its elements.
  */
 uint64_t kv_record_hash(const struct kv_record *record);

@@ -17,8 +17,11 @@ enum {
 
 void kv_store_init(struct kv_store *store)
 {
-    *store = (struct kv_store){
-        .revision = KV_REVISION_FIRST, .elements_direct = ELEMENTS_DIRECT, .work_max = UINT64_MAX};
+    *store = (struct kv_store){.revision = KV_REVISION_FIRST,
+                               .elements_direct = ELEMENTS_DIRECT,
+                               .work_max = UINT64_MAX,
+                               .written_max = UINT64_MAX,
+                               .held.max_bytes = UINT64_MAX};
     kv_slabs_init(&store->slabs);
     kv_tree_init(&store->tree, &store->slabs);
     kv_tree_init(&store->elements, &store->slabs);
@@ -56,6 +59,7 @@ void kv_store_start_command(struct kv_store *store, uint64_t work_max)
     store->work_max = work_max;
     store->passed = 0;
     store->written_bytes = 0;
+    store->held = (struct kv_held){.max_bytes = UINT64_MAX};
     store->is_read = false;
     store->is_trial = false;
     store->gave_up = false;
@@ -280,7 +284,7 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
         kv_quotas_note(&store->quotas, record, 1);
     }
     kv_history_note(&store->history, record);
-    store->written_bytes += kv_record_cost(record);
+    kv_store_count_version(store, record);
     store->history.key_writes += !record->tombstone;
     store->history.key_deletions += record->tombstone;
     store->changed = true;
@@ -339,9 +343,9 @@ int kv_wrong_type(struct kv_refusal *refusal,
                         kv_machine_type_name(wanted));
 }
 
-int kv_store_work(struct kv_store *store, uint64_t n, struct kv_refusal *refusal)
+int kv_store_steps(struct kv_store *store, uint64_t n, struct kv_refusal *refusal)
 {
-    kv_fiber_step();
+    kv_fiber_step_by(n);
     store->work += n + store->passed / KV_VERSIONS_PER_ELEMENT;
     store->passed %= KV_VERSIONS_PER_ELEMENT;
     if (store->work <= store->work_max) {
@@ -357,6 +361,32 @@ int kv_store_work(struct kv_store *store, uint64_t n, struct kv_refusal *refusal
                         "the command would touch more than %" PRIu64
                         " elements (setting work-limit): do it in pieces",
                         store->work_max);
+}
+
+int kv_held_check(struct kv_held *held, uint64_t more, struct kv_refusal *refusal)
+{
+    if (kv_held_bytes(held) + more <= held->max_bytes) {
+        return 0;
+    }
+    held->was_exceeded = true;
+    refusal->hint.limit = (char *)(uintptr_t) "command-memory";
+    refusal->hint.limit_value = held->max_bytes;
+    return kv_error_set(&refusal->error,
+                        KV_TOO_LARGE,
+                        "the command would need more than %" PRIu64
+                        " bytes of memory: do it in pieces, or raise the setting data-limit",
+                        held->max_bytes);
+}
+
+int kv_store_work(struct kv_store *store, uint64_t n, struct kv_refusal *refusal)
+{
+    const int status = kv_store_steps(store, n, refusal);
+
+    if (status != 0) {
+        return status;
+    }
+    store->held.scratch_bytes += n * KV_HELD_ELEMENT_BYTES;
+    return kv_held_check(&store->held, 0, refusal);
 }
 
 void *kv_store_alloc(struct kv_store *store, size_t size)

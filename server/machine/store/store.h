@@ -23,6 +23,24 @@ struct kv_dropped {
     size_t capacity, first, n;
 };
 
+/* The memory that the running command holds. It is counted by content, never by sizeof or by an
+ * allocator: builds with other structs must decide alike. */
+struct kv_held {
+    uint64_t max_bytes;     /* of the three below (state/allowance.h) */
+    uint64_t made_bytes;    /* versions, messages and stored scripts */
+    uint64_t scratch_bytes; /* in the arena, and the answer of a script's call */
+    uint64_t script_bytes;  /* Lua's heap, the cursors and the result of the running script */
+    bool is_shared;         /* earlier writes of the entry have lowered max_bytes */
+    bool was_exceeded;
+};
+
+/* What it counts beside the content. These change only with a version of the machine. */
+enum {
+    KV_HELD_ELEMENT_BYTES = 128, /* of structs for an element of work: most take less than 80 */
+    KV_HELD_VERSION_BYTES = 48,  /* of a version in its tree and in the event log */
+    KV_HELD_KEY_BYTES = 64,      /* more for a key: its notices, or its place in a reply */
+};
+
 struct kv_elements_index;
 
 struct kv_store {
@@ -38,11 +56,13 @@ struct kv_store {
     struct kv_dropped dropped;
     struct kv_quotas quotas;
     struct kv_cache cache;
-    int64_t revision; /* the newest */
+    int64_t revision;      /* the newest */
+    int64_t halt_revision; /* of kv_machine_halt_at() */
     uint64_t last_collection_id;
     uint64_t data_bytes;                      /* keys, values and elements, live */
     uint64_t state_hash;                      /* sum over the live records */
     struct kv_elements_index *elements_index; /* NULL: none was needed */
+    uint64_t dropped_bytes; /* of messages that the running entry has dropped; its end frees them */
     uint64_t elements_direct; /* so many records are looked at without it; tests lower it */
     /* Gets each list and sorted set that a change leaves, and each stream that comes to a key or
      * leaves it; may be NULL. */
@@ -58,7 +78,9 @@ struct kv_store {
     bool gave_up;           /* ... and it would touch more: what it answers is void */
     uint64_t passed;        /* versions that it passed over, not yet counted as work */
     uint64_t written_bytes; /* of the versions that it has made */
-    struct kv_arena arena;  /* memory until the next command */
+    uint64_t written_max;   /* that it may make */
+    struct kv_held held;
+    struct kv_arena arena; /* memory until the next command */
     struct kv_cover cover;
     struct kv_notices notices;
 };
@@ -114,8 +136,16 @@ int kv_store_check_revision(const struct kv_store *store,
                             int64_t revision,
                             struct kv_refusal *refusal) KV_MUST_CHECK;
 /* Counts the elements that the command touches, and the versions that it passed over. KV_TOO_LARGE:
- * more than work_max. */
+ * more than work_max. Each element also holds memory for its structs, as kv_held_check() tells. */
 int kv_store_work(struct kv_store *store, uint64_t n, struct kv_refusal *refusal) KV_MUST_CHECK;
+/* The same for work that holds no memory. */
+int kv_store_steps(struct kv_store *store, uint64_t n, struct kv_refusal *refusal) KV_MUST_CHECK;
+static inline uint64_t kv_held_bytes(const struct kv_held *held)
+{
+    return held->made_bytes + held->scratch_bytes + held->script_bytes;
+}
+/* KV_TOO_LARGE: what the command holds, and `more` bytes, are above its allowance. */
+int kv_held_check(struct kv_held *held, uint64_t more, struct kv_refusal *refusal) KV_MUST_CHECK;
 /* KV_WRONG_TYPE. */
 int kv_wrong_type(struct kv_refusal *refusal,
                   const struct kv_record *record,
@@ -135,6 +165,17 @@ struct kv_record *kv_store_begin_copy(struct kv_store *store,
                                       struct kv_slice key,
                                       const struct kv_life *life);
 void kv_store_commit(struct kv_store *store, struct kv_record *record);
+/* Counts a new version of a key or element for the running command. */
+static inline void kv_store_count_version(struct kv_store *store, const struct kv_record *record)
+{
+    /* An index of scores or deadlines has the name a second time. */
+    const bool is_indexed = record->has_expiry || record->type == KV_MACHINE_TYPE_ZSET;
+
+    store->written_bytes += kv_record_cost(record);
+    store->held.made_bytes += kv_record_cost(record) + KV_HELD_VERSION_BYTES +
+                              (record->is_element ? 0 : KV_HELD_KEY_BYTES) +
+                              (is_indexed ? kv_record_key(record).size : 0);
+}
 void kv_store_delete(struct kv_store *store, struct kv_slice key);
 /* As kv_store_delete(), of a key whose deadline has passed. */
 void kv_store_expire(struct kv_store *store, struct kv_slice key);
@@ -151,12 +192,18 @@ struct kv_store_point {
     uint64_t data_bytes;
     uint64_t state_hash;
     uint64_t evictions;
+    uint64_t made_bytes;
     size_t n_notices;
     uint64_t named_until;
 };
 void kv_store_save(const struct kv_store *store, struct kv_store_point *ret_point);
 /* Takes back all changes since. No entry ended and nothing was reclaimed in between. */
 void kv_store_restore(struct kv_store *store, const struct kv_store_point *point);
+
+static inline bool kv_store_is_halted(const struct kv_store *store)
+{
+    return store->halt_revision != 0 && store->revision >= store->halt_revision;
+}
 
 /* --- reclaim.c --- */
 void kv_dropped_deinit(struct kv_dropped *dropped);

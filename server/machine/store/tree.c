@@ -497,3 +497,64 @@ bool kv_tree_remove_record(struct kv_tree *tree, const struct kv_record *record)
 {
     return remove_record(tree, kv_record_key(record), record) != NULL;
 }
+
+/* ---------------------------------------------------------------- defragmentation */
+
+struct kv_record **kv_tree_link(struct kv_tree *tree, struct kv_slice key)
+{
+    struct kv_tree_path path;
+
+    KV_ASSERT(!tree->pins && !tree->retired_first);
+    return kv_tree_locate(tree, key, &path)
+               ? &leaf_of(&path)->records[path.steps[path.depth - 1].at]
+               : NULL;
+}
+
+/* Moves the nodes and separators on the way to the key's leaf. Returns the leaf. *ret_next is the
+ * least key of the next leaf, or NULL. */
+static struct kv_tree_node *
+move_way(struct kv_tree *tree, struct kv_slice key, const struct separator **ret_next)
+{
+    struct kv_tree_node **link = &tree->root;
+
+    *ret_next = NULL;
+    while (!kv_tree_is_leaf(*link)) {
+        struct kv_tree_node *node = *link = kv_slabs_move(tree->slabs, *link, sizeof **link);
+        const unsigned at = kv_tree_child_position(node, key);
+        struct separator *separator = node->separators[at];
+
+        if (separator && kv_slabs_may_move(tree->slabs, separator)) {
+            KV_ASSERT(separator->references == 1);
+            node->separators[at] =
+                kv_slabs_move(tree->slabs, separator, sizeof *separator + separator->size);
+        }
+        *ret_next = at + 1 < node->n ? node->separators[at + 1] : *ret_next;
+        link = &node->nodes[at];
+    }
+    *link = kv_slabs_move(tree->slabs, *link, LEAF_BYTES);
+    return *link;
+}
+
+size_t kv_tree_move_leaf(struct kv_tree *tree, struct kv_buf *key, kv_tree_move_fn fn, void *arg)
+{
+    const struct separator *next;
+    struct kv_tree_node *leaf;
+    size_t work = 0;
+
+    KV_ASSERT(!tree->pins && !tree->retired_first);
+    kv_tree_forget_path(tree);
+    leaf =
+        move_way(tree, key->size > 0 ? kv_slice_of(key->data, key->size) : kv_slice_str(""), &next);
+    for (unsigned i = 0; i < leaf->n; i++) {
+        if (kv_slabs_may_move(tree->slabs, leaf->records[i])) {
+            work += kv_record_move_work(leaf->records[i]);
+            leaf->records[i] = fn(arg, leaf->records[i]);
+        }
+    }
+    kv_buf_clear(key);
+    /* Without memory for the key, the rest of the tree stays where it is. */
+    if (next && kv_buf_append(key, next->bytes, next->size) != 0) {
+        kv_buf_clear(key);
+    }
+    return work + leaf->n;
+}

@@ -130,6 +130,15 @@ void kv_tree_retire_memory(struct kv_tree *tree, void *memory, size_t size_bytes
  * is more. */
 bool kv_tree_reclaim(struct kv_tree *tree, size_t n);
 
+/* For a defragmentation of the slabs, while no pin is held and nothing waits to be freed. */
+/* Returns where the tree names the key's record; NULL: it has none. */
+struct kv_record **kv_tree_link(struct kv_tree *tree, struct kv_slice key);
+/* Returns the record, or where it is after kv_record_move(). */
+typedef struct kv_record *(*kv_tree_move_fn)(void *arg, struct kv_record *record);
+/* Moves the key's leaf and the nodes above it, and offers its records to fn. Then sets the key to
+ * the least one of the next leaf, or empties it after the last. Returns the work. */
+size_t kv_tree_move_leaf(struct kv_tree *tree, struct kv_buf *key, kv_tree_move_fn fn, void *arg);
+
 /* Asserts M1 to M5. */
 void kv_tree_check_invariants(const struct kv_tree *tree);
 

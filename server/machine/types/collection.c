@@ -145,6 +145,7 @@ void kv_collection_edit(struct kv_collection *collection)
     KV_ASSERT(collection->revision == 0 && !collection->is_large);
     if (!collection->packed.memory) {
         collection->packed.memory = kv_store_alloc(collection->store, KV_INLINE_BYTES_MAX);
+        collection->store->held.scratch_bytes += KV_INLINE_BYTES_MAX;
     }
     collection->changed = true;
 }
@@ -171,6 +172,7 @@ struct kv_slice kv_element_key(struct kv_collection *collection, struct kv_slice
     if (name.size > KV_KEY_BYTES_MAX) {
         if (!collection->long_key) {
             collection->long_key = kv_store_alloc(collection->store, KV_ELEMENT_KEY_BYTES_MAX);
+            collection->store->held.scratch_bytes += KV_ELEMENT_KEY_BYTES_MAX;
         }
         key = collection->long_key;
     }
@@ -221,7 +223,7 @@ const struct kv_record *kv_element_commit(struct kv_collection *collection,
         kv_deadlines_add(store, record);
     }
     kv_history_note(&store->history, record);
-    store->written_bytes += kv_record_cost(record);
+    kv_store_count_version(store, record);
     collection->changed = true;
     /* The key's record follows with the commit; a command that fails before is taken back. */
     store->changed = true;

@@ -1,6 +1,7 @@
 #include "server/machine/types/map.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 
 /* Where the name is, or belongs, in the inline form: [*ret_at, *ret_end) is its element. */
 static bool find_packed(const struct kv_packed *packed,
@@ -114,6 +115,7 @@ static void fill_element(const struct kv_record *record, struct kv_element *ret_
 void kv_map_nth(struct kv_collection *map, uint64_t n, struct kv_element *ret_element)
 {
     KV_ASSERT(n < kv_collection_count(map));
+    kv_fiber_step();
     if (map->is_large) {
         fill_element(kv_element_nth(map, n), ret_element);
     } else {

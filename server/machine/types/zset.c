@@ -321,6 +321,7 @@ static struct kv_slice copy_member(struct kv_store *store, struct kv_slice membe
 {
     uint8_t *bytes = kv_store_alloc(store, member.size);
 
+    store->held.scratch_bytes += member.size;
     memcpy(bytes, member.data, member.size);
     return kv_slice_of(bytes, member.size);
 }

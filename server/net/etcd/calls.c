@@ -1,5 +1,6 @@
 /* The life of a call: its requests, its responses and its end. */
 #include "common/assert.h"
+#include "common/budget.h"
 #include "proto/pack.h"
 #include "proto/unpack.h"
 #include "server/net/etcd/calls_internal.h"
@@ -92,13 +93,10 @@ static struct kv_method_stats *stats_of(struct kv_net_thread *thread,
 }
 
 /* Tells whether the connection may keep so many bytes more beside `held`. */
-static bool has_memory(const struct kv_calls *calls, size_t held, size_t more)
+static bool has_memory(size_t held, size_t more)
 {
-    const struct kv_net_thread *thread = calls->conn->thread;
-
     return held + more <= KV_CONNECTION_STREAM_BYTES_MAX ||
-           (held + more <= KV_ETCD_UNSENT_BYTES_MAX &&
-            thread->stats.buffered_bytes <= KV_NET_BUFFER_BYTES_MAX / thread->server->n_threads);
+           (held + more <= KV_ETCD_UNSENT_BYTES_MAX && kv_budget_may_hold(held + more));
 }
 
 /* ---------------------------------------------------------------- requests that wait */
@@ -270,7 +268,7 @@ static void count_large(struct kv_rpc *rpc, size_t bytes)
     struct kv_conn *conn = rpc->calls->conn;
 
     rpc->reply_bytes += bytes;
-    atomic_fetch_add(&conn->thread->server->answer_bytes, bytes);
+    kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)bytes);
     atomic_fetch_add(&conn->room->reply_bytes, bytes);
 }
 
@@ -285,24 +283,27 @@ static void count_sent(struct kv_rpc *rpc, size_t bytes)
     rpc->room_change -= rpc->call.method->gives_stream ? (int64_t)bytes : 0;
     if (large > 0) {
         rpc->reply_bytes -= large;
-        atomic_fetch_sub(&conn->thread->server->answer_bytes, large);
+        kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)large);
         kv_net_room_make(conn->room, 0, large, conn->thread->server);
     }
 }
 
-static void queue_response(struct kv_rpc *rpc, struct kv_slice head, struct kv_slice body)
+/* large: the memory that `head` lies in, which the transport may take; or NULL. */
+static void
+queue_response(struct kv_rpc *rpc, struct kv_slice head, struct kv_slice body, struct kv_buf *large)
 {
     struct kv_calls *calls = rpc->calls;
     const size_t size = head.size + body.size;
     const bool is_small = size <= KV_ETCD_SMALL_RESPONSE_BYTES && !rpc->call.method->gives_stream;
-    int64_t queued;
+    int64_t queued = KV_BUSY;
 
     if (!rpc->ops || rpc->has_lost_output) {
         return;
     }
-    queued = is_small || has_memory(calls, calls->unsent_bytes, size)
-                 ? rpc->ops->send(rpc->owner, head, body)
-                 : KV_BUSY;
+    if (is_small || has_memory(calls->unsent_bytes, size)) {
+        queued = large ? rpc->ops->send_large(rpc->owner, large)
+                       : rpc->ops->send(rpc->owner, head, body);
+    }
     if (queued < 0) {
         rpc->has_lost_output = true;
         return;
@@ -328,13 +329,20 @@ static void send_response(struct kv_etcd_call *call, const ProtobufCMessage *res
         return;
     }
     (size < KV_NET_LARGE_BYTES ? kv_proto_pack : kv_proto_pack_large)(response, bytes);
-    queue_response(kv_rpc_of(call), kv_slice_of(bytes, size), kv_slice_of(NULL, 0));
+    queue_response(kv_rpc_of(call), kv_slice_of(bytes, size), kv_slice_of(NULL, 0), NULL);
 }
 
 static void send_packed(struct kv_etcd_call *call, struct kv_slice head, struct kv_shared *rest)
 {
-    queue_response(
-        kv_rpc_of(call), head, rest ? kv_slice_of(rest->data, rest->size) : kv_slice_of(NULL, 0));
+    queue_response(kv_rpc_of(call),
+                   head,
+                   rest ? kv_slice_of(rest->data, rest->size) : kv_slice_of(NULL, 0),
+                   NULL);
+}
+
+static void send_large(struct kv_etcd_call *call, struct kv_buf *packed)
+{
+    queue_response(kv_rpc_of(call), kv_etcd_after_headroom(packed), kv_slice_of(NULL, 0), packed);
 }
 
 static bool has_room(struct kv_etcd_call *call)
@@ -372,7 +380,7 @@ static bool hold(struct kv_etcd_call *call, int64_t bytes)
 {
     struct kv_calls *calls = kv_rpc_of(call)->calls;
 
-    if (bytes > 0 && !has_memory(calls, calls->joined_bytes, (size_t)bytes)) {
+    if (bytes > 0 && !has_memory(calls->joined_bytes, (size_t)bytes)) {
         return false;
     }
     calls->joined_bytes += (size_t)bytes;
@@ -397,6 +405,7 @@ static const struct kv_etcd_host host = {
     .progress = kv_rpc_progress,
     .send = send_response,
     .send_packed = send_packed,
+    .send_large = send_large,
     .has_room = has_room,
     .end = on_end,
     .hold = hold,

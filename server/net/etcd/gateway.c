@@ -53,7 +53,7 @@ static bool is_stream(const struct kv_exchange *exchange)
 }
 
 /* Queues one object: the answer, or the next of a stream. The first one has the status code. */
-static int put(struct kv_exchange *exchange, enum kv_grpc_code code, const struct kv_buf *json)
+static int put(struct kv_exchange *exchange, enum kv_grpc_code code, struct kv_buf *json)
 {
     const struct kv_slice object = kv_slice_of(json->data, json->size);
     int status = 0;
@@ -63,6 +63,7 @@ static int put(struct kv_exchange *exchange, enum kv_grpc_code code, const struc
             .code = kv_etcd_http_code(code),
             .type = KV_HTTP_TYPE_JSON,
             .body = is_stream(exchange) ? kv_slice_of(NULL, 0) : object,
+            .large = exchange->large ? json : NULL,
             .is_stream = is_stream(exchange),
         };
 
@@ -99,6 +100,33 @@ static ProtobufCMessage *unpack(const struct kv_exchange *exchange,
         exchange->method->response, &allocator, packed.size, packed.data);
 }
 
+static int64_t on_send_large(void *owner, struct kv_buf *packed)
+{
+    struct kv_exchange *exchange = owner;
+    const size_t size = kv_etcd_after_headroom(packed).size;
+    const int status = kv_large_json_begin(exchange, packed);
+
+    /* The JSON has at least as many bytes. */
+    exchange->unsent_bytes += status == 0 ? size : 0;
+    return status == 0 ? (int64_t)size : status;
+}
+
+static int64_t copy_large(struct kv_exchange *exchange, struct kv_slice response)
+{
+    const size_t size = KV_ETCD_HEADROOM_BYTES + response.size;
+    int64_t result = KV_NO_MEMORY;
+    struct kv_buf packed;
+
+    kv_buf_init(&packed, size);
+    if (kv_buf_reserve(&packed, size)) {
+        memcpy(packed.data + KV_ETCD_HEADROOM_BYTES, response.data, response.size);
+        packed.size = size;
+        result = on_send_large(exchange, &packed);
+    }
+    kv_buf_deinit(&packed);
+    return result;
+}
+
 static int64_t on_send(void *owner, struct kv_slice head, struct kv_slice rest)
 {
     struct kv_exchange *exchange = owner;
@@ -107,6 +135,9 @@ static int64_t on_send(void *owner, struct kv_slice head, struct kv_slice rest)
     struct kv_buf json;
     int64_t result;
 
+    if (head.size > KV_NET_WRITE_BYTES && rest.size == 0 && !is_stream(exchange)) {
+        return copy_large(exchange, head);
+    }
     kv_arena_init_small(&arena, KV_ETCD_KEPT_BYTES_MAX, 4 * KV_KIB);
     kv_buf_init(&json, KV_GATEWAY_ANSWER_BYTES_MAX);
     response = unpack(exchange, &arena, head, rest);
@@ -129,6 +160,9 @@ static void on_end(void *owner, unsigned code, const char *text)
     struct kv_buf json;
     int status = 0;
 
+    if (exchange->large) {
+        return;
+    }
     kv_buf_init(&json, ERROR_BYTES_MAX);
     if (code != KV_GRPC_OK) {
         status = kv_etcd_json_write_error(&json, code, text, is_stream(exchange));
@@ -138,6 +172,16 @@ static void on_end(void *owner, unsigned code, const char *text)
     }
     kv_buf_deinit(&json);
     finish(exchange, status);
+}
+
+void kv_exchange_answer_large(struct kv_exchange *exchange, struct kv_buf *json)
+{
+    const bool is_queued = json && put(exchange, KV_GRPC_OK, json) == 0;
+
+    kv_large_json_end(exchange);
+    on_end(exchange,
+           is_queued ? KV_GRPC_OK : KV_GRPC_RESOURCE_EXHAUSTED,
+           "kvd: the call has run, but its response is lost: it is too large as JSON");
 }
 
 /* ---------------------------------------------------------------- in */
@@ -264,7 +308,8 @@ static const struct kv_etcd_method *method_of(struct kv_slice path)
  * False: no memory. */
 static bool begin_call(struct kv_exchange *exchange, const struct kv_http_request *head)
 {
-    static const struct kv_rpc_ops ops = {.send = on_send, .end = on_end};
+    static const struct kv_rpc_ops ops = {
+        .send = on_send, .send_large = on_send_large, .end = on_end};
 
     exchange->rpc =
         kv_rpc_open(exchange->gateway->calls,
@@ -349,6 +394,7 @@ void kv_exchange_close(struct kv_exchange *exchange)
     if (!exchange) {
         return;
     }
+    kv_large_json_end(exchange);
     kv_rpc_close(exchange->rpc);
     kv_exchange_forget_page(exchange);
     drop_body(exchange);

@@ -58,10 +58,13 @@ static int on_answer(void *owner, const struct kv_http_answer *answer)
 
     http->closes =
         http->closes || !may_skip_body(http) || (answer->is_stream && http->is_version_1_0);
-    own.is_head = http->is_head;
+    own.is_head = http->is_head || answer->large;
     own.is_version_1_0 = http->is_version_1_0;
     own.closes = http->closes;
     status = kv_http_write(&http->conn.out.small, &own);
+    if (status == 0 && answer->large) {
+        status = kv_conn_put_buffer(&http->conn, answer->large);
+    }
     http->has_answer = status == 0;
     http->is_chunked = status == 0 && answer->is_stream && !http->is_version_1_0;
     note_output(http);

@@ -42,8 +42,9 @@ static int on_chunk(void *owner, struct kv_slice data)
 static int on_answer(void *owner, const struct kv_http_answer *answer)
 {
     const struct request *request = owner;
-    const int status =
-        answer->body.size > 0 && !request->is_head ? on_chunk(owner, answer->body) : 0;
+    const int status = answer->body.size > 0 && !request->is_head && !answer->large
+                           ? on_chunk(owner, answer->body)
+                           : 0;
     nghttp2_nv fields[FIELDS_MAX];
     char code[8];
     char length[24];
@@ -51,6 +52,9 @@ static int on_answer(void *owner, const struct kv_http_answer *answer)
 
     if (status != 0) {
         return status;
+    }
+    if (answer->large) {
+        kv_http2_put_whole(request->stream, answer->large);
     }
     (void)snprintf(code, sizeof code, "%u", answer->code);
     (void)snprintf(length, sizeof length, "%zu", answer->body.size);

@@ -14,8 +14,9 @@ struct kv_exchange {
     const struct kv_etcd_method *method;
     struct kv_rpc *rpc;
     struct kv_buf body;
-    size_t unsent_bytes; /* that the driver counts; an error is not among them */
-    bool is_refused;     /* the body is malformed or too large, so no stream has begun */
+    size_t unsent_bytes;         /* that the driver counts; an error is not among them */
+    bool is_refused;             /* the body is malformed or too large, so no stream has begun */
+    struct kv_large_json *large; /* the response that is being written; NULL: none */
     /* Of a page. */
     void (*serve)(struct kv_exchange *exchange);
     bool is_serializable;     /* the parameter of /health */
@@ -31,6 +32,16 @@ void kv_exchange_answer_text(struct kv_exchange *exchange,
                              unsigned code,
                              const char *fields,
                              const char *text);
+
+/* Answers with the JSON of exchange->large, and finishes. NULL: there was no memory for it. */
+void kv_exchange_answer_large(struct kv_exchange *exchange, struct kv_buf *json);
+
+/* --- gateway_large.c --- */
+/* Takes the packed response of a unary call, with its headroom, and sets exchange->large.
+ * KV_NO_MEMORY. */
+int kv_large_json_begin(struct kv_exchange *exchange, struct kv_buf *packed) KV_MUST_CHECK;
+/* Ends exchange->large, if there is one. */
+void kv_large_json_end(struct kv_exchange *exchange);
 
 /* --- gateway_pages.c --- */
 /* Answers, now or later. False: the path is that of no page. */

@@ -29,6 +29,14 @@ static const nghttp2_nv response_head[] = {
     KV_HTTP2_LITERAL("content-type", "application/grpc"),
 };
 
+static void write_prefix(uint8_t *to, size_t size)
+{
+    to[0] = 0;
+    for (unsigned i = 1; i < PREFIX_BYTES; i++) {
+        to[i] = (uint8_t)(size >> (8 * (PREFIX_BYTES - 1 - i)));
+    }
+}
+
 static int64_t send_message(void *owner, struct kv_slice head, struct kv_slice body)
 {
     struct kv_http2_stream *stream = owner;
@@ -38,10 +46,7 @@ static int64_t send_message(void *owner, struct kv_slice head, struct kv_slice b
     if (!to) {
         return KV_NO_MEMORY;
     }
-    to[0] = 0;
-    for (unsigned i = 1; i < PREFIX_BYTES; i++) {
-        to[i] = (uint8_t)(size >> (8 * (PREFIX_BYTES - 1 - i)));
-    }
+    write_prefix(to, size);
     if (head.size > 0) {
         memcpy(to + PREFIX_BYTES, head.data, head.size);
     }
@@ -97,7 +102,20 @@ static void send_status(void *owner, unsigned code, const char *text)
     }
 }
 
-static const struct kv_rpc_ops rpc_ops = {.send = send_message, .end = send_status};
+static int64_t send_large(void *owner, struct kv_buf *packed)
+{
+    _Static_assert((int)KV_ETCD_HEADROOM_BYTES == PREFIX_BYTES, "the prefix fills the headroom");
+    struct kv_http2_stream *stream = owner;
+    const size_t size = packed->size;
+
+    write_prefix(packed->data, size - PREFIX_BYTES);
+    kv_http2_put_whole(stream, packed);
+    kv_http2_respond(stream, response_head, 2, true);
+    return (int64_t)size;
+}
+
+static const struct kv_rpc_ops rpc_ops = {
+    .send = send_message, .send_large = send_large, .end = send_status};
 
 /* ---------------------------------------------------------------- the head */
 

@@ -405,12 +405,10 @@ next_size(struct kv_http2_conn *http2, struct kv_slice in, struct kv_error *ret_
     return (int64_t)(FRAME_HEADER_BYTES + size);
 }
 
-/* Strangers give way once the buffers hold a sixteenth of their limit, as in conn.c. */
-static size_t stranger_bytes_max(const struct kv_net_thread *thread)
+static size_t stranger_bytes_max(void)
 {
-    return thread->stats.buffered_bytes > KV_NET_BUFFER_BYTES_MAX / 16 / thread->server->n_threads
-               ? KV_CONTROL_FRAME_BYTES_MAX
-               : KV_HTTP2_STRANGER_BYTES_MAX;
+    return kv_relief_is_short_for_strangers() ? KV_CONTROL_FRAME_BYTES_MAX
+                                              : KV_HTTP2_STRANGER_BYTES_MAX;
 }
 
 static int check_memory(struct kv_http2_conn *http2, struct kv_error *ret_error)
@@ -421,7 +419,7 @@ static int check_memory(struct kv_http2_conn *http2, struct kv_error *ret_error)
     if (nghttp2_session_get_outbound_queue_size(http2->session) > KV_HTTP2_FRAMES_QUEUED_MAX) {
         return kv_error_set(ret_error, KV_BUSY, "the client sends frames, and reads no answers");
     }
-    if (conn->protocol_bytes > stranger_bytes_max(conn->thread) && kv_login_of(conn)->is_stranger) {
+    if (conn->protocol_bytes > stranger_bytes_max() && kv_login_of(conn)->is_stranger) {
         return kv_error_set(
             ret_error, KV_BUSY, "the connection has too many open requests without a login");
     }

@@ -119,6 +119,8 @@ void kv_http2_respond(struct kv_http2_stream *stream,
                       bool has_body);
 /* Returns where the next `size` bytes of the body must be written. NULL: no memory. */
 uint8_t *kv_http2_put(struct kv_http2_stream *stream, size_t size) KV_MUST_CHECK;
+/* Takes the memory of the whole body. */
+void kv_http2_put_whole(struct kv_http2_stream *stream, struct kv_buf *body);
 /* Ends the body. Copies the fields of the trailer; there may be none. */
 void kv_http2_finish(struct kv_http2_stream *stream, const nghttp2_nv *fields, size_t n_fields);
 /* Ends the stream with this error code of HTTP/2. */

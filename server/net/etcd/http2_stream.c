@@ -2,6 +2,9 @@
  */
 #include "server/net/etcd/http2.h"
 
+#include "common/assert.h"
+#include "common/blocks.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,7 +25,7 @@ static void drop_out(struct kv_http2_stream *stream)
 {
     stream->http2->held_bytes -= stream->out.capacity;
     stream->out_start = 0;
-    kv_buf_deinit(&stream->out);
+    kv_buf_deinit_later(&stream->out);
 }
 
 /* ---------------------------------------------------------------- life */
@@ -221,6 +224,15 @@ static void resume(struct kv_http2_stream *stream)
         }
     }
     kv_http2_wake(stream->http2);
+}
+
+void kv_http2_put_whole(struct kv_http2_stream *stream, struct kv_buf *body)
+{
+    KV_ASSERT(stream->out.capacity == 0);
+    stream->out = *body;
+    kv_buf_init(body, body->max_size);
+    stream->http2->held_bytes += stream->out.capacity;
+    resume(stream);
 }
 
 uint8_t *kv_http2_put(struct kv_http2_stream *stream, size_t size)

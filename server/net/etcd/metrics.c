@@ -1,5 +1,6 @@
 #include "server/net/etcd/metrics.h"
 
+#include "common/available.h"
 #include "server/front/etcd/call.h"
 #include "server/net/metrics.h"
 #include "server/net/net_internal.h"
@@ -234,7 +235,7 @@ static void add_process(struct kv_metrics *page)
         {"process_resident_memory_bytes",
          "gauge",
          "Memory of the process.",
-         (double)kv_metrics_resident_bytes()},
+         (double)kv_resident_memory()},
         {"process_cpu_seconds_total", "counter", "CPU time of the process.", cpu_seconds()},
     };
 

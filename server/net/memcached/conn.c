@@ -499,6 +499,11 @@ static void end(struct kv_conn *conn)
     kv_pipeline_end(&client_of(conn)->pipeline);
 }
 
+static size_t trim(struct kv_conn *conn, size_t keep_bytes)
+{
+    return kv_answer_order_trim(&((struct memcached_conn *)conn)->pipeline.order, keep_bytes);
+}
+
 const struct kv_protocol kv_protocol_memcached = {
     .name = "memcached",
     .users = "clients of memcached",
@@ -520,6 +525,7 @@ const struct kv_protocol kv_protocol_memcached = {
     .end = end,
     .done = done,
     .tick = tick,
+    .trim = trim,
     .deinit = on_deinit,
     .reply_size = kv_memcached_reply_size,
     .reply = render,

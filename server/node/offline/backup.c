@@ -1,6 +1,7 @@
 #include "server/node/offline/backup.h"
 
 #include "raft/io/disk_posix.h"
+#include "server/backups/folder.h"
 #include "server/machine/snapshot/snapshot.h"
 
 #include <errno.h>
@@ -48,6 +49,7 @@ int kv_backup_open(const char *path, struct kv_backup **ret_backup, struct kv_er
         backup->folder[name == path ? 1 : name - path] = '\0';
     }
     name = name ? name + 1 : path;
+    errno = 0;
     if (stat(path, &what) != 0 || !S_ISREG(what.st_mode)) {
         status = kv_error_set(ret_error,
                               KV_NOT_FOUND,
@@ -56,6 +58,9 @@ int kv_backup_open(const char *path, struct kv_backup **ret_backup, struct kv_er
                               errno != 0 ? strerror(errno) : "it is no file");
     } else {
         backup->size_bytes = (uint64_t)what.st_size;
+        status = kv_folder_check_format(path, ret_error);
+    }
+    if (status == 0) {
         status = kv_disk_posix_open(backup->folder, &backup->posix, ret_error);
     }
     if (status == 0) {
@@ -190,6 +195,7 @@ int kv_offline_exit_code(int status)
     case KV_UNSUPPORTED:
         return 4;
     case KV_CORRUPT:
+    case KV_WRONG_TYPE:
         return 5;
     default:
         return 2;

@@ -8,7 +8,8 @@
 
 struct kv_backup;
 
-/* Checks the head. KV_NOT_FOUND; KV_CORRUPT; KV_WRONG_NODE: of a newer format; KV_IO. */
+/* Checks the head. KV_NOT_FOUND; KV_CORRUPT; KV_WRONG_NODE: of a newer format; KV_WRONG_TYPE:
+ * packed, or of another program; KV_IO. */
 int kv_backup_open(const char *path,
                    struct kv_backup **ret_backup,
                    struct kv_error *ret_error) KV_MUST_CHECK;

@@ -7,6 +7,7 @@
 #include "raft/meta.h"
 #include "server/machine/machine.h"
 #include "server/node/offline/backup.h"
+#include "server/node/offline/read_only.h"
 #include "server/node/offline/state.h"
 
 #include <inttypes.h>
@@ -20,7 +21,8 @@ static const char usage[] =
     "Usage: kvd export FILE|DIR [--prefix P]\n\n"
     "Prints the keys of a backup, or of the data directory of a node that has stopped, as lines "
     "that\n"
-    "`kvctl import --lines` reads. It needs as much memory as the node.\n\n"
+    "`kvctl import --lines` reads. It needs as much memory as the node, and changes no "
+    "file.\n\n"
     "Exit codes: 0 done; 1 usage; 2 it cannot be read or written; 3 the node is running; 4 it "
     "needs "
     "a newer\n"
@@ -69,12 +71,14 @@ static void put_text(FILE *out, struct kv_slice text)
     fputc('"', out);
     for (size_t i = 0; i < text.size; i++) {
         const uint8_t c = text.data[i];
+        const size_t control = kv_utf8_control(text.data + i, text.size - i);
 
         if (c == '"' || c == '\\') {
             fputc('\\', out);
             fputc(c, out);
-        } else if (c < 0x20) {
-            fprintf(out, "\\u%04x", c);
+        } else if (control > 0) {
+            fprintf(out, "\\u%04" PRIx32, kv_utf8_get(text.data + i, control));
+            i += control - 1;
         } else {
             fputc(c, out);
         }
@@ -645,6 +649,7 @@ load_directory(const char *path, struct kv_machine **ret_machine, struct kv_erro
 {
     struct kv_stopped_node *node = calloc(1, sizeof *node);
     struct kv_disk_posix *posix = NULL;
+    struct kv_read_only view = {.lock = -1};
     struct kv_disk disk;
     int status;
 
@@ -653,7 +658,7 @@ load_directory(const char *path, struct kv_machine **ret_machine, struct kv_erro
     }
     status = kv_disk_posix_open(path, &posix, ret_error);
     if (status == 0) {
-        disk = kv_disk_posix_disk(posix);
+        disk = kv_read_only_init(&view, kv_disk_posix_disk(posix));
         status = kv_meta_lock(&disk, ret_error);
     }
     if (status == 0) {
@@ -662,6 +667,7 @@ load_directory(const char *path, struct kv_machine **ret_machine, struct kv_erro
     if (status == 0) {
         *ret_machine = node->machine;
     }
+    kv_read_only_deinit(&view);
     kv_disk_posix_close(posix);
     free(node);
     return status;

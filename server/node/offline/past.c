@@ -1,72 +1,18 @@
-#define _GNU_SOURCE /* strptime, timegm */
 #include "server/node/offline/past.h"
 
-#include "common/log_copy.h"
-#include "raft/configuration.h"
-#include "raft/snapshot/format.h"
+#include "common/format.h"
 #include "server/node/offline/backup.h"
 
-#include <dirent.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <raft.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/mman.h>
-#include <sys/stat.h>
-#include <time.h>
-#include <unistd.h>
-
-#define NAME_FORMAT "main-1-%Y%m%dT%H%M%SZ.snap"
-
-/* ---------------------------------------------------------------- moments */
-
-static bool parse_time(const char *text, const char *format, uint64_t *ret_ms)
-{
-    struct tm utc = {0};
-    const char *end = strptime(text, format, &utc);
-
-    if (!end || *end) {
-        return false;
-    }
-    *ret_ms = (uint64_t)timegm(&utc) * 1000;
-    return true;
-}
-
-int kv_moment_parse(const char *text, struct kv_moment *ret_moment, struct kv_error *ret_error)
-{
-    static const char *const formats[] = {
-        "%Y-%m-%dT%H:%M:%SZ", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S"};
-    char *end;
-
-    *ret_moment = (struct kv_moment){0};
-    errno = 0;
-    ret_moment->revision = strtoll(text, &end, 10);
-    if (errno == 0 && !*end && ret_moment->revision > 0) {
-        return 0;
-    }
-    ret_moment->revision = 0;
-    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
-        if (parse_time(text, formats[i], &ret_moment->time_ms)) {
-            return 0;
-        }
-    }
-    return kv_error_set(ret_error,
-                        KV_INVALID,
-                        "--to must be a revision or a time in UTC such as 2026-12-24T17:15:00Z, "
-                        "not \"%.60s\"",
-                        text);
-}
-
-/* ---------------------------------------------------------------- the log */
 
 struct replay {
     const struct kv_moment *moment;
+    uint64_t last_index; /* that the log had when it was chosen: `follow` may be running */
     struct kv_machine *machine;
-    struct kv_restore_origin *origin;
-    uint64_t time_ms; /* of the last piece that was applied */
+    struct kv_restore_origin origin;
+    int64_t time_ms; /* of the last entry that was applied */
 };
 
 static int note_members(struct replay *replay, struct kv_slice encoded)
@@ -74,173 +20,138 @@ static int note_members(struct replay *replay, struct kv_slice encoded)
     uint64_t last;
     int status = kv_restore_last_member(encoded, &last);
 
-    if (status == 0 && last > replay->origin->last_member) {
-        replay->origin->last_member = last;
+    if (status == 0 && last > replay->origin.last_member) {
+        replay->origin.last_member = last;
     }
     return status;
+}
+
+static bool is_after_moment(const struct replay *replay, const struct kv_folder_entry *entry)
+{
+    const struct kv_moment *moment = replay->moment;
+
+    return entry->index > replay->last_index ||
+           (moment->kind == KV_MOMENT_TIME && entry->time_ms > moment->time_ms) ||
+           (moment->kind == KV_MOMENT_REVISION &&
+            kv_machine_revision(replay->machine) >= moment->revision);
 }
 
 /* 1: the moment is reached. */
-static int apply_piece(struct replay *replay, struct kv_slice body)
+static int apply_entry(void *arg, const struct kv_folder_entry *entry)
 {
-    Kv__LogReadResult *piece = kv__log_read_result__unpack(NULL, body.size, body.data);
-    int status = piece ? 0 : KV_CORRUPT;
+    struct replay *replay = arg;
 
-    for (size_t i = 0; piece && i < piece->n_entries && status == 0; i++) {
-        const Kv__LogEntry *entry = piece->entries[i];
-        const uint64_t index = piece->first_index + i;
-        const struct kv_slice data = kv_slice_of(entry->data.data, entry->data.len);
+    if (is_after_moment(replay, entry)) {
+        return 1;
+    }
+    replay->origin.last_index = entry->index;
+    replay->origin.last_term = entry->term;
+    replay->time_ms = entry->time_ms;
+    if (entry->type == RAFT_COMMAND) {
+        return kv_state_apply(replay->machine, entry->index, entry->data, replay->moment->revision);
+    }
+    return entry->type == RAFT_CHANGE ? note_members(replay, entry->data) : 0;
+}
 
-        if (index != replay->origin->last_index + 1) {
-            status = KV_CORRUPT;
-        } else if (entry->type == RAFT_COMMAND) {
-            status = kv_state_apply(replay->machine, index, data, replay->moment->revision);
-        } else if (entry->type == RAFT_CHANGE) {
-            status = note_members(replay, data);
+static int load_backup(const char *path, struct replay *replay, struct kv_error *ret_error)
+{
+    struct kv_backup *backup = NULL;
+    int status = kv_backup_open(path, &backup, ret_error);
+
+    if (status == 0) {
+        const struct kv_snapshot_meta *meta = kv_backup_meta(backup);
+
+        replay->origin = (struct kv_restore_origin){meta->index, meta->term, 0};
+        status = note_members(replay, meta->configuration);
+        if (status != 0) {
+            (void)kv_error_set(ret_error, status, "the members in %.300s are damaged", path);
         }
-        replay->origin->last_index = index;
-        replay->origin->last_term = entry->term;
     }
-    if (piece) {
-        kv__log_read_result__free_unpacked(piece, NULL);
+    if (status == 0) {
+        status = kv_backup_load(backup, &replay->machine, ret_error);
     }
+    kv_backup_close(backup);
     return status;
 }
 
-static int
-apply_log(struct replay *replay, struct kv_slice log, uint32_t crc, struct kv_error *ret_error)
+/* 1: the backup has turned out not to have the moment, which is noted in it. */
+static int replay_from(const char *directory,
+                       struct kv_folder_backup *backup,
+                       struct replay *replay,
+                       struct kv_error *ret_error)
 {
-    struct kv_log_piece piece;
-    int status = 0;
+    struct kv_folder_backup walked = *backup;
+    const int64_t wanted = replay->moment->revision;
+    char path[PATH_MAX];
+    int status;
 
-    while (status == 0 && kv_log_piece_decode(log, crc, &piece) &&
-           (replay->moment->time_ms == 0 || piece.time_ms <= replay->moment->time_ms)) {
-        const size_t size = KV_LOG_PIECE_HEAD_BYTES + piece.body.size;
-
-        status = apply_piece(replay, piece.body);
-        replay->time_ms = piece.time_ms;
-        crc = piece.crc;
-        log = kv_slice_of(log.data + size, log.size - size);
+    kv_format(path, sizeof path, "%s/%s", directory, backup->name);
+    status = load_backup(path, replay, ret_error);
+    if (status == KV_CORRUPT) {
+        backup->fault = *ret_error;
+        return 1;
     }
+    if (status != 0) {
+        return status;
+    }
+    replay->last_index = backup->last.index;
+    replay->time_ms = backup->first.time_ms;
+    status = kv_folder_read_log(directory, &walked, apply_entry, replay);
     if (status < 0) {
         return kv_error_set(
             ret_error, status, "the copy of the log is damaged, or needs a newer kvd");
     }
-    if (status == 0 && log.size > 0 && !kv_log_piece_decode(log, crc, &piece)) {
+    if (status == 0 && replay->origin.last_index < replay->last_index) {
+        return kv_error_set(ret_error, KV_IO, "the log of %.300s became shorter meanwhile", path);
+    }
+    if (wanted != 0 && kv_machine_revision(replay->machine) < wanted) {
+        backup->last.revision = kv_machine_revision(replay->machine);
+        backup->is_end_open = false;
+        return 1;
+    }
+    if (wanted != 0 && kv_machine_revision(replay->machine) > wanted) {
+        return kv_error_set(ret_error,
+                            KV_NOT_FOUND,
+                            "revision %" PRId64 " was made in one step with revision %" PRId64,
+                            wanted,
+                            kv_machine_revision(replay->machine));
+    }
+    return 0;
+}
+
+static void warn(const struct kv_folder *folder,
+                 const struct kv_folder_backup *backup,
+                 const struct replay *replay)
+{
+    const struct kv_moment *moment = replay->moment;
+    const bool is_late = moment->kind == KV_MOMENT_TIME && moment->time_ms > backup->last.time_ms;
+
+    if (backup->torn_bytes > 0 && replay->origin.last_index == backup->last.index) {
         fprintf(stderr,
                 "kvd restore: the last %zu bytes of the log are not whole: left out\n",
-                log.size);
+                backup->torn_bytes);
     }
-    return 0;
-}
-
-static int
-read_log(struct replay *replay, const char *path, uint32_t crc, struct kv_error *ret_error)
-{
-    struct stat what;
-    void *log;
-    int status;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-
-    if (fd < 0 || fstat(fd, &what) != 0 || what.st_size == 0) {
-        if (fd >= 0) {
-            close(fd);
-        }
-        return 0; /* of a backup that nothing follows */
+    if (folder->backups[folder->n_sound - 1].lineage > 0) {
+        fprintf(stderr,
+                "kvd restore: warning: %s has backups of several clusters, and %s was taken: see "
+                "`kvctl snapshot list`\n",
+                folder->path,
+                backup->name);
     }
-    log = mmap(NULL, (size_t)what.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
-    close(fd);
-    if (log == MAP_FAILED) {
-        return kv_error_set(ret_error, KV_IO, "cannot read %.300s: %s", path, strerror(errno));
+    if (moment->lacks_zone) {
+        fprintf(stderr,
+                "kvd restore: warning: the time has no zone, and was taken as UTC. The last change "
+                "of the restored state is of %s. For a local time add its offset, such as +01:00\n",
+                kv_time_text(replay->time_ms).text);
     }
-    status = apply_log(replay, kv_slice_of(log, (size_t)what.st_size), crc, ret_error);
-    (void)munmap(log, (size_t)what.st_size);
-    return status;
-}
-
-/* ---------------------------------------------------------------- backups */
-
-static int is_backup(const struct dirent *entry)
-{
-    uint64_t time_ms;
-
-    return parse_time(entry->d_name, NAME_FORMAT, &time_ms);
-}
-
-/* *ret_machine NULL: the backup is later than the revision. */
-static int load_base(const char *path,
-                     const struct kv_moment *moment,
-                     struct kv_machine **ret_machine,
-                     struct kv_restore_origin *ret_origin,
-                     struct kv_error *ret_error)
-{
-    struct kv_backup *backup = NULL;
-    const struct kv_snapshot_meta *meta;
-    int status = kv_backup_open(path, &backup, ret_error);
-
-    if (status == 0) {
-        meta = kv_backup_meta(backup);
-        *ret_origin = (struct kv_restore_origin){meta->index, meta->term, 0};
-        status = kv_restore_last_member(meta->configuration, &ret_origin->last_member);
+    if (is_late) {
+        fprintf(
+            stderr,
+            "kvd restore: warning: %s is after the end of %s. This is its newest state, of %s\n",
+            kv_time_text(moment->time_ms).text,
+            folder->path,
+            kv_time_text(backup->last.time_ms).text);
     }
-    if (status == 0) {
-        status = kv_backup_load(backup, ret_machine, ret_error);
-    }
-    kv_backup_close(backup);
-    if (status == 0 && moment->revision != 0 &&
-        kv_machine_revision(*ret_machine) > moment->revision) {
-        kv_machine_close(*ret_machine);
-        *ret_machine = NULL;
-    }
-    return status;
-}
-
-/* The checksum in the head, with which the log begins. */
-static uint32_t crc_of(const char *path)
-{
-    uint8_t head[KV_SNAPSHOT_HEAD_BYTES] = {0};
-    FILE *file = fopen(path, "rbe");
-
-    if (file) {
-        if (fread(head, 1, sizeof head, file) != sizeof head) {
-            memset(head, 0, sizeof head);
-        }
-        fclose(file);
-    }
-    return kv_get_u32(head + KV_SNAPSHOT_HEAD_BYTES - 4);
-}
-
-static int load_from(const char *directory,
-                     const char *name,
-                     const struct kv_moment *moment,
-                     struct kv_machine **ret_machine,
-                     struct kv_restore_origin *ret_origin,
-                     struct kv_error *ret_error)
-{
-    struct replay replay = {.moment = moment, .origin = ret_origin};
-    char path[4096];
-    uint32_t crc;
-    int status;
-
-    snprintf(path, sizeof path, "%s/%s", directory, name);
-    crc = crc_of(path);
-    status = load_base(path, moment, ret_machine, ret_origin, ret_error);
-    if (status != 0 || !*ret_machine) {
-        return status;
-    }
-    replay.machine = *ret_machine;
-    memcpy(path + strlen(path) - strlen(".snap"), KV_LOG_COPY_SUFFIX, sizeof KV_LOG_COPY_SUFFIX);
-    status = read_log(&replay, path, crc, ret_error);
-    if (status != 0) {
-        kv_machine_close(*ret_machine);
-        *ret_machine = NULL;
-        return status;
-    }
-    printf("%s, and the log up to index %" PRIu64 ": revision %" PRId64 "\n",
-           name,
-           ret_origin->last_index,
-           kv_machine_revision(*ret_machine));
-    return 0;
 }
 
 int kv_past_load(const char *directory,
@@ -249,29 +160,39 @@ int kv_past_load(const char *directory,
                  struct kv_restore_origin *ret_origin,
                  struct kv_error *ret_error)
 {
-    struct dirent **entries;
-    const int n = scandir(directory, &entries, is_backup, alphasort);
-    int status = 0;
+    struct replay replay = {.moment = moment};
+    struct kv_folder_backup *backup = NULL;
+    struct kv_folder folder;
+    int status = kv_folder_read(directory, KV_FOLDER_LOGS, &folder, ret_error);
 
-    *ret_machine = NULL;
-    for (int i = n - 1; i >= 0; i--) {
-        uint64_t time_ms = 0;
+    if (status != 0) {
+        return status;
+    }
+    /* Each round that fails rules out one backup. */
+    while ((status = kv_folder_choose(&folder, moment, &backup, ret_error)) == 0 &&
+           (status = replay_from(directory, backup, &replay, ret_error)) == 1) {
+        kv_machine_close(replay.machine);
+        replay.machine = NULL;
+        kv_folder_arrange(&folder);
+    }
+    if (status == 0) {
+        warn(&folder, backup, &replay);
+        printf("%s, and the log up to index %" PRIu64 ": revision %" PRId64 "\n",
+               backup->name,
+               replay.origin.last_index,
+               kv_machine_revision(replay.machine));
+        *ret_machine = replay.machine;
+        *ret_origin = replay.origin;
+    } else {
+        kv_folder_print(&folder, stderr);
+        kv_machine_close(replay.machine);
+    }
+    if (status != 0 && folder.n_sound > 0) {
+        const struct kv_error cause = *ret_error;
 
-        (void)parse_time(entries[i]->d_name, NAME_FORMAT, &time_ms);
-        if (status == 0 && !*ret_machine && (moment->time_ms == 0 || time_ms <= moment->time_ms)) {
-            status = load_from(
-                directory, entries[i]->d_name, moment, ret_machine, ret_origin, ret_error);
-        }
-        free(entries[i]);
+        (void)kv_error_set(
+            ret_error, status, "%s. The lines above show what --to can restore", cause.message);
     }
-    if (n >= 0) {
-        free(entries);
-    }
-    if (status == 0 && !*ret_machine) {
-        status = kv_error_set(ret_error,
-                              KV_NOT_FOUND,
-                              "%.300s has no backup that is as old as that (main-1-TIME.snap)",
-                              directory);
-    }
+    kv_folder_deinit(&folder);
     return status;
 }

@@ -6,6 +6,7 @@
 #include "raft/meta.h"
 #include "server/machine/snapshot/snapshot.h"
 #include "server/node/offline/backup.h"
+#include "server/node/offline/deaths.h"
 #include "server/node/offline/restore.h"
 #include "server/node/offline/state.h"
 
@@ -23,7 +24,8 @@
 #include <xxhash.h>
 
 static const char usage[] =
-    "Usage: kvd recover --data-dir DIR [--force-new-cluster [--yes-lose NAME]]\n\n"
+    "Usage: kvd recover --data-dir DIR [--force-new-cluster [--yes-lose NAME]] [--leave-out "
+    "ENTRY.COMMAND]...\n\n"
     "For a cluster that has lost the majority of its nodes for good. Prints what the log of this "
     "node has.\n"
     "Do this on each surviving node, and continue with the one that has the highest term and, with "
@@ -33,6 +35,10 @@ static const char usage[] =
     "DIR/lost-TIME.\n"
     "Writes that only the lost nodes had are gone. --yes-lose NAME, the name of the cluster, "
     "answers the question.\n\n"
+    "--leave-out is the last resort when all nodes die at the same command, also with more memory. "
+    "The new\n"
+    "cluster gets all commands of the log but this one. The line crash_loop of a node has its "
+    "number.\n\n"
     "Exit codes: 0 done; 1 usage; 2 it cannot be done; 3 DIR is in use; 4 it needs a newer kvd; 5 "
     "damaged.\n";
 
@@ -40,6 +46,7 @@ struct arguments {
     const char *directory;
     const char *name; /* NULL: to be asked for */
     bool is_forced;
+    struct kv_left_out left_out;
 };
 
 /* ---------------------------------------------------------------- the other members */
@@ -127,6 +134,24 @@ static int check_majority(const struct kv_stopped_node *node, struct kv_error *r
                         : is_voter ? "this node is there, and "
                                    : "there is ",
                         there);
+}
+
+/* A member that runs may have applied the command, and may have answered its client. */
+static int check_all_stopped(const struct kv_stopped_node *node, struct kv_error *ret_error)
+{
+    for (size_t i = 0; i < node->members.n; i++) {
+        const struct kv_raft_member *member = &node->members.list[i];
+
+        if (member->id != node->node_id && answers(member->address)) {
+            return kv_error_set(ret_error,
+                                KV_CONDITION_FAILED,
+                                "node %" PRIu64 " answers at %s. If it can apply the command, give "
+                                "this node more memory. Otherwise stop all nodes first",
+                                member->id,
+                                member->address);
+        }
+    }
+    return 0;
 }
 
 /* ---------------------------------------------------------------- consent */
@@ -222,6 +247,7 @@ static int put_aside(const struct kv_disk *disk, char folder[32], struct kv_erro
 
 static int make_cluster(const struct kv_disk *disk,
                         const struct kv_stopped_node *node,
+                        const struct kv_left_out *left_out,
                         struct kv_error *ret_error)
 {
     const struct kv_restore_origin origin = {
@@ -241,16 +267,22 @@ static int make_cluster(const struct kv_disk *disk,
     if (status == 0) {
         restore.next = kv_state_view_next;
         restore.arg = &view;
-        status = kv_restore_write(disk, &restore, ret_error);
+        status = kv_left_out_save(left_out, disk, folder, ret_error);
+        status = status ? status : kv_restore_write(disk, &restore, ret_error);
         if (status != 0) {
             (void)!move_files(disk, folder, true);
         }
     }
     if (status == 0) {
+        /* The deaths were those of the former cluster. */
+        (void)disk->ops->unlink(disk->disk, KV_META_APPLYING);
         status = kv_restore_hand_over(disk->name, ret_error);
     }
     if (status == 0) {
         printf("The former files are in %s/%s.\n", disk->name, folder);
+        if (left_out->n > 0) {
+            printf("What was left out is there, too: left-out-ENTRY.COMMAND.json.\n");
+        }
         kv_restore_tell(&restore, disk->name);
     }
     kv_machine_view_close(node->machine, view.view);
@@ -276,7 +308,67 @@ static void tell(const struct kv_stopped_node *node)
     }
 }
 
-static int recover(const struct arguments *arguments, struct kv_error *ret_error)
+/* Returns the mark for this process, whose own death then counts, too. */
+static struct kv_apply_mark *tell_deaths(const char *directory)
+{
+    struct kv_deaths deaths;
+    struct kv_apply_mark *mark = kv_deaths_open(directory, &deaths);
+
+    if (deaths.count > 0 && deaths.command != KV_APPLY_NO_COMMAND) {
+        (void)fprintf(stderr,
+                      "kvd recover: the last process died while it applied command %" PRIu64
+                      ".%" PRIu32 " (deaths in that entry: %" PRIu32 ")\n",
+                      deaths.entry,
+                      deaths.command,
+                      deaths.count);
+    }
+    return mark;
+}
+
+static int recover_all(const struct arguments *arguments,
+                       const struct kv_disk *disk,
+                       struct kv_stopped_node *node,
+                       struct kv_error *ret_error)
+{
+    const struct kv_replay_options options = {.mark = tell_deaths(arguments->directory)};
+    int status = kv_stopped_node_replay(disk, arguments->is_forced, options, node, ret_error);
+
+    if (status == 0) {
+        tell(node);
+    }
+    if (status == 0 && arguments->is_forced) {
+        status = check_majority(node, ret_error);
+        status = status ? status : ask_consent(arguments, disk, node, ret_error);
+        status = status ? status : make_cluster(disk, node, &arguments->left_out, ret_error);
+    }
+    return status;
+}
+
+/* Checks everything before it applies the log, since a wrong number may end this process. */
+static int recover_without(struct arguments *arguments,
+                           const struct kv_disk *disk,
+                           struct kv_stopped_node *node,
+                           struct kv_error *ret_error)
+{
+    const struct kv_replay_options options = {&arguments->left_out,
+                                              tell_deaths(arguments->directory)};
+    int status = kv_stopped_node_replay(disk, false, options, node, ret_error);
+
+    if (status == 0) {
+        tell(node);
+        status = kv_left_out_tell(&arguments->left_out, ret_error);
+    }
+    if (status == 0 && arguments->is_forced) {
+        status = check_all_stopped(node, ret_error);
+        status = status ? status : ask_consent(arguments, disk, node, ret_error);
+        (void)fflush(stdout);
+        status = status ? status : kv_stopped_node_replay(disk, true, options, node, ret_error);
+        status = status ? status : make_cluster(disk, node, &arguments->left_out, ret_error);
+    }
+    return status;
+}
+
+static int recover(struct arguments *arguments, struct kv_error *ret_error)
 {
     struct kv_stopped_node *node = calloc(1, sizeof *node);
     struct kv_disk_posix *posix = NULL;
@@ -299,15 +391,8 @@ static int recover(const struct arguments *arguments, struct kv_error *ret_error
         status = kv_meta_lock(&disk, ret_error);
     }
     if (status == 0) {
-        status = kv_stopped_node_read(&disk, arguments->is_forced, node, ret_error);
-    }
-    if (status == 0) {
-        tell(node);
-    }
-    if (status == 0 && arguments->is_forced) {
-        status = check_majority(node, ret_error);
-        status = status ? status : ask_consent(arguments, &disk, node, ret_error);
-        status = status ? status : make_cluster(&disk, node, ret_error);
+        status = arguments->left_out.n > 0 ? recover_without(arguments, &disk, node, ret_error)
+                                           : recover_all(arguments, &disk, node, ret_error);
     }
     kv_stopped_node_free(node);
     free(node);
@@ -325,15 +410,20 @@ int kv_recover_main(int argc, char *const *argv)
     for (int i = 0; i < argc; i++) {
         const char *directory = kv_offline_option(argc, argv, &i, "data-dir");
         const char *name = directory ? NULL : kv_offline_option(argc, argv, &i, "yes-lose");
+        const char *command =
+            directory || name ? NULL : kv_offline_option(argc, argv, &i, "leave-out");
 
         if (directory) {
             arguments.directory = directory;
         } else if (name) {
             arguments.name = name;
+        } else if (command) {
+            is_wrong = !kv_left_out_add(&arguments.left_out, command) || is_wrong;
         } else if (strcmp(argv[i], "--force-new-cluster") == 0) {
             arguments.is_forced = true;
         } else if (strcmp(argv[i], "--help") == 0) {
             fputs(usage, stdout);
+            kv_left_out_free(&arguments.left_out);
             return 0;
         } else {
             is_wrong = true;
@@ -341,9 +431,11 @@ int kv_recover_main(int argc, char *const *argv)
     }
     if (is_wrong || !arguments.directory || (arguments.name && !arguments.is_forced)) {
         fputs(usage, stderr);
+        kv_left_out_free(&arguments.left_out);
         return kv_offline_exit_code(KV_INVALID);
     }
     status = recover(&arguments, &error);
+    kv_left_out_free(&arguments.left_out);
     if (status != 0) {
         fflush(stdout);
         fprintf(stderr, "kvd recover: %s\n", error.message);

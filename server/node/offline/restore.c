@@ -24,11 +24,12 @@ static const char usage[] =
     "Makes a new cluster of one node from a backup (`kvctl snapshot save`). DIR must be empty, or "
     "not exist.\n"
     "FILE is copied and stays as it is.\n"
-    "FOLDER is one that `kvctl snapshot follow` has filled. TIME is in UTC: "
-    "2026-12-24T17:15:00Z.\n\n"
-    "Exit codes: 0 done; 1 usage; 2 it cannot be read or written, or DIR has files; 3 DIR is in "
-    "use;\n"
-    "4 the backup needs a newer kvd; 5 the backup is damaged.\n";
+    "FOLDER is one that `kvctl snapshot follow` or `save` has filled; `kvctl snapshot list` shows "
+    "what it can\nrestore. TIME is like 2026-12-24T17:15:00Z or 2026-12-24T18:15:00.250+01:00; "
+    "without a zone it is UTC.\n\n"
+    "Exit codes: 0 done; 1 usage; 2 it cannot be read or written, DIR has files, or FOLDER lacks "
+    "that moment;\n3 DIR is in use; 4 the backup needs a newer kvd; 5 it is damaged, or of another "
+    "format.\n";
 
 /* Entries a second that no cluster reaches: the index of the log begins at the time of the restore,
  * so that ids made of it (leases) were never given before. */

@@ -90,6 +90,7 @@ static int load_newest(const struct kv_disk *disk,
 struct replay {
     struct kv_stopped_node *node;
     uint64_t applied_index;
+    struct kv_replay_options options;
 };
 
 static void *alloc_or_abort(void *arg, size_t size)
@@ -104,7 +105,11 @@ static void free_memory(void *arg, void *memory)
     free(memory);
 }
 
-int kv_state_apply(struct kv_machine *machine, uint64_t index, struct kv_slice data, int64_t until)
+static int apply(struct kv_machine *machine,
+                 uint64_t index,
+                 struct kv_slice data,
+                 int64_t until,
+                 struct kv_replay_options options)
 {
     ProtobufCAllocator allocator = {alloc_or_abort, free_memory, NULL};
     struct kv_entry_reader reader;
@@ -117,20 +122,46 @@ int kv_state_apply(struct kv_machine *machine, uint64_t index, struct kv_slice d
     if (kv_entry_read_head(data, &reader) != 0) {
         return 0;
     }
+    kv_machine_halt_at(machine, until);
     if (kv_machine_begin(machine, index, reader.machine_version, reader.cluster_time_ms) != 0) {
         return KV_UNSUPPORTED;
     }
-    while (!is_reached && kv_entry_read_request(&reader, &bytes) == 1) {
-        Kv__Request *request = kv__request__unpack(&allocator, bytes.size, bytes.data);
+    for (uint32_t n = 1; !is_reached && kv_entry_read_request(&reader, &bytes) == 1; n++) {
+        Kv__Request *request;
 
+        if (options.left_out && kv_left_out_takes(options.left_out, index, n, bytes)) {
+            continue;
+        }
+        kv_apply_mark_set(options.mark, index, n);
+        request = kv__request__unpack(&allocator, bytes.size, bytes.data);
         if (request) {
             (void)kv_machine_execute(machine, request, NULL, NULL);
             kv__request__free_unpacked(request, &allocator);
         }
         is_reached = until != 0 && kv_machine_revision(machine) >= until;
     }
+    kv_apply_mark_set(options.mark, index, KV_APPLY_NO_COMMAND);
     kv_machine_end(machine);
+    kv_apply_mark_set(options.mark, index, KV_APPLY_DONE);
     return is_reached;
+}
+
+int kv_state_apply(struct kv_machine *machine, uint64_t index, struct kv_slice data, int64_t until)
+{
+    return apply(machine, index, data, until, (struct kv_replay_options){0});
+}
+
+static void show_commands(struct kv_left_out *left_out, uint64_t index, struct kv_slice data)
+{
+    struct kv_entry_reader reader;
+    struct kv_slice bytes;
+
+    if (kv_entry_read_head(data, &reader) != 0) {
+        return;
+    }
+    for (uint32_t n = 1; kv_entry_read_request(&reader, &bytes) == 1; n++) {
+        (void)kv_left_out_takes(left_out, index, n, bytes);
+    }
 }
 
 int kv_state_view_next(void *arg, struct kv_buf *raw, struct kv_error *ret_error)
@@ -160,9 +191,13 @@ static int visit(void *arg, uint64_t index, const struct kv_wal_entry *entry)
     if (entry->type == RAFT_CHANGE) {
         return read_members(entry->data, &replay->node->members);
     }
-    return entry->type == RAFT_COMMAND && replay->node->machine
-               ? kv_state_apply(replay->node->machine, index, entry->data, 0)
-               : 0;
+    if (entry->type == RAFT_COMMAND && replay->node->machine) {
+        return apply(replay->node->machine, index, entry->data, 0, replay->options);
+    }
+    if (entry->type == RAFT_COMMAND && replay->options.left_out) {
+        show_commands(replay->options.left_out, index, entry->data);
+    }
+    return 0;
 }
 
 /* ---------------------------------------------------------------- both */
@@ -172,8 +207,17 @@ int kv_stopped_node_read(const struct kv_disk *disk,
                          struct kv_stopped_node *ret_node,
                          struct kv_error *ret_error)
 {
+    return kv_stopped_node_replay(disk, loads, (struct kv_replay_options){0}, ret_node, ret_error);
+}
+
+int kv_stopped_node_replay(const struct kv_disk *disk,
+                           bool loads,
+                           struct kv_replay_options options,
+                           struct kv_stopped_node *ret_node,
+                           struct kv_error *ret_error)
+{
     struct kv_stopped_node node = {0};
-    struct replay replay = {.node = &node};
+    struct replay replay = {.node = &node, .options = options};
     struct kv_meta meta;
     bool is_missing;
     int status = kv_meta_read(disk, &meta, &is_missing, ret_error);

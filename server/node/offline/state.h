@@ -6,6 +6,8 @@
 #include "raft/restore.h"
 #include "server/machine/machine.h"
 #include "server/machine/snapshot/snapshot.h"
+#include "server/node/node.h"
+#include "server/node/offline/left_out.h"
 
 struct kv_stopped_node {
     uint64_t cluster_id;
@@ -22,6 +24,18 @@ int kv_stopped_node_read(const struct kv_disk *disk,
                          bool loads,
                          struct kv_stopped_node *ret_node,
                          struct kv_error *ret_error) KV_MUST_CHECK;
+
+/* How the log is applied. Each may be NULL. */
+struct kv_replay_options {
+    struct kv_left_out *left_out; /* sees each command, also without `loads` */
+    struct kv_apply_mark *mark;
+};
+/* The same as kv_stopped_node_read(), with options. */
+int kv_stopped_node_replay(const struct kv_disk *disk,
+                           bool loads,
+                           struct kv_replay_options options,
+                           struct kv_stopped_node *ret_node,
+                           struct kv_error *ret_error) KV_MUST_CHECK;
 void kv_stopped_node_free(struct kv_stopped_node *node);
 
 /* Applies a command of the log, as a node does. until: no request runs once this revision is

@@ -77,8 +77,8 @@ class ClusterCommands:
         name = request.WhichOneof("command")
         if name in ("watch", "subscribe", "backup", "backup_resume") or request.range.stream:
             raise ValueError(f"this {name} is answered by a stream, and call() takes one reply")
-        copy = pb.Request()
-        copy.CopyFrom(request)
+        # Not CopyFrom: the request's class may come from the program's own copy of kv.proto.
+        copy = pb.Request.FromString(request.SerializeToString())
         return Op(copy, lambda reply: reply)
 
     @command

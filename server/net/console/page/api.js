@@ -1,8 +1,10 @@
 // Requests to the node. docs/internals/console.md lists the endpoints.
 
+import {messageOf} from "./show.js";
+
 export class Refusal extends Error {
     constructor(code, message) {
-        super(message);
+        super(messageOf(message ?? ""));
         this.code = code;
     }
 }

@@ -40,6 +40,9 @@ function decoded(bytes, isCut = false) {
     }
 }
 
+// Returns a message, which may quote a key, with invisible characters escaped.
+export const messageOf = text => text.replace(/[\p{Cc}\p{Cf}]/gu, c => escaped(encoded(c)));
+
 // Returns one line. Invisible characters are escaped, so different keys look different.
 export function lineOf(bytes, isCut = false) {
     return decoded(bytes, isCut)?.replace(/[\\\p{Cc}\p{Cf}]/gu, c => escaped(encoded(c))) ??
@@ -65,11 +68,11 @@ export function briefOf(field) {
     return lineOf(bytes, isCut) + (isCut ? `… (${sizeText(size)})` : "");
 }
 
-// Returns text as it is, and other bytes as a hex dump.
+// Returns text as it is. Other bytes, and text with characters that reorder it, become a hex dump.
 export function blockOf({bytes, isCut}) {
     const text = decoded(bytes, isCut);
 
-    if (text !== null && !/[^\P{Cc}\t\r\n]/u.test(text)) {
+    if (text !== null && !/[^\P{Cc}\t\r\n]|[\u202a-\u202e\u2066-\u2069]/u.test(text)) {
         return text;
     }
     return bytes.match(/[^]{1,8}/g).map((line, i) => [

@@ -1,0 +1,178 @@
+#include "common/budget.h"
+
+#include "common/limits.h"
+
+#include <stdatomic.h>
+
+static uint64_t limit;
+static _Atomic uint64_t resident;
+static _Atomic uint64_t client_share = KV_BUDGET_CLIENT_BYTES_MAX;
+static _Alignas(64) _Atomic uint64_t charged[KV_BUDGET_PARTS];
+
+static uint64_t load(const _Atomic uint64_t *number)
+{
+    return atomic_load_explicit(number, memory_order_relaxed);
+}
+
+/* Returns a - b, or 0. */
+static uint64_t less(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+static uint64_t command_reserve(void)
+{
+    return KV_BUDGET_COMMAND_BYTES +
+           kv_budget_bound(KV_BUDGET_COMMAND_BYTES_MAX, KV_BUDGET_COMMAND_SHARE);
+}
+
+void kv_budget_set_limit(uint64_t bytes)
+{
+    limit = bytes;
+    kv_budget_note_resident(0);
+}
+
+uint64_t kv_budget_limit(void)
+{
+    return limit;
+}
+
+void kv_budget_note_resident(uint64_t bytes)
+{
+    const uint64_t others = less(bytes, kv_budget_client_bytes());
+    const uint64_t most = kv_budget_bound(KV_BUDGET_CLIENT_BYTES_MAX, KV_BUDGET_CLIENT_SHARE);
+    /* The last quarter is for what clients get beyond their share before they are closed. */
+    uint64_t share = limit == 0 ? UINT64_MAX : less(limit, command_reserve() + others) / 4 * 3;
+
+    share = share < most ? share : most;
+    share = share > KV_BUDGET_CLIENT_BYTES_MIN ? share : KV_BUDGET_CLIENT_BYTES_MIN;
+    atomic_store_explicit(&resident, bytes, memory_order_relaxed);
+    atomic_store_explicit(&client_share, share, memory_order_relaxed);
+}
+
+uint64_t kv_budget_resident(void)
+{
+    return load(&resident);
+}
+
+uint64_t kv_budget_free(void)
+{
+    return limit == 0 ? UINT64_MAX : less(limit, load(&resident));
+}
+
+bool kv_budget_is_tight(void)
+{
+    return kv_budget_free() < command_reserve();
+}
+
+bool kv_budget_is_critical(void)
+{
+    return kv_budget_free() < command_reserve() / 2;
+}
+
+bool kv_budget_fits_write(uint64_t bytes)
+{
+    return bytes * KV_REQUEST_COPIES <= kv_budget_free();
+}
+
+uint64_t kv_budget_store_share(void)
+{
+    const uint64_t share = less(limit, KV_BUDGET_BESIDE_BYTES + limit / KV_BUDGET_BESIDE_SHARE);
+
+    if (limit == 0) {
+        return UINT64_MAX;
+    }
+    return share > limit / 4 ? share : limit / 4;
+}
+
+uint64_t kv_budget_bound(uint64_t max_bytes, unsigned divisor)
+{
+    return limit == 0 || max_bytes * divisor <= limit ? max_bytes : limit / divisor;
+}
+
+void kv_budget_charge(enum kv_budget_part part, int64_t bytes)
+{
+    if (bytes != 0) {
+        atomic_fetch_add_explicit(&charged[part], (uint64_t)bytes, memory_order_relaxed);
+    }
+}
+
+uint8_t *kv_budget_reserve(struct kv_buf *backlog, size_t size)
+{
+    const size_t before = backlog->capacity;
+    uint8_t *place;
+
+    if (backlog->size + size > before && before >= KV_NET_LARGE_BYTES &&
+        kv_budget_pressure() >= KV_BUDGET_EXCEEDED) {
+        return NULL;
+    }
+    place = kv_buf_reserve(backlog, size);
+    kv_budget_charge(KV_BUDGET_CONNECTIONS, (int64_t)(backlog->capacity - before));
+    return place;
+}
+
+void kv_budget_release(struct kv_buf *backlog)
+{
+    kv_budget_charge(KV_BUDGET_CONNECTIONS, -(int64_t)backlog->capacity);
+    kv_buf_deinit(backlog);
+}
+
+void kv_budget_clear(struct kv_buf *buf)
+{
+    kv_buf_clear(buf);
+    if (buf->capacity > KV_APPEND_BYTES_MAX && kv_budget_is_tight()) {
+        kv_buf_deinit(buf);
+    }
+}
+
+uint64_t kv_budget_charged(enum kv_budget_part part)
+{
+    return load(&charged[part]);
+}
+
+uint64_t kv_budget_client_bytes(void)
+{
+    uint64_t bytes = 0;
+
+    for (unsigned part = 0; part < KV_BUDGET_CLIENT_PARTS; part++) {
+        bytes += load(&charged[part]);
+    }
+    return bytes;
+}
+
+uint64_t kv_budget_client_share(void)
+{
+    return load(&client_share);
+}
+
+enum kv_budget_pressure kv_budget_pressure(void)
+{
+    const uint64_t bytes = kv_budget_client_bytes(), share = load(&client_share);
+
+    if (bytes <= share) {
+        return bytes <= share / 2 ? KV_BUDGET_AMPLE : KV_BUDGET_SHORT;
+    }
+    if (bytes <= share / 8 * 9) {
+        return KV_BUDGET_EXCEEDED;
+    }
+    return bytes <= share / 8 * 11 ? KV_BUDGET_FLOODED : KV_BUDGET_EXHAUSTED;
+}
+
+uint64_t kv_budget_few_bytes(void)
+{
+    return load(&client_share) / KV_BUDGET_FEW_SHARE;
+}
+
+uint64_t kv_budget_room(void)
+{
+    const uint64_t left = less(load(&client_share), kv_budget_client_bytes());
+    const uint64_t few = kv_budget_pressure() < KV_BUDGET_EXHAUSTED ? kv_budget_few_bytes()
+                                                                    : KV_CONNECTION_SPARED_BYTES;
+
+    return left > few ? left : few;
+}
+
+bool kv_budget_may_hold(uint64_t bytes)
+{
+    return bytes <= kv_budget_room();
+}

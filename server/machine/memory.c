@@ -1,0 +1,221 @@
+/* The defragmentation must find every pointer to a record that it moves.
+ *
+ * A record is named by a leaf or by the version that replaced it, and by the event log while its
+ * change is there. So the event log moves the records that it has, and the trees move the others.
+ * The log is walked before and after the trees, since records pass between the two meanwhile. */
+#include "server/machine/memory.h"
+
+#include "server/machine/machine.h"
+#include "server/machine/state/internal.h"
+
+enum {
+    SEARCH_WORK = 64, /* of a search in a tree: about as long as so many looks at pointers */
+    VERSIONS_MAX = 16 /* passed for one event; an older version stays until history is cut */
+};
+
+static struct kv_record *move_plain(void *arg, struct kv_record *record)
+{
+    return kv_record_move(&((struct kv_machine *)arg)->store.slabs, record);
+}
+
+static const struct kv_record *first_event(const struct kv_machine_history *history)
+{
+    return kv_history_at(history, kv_history_first_sequence(history));
+}
+
+static bool may_be_event(const struct kv_machine_history *history, const struct kv_record *record)
+{
+    return history->n_events > 0 && record->mod_revision >= first_event(history)->mod_revision;
+}
+
+static struct kv_record *move_unlogged(void *arg, struct kv_record *record)
+{
+    const struct kv_machine *machine = arg;
+
+    return may_be_event(&machine->store.history, record) ? record : move_plain(arg, record);
+}
+
+static struct kv_record *move_lease(void *arg, struct kv_record *record)
+{
+    return kv_leases_move_record(&((struct kv_machine *)arg)->leases, record);
+}
+
+static struct kv_record *move_topic(void *arg, struct kv_record *record)
+{
+    struct kv_record *moved = move_plain(arg, record);
+
+    kv_topic_of(moved)->record = moved;
+    return moved;
+}
+
+static struct kv_record *move_message(void *arg, struct kv_record *record)
+{
+    return kv_topics_move_message(&((struct kv_machine *)arg)->topics, record);
+}
+
+/* Every tree in the machine's slabs. */
+static const struct {
+    size_t offset;
+    kv_tree_move_fn move;
+} trees[] = {
+    {offsetof(struct kv_machine, store.tree), move_unlogged},
+    {offsetof(struct kv_machine, store.elements), move_unlogged},
+    {offsetof(struct kv_machine, store.scores), move_plain},
+    {offsetof(struct kv_machine, store.deadlines), move_plain},
+    {offsetof(struct kv_machine, store.fields), move_plain},
+    {offsetof(struct kv_machine, store.lease_keys), move_plain},
+    {offsetof(struct kv_machine, store.cache.uses), move_plain},
+    {offsetof(struct kv_machine, leases.by_id), move_lease},
+    {offsetof(struct kv_machine, topics.names), move_topic},
+    {offsetof(struct kv_machine, topics.messages), move_message},
+    {offsetof(struct kv_machine, topics.by_loss), move_plain},
+};
+enum { N_TREES = sizeof trees / sizeof trees[0] };
+
+static struct kv_tree *tree_at(struct kv_machine *machine, size_t i)
+{
+    return (struct kv_tree *)((uint8_t *)machine + trees[i].offset);
+}
+
+/* Moves the record of an event. Returns where it is now. */
+static struct kv_record *move_event(struct kv_store *store, struct kv_record *record)
+{
+    struct kv_record **link =
+        kv_tree_link(record->is_element ? &store->elements : &store->tree, kv_record_key(record));
+
+    for (unsigned i = 0; link && *link && i < VERSIONS_MAX; i++) {
+        if (*link == record) {
+            *link = kv_record_move(&store->slabs, record);
+            return *link;
+        }
+        link = &(*link)->older;
+    }
+    return record;
+}
+
+/* Returns the work that is left when the end of the log is reached, or 0. */
+static int64_t walk_events(struct kv_machine *machine, int64_t work)
+{
+    struct kv_store *store = &machine->store;
+    uint64_t *sequence = &machine->defrag.sequence;
+
+    if (*sequence < kv_history_first_sequence(&store->history)) {
+        *sequence = kv_history_first_sequence(&store->history);
+    }
+    for (; work > 0 && *sequence < kv_history_end_sequence(&store->history); ++*sequence) {
+        struct kv_record *record = kv_history_at(&store->history, *sequence);
+
+        if (kv_slabs_may_move(&store->slabs, record)) {
+            work -= SEARCH_WORK + (int64_t)kv_record_move_work(record);
+            record = move_event(store, record);
+            kv_history_replace(&store->history, *sequence, record);
+        }
+        work -= (int64_t)KV_RECORD_LOOK_WORK;
+        if (record->older && kv_slabs_may_move(&store->slabs, record->older)) {
+            work -= (int64_t)kv_record_move_work(record->older);
+            record->older = move_unlogged(machine, record->older);
+        }
+    }
+    return work > 0 ? work : 0;
+}
+
+/* The stages are the event log, each tree, and the event log again. True: all are done. */
+static bool walk(struct kv_machine *machine, int64_t work)
+{
+    struct kv_machine_defrag *defrag = &machine->defrag;
+
+    while (work > 0 && defrag->stage <= N_TREES + 1) {
+        if (defrag->stage == 0 || defrag->stage == N_TREES + 1) {
+            work = walk_events(machine, work);
+            defrag->stage += work > 0;
+        } else {
+            const size_t i = defrag->stage - 1;
+
+            work -= SEARCH_WORK + (int64_t)kv_tree_move_leaf(
+                                      tree_at(machine, i), &defrag->key, trees[i].move, machine);
+            defrag->stage += defrag->key.size == 0;
+        }
+    }
+    return defrag->stage > N_TREES + 1;
+}
+
+bool kv_machine_defragment(struct kv_machine *machine, size_t work)
+{
+    struct kv_machine_defrag *defrag = &machine->defrag;
+
+    if (!defrag->is_running) {
+        if (!kv_slabs_begin_defrag(&machine->store.slabs)) {
+            return false;
+        }
+        defrag->is_running = true;
+        defrag->stage = 0;
+        defrag->sequence = 0;
+    }
+    /* What waits to be freed names records and separators, too. */
+    for (size_t i = 0; i < N_TREES; i++) {
+        if (tree_at(machine, i)->pins) {
+            return false;
+        }
+        if (tree_at(machine, i)->retired_first && kv_machine_reclaim(machine)) {
+            return true;
+        }
+    }
+    if (walk(machine, (int64_t)work)) {
+        kv_slabs_end_defrag(&machine->store.slabs);
+        defrag->is_running = false;
+        return !machine->store.slabs.defrag.moves_all;
+    }
+    return true;
+}
+
+/* ---------------------------------------------------------------- the whole machine */
+
+void kv_machine_memory_get(const struct kv_machine *machine, struct kv_machine_memory *ret_memory)
+{
+    const struct kv_store *store = &machine->store;
+    const struct kv_machine_history *history = &store->history;
+    const uint64_t slack = kv_slabs_slack(&store->slabs);
+    const uint64_t slack_max = kv_slabs_slack_max(&store->slabs);
+    /* Sessions, leases and scripts lie outside of the slabs. */
+    const uint64_t outside = kv_machine_held_bytes(machine) - kv_machine_live_bytes(machine);
+    uint64_t pinned = 0;
+
+    for (size_t i = 0; i < N_TREES; i++) {
+        pinned +=
+            ((const struct kv_tree *)((const uint8_t *)machine + trees[i].offset))->retired_bytes;
+    }
+    *ret_memory = (struct kv_machine_memory){
+        .bytes = store->slabs.used_bytes + slack + store->slabs.plain_bytes + outside +
+                 machine->waiters.bytes + history->n_events * sizeof(struct kv_record *),
+        .history_bytes = history->bytes + history->oldest_bytes,
+        .script_bytes = kv_scripts_bytes(machine->scripts),
+        .pinned_bytes = pinned,
+        .slack_bytes = slack,
+        .excess_slack_bytes = slack > slack_max ? slack - slack_max : 0,
+        .counted_bytes = kv_machine_used_bytes(machine) + history->oldest_bytes,
+        .has_dead =
+            store->dropped.n > 0 ||
+            (history->n_events > 0 && first_event(history)->mod_revision <= history->base_revision),
+    };
+}
+
+int kv_machine_open_stand_in(struct kv_machine *former, struct kv_machine **ret_machine)
+{
+    struct kv_machine *machine;
+    const int status = kv_machine_open(&machine);
+
+    if (status != 0) {
+        return status;
+    }
+    machine->users = former->users;
+    former->users = (struct kv_users){0};
+    machine->store.quotas = former->store.quotas;
+    former->store.quotas = (struct kv_quotas){0};
+    machine->settings = former->settings;
+    machine->cluster_time_ms = former->cluster_time_ms;
+    machine->applied_index = former->applied_index;
+    machine->store.revision = former->store.revision;
+    kv_history_compact(&machine->store.history, machine->store.revision, false);
+    *ret_machine = machine;
+    return 0;
+}

@@ -1,0 +1,245 @@
+#include "server/net/relief.h"
+
+#include "common/budget.h"
+#include "common/log.h"
+#include "server/net/net_internal.h"
+
+/* ---------------------------------------------------------------- accounts */
+
+static void account(struct kv_conn *conn, size_t keep_bytes)
+{
+    struct kv_conn_memory *memory = &conn->memory;
+    size_t bytes = conn->protocol_bytes;
+    size_t held;
+
+    bytes += conn->tls.session || conn->tls.handshake ? KV_NET_TLS_STATE_BYTES : 0;
+    bytes += kv_buf_trim(&conn->in, keep_bytes) + kv_buf_trim(&conn->out.small, keep_bytes) +
+             kv_buf_trim(&conn->waiting, keep_bytes);
+    if (conn->protocol->trim && !conn->closed) {
+        bytes += conn->protocol->trim(conn, keep_bytes);
+    }
+    held = bytes + conn->out.large_bytes;
+    if (bytes != memory->buffer_bytes || held != memory->held_bytes) {
+        kv_budget_charge(KV_BUDGET_CONNECTIONS, (int64_t)(bytes - memory->buffer_bytes));
+        kv_stats_add(&conn->thread->stats.buffered_bytes, bytes - memory->buffer_bytes);
+        kv_stats_add(&conn->thread->memory.held_bytes, held - memory->held_bytes);
+        memory->buffer_bytes = bytes;
+        memory->held_bytes = held;
+    }
+}
+
+void kv_relief_account(struct kv_conn *conn)
+{
+    account(conn, KV_CONNECTION_KEEP_BYTES);
+}
+
+void kv_relief_leave(struct kv_conn *conn)
+{
+    if (conn->thread->memory.large_reader == conn) {
+        conn->thread->memory.large_reader = NULL;
+    }
+}
+
+/* ---------------------------------------------------------------- slowing */
+
+static size_t partial_bytes(const struct kv_conn *conn)
+{
+    return conn->in.size - conn->in_start;
+}
+
+bool kv_relief_holds_requests(const struct kv_conn *conn)
+{
+    const size_t unread = kv_conn_unread_bytes(conn);
+
+    return (conn->memory.request_bytes > KV_CONNECTION_SHORT_BYTES ||
+            (unread > KV_CONNECTION_SHORT_BYTES && unread > kv_budget_few_bytes())) &&
+           kv_budget_pressure() >= KV_BUDGET_SHORT;
+}
+
+bool kv_relief_holds_bytes(struct kv_conn *conn)
+{
+    struct kv_thread_memory *memory = &conn->thread->memory;
+
+    conn->memory.is_slowed = partial_bytes(conn) > KV_CONNECTION_KEEP_BYTES &&
+                             memory->large_reader != conn &&
+                             kv_budget_pressure() >= KV_BUDGET_SHORT;
+    if (conn->memory.is_slowed) {
+        memory->has_slowed = true;
+        kv_net_thread_tick_fast(conn->thread);
+    }
+    return conn->memory.is_slowed;
+}
+
+/* As many go on as can double their buffers within room_bytes. Of the others, the one that has
+ * waited longest goes on until the next tick. */
+static void resume_slowed(struct kv_net_thread *thread, int64_t room_bytes)
+{
+    struct kv_conn *oldest = NULL;
+
+    thread->memory.has_slowed = false;
+    for (struct kv_conn *conn = thread->conns; conn; conn = conn->next) {
+        if (!conn->memory.is_slowed || conn->closing) {
+            continue;
+        }
+        room_bytes -= 2 * (int64_t)conn->in.capacity;
+        if (room_bytes < 0) {
+            thread->memory.has_slowed = true;
+            oldest = !oldest || conn->read_ms < oldest->read_ms ? conn : oldest;
+        } else {
+            conn->memory.is_slowed = false;
+            kv_conn_resume(conn);
+        }
+    }
+    thread->memory.large_reader = NULL;
+    if (oldest && kv_budget_charged(KV_BUDGET_REQUESTS) < kv_budget_client_share() / 4) {
+        thread->memory.large_reader = oldest;
+        oldest->memory.is_slowed = false;
+        kv_conn_resume(oldest);
+    }
+}
+
+/* ---------------------------------------------------------------- closing */
+
+bool kv_relief_forbids_growth(const struct kv_conn *conn)
+{
+    return kv_budget_pressure() >=
+           (conn->write_under_way ? KV_BUDGET_FLOODED : KV_BUDGET_EXHAUSTED);
+}
+
+bool kv_relief_is_flooding(const struct kv_conn *conn)
+{
+    return conn->memory.buffer_bytes > 2 * KV_CONNECTION_SHORT_BYTES &&
+           kv_relief_forbids_growth(conn);
+}
+
+bool kv_relief_is_short_for_strangers(void)
+{
+    return kv_budget_client_bytes() > kv_budget_few_bytes();
+}
+
+void kv_relief_refuse(struct kv_conn *conn)
+{
+    struct kv_error error;
+
+    error.status = kv_error_set(
+        &error, KV_BUSY, "the server has no memory left for large frames: try again later");
+    kv_conn_refuse(conn, &error);
+}
+
+/* With the large replies that wait behind an earlier one, or are on their way from the core. */
+static uint64_t holding_of(const struct kv_conn *conn)
+{
+    const uint64_t replies = atomic_load_explicit(&conn->room->reply_bytes, memory_order_relaxed);
+
+    return conn->memory.buffer_bytes + conn->out.shared_bytes + replies;
+}
+
+static bool has_stopped_reading(const struct kv_conn *conn)
+{
+    const struct kv_net_thread *thread = conn->thread;
+
+    return kv_conn_unread_bytes(conn) > KV_CONNECTION_KEEP_BYTES &&
+           uv_now(thread->loop) - conn->took_ms >= thread->server->options.hello_timeout_ms;
+}
+
+/* NULL: none holds more than an ordinary client. */
+static struct kv_conn *find_fullest(const struct kv_net_thread *thread, bool only_idle)
+{
+    struct kv_conn *fullest = NULL;
+    uint64_t most = KV_CONNECTION_SPARED_BYTES;
+
+    for (struct kv_conn *conn = thread->conns; conn; conn = conn->next) {
+        if (!conn->closing && holding_of(conn) > most &&
+            (!only_idle || has_stopped_reading(conn))) {
+            fullest = conn;
+            most = holding_of(conn);
+        }
+    }
+    return fullest;
+}
+
+/* A client that holds most by the request that it is sending hears why. */
+static void close_for_memory(struct kv_conn *conn)
+{
+    /* Otherwise the protocol may be working on the bytes. */
+    const bool awaits_bytes = conn->reading || conn->memory.is_slowed;
+
+    if (awaits_bytes && !conn->is_busy && !conn->yields && !conn->last_word &&
+        conn->tls.stage == KV_CONN_DECIDED && partial_bytes(conn) >= holding_of(conn) / 4) {
+        kv_relief_refuse(conn);
+        conn->in_start = conn->in.size = 0;
+        account(conn, 0);
+    } else {
+        kv_conn_close_slow(conn);
+    }
+}
+
+/* Memory comes back only when the handles have closed, so the loop counts for itself. */
+static void close_fullest(struct kv_net_thread *thread, int64_t bytes, bool only_idle)
+{
+    struct kv_conn *conn;
+
+    for (unsigned n = 0; bytes > 0 && n < KV_RELIEF_CLOSES_MAX; n++) {
+        conn = find_fullest(thread, only_idle);
+        if (!conn) {
+            return;
+        }
+        bytes -= (int64_t)holding_of(conn);
+        close_for_memory(conn);
+    }
+}
+
+static void trim_all(struct kv_net_thread *thread)
+{
+    for (struct kv_conn *conn = thread->conns; conn; conn = conn->next) {
+        account(conn, 0);
+    }
+}
+
+static uint64_t held_by_threads(const struct kv_server *server)
+{
+    uint64_t bytes = 0;
+
+    for (unsigned i = 0; i < server->n_threads; i++) {
+        bytes += atomic_load_explicit(&server->threads[i].memory.held_bytes, memory_order_relaxed);
+    }
+    return bytes;
+}
+
+/* Requests end by themselves, so they close nobody. */
+static int64_t excess_bytes(void)
+{
+    const uint64_t requests = kv_budget_charged(KV_BUDGET_REQUESTS);
+
+    return (int64_t)(kv_budget_client_bytes() - requests / 2) - (int64_t)kv_budget_client_share();
+}
+
+void kv_relief_turn(struct kv_net_thread *thread)
+{
+    const struct kv_server *server = thread->server;
+
+    /* Only a thread with at least the mean closes any. The http port has only small buffers. */
+    if (kv_budget_pressure() < KV_BUDGET_EXCEEDED || server->options.logins_of ||
+        thread->memory.held_bytes < held_by_threads(server) / server->n_threads) {
+        return;
+    }
+    trim_all(thread);
+    close_fullest(thread, excess_bytes(), false);
+}
+
+void kv_relief_tick(struct kv_net_thread *thread)
+{
+    const bool is_short = kv_budget_pressure() >= KV_BUDGET_SHORT;
+    const int64_t replies_over =
+        (int64_t)kv_budget_charged(KV_BUDGET_REPLIES) - (int64_t)kv_net_read_replies_max();
+    const int64_t all_over =
+        (int64_t)kv_budget_client_bytes() - (int64_t)(kv_budget_client_share() / 2);
+
+    if (is_short) {
+        trim_all(thread);
+    }
+    close_fullest(thread, replies_over > all_over ? replies_over : all_over, true);
+    if (thread->memory.has_slowed) {
+        resume_slowed(thread, -all_over);
+    }
+}

@@ -1,0 +1,47 @@
+/* Keeps the clients within their share of the node's memory (common/budget.h). Connections that
+ * hold much are slowed first, and closed if that does not help. Runs on a network thread. */
+#ifndef KV_NET_RELIEF_H
+#define KV_NET_RELIEF_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct kv_conn;
+struct kv_net_thread;
+
+struct kv_conn_memory {
+    size_t buffer_bytes; /* of its buffers, as charged */
+    size_t held_bytes;   /* the same with the large replies and shared events that it has to send */
+    size_t request_bytes; /* of its requests that end by themselves soon */
+    bool is_slowed;       /* it is not read, and no answer of its own will end that */
+};
+
+struct kv_thread_memory {
+    _Atomic uint64_t held_bytes;  /* of all its connections; other threads read it */
+    struct kv_conn *large_reader; /* the one whose large request is read while memory is short */
+    bool has_slowed;
+};
+
+/* Frees buffers that are empty and large, and charges what the connection holds. */
+void kv_relief_account(struct kv_conn *conn);
+/* The connection is closing. */
+void kv_relief_leave(struct kv_conn *conn);
+/* Tells whether the connection takes no further request until it has fewer answers ahead. */
+bool kv_relief_holds_requests(const struct kv_conn *conn);
+/* Tells whether the rest of a large request stays in the socket, until a tick resumes it. */
+bool kv_relief_holds_bytes(struct kv_conn *conn);
+/* Tells whether the connection must not get a larger buffer. */
+bool kv_relief_forbids_growth(const struct kv_conn *conn);
+/* The same, and it holds much already. */
+bool kv_relief_is_flooding(const struct kv_conn *conn);
+/* Tells whether clients without a login must do with small buffers. */
+bool kv_relief_is_short_for_strangers(void);
+/* Refuses the request that the connection is sending, and ends the connection. */
+void kv_relief_refuse(struct kv_conn *conn);
+/* At the end of each turn: closes those that hold most, if the share is exceeded. */
+void kv_relief_turn(struct kv_net_thread *thread);
+/* At each tick: closes those that do not read, and resumes those that were slowed. */
+void kv_relief_tick(struct kv_net_thread *thread);
+
+#endif

@@ -1,0 +1,261 @@
+/* What a node does about its own memory (docs/internals/memory.md). Nothing here changes the state
+ * but through the log. */
+#include "common/budget.h"
+#include "common/log.h"
+#include "server/machine/memory.h"
+#include "server/node/node_internal.h"
+
+#include <inttypes.h>
+
+/* ---------------------------------------------------------------- room for what views keep */
+
+/* Longer than the time between two snapshots under such a load. */
+enum { PIN_ROOM_MS = 60000 };
+
+/* Views may keep so much beyond the store's share. */
+static uint64_t pin_bytes_spared(void)
+{
+    return kv_budget_bound(KV_PIN_BYTES_MAX, KV_BUDGET_BUFFER_SHARE);
+}
+
+bool kv_node_must_end_views(const struct kv_node *node)
+{
+    struct kv_machine_memory memory;
+
+    if (node->memory.must_drop_state || !kv_budget_is_tight()) {
+        return node->memory.must_drop_state;
+    }
+    kv_machine_memory_get(node->machine, &memory);
+    return memory.pinned_bytes > pin_bytes_spared() &&
+           memory.bytes > kv_budget_store_share() + pin_bytes_spared();
+}
+
+void kv_node_widen_pin_room(struct kv_node *node, uint64_t pinned_bytes)
+{
+    struct kv_node_memory *memory = &node->memory;
+    const uint64_t most = kv_budget_store_share() / 2;
+    const uint64_t bytes =
+        2 * (pinned_bytes > memory->pin_room_bytes ? pinned_bytes : memory->pin_room_bytes);
+
+    memory->pin_room_bytes = bytes < most ? bytes : most;
+    memory->pin_room_until_ms = kv_node_now_ns(node) / 1000000 + PIN_ROOM_MS;
+}
+
+static void narrow_pin_room_if_unused(struct kv_node *node, uint64_t pinned_bytes)
+{
+    struct kv_node_memory *memory = &node->memory;
+    const uint64_t half = memory->pin_room_bytes / 2;
+    uint64_t now_ms;
+
+    if (half == 0) {
+        return;
+    }
+    now_ms = kv_node_now_ns(node) / 1000000;
+    if (pinned_bytes > half) {
+        memory->pin_room_until_ms = now_ms + PIN_ROOM_MS;
+    } else if (now_ms >= memory->pin_room_until_ms) {
+        memory->pin_room_bytes = half >= pin_bytes_spared() ? half : 0;
+        memory->pin_room_until_ms = now_ms + PIN_ROOM_MS;
+    }
+}
+
+/* ---------------------------------------------------------------- the setting data-room */
+
+/* Returns how many counted bytes fill the store's share, or 0 if data-limit is lower than that. */
+static uint64_t data_room_of(const struct kv_node *node,
+                             const struct kv_machine_memory *memory,
+                             uint64_t data_limit)
+{
+    const uint64_t share = kv_budget_store_share() - node->memory.pin_room_bytes;
+    const uint64_t bytes = memory->bytes - memory->pinned_bytes - memory->excess_slack_bytes;
+    uint64_t room;
+
+    if (kv_budget_limit() == 0) {
+        return 0;
+    }
+    if (bytes <= share) {
+        room = memory->counted_bytes + (share - bytes);
+    } else {
+        room = (uint64_t)((double)memory->counted_bytes * (double)share / (double)bytes);
+    }
+    room = room > KV_DATA_ROOM_BYTES_MIN ? room : KV_DATA_ROOM_BYTES_MIN;
+    room = room < KV_DATA_BYTES_MAX ? room : KV_DATA_BYTES_MAX;
+    return data_limit != 0 && room >= data_limit ? 0 : room;
+}
+
+/* It rises later than it falls, so that it does not follow each block that comes and goes. */
+static bool must_change(const struct kv_machine_settings *settings, uint64_t room, bool has_dead)
+{
+    const uint64_t limit = kv_settings_data_limit(settings);
+    const uint64_t step = limit / KV_DATA_ROOM_STEPS;
+
+    if (room == 0 || limit == 0) {
+        return room != settings->data_room_bytes;
+    }
+    return room > limit + 4 * step || (room + step < limit && !has_dead);
+}
+
+void kv_node_data_room_turn(struct kv_node *node)
+{
+    const struct kv_machine_settings *settings = kv_machine_settings_of(node->machine);
+    const uint64_t limit = kv_settings_data_limit(settings);
+    struct kv_machine_memory memory;
+    uint64_t room, now_ms;
+
+    if (settings->version < 11 || kv_node_is_paused(node)) {
+        return;
+    }
+    kv_machine_memory_get(node->machine, &memory);
+    room = data_room_of(node, &memory, settings->data_bytes);
+    if (!must_change(settings, room, memory.has_dead)) {
+        return;
+    }
+    now_ms = kv_node_now_ns(node) / 1000000;
+    if (settings->data_room_bytes != node->memory.proposed_room && now_ms < node->memory.again_ms) {
+        return;
+    }
+    if (!kv_node_propose_setting(node, "data-room", room, false)) {
+        return;
+    }
+    node->memory.proposed_room = room;
+    node->memory.again_ms = now_ms + KV_TIME_LOG_MS;
+    /* Far from the limit it takes nothing from anybody. */
+    if (room != 0 && (limit == 0 || room < limit) && memory.counted_bytes > room / 2) {
+        KV_LOG(INFO,
+               "node",
+               "data_room_lowered",
+               "bytes=%" PRIu64 " counted_bytes=%" PRIu64 " store_memory_bytes=%" PRIu64
+               " snapshot_room_bytes=%" PRIu64 " reason=\"the memory holds less than data-limit\"",
+               room,
+               memory.counted_bytes,
+               memory.bytes,
+               node->memory.pin_room_bytes);
+    }
+}
+
+/* ---------------------------------------------------------------- room for a snapshot */
+
+void kv_node_fail_stateless(struct kv_node *node, struct kv_op *op)
+{
+    kv_node_fail(
+        node, op, KV_NO_LEADER, "this node loads a snapshot; nothing was done: use another");
+}
+
+void kv_node_restart_stateless(struct kv_node *node)
+{
+    kv_node_die(
+        node, KV_BUSY, "the state was dropped for a snapshot, and is needed before that has come");
+}
+
+/* Writes that are on their way to the leader need no state, and keep their outcome. */
+static void fail_reads(struct kv_node *node)
+{
+    size_t n_before;
+
+    /* The end of one op may move another. */
+    do {
+        n_before = node->n_ops + node->subscriptions.n;
+        for (int state = KV_OP_QUEUED; state < KV_OP_STATES; state++) {
+            for (struct kv_op *op = node->lists[state].first, *next; op; op = next) {
+                next = op->next;
+                if (op->cls != KV_COMMAND_NODE && op->cls != KV_COMMAND_WRITE) {
+                    kv_node_fail_stateless(node, op);
+                }
+            }
+        }
+    } while (node->n_ops + node->subscriptions.n != n_before);
+}
+
+static bool lacks_room_to_load(uint64_t store_bytes)
+{
+    const uint64_t loading = kv_budget_charged(KV_BUDGET_LOADING);
+
+    return loading > 0 && (kv_budget_is_tight() || store_bytes + loading > kv_budget_store_share());
+}
+
+/* The snapshot will replace the state, which only serves stale reads until then. */
+static void drop_state_if_due(struct kv_node *node, uint64_t bytes)
+{
+    const struct kv_replica_status *status = &node->replica_status;
+    struct kv_machine *stand_in;
+
+    node->memory.must_drop_state = status->fetch_index != 0 && node->unfit_index == 0 &&
+                                   bytes >= KV_DROPPED_STATE_BYTES_MIN && lacks_room_to_load(bytes);
+    if (!node->memory.must_drop_state || node->n_views > 0 ||
+        status->applied_index < status->commit_index) {
+        return;
+    }
+    fail_reads(node);
+    if (kv_machine_open_stand_in(node->machine, &stand_in) != 0) {
+        return;
+    }
+    KV_LOG(WARN,
+           "node",
+           "state_dropped",
+           "bytes=%" PRIu64 " snapshot=%" PRIu64 " reason=\"the memory does not hold both\"",
+           bytes,
+           status->fetch_index);
+    kv_node_replace_machine(node, stand_in);
+    node->memory.must_drop_state = false;
+    node->memory.has_no_state = true;
+}
+
+/* ---------------------------------------------------------------- each turn */
+
+bool kv_node_memory_turn(struct kv_node *node)
+{
+    struct kv_machine_memory memory;
+    bool has_more;
+
+    if (node->memory.has_no_state && node->replica_status.role == KV_ROLE_LEADER) {
+        kv_node_restart_stateless(node);
+    }
+    if (node->dead || kv_node_is_paused(node)) {
+        return !node->dead;
+    }
+    has_more = kv_machine_defragment(node->machine, KV_DEFRAG_WORK);
+    kv_machine_memory_get(node->machine, &memory);
+    /* Otherwise only entries free it, and a node without any request or subscription. */
+    if (memory.bytes > kv_budget_store_share() / 2 &&
+        (memory.has_dead || memory.pinned_bytes > 0)) {
+        has_more = kv_machine_reclaim(node->machine) || has_more;
+    }
+    if (has_more) {
+        node->again = true;
+        kv_node_spent(node, "reclaim");
+    }
+    narrow_pin_room_if_unused(node, memory.pinned_bytes);
+    drop_state_if_due(node, memory.bytes);
+    return !node->dead;
+}
+
+/* ---------------------------------------------------------------- the report */
+
+static uint64_t less(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *ret_report)
+{
+    const uint64_t loading = kv_budget_charged(KV_BUDGET_LOADING);
+    struct kv_machine_memory store;
+
+    kv_machine_memory_get(node->machine, &store);
+    *ret_report = (struct kv_memory_report){
+        kv_budget_limit(),
+        kv_budget_resident(),
+        {{"data",
+          less(store.bytes,
+               store.history_bytes + store.script_bytes + store.slack_bytes + store.pinned_bytes)},
+         {"history", store.history_bytes},
+         {"scripts", store.script_bytes},
+         {"slack", store.slack_bytes},
+         {"pinned", store.pinned_bytes},
+         {"loading", loading},
+         {"requests", kv_budget_charged(KV_BUDGET_REQUESTS)},
+         {"connections", kv_budget_charged(KV_BUDGET_CONNECTIONS)},
+         {"replies", kv_budget_charged(KV_BUDGET_REPLIES)},
+         {"events", kv_budget_charged(KV_BUDGET_EVENTS)},
+         {"other", less(kv_budget_resident(), store.bytes + loading + kv_budget_client_bytes())}}};
+}

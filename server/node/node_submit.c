@@ -1,0 +1,145 @@
+/* Whether the node takes an op, and which part of the node gets it. */
+#include "common/assert.h"
+#include "common/budget.h"
+#include "server/node/node_internal.h"
+
+#include <inttypes.h>
+
+/* Beyond its limits, the queue has a reserve of half their size for small requests. So clients with
+ * long pipelines, who may not even read their answers, cannot lock out the others. */
+static bool fits_queue(const struct kv_node *node, const struct kv_op *op, uint64_t bytes_max)
+{
+    const unsigned halves = op->is_one_of_many || op->bytes.size > KV_NET_LARGE_BYTES ? 2 : 3;
+
+    return node->n_ops <= (size_t)KV_NODE_REQUESTS_MAX / 2 * halves &&
+           node->ops_bytes <= bytes_max / 2 * halves;
+}
+
+/* 0, or why the op is not taken at all. */
+static int admit(struct kv_node *node, struct kv_op *op)
+{
+    const uint64_t bytes_max = kv_budget_bound(KV_NODE_REQUEST_BYTES_MAX, KV_BUDGET_BESIDE_SHARE);
+
+    if (node->stopping || node->dead) {
+        kv_node_fail_stopping(node, op);
+        return KV_SHUTTING_DOWN;
+    }
+    if (!fits_queue(node, op, bytes_max)) {
+        kv_node_fail(node,
+                     op,
+                     KV_BUSY,
+                     "%zu requests of %zu bytes are waiting here (limits %u and %" PRIu64 ")",
+                     node->n_ops,
+                     node->ops_bytes,
+                     KV_NODE_REQUESTS_MAX,
+                     bytes_max);
+        return KV_BUSY;
+    }
+    if (node->replica_status.cluster_id == 0 && node->replica_status.waits_for[0] &&
+        op->cls != KV_COMMAND_NODE) {
+        kv_node_fail(node,
+                     op,
+                     KV_NO_LEADER,
+                     "a new cluster begins when all its first members are up: node %" PRIu64
+                     " waits for %s; nothing was done",
+                     node->options.node_id,
+                     node->replica_status.waits_for);
+        return KV_NO_LEADER;
+    }
+    if (kv_machine_applied_index(node->machine) < node->restored_index &&
+        op->cls != KV_COMMAND_NODE) {
+        kv_node_fail(node, op, KV_NO_LEADER, "the restored cluster begins; nothing was done");
+        return KV_NO_LEADER;
+    }
+    if (kv_node_refuses_as_unfit(node, op)) {
+        kv_node_fail_unfit(node, op);
+        return KV_CORRUPT;
+    }
+    if (op->request->command_case == KV__REQUEST__COMMAND_SESSION_PARK) {
+        /* unreached: test_answers sends one */
+        kv_node_fail(node,
+                     op,
+                     KV_INVALID,
+                     "session_park is for the nodes alone: session_cancel ends a wait of your own");
+        return KV_INVALID;
+    }
+    if (op->request->command_case == KV__REQUEST__COMMAND_CACHE_USE && !op->remote &&
+        op != &node->cache_report.op) {
+        kv_node_fail(node, op, KV_INVALID, "cache_use is for the nodes alone: read the keys");
+        return KV_INVALID;
+    }
+    if (op->request->command_case == KV__REQUEST__COMMAND_RESTORED) {
+        kv_node_fail(node, op, KV_INVALID, "restored is for `kvd restore` alone");
+        return KV_INVALID;
+    }
+    if (kv_command_has_password(op->request)) {
+        kv_node_fail(node, op, KV_INVALID, "a password goes into the log only as its hash");
+        return KV_INVALID;
+    }
+    if (op->remote && !kv_node_is_member_change(op) &&
+        (op->cls != KV_COMMAND_WRITE || node->replica_status.role != KV_ROLE_LEADER)) {
+        kv_node_fail(node,
+                     op,
+                     op->cls == KV_COMMAND_WRITE ? KV_NOT_LEADER : KV_INVALID,
+                     "this node (%" PRIu64 ") does not lead",
+                     node->options.node_id);
+        return KV_NOT_LEADER;
+    }
+    return 0;
+}
+
+void kv_node_submit(struct kv_node *node, struct kv_op *op)
+{
+    op->state = KV_OP_NONE;
+    op->next = op->prev = NULL;
+    op->stream = NULL;
+    op->subscription = NULL;
+    op->backup = NULL;
+    op->log_read = NULL;
+    op->long_read = NULL;
+    node->n_ops++;
+    node->ops_bytes += op->bytes.size;
+    if (op->tracking) {
+        kv_tracking_submit(node, op);
+    }
+    /* The request of a subscription is borrowed only now, so it meets the gate when it begins. */
+    if (node->memory.has_no_state && op->cls != KV_COMMAND_NODE) {
+        kv_node_fail_stateless(node, op);
+    } else if (admit(node, op) == 0 &&
+               (op->cls == KV_COMMAND_SUBSCRIBE || kv_node_passes_gate(node, op))) {
+        kv_node_dispatch(node, op);
+    }
+}
+
+void kv_node_dispatch(struct kv_node *node, struct kv_op *op)
+{
+    if (op->is_progress) {
+        kv_node_progress(node, op);
+        return;
+    }
+    switch (op->cls) {
+    case KV_COMMAND_WRITE:
+        if (!op->may_skip_log || !kv_channels_publish_direct(node, op)) {
+            kv_node_queue_write(node, op);
+        }
+        return;
+    case KV_COMMAND_READ:
+    case KV_COMMAND_STREAM:
+        op->index = 0;
+        kv_node_move(node, op, kv_node_reads_here(node, op) ? KV_OP_INDEXED : KV_OP_READ);
+        return;
+    case KV_COMMAND_SUBSCRIBE:
+        kv_subscription_submit(node, op);
+        return;
+    default:
+        /* Validation has refused what is none, or not supported. */
+        KV_ASSERT(op->cls == KV_COMMAND_NODE);
+        if (kv_node_needs_index(node, op)) {
+            op->index = 0;
+            kv_node_move(node, op, KV_OP_READ);
+        } else {
+            kv_node_admin(node, op);
+        }
+        return;
+    }
+}

@@ -1,0 +1,232 @@
+#include "server/warnings.h"
+
+#include "common/format.h"
+#include "common/log.h"
+#include "common/spelling.h"
+#include "server/machine/access/users.h"
+#include "server/process.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum kind { DATA_GONE, STORE_FULL, STORE_NEARLY_FULL, LIMIT_ABOVE_MEMORY, TLS_FILES, OPTIONS };
+
+/* The log and the alerts know a kind by its name. */
+static const char *const names[KV_WARNING_KINDS] = {
+    [DATA_GONE] = "data-directory-gone",
+    [STORE_FULL] = "store-full",
+    [STORE_NEARLY_FULL] = "store-nearly-full",
+    [LIMIT_ABOVE_MEMORY] = "data-limit-above-memory",
+    [TLS_FILES] = "tls-files",
+    [OPTIONS] = "options",
+};
+
+enum {
+    LOOK_INTERVAL_MS = 1000,
+    /* A warning ends at less than it begins with, or a store at the border would flood the log. */
+    NEARLY_FULL_PERCENT = 80,
+    NEARLY_FULL_ENDS_PERCENT = 75,
+    /* A store is full when its largest value does not fit, but not with more room than this. */
+    FULL_ROOM_PERCENT = 10,
+    /* Hosts of one size differ by a few percent, and the first leader's memory sets the limit. */
+    MEMORY_TOLERANCE_PERCENT = 10,
+};
+
+static uint64_t percent_of(uint64_t bytes, unsigned percent)
+{
+    return bytes / 100 * percent;
+}
+
+static void add(struct kv_warning_list *list, enum kind kind, const char *format, ...)
+    KV_PRINTF(3, 4);
+
+static void add(struct kv_warning_list *list, enum kind kind, const char *format, ...)
+{
+    va_list arguments;
+
+    if (list->n < KV_WARNINGS_MAX) {
+        struct kv_warning *warning = &list->items[list->n++];
+
+        warning->kind = kind;
+        va_start(arguments, format);
+        kv_vformat(warning->text, sizeof warning->text, format, arguments);
+        va_end(arguments);
+    }
+}
+
+static unsigned count(const struct kv_warning_list *list, enum kind kind)
+{
+    unsigned n = 0;
+
+    for (size_t i = 0; i < list->n; i++) {
+        n += list->items[i].kind == kind;
+    }
+    return n;
+}
+
+/* ---------------------------------------------------------------- the troubles */
+
+static void look_at_store(const struct kv_warning_list *before,
+                          const struct kv_machine_settings *settings,
+                          uint64_t kept_bytes,
+                          struct kv_warning_list *found)
+{
+    const uint64_t limit = kv_settings_data_limit(settings);
+    const uint64_t most_room = percent_of(limit, FULL_ROOM_PERCENT);
+    const uint64_t room = settings->value_bytes < most_room ? settings->value_bytes : most_room;
+    const bool was_full = count(before, STORE_FULL) > 0;
+    const bool was_nearly_full = was_full || count(before, STORE_NEARLY_FULL) > 0;
+    const unsigned percent = was_nearly_full ? NEARLY_FULL_ENDS_PERCENT : NEARLY_FULL_PERCENT;
+    char size[KV_AMOUNT_TEXT_BYTES];
+    char bound[128] = "what the leader's memory holds: delete something, or add memory";
+
+    if (limit == 0) {
+        return;
+    }
+    if (limit == settings->data_bytes) {
+        kv_format(bound,
+                  sizeof bound,
+                  "its data-limit of %s: delete something, or raise the limit",
+                  kv_format_size(limit, size));
+    }
+    if (kept_bytes + room + (was_full ? room / 2 : 0) > limit) {
+        add(found, STORE_FULL, "the store is full, and refuses writes that exceed %s", bound);
+    } else if (kept_bytes >= percent_of(limit, percent)) {
+        add(found,
+            STORE_NEARLY_FULL,
+            "the store has reached %d %% of %s",
+            NEARLY_FULL_PERCENT,
+            bound);
+    }
+}
+
+static void look_at_memory(const struct kv_warnings *warnings,
+                           const struct kv_node_status *status,
+                           struct kv_warning_list *found)
+{
+    const uint64_t limit = status->settings.data_bytes;
+    const uint64_t fitting = warnings->fitting_bytes;
+    const unsigned percent = count(&warnings->current, LIMIT_ABOVE_MEMORY) > 0
+                                 ? NEARLY_FULL_ENDS_PERCENT
+                                 : NEARLY_FULL_PERCENT;
+    /* Without a limit the data itself is the measure. */
+    const bool is_above = limit == 0
+                              ? status->used_bytes >= percent_of(fitting, percent)
+                              : limit > fitting + percent_of(fitting, MEMORY_TOLERANCE_PERCENT);
+    char size[KV_AMOUNT_TEXT_BYTES], fitting_size[KV_AMOUNT_TEXT_BYTES];
+
+    if (warnings->memory_bytes != 0 && is_above) {
+        add(found,
+            LIMIT_ABOVE_MEMORY,
+            "data-limit is %s, but this node's memory of %" PRIu64
+            "MiB holds only %s of data: add memory, or lower the limit",
+            limit == 0 ? "0 (no limit)" : kv_format_size(limit, size),
+            (uint64_t)(warnings->memory_bytes / KV_MIB),
+            kv_format_size(fitting, fitting_size));
+    }
+}
+
+static void add_of_tls_files(void *list, const char *text)
+{
+    add(list, TLS_FILES, "%s", text);
+}
+
+static void add_of_options(void *list, const char *text)
+{
+    add(list, OPTIONS, "%s", text);
+}
+
+/* ---------------------------------------------------------------- the list */
+
+/* Logs the warnings of `list` that `other` lacks. Those of the options are logged when the options
+ * are read, also by --check-config. */
+static void
+log_changes(const struct kv_warning_list *list, const struct kv_warning_list *other, bool are_new)
+{
+    for (size_t i = 0; i < list->n; i++) {
+        const struct kv_warning *warning = &list->items[i];
+        bool is_news = warning->kind != OPTIONS;
+
+        for (size_t k = 0; k < other->n && is_news; k++) {
+            is_news = strcmp(other->items[k].text, warning->text) != 0;
+        }
+        if (is_news) {
+            KV_LOG(WARN,
+                   "kvd",
+                   are_new ? "warning" : "warning_ended",
+                   "kind=%s warning=\"%s\"",
+                   names[warning->kind],
+                   warning->text);
+        }
+    }
+}
+
+static void
+look(struct kv_warnings *warnings, const struct kv_node *node, const struct kv_node_status *status)
+{
+    const struct kv_machine *machine = kv_node_machine(node);
+    /* History and the cache give way to new data. */
+    const uint64_t kept_bytes =
+        status->used_bytes - status->history_bytes - kv_machine_estimate_cache_bytes(machine);
+    struct kv_warning_list found = {0};
+
+    if (status->is_data_gone) {
+        add(&found,
+            DATA_GONE,
+            "the data directory %.100s was deleted, moved or replaced, so this node stores nothing "
+            "more: save a backup before you stop it",
+            warnings->config->data_dir);
+    }
+    look_at_store(&warnings->current, &status->settings, kept_bytes, &found);
+    look_at_memory(warnings, status, &found);
+    kv_security_warn_of_files(warnings->security, add_of_tls_files, &found);
+    kv_security_warn_of_options(warnings->security,
+                                warnings->config,
+                                kv_machine_users(machine)->mode == KV__AUTH_MODE__AUTH_ON,
+                                add_of_options,
+                                &found);
+    log_changes(&warnings->current, &found, false);
+    log_changes(&found, &warnings->current, true);
+    warnings->current = found;
+    warnings->due_ms = status->uptime_ms + LOOK_INTERVAL_MS;
+}
+
+void kv_warnings_init(struct kv_warnings *warnings,
+                      const struct kv_config *config,
+                      const struct kv_security *security)
+{
+    struct kv_config automatic = *config;
+
+    automatic.max_data_bytes = KV_CONFIG_AUTO;
+    *warnings = (struct kv_warnings){
+        .config = config, .security = security, .memory_bytes = kv_process_memory(config)};
+    warnings->fitting_bytes = kv_config_data_limit(&automatic, warnings->memory_bytes);
+}
+
+void kv_warnings_update(struct kv_warnings *warnings,
+                        const struct kv_node *node,
+                        struct kv_node_status *status)
+{
+    if (status->uptime_ms >= warnings->due_ms) {
+        look(warnings, node, status);
+    }
+    for (enum kind kind = 0; kind <= OPTIONS; kind++) {
+        status->warnings[kind] =
+            (struct kv_warning_count){names[kind], count(&warnings->current, kind)};
+    }
+}
+
+void kv_warnings_fill_status(struct kv_warnings *warnings,
+                             struct kv_node *node,
+                             Kv__StatusResult *result)
+{
+    struct kv_node_status status;
+
+    kv_node_status_get(node, &status);
+    look(warnings, node, &status);
+    for (size_t i = 0; i < warnings->current.n; i++) {
+        warnings->texts[i] = warnings->current.items[i].text;
+    }
+    result->warnings = warnings->texts;
+    result->n_warnings = warnings->current.n;
+}

@@ -1,0 +1,102 @@
+/* The shares of the budget, and what it lets clients hold. */
+#include "common/budget.h"
+#include "common/limits.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define LIMIT (600 * KV_MIB)
+
+static int set_up(void **state)
+{
+    (void)state;
+    kv_budget_set_limit(LIMIT);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)kv_budget_charged(KV_BUDGET_REPLIES));
+    assert_int_equal(kv_budget_client_bytes(), 0);
+    return 0;
+}
+
+static void memory_that_nobody_charges_leaves_less_for_clients(void **state)
+{
+    (void)state;
+    assert_int_equal(kv_budget_client_share(), 100 * KV_MIB);
+    kv_budget_note_resident(428 * KV_MIB);
+    assert_int_equal(kv_budget_client_share(), 60 * KV_MIB);
+    assert_false(kv_budget_is_tight());
+    kv_budget_note_resident(520 * KV_MIB);
+    assert_int_equal(kv_budget_client_share(), KV_BUDGET_CLIENT_BYTES_MIN);
+    assert_true(kv_budget_is_tight());
+    assert_false(kv_budget_is_critical());
+    assert_true(kv_budget_fits_write(13 * KV_MIB));
+    assert_false(kv_budget_fits_write(14 * KV_MIB));
+    kv_budget_note_resident(LIMIT + 1);
+    assert_true(kv_budget_is_critical());
+}
+
+static void a_client_may_hold_little_until_the_share_is_exhausted(void **state)
+{
+    (void)state;
+    kv_budget_charge(KV_BUDGET_REPLIES, 60 * KV_MIB);
+    assert_int_equal(kv_budget_pressure(), KV_BUDGET_SHORT);
+    assert_int_equal(kv_budget_room(), 40 * KV_MIB);
+    kv_budget_charge(KV_BUDGET_REPLIES, 60 * KV_MIB);
+    assert_int_equal(kv_budget_pressure(), KV_BUDGET_FLOODED);
+    assert_true(kv_budget_may_hold(6 * KV_MIB));
+    assert_false(kv_budget_may_hold(7 * KV_MIB));
+    kv_budget_charge(KV_BUDGET_REPLIES, 60 * KV_MIB);
+    assert_int_equal(kv_budget_room(), KV_CONNECTION_SPARED_BYTES);
+}
+
+static void a_large_backlog_stops_growing_above_the_share(void **state)
+{
+    struct kv_buf large, small;
+
+    (void)state;
+    kv_buf_init(&large, LIMIT);
+    kv_buf_init(&small, LIMIT);
+    assert_non_null(kv_budget_reserve(&large, KV_MIB));
+    assert_int_equal(kv_budget_client_bytes(), KV_MIB);
+    kv_budget_charge(KV_BUDGET_REPLIES, 100 * KV_MIB);
+    assert_non_null(kv_budget_reserve(&large, KV_MIB));
+    assert_null(kv_budget_reserve(&large, KV_MIB + 1));
+    assert_non_null(kv_budget_reserve(&small, KV_KIB));
+    kv_budget_release(&large);
+    kv_budget_release(&small);
+}
+
+static void a_large_buffer_is_freed_only_when_memory_is_tight(void **state)
+{
+    struct kv_buf buf;
+
+    (void)state;
+    kv_buf_init(&buf, LIMIT);
+    assert_non_null(kv_buf_reserve(&buf, 8 * KV_MIB));
+    kv_budget_clear(&buf);
+    assert_int_equal(buf.capacity, 8 * KV_MIB);
+    kv_budget_note_resident(LIMIT);
+    kv_budget_clear(&buf);
+    assert_int_equal(buf.capacity, 0);
+}
+
+int main(void)
+{
+#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        CASE(memory_that_nobody_charges_leaves_less_for_clients),
+        CASE(a_client_may_hold_little_until_the_share_is_exhausted),
+        CASE(a_large_backlog_stops_growing_above_the_share),
+        CASE(a_large_buffer_is_freed_only_when_memory_is_tight),
+    };
+#undef CASE
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
