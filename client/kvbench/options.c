@@ -3,6 +3,7 @@
 #include "client/kvbench/support.h"
 #include "common/limits.h"
 #include "common/spelling.h"
+#include "common/text.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -250,15 +251,23 @@ static bool set_amount(struct options *o, int option, const char *text)
 static const char *read_password(const char *path)
 {
     static char line[KV_PASSWORD_BYTES_MAX + sizeof "\r\n"];
+    uint8_t raw[KV_PASSWORD_FILE_BYTES_MAX];
     FILE *file = fopen(path, "r");
+    struct kv_error error;
+    struct kv_buf scratch;
+    struct kv_slice text;
 
     if (!file) {
         bench_fail("cannot read %s: %s", path, strerror(errno));
     }
-    if (!fgets(line, sizeof line, file)) {
-        line[0] = '\0';
-    }
+    text = kv_slice_of(raw, fread(raw, 1, sizeof raw, file));
     (void)fclose(file);
+    kv_buf_init(&scratch, 2 * sizeof raw);
+    if (kv_text_password(text, path, &scratch, &text, &error) < 0) {
+        bench_fail("%s", error.message);
+    }
+    snprintf(line, sizeof line, "%.*s", (int)text.size, (const char *)text.data);
+    kv_buf_deinit(&scratch);
     line[strcspn(line, "\r\n")] = '\0';
     if (line[0] == '\0' || strlen(line) > KV_PASSWORD_BYTES_MAX) {
         bench_fail(

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 /* ---------------------------------------------------------------- settings */
 
@@ -212,6 +213,25 @@ static int wrong_setting(struct kvctl *kvctl, const char *unit)
         kvctl, "config set: %s must be %s, not \"%.100s\"", kvctl->args.arguments[0], forms, text);
 }
 
+/* Prints the node's warnings about the size of the store and its limit. A failure prints nothing.
+ */
+static void warn_of_data_limit(struct kvctl *kvctl, struct kv_client *client, const char *who)
+{
+    struct kv_call_options options = kvctl_call_options(kvctl);
+    struct kv_node_info info;
+
+    if (kv_status(client, &options, &info, NULL) < 0) {
+        return;
+    }
+    fflush(kvctl->out);
+    for (size_t i = 0; i < info.n_warnings; i++) {
+        if (strstr(info.warnings[i], "the store ") || strstr(info.warnings[i], "data-limit")) {
+            kvctl_print_line(kvctl->err, "%s: warning: %s", who, info.warnings[i]);
+        }
+    }
+    kv_node_info_free(&info);
+}
+
 static int set_setting(struct kvctl *kvctl, const char *unit)
 {
     struct kv_call_options options = kvctl_call_options(kvctl);
@@ -237,6 +257,12 @@ static int set_setting(struct kvctl *kvctl, const char *unit)
     case KVCTL_VALUE:
         fprintf(kvctl->out, "%" PRIu64 "\n", previous);
         break;
+    }
+    /* A follower has applied the change when it has answered a read. */
+    options.serializable = false;
+    if (strcmp(name, "data-limit") == 0 &&
+        kv_config_get(kvctl->client, name, &options, &value, &error) == 0) {
+        warn_of_data_limit(kvctl, kvctl->client, "kvctl config set");
     }
     return KVCTL_OK;
 }
@@ -393,6 +419,47 @@ print_security(struct kvctl *kvctl, const char *endpoint, const Kv__StatusResult
     print_warnings(kvctl, endpoint, status);
 }
 
+static void print_memory_json(FILE *out, const Kv__StatusResult *status)
+{
+    fprintf(out,
+            ",\"memory_limit_bytes\":%" PRIu64 ",\"resident_bytes\":%" PRIu64
+            ",\"data_room_bytes\":%" PRIu64 ",\"memory\":{",
+            status->memory_limit_bytes,
+            status->resident_bytes,
+            status->data_room_bytes);
+    for (size_t i = 0; i < status->n_memory; i++) {
+        fputs(i ? "," : "", out);
+        kvctl_print_json_string(out, status->memory[i]->name);
+        fprintf(out, ":%" PRIu64, status->memory[i]->bytes);
+    }
+    fputc('}', out);
+}
+
+/* Only for people: scripts read one line for each endpoint. Parts below 1 MiB are left out. */
+static void print_memory(struct kvctl *kvctl, const Kv__StatusResult *status)
+{
+    const char *separator = ": ";
+
+    if (status->memory_limit_bytes == 0 || !isatty(fileno(kvctl->out))) {
+        return;
+    }
+    fprintf(kvctl->out,
+            "  memory %llu of %llu MiB",
+            status->resident_bytes / KV_MIB,
+            status->memory_limit_bytes / KV_MIB);
+    for (size_t i = 0; i < status->n_memory; i++) {
+        if (status->memory[i]->bytes >= KV_MIB) {
+            fprintf(kvctl->out,
+                    "%s%s %llu",
+                    separator,
+                    status->memory[i]->name,
+                    status->memory[i]->bytes / KV_MIB);
+            separator = ", ";
+        }
+    }
+    fputc('\n', kvctl->out);
+}
+
 static void print_info_json(FILE *out, const char *endpoint, const struct kv_node_info *info)
 {
     const Kv__StatusResult *status = ((const Kv__Reply *)info->memory)->status;
@@ -460,6 +527,7 @@ static void print_info_json(FILE *out, const char *endpoint, const struct kv_nod
             ",\"cache_keys\":%" PRIu64 ",\"evictions\":%" PRIu64,
             info->cache_keys,
             info->evictions);
+    print_memory_json(out, status);
     print_security_json(out, status);
     fputc('}', out);
 }
@@ -534,6 +602,7 @@ static void print_info(struct kvctl *kvctl, const char *endpoint, const struct k
                 status->upgrade_waits);
     }
     print_security(kvctl, endpoint, status);
+    print_memory(kvctl, status);
 }
 
 static void status_of(
@@ -585,6 +654,8 @@ static void health_of(
     } else {
         fprintf(kvctl->out, kvctl->in_table ? "%s\thealthy\n" : "%s: healthy\n", endpoint);
     }
+    /* A full store answers reads. */
+    warn_of_data_limit(kvctl, client, endpoint);
 }
 
 int kvctl_run_health(struct kvctl *kvctl)

@@ -1,14 +1,40 @@
 /* kvctl's commands on scripts and libraries of functions. */
 #include "client/kvctl/kvctl.h"
+#include "common/text.h"
 
 #include <inttypes.h>
 #include <math.h>
+#include <string.h>
 
 #define MORE KVCTL_MORE_BIT
 
 static struct kv_bytes bytes_of(ProtobufCBinaryData data)
 {
     return kv_bytes_of(data.data, data.len);
+}
+
+/* Reads the i-th word as kvctl_value() does. Lua takes neither a byte-order mark nor UTF-16. */
+static int read_source(struct kvctl_call *call, size_t i, ProtobufCBinaryData *ret_text)
+{
+    struct kv_error error;
+    struct kv_buf scratch;
+    struct kv_slice text;
+    int code = kvctl_value(call, i, ret_text);
+
+    if (code != KVCTL_OK) {
+        return code;
+    }
+    kv_buf_init(&scratch, 2 * KV_VALUE_BYTES_MAX);
+    text = kv_slice_of(ret_text->data, ret_text->len);
+    if (kv_text_decode(text, call->args->arguments[i], KV_TEXT_COPIED, &scratch, &text, &error) <
+        0) {
+        code = kvctl_usage(call->kvctl, "%s", error.message);
+    } else if (text.size > 0 && text.data != ret_text->data) {
+        ret_text->data = memcpy(kvctl_alloc(call, text.size), text.data, text.size);
+    }
+    ret_text->len = text.size;
+    kv_buf_deinit(&scratch);
+    return code;
 }
 
 /* ---------------------------------------------------------------- running */
@@ -36,7 +62,7 @@ static int fill_script(struct kvctl_call *call, Kv__Script__SourceCase source)
     /* The three sources share their place. */
     command->text = kvctl_word(call, 0);
     if (source == KV__SCRIPT__SOURCE_TEXT) {
-        code = kvctl_value(call, 0, &command->text);
+        code = read_source(call, 0, &command->text);
     }
     if (code != KVCTL_OK || args->n_arguments == 1) {
         return code;
@@ -206,7 +232,7 @@ static int fill_script_load(struct kvctl_call *call)
 {
     Kv__ScriptLoad *command = kvctl_begin(call, KV__REQUEST__COMMAND_SCRIPT_LOAD);
 
-    return kvctl_value(call, 0, &command->text);
+    return read_source(call, 0, &command->text);
 }
 
 static int fill_script_exists(struct kvctl_call *call)
@@ -255,9 +281,14 @@ static int fill_script_flush(struct kvctl_call *call)
 static int fill_function_load(struct kvctl_call *call)
 {
     Kv__LibraryLoad *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIBRARY_LOAD);
+    int code = KVCTL_OK;
 
     command->replace = call->args->set[KVCTL_REPLACE];
-    return kvctl_values(call, 0, &command->texts, &command->n_texts);
+    command->texts = kvctl_words(call, 0, &command->n_texts);
+    for (size_t i = 0; i < command->n_texts && code == KVCTL_OK; i++) {
+        code = read_source(call, i, &command->texts[i]);
+    }
+    return code;
 }
 
 /* Without a name: function flush. */

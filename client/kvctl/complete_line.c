@@ -107,14 +107,7 @@ static void print_for_bash(FILE *out, const char *text, char quote)
 /* Control characters would act on the terminal, or begin another line of this output. */
 static bool is_printable(struct kv_bytes text)
 {
-    const uint8_t *p = text.data;
-
-    for (size_t i = 0; i < text.size; i++) {
-        if (p[i] < 0x20 || p[i] == 0x7f || (i > 0 && p[i - 1] == 0xc2 && p[i] < 0xa0)) {
-            return false;
-        }
-    }
-    return kvctl_is_text(text);
+    return !kvctl_has_control(text) && kvctl_is_text(text);
 }
 
 static void add(struct kvctl_offers *offers, const char *text, const char *help)

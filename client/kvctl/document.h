@@ -1,13 +1,14 @@
 /* Inside kvctl: typed keys outside of a cluster: a document, as export writes and import reads it.
  *
  * In a file a document is a mapping of keys to values. A text is a string. A mapping whose names
- * begin with "$" is a typed value: {"$counter": 5}, {"$hash": {NAME: VALUE}}, {"$list": [...]},
+ * are these is a typed value: {"$counter": 5}, {"$hash": {NAME: VALUE}}, {"$list": [...]},
  * {"$set": [...]}, {"$zset": {MEMBER: SCORE}}, {"$stream": [...]} (document_stream.h), {"$base64":
  * "..."} for bytes that are no text,
  * {"$string": ...}, the last one so that "$ttl_ms", "$lease" and "$flags" can stand beside it. A
  * field of a hash is a text, {"$base64": ...}, or either with "$ttl_ms" beside it. Any other
  * mapping holds keys that begin with its own name and a slash. A name that is no text, or begins
- * with "$", is "$base64:...". YAML may say !counter 5 for {$counter: 5}, and likewise for the other
+ * with "$", is written as "$base64:..."; one that resembles no type, such as "$ref", is also read
+ * as it stands. YAML may say !counter 5 for {$counter: 5}, and likewise for the other
  * types.
  *
  * Settings files of other programs are read as well: see enum kvctl_notation. Each becomes a tree
@@ -216,7 +217,7 @@ int kvctl_read_dump(struct kvctl_document *document,
 /* Whether it tells editors where the file's schema is: no setting. */
 bool kvctl_is_schema(const struct kvctl_node *node);
 /* Whether it is {"$hash": ...} or the like. */
-bool kvctl_is_typed(const struct kvctl_node *node);
+bool kvctl_is_typed(const struct kvctl_reading *reading, const struct kvctl_node *node);
 /* The bytes that a name stands for. KV_INVALID, said, KV_NO_MEMORY. */
 int kvctl_read_name(struct kvctl_document *document,
                     const struct kvctl_node *node,
@@ -257,7 +258,9 @@ int kvctl_document_write(const struct kvctl_document *document,
 int kvctl_entry_write_json(const struct kvctl_entry *entry,
                            FILE *file,
                            struct kv_error *ret_error) KV_MUST_CHECK;
-/* A node with all that is below it, likewise. */
-void kvctl_node_write_json(const struct kvctl_node *node, FILE *file);
+/* A node with all that is below it, likewise. `quote` writes each string. */
+void kvctl_node_write_json(const struct kvctl_node *node,
+                           void (*quote)(FILE *file, const char *text, size_t size),
+                           FILE *file);
 
 #endif

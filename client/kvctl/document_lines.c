@@ -180,6 +180,7 @@ static int read_quoted(struct reader *reader, struct kv_bytes *ret_value)
 /* Behind the =, to the end of its line. */
 static int read_env_value(struct reader *reader, struct kv_bytes *ret_value)
 {
+    const bool follows_blank = blank_size(reader->p, reader->end) > 0;
     size_t line = reader->line;
     struct kv_bytes rest;
     const char *p;
@@ -202,8 +203,14 @@ static int read_env_value(struct reader *reader, struct kv_bytes *ret_value)
     }
     rest = take_line(reader);
     p = rest.data;
+    if (follows_blank && rest.size > 1 && p[0] == '#' && !is_blank(p[1])) {
+        kvctl_note(reader->document,
+                   line,
+                   "the value is empty: a # after a blank begins a comment, except in quotes");
+    }
+    /* As in a shell, a # right after the = belongs to the value. */
     for (size_t i = 0; i < rest.size; i++) {
-        if (p[i] == '#' && (i == 0 || is_blank(p[i - 1]))) {
+        if (p[i] == '#' && (i == 0 ? follows_blank : is_blank(p[i - 1]))) {
             rest.size = i;
         }
     }
@@ -231,7 +238,7 @@ static int read_env_line(struct reader *reader)
         start += 7;
     }
     name = trim(start, equals && equals > start ? equals : start);
-    if (!is_name(name)) {
+    if (!equals || !is_name(name)) {
         take_line(reader);
         return kvctl_wrong(reader->document,
                            line,

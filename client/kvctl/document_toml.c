@@ -1,4 +1,4 @@
-/* TOML 1.0 to a tree. Debian has parsers for C++ only, and they turn 1.10 into a double: here
+/* TOML 1.1 to a tree. Debian has parsers for C++ only, and they turn 1.10 into a double: here
  * numbers and dates stay the text that was written. */
 #include "client/kvctl/document.h"
 #include "common/text.h"
@@ -69,10 +69,11 @@ static int end_line(struct reader *reader)
 /* Behind the backslash. */
 static int take_escape(struct reader *reader, uint8_t **out, bool lines)
 {
-    static const char from[] = "btnfr\"\\";
-    static const char to[] = "\b\t\n\f\r\"\\";
+    static const char from[] = "btnfre\"\\";
+    static const char to[] = "\b\t\n\f\r\033\"\\";
     char c = peek(reader);
     const char *at = c ? strchr(from, c) : NULL;
+    const int n_digits = c == 'x' ? 2 : c == 'u' ? 4 : c == 'U' ? 8 : 0;
     uint32_t character = 0;
 
     if (at) {
@@ -86,18 +87,17 @@ static int take_escape(struct reader *reader, uint8_t **out, bool lines)
         }
         return 0;
     }
-    reader->p += c == 'u' || c == 'U';
-    for (int i = c == 'u' ? 4 : c == 'U' ? 8 : 0; i > 0; i--, reader->p++) {
+    reader->p += n_digits > 0;
+    for (int i = n_digits; i > 0; i--, reader->p++) {
         const char *digits = "0123456789abcdef";
         const char *digit = peek(reader) ? strchr(digits, peek(reader) | 0x20) : NULL;
 
         if (!digit) {
-            return wrong(reader, "\\u needs four hexadecimal digits, \\U eight");
+            return wrong(reader, "\\u needs four hexadecimal digits, \\U eight, \\x two");
         }
         character = character << 4 | (uint32_t)(digit - digits);
     }
-    if ((c != 'u' && c != 'U') || character > 0x10ffff ||
-        (character >= 0xd800 && character < 0xe000)) {
+    if (n_digits == 0 || character > 0x10ffff || (character >= 0xd800 && character < 0xe000)) {
         return wrong(reader,
                      "this is not an escape of TOML: write \\\\ for a backslash, or put the string "
                      "in single quotes");
@@ -350,11 +350,11 @@ static int read_next(struct reader *reader)
     struct kvctl_node *open = reader->open[reader->n_open - 1];
     bool array = open->kind == KVCTL_SEQUENCE;
     char close = array ? ']' : '}';
-    char c = array ? skip_lines(reader) : skip_blanks(reader);
+    char c = skip_lines(reader);
 
     if (c == ',' && open->first) {
         reader->p++;
-        c = array ? skip_lines(reader) : skip_blanks(reader);
+        c = skip_lines(reader);
     } else if (c != close && open->first) {
         return wrong(reader, array ? "expected a comma or ]" : "expected a comma or }");
     }

@@ -150,6 +150,10 @@ static int read_member(struct reader *reader, struct kvctl_node *node)
     int status;
 
     if (kvctl_is_schema(node)) {
+        kvctl_note(reader->document,
+                   node->line,
+                   "\"$schema\" is left out: it is for editors; write a key of this name as "
+                   "$base64:JHNjaGVtYQ==");
         return 0;
     }
     status = kvctl_read_name(reader->document, node, &name);
@@ -159,7 +163,7 @@ static int read_member(struct reader *reader, struct kvctl_node *node)
     if (status < 0 || is_left_out(reader, node, key)) {
         return status;
     }
-    if ((node->kind == KVCTL_MAPPING && !kvctl_is_typed(node)) || by_path) {
+    if ((node->kind == KVCTL_MAPPING && !kvctl_is_typed(reader->reading, node)) || by_path) {
         node->text = key; /* what its members' keys begin with */
         reader->tail->queue = node;
         reader->tail = node;
@@ -189,7 +193,7 @@ static void queue_roots(struct reader *reader, struct kvctl_node *root, struct k
         if (root->kind == KVCTL_NULL) {
             continue;
         }
-        if (root->kind != KVCTL_MAPPING || kvctl_is_typed(root)) {
+        if (root->kind != KVCTL_MAPPING || kvctl_is_typed(reader->reading, root)) {
             kvctl_wrong(reader->document,
                         root->line,
                         "expected a mapping of keys to values (KEY: VALUE); for other files use "

@@ -2,6 +2,7 @@
 #include "client/kvctl/document_stream.h"
 #include "common/limits.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <kv/keys.h>
 #include <math.h>
@@ -44,7 +45,39 @@ int kvctl_decode_text(struct kvctl_document *document,
     return 0;
 }
 
-/* A $ in a settings file of another program is more often a name than a type that is misspelled. */
+static const char *const marks[] = {"$string",
+                                    "$base64",
+                                    "$counter",
+                                    "$hash",
+                                    "$list",
+                                    "$set",
+                                    "$zset",
+                                    "$stream",
+                                    "$limiter",
+                                    "$ttl_ms",
+                                    "$lease",
+                                    "$flags"};
+
+static const char *mark_at(size_t i)
+{
+    return marks[i];
+}
+
+/* Tells whether the name is a member of typed values, or a misspelling of one. Other names that
+ * begin with $ are those of other programs, such as $ref and $id. */
+static bool is_mark(struct kv_bytes name)
+{
+    char text[16];
+    const char *nearest;
+
+    if (name.size < 2 || name.size >= sizeof text || *(const char *)name.data != '$') {
+        return false;
+    }
+    snprintf(text, sizeof text, "%.*s", (int)name.size, (const char *)name.data);
+    nearest = kvctl_nearest(text, mark_at, sizeof marks / sizeof marks[0]);
+    return nearest && nearest[1] == tolower((unsigned char)text[1]);
+}
+
 static int unknown_type(struct kvctl_document *document, const struct kvctl_node *node)
 {
     struct kv_bytes name =
@@ -77,7 +110,7 @@ int kvctl_read_name(struct kvctl_document *document,
                                  kv_bytes_of(text + mark.size, node->name.size - mark.size),
                                  ret_name);
     }
-    if (node->name.size > 0 && ((const char *)node->name.data)[0] == '$') {
+    if (is_mark(node->name)) {
         return unknown_type(document, node);
     }
     *ret_name = node->name;
@@ -89,13 +122,17 @@ bool kvctl_is_schema(const struct kvctl_node *node)
     return node->kind == KVCTL_SCALAR && kvctl_bytes_equal(node->name, kv_bytes_str("$schema"));
 }
 
-bool kvctl_is_typed(const struct kvctl_node *node)
+bool kvctl_is_typed(const struct kvctl_reading *reading, const struct kvctl_node *node)
 {
     const struct kvctl_node *first = node->kind == KVCTL_MAPPING ? node->first : NULL;
 
     first = first && kvctl_is_schema(first) ? first->next : first;
-    return first && first->name.size > 0 && ((const char *)first->name.data)[0] == '$' &&
-           !kvctl_has_prefix(first->name, kv_bytes_of(BASE64_MARK, strlen(BASE64_MARK)));
+    if (!first || kvctl_has_prefix(first->name, kv_bytes_str(BASE64_MARK))) {
+        return false;
+    }
+    /* An export encodes every other name with a $, so there it is a type of a later release. */
+    return reading->exported ? kvctl_has_prefix(first->name, kv_bytes_str("$"))
+                             : is_mark(first->name);
 }
 
 static bool is_scalar(const struct kvctl_node *node)
@@ -533,7 +570,7 @@ static int write_json(struct reader *reader, const struct kvctl_node *node, stru
     void *memory = NULL;
 
     if (file) {
-        kvctl_node_write_json(node, file);
+        kvctl_node_write_json(node, kvctl_store_json_text, file);
         if (fclose(file) == 0) {
             memory = kv_arena_copy(reader->document->arena, text, size);
         }
@@ -551,7 +588,7 @@ read_list(struct reader *reader, const struct kvctl_node *node, struct kvctl_ent
 
     for (const struct kvctl_node *child = node->first; child && status == 0; child = child->next) {
         bool nested = (child->kind == KVCTL_MAPPING || child->kind == KVCTL_SEQUENCE) &&
-                      !kvctl_is_typed(child);
+                      !kvctl_is_typed(reader->reading, child);
 
         if (child->kind == KVCTL_NULL && child->text.size > 0 &&
             reader->reading->nulls == KVCTL_NULLS_SKIPPED) {

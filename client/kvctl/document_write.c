@@ -304,12 +304,14 @@ make_entry(struct maker *maker, const struct kvctl_entry *entry, struct kvctl_no
 
 /* ---------------------------------------------------------------- JSON */
 
-void kvctl_node_write_json(const struct kvctl_node *node, FILE *file)
+void kvctl_node_write_json(const struct kvctl_node *node,
+                           void (*quote)(FILE *file, const char *text, size_t size),
+                           FILE *file)
 {
     bool mapping = node->kind == KVCTL_MAPPING;
 
     if (node->kind == KVCTL_SCALAR) {
-        kvctl_print_json_text(file, node->text.size ? node->text.data : "", node->text.size);
+        quote(file, node->text.size ? node->text.data : "", node->text.size);
         return;
     }
     if (node->kind == KVCTL_BARE_SCALAR) {
@@ -323,11 +325,11 @@ void kvctl_node_write_json(const struct kvctl_node *node, FILE *file)
     fputc(mapping ? '{' : '[', file);
     for (const struct kvctl_node *child = node->first; child; child = child->next) {
         if (mapping) {
-            kvctl_print_json_text(file, child->name.size ? child->name.data : "", child->name.size);
+            quote(file, child->name.size ? child->name.data : "", child->name.size);
             fputs(": ", file);
         }
         /* No deeper than KVCTL_DEPTH_MAX. */
-        kvctl_node_write_json(child, file);
+        kvctl_node_write_json(child, quote, file);
         fputs(child->next ? ", " : "", file);
     }
     fputc(mapping ? '}' : ']', file);
@@ -343,7 +345,7 @@ int kvctl_entry_write_json(const struct kvctl_entry *entry, FILE *file, struct k
     kv_arena_init(&arena, TREE_BYTES_MAX);
     status = make_entry(&maker, entry, &node);
     if (status == 0) {
-        kvctl_node_write_json(node, file);
+        kvctl_node_write_json(node, kvctl_print_json_text, file);
     }
     kv_arena_deinit(&arena);
     return status;
@@ -354,19 +356,20 @@ static void write_json_member(FILE *file, const struct kvctl_node *node, bool fi
     fputs(first ? "\n  " : ",\n  ", file);
     kvctl_print_json_text(file, node->name.size ? node->name.data : "", node->name.size);
     fputs(": ", file);
-    kvctl_node_write_json(node, file);
+    kvctl_node_write_json(node, kvctl_print_json_text, file);
 }
 
 /* ---------------------------------------------------------------- YAML */
 
-/* What other readers of YAML would not take for a text is quoted. */
+/* What other readers of YAML would not take for a text is quoted: the booleans, nulls, numbers,
+ * dates, merge key and value key of YAML 1.1 and 1.2, and Ruby's :symbols. */
 static bool is_special(struct kv_bytes text)
 {
     static const char *const words[] = {
-        "true", "false", "yes", "no", "on", "off", "null", "~", "y", "n", ".nan", ".inf", "<<"};
+        "true", "false", "yes", "no", "on", "off", "null", "~", "y", "n", "<<", "="};
     const char *p = text.data;
 
-    if (text.size == 0 || strchr("0123456789+-.", p[0])) {
+    if (text.size == 0 || strchr("0123456789+-.:", p[0])) {
         return true;
     }
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
@@ -404,8 +407,24 @@ static yaml_scalar_style_t style_of(const struct kvctl_node *node, struct kv_byt
 static bool
 emit_scalar(yaml_emitter_t *emitter, const struct kvctl_node *node, struct kv_bytes text)
 {
+    const char *exponent =
+        node && node->kind == KVCTL_BARE_SCALAR ? memchr(text.data, 'e', text.size) : NULL;
     yaml_event_t event;
+    char number[40];
 
+    /* In YAML 1.1 the score 1e+20 is a text: a float has a point. */
+    if (exponent && !memchr(text.data, '.', text.size)) {
+        const int size = (int)(exponent - (const char *)text.data);
+
+        snprintf(number,
+                 sizeof number,
+                 "%.*s.0%.*s",
+                 size,
+                 (const char *)text.data,
+                 (int)text.size - size,
+                 exponent);
+        text = kv_bytes_str(number);
+    }
     return yaml_scalar_event_initialize(&event,
                                         NULL,
                                         NULL,
@@ -456,12 +475,18 @@ static bool emit(yaml_emitter_t *emitter, const struct kvctl_node *node)
     return emit_end(emitter, node);
 }
 
+/* libyaml passes whole characters. All but ASCII are in double quotes, where escapes are read. */
+static int write_yaml(void *file, unsigned char *text, size_t size)
+{
+    return kvctl_print_quoted(file, kv_bytes_of(text, size));
+}
+
 static bool begin_yaml(yaml_emitter_t *emitter, FILE *file)
 {
     static const struct kvctl_node root = {.kind = KVCTL_MAPPING};
     yaml_event_t event;
 
-    yaml_emitter_set_output_file(emitter, file);
+    yaml_emitter_set_output(emitter, write_yaml, file);
     yaml_emitter_set_unicode(emitter, 1);
     yaml_emitter_set_width(emitter, -1);
     return yaml_stream_start_event_initialize(&event, YAML_UTF8_ENCODING) &&

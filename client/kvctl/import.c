@@ -23,7 +23,7 @@ struct kv_range_spec kvctl_prefix_spec(const char *prefix)
 int kvctl_local_fault(struct kvctl *kvctl, const struct kv_error *error)
 {
     fflush(kvctl->out);
-    fprintf(kvctl->err, "kvctl %s: %s\n", kvctl->args.command->name, error->message);
+    kvctl_print_line(kvctl->err, "kvctl %s: %s", kvctl->args.command->name, error->message);
     return error->status == KV_INVALID ? KVCTL_USAGE : KVCTL_LOCAL;
 }
 
@@ -49,10 +49,8 @@ void kvctl_tell_notes(struct kvctl *kvctl, const struct kvctl_document *document
     fflush(kvctl->out);
     for (size_t i = 0; i < document->n_mistakes; i++) {
         if (document->mistakes[i].note == notes) {
-            fprintf(kvctl->err,
-                    "kvctl %s: %s\n",
-                    kvctl->args.command->name,
-                    document->mistakes[i].text);
+            kvctl_print_line(
+                kvctl->err, "kvctl %s: %s", kvctl->args.command->name, document->mistakes[i].text);
         }
     }
 }
@@ -72,6 +70,42 @@ const char *kvctl_path(struct kvctl *kvctl, struct kv_arena *arena, const char *
     return path;
 }
 
+/* Here a word is a path, as in a file. `del --prefix` and `range` take it as it is. */
+static void warn_of_left_out(struct kvctl *kvctl, const char *word, uint64_t n_keys)
+{
+    if (n_keys == 0) {
+        return;
+    }
+    fprintf(kvctl->err,
+            "kvctl %s: left out %" PRIu64 " key%s with the prefix \"",
+            kvctl->args.command->name,
+            n_keys,
+            n_keys == 1 ? "" : "s");
+    kvctl_print_escaped(kvctl->err, kv_bytes_str(word));
+    fputs("\" outside of \"", kvctl->err);
+    kvctl_print_escaped(kvctl->err, kv_bytes_str(word));
+    fputs("/\": a prefix that ends with a letter or digit gets a slash\n", kvctl->err);
+}
+
+/* Counts the keys that begin with the word and lie outside of its path. Returns 0 after a failure:
+ * the command does not need them. */
+static uint64_t
+count_outside(struct kvctl *kvctl, const char *word, const char *path, int64_t at_revision)
+{
+    const struct kv_get_options options = {
+        .at_revision = at_revision, .call = kvctl_call_options(kvctl), .permitted_only = true};
+    const struct kv_range_spec all = kvctl_prefix_spec(word);
+    const struct kv_range_spec below = kvctl_prefix_spec(path);
+    uint64_t n_all, n_below;
+    struct kv_error error;
+
+    if (strcmp(word, path) == 0 || kv_count(kvctl->client, &all, &options, &n_all, &error) != 0 ||
+        kv_count(kvctl->client, &below, &options, &n_below, &error) != 0) {
+        return 0;
+    }
+    return n_all > n_below ? n_all - n_below : 0;
+}
+
 int kvctl_load_path(struct kvctl *kvctl,
                     struct kv_arena *arena,
                     const char *word,
@@ -88,6 +122,11 @@ int kvctl_load_path(struct kvctl *kvctl,
     if (code == KVCTL_OK && document->n_entries == 0 && path != word) {
         code = kvctl_load_range(kvctl, &range, at_revision, document);
         *ret_path = document->n_entries > 0 ? word : path;
+    }
+    if (code == KVCTL_OK) {
+        const uint64_t n_outside = count_outside(kvctl, word, path, document->revision);
+
+        warn_of_left_out(kvctl, word, n_outside - (n_outside > 0 && *ret_path == word));
     }
     return code;
 }
@@ -174,13 +213,15 @@ int kvctl_run_export(struct kvctl *kvctl)
 
 /* ---------------------------------------------------------------- import */
 
-/* Leaves the keys that begin with the prefix, or, when there is none, the key that is called so. */
-static void keep_prefix(struct kvctl_document *document, const char *path, const char *word)
+/* Leaves the keys that begin with the prefix, or, when there is none, the key that is called so.
+ * Returns how many others began with the word. */
+static size_t keep_prefix(struct kvctl_document *document, const char *path, const char *word)
 {
     struct kv_bytes prefix = kv_bytes_str(path);
-    size_t n = 0;
+    size_t n = 0, n_of_word = 0;
 
     for (size_t i = 0; i < document->n_entries; i++) {
+        n_of_word += kvctl_has_prefix(document->entries[i].key, kv_bytes_str(word));
         if (kvctl_has_prefix(document->entries[i].key, prefix)) {
             document->entries[n++] = document->entries[i];
         }
@@ -191,6 +232,7 @@ static void keep_prefix(struct kvctl_document *document, const char *path, const
         }
     }
     document->n_entries = n;
+    return n_of_word - n;
 }
 
 /* The index of an option's value among its words; KVCTL_USAGE, said. */
@@ -270,7 +312,7 @@ static int read_document(struct kvctl *kvctl, const char *path, struct kvctl_doc
     }
     kvctl_tell_notes(kvctl, document, true);
     if (prefix) {
-        keep_prefix(document, path, prefix);
+        warn_of_left_out(kvctl, prefix, keep_prefix(document, path, prefix));
     }
     return KVCTL_OK;
 }
@@ -474,6 +516,7 @@ static int load_both(struct kvctl *kvctl,
 
 int kvctl_run_rollback(struct kvctl *kvctl)
 {
+    const char *prefix = kvctl->args.strings[KVCTL_PREFIX];
     struct kv_arena arena;
     struct kvctl_document present = {.arena = &arena};
     struct kvctl_document past = {.arena = &arena};
@@ -490,6 +533,12 @@ int kvctl_run_rollback(struct kvctl *kvctl)
         kvctl_is_path(scope.start)) {
         scope = kvctl_prefix_spec(kvctl_path(kvctl, &arena, kvctl->args.arguments[0]));
         code = load_both(kvctl, &scope, &past, &present);
+    }
+    if (code == KVCTL_OK && prefix) {
+        warn_of_left_out(
+            kvctl,
+            prefix,
+            count_outside(kvctl, prefix, kvctl_path(kvctl, &arena, prefix), past.revision));
     }
     if (code == KVCTL_OK) {
         forget_expiry(&past);

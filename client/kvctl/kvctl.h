@@ -395,6 +395,14 @@ void kvctl_base64_encode(struct kv_bytes bytes, char *ret_text);
 bool kvctl_base64_decode(struct kv_bytes text, uint8_t *ret_bytes, size_t *ret_size);
 
 /* --- print.c --- */
+/* Tells whether the bytes have a character of kv_utf8_control(). */
+bool kvctl_has_control(struct kv_bytes bytes);
+/* Prints a message as one line, with a newline. Control characters in it are escaped, because it
+ * may quote a key, a file or another server. */
+void kvctl_print_line(FILE *file, const char *format, ...) KV_PRINTF(2, 3);
+/* Prints JSON or YAML, with \uXXXX for the control characters from DEL on, which both allow in
+ * double quotes. False: the write has failed. */
+bool kvctl_print_quoted(FILE *file, struct kv_bytes text);
 /* Printable UTF-8 as it is; backslash, control characters and bad UTF-8 as \\ \n \t \xNN. */
 void kvctl_print_escaped(FILE *file, struct kv_bytes bytes);
 /* Likewise, and a value in parentheses gets a backslash: (nil) and the like are no values. */
@@ -411,6 +419,8 @@ void kvctl_print_json_bytes(FILE *file, const char *name, struct kv_bytes bytes)
 void kvctl_print_json_string(FILE *file, const char *text);
 /* Well-formed UTF-8. A failure to write shows at the file's end (ferror). */
 void kvctl_print_json_text(FILE *file, const char *text, size_t size);
+/* Likewise for a value or a rendered file: escapes only what JSON requires. */
+void kvctl_store_json_text(FILE *file, const char *text, size_t size);
 /* {"key":...,"value":...,...}; without value when keys_only. */
 void kvctl_print_json_pair(FILE *file, const struct kv_pair *pair, bool keys_only);
 

@@ -21,7 +21,7 @@ enum {
     /* Of a value; the rest follows on lines of its own. Base64 of so many has no padding. */
     LINE_BYTES = 3 * 349525,
     BATCH_BYTES = 1024 * 1024, /* of lines that are applied together */
-    END_BYTES = 64,            /* the last line is shorter */
+    END_BYTES = 256,           /* the last line is shorter, in UTF-16 too */
 };
 
 /* ---------------------------------------------------------------- export */
@@ -241,6 +241,8 @@ struct import {
     FILE *file;
     char *line;
     size_t line_capacity;
+    enum kv_encoding encoding;
+    struct kv_buf raw, decoded; /* a line of UTF-16, and its UTF-8 */
     size_t n_lines;
     json_t *batch; /* keys with their values */
     size_t batch_bytes;
@@ -252,7 +254,7 @@ struct import {
     int64_t revision;
     const char *from, *to; /* --move */
     size_t from_size;
-    bool has_ended;
+    bool has_begun, has_ended;
 };
 
 static int wrong(const struct import *import, const char *what)
@@ -469,9 +471,10 @@ static int take_line(struct import *import, json_t *line, size_t bytes)
     if (import->has_ended) {
         return wrong(import, "something follows the last line");
     }
-    if (import->n_lines == 1) {
+    if (!import->has_begun) {
         const json_int_t version = json_integer_value(json_object_get(line, "version"));
 
+        import->has_begun = true;
         return version == VERSION || version == VERSION_WITH_LIBRARIES ? KVCTL_OK
                : version > VERSION
                    ? wrong(import, "a newer kvctl wrote this file: import it with that version")
@@ -494,6 +497,71 @@ static int take_line(struct import *import, json_t *line, size_t bytes)
         import, json_string_value(key), value, json_is_true(json_object_get(line, "more")), bytes);
 }
 
+/* Completes the line that getline() has begun: in UTF-16 a byte \n is only half of a character. */
+static int decode_line(struct import *import, struct kv_slice *line)
+{
+    struct kv_buf *raw = &import->raw;
+    int status;
+    int c;
+
+    kv_buf_clear(raw);
+    kv_buf_clear(&import->decoded);
+    status = kv_buf_append(raw, line->data, line->size);
+    while (status == 0 && !kv_text_ends_line(kv_slice_of(raw->data, raw->size), import->encoding) &&
+           (c = getc(import->file)) != EOF) {
+        status = kv_buf_append(raw, &(uint8_t){(uint8_t)c}, 1);
+        import->progress.done_bytes++;
+    }
+    *line = kv_slice_of(raw->data, raw->size);
+    status = status ? status : kv_text_from_utf16(line, import->encoding, &import->decoded);
+    if (status != 0 && status != KV_INVALID) {
+        return wrong(import, "out of memory");
+    }
+    if (line->size > 0) {
+        return wrong(import, "this UTF-16 text is corrupt");
+    }
+    *line = kv_slice_of(import->decoded.data, import->decoded.size);
+    return KVCTL_OK;
+}
+
+static bool is_blank(struct kv_slice text)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] == 0 || !strchr(" \t\r\n", text.data[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Takes the bytes that getline() has read. */
+static int take_bytes(struct import *import, struct kv_slice text)
+{
+    json_error_t error;
+    size_t mark_size = 0;
+    json_t *line;
+    int code;
+
+    import->progress.done_bytes += text.size;
+    if (import->n_lines++ == 0) {
+        import->encoding = kv_text_encoding(text, &mark_size);
+        text = kv_slice_of(text.data + mark_size, text.size - mark_size);
+    }
+    code = import->encoding == KV_UTF8    ? KVCTL_OK
+           : import->encoding == KV_UTF32 ? wrong(import, "this is UTF-32: save the file as UTF-8")
+                                          : decode_line(import, &text);
+    if (code != KVCTL_OK || is_blank(text)) {
+        return code;
+    }
+    line = json_loadb((const char *)text.data, text.size, JSON_REJECT_DUPLICATES, &error);
+    code = json_is_object(line) ? take_line(import, line, text.size)
+           : !line && json_error_code(&error) == json_error_invalid_utf8
+               ? wrong(import, "this line is not UTF-8: save the file as UTF-8")
+               : wrong(import, "this line is not a JSON object");
+    json_decref(line);
+    return code;
+}
+
 static int read_lines(struct import *import)
 {
     ssize_t size;
@@ -502,23 +570,7 @@ static int read_lines(struct import *import)
     while (code == KVCTL_OK && !kvctl_interrupted() &&
            (size = getline(&import->line, &import->line_capacity, import->file)) > 0 &&
            !kvctl_interrupted()) {
-        /* Editors put a mark before a text, and empty lines behind it. */
-        const char *start =
-            import->line +
-            (import->n_lines == 0 && strncmp(import->line, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
-        json_error_t error;
-        json_t *line;
-
-        import->n_lines++;
-        import->progress.done_bytes += (uint64_t)size;
-        if (import->has_ended && strspn(start, " \t\r\n") == strlen(start)) {
-            continue;
-        }
-        size -= start - import->line;
-        line = json_loadb(start, (size_t)size, JSON_REJECT_DUPLICATES, &error);
-        code = json_is_object(line) ? take_line(import, line, (size_t)size)
-                                    : wrong(import, "this line is not a JSON object");
-        json_decref(line);
+        code = take_bytes(import, kv_slice_of(import->line, (size_t)size));
         if (code == KVCTL_OK && !import->open && import->batch_bytes >= BATCH_BYTES) {
             code = end_batch(import);
         }
@@ -551,7 +603,7 @@ static bool is_cut(FILE *file)
     char end[END_BYTES + 1] = "";
     const char *line;
     struct stat what;
-    size_t size;
+    size_t size = 0;
 
     if (fstat(fileno(file), &what) != 0 || !S_ISREG(what.st_mode) || what.st_size == 0) {
         return false;
@@ -561,7 +613,11 @@ static bool is_cut(FILE *file)
                what.st_size > END_BYTES ? SEEK_END : SEEK_SET) != 0) {
         return false;
     }
-    size = fread(end, 1, END_BYTES, file);
+    /* The last line is ASCII: without its zero bytes, UTF-16 looks the same. */
+    for (int c; size < END_BYTES && (c = getc(file)) != EOF;) {
+        end[size] = (char)c;
+        size += c != 0;
+    }
     rewind(file);
     end[size] = '\0';
     while (size > 0 && strchr(" \t\r\n", end[size - 1])) {
@@ -569,6 +625,13 @@ static bool is_cut(FILE *file)
     }
     line = strrchr(end, '\n');
     return !line || strncmp(line + 1, "{\"keys\"", 7) != 0;
+}
+
+static bool is_packed(FILE *file)
+{
+    uint8_t start[8];
+
+    return kv_text_is_packed(kv_slice_of(start, fread(start, 1, sizeof start, file)));
 }
 
 /* 0: unknown. */
@@ -596,9 +659,11 @@ static int open_file(struct import *import)
     if (!is_input && is_cut(import->file)) {
         fprintf(
             import->kvctl->err,
-            "kvctl import: %s is not a complete output of export --lines: its last line must be "
-            "{\"keys\":N}. Nothing was changed\n",
-            name);
+            "kvctl import: %s is %s. Nothing was changed\n",
+            name,
+            is_packed(import->file)
+                ? "compressed: unpack it, for example with zcat FILE | kvctl import --lines -"
+                : "not a complete output of export --lines: its last line must be {\"keys\":N}");
         fclose(import->file);
         return KVCTL_USAGE;
     }
@@ -640,6 +705,8 @@ int kvctl_import_lines(struct kvctl *kvctl)
     struct import import = {.kvctl = kvctl, .batch = json_object()};
     int code = check_options(&import);
 
+    kv_buf_init(&import.raw, KVCTL_FILE_BYTES_MAX);
+    kv_buf_init(&import.decoded, KVCTL_FILE_BYTES_MAX);
     if (code == KVCTL_OK) {
         code = open_file(&import);
     }
@@ -677,6 +744,8 @@ int kvctl_import_lines(struct kvctl *kvctl)
         }
     }
     json_decref(import.batch);
+    kv_buf_deinit(&import.decoded);
+    kv_buf_deinit(&import.raw);
     free(import.line);
     free(import.open_key);
     return code;

@@ -236,7 +236,7 @@ void kvctl_move_warn(struct kvctl_move *move, const char *format, ...)
     kv_vformat(text, sizeof text, format, arguments);
     va_end(arguments);
     kvctl_progress_end(&move->progress);
-    fprintf(move->kvctl->err, "kvctl import: %s\n", text);
+    kvctl_print_line(move->kvctl->err, "kvctl import: %s", text);
     (void)fflush(move->kvctl->err);
 }
 

@@ -83,7 +83,7 @@ static void tell(struct kvctl_move *move,
     kvctl_progress_end(&move->progress);
     fprintf(err, "kvctl import: %s ", what);
     kvctl_move_print_key(err, name);
-    fprintf(err, " is not %s: %s\n", verb, why);
+    kvctl_print_line(err, " is not %s: %s", verb, why);
 }
 
 void kvctl_move_refuse(struct kvctl_move *move,

@@ -13,11 +13,8 @@
 #include <termios.h>
 #include <unistd.h>
 
-/* The longest password in UTF-16, and empty lines after it. A terminal's line has no more. */
-enum { INPUT_BYTES_MAX = 4 * KV_PASSWORD_BYTES_MAX };
-
 struct input {
-    char bytes[INPUT_BYTES_MAX + 1];
+    char bytes[KV_PASSWORD_FILE_BYTES_MAX + 1];
     size_t size;
 };
 
@@ -36,18 +33,6 @@ void kvctl_password_forget(struct kvctl_password *password)
 }
 
 /* ---------------------------------------------------------------- the text */
-
-/* Takes blank lines off the end. Spaces at the end of the last other line stay. */
-static struct kv_slice without_blank_lines(struct kv_slice text)
-{
-    for (size_t i = text.size; i > 0 && text.data[i - 1] && strchr(" \t\r\n", text.data[i - 1]);
-         i--) {
-        if (text.data[i - 1] == '\r' || text.data[i - 1] == '\n') {
-            text.size = i - 1;
-        }
-    }
-    return text;
-}
 
 static int check_text(struct kv_slice text, const char *name, struct kv_error *ret_error)
 {
@@ -85,15 +70,14 @@ int kvctl_password_parse(struct kv_bytes content,
     struct kv_buf scratch;
     int status;
 
-    kv_buf_init(&scratch, 2 * (size_t)INPUT_BYTES_MAX);
-    status = content.size > INPUT_BYTES_MAX
+    kv_buf_init(&scratch, 2 * KV_PASSWORD_FILE_BYTES_MAX);
+    status = content.size > KV_PASSWORD_FILE_BYTES_MAX
                  ? kv_error_set(ret_error,
                                 KV_INVALID,
                                 "%.300s is too long: a password has at most %u bytes",
                                 name,
                                 KV_PASSWORD_BYTES_MAX)
-                 : kv_text_decode(text, name, KV_TEXT_COPIED, &scratch, &text, ret_error);
-    text = without_blank_lines(text);
+                 : kv_text_password(text, name, &scratch, &text, ret_error);
     status = status ? status : check_text(text, name, ret_error);
     if (status == 0) {
         memcpy(ret_password->text, text.data, text.size);
@@ -105,6 +89,14 @@ int kvctl_password_parse(struct kv_bytes content,
 }
 
 /* ---------------------------------------------------------------- reading */
+
+static bool has_line(const struct input *input)
+{
+    const struct kv_slice raw = kv_slice_of(input->bytes, input->size);
+    size_t mark_size;
+
+    return kv_text_ends_line(raw, kv_text_encoding(raw, &mark_size));
+}
 
 /* Reads to the end of the input or of its first line, or until a signal is noted. False: errno says
  * why it has failed. */
@@ -123,7 +115,7 @@ static bool read_input(int fd, bool one_line, struct input *input)
             return false;
         }
         input->size += n > 0 ? (size_t)n : 0;
-        if (n == 0 || (n > 0 && one_line && *end == '\n')) {
+        if (n == 0 || (n > 0 && one_line && has_line(input))) {
             break;
         }
     }

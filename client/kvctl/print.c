@@ -1,5 +1,6 @@
 /* Bytes on paper: escaped text, JSON, base64. */
 #include "client/kvctl/kvctl.h"
+#include "common/format.h"
 #include "common/text.h"
 
 #include <inttypes.h>
@@ -8,6 +9,18 @@
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
+
+enum { MESSAGE_BYTES = 4096 };
+
+bool kvctl_has_control(struct kv_bytes bytes)
+{
+    for (size_t i = 0; i < bytes.size; i++) {
+        if (kv_utf8_control((const uint8_t *)bytes.data + i, bytes.size - i)) {
+            return true;
+        }
+    }
+    return false;
+}
 
 static void print_escape(FILE *file, uint8_t byte)
 {
@@ -26,22 +39,44 @@ static void print_escape(FILE *file, uint8_t byte)
     }
 }
 
-void kvctl_print_escaped(FILE *file, struct kv_bytes bytes)
+static void print_escaped(FILE *file, struct kv_bytes bytes, bool with_backslashes)
 {
     const uint8_t *p = bytes.data;
 
     for (size_t i = 0; i < bytes.size;) {
         size_t length = kv_utf8_length(p + i, bytes.size - i);
-        /* U+0080 to U+009F: terminals take U+009B for the beginning of a command. */
-        bool control = length == 2 && p[i] == 0xc2 && p[i + 1] < 0xa0;
 
-        if (length == 0 || p[i] < 0x20 || p[i] == 0x7f || p[i] == '\\' || control) {
+        /* The other bytes of a control character follow as bad UTF-8. */
+        if (length == 0 || kv_utf8_control(p + i, length) || (p[i] == '\\' && with_backslashes)) {
             print_escape(file, p[i]);
             i++;
         } else {
             fwrite(p + i, 1, length, file);
             i += length;
         }
+    }
+}
+
+void kvctl_print_escaped(FILE *file, struct kv_bytes bytes)
+{
+    print_escaped(file, bytes, true);
+}
+
+void kvctl_print_line(FILE *file, const char *format, ...)
+{
+    char text[MESSAGE_BYTES];
+    char line[4 * MESSAGE_BYTES + 1];
+    /* Standard error has no buffer, and other processes write to it too. */
+    FILE *whole = fmemopen(line, sizeof line, "w");
+    va_list arguments;
+
+    va_start(arguments, format);
+    kv_vformat(text, sizeof text, format, arguments);
+    va_end(arguments);
+    print_escaped(whole ? whole : file, kv_bytes_str(text), false);
+    fputc('\n', whole ? whole : file);
+    if (whole && fclose(whole) == 0) {
+        fputs(line, file);
     }
 }
 
@@ -117,12 +152,35 @@ static void print_base64(FILE *file, struct kv_bytes bytes)
     }
 }
 
-static int dump_piece(const char *piece, size_t size, void *file)
+bool kvctl_print_quoted(FILE *file, struct kv_bytes text)
+{
+    const uint8_t *p = text.data;
+    size_t done = 0;
+
+    for (size_t i = 0; i < text.size; i++) {
+        const size_t length = p[i] < 0x7f ? 0 : kv_utf8_control(p + i, text.size - i);
+
+        if (length > 0) {
+            fwrite(p + done, 1, i - done, file);
+            fprintf(file, "\\u%04" PRIX32, kv_utf8_get(p + i, length));
+            done = i + length;
+        }
+    }
+    return done == text.size || fwrite(p + done, 1, text.size - done, file) == text.size - done;
+}
+
+/* jansson passes whole characters. */
+static int print_piece(const char *piece, size_t size, void *file)
+{
+    return kvctl_print_quoted(file, kv_bytes_of(piece, size)) ? 0 : -1;
+}
+
+static int store_piece(const char *piece, size_t size, void *file)
 {
     return fwrite(piece, 1, size, file) == size ? 0 : -1;
 }
 
-void kvctl_print_json_text(FILE *file, const char *text, size_t size)
+static void dump_text(FILE *file, const char *text, size_t size, json_dump_callback_t dump_piece)
 {
     json_t *string = json_stringn_nocheck(text, size);
 
@@ -130,6 +188,16 @@ void kvctl_print_json_text(FILE *file, const char *text, size_t size)
         fputs("\"\"", file);
     }
     json_decref(string);
+}
+
+void kvctl_print_json_text(FILE *file, const char *text, size_t size)
+{
+    dump_text(file, text, size, print_piece);
+}
+
+void kvctl_store_json_text(FILE *file, const char *text, size_t size)
+{
+    dump_text(file, text, size, store_piece);
 }
 
 void kvctl_print_json_string(FILE *file, const char *text)

@@ -78,7 +78,7 @@ int kvctl_value(struct kvctl_call *call, size_t i, ProtobufCBinaryData *ret_valu
     call->input_taken = call->input_taken || strcmp(word, "-") == 0;
     status = kvctl_read_value(word, stdin, &value, &memory, &error);
     if (status < 0) {
-        fprintf(call->kvctl->err, "kvctl: %s\n", error.message);
+        kvctl_print_line(call->kvctl->err, "kvctl: %s", error.message);
         return status == KV_TOO_LARGE ? KVCTL_REFUSED : KVCTL_LOCAL;
     }
     if (value.size > KV_REQUEST_BYTES_MAX - call->value_bytes) {

@@ -1,4 +1,5 @@
 /* The program but its process: what commands share, and how one is run. */
+#include "client/blocking.h"
 #include "client/kvctl/columns.h"
 #include "client/kvctl/complete.h"
 #include "client/kvctl/login.h"
@@ -81,12 +82,8 @@ static int fail(struct kvctl *kvctl, const struct kv_error *error, bool writes)
     /* What was printed so far comes first, also when both go to one terminal. */
     fflush(kvctl->out);
     /* In the shell the terminal has shown a ^C. */
-    fprintf(kvctl->err,
-            "%skvctl %s: %s: %s\n",
-            kvctl->in_shell && kvctl_interrupted() ? "\n" : "",
-            command->name,
-            name,
-            error->message);
+    fputs(kvctl->in_shell && kvctl_interrupted() ? "\n" : "", kvctl->err);
+    kvctl_print_line(kvctl->err, "kvctl %s: %s: %s", command->name, name, error->message);
     if (error->status == KV_UNAUTHENTICATED) {
         hint_at_password(kvctl);
     }
@@ -112,8 +109,14 @@ int kvctl_usage(struct kvctl *kvctl, const char *format, ...)
     va_start(arguments, format);
     kv_vformat(text, sizeof text, format, arguments);
     va_end(arguments);
-    fprintf(kvctl->err, "kvctl: %s\n", text);
+    kvctl_print_line(kvctl->err, "kvctl: %s", text);
     return KVCTL_USAGE;
+}
+
+/* Space seldom comes back by itself, so the reason is not kept for the end of the timeout. */
+static void tell_no_space(void *err, const char *text)
+{
+    kvctl_print_line(err, "kvctl: waiting for space: %s", text);
 }
 
 int kvctl_open(struct kvctl *kvctl, const char *endpoints, struct kv_client **ret_client)
@@ -133,6 +136,7 @@ int kvctl_open(struct kvctl *kvctl, const char *endpoints, struct kv_client **re
         fprintf(kvctl->err, "kvctl: %s\n", error.message);
         return KVCTL_LOCAL;
     }
+    kv_client_on_no_space(*ret_client, tell_no_space, kvctl->err);
     return KVCTL_OK;
 }
 
@@ -220,7 +224,7 @@ int kvctl_main(int argc, const char *const *argv, FILE *out, FILE *err)
     }
     code = kvctl_args_parse(argc, argv, &kvctl.args, &error);
     if (code != KVCTL_OK) {
-        fprintf(err, "kvctl: %s\n", error.message);
+        kvctl_print_line(err, "kvctl: %s", error.message);
         return code;
     }
     code = run_command(&kvctl);

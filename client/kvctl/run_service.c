@@ -118,9 +118,8 @@ static bool take_config(struct service *service, struct kvctl_config *config, in
                                          &environment,
                                          &error);
     if (*ret_status < 0) {
-        fprintf(service->kvctl->err,
-                "kvctl run: the new configuration is not used: %s\n",
-                error.message);
+        kvctl_print_line(
+            service->kvctl->err, "kvctl run: the new configuration is not used: %s", error.message);
         kvctl_config_free(config);
         return false;
     }

@@ -9,7 +9,6 @@
 #include "common/log_copy.h"
 #include "common/write_out.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -30,6 +29,7 @@ enum {
     LOST_MAX_MS = 30000,  /* without a byte, until it is given up */
     RESUME_MS = 200,      /* between two tries */
     COPIES_MAX = 3,       /* begun, when the node does not have the former one any more */
+    CLUSTER_OFFSET = 16,
     TERM_OFFSET = 40,
     CRC_OFFSET = 60,   /* of the head, which no other file has */
     INDEX_OFFSET = 32, /* of the log's index in the head */
@@ -312,66 +312,9 @@ static int copy(struct save *save)
 
 /* ---------------------------------------------------------------- files */
 
-/* STORE-GROUP-TIME.snap: there is one store, of one group. */
-#define SET_PREFIX "main-1-"
-#define SET_SUFFIX ".snap"
-
-static bool is_set_name(const char *name)
-{
-    const size_t size = strlen(name);
-    const size_t time_size = strlen("20261224T171500Z");
-    const char *time = name + strlen(SET_PREFIX);
-
-    return size == strlen(SET_PREFIX) + time_size + strlen(SET_SUFFIX) &&
-           strncmp(name, SET_PREFIX, strlen(SET_PREFIX)) == 0 &&
-           strcmp(time + time_size, SET_SUFFIX) == 0 && strspn(time, "0123456789TZ") == time_size;
-}
-
-static int is_set(const struct dirent *entry)
-{
-    return is_set_name(entry->d_name);
-}
-
-/* With the log that follows it, if there is one. */
-static void remove_one(struct kvctl *kvctl, const char *folder, const char *name)
-{
-    char path[4096];
-    int status;
-
-    if (snprintf(path, sizeof path, "%s/%s", folder, name) >= (int)sizeof path) {
-        return;
-    }
-    status = kv_unlink_in_steps(AT_FDCWD, path);
-    if (status != 0) {
-        fprintf(kvctl->err,
-                "kvctl %s: cannot remove %s: %s\n",
-                kvctl->args.command->name,
-                path,
-                strerror(-status));
-    }
-    kvctl_log_path(path);
-    (void)!kv_unlink_in_steps(AT_FDCWD, path);
-}
-
-void kvctl_remove_backups(struct kvctl *kvctl, const char *folder, int n_kept)
-{
-    struct dirent **entries;
-    const int n = scandir(folder, &entries, is_set, alphasort);
-
-    for (int i = 0; i < n; i++) {
-        if (i + n_kept < n) {
-            remove_one(kvctl, folder, entries[i]->d_name);
-        }
-        free(entries[i]);
-    }
-    if (n >= 0) {
-        free(entries);
-    }
-}
-
 void kvctl_log_path(char *path)
 {
-    char *suffix = path + strlen(path) - strlen(SET_SUFFIX);
+    char *suffix = path + strlen(path) - strlen(".snap");
 
     memcpy(suffix, KV_LOG_COPY_SUFFIX, sizeof KV_LOG_COPY_SUFFIX);
 }
@@ -386,18 +329,11 @@ static bool is_folder(const char *path)
 /* The file that the argument names; in a directory one of the present time. */
 static void name_target(const char *argument, char *target, size_t size)
 {
-    const time_t now = time(NULL);
-    char text[32] = "";
-    struct tm utc;
-
-    if (!is_folder(argument)) {
+    if (is_folder(argument)) {
+        kvctl_name_backup(argument, target, size);
+    } else {
         snprintf(target, size, "%s", argument);
-        return;
     }
-    if (gmtime_r(&now, &utc)) {
-        (void)strftime(text, sizeof text, "%Y%m%dT%H%M%SZ", &utc);
-    }
-    snprintf(target, size, "%s/" SET_PREFIX "%s" SET_SUFFIX, argument, text);
 }
 
 /* Beside the target, for the user alone. */
@@ -505,6 +441,7 @@ int kvctl_save(struct kvctl *kvctl, const char *argument, struct kvctl_saved *re
                                                            : kvctl_fail(kvctl, &save.error);
     }
     ret_saved->bytes = save.total;
+    ret_saved->cluster_id = kv_get_u64(save.head + CLUSTER_OFFSET);
     ret_saved->index = kv_get_u64(save.head + INDEX_OFFSET);
     ret_saved->term = kv_get_u64(save.head + TERM_OFFSET);
     ret_saved->crc = kv_get_u32(save.head + CRC_OFFSET);
@@ -529,7 +466,7 @@ int kvctl_run_snapshot_save(struct kvctl *kvctl)
         tell(kvctl, &saved);
     }
     if (code == KVCTL_OK && kvctl->args.set[KVCTL_KEEP_SETS]) {
-        kvctl_remove_backups(kvctl, argument, (int)kvctl->args.numbers[KVCTL_KEEP_SETS]);
+        kvctl_remove_backups(kvctl, argument, &saved);
     }
     return code;
 }

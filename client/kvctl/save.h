@@ -7,6 +7,7 @@
 struct kvctl_saved {
     char path[4096];
     uint64_t bytes;
+    uint64_t cluster_id;
     uint64_t index; /* of the log, that the state is of */
     uint64_t term;
     uint32_t crc; /* of its head */
@@ -18,9 +19,13 @@ int kvctl_save(struct kvctl *kvctl, const char *argument, struct kvctl_saved *re
 /* Tells the cluster that a backup has all that was acknowledged at that time, in seconds since
  * 1970. A failure is a warning: the backup is as good without it. */
 void kvctl_report_backup(struct kvctl *kvctl, int64_t time_s);
-/* Removes all but the newest of the backups in the directory. */
-void kvctl_remove_backups(struct kvctl *kvctl, const char *folder, int n_kept);
+/* Makes the path of a new backup in the folder, of the present time. No file has it. */
+void kvctl_name_backup(const char *folder, char *ret_path, size_t size);
+/* Does --keep in the folder at `path`, where `saved` is new. Deletes only backups that this one
+ * surely replaces, and warns of others. */
+void kvctl_remove_backups(struct kvctl *kvctl, const char *path, const struct kvctl_saved *saved);
 /* Makes the path of a backup that of its log. */
 void kvctl_log_path(char *path);
+int kvctl_run_snapshot_list(struct kvctl *kvctl);
 
 #endif

@@ -1,6 +1,7 @@
 #include "client/kvctl/script.h"
 #include "client/kvctl/child.h"
 #include "client/kvctl/stream.h"
+#include "common/format.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -83,16 +84,16 @@ void kvctl_script_skip(struct kvctl_script *script, uint64_t line)
 
 void kvctl_script_abort(struct kvctl_script *script, int code, const char *format, ...)
 {
+    char text[2 * KV_ERROR_MESSAGE_SIZE];
     va_list arguments;
 
     if (!kvctl_script_reach(script, script->line)) {
         return;
     }
-    fputs(script->is_pipe ? "" : "kvctl: ", script->notes);
     va_start(arguments, format);
-    vfprintf(script->notes, format, arguments);
+    kv_vformat(text, sizeof text, format, arguments);
     va_end(arguments);
-    fputc('\n', script->notes);
+    kvctl_print_line(script->notes, "%s%s", script->is_pipe ? "" : "kvctl: ", text);
     kvctl_script_count(script, script->line, code, true);
     kvctl_script_skip(script, script->line);
 }
@@ -178,8 +179,37 @@ static bool await_input(struct kvctl_script *script)
     return false;
 }
 
+static bool too_long(struct kvctl_script *script)
+{
+    kvctl_script_abort(script,
+                       KVCTL_USAGE,
+                       "a command has more than %u MiB: end each line with a newline",
+                       (unsigned)(KVCTL_COMMAND_BYTES_MAX / KV_MIB));
+    return false;
+}
+
+/* Decodes what it can. The lines before a corrupt character are run before it is reported. */
+static bool decode(struct kvctl_script *script)
+{
+    struct kv_slice raw = kv_slice_of(script->raw.data, script->raw.size);
+    const int status = kv_text_from_utf16(&raw, script->encoding, &script->input);
+    const size_t used = script->raw.size - raw.size;
+
+    kv_buf_consume(&script->raw, used);
+    if (used > 0 || raw.size == 0 || (status == 0 && !script->is_at_end)) {
+        script->is_at_end = script->is_at_end && raw.size == 0;
+        return true;
+    }
+    if (status == KV_TOO_LARGE) {
+        return too_long(script);
+    }
+    kvctl_script_abort(script, KVCTL_USAGE, "this UTF-16 text is corrupt: save it as UTF-8");
+    return false;
+}
+
 bool kvctl_script_read(struct kvctl_script *script)
 {
+    struct kv_buf *to = script->encoding == KV_UTF8 ? &script->input : &script->raw;
     uint8_t *room;
     ssize_t n;
 
@@ -188,40 +218,41 @@ bool kvctl_script_read(struct kvctl_script *script)
     }
     kv_buf_consume(&script->input, script->taken);
     script->taken = 0;
-    room = kv_buf_reserve(&script->input, READ_BYTES);
+    room = kv_buf_reserve(to, READ_BYTES);
     if (!room) {
-        kvctl_script_abort(script,
-                           KVCTL_USAGE,
-                           "a command has more than %u MiB: end each line with a newline",
-                           (unsigned)(KVCTL_COMMAND_BYTES_MAX / KV_MIB));
-        return false;
+        return too_long(script);
     }
     n = read(STDIN_FILENO, room, READ_BYTES);
     if (n < 0 && errno != EINTR && errno != EAGAIN) {
         kvctl_script_abort(script, KVCTL_LOCAL, "cannot read standard input: %s", strerror(errno));
         return false;
     }
-    script->input.size += n > 0 ? (size_t)n : 0;
+    to->size += n > 0 ? (size_t)n : 0;
     script->is_at_end = n == 0;
-    return true;
+    return script->encoding == KV_UTF8 || decode(script);
 }
 
-static bool begins_with(const struct kvctl_script *script, const char *mark)
+/* Editors put a byte order mark before a text, and PowerShell writes UTF-16. */
+static void find_encoding(struct kvctl_script *script)
 {
-    const struct kv_slice rest = kvctl_script_rest(script);
+    size_t mark_size;
 
-    return rest.size >= strlen(mark) && memcmp(rest.data, mark, strlen(mark)) == 0;
-}
-
-/* Editors put a byte order mark before a text. */
-static void take_mark(struct kvctl_script *script)
-{
     while (kvctl_script_next_line(script).size == 0 && kvctl_script_read(script)) {
     }
-    if (begins_with(script, "\xef\xbb\xbf")) {
-        kvctl_script_advance(script, 3);
-    } else if (begins_with(script, "\xff\xfe") || begins_with(script, "\xfe\xff")) {
-        kvctl_script_abort(script, KVCTL_USAGE, "the commands are in UTF-16: save them as UTF-8");
+    script->encoding = kv_text_encoding(kvctl_script_rest(script), &mark_size);
+    if (script->encoding == KV_UTF8) {
+        kvctl_script_advance(script, mark_size);
+    } else if (script->encoding == KV_UTF32) {
+        kvctl_script_abort(script, KVCTL_USAGE, "the commands are in UTF-32: save them as UTF-8");
+    } else {
+        const struct kv_buf empty = script->raw;
+
+        script->raw = script->input;
+        script->input = empty;
+        kv_buf_consume(&script->raw, mark_size);
+        /* The progress counts decoded bytes, about half as many. */
+        script->progress.total_bytes /= 2;
+        (void)decode(script);
     }
 }
 
@@ -242,6 +273,7 @@ int kvctl_script_open(struct kvctl_script *script, struct kvctl *kvctl, bool is_
         .shell = {.kvctl = kvctl}, .own = *kvctl, .is_pipe = is_pipe, .line = 1};
     kv_arena_init(&script->arena, ARENA_BYTES_MAX);
     kv_buf_init(&script->input, KVCTL_COMMAND_BYTES_MAX + READ_BYTES);
+    kv_buf_init(&script->raw, KVCTL_COMMAND_BYTES_MAX + READ_BYTES);
     kvctl_interrupts_begin();
     kvctl_progress_begin(&script->progress, &script->own, "commands run");
     if (!is_pipe) {
@@ -263,7 +295,7 @@ int kvctl_script_open(struct kvctl_script *script, struct kvctl *kvctl, bool is_
         script->shell.failure = KVCTL_LOCAL;
         return KVCTL_LOCAL;
     }
-    take_mark(script);
+    find_encoding(script);
     return KVCTL_OK;
 }
 
@@ -298,6 +330,7 @@ int kvctl_script_close(struct kvctl_script *script)
         fclose(script->notes);
     }
     free(script->notes_text);
+    kv_buf_deinit(&script->raw);
     kv_buf_deinit(&script->input);
     kv_arena_deinit(&script->arena);
     return code;

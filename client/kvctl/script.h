@@ -9,6 +9,7 @@
 #include "client/kvctl/shell.h"
 #include "common/bytes.h"
 #include "common/limits.h"
+#include "common/text.h"
 
 /* Of one command in the input: the largest request, with each byte written as \xNN. */
 #define KVCTL_COMMAND_BYTES_MAX (4 * KV_REQUEST_BYTES_MAX)
@@ -24,7 +25,9 @@ struct kvctl_script {
     struct kvctl_progress progress;
 
     struct kv_buf input;
-    size_t taken; /* bytes of input */
+    size_t taken;              /* bytes of input */
+    enum kv_encoding encoding; /* of standard input; `input` is UTF-8 */
+    struct kv_buf raw;         /* UTF-16 that is not decoded yet */
     bool is_at_end;
     uint64_t line; /* the number of the line at input.data[taken] */
 

@@ -243,10 +243,11 @@ static bool read_anew(struct kvctl_config_source *source, struct kvctl_config **
 
     while (read_cluster(source, ret_config, &error) < 0) {
         if (!source->away) {
-            fprintf(source->kvctl->err,
-                    "kvctl run: the cluster %s (%s): the command goes on\n",
-                    kvctl_is_denied(error.status) ? "refuses to give the keys" : "is unavailable",
-                    error.message);
+            kvctl_print_line(source->kvctl->err,
+                             "kvctl run: the cluster %s (%s): the command goes on",
+                             kvctl_is_denied(error.status) ? "refuses to give the keys"
+                                                           : "is unavailable",
+                             error.message);
             source->away = true;
         }
         if (wait_for(source, -1, pause_ms)) {
@@ -371,7 +372,7 @@ static int read_first(struct kvctl_config_source *source, struct kvctl_config **
     if (status < 0 && read_cache(path, ret_config, &error) < 0) {
         int code = kvctl_fail(kvctl, &away);
 
-        fprintf(kvctl->err, "kvctl run: cannot use the cache either: %s\n", error.message);
+        kvctl_print_line(kvctl->err, "kvctl run: cannot use the cache either: %s", error.message);
         return code;
     }
     source->away = status < 0;

@@ -66,7 +66,7 @@ static int run_words(struct kvctl_shell *shell, const struct kvctl_line *line, c
     memcpy(argv + 1, line->words, line->n_words * sizeof *argv);
     code = kvctl_args_parse((int)line->n_words + 1, argv, &one.args, &error);
     if (code != KVCTL_OK) {
-        fprintf(one.err, "kvctl: %s\n", error.message);
+        kvctl_print_line(one.err, "kvctl: %s", error.message);
         return code;
     }
     one.in_shell = true;
@@ -121,7 +121,7 @@ void kvctl_shell_line(struct kvctl_shell *shell, const char *text)
     /* A word is no longer than its line; with each a pointer, twice. */
     kv_arena_init(&arena, 64 * KV_MIB + 64 * strlen(text));
     if (kvctl_split(&arena, text, &line, &error) < 0) {
-        fprintf(shell->kvctl->err, "kvctl: %s\n", error.message);
+        kvctl_print_line(shell->kvctl->err, "kvctl: %s", error.message);
         code = KVCTL_USAGE;
     } else if (line.n_words > 0 && !run_own(shell, &line)) {
         argv = kv_arena_alloc(&arena, (line.n_words + 1) * sizeof *argv);

@@ -1,5 +1,6 @@
 /* The commands that are not of one type; those are beside their functions, in commands_*.c. */
 #include "client/kvctl/kvctl.h"
+#include "client/kvctl/save.h"
 
 #define B KVCTL_BIT
 #define SELECT KVCTL_RANGE_OPTIONS
@@ -356,9 +357,21 @@ static const struct kvctl_command cluster_commands[] = {
      .summary = "save a backup in a directory, and each change after it",
      .details =
          "Runs until it is interrupted, and copies new changes every second. `kvd restore DIR "
-         "--to TIME` makes a new\ncluster of the state at any time since the oldest backup.",
+         "--to TIME` makes a new\ncluster of the state at any time that `kvctl snapshot list DIR` "
+         "shows.",
      .example = "kvctl snapshot follow /var/backups/kvd --keep 7",
      .run = kvctl_run_snapshot_follow},
+    {.name = "snapshot list",
+     .arguments = "DIR",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .offline = true,
+     .summary = "show the revisions and times that a directory of backups can restore",
+     .details = "Prints a line for each backup, and for each gap that `kvd restore DIR --to` "
+                "refuses. It needs no cluster.\nIt reads all files and verifies their checksums. "
+                "The exit code is 2 if no backup can be restored.",
+     .example = "kvctl snapshot list /var/backups/kvd",
+     .run = kvctl_run_snapshot_list},
     {.name = "leader transfer",
      .arguments = "[NODE]",
      .min_arguments = 0,

@@ -276,7 +276,7 @@ static int filter_json(struct run *run, struct kv_bytes text, struct kv_buf *buf
     if (!file) {
         return KV_NO_MEMORY;
     }
-    kvctl_print_json_text(file, text.size ? text.data : "", text.size);
+    kvctl_store_json_text(file, text.size ? text.data : "", text.size);
     fclose(file);
     status = kv_buf_append(buf, json, size);
     free(json);

@@ -365,7 +365,7 @@ static void print_error(FILE *out, enum kvctl_format format, const Kv__Reply *re
         kvctl_print_json_string(out, reply->message);
         fputs("}\n", out);
     } else {
-        fprintf(out, "%s: %s\n", name, reply->message);
+        kvctl_print_line(out, "%s: %s", name, reply->message);
     }
 }
 

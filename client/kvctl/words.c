@@ -1,5 +1,6 @@
 /* A line of text to the words of a command: the quoting of `kvctl shell` and of transactions. */
 #include "client/kvctl/kvctl.h"
+#include "common/text.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -183,7 +184,10 @@ int kvctl_split(struct kv_arena *arena,
 
 void kvctl_quote(FILE *file, const char *word)
 {
-    if (*word && word[strcspn(word, " \t\n\"'\\#")] == '\0') {
+    const char *end = word + strlen(word);
+    size_t n_escaped = 0; /* bytes of a control character that are still to come */
+
+    if (*word && word[strcspn(word, " \"'\\#")] == '\0' && !kvctl_has_control(kv_bytes_str(word))) {
         fputs(word, file);
         return;
     }
@@ -201,7 +205,10 @@ void kvctl_quote(FILE *file, const char *word)
             fprintf(file, "\\%c", *p);
             break;
         default:
-            if ((unsigned char)*p < 0x20 || *p == 0x7f) {
+            n_escaped =
+                n_escaped ? n_escaped : kv_utf8_control((const uint8_t *)p, (size_t)(end - p));
+            if (n_escaped > 0) {
+                n_escaped--;
                 fprintf(file, "\\x%02x", (unsigned char)*p);
             } else {
                 fputc(*p, file);

@@ -292,7 +292,7 @@ static void test_wrong(void **state)
         {"{\"a\": {\"b\": null}}", "f line 1: null is not a value"},
         {"'': x\n", "a key has 1 to 4096 bytes"},
         {"a: {$conter: 5}\n", "\"$conter\" is not a type (types: $string $counter "},
-        {"a: {x: {$ref: y}}\n", "write a key of this name as $base64:JHJlZg=="},
+        {"a: {x: {$sets: y}}\n", "write a key of this name as $base64:JHNldHM="},
         {"a: b\n\x1b[31mred: x\n", "f line 2: this line has a control character: write it"},
         {"a b\n# c\nd e\n", "expected lines of KEY: VALUE"},
         {"a: !conter 5\n", "unknown tag !conter"},
@@ -321,7 +321,7 @@ static void test_wrong(void **state)
         {"a: {$base64: 'x'}\n", "this is not base64"},
         {"a: {$base64: '====' }\n", "this is not base64"},
         {"$base64:Y$==: b\n", "this is not base64"},
-        {"a: {b: 1, $x: 2}\n", "is not a type"},
+        {"a: {b: 1, $lsit: 2}\n", "is not a type"},
         {"? [a]\n: b\n", "f line 1: a name must be a text"},
         {"a: \xff\n", "f line 1: "},
     };

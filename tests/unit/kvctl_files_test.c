@@ -340,6 +340,17 @@ static void test_hidden_characters(void **state)
     expect("f.json",
            "{\"$schema\": \"https://a\", \"b\": {\"$counter\": 1}}",
            "{\"b\": {\"$counter\": 1}}");
+    expect_mistakes("f.json",
+                    "{\"$schema\": \"shop.schema.json\", \"port\": 80}",
+                    "note: f.json line 1: \"$schema\" is left out: it is for editors; write a key "
+                    "of this name as $base64:JHNjaGVtYQ==");
+    expect("f.json", "{\"$base64:JHNjaGVtYQ==\": \"a\"}", "{\"$base64:JHNjaGVtYQ==\": \"a\"}");
+    /* Names of other programs. */
+    expect("f.json", "{\"shop\": {\"$ref\": \"base.json\"}}", "{\"shop/$ref\": \"base.json\"}");
+    expect("f.yaml",
+           "$id: a\nb: {$defs: {c: d}, $comment: e}\nf: [{$ref: g}]\n",
+           "{\"$base64:JGlk\": \"a\",\"b/$comment\": \"e\",\"b/$defs/c\": \"d\",\"f\": {\"$list\": "
+           "[\"{\\\"$ref\\\": \\\"g\\\"}\"]}}");
 }
 
 /* ---------------------------------------------------------------- files of lines */
@@ -355,6 +366,13 @@ static void test_env(void **state)
            "\"\",\"ESC\": \"a\\nb\\\\c\\\"d\\\\e\",\"HASH\": \"a#b\",\"JSON\": \"{\\\"a\\\": "
            "1}\",\"KEY\": \"-----BEGIN\\nabc\\n-----END\",\"RAW\": \"a\\\\n\\\"b\\\" # "
            "c\",\"SPACES\": \"x y\"}");
+    expect(".env",
+           "A=#s3cret\nB= # comment\nC=#a #b\n",
+           "{\"A\": \"#s3cret\",\"B\": \"\",\"C\": \"#a\"}");
+    expect_mistakes(".env",
+                    "A= # comment\nCOLOR = #fff\n",
+                    "note: .env line 2: the value is empty: a # after a blank begins a comment, "
+                    "except in quotes");
     expect(".env.production", "A=b", "{\"A\": \"b\"}");
     reading.into = kv_bytes_str("app/");
     expect("dir/.env", "A=b\r\n", "{\"app/A\": \"b\"}");
@@ -445,6 +463,13 @@ static void test_toml(void **state)
            "\"q\",\"db/ports\": {\"$list\": [\"8000\", \"8001\"]},\"fruit\": {\"$list\": "
            "[\"{\\\"name\\\": \\\"apple\\\"}\", \"{\\\"name\\\": \\\"pear\\\", \\\"kind\\\": "
            "{\\\"x\\\": \\\"+1.5e3\\\"}}\"]},\"title\": \"a\\tb\"}");
+    /* New in TOML 1.1. */
+    expect("f.toml",
+           "server = {\n  host = \"db\", # a\n  tls = {\n on = true, },\n}\n"
+           "at = 2010-02-03 14:15\ntext = \"\\e\\x41\\xe9\"\n",
+           "{\"at\": \"2010-02-03 14:15\",\"server/host\": \"db\",\"server/tls/on\": "
+           "\"true\",\"text\": \"\\u001BA\xc3\xa9\"}");
+    expect_mistakes("f.toml", "a = {\nb = 1\nc = 2 }\n", "f.toml line 3: expected a comma or }");
     expect_mistakes("f.toml",
                     "a = 1\nb = x\n",
                     "f.toml line 2: put strings in quotes: \"x\" is not a value of TOML");
