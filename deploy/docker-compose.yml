@@ -2,6 +2,7 @@
 # From this machine: kvctl --endpoints 127.0.0.1:4700,127.0.0.1:4710,127.0.0.1:4720 health
 # Metrics and health: http://127.0.0.1:4702/metrics, and on 4712 and 4722.
 # Ports are published on 127.0.0.1 alone, since a new cluster has no users: KVD_PUBLISH=ADDRESS publishes them elsewhere.
+# Each node has 1 GiB of memory: KVD_MEMORY=8g gives it more.
 # docker-compose.tls.yml adds TLS. "--profile monitoring" adds Prometheus, and Grafana at http://127.0.0.1:3000.
 # The nodes know one another by host name, so a container may come back with another address.
 version: "2.4"
@@ -10,6 +11,9 @@ x-node: &node
   image: kvd
   restart: unless-stopped
   stop_grace_period: 30s
+  # The first start derives max-data-bytes from this limit. Without one, each node would count on
+  # all memory of the host.
+  mem_limit: ${KVD_MEMORY:-1g}
   environment: &environment
     KVD_CLUSTER: compose
     KVD_MEMBERS: 1=node1:4701,2=node2:4701,3=node3:4701

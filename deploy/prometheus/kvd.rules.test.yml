@@ -155,6 +155,40 @@ tests:
         expr: count by (instance) (ALERTS{alertname="KvdCorrupt", alertstate="firing"})
         exp_samples: [{labels: '{instance="a"}', value: 1}]
 
+  - name: "KvdDataDirectoryGone, KvdDataLimitAboveMemory: each node by itself"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_warnings{job="kvd", instance="a", kind="data-directory-gone"}', values: "0x5 1x15"}
+      - {series: 'kvd_warnings{job="kvd", instance="b", kind="data-directory-gone"}', values: "0x21"}
+      - {series: 'kvd_warnings{job="kvd", instance="b", kind="data-limit-above-memory"}', values: "0x5 1x10 0x4"}
+      - {series: 'kvd_warnings{job="kvd", instance="c", kind="options"}', values: "2x21"}
+    promql_expr_test:
+      - {eval_time: 5m, expr: 'ALERTS'}
+      - eval_time: 6m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: [{labels: '{alertname="KvdDataDirectoryGone", instance="a"}', value: 1}]
+      - eval_time: 12m
+        expr: count by (instance) (ALERTS{alertname="KvdDataLimitAboveMemory", alertstate="firing"})
+        exp_samples: [{labels: '{instance="b"}', value: 1}]
+      - {eval_time: 18m, expr: 'ALERTS{alertname="KvdDataLimitAboveMemory"}'}
+
+  - name: "KvdStoreNearlyFull, KvdStoreFull: one after the other, and once for all nodes"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_warnings{job="kvd", instance="a", kind="store-nearly-full"}', values: "0x4 1x9 0x15"}
+      - {series: 'kvd_warnings{job="kvd", instance="b", kind="store-nearly-full"}', values: "0x4 1x9 0x15"}
+      - {series: 'kvd_warnings{job="kvd", instance="a", kind="store-full"}', values: "0x14 1x9 0x5"}
+      - {series: 'kvd_warnings{job="kvd", instance="b", kind="store-full"}', values: "0x14 1x9 0x5"}
+    promql_expr_test:
+      - {eval_time: 8m, expr: 'ALERTS{alertstate="firing"}'}
+      - eval_time: 12m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: [{labels: '{alertname="KvdStoreNearlyFull"}', value: 1}]
+      - eval_time: 17m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: [{labels: '{alertname="KvdStoreFull"}', value: 1}]
+      - {eval_time: 27m, expr: 'ALERTS'}
+
   - name: KvdDiskLow
     interval: 1m
     input_series:

@@ -86,6 +86,45 @@ groups:
           description: "The node has stopped serving."
           runbook: docs/operations/alerts.md#kvdcorrupt
 
+      - alert: KvdDataDirectoryGone
+        expr: |
+          kvd_warnings{kind="data-directory-gone"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The data directory of {{ $labels.instance }} is gone"
+          description: "The node has stopped serving. Save a backup before you stop it."
+          runbook: docs/operations/alerts.md#kvddatadirectorygone
+
+      - alert: KvdStoreFull
+        expr: |
+          max by (job) (kvd_warnings{kind="store-full"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The store of {{ $labels.job }} is full"
+          description: "Writes that exceed the data limit fail with NO_SPACE."
+          runbook: docs/operations/alerts.md#kvdstorefull
+
+      - alert: KvdStoreNearlyFull
+        expr: |
+          max by (job) (kvd_warnings{kind="store-nearly-full"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The store of {{ $labels.job }} has reached 80 % of its data limit"
+          description: "At the limit, writes that add data fail with NO_SPACE."
+          runbook: docs/operations/alerts.md#kvdstorenearlyfull
+
+      - alert: KvdDataLimitAboveMemory
+        expr: |
+          kvd_warnings{kind="data-limit-above-memory"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The data limit is more than the memory of {{ $labels.instance }} holds"
+          description: "The node runs out of memory before the store is full."
+          runbook: docs/operations/alerts.md#kvddatalimitabovememory
+
       - alert: KvdDiskLow
         expr: |
           kvd_disk_free_bytes < 2 * kvd_disk_reserve_bytes
