@@ -194,6 +194,7 @@ def test_deletes_make_room_on_a_disk_that_the_store_has_filled(disks, nodes):
             everything = kv.Delete(ranges=[kv.KeyRange(special=kv.KeyRange.ALL)])
             wait_until(lambda: ask(delete=everything).code == kv.OK, "it is deleted")
             wait_until(lambda: ask(put=kv.Put(key=b"new", value=b"x")).code == kv.OK, "writes go on")
+        assert any(said(node, "history_cut") for node in cluster.nodes.values())
 
 
 def test_a_full_disk_that_copies_on_write(disks):

@@ -23,6 +23,7 @@ LEASES = 400
 TTL_MS = 6000
 # Of those that nobody renews.
 LEFT_TTL_MS = range(1000, 3000)
+LEFT_MIN = 60
 LEFT = kv.KeyRange(start=b"left/", special=kv.KeyRange.PREFIX)
 # Behind its time a lease may end by the time that a failover loses, and what a busy machine needs.
 LATE_S = 5
@@ -153,7 +154,7 @@ def judge_left(cluster, leaver, stream, swarm):
     swarm.wait_told(revision)
     events = [event for event in read_events(cluster.leader(), revision) if event[2].startswith(b"left/")]
     assert stream.wrong is None and [e for e in stream.entries if e[0] <= revision] == events
-    assert len(leaver.left) > 60, len(leaver.left)
+    assert len(leaver.left) > LEFT_MIN, len(leaver.left)
     found = wrong_ends(leaver.left, events, stream.times)
     assert not found, (len(found), found[:5])
     print(f"{len(leaver.left)} keys were left; the last one had gone {late_s:.2f} s after its time")
@@ -172,7 +173,8 @@ def play(cluster, held, rng, length_s, fault):
         leaver = Leaver(cluster, rng)
         leaver.start()
         end = time.monotonic() + length_s
-        while time.monotonic() < end:
+        # The leaver waits for its deadline at each node that is cut off, so it may need more time.
+        while time.monotonic() < end + (PATIENCE_S if len(leaver.left) <= LEFT_MIN else 0):
             fault()
         cluster.wait_serving()
         judge_left(cluster, leaver, stream, swarm)

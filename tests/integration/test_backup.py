@@ -1,5 +1,6 @@
 """Backups of real clusters: saved by kvctl, restored by kvd, and refused when they are bad."""
 
+import gzip
 import json
 import os
 import re
@@ -9,6 +10,7 @@ import pytest
 
 import released
 from kvcluster import KVCTL, KVD, PATIENCE_S, Cluster, Node, kv, wait_until
+from peer_tls import TlsCluster, TlsNode
 from resp import Resp, decode
 
 
@@ -150,6 +152,25 @@ def test_scripts_survive_a_failover_a_restart_and_a_restore(tmp_path):
         check(restored.nodes[1])
 
 
+def test_a_certificate_with_the_former_id_gets_a_warning(backup, tmp_path):
+    class RestoredTls(Restored, TlsNode):
+        node_id = 4
+
+    def warnings():
+        return [text for text in node.ask_status().warnings if "id of another node" in text]
+
+    cluster = TlsCluster(tmp_path, nodes=1)
+    node = cluster.nodes[1] = RestoredTls(cluster, 1)
+    run(KVD, "restore", backup[0], "--data-dir", node.directory)
+    with cluster:
+        assert len(warnings()) == 1 and node.has_logged("without --node-id")
+        assert node.terminate() == 0
+        cluster.leaves[1] = cluster.ca.node(4)
+        node.start()
+        cluster.wait_serving()
+        assert warnings() == []
+
+
 def test_clients_cannot_restore(tmp_path):
     with Cluster(tmp_path, nodes=1) as cluster:
         client = cluster.leader().client()
@@ -189,8 +210,28 @@ def test_a_bad_backup_is_refused(backup, tmp_path, what):
     run(KVD, "restore", backup[0], "--data-dir", tmp_path / "new")
 
 
-def crc32c(data):
-    crc = 0xFFFFFFFF
+@pytest.mark.parametrize(
+    "data, way",
+    [
+        (gzip.compress(b"kvdsnap1"), "gzip -d"),
+        (b"\x28\xb5\x2f\xfd", "zstd -d"),
+        (bytes(257) + b"ustar", "tar -xf"),
+        (bytes(8) + b"\4" + bytes(7) + (0xED0CDAED).to_bytes(4, "little"), "--from-etcd"),
+        (b"REDIS0011", "--from-rdb"),
+        (b'{"version":1,"revision":5}\n', "import --lines"),
+    ],
+    ids=["gzip", "zstd", "tar", "etcd", "redis", "export"],
+)
+def test_another_format_is_named(tmp_path, data, way):
+    path = tmp_path / "backup"
+    path.write_bytes(data + bytes(100))
+    for words in ["restore", "--data-dir", tmp_path / "new"], ["export"], ["inspect", "snapshot"]:
+        _, error = run(KVD, *words, path, code=5)
+        assert way in error and "damaged" not in error and "another backup" not in error
+
+
+def crc32c(data, former=0):
+    crc = former ^ 0xFFFFFFFF
     for byte in data:
         crc ^= byte
         for _ in range(8):
@@ -210,6 +251,32 @@ def test_a_directory_with_data_is_refused(backup, tmp_path):
         assert sorted(node.directory.rglob("*")) == before
         node.start()
         cluster.wait_serving()
+
+
+def test_an_export_changes_no_file(tmp_path):
+    def files():
+        return {path: (path.stat().st_mtime_ns, path.stat().st_mode) for path in data.rglob("*")}
+
+    with Cluster(tmp_path, nodes=1) as cluster:
+        data = cluster.nodes[1].directory
+        run(KVCTL, "-e", cluster.endpoints(), "put", "a", "1")
+        assert "in use by process" in run(KVD, "export", data, code=3)[1]
+        cluster.nodes[1].kill()
+    assert '"key":"a"' in run(KVD, "export", data)[0]
+    # A start would mend both.
+    (data / "snap").mkdir(exist_ok=True)
+    with max((data / "wal").glob("0*")).open("r+b") as segment:
+        segment.seek(len(segment.read().rstrip(b"\0")) + 100)
+        segment.write(b"torn")
+    (data / "snap" / f"{9:016x}-{1:016x}.tmp").write_text("unfinished")
+    before = files()
+    out, error = run(KVD, "export", data)
+    assert '"key":"a"' in out and error == "" and files() == before
+    unshare = ["unshare", "--map-root-user", "--mount", "sh", "-ec"]
+    mount = 'mount --bind "$0" "$0"; mount -o remount,bind,ro "$0"; '
+    if subprocess.run([*unshare, mount, data], capture_output=True).returncode != 0:
+        pytest.skip("this host allows no mount namespace")
+    assert run(*unshare, mount + '"$1" export "$0"', data, KVD) == (out, "")
 
 
 def test_an_interrupted_restore_is_no_empty_node(backup, tmp_path):

@@ -76,6 +76,17 @@ def test_it_saves_and_copies_each_time_and_checks_once_a_day(host, tmp_path):
     assert host.checks.read_text() == "checked\n" * 2
 
 
+def test_a_clock_that_was_ahead(host, tmp_path):
+    """The new backup is checked and copied, though another name and check seem later."""
+    assert host.run().returncode == 0
+    (host.backups / host.names()[0]).rename(host.backups / "main-1-20991231T000000Z.snap")
+    os.utime(host.backups / "checked", (2**32, 2**32))
+    result = host.run(KVD_BACKUP_COPY='echo "copies $KVD_BACKUP"')
+    assert result.returncode == 0, result.stderr
+    assert f"copies {host.names()[0]}\n" in result.stdout
+    assert host.checks.read_text() == "checked\n" * 2
+
+
 def test_what_cannot_be_restored_is_not_copied(host, tmp_path):
     host.checks_with("exit 5")
     copied = tmp_path / "copied"

@@ -41,6 +41,7 @@ def test_each_command(tmp_path):
             stdin=subprocess.DEVNULL,
         )
     assert result.returncode == 0, result
+    assert ".snap: revision " in result.stdout
     assert "1 keys of " in result.stdout
     assert "kvd --node-id 4 --data-dir restored" in result.stdout
     assert "node 4 of cluster" in result.stdout

@@ -100,6 +100,20 @@ def test_round_trip(types, tmp_path, notation):
         assert run(types, "import", file) == (0, "nothing to change\n", "")
 
 
+def test_keys_beside_a_path_are_counted(types, tmp_path):
+    user = types.key("user")
+    for name in "/1", "/2", ":1", ":2", "s":
+        types.ctl("put", user + name, "v")
+    warning = f'left out 3 keys with the prefix "{user}" outside of "{user}/"'
+    code, output, errors = run(types, "export", "--prefix", user)
+    assert code == 0 and f"{user}:" not in output and warning in errors
+    assert warning in run(types, "rollback", "--prefix", user, "--to", types.revision())[2]
+    (tmp_path / "all.yaml").write_text(run(types, "export", types.key(""))[1])
+    assert warning in run(types, "import", tmp_path / "all.yaml", "--prefix", user)[2]
+    for whole in f"{user}/", f"{user}:", f"{user}s":
+        assert run(types, "export", whole)[2] == ""
+
+
 def test_by_hand(types, tmp_path):
     prefix = types.key("")
     file = tmp_path / "f.yaml"

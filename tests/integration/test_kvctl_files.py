@@ -9,6 +9,7 @@ import subprocess
 import time
 
 import pytest
+import yaml
 from configcase import ctl, run
 from fakeserver import FakeServer
 from kvcluster import HOST, KVCTL, Cluster, kv, wait_until
@@ -83,6 +84,73 @@ def test_shell_commands_from_an_editor(types):
     key = types.key("k")
     text = f"\ufeffput {key} 1.10\r\nget {key}\r\n"
     assert run(types, "shell", stdin=text)[1].endswith("\n1.10\n")
+
+
+def feed(types, content, *words):
+    result = subprocess.run([KVCTL, "-e", types.cluster.endpoints(), *words], input=content,
+                            capture_output=True, timeout=60)
+    return result.returncode, result.stdout.decode(), result.stderr.decode()
+
+
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize("command, verb", [("shell", "rpush"), ("pipe", "RPUSH")])
+def test_commands_in_utf16(types, command, verb, encoding):
+    key, word = types.key("list"), "\u010a\U0001f642" * 100
+    line = f"{verb} {key} {word}\r\n"
+    # More than one read takes.
+    assert feed(types, ("\ufeff" + line * 300).encode(encoding), command)[0] == 0
+    assert exported(types, key) == {key: {"$list": [word] * 300}}
+    for corrupt in "\ud83d", "\ude42" + line:
+        text = f"\ufeff{line}{corrupt}".encode(encoding, "surrogatepass")
+        code, _, errors = feed(types, text, command)
+        assert code == 1 and "UTF-16 text is corrupt" in errors and "from line 2 on" in errors
+    assert types.ctl("llen", key) == "302\n"
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_scripts_from_an_editor(types, encoding):
+    assert feed(types, "return 'é'\r\n".encode(encoding), "eval", "-") == (0, "é\n", "")
+    library = "#!lua name=saved\r\nredis.register_function('saved', function() return 'é' end)\r\n"
+    assert feed(types, library.encode(encoding), "function", "load", "--replace", "-")[0] == 0
+    assert types.ctl("fcall", "saved") == "é\n"
+
+
+def test_yaml_is_read_by_others_as_it_was_meant(types):
+    texts = ["=", "<<", "~", "Null", "yEs", "N", "off", ".inf", ".NaN", "1e3", "0o7", "1_0", "1:30",
+             "2001-12-14", ":name", "!a", "&a", "*a", "? a", "- a", "---", "a: b", "a #b", "%a", ""]
+    prefix = types.key("")
+    for text in texts:
+        types.ctl("hset", prefix + "hash", "--", text, text)
+    types.ctl("zadd", prefix + "zset", "1e20", "a", "1e-7", "b", "1.5e300", "c", "2", "d")
+    text = types.ctl("export", prefix)
+    assert '":name": ":name"' in text
+    assert yaml.safe_load(text) == exported(types, prefix) == {
+        prefix + "hash": {"$hash": {text: text for text in texts}},
+        prefix + "zset": {"$zset": {"a": 1e20, "b": 1e-7, "c": 1.5e300, "d": 2}},
+    }
+    assert types.ctl("import", "-", "--dry-run", stdin=text) == "nothing to change\n"
+
+
+def test_control_characters_reach_no_terminal(types, tmp_path):
+    odd = "\x1b[31m\x7f\x9b\u202e\u2066"
+    key, prefix = types.key(odd), types.key("")
+    types.ctl("put", key, odd)
+    (tmp_path / "bad.json").write_text(json.dumps({"visits": {"$counter": odd + "\nsecond"}}))
+    (tmp_path / "txn").write_text(f"then\nget {key}\nincr {key}\n")
+    (tmp_path / "template").write_text(f'{{{{ key "{key}-absent" }}}}')
+    for words in (["ls", prefix], ["get", key], ["-o", "table", "range", "--prefix", prefix],
+                  ["-o", "json", "get", key], ["export", prefix], ["export", "--lines", prefix],
+                  ["import", tmp_path / "bad.json"], ["txn", "--each-alone", tmp_path / "txn"],
+                  ["render", tmp_path / "template", "-"], ["incrby", key, odd],
+                  ["eval", f"error('{odd}')"]):
+        text = "".join(run(types, *words)[1:])
+        assert "[31m" in text and not set(text) & (set(odd) - set("[31m")), (words, text)
+    assert run(types, "import", tmp_path / "bad.json")[2].count("\n") == 1
+    # Programs read the same values as ever.
+    assert types.json("get", key)["value"] == types.ctl("-o", "value", "get", key) == odd
+    assert yaml.safe_load(types.ctl("export", prefix)) == exported(types, prefix) == {key: odd}
+    types.ctl("import", "-", "--lists", "json", stdin=json.dumps({key: ["\u202e"]}))
+    assert types.ctl("-o", "value", "get", key) == '["\u202e"]'
 
 
 def test_all_mistakes_at_once(types, tmp_path):

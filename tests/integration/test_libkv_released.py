@@ -1,4 +1,4 @@
-"""Programs written for the libkv of the first release compile unchanged and work; the library's
+"""Programs written for the libkv of a release compile unchanged and work; the library's
 SOVERSION tells those that are compiled already which one is theirs."""
 
 import os
@@ -49,6 +49,11 @@ def then(tmp_path_factory):
     return released.unpack(tmp_path_factory.mktemp("released"))
 
 
+@pytest.fixture(scope="module", params=released.ALL, ids=released.name_of)
+def each(request, tmp_path_factory):
+    return released.unpack(tmp_path_factory.mktemp("released"), request.param)
+
+
 def test_a_changed_layout_has_a_soversion_of_its_own(prefix, then):
     now = layouts.table([prefix / "include"])
     soversion = layouts.soversion(BUILD / "client" / "libkv.so")
@@ -85,9 +90,9 @@ def test_a_further_command_is_no_other_layout(prefix, tmp_path):
     assert layouts.changed(now, was) == ["struct Kv__Request"]
 
 
-def test_fields_and_numbers_stay(prefix, then):
+def test_fields_and_numbers_stay(prefix, each):
     """Names, types and values, wherever they lie."""
-    was = layouts.read_table((then / "layouts").read_text())
+    was = layouts.read_table((each / "layouts").read_text())
     now = layouts.read_table(layouts.table([prefix / "include"]))
     for name, lines in was.items():
         is_enum = name.startswith("enum")
@@ -103,17 +108,17 @@ def test_fields_and_numbers_stay(prefix, then):
         assert lost == [], name
 
 
-def test_functions_stay(prefix, then, tmp_path):
+def test_functions_stay(prefix, each, tmp_path):
     """Declared once more as they were, which no compiler takes when a type differs; and
     exported."""
-    (tmp_path / "then.c").write_text(HEADERS + (then / "declarations").read_text())
+    (tmp_path / "then.c").write_text(HEADERS + (each / "declarations").read_text())
     subprocess.run(
         ["cc", "-std=c11", "-Wall", "-Werror", "-fsyntax-only", f"-I{prefix}/include", "then.c"],
         cwd=tmp_path,
         check=True,
     )
     exports = set(layouts.exports(BUILD / "client" / "libkv.so"))
-    assert set((then / "exports").read_text().split()) <= exports
+    assert set((each / "exports").read_text().split()) <= exports
 
 
 @pytest.mark.skipif(SANITIZE != "", reason="a plain program cannot load a sanitized library")

@@ -1,5 +1,6 @@
 """Export and import by lines: what comes back is what was there, and a cut file is known."""
 
+import gzip
 import json
 import os
 
@@ -134,6 +135,7 @@ def test_many_keys_and_options(ctl, tmp_path):
             "does not continue",
         ),
         ('{"version":1}\n{"key":"a","value":"b"}\n{"key":"a","value":"c"}\n{"keys":2}\n', "twice"),
+        ('{"version":1}\n{"key":"a","value":{"$later":3}}\n{"keys":1}\n', "is not a type"),
         ('{"version":1}\n{"key":"a","value":{"$hash":3}}\n{"keys":1}\n', "$hash"),
     ],
 )
@@ -143,6 +145,32 @@ def test_a_bad_file_changes_nothing(ctl, tmp_path, text, why):
     _, error = ctl("import", "--lines", path, code=1)
     assert why in error
     assert ctl("count", "--all")[0] == "0\n"
+
+
+@pytest.mark.parametrize("mark", ["\ufeff", ""])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_as_powershell_and_editors_save_it(ctl, tmp_path, encoding, mark):
+    value = "\u010a\u0a05\u0100\u0a0a\U0001f642"  # in UTF-16 these have the byte of a newline
+    text = f'{mark}{{"version":1}}\r\n\r\n{{"key":"a","value":"{value}"}}\r\n{{"keys":1}}\r\n\r\n'
+    path = tmp_path / "saved.lines"
+    path.write_bytes(text.encode(encoding))
+    assert ctl("import", "--lines", path)[0] == "1 keys: 1 created, 0 changed\n"
+    assert ctl("get", "a")[0] == value + "\n"
+    path.write_bytes(text.partition('{"keys"')[0].encode(encoding))
+    assert "not a complete output" in ctl("import", "--lines", path, code=1)[1]
+
+
+@pytest.mark.parametrize("encoding, why", [("utf-16", "corrupt"), ("utf-8", "not UTF-8")])
+def test_a_wrong_character_is_named(ctl, tmp_path, encoding, why):
+    text = '{"version":1}\n{"key":"a","value":"\ud83d"}\n{"keys":1}\n'
+    (tmp_path / "f").write_bytes(text.encode(encoding, "surrogatepass"))
+    error = ctl("import", "--lines", tmp_path / "f", code=1)[1]
+    assert "line 2: this" in error and why in error
+
+
+def test_a_compressed_file_is_named(ctl, tmp_path):
+    (tmp_path / "f").write_bytes(gzip.compress(b'{"version":1}\n{"keys":0}\n'))
+    assert "is compressed: unpack it" in ctl("import", "--lines", tmp_path / "f", code=1)[1]
 
 
 def test_wrong_options(ctl, tmp_path):
@@ -165,6 +193,15 @@ def test_of_a_backup_and_of_a_stopped_node(cluster, ctl, tmp_path):
     assert run(KVD, "export", backup, "--prefix", "large")[0].splitlines()[-1] == '{"keys":2}'
     run(KVD, "export", code=1)
     run(KVD, "export", tmp_path / "none", code=2)
+
+
+def test_the_export_of_a_backup_escapes_control_characters(ctl, tmp_path):
+    odd = "\x1b\x7f\x9b\u202e"
+    ctl("put", odd, odd + "é")
+    ctl("snapshot", "save", tmp_path / "b.snap")
+    line = run(KVD, "export", tmp_path / "b.snap")[0].splitlines()[1]
+    assert not set(line) & set(odd)
+    assert json.loads(line) == {"key": odd, "value": {"$string": odd + "é"}}
 
 
 def test_the_directory_of_a_stopped_node(tmp_path):

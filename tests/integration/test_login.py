@@ -353,6 +353,25 @@ def test_a_certificate_logs_in_only_a_user_that_is_marked(rig):
     assert who(client) == "UNAUTHENTICATED"
 
 
+def test_a_certificate_that_is_no_login_is_told_why(rig):
+    add_user(rig.root, "typist", password=b"pw")
+    add_user(rig.root, "retired", by_certificate=True)
+    change(rig, "retired", enabled=False)
+    for uris, name, why in [
+        ([], "web-7", 'names "web-7", but no user has this name'),
+        ([], "a\u202eb", 'names "a???b", but no user has this name'),
+        (["kvd://user/typist"], "x", 'names "typist", but this user may not log in by certificate'),
+        ([], "retired", 'names "retired", but this user is disabled'),
+        (["kvd://user/a", "kvd://user/b"], "x", "names no user"),
+    ]:
+        leaf = rig.ca.issue(name, uris=uris, file="no-login")
+        reply = by_certificate(rig, leaf).get(b"k")
+        assert reply.code == kv.UNAUTHENTICATED
+        assert reply.message.startswith(f"log in first: the client's certificate {why}")
+        page = Http(rig.node, client_context(rig.ca, leaf)).get("/status")
+        assert page == (401, reply.message + "\n")
+
+
 def test_admin_key_is_for_one_node(rig):
     key = rig.node.admin_key()
     assert (rig.node.directory / "admin.key").stat().st_mode & 0o777 == 0o600

@@ -10,7 +10,7 @@ import subprocess
 import ended
 import pytest
 from certs import Authority, client_context
-from kvcluster import HELLO, HELLO_REPLY, KVD, REPLY, REQUEST, Cluster, basic, kv
+from kvcluster import HELLO, HELLO_REPLY, KVCTL, KVD, REPLY, REQUEST, Cluster, basic, kv
 from ports import free_ports
 from test_backup import Restored, restore, run
 from tls_clients import Frames, Refused, serving
@@ -41,6 +41,23 @@ def test_a_bad_password_file_is_named(tmp_path, content):
             "No such file" if content is None else "one line: a password of 1 to 1024 bytes"
         ) in error
     assert not (tmp_path / "data").exists()
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_password_file_means_the_same_to_kvd_and_kvctl(tmp_path, encoding):
+    content = "thé and cake\r\n\r\n".encode(encoding)
+    with cluster_with_users(tmp_path, nodes=1, password_file=content) as cluster:
+        ok(cluster.nodes[1].user("root", "thé and cake".encode()).put(b"k", b"v"))
+        words = ["-e", cluster.endpoints(), "--user=root", "--password-file=-", "put", "k", "-"]
+        line = "thé and cake\r\n".encode(encoding)
+        subprocess.run([KVCTL, *words], input=line + b"rest", check=True)
+        assert ok(cluster.nodes[1].admin().get(b"k")).get.kv.value == b"rest"
+
+
+def test_a_blank_after_the_password_is_a_warning(tmp_path):
+    (tmp_path / "password").write_bytes(b"secret \n")
+    result = check_config(f"--root-password-file={tmp_path}/password")
+    assert result.returncode == 0 and "root_password_has_blanks" in result.stderr
 
 
 def test_listening_beyond_loopback_without_users_is_a_warning(tmp_path):

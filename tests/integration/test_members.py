@@ -1,5 +1,6 @@
 """Members come and go, as an operator does it: kvd --join, kvctl member."""
 
+import signal
 import subprocess
 
 import pytest
@@ -143,6 +144,39 @@ def test_a_member_moves(node):
     put([second], "b")
 
 
+def start_all(founders, joiners):
+    """Each node has the present addresses in its options."""
+    members = ",".join(f"{i}={each.peer}" for i, each in enumerate(founders, 1))
+    for i, each in enumerate(founders, 1):
+        each.start(f"--peer-address={each.peer}", f"--node-id={i}", f"--members={members}")
+    for each in joiners:
+        others = ",".join(other.peer for other in founders + joiners if other is not each)
+        each.start(f"--peer-address={each.peer}", f"--join={others}")
+
+
+@pytest.mark.parametrize("n_founders, n_joiners", [(3, 0), (3, 2)])
+def test_all_peer_addresses_change(node, n_founders, n_joiners):
+    nodes = [node() for _ in range(n_founders + n_joiners)]
+    founders, joiners = nodes[:n_founders], nodes[n_founders:]
+    start_all(founders, joiners)
+    for each in nodes:
+        become(each, " ".join(str(i + 1) for i in range(len(nodes))))
+    put(nodes, "before")
+    for each, port in zip(nodes, free_ports(len(nodes))):
+        each.kill()
+        each.peer = f"{HOST}:{port}"
+    start_all(founders, joiners)
+    put(nodes, "after")
+
+    def knows_all(member):
+        listed = kvctl([member], "member", "list")[1]
+        return all(f"peer {each.peer}," in listed for each in nodes) and "unreachable" not in listed
+
+    for each in nodes:
+        wait_until(lambda: knows_all(each), "the new addresses are in the log")
+        assert kvctl([each], "get", "before") == (0, "1")
+
+
 def replace(old, new, present):
     """The new node has the address of the old one, which is dead."""
     member_id = members(present).split()[0]
@@ -193,3 +227,22 @@ def test_a_member_may_keep_join(node):
     wait_until(lambda: members(second) == "1 2s", "it has started")
     first.join(second)
     put([first, second], "b")
+
+
+def test_a_node_joins_by_a_member_that_is_starting(node):
+    """For a second the member asks a silent node for its cluster. Meanwhile it adds nobody."""
+    first, second, third = node(), node(), node()
+    first.start()
+    put([first], "a")
+    second.join(first)
+    become(second, "1 2s")
+    first.process.send_signal(signal.SIGSTOP)
+    second.kill()
+    # The new node asks five times a second, so it meets each phase of the member's start.
+    third.join(second)
+    wait_until(lambda: "does not answer" in third.log.read_text(), "the new node asks")
+    second.join(first)
+    wait_until(lambda: members(second) == "1 2s", "the member has started")
+    assert third.process.poll() is None, third.log.read_text()
+    first.process.send_signal(signal.SIGCONT)
+    wait_until(lambda: "joined node=3" in third.log.read_text(), "the new node is a member")

@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import os
 import pathlib
+import re
 import resource
 import shutil
 import signal
@@ -14,7 +15,7 @@ import subprocess
 
 import namespaces
 import pytest
-from certs import Authority, client_context
+from certs import CLIENT, SERVER, Authority, client_context
 from kvcluster import HOST, KVCTL, PATIENCE_S, ROOT, wait_until
 from peer_tls import TlsCluster, tls_options
 from released import Messages
@@ -147,6 +148,45 @@ def test_a_revoked_member_is_cut_off_until_it_has_a_new_certificate(cluster):
     cluster.leaves[revoked.number] = cluster.ca.node(revoked.number)
     revoked.signal(signal.SIGHUP)
     cluster.wait_replicated(revoked)
+
+
+def reload(member):
+    """Returns the line of the log that has the result."""
+
+    def results():
+        return re.findall(r"tls (?:reloaded|reload_failed) for=peers .*", member.log.read_text())
+
+    before = len(results())
+    member.signal(signal.SIGHUP)
+    return wait_until(lambda: results()[before:], "the files are read again")[0]
+
+
+def test_a_reload_that_would_lock_the_node_out_is_refused(cluster):
+    ca, first, second = cluster.ca, cluster.nodes[1], cluster.nodes[2]
+    other = Authority(ca.directory, "other")
+    for issue, why in [
+        (lambda: other.node(1), "signed by an unknown CA"),
+        (lambda: ca.node(1, usages=[SERVER]), "extended key usage clientAuth"),
+        (lambda: ca.node(1, usages=[CLIENT]), "extended key usage serverAuth"),
+        (lambda: ca.node(2, file="node1"), WRONG_ID),
+        (lambda: ca.issue("node1", [HOST], ["kvd://user/root"]), USER),
+        (lambda: ca.node(1, hosts=[OTHER_HOST]), WRONG_NAME),
+    ]:
+        issue()
+        result = reload(first)
+        assert "peers would refuse this node" in result and why in result
+    # New connections get the old certificate.
+    before = second.log.read_text().count("peer_connected")
+    second.kill()
+    second.start()
+    wait_until(lambda: second.log.read_text().count("peer_connected") >= before + 2, "both connect")
+
+    # A revocation takes effect also at the revoked node.
+    ca.revoke(ca.node(1))
+    assert "reloaded" in reload(first)
+    cluster.leaves[1] = ca.node(1)
+    assert "reloaded" in reload(first)
+    cluster.wait_replicated(*cluster.nodes.values())
 
 
 def client_hello(ca):

@@ -1,8 +1,10 @@
 """A node as a process of its system: signals while it starts, and no descriptors left."""
 
+import contextlib
 import os
 import resource
 import signal
+import socket
 import subprocess
 import urllib.error
 import urllib.request
@@ -10,6 +12,7 @@ import urllib.request
 import pytest
 
 from kvcluster import HOST, PATIENCE_S, Cluster, free_ports, kv, wait_until
+from peer_tls import TlsCluster, TlsNode
 
 
 @pytest.fixture
@@ -55,3 +58,30 @@ def test_without_descriptors_clients_that_are_there_go_on(tmp_path):
         resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, usual)
         assert latecomer.communicate(timeout=PATIENCE_S)[0] == b"v\n"
         client.close()
+
+
+class ShortOfFiles(TlsNode):
+    def command(self, *options):
+        return ["prlimit", "--nofile=256:256", *super().command(*options)]
+
+
+class ShortCluster(TlsCluster):
+    node_class = ShortOfFiles
+
+
+def test_connections_leave_the_node_its_descriptors(tmp_path):
+    """Under a low limit, with every port full: new segments, a snapshot, a reload and a peer."""
+    with ShortCluster(tmp_path, nodes=2, options=["--wal-segment-size=20MiB"]) as cluster:
+        node, (follower,) = cluster.leader(), cluster.followers()
+        with contextlib.ExitStack() as stack:
+            writer = stack.enter_context(contextlib.closing(node.client()))
+            for port in ["client", "peer", "http"] * 130:
+                stack.enter_context(socket.create_connection((HOST, node.ports[port]), PATIENCE_S))
+            follower.kill()
+            follower.start()
+            for i in range(21):
+                wait_until(lambda: writer.put(b"k%d" % i, bytes(1_000_000)).code == kv.OK, "a put")
+            node.signal(signal.SIGHUP)
+            wait_until(lambda: node.has_logged("tls reloaded"), "the TLS files are read")
+            assert writer.call(snapshot_now=kv.SnapshotNow()).code == kv.OK
+        assert node.has_logged("few_descriptors") and not node.has_logged("Too many open files")

@@ -11,7 +11,7 @@ from decimal import Decimal
 
 import pytest
 
-from kvcluster import HOST, PATIENCE_S, Cluster, wait_until
+from kvcluster import HOST, PATIENCE_S, Cluster, kv, wait_until
 from ports import free_ports
 from pythoncase import kvd
 
@@ -261,6 +261,7 @@ def test_the_cluster(client):
     (member,) = client.member_list()
     assert client.status().node_id == member.node_id
     assert client.call(pb.Request(status=pb.Status())).status.role == "leader"
+    assert client.call(kv.Request(status=kv.Status())).status.role == "leader"  # its own classes
     before = client.config_get("topic-limit")
     assert client.config_set("topic-limit", before - 1) == before
     assert {entry.name: entry.value for entry in client.config_list()}["topic-limit"] == before - 1

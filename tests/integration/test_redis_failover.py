@@ -1,6 +1,7 @@
 """A client of redis takes the death of a leader for a pause: what it sent without waiting is done
 once and in order, and no answer is an error."""
 
+import signal
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -75,3 +76,33 @@ def test_counters_count_once(cluster: Cluster) -> None:
     with Resp((HOST, home.ports["redis"])) as client:
         total = sum(counter.count for counter in counters)
         assert client.call("GET", "common") == b"$%d\r\n%d\r\n" % (len(str(total)), total)
+
+
+def test_a_blocking_pop_without_a_quorum_may_be_repeated(cluster: Cluster) -> None:
+    home = cluster.followers()[0]
+    others = [node for node in cluster.nodes.values() if node is not home]
+    for node in others:
+        node.signal(signal.SIGSTOP)
+    with Resp((HOST, home.ports["redis"]), timeout_s=60) as client:
+        answer = client.call("BLPOP", "q", "1")
+        assert answer.startswith(b"-NOREPLICAS ") and b"no session was opened" in answer
+        for node in others:
+            node.signal(signal.SIGCONT)
+        cluster.wait_serving()
+        assert client.call("RPUSH", "q", "a") == b":1\r\n"
+        assert decode(client.call("BLPOP", "q", "1")) == [b"q", b"a"]
+
+
+def test_a_blocking_pop_names_the_limit_of_sessions(tmp_path: Path) -> None:
+    with Cluster(tmp_path, nodes=1, options=[f"--redis-listen={HOST}:0"]) as alone:
+        node = alone.nodes[1]
+        native = node.client()
+        assert native.call(config_set=kv.ConfigSet(name="session-limit", value=1)).code == kv.OK
+        session = native.call(session_open=kv.SessionOpen()).session_open.session_id
+        with Resp((HOST, node.ports["redis"])) as client:
+            assert client.call("RPUSH", "q", "a") == b":1\r\n"
+            for words in ["BLPOP", "q", "1"], ["XREAD", "BLOCK", "1", "STREAMS", "s", "$"]:
+                answer = client.call(*words)
+                assert answer.startswith(b"-NOREPLICAS ") and b"setting session-limit" in answer
+            assert native.call(session_close=kv.SessionClose(session_id=session)).code == kv.OK
+            assert decode(client.call("BLPOP", "q", "1")) == [b"q", b"a"]

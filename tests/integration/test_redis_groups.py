@@ -93,7 +93,7 @@ def test_a_pop_of_the_pipeline_does_not_pass_a_waiting_one(cluster: Cluster) -> 
     with connect(node) as client, connect(node) as worker:
         wait_for_groups(node, client)
         worker.send(encode("BLPOP", "jobs", 0))
-        wait_until(lambda: re.search(r"^kvd_\w*wait\w* 1$", node.http("/metrics")[1], re.M),
+        wait_until(lambda: re.search(r"^kvd_pops_waiting 1$", node.http("/metrics")[1], re.M),
                    "the pop waits")
         answers = ask(client, "SET k 1", "GET k", "RPUSH jobs a", "GET k", "LPOP jobs")
         assert answers == [b"OK", b"1", 1, b"1", None]

@@ -1,5 +1,5 @@
-"""Three nodes go from the first release to this one and back, node by node, under a load through
-the libkv of then: no request fails, each write is done once, and no member is called corrupt."""
+"""Three nodes go from a release to this one and back, node by node, under a load through the
+libkv of then: no request fails, each write is done once, and no member is called corrupt."""
 
 import contextlib
 import json
@@ -8,8 +8,9 @@ import subprocess
 
 import pytest
 
+import released
 import released_build
-from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, Cluster, Node, free_ports, kv, wait_until
+from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, Node, free_ports, kv, wait_until
 from resp import Resp, decode
 
 pytestmark = pytest.mark.skipif(
@@ -21,6 +22,10 @@ OPTIONS = ["--wal-segment-size=20MiB", "--snapshot-log-size=1MiB"]
 NEW_TYPES = ["XADD log * a b", "XGROUP CREATE log g 0", "XLEN log", "XREAD BLOCK 0 STREAMS log 0",
              "XREADGROUP GROUP g c BLOCK 0 STREAMS log >", "SETBIT bits 1 1", "BITCOUNT bits",
              "PFADD seen a", "GEORADIUS places 1 2 3 m"]
+SCRIPT = """local t = {}
+for i = 1, 300 do t['k' .. i] = i t[-i] = tonumber(i .. 'e-310') t[1 - i] = nil end
+redis.call('publish', 'channel', 'message')
+return redis.call('rpush', KEYS[1], cjson.encode(t), collectgarbage('count'), math.random(1e9))"""
 
 
 class MixedNode(Node):
@@ -31,8 +36,9 @@ class MixedNode(Node):
     def command(self, *options):
         command = super().command(*options)
         if self.is_then:
-            return [str(released_build.KVD_THEN), *command[1:]]
-        return [*command, f"--redis-listen={HOST}:0"]
+            command[0] = str(released_build.kvd_of(self.cluster.release))
+        has_redis = not self.is_then or self.cluster.release != released.FIRST
+        return [*command, f"--redis-listen={HOST}:0"] if has_redis else command
 
     def status(self):
         client = self.client()
@@ -41,7 +47,7 @@ class MixedNode(Node):
         return status
 
 
-class MixedCluster(Cluster):
+class MixedCluster(released_build.ClusterThen):
     node_class = MixedNode
 
     def replace(self, node, is_then):
@@ -83,9 +89,20 @@ class MixedCluster(Cluster):
                 assert "corrupt" not in said and "differs" not in said, said[-3000:]
 
 
-@pytest.fixture(scope="module")
-def load_program(tmp_path_factory):
-    return released_build.programs(tmp_path_factory.mktemp("then"))
+@pytest.fixture(params=released_build.WANTED, ids=released.name_of)
+def release(request):
+    return request.param
+
+
+@pytest.fixture
+def load_program(release, tmp_path_factory):
+    return released_build.programs(release, tmp_path_factory.mktemp("then"))
+
+
+@pytest.fixture
+def cluster(release, load_program, tmp_path):
+    with MixedCluster(release, tmp_path, options=OPTIONS) as started:
+        yield started
 
 
 class Load:
@@ -122,14 +139,27 @@ class Load:
         return result
 
 
-def test_up_and_back_and_up(load_program, tmp_path):
-    with MixedCluster(tmp_path, options=OPTIONS) as cluster, Load(load_program, cluster) as load:
+def use_what_came_later(cluster):
+    """Through each node, whatever it runs. A script stores what it sees, and all compare that."""
+    for node in cluster.nodes.values():
+        with Resp((HOST, node.ports["redis"])) as client:
+            assert client.call("EVAL", SCRIPT, 1, "observed").startswith(b":")
+            assert b"work-limit" in client.call("EVAL", "while true do end", 0)
+            client.call("XGROUP", "CREATE", "log", "g", 0, "MKSTREAM")
+            entry = decode(client.call("XADD", "log", "*", "a", "b"))
+            assert entry in client.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "log", ">")
+
+
+def test_up_and_back_and_up(load_program, cluster):
+    with Load(load_program, cluster) as load:
         for is_then in (False, True, False):
             for node in cluster.nodes.values():
                 cluster.replace(node, is_then)
                 load.goes_on()
                 cluster.lead_by(node)
                 load.goes_on()
+                if cluster.release != released.FIRST:
+                    use_what_came_later(cluster)
                 if node.number == 2:
                     cluster.compare()
             cluster.is_sound()
@@ -155,8 +185,8 @@ def write_until_the_log_begins_behind(cluster, index):
     client.close()
 
 
-def test_a_laggard_of_then_fetches_a_snapshot_of_now(load_program, tmp_path):
-    with MixedCluster(tmp_path, options=OPTIONS) as cluster, Load(load_program, cluster) as load:
+def test_a_laggard_of_then_fetches_a_snapshot_of_now(load_program, cluster):
+    with Load(load_program, cluster) as load:
         laggard, *others = cluster.followers()[:1] + [cluster.leader(), cluster.followers()[1]]
         laggard.kill()
         behind = cluster.leader().status().last_index
@@ -204,22 +234,28 @@ def new_types_of_redis(node):
         return b"".join(client.call(*line.split()) for line in NEW_TYPES)
 
 
-def test_the_rise(load_program, tmp_path):
+def check_refusals(node, last):
+    """A command that the member of the first release does not know is refused by the others."""
+    code, said = kvctl(node, "hkeys", "none")
+    assert code == 4 and f"kvd 0.3.0 or newer: node {last.number} does not" in said, said
+    assert publish_as_before(node, "before").count(b"kvd 0.10.0 or newer") == 2
+    assert new_types_of_redis(node).count(b"kvd 0.10.0 or newer") == len(NEW_TYPES)
+
+
+def test_the_rise(load_program, cluster):
     """Only when no member of then is left, not even one that is down; then there is no way back."""
-    with MixedCluster(tmp_path, options=OPTIONS) as cluster, Load(load_program, cluster) as load:
+    with Load(load_program, cluster) as load:
         last, *others = cluster.followers()[:1] + [cluster.leader(), cluster.followers()[1]]
         for node in others:
             cluster.replace(node, False)
-        code, said = upgrade(last)
-        assert code == 2 and "a node runs an older kvd" in said, said
+        if cluster.release == released.FIRST:
+            code, said = upgrade(last)
+            assert code == 2 and "a node runs an older kvd" in said, said
         cluster.lead_by(others[0])
         code, said = upgrade(others[0])
         assert code == 2 and f"node {last.number}" in said, said
-        # A command that the member of then does not know is refused by the others, too.
-        code, said = kvctl(others[0], "hkeys", "none")
-        assert code == 4 and f"kvd 0.3.0 or newer: node {last.number} does not" in said, said
-        assert publish_as_before(others[0], "before").count(b"kvd 0.10.0 or newer") == 2
-        assert new_types_of_redis(others[0]).count(b"kvd 0.10.0 or newer") == len(NEW_TYPES)
+        if cluster.release == released.FIRST:
+            check_refusals(others[0], last)
         last.kill()
         code, said = upgrade(others[0])
         assert code == 2 and f"node {last.number}" in said, said
@@ -233,7 +269,8 @@ def test_the_rise(load_program, tmp_path):
         assert b"-ERR" not in new_types_of_redis(others[0])
         for node in cluster.nodes.values():
             status = node.status()
-            assert status.active_machine_version == status.machine_version > 1, status
+            assert status.active_machine_version == status.machine_version, status
+            assert status.machine_version > cluster.release.machine_version
             assert kvctl(node, "hkeys", "none") == (0, "")
             cluster.lead_by(node)
             load.goes_on()
@@ -275,9 +312,11 @@ def voters(node):
     return sorted(member["node_id"] for member in members if member["role"] == "voter")
 
 
-def test_a_lost_member(load_program, tmp_path):
-    """The others go on without it, and another node takes its place."""
-    with MixedCluster(tmp_path, options=OPTIONS) as cluster, Load(load_program, cluster) as load:
+@pytest.mark.parametrize("release", [released.FIRST], ids=released.name_of)
+def test_a_lost_member(load_program, cluster):
+    """The first release knows no change of members. The others go on without the lost one, and
+    another node takes its place."""
+    with Load(load_program, cluster) as load:
         lost, *others = cluster.followers()[:1] + [cluster.leader(), cluster.followers()[1]]
         for node in others:
             cluster.replace(node, False)

@@ -1,5 +1,6 @@
 """kvd as a service: what an installation puts where, the unit that starts it, and what it tells systemd."""
 
+import configparser
 import os
 import re
 import shutil
@@ -70,6 +71,20 @@ def test_the_unit_starts_what_is_installed(installed):
     assert "@CMAKE" not in unit.read_text()
     # Codes of docs/operations/configuration.md that no restart mends.
     assert "\nRestartPreventExitStatus=1 4 5 7\n" in unit.read_text()
+
+
+def test_the_unit_starts_again_until_the_address_is_there(installed, tmp_path):
+    unit = configparser.ConfigParser(strict=False, interpolation=None)
+    unit.read(installed.one("lib/systemd/system/kvd.service"))
+    assert "time-sync.target" in unit["Unit"]["After"].split()
+    assert (unit["Unit"]["StartLimitIntervalSec"], unit["Service"]["Restart"]) == ("0", "on-failure")
+    for port in "client", "peer", "http":
+        listen = {"client": f"{HOST}:0", "peer": f"{HOST}:0", "http": "", "redis": "", port: "203.0.113.77:0"}
+        options = [f"--{name}-listen={address}" for name, address in listen.items()]
+        result = subprocess.run([KVD, f"--data-dir={tmp_path / port}", *options], capture_output=True, text=True,
+                                timeout=PATIENCE_S)
+        assert "cannot listen" in result.stderr
+        assert str(result.returncode) not in unit["Service"]["RestartPreventExitStatus"].split()
 
 
 def test_the_timer_starts_a_backup_with_what_is_installed(installed):

@@ -1,10 +1,11 @@
-"""Directories and frames of the first release (tests/fixtures/a35bb3f): all that was stored is
-read, what was asked then gets the answer of then, and no number of the protocols has another
-meaning."""
+"""Directories, backups and conversations of the releases (tests/fixtures/COMMIT): all that was
+stored is read, what was asked then gets the answer of then, and no number of the protocols has
+another meaning."""
 
 import difflib
 import itertools
 import json
+import re
 import shutil
 import socket
 import struct
@@ -14,18 +15,24 @@ import sys
 import pytest
 
 import released
-from kvcluster import HELLO_REPLY, HOST, KVD, PATIENCE_S, REPLY, REQUEST, ROOT, STREAM_ITEM, Cluster
+from kvcluster import (HELLO_REPLY, HOST, KVCTL, KVD, PATIENCE_S, REPLY, REQUEST, ROOT, STREAM_ITEM,
+                       Cluster, kv)
 
-sys.path.insert(0, str(released.FOLDER))
+sys.path += [str(released.FIXTURES / release.commit) for release in released.ALL]
+import conversation  # noqa: E402
 import peers  # noqa: E402
 
 OPTIONS = ["--wal-segment-size=20MiB"]
 STREAMS = ("watch", "subscribe")
 
 
+def of(*releases):
+    return pytest.mark.parametrize("stored", releases, indirect=True, ids=released.name_of)
+
+
 @pytest.fixture(scope="module")
-def stored(tmp_path_factory):
-    return released.unpack(tmp_path_factory.mktemp("released"))
+def stored(request, tmp_path_factory):
+    return released.unpack(tmp_path_factory.mktemp("released"), request.param)
 
 
 @pytest.fixture(scope="module")
@@ -58,8 +65,11 @@ def inspect_log(directory):
 LEFT = (
     "HashField.ttl_ms",
     "TtlResult.remaining_ms",
+    "TtlResult.until_ms",
     "LeaseInfoResult.remaining_ms",
     "LimiterResult.retry_after_ms",
+    "StreamInfoResult.now_ms",
+    "GroupPendingResult.now_ms",
 )
 TEXTS = (
     "Reply.message",
@@ -86,7 +96,9 @@ def without_the_moment(message, left=LEFT):
 
 def is_right(then, now):
     if then.DESCRIPTOR.name == "Reply" and then.WhichOneof("result") == "config_list":
-        return all(entry in now.config_list.entries for entry in then.config_list.entries)
+        # The leader sets the epoch by its clock.
+        kept = [entry for entry in then.config_list.entries if entry.name != "epoch"]
+        return all(entry in now.config_list.entries for entry in kept)
     if then.code == 1:  # INVALID: nothing was done, at whichever revision
         return now.code == 1
     return then == now
@@ -164,6 +176,7 @@ def check_answers(then, node, path, left=LEFT):
     return seen
 
 
+@of(*released.ALL)
 def test_a_single_node(then, stored, tmp_path):
     """Two snapshots, a log behind them whose end is torn; what sessions were answered is there for
     a retry."""
@@ -189,12 +202,112 @@ def test_a_single_node(then, stored, tmp_path):
         cluster.wait_serving()
 
 
+@of(released.FIRST)
 def test_three_nodes(then, stored, tmp_path):
     """One of them lags; all come to the same."""
     with cluster_on(tmp_path, *[stored / f"three{i}" for i in (1, 2, 3)]) as cluster:
         for node in [cluster.leader(), *cluster.followers()]:
             check_answers(then, node, stored / "three.read")
             assert "snapshot_refused" not in node.log.read_text()
+
+
+# ---------------------------------------------------------------- the other ports, and kvctl
+
+
+def check_conversation(node, path, user=None, allowed=()):
+    """Asks what was asked. allowed: the questions whose answers may differ."""
+    lines = [json.loads(line) for line in path.read_text().splitlines()]
+    assert len(lines) > 15
+    with conversation.Conversation(node, user) as talk:
+        for question, was in lines:
+            now = conversation.as_then(talk.ask(question), was)
+            assert now == was or question in allowed, f"{question}\nwas {was!r}\nis  {now!r}"
+
+
+@of(released.TENTH)
+@pytest.mark.parametrize("is_upgraded", [False, True], ids=["as-stored", "upgraded"])
+def test_each_port_answers_as_then(stored, tmp_path, is_upgraded):
+    with cluster_on(tmp_path, stored / "one", options=conversation.OPTIONS) as cluster:
+        node = cluster.nodes[1]
+        status = node.ask_status()
+        assert status.active_machine_version == released.TENTH.machine_version
+        assert "kvd_pops_waiting 2\n" in node.http("/metrics")[1]
+        if is_upgraded:
+            reply = node.client().call(cluster_upgrade=kv.ClusterUpgrade())
+            assert reply.cluster_upgrade.machine_version == status.machine_version
+        # Until then the status says what the rise waits for.
+        allowed = () if is_upgraded else ("~kvctl status", "~kvctl status --json", "~http /status")
+        check_conversation(node, stored / "one.asked", allowed=allowed)
+
+
+@of(released.TENTH)
+def test_changed_members_and_users(stored, tmp_path):
+    """Node 4 has replaced node 3, and node 2 lacks the entry that turns users on."""
+    with conversation.members(tmp_path) as cluster:
+        del cluster.nodes[3]
+        for number, node in cluster.nodes.items():
+            shutil.copytree(stored / f"three{number}", node.directory, copy_function=copy_sparse)
+            node.start()
+        cluster.wait_serving()
+        for node in cluster.nodes.values():
+            client = node.user("root", conversation.PASSWORD.encode())
+            assert client.get(b"late").code == kv.OK
+            members = client.call(member_list=kv.MemberList()).member_list.members
+            assert {(member.node_id, member.role) for member in members} == {
+                (number, "voter") for number in (1, 2, 4)}
+            check_conversation(node, stored / "three.asked", "root")
+
+
+def test_an_answer_may_only_gain_fields():
+    was = [0, {"keys": [{"name": "a"}]}]
+    assert conversation.as_then([0, {"keys": [{"name": "a", "new": 1}], "more": 2}], was) == was
+    for now in ([2, was[1]], [0, {}], [0, {"keys": [{"name": "b"}]}], [0, {"keys": []}], [*was, 1]):
+        assert conversation.as_then(now, was) != was
+
+
+# ---------------------------------------------------------------- backups
+
+
+def keys_in(lines):
+    """Of an export: all but its first line, which has the revision, and the times that are left."""
+    found = re.sub(r'("\$(ttl_ms|limiter)": ?)\d+', r"\g<1>1", lines).splitlines()[1:]
+    assert len(found) > 40
+    return [json.loads(line) for line in found]
+
+
+def output_of(*command):
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def exported(cluster):
+    return keys_in(output_of(KVCTL, "-e", cluster.endpoints(), "export", "--lines"))
+
+
+@of(released.TENTH)
+def test_a_backup(stored, tmp_path):
+    offline = output_of(KVD, "export", stored / "saved")
+    assert keys_in(offline) == keys_in((stored / "offline.lines").read_text())
+    with conversation.restored(tmp_path / "restored", stored / "saved") as cluster:
+        assert exported(cluster) == keys_in((stored / "saved.lines").read_text())
+        check_conversation(cluster.nodes[1], stored / "restored.asked")
+
+
+@of(released.TENTH)
+@pytest.mark.parametrize("to", ["revision", "time", "end"])
+def test_a_copy_of_the_log(stored, tmp_path, to):
+    """The backup `saved` was made at that revision and time, in the middle of the copy."""
+    saved = json.loads((stored / "saved.json").read_text())
+    options = [] if to == "end" else ["--to", str(saved[to])]
+    was = stored / ("followed.lines" if to == "end" else "saved.lines")
+    with conversation.restored(tmp_path / "restored", stored / "followed", *options) as cluster:
+        assert exported(cluster) == keys_in(was.read_text())
+
+
+@of(released.TENTH)
+def test_an_export(stored, tmp_path):
+    with Cluster(tmp_path, nodes=1) as cluster:
+        output_of(KVCTL, "-e", cluster.endpoints(), "import", "--lines", stored / "followed.lines")
+        assert exported(cluster) == keys_in((stored / "imported.lines").read_text())
 
 
 # ---------------------------------------------------------------- peers
@@ -216,6 +329,7 @@ def read_message(then, messages, data):
     return message, bulk
 
 
+@of(released.FIRST)
 def test_what_peers_say(then, stored, tmp_path):
     """Votes, entries, reads, forwarded commands, pieces of a snapshot: node 1 hears the frames of
     two nodes of then."""
@@ -274,6 +388,7 @@ def walk_enums(enums, prefix):
     }
 
 
+@of(*released.ALL)
 @pytest.mark.parametrize("name", ["kv.proto", "peer.proto"])
 def test_no_number_name_or_type_has_changed(stored, tmp_path, name):
     was = walk(released.read_proto(stored / name))

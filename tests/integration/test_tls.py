@@ -13,8 +13,9 @@ import subprocess
 import types
 
 import pytest
-from certs import DAY, SERVER, Authority, client_context
-from kvcluster import HELLO, HELLO_REPLY, KVD, REPLY, Cluster, kv, wait_until
+from certs import CLIENT, DAY, SERVER, Authority, client_context
+from cryptography import x509
+from kvcluster import HELLO, HELLO_REPLY, KVCTL, KVD, REPLY, Cluster, kv, wait_until
 from resp import encode
 from tls_clients import (
     KINDS,
@@ -210,6 +211,29 @@ def test_old_versions_and_clients_over_the_limit_learn_why(tmp_path):
         assert rig.node.process.wait() == 0
 
 
+@pytest.mark.parametrize(
+    "options",
+    [["--tls=off"], ["--tls=require"], ["--tls=require", "--tls-client-cert=require"]],
+    ids=["plain", "tls", "plain-beside-tls"],
+)
+def test_the_administrator_gets_in_at_max_connections(tmp_path, options):
+    ca = Authority(tmp_path / "certs")
+    context = None if options == ["--tls=off"] else client_context(ca, ca.user("alice"))
+    files = [*ca.node().options(), "--tls-ca", ca.cert] if context else []
+    with serving(Cluster(tmp_path, nodes=1), "--max-connections=2", *options, *files) as node:
+        held = [Frames(node, context).ask() for _ in range(2)]
+        local = [KVCTL, "--local", node.directory, "put", "k", "v"]
+        result = subprocess.run(local, capture_output=True, text=True, timeout=60)
+        assert result.returncode == 0, result.stderr
+        for login in None, kv.Login(user="root", password=b"pw"), kv.Login(admin_key=bytes(32)):
+            client = Frames(node, context)
+            client.send(HELLO, kv.Hello(protocol_version=1, login=login))
+            code = client.receive().code
+            assert code == kv.BUSY or (code == kv.UNAUTHENTICATED and login.admin_key)
+            read_to_end(client.socket)
+        assert held[0].get(b"k").get.kv.value == b"v"
+
+
 # ---- records
 
 
@@ -400,11 +424,125 @@ def test_an_expired_crl_refuses_what_it_lists_and_nothing_else(strict):
         == "SSLV3_ALERT_CERTIFICATE_REVOKED"
     )
     assert metrics(strict.node, strict.context)['kvd_tls_crl_expiry_seconds{for="clients"}'] < 0
-    assert "the CRL for clients expired at" in strict.node.log.read_text()
     (warning,) = status_of(strict).warnings
+    assert strict.node.log.read_text().count(f'warning kind=tls-files warning="{warning}"') == 1
     assert warning.startswith("the CRL for clients expired at")
     strict.ca.revoke()
     reload(strict.node)
+
+
+# As step-ca writes it.
+POINT = x509.IssuingDistributionPoint(
+    full_name=[x509.UniformResourceIdentifier("https://ca.example/1.0/crl")],
+    relative_name=None,
+    only_contains_user_certs=True,
+    only_contains_ca_certs=False,
+    only_some_reasons=None,
+    indirect_crl=False,
+    only_contains_attribute_certs=False,
+)
+
+
+def test_a_crl_refuses_only_what_it_lists_whatever_its_kind(tmp_path):
+    ca, renewed = Authority(tmp_path / "ca"), Authority(tmp_path / "renewed")
+    a, b, c, good = (ca.user(name) for name in ("a", "b", "c", "good"))
+    # Each CA numbers its certificates itself.
+    namesake = renewed.user("namesake", serial=a.x509.serial_number)
+    cas, crls = tmp_path / "cas.pem", tmp_path / "crls.pem"
+    cas.write_bytes(b"".join(pathlib.Path(each.cert).read_bytes() for each in (ca, renewed)))
+    crls.write_bytes(ca.list_of([]))
+    base = ca.list_of([a], x509.CRLNumber(1))
+    delta = ca.list_of([b], x509.CRLNumber(2), x509.DeltaCRLIndicator(1))
+    files = [*ca.node().options(), f"--tls-ca={cas}", f"--tls-crl={crls}"]
+    with serving(Cluster(tmp_path, nodes=1), "--tls=require", *files) as node:
+        for lists, revoked in [
+            (ca.list_of([c], POINT), [c]),
+            (base + delta, [a, b]),
+            (delta + base + ca.list_of([c], POINT), [a, b, c]),
+        ]:
+            crls.write_bytes(lists)
+            assert "reloaded" in reload(node)
+            for leaf in a, b, c, good, namesake:
+                context = client_context(ca, leaf)
+                if leaf in revoked:
+                    assert alert_for(Frames, node, context) == "SSLV3_ALERT_CERTIFICATE_REVOKED"
+                else:
+                    Frames(node, context).ask().close()
+
+
+def test_the_earliest_date_of_the_chain_counts(tmp_path):
+    ca = Authority(tmp_path, begins_in=-9 * DAY, ends_in=DAY)
+    leaf, context = ca.node(ends_in=365 * DAY), client_context(ca)
+    options = ["--tls=require", *leaf.options(), "--tls-ca", ca.cert]
+    with serving(Cluster(tmp_path, nodes=1), *options) as node:
+        rig = types.SimpleNamespace(node=node, context=context)
+        status = status_of(rig)
+        assert status.tls_expires_at_ms == ca.ends_at * 1000
+        assert round(status.tls_lifetime_ms / 1000 / DAY) == 10
+        assert 0 < metrics(node, context)['kvd_tls_expiry_seconds{for="clients"}'] <= DAY
+        line = "a CA of the certificate for clients expires at"
+        assert [text[: len(line)] for text in status.warnings] == [line]
+        wait_until(lambda: line in node.log.read_text(), "the log warns")
+
+        # The same CA with new dates, beside the old one.
+        longer = Authority(tmp_path / "longer", ends_in=400 * DAY, private_key=ca.private_key)
+        pems = [pathlib.Path(each.cert).read_bytes() for each in (ca, longer)]
+        for both in pems, pems[::-1]:
+            pathlib.Path(ca.cert).write_bytes(b"".join(both))
+            assert "reloaded" in reload(node)
+            assert status_of(rig).tls_expires_at_ms == leaf.ends_at * 1000
+
+
+def test_a_reload_refuses_a_certificate_that_is_not_for_a_server(strict):
+    strict.ca.node(usages=[CLIENT])
+    assert "extended key usage serverAuth" in reload(strict.node)
+    Frames(strict.node, strict.context).ask()
+    # Clients may trust another CA than the one of their own certificates.
+    Authority(strict.ca.directory, "public").node()
+    assert "reloaded" in reload(strict.node)
+    strict.ca.node()
+    assert "reloaded" in reload(strict.node)
+
+
+def check_config(options):
+    files = [f"--tls-{name}={path}" for name, path in options.items()]
+    command = [KVD, "--check-config", "--tls=require", *files]
+    return subprocess.run(command, capture_output=True, text=True, timeout=60)
+
+
+PFX = "openssl pkcs12 -export -passout pass: -in {cert} -inkey {key}"
+
+
+@pytest.mark.parametrize(
+    "option, form, command",
+    [
+        ("cert", "DER", "openssl x509 -outform der -in {cert}"),
+        ("key", "DER", "openssl pkey -outform der -in {key}"),
+        ("cert", "PFX", PFX),
+        ("key", "PFX", PFX),
+        ("ca", "P7B", "openssl crl2pkcs7 -nocrl -outform der -certfile {ca}"),
+        ("cert", "UTF-16", "iconv -t UTF-16 {cert}"),
+        ("key", "UTF-16", "iconv -t UTF-16LE {key}"),
+        ("crl", "UTF-16", "iconv -t UTF-16BE {crl}"),
+    ],
+)
+def test_a_file_of_another_form_is_named_with_its_conversion(tmp_path, option, form, command):
+    ca = Authority(tmp_path)
+    leaf = ca.node()
+    files = {"cert": leaf.cert, "key": leaf.key, "ca": ca.cert, "crl": ca.crl}
+    subprocess.run(command.format(**files) + " >FILE", shell=True, check=True, cwd=tmp_path)
+    refused = check_config({**files, option: tmp_path / "FILE"})
+    assert refused.returncode == 1 and f"{tmp_path}/FILE is {form}" in refused.stderr
+    advice = refused.stderr.partition("convert it with ")[2]
+    # Without a terminal, openssl would ask for the empty password.
+    advice = advice.replace("pkcs12", "pkcs12 -passin pass:")
+    subprocess.run(advice, shell=True, check=True, cwd=tmp_path)
+    assert check_config({**files, option: tmp_path / "NEW"}).returncode == 0
+
+
+def with_expired_ca(ca):
+    ended = Authority(ca.directory, "ended", ends_in=-60)
+    return [*ended.node().options(), "--tls-ca", ended.cert]
 
 
 def without_key(ca):
@@ -420,6 +558,7 @@ def without_key(ca):
         ),
         (without_key, "has no private key"),
         (lambda ca: ca.node(ends_in=-60).options(), "expired at"),
+        (with_expired_ca, "CA certificate CN=ended expired at"),
         (lambda ca: ca.node(passphrase=b"secret").options(), "is encrypted"),
         (
             lambda ca: [
@@ -433,7 +572,7 @@ def without_key(ca):
         ),
         (lambda ca: [], "tls needs tls-cert"),
     ],
-    ids=["missing", "no-key", "expired", "encrypted", "crl-of-another", "no-option"],
+    ids=["missing", "no-key", "expired", "expired-ca", "encrypted", "crl-of-another", "no-option"],
 )
 def test_bad_files_stop_the_start_and_the_check(tmp_path, make, words):
     command = [
@@ -455,6 +594,14 @@ def test_bad_files_stop_the_start_and_the_check(tmp_path, make, words):
 
 
 # ---- floods
+
+
+def test_handshakes_have_the_priority_of_requests(strict):
+    """With a lower one, the other processes of a busy host would keep clients from connecting."""
+    Frames(strict.node, strict.context).ask()
+    tasks = pathlib.Path(f"/proc/{strict.node.process.pid}/task").iterdir()
+    crypto = [int(each.name) for each in tasks if (each / "comm").read_text() == "crypto\n"]
+    assert {os.getpriority(os.PRIO_PROCESS, each) for each in crypto} == {os.nice(0)}
 
 
 @pytest.mark.parametrize(

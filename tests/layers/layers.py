@@ -19,7 +19,9 @@ LAYERS = {
     "server/front": ["common", "proto"],
     "server/machine": ["common", "proto"],
     "raft": ["common", "tls", "proto"],
-    "server/node": ["common", "tls", "proto", "server/machine", "raft"],
+    # It reads the formats of snapshots, for kvd and for kvctl.
+    "server/backups": ["common", "proto", "server/machine", "raft"],
+    "server/node": ["common", "tls", "proto", "server/machine", "raft", "server/backups"],
     "server/net": ["common", "tls", "proto", "server/front", "server/machine", "raft", "server/node"],
     # The program itself: what is in server/ but in no folder of it.
     "server": ["common", "tls", "proto", "server/machine", "raft", "server/node", "server/net"],
@@ -52,8 +54,9 @@ ROOMS = {
     },
 }
 # File -> a layer that it alone may include. kvctl pipe translates the commands of redis as a node does,
-# and kvctl import matches its patterns.
-EXCEPTIONS = {"client/kvctl/pipe_redis.c": "server/front", "client/kvctl/move_keys.c": "server/front"}
+# and kvctl import matches its patterns. kvctl snapshot list reads a folder as kvd restore does.
+EXCEPTIONS = {"client/kvctl/pipe_redis.c": "server/front", "client/kvctl/move_keys.c": "server/front",
+              "client/kvctl/snapshot_list.c": "server/backups"}
 # Folder -> a folder of another layer that it may include. Scripts call the commands of redis.
 BRIDGES = {"server/machine/script": "server/front/redis", "server/machine/commands": "server/front/redis"}
 # The replica carries opaque bytes: the public API is none of its business.

@@ -2,7 +2,9 @@
 
 import re
 import subprocess
+import sys
 
+import pytest
 from pythoncase import PROJECT, ROOT, kvd
 
 from kvd import errors
@@ -26,6 +28,25 @@ def test_generated_files_are_those_of_kv_proto(tmp_path):
     for name in "kv_pb2.py", "kv_pb2.pyi":
         is_same = (tmp_path / name).read_text() == (PROJECT / "kvd" / name).read_text()
         assert is_same, f"{name} differs from proto/kv.proto: run client/python/generate"
+
+
+@pytest.mark.parametrize("modules", ["kvd, kv_pb2", "kv_pb2, kvd"])
+@pytest.mark.parametrize("other", ["mvccpb", "kv"])
+def test_another_kv_proto_loads_beside_the_package(tmp_path, modules, other):
+    """The package etcd3 has a kv.proto of mvccpb. A program may have ours, of any release."""
+    (tmp_path / "kv.proto").write_text(
+        f'syntax = "proto3"; package {other}; message KeyValue {{ bytes key = 1; }}'
+    )
+    subprocess.run(["protoc", "--python_out=.", "kv.proto"], cwd=tmp_path, check=True)
+    program = f"""
+import sys
+sys.path.append({str(PROJECT)!r})
+import pickle, {modules}
+ours = kvd.kv_pb2.KeyValue(key=b"a")
+assert ours.DESCRIPTOR.full_name == "kv.KeyValue" and pickle.loads(pickle.dumps(ours)) == ours
+assert kv_pb2.KeyValue.FromString(ours.SerializeToString()).key == b"a"
+"""
+    subprocess.run([sys.executable, "-B", "-c", program], cwd=tmp_path, check=True)
 
 
 def test_the_version_is_that_of_the_project():

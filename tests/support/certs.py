@@ -63,13 +63,13 @@ def _key_bytes(key, passphrase=None):
     return key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, encryption)
 
 
-def _builder(name, key, issuer_name, issuer_key, begins_in, ends_in):
+def _builder(name, key, issuer_name, issuer_key, begins_in, ends_in, serial=None):
     return (
         x509.CertificateBuilder()
         .subject_name(_name(name))
         .issuer_name(_name(issuer_name))
         .public_key(key.public_key())
-        .serial_number(x509.random_serial_number())
+        .serial_number(serial or x509.random_serial_number())
         .not_valid_before(_moment(begins_in))
         .not_valid_after(_moment(ends_in))
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), False)
@@ -101,11 +101,19 @@ class Leaf:
 class Authority:
     """A CA with the files `cert` and `crl`. With a parent it is an intermediate one."""
 
-    def __init__(self, directory, name="ca", parent=None, begins_in=-30 * DAY, ends_in=3650 * DAY):
+    def __init__(
+        self,
+        directory,
+        name="ca",
+        parent=None,
+        begins_in=-30 * DAY,
+        ends_in=3650 * DAY,
+        private_key=None,
+    ):
         self.directory = pathlib.Path(directory)
         self.directory.mkdir(parents=True, exist_ok=True)
         self.name = name
-        self.private_key = ec.generate_private_key(ec.SECP256R1())
+        self.private_key = private_key or ec.generate_private_key(ec.SECP256R1())
         issuer = parent or self
         usage = x509.KeyUsage(
             digital_signature=False,
@@ -129,6 +137,8 @@ class Authority:
         self.revoked = []
         self.crl = self.revoke()
 
+    ends_at = Leaf.ends_at
+
     def issue(
         self,
         name,
@@ -141,6 +151,7 @@ class Authority:
         usages=(SERVER, CLIENT),
         self_signed=False,
         passphrase=None,
+        serial=None,
     ):
         """A certificate with the common name `name`, in FILE.crt and FILE.key."""
         key = ec.generate_private_key(ec.SECP256R1())
@@ -148,7 +159,7 @@ class Authority:
         if begins_in is None:
             begins_in = -5 if ends_in > 0 else ends_in - DAY
         builder = (
-            _builder(name, key, issuer_name, issuer_key, begins_in, ends_in)
+            _builder(name, key, issuer_name, issuer_key, begins_in, ends_in, serial)
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), True)
             .add_extension(x509.ExtendedKeyUsage(list(usages)), False)
         )
@@ -175,7 +186,12 @@ class Authority:
 
     def revoke(self, *certificates, ends_in=30 * DAY):
         """Adds leaves or intermediate CAs to the list, writes it again, and returns its path."""
-        self.revoked += [each.x509.serial_number for each in certificates]
+        self.revoked += certificates
+        pem = self.list_of(self.revoked, ends_in=ends_in)
+        return _write(self.directory / f"{self.name}.crl", pem)
+
+    def list_of(self, certificates, *extensions, ends_in=30 * DAY):
+        """Returns a CRL as PEM."""
         begin = _moment(min(ends_in, 0) - DAY)
         builder = (
             x509.CertificateRevocationListBuilder()
@@ -183,15 +199,16 @@ class Authority:
             .last_update(begin)
             .next_update(_moment(ends_in))
         )
-        for serial in self.revoked:
+        for extension in extensions:
+            builder = builder.add_extension(extension, not isinstance(extension, x509.CRLNumber))
+        for each in certificates:
             builder = builder.add_revoked_certificate(
                 x509.RevokedCertificateBuilder()
-                .serial_number(serial)
+                .serial_number(each.x509.serial_number)
                 .revocation_date(begin)
                 .build()
             )
-        crl = builder.sign(self.private_key, hashes.SHA256())
-        return _write(self.directory / f"{self.name}.crl", crl.public_bytes(PEM))
+        return builder.sign(self.private_key, hashes.SHA256()).public_bytes(PEM)
 
 
 def client_context(ca, leaf=None, version=None):

@@ -145,8 +145,11 @@ class Node:
         if wait:
             wait_until(lambda: self.ports_file.exists() or not self.is_running(), f"node {self.number} listens")
             assert self.is_running(), self.last_words()
-            self.ports = dict(item.split("=") for item in self.ports_file.read_text().split())
-            self.ports = {name: int(port) for name, port in self.ports.items()}
+            self.read_ports()
+
+    def read_ports(self):
+        self.ports = dict(item.split("=") for item in self.ports_file.read_text().split())
+        self.ports = {name: int(port) for name, port in self.ports.items()}
 
     def last_words(self):
         return self.log.read_text()[-3000:]

@@ -1,17 +1,27 @@
-"""What the programs of the first release stored, asked and answered: tests/fixtures/a35bb3f."""
+"""What the programs of the releases stored, asked and answered: tests/fixtures/COMMIT."""
 
+import collections
 import pathlib
 import subprocess
 import tarfile
 
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
-FOLDER = pathlib.Path(__file__).parents[1] / "fixtures" / "a35bb3f"
+FIXTURES = pathlib.Path(__file__).parents[1] / "fixtures"
+Release = collections.namedtuple("Release", "name commit machine_version")
+FIRST = Release("0.1.0", "a35bb3f", 1)
+TENTH = Release("0.10.0", "1e0d0cec", 10)
+ALL = [FIRST, TENTH]
 
 
-def unpack(directory):
+def name_of(release):
+    """In the name of a test."""
+    return release.name
+
+
+def unpack(directory, release=FIRST):
     """Directories, recordings and protocol files; segments stay sparse."""
-    with tarfile.open(FOLDER / "nodes.tar.xz") as archive:
+    with tarfile.open(FIXTURES / release.commit / "nodes.tar.xz") as archive:
         archive.extractall(directory)
     return directory
 

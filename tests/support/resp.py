@@ -33,6 +33,8 @@ class Resp:
     def read(self) -> bytes:
         """One whole answer; b"" at the end of the connection."""
         line = self.file.readline()
+        if line and not line.endswith(b"\n"):
+            raise EOFError(f"the connection has ended within a line: {line[:80]!r}")
         kind, rest = line[:1], line[1:-2]
         if kind in (b"$", b"=") and rest != b"-1":
             return line + self.file.read(int(rest) + 2)

@@ -1,11 +1,12 @@
-"""What version 1 of the machine is made of, as the first release had it: while that version is
-active, members of other releases must come to the same state. A limit, a default or the text of an
+"""What the released versions of the machine are made of: while such a version is active,
+members of other releases must come to the same state. A limit, a default or the text of an
 error is changed for later versions alone, and the old one stays in place.
 
-Texts: sessions keep the answers of writes for retries, errors too, and they are in the state hash.
+Texts: in version 1 sessions keep the answers of writes for retries, errors too, and they are in the
+state hash.
 Limits and defaults: a log that is applied from its beginning meets today's.
 
-    test_version_1.py texts|limits ROOT    prints those of a tree
+    test_versions.py texts|limits ROOT    prints those of a tree
 """
 
 import os
@@ -13,8 +14,12 @@ import pathlib
 import re
 import sys
 
+import pytest
+
 ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[2]))
-RELEASED = ROOT / "tests" / "fixtures" / "a35bb3f"
+FIXTURES = ROOT / "tests" / "fixtures"
+FIRST = "a35bb3f"
+COMMITS = [FIRST, "1e0d0cec"]
 
 COMMENT = re.compile(r"/\*.*?\*/", re.S)
 # What no client reads; among it the last words of a process, which leave no state behind.
@@ -62,22 +67,25 @@ def limits(root: pathlib.Path) -> set[str]:
                     for name, numbers in SETTING.findall("".join(sources.values()))}
 
 
-def released(name: str) -> set[str]:
-    return set((RELEASED / name).read_text().splitlines())
+def released(commit: str, name: str) -> set[str]:
+    return set((FIXTURES / commit / name).read_text().splitlines())
 
 
 # Of a field that is added to; today's function writes the same digits.
 NUMBERS = {'"%" PRId64', '"%lld"'}
+# Today's machine uses the limit under its first name.
+SECOND_NAMES = {"KV_FLOOD_BYTES KV_COMMAND_WRITTEN_BYTES_MAX"}
 
 
 def test_texts_stay():
-    assert len(released("texts")) > 150
-    assert released("texts") - texts(ROOT) - NUMBERS == set()
+    assert len(released(FIRST, "texts")) > 150
+    assert released(FIRST, "texts") - texts(ROOT) - NUMBERS == set()
 
 
-def test_limits_and_defaults_stay():
-    assert len(released("limits")) > 70
-    assert released("limits") - limits(ROOT) == set()
+@pytest.mark.parametrize("commit", COMMITS)
+def test_limits_and_defaults_stay(commit):
+    assert len(released(commit, "limits")) > 70
+    assert released(commit, "limits") - limits(ROOT) - SECOND_NAMES == set()
 
 
 def test_a_new_setting_is_of_a_later_version():
@@ -85,8 +93,8 @@ def test_a_new_setting_is_of_a_later_version():
     gated = set(GATED_SETTING.findall("".join(sources_of_machine(ROOT).values())))
     assert "voters" in gated
     names = {line.split(":")[0] for line in limits(ROOT) if ":" in line}
-    assert names - gated == {line.split(":")[0] for line in released("limits") if ":" in line}, \
-        "a new setting: give it a gate in settings_table"
+    first = {line.split(":")[0] for line in released(FIRST, "limits") if ":" in line}
+    assert names - gated == first, "a new setting: give it a gate in settings_table"
 
 
 def test_a_changed_text_is_found():

@@ -1,0 +1,143 @@
+"""Many connections that each make a small node hold much. The node must live within its limit, and
+serve a small client meanwhile."""
+
+import contextlib
+import json
+import os
+import selectors
+import socket
+import struct
+import time
+
+import pytest
+
+import capped
+import ended
+import kvcluster
+from capped import MIB
+from gatewayapi import b64
+from kvcluster import HOST, kv
+from loads import frame
+from resp import encode
+
+pytestmark = pytest.mark.skipif(ended.SANITIZE, reason="a sanitizer has its own memory")
+
+QUIET_S = 0.5
+LARGE = [b"large:%d" % i for i in range(10)]
+ALL = kv.KeyRange(special=kv.KeyRange.ALL)
+
+
+def native(**request):
+    return (frame(kvcluster.HELLO, kv.Hello(protocol_version=1)) +
+            frame(kvcluster.REQUEST, kv.Request(id=1, **request)))
+
+
+def post(path, body):
+    text = json.dumps(body).encode()
+    head = b"POST /v3/%b HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n" % (path, len(text))
+    return head + text
+
+
+def multi(*commands):
+    return encode("MULTI") + b"".join(commands) + encode("EXEC")
+
+
+# Each is sent on 900 connections.
+FLOODS = {
+    "one value many times": lambda: encode("MGET", *LARGE * 12),
+    "local answers": lambda: multi(encode("COMMAND", "DOCS") * 300),
+    "answers of writes": lambda: multi(*(encode("GETEX", key, "PERSIST") for key in LARGE)),
+    "pops that wait": lambda: encode("BLPOP", *(b"%20d" % i for i in range(9000)), 0),
+    "ranges": lambda: native(range=kv.Range(range=ALL)),
+    "watches of the past": lambda: native(
+        watch=kv.Watch(range=ALL, start_revision=1, credit=1 << 40)),
+    "backups": lambda: native(backup=kv.Backup(credit=1 << 40)),
+    "log": lambda: native(log_read=kv.LogRead()),
+    "ranges as JSON": lambda: post(b"kv/range", {"key": b64("l"), "range_end": b64("m")}),
+    "watches as JSON": lambda: post(b"watch", {"create_request": {
+        "key": b64("l"), "range_end": b64("m"), "start_revision": 1}}),
+    "transactions as JSON": lambda: post(b"kv/txn", {
+        "success": [{"request_range": {"key": b64("large:0")}}] * 100}),
+    "gets of memcached": lambda: b"get" + b" large" * 1000 + b"\r\n",
+}
+# These take much time, so each is sent on 100 connections, and only with KV_LONG.
+SLOW_FLOODS = {
+    "local answers of a large transaction": lambda: multi(encode("COMMAND", "DOCS") * 3000),
+    "answers of scripts": lambda: encode("EVAL", "return string.rep('x', 1e7)", 0),
+    "many words": lambda: encode("DEL", *[b""] * 500000),
+    "many members": lambda: encode("SADD", "set", *range(90000)),
+    "many scores": lambda: encode("ZADD", "zset", *[1] * 400000),
+    "long channels": lambda: encode("SUBSCRIBE", *(b"%60000d" % i for i in range(100))),
+    "many channels": lambda: encode("SUBSCRIBE", *range(16000)),
+    "common subsequences": lambda: encode("LCS", "text", "text") * 2,
+    "long scripts": lambda: encode("EVAL", b"return 1 --" + b"x" * 1000000, 0) * 4,
+    "many operations": lambda: native(txn=kv.Txn(then=[kv.Request(get=kv.Get(key=b"a"))] * 300000)),
+    "long gets of memcached": lambda: b"get" + b" a" * 2000000 + b"\r\n",
+}
+
+
+def flood(node, stack, words, connections, between):
+    """Sends the words on all connections at once, until no socket takes more."""
+    selector = stack.enter_context(selectors.DefaultSelector())
+    port = node.ports["redis" if words.startswith(b"*") else "client"]
+    for _ in range(connections):
+        connection = stack.enter_context(socket.socket())
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 65536)
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        connection.connect((HOST, port))
+        connection.setblocking(False)
+        selector.register(connection, selectors.EVENT_WRITE, memoryview(words))
+    end = time.monotonic() + kvcluster.PATIENCE_S
+    while selector.get_map() and time.monotonic() < end and (ready := selector.select(QUIET_S)):
+        for key, _ in ready:
+            try:
+                rest = key.data[key.fileobj.send(key.data):]
+            except ConnectionError:
+                rest = b""
+            if rest:
+                selector.modify(key.fileobj, key.events, rest)
+            else:
+                selector.unregister(key.fileobj)
+        between()
+
+
+@pytest.mark.parametrize("name", [*FLOODS, *(SLOW_FLOODS if os.environ.get("KV_LONG") else ())])
+@pytest.mark.parametrize("threads", [0, 3] if os.environ.get("KV_LONG") else [3])
+def test_flood(tmp_path, name, threads):
+    cluster = capped.Cluster(tmp_path, 256 * MIB, nodes=1, options=[f"--net-threads={threads}"])
+    with cluster, contextlib.ExitStack() as stack:
+        node = cluster.nodes[1]
+        client = stack.enter_context(node.redis())
+        for key in *LARGE, "memcached/large":
+            assert client.call("SET", key, b"v" * MIB) == b"+OK\r\n"
+        assert client.call("SET", "text", "ab" * 1500) == b"+OK\r\n"
+
+        def is_served():
+            assert client.call("SET", "small", "v") == b"+OK\r\n"
+
+        words = {**FLOODS, **SLOW_FLOODS}[name]()
+        flood(node, stack, words, 900 if name in FLOODS else 100, is_served)
+        for _ in range(200):
+            is_served()
+
+
+def test_unread_pipelines_leave_room_in_the_queue(tmp_path):
+    """Reads wait in the node's queue until their client takes the answers before them."""
+    with capped.Cluster(tmp_path, 2048 * MIB) as cluster, contextlib.ExitStack() as stack:
+        leader = cluster.leader()
+        clients = [stack.enter_context(contextlib.closing(node.client()))
+                   for node in cluster.nodes.values()]
+        assert clients[0].put(b"large", b"v" * (MIB // 8)).code == kv.OK
+
+        def are_served():
+            for client in clients:
+                assert client.put(b"small", b"v").code == kv.OK
+                assert client.get(b"small").get.kv.value == b"v"
+
+        def fill():
+            flood(leader, stack, encode("GET", "large") * 1000, 10, are_served)
+            return leader.metrics().get('kvd_replies_total{code="BUSY"}', 0) > 10000
+
+        kvcluster.wait_until(fill, "the queue overflows")
+        are_served()

@@ -1,0 +1,217 @@
+"""What one client can do to a node with little memory. capped.Cluster checks at its end that each
+node is alive and has stayed within its limit."""
+
+import contextlib
+import json
+import os
+import pathlib
+import signal
+import socket
+import subprocess
+
+import pytest
+
+import capped
+import ended
+import kvcluster
+from capped import MIB
+from kvcluster import HOST, kv, wait_until
+from memcached import STORED, Memcached, item, store
+from resp import encode
+
+pytestmark = pytest.mark.skipif(ended.SANITIZE, reason="a sanitizer has its own memory")
+
+
+@pytest.fixture
+def node(tmp_path):
+    with capped.Cluster(tmp_path, 256 * MIB, nodes=1) as cluster:
+        yield cluster.nodes[1]
+
+
+def answers(client, commands):
+    client.send(b"".join(encode(*words) for words in commands))
+    return [client.read() for _ in commands]
+
+
+def fill(client, make_command):
+    """Sends commands until one is refused. Returns how many were taken, and that answer."""
+    for first in range(0, 100000, 10):
+        for n, answer in enumerate(answers(client, [make_command(first + i) for i in range(10)])):
+            if answer.startswith(b"-"):
+                return first + n, answer
+    raise AssertionError("the store never gets full")
+
+
+def test_a_script_that_publishes_too_much_is_refused(tmp_path):
+    script = ("redis.call('set','a',1) local s=string.rep('x',1e6) "
+              "for i=1,500 do redis.call('publish','c',s) end")
+    with capped.Cluster(tmp_path, 256 * MIB) as cluster, cluster.leader().redis() as client:
+        assert client.call("EVAL", script, 0).startswith(b"-")
+        for node in cluster.nodes.values():
+            with node.redis() as other:
+                assert other.call("GET", "a") == b"$-1\r\n"
+
+
+def test_a_cache_lives_when_its_values_change_size(tmp_path):
+    with capped.Cluster(tmp_path, 384 * MIB, nodes=1) as cluster:
+        node = cluster.nodes[1]
+        with Memcached(socket.create_connection((HOST, node.ports["client"]))) as client:
+            for size in 1000, 3000, 300, 100000:
+                value, n = b"v" * size, 2 * MIB // size
+                for batch in range(80):
+                    keys = [b"%x" % hash((size, batch, i)) for i in range(n)]
+                    assert client.talk(b"".join(store(key, value) for key in keys)) == STORED * n
+                assert client.call(b"get %s\r\n" % keys[-1]) == item(keys[-1], value)
+                assert client.read() == b"END\r\n"
+        wait_until(lambda: node.part_bytes("slack") < 24 * MIB, "the slack is given back")
+        assert node.metrics()["kvd_used_bytes"] > 100 * MIB
+
+
+def test_keys_of_a_full_store_are_answered_or_refused(node):
+    with node.redis() as client:
+        n, refusal = fill(client, lambda i: (
+            "MSET", *(word for k in range(1000) for word in (f"{i}:{k}", ""))))
+        assert refusal.startswith(b"-OOM") and n > 500
+        assert client.call("KEYS", "*").startswith((b"*%d\r\n" % (1000 * n), b"-ERR"))
+        assert client.call("KEYS", "7:99?").startswith(b"*10\r\n")
+
+
+def test_the_store_is_full_by_what_it_really_takes(tmp_path):
+    """A sorted set takes twice what the data limit counts, and this limit is far too high."""
+    options = ["--max-data-bytes=1TiB"]
+    with capped.Cluster(tmp_path, 256 * MIB, nodes=1, options=options) as cluster:
+        node = cluster.nodes[1]
+        with node.redis() as client:
+            n, refusal = fill(client, lambda i: (
+                "ZADD", f"z{i // 50}", *(word for k in range(1000) for word in (k, f"{i}:{k}"))))
+            assert refusal.startswith(b"-OOM") and n > 200
+            status = node.ask_status()
+            assert 0 < status.data_room_bytes < 48 * MIB and status.data_limit_bytes == 1 << 40
+            assert any("the store is full" in warning for warning in status.warnings)
+            assert "data_room_lowered" in node.log.read_text()
+            assert client.call("DEL", "z0", "z1") == b":2\r\n"
+            assert client.call("SET", "a", "b") == b"+OK\r\n"
+
+
+def open_deaf(stack, node, words):
+    connection = stack.enter_context(socket.socket())
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    connection.settimeout(kvcluster.PATIENCE_S)
+    connection.connect((HOST, node.ports["redis"]))
+    connection.sendall(words)
+    return connection
+
+
+def test_subscribers_that_do_not_read_are_closed(node):
+    message = b"m" * 10000
+    with contextlib.ExitStack() as stack, node.redis() as client, node.redis() as reader:
+        for _ in range(20):
+            open_deaf(stack, node, encode("SUBSCRIBE", "c")).recv(100)
+        reader.call("SUBSCRIBE", "c")
+        for _ in range(80):
+            counts = answers(client, [("PUBLISH", "c", message)] * 50)
+            assert all(message in reader.read() for _ in range(50))
+        assert counts[-1] == b":1\r\n"
+
+
+def test_the_kernel_keeps_little_for_a_client_that_does_not_read(node):
+    def unsent_bytes():
+        rows = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()]
+        return sum(int(row[4].split(":")[0], 16) for row in rows
+                   if row[1].endswith(f":{node.ports['redis']:04X}"))
+
+    with contextlib.ExitStack() as stack, node.redis() as client:
+        assert client.call("SET", "k", b"v" * MIB) == b"+OK\r\n"
+        open_deaf(stack, node, encode("GET", "k") * 4)
+        wait_until(lambda: node.part_bytes("replies") > 3 * MIB and unsent_bytes(), "replies wait")
+        assert unsent_bytes() < MIB // 4
+
+
+def test_monitors_that_do_not_read_are_closed(node):
+    with contextlib.ExitStack() as stack, node.redis() as client:
+        for _ in range(200):
+            open_deaf(stack, node, encode("MONITOR")).recv(100)
+        for _ in range(4):
+            assert set(answers(client, [("EXISTS", b"k" * 4000)] * 1000)) == {b":0\r\n"}
+
+
+def test_transactions_that_never_end_are_closed(node):
+    with contextlib.ExitStack() as stack, node.redis() as client:
+        for _ in range(40):
+            with contextlib.suppress(ConnectionError):
+                open_deaf(stack, node, encode("MULTI") + encode("SET", "k", b"v" * MIB) * 12)
+            assert client.call("SET", "small", "v" * 1000) == b"+OK\r\n"
+
+
+def test_many_large_writes_at_once_are_slowed_and_all_done(node):
+    benchmark = subprocess.run(
+        ["redis-benchmark", "-p", str(node.ports["redis"]), "-c", "40", "-n", "300", "-d",
+         "1400000", "-t", "set", "-q"], capture_output=True, text=True, timeout=200)
+    assert benchmark.returncode == 0 and "Error" not in benchmark.stderr, benchmark.stderr
+    assert node.ask_status().revision >= 300
+
+
+def leave_behind(leader, laggard):
+    """Fills the store, and stops a follower until the leader lacks its entries. Returns the number
+    of keys."""
+    with leader.redis() as client, contextlib.closing(leader.client()) as native:
+        n, _ = fill(client, lambda i: ("SET", i, os.urandom(50000)))
+        with laggard.redis() as other:
+            assert other.call("DBSIZE") == b":%d\r\n" % n
+        laggard.signal(signal.SIGSTOP)
+        for turn in range(3):
+            writes = [("SET", 0, b"%d" % turn * 50000)] * 1000
+            assert set(answers(client, writes)) == {b"+OK\r\n"}
+            assert native.call(snapshot_now=kv.SnapshotNow(), deadline_ms=60000).code == kv.OK
+        laggard.signal(signal.SIGCONT)
+    return n
+
+
+def assert_has_caught_up(laggard, n):
+    wait_until(laggard.serves, "the member serves")
+    with laggard.redis() as other:
+        assert other.call("GETRANGE", 0, 0, 2) == b"$3\r\n222\r\n"
+        assert other.call("DBSIZE") == b":%d\r\n" % n
+
+
+def test_a_snapshot_replaces_a_state_that_it_does_not_fit_beside(tmp_path):
+    with capped.Cluster(tmp_path, 512 * MIB) as cluster:
+        leader, (laggard, _) = cluster.leader(), cluster.followers()
+        n = leave_behind(leader, laggard)
+        wait_until(lambda: laggard.metrics()["kvd_snapshots_installed_total"], "it is installed")
+        assert "state_dropped" in laggard.log.read_text()
+        assert_has_caught_up(laggard, n)
+
+
+def test_a_member_starts_again_when_it_needs_the_state_that_it_has_dropped(tmp_path):
+    """Only the first leader takes snapshots, so the next one sends entries."""
+    options = ["--snapshot-log-size=1GiB", "--snapshot-transfer-rate=20MiB"]
+    with capped.Cluster(tmp_path, 320 * MIB, options=options) as cluster:
+        leader, (laggard, successor) = cluster.leader(), cluster.followers()
+        n = leave_behind(leader, laggard)
+        wait_until(lambda: "state_dropped" in laggard.log.read_text(), "the state is dropped")
+        with contextlib.closing(leader.client()) as client:
+            transfer = kv.LeaderTransfer(node_id=successor.number)
+            assert client.call(leader_transfer=transfer).code == kv.OK
+        wait_until(lambda: " kvd serving " in laggard.log.read_text().partition("needed before")[2],
+                   "it starts again")
+        laggard.read_ports()
+        assert_has_caught_up(laggard, n)
+
+
+def test_status_info_and_metrics_show_where_the_memory_is(node):
+    with node.redis() as client:
+        writes = [("SET", i, b"v" * 10000) for i in range(2000)]
+        assert set(answers(client, writes)) == {b"+OK\r\n"}
+
+        def info():
+            lines = client.call("INFO", "memory").decode().splitlines()
+            return dict(line.split(":") for line in lines if ":" in line)
+
+        wait_until(lambda: int(info()["kvd_memory_data"]) > 20000000, "INFO has the data")
+        assert info()["kvd_memory_limit"] == str(256 * MIB)
+    status, = json.loads(subprocess.check_output(
+        [kvcluster.KVCTL, "-e", node.cluster.endpoints(), "-o", "json", "status"]))["nodes"]
+    assert status["memory_limit_bytes"] == node.metrics()["kvd_memory_limit_bytes"] == 256 * MIB
+    assert 20000000 < status["memory"]["data"] == node.part_bytes("data") < 22000000
+    assert status["memory"]["data"] < status["resident_bytes"] <= node.peak_bytes() + MIB

@@ -1,0 +1,13 @@
+"""The short form of tests/memory/run."""
+
+import pytest
+
+import capped
+import ended
+import soak
+
+
+@pytest.mark.skipif(ended.SANITIZE, reason="a sanitizer has its own memory")
+def test_all_loads_at_once_fit_the_memory(tmp_path):
+    most = soak.soak(tmp_path, 384 * capped.MIB, seconds=15, seed=1)
+    assert most["kvd_snapshots_installed_total"] > 0
