@@ -2,6 +2,7 @@
  * message, as in protobuf-c. */
 #include "proto/pack.h"
 
+#include "common/fiber.h"
 #include "proto/kv.pb-c.h"
 
 #include <stdbool.h>
@@ -16,8 +17,11 @@ enum mode {
     MEASURE_AND_WRITE, /* counts each message before it is written */
 };
 
+enum { BYTES_PER_STEP = 1024 };
+
 struct writer {
     enum mode mode;
+    bool has_steps; /* of a fiber: for the elements of lists, and for bytes */
     uint8_t *to;
     size_t size;
 };
@@ -58,6 +62,9 @@ INLINED void put_bytes(struct writer *writer, uint32_t id, const ProtobufCBinary
     put_number(writer, size);
     if (writer->mode != COUNT && size > 0) {
         memcpy(writer->to + writer->size, bytes->data, size);
+        if (writer->has_steps) {
+            kv_fiber_step_by(size / BYTES_PER_STEP);
+        }
     }
     writer->size += size;
 }
@@ -75,12 +82,12 @@ INLINED void put_message(struct writer *writer, uint32_t id, const ProtobufCMess
         /* Most lengths take one byte; a longer one moves the message. */
         uint8_t *at = writer->to + writer->size;
 
-        size = kv_proto_pack(message, at + 1);
+        size = (writer->has_steps ? kv_proto_pack_in_steps : kv_proto_pack)(message, at + 1);
         if (size >= 0x80) {
             memmove(at + number_size(size), at + 1, size);
         }
     } else {
-        size = kv_proto_size(message);
+        size = (writer->has_steps ? kv_proto_size_in_steps : kv_proto_size)(message);
     }
     put_number(writer, size);
     if (writer->mode == MEASURE_AND_WRITE) {
@@ -146,6 +153,9 @@ INLINED bool put_repeated(struct writer *writer,
                           size_t n)
 {
     for (size_t i = 0; i < n; i++) {
+        if (writer->has_steps) {
+            kv_fiber_step();
+        }
         if (field->type == PROTOBUF_C_TYPE_BYTES) {
             put_bytes(writer, field->id, (const ProtobufCBinaryData *)array + i);
         } else if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
@@ -214,6 +224,20 @@ size_t kv_proto_pack(const ProtobufCMessage *message, uint8_t *to)
 size_t kv_proto_pack_large(const ProtobufCMessage *message, uint8_t *to)
 {
     struct writer writer = {.mode = MEASURE_AND_WRITE, .to = to};
+
+    return put_fields(&writer, message) ? writer.size : protobuf_c_message_pack(message, to);
+}
+
+size_t kv_proto_size_in_steps(const ProtobufCMessage *message)
+{
+    struct writer writer = {.mode = COUNT, .has_steps = true};
+
+    return put_fields(&writer, message) ? writer.size : protobuf_c_message_get_packed_size(message);
+}
+
+size_t kv_proto_pack_in_steps(const ProtobufCMessage *message, uint8_t *to)
+{
+    struct writer writer = {.mode = WRITE, .has_steps = true, .to = to};
 
     return put_fields(&writer, message) ? writer.size : protobuf_c_message_pack(message, to);
 }

@@ -13,6 +13,9 @@ size_t kv_proto_size(const ProtobufCMessage *message);
 size_t kv_proto_pack(const ProtobufCMessage *message, uint8_t *to);
 /* The same for long values: copies each once, and takes longer for each field. */
 size_t kv_proto_pack_large(const ProtobufCMessage *message, uint8_t *to);
+/* As the first two, but a fiber may pause between two fields. */
+size_t kv_proto_size_in_steps(const ProtobufCMessage *message);
+size_t kv_proto_pack_in_steps(const ProtobufCMessage *message, uint8_t *to);
 /* data NULL: the arena has no memory. */
 struct kv_slice kv_proto_pack_in(struct kv_arena *arena, const ProtobufCMessage *message);
 

@@ -2,6 +2,7 @@
 
 #include "common/budget.h"
 #include "proto/gates.h"
+#include "server/front/redis/redis.h"
 #include "server/net/pipeline_sessions.h"
 
 #include <stdlib.h>
@@ -100,7 +101,10 @@ stamp(struct kv_pipeline *pipeline, struct kv_net_request *request, struct kv_ar
 
 /* The node needs only the size of a read. While the cluster has an older version of the machine,
  * the bytes show which version the request needs. */
-static int make_bytes(struct kv_pipeline *pipeline, struct kv_arena *arena, struct kv_slice sent)
+static int make_bytes(struct kv_pipeline *pipeline,
+                      struct kv_arena *arena,
+                      struct kv_slice sent,
+                      struct kv_slice command)
 {
     struct kv_decoded_request *decoded = &pipeline->decoded;
     const bool is_old =
@@ -112,7 +116,16 @@ static int make_bytes(struct kv_pipeline *pipeline, struct kv_arena *arena, stru
         decoded->bytes = sent;
         return 0;
     }
-    decoded->bytes = pipeline->pack(decoded->request, arena);
+    if (command.size > WRITE_BYTES_MAX) {
+        decoded->bytes = command; /* it is refused */
+        return 0;
+    }
+    if (command.size > 0) {
+        decoded->bytes = kv_redis_pack_rest(decoded->request, command);
+        decoded->identity_room = command.data + command.size;
+    } else {
+        decoded->bytes = pipeline->pack(decoded->request, arena);
+    }
     if (!decoded->bytes.data) {
         return KV_BUSY;
     }
@@ -128,7 +141,8 @@ static int make_bytes(struct kv_pipeline *pipeline, struct kv_arena *arena, stru
 int kv_pipeline_submit(struct kv_pipeline *pipeline,
                        struct kv_net_request *request,
                        struct kv_net_batch *batch,
-                       struct kv_slice sent)
+                       struct kv_slice sent,
+                       struct kv_slice command)
 {
     struct kv_decoded_request *decoded = &pipeline->decoded;
     Kv__Request *asked = request_of(pipeline);
@@ -142,7 +156,7 @@ int kv_pipeline_submit(struct kv_pipeline *pipeline,
     status = stamp(pipeline, request, &batch->arena);
     request->op.render = kv_pipeline_render_long;
     asked->identity = KV_IDENTITY_NOBODY; /* admission sets it, each time the request goes */
-    status = status ? status : make_bytes(pipeline, &batch->arena, sent);
+    status = status ? status : make_bytes(pipeline, &batch->arena, sent, command);
     if (status != 0) {
         return status;
     }

@@ -48,12 +48,13 @@ bool kv_pipeline_waits_for_users(struct kv_pipeline *pipeline);
 /* Tells whether the command in `decoded` may go to the core now (RE2). */
 bool kv_pipeline_may_go(const struct kv_pipeline *pipeline);
 /* Stamps, packs and submits the command in `decoded`, which has its place. sent: the client's
- * bytes, of which only the size counts. If admission refuses it, decoded.status says why. KV_BUSY.
- */
+ * bytes, of which only the size counts. command: from kv_redis_pack_command(), or empty. If
+ * admission refuses it, decoded.status says why. KV_BUSY. */
 int kv_pipeline_submit(struct kv_pipeline *pipeline,
                        struct kv_net_request *request,
                        struct kv_net_batch *batch,
-                       struct kv_slice sent) KV_MUST_CHECK;
+                       struct kv_slice sent,
+                       struct kv_slice command) KV_MUST_CHECK;
 
 /* Tells whether the command in `decoded` would wait by RE2, so that it may begin a group. */
 static inline bool kv_pipeline_gains_from_group(const struct kv_pipeline *pipeline)

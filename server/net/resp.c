@@ -2,6 +2,8 @@
  * docs/internals/redis.md describes the way of a command. */
 #include "server/net/resp_conn.h"
 
+#include "proto/pack.h"
+
 #include <string.h>
 
 /* Of the machine: transient messages and keyspace events. */
@@ -74,7 +76,8 @@ static size_t bytes_of(const struct kv_redis_call *call)
     size_t bytes = 0;
 
     if (call->request->command_case == KV__REQUEST__COMMAND_TXN) {
-        return kv__request__get_packed_size(call->request);
+        return call->packed_command.size > 0 ? call->packed_command.size
+                                             : kv_proto_size(&call->request->base);
     }
     for (uint32_t i = 0; i < call->n_words; i++) {
         bytes += call->words[i].size;
@@ -185,7 +188,8 @@ static int submit(struct resp_conn *resp, struct resp_request *request, struct k
     status = kv_pipeline_submit(&resp->pipeline,
                                 &request->request,
                                 batch,
-                                kv_slice_of(first, (size_t)(last->data + last->size - first)));
+                                kv_slice_of(first, (size_t)(last->data + last->size - first)),
+                                call->packed_command);
     if (status != 0) {
         return status;
     }

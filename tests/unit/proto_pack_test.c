@@ -24,6 +24,10 @@ static void check_bytes(const ProtobufCMessage *message)
     memset(bytes, 0, size);
     assert_int_equal(kv_proto_pack_large(message, bytes), size);
     assert_memory_equal(bytes, expected, size);
+    memset(bytes, 0, size);
+    assert_int_equal(kv_proto_size_in_steps(message), size);
+    assert_int_equal(kv_proto_pack_in_steps(message, bytes), size);
+    assert_memory_equal(bytes, expected, size);
     assert_int_equal(bytes[size], 0xa5);
 }
 

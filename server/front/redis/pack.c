@@ -1,6 +1,7 @@
 /* The log's form of the requests that clients of redis send most: the same bytes as protobuf-c
  * makes, which walks through the descriptors twice. */
 #include "proto/pack.h"
+#include "common/assert.h"
 #include "server/front/redis/redis.h"
 
 #include <string.h>
@@ -140,4 +141,37 @@ struct kv_slice kv_redis_pack(const Kv__Request *request, struct kv_arena *arena
         return kv_slice_of(bytes, (size_t)(end - bytes));
     }
     return kv_proto_pack_in(arena, &request->base);
+}
+
+struct kv_slice kv_redis_pack_command(const Kv__Request *request, struct kv_arena *arena)
+{
+    Kv__Request bare = KV__REQUEST__INIT;
+    uint8_t *bytes;
+    size_t size;
+
+    bare.command_case = request->command_case;
+    bare.put = request->put; /* all commands lie at this place */
+    size = kv_proto_size_in_steps(&bare.base);
+    if (size > KV_ENTRY_BYTES_MAX) {
+        return (struct kv_slice){NULL, size};
+    }
+    bytes = kv_arena_alloc(arena, size + (size_t)2 * KV_REDIS_PACKED_ROOM_BYTES);
+    if (!bytes) {
+        return kv_slice_of(NULL, 0);
+    }
+    bytes += KV_REDIS_PACKED_ROOM_BYTES;
+    return kv_slice_of(bytes, kv_proto_pack_in_steps(&bare.base, bytes));
+}
+
+struct kv_slice kv_redis_pack_rest(const Kv__Request *request, struct kv_slice command)
+{
+    Kv__Request rest = *request;
+    uint8_t *bytes;
+    size_t size;
+
+    rest.command_case = KV__REQUEST__COMMAND__NOT_SET;
+    size = kv_proto_size(&rest.base);
+    KV_ASSERT(size <= KV_REDIS_PACKED_ROOM_BYTES);
+    bytes = (uint8_t *)(uintptr_t)command.data - size;
+    return kv_slice_of(bytes, kv_proto_pack(&rest.base, bytes) + command.size);
 }

@@ -1,11 +1,17 @@
-/* Large commands are translated on a fiber, a slice in each turn of their connection. */
+/* Large commands are translated and packed on a fiber, a slice in each turn of their connection. */
 #include "server/front/redis/command.h"
+
+#include "proto/commands.h"
 
 #include <stdlib.h>
 
 /* A command below these is translated at once, in a few milliseconds. The commands of a group have
  * no more words. A payload of RESTORE may expand to 88 times its size. */
-enum { QUICK_WORDS_MAX = KV_PIPELINE_GROUP_BYTES / 2, QUICK_BYTES_MAX = 64 * KV_KIB };
+enum {
+    QUICK_WORDS_MAX = KV_PIPELINE_GROUP_BYTES / 2,
+    QUICK_BYTES_MAX = 64 * KV_KIB,
+    QUICK_COPIED_BYTES_MAX = 4 * KV_MIB,
+};
 
 struct kv_redis_slices {
     struct kv_fiber *fiber;
@@ -37,7 +43,11 @@ static void translate_all(void *arg)
         pause_if_due(arg);
         call->command->translate(call);
     } while (call->is_partial);
-    /* Checking and packing the request take a turn of their own. */
+    if (call->request && !call->step && kv_command_writes(call->request) &&
+        !kv_fiber_is_abandoned()) {
+        call->packed_command = kv_redis_pack_command(call->request, call->arena);
+    }
+    /* Checking the request takes a turn of its own. */
     pause_if_due(arg);
 }
 
@@ -52,12 +62,19 @@ static bool must_not_pause(const struct kv_redis_call *call)
 
 static bool is_large(const struct kv_redis_call *call)
 {
+    size_t bytes = 0;
+
     if (call->command->translate == kv_redis_translate_exec) {
         return call->client->queued.size > QUICK_BYTES_MAX;
     }
-    return call->n_words > QUICK_WORDS_MAX ||
-           (call->command->translate == kv_redis_translate_restore &&
-            call->words[3].size > QUICK_BYTES_MAX);
+    if (call->n_words > QUICK_WORDS_MAX) {
+        return true;
+    }
+    for (uint32_t i = 1; i < call->n_words; i++) {
+        bytes += call->words[i].size;
+    }
+    return bytes > QUICK_BYTES_MAX && (bytes > QUICK_COPIED_BYTES_MAX ||
+                                       call->command->translate == kv_redis_translate_restore);
 }
 
 /* Without memory the command is translated at once. */

@@ -237,8 +237,11 @@ static int submit(struct memcached_conn *client, struct memcached_command *comma
     client->judged = NULL;
     command->request.usage.is_tentative = call->members != NULL;
     if (pipeline->decoded.status == 0) {
-        status = kv_pipeline_submit(
-            pipeline, &command->request, command->batch, (struct kv_slice){NULL, call->sent_bytes});
+        status = kv_pipeline_submit(pipeline,
+                                    &command->request,
+                                    command->batch,
+                                    (struct kv_slice){NULL, call->sent_bytes},
+                                    kv_slice_of(NULL, 0));
     }
     if (status != 0 || pipeline->decoded.status != 0) {
         return status ? status : answer_refused(client, command);
