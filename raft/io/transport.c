@@ -327,6 +327,9 @@ static void on_prepare(uv_prepare_t *prepare)
     struct kv_transport *transport = prepare->data;
 
     transport->turn++;
+    for (struct kv_peer_conn *conn = transport->conns; conn; conn = conn->next) {
+        kv_peer_conn_turn(conn);
+    }
     kv_transport_accept_due(transport);
     kv_transport_flush(transport);
 }

@@ -15,6 +15,9 @@ enum {
     IN_BYTES_MAX = 1024 * 1024,
     PONG_QUEUE_BYTES_MAX = 4096, /* who does not read them needs no more */
     WRITE_PIECE_BYTES = 256 * 1024,
+    /* Of messages in one turn. A few compressed bytes can be many, and each is copied twice more.
+     */
+    TURN_BYTES = KV_APPEND_BYTES_MAX,
 };
 
 struct kv_peer_conn *kv_peer_conn_new(struct kv_transport *transport, bool accepted)
@@ -264,9 +267,17 @@ static void send_pong(struct kv_peer_conn *conn)
 
 /* ---------------------------------------------------------------- reading */
 
-static void receive_message(struct kv_peer_conn *conn, const struct kv_peer_frame *frame)
+static void deliver(struct kv_peer_conn *conn, struct kv_slice message)
 {
     const struct kv_net_handler *handler = &conn->transport->handler;
+
+    conn->taken_bytes += message.size;
+    conn->link->stats.messages_received++;
+    handler->receive(handler->arg, conn->link->id, message.data, message.size);
+}
+
+static void receive_message(struct kv_peer_conn *conn, const struct kv_peer_frame *frame)
+{
     struct kv_slice message;
     struct kv_error error;
     int status = kv_peer_assembly_add(
@@ -275,9 +286,12 @@ static void receive_message(struct kv_peer_conn *conn, const struct kv_peer_fram
     if (status < 0) {
         kv_transport_refuse(conn->transport, conn->remote, error.message);
         kv_peer_conn_close(conn, false);
+    } else if (status == 1 && message.size > TURN_BYTES) {
+        /* To assemble it was the work of this turn. */
+        conn->taken_bytes += message.size;
+        conn->large = message;
     } else if (status == 1) {
-        conn->link->stats.messages_received++;
-        handler->receive(handler->arg, conn->link->id, message.data, message.size);
+        deliver(conn, message);
     }
 }
 
@@ -321,9 +335,16 @@ void kv_peer_conn_receive(struct kv_peer_conn *conn)
     while (!conn->closing) {
         struct kv_peer_frame frame;
         struct kv_error error = {0};
-        int64_t size = kv_peer_frame_peek(
-            kv_slice_of(conn->in.data + offset, conn->in.size - offset), &frame, &error);
+        int64_t size = 0;
 
+        if (conn->taken_bytes < TURN_BYTES) {
+            size = kv_peer_frame_peek(
+                kv_slice_of(conn->in.data + offset, conn->in.size - offset), &frame, &error);
+        } else {
+            uv_read_stop((uv_stream_t *)&conn->tcp);
+            conn->is_held = true;
+            conn->held_turn = conn->transport->turn;
+        }
         if (size == 0) {
             kv_buf_consume(&conn->in, offset);
             return;
@@ -336,6 +357,30 @@ void kv_peer_conn_receive(struct kv_peer_conn *conn)
             return;
         }
         offset += (size_t)size;
+    }
+}
+
+void kv_peer_conn_turn(struct kv_peer_conn *conn)
+{
+    const struct kv_slice large = conn->large;
+
+    conn->taken_bytes = 0;
+    if (!conn->is_held || conn->closing) {
+        return;
+    }
+    kv_transport_wake(conn->transport, 0);
+    /* The first call comes before the next poll. */
+    if (conn->transport->turn - conn->held_turn < 2) {
+        return;
+    }
+    conn->is_held = false;
+    conn->large = kv_slice_of(NULL, 0);
+    if (large.size > 0) {
+        deliver(conn, large);
+    }
+    kv_peer_conn_receive(conn);
+    if (!conn->is_held && !conn->closing && kv_peer_conn_resume_reading(conn) != 0) {
+        kv_peer_conn_close(conn, false);
     }
 }
 

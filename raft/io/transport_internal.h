@@ -32,8 +32,12 @@ struct kv_peer_conn {
     enum kv_peer_conn_state state;
     struct kv_buf in;
     struct kv_peer_assembly assemblies[2]; /* urgent ones, others; accepted ones only */
-    struct kv_buf urgent;                  /* frames to be sent; whole ones only */
-    struct kv_buf ordered;                 /* or bulk, on a bulk connection */
+    size_t taken_bytes;                    /* of the messages that this turn has received */
+    struct kv_slice large;                 /* a message in an assembly, for the next turn */
+    bool is_held;                          /* nothing is read until the loop has polled again */
+    uint64_t held_turn;
+    struct kv_buf urgent;  /* frames to be sent; whole ones only */
+    struct kv_buf ordered; /* or bulk, on a bulk connection */
     size_t ordered_sent;
     size_t queue_bytes_max; /* of urgent, ordered and writing */
     size_t n_messages;      /* in urgent and ordered */
@@ -120,8 +124,10 @@ void kv_peer_conn_close(struct kv_peer_conn *conn, bool reset);
 void kv_peer_conn_give_up(struct kv_peer_conn *conn, const char *reason);
 int kv_peer_conn_start_reading(struct kv_peer_conn *conn) KV_MUST_CHECK;
 int kv_peer_conn_resume_reading(struct kv_peer_conn *conn) KV_MUST_CHECK;
-/* Handles the whole frames in conn->in. */
+/* Handles the whole frames in conn->in, as far as they fit this turn. */
 void kv_peer_conn_receive(struct kv_peer_conn *conn);
+/* Once a turn: goes on with those that did not. */
+void kv_peer_conn_turn(struct kv_peer_conn *conn);
 void kv_peer_conn_flush(struct kv_peer_conn *conn);
 int kv_peer_conn_send_message(struct kv_peer_conn *conn,
                               enum kv_peer_frame_kind kind,

@@ -2,6 +2,7 @@
 #include "raft/wal/wal.h"
 
 #include "common/assert.h"
+#include "common/blocks.h"
 #include "common/reached.h"
 #include "raft/wal/internal.h"
 
@@ -181,7 +182,7 @@ static void run_batch(struct kv_job *job)
 static void free_batch(struct kv_wal_batch *batch)
 {
     if (batch) {
-        kv_buf_deinit(&batch->data);
+        kv_buf_deinit_later(&batch->data);
         free(batch);
     }
 }

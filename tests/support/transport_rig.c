@@ -127,6 +127,8 @@ struct rig_node *rig_node(struct rig *rig, uint64_t id)
     return &rig->nodes[id - 1];
 }
 
+enum { CHECKED_STRIDE = 509 };
+
 /* The bytes of a message, which lz4 does not make smaller. */
 static uint8_t noise(uint32_t number, size_t i)
 {
@@ -142,7 +144,7 @@ static void on_receive(void *arg, uint64_t from_id, const uint8_t *message, size
 
     assert_true(node->n_messages < RIG_MESSAGES_MAX);
     assert_true(size >= 4);
-    for (size_t i = 4; i < size; i += 509) {
+    for (size_t i = 4; i < size; i += CHECKED_STRIDE) {
         assert_int_equal(message[i], noise(kv_get_u32(message), i));
     }
     node->messages[node->n_messages++] = (struct rig_message){from_id, size, kv_get_u32(message)};
@@ -281,13 +283,13 @@ int rig_send(struct rig *rig,
              size_t size)
 {
     struct kv_net net = rig_node(rig, id)->net;
-    uint8_t *data = malloc(size);
+    uint8_t *data = calloc(1, size);
     struct kv_slice rest;
     int status;
 
     assert_true(data && size >= 4);
     kv_put_u32(data, number);
-    for (size_t i = 4; i < size; i++) {
+    for (size_t i = 4; i < size; i += rig->sends_zeros ? CHECKED_STRIDE : 1) {
         data[i] = noise(number, i);
     }
     rest = kv_slice_of(data + 4, size - 4);

@@ -40,6 +40,7 @@ struct rig {
     uint64_t now_ms;
     uint64_t advance_ms;
     uint64_t bulk_bytes_per_s;
+    bool sends_zeros; /* messages are mostly zeros, which lz4 makes few */
     char log[64 * 1024];
     size_t log_size;
 };

@@ -118,6 +118,40 @@ static void urgent_passes_large_ordered_ones(void **state)
     assert_int_equal(two->messages[2].number, 2);
 }
 
+/* Compressed, they all lie in the socket at once. */
+static void a_turn_receives_a_bounded_amount(void **state)
+{
+    enum { N = 24, LARGE = 5 };
+    struct rig_node *two;
+    uint64_t deadline;
+
+    (void)state;
+    rig.now_ms = 1000000;
+    rig.sends_zeros = true;
+    rig_connect_all(&rig, 2);
+    two = rig_node(&rig, 2);
+    for (uint32_t i = 0; i < N; i++) {
+        assert_int_equal(
+            rig_send(&rig, 1, 2, KV_NET_ORDERED, i, i == LARGE ? 2 * KV_APPEND_BYTES_MAX : KV_MIB),
+            0);
+    }
+    assert_true(rig_stats(&rig, 1, 2).queued_bytes < KV_MIB);
+    deadline = rig_patience();
+    while (two->n_messages < N) {
+        const size_t before = two->n_messages;
+
+        uv_run(&rig.loop, UV_RUN_NOWAIT);
+        assert_in_range(two->n_messages - before, 0, KV_APPEND_BYTES_MAX / KV_MIB);
+        for (size_t i = before; i < two->n_messages; i++) {
+            assert_int_equal(two->messages[i].number, i);
+            assert_true(i != LARGE || two->n_messages == before + 1);
+        }
+        rig_check(deadline, "all are received");
+    }
+    assert_int_equal(rig_send(&rig, 1, 2, KV_NET_URGENT, N, 4), 0);
+    rig_run_until(&rig, two->n_messages == N + 1);
+}
+
 static void the_queue_is_bounded_in_bytes(void **state)
 {
     enum { SIZE = 1024 * 1024 };
@@ -581,6 +615,7 @@ int main(void)
         T(each_class_keeps_its_order),
         T(a_flush_writes_without_the_loop),
         T(urgent_passes_large_ordered_ones),
+        T(a_turn_receives_a_bounded_amount),
         T(the_queue_is_bounded_in_bytes),
         T(the_queue_is_bounded_in_messages),
         T(nothing_goes_to_nobody),
