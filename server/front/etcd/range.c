@@ -5,9 +5,8 @@
 #include "common/blocks.h"
 #include "common/limits.h"
 #include "proto/pack.h"
-#include "proto/unpack.h"
+#include "server/front/etcd/sort.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -18,6 +17,8 @@ enum {
     FIRST_PIECE_KEYS = 16,
     PIECE_GROWTH = 4,
     INLINE_BYTES = 192,
+    /* Keys that enter a sort in one page after the first: about 5 ms. */
+    SORT_PAGE_KEYS = 16384,
 };
 
 #define BY_KEY ETCD__RANGE_REQUEST__SORT_TARGET__KEY
@@ -143,53 +144,14 @@ Etcd__KeyValue **kv_etcd_key_values(struct kv_etcd_call *call,
     return list;
 }
 
-static int compare_bytes(ProtobufCBinaryData a, ProtobufCBinaryData b)
-{
-    return kv_slice_compare(kv_slice_of(a.data, a.len), kv_slice_of(b.data, b.len));
-}
-
-static int compare_numbers(int64_t a, int64_t b)
-{
-    return (a > b) - (a < b);
-}
-
-/* Defines a function for qsort(). Keys that compare equal ascend. */
-#define COMPARATOR(name, compare, field)                           \
-    static int name(const void *left, const void *right)           \
-    {                                                              \
-        const Etcd__KeyValue *a = *(Etcd__KeyValue *const *)left;  \
-        const Etcd__KeyValue *b = *(Etcd__KeyValue *const *)right; \
-        const int order = compare(a->field, b->field);             \
-                                                                   \
-        return order != 0 ? order : compare_bytes(a->key, b->key); \
-    }
-
-COMPARATOR(by_version, compare_numbers, version)
-COMPARATOR(by_create, compare_numbers, create_revision)
-COMPARATOR(by_mod, compare_numbers, mod_revision)
-COMPARATOR(by_value, compare_bytes, value)
-
-/* Sorts and cuts the keys of all pages. total: of the first page. */
+/* Cuts the keys of all pages. total: of the first page. */
 static void finish(const struct kv_etcd_range_plan *plan,
                    Etcd__KeyValue **kvs,
                    size_t count,
                    uint64_t total,
                    Etcd__RangeResponse *ret_response)
 {
-    static int (*const comparators[])(const void *, const void *) = {
-        [ETCD__RANGE_REQUEST__SORT_TARGET__VERSION] = by_version,
-        [ETCD__RANGE_REQUEST__SORT_TARGET__CREATE] = by_create,
-        [ETCD__RANGE_REQUEST__SORT_TARGET__MOD] = by_mod,
-        [ETCD__RANGE_REQUEST__SORT_TARGET__VALUE] = by_value,
-    };
-
     *ret_response = (Etcd__RangeResponse)ETCD__RANGE_RESPONSE__INIT;
-    if (plan->sort_by != BY_KEY) {
-        qsort(kvs, count, sizeof(Etcd__KeyValue *), comparators[plan->sort_by]);
-        for (size_t i = 0; plan->keys_only && i < count; i++) {
-            kvs[i]->value.len = 0;
-        }
-    }
     ret_response->count = (int64_t)(plan->has_total || plan->count_only ? total : count);
     ret_response->more = plan->limit > 0 && (plan->has_filter ? count : total) > plan->limit;
     ret_response->n_kvs = plan->limit > 0 && count > plan->limit ? plan->limit : count;
@@ -213,21 +175,30 @@ bool kv_etcd_range_response(struct kv_etcd_call *call,
 {
     Etcd__KeyValue **kvs = kv_etcd_key_values(call, result->kvs, result->n_kvs, needs_values(plan));
 
-    if (kvs != NULL) {
-        finish(plan, kvs, result->n_kvs, total_of(plan, result), ret_response);
+    if (kvs == NULL) {
+        return false;
     }
-    return kvs != NULL;
+    if (plan->sort_by != BY_KEY) {
+        kv_etcd_sort(plan->sort_by, kvs, result->n_kvs);
+        for (size_t i = 0; plan->keys_only && i < result->n_kvs; i++) {
+            kvs[i]->value.len = 0;
+        }
+    }
+    finish(plan, kvs, result->n_kvs, total_of(plan, result), ret_response);
+    return true;
 }
 
 /* --- pages --- */
 
-/* What exists only after a first page that was not the last. */
+/* What exists only after a first page that was large, or not the last. */
 struct pages {
     int64_t header_revision;
     uint64_t total;
     uint64_t found;
     uint64_t bytes;
     struct kv_buf packed; /* the response so far: packed parts of a message add up to it */
+    struct kv_etcd_sorter sorter;
+    uint64_t sorted; /* keys that have gone from there into the response */
     bool waits_for_room;
     uint8_t cursor[KV_KEY_BYTES_MAX + 1];
 };
@@ -297,6 +268,7 @@ static struct pages *turn_page(struct kv_etcd_call *call, const Kv__Reply *reply
         *pages = (struct pages){.header_revision = reply->revision,
                                 .total = total_of(&reading->plan, result)};
         kv_buf_init(&pages->packed, KV_ETCD_KEPT_BYTES_MAX);
+        kv_etcd_sorter_init(&pages->sorter, reading->plan.sort_by);
         range->at_revision = result->revision;
         range->with_total = false;
     }
@@ -307,6 +279,11 @@ static struct pages *turn_page(struct kv_etcd_call *call, const Kv__Reply *reply
     range->cursor = (ProtobufCBinaryData){result->cursor.len, pages->cursor};
     pages->found += result->n_kvs;
     return pages;
+}
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
 }
 
 static uint64_t size_of(const Etcd__KeyValue *kv)
@@ -332,60 +309,92 @@ pack_part(struct kv_etcd_call *call, struct pages *pages, const Etcd__RangeRespo
     return true;
 }
 
+/* False has ended the call. */
+static bool
+pack_keys(struct kv_etcd_call *call, struct pages *pages, Etcd__KeyValue **kvs, size_t n)
+{
+    Etcd__ResponseHeader header = kv_etcd_header(call, pages->header_revision);
+    Etcd__RangeResponse part = ETCD__RANGE_RESPONSE__INIT;
+
+    part.header = pages->packed.size == 0 ? &header : NULL;
+    part.kvs = kvs;
+    part.n_kvs = n;
+    return pack_part(call, pages, &part);
+}
+
 /* kvs: the newest of the keys that were found. False has ended the call. */
 static bool
-pack_page(struct kv_etcd_call *call, struct reading *reading, Etcd__KeyValue **kvs, size_t n)
+keep_page(struct kv_etcd_call *call, struct reading *reading, Etcd__KeyValue **kvs, size_t n)
 {
     const struct kv_etcd_range_plan *plan = &reading->plan;
     struct pages *pages = reading->pages;
-    Etcd__ResponseHeader header = kv_etcd_header(call, pages->header_revision);
-    Etcd__RangeResponse part = ETCD__RANGE_RESPONSE__INIT;
 
     for (size_t i = 0; i < n; i++) {
         pages->bytes += size_of(kvs[i]);
     }
-    if (pages->bytes > KV_ETCD_ANSWER_BYTES_MAX) {
+    if (pages->bytes > KV_ETCD_ANSWER_BYTES_MAX && pages->found > n) {
         kv_etcd_end(call,
                     KV_GRPC_RESOURCE_EXHAUSTED,
                     "kvd: the response would exceed 64 MiB; read the range in pages, with a limit");
         return false;
     }
-    part.header = pages->packed.size == 0 ? &header : NULL;
-    part.kvs = kvs;
+    if (plan->sort_by != BY_KEY) {
+        return kv_etcd_sorter_add(&pages->sorter, call, kvs, n);
+    }
     /* The key above the limit is only needed for a sort. */
-    part.n_kvs =
-        n - (n > 0 && plan->sort_by == BY_KEY && plan->limit > 0 && pages->found > plan->limit);
-    return pack_part(call, pages, &part);
+    return pack_keys(
+        call, pages, kvs, n - (n > 0 && plan->limit > 0 && pages->found > plan->limit));
 }
 
-static void answer_sorted(struct kv_etcd_call *call, const struct reading *reading)
+/* Packs the next keys of a sort, of `count` in all. False has ended the call. */
+static bool pack_sorted(struct kv_etcd_call *call, const struct reading *reading, uint64_t count)
 {
-    const struct pages *pages = reading->pages;
-    const Etcd__RangeResponse *all = kv_proto_unpack_in(
-        call->scratch, &etcd__range_response__descriptor, kv_etcd_after_headroom(&pages->packed));
-    Etcd__RangeResponse response;
+    struct pages *pages = reading->pages;
+    Etcd__KeyValue **kvs = kv_etcd_alloc(call, KV_ETCD_PIECE_KEYS, sizeof(Etcd__KeyValue *));
+    uint64_t bytes = 0;
+    size_t n = 0;
 
-    if (all == NULL) {
-        kv_etcd_fail_memory(call);
-        return;
+    if (kvs == NULL) {
+        return false;
     }
-    finish(&reading->plan, all->kvs, all->n_kvs, pages->total, &response);
-    response.header = all->header;
-    kv_etcd_answer(call, &response.base);
+    for (; pages->sorted < count && n < KV_ETCD_PIECE_KEYS && bytes < PIECE_BYTES;
+         pages->sorted++, n++) {
+        kvs[n] = kv_etcd_sorter_take(&pages->sorter, call);
+        bytes += size_of(kvs[n]);
+        kvs[n]->value.len = reading->plan.keys_only ? 0 : kvs[n]->value.len;
+    }
+    return pack_keys(call, pages, kvs, n);
+}
+
+/* Lets the thread serve others: the call goes on with any reply to a read that costs nothing. */
+static void pause_sort(struct kv_etcd_call *call, struct reading *reading)
+{
+    struct kv_etcd_range_command *command = &reading->command;
+
+    command->keys = kv_etcd_key_range(command->keys.start, (ProtobufCBinaryData){0, NULL});
+    command->range = (Kv__Range)KV__RANGE__INIT;
+    command->range.range = &command->keys;
+    command->range.count_only = true;
+    submit(call, reading, true);
 }
 
 /* One copy of the whole response would hold the thread for too long, so its memory changes hands.
  */
-static void answer_pages(struct kv_etcd_call *call, const struct reading *reading)
+static void answer_pages(struct kv_etcd_call *call, struct reading *reading)
 {
     struct pages *pages = reading->pages;
     Etcd__RangeResponse last;
 
-    if (reading->plan.sort_by != BY_KEY) {
-        answer_sorted(call, reading);
-        return;
-    }
     finish(&reading->plan, NULL, pages->found, pages->total, &last);
+    if (reading->plan.sort_by != BY_KEY) {
+        if (!pack_sorted(call, reading, last.n_kvs)) {
+            return;
+        }
+        if (pages->sorted < last.n_kvs) {
+            pause_sort(call, reading);
+            return;
+        }
+    }
     last.n_kvs = 0;
     if (pack_part(call, pages, &last)) {
         (void)kv_etcd_hold(call, -(int64_t)pages->packed.size);
@@ -400,7 +409,7 @@ static void take_page(struct kv_etcd_call *call, struct reading *reading, const 
     Etcd__KeyValue **kvs = kv_etcd_key_values(call, result->kvs, result->n_kvs, needs_values(plan));
     struct pages *pages = kvs != NULL ? turn_page(call, reply) : NULL;
 
-    if (pages == NULL || !pack_page(call, reading, kvs, result->n_kvs)) {
+    if (pages == NULL || !keep_page(call, reading, kvs, result->n_kvs)) {
         return;
     }
     if (!kv_etcd_range_is_partial(plan, result, pages->found)) {
@@ -408,8 +417,21 @@ static void take_page(struct kv_etcd_call *call, struct reading *reading, const 
         return;
     }
     reading->command.range.limit = plan->limit > 0 ? keys_wanted(plan) - pages->found : 0;
+    if (plan->sort_by != BY_KEY) {
+        reading->command.range.limit = least(reading->command.range.limit, SORT_PAGE_KEYS);
+    }
     /* This node has the revision already. */
     submit(call, reading, true);
+}
+
+static bool is_large(const Kv__RangeResult *result)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < result->n_kvs && bytes <= PIECE_BYTES; i++) {
+        bytes += KEY_OVERHEAD_BYTES + result->kvs[i]->key.len + result->kvs[i]->value.len;
+    }
+    return bytes > PIECE_BYTES;
 }
 
 /* --- Range --- */
@@ -430,10 +452,14 @@ void kv_etcd_range_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Repl
     Etcd__RangeResponse response;
 
     (void)tag;
+    if (reading->pages != NULL && reading->pages->sorted > 0) {
+        answer_pages(call, reading);
+        return;
+    }
     if (kv_etcd_failed(call, reply)) {
         return;
     }
-    if (reading->pages != NULL ||
+    if (reading->pages != NULL || is_large(reply->range) ||
         kv_etcd_range_is_partial(&reading->plan, reply->range, reply->range->n_kvs)) {
         take_page(call, reading, reply);
     } else if (kv_etcd_range_response(call, &reading->plan, reply->range, &response)) {
@@ -448,15 +474,11 @@ void kv_etcd_range_deinit(struct kv_etcd_call *call)
 
     if (pages != NULL) {
         kv_buf_deinit_later(&pages->packed);
+        kv_etcd_sorter_deinit(&pages->sorter);
     }
 }
 
 /* --- RangeStream: the next piece is read when the client has taken the last one --- */
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static void limit_piece(struct reading *reading, uint64_t keys, uint64_t found)
 {

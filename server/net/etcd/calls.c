@@ -328,7 +328,7 @@ static void send_response(struct kv_etcd_call *call, const ProtobufCMessage *res
         kv_rpc_of(call)->has_lost_output = true;
         return;
     }
-    (size < KV_NET_LARGE_BYTES ? kv_proto_pack : kv_proto_pack_large)(response, bytes);
+    kv_proto_pack(response, bytes);
     queue_response(kv_rpc_of(call), kv_slice_of(bytes, size), kv_slice_of(NULL, 0), NULL);
 }
 

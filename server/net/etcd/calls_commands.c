@@ -111,7 +111,7 @@ void kv_calls_drop_commands(struct kv_calls *calls)
 
 /* ---------------------------------------------------------------- to the core */
 
-/* Copies the request into the thread's batch, and validates it. Errors in submission->decoded. */
+/* Validates the request, and copies it into the thread's batch. Errors in submission->decoded. */
 static int prepare(struct submission *submission, const Kv__Request *request)
 {
     struct kv_net_thread *thread = submission->rpc->calls->conn->thread;
@@ -121,9 +121,13 @@ static int prepare(struct submission *submission, const Kv__Request *request)
     uint8_t *bytes;
     bool has_unknown;
 
-    kv_decoded_request_init(decoded, NULL);
+    kv_decoded_request_init(decoded, request);
     if (size > KV_REQUEST_BYTES_MAX) {
         return kv_error_set(&decoded->error, KV_TOO_LARGE, "the request has %zu bytes", size);
+    }
+    kv_judge_request(&node->settings, false, decoded);
+    if (decoded->status != 0) {
+        return decoded->status;
     }
     submission->batch = kv_net_thread_batch(thread);
     bytes = submission->batch
@@ -139,9 +143,8 @@ static int prepare(struct submission *submission, const Kv__Request *request)
     if (!decoded->request) {
         return lack_memory(&decoded->error);
     }
-    kv_judge_request(&node->settings, false, decoded);
-    if (decoded->status != 0 || node->machine_version >= KV_MACHINE_VERSION) {
-        return decoded->status;
+    if (node->machine_version >= KV_MACHINE_VERSION) {
+        return 0;
     }
     return kv_proto_scan_gates(&kv__request__descriptor,
                                decoded->bytes,
