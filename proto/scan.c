@@ -1,5 +1,6 @@
 /* Looks through protobuf bytes before they are unpacked: protobuf-c allocates what the sender asks
  * for, and recurses as deep as it is told. */
+#include "common/fiber.h"
 #include "proto/frame.h"
 #include "proto/gates.h"
 #include "proto/unpack.h"
@@ -204,6 +205,7 @@ int kv_proto_scan_gates(const struct ProtobufCMessageDescriptor *descriptor,
             scan.depth--;
             continue;
         }
+        kv_fiber_step();
         if (!take_field(&scan, level)) {
             return kv_error_set(ret_error,
                                 KV_INVALID,

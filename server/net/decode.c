@@ -84,26 +84,34 @@ int kv_decode_request(struct kv_arena *arena,
 {
     bool unknown = false;
     const struct kv_gate *gate = NULL;
-    uint8_t *bytes;
-    int status = kv_proto_scan_gates(
-        &kv__request__descriptor, body, KV_DECODED_BYTES_MAX, &unknown, &gate, ret_error);
+    uint8_t *bytes = kv_arena_alloc(arena, body.size + KV_IDENTITY_FIELD_BYTES);
+    int status;
 
-    if (status != 0) {
-        return status;
-    }
-    kv_decoded_request_init(ret_request, NULL);
-    bytes = kv_arena_alloc(arena, body.size + KV_IDENTITY_FIELD_BYTES);
     if (!bytes) {
         return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a request");
     }
     if (body.size > 0) {
         memcpy(bytes, body.data, body.size);
     }
+    kv_decoded_request_init(ret_request, NULL);
     ret_request->bytes = kv_slice_of(bytes, body.size);
     ret_request->identity_room = bytes + body.size;
-    ret_request->request = kv_proto_unpack_in(arena, &kv__request__descriptor, ret_request->bytes);
+    status = kv_proto_scan_gates(&kv__request__descriptor,
+                                 ret_request->bytes,
+                                 KV_DECODED_BYTES_MAX,
+                                 &unknown,
+                                 &gate,
+                                 ret_error);
+    if (status == 0) {
+        ret_request->request =
+            kv_proto_unpack_in(arena, &kv__request__descriptor, ret_request->bytes);
+    }
     if (!ret_request->request) {
-        return kv_error_set(ret_error, KV_INVALID, "a request is malformed, or takes much memory");
+        /* It may have a secret. */
+        kv_crypto_cleanse(bytes, body.size);
+        return status ? status
+                      : kv_error_set(
+                            ret_error, KV_INVALID, "a request is malformed, or takes much memory");
     }
     ret_request->gate = gate ? gate : gate_of_setting(ret_request->request);
     kv_judge_request(settings, unknown, ret_request);

@@ -44,7 +44,8 @@ static inline void kv_decoded_request_init(struct kv_decoded_request *decoded,
 }
 
 /* A request frame's body. 0: *ret_request is filled. Otherwise the connection must end with this:
- * KV_INVALID (malformed), KV_TOO_LARGE (its decoded form), KV_BUSY (no memory). */
+ * KV_INVALID (malformed), KV_TOO_LARGE (its decoded form), KV_BUSY (no memory). A fiber may pause
+ * in it; the body is copied by then. */
 int kv_decode_request(struct kv_arena *arena,
                       struct kv_slice body,
                       const struct kv_machine_settings *settings,

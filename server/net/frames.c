@@ -143,7 +143,9 @@ receive_body(struct kv_conn *conn, uint8_t kind, struct kv_slice body, struct kv
     }
     switch (kind) {
     case KV_FRAME_REQUEST:
-        return kv_frames_request(frames, body, ret_error);
+        return body.size > KV_FRAMES_QUICK_BYTES_MAX
+                   ? kv_frames_large_request(frames, body, ret_error)
+                   : kv_frames_request(frames, body, ret_error);
     case KV_FRAME_CANCEL:
         return kv_frames_cancel(frames, body, ret_error);
     case KV_FRAME_CREDIT:
@@ -166,6 +168,10 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
     if (size <= 0) {
         return size;
     }
+    if (conn->greeted && kv_frames_large_waits(conn, &frame)) {
+        kv_conn_yield(conn);
+        return 0;
+    }
     kv_frames_of(conn)->has_spoken = true;
     status = kv_decode_body(&frame, kv_frames_of(conn)->lz4, &body, &raw, ret_error);
     rest = kv_slice_of(in.data + size, in.size - (size_t)size);
@@ -185,7 +191,14 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
 
 static void end(struct kv_conn *conn)
 {
+    kv_frames_large_end(kv_frames_of(conn));
     kv_frames_cancel_all(kv_frames_of(conn));
+}
+
+static void turn(struct kv_net_thread *thread)
+{
+    kv_frames_large_turn(thread);
+    kv_overload_turn(thread);
 }
 
 static void done(struct kv_conn *conn, struct kv_net_request *request)
@@ -260,7 +273,7 @@ const struct kv_protocol kv_protocol_frames = {
     .end = end,
     .done = done,
     .deinit = deinit,
-    .turn = kv_overload_turn,
+    .turn = turn,
     .reply = pack_reply,
     .reply_packed = pack_packed,
     .stream_item = pack_item,

@@ -1,5 +1,5 @@
-/* kvd's own protocol: what frames.c, which has its table, shares with request.c and
- * frames_login.c. On the network thread. */
+/* kvd's own protocol: what frames.c, which has its table, shares with request.c,
+ * frames_large.c and frames_login.c. On the network thread. */
 #ifndef KV_NET_FRAMES_H
 #define KV_NET_FRAMES_H
 
@@ -45,6 +45,11 @@ void kv_frames_send(struct kv_conn *conn, enum kv_frame_kind kind, const Protobu
 int kv_frames_request(struct kv_frames_conn *frames,
                       struct kv_slice body,
                       struct kv_error *ret_error) KV_MUST_CHECK;
+/* The second half of that, for a request that is decoded in `batch`. */
+int kv_frames_decoded(struct kv_frames_conn *frames,
+                      struct kv_net_batch *batch,
+                      struct kv_decoded_request *decoded,
+                      struct kv_error *ret_error) KV_MUST_CHECK;
 int kv_frames_cancel(struct kv_frames_conn *frames,
                      struct kv_slice body,
                      struct kv_error *ret_error) KV_MUST_CHECK;
@@ -56,6 +61,19 @@ void kv_frames_cancel_all(struct kv_frames_conn *frames);
 void kv_frames_submit(struct kv_frames_conn *frames,
                       struct kv_net_batch *batch,
                       struct kv_decoded_request *decoded);
+
+/* --- frames_large.c --- */
+/* A request up to this size is decoded at once, in a few milliseconds. */
+enum { KV_FRAMES_QUICK_BYTES_MAX = 128 * 1024 };
+/* Tells whether a frame must stay unread for this turn, because another large one is decoded. */
+bool kv_frames_large_waits(const struct kv_conn *conn, const struct kv_frame *frame);
+/* As kv_frames_request(). The connection may be busy with it afterwards. */
+int kv_frames_large_request(struct kv_frames_conn *frames,
+                            struct kv_slice body,
+                            struct kv_error *ret_error) KV_MUST_CHECK;
+void kv_frames_large_turn(struct kv_net_thread *thread);
+/* Drops the request of a connection that ends. */
+void kv_frames_large_end(struct kv_frames_conn *frames);
 
 /* --- frames_login.c --- */
 /* As kv_frames_request(), of a hello. */

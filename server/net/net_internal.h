@@ -270,6 +270,7 @@ struct kv_net_thread {
     struct kv_thread_usage usage;
     struct kv_thread_overload overload;
     struct kv_thread_calls calls;
+    struct kv_large_request *large_request; /* of kvd's protocol; NULL until there is one */
 };
 
 struct kv_server {
@@ -365,6 +366,9 @@ void kv_conn_yield(struct kv_conn *conn);
 void kv_conn_check_time(struct kv_conn *conn, uint64_t now_ms);
 /* Frees what is left of a connection whose handle is closed and whose requests are all gone. */
 void kv_conn_free_if_done(struct kv_conn *conn);
+
+/* --- frames_large.c --- */
+void kv_frames_large_free(struct kv_net_thread *thread);
 
 /* --- server.c, on the core --- */
 /* Gives the last answer, which is made already, and may take its memory. answer NULL: there was no

@@ -267,29 +267,33 @@ static int decode(struct kv_conn *conn,
     return status;
 }
 
+int kv_frames_decoded(struct kv_frames_conn *frames,
+                      struct kv_net_batch *batch,
+                      struct kv_decoded_request *decoded,
+                      struct kv_error *ret_error)
+{
+    kv_stats_add(&frames->conn.thread->stats.requests, 1);
+    if (kv_id_table_find(&frames->requests, decoded->request->id)) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "the id %llu is in use: it is free again after its final reply",
+                            (unsigned long long)decoded->request->id);
+    }
+    if (kv_frames_screen(frames, batch, decoded)) {
+        kv_frames_submit(frames, batch, decoded);
+    }
+    return 0;
+}
+
 int kv_frames_request(struct kv_frames_conn *frames,
                       struct kv_slice body,
                       struct kv_error *ret_error)
 {
-    struct kv_conn *conn = &frames->conn;
     struct kv_decoded_request decoded;
     struct kv_net_batch *batch = NULL;
-    const int status = decode(conn, body, &batch, &decoded, ret_error);
+    const int status = decode(&frames->conn, body, &batch, &decoded, ret_error);
 
-    if (status != 0) {
-        return status;
-    }
-    kv_stats_add(&conn->thread->stats.requests, 1);
-    if (kv_id_table_find(&frames->requests, decoded.request->id)) {
-        return kv_error_set(ret_error,
-                            KV_INVALID,
-                            "the id %llu is in use: it is free again after its final reply",
-                            (unsigned long long)decoded.request->id);
-    }
-    if (kv_frames_screen(frames, batch, &decoded)) {
-        kv_frames_submit(frames, batch, &decoded);
-    }
-    return 0;
+    return status ? status : kv_frames_decoded(frames, batch, &decoded, ret_error);
 }
 
 int kv_net_request_tell(struct kv_net_request *request,

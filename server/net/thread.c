@@ -594,6 +594,7 @@ void kv_net_thread_free(struct kv_net_thread *thread)
     while ((entry = kv_ring_take(&thread->spare))) {
         kv_net_answers_free(entry);
     }
+    kv_frames_large_free(thread);
     kv_resp_thread_deinit(&thread->resp);
     kv_thread_calls_deinit(&thread->calls);
     kv_pipeline_sessions_free(thread);

@@ -328,20 +328,30 @@ static void test_answers_of_all_sizes_keep_their_order(void **state)
     stop(node);
 }
 
+static void release_all_big(struct kv_node *node)
+{
+    for (size_t i = 0; i < node->n_held; i++) {
+        answer(node, node->held[i], KV__CODE__OK, BIG_BYTES);
+    }
+    node->n_held = 0;
+}
+
 static void test_unread_answers_stop_the_reading(void **state)
 {
-    enum { N = 40 };
+    /* Half as much again as the bound: the sockets take some of it. */
+    enum { N = KV_CONNECTION_OUT_BYTES_MAX / BIG_BYTES * 3 / 2 };
     struct kv_node *node = start();
     int fd = dial_and_greet(node);
     int other = dial_and_greet(node);
 
     (void)state;
     for (uint64_t id = 0; id < N; id++) {
-        send_get(fd, id, "big");
+        send_get(fd, id, "hold");
     }
-    while (stats_of(node).answer_bytes < KV_CONNECTION_OUT_BYTES_MAX) {
-        echo(other, 1);
-    }
+    await_held(node, N);
+    call(node, release_all_big);
+    /* The thread takes answers in their order, so the connection has all of its own by now. */
+    echo(other, 1);
     send_get(fd, N, "hold");
     for (uint64_t id = 0; id < 100; id++) {
         echo(other, id);
@@ -354,6 +364,73 @@ static void test_unread_answers_stop_the_reading(void **state)
     await_held(node, 1);
     close(fd);
     close(other);
+    stop(node);
+}
+
+/* Each look takes so long that every decoding pauses where it can. */
+static uint64_t racing_ns(void)
+{
+    static _Atomic uint64_t ns;
+
+    return ns += KV_NET_SLICE_NS;
+}
+
+/* cut: the last key is said to be longer than it is. */
+static void send_many_keys(int fd, uint64_t id, bool cut)
+{
+    enum { N = 50000 };
+    static ProtobufCBinaryData keys[N];
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__GetMany many = KV__GET_MANY__INIT;
+    struct kv_buf buf;
+
+    for (size_t i = 0; i < N; i++) {
+        keys[i] = (ProtobufCBinaryData){3, (uint8_t *)(uintptr_t) "key"};
+    }
+    many.keys = keys;
+    many.n_keys = N;
+    request.id = id;
+    request.command_case = KV__REQUEST__COMMAND_GET_MANY;
+    request.get_many = &many;
+    kv_buf_init(&buf, KV_MIB);
+    assert_int_equal(kv_frame_append(&buf, KV_FRAME_REQUEST, &request.base, false), 0);
+    buf.data[buf.size - 4] += cut;
+    send_bytes(fd, buf.data, buf.size);
+    kv_buf_deinit(&buf);
+}
+
+static void test_large_requests_pause_and_keep_their_order(void **state)
+{
+    enum { CLIENTS = 3, EACH = 4 };
+    struct kv_node *node = start_with((struct kv_server_options){.now_ns = racing_ns});
+    int fds[CLIENTS];
+    int other = dial_and_greet(node);
+
+    (void)state;
+    for (size_t i = 0; i < CLIENTS; i++) {
+        fds[i] = dial_and_greet(node);
+        for (uint64_t id = 0; id < EACH; id += 2) {
+            send_many_keys(fds[i], id, false);
+            send_get(fds[i], id + 1, "echo");
+        }
+    }
+    send_many_keys(other, 1, false);
+    close(other);
+    for (size_t i = 0; i < CLIENTS; i++) {
+        for (uint64_t id = 0; id < EACH; id++) {
+            expect_code(fds[i], id, KV__CODE__OK);
+        }
+    }
+    send_many_keys(fds[0], 1, true);
+    expect_goodbye(fds[0], KV__CODE__INVALID, "malformed");
+    send_get(fds[1], 9, "hold");
+    await_held(node, 1);
+    send_many_keys(fds[1], 9, false);
+    /* The id is in use: the connection ends, and its request is cancelled. */
+    await_held(node, 0);
+    send_many_keys(fds[2], 1, false);
+    close(fds[1]);
+    close(fds[2]);
     stop(node);
 }
 
@@ -422,14 +499,6 @@ static void test_one_connection_too_many(void **state)
     close(a);
     close(b);
     stop(node);
-}
-
-static void release_all_big(struct kv_node *node)
-{
-    for (size_t i = 0; i < node->n_held; i++) {
-        answer(node, node->held[i], KV__CODE__OK, BIG_BYTES);
-    }
-    node->n_held = 0;
 }
 
 static void test_answers_have_a_bound_together(void **state)
@@ -615,6 +684,7 @@ int main(void)
         cmocka_unit_test(test_client_that_reads_gets_all_it_asked_for),
         cmocka_unit_test(test_answers_of_all_sizes_keep_their_order),
         cmocka_unit_test(test_unread_answers_stop_the_reading),
+        cmocka_unit_test(test_large_requests_pause_and_keep_their_order),
         cmocka_unit_test(test_client_that_never_reads),
         cmocka_unit_test(test_a_turn_reads_a_bounded_amount),
         cmocka_unit_test(test_thousand_idle_connections),
