@@ -7,10 +7,13 @@ both: the most CPU time between two polls. KV_LONG takes the full sizes."""
 import contextlib
 import functools
 import hashlib
+import json
 import os
+import random
 import re
 import socket
 import struct
+import subprocess
 import threading
 from collections.abc import Callable, Iterable, Iterator
 
@@ -108,6 +111,12 @@ def command(line: str, length: int, words: dict[str, bytes] = WORDS) -> bytes:
     return b"*%d\r\n" % count + b"".join(pieces)
 
 
+def longest_turn_s(node: Node) -> float:
+    """Since the last call."""
+    page = node.http("/metrics")[1]
+    return float(page.split("\nkvd_core_turn_cpu_max_seconds ")[1].split()[0])
+
+
 class Rig:
     """A node with large keys of each type. Database 1 has them once more, to mend database 0."""
 
@@ -164,9 +173,7 @@ class Rig:
         return True
 
     def longest_turn_s(self) -> float:
-        """Since the last call."""
-        page = self.node.http("/metrics")[1]
-        return float(page.split("\nkvd_core_turn_cpu_max_seconds ")[1].split()[0])
+        return longest_turn_s(self.node)
 
     def measure(self, name: str, send: Callable[[], object], mend: Callable[[], bool]) -> None:
         """mend: restores the keys, and tells whether there were any.
@@ -247,6 +254,22 @@ def test_commands_of_redis(rig: Rig) -> None:
         times = min(REPEATS, REQUEST_BYTES // len(one))
         many = encode("multi") + one * times + encode("incr", "n") + encode("exec")
         rig.measure(f"{line} in MULTI", lambda: send_redis(rig, "!" + line, many), mend)
+    rig.judge()
+
+
+def test_the_largest_restore_that_is_taken(rig: Rig) -> None:
+    """A payload grows when it becomes a request. The largest of the case above is refused."""
+    payload = rig.redis.call("dump", "zset").split(b"\r\n", 1)[1][:-2]
+    keys = [f"new{i}" for i in range(7)]
+
+    def send() -> None:
+        restores = (encode("restore", key, 0, payload, "replace") for key in keys)
+        rig.do(encode("multi"), *restores, encode("exec"))
+
+    with contextlib.closing(rig.node.client()) as client:
+        assert client.call(config_set=kv.ConfigSet(name="work-limit", value=1000000)).code == kv.OK
+    rig.measure("RESTORE in MULTI", send, lambda: False)
+    assert rig.redis.call("zcard", keys[0]) == b":%d\r\n" % ELEMENTS
     rig.judge()
 
 
@@ -400,24 +423,78 @@ def test_methods_of_etcd(rig: Rig) -> None:
 
 
 def test_the_largest_range_of_etcd(rig: Rig) -> None:
-    values = [b"%c" % (65 + i) * (1 << 20) for i in range(60)]
+    values = [b"%c" % (65 + i * 7 % 60) * (1 << 20) for i in range(60)]
     for i, value in enumerate(values):
         rig.do(encode("set", f"large{i:02}", value))
     rig.longest_turn_s()
     port, ends = rig.node.ports["client"], {"key": b"large", "range_end": b"largf"}
 
-    def by_grpc() -> None:
+    def by_grpc(expected: list[bytes], **options: object) -> None:
         with etcdapi.Etcd(port) as client:
-            assert [each.value for each in client.Range(**ends).kvs] == values
+            assert [each.value for each in client.Range(**ends, **options).kvs] == expected
 
-    def as_json() -> None:
-        with gatewayapi.Gateway(port) as gateway:
-            found = gateway.call("kv/range", {k: gatewayapi.b64(v) for k, v in ends.items()})
-        assert [each["value"] for each in found["kvs"]] == list(map(gatewayapi.b64, values))
+    def as_json(version: str, limit: int) -> None:
+        body = json.dumps({"limit": limit, **{k: gatewayapi.b64(v) for k, v in ends.items()}})
+        url = f"http://{HOST}:{port}/v3/kv/range"
+        curl = ["curl", "-qsS", "--noproxy", "*", version, "--data", body, url]
+        found = json.loads(subprocess.check_output(curl, timeout=4 * PATIENCE_S))["kvs"]
+        assert [each["value"] for each in found] == list(map(gatewayapi.b64, values[:limit]))
 
-    rig.measure("by gRPC", by_grpc, lambda: False)
-    rig.measure("as JSON", as_json, lambda: False)
+    for name, send in {
+        "by gRPC": lambda: by_grpc(values),
+        "sorted": lambda: by_grpc(sorted(values), sort_target="VALUE", limit=100),
+        "as JSON": lambda: as_json("--http1.1", 60),
+        "as JSON over HTTP/2": lambda: as_json("--http2-prior-knowledge", 60),
+        "one page as JSON": lambda: as_json("--http1.1", 15),
+    }.items():
+        rig.measure(name, send, lambda: False)
     rig.judge()
+
+
+def test_the_longest_sort_of_etcd(rig: Rig) -> None:
+    """With a target and a limit but no order, etcd sorts one key more than the limit."""
+    count = 1000000 if IS_LONG else 30000
+    draw = random.Random(1)
+    pairs = [(b"s%07d" % i, b"%d" % draw.randrange(count)) for i in range(count)]
+    for first in range(0, count, 10000):
+        rig.do(encode("mset", *(word for pair in pairs[first:first + 10000] for word in pair)))
+    rig.longest_turn_s()
+    expected = sorted(pairs[:-1], key=lambda pair: pair[::-1])[:-1]
+
+    def send() -> None:
+        with etcdapi.Etcd(rig.node.ports["client"]) as client:
+            found = client.Range(key=b"s0", range_end=b"s1", sort_target="VALUE", limit=count - 2)
+        assert (found.count, found.more) == (count, True)
+        assert [(each.key, each.value) for each in found.kvs] == expected
+
+    rig.measure("sorted", send, lambda: False)
+    rig.judge()
+
+
+@pytest.mark.parametrize("is_random", [False, True], ids=["compressible", "random"])
+def test_the_largest_entries_on_three_nodes(
+    tmp_path: os.PathLike[str], monkeypatch: pytest.MonkeyPatch, is_random: bool
+) -> None:
+    # The host of a virtual machine may take 4 ms for each MiB of fresh pages. Here malloc keeps
+    # its pages, so that a repeated run shows the node's own work.
+    monkeypatch.setenv("MALLOC_MMAP_MAX_", "0")
+    monkeypatch.setenv("MALLOC_TRIM_THRESHOLD_", str(1 << 30))
+    value = os.urandom(1000000) if is_random else b"v" * 1000000
+    keys = range(16 if IS_LONG else 5)
+    sent = encode("mset", *(word for key in keys for word in (key, value))) * 4 + encode("quit")
+    with Cluster(tmp_path, options=OPTIONS) as cluster:
+        for entrance in (cluster.leader(), cluster.followers()[0]):
+            turns: list[list[float]] = []
+            # The least of three, as in Rig.measure().
+            while len(turns) < 3 and min(map(max, turns), default=1e9) > TURN_S_MAX:
+                for node in cluster.nodes.values():
+                    longest_turn_s(node)
+                assert exchange(entrance.ports["redis"], sent) == b"+OK\r\n" * 5
+                for node in cluster.nodes.values():
+                    assert exchange(node.ports["redis"], b"exists 0\r\nquit\r\n")[:2] == b":1"
+                turns.append([longest_turn_s(node) for node in cluster.nodes.values()])
+            print("the longest turns of the nodes", turns)
+            assert min(map(max, turns)) <= TURN_S_MAX
 
 
 @pytest.mark.parametrize("listen", [("subscribe", "news"), ("monitor",)], ids=lambda w: w[0])

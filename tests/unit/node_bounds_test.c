@@ -86,6 +86,28 @@ static void one_request_more_is_refused(void **state)
     cluster_free(cluster);
 }
 
+static void a_turn_ends_a_bounded_number_of_late_requests(void **state)
+{
+    enum { IN_A_TURN = 8192, N = IN_A_TURN + 100 };
+    static struct cluster_request *puts[N];
+    struct cluster *cluster = new_cluster(3);
+    struct kv_node *node = cluster_node(cluster, 1);
+
+    (void)state;
+    for (size_t i = 0; i < N; i++) {
+        puts[i] = cluster_put(cluster, 1, "k", "v");
+        puts[i]->op.deadline_ns = 0;
+    }
+    node->earliest_deadline_ns = node->expire_ms = 0;
+    kv_node_expire(node);
+    assert_true(puts[IN_A_TURN - 1]->done && !puts[IN_A_TURN]->done);
+    kv_node_expire(node);
+    for (size_t i = N; i > 0; i--) {
+        expect(cluster, puts[i - 1], KV__CODE__NO_LEADER);
+    }
+    cluster_free(cluster);
+}
+
 static struct cluster_request *get_by_full(struct cluster *cluster, const char *key)
 {
     struct cluster_request *get = cluster_get(cluster, cluster_leader(cluster), key);
@@ -740,6 +762,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_request_more_is_refused),
+        cmocka_unit_test(a_turn_ends_a_bounded_number_of_late_requests),
         cmocka_unit_test(a_read_waits_until_its_client_reads),
         cmocka_unit_test(a_patient_read_waits_for_its_reader),
         cmocka_unit_test(long_turns_are_counted_by_their_cause),

@@ -3,6 +3,7 @@
 #include "tests/support/machine_calls.h"
 
 #include "common/limits.h"
+#include "raft/replica_internal.h"
 #include "server/node/node_internal.h"
 
 #include <setjmp.h>
@@ -10,6 +11,7 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -76,6 +78,36 @@ static void small_writes_pass_large_ones(void **state)
         cluster_request_free(large[i]);
     }
     cluster_check_same(cluster);
+    cluster_free(cluster);
+    kv_arena_deinit(&arena);
+}
+
+static void a_turn_proposes_a_bounded_amount(void **state)
+{
+    enum { N = 400 };
+    static struct cluster_request *puts[N];
+    static char value[30000];
+    struct cluster *cluster = new_cluster();
+    const unsigned leader = cluster_leader(cluster);
+    struct kv_node *node = cluster_node(cluster, leader);
+
+    (void)state;
+    cluster_run_ms(cluster, 100);
+    memset(value, 'v', sizeof value - 1);
+    /* They queue up while the log seems full. */
+    node->replica->n_pending += KV_PENDING_WRITES_MAX;
+    for (unsigned i = 0; i < N; i++) {
+        puts[i] = cluster_put(cluster, leader, "key", value);
+    }
+    node->replica->n_pending -= KV_PENDING_WRITES_MAX;
+    kv_node_propose(node);
+    assert_in_range(node->replica->proposed_bytes,
+                    KV_APPEND_BYTES_MAX,
+                    KV_APPEND_BYTES_MAX + KV_BATCH_BYTES_MAX);
+    for (unsigned i = 0; i < N; i++) {
+        assert_int_equal(cluster_await(cluster, puts[i], 5000), KV__CODE__OK);
+        cluster_request_free(puts[i]);
+    }
     cluster_free(cluster);
     kv_arena_deinit(&arena);
 }
@@ -217,6 +249,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(small_writes_pass_large_ones),
+        cmocka_unit_test(a_turn_proposes_a_bounded_amount),
         cmocka_unit_test(large_writes_survive_a_change_of_leader),
         cmocka_unit_test(a_large_write_stays_behind_the_small_one_before_it),
         cmocka_unit_test(a_large_write_follows_a_repeated_one),
