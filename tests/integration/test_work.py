@@ -146,6 +146,10 @@ class Rig:
             answer = self.redis.read()
             assert answer[:1] not in (b"-", b""), answer
 
+    def configure(self, name: str, value: int) -> None:
+        with contextlib.closing(self.node.client()) as client:
+            assert client.call(config_set=kv.ConfigSet(name=name, value=value)).code == kv.OK
+
     def fill(self) -> None:
         self.do(encode("select", 1), encode("del", *self.FILL, "stream", "wide"))
         for key, line in self.FILL.items():
@@ -266,8 +270,7 @@ def test_the_largest_restore_that_is_taken(rig: Rig) -> None:
         restores = (encode("restore", key, 0, payload, "replace") for key in keys)
         rig.do(encode("multi"), *restores, encode("exec"))
 
-    with contextlib.closing(rig.node.client()) as client:
-        assert client.call(config_set=kv.ConfigSet(name="work-limit", value=1000000)).code == kv.OK
+    rig.configure("work-limit", 1000000)
     rig.measure("RESTORE in MULTI", send, lambda: False)
     assert rig.redis.call("zcard", keys[0]) == b":%d\r\n" % ELEMENTS
     rig.judge()
@@ -426,6 +429,8 @@ def test_the_largest_range_of_etcd(rig: Rig) -> None:
     values = [b"%c" % (65 + i * 7 % 60) * (1 << 20) for i in range(60)]
     for i, value in enumerate(values):
         rig.do(encode("set", f"large{i:02}", value))
+    page_mib = 16 if IS_LONG else 4
+    rig.configure("reply-limit", page_mib << 20)
     rig.longest_turn_s()
     port, ends = rig.node.ports["client"], {"key": b"large", "range_end": b"largf"}
 
@@ -445,7 +450,7 @@ def test_the_largest_range_of_etcd(rig: Rig) -> None:
         "sorted": lambda: by_grpc(sorted(values), sort_target="VALUE", limit=100),
         "as JSON": lambda: as_json("--http1.1", 60),
         "as JSON over HTTP/2": lambda: as_json("--http2-prior-knowledge", 60),
-        "one page as JSON": lambda: as_json("--http1.1", 15),
+        "one page as JSON": lambda: as_json("--http1.1", page_mib - 1),
     }.items():
         rig.measure(name, send, lambda: False)
     rig.judge()
