@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { CHUNK_BYTES_MIN = 16 * 1024, ALIGNMENT = 16 };
+enum { CHUNK_BYTES_MIN = 16 * 1024, ALIGNMENT = 16, BYTES_PER_STEP = 1024 };
 
 struct kv_arena_chunk {
     struct kv_arena_chunk *older;
@@ -120,7 +120,7 @@ void *kv_arena_copy(struct kv_arena *arena, const void *data, size_t size)
 
 static void *protobuf_alloc(void *arena, size_t size)
 {
-    kv_fiber_step();
+    kv_fiber_step_by(size / BYTES_PER_STEP);
     return kv_arena_alloc(arena, size);
 }
 

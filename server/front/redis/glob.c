@@ -5,9 +5,6 @@
 
 #include <string.h>
 
-/* Steps of matching that take as long as a step of a fiber. */
-enum { FIBER_STEP = 512 };
-
 /* Whether c is of the set whose first byte (behind the bracket) is at *at, which moves behind the
  * set. One without an end ends with the pattern. */
 static bool is_in_set(struct kv_slice pattern, size_t *at, uint8_t c)
@@ -146,12 +143,12 @@ bool kv_redis_matcher_accepts(struct kv_redis_matcher *matcher, struct kv_slice 
     uint64_t places[KV_REDIS_MATCHER_WORDS] = {1};
 
     for (size_t i = 0; i < text.size && !(places[last_word] & open_end); i++) {
-        if (matcher->steps >= FIBER_STEP) {
+        if (matcher->steps >= KV_REDIS_GLOB_FIBER_STEP) {
             kv_fiber_step();
             if (kv_fiber_is_abandoned()) {
                 return false;
             }
-            matcher->steps -= FIBER_STEP;
+            matcher->steps -= KV_REDIS_GLOB_FIBER_STEP;
         }
         if (!advance(matcher, places, text.data[i])) {
             return false;

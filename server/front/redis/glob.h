@@ -7,6 +7,9 @@
 #include "common/limits.h"
 #include "common/status.h"
 
+/* Steps of matching that take as long as a step of a fiber. */
+enum { KV_REDIS_GLOB_FIBER_STEP = 512 };
+
 enum { KV_REDIS_MATCHER_WORDS = KV_REDIS_PATTERN_BYTES_MAX / 64 + 1 };
 
 /* One pattern for many texts. It follows all places of the pattern at once, as bits (Baeza-Yates

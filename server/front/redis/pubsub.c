@@ -114,6 +114,7 @@ void kv_redis_render_publish(const struct kv_redis_call *call,
 {
     struct kv_redis_host *host = call->host;
     const struct kv_slice channel = call->words[1];
+    const uint64_t steps_before = out->steps;
     int64_t n;
 
     (void)reply;
@@ -122,6 +123,8 @@ void kv_redis_render_publish(const struct kv_redis_call *call,
                                       : count_of(host, KV_REDIS_CHANNEL, channel) +
                                             count_by_patterns(host, channel, &out->steps);
     host->unlock(host->arg);
+    /* Nothing pauses under the lock. */
+    kv_fiber_step_by((out->steps - steps_before) / KV_REDIS_GLOB_FIBER_STEP);
     kv_redis_write_integer(out, n);
 }
 
