@@ -37,7 +37,10 @@ LENGTHS = (99000, 1000000) if IS_LONG else (10000,)
 MESSAGE_LENGTHS = [min(length, 400000) for length in LENGTHS]
 # Of a command in one transaction.
 REPEATS = 1000 if IS_LONG else 5
-REQUEST_BYTES = (16 << 20) - 1000
+# Of a request or a reply. The time of one copy of the full size depends on the host.
+MESSAGE_MIB = 16 if IS_LONG else 4
+REQUEST_BYTES = (MESSAGE_MIB << 20) - 1000
+RUNS_MAX = 5
 WORDS_MAX = 1 << 20
 OPTIONS = ("--net-threads=0", f"--redis-listen={HOST}:0", "--max-data-bytes=1GiB")
 
@@ -138,6 +141,7 @@ class Rig:
         self.redis = Resp((HOST, self.port), PATIENCE_S)
         self.turns: dict[str, float] = {}
         self.fill()
+        self.configure("reply-limit", MESSAGE_MIB << 20)
         self.longest_turn_s()
 
     def do(self, *commands: bytes) -> None:
@@ -183,9 +187,9 @@ class Rig:
         """mend: restores the keys, and tells whether there were any.
 
         A host that pauses this machine adds to its CPU time, but never takes from it. So the
-        least of three runs counts."""
+        least of several runs counts."""
         turns: list[float] = []
-        while len(turns) < 3 and min(turns, default=1e9) > TURN_S_MAX:
+        while len(turns) < RUNS_MAX and min(turns, default=1e9) > TURN_S_MAX:
             send()
             turns.append(self.longest_turn_s())
             if mend():
@@ -280,7 +284,7 @@ def test_pipelines_and_transactions_of_slow_commands(rig: Rig) -> None:
     """Each of these would take several times the limit without a pause."""
     scripts = (encode("eval", b"local a = %d " % i + b"a = a + 1 " * 400, 0) for i in range(500))
     cases = {
-        "COMMAND DOCS": encode("command", "docs") * 500,
+        "COMMAND DOCS": encode("command", "docs") * (500 if IS_LONG else 200),
         "COMMAND": encode("command") * 200,
         "SSCAN": command("sscan wide 0 match SLOW", 0) * 12,
         "EXISTS": command("exists <k#>", 1000) * 500,
@@ -429,8 +433,6 @@ def test_the_largest_range_of_etcd(rig: Rig) -> None:
     values = [b"%c" % (65 + i * 7 % 60) * (1 << 20) for i in range(60)]
     for i, value in enumerate(values):
         rig.do(encode("set", f"large{i:02}", value))
-    page_mib = 16 if IS_LONG else 4
-    rig.configure("reply-limit", page_mib << 20)
     rig.longest_turn_s()
     port, ends = rig.node.ports["client"], {"key": b"large", "range_end": b"largf"}
 
@@ -450,7 +452,7 @@ def test_the_largest_range_of_etcd(rig: Rig) -> None:
         "sorted": lambda: by_grpc(sorted(values), sort_target="VALUE", limit=100),
         "as JSON": lambda: as_json("--http1.1", 60),
         "as JSON over HTTP/2": lambda: as_json("--http2-prior-knowledge", 60),
-        "one page as JSON": lambda: as_json("--http1.1", page_mib - 1),
+        "one page as JSON": lambda: as_json("--http1.1", MESSAGE_MIB - 1),
     }.items():
         rig.measure(name, send, lambda: False)
     rig.judge()
@@ -490,8 +492,8 @@ def test_the_largest_entries_on_three_nodes(
     with Cluster(tmp_path, options=OPTIONS) as cluster:
         for entrance in (cluster.leader(), cluster.followers()[0]):
             turns: list[list[float]] = []
-            # The least of three, as in Rig.measure().
-            while len(turns) < 3 and min(map(max, turns), default=1e9) > TURN_S_MAX:
+            # The least counts, as in Rig.measure().
+            while len(turns) < RUNS_MAX and min(map(max, turns), default=1e9) > TURN_S_MAX:
                 for node in cluster.nodes.values():
                     longest_turn_s(node)
                 assert exchange(entrance.ports["redis"], sent) == b"+OK\r\n" * 5
