@@ -30,7 +30,9 @@ uint64_t kv_allowance_bytes(const struct kv_machine_settings *settings)
     return allowance_up_to(settings, KV_ALLOWANCE_BYTES_MAX);
 }
 
-uint64_t kv_allowance_part(const struct kv_machine_settings *settings, enum kv_allowance_part part)
+/* Inlined with a constant part, it needs no division. Each write asks twice. */
+__attribute__((always_inline)) static inline uint64_t
+part_of(const struct kv_machine_settings *settings, enum kv_allowance_part part)
 {
     static const struct {
         uint64_t divisor, most;
@@ -45,6 +47,11 @@ uint64_t kv_allowance_part(const struct kv_machine_settings *settings, enum kv_a
     };
 
     return least_of(kv_allowance_bytes(settings) / parts[part].divisor, parts[part].most);
+}
+
+uint64_t kv_allowance_part(const struct kv_machine_settings *settings, enum kv_allowance_part part)
+{
+    return part_of(settings, part);
 }
 
 /* Returns what the end of the entry frees of the memory above the data limit, if that is more than
@@ -79,7 +86,7 @@ void kv_allowance_start(struct kv_machine *machine, bool is_write)
     const uint64_t flood = is_write && machine->entry_changed ? flood_above(machine, spare) : 0;
 
     machine->store.held.max_bytes = all - least_of(flood, all - spare);
-    machine->store.written_max = kv_allowance_part(&machine->settings, KV_ALLOWANCE_WRITTEN);
+    machine->store.written_max = part_of(&machine->settings, KV_ALLOWANCE_WRITTEN);
     machine->store.held.is_shared = flood > 0;
 }
 
@@ -91,5 +98,5 @@ bool kv_allowance_was_short(const struct kv_machine *machine)
 bool kv_allowance_is_flooded(const struct kv_machine *machine)
 {
     return kv_machine_version(machine) >= 10 &&
-           flood_above(machine, kv_allowance_part(&machine->settings, KV_ALLOWANCE_WRITTEN)) > 0;
+           flood_above(machine, part_of(&machine->settings, KV_ALLOWANCE_WRITTEN)) > 0;
 }
