@@ -37,6 +37,12 @@ if(PROJECT_IS_TOP_LEVEL)
         if(KV_HAS_STRINGOP_STRATEGY)
             add_compile_options(-mstringop-strategy=libcall)
         endif()
+        # A request passes many small functions, so they are inlined as far as -O3 would.
+        if(CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 10)
+            add_compile_options(-fno-plt --param=max-inline-insns-auto=30 --param=max-inline-insns-single=200
+                                --param=early-inlining-insns=14 --param=inline-min-speedup=15
+                                --param=inline-heuristics-hint-percent=600)
+        endif()
     endif()
 endif()
 
