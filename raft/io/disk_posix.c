@@ -31,7 +31,21 @@ struct kv_disk_posix {
 
 struct kv_file {
     int fd;
+    struct statx inode; /* as of the opening; zeros if that was for reading */
 };
+
+/* Asks for the inode's number alone: a file whose times were read gets finer ones from Linux 6.13
+ * on, and each write then changes its inode. */
+static bool find_inode(int fd, struct statx *ret_inode)
+{
+    return statx(fd, "", AT_EMPTY_PATH, STATX_INO, ret_inode) == 0;
+}
+
+static bool is_same_inode(const struct statx *a, const struct statx *b)
+{
+    return a->stx_ino == b->stx_ino && a->stx_dev_major == b->stx_dev_major &&
+           a->stx_dev_minor == b->stx_dev_minor;
+}
 
 static int result(int rv)
 {
@@ -41,7 +55,7 @@ static int result(int rv)
 static int disk_open(void *arg, const char *path, unsigned flags, struct kv_file **ret_file)
 {
     struct kv_disk_posix *disk = arg;
-    struct kv_file *file = malloc(sizeof *file);
+    struct kv_file *file = calloc(1, sizeof *file);
     int mode = flags & KV_DISK_WRITE ? O_RDWR : O_RDONLY;
 
     if (!file) {
@@ -53,6 +67,9 @@ static int disk_open(void *arg, const char *path, unsigned flags, struct kv_file
     if (file->fd < 0) {
         free(file);
         return -errno;
+    }
+    if (flags & KV_DISK_WRITE) {
+        (void)find_inode(file->fd, &file->inode);
     }
     if (flags & KV_DISK_NO_AHEAD) {
         (void)posix_fadvise(file->fd, 0, 0, POSIX_FADV_RANDOM);
@@ -432,23 +449,22 @@ static int disk_lock(void *arg, const char *path)
     return 0;
 }
 
-/* Asks for the inode's number alone: a file whose times were read gets finer ones from Linux 6.13
- * on, and each write then changes its inode. */
+/* Follows each sync, so the usual case takes one system call and no snprintf(). */
 static bool disk_is_gone(void *arg, struct kv_file *file, const char *path)
 {
     const struct kv_disk_posix *disk = arg;
     char whole[PATH_MAX];
     struct statx named, held;
 
-    if (snprintf(whole, sizeof whole, "%s/%s", disk->path, path) >= (int)sizeof whole) {
+    if (strlen(disk->path) + 1 + strlen(path) >= sizeof whole) {
         return false;
     }
+    (void)stpcpy(stpcpy(stpcpy(whole, disk->path), "/"), path);
     if (statx(AT_FDCWD, whole, 0, STATX_INO, &named) < 0) {
         return errno == ENOENT || errno == ENOTDIR;
     }
-    return statx(file->fd, "", AT_EMPTY_PATH, STATX_INO, &held) == 0 &&
-           (named.stx_ino != held.stx_ino || named.stx_dev_major != held.stx_dev_major ||
-            named.stx_dev_minor != held.stx_dev_minor);
+    return !is_same_inode(&named, &file->inode) && find_inode(file->fd, &held) &&
+           !is_same_inode(&named, &held);
 }
 
 static uint64_t disk_now_ns(void *arg)
