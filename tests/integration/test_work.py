@@ -141,7 +141,8 @@ class Rig:
         self.redis = Resp((HOST, self.port), PATIENCE_S)
         self.turns: dict[str, float] = {}
         self.fill()
-        self.configure("reply-limit", MESSAGE_MIB << 20)
+        if not IS_LONG:
+            self.configure("reply-limit", MESSAGE_MIB << 20)
         self.longest_turn_s()
 
     def do(self, *commands: bytes) -> None:
