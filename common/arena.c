@@ -6,11 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { CHUNK_BYTES_MIN = 16 * 1024, ALIGNMENT = 16, BYTES_PER_STEP = 1024 };
+enum { CHUNK_BYTES_MIN = 16 * 1024, ALIGNMENT = 16 };
 
 struct kv_arena_chunk {
     struct kv_arena_chunk *older;
     size_t size;
+    void *adopted; /* freed with it */
     _Alignas(ALIGNMENT) uint8_t data[];
 };
 
@@ -24,6 +25,12 @@ void kv_arena_init_small(struct kv_arena *arena, size_t max_bytes, size_t chunk_
     *arena = (struct kv_arena){.max_bytes = max_bytes, .chunk_bytes = chunk_bytes};
 }
 
+static void free_chunk(struct kv_arena_chunk *chunk)
+{
+    free(chunk->adopted);
+    free(chunk);
+}
+
 void kv_arena_deinit(struct kv_arena *arena)
 {
     struct kv_arena_chunk *chunk = arena->chunks;
@@ -31,7 +38,7 @@ void kv_arena_deinit(struct kv_arena *arena)
     while (chunk) {
         struct kv_arena_chunk *older = chunk->older;
 
-        free(chunk);
+        free_chunk(chunk);
         chunk = older;
     }
     kv_arena_init_small(arena, arena->max_bytes, arena->chunk_bytes);
@@ -48,8 +55,12 @@ void kv_arena_reset(struct kv_arena *arena)
     while (first->older) {
         struct kv_arena_chunk *older = first->older;
 
-        free(first);
+        free_chunk(first);
         first = older;
+    }
+    if (first->adopted) {
+        free(first->adopted);
+        first->adopted = NULL;
     }
     arena->chunks = first;
     arena->next = first->data;
@@ -62,7 +73,7 @@ void kv_arena_rewind(struct kv_arena *arena, const struct kv_arena *former)
     while (arena->chunks != former->chunks) {
         struct kv_arena_chunk *older = arena->chunks->older;
 
-        free(arena->chunks);
+        free_chunk(arena->chunks);
         arena->chunks = older;
     }
     *arena = *former;
@@ -85,6 +96,7 @@ __attribute__((noinline)) static void *alloc_in_new_chunk(struct kv_arena *arena
         return NULL;
     }
     chunk->size = chunk_size;
+    chunk->adopted = NULL;
     chunk->older = arena->chunks;
     arena->chunks = chunk;
     arena->used_bytes += chunk_size;
@@ -118,9 +130,19 @@ void *kv_arena_copy(struct kv_arena *arena, const void *data, size_t size)
     return copy;
 }
 
+int kv_arena_adopt(struct kv_arena *arena, void *memory, size_t size)
+{
+    if (!alloc_in_new_chunk(arena, 0) || size > arena->max_bytes - arena->used_bytes) {
+        return KV_NO_MEMORY;
+    }
+    arena->chunks->adopted = memory;
+    arena->used_bytes += size;
+    return 0;
+}
+
 static void *protobuf_alloc(void *arena, size_t size)
 {
-    kv_fiber_step_by(size / BYTES_PER_STEP);
+    kv_fiber_step_by(size / KV_FIBER_STEP_BYTES);
     return kv_arena_alloc(arena, size);
 }
 

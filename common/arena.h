@@ -32,6 +32,8 @@ void kv_arena_rewind(struct kv_arena *arena, const struct kv_arena *former);
 void *kv_arena_alloc(struct kv_arena *arena, size_t size) KV_MUST_CHECK;
 void *kv_arena_copy(struct kv_arena *arena, const void *data, size_t size) KV_MUST_CHECK;
 
+/* Takes memory from malloc, and frees it with the rest. KV_NO_MEMORY: it stays the caller's. */
+int kv_arena_adopt(struct kv_arena *arena, void *memory, size_t size) KV_MUST_CHECK;
 /* An allocator for protobuf-c's unpack; *ret_allocator borrows the arena. */
 struct ProtobufCAllocator;
 void kv_arena_protobuf_allocator(struct kv_arena *arena, struct ProtobufCAllocator *ret_allocator);

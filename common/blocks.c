@@ -11,8 +11,6 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-enum { PAGE_BYTES = 4096 };
-
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t has_work = PTHREAD_COND_INITIALIZER;
 /* Under the mutex. */
@@ -162,7 +160,7 @@ static void *wait_for_work(void)
 
 static void *make_ready(void *arg)
 {
-    volatile uint8_t *block;
+    void *block;
 
     (void)arg;
     for (;;) {
@@ -176,10 +174,8 @@ static void *make_ready(void *arg)
         if (!block) {
             return NULL; /* who needs one finds out */
         }
-        for (size_t at = 0; at < KV_BLOCK_BYTES; at += PAGE_BYTES) {
-            block[at] = 0;
-        }
-        kv_block_give((void *)(uintptr_t)block, false);
+        kv_pages_touch(block, KV_BLOCK_BYTES);
+        kv_block_give(block, false);
     }
 }
 

@@ -1,6 +1,7 @@
 #include "common/bytes.h"
 
 #include "common/assert.h"
+#include "common/limits.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -68,7 +69,8 @@ __attribute__((noinline)) static int buf_grow(struct kv_buf *buf, size_t more)
     while (capacity - buf->size < more) {
         capacity *= 2;
     }
-    if (capacity > buf->max_size) {
+    /* A last small step would copy the most. */
+    if (capacity > buf->max_size - buf->max_size / 4) {
         capacity = buf->max_size;
     }
     data = realloc(buf->data, capacity);
@@ -107,6 +109,26 @@ int kv_buf_append(struct kv_buf *buf, const void *data, size_t size)
     }
     buf->size += size;
     return 0;
+}
+
+void kv_pages_touch(void *memory, size_t size)
+{
+    enum { PAGE_BYTES = 4096 };
+
+    for (size_t at = 0; at < size; at += PAGE_BYTES) {
+        ((volatile uint8_t *)memory)[at] = 0;
+    }
+}
+
+bool kv_buf_prepare(struct kv_buf *buf, size_t more, size_t *done_bytes)
+{
+    uint8_t *room = more > *done_bytes + KV_COPY_BYTES_MAX ? kv_buf_reserve(buf, more) : NULL;
+
+    if (room) {
+        kv_pages_touch(room + *done_bytes, KV_COPY_BYTES_MAX);
+    }
+    *done_bytes = room ? *done_bytes + KV_COPY_BYTES_MAX : 0;
+    return !room;
 }
 
 void kv_buf_consume(struct kv_buf *buf, size_t size)

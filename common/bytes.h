@@ -48,6 +48,13 @@ static inline size_t kv_buf_trim(struct kv_buf *buf, size_t keep_bytes)
 uint8_t *kv_buf_reserve(struct kv_buf *buf, size_t more) KV_MUST_CHECK;
 /* 0, -KV_TOO_LARGE's status (KV_TOO_LARGE) or KV_NO_MEMORY; unchanged on failure. */
 int kv_buf_append(struct kv_buf *buf, const void *data, size_t size) KV_MUST_CHECK;
+/* Makes room as kv_buf_reserve(), and gets its pages from the kernel, KV_COPY_BYTES_MAX in a call.
+ * Returns whether a copy can follow now. *done_bytes is 0 before the first call, and after the
+ * last. Without memory it returns true, so that the copy fails. */
+bool kv_buf_prepare(struct kv_buf *buf, size_t more, size_t *done_bytes);
+/* Gets the pages of this memory from the kernel, which costs many times more than a copy into them.
+ * Changes some of its bytes. */
+void kv_pages_touch(void *memory, size_t size);
 /* Drops the first `size` bytes. */
 void kv_buf_consume(struct kv_buf *buf, size_t size);
 

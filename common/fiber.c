@@ -3,6 +3,7 @@
 #include "common/fiber.h"
 
 #include "common/assert.h"
+#include "common/bytes.h"
 #include "common/limits.h"
 #include "common/sanitizers.h"
 
@@ -154,6 +155,17 @@ void kv_fiber_abandon(struct kv_fiber *fiber)
 bool kv_fiber_is_abandoned(void)
 {
     return running && running->is_abandoned;
+}
+
+void kv_fiber_prepare_copy(void *to, size_t size)
+{
+    const size_t piece = (size_t)KV_APPLY_STEPS * KV_FIBER_STEP_BYTES;
+
+    for (size_t at = 0; size > KV_COPY_BYTES_MAX && kv_fiber_steps != 0 && at + piece <= size;
+         at += piece) {
+        kv_pages_touch((char *)to + at, piece);
+        kv_fiber_step_by(KV_APPLY_STEPS);
+    }
 }
 
 void kv_fiber_steps_used(void)

@@ -6,6 +6,7 @@
 #include "common/status.h"
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct kv_fiber;
@@ -31,6 +32,13 @@ void kv_fiber_pause(void);
 void kv_fiber_abandon(struct kv_fiber *fiber);
 /* Returns whether this code runs on such a fiber: then a long loop may end early. */
 bool kv_fiber_is_abandoned(void);
+
+/* Gets the pages for a copy of more than KV_COPY_BYTES_MAX, with steps. Does nothing for a smaller
+ * one, or outside of a fiber. */
+void kv_fiber_prepare_copy(void *to, size_t size);
+
+/* So many bytes that are copied count as a step. */
+enum { KV_FIBER_STEP_BYTES = 1024 };
 
 /* For the functions below. */
 extern _Thread_local unsigned kv_fiber_steps;

@@ -306,6 +306,7 @@
 #define KV_NET_READ_TURN_BYTES (256 * KV_KIB)   /* read by a thread in a turn: 2 ms of decoding */
 /* A request counts for so much more in that budget: a turn has about 2,000 small ones. */
 #define KV_NET_REQUEST_COST_BYTES 96u
+#define KV_COPY_BYTES_MAX (4 * KV_MIB) /* into fresh pages without a pause: 4 to 16 ms */
 #define KV_NET_SLICE_NS 2000000u /* of decoding for one connection, or of rendering, in a turn */
 #define KV_NET_RENDER_BYTES (64 * KV_KIB) /* a reply that is rendered at once: 10 ms of numbers */
 #define KV_NET_BATCH_BYTES (1 * KV_MIB)   /* a batch of requests; then the next is begun */

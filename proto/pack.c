@@ -17,8 +17,6 @@ enum mode {
     MEASURE_AND_WRITE, /* counts each message before it is written */
 };
 
-enum { BYTES_PER_STEP = 1024 };
-
 struct writer {
     enum mode mode;
     bool has_steps; /* of a fiber: for the elements of lists, and for bytes */
@@ -63,7 +61,7 @@ INLINED void put_bytes(struct writer *writer, uint32_t id, const ProtobufCBinary
     if (writer->mode != COUNT && size > 0) {
         memcpy(writer->to + writer->size, bytes->data, size);
         if (writer->has_steps) {
-            kv_fiber_step_by(size / BYTES_PER_STEP);
+            kv_fiber_step_by(size / KV_FIBER_STEP_BYTES);
         }
     }
     writer->size += size;

@@ -100,6 +100,20 @@ static void copies_are_the_same_bytes(void **state)
     assert_null(kv_arena_copy(&arena, "", MAX_BYTES + 1));
 }
 
+static void adopted_memory_counts_and_ends_with_the_rest(void **state)
+{
+    void *refused = malloc(1);
+
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(kv_arena_adopt(&arena, malloc(1), MAX_BYTES / 2), 0);
+        assert_true(arena.used_bytes >= MAX_BYTES / 2);
+        assert_int_equal(kv_arena_adopt(&arena, refused, MAX_BYTES / 2), KV_NO_MEMORY);
+        kv_arena_reset(&arena);
+    }
+    free(refused);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -109,6 +123,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             a_reset_gives_all_back_and_keeps_a_chunk, set_up, tear_down),
         cmocka_unit_test_setup_teardown(copies_are_the_same_bytes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            adopted_memory_counts_and_ends_with_the_rest, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

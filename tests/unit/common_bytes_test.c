@@ -1,4 +1,5 @@
 #include "common/bytes.h"
+#include "common/limits.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -107,12 +108,34 @@ static void integers_are_little_endian(void **state)
     assert_true(kv_get_u64_be(p + 1) == UINT64_C(0x0102030405060708));
 }
 
+static void room_is_prepared_in_parts_behind_the_content(void **state)
+{
+    struct kv_buf buf;
+    size_t done = 0;
+
+    (void)state;
+    kv_buf_init(&buf, 4 * KV_COPY_BYTES_MAX);
+    assert_true(kv_buf_prepare(&buf, KV_COPY_BYTES_MAX, &done));
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(kv_buf_append(&buf, "ab", 2), 0);
+        assert_false(kv_buf_prepare(&buf, 3 * KV_COPY_BYTES_MAX, &done));
+    }
+    assert_true(kv_buf_prepare(&buf, 3 * KV_COPY_BYTES_MAX, &done));
+    assert_int_equal(done, 0);
+    assert_int_equal(buf.size, 4);
+    assert_memory_equal(buf.data, "abab", 4);
+    /* It cannot fit, so nobody waits for it. */
+    assert_true(kv_buf_prepare(&buf, 4 * KV_COPY_BYTES_MAX, &done));
+    kv_buf_deinit(&buf);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slices_order_like_memcmp_then_by_length),
         cmocka_unit_test(a_buffer_grows_to_its_maximum_and_no_further),
         cmocka_unit_test(reserved_room_is_no_content),
+        cmocka_unit_test(room_is_prepared_in_parts_behind_the_content),
         cmocka_unit_test(what_is_consumed_goes_from_the_front),
         cmocka_unit_test(integers_are_little_endian),
     };

@@ -6,7 +6,7 @@
 #include <stdarg.h>
 #include <string.h>
 
-enum { HEAD_BYTES_MAX = 1 + KV_INT64_DIGITS_MAX + 2, BYTES_PER_STEP = 1024 };
+enum { HEAD_BYTES_MAX = 1 + KV_INT64_DIGITS_MAX + 2 };
 
 /* Room for so many bytes; NULL: a write has failed. */
 static uint8_t *reserve(struct kv_redis_out *out, size_t size)
@@ -14,7 +14,7 @@ static uint8_t *reserve(struct kv_redis_out *out, size_t size)
     struct kv_buf *to = out->to;
     uint8_t *p = NULL;
 
-    kv_fiber_step_by(size / BYTES_PER_STEP);
+    kv_fiber_step_by(size / KV_FIBER_STEP_BYTES);
     if (out->status == 0 && to->capacity - to->size >= size) {
         return to->data + to->size;
     }

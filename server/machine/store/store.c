@@ -288,7 +288,7 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
     store->history.key_writes += !record->tombstone;
     store->history.key_deletions += record->tombstone;
     store->changed = true;
-    kv_fiber_step();
+    kv_fiber_step_by(record->value_size / KV_FIBER_STEP_BYTES);
 }
 
 void kv_store_commit(struct kv_store *store, struct kv_record *record)
