@@ -6,12 +6,7 @@
 
 #include "common/bytes.h"
 #include "common/status.h"
-
-/* Memory that several entries share, from raft_malloc. */
-struct kv_entry_batch {
-    void *memory;
-    unsigned references;
-};
+#include "raft/wal/entry_batch.h"
 
 struct kv_cached_entry {
     uint64_t term;
@@ -42,9 +37,5 @@ const struct kv_cached_entry *kv_entry_cache_get(const struct kv_entry_cache *ca
                                                  uint64_t index);
 /* Drops the oldest up to and including keep_behind while there are more than max_bytes. */
 void kv_entry_cache_trim(struct kv_entry_cache *cache, uint64_t keep_behind, size_t max_bytes);
-
-/* Takes memory (from raft_malloc) with one reference; NULL without memory. */
-struct kv_entry_batch *kv_entry_batch_new(void *memory);
-void kv_entry_batch_release(struct kv_entry_batch *batch);
 
 #endif

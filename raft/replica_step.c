@@ -54,14 +54,11 @@ int kv_replica_note_change(struct kv_replica *r, uint64_t index, struct kv_slice
 
 /* Appends to cache and terms; false when memory is out (fatal: the core believes that they are
  * there). */
-static bool cache_entries(struct kv_replica *r, const struct raft_update *update, uint64_t sequence)
+static bool cache_entries(struct kv_replica *r,
+                          const struct raft_update *update,
+                          uint64_t sequence,
+                          struct kv_entry_batch *batch)
 {
-    struct kv_entry_batch *batch = kv_entry_batch_new(update->entries.batch[0].batch);
-
-    if (!batch) {
-        raft_free(update->entries.batch[0].batch);
-        return false;
-    }
     for (unsigned i = 0; i < update->entries.n; i++) {
         const struct raft_entry *entry = &update->entries.batch[i];
         const struct kv_cached_entry cached = {
@@ -76,11 +73,9 @@ static bool cache_entries(struct kv_replica *r, const struct raft_update *update
             kv_terms_append(&r->terms, update->entries.index + i, entry->term) != 0 ||
             (entry->type == RAFT_CHANGE &&
              kv_replica_note_change(r, update->entries.index + i, cached.data) != 0)) {
-            kv_entry_batch_release(batch);
             return false;
         }
     }
-    kv_entry_batch_release(batch);
     return true;
 }
 
@@ -88,6 +83,7 @@ static void update_entries(struct kv_replica *r, const struct raft_update *updat
 {
     uint64_t first = update->entries.index;
     struct kv_wal_entry entries[KV_APPEND_ENTRIES_MAX];
+    struct kv_entry_batch *batch;
     uint64_t sequence;
 
     KV_ASSERT(update->entries.n > 0 && update->entries.n <= KV_APPEND_ENTRIES_MAX);
@@ -106,10 +102,16 @@ static void update_entries(struct kv_replica *r, const struct raft_update *updat
         entries[i] = (struct kv_wal_entry){
             entry->term, (uint16_t)entry->type, {entry->buf.base, entry->buf.len}};
     }
-    sequence = kv_wal_write_entries(r->wal, first, entries, update->entries.n);
+    batch = kv_entry_batch_new(update->entries.batch[0].batch);
+    sequence = kv_wal_write_lent(r->wal, first, entries, update->entries.n, batch);
     note_write(r, sequence, first, first + update->entries.n - 1);
-    if (!cache_entries(r, update, sequence)) {
+    if (!batch || !cache_entries(r, update, sequence, batch)) {
         kv_replica_die(r, KV_NO_MEMORY, "no memory for new entries of the log");
+    }
+    if (batch) {
+        kv_entry_batch_release(batch);
+    } else {
+        raft_free(update->entries.batch[0].batch);
     }
 }
 

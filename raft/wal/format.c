@@ -8,16 +8,32 @@
 
 enum { BODY_CRC_OFFSET = 48 };
 
+static size_t padding_of(const struct kv_wal_record *record)
+{
+    return (size_t)kv_wal_record_size(record->body.size) - KV_WAL_RECORD_HEADER_BYTES -
+           record->body.size;
+}
+
 uint32_t kv_wal_record_encode(uint8_t *p, const struct kv_wal_record *record, uint32_t seed)
 {
-    size_t padded = (size_t)kv_wal_record_size(record->body.size) - KV_WAL_RECORD_HEADER_BYTES;
     uint8_t *body = p + KV_WAL_RECORD_HEADER_BYTES;
-    uint32_t crc;
 
     if (record->body.size > 0) {
         memmove(body, record->body.data, record->body.size); /* it may be there already */
     }
-    memset(body + record->body.size, 0, padded - record->body.size);
+    memset(body + record->body.size, 0, padding_of(record));
+    return kv_wal_header_encode(p, record, seed);
+}
+
+uint32_t kv_wal_header_encode(uint8_t *p, const struct kv_wal_record *record, uint32_t seed)
+{
+    static const uint8_t zeros[8];
+    uint32_t crc = seed;
+
+    if (record->body.size > 0) {
+        crc = kv_crc32c(record->body.data, record->body.size, seed);
+        crc = kv_crc32c(zeros, padding_of(record), crc);
+    }
     kv_put_u32(p + 4, (uint32_t)record->body.size);
     p[8] = (uint8_t)record->type;
     p[9] = 0;
@@ -27,7 +43,7 @@ uint32_t kv_wal_record_encode(uint8_t *p, const struct kv_wal_record *record, ui
     kv_put_u64(p + 24, record->index);
     kv_put_u64(p + 32, record->term);
     kv_put_u64(p + 40, record->synced_through);
-    kv_put_u32(p + BODY_CRC_OFFSET, kv_crc32c(body, padded, seed));
+    kv_put_u32(p + BODY_CRC_OFFSET, crc);
     kv_put_u32(p + 52, 0);
     crc = kv_crc32c(p + 4, KV_WAL_RECORD_HEADER_BYTES - 4, seed);
     kv_put_u32(p, crc);

@@ -54,6 +54,8 @@ static inline uint64_t kv_wal_record_size(uint64_t body_size)
 
 /* Writes it at p (kv_wal_record_size bytes); returns its crc. record->crc is not read. */
 uint32_t kv_wal_record_encode(uint8_t *p, const struct kv_wal_record *record, uint32_t seed);
+/* The same without the body and its padding. */
+uint32_t kv_wal_header_encode(uint8_t *p, const struct kv_wal_record *record, uint32_t seed);
 /* Reads one from the front of bytes; its size, or 0 when there is no whole and sound one. The body
  * borrows bytes. */
 uint64_t

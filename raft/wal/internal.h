@@ -1,11 +1,12 @@
-/* What the files of the log share: wal.c (life, encoding, group commit), segments.c (segments,
- * points, zero-filling, recycling), recover.c, read.c. */
+/* What the files of the log share: wal.c (life, encoding, group commit), write.c, segments.c
+ * (segments, points, zero-filling, recycling), recover.c, read.c. */
 #ifndef KV_RAFT_WAL_INTERNAL_H
 #define KV_RAFT_WAL_INTERNAL_H
 
 #include "raft/wal/format.h"
 #include "raft/wal/wal.h"
 
+#define KV_WAL_BLOCK_BYTES 4096u
 #define KV_WAL_SPARE "wal/spare"
 #define KV_WAL_SPARE_UNFINISHED "wal/spare.tmp"
 
@@ -39,6 +40,10 @@ struct kv_wal_batch {
     struct kv_wal_segment *segment;
     uint64_t file_offset;
     struct kv_buf data;
+    /* The body of one large entry is not in data. On disk it comes before the byte lent_at. */
+    struct kv_slice lent;
+    size_t lent_at;
+    struct kv_entry_batch *lender; /* NULL: there is none */
     /* A batch that begins a segment takes the spare file for it, and ends the former. */
     bool begins;
     struct kv_wal_segment *former;
@@ -51,6 +56,11 @@ struct kv_wal_batch {
     int status;         /* negative errno */
     const char *failed; /* what did */
 };
+
+static inline uint64_t kv_wal_batch_bytes(const struct kv_wal_batch *batch)
+{
+    return batch->data.size + batch->lent.size;
+}
 
 /* The file worker's part in keeping segments: one at a time. */
 enum kv_wal_chore_kind { KV_WAL_CHORE_SLICE, KV_WAL_CHORE_REMOVE };
@@ -143,6 +153,11 @@ uint64_t kv_wal_write_synced(struct kv_wal *wal, uint64_t oldest_number);
  * behind the one that they would make room for: it goes before it, to the end of the segment that
  * is full. */
 void kv_wal_hasten_release(struct kv_wal *wal);
+
+/* write.c */
+void kv_wal_run_batch(struct kv_job *job);
+/* Tells whether a new start would not find the segment's file. */
+bool kv_wal_is_gone(const struct kv_wal *wal, const struct kv_wal_segment *segment);
 
 /* segments.c */
 struct kv_wal_segment *

@@ -14,8 +14,8 @@
 enum {
     IDLE_MS = 1000,
     SEGMENT_BYTES_MIN = 4096,
-    BLOCK_BYTES = 4096,
     KEPT_BATCH_BYTES = 4 * 1024 * 1024, /* a larger buffer is not kept for the next batch */
+    LENT_SHARE = KV_WAL_SEGMENT_BYTES / KV_COPY_BYTES_MAX, /* of a segment: more is not copied */
 };
 /* A segment always keeps room for the record that names the next, and before it for one that
  * releases older segments when there is no room for the next. */
@@ -30,19 +30,12 @@ static uint64_t least(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-static bool is_gone(const struct kv_wal *wal, const struct kv_wal_segment *segment)
-{
-    const struct kv_disk *disk = &wal->options.disk;
-
-    return disk->ops->is_gone && disk->ops->is_gone(disk->disk, segment->file, segment->name);
-}
-
 /* Any call can be the first to miss the directory. The newest segment on disk tells. */
 static bool are_files_gone(const struct kv_wal *wal)
 {
     for (size_t i = wal->n_segments; i > 0; i--) {
         if (wal->segments[i - 1]->is_placed) {
-            return is_gone(wal, wal->segments[i - 1]);
+            return kv_wal_is_gone(wal, wal->segments[i - 1]);
         }
     }
     return false;
@@ -90,98 +83,20 @@ static void check_invariants(const struct kv_wal *wal)
     KV_ASSERT(wal->queued_bytes > 0 || (!wal->first_batch && !wal->batch_under_way));
 }
 
-/* ---------------------------------------------------------------- a batch, on the log worker */
-
-/* Gives the spare file the segment's name. From then on it is there after a crash. */
-static int place_segment(struct kv_wal_batch *batch)
-{
-    const struct kv_disk *disk = &batch->wal->options.disk;
-    struct kv_wal_segment *segment = batch->segment;
-    int status = 0;
-
-    batch->failed = "beginning";
-    status = disk->ops->open(disk->disk, KV_WAL_SPARE, KV_DISK_WRITE, &segment->file);
-    if (status == 0 && !batch->former) {
-        /* The first of all: whoever finds its name finds its head. */
-        status = disk->ops->pwrite(
-            disk->disk, segment->file, batch->data.data, batch->data.size, batch->file_offset);
-        if (status == 0) {
-            status = disk->ops->datasync(disk->disk, segment->file);
-        }
-    }
-    if (status == 0) {
-        status = disk->ops->rename(disk->disk, KV_WAL_SPARE, segment->name);
-    }
-    return status == 0 ? disk->ops->sync_dir(disk->disk, "wal") : status;
-}
-
-/* The former segment is whole on disk, and names its successor, before the first record of that
- * one is written. */
-static int end_former(struct kv_wal_batch *batch)
-{
-    const struct kv_disk *disk = &batch->wal->options.disk;
-    struct kv_file *file = batch->former->file;
-    int status = disk->ops->pwrite(
-        disk->disk, file, batch->former_end, sizeof batch->former_end, batch->former_offset);
-
-    batch->failed = "ending the segment before";
-    return status == 0 ? disk->ops->datasync(disk->disk, file) : status;
-}
-
-/* Writes the batch with zeros up to the end of its last block, which has zeros there already (L2).
- * For a part of a block that is not in memory, the kernel would first read the block. */
-static int write_padded(struct kv_wal_batch *batch)
-{
-    const struct kv_disk *disk = &batch->wal->options.disk;
-    const uint64_t end = batch->file_offset + batch->data.size;
-    const size_t padding = (size_t)least(-end % BLOCK_BYTES, batch->segment->file_bytes - end);
-
-    KV_ASSERT(batch->data.size + padding <= batch->data.capacity);
-    memset(batch->data.data + batch->data.size, 0, padding);
-    return disk->ops->pwrite(disk->disk,
-                             batch->segment->file,
-                             batch->data.data,
-                             batch->data.size + padding,
-                             batch->file_offset);
-}
-
-static void run_batch(struct kv_job *job)
-{
-    struct kv_wal_batch *batch = (struct kv_wal_batch *)job;
-    const struct kv_disk *disk = &batch->wal->options.disk;
-    uint64_t (*now_ns)(void *) = disk->ops->now_ns;
-    uint64_t start_ns;
-
-    batch->status = 0;
-    if (batch->begins) {
-        batch->status = place_segment(batch);
-        if (batch->status == 0 && batch->former) {
-            batch->status = end_former(batch);
-        }
-    }
-    if (batch->status != 0) {
-        return;
-    }
-    batch->failed = "writing";
-    batch->status = write_padded(batch);
-    if (batch->status == 0) {
-        batch->failed = "syncing";
-        start_ns = now_ns ? now_ns(disk->disk) : 0;
-        batch->status = disk->ops->datasync(disk->disk, batch->segment->file);
-        batch->sync_ns = now_ns ? now_ns(disk->disk) - start_ns : 0;
-    }
-    /* L6: writes and syncs of a deleted file succeed. */
-    if (batch->status == 0 && is_gone(batch->wal, batch->segment)) {
-        batch->failed = "finding";
-        batch->status = -ENOENT;
-    }
-}
-
 /* ---------------------------------------------------------------- batches, on the core */
+
+static void return_lent(struct kv_wal_batch *batch)
+{
+    if (batch->lender) {
+        kv_entry_batch_release(batch->lender);
+        batch->lender = NULL;
+    }
+}
 
 static void free_batch(struct kv_wal_batch *batch)
 {
     if (batch) {
+        return_lent(batch);
         kv_buf_deinit_later(&batch->data);
         free(batch);
     }
@@ -190,7 +105,8 @@ static void free_batch(struct kv_wal_batch *batch)
 /* Keeps one for the next, unless it grew large. */
 static void retire_batch(struct kv_wal *wal, struct kv_wal_batch *batch)
 {
-    wal->queued_bytes -= batch->data.size;
+    wal->queued_bytes -= kv_wal_batch_bytes(batch);
+    return_lent(batch);
     if (wal->free_batch || batch->data.capacity > KEPT_BATCH_BYTES) {
         free_batch(batch);
     } else {
@@ -280,7 +196,7 @@ static void batch_done(struct kv_job *job)
         retire_batch(wal, batch);
         return;
     }
-    wal->stats.bytes_written += batch->data.size;
+    wal->stats.bytes_written += kv_wal_batch_bytes(batch);
     note_sync(&wal->stats, batch->sync_ns);
     wal->synced_record = batch->last_record;
     wal->written_index = batch->last_index;
@@ -325,24 +241,44 @@ void kv_wal_flush(struct kv_wal *wal)
     if (!wal->first_batch) {
         wal->last_batch = NULL;
     }
-    batch->job.run = run_batch;
+    batch->job.run = kv_wal_run_batch;
     batch->job.done = batch_done;
     wal->options.log_worker.ops->submit(wal->options.log_worker.worker, &batch->job);
 }
 
 /* ---------------------------------------------------------------- records */
 
-/* Encodes the log's next record at p. */
-static void encode(struct kv_wal *wal, uint8_t *p, struct kv_wal_record *record, uint32_t seed)
+/* Makes it the log's next record. */
+static void chain(struct kv_wal *wal, struct kv_wal_record *record)
 {
     record->link = wal->link;
     record->sequence = wal->next_record++;
     record->synced_through = wal->synced_record;
+}
+
+static void encode(struct kv_wal *wal, uint8_t *p, struct kv_wal_record *record, uint32_t seed)
+{
+    chain(wal, record);
     wal->link = kv_wal_record_encode(p, record, seed);
 }
 
-/* There must be room. */
-static void append_record(struct kv_wal *wal, struct kv_wal_record *record)
+/* Encodes the record of the batch's lent body. Returns the bytes that it takes in batch->data. */
+static size_t
+encode_lent(struct kv_wal *wal, struct kv_wal_batch *batch, struct kv_wal_record *record)
+{
+    const size_t size = (size_t)kv_wal_record_size(batch->lent.size) - batch->lent.size;
+    uint8_t *p = batch->data.data + batch->lent_at - KV_WAL_RECORD_HEADER_BYTES;
+
+    memset(p, 0, size);
+    record->body = batch->lent;
+    chain(wal, record);
+    wal->link = kv_wal_header_encode(p, record, batch->segment->seed);
+    return size;
+}
+
+/* There must be room. lender: of the body, or NULL if that is to be copied. */
+static void
+append_record(struct kv_wal *wal, struct kv_wal_record *record, struct kv_entry_batch *lender)
 {
     struct kv_wal_segment *segment = kv_wal_last_segment(wal);
     struct kv_wal_batch *batch = wal->last_batch;
@@ -350,15 +286,25 @@ static void append_record(struct kv_wal *wal, struct kv_wal_record *record)
     uint8_t *p;
 
     KV_ASSERT(wal->position + size + NEXT_BYTES <= segment->file_bytes);
-    if (!batch || batch->segment != segment) {
+    if (!batch || batch->segment != segment || (lender && batch->lender)) {
         batch = push_batch(wal, segment);
     }
-    p = kv_buf_reserve(&batch->data, (size_t)size + BLOCK_BYTES);
+    p = kv_buf_reserve(&batch->data,
+                       (size_t)size - (lender ? record->body.size : 0) + KV_WAL_BLOCK_BYTES);
     if (!p) {
         kv_out_of_memory("a record of the log");
     }
-    encode(wal, p, record, record->type == KV_WAL_SEGMENT ? 0 : segment->seed);
-    batch->data.size += (size_t)size;
+    if (lender) {
+        KV_REACHED("wal-entry-lent");
+        lender->references++;
+        batch->lender = lender;
+        batch->lent = record->body;
+        batch->lent_at = batch->data.size + KV_WAL_RECORD_HEADER_BYTES;
+        batch->data.size += encode_lent(wal, batch, record);
+    } else {
+        encode(wal, p, record, record->type == KV_WAL_SEGMENT ? 0 : segment->seed);
+        batch->data.size += (size_t)size;
+    }
     batch->last_record = record->sequence;
     batch->last_index = wal->last_index;
     wal->queued_bytes += size;
@@ -387,7 +333,7 @@ void kv_wal_write_head(struct kv_wal *wal)
 
     KV_ASSERT(wal->position == 0);
     kv_wal_segment_head_encode(body, &head);
-    append_record(wal, &record);
+    append_record(wal, &record, NULL);
 }
 
 /* Goes on in a new segment. */
@@ -443,7 +389,7 @@ write_simple(struct kv_wal *wal, enum kv_wal_record_type type, uint64_t index, u
     struct kv_wal_record record = {.type = type, .index = index, .term = term};
 
     make_room(wal, 0);
-    append_record(wal, &record);
+    append_record(wal, &record, NULL);
     return record.sequence;
 }
 
@@ -473,8 +419,15 @@ static void encode_again(struct kv_wal *wal, struct kv_wal_batch *batch)
     for (size_t offset = 0; offset < batch->data.size; offset += (size_t)size) {
         uint8_t *p = batch->data.data + offset;
         uint32_t seed = batch->file_offset + offset == 0 ? 0 : batch->segment->seed;
+        const struct kv_slice rest = {p, batch->data.size - offset};
 
-        size = kv_wal_record_decode(kv_slice_of(p, batch->data.size - offset), seed, &record);
+        if (offset + KV_WAL_RECORD_HEADER_BYTES == batch->lent_at) {
+            KV_ASSERT(kv_wal_record_peek(rest, seed, &record));
+            size = encode_lent(wal, batch, &record);
+            batch->last_record = record.sequence;
+            continue;
+        }
+        size = kv_wal_record_decode(rest, seed, &record);
         KV_ASSERT(size > 0);
         if (record.type == KV_WAL_SYNCED) {
             record.index = wal->oldest_number;
@@ -511,7 +464,7 @@ void kv_wal_hasten_release(struct kv_wal *wal)
     wal->next_record = next.sequence;
     wal->link = next.link;
     batch = new_batch(wal, waiting->former, waiting->former_offset);
-    p = kv_buf_reserve(&batch->data, KV_WAL_RECORD_HEADER_BYTES + BLOCK_BYTES);
+    p = kv_buf_reserve(&batch->data, KV_WAL_RECORD_HEADER_BYTES + KV_WAL_BLOCK_BYTES);
     if (!p) {
         kv_out_of_memory("a record of the log");
     }
@@ -570,7 +523,10 @@ static void forget_from(struct kv_wal *wal, uint64_t index)
     kv_wal_reads_truncate(wal, index);
 }
 
-static void write_entry(struct kv_wal *wal, uint64_t index, const struct kv_wal_entry *entry)
+static void write_entry(struct kv_wal *wal,
+                        uint64_t index,
+                        const struct kv_wal_entry *entry,
+                        struct kv_entry_batch *lender)
 {
     struct kv_wal_record record = {
         .type = KV_WAL_ENTRY,
@@ -582,7 +538,7 @@ static void write_entry(struct kv_wal *wal, uint64_t index, const struct kv_wal_
 
     make_room(wal, record.body.size);
     KV_ASSERT(kv_wal_point_note(wal, index, wal->position) == 0);
-    append_record(wal, &record);
+    append_record(wal, &record, record.body.size > wal->segment_bytes / LENT_SHARE ? lender : NULL);
     wal->last_index = index;
 }
 
@@ -590,6 +546,15 @@ uint64_t kv_wal_write_entries(struct kv_wal *wal,
                               uint64_t first_index,
                               const struct kv_wal_entry *entries,
                               size_t n_entries)
+{
+    return kv_wal_write_lent(wal, first_index, entries, n_entries, NULL);
+}
+
+uint64_t kv_wal_write_lent(struct kv_wal *wal,
+                           uint64_t first_index,
+                           const struct kv_wal_entry *entries,
+                           size_t n_entries,
+                           struct kv_entry_batch *lender)
 {
     if (!wal->is_dead) {
         KV_ASSERT(n_entries > 0 || first_index <= wal->last_index);
@@ -600,7 +565,7 @@ uint64_t kv_wal_write_entries(struct kv_wal *wal,
             forget_from(wal, first_index);
         }
         for (size_t i = 0; i < n_entries; i++) {
-            write_entry(wal, first_index + i, &entries[i]);
+            write_entry(wal, first_index + i, &entries[i], lender);
         }
     }
     return number_write(wal);
@@ -625,7 +590,7 @@ static void run_probe(struct kv_job *job)
 {
     struct kv_wal_probe *probe = (struct kv_wal_probe *)job;
 
-    probe->is_gone = is_gone(probe->wal, probe->segment);
+    probe->is_gone = kv_wal_is_gone(probe->wal, probe->segment);
 }
 
 static void probe_done(struct kv_job *job)

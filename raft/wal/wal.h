@@ -22,6 +22,7 @@
 #include "common/bytes.h"
 #include "common/status.h"
 #include "raft/io/env.h"
+#include "raft/wal/entry_batch.h"
 
 struct kv_wal;
 
@@ -95,6 +96,13 @@ uint64_t kv_wal_write_entries(struct kv_wal *wal,
                               uint64_t first_index,
                               const struct kv_wal_entry *entries,
                               size_t n_entries);
+/* The same for entries in the memory of `lender`. Holds that until it is written, and does not copy
+ * a large entry. */
+uint64_t kv_wal_write_lent(struct kv_wal *wal,
+                           uint64_t first_index,
+                           const struct kv_wal_entry *entries,
+                           size_t n_entries,
+                           struct kv_entry_batch *lender);
 /* The log continues at index + 1 whatever it held (an installed snapshot). */
 uint64_t kv_wal_write_boundary(struct kv_wal *wal, uint64_t index, uint64_t term);
 /* Hands what is queued to the log worker, if it is idle (else it goes by itself when the running

@@ -118,7 +118,8 @@ static uint64_t first_loose(void)
 
 static void write_entries(bool truncate)
 {
-    static uint8_t data[8][1024];
+    uint8_t(*data)[1024] = malloc(8 * sizeof *data);
+    struct kv_entry_batch *lender = kv_entry_batch_new(data);
     struct kv_wal_entry entries[8];
     uint64_t first = run->now.last_index + 1;
     uint64_t sequence, id = run->next_id;
@@ -133,7 +134,8 @@ static void write_entries(bool truncate)
         wal_rig_fill(data[i], size, run->next_id++);
         entries[i] = (struct kv_wal_entry){run->now.term, 1, {data[i], size}};
     }
-    sequence = kv_wal_write_entries(run->rig.wal, first, entries, n);
+    sequence = kv_wal_write_lent(run->rig.wal, first, entries, n, id % 2 ? lender : NULL);
+    kv_entry_batch_release(lender);
     if (first <= run->now.last_index) {
         note((struct event){EVENT_TRUNCATE, sequence, first, 0, 0});
     }

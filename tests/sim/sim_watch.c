@@ -360,7 +360,7 @@ static void watch_batch(struct sim_node *node, const struct kv_wal_batch *batch)
 {
     uint64_t size = 0;
     uint64_t offset = batch->file_offset;
-    uint64_t end = offset + batch->data.size;
+    uint64_t end = offset + kv_wal_batch_bytes(batch);
     const uint8_t *data = fake_disk_durable(node->disk, batch->segment->name, &size);
 
     end = data && end < size ? end : data ? size : offset;
@@ -386,12 +386,10 @@ static bool watch_intent(struct sim_node *node, const struct kv_wal_batch *batch
 
     while (offset < batch->data.size) {
         struct kv_wal_record record;
-        uint64_t taken =
-            kv_wal_record_decode(kv_slice_of(batch->data.data + offset, batch->data.size - offset),
-                                 batch->file_offset + offset == 0 ? 0 : batch->segment->seed,
-                                 &record);
+        const struct kv_slice rest = {batch->data.data + offset, batch->data.size - offset};
 
-        if (taken == 0) {
+        if (!kv_wal_record_peek(
+                rest, batch->file_offset + offset == 0 ? 0 : batch->segment->seed, &record)) {
             break;
         }
         checkers_writes_record(&node->sim->checkers,
@@ -405,7 +403,8 @@ static bool watch_intent(struct sim_node *node, const struct kv_wal_batch *batch
             checkers_may_truncate(&node->sim->checkers, node->id, record.index + 1);
             has_boundary = true;
         }
-        offset += taken;
+        offset += kv_wal_record_announced_size(rest.data) -
+                  (offset + KV_WAL_RECORD_HEADER_BYTES == batch->lent_at ? batch->lent.size : 0);
     }
     return has_boundary;
 }

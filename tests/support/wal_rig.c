@@ -129,11 +129,13 @@ uint64_t wal_rig_append(struct wal_rig *rig, uint64_t term, uint64_t id, size_t 
 {
     uint8_t *data = malloc(size + 1);
     struct kv_wal_entry entry = {term, 1, {data, size}};
+    struct kv_entry_batch *lender;
     uint64_t sequence;
 
     KV_ASSERT(data);
     wal_rig_fill(data, size, id);
-    sequence = kv_wal_write_entries(rig->wal, kv_wal_last_index(rig->wal) + 1, &entry, 1);
-    free(data);
+    lender = kv_entry_batch_new(data);
+    sequence = kv_wal_write_lent(rig->wal, kv_wal_last_index(rig->wal) + 1, &entry, 1, lender);
+    kv_entry_batch_release(lender);
     return sequence;
 }

@@ -598,16 +598,15 @@ static void a_full_disk_makes_the_log_wait(void **state)
 }
 
 /* What a snapshot makes needless is room for a log that stands still. */
-static void a_log_without_room_goes_on_in_what_is_released(void **state)
+static void go_on_in_what_is_released(size_t entry_bytes)
 {
     uint64_t last, sequence, before;
 
-    (void)state;
     append_many(1, 1, 100);
     fake_disk_set_size(disk, 2 * SEGMENT_BYTES);
     /* Two segments are full, several wait. */
     for (last = 1; last < 100; last++) {
-        wal_rig_append(&rig, 1, last + 1, 500);
+        wal_rig_append(&rig, 1, last + 1, entry_bytes);
         wal_rig_sync(&rig);
     }
     sequence = kv_wal_write_vote(rig.wal, 9, 2);
@@ -622,6 +621,39 @@ static void a_log_without_room_goes_on_in_what_is_released(void **state)
     assert_int_equal(kv_wal_recovered(rig.wal)->term, 9);
     assert_int_equal(kv_wal_last_index(rig.wal), last);
     expect_log(kv_wal_first_index(rig.wal), last);
+}
+
+static void a_log_without_room_goes_on_in_what_is_released(void **state)
+{
+    (void)state;
+    go_on_in_what_is_released(500);
+}
+
+static void lent_entries_wait_for_room_too(void **state)
+{
+    (void)state;
+    go_on_in_what_is_released(SEGMENT_BYTES / 16 + 3);
+}
+
+static void a_large_entry_is_held_until_it_is_written(void **state)
+{
+    enum { SIZE = SEGMENT_BYTES / 16 + 1 };
+    uint8_t *data = malloc(SIZE + 100);
+    struct kv_entry_batch *lender = kv_entry_batch_new(data);
+    const struct kv_wal_entry entries[] = {{1, 1, {data, SIZE}}, {1, 1, {data + SIZE, 100}}};
+
+    (void)state;
+    append_many(1, 1, 100);
+    wal_rig_fill(data, SIZE, 2);
+    wal_rig_fill(data + SIZE, 100, 3);
+    kv_wal_write_lent(rig.wal, 2, entries, 2, lender);
+    assert_int_equal(lender->references, 2);
+    wal_rig_sync(&rig);
+    assert_int_equal(lender->references, 1);
+    kv_entry_batch_release(lender);
+    fake_disk_crash(disk);
+    reopen();
+    expect_log(1, 3);
 }
 
 static void a_spare_is_tried_again_when_there_is_room(void **state)
@@ -782,6 +814,8 @@ int main(void)
         TEST(a_failed_write_ends_the_log),
         TEST(a_full_disk_makes_the_log_wait),
         TEST(a_log_without_room_goes_on_in_what_is_released),
+        TEST(lent_entries_wait_for_room_too),
+        TEST(a_large_entry_is_held_until_it_is_written),
         TEST(a_spare_is_tried_again_when_there_is_room),
         TEST(what_recovery_found_is_on_disk),
         TEST(the_queue_is_bounded),
