@@ -276,6 +276,17 @@ static void start_read(struct kv_outbox *outbox, const struct kv_outbox_item *it
     kv_wal_read(outbox->replica->wal, &outbox->read);
 }
 
+static bool may_copy_large(const struct kv_outbox *outbox, size_t size)
+{
+    struct kv_replica *r = outbox->replica;
+
+    if (r->has_copied_large) {
+        return false;
+    }
+    r->has_copied_large = true;
+    return kv_replica_prepare(r, outbox->peer_id, size);
+}
+
 /* Sends as much of the item as can be sent now. */
 static enum pump pump_append(struct kv_outbox *outbox, struct kv_outbox_item *item)
 {
@@ -298,12 +309,10 @@ static enum pump pump_append(struct kv_outbox *outbox, struct kv_outbox_item *it
             }
             return PUMP_BLOCKED;
         }
-        if (n > 0 && entries[0].data.size > KV_APPEND_BYTES_MAX) {
-            if (r->has_copied_large) {
-                r->large_waits = true;
-                return PUMP_BLOCKED;
-            }
-            r->has_copied_large = true;
+        if (n > 0 && entries[0].data.size > KV_APPEND_BYTES_MAX &&
+            !may_copy_large(outbox, entries[0].data.size)) {
+            r->large_waits = true;
+            return PUMP_BLOCKED;
         }
         if (send_piece(outbox, item, entries, n) != 0 || item->is_repeated) {
             return PUMP_DONE;

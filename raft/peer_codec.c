@@ -201,11 +201,12 @@ int kv_peer_decode(struct kv_arena *arena,
 static int decode_append(struct kv_arena *arena,
                          const Kv__AppendEntries *body,
                          struct kv_slice bulk,
+                         void **holder,
                          struct raft_append_entries *ret_append,
                          struct kv_error *ret_error)
 {
     struct raft_entry *entries;
-    uint8_t *memory;
+    uint8_t *memory, *data;
     size_t left = bulk.size;
 
     *ret_append = (struct raft_append_entries){
@@ -231,14 +232,19 @@ static int decode_append(struct kv_arena *arena,
         return 0;
     }
     entries = kv_arena_alloc(arena, body->n_entries * sizeof *entries);
-    memory = raft_malloc(bulk.size ? bulk.size : 1);
-    if (!entries || !memory) {
-        raft_free(memory);
+    if (entries && holder && *holder) {
+        memory = *holder;
+        data = (uint8_t *)(uintptr_t)bulk.data;
+        *holder = NULL;
+    } else {
+        memory = data = entries ? raft_malloc(bulk.size ? bulk.size : 1) : NULL;
+    }
+    if (!memory) {
         return kv_error_set(
             ret_error, KV_NO_MEMORY, "no memory for %zu bytes of entries", bulk.size);
     }
-    if (bulk.size > 0) {
-        memcpy(memory, bulk.data, bulk.size);
+    if (bulk.size > 0 && data != bulk.data) {
+        memcpy(data, bulk.data, bulk.size);
     }
     ret_append->entries = entries;
     ret_append->n_entries = (unsigned)body->n_entries;
@@ -246,7 +252,7 @@ static int decode_append(struct kv_arena *arena,
         entries[i] = (struct raft_entry){
             .term = body->entries[i]->term,
             .type = (enum raft_entry_type)body->entries[i]->type,
-            .buf = {.base = memory + offset, .len = body->entries[i]->size},
+            .buf = {.base = data + offset, .len = body->entries[i]->size},
             .batch = memory,
         };
         offset += body->entries[i]->size;
@@ -303,6 +309,7 @@ int kv_peer_to_raft(struct kv_arena *arena,
                     const char *from_address,
                     const Kv__PeerMessage *message,
                     struct kv_slice bulk,
+                    void **holder,
                     struct raft_message *ret_message,
                     struct kv_error *ret_error)
 {
@@ -317,7 +324,7 @@ int kv_peer_to_raft(struct kv_arena *arena,
     case KV__PEER_MESSAGE__BODY_APPEND_ENTRIES:
         ret_message->type = RAFT_APPEND_ENTRIES;
         status = decode_append(
-            arena, message->append_entries, bulk, &ret_message->append_entries, ret_error);
+            arena, message->append_entries, bulk, holder, &ret_message->append_entries, ret_error);
         return status == 0 ? 1 : status;
     case KV__PEER_MESSAGE__BODY_APPEND_ENTRIES_RESULT:
         decode_append_result(message->append_entries_result, ret_message);

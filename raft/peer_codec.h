@@ -41,12 +41,14 @@ int kv_peer_decode(struct kv_arena *arena,
 
 /* The core's form of a message. AppendEntries: the entries array is in the arena, their data in one
  * raft_malloc allocation (entries[i].batch), or none without entries. Returns 1 when it is one of
- * the core's, 0 when it is another kind, KV_INVALID, KV_NO_MEMORY. */
+ * the core's, 0 when it is another kind, KV_INVALID, KV_NO_MEMORY. holder may be NULL. If *holder
+ * is the allocation that has the bulk, entries take it in place of a copy, and set it to NULL. */
 int kv_peer_to_raft(struct kv_arena *arena,
                     uint64_t from_id,
                     const char *from_address,
                     const Kv__PeerMessage *message,
                     struct kv_slice bulk,
+                    void **holder,
                     struct raft_message *ret_message,
                     struct kv_error *ret_error) KV_MUST_CHECK;
 

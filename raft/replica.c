@@ -309,6 +309,14 @@ int kv_replica_transfer(struct kv_replica *r, uint64_t to_id)
     return rv == 0 ? 0 : rv == RAFT_NOTLEADER ? KV_NOT_LEADER : KV_NOT_FOUND;
 }
 
+bool kv_replica_prepare(struct kv_replica *r, uint64_t peer_id, size_t size)
+{
+    const struct kv_net *net = &r->env.net;
+
+    return size <= KV_COPY_BYTES_MAX || !net->ops->prepare ||
+           net->ops->prepare(net->net, peer_id, size);
+}
+
 int kv_replica_send(struct kv_replica *r,
                     uint64_t peer_id,
                     enum kv_net_class cls,

@@ -197,6 +197,11 @@ int kv_replica_send(struct kv_replica *replica,
                     const struct kv_slice *bulk,
                     size_t n_bulk) KV_MUST_CHECK;
 
+/* As kv_net_ops.prepare. Returns true at once for a message that is not large. */
+bool kv_replica_prepare(struct kv_replica *replica, uint64_t peer_id, size_t size);
+/* As kv_net_ops.take_received, within ops->receive. */
+void *kv_replica_take_received(struct kv_replica *replica);
+
 /* Does what the last events made due: applies (bounded in time), starts read rounds, tells
  * followers what is committed, hands writes to the log worker. True: more is due at once, call
  * again soon. */

@@ -162,8 +162,9 @@ struct kv_replica {
     uint64_t last_leader;
     uint64_t last_term;
     struct kv_arena arena; /* of the message being received */
+    void *received;        /* holds that message, if it is large: from malloc, as raft_malloc is */
     struct kv_buf buf;     /* of the message being sent */
-    /* A turn copies at most one entry above KV_APPEND_BYTES_MAX, or proposes that much in all. */
+    /* A turn works on at most one entry above KV_APPEND_BYTES_MAX, or proposes that much in all. */
     bool has_copied_large;
     size_t proposed_bytes; /* in this turn */
     bool large_waits;      /* in an outbox */

@@ -7,6 +7,7 @@
 #include "raft/replica_internal.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* Spread of early elections, so that they seldom collide. */
@@ -347,8 +348,8 @@ static void dispatch(struct kv_replica *r,
 {
     struct raft_message core_message;
     struct kv_error error;
-    int status =
-        kv_peer_to_raft(&r->arena, peer->id, peer->address, message, bulk, &core_message, &error);
+    int status = kv_peer_to_raft(
+        &r->arena, peer->id, peer->address, message, bulk, &r->received, &core_message, &error);
 
     if (status < 0) {
         KV_LOG(WARN,
@@ -397,6 +398,7 @@ static void dispatch(struct kv_replica *r,
 void kv_replica_on_receive(void *arg, uint64_t from_id, const uint8_t *bytes, size_t size)
 {
     struct kv_replica *r = arg;
+    const struct kv_net *net = &r->env.net;
     struct kv_peer *peer = kv_replica_peer(r, from_id);
     Kv__PeerMessage *message;
     struct kv_slice bulk;
@@ -406,7 +408,6 @@ void kv_replica_on_receive(void *arg, uint64_t from_id, const uint8_t *bytes, si
     if (!peer || !r->started || r->dead) {
         return;
     }
-    r->has_copied_large = r->has_copied_large || size > KV_APPEND_BYTES_MAX;
     kv_arena_reset(&r->arena);
     if (kv_peer_decode(&r->arena, kv_slice_of(bytes, size), &message, &bulk, &error) != 0) {
         KV_LOG(WARN,
@@ -417,7 +418,17 @@ void kv_replica_on_receive(void *arg, uint64_t from_id, const uint8_t *bytes, si
                error.message);
         return;
     }
+    r->received = net->ops->take_received ? net->ops->take_received(net->net) : NULL;
     dispatch(r, peer, message, bulk);
+    free(kv_replica_take_received(r));
+}
+
+void *kv_replica_take_received(struct kv_replica *r)
+{
+    void *memory = r->received;
+
+    r->received = NULL;
+    return memory;
 }
 
 void kv_replica_on_connected(void *arg, uint64_t peer_id)

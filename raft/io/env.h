@@ -205,6 +205,13 @@ struct kv_net_ops {
                 struct kv_slice head,
                 const struct kv_slice *bulk,
                 size_t n_bulk);
+    /* Makes room for an ordered message of more than KV_COPY_BYTES_MAX, a part in each call.
+     * Returns whether it is time to send it. NULL: it always is. */
+    bool (*prepare)(void *net, uint64_t peer_id, size_t size);
+    /* Within handler->receive: returns the memory from malloc in which a message of more than
+     * KV_COPY_BYTES_MAX lies, for the caller to free. NULL, as result or here: it must be copied.
+     */
+    void *(*take_received)(void *net);
     /* What handler->identity says has changed: whoever is not connected is to hear it soon. NULL:
      * attempts are frequent enough. */
     void (*announce)(void *net);

@@ -263,6 +263,26 @@ static int net_send(void *arg,
     return status;
 }
 
+static bool net_prepare(void *arg, uint64_t peer_id, size_t size)
+{
+    const struct kv_peer_link *link = kv_transport_link(arg, peer_id);
+    struct kv_peer_conn *conn = link && link->connected ? link->out : NULL;
+
+    if (!conn || !has_room(conn, size)) {
+        return true;
+    }
+    /* So large a buffer has a mapping of its own, which grows without a copy. */
+    (void)!kv_buf_reserve(&conn->ordered, conn->queue_bytes_max / 2);
+    return kv_buf_prepare(&conn->ordered, size, &conn->prepared_bytes);
+}
+
+static void *net_take_received(void *arg)
+{
+    const struct kv_transport *transport = arg;
+
+    return transport->delivering ? kv_peer_assembly_take(transport->delivering) : NULL;
+}
+
 static void net_announce(void *arg)
 {
     struct kv_transport *transport = arg;
@@ -276,7 +296,14 @@ static void net_announce(void *arg)
 }
 
 static const struct kv_net_ops net_ops = {
-    net_start, net_add_peer, net_remove_peer, net_send, net_announce};
+    .start = net_start,
+    .add_peer = net_add_peer,
+    .remove_peer = net_remove_peer,
+    .send = net_send,
+    .prepare = net_prepare,
+    .take_received = net_take_received,
+    .announce = net_announce,
+};
 
 struct kv_net kv_transport_net(struct kv_transport *transport)
 {

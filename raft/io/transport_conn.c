@@ -17,7 +17,7 @@ enum {
     WRITE_PIECE_BYTES = 256 * 1024,
     /* Of messages in one turn. A few compressed bytes can be many, and each is copied twice more.
      */
-    TURN_BYTES = KV_APPEND_BYTES_MAX,
+    TURN_BYTES = KV_COPY_BYTES_MAX,
 };
 
 struct kv_peer_conn *kv_peer_conn_new(struct kv_transport *transport, bool accepted)
@@ -267,31 +267,24 @@ static void send_pong(struct kv_peer_conn *conn)
 
 /* ---------------------------------------------------------------- reading */
 
-static void deliver(struct kv_peer_conn *conn, struct kv_slice message)
-{
-    const struct kv_net_handler *handler = &conn->transport->handler;
-
-    conn->taken_bytes += message.size;
-    conn->link->stats.messages_received++;
-    handler->receive(handler->arg, conn->link->id, message.data, message.size);
-}
-
 static void receive_message(struct kv_peer_conn *conn, const struct kv_peer_frame *frame)
 {
+    struct kv_transport *transport = conn->transport;
+    struct kv_peer_assembly *assembly = &conn->assemblies[frame->kind != KV_PEER_FRAME_URGENT];
     struct kv_slice message;
     struct kv_error error;
-    int status = kv_peer_assembly_add(
-        &conn->assemblies[frame->kind != KV_PEER_FRAME_URGENT], frame, &message, &error);
+    int status = kv_peer_assembly_add(assembly, frame, &message, &error);
 
     if (status < 0) {
-        kv_transport_refuse(conn->transport, conn->remote, error.message);
+        kv_transport_refuse(transport, conn->remote, error.message);
         kv_peer_conn_close(conn, false);
-    } else if (status == 1 && message.size > TURN_BYTES) {
-        /* To assemble it was the work of this turn. */
-        conn->taken_bytes += message.size;
-        conn->large = message;
     } else if (status == 1) {
-        deliver(conn, message);
+        conn->taken_bytes += message.size;
+        conn->link->stats.messages_received++;
+        transport->delivering = message.size > KV_COPY_BYTES_MAX ? assembly : NULL;
+        transport->handler.receive(
+            transport->handler.arg, conn->link->id, message.data, message.size);
+        transport->delivering = NULL;
     }
 }
 
@@ -362,8 +355,6 @@ void kv_peer_conn_receive(struct kv_peer_conn *conn)
 
 void kv_peer_conn_turn(struct kv_peer_conn *conn)
 {
-    const struct kv_slice large = conn->large;
-
     conn->taken_bytes = 0;
     if (!conn->is_held || conn->closing) {
         return;
@@ -374,10 +365,6 @@ void kv_peer_conn_turn(struct kv_peer_conn *conn)
         return;
     }
     conn->is_held = false;
-    conn->large = kv_slice_of(NULL, 0);
-    if (large.size > 0) {
-        deliver(conn, large);
-    }
     kv_peer_conn_receive(conn);
     if (!conn->is_held && !conn->closing && kv_peer_conn_resume_reading(conn) != 0) {
         kv_peer_conn_close(conn, false);

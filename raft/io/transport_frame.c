@@ -4,14 +4,15 @@
 #include "common/crc32c.h"
 
 #include <lz4.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* Below the minimum compression does not pay on a fast network; the sample tells cheaply whether it
  * will at all. */
 enum {
     COMPRESS_MIN_BYTES = 16 * 1024,
-    COMPRESS_MAX_BYTES =
-        2 * KV_APPEND_BYTES_MAX, /* a larger message would hold the core too long */
+    /* The fullest message of small entries. A larger one would hold the core too long. */
+    COMPRESS_MAX_BYTES = KV_APPEND_BYTES_MAX + KV_PEER_FRAGMENT_BYTES,
     SAMPLE_BYTES = 4096,
     SAMPLE_GOOD_BYTES = SAMPLE_BYTES * 3 / 4
 };
@@ -225,6 +226,26 @@ static int decompress(struct kv_peer_assembly *assembly,
     return 1;
 }
 
+/* To grow, a buffer may be copied. So a large message gets all the room at once, and gives back
+ * what it has not used. */
+static int add_fragment(struct kv_buf *buf, const struct kv_peer_frame *frame)
+{
+    const size_t size = buf->size + frame->body.size;
+    uint8_t *data;
+    int status;
+
+    if (size > KV_COPY_BYTES_MAX) {
+        (void)!kv_buf_reserve(buf, buf->max_size - buf->size);
+    }
+    status = kv_buf_append(buf, frame->body.data, frame->body.size);
+    if (status == 0 && size > KV_COPY_BYTES_MAX && frame->flags & KV_PEER_FRAME_LAST &&
+        (data = realloc(buf->data, size))) {
+        buf->data = data;
+        buf->capacity = size;
+    }
+    return status;
+}
+
 int kv_peer_assembly_add(struct kv_peer_assembly *assembly,
                          const struct kv_peer_frame *frame,
                          struct kv_slice *ret_message,
@@ -240,7 +261,7 @@ int kv_peer_assembly_add(struct kv_peer_assembly *assembly,
         if (frame->body.size == 0) {
             return kv_error_set(ret_error, KV_INVALID, "a fragment of a message is empty");
         }
-        if (kv_buf_append(&assembly->buf, frame->body.data, frame->body.size) != 0) {
+        if (add_fragment(&assembly->buf, frame) != 0) {
             return kv_error_set(ret_error,
                                 KV_INVALID,
                                 "a message is larger than %llu bytes",
@@ -252,9 +273,19 @@ int kv_peer_assembly_add(struct kv_peer_assembly *assembly,
         message = kv_slice_of(assembly->buf.data, assembly->buf.size);
         kv_buf_clear(&assembly->buf); /* the bytes stay until the next call */
     }
-    if (frame->flags & KV_PEER_FRAME_LZ4) {
+    assembly->was_compressed = (frame->flags & KV_PEER_FRAME_LZ4) != 0;
+    if (assembly->was_compressed) {
         return decompress(assembly, frame->raw_size, message, ret_message, ret_error);
     }
     *ret_message = message;
     return 1;
+}
+
+void *kv_peer_assembly_take(struct kv_peer_assembly *assembly)
+{
+    struct kv_buf *buf = assembly->was_compressed ? &assembly->raw : &assembly->buf;
+    void *memory = buf->data;
+
+    kv_buf_init(buf, buf->max_size);
+    return memory;
 }

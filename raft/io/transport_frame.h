@@ -54,6 +54,7 @@ int64_t kv_peer_frame_peek(struct kv_slice input,
 struct kv_peer_assembly {
     struct kv_buf buf;
     struct kv_buf raw;
+    bool was_compressed; /* the last message: it lies in raw */
 };
 void kv_peer_assembly_init(struct kv_peer_assembly *assembly);
 void kv_peer_assembly_deinit(struct kv_peer_assembly *assembly);
@@ -63,5 +64,7 @@ int kv_peer_assembly_add(struct kv_peer_assembly *assembly,
                          const struct kv_peer_frame *frame,
                          struct kv_slice *ret_message,
                          struct kv_error *ret_error) KV_MUST_CHECK;
+/* Passes on the memory of the last message, which was larger than a frame. The caller frees it. */
+void *kv_peer_assembly_take(struct kv_peer_assembly *assembly);
 
 #endif

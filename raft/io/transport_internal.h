@@ -33,12 +33,12 @@ struct kv_peer_conn {
     struct kv_buf in;
     struct kv_peer_assembly assemblies[2]; /* urgent ones, others; accepted ones only */
     size_t taken_bytes;                    /* of the messages that this turn has received */
-    struct kv_slice large;                 /* a message in an assembly, for the next turn */
     bool is_held;                          /* nothing is read until the loop has polled again */
     uint64_t held_turn;
     struct kv_buf urgent;  /* frames to be sent; whole ones only */
     struct kv_buf ordered; /* or bulk, on a bulk connection */
     size_t ordered_sent;
+    size_t prepared_bytes;  /* of ordered, for a large message */
     size_t queue_bytes_max; /* of urgent, ordered and writing */
     size_t n_messages;      /* in urgent and ordered */
     size_t n_urgent_messages;
@@ -102,6 +102,7 @@ struct kv_transport {
     uint64_t turn;                 /* of the loop */
     struct kv_crypto_inbox *inbox; /* NULL: no TLS */
     struct kv_net_handler handler;
+    struct kv_peer_assembly *delivering; /* has the large message that the handler gets */
     bool refuses_plain_joins;
     bool started;
     bool closing;

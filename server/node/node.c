@@ -252,6 +252,7 @@ int kv_node_open(const struct kv_node_options *options,
     kv_arena_init(&node->cache_report.arena, KV_DECODED_BYTES_MAX);
     kv_arena_init(&node->arena, KV_DECODED_BYTES_MAX);
     kv_watches_init(&node->watches);
+    kv_buf_init(&node->large_entry, KV_ENTRY_BYTES_MAX);
     kv_topic_groups_init(&node->topics);
     kv_buf_init(&node->reply_buf, KV_REPLY_FRAME_BYTES_MAX + KV_MIB);
     node->forwards = calloc(KV_FORWARD_MAX, sizeof(struct kv_op *));
@@ -328,6 +329,7 @@ void kv_node_close(struct kv_node *node)
     free(node->leavings.items);
     free(node->trial.rows);
     kv_buf_deinit(&node->reply_buf);
+    kv_buf_deinit(&node->large_entry);
     kv_arena_deinit(&node->arena);
     kv_arena_deinit(&node->cache_report.arena);
     free(node);
@@ -477,6 +479,12 @@ void kv_node_turn(struct kv_node *node)
         kv_node_large_writes_follow(node);
         kv_node_repeats_follow(node);
         kv_node_forward(node);
+    }
+    if (node->large_entry.data && !node->lists[KV_OP_QUEUED].first &&
+        !node->lists[KV_OP_LARGE].first) {
+        /* Its write has ended or was forwarded. */
+        kv_buf_deinit(&node->large_entry);
+        node->large_entry_bytes = 0;
     }
     kv_node_start_reads(node);
     kv_node_spent(node, "propose");

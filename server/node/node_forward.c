@@ -67,7 +67,7 @@ static void note_forwarded(struct kv_node *node, struct kv_op *op, uint64_t lead
     node->forwarded++;
 }
 
-/* False: the network took nothing; they stay queued. */
+/* False: the network took nothing, or makes room first; they stay queued. */
 static bool forward_batch(struct kv_node *node, uint64_t leader_id, uint32_t n)
 {
     Kv__PeerMessage message = KV__PEER_MESSAGE__INIT;
@@ -78,6 +78,10 @@ static bool forward_batch(struct kv_node *node, uint64_t leader_id, uint32_t n)
     struct kv_op *op = node->lists[KV_OP_QUEUED].first;
     uint64_t now_ns = kv_node_now_ns(node);
 
+    if (!kv_replica_prepare(node->replica, leader_id, op->bytes.size)) {
+        node->again = true;
+        return false;
+    }
     for (uint32_t i = 0; i < n; i++, op = op->next) {
         sizes[i] = (uint32_t)op->bytes.size;
         deadlines_ms[i] = left_ms(op->deadline_ns, now_ns);
@@ -241,6 +245,7 @@ struct remote_batch {
     uint64_t from_id;
     size_t n_left;
     size_t charged_bytes; /* of the arena, to the budget */
+    bool has_message;     /* in the arena: its commands need no copy */
 };
 
 struct remote_op {
@@ -394,7 +399,9 @@ static struct remote_op *decode_remote(struct remote_batch *batch, struct kv_sli
         return NULL;
     }
     remote = kv_arena_alloc(&batch->arena, sizeof *remote);
-    bytes.data = kv_arena_copy(&batch->arena, bytes.data, bytes.size);
+    if (!batch->has_message) {
+        bytes.data = kv_arena_copy(&batch->arena, bytes.data, bytes.size);
+    }
     if (!remote || !bytes.data) {
         return NULL;
     }
@@ -449,10 +456,12 @@ static void receive_commands(struct kv_node *node,
     struct remote_batch *batch = new_remote_batch(from_id);
     size_t n =
         forward->n_sizes < forward->n_deadlines_ms ? forward->n_sizes : forward->n_deadlines_ms;
+    void *message = batch ? kv_replica_take_received(node->replica) : NULL;
 
     if (!batch) {
         return;
     }
+    batch->has_message = message && kv_arena_adopt(&batch->arena, message, bulk.size) == 0;
     for (size_t i = 0; i < n && forward->sizes[i] <= bulk.size; i++) {
         if (!submit_remote(node,
                            batch,
@@ -463,6 +472,9 @@ static void receive_commands(struct kv_node *node,
         }
         bulk.data += forward->sizes[i];
         bulk.size -= forward->sizes[i];
+    }
+    if (!batch->has_message) {
+        free(message);
     }
     release_remote_batch(batch);
 }

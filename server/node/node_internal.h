@@ -278,6 +278,8 @@ struct kv_node {
     uint64_t timer_ms;
     struct kv_arena arena;
     struct kv_buf reply_buf;
+    struct kv_buf large_entry; /* empty: the memory that is prepared for the next one */
+    size_t large_entry_bytes;
 
     uint64_t entries_proposed;
     uint64_t commands_proposed;

@@ -81,10 +81,30 @@ static size_t write_requests(uint8_t *p, const struct kv_op *op, uint32_t n)
     return size;
 }
 
-/* Returns raft_malloc memory or NULL. */
+/* Returns raft_malloc memory. NULL: there is none, or its pages take more turns. */
+static uint8_t *entry_memory(struct kv_node *node, size_t size)
+{
+    struct kv_buf *large = &node->large_entry;
+    uint8_t *memory;
+
+    if (size <= KV_COPY_BYTES_MAX) {
+        return raft_malloc(size);
+    }
+    if (!kv_buf_prepare(large, size, &node->large_entry_bytes)) {
+        node->again = true;
+        return NULL;
+    }
+    memory = raft_realloc(large->data, size);
+    if (memory) {
+        kv_buf_init(large, large->max_size);
+    }
+    return memory;
+}
+
+/* Returns as entry_memory(). */
 static uint8_t *encode_batch(struct kv_node *node, const struct batch *batch, size_t *ret_size)
 {
-    uint8_t *data = raft_malloc(kv_entry_size_max(batch->bytes, size_of_batch(batch)));
+    uint8_t *data = entry_memory(node, kv_entry_size_max(batch->bytes, size_of_batch(batch)));
     size_t size;
 
     if (!data) {

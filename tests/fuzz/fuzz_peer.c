@@ -288,7 +288,7 @@ static void receive_message(struct kv_arena *arena, struct kv_slice bytes)
         return;
     }
     KV_ASSERT(bulk.size <= bytes.size && bulk.data + bulk.size == bytes.data + bytes.size);
-    status = kv_peer_to_raft(arena, FROM_ID, "address", message, bulk, &core_message, &error);
+    status = kv_peer_to_raft(arena, FROM_ID, "address", message, bulk, NULL, &core_message, &error);
     if (status == 1) {
         receive_core_message(message, bytes, bulk, &core_message);
         free_entries(&core_message);

@@ -187,7 +187,7 @@ static int decode(struct kv_slice bytes, struct raft_message *ret_message)
 
     if (status == 0) {
         assert_within(bulk, bytes);
-        status = kv_peer_to_raft(&arena, 2, "address", decoded, bulk, ret_message, &error);
+        status = kv_peer_to_raft(&arena, 2, "address", decoded, bulk, NULL, ret_message, &error);
     }
     return status;
 }

@@ -38,7 +38,7 @@ static struct raft_message round_trip(const struct raft_message *message)
     assert_int_equal(kv_peer_encode_raft(&buf, message), 0);
     assert_int_equal(kv_peer_decode(&arena, kv_slice_of(buf.data, buf.size), &decoded, &bulk, NULL),
                      0);
-    assert_int_equal(kv_peer_to_raft(&arena, 2, "x", decoded, bulk, &result, NULL), 1);
+    assert_int_equal(kv_peer_to_raft(&arena, 2, "x", decoded, bulk, NULL, &result, NULL), 1);
     kv_buf_deinit(&buf);
     return result;
 }
@@ -113,7 +113,7 @@ static void entries_survive_the_wire(void **state)
     encode_two_entries(&buf);
     assert_int_equal(kv_peer_decode(&arena, kv_slice_of(buf.data, buf.size), &decoded, &bulk, NULL),
                      0);
-    assert_int_equal(kv_peer_to_raft(&arena, 2, "x", decoded, bulk, &result, NULL), 1);
+    assert_int_equal(kv_peer_to_raft(&arena, 2, "x", decoded, bulk, NULL, &result, NULL), 1);
     assert_int_equal(result.append_entries.n_entries, 2);
     assert_int_equal(result.append_entries.prev_log_index, 10);
     assert_int_equal(result.append_entries.leader_commit, 9);
@@ -143,14 +143,15 @@ static void sizes_that_lie_are_refused(void **state)
         int status = kv_peer_decode(&arena, kv_slice_of(buf.data, size), &decoded, &bulk, &error);
 
         if (status == 0) {
-            status = kv_peer_to_raft(&arena, 2, "x", decoded, bulk, &result, &error);
+            status = kv_peer_to_raft(&arena, 2, "x", decoded, bulk, NULL, &result, &error);
         }
         assert_int_equal(status, KV_INVALID);
     }
     assert_int_equal(kv_buf_append(&buf, "d", 1), 0);
     assert_int_equal(
         kv_peer_decode(&arena, kv_slice_of(buf.data, buf.size), &decoded, &bulk, &error), 0);
-    assert_int_equal(kv_peer_to_raft(&arena, 2, "x", decoded, bulk, &result, &error), KV_INVALID);
+    assert_int_equal(kv_peer_to_raft(&arena, 2, "x", decoded, bulk, NULL, &result, &error),
+                     KV_INVALID);
     kv_put_u32(buf.data, 0xffffffffu);
     assert_int_equal(
         kv_peer_decode(&arena, kv_slice_of(buf.data, buf.size), &decoded, &bulk, &error),
@@ -167,8 +168,8 @@ static void other_messages_are_not_the_cores(void **state)
     (void)state;
     message.body_case = KV__PEER_MESSAGE__BODY_CONFIRM;
     message.confirm = &confirm;
-    assert_int_equal(kv_peer_to_raft(&arena, 2, "x", &message, kv_slice_of(NULL, 0), &result, NULL),
-                     0);
+    assert_int_equal(
+        kv_peer_to_raft(&arena, 2, "x", &message, kv_slice_of(NULL, 0), NULL, &result, NULL), 0);
 }
 
 static void what_is_not_sent_this_way_is_not_encoded(void **state)

@@ -132,7 +132,7 @@ static void a_turn_receives_a_bounded_amount(void **state)
     two = rig_node(&rig, 2);
     for (uint32_t i = 0; i < N; i++) {
         assert_int_equal(
-            rig_send(&rig, 1, 2, KV_NET_ORDERED, i, i == LARGE ? 2 * KV_APPEND_BYTES_MAX : KV_MIB),
+            rig_send(&rig, 1, 2, KV_NET_ORDERED, i, i == LARGE ? KV_APPEND_BYTES_MAX + 1 : KV_MIB),
             0);
     }
     assert_true(rig_stats(&rig, 1, 2).queued_bytes < KV_MIB);
@@ -144,7 +144,7 @@ static void a_turn_receives_a_bounded_amount(void **state)
         assert_in_range(two->n_messages - before, 0, KV_APPEND_BYTES_MAX / KV_MIB);
         for (size_t i = before; i < two->n_messages; i++) {
             assert_int_equal(two->messages[i].number, i);
-            assert_true(i != LARGE || two->n_messages == before + 1);
+            assert_true(i != LARGE || two->n_messages == LARGE + 1);
         }
         rig_check(deadline, "all are received");
     }
