@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/blocks.h"
+#include "common/budget.h"
 #include "common/limits.h"
 
 #include <stdlib.h>
@@ -99,6 +100,8 @@ void kv_etcd_sorter_deinit(struct kv_etcd_sorter *sorter)
         kv_blocks_free_later(block);
     }
     kv_buf_deinit_later(&sorter->heap);
+    kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)sorter->taken_bytes);
+    sorter->taken_bytes = 0;
 }
 
 bool kv_etcd_sorter_add(struct kv_etcd_sorter *sorter,
@@ -153,5 +156,7 @@ Etcd__KeyValue *kv_etcd_sorter_take(struct kv_etcd_sorter *sorter, struct kv_etc
     }
     sift_up(sorter, at, heap[last]);
     (void)kv_etcd_hold(call, -(int64_t)held_bytes_of(least));
+    kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)held_bytes_of(least));
+    sorter->taken_bytes += held_bytes_of(least);
     return least;
 }

@@ -12,6 +12,7 @@ struct kv_etcd_sorter {
     Etcd__RangeRequest__SortTarget target;
     struct kv_buf heap; /* of pointers into the blocks */
     struct kv_etcd_sorter_block *blocks;
+    size_t taken_bytes; /* charged to the budget */
 };
 
 void kv_etcd_sorter_init(struct kv_etcd_sorter *sorter, Etcd__RangeRequest__SortTarget target);
@@ -21,8 +22,8 @@ bool kv_etcd_sorter_add(struct kv_etcd_sorter *sorter,
                         struct kv_etcd_call *call,
                         Etcd__KeyValue *const *kvs,
                         size_t count) KV_MUST_CHECK;
-/* Returns the least key that is left; there must be one. It lives as long as the sorter, and is no
- * longer accounted: the response takes its place. */
+/* Returns the least key that is left; there must be one. It lives as long as the sorter. It now
+ * counts for the node's budget alone: for the call, the response takes its place. */
 Etcd__KeyValue *kv_etcd_sorter_take(struct kv_etcd_sorter *sorter, struct kv_etcd_call *call);
 
 #endif
