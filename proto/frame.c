@@ -1,4 +1,6 @@
 #include "proto/frame.h"
+
+#include "common/fiber.h"
 #include "proto/pack.h"
 
 #include <lz4.h>
@@ -190,6 +192,13 @@ int kv_frame_append_packed(struct kv_buf *buf,
     return kv_frame_append_parts(buf, kind, body, kv_slice_of(NULL, 0), lz4);
 }
 
+size_t kv_frame_raw_size(const struct kv_frame *frame)
+{
+    return frame->flags & KV_FRAME_FLAG_LZ4 && frame->body.size >= RAW_SIZE_BYTES
+               ? kv_get_u32(frame->body.data)
+               : frame->body.size;
+}
+
 int kv_frame_decompress(struct kv_slice body, size_t max_raw, uint8_t **ret_raw, size_t *ret_size)
 {
     size_t raw_size;
@@ -207,6 +216,7 @@ int kv_frame_decompress(struct kv_slice body, size_t max_raw, uint8_t **ret_raw,
     if (!raw) {
         return KV_NO_MEMORY;
     }
+    kv_fiber_prepare_copy(raw, raw_size);
     result = LZ4_decompress_safe((const char *)body.data + RAW_SIZE_BYTES,
                                  (char *)raw,
                                  (int)(body.size - RAW_SIZE_BYTES),

@@ -63,6 +63,8 @@ int kv_frame_append_parts(struct kv_buf *buf,
                           struct kv_slice second,
                           bool lz4) KV_MUST_CHECK;
 
+/* Returns the size that the body has, or says to have without compression. */
+size_t kv_frame_raw_size(const struct kv_frame *frame);
 /* For flag LZ4: the raw body into memory from malloc (caller frees *ret_raw). Caps the raw size. */
 int kv_frame_decompress(struct kv_slice body, size_t max_raw, uint8_t **ret_raw, size_t *ret_size)
     KV_MUST_CHECK;

@@ -4,6 +4,7 @@
 #include "common/budget.h"
 #include "common/log.h"
 #include "server/net/net_internal.h"
+#include "tls/crypto.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -463,6 +464,34 @@ static void take_messages(struct kv_conn *conn)
         conn->in_start = 0;
         kv_buf_clear(&conn->in);
     }
+}
+
+void *kv_conn_take_input(struct kv_conn *conn, struct kv_slice *rest)
+{
+    const size_t offset = conn->in.size - rest->size;
+    uint8_t *former = conn->in.data;
+    /* The offsets stay valid. Pages before the rest cost nothing until they are used. */
+    uint8_t *data = malloc(conn->in.capacity);
+
+    if (!data) {
+        return NULL;
+    }
+    memcpy(data + offset, former + offset, rest->size);
+    kv_crypto_cleanse(former + offset, rest->size);
+    conn->in.data = data;
+    rest->data = data + offset;
+    return former;
+}
+
+int kv_conn_keep_input(struct kv_conn *conn, struct kv_arena *arena, struct kv_slice *rest)
+{
+    void *input = kv_conn_take_input(conn, rest);
+    const int status = input ? kv_arena_adopt(arena, input, conn->in.size) : KV_NO_MEMORY;
+
+    if (status != 0) {
+        free(input);
+    }
+    return status;
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)

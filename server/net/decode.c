@@ -1,5 +1,6 @@
 #include "server/net/decode.h"
 
+#include "common/fiber.h"
 #include "proto/unpack.h"
 #include "tls/crypto.h"
 
@@ -91,6 +92,7 @@ int kv_decode_request(struct kv_arena *arena,
         return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a request");
     }
     if (body.size > 0) {
+        kv_fiber_prepare_copy(bytes, body.size);
         memcpy(bytes, body.data, body.size);
     }
     kv_decoded_request_init(ret_request, NULL);

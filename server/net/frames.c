@@ -173,8 +173,14 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
         return 0;
     }
     kv_frames_of(conn)->has_spoken = true;
-    status = kv_decode_body(&frame, kv_frames_of(conn)->lz4, &body, &raw, ret_error);
     rest = kv_slice_of(in.data + size, in.size - (size_t)size);
+    if (conn->greeted && frame.kind == KV_FRAME_REQUEST &&
+        kv_frame_raw_size(&frame) > KV_COPY_BYTES_MAX) {
+        kv_overload_count_request(conn, kv_frame_raw_size(&frame));
+        status = kv_frames_large_frame(kv_frames_of(conn), &frame, &rest, ret_error);
+        return status < 0 ? status : size;
+    }
+    status = kv_decode_body(&frame, kv_frames_of(conn)->lz4, &body, &raw, ret_error);
     if (status == 0 && !(conn->greeted && frame.kind == KV_FRAME_REQUEST &&
                          kv_overload_refuses(conn, body, &rest))) {
         status = receive_body(conn, frame.kind, body, ret_error);

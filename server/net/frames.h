@@ -71,6 +71,11 @@ bool kv_frames_large_waits(const struct kv_conn *conn, const struct kv_frame *fr
 int kv_frames_large_request(struct kv_frames_conn *frames,
                             struct kv_slice body,
                             struct kv_error *ret_error) KV_MUST_CHECK;
+/* The same for a request that is too large for one copy. rest: the input behind its frame. */
+int kv_frames_large_frame(struct kv_frames_conn *frames,
+                          const struct kv_frame *frame,
+                          struct kv_slice *rest,
+                          struct kv_error *ret_error) KV_MUST_CHECK;
 void kv_frames_large_turn(struct kv_net_thread *thread);
 /* Drops the request of a connection that ends. */
 void kv_frames_large_end(struct kv_frames_conn *frames);

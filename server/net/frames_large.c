@@ -1,13 +1,11 @@
 /* A large request is decoded on a fiber, a slice in each turn of the thread. Only one request of a
  * thread pauses at a time, because each can take KV_DECODED_BYTES_MAX. */
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/fiber.h"
 #include "server/net/frames.h"
 
 #include <stdlib.h>
-
-/* Of lz4, at most. */
-enum { EXPANSION = 256 };
 
 struct kv_large_request {
     struct kv_net_thread *thread;
@@ -15,7 +13,10 @@ struct kv_large_request {
     uint64_t pause_ns;
     struct kv_frames_conn *frames; /* NULL: the connection has ended */
     struct kv_net_batch *batch;    /* its memory */
-    struct kv_slice body;          /* until the first pause */
+    struct kv_frame frame;         /* lies in `input`, or is borrowed until the first pause */
+    void *input;                   /* the connection's former buffer, or NULL */
+    bool has_lz4;
+    size_t charged_bytes; /* during a pause */
     struct kv_decoded_request decoded;
     struct kv_error error;
 };
@@ -35,13 +36,27 @@ static void pause_if_due(void *arg)
 static void decode(void *arg)
 {
     struct kv_large_request *large = arg;
+    struct kv_slice body;
+    uint8_t *raw;
+    int status;
 
     (void)kv_fiber_allow(KV_APPLY_STEPS);
-    large->error.status = kv_decode_request(&large->batch->arena,
-                                            large->body,
-                                            &kv_net_thread_status(large->thread)->settings,
-                                            &large->decoded,
-                                            &large->error);
+    status = kv_decode_body(&large->frame, large->has_lz4, &body, &raw, &large->error);
+    if (status == 0) {
+        status = kv_decode_request(&large->batch->arena,
+                                   body,
+                                   &kv_net_thread_status(large->thread)->settings,
+                                   &large->decoded,
+                                   &large->error);
+    }
+    large->error.status = status;
+    /* They may have a secret. */
+    kv_crypto_cleanse(raw, raw ? body.size : 0);
+    free(raw);
+    if (large->input) {
+        kv_crypto_cleanse((void *)(uintptr_t)large->frame.body.data, large->frame.body.size);
+        free(large->input);
+    }
 }
 
 /* ---------------------------------------------------------------- beside it */
@@ -51,10 +66,20 @@ static bool is_paused(const struct kv_large_request *large)
     return large && kv_fiber_is_paused(large->fiber);
 }
 
+static void charge(struct kv_large_request *large)
+{
+    const size_t bytes =
+        is_paused(large) ? large->batch->arena.used_bytes + kv_frame_raw_size(&large->frame) : 0;
+
+    kv_budget_charge(KV_BUDGET_REQUESTS, (int64_t)(bytes - large->charged_bytes));
+    large->charged_bytes = bytes;
+}
+
 static void run_slice(struct kv_large_request *large)
 {
     large->pause_ns = large->thread->server->options.now_ns() + KV_NET_SLICE_NS;
     kv_fiber_run(large->fiber);
+    charge(large);
     if (is_paused(large)) {
         kv_wakeup_send(&large->thread->wake);
     }
@@ -100,36 +125,60 @@ static struct kv_large_request *large_of(struct kv_net_thread *thread)
 bool kv_frames_large_waits(const struct kv_conn *conn, const struct kv_frame *frame)
 {
     return is_paused(conn->thread->large_request) &&
-           frame->body.size * (frame->flags & KV_FRAME_FLAG_LZ4 ? EXPANSION : 1) >
-               KV_FRAMES_QUICK_BYTES_MAX;
+           kv_frame_raw_size(frame) > KV_FRAMES_QUICK_BYTES_MAX;
 }
 
-int kv_frames_large_request(struct kv_frames_conn *frames,
-                            struct kv_slice body,
-                            struct kv_error *ret_error)
+/* Takes input, which may be NULL. */
+static int begin(struct kv_frames_conn *frames,
+                 const struct kv_frame *frame,
+                 void *input,
+                 struct kv_error *ret_error)
 {
     struct kv_large_request *large = large_of(frames->conn.thread);
     struct kv_net_batch *batch = large ? kv_net_batch_new(frames->conn.thread) : NULL;
     int status;
 
     if (!batch) {
+        free(input);
         return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a request");
     }
     KV_ASSERT(!is_paused(large));
     large->frames = frames;
     large->batch = batch;
-    large->body = body;
+    large->frame = *frame;
+    large->input = input;
+    large->has_lz4 = frames->lz4;
     run_slice(large);
     if (is_paused(large)) {
-        /* Whether the frame has a secret is not known yet. */
-        frames->has_secret = frames->conn.is_busy = true;
+        /* Whether a borrowed frame has a secret is not known yet. */
+        frames->has_secret = !input;
+        frames->conn.is_busy = true;
         return 0;
     }
     status = finish(large);
+    frames->has_secret = frames->has_secret && !input;
     if (status != 0) {
         *ret_error = large->error;
     }
     return status;
+}
+
+int kv_frames_large_request(struct kv_frames_conn *frames,
+                            struct kv_slice body,
+                            struct kv_error *ret_error)
+{
+    return begin(frames, &(struct kv_frame){.body = body}, NULL, ret_error);
+}
+
+int kv_frames_large_frame(struct kv_frames_conn *frames,
+                          const struct kv_frame *frame,
+                          struct kv_slice *rest,
+                          struct kv_error *ret_error)
+{
+    void *input = kv_conn_take_input(&frames->conn, rest);
+
+    return input ? begin(frames, frame, input, ret_error)
+                 : kv_error_set(ret_error, KV_BUSY, "the server has no memory for a request");
 }
 
 void kv_frames_large_turn(struct kv_net_thread *thread)
@@ -174,7 +223,7 @@ void kv_frames_large_free(struct kv_net_thread *thread)
 
     if (is_paused(large)) {
         kv_fiber_abandon(large->fiber);
-        kv_fiber_run(large->fiber);
+        run_slice(large);
         kv_net_batch_release(large->batch);
     }
     if (large) {

@@ -360,6 +360,14 @@ void kv_conn_request_done(struct kv_conn *conn, struct kv_net_request *request);
 void kv_conn_resume(struct kv_conn *conn);
 /* Reads no more until it is resumed, which takes first what has come already. */
 void kv_conn_pause(struct kv_conn *conn);
+/* Within protocol->take: gives the connection another buffer for `rest`, the end of its input, and
+ * moves that there. Returns the former one, from malloc, with the message before. NULL: no memory.
+ */
+void *kv_conn_take_input(struct kv_conn *conn, struct kv_slice *rest);
+/* The same, and the arena gets the former buffer. KV_NO_MEMORY. */
+int kv_conn_keep_input(struct kv_conn *conn,
+                       struct kv_arena *arena,
+                       struct kv_slice *rest) KV_MUST_CHECK;
 /* Lets the other connections of the thread have a turn before its next message. */
 void kv_conn_yield(struct kv_conn *conn);
 /* Time-outs: of the greeting, of a message's rest, of lingering. May close it. */

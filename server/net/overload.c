@@ -318,6 +318,12 @@ static void refuse_run(struct kv_conn *conn, struct head first, size_t n_max, st
     kv_conn_put(conn, status);
 }
 
+void kv_overload_count_request(struct kv_conn *conn, size_t body_bytes)
+{
+    note_frame_size(conn, KV_FRAME_HEADER_BYTES + body_bytes);
+    count_read(conn, 1);
+}
+
 bool kv_overload_refuses(struct kv_conn *conn, struct kv_slice body, struct kv_slice *rest)
 {
     /* The estimate of the unread requests must not hit a client that has only a few. */
@@ -326,8 +332,7 @@ bool kv_overload_refuses(struct kv_conn *conn, struct kv_slice body, struct kv_s
     const size_t n_max = has_many ? excess(conn) : 0;
     struct head head;
 
-    note_frame_size(conn, KV_FRAME_HEADER_BYTES + body.size);
-    count_read(conn, 1);
+    kv_overload_count_request(conn, body.size);
     /* The decoding has other answers for a stranger, and for a malformed request. */
     if (n_max == 0 || !peek(body, &head) || !may_refuse(head.command) ||
         kv_login_of(conn)->is_stranger) {

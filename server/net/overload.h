@@ -47,6 +47,8 @@ struct kv_thread_overload {
 /* Called with the body of a request, and the input after its frame. True: it has been answered with
  * BUSY, and so have the frames that are then gone from the front of `rest`. */
 bool kv_overload_refuses(struct kv_conn *conn, struct kv_slice body, struct kv_slice *rest);
+/* In place of that: counts a request which is not refused. */
+void kv_overload_count_request(struct kv_conn *conn, size_t body_bytes);
 /* Count a request from its submission to its final answer. */
 void kv_overload_begin(struct kv_net_request *request);
 void kv_overload_end(struct kv_net_request *request);

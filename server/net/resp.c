@@ -469,6 +469,7 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
     }
     batch = status == 0 ? kv_net_thread_batch(conn->thread) : NULL;
     if (batch) {
+        resp->reader.borrows = true;
         resp->reader.is_stranger = resp->client.is_stranger;
         size = kv_redis_read(&resp->reader, in, &batch->arena, &words, ret_error);
     }
@@ -478,8 +479,11 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
         if (resp->client.address[0] == '\0') {
             kv_resp_note_address(resp);
         }
-        status = run(resp, batch, &words, &rest);
-        size = rest.data - in.data;
+        if (words.bytes.data == in.data) {
+            status = kv_conn_keep_input(conn, &batch->arena, &rest);
+        }
+        status = status ? status : run(resp, batch, &words, &rest);
+        size = (int64_t)(in.size - rest.size);
         kv_resp_tracking_cancel_former(resp);
         if (status == 0 && resp->dialog.call) {
             status = go_on(resp);

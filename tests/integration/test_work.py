@@ -23,7 +23,7 @@ import gatewayapi
 import grpc
 import pytest
 from google.protobuf import json_format
-from kvcluster import HOST, PATIENCE_S, REQUEST, ROOT, Cluster, Node, kv, wait_until
+from kvcluster import HOST, PATIENCE_S, REQUEST, ROOT, Client, Cluster, Node, kv, wait_until
 from resp import Resp, encode
 from work import kvd_cases, redis_cases
 
@@ -479,28 +479,83 @@ def test_the_longest_sort_of_etcd(rig: Rig) -> None:
     rig.judge()
 
 
-@pytest.mark.parametrize("is_random", [False, True], ids=["compressible", "random"])
-def test_the_largest_entries_on_three_nodes(
-    tmp_path: os.PathLike[str], monkeypatch: pytest.MonkeyPatch, is_random: bool
-) -> None:
-    # The host of a virtual machine may take 4 ms for each MiB of fresh pages. Here malloc keeps
-    # its pages, so that a repeated run shows the node's own work.
-    monkeypatch.setenv("MALLOC_MMAP_MAX_", "0")
-    monkeypatch.setenv("MALLOC_TRIM_THRESHOLD_", str(1 << 30))
-    value = os.urandom(1000000) if is_random else b"v" * 1000000
-    keys = range(16 if IS_LONG else 5)
-    sent = encode("mset", *(word for key in keys for word in (key, value))) * 4 + encode("quit")
+Pairs = list[tuple[bytes, bytes]]
+
+
+def ask(node: Node, **fields: object) -> kv.Reply:
+    with contextlib.closing(node.client()) as client:
+        reply = client.call(deadline_ms=60000, **fields)
+    assert reply.code == kv.OK, reply.message
+    return reply
+
+
+def send_mset(node: Node, pairs: Pairs) -> None:
+    sent = encode("mset", *(word for pair in pairs for word in pair)) * 4 + encode("quit")
+    assert exchange(node.ports["redis"], sent) == b"+OK\r\n" * 5
+
+
+def as_lz4(body: bytes) -> bytes:
+    """One run of literals."""
+    more = len(body) - 15
+    return struct.pack("<IB", len(body), 0xF0) + b"\xff" * (more // 255) + bytes([more % 255]) + body
+
+
+def send_put_many(node: Node, pairs: Pairs, lz4: bool = False) -> None:
+    """A small request follows each large one at once."""
+    many = {"pairs": [{"key": key, "value": value} for key, value in pairs]}
+    sent = b""
+    for number in (1, 3):
+        body = kv.Request(id=number, deadline_ms=60000, put_many=many).SerializeToString()
+        small = kv.Request(id=number + 1, put={"key": b"small"}).SerializeToString()
+        body = as_lz4(body) if lz4 else body
+        sent += struct.pack("<IBBH", len(body), REQUEST, lz4, 0) + body
+        sent += struct.pack("<IBBH", len(small), REQUEST, 0, 0) + small
+    with contextlib.closing(Client(node.ports["client"], lz4=lz4)) as client:
+        client.socket.sendall(sent)
+        # A reply this small is not compressed.
+        assert [client.receive().code for _ in range(4)] == [kv.OK] * 4
+
+
+def send_elements(node: Node, pairs: Pairs) -> None:
+    """The most that the leader has to decode again."""
+    with contextlib.closing(node.client()) as client:
+        client.call(list_push={"key": b"new", "elements": [b""] * (6 * LENGTHS[0])})
+        client.call(put_many={"pairs": [{"key": b"n%d" % i} for i in range(2 * LENGTHS[0])]})
+    for line in ("rpush new <#>", "zadd z <0.#,m#>", "mset <n#,#>"):
+        exchange(node.ports["redis"], command(line, LENGTHS[-1]) + encode("quit"))
+    send_put_many(node, pairs)
+
+
+LARGEST_WRITES = {
+    "compressible": send_mset,
+    "random": send_mset,
+    "put_many": send_put_many,
+    "lz4": functools.partial(send_put_many, lz4=True),
+    "elements": send_elements,
+}
+
+
+@pytest.mark.parametrize("kind", LARGEST_WRITES)
+def test_the_largest_entries_on_three_nodes(tmp_path: os.PathLike[str], kind: str) -> None:
+    def run(entrance: Node) -> list[float]:
+        size = 8 if kind == "compressible" else 1000000
+        pairs = [
+            (b"%d" % i, os.urandom(size) * (1000000 // size)) for i in range(16 if IS_LONG else 5)
+        ]
+        for node in cluster.nodes.values():
+            longest_turn_s(node)
+        LARGEST_WRITES[kind](entrance, pairs)
+        for node in cluster.nodes.values():
+            assert all(ask(node, get={"key": key}).get.kv.value == v for key, v in pairs)
+        return [longest_turn_s(node) for node in cluster.nodes.values()]
+
     with Cluster(tmp_path, options=OPTIONS) as cluster:
+        ask(cluster.leader(), config_set={"name": "work-limit", "value": 1000000})
         for entrance in (cluster.leader(), cluster.followers()[0]):
             turns: list[list[float]] = []
             # The least counts, as in Rig.measure().
             while len(turns) < RUNS_MAX and min(map(max, turns), default=1e9) > TURN_S_MAX:
-                for node in cluster.nodes.values():
-                    longest_turn_s(node)
-                assert exchange(entrance.ports["redis"], sent) == b"+OK\r\n" * 5
-                for node in cluster.nodes.values():
-                    assert exchange(node.ports["redis"], b"exists 0\r\nquit\r\n")[:2] == b":1"
-                turns.append([longest_turn_s(node) for node in cluster.nodes.values()])
+                turns.append(run(entrance))
             print("the longest turns of the nodes", turns)
             assert min(map(max, turns)) <= TURN_S_MAX
 

@@ -279,8 +279,10 @@ int64_t kv_redis_read(struct kv_redis_reader *reader,
     /* In a line a blank stands between two words. */
     room = is_line ? (size_t)size / 2 + 1 : reader->n_words;
     ret_words->n = reader->n_words;
+    bytes = reader->borrows && (size_t)size > KV_COPY_BYTES_MAX
+                ? (uint8_t *)(uintptr_t)in.data
+                : kv_arena_copy(arena, in.data, (size_t)size);
     *reader = (struct kv_redis_reader){0};
-    bytes = kv_arena_copy(arena, in.data, (size_t)size);
     ret_words->words = kv_arena_alloc(arena, (room + 1) * sizeof *ret_words->words);
     if (!bytes || !ret_words->words) {
         return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a command");

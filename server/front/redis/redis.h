@@ -29,12 +29,13 @@ struct kv_redis_reader {
     uint32_t n_words; /* of its head */
     uint32_t n_left;  /* words that are not there yet */
     bool is_stranger; /* set before a read: only a small command is taken */
+    bool borrows;     /* set before a read: a command above KV_COPY_BYTES_MAX is not copied */
 };
 
 struct kv_redis_words {
     struct kv_slice *words; /* the first is the command's name; in the arena */
     uint32_t n;             /* 0: an empty line or array, which asks nothing */
-    struct kv_slice bytes;  /* the copy of the command in which the words lie */
+    struct kv_slice bytes;  /* the command, or its copy, in which the words lie */
 };
 
 /* Takes the command at the front of `in`, whose front stays the same until a command is taken.
