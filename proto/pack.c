@@ -14,7 +14,7 @@
 enum mode {
     COUNT,
     WRITE,
-    MEASURE_AND_WRITE, /* counts each message before it is written */
+    MEASURE_AND_WRITE, /* counts a message before it is written, if a list goes on behind it */
 };
 
 struct writer {
@@ -22,6 +22,7 @@ struct writer {
     bool has_steps; /* of a fiber: for the elements of lists, and for bytes */
     uint8_t *to;
     size_t size;
+    size_t room; /* at `to`, for MEASURE_AND_WRITE */
 };
 
 /* Sets of ProtobufCType. */
@@ -67,7 +68,27 @@ INLINED void put_bytes(struct writer *writer, uint32_t id, const ProtobufCBinary
     writer->size += size;
 }
 
-INLINED void put_message(struct writer *writer, uint32_t id, const ProtobufCMessage *message)
+/* Writes a message that is likely to fill the room, behind the place for its length. Returns its
+ * size. */
+INLINED size_t put_filling(const struct writer *writer, const ProtobufCMessage *message)
+{
+    const size_t left = writer->room - writer->size;
+    uint8_t *at = writer->to + writer->size;
+    size_t place = 1, size;
+
+    while (number_size(left - place) > place) {
+        place++;
+    }
+    size = kv_proto_pack_large(message, left - place, at + place);
+    if (number_size(size) != place) {
+        memmove(at + number_size(size), at + place, size);
+    }
+    return size;
+}
+
+/* is_last: of a list, or in none. */
+INLINED void
+put_message(struct writer *writer, uint32_t id, const ProtobufCMessage *message, bool is_last)
 {
     size_t size;
 
@@ -84,12 +105,14 @@ INLINED void put_message(struct writer *writer, uint32_t id, const ProtobufCMess
         if (size >= 0x80) {
             memmove(at + number_size(size), at + 1, size);
         }
+    } else if (writer->mode == MEASURE_AND_WRITE && is_last) {
+        size = put_filling(writer, message);
     } else {
         size = (writer->has_steps ? kv_proto_size_in_steps : kv_proto_size)(message);
     }
     put_number(writer, size);
-    if (writer->mode == MEASURE_AND_WRITE) {
-        kv_proto_pack_large(message, writer->to + writer->size);
+    if (writer->mode == MEASURE_AND_WRITE && !is_last) {
+        kv_proto_pack_large(message, size, writer->to + writer->size);
     }
     writer->size += size;
 }
@@ -140,7 +163,7 @@ put_single(struct writer *writer, const ProtobufCFieldDescriptor *field, const v
         return put_scalar(writer, field->id, field->type, value);
     }
     if (*message) {
-        put_message(writer, field->id, *message);
+        put_message(writer, field->id, *message, true);
     }
     return true;
 }
@@ -157,7 +180,7 @@ INLINED bool put_repeated(struct writer *writer,
         if (field->type == PROTOBUF_C_TYPE_BYTES) {
             put_bytes(writer, field->id, (const ProtobufCBinaryData *)array + i);
         } else if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
-            put_message(writer, field->id, ((const ProtobufCMessage *const *)array)[i]);
+            put_message(writer, field->id, ((const ProtobufCMessage *const *)array)[i], i + 1 == n);
         } else {
             return false;
         }
@@ -192,7 +215,7 @@ INLINED bool put_fields(struct writer *writer, const ProtobufCMessage *message)
         } else if (type == &kv__request__descriptor || type == &kv__reply__descriptor) {
             /* All members are messages at one place, and no field follows them. */
             if (*(const uint32_t *)quantifier != 0 && *(void *const *)value) {
-                put_message(writer, *(const uint32_t *)quantifier, *(void *const *)value);
+                put_message(writer, *(const uint32_t *)quantifier, *(void *const *)value, true);
             }
             break;
         } else if (*(const uint32_t *)quantifier != field->id) {
@@ -219,9 +242,9 @@ size_t kv_proto_pack(const ProtobufCMessage *message, uint8_t *to)
     return put_fields(&writer, message) ? writer.size : protobuf_c_message_pack(message, to);
 }
 
-size_t kv_proto_pack_large(const ProtobufCMessage *message, uint8_t *to)
+size_t kv_proto_pack_large(const ProtobufCMessage *message, size_t room, uint8_t *to)
 {
-    struct writer writer = {.mode = MEASURE_AND_WRITE, .to = to};
+    struct writer writer = {.mode = MEASURE_AND_WRITE, .to = to, .room = room};
 
     return put_fields(&writer, message) ? writer.size : protobuf_c_message_pack(message, to);
 }

@@ -11,8 +11,9 @@
 size_t kv_proto_size(const ProtobufCMessage *message);
 /* `to` has room for kv_proto_size() bytes. Returns that size. */
 size_t kv_proto_pack(const ProtobufCMessage *message, uint8_t *to);
-/* The same for long values: copies each once, and takes longer for each field. */
-size_t kv_proto_pack_large(const ProtobufCMessage *message, uint8_t *to);
+/* The same for long values: seldom moves one, and takes longer for each field. `room` is no less
+ * than the size, and best if equal. */
+size_t kv_proto_pack_large(const ProtobufCMessage *message, size_t room, uint8_t *to);
 /* As the first two, but a fiber may pause between two fields. */
 size_t kv_proto_size_in_steps(const ProtobufCMessage *message);
 size_t kv_proto_pack_in_steps(const ProtobufCMessage *message, uint8_t *to);

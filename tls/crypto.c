@@ -1,3 +1,4 @@
+#define _DEFAULT_SOURCE /* explicit_bzero */
 #include "tls/crypto.h"
 
 #include "common/assert.h"
@@ -8,6 +9,7 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
+#include <string.h>
 
 enum { SECURE_PIECE_BYTES_MIN = 32 };
 
@@ -67,7 +69,7 @@ bool kv_crypto_equal(const void *a, const void *b, size_t size)
 void kv_crypto_cleanse(void *bytes, size_t size)
 {
     if (size > 0) {
-        OPENSSL_cleanse(bytes, size);
+        explicit_bzero(bytes, size);
     }
 }
 

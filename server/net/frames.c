@@ -229,7 +229,7 @@ static int pack(const ProtobufCMessage *message, size_t size, struct kv_buf *to)
     if (size < KV_NET_LARGE_BYTES) {
         kv_proto_pack(message, to->data + to->size);
     } else {
-        kv_proto_pack_large(message, to->data + to->size);
+        kv_proto_pack_large(message, size, to->data + to->size);
     }
     to->size += size;
     return 0;

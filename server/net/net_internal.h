@@ -239,6 +239,7 @@ struct kv_net_thread {
     unsigned turn;
     size_t written_bytes;          /* in this turn */
     size_t taken_bytes;            /* of answers, in this turn */
+    bool has_read_ahead;           /* the next answer */
     struct kv_net_answers *taking; /* out of the ring, and not all taken; may be NULL */
     struct kv_thread_shares shares;
     struct kv_thread_memory memory;

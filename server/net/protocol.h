@@ -54,6 +54,8 @@ struct kv_protocol {
      * there. A negative status ends the connection by `refuse`. Sets conn->greeted when the client
      * has said what it must: who has not is not waited for. */
     int64_t (*take)(struct kv_conn *conn, struct kv_slice in, struct kv_error *ret_error);
+    /* Does a part of the work for a large answer, a turn before `answer` gets it. May be NULL. */
+    void (*read_ahead)(const struct kv_net_answer *answer, struct kv_slice bytes);
     /* An answer has come from the core; bytes: what the functions below made of it. A large one has
      * memory of its own, answer->large, which kv_conn_put_large() takes as it is. */
     void (*answer)(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes);

@@ -319,7 +319,9 @@ static struct kv_redis_call *translate(struct resp_conn *resp,
     if (call && call->is_partial) {
         return call;
     }
-    if (call && call->request && kv_command_waits(call->request)) {
+    /* What a large pop keeps of other commands is little beside its own memory. */
+    if (call && call->request && kv_command_waits(call->request) &&
+        words->bytes.size <= KV_COPY_BYTES_MAX) {
         const bool is_silent = call->is_silent;
 
         call = kv_resp_translate_pop(resp, words, out, batch);
@@ -382,7 +384,8 @@ static int run(struct resp_conn *resp,
     atomic_store_explicit(&resp->client.spoke_ns, resp->conn.thread->now_ns, memory_order_relaxed);
     kv_stats_add(&resp->conn.thread->stats.requests, 1);
     kv_redis_monitor(call);
-    if (call->is_secret) {
+    /* A larger command has no copy, and is gone from the input. */
+    if (call->is_secret && words->bytes.size <= KV_COPY_BYTES_MAX) {
         kv_login_cleanse_input(&resp->conn,
                                kv_slice_of(rest->data - words->bytes.size, words->bytes.size));
     }

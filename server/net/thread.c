@@ -112,6 +112,15 @@ static void for_each(struct kv_net_thread *thread, void (*fn)(struct kv_conn *co
 
 /* ---------------------------------------------------------------- from the core */
 
+static struct kv_slice bytes_of(const struct kv_net_answers *answers,
+                                const struct kv_net_answer *answer)
+{
+    const struct kv_buf *bytes = answer->large ? &answer->large->buf : &answers->bytes;
+
+    return answer->shared ? kv_slice_of(answer->shared->data, answer->shared->size)
+                          : kv_slice_of(bytes->data + answer->offset, answer->size);
+}
+
 static void take_answer(struct kv_net_thread *thread,
                         const struct kv_net_answers *answers,
                         struct kv_net_answer *answer,
@@ -119,16 +128,11 @@ static void take_answer(struct kv_net_thread *thread,
 {
     struct kv_net_request *request = answer->request;
     struct kv_conn *conn = request->conn;
-    const struct kv_buf *bytes = answer->large ? &answer->large->buf : &answers->bytes;
 
     if (request->usage.is_followed) {
         kv_usage_answer(answer);
     }
-    request->protocol->answer(conn,
-                              answer,
-                              answer->shared
-                                  ? kv_slice_of(answer->shared->data, answer->shared->size)
-                                  : kv_slice_of(bytes->data + answer->offset, answer->size));
+    request->protocol->answer(conn, answer, bytes_of(answers, answer));
     if (answer->is_counted) {
         kv_conn_count_stream(conn, answer->size);
     }
@@ -162,7 +166,7 @@ static size_t copy_bytes_of(const struct kv_net_answer *answer)
 /* A turn takes only so many bytes, and the rest waits for the next. */
 static void take_answers(struct kv_net_thread *thread)
 {
-    enum { TAKEN_TURN_BYTES = 8 * KV_MIB };
+    enum { TAKEN_TURN_BYTES = 8 * KV_MIB, READ_AHEAD_BYTES = KV_MIB };
     const uint64_t now_ns = thread->server->options.now_ns();
 
     thread->now_ns = now_ns;
@@ -176,6 +180,13 @@ static void take_answers(struct kv_net_thread *thread)
             if (thread->taken_bytes >= TAKEN_TURN_BYTES) {
                 kv_wakeup_send(&thread->wake);
                 return;
+            }
+            thread->has_read_ahead = !thread->has_read_ahead && answer->size > READ_AHEAD_BYTES &&
+                                     !answer->shared && answer->request->protocol->read_ahead;
+            if (thread->has_read_ahead) {
+                answer->request->protocol->read_ahead(answer, bytes_of(answers, answer));
+                thread->taken_bytes = TAKEN_TURN_BYTES;
+                continue;
             }
             thread->taken_bytes += copy_bytes_of(answer);
             answers->n_taken++;

@@ -55,7 +55,7 @@ static void on_reply(void *arg, Kv__Reply *reply)
         read->has_memory = read->rendered->render(read->rendered, reply, &read->reply) == 0;
     } else if (kv_buf_reserve(&read->reply, size)) {
         read->has_memory = true;
-        read->reply.size = kv_proto_pack_large(&reply->base, read->reply.data);
+        read->reply.size = kv_proto_pack_large(&reply->base, size, read->reply.data);
     }
 }
 

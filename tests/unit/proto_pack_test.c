@@ -22,7 +22,7 @@ static void check_bytes(const ProtobufCMessage *message)
     assert_int_equal(kv_proto_pack(message, bytes), size);
     assert_memory_equal(bytes, expected, size);
     memset(bytes, 0, size);
-    assert_int_equal(kv_proto_pack_large(message, bytes), size);
+    assert_int_equal(kv_proto_pack_large(message, size, bytes), size);
     assert_memory_equal(bytes, expected, size);
     memset(bytes, 0, size);
     assert_int_equal(kv_proto_size_in_steps(message), size);

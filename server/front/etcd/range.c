@@ -304,7 +304,7 @@ pack_part(struct kv_etcd_call *call, struct pages *pages, const Etcd__RangeRespo
         kv_etcd_fail_memory(call);
         return false;
     }
-    kv_proto_pack_large(&part->base, place + before);
+    kv_proto_pack_large(&part->base, size - before, place + before);
     pages->packed.size += size;
     return true;
 }

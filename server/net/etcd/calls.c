@@ -25,6 +25,7 @@ static struct kv_calls_shared *shared_of(struct kv_net_thread *thread)
         return shared;
     }
     kv_arena_init(&shared->scratch, KV_REPLY_MEMORY_BYTES_MAX);
+    kv_arena_init(&shared->ahead, KV_REPLY_MEMORY_BYTES_MAX);
     shared->context = (struct kv_etcd_context){.progress_ms = options->etcd_progress_ms,
                                                .etcd_version = options->etcd_version,
                                                .kvd_version = options->version,
@@ -47,6 +48,7 @@ void kv_thread_calls_deinit(struct kv_thread_calls *calls)
     if (calls->shared) {
         kv_etcd_watch_cache_clear(&calls->shared->watch_cache);
         kv_arena_deinit(&calls->shared->scratch);
+        kv_arena_deinit(&calls->shared->ahead);
         kv_crypto_cleanse(calls->shared->tokens, sizeof calls->shared->tokens);
         free(calls->shared);
     }

@@ -78,6 +78,7 @@ struct kv_calls {
 };
 
 void kv_calls_init(struct kv_calls *calls, struct kv_conn *conn);
+void kv_calls_read_ahead(const struct kv_net_answer *answer, struct kv_slice bytes);
 void kv_calls_answer(struct kv_calls *calls, struct kv_net_answer *answer, struct kv_slice bytes);
 void kv_calls_done(struct kv_calls *calls, struct kv_net_request *request);
 void kv_calls_tick(struct kv_calls *calls);

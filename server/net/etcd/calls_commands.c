@@ -599,14 +599,28 @@ int kv_calls_stream_item(const struct kv_net_request *request,
     return kv_protocol_frames.stream_item(request, item, size, to);
 }
 
+static const void *
+unpack_answer(struct kv_arena *arena, const struct kv_net_answer *answer, struct kv_slice bytes)
+{
+    return kv_proto_unpack_in(arena,
+                              answer->request->is_stream ? &kv__stream_item__descriptor
+                                                         : &kv__reply__descriptor,
+                              bytes);
+}
+
+void kv_calls_read_ahead(const struct kv_net_answer *answer, struct kv_slice bytes)
+{
+    struct kv_calls_shared *shared = answer->request->conn->thread->calls.shared;
+
+    shared->unpacked = unpack_answer(&shared->ahead, answer, bytes);
+}
+
 static void feed(struct kv_rpc *rpc, const struct kv_net_answer *answer, struct kv_slice bytes)
 {
     static const char no_memory[] = "kvd: the node has no memory for an answer";
     const struct kv_net_request *request = answer->request;
-    const void *message = kv_proto_unpack_in(rpc->call.scratch,
-                                             request->is_stream ? &kv__stream_item__descriptor
-                                                                : &kv__reply__descriptor,
-                                             bytes);
+    const void *unpacked = request->conn->thread->calls.shared->unpacked;
+    const void *message = unpacked ? unpacked : unpack_answer(rpc->call.scratch, answer, bytes);
     Kv__Reply lost = KV__REPLY__INIT;
 
     if (message && request->is_stream) {
@@ -648,6 +662,8 @@ void kv_calls_answer(struct kv_calls *calls, struct kv_net_answer *answer, struc
         feed(rpc, answer, bytes);
     }
     kv_rpc_leave(rpc);
+    conn->thread->calls.shared->unpacked = NULL;
+    kv_arena_deinit(&conn->thread->calls.shared->ahead);
     kv_calls_settle(calls);
     /* A connection that waits for this answer reads again, or ends, when it is flushed. */
     if (answer->final && (!conn->reading || conn->last_word) && kv_conn_is_open(conn)) {

@@ -20,6 +20,8 @@ struct kv_calls_shared {
     struct kv_etcd_context context;
     unsigned status_version; /* that the context was made of */
     struct kv_arena scratch; /* of one event */
+    struct kv_arena ahead;   /* of `unpacked` */
+    const void *unpacked;    /* the next answer, or NULL */
     struct kv_etcd_watch_cache watch_cache;
     struct kv_known_token tokens[KV_ETCD_TOKENS_CACHED];
 };

@@ -306,6 +306,7 @@ const struct kv_protocol kv_protocol_gateway = {
     .conn_bytes = sizeof(struct http1),
     .open = open_conn,
     .take = take,
+    .read_ahead = kv_calls_read_ahead,
     .answer = answer,
     .fill = fill,
     .more = more,

@@ -598,6 +598,7 @@ const struct kv_protocol kv_protocol_http2 = {
     .conn_bytes = sizeof(struct kv_http2_conn),
     .open = open_session,
     .take = take,
+    .read_ahead = kv_calls_read_ahead,
     .answer = answer,
     .fill = fill,
     .refuse = refuse,
