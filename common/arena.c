@@ -142,8 +142,13 @@ int kv_arena_adopt(struct kv_arena *arena, void *memory, size_t size)
 
 static void *protobuf_alloc(void *arena, size_t size)
 {
+    void *memory = kv_arena_alloc(arena, size);
+
+    if (memory) {
+        kv_fiber_prepare_copy(memory, size);
+    }
     kv_fiber_step_by(size / KV_FIBER_STEP_BYTES);
-    return kv_arena_alloc(arena, size);
+    return memory;
 }
 
 static void protobuf_free(void *arena, void *memory)

@@ -28,6 +28,7 @@ static Kv__BitField **new_fields(struct kv_redis_call *call, size_t n)
     Kv__BitField **list = fields ? kv_redis_alloc(call, n * sizeof(Kv__BitField *)) : NULL;
 
     for (size_t i = 0; list && i < n; i++) {
+        kv_redis_step(call);
         kv__bit_field__init(&fields[i]);
         list[i] = &fields[i];
     }

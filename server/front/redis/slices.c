@@ -1,6 +1,7 @@
 /* Large commands are translated and packed on a fiber, a slice in each turn of their connection. */
 #include "server/front/redis/command.h"
 
+#include "common/blocks.h"
 #include "proto/commands.h"
 
 #include <stdlib.h>
@@ -104,10 +105,24 @@ static void run(struct kv_redis_slices *slices)
     call->is_partial = kv_fiber_is_paused(slices->fiber);
 }
 
+static void pass_answer(struct kv_redis_slices *slices, struct kv_redis_out *out)
+{
+    const struct kv_buf former = *out->to;
+
+    out->protocol = slices->out.protocol;
+    out->status = out->status ? out->status : slices->out.status;
+    if (former.size == 0 && slices->answer.size > KV_COPY_BYTES_MAX) {
+        *out->to = slices->answer;
+        slices->answer = former;
+    } else {
+        kv_redis_write_raw(out, kv_slice_of(slices->answer.data, slices->answer.size));
+    }
+}
+
 static void end(struct kv_redis_client *client)
 {
     kv_fiber_close(client->slices->fiber);
-    kv_buf_deinit(&client->slices->answer);
+    kv_buf_deinit_later(&client->slices->answer);
     free(client->slices);
     client->slices = NULL;
 }
@@ -134,11 +149,7 @@ void kv_redis_translate_slice(struct kv_redis_call *call)
     run(client->slices);
     call->out = out;
     if (!call->is_partial) {
-        const struct kv_redis_slices *slices = client->slices;
-
-        out->protocol = slices->out.protocol;
-        out->status = out->status ? out->status : slices->out.status;
-        kv_redis_write_raw(out, kv_slice_of(slices->answer.data, slices->answer.size));
+        pass_answer(client->slices, out);
         end(client);
     }
 }

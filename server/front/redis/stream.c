@@ -44,6 +44,7 @@ bool kv_redis_is_id(const struct kv_redis_call *call, uint32_t word)
 {
     Kv__StreamId id;
 
+    kv_redis_step(call);
     return parse_id(call->words[word], &id);
 }
 
@@ -108,6 +109,7 @@ Kv__StreamId **kv_redis_ids(struct kv_redis_call *call, uint32_t first, size_t n
     Kv__StreamId **ids = kv_redis_alloc(call, (n + 1) * sizeof(Kv__StreamId *));
 
     for (size_t i = 0; ids && i < n; i++) {
+        kv_redis_step(call);
         ids[i] = kv_redis_id(call, first + (uint32_t)i, KV_REDIS_ID_PLAIN);
         if (!ids[i]) {
             return NULL;

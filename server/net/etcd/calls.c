@@ -209,6 +209,23 @@ static void refuse_malformed(struct kv_rpc *rpc, const struct kv_error *error)
     kv_etcd_call_abort(&rpc->call, KV_GRPC_INTERNAL, text);
 }
 
+/* Each string of etcd's API is wrong long before this length. The rest would only be copied. */
+static void cut_strings(const ProtobufCMessage *request)
+{
+    for (unsigned i = 0; i < request->descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &request->descriptor->fields[i];
+
+        if (field->type == PROTOBUF_C_TYPE_STRING && field->quantifier_offset == 0) {
+            char *text = *(char *const *)(const void *)((const char *)request + field->offset);
+            const size_t size = strlen(text);
+
+            if (size > KV_MIB) {
+                kv_crypto_cleanse(text + KV_MIB, size - KV_MIB);
+            }
+        }
+    }
+}
+
 static void run_message(struct kv_rpc *rpc, struct kv_slice bytes)
 {
     const struct kv_etcd_method *method = rpc->call.method;
@@ -221,6 +238,9 @@ static void run_message(struct kv_rpc *rpc, struct kv_slice bytes)
     if (error.status == 0 &&
         !(request = kv_proto_unpack_in(rpc->call.scratch, method->request, bytes))) {
         error.status = kv_error_set(&error, KV_INVALID, "it is malformed");
+    }
+    if (request && bytes.size > KV_COPY_BYTES_MAX) {
+        cut_strings(request);
     }
     if (request) {
         kv_etcd_call_message(&rpc->call, request);
