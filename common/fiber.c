@@ -1,5 +1,7 @@
 /* MAP_ANONYMOUS, MAP_STACK */
 #define _DEFAULT_SOURCE
+/* The fortified _longjmp() refuses another stack. */
+#undef _FORTIFY_SOURCE
 #include "common/fiber.h"
 
 #include "common/assert.h"
@@ -7,6 +9,7 @@
 #include "common/limits.h"
 #include "common/sanitizers.h"
 
+#include <setjmp.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <ucontext.h>
@@ -20,9 +23,13 @@
 /* Below the stack: an overflow ends the process. Larger than any frame. */
 #define GUARD_BYTES KV_MIB
 
+/* swapcontext() makes a system call for the signal mask. Only the sanitizers need it. */
+enum { JUMPS = !KV_ASAN && !KV_TSAN };
+
 /* The fiber, or its caller. */
 struct side {
     ucontext_t context;
+    jmp_buf registers;
     const void *stack;
     size_t stack_bytes;
     void *sanitizer; /* its state of this side */
@@ -58,7 +65,11 @@ static void go(struct side *from, struct side *to)
     from->sanitizer = __tsan_get_current_fiber();
     __tsan_switch_to_fiber(to->sanitizer, 0);
 #endif
-    KV_ASSERT(swapcontext(&from->context, &to->context) == 0);
+    if (!JUMPS) {
+        KV_ASSERT(swapcontext(&from->context, &to->context) == 0);
+    } else if (_setjmp(from->registers) == 0) {
+        _longjmp(to->registers, 1);
+    }
     arrive(from, to);
 }
 
@@ -66,6 +77,11 @@ static void run_for_ever(void)
 {
     struct kv_fiber *fiber = running;
 
+    if (JUMPS) {
+        if (_setjmp(fiber->own.registers) == 0) {
+            _longjmp(fiber->caller.registers, 1); /* to make_context() */
+        }
+    }
     arrive(&fiber->own, &fiber->caller);
     for (;;) {
         fiber->ops->run(fiber->arg);
@@ -76,6 +92,7 @@ static void run_for_ever(void)
 static void make_context(struct kv_fiber *fiber)
 {
     struct side *own = &fiber->own;
+    struct kv_fiber *outer = running;
 
     KV_ASSERT(getcontext(&own->context) == 0);
     own->stack = own->context.uc_stack.ss_sp = fiber->memory + GUARD_BYTES;
@@ -84,6 +101,13 @@ static void make_context(struct kv_fiber *fiber)
 #if KV_TSAN
     own->sanitizer = __tsan_create_fiber(0);
 #endif
+    if (JUMPS) {
+        running = fiber;
+        if (_setjmp(fiber->caller.registers) == 0) {
+            KV_ASSERT(setcontext(&own->context) == 0);
+        }
+        running = outer;
+    }
 }
 
 int kv_fiber_open(const struct kv_fiber_ops *ops, void *arg, struct kv_fiber **ret_fiber)
