@@ -3,6 +3,8 @@
 #include "common/assert.h"
 #include "common/limits.h"
 #include "proto/frame.h"
+#include "proto/pack.h"
+#include "proto/unpack.h"
 #include "raft/snapshot/file.h"
 #include "raft/wal/wal.h"
 
@@ -12,14 +14,14 @@ enum { HEAD_SIZE_BYTES = 4 };
 
 int kv_peer_encode(struct kv_buf *buf, const Kv__PeerMessage *message)
 {
-    size_t size = protobuf_c_message_get_packed_size(&message->base);
+    size_t size = kv_proto_size(&message->base);
     uint8_t *p = kv_buf_reserve(buf, HEAD_SIZE_BYTES + size);
 
     if (!p) {
         return KV_NO_MEMORY;
     }
     kv_put_u32(p, (uint32_t)size);
-    protobuf_c_message_pack(&message->base, p + HEAD_SIZE_BYTES);
+    kv_proto_pack(&message->base, p + HEAD_SIZE_BYTES);
     buf->size += HEAD_SIZE_BYTES + size;
     return 0;
 }
@@ -164,7 +166,6 @@ int kv_peer_decode(struct kv_arena *arena,
                    struct kv_slice *ret_bulk,
                    struct kv_error *ret_error)
 {
-    ProtobufCAllocator allocator;
     struct kv_slice head;
     bool unknown = false;
     size_t head_size;
@@ -187,8 +188,7 @@ int kv_peer_decode(struct kv_arena *arena,
     if (status != 0) {
         return status;
     }
-    kv_arena_protobuf_allocator(arena, &allocator);
-    *ret_message = kv__peer_message__unpack(&allocator, head.size, head.data);
+    *ret_message = kv_proto_unpack_in(arena, &kv__peer_message__descriptor, head);
     if (!*ret_message) {
         /* no memory: the scan has found nothing wrong */
         return kv_error_set(ret_error, KV_INVALID, "malformed head");

@@ -5,7 +5,7 @@
 #include <time.h>
 
 /* This clock costs a system call. */
-enum { LOOK_INTERVAL_NS = 500000 };
+enum { LOOK_INTERVAL_NS = 2000000 };
 
 void kv_turn_cpu_note(struct kv_turn_cpu *cpu, uint64_t now_ns)
 {

@@ -12,7 +12,7 @@ struct kv_turn_cpu {
     uint64_t n_long; /* above KV_LONG_TURN_CPU_NS */
 };
 
-/* Notes the end of a turn. Turns of up to 0.5 ms before it can count with it. */
+/* Notes the end of a turn. Turns of up to 2 ms before it can count with it. */
 void kv_turn_cpu_note(struct kv_turn_cpu *cpu, uint64_t now_ns);
 
 #endif

@@ -4,7 +4,9 @@
 #include "common/assert.h"
 #include "raft/io/wakeup.h"
 
+#include <errno.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -18,10 +20,9 @@ struct job_list {
 struct kv_worker_thread {
     pthread_t thread;
     pthread_mutex_t lock;
-    pthread_cond_t wake;
+    sem_t wake; /* a post for each job, and one to stop; a condition costs a further system call */
     struct job_list queued; /* under lock */
     struct job_list done;   /* under lock */
-    bool stopping;          /* under lock */
     struct kv_wakeup wakeup;
     struct kv_job hasten;
 };
@@ -55,26 +56,23 @@ static void *run(void *arg)
     struct kv_worker_thread *worker = arg;
     struct kv_job *job;
 
-    pthread_mutex_lock(&worker->lock);
     for (;;) {
-        while (!worker->queued.first && !worker->stopping) {
-            pthread_cond_wait(&worker->wake, &worker->lock);
+        while (sem_wait(&worker->wake) != 0) {
+            KV_ASSERT(errno == EINTR);
         }
+        pthread_mutex_lock(&worker->lock);
         job = pop(&worker->queued);
-        if (!job) {
-            break;
-        }
         pthread_mutex_unlock(&worker->lock);
+        if (!job) {
+            return NULL;
+        }
         job->run(job);
         pthread_mutex_lock(&worker->lock);
         push(&worker->done, job);
         pthread_mutex_unlock(&worker->lock);
         /* Whoever is woken may run at once, and would wait for the lock. */
         kv_wakeup_send(&worker->wakeup);
-        pthread_mutex_lock(&worker->lock);
     }
-    pthread_mutex_unlock(&worker->lock);
-    return NULL;
 }
 
 static void on_wakeup(void *arg)
@@ -101,7 +99,7 @@ static void submit(void *arg, struct kv_job *job)
     pthread_mutex_lock(&worker->lock);
     push(&worker->queued, job);
     pthread_mutex_unlock(&worker->lock);
-    pthread_cond_signal(&worker->wake);
+    sem_post(&worker->wake);
 }
 
 static const struct kv_worker_ops ops = {submit};
@@ -123,10 +121,10 @@ int kv_worker_start(struct uv_loop_s *loop, const char *name, struct kv_worker_t
         return KV_NO_MEMORY;
     }
     pthread_mutex_init(&worker->lock, NULL);
-    pthread_cond_init(&worker->wake, NULL);
+    sem_init(&worker->wake, 0, 0);
     if (pthread_create(&worker->thread, NULL, run, worker) != 0) {
         pthread_mutex_destroy(&worker->lock);
-        pthread_cond_destroy(&worker->wake);
+        sem_destroy(&worker->wake);
         kv_wakeup_close(&worker->wakeup, on_closed);
         return KV_NO_MEMORY;
     }
@@ -179,13 +177,10 @@ void kv_worker_stop(struct kv_worker_thread *worker)
     if (!worker) {
         return;
     }
-    pthread_mutex_lock(&worker->lock);
-    worker->stopping = true;
-    pthread_cond_signal(&worker->wake);
-    pthread_mutex_unlock(&worker->lock);
+    sem_post(&worker->wake);
     KV_ASSERT(pthread_join(worker->thread, NULL) == 0);
     pthread_mutex_destroy(&worker->lock);
-    pthread_cond_destroy(&worker->wake);
+    sem_destroy(&worker->wake);
     kv_wakeup_close(&worker->wakeup, on_closed);
 }
 
