@@ -90,6 +90,11 @@ void kv_blocks_keep(size_t n)
     ahead = n < KV_BLOCKS_AHEAD ? n : KV_BLOCKS_AHEAD;
 }
 
+void kv_blocks_trim(void)
+{
+    (void)malloc_trim(0);
+}
+
 void kv_blocks_trim_later(void)
 {
     (void)pthread_mutex_lock(&mutex);
@@ -148,7 +153,7 @@ static void *wait_for_work(void)
         if (is_trim_due) {
             is_trim_due = false;
             (void)pthread_mutex_unlock(&mutex);
-            (void)malloc_trim(0);
+            kv_blocks_trim();
             (void)pthread_mutex_lock(&mutex);
         } else {
             (void)pthread_cond_wait(&has_work, &mutex);

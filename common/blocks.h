@@ -19,7 +19,9 @@ void *kv_block_take(bool small);
 void kv_block_give(void *block, bool small);
 /* Lets fewer blocks stay, and be made ready ahead. Before the thread starts. */
 void kv_blocks_keep(size_t n);
-/* Makes that thread give the free pages of malloc back to the kernel. */
+/* Gives the free pages of malloc back to the kernel. */
+void kv_blocks_trim(void);
+/* Makes that thread do so. */
 void kv_blocks_trim_later(void);
 /* As kv_buf_deinit(), with kv_blocks_free_later() for a large buffer. */
 void kv_buf_deinit_later(struct kv_buf *buf);

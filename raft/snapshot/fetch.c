@@ -346,6 +346,12 @@ static void run_load(struct kv_job *job)
     }
 }
 
+/* Lets the jobs go first that free memory. */
+static void run_nothing(struct kv_job *job)
+{
+    (void)job;
+}
+
 static void load_done(struct kv_job *job)
 {
     struct kv_fetch *fetch = (struct kv_fetch *)job;
@@ -355,7 +361,10 @@ static void load_done(struct kv_job *job)
         return;
     }
     if (fetch->status == 1) {
-        submit(fetch, run_load, load_done);
+        const struct kv_state_ops *state = options->state;
+        const bool waits = state->is_making_room && state->is_making_room(options->state_arg);
+
+        submit(fetch, waits ? run_nothing : run_load, load_done);
         return;
     }
     /* As it is here: it may be one that was here before. */

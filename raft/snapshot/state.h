@@ -24,6 +24,8 @@ struct kv_state_ops {
     int (*restore_feed)(void *restore, struct kv_slice piece, struct kv_error *ret_error);
     int (*restore_finish)(void *restore, struct kv_error *ret_error); /* all pieces were there */
     void (*restore_close)(void *restore);                             /* takes NULL */
+    /* Tells whether such a state must not grow yet, because memory is being freed. May be NULL. */
+    bool (*is_making_room)(void *arg);
 };
 
 #endif

@@ -193,6 +193,7 @@ static int open_replica(struct kv_node *node, struct kv_error *ret_error)
                 .restore_feed = kv_node_restore_feed,
                 .restore_finish = kv_node_restore_finish,
                 .restore_close = kv_node_restore_close,
+                .is_making_room = kv_node_is_making_room,
                 .snapshot_done = kv_node_snapshot_done,
             },
         .restore_install = kv_node_restore_install,

@@ -443,6 +443,8 @@ bool kv_node_propose_version(struct kv_node *node, uint32_t version);
 bool kv_node_memory_turn(struct kv_node *node);
 /* The leader logs how much data its memory holds. */
 void kv_node_data_room_turn(struct kv_node *node);
+/* As kv_state_ops.is_making_room. */
+bool kv_node_is_making_room(void *arg);
 /* Tells whether views must end, because the node needs the memory that they keep. */
 bool kv_node_must_end_views(const struct kv_node *node);
 /* Notes that a snapshot was given up when it kept so much, so that the next one has more room. */

@@ -173,6 +173,13 @@ static bool lacks_room_to_load(uint64_t store_bytes)
     return loading > 0 && (kv_budget_is_tight() || store_bytes + loading > kv_budget_store_share());
 }
 
+bool kv_node_is_making_room(void *arg)
+{
+    const struct kv_node *node = arg;
+
+    return node->memory.must_drop_state && !node->dead;
+}
+
 /* The snapshot will replace the state, which only serves stale reads until then. */
 static void drop_state_if_due(struct kv_node *node, uint64_t bytes)
 {

@@ -4,6 +4,7 @@
 #include "server/machine/snapshot/snapshot.h"
 
 #include "common/assert.h"
+#include "common/blocks.h"
 #include "common/budget.h"
 #include "common/log.h"
 #include "common/reached.h"
@@ -144,6 +145,10 @@ static void run_free(struct kv_job *job)
 
     kv_machine_close(retired->machine);
     retired->machine = NULL;
+    /* A load may be the next job, and cannot use what another thread's heap keeps. */
+    if (kv_budget_limit() != 0) {
+        kv_blocks_trim();
+    }
 }
 
 static void free_done(struct kv_job *job)
