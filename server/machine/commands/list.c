@@ -256,8 +256,8 @@ int kv_run_list_pop(struct kv_machine *machine,
     if (command->n_keys > 0 && n > 0) {
         answer->result.elements.key = key;
     }
-    for (uint64_t i = 0; i < n; i++) {
-        element = kv_machine_list_pop(&list, command->end == KV__LIST_END__LIST_LEFT);
+    for (uint64_t i = 0, base = list.is_large ? kv_element_base(&list) : 0; i < n; i++) {
+        element = kv_machine_list_pop_from(&list, base, command->end == KV__LIST_END__LIST_LEFT);
         add_element(answer, element);
         bytes += element.size + ELEMENT_OVERHEAD_BYTES;
     }

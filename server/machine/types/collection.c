@@ -296,13 +296,16 @@ uint64_t kv_element_rank(struct kv_collection *collection, struct kv_slice name)
     return kv_tree_rank(tree, kv_element_key(collection, name)) - before;
 }
 
+uint64_t kv_element_base(struct kv_collection *collection)
+{
+    return kv_tree_rank(&collection->store->elements,
+                        kv_element_key(collection, kv_slice_of(NULL, 0)));
+}
+
 const struct kv_record *kv_element_nth(struct kv_collection *collection, uint64_t n)
 {
-    const struct kv_tree *tree = &collection->store->elements;
-
     KV_ASSERT(n < collection->large.count);
-    return kv_tree_nth(tree,
-                       kv_tree_rank(tree, kv_element_key(collection, kv_slice_of(NULL, 0))) + n);
+    return kv_tree_nth(&collection->store->elements, kv_element_base(collection) + n);
 }
 
 void kv_element_seek(struct kv_collection *collection,

@@ -82,6 +82,8 @@ const struct kv_record *kv_element_remove_live(struct kv_collection *collection,
                                                struct kv_slice name);
 /* Live elements with names below, now. */
 uint64_t kv_element_rank(struct kv_collection *collection, struct kv_slice name);
+/* Where its elements begin in the store's tree, until another collection changes. */
+uint64_t kv_element_base(struct kv_collection *collection);
 /* The n-th live element, now; there are so many. */
 const struct kv_record *kv_element_nth(struct kv_collection *collection, uint64_t n);
 

@@ -252,13 +252,18 @@ static void cut_packed(struct kv_collection *list, unsigned n)
 
 struct kv_slice kv_machine_list_pop(struct kv_collection *list, bool first)
 {
+    return kv_machine_list_pop_from(list, list->is_large ? kv_element_base(list) : 0, first);
+}
+
+struct kv_slice kv_machine_list_pop_from(struct kv_collection *list, uint64_t base, bool first)
+{
     const uint64_t n = first ? 0 : kv_collection_count(list) - 1;
     const struct kv_record *record;
     struct kv_slice element;
 
     KV_ASSERT(kv_collection_count(list) > 0);
     if (list->is_large) {
-        record = kv_element_nth(list, n);
+        record = kv_tree_nth(&list->store->elements, base + n);
         element = kv_record_value(record);
         remove_at(list, position_of(record));
     } else {

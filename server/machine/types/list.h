@@ -26,6 +26,8 @@ int kv_machine_list_insert(struct kv_collection *list,
 void kv_machine_list_replace(struct kv_collection *list, uint64_t n, struct kv_slice element);
 /* Takes the first or the last: there is one. The element stays until the reply is given. */
 struct kv_slice kv_machine_list_pop(struct kv_collection *list, bool first);
+/* The same for many in a row. base: kv_element_base() of a large list. */
+struct kv_slice kv_machine_list_pop_from(struct kv_collection *list, uint64_t base, bool first);
 /* Removes those that are equal, at most `limit` of them: the first ones, or the last ones. */
 int kv_machine_list_remove(struct kv_collection *list,
                            struct kv_slice element,
