@@ -537,16 +537,21 @@ LARGEST_WRITES = {
 
 @pytest.mark.parametrize("kind", LARGEST_WRITES)
 def test_the_largest_entries_on_three_nodes(tmp_path: os.PathLike[str], kind: str) -> None:
+    pairs: Pairs = []
+
+    def check_values() -> None:
+        for node in cluster.nodes.values():
+            assert all(ask(node, get={"key": key}).get.kv.value == value for key, value in pairs)
+
     def run(entrance: Node) -> list[float]:
         size = 8 if kind == "compressible" else 1000000
-        pairs = [
+        pairs[:] = [
             (b"%d" % i, os.urandom(size) * (1000000 // size)) for i in range(16 if IS_LONG else 5)
         ]
         for node in cluster.nodes.values():
             longest_turn_s(node)
         LARGEST_WRITES[kind](entrance, pairs)
-        for node in cluster.nodes.values():
-            assert all(ask(node, get={"key": key}).get.kv.value == v for key, v in pairs)
+        check_values()
         return [longest_turn_s(node) for node in cluster.nodes.values()]
 
     with Cluster(tmp_path, options=OPTIONS) as cluster:
@@ -558,6 +563,12 @@ def test_the_largest_entries_on_three_nodes(tmp_path: os.PathLike[str], kind: st
                 turns.append(run(entrance))
             print("the longest turns of the nodes", turns)
             assert min(map(max, turns)) <= TURN_S_MAX
+        for node in cluster.nodes.values():
+            node.kill()
+        for node in cluster.nodes.values():
+            node.start()
+        cluster.wait_serving()
+        check_values()
 
 
 @pytest.mark.parametrize("listen", [("subscribe", "news"), ("monitor",)], ids=lambda w: w[0])

@@ -234,6 +234,11 @@ static int restore_finish(void *restore, struct kv_error *ret_error)
     return 0;
 }
 
+static bool is_making_room(void *arg)
+{
+    return ((struct replica_rig *)arg)->is_making_room;
+}
+
 static void restore_close(void *restore)
 {
     free(restore);
@@ -289,6 +294,7 @@ static const struct kv_replica_ops replica_ops = {
             .restore_feed = restore_feed,
             .restore_finish = restore_finish,
             .restore_close = restore_close,
+            .is_making_room = is_making_room,
             .snapshot_done = snapshot_done,
         },
     .restore_install = restore_install,

@@ -255,6 +255,23 @@ static void checks_and_pieces_end_with_the_node(void **state)
     assert_int_equal(rig.n_sent, 0);
 }
 
+static void a_load_waits_while_memory_is_freed(void **state)
+{
+    (void)state;
+    make_snapshot(50, 2);
+    offer(2);
+    replica_rig_settle(&rig);
+    rig.is_making_room = true;
+    replica_rig_send_piece(&rig, 2, &descriptor, 0, file);
+    for (int i = 0; i < 100; i++) {
+        assert_true(replica_rig_work(&rig));
+    }
+    assert_int_equal(rig.replica->snapshots.n_installed, 0);
+    rig.is_making_room = false;
+    replica_rig_settle(&rig);
+    assert_int_equal(rig.replica->snapshots.n_installed, 1);
+}
+
 static void a_snapshot_of_a_newer_release_ends_it(void **state)
 {
     (void)state;
@@ -687,6 +704,7 @@ int main(void)
         CASE_OF_SNAPSHOT(a_fetch_that_is_written_ends_with_the_node),
         CASE_OF_SNAPSHOT(a_fetch_that_is_loaded_ends_with_the_node),
         CASE_OF_SNAPSHOT(checks_and_pieces_end_with_the_node),
+        CASE_OF_SNAPSHOT(a_load_waits_while_memory_is_freed),
         CASE_OF_SNAPSHOT(a_snapshot_of_a_newer_release_ends_it),
         CASE_OF_SNAPSHOT(an_offer_that_cannot_be_is_refused),
         CASE_OF_SNAPSHOT(an_install_that_was_cut_short_ends_with_the_next_start),
