@@ -185,6 +185,7 @@ static int send_piece(struct kv_outbox *outbox,
         item->append.prev_log_term = entries[n_entries - 1].term;
     }
     item->sent_some = true;
+    outbox->piece_ms = kv_replica_now_ms(r);
     return status;
 }
 
@@ -287,6 +288,16 @@ static bool may_copy_large(const struct kv_outbox *outbox, size_t size)
     return kv_replica_prepare(r, outbox->peer_id, size);
 }
 
+/* Heartbeats wait behind the item, so an empty piece of it takes their place. */
+static void keep_contact(struct kv_outbox *outbox, struct kv_outbox_item *item)
+{
+    struct kv_replica *r = outbox->replica;
+
+    if (kv_replica_now_ms(r) - outbox->piece_ms >= r->options.heartbeat_ms) {
+        (void)send_piece(outbox, item, NULL, 0);
+    }
+}
+
 /* Sends as much of the item as can be sent now. */
 static enum pump pump_append(struct kv_outbox *outbox, struct kv_outbox_item *item)
 {
@@ -312,6 +323,7 @@ static enum pump pump_append(struct kv_outbox *outbox, struct kv_outbox_item *it
         if (n > 0 && entries[0].data.size > KV_APPEND_BYTES_MAX &&
             !may_copy_large(outbox, entries[0].data.size)) {
             r->large_waits = true;
+            keep_contact(outbox, item);
             return PUMP_BLOCKED;
         }
         if (send_piece(outbox, item, entries, n) != 0 || item->is_repeated) {

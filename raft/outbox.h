@@ -26,6 +26,7 @@ struct kv_outbox {
         struct kv_outbox_item *last;
     } queues[2]; /* by enum kv_net_class */
     size_t n_items;
+    uint64_t piece_ms;        /* when an AppendEntries was last sent */
     uint64_t last_prev_index; /* of the last AppendEntries with entries: the same again is a probe
                                  to a peer that took none */
     /* The newest run of entries that the connection has taken, and the peer has not rejected. */

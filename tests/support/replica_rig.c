@@ -120,6 +120,13 @@ static int net_send(void *arg,
     return 0;
 }
 
+static bool net_prepare(void *arg, uint64_t peer_id, size_t size)
+{
+    (void)peer_id;
+    (void)size;
+    return !((struct replica_rig *)arg)->is_preparing;
+}
+
 static void net_announce(void *arg)
 {
     ((struct replica_rig *)arg)->n_announced++;
@@ -130,6 +137,7 @@ static const struct kv_net_ops net_ops = {
     .add_peer = net_add_peer,
     .remove_peer = net_remove_peer,
     .send = net_send,
+    .prepare = net_prepare,
     .announce = net_announce,
 };
 

@@ -54,6 +54,7 @@ struct replica_rig {
     unsigned n_announced;   /* so often the peers were to hear a new hello */
     uint64_t applied[4096]; /* term by index */
     uint64_t n_applied;
+    bool is_preparing;   /* the network, for a large message */
     bool is_making_room; /* as the state says */
     unsigned n_fatal;
     struct kv_error error;

@@ -128,6 +128,38 @@ static void a_laggard_gets_a_window_of_entries_at_once(void **state)
     assert_int_equal(sent_after(first + KV_WINDOW_ENTRIES_MAX), 100);
 }
 
+static void peers_get_heartbeats_while_a_large_entry_waits(void **state)
+{
+    const size_t size = KV_APPEND_BYTES_MAX + 1;
+    uint64_t index, term;
+
+    (void)state;
+    replica_rig_lead(&rig);
+    replica_rig_answer_append(&rig, 2, 0, raft_last_index(&rig.replica->raft));
+    replica_rig_answer_append(&rig, 3, 0, raft_last_index(&rig.replica->raft));
+    replica_rig_settle(&rig);
+    rig.is_preparing = true;
+    assert_int_equal(kv_replica_propose(rig.replica, raft_calloc(1, size), size, &index, &term), 0);
+    for (int i = 0; i < 3; i++) {
+        replica_rig_forget(&rig);
+        rig.now_ns += rig.replica->options.heartbeat_ms * UINT64_C(1000000);
+        assert_true(kv_replica_turn(rig.replica));
+        assert_true(kv_replica_turn(rig.replica));
+        assert_int_equal(rig.n_sent, 2);
+        for (uint64_t id = 2; id <= 3; id++) {
+            const Kv__AppendEntries *append =
+                replica_rig_sent(&rig, id, KV__PEER_MESSAGE__BODY_APPEND_ENTRIES)->append_entries;
+
+            assert_int_equal(append->n_entries, 0);
+            assert_int_equal(append->prev_log_index, index - 1);
+        }
+    }
+    rig.is_preparing = false;
+    assert_true(kv_replica_turn(rig.replica));
+    assert_true(kv_replica_turn(rig.replica));
+    assert_int_equal(n_messages_with_entries(), 2);
+}
+
 static void large_entries_fill_the_window_sooner(void **state)
 {
     const size_t size = 256 * 1024;
@@ -307,6 +339,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             a_turn_copies_a_large_entry_once, set_up_with_large_segments, tear_down),
         CASE(a_laggard_gets_a_window_of_entries_at_once),
+        cmocka_unit_test_setup_teardown(
+            peers_get_heartbeats_while_a_large_entry_waits, set_up_with_large_segments, tear_down),
         CASE(large_entries_fill_the_window_sooner),
         CASE(a_full_window_is_left_alone),
         CASE(entries_on_their_way_are_not_sent_again),
