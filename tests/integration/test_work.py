@@ -497,7 +497,8 @@ def send_mset(node: Node, pairs: Pairs) -> None:
 def as_lz4(body: bytes) -> bytes:
     """One run of literals."""
     more = len(body) - 15
-    return struct.pack("<IB", len(body), 0xF0) + b"\xff" * (more // 255) + bytes([more % 255]) + body
+    length = b"\xf0" + b"\xff" * (more // 255) + bytes([more % 255])
+    return struct.pack("<I", len(body)) + length + body
 
 
 def send_put_many(node: Node, pairs: Pairs, lz4: bool = False) -> None:
