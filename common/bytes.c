@@ -56,6 +56,18 @@ void kv_buf_clear(struct kv_buf *buf)
     buf->size = 0;
 }
 
+void kv_buf_shrink(struct kv_buf *buf)
+{
+    uint8_t *data;
+
+    KV_ASSERT(buf->size > 0);
+    data = realloc(buf->data, buf->size);
+    if (data) {
+        buf->data = data;
+        buf->capacity = buf->size;
+    }
+}
+
 /* 0, or why `more` bytes cannot be had. */
 __attribute__((noinline)) static int buf_grow(struct kv_buf *buf, size_t more)
 {

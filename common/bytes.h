@@ -43,6 +43,8 @@ static inline size_t kv_buf_trim(struct kv_buf *buf, size_t keep_bytes)
     }
     return buf->capacity;
 }
+/* Gives back the room behind the bytes, of which there is at least one. */
+void kv_buf_shrink(struct kv_buf *buf);
 /* Makes room for `more` bytes behind size and returns where they go; does not change size.
  * NULL: KV_TOO_LARGE (over max_size) or no memory. */
 uint8_t *kv_buf_reserve(struct kv_buf *buf, size_t more) KV_MUST_CHECK;

@@ -231,17 +231,14 @@ static int decompress(struct kv_peer_assembly *assembly,
 static int add_fragment(struct kv_buf *buf, const struct kv_peer_frame *frame)
 {
     const size_t size = buf->size + frame->body.size;
-    uint8_t *data;
     int status;
 
     if (size > KV_COPY_BYTES_MAX) {
         (void)!kv_buf_reserve(buf, buf->max_size - buf->size);
     }
     status = kv_buf_append(buf, frame->body.data, frame->body.size);
-    if (status == 0 && size > KV_COPY_BYTES_MAX && frame->flags & KV_PEER_FRAME_LAST &&
-        (data = realloc(buf->data, size))) {
-        buf->data = data;
-        buf->capacity = size;
+    if (status == 0 && size > KV_COPY_BYTES_MAX && frame->flags & KV_PEER_FRAME_LAST) {
+        kv_buf_shrink(buf);
     }
     return status;
 }

@@ -290,18 +290,46 @@ static void a_range_ends_clearly_when_its_pages_cannot_be_had(void **state)
     refuse("Range", "key: 'k' range_end: 'l'", KV_GRPC_RESOURCE_EXHAUSTED, "no memory");
 }
 
-static void a_response_has_a_limit(void **state)
+static void fill_mib(unsigned mib)
 {
     Kv__Request *put = request_of("put { key: 'ka' }");
 
-    (void)state;
     put->put->value = (ProtobufCBinaryData){KV_MIB, calloc(1, KV_MIB)};
-    for (unsigned i = 0; i < KV_ETCD_ANSWER_BYTES_MAX / KV_MIB; i++) {
+    for (unsigned i = 0; i < mib; i++) {
         put->put->key.data[1] = (uint8_t)i;
         native(etcd_rig_copy(&put->base));
     }
     kv__request__free_unpacked(put, NULL);
+}
+
+static void a_response_has_a_limit(void **state)
+{
+    (void)state;
+    fill_mib(KV_ETCD_ANSWER_BYTES_MAX / KV_MIB);
     refuse("Range", "key: 'k' range_end: 'l'", KV_GRPC_RESOURCE_EXHAUSTED, "in pages");
+}
+
+/* The connection is charged for the capacity. */
+static void send_without_room(struct kv_etcd_call *call, struct kv_buf *packed)
+{
+    assert_int_equal(packed->capacity, packed->size);
+    etcd_rig_send_packed(call, kv_etcd_after_headroom(packed), NULL);
+}
+
+static void a_response_of_several_pages_has_no_unused_room(void **state)
+{
+    static struct kv_etcd_host host;
+
+    (void)state;
+    fill_mib(20);
+    begin("Range");
+    host = *rig->call.host;
+    host.send_large = send_without_room;
+    rig->call.host = &host;
+    say("key: 'k' range_end: 'l'");
+    etcd_rig_run(rig);
+    assert_int_equal(rig->code, KV_GRPC_OK);
+    assert_int_equal(((Etcd__RangeResponse *)rig->responses[0])->n_kvs, 20);
 }
 
 static void a_stream_reads_only_what_its_client_takes(void **state)
@@ -586,6 +614,7 @@ int main(void)
         TEST(pages_keep_order_limit_and_filters),
         TEST(a_range_ends_clearly_when_its_pages_cannot_be_had),
         TEST(a_response_has_a_limit),
+        TEST(a_response_of_several_pages_has_no_unused_room),
         TEST(a_stream_reads_only_what_its_client_takes),
         TEST(keys_of_other_types_are_visible),
         TEST(keys_have_a_limit_and_a_page_can_follow_the_longest),

@@ -199,6 +199,7 @@ struct pages {
     struct kv_buf packed; /* the response so far: packed parts of a message add up to it */
     struct kv_etcd_sorter sorter;
     uint64_t sorted; /* keys that have gone from there into the response */
+    bool has_several;
     bool waits_for_room;
     uint8_t cursor[KV_KEY_BYTES_MAX + 1];
 };
@@ -265,8 +266,10 @@ static struct pages *turn_page(struct kv_etcd_call *call, const Kv__Reply *reply
         if (pages == NULL) {
             return NULL;
         }
-        *pages = (struct pages){.header_revision = reply->revision,
-                                .total = total_of(&reading->plan, result)};
+        *pages = (struct pages){
+            .header_revision = reply->revision,
+            .total = total_of(&reading->plan, result),
+            .has_several = kv_etcd_range_is_partial(&reading->plan, result, result->n_kvs)};
         kv_buf_init(&pages->packed, KV_ETCD_KEPT_BYTES_MAX);
         kv_etcd_sorter_init(&pages->sorter, reading->plan.sort_by);
         range->at_revision = result->revision;
@@ -291,14 +294,25 @@ static uint64_t size_of(const Etcd__KeyValue *kv)
     return KEY_OVERHEAD_BYTES + kv->key.len + kv->value.len;
 }
 
+/* A buffer that grows is copied in one turn. So a large response of several pages gets all its room
+ * at once, which takes no memory until it is written. */
+static uint8_t *reserve(struct pages *pages, size_t size)
+{
+    const size_t needed = pages->packed.size + size;
+    const bool takes_all =
+        pages->has_several && needed > KV_COPY_BYTES_MAX && needed < KV_ETCD_ANSWER_BYTES_MAX;
+
+    return kv_buf_reserve(&pages->packed,
+                          takes_all ? KV_ETCD_ANSWER_BYTES_MAX - pages->packed.size : size);
+}
+
 /* False has ended the call. */
 static bool
 pack_part(struct kv_etcd_call *call, struct pages *pages, const Etcd__RangeResponse *part)
 {
     const size_t before = pages->packed.size == 0 ? KV_ETCD_HEADROOM_BYTES : 0;
     const size_t size = before + kv_proto_size(&part->base);
-    uint8_t *place =
-        kv_etcd_hold(call, (int64_t)size) ? kv_buf_reserve(&pages->packed, size) : NULL;
+    uint8_t *place = kv_etcd_hold(call, (int64_t)size) ? reserve(pages, size) : NULL;
 
     if (place == NULL) {
         kv_etcd_fail_memory(call);
@@ -398,6 +412,9 @@ static void answer_pages(struct kv_etcd_call *call, struct reading *reading)
     last.n_kvs = 0;
     if (pack_part(call, pages, &last)) {
         (void)kv_etcd_hold(call, -(int64_t)pages->packed.size);
+        if (pages->has_several) {
+            kv_buf_shrink(&pages->packed); /* the transport is charged for unused room too */
+        }
         kv_etcd_answer_large(call, &pages->packed);
     }
 }
