@@ -51,13 +51,15 @@ static int end_former(struct kv_wal_batch *batch)
 }
 
 /* Writes the batch with zeros up to the end of its last block, which has zeros there already (L2).
- * For a part of a block that is not in memory, the kernel would first read the block. */
+ * For a part of a block that is not in memory, the kernel would first read the block. Zeros cannot
+ * prevent that in a block that an earlier batch has begun. */
 static int write_padded(struct kv_wal_batch *batch)
 {
     const struct kv_disk *disk = &batch->wal->options.disk;
     const uint64_t end = batch->file_offset + kv_wal_batch_bytes(batch);
     const uint64_t left = batch->segment->file_bytes - end;
-    const uint64_t to_block = -end % KV_WAL_BLOCK_BYTES;
+    const bool begins_block = end - end % KV_WAL_BLOCK_BYTES >= batch->file_offset;
+    const uint64_t to_block = begins_block ? -end % KV_WAL_BLOCK_BYTES : 0;
     const size_t padding = (size_t)(to_block < left ? to_block : left);
     const struct kv_slice pieces[] = {
         {batch->data.data, batch->lent_at},

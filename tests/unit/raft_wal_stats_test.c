@@ -90,18 +90,21 @@ static void each_sync_is_counted_once(void **state)
     assert_int_equal(n, stats.syncs);
 }
 
-static unsigned n_writes;
+static unsigned n_writes, n_padded;
 
 static int
 write_whole_blocks(void *arg, struct kv_file *file, const void *data, size_t size, uint64_t offset)
 {
     n_writes++;
-    assert_int_equal((offset + size) % 4096, 0);
+    if (offset % 4096 == 0 || offset % 4096 + size > 4096) {
+        n_padded++;
+        assert_int_equal((offset + size) % 4096, 0);
+    }
     return fake_disk_ops(disk)->ops->pwrite(arg, file, data, size, offset);
 }
 
 /* The kernel reads a block that is written in part, unless it is in memory. */
-static void a_write_ends_with_a_whole_block(void **state)
+static void the_first_write_of_a_block_fills_it(void **state)
 {
     static struct kv_disk_ops ops;
     static struct kv_disk watched;
@@ -117,7 +120,7 @@ static void a_write_ends_with_a_whole_block(void **state)
     for (uint64_t i = 2; i <= 16; i++) {
         append_many(i, i);
     }
-    assert_true(n_writes >= 15);
+    assert_true(n_writes >= 15 && n_padded >= 1);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -129,7 +132,7 @@ int main(void)
         TEST(the_size_from_an_entry_on_is_that_of_the_entries),
         TEST(truncated_entries_are_not_counted),
         TEST(each_sync_is_counted_once),
-        TEST(a_write_ends_with_a_whole_block),
+        TEST(the_first_write_of_a_block_fills_it),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
