@@ -429,15 +429,22 @@ static void tend_machine(struct kv_node *node)
 
 static void serve_from_state(struct kv_node *node)
 {
+    /* Most turns of a follower have none, and need not read the clock for it. */
+    const bool has_work = node->n_ops > 0 || node->subscriptions.n > 0;
+
     kv_node_serve_reads(node);
     kv_node_cache_turn(node);
     kv_node_long_reads_turn(node);
     kv_node_serve_streams(node);
     kv_node_backups_turn(node);
-    kv_node_spent(node, "streams");
+    if (has_work) {
+        kv_node_spent(node, "streams");
+    }
     kv_subscriptions_turn(node);
     kv_node_progress_turn(node);
-    kv_node_spent(node, "subscriptions");
+    if (has_work) {
+        kv_node_spent(node, "subscriptions");
+    }
 }
 
 static void lead(struct kv_node *node)
