@@ -50,9 +50,8 @@ static int end_former(struct kv_wal_batch *batch)
     return status == 0 ? disk->ops->datasync(disk->disk, file) : status;
 }
 
-/* Writes the batch with zeros up to the end of its last block, which has zeros there already (L2).
- * For a part of a block that is not in memory, the kernel would first read the block. Zeros cannot
- * prevent that in a block that an earlier batch has begun. */
+/* The kernel reads a block before it writes a part of it, unless the block is in memory. So the
+ * first write into a block is padded to the block's end. The file has zeros there already (L2). */
 static int write_padded(struct kv_wal_batch *batch)
 {
     const struct kv_disk *disk = &batch->wal->options.disk;

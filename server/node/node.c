@@ -429,7 +429,7 @@ static void tend_machine(struct kv_node *node)
 
 static void serve_from_state(struct kv_node *node)
 {
-    /* Most turns of a follower have none, and need not read the clock for it. */
+    /* A turn without requests and subscriptions saves two reads of the clock. */
     const bool has_work = node->n_ops > 0 || node->subscriptions.n > 0;
 
     kv_node_serve_reads(node);
