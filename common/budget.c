@@ -103,7 +103,8 @@ uint8_t *kv_budget_reserve(struct kv_buf *backlog, size_t size)
     uint8_t *place;
 
     if (backlog->size + size > before && before >= KV_NET_LARGE_BYTES &&
-        kv_budget_pressure() >= KV_BUDGET_EXCEEDED) {
+        kv_budget_pressure() >=
+            (before < kv_budget_few_bytes() / 2 ? KV_BUDGET_EXHAUSTED : KV_BUDGET_EXCEEDED)) {
         return NULL;
     }
     place = kv_buf_reserve(backlog, size);

@@ -28,8 +28,8 @@ enum kv_budget_pressure {
     KV_BUDGET_AMPLE,
     KV_BUDGET_SHORT,     /* over half: connections that hold much are slowed */
     KV_BUDGET_EXCEEDED,  /* more than all: those that hold most are closed at the end of the turn */
-    KV_BUDGET_FLOODED,   /* an eighth more: one with a full socket is closed when it grows */
-    KV_BUDGET_EXHAUSTED, /* a quarter more than that: so is any other that holds much */
+    KV_BUDGET_FLOODED,   /* an eighth more: one with a full socket cannot grow without a close */
+    KV_BUDGET_EXHAUSTED, /* a quarter more than that: nor can any other that holds much */
 };
 
 /* Where the memory is. The parts add up to about the resident memory. */
@@ -65,7 +65,8 @@ uint64_t kv_budget_bound(uint64_t max_bytes, unsigned divisor);
 /* Negative bytes are given back. */
 void kv_budget_charge(enum kv_budget_part part, int64_t bytes);
 /* As kv_buf_reserve(), for a backlog that other clients fill. Charges it to the connections.
- * Returns NULL also if the backlog is large and the clients have exceeded their share. */
+ * Returns NULL also if the backlog is large and the clients have exceeded their share. While it
+ * stays at few bytes, they must have exhausted it. */
 uint8_t *kv_budget_reserve(struct kv_buf *backlog, size_t size);
 /* Frees such a backlog. */
 void kv_budget_release(struct kv_buf *backlog);

@@ -100,7 +100,7 @@ static void resume_slowed(struct kv_net_thread *thread, int64_t room_bytes)
 
 /* ---------------------------------------------------------------- closing */
 
-bool kv_relief_forbids_growth(const struct kv_conn *conn)
+static bool forbids_growth(const struct kv_conn *conn)
 {
     return kv_budget_pressure() >=
            (conn->write_under_way ? KV_BUDGET_FLOODED : KV_BUDGET_EXHAUSTED);
@@ -108,8 +108,7 @@ bool kv_relief_forbids_growth(const struct kv_conn *conn)
 
 bool kv_relief_is_flooding(const struct kv_conn *conn)
 {
-    return conn->memory.buffer_bytes > 2 * KV_CONNECTION_SHORT_BYTES &&
-           kv_relief_forbids_growth(conn);
+    return conn->memory.buffer_bytes > 2 * KV_CONNECTION_SHORT_BYTES && forbids_growth(conn);
 }
 
 bool kv_relief_is_short_for_strangers(void)
@@ -158,6 +157,14 @@ static struct kv_conn *find_fullest(const struct kv_net_thread *thread, bool onl
     return fullest;
 }
 
+/* The backlog is freed now, so that others are not closed for it in this turn. */
+static void close_with_backlog(struct kv_conn *conn)
+{
+    kv_conn_close_slow(conn);
+    kv_net_larges_done(conn, kv_output_drop(&conn->out, kv_output_size(&conn->out)));
+    account(conn, 0);
+}
+
 /* A client that holds most by the request that it is sending hears why. */
 static void close_for_memory(struct kv_conn *conn)
 {
@@ -170,11 +177,11 @@ static void close_for_memory(struct kv_conn *conn)
         conn->in_start = conn->in.size = 0;
         account(conn, 0);
     } else {
-        kv_conn_close_slow(conn);
+        close_with_backlog(conn);
     }
 }
 
-/* Memory comes back only when the handles have closed, so the loop counts for itself. */
+/* Some memory comes back only when the handles have closed, so the loop counts for itself. */
 static void close_fullest(struct kv_net_thread *thread, int64_t bytes, bool only_idle)
 {
     struct kv_conn *conn;
@@ -196,14 +203,34 @@ static void trim_all(struct kv_net_thread *thread)
     }
 }
 
-static uint64_t held_by_threads(const struct kv_server *server)
+static bool holds_less_than_mean(const struct kv_net_thread *thread)
 {
+    const struct kv_server *server = thread->server;
     uint64_t bytes = 0;
 
     for (unsigned i = 0; i < server->n_threads; i++) {
         bytes += atomic_load_explicit(&server->threads[i].memory.held_bytes, memory_order_relaxed);
     }
-    return bytes;
+    return thread->memory.held_bytes < bytes / server->n_threads;
+}
+
+void kv_relief_backlog_grew(struct kv_conn *conn)
+{
+    struct kv_net_thread *thread = conn->thread;
+    struct kv_conn *fullest = NULL;
+
+    if (!forbids_growth(conn) ||
+        (holds_less_than_mean(thread) && kv_budget_pressure() < KV_BUDGET_EXHAUSTED)) {
+        return;
+    }
+    if (thread->memory.n_searches++ < KV_RELIEF_CLOSES_MAX) {
+        fullest = find_fullest(thread, false);
+    }
+    if (fullest && holding_of(fullest) > holding_of(conn)) {
+        close_for_memory(fullest);
+    } else {
+        close_with_backlog(conn);
+    }
 }
 
 /* Requests end by themselves, so they close nobody. */
@@ -216,11 +243,10 @@ static int64_t excess_bytes(void)
 
 void kv_relief_turn(struct kv_net_thread *thread)
 {
-    const struct kv_server *server = thread->server;
-
-    /* Only a thread with at least the mean closes any. The http port has only small buffers. */
-    if (kv_budget_pressure() < KV_BUDGET_EXCEEDED || server->options.logins_of ||
-        thread->memory.held_bytes < held_by_threads(server) / server->n_threads) {
+    thread->memory.n_searches = 0;
+    /* The http port has only small buffers. */
+    if (kv_budget_pressure() < KV_BUDGET_EXCEEDED || thread->server->options.logins_of ||
+        holds_less_than_mean(thread)) {
         return;
     }
     trim_all(thread);

@@ -20,6 +20,7 @@ struct kv_conn_memory {
 struct kv_thread_memory {
     _Atomic uint64_t held_bytes;  /* of all its connections; other threads read it */
     struct kv_conn *large_reader; /* the one whose large request is read while memory is short */
+    unsigned n_searches;          /* for the connection that holds most, in this turn */
     bool has_slowed;
 };
 
@@ -31,9 +32,10 @@ void kv_relief_leave(struct kv_conn *conn);
 bool kv_relief_holds_requests(const struct kv_conn *conn);
 /* Tells whether the rest of a large request stays in the socket, until a tick resumes it. */
 bool kv_relief_holds_bytes(struct kv_conn *conn);
-/* Tells whether the connection must not get a larger buffer. */
-bool kv_relief_forbids_growth(const struct kv_conn *conn);
-/* The same, and it holds much already. */
+/* A message for it has made its buffer larger. If the turn's end is too late for that, closes the
+ * connection that holds most, which may be this one. */
+void kv_relief_backlog_grew(struct kv_conn *conn);
+/* Tells whether the connection holds much, and must not get a larger buffer. */
 bool kv_relief_is_flooding(const struct kv_conn *conn);
 /* Tells whether clients without a login must do with small buffers. */
 bool kv_relief_is_short_for_strangers(void);

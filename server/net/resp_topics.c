@@ -79,19 +79,13 @@ void kv_resp_push_early(struct resp_conn *resp)
     kv_buf_deinit(&early);
 }
 
-/* Each subscriber gets a copy, and the thread relieves its memory only after all of them. */
-static bool lacks_memory_for(const struct resp_conn *resp, const struct kv_push *message)
-{
-    return resp->conn.out.small.size + message->name.size + message->payload.size >=
-               KV_NET_LARGE_BYTES &&
-           kv_relief_forbids_growth(&resp->conn);
-}
-
 static void
 push_message(struct resp_conn *resp, const struct resp_topic *topic, const struct kv_push *message)
 {
     const bool is_pattern = topic->name.scope == KV_REDIS_PATTERN;
     struct resp_push push = kv_resp_push_begin(resp);
+    const size_t capacity = push.out.to->capacity;
+    bool has_grown;
 
     kv_redis_write_push(&push.out, is_pattern ? 4 : 3);
     kv_redis_write_string(&push.out, kinds[topic->name.scope].message);
@@ -100,7 +94,12 @@ push_message(struct resp_conn *resp, const struct resp_topic *topic, const struc
     }
     kv_redis_write_bulk(&push.out, message->name);
     kv_redis_write_bulk(&push.out, message->payload);
+    has_grown = push.out.to->size > capacity && push.out.to->size >= KV_NET_LARGE_BYTES;
     kv_resp_push_end(resp, &push);
+    /* Each subscriber gets a copy, so all backlogs grow in the same turn. */
+    if (has_grown && kv_conn_is_open(&resp->conn)) {
+        kv_relief_backlog_grew(&resp->conn);
+    }
 }
 
 /* ---------------------------------------------------------------- answers */
@@ -476,8 +475,6 @@ void kv_resp_topic_item(struct resp_conn *resp, struct kv_net_answer *answer, st
         }
     } else if (push.kind == KV_PUSH_BEGUN) {
         confirm(resp, topic);
-    } else if (topic->shared && lacks_memory_for(resp, &push)) {
-        kv_conn_put(&resp->conn, KV_NO_MEMORY);
     } else if (topic->shared) {
         push_message(resp, topic, &push);
     }

@@ -102,15 +102,32 @@ def open_deaf(stack, node, words):
     return connection
 
 
-def test_subscribers_that_do_not_read_are_closed(node):
-    message = b"m" * 10000
-    with contextlib.ExitStack() as stack, node.redis() as client, node.redis() as reader:
-        for _ in range(20):
+@pytest.mark.parametrize("threads", [1, 2])
+@pytest.mark.parametrize("n_deaf", [2, 20, 60])
+def test_subscribers_that_do_not_read_are_closed(tmp_path, threads, n_deaf):
+    """The subscriber that reads stays a little behind, so that its socket is full too."""
+    def publish(first):
+        return answers(client, [("PUBLISH", "c", text(n)) for n in range(first, first + 10)])
+
+    def text(n):
+        return b"%10000d" % n
+
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(
+            capped.Cluster(tmp_path, 256 * MIB, nodes=1, options=[f"--net-threads={threads}"]))
+        node = cluster.nodes[1]
+        client = stack.enter_context(node.redis())
+        for _ in range(n_deaf):
             open_deaf(stack, node, encode("SUBSCRIBE", "c")).recv(100)
-        reader.call("SUBSCRIBE", "c")
-        for _ in range(80):
-            counts = answers(client, [("PUBLISH", "c", message)] * 50)
-            assert all(message in reader.read() for _ in range(50))
+        slow = open_deaf(stack, node, encode("SUBSCRIBE", "c"))
+        reader = stack.enter_context(slow.makefile("rb"))
+        assert b"".join(reader.readline() for _ in range(6)).endswith(b":1\r\n")
+        publish(0)
+        for first in range(10, 4000, 10):
+            counts = publish(first)
+            for n in range(first - 10, first):
+                expected = encode("message", "c", text(n))
+                assert reader.read(len(expected)) == expected, node.last_words()
         assert counts[-1] == b":1\r\n"
 
 

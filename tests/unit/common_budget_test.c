@@ -58,18 +58,24 @@ static void a_client_may_hold_little_until_the_share_is_exhausted(void **state)
 
 static void a_large_backlog_stops_growing_above_the_share(void **state)
 {
-    struct kv_buf large, small;
+    struct kv_buf large, medium, small;
 
     (void)state;
     kv_buf_init(&large, LIMIT);
+    kv_buf_init(&medium, LIMIT);
     kv_buf_init(&small, LIMIT);
-    assert_non_null(kv_budget_reserve(&large, KV_MIB));
-    assert_int_equal(kv_budget_client_bytes(), KV_MIB);
+    assert_non_null(kv_budget_reserve(&large, 4 * KV_MIB));
+    assert_int_equal(kv_budget_client_bytes(), 4 * KV_MIB);
+    assert_non_null(kv_budget_reserve(&medium, KV_MIB));
     kv_budget_charge(KV_BUDGET_REPLIES, 100 * KV_MIB);
-    assert_non_null(kv_budget_reserve(&large, KV_MIB));
-    assert_null(kv_budget_reserve(&large, KV_MIB + 1));
+    assert_non_null(kv_budget_reserve(&large, 4 * KV_MIB));
+    assert_null(kv_budget_reserve(&large, 4 * KV_MIB + 1));
+    assert_non_null(kv_budget_reserve(&medium, 2 * KV_MIB));
+    kv_budget_charge(KV_BUDGET_REPLIES, 50 * KV_MIB);
+    assert_null(kv_budget_reserve(&medium, 2 * KV_MIB + 1));
     assert_non_null(kv_budget_reserve(&small, KV_KIB));
     kv_budget_release(&large);
+    kv_budget_release(&medium);
     kv_budget_release(&small);
 }
 
