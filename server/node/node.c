@@ -437,7 +437,7 @@ static void serve_from_state(struct kv_node *node)
     kv_node_long_reads_turn(node);
     kv_node_serve_streams(node);
     kv_node_backups_turn(node);
-    if (has_work) {
+    if (has_work || node->n_ops > 0) {
         kv_node_spent(node, "streams");
     }
     kv_subscriptions_turn(node);
