@@ -1,8 +1,10 @@
 /* Every byte of a small log flipped, every file cut, extended, removed, copied, swapped: either
  * what was written comes back, or a clean prefix of it where the harm looks like a torn write, or
  * the log is refused by file and offset; never something else. */
+#include "raft/wal/format.h"
 #include "tests/support/wal_rig.h"
 
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -466,6 +468,55 @@ static void a_record_with_another_size_is_not_read(void **state)
     fake_disk_free(disk);
 }
 
+static void a_newer_format_is_refused(void **state)
+{
+    struct fake_disk *disk = make_log(true);
+    char paths[FILES_MAX][128];
+    const size_t n = segments_of(disk, paths);
+    uint64_t size;
+    uint8_t *data = fake_disk_data(disk, paths[n - 1], &size), body[KV_WAL_SEGMENT_HEAD_BYTES];
+    struct kv_wal_record record;
+    struct kv_wal_segment_head head;
+    struct found found;
+
+    (void)state;
+    assert_true(kv_wal_record_decode(kv_slice_of(data, size), 0, &record) > 0);
+    assert_int_equal(kv_wal_segment_head_decode(record.body, &head), 0);
+    head.format_version = 2;
+    kv_wal_segment_head_encode(body, &head);
+    record.body.data = body;
+    kv_wal_record_encode(data, &record, 0);
+    found = recover(disk);
+    assert_int_equal(found.status, KV_WRONG_NODE);
+    assert_non_null(strstr(found.error.message, "format 2"));
+    assert_non_null(strstr(found.error.message, "upgrade"));
+    fake_disk_free(disk);
+}
+
+static void unreadable_files_are_named(void **state)
+{
+    struct fake_disk *disk = make_log(true);
+    const struct found whole = recover(disk);
+    char paths[FILES_MAX][128];
+    const size_t n = segments_of(disk, paths);
+    struct found found;
+
+    (void)state;
+    fake_disk_fail_reads(disk, EIO);
+    found = recover(disk);
+    assert_int_equal(found.status, KV_IO);
+    assert_non_null(strstr(found.error.message, paths[n - 1]));
+    fake_disk_fail_reads(disk, 0);
+    fake_disk_fail_syncs(disk, EIO);
+    assert_int_equal(recover(disk).status, KV_IO);
+    fake_disk_fail_syncs(disk, 0);
+    found = recover(disk);
+    assert_int_equal(found.status, 0);
+    assert_true(found.state.last_index > 0);
+    assert_memory_equal(found.ids, whole.ids, sizeof whole.ids);
+    fake_disk_free(disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -480,6 +531,8 @@ int main(void)
         cmocka_unit_test(forged_records_vouch_for_nothing),
         cmocka_unit_test(another_nodes_log_is_refused),
         cmocka_unit_test(a_record_with_another_size_is_not_read),
+        cmocka_unit_test(a_newer_format_is_refused),
+        cmocka_unit_test(unreadable_files_are_named),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -751,44 +751,6 @@ static void an_idle_second_closes_the_window(void **state)
     assert_int_equal(wal_rig_open(&rig), KV_CORRUPT);
 }
 
-static void a_newer_format_is_refused(void **state)
-{
-    uint64_t size;
-    uint8_t *data, body[KV_WAL_SEGMENT_HEAD_BYTES];
-    struct kv_wal_record record;
-    struct kv_wal_segment_head head;
-
-    (void)state;
-    append_many(1, 10, 100);
-    wal_rig_close(&rig);
-    data = fake_disk_data(disk, "wal/0000000000000001-0000000000000001", &size);
-    assert_true(kv_wal_record_decode(kv_slice_of(data, size), 0, &record) > 0);
-    assert_int_equal(kv_wal_segment_head_decode(record.body, &head), 0);
-    head.format_version = 2;
-    kv_wal_segment_head_encode(body, &head);
-    record.body.data = body;
-    kv_wal_record_encode(data, &record, 0);
-    assert_int_equal(wal_rig_open(&rig), KV_WRONG_NODE);
-    assert_non_null(strstr(rig.error.message, "format 2"));
-    assert_non_null(strstr(rig.error.message, "upgrade"));
-}
-
-static void unreadable_files_are_named(void **state)
-{
-    (void)state;
-    append_many(1, 10, 100);
-    wal_rig_close(&rig);
-    fake_disk_fail_reads(disk, EIO);
-    assert_int_equal(wal_rig_open(&rig), KV_IO);
-    assert_non_null(strstr(rig.error.message, "disk/wal/0000000000000001-0000000000000001"));
-    fake_disk_fail_reads(disk, 0);
-    fake_disk_fail_syncs(disk, EIO);
-    assert_int_equal(wal_rig_open(&rig), KV_IO);
-    fake_disk_fail_syncs(disk, 0);
-    assert_int_equal(wal_rig_open(&rig), 0);
-    expect_log(1, 10);
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -820,8 +782,6 @@ int main(void)
         TEST(what_recovery_found_is_on_disk),
         TEST(the_queue_is_bounded),
         TEST(an_idle_second_closes_the_window),
-        TEST(a_newer_format_is_refused),
-        TEST(unreadable_files_are_named),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

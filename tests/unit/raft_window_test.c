@@ -88,16 +88,21 @@ static size_t n_messages_with_entries(void)
     return n;
 }
 
+static void lead_current_peers(void)
+{
+    replica_rig_lead(&rig);
+    replica_rig_answer_append(&rig, 2, 0, raft_last_index(&rig.replica->raft));
+    replica_rig_answer_append(&rig, 3, 0, raft_last_index(&rig.replica->raft));
+    replica_rig_settle(&rig);
+}
+
 static void a_turn_copies_a_large_entry_once(void **state)
 {
     const size_t size = KV_APPEND_BYTES_MAX + 1;
     uint64_t index, term;
 
     (void)state;
-    replica_rig_lead(&rig);
-    replica_rig_answer_append(&rig, 2, 0, raft_last_index(&rig.replica->raft));
-    replica_rig_answer_append(&rig, 3, 0, raft_last_index(&rig.replica->raft));
-    replica_rig_settle(&rig);
+    lead_current_peers();
     replica_rig_forget(&rig);
     assert_int_equal(kv_replica_propose(rig.replica, raft_calloc(1, size), size, &index, &term), 0);
     assert_false(kv_replica_can_propose(rig.replica, size));
@@ -134,10 +139,7 @@ static void peers_get_heartbeats_while_a_large_entry_waits(void **state)
     uint64_t index, term;
 
     (void)state;
-    replica_rig_lead(&rig);
-    replica_rig_answer_append(&rig, 2, 0, raft_last_index(&rig.replica->raft));
-    replica_rig_answer_append(&rig, 3, 0, raft_last_index(&rig.replica->raft));
-    replica_rig_settle(&rig);
+    lead_current_peers();
     rig.is_preparing = true;
     assert_int_equal(kv_replica_propose(rig.replica, raft_calloc(1, size), size, &index, &term), 0);
     for (int i = 0; i < 3; i++) {
