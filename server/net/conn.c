@@ -190,7 +190,7 @@ int kv_conn_put_buffer(struct kv_conn *conn, struct kv_buf *reply)
     return 0;
 }
 
-int kv_conn_put_shared(struct kv_conn *conn, struct kv_shared *shared)
+int kv_conn_put_shared(struct kv_conn *conn, struct kv_shared *shared, size_t from)
 {
     struct kv_net_large *large = calloc(1, sizeof *large);
 
@@ -198,6 +198,7 @@ int kv_conn_put_shared(struct kv_conn *conn, struct kv_shared *shared)
         return KV_NO_MEMORY;
     }
     large->shared = kv_shared_hold(shared);
+    large->from = from;
     kv_output_add(&conn->out, large);
     return 0;
 }

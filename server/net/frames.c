@@ -34,7 +34,7 @@ static int put_shared(struct kv_conn *conn, uint64_t id, struct kv_shared *item)
     }
     kv_frame_write_header(head, KV_FRAME_STREAM_ITEM, 0, size + item->size);
     status = kv_buf_append(&conn->out.small, head, KV_FRAME_HEADER_BYTES + size);
-    return status == 0 ? kv_conn_put_shared(conn, item) : status;
+    return status == 0 ? kv_conn_put_shared(conn, item, 0) : status;
 }
 
 /* The body goes as it is, behind a header among the small ones. */

@@ -136,8 +136,9 @@ struct kv_net_large *kv_output_deinit(struct kv_output *output)
 
 static struct kv_slice bytes_of(const struct kv_net_large *large)
 {
-    return large->shared ? kv_slice_of(large->shared->data, large->shared->size)
-                         : kv_slice_of(large->buf.data, large->buf.size);
+    return large->shared
+               ? kv_slice_of(large->shared->data + large->from, large->shared->size - large->from)
+               : kv_slice_of(large->buf.data, large->buf.size);
 }
 
 void kv_output_add(struct kv_output *output, struct kv_net_large *large)
@@ -152,7 +153,7 @@ void kv_output_add(struct kv_output *output, struct kv_net_large *large)
     }
     output->last = large;
     output->large_bytes += bytes_of(large).size;
-    output->shared_bytes += large->shared ? large->shared->size : 0;
+    output->shared_bytes += large->shared ? bytes_of(large).size : 0;
 }
 
 static size_t smaller(size_t a, size_t b)

@@ -16,6 +16,7 @@ struct kv_net_large {
     struct kv_net_large *next;
     struct kv_buf buf;        /* its own memory, or ... */
     struct kv_shared *shared; /* ... what many connections send */
+    size_t from;              /* its first byte to send */
     size_t at;                /* so much of the small ones goes before it */
     size_t done;              /* of it, with the socket */
     size_t counted_bytes;     /* as an answer that its client has not taken */

@@ -141,15 +141,22 @@ static bool has_stopped_reading(const struct kv_conn *conn)
            uv_now(thread->loop) - conn->took_ms >= thread->server->options.hello_timeout_ms;
 }
 
+static bool has_backlog(const struct kv_conn *conn)
+{
+    return kv_conn_unread_bytes(conn) >= KV_NET_LARGE_BYTES;
+}
+
+/* Of a connection, whether it may be closed. NULL: any. */
+typedef bool conn_filter(const struct kv_conn *conn);
+
 /* NULL: none holds more than an ordinary client. */
-static struct kv_conn *find_fullest(const struct kv_net_thread *thread, bool only_idle)
+static struct kv_conn *find_fullest(const struct kv_net_thread *thread, conn_filter *filter)
 {
     struct kv_conn *fullest = NULL;
     uint64_t most = KV_CONNECTION_SPARED_BYTES;
 
     for (struct kv_conn *conn = thread->conns; conn; conn = conn->next) {
-        if (!conn->closing && holding_of(conn) > most &&
-            (!only_idle || has_stopped_reading(conn))) {
+        if (!conn->closing && holding_of(conn) > most && (!filter || filter(conn))) {
             fullest = conn;
             most = holding_of(conn);
         }
@@ -182,12 +189,12 @@ static void close_for_memory(struct kv_conn *conn)
 }
 
 /* Some memory comes back only when the handles have closed, so the loop counts for itself. */
-static void close_fullest(struct kv_net_thread *thread, int64_t bytes, bool only_idle)
+static void close_fullest(struct kv_net_thread *thread, int64_t bytes, conn_filter *filter)
 {
     struct kv_conn *conn;
 
     for (unsigned n = 0; bytes > 0 && n < KV_RELIEF_CLOSES_MAX; n++) {
-        conn = find_fullest(thread, only_idle);
+        conn = find_fullest(thread, filter);
         if (!conn) {
             return;
         }
@@ -224,7 +231,7 @@ void kv_relief_backlog_grew(struct kv_conn *conn)
         return;
     }
     if (thread->memory.n_searches++ < KV_RELIEF_CLOSES_MAX) {
-        fullest = find_fullest(thread, false);
+        fullest = find_fullest(thread, has_backlog);
     }
     if (fullest && holding_of(fullest) > holding_of(conn)) {
         close_for_memory(fullest);
@@ -250,7 +257,7 @@ void kv_relief_turn(struct kv_net_thread *thread)
         return;
     }
     trim_all(thread);
-    close_fullest(thread, excess_bytes(), false);
+    close_fullest(thread, excess_bytes(), NULL);
 }
 
 void kv_relief_tick(struct kv_net_thread *thread)
@@ -264,7 +271,7 @@ void kv_relief_tick(struct kv_net_thread *thread)
     if (is_short) {
         trim_all(thread);
     }
-    close_fullest(thread, replies_over > all_over ? replies_over : all_over, true);
+    close_fullest(thread, replies_over > all_over ? replies_over : all_over, has_stopped_reading);
     if (thread->memory.has_slowed) {
         resume_slowed(thread, -all_over);
     }

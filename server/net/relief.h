@@ -32,8 +32,8 @@ void kv_relief_leave(struct kv_conn *conn);
 bool kv_relief_holds_requests(const struct kv_conn *conn);
 /* Tells whether the rest of a large request stays in the socket, until a tick resumes it. */
 bool kv_relief_holds_bytes(struct kv_conn *conn);
-/* A message for it has made its buffer larger. If the turn's end is too late for that, closes the
- * connection that holds most, which may be this one. */
+/* A message for it has taken more memory. If the turn's end is too late for that, closes the
+ * fullest connection that has a backlog, which may be this one. */
 void kv_relief_backlog_grew(struct kv_conn *conn);
 /* Tells whether the connection holds much, and must not get a larger buffer. */
 bool kv_relief_is_flooding(const struct kv_conn *conn);

@@ -3,6 +3,7 @@
 #include "server/front/redis/glob.h"
 #include "server/net/resp_conn.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -52,13 +53,14 @@ struct resp_push kv_resp_push_begin(struct resp_conn *resp)
 
 void kv_resp_push_end(struct resp_conn *resp, const struct resp_push *push)
 {
+    const struct kv_output *out = &resp->conn.out;
     int status = push->out.status;
 
     if (status == 0 && push->out.to == &resp->pipeline.order.held) {
         status = kv_answer_order_add_held(&resp->pipeline.order, push->at);
     }
     if (status == 0 &&
-        resp->conn.out.small.size - resp->conn.out.small_done > KV_CHANNEL_UNREAD_BYTES_MAX) {
+        out->small.size - out->small_done + out->shared_bytes > KV_CHANNEL_UNREAD_BYTES_MAX) {
         status = KV_TOO_LARGE;
     }
     kv_conn_put(&resp->conn, status);
@@ -79,9 +81,24 @@ void kv_resp_push_early(struct resp_conn *resp)
     kv_buf_deinit(&early);
 }
 
+/* The end of the item is sent from the memory that all subscribers share. */
 static void
-push_message(struct resp_conn *resp, const struct resp_topic *topic, const struct kv_push *message)
+write_shared(struct resp_conn *resp, struct kv_redis_out *out, struct kv_shared *item, size_t size)
 {
+    char head[32];
+
+    (void)snprintf(head, sizeof head, "$%zu\r\n", size);
+    kv_redis_write_raw(out, kv_slice_str(head));
+    if (out->status == 0) {
+        out->status = kv_conn_put_shared(&resp->conn, item, item->size - size);
+    }
+    kv_redis_write_raw(out, kv_slice_str("\r\n"));
+}
+
+static void
+push_message(struct resp_conn *resp, const struct resp_topic *topic, struct kv_shared *item)
+{
+    const struct kv_push message = kv_push_of(kv_slice_of(item->data, item->size));
     const bool is_pattern = topic->name.scope == KV_REDIS_PATTERN;
     struct resp_push push = kv_resp_push_begin(resp);
     const size_t capacity = push.out.to->capacity;
@@ -92,11 +109,16 @@ push_message(struct resp_conn *resp, const struct resp_topic *topic, const struc
     if (is_pattern) {
         kv_redis_write_bulk(&push.out, topic->name.text);
     }
-    kv_redis_write_bulk(&push.out, message->name);
-    kv_redis_write_bulk(&push.out, message->payload);
-    has_grown = push.out.to->size > capacity && push.out.to->size >= KV_NET_LARGE_BYTES;
+    kv_redis_write_bulk(&push.out, message.name);
+    if (message.payload.size >= KV_NET_LARGE_BYTES && push.out.to == &resp->conn.out.small) {
+        write_shared(resp, &push.out, item, message.payload.size);
+        has_grown = true;
+    } else {
+        kv_redis_write_bulk(&push.out, message.payload);
+        has_grown = push.out.to->size > capacity && push.out.to->size >= KV_NET_LARGE_BYTES;
+    }
     kv_resp_push_end(resp, &push);
-    /* Each subscriber gets a copy, so all backlogs grow in the same turn. */
+    /* All backlogs grow in the same turn. */
     if (has_grown && kv_conn_is_open(&resp->conn)) {
         kv_relief_backlog_grew(&resp->conn);
     }
@@ -476,7 +498,7 @@ void kv_resp_topic_item(struct resp_conn *resp, struct kv_net_answer *answer, st
     } else if (push.kind == KV_PUSH_BEGUN) {
         confirm(resp, topic);
     } else if (topic->shared) {
-        push_message(resp, topic, &push);
+        push_message(resp, topic, answer->shared);
     }
 }
 

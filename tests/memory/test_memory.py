@@ -131,6 +131,34 @@ def test_subscribers_that_do_not_read_are_closed(tmp_path, threads, n_deaf):
         assert counts[-1] == b":1\r\n"
 
 
+def test_a_large_message_reaches_subscribers_whose_copies_would_not_fit(node):
+    messages = [os.urandom(size) for size in (MIB, 10, 20000, MIB)]
+    expected = b"".join(encode("message", "c", message) for message in messages)
+    with contextlib.ExitStack() as stack, node.redis() as client:
+        readers = [stack.enter_context(node.redis()) for _ in range(300)]
+        for reader in readers:
+            reader.call("SUBSCRIBE", "c")
+        counts = answers(client, [("PUBLISH", "c", message) for message in messages])
+        assert counts == [b":300\r\n"] * 4
+        for reader in readers:
+            assert reader.file.read(len(expected)) == expected
+
+
+def test_large_messages_that_nobody_reads_are_freed(tmp_path):
+    """They come through another node, so the subscribers' node cannot refuse them."""
+    with capped.Cluster(tmp_path, 256 * MIB) as cluster, contextlib.ExitStack() as stack:
+        leader = cluster.leader()
+        node = next(node for node in cluster.nodes.values() if node is not leader)
+        client, reader = stack.enter_context(leader.redis()), stack.enter_context(node.redis())
+        for n in range(200):
+            open_deaf(stack, node, encode("SUBSCRIBE", n % 10)).recv(100)
+        reader.call("SUBSCRIBE", 0)
+        for _ in range(30):
+            for channel in range(10):
+                assert client.call("PUBLISH", channel, b"m" * MIB).startswith(b":")
+            assert reader.read() == encode("message", 0, b"m" * MIB)
+
+
 def test_the_kernel_keeps_little_for_a_client_that_does_not_read(node):
     def unsent_bytes():
         rows = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()]
