@@ -218,7 +218,7 @@ static bool holds_less_than_mean(const struct kv_net_thread *thread)
     for (unsigned i = 0; i < server->n_threads; i++) {
         bytes += atomic_load_explicit(&server->threads[i].memory.held_bytes, memory_order_relaxed);
     }
-    return thread->memory.held_bytes < bytes / server->n_threads;
+    return thread->memory.held_bytes * server->n_threads < bytes;
 }
 
 void kv_relief_backlog_grew(struct kv_conn *conn)
