@@ -340,7 +340,7 @@ void kv_conn_put(struct kv_conn *conn, int status);
 void kv_conn_put_large(struct kv_conn *conn, struct kv_net_answer *answer);
 /* Takes the memory of a reply that was made on this thread. KV_NO_MEMORY. */
 int kv_conn_put_buffer(struct kv_conn *conn, struct kv_buf *reply) KV_MUST_CHECK;
-/* Of a large item that other connections send, too, from that byte on. KV_NO_MEMORY. */
+/* Queues a large item that other connections share, from the offset `from`. KV_NO_MEMORY. */
 int kv_conn_put_shared(struct kv_conn *conn, struct kv_shared *shared, size_t from) KV_MUST_CHECK;
 /* The answer that was put last is one that the room counts as a stream's. */
 void kv_conn_count_stream(struct kv_conn *conn, size_t bytes);

@@ -152,6 +152,7 @@ void kv_output_add(struct kv_output *output, struct kv_net_large *large)
         output->first = large;
     }
     output->last = large;
+    output->n_large++;
     output->large_bytes += bytes_of(large).size;
     output->shared_bytes += large->shared ? bytes_of(large).size : 0;
 }
@@ -225,6 +226,7 @@ struct kv_net_large *kv_output_drop(struct kv_output *output, size_t size)
         size -= n;
         if (large && output->small_done == large->at && large->done == bytes_of(large).size) {
             output->first = large->next;
+            output->n_large--;
             output->last = output->first ? output->last : NULL;
             large->next = NULL;
             *end = large;

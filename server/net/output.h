@@ -43,6 +43,7 @@ struct kv_output {
     struct kv_net_large *first, *last;
     size_t large_bytes;  /* of these, still to be sent */
     size_t shared_bytes; /* of large_bytes, in memory that others have, too */
+    size_t n_large;
 };
 
 void kv_output_init(struct kv_output *output, size_t max_small_bytes);

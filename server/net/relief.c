@@ -9,7 +9,7 @@
 static void account(struct kv_conn *conn, size_t keep_bytes)
 {
     struct kv_conn_memory *memory = &conn->memory;
-    size_t bytes = conn->protocol_bytes;
+    size_t bytes = conn->protocol_bytes + conn->out.n_large * sizeof(struct kv_net_large);
     size_t held;
 
     bytes += conn->tls.session || conn->tls.handshake ? KV_NET_TLS_STATE_BYTES : 0;
@@ -146,7 +146,7 @@ static bool has_backlog(const struct kv_conn *conn)
     return kv_conn_unread_bytes(conn) >= KV_NET_LARGE_BYTES;
 }
 
-/* Of a connection, whether it may be closed. NULL: any. */
+/* Tells whether a connection may be closed. A NULL filter allows all. */
 typedef bool conn_filter(const struct kv_conn *conn);
 
 /* NULL: none holds more than an ordinary client. */
