@@ -1,5 +1,5 @@
 # libkv: `kv` for our own programs and tests, `kv_shared` and `kv_static` for others; kvctl and kvbench beside it.
-file(GLOB kv_sources CONFIGURE_DEPENDS *.c)
+file(GLOB_RECURSE kv_sources CONFIGURE_DEPENDS lib/*.c)
 
 # The public headers <kv/status.h> and <kv/kv.pb-c.h> are made elsewhere in the tree.
 set(kv_headers ${CMAKE_CURRENT_BINARY_DIR}/include)
@@ -16,7 +16,7 @@ set_target_properties(kv PROPERTIES POSITION_INDEPENDENT_CODE ON)
 target_include_directories(kv PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/include ${kv_headers})
 target_link_libraries(kv PUBLIC kvproto PRIVATE kvtls PkgConfig::UV PkgConfig::LZ4 Threads::Threads)
 
-# Rises with each change of a struct that programs know (tests/integration/test_libkv_released.py compares). It begins the
+# Rises with each change of a struct that programs know (tests/integration/clients/test_libkv_released.py compares). It begins the
 # file's name, so that an installation leaves the library of older programs where it is.
 set(kv_soversion 10)
 # Only what an installed header declares, or libkv.map names, is exported.
@@ -40,8 +40,7 @@ target_link_options(kv_shared PRIVATE -Wl,--version-script=${kv_exports})
 # suit only the compiler that made them.
 get_target_property(common_sources kvcommon KV_LIBKV_SOURCES)
 get_target_property(tls_sources kvtls SOURCES)
-get_target_property(proto_sources kvproto SOURCES)
-list(FILTER proto_sources INCLUDE REGEX "[.]c$")
+get_target_property(proto_sources kvproto KV_LIBKV_SOURCES)
 add_library(kv_static STATIC ${kv_sources} ${common_sources} ${tls_sources} ${proto_sources}
                              $<TARGET_OBJECTS:kvproto_messages>)
 set_target_properties(kv_static PROPERTIES
@@ -71,7 +70,7 @@ if(NOT KV_PROGRAMS)
 endif()
 
 # kvctl's parts are a library, so that tests/unit/kvctl_*_test.c reach them.
-file(GLOB kvctl_sources CONFIGURE_DEPENDS kvctl/*.c)
+file(GLOB_RECURSE kvctl_sources CONFIGURE_DEPENDS kvctl/*.c)
 list(FILTER kvctl_sources EXCLUDE REGEX "/main\\.c$")
 if(kvctl_sources)
     add_library(kvkvctl STATIC ${kvctl_sources})
@@ -83,7 +82,7 @@ if(kvctl_sources)
 endif()
 
 # The load generator.
-file(GLOB kvbench_sources CONFIGURE_DEPENDS kvbench/*.c)
+file(GLOB_RECURSE kvbench_sources CONFIGURE_DEPENDS kvbench/*.c)
 add_executable(kvbench ${kvbench_sources})
 target_link_libraries(kvbench PRIVATE kvproto kvtls PkgConfig::NGHTTP2)
 

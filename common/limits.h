@@ -311,7 +311,7 @@
 #define KV_NET_RENDER_BYTES (64 * KV_KIB) /* a reply that is rendered at once: 10 ms of numbers */
 #define KV_NET_BATCH_BYTES (1 * KV_MIB)   /* a batch of requests; then the next is begun */
 
-/* --- connections without ids of requests (server/net/pipeline.h) --- */
+/* --- connections without ids of requests (server/net/pipeline/pipeline.h) --- */
 #define KV_PIPELINE_GROUP_MAX 128u            /* commands in one transaction: about 0.1 ms */
 #define KV_PIPELINE_GROUP_BYTES (16 * KV_KIB) /* of their words: fewer than a request may have */
 #define KV_PIPELINE_GROUP_REPLY_BYTES (128 * KV_KIB) /* their replies wait for no room */
@@ -449,7 +449,7 @@
 #define KV_SCRIPT_BYTES_MAX (1 * KV_MIB)       /* of the commands; the last one may exceed it */
 #define KV_SCRIPT_REPLY_BYTES_MAX (4 * KV_MIB) /* of the reads; reads beyond it are sent again */
 
-/* --- payloads and files of redis (proto/rdb) --- */
+/* --- payloads and files of redis (proto/redis/rdb) --- */
 #define KV_RDB_PACK_BYTES_MAX (64 * KV_MIB)    /* of a listpack, held whole; usually 8 KiB */
 #define KV_RDB_GROUP_BYTES_MAX (1024 * KV_MIB) /* of one group, held whole: 19 million pending */
 /* To decode the payloads of one EXEC: twice what the largest write of plain elements takes. */

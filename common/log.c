@@ -1,6 +1,6 @@
 #include "common/log.h"
 #include "common/format.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 #include <pthread.h>
 #include <stdarg.h>

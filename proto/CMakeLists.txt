@@ -28,23 +28,22 @@ add_library(kvproto_generated STATIC)
 target_link_libraries(kvproto_generated PUBLIC kvproto_messages)
 
 file(GLOB kvproto_sources CONFIGURE_DEPENDS *.c)
-if(NOT kvproto_sources)
-    add_library(kvproto INTERFACE)
-    target_link_libraries(kvproto INTERFACE kvcommon kvproto_generated)
-    return()
-endif()
+list(FILTER kvproto_sources EXCLUDE REGEX "/log_copy[.]c$")
 add_library(kvproto STATIC ${kvproto_sources} ${generated}/gates.inc)
 set_target_properties(kvproto PROPERTIES POSITION_INDEPENDENT_CODE ON)
 target_link_libraries(kvproto PUBLIC kvcommon kvproto_generated PRIVATE PkgConfig::LZ4)
+set_target_properties(kvproto PROPERTIES KV_LIBKV_SOURCES "${kvproto_sources}")
 
-# The payloads and files of redis, for server/front/redis and kvctl.
 if(KV_PROGRAMS)
-    file(GLOB kvrdb_sources CONFIGURE_DEPENDS rdb/*.c)
-    add_library(kvrdb STATIC ${kvrdb_sources})
-    target_link_libraries(kvrdb PUBLIC kvproto PRIVATE PkgConfig::ISAL)
+    # libkv does without this file, and so without its library.
+    target_sources(kvproto PRIVATE log_copy.c)
+    # Commands, payloads and files of Redis; pure.
+    file(GLOB_RECURSE kvredis_sources CONFIGURE_DEPENDS redis/*.c)
+    add_library(kvredis STATIC ${kvredis_sources})
+    target_link_libraries(kvredis PUBLIC kvproto PRIVATE PkgConfig::ISAL m)
 endif()
 
-# The messages of etcd's API, for server/front/etcd and kvctl.
+# The messages of etcd's API, for server/api/etcd/services and kvctl.
 add_custom_command(
     OUTPUT ${generated}/etcd.pb-c.c ${generated}/etcd.pb-c.h
     COMMAND ${KV_PROTOC_C} --proto_path=${CMAKE_CURRENT_SOURCE_DIR} --c_out=${generated} etcd.proto

@@ -3,8 +3,8 @@
 #include "common/assert.h"
 #include "common/fiber.h"
 #include "common/format.h"
-#include "common/number.h"
-#include "common/text.h"
+#include "common/text/number.h"
+#include "common/text/text.h"
 
 #include <inttypes.h>
 #include <math.h>

@@ -7,7 +7,7 @@
 #ifndef KV_PROTO_JSON_H
 #define KV_PROTO_JSON_H
 
-#include "common/base64.h"
+#include "common/text/base64.h"
 
 #include <protobuf-c/protobuf-c.h>
 

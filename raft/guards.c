@@ -3,8 +3,8 @@
 #include "common/reached.h"
 
 #include "common/limits.h"
-#include "raft/configuration.h"
-#include "raft/members.h"
+#include "raft/members/configuration.h"
+#include "raft/members/members.h"
 
 /* What the core of 0.22.1 puts into its own results. */
 enum { RESULT_VERSION = 2 };

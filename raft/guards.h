@@ -2,11 +2,11 @@
  * (docs/internals/raft.md, "Guards", gives what happens without each). Each is one small pure
  * function with its number; raft/replica_*.c calls them.
  *
- * Guards 6 and 22 are in raft/members.h, guard 7 is in raft/replica_members.c. Guard 17 is of
- * demotions, which kvd does not have. Guard 18 (what is
- * proposed but not committed is bounded) is kv_guard_18_may_propose; guard 19 (order per peer and
- * connection, nothing older re-sent) is kept by the outbox and the transport; guard 20 has its
- * timer half here. Guard 21 lets a leader's pipelines be. */
+ * Guards 6 and 22 are in raft/members/members.h, guard 7 is in raft/replica_members.c. Guard 17 is
+ * of demotions, which kvd does not have. Guard 18 (what is proposed but not committed is bounded)
+ * is kv_guard_18_may_propose; guard 19 (order per peer and connection, nothing older re-sent) is
+ * kept by the outbox and the transport; guard 20 has its timer half here. Guard 21 lets a leader's
+ * pipelines be. */
 #ifndef KV_RAFT_GUARDS_H
 #define KV_RAFT_GUARDS_H
 

@@ -1,6 +1,6 @@
 #include "raft/member_status.h"
 
-#include "raft/members.h"
+#include "raft/members/members.h"
 #include "raft/replica_internal.h"
 
 /* Entries that are no longer in the log come as a snapshot. */

@@ -4,7 +4,7 @@
 #include "common/budget.h"
 #include "common/format.h"
 #include "common/reached.h"
-#include "raft/joining.h"
+#include "raft/members/joining.h"
 #include "raft/peer_codec.h"
 #include "raft/replica_internal.h"
 

@@ -13,7 +13,7 @@
 #include "proto/peer.pb-c.h"
 #include "raft/confirm.h"
 #include "raft/io/env.h"
-#include "raft/members.h"
+#include "raft/members/members.h"
 #include "raft/snapshot/state.h"
 #include "raft/wal/wal.h"
 
@@ -103,10 +103,10 @@ struct kv_replica_options {
 };
 
 /* Locks the directory and recovers the log. An empty directory takes part in the founding of a
- * cluster first (raft/identity.h), which several members need the network for. Consensus starts by
- * itself once all is on disk. Errors of kv_meta_open, kv_identity_read and kv_wal_open; KV_INVALID
- * when the log's members are others. After a founding ops->fatal tells them, KV_WRONG_NODE when the
- * cluster has had this member before. */
+ * cluster first (raft/members/identity.h), which several members need the network for. Consensus
+ * starts by itself once all is on disk. Errors of kv_meta_open, kv_identity_read and kv_wal_open;
+ * KV_INVALID when the log's members are others. After a founding ops->fatal tells them,
+ * KV_WRONG_NODE when the cluster has had this member before. */
 int kv_replica_open(const struct kv_replica_options *options,
                     struct kv_replica **ret_replica,
                     struct kv_error *ret_error) KV_MUST_CHECK;

@@ -1,7 +1,7 @@
 /* Hands committed entries up, in order and once, from the cache or read back from the log. */
 #include "common/assert.h"
 #include "common/reached.h"
-#include "raft/configuration.h"
+#include "raft/members/configuration.h"
 #include "raft/replica_internal.h"
 #include "raft/wal/format.h"
 

@@ -2,7 +2,7 @@
  * this node was away. */
 #include "common/log.h"
 #include "common/reached.h"
-#include "common/spelling.h"
+#include "common/text/spelling.h"
 #include "raft/replica_internal.h"
 
 #include <inttypes.h>

@@ -2,7 +2,7 @@
  * members. The log is opened only then. */
 #include "common/log.h"
 #include "common/reached.h"
-#include "raft/joining.h"
+#include "raft/members/joining.h"
 #include "raft/replica_internal.h"
 
 #include <inttypes.h>

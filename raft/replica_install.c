@@ -5,7 +5,7 @@
 #include "common/assert.h"
 #include "common/log.h"
 #include "common/reached.h"
-#include "raft/configuration.h"
+#include "raft/members/configuration.h"
 #include "raft/peer_codec.h"
 #include "raft/replica_internal.h"
 

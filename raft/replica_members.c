@@ -3,8 +3,8 @@
 #include "common/assert.h"
 #include "common/log.h"
 #include "common/reached.h"
-#include "raft/joining.h"
 #include "raft/member_status.h"
+#include "raft/members/joining.h"
 #include "raft/replica_internal.h"
 
 #include <inttypes.h>

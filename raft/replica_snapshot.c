@@ -2,7 +2,7 @@
  * core, and releases the log. */
 #include "common/log.h"
 #include "common/reached.h"
-#include "raft/configuration.h"
+#include "raft/members/configuration.h"
 #include "raft/peer_codec.h"
 #include "raft/replica_internal.h"
 

@@ -2,8 +2,8 @@
 #include "common/assert.h"
 #include "common/log.h"
 #include "common/reached.h"
-#include "raft/configuration.h"
-#include "raft/meta.h"
+#include "raft/members/configuration.h"
+#include "raft/members/meta.h"
 #include "raft/replica_internal.h"
 
 #include <inttypes.h>

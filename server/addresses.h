@@ -2,8 +2,8 @@
 #ifndef KV_ADDRESSES_H
 #define KV_ADDRESSES_H
 
+#include "server/config/config.h"
 #include "server/net/server.h"
-#include "server/node/config.h"
 
 struct kv_addresses {
     char client[KV_PEER_ADDRESS_BYTES];

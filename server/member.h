@@ -7,8 +7,8 @@
 #define KV_MEMBER_H
 
 #include "common/status.h"
-#include "raft/io/transport.h"
-#include "server/node/config.h"
+#include "raft/transport/transport.h"
+#include "server/config/config.h"
 
 struct kv_disk_posix;
 

@@ -1,8 +1,8 @@
 #include "server/memory.h"
 
-#include "common/available.h"
-#include "common/blocks.h"
 #include "common/budget.h"
+#include "common/memory/available.h"
+#include "common/memory/blocks.h"
 #include "server/machine/memory.h"
 
 #include <malloc.h>

@@ -1,7 +1,7 @@
 #include "server/notify.h"
 
 #include "common/limits.h"
-#include "server/net/pages.h"
+#include "server/api/admin/pages.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 #include "server/ports.h"
 
-#include "common/available.h"
 #include "common/format.h"
 #include "common/log.h"
+#include "common/memory/available.h"
 
 #include <errno.h>
 #include <string.h>

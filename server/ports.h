@@ -2,8 +2,8 @@
 #ifndef KV_SERVER_PORTS_H
 #define KV_SERVER_PORTS_H
 
+#include "server/config/config.h"
 #include "server/net/server.h"
-#include "server/node/config.h"
 #include "server/security.h"
 
 /* 0: not open. */

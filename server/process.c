@@ -1,9 +1,9 @@
 #include "server/process.h"
 
-#include "common/available.h"
-#include "common/blocks.h"
 #include "common/limits.h"
 #include "common/log.h"
+#include "common/memory/available.h"
+#include "common/memory/blocks.h"
 #include "server/notify.h"
 #include "server/ports.h"
 

@@ -2,7 +2,7 @@
 #ifndef KV_PROCESS_H
 #define KV_PROCESS_H
 
-#include "server/node/config.h"
+#include "server/config/config.h"
 
 /* The most connections that are open at once, beside max-connections. 0: the usual limit. */
 struct kv_descriptors {
@@ -31,7 +31,7 @@ uint64_t kv_process_data_limit(const struct kv_config *config);
 /* Until kv_process_started, SIGTERM and SIGINT end the process at once with exit code 0 and a line
  * in the log: a start that reads a long log answers nobody. The service manager hears that it goes
  * on (notify.h). Other threads are to be started after this call, which starts that of
- * common/blocks.h. KV_IO. */
+ * common/memory/blocks.h. KV_IO. */
 int kv_process_starts(void) KV_MUST_CHECK;
 /* From here on the loop's own handlers see these signals, one that came just now too. */
 void kv_process_started(void);

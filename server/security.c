@@ -1,7 +1,7 @@
 #include "server/security.h"
 
-#include "common/available.h"
 #include "common/log.h"
+#include "common/memory/available.h"
 
 #include <time.h>
 enum { CORES_FOR_MORE_THREADS = 8, CORES_PER_THREAD = 4 };

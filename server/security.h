@@ -4,10 +4,10 @@
 #define KV_SECURITY_H
 
 #include "proto/kv.pb-c.h"
-#include "server/net/audit_log.h"
+#include "server/config/config.h"
+#include "server/config/config_open_to.h"
 #include "server/net/security.h"
-#include "server/node/config.h"
-#include "server/node/config_open_to.h"
+#include "server/net/usage/audit_log.h"
 
 struct kv_security {
     struct kv_net_security net; /* for the ports; each pointer is NULL where TLS is off */

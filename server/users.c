@@ -2,12 +2,12 @@
 
 #include "common/format.h"
 #include "common/log.h"
-#include "common/text.h"
-#include "raft/meta.h"
+#include "common/text/text.h"
+#include "raft/members/meta.h"
 #include "server/machine/access/users.h"
-#include "server/net/logins.h"
-#include "server/net/password.h"
-#include "server/net/token.h"
+#include "server/net/auth/logins.h"
+#include "server/net/auth/password.h"
+#include "server/net/auth/token.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -3,9 +3,9 @@
 #ifndef KV_USERS_H
 #define KV_USERS_H
 
-#include "raft/io/transport.h"
+#include "raft/transport/transport.h"
+#include "server/config/config.h"
 #include "server/net/server.h"
-#include "server/node/config.h"
 
 /* Borrowed until the stop. */
 struct kv_users_host_parts {

@@ -2,7 +2,7 @@
 
 #include "common/format.h"
 #include "common/log.h"
-#include "common/spelling.h"
+#include "common/text/spelling.h"
 #include "server/machine/access/users.h"
 #include "server/process.h"
 

@@ -6,7 +6,7 @@
 set(KV_TEST_PATIENCE 1 CACHE STRING "Factor of the tests' time limits")
 # Stand-ins for disk, network and clock, for the tests of the layers that reach the outside through
 # raft/io/env.h.
-file(GLOB support_sources CONFIGURE_DEPENDS support/*.c)
+file(GLOB_RECURSE support_sources CONFIGURE_DEPENDS support/*.c)
 if(support_sources)
     add_library(kv_test_support STATIC ${support_sources})
     target_link_libraries(kv_test_support PUBLIC kvraft PRIVATE PkgConfig::CMOCKA Kv::Raft PkgConfig::UV)
@@ -22,6 +22,8 @@ function(kv_add_cmocka_test kind source)
         set(target kv)
     elseif(library STREQUAL "sim")
         set(target kv_sim_check)
+    elseif(library STREQUAL "node")
+        set(target kvoffline)
     endif()
     if(NOT TARGET ${target})
         return()
@@ -46,7 +48,7 @@ function(kv_add_cmocka_test kind source)
 endfunction()
 
 foreach(kind unit property)
-    file(GLOB sources CONFIGURE_DEPENDS ${kind}/*_test.c)
+    file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${kind}/*_test.c)
     if(sources AND NOT CMOCKA_FOUND)
         message(FATAL_ERROR "cmocka is not installed: run deploy/deps --test, or configure with -DBUILD_TESTING=OFF")
     endif()
@@ -55,14 +57,14 @@ foreach(kind unit property)
     endforeach()
 endforeach()
 add_test(NAME unit/gates COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} -DBINARY=${CMAKE_CURRENT_BINARY_DIR}
-                                 -P ${CMAKE_CURRENT_SOURCE_DIR}/unit/gates_test.cmake)
+                                 -P ${CMAKE_CURRENT_SOURCE_DIR}/unit/proto/gates_test.cmake)
 add_test(NAME unit/commands COMMAND ${CMAKE_COMMAND} -DCC=${CMAKE_C_COMPILER} -DSOURCE=${CMAKE_SOURCE_DIR}
-                                    -DBINARY=${CMAKE_BINARY_DIR} -P ${CMAKE_CURRENT_SOURCE_DIR}/unit/commands_test.cmake)
+                                    -DBINARY=${CMAKE_BINARY_DIR} -P ${CMAKE_CURRENT_SOURCE_DIR}/unit/proto/commands_test.cmake)
 set_tests_properties(unit/gates unit/commands PROPERTIES LABELS unit TIMEOUT 60)
 # They compare pages of docs/ with the tables of options, and of commands of redis.
 target_compile_definitions(node_config_test PRIVATE KV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 target_compile_definitions(redis_docs_test PRIVATE KV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-target_sources(client_script_test PRIVATE support/request_text.c)
+target_sources(client_script_test PRIVATE support/c/machine/request_text.c)
 # It reads tests/scenarios.
 target_compile_definitions(client_scenarios_test PRIVATE KV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 # Logs of the releases, and what their machines made of them.
@@ -80,9 +82,8 @@ foreach(test machine_memory_test raft_files_memory_test)
 endforeach()
 
 # A raft/ whose memory the test gives, but for what queues writes for the log: without memory for that it asserts.
-file(GLOB scarce_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/raft/*.c ${CMAKE_SOURCE_DIR}/raft/wal/*.c
-     ${CMAKE_SOURCE_DIR}/raft/snapshot/*.c)
-list(FILTER scarce_sources EXCLUDE REGEX "/raft/(inspect|wal/(wal|segments)[.])[^/]*$")
+file(GLOB_RECURSE scarce_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/raft/*.c)
+list(FILTER scarce_sources EXCLUDE REGEX "/raft/(io/|transport/|offline/inspect|wal/(wal|segments)[.])[^/]*$")
 target_sources(raft_memory_test PRIVATE ${scarce_sources})
 target_compile_definitions(raft_memory_test PRIVATE malloc=scarce_malloc calloc=scarce_calloc realloc=scarce_realloc
                                                     raft_malloc=scarce_malloc)
@@ -91,8 +92,7 @@ target_link_libraries(raft_memory_test PRIVATE ${scarce_libraries})
 
 # Its node is compiled anew, so that whatever gives it memory can refuse (node_memory_test.c).
 if(TARGET node_memory_test)
-    file(GLOB node_sources ${CMAKE_SOURCE_DIR}/server/node/*.c)
-    list(FILTER node_sources EXCLUDE REGEX "/(config|inspect)[a-z_]*[.]c$")
+    file(GLOB_RECURSE node_sources ${CMAKE_SOURCE_DIR}/server/node/*.c)
     target_sources(node_memory_test PRIVATE ${node_sources})
     target_link_libraries(node_memory_test PRIVATE PkgConfig::XXHASH)
     set_source_files_properties(${node_sources} PROPERTIES COMPILE_DEFINITIONS
@@ -102,11 +102,11 @@ kv_machine_open=scarce_machine_open;kv_machine_view_open=scarce_view_open;kv_mac
 endif()
 
 # A program of libkv's locks, barriers, elections and flags that the integration tests direct.
-add_executable(kv_coordination_play integration/coordination_play.c)
+add_executable(kv_coordination_play integration/clients/coordination_play.c)
 target_link_libraries(kv_coordination_play PRIVATE kv)
 
 # Many clients of libkv that overload a node.
-add_executable(kv_crowd integration/crowd.c)
+add_executable(kv_crowd integration/cluster/crowd.c)
 target_link_libraries(kv_crowd PRIVATE kv PkgConfig::UV)
 
 # What the pytest files run or install. tests/break/run builds only this for them.
@@ -117,7 +117,7 @@ add_dependencies(pytest_programs kvd kvctl kvbench kv_shared kv_static kv_coordi
 # Debian's Python, since the modules come from Debian packages. Further arguments: test properties.
 function(kv_add_pytest label file timeout_s)
     file(RELATIVE_PATH path ${CMAKE_CURRENT_SOURCE_DIR} ${file})
-    string(REGEX REPLACE "(.*)/test_(.*)\\.py$" "\\1/\\2" name ${path})
+    string(REGEX REPLACE "^([a-z]+).*/test_(.*)\\.py$" "\\1/\\2" name ${path})
     string(REPLACE "/" "." report ${name})
     math(EXPR timeout_s "${timeout_s} * ${KV_TEST_PATIENCE}")
     add_test(NAME ${name}
@@ -135,8 +135,7 @@ function(kv_add_pytest label file timeout_s)
         KV_CROWD_BIN=${CMAKE_BINARY_DIR}/tests/kv_crowd
         KV_CHECK_HISTORY_BIN=${CMAKE_BINARY_DIR}/tests/sim/kv_check_history
         PYTHONDONTWRITEBYTECODE=1)
-    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout_s} ${ARGN} ENVIRONMENT "${environment}"
-                         ENVIRONMENT_MODIFICATION "PYTHONPATH=path_list_prepend:${CMAKE_CURRENT_SOURCE_DIR}/support")
+    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout_s} ${ARGN} ENVIRONMENT "${environment}")
     if(PROCESSORS IN_LIST ARGN)
         set_property(TEST ${name} APPEND PROPERTY LABELS alone)
     endif()
@@ -144,7 +143,7 @@ endfunction()
 
 # More than there are: no other test runs meanwhile. tests/run finds these tests by their second label, alone.
 set(alone PROCESSORS 1000)
-file(GLOB pytest_files CONFIGURE_DEPENDS layers/test_*.py integration/test_*.py fault/test_*.py fuzz/test_*.py memory/test_*.py)
+file(GLOB_RECURSE pytest_files CONFIGURE_DEPENDS layers/test_*.py integration/test_*.py fault/test_*.py fuzz/test_*.py memory/test_*.py)
 foreach(file ${pytest_files})
     if(file MATCHES "/layers/")
         kv_add_pytest(unit ${file} 60)
@@ -188,7 +187,7 @@ foreach(bench machine_bench large_bench wait_bench)
     add_executable(${bench} bench/${bench}.c)
     target_link_libraries(${bench} PRIVATE kvmachine)
 endforeach()
-add_executable(access_bench bench/access_bench.c support/request_text.c)
+add_executable(access_bench bench/access_bench.c support/c/machine/request_text.c)
 target_link_libraries(access_bench PRIVATE kvmachine)
 add_executable(sockets_bench bench/sockets_bench.c)
 target_link_libraries(sockets_bench PRIVATE kvcommon Threads::Threads)

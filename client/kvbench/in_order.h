@@ -2,7 +2,7 @@
 #ifndef KVBENCH_IN_ORDER_H
 #define KVBENCH_IN_ORDER_H
 
-#include "client/kvbench/target.h"
+#include "client/kvbench/targets/target.h"
 
 /* Returns the size of the reply at p. 0: it is not whole yet. */
 typedef size_t (*reply_size_fn)(const uint8_t *p, size_t size, bool *ret_is_error);

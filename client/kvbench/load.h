@@ -2,7 +2,7 @@
 #ifndef KVBENCH_LOAD_H
 #define KVBENCH_LOAD_H
 
-#include "client/kvbench/target.h"
+#include "client/kvbench/targets/target.h"
 
 struct options;
 

@@ -2,8 +2,8 @@
 #include "client/kvbench/load.h"
 #include "client/kvbench/support.h"
 #include "common/limits.h"
-#include "common/spelling.h"
-#include "common/text.h"
+#include "common/text/spelling.h"
+#include "common/text/text.h"
 
 #include <errno.h>
 #include <getopt.h>

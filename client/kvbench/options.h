@@ -2,7 +2,7 @@
 #ifndef KVBENCH_OPTIONS_H
 #define KVBENCH_OPTIONS_H
 
-#include "client/kvbench/target.h"
+#include "client/kvbench/targets/target.h"
 #include "tls/context.h"
 
 enum { ENDPOINTS_MAX = 16 };

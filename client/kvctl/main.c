@@ -1,4 +1,4 @@
-#include "client/kvctl/stream.h"
+#include "client/kvctl/data/stream.h"
 #include "common/standard.h"
 
 #include <signal.h>

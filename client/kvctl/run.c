@@ -1,9 +1,9 @@
 /* The program but its process: what commands share, and how one is run. */
-#include "client/blocking.h"
-#include "client/kvctl/columns.h"
-#include "client/kvctl/complete.h"
-#include "client/kvctl/login.h"
-#include "client/kvctl/stream.h"
+#include "client/kvctl/cli/login.h"
+#include "client/kvctl/data/stream.h"
+#include "client/kvctl/output/columns.h"
+#include "client/kvctl/shell/complete.h"
+#include "client/lib/blocking.h"
 #include "common/format.h"
 #include "proto/commands.h"
 

@@ -1,6 +1,6 @@
 /* The commands that are not of one type; those are beside their functions, in commands_*.c. */
+#include "client/kvctl/admin/save.h"
 #include "client/kvctl/kvctl.h"
-#include "client/kvctl/save.h"
 
 #define B KVCTL_BIT
 #define SELECT KVCTL_RANGE_OPTIONS

@@ -108,7 +108,7 @@ enum kv_net_class {
                        themselves; each may be lost without the others */
 };
 
-/* What a node says of its cluster at each hello (raft/identity.h). */
+/* What a node says of its cluster at each hello (raft/members/identity.h). */
 struct kv_net_identity {
     uint64_t cluster_id; /* 0: it is being founded */
     uint64_t number;     /* of the node's directory */

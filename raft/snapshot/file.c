@@ -3,7 +3,7 @@
 
 #include "common/assert.h"
 #include "common/crc32c.h"
-#include "common/xxh3.h"
+#include "common/math/xxh3.h"
 #include "raft/snapshot/internal.h"
 
 #include <errno.h>

@@ -66,7 +66,7 @@ int kv_snapshot_reader_open(const struct kv_disk *disk,
                             uint64_t cluster_id,
                             struct kv_snapshot_reader **ret_reader,
                             struct kv_error *ret_error) KV_MUST_CHECK;
-/* Accepts the padding of common/backup_padding.h after the trailer. It is not read: the trailer's
+/* Accepts the padding of proto/backup_padding.h after the trailer. It is not read: the trailer's
  * hash covers all data. */
 void kv_snapshot_reader_allow_padding(struct kv_snapshot_reader *reader);
 /* Borrowed from the reader. */

@@ -3,9 +3,9 @@
 #include "raft/snapshot/file.h"
 
 #include "common/assert.h"
-#include "common/backup_padding.h"
 #include "common/crc32c.h"
-#include "common/xxh3.h"
+#include "common/math/xxh3.h"
+#include "proto/backup_padding.h"
 #include "raft/snapshot/internal.h"
 
 #include <errno.h>

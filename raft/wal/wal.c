@@ -2,7 +2,7 @@
 #include "raft/wal/wal.h"
 
 #include "common/assert.h"
-#include "common/blocks.h"
+#include "common/memory/blocks.h"
 #include "common/reached.h"
 #include "raft/wal/internal.h"
 

@@ -1,7 +1,7 @@
 /* Files that are given in the place of a backup. */
 #include "server/backups/folder.h"
 
-#include "common/log_copy.h"
+#include "proto/log_copy.h"
 
 #include <fcntl.h>
 #include <string.h>

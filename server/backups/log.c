@@ -1,12 +1,12 @@
-/* The copy of the log beside a backup (common/log_copy.h): its entries, their dates, its end. */
+/* The copy of the log beside a backup (proto/log_copy.h): its entries, their dates, its end. */
 #define _GNU_SOURCE /* memmem */
 #include "server/backups/folder.h"
 
 #include "common/format.h"
 #include "common/limits.h"
-#include "common/log_copy.h"
 #include "proto/entry.h"
 #include "proto/log.pb-c.h"
+#include "proto/log_copy.h"
 #include "proto/needs.h"
 
 #include <errno.h>

@@ -15,8 +15,8 @@
 
 #include "common/bytes.h"
 #include "common/status.h"
-#include "server/machine/commands/access.h"
-#include "server/machine/commands/cache.h"
+#include "server/machine/commands/cluster/access.h"
+#include "server/machine/commands/cluster/cache.h"
 #include "server/machine/commands/requests.h"
 #include "server/machine/state/state.h"
 

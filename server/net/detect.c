@@ -1,7 +1,7 @@
 #include "server/net/detect.h"
 
-#include "server/net/etcd/gateway.h"
-#include "server/net/etcd/http2.h"
+#include "server/api/etcd/gateway.h"
+#include "server/net/http/http2.h"
 #include "server/net/net_internal.h"
 
 #include <string.h>

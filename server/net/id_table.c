@@ -1,4 +1,4 @@
-#include "server/net/frames.h"
+#include "server/api/native/frames.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 #include "server/net/listen.h"
 
-#include "raft/io/transport.h"
-#include "raft/io/transport_listen.h"
+#include "raft/transport/transport.h"
+#include "raft/transport/transport_listen.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -1,9 +1,9 @@
 #include "server/net/metrics.h"
 
-#include "common/available.h"
 #include "common/format.h"
+#include "common/memory/available.h"
+#include "server/api/admin/pages.h"
 #include "server/net/net_internal.h"
-#include "server/net/pages.h"
 
 #include <inttypes.h>
 #include <stdio.h>

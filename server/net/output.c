@@ -1,9 +1,9 @@
 #include "server/net/output.h"
 
 #include "common/assert.h"
-#include "common/blocks.h"
 #include "common/budget.h"
 #include "common/limits.h"
+#include "common/memory/blocks.h"
 
 #include <stdlib.h>
 

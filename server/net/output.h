@@ -7,7 +7,7 @@
 #define KV_NET_OUTPUT_H
 
 #include "common/bytes.h"
-#include "common/shared.h"
+#include "common/memory/shared.h"
 
 #include <stdatomic.h>
 #include <uv.h>

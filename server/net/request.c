@@ -1,7 +1,7 @@
 /* From frames to items for the core, and the answers that the core need not be asked for. Runs on a
  * network thread. */
+#include "server/api/native/frames.h"
 #include "server/net/admit.h"
-#include "server/net/frames.h"
 
 #include <stdlib.h>
 #include <string.h>

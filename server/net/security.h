@@ -2,7 +2,7 @@
 #ifndef KV_NET_SECURITY_H
 #define KV_NET_SECURITY_H
 
-#include "common/open_to.h"
+#include "common/text/open_to.h"
 #include "raft/io/tls_keeper.h"
 
 /* The pointers are borrowed until the port's threads have ended. */

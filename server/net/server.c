@@ -5,7 +5,7 @@
 #include "common/budget.h"
 #include "common/fiber.h"
 #include "common/log.h"
-#include "common/spelling.h"
+#include "common/text/spelling.h"
 #include "proto/pack.h"
 #include "server/net/listen.h"
 #include "server/net/net_internal.h"

@@ -2,7 +2,7 @@
 #include "common/assert.h"
 #include "common/log.h"
 #include "server/net/net_internal.h"
-#include "server/net/pipeline_sessions.h"
+#include "server/net/pipeline/pipeline_sessions.h"
 
 #include <stdio.h>
 #include <stdlib.h>

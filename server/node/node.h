@@ -11,14 +11,14 @@
 #include "common/budget.h"
 #include "common/bytes.h"
 #include "common/limits.h"
-#include "common/shared.h"
+#include "common/memory/shared.h"
 #include "common/status.h"
 #include "proto/kv.pb-c.h"
 #include "raft/io/env.h"
 #include "raft/member_status.h"
 #include "raft/wal/wal.h"
 #include "server/machine/machine.h"
-#include "server/node/push.h"
+#include "server/node/subscriptions/push.h"
 
 #include <stdatomic.h>
 
@@ -197,7 +197,7 @@ int kv_node_open(const struct kv_node_options *options,
 /* When no job is under way, or the process ends. */
 void kv_node_close(struct kv_node *node);
 
-/* What is being applied, in memory that outlives the process (offline/deaths.h). */
+/* What is being applied, in memory that outlives the process (server/offline/deaths.h). */
 struct kv_apply_mark {
     volatile uint64_t entry;   /* its index; 0: none yet */
     volatile uint32_t command; /* its place in the entry from 1, or one of the two values below */

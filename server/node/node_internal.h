@@ -6,11 +6,11 @@
 #include "common/fiber.h"
 #include "common/limits.h"
 #include "raft/replica.h"
-#include "server/node/channel.h"
 #include "server/node/node.h"
-#include "server/node/subscription.h"
-#include "server/node/topic.h"
-#include "server/node/watch.h"
+#include "server/node/subscriptions/channel.h"
+#include "server/node/subscriptions/subscription.h"
+#include "server/node/subscriptions/topic.h"
+#include "server/node/subscriptions/watch.h"
 
 enum kv_op_state {
     KV_OP_NONE,

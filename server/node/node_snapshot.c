@@ -4,9 +4,9 @@
 #include "server/machine/snapshot/snapshot.h"
 
 #include "common/assert.h"
-#include "common/blocks.h"
 #include "common/budget.h"
 #include "common/log.h"
+#include "common/memory/blocks.h"
 #include "common/reached.h"
 #include "server/machine/events/messages.h"
 #include "server/node/node_internal.h"

@@ -1,4 +1,5 @@
-/* Pops that wait, and whether their clients are there (commands/wait.c is what the machine does).
+/* Pops that wait, and whether their clients are there (commands/types/wait.c is what the machine
+ * does).
  *
  * The leader has the op of each client that waits, as the waiter's tag; what came from a client of
  * another node has its op there, too. When a client's connection closes, its op goes, and the

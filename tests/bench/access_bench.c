@@ -2,7 +2,7 @@
  * 1,000, the rule of a put, and the search. */
 #include "common/assert.h"
 #include "server/machine/machine.h"
-#include "tests/support/request_text.h"
+#include "tests/support/c/machine/request_text.h"
 
 #include <stdio.h>
 #include <time.h>

@@ -25,9 +25,8 @@ HOST = "127.0.0.1"
 
 def support(name):
     """Returns a module of tests/support."""
-    folder = str(ROOT / "tests" / "support")
-    if folder not in sys.path:
-        sys.path.append(folder)
+    folders = map(str, ROOT.glob("tests/support/*/"))
+    sys.path += [folder for folder in folders if folder not in sys.path]
     return importlib.import_module(name)
 
 

@@ -3,7 +3,7 @@
 #ifndef KV_FUZZ_DOCUMENTS_H
 #define KV_FUZZ_DOCUMENTS_H
 
-#include "client/kvctl/diff.h"
+#include "client/kvctl/config/diff.h"
 #include "common/assert.h"
 
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  * Input: parts with a zero byte between them: the file, then flags, and variables (KVD_...). */
 #define _GNU_SOURCE /* memfd_create */
 #include "common/assert.h"
-#include "server/node/config_internal.h"
+#include "server/config/config_internal.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  *
  * Input: calls one after the other: a byte for the method, two bytes of size, and the request. */
 #include "proto/frame.h"
-#include "tests/support/etcd_rig.h"
+#include "tests/support/c/net/etcd_rig.h"
 
 enum { HEAD_BYTES = 3, CALLS_MAX = 64, STEP_MS = 100, WORK_LIMIT = 100 };
 

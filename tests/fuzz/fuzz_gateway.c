@@ -2,7 +2,7 @@
  * unpacks. Any message becomes JSON that is read back as the same message. */
 #include "common/assert.h"
 #include "proto/etcd.pb-c.h"
-#include "server/front/etcd/json.h"
+#include "server/api/etcd/services/json.h"
 
 #include <string.h>
 

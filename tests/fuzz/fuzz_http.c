@@ -2,8 +2,8 @@
  * and what it says lies within it. Its query makes a request of the console, or is refused. Its
  * body has the same end, however the bytes come. */
 #include "common/assert.h"
-#include "server/net/console/query.h"
-#include "server/net/http_parse.h"
+#include "server/api/admin/console/query.h"
+#include "server/net/http/http_parse.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* A session of HTTP/2, from any bytes after the client's preface. The first byte of the input says
  * in which pieces they come. The node sends whole frames, and the connection leaves nothing behind.
  */
-#include "tests/support/http2_rig.h"
+#include "tests/support/c/net/http2_rig.h"
 
 enum { HEADER_BYTES = 9, INPUTS_PER_MACHINE = 256, LAST_TURNS = 8, LAST_TYPE = 9 };
 

@@ -3,7 +3,7 @@
  * gives an error with a text, or what it renders from those keys.
  *
  * Input: the document, a zero byte, the template. */
-#include "client/kvctl/template.h"
+#include "client/kvctl/service/template.h"
 #include "documents.h"
 
 #include <string.h>

@@ -4,7 +4,7 @@
  *
  * Input: a letter for the notation (notations[]), a character for --lists and --null (0: the
  * defaults), the text. */
-#include "client/kvctl/txn.h"
+#include "client/kvctl/data/txn.h"
 #include "documents.h"
 
 #include <string.h>

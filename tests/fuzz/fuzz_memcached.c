@@ -1,6 +1,6 @@
 /* What a client of memcached may send, on a machine. Each request is valid, the answers end with a
  * whole line, and neither pieces nor groups change them. A stranger causes no request. */
-#include "tests/support/memcached_rig.h"
+#include "tests/support/c/net/memcached_rig.h"
 
 #include <string.h>
 

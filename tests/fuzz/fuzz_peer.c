@@ -7,11 +7,11 @@
 #include "common/assert.h"
 #include "common/crc32c.h"
 #include "proto/frame.h"
-#include "raft/configuration.h"
 #include "raft/guards.h"
-#include "raft/io/transport_frame.h"
+#include "raft/members/configuration.h"
 #include "raft/peer_codec.h"
 #include "raft/snapshot/file.h"
+#include "raft/transport/transport_frame.h"
 #include "raft/wal/wal.h"
 
 #include <lz4.h>
@@ -22,7 +22,7 @@ enum { INPUT_FRAMES, INPUT_FRAMES_SET_RIGHT, INPUT_MESSAGE, INPUT_REPEATED, N_IN
 enum {
     FROM_ID = 2,
     ARENA_BYTES = 4 * 1024 * 1024, /* as in raft/replica.c */
-    HELLO_BYTES_MAX = 4096,        /* about as in raft/io/transport_conn.c */
+    HELLO_BYTES_MAX = 4096,        /* about as in raft/transport/transport_conn.c */
     N_PIECES = 3,
 };
 

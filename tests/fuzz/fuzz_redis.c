@@ -3,9 +3,9 @@
  * without users, as root, as a user with few rights and as a stranger. An input that begins as an
  * RDB file goes to rdb.h instead. */
 #include "common/assert.h"
-#include "server/front/redis/access.h"
+#include "proto/redis/access.h"
 #include "tests/fuzz/rdb.h"
-#include "tests/support/redis_host.h"
+#include "tests/support/c/net/redis_host.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,8 +4,8 @@
  * The first byte chooses what the rest is: the file as it is, or (odd) head, blocks and trailer
  * that are encoded well, whatever they say, so that the checks behind the checksums are reached. */
 #include "raft/snapshot/file.h"
-#include "tests/support/fake_disk.h"
-#include "tests/support/snapshot_rig.h"
+#include "tests/support/c/raft/fake_disk.h"
+#include "tests/support/c/raft/snapshot_rig.h"
 
 #include "common/crc32c.h"
 
@@ -14,9 +14,9 @@
 #include <xxhash.h>
 
 /* The program is linked with kvraft alone. */
-#include "tests/support/fake_disk.c"
-#include "tests/support/fake_disk_files.c"
-#include "tests/support/snapshot_rig.c"
+#include "tests/support/c/raft/fake_disk.c"
+#include "tests/support/c/raft/fake_disk_files.c"
+#include "tests/support/c/raft/snapshot_rig.c"
 
 enum { FILE_BYTES_MAX = 16384 };
 #define NAME "snap/0000000000000014-0000000000000002"

@@ -4,7 +4,7 @@
  * The first byte chooses what the rest is: raw content of segments, or (odd) records that are
  * encoded well, whatever they say, so that the checks behind the checksums are reached. */
 #include "raft/wal/format.h"
-#include "tests/support/fake_disk.h"
+#include "tests/support/c/raft/fake_disk.h"
 
 #include "raft/wal/scan.h"
 #include "raft/wal/wal.h"
@@ -14,8 +14,8 @@
 #include <string.h>
 
 /* The program is linked with kvraft alone. */
-#include "tests/support/fake_disk.c"
-#include "tests/support/fake_disk_files.c"
+#include "tests/support/c/raft/fake_disk.c"
+#include "tests/support/c/raft/fake_disk_files.c"
 
 enum { FUZZ_SEGMENT_BYTES = 4096, FUZZ_SEGMENTS_MAX = 4 };
 static const uint64_t fuzz_seed = 42;

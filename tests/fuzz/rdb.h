@@ -5,7 +5,7 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
-#include "proto/rdb/rdb.h"
+#include "proto/redis/rdb/rdb.h"
 
 #include <string.h>
 

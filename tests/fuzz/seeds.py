@@ -24,7 +24,7 @@ with tempfile.TemporaryDirectory() as generated:
     import log_pb2 as log
     import peer_pb2 as peer
 
-    sys.path.insert(0, str(ROOT / "tests" / "support"))
+    sys.path[:0] = map(str, ROOT.glob("tests/support/*/"))
     import rdb
 
 

@@ -6,40 +6,47 @@ call, how long files and functions may be. Each function returns a list of compl
     layers.py symbols redis|etcd|memcached|machine|raft|node ARCHIVE
 """
 
+import collections
 import pathlib
 import re
 import subprocess
 import sys
 
-# Layer -> what it may include besides itself.
+APIS = [f"server/api/{path.name}" for path in pathlib.Path(__file__).parents[2].glob("server/api/*/")]
+BELOW_NODE = ["common", "tls", "proto", "server/machine", "raft"]
+BELOW_APIS = [*BELOW_NODE, "server/node", "server/net"]
+# Layer -> what it may include besides itself. A path belongs to the longest name that it begins with.
 LAYERS = {
     "common": [],
     "tls": ["common"],
     "proto": ["common"],
-    "server/front": ["common", "proto"],
-    "server/machine": ["common", "proto"],
+    "proto/redis": ["common", "proto"],
+    "server/machine": ["common", "proto", "proto/redis"],
     "raft": ["common", "tls", "proto"],
     # It reads the formats of snapshots, for kvd and for kvctl.
     "server/backups": ["common", "proto", "server/machine", "raft"],
-    "server/node": ["common", "tls", "proto", "server/machine", "raft", "server/backups"],
-    "server/net": ["common", "tls", "proto", "server/front", "server/machine", "raft", "server/node"],
+    "server/config": ["common", "tls", "raft"],
+    "server/node": BELOW_NODE,
+    "server/offline": [*BELOW_NODE, "server/node", "server/backups", "server/config"],
+    "server/net": [*BELOW_APIS, "proto/redis", *APIS],
+    **{api: [*BELOW_APIS, "proto/redis"] for api in APIS},
+    "server/api/etcd": [*BELOW_APIS, "server/api/admin"],
     # The program itself: what is in server/ but in no folder of it.
-    "server": ["common", "tls", "proto", "server/machine", "raft", "server/node", "server/net"],
-    "client": ["common", "tls", "proto"],
+    "server": [*BELOW_APIS, *APIS, "server/config", "server/offline"],
+    "client/include": [],
+    "client/lib": ["common", "tls", "proto"],
+    "client/kvctl": ["common", "tls", "proto", "proto/redis", "client/lib", "server/backups"],
+    "client/kvbench": ["common", "tls", "proto"],
 }
 # The same within a layer: folder -> the folders beside it that it may include. No folder includes a
-# header from above it; what lies above may include every folder.
+# header from above it; what lies above may include every folder. A folder that is not named here is
+# a part of what lies above.
 ROOMS = {
-    # A protocol each.
-    "server/front": {
-        "redis": [],
-        "etcd": [],
-        "memcached": [],
-    },
     "raft": {
         "io": [],
         "wal": ["io"],
         "snapshot": ["io"],
+        "transport": ["io"],
     },
     "server/machine": {
         "store": [],
@@ -53,15 +60,10 @@ ROOMS = {
         "snapshot": ["store", "types", "coordination", "access", "state"],
     },
 }
-# File -> a layer that it alone may include. kvctl pipe translates the commands of redis as a node does,
-# and kvctl import matches its patterns. kvctl snapshot list reads a folder as kvd restore does.
-EXCEPTIONS = {"client/kvctl/pipe_redis.c": "server/front", "client/kvctl/move_keys.c": "server/front",
-              "client/kvctl/snapshot_list.c": "server/backups"}
-# Folder -> a folder of another layer that it may include. Scripts call the commands of redis.
-BRIDGES = {"server/machine/script": "server/front/redis", "server/machine/commands": "server/front/redis"}
 # The replica carries opaque bytes: the public API is none of its business.
 FORBIDDEN_INCLUDES = {"raft": ["proto/kv.pb-c.h"]}
 
+MAX_FOLDER_FILES = 32
 MAX_FILE_LINES = 800
 MAX_FUNCTION_LINES = 70
 
@@ -95,29 +97,25 @@ ADAPTERS = {
     "memcached": None,
     "machine": None,
     "raft": re.compile(r"(acceptor|crypto_pool|tls_keeper|transport|disk_posix|worker|wakeup)"),
-    # Of server/node the core is node*.c; the rest (configuration) runs before it.
-    "node": re.compile(r"(?!node)"),
+    "node": None,
 }
 
 
 def layer_of(path):
     """The layer that a path from the root belongs to, or None."""
-    for layer in LAYERS:
-        if path == layer or path.startswith(layer + "/"):
-            return layer
-    return None
+    return max((layer for layer in LAYERS if path.startswith(layer + "/")), key=len, default=None)
 
 
 def room_of(layer, path):
     """The folder of the layer that a path lies in; empty: it lies above them."""
     room = path.removeprefix(layer + "/").rpartition("/")[0]
-    return room.split("/")[0]
+    return room.split("/")[0] if room.split("/")[0] in ROOMS.get(layer, {}) else ""
 
 
 def may_enter(layer, path, included):
     """Whether a file may include another one of its layer."""
     room, target = room_of(layer, path), room_of(layer, included)
-    return layer not in ROOMS or room in ("", target) or target in ROOMS[layer].get(room, [])
+    return room in ("", target) or target in ROOMS[layer][room]
 
 
 def sources(root):
@@ -139,9 +137,7 @@ def check_includes(root):
             target = layer_of(included)
             if target is None and not (root / included).exists():
                 continue  # beside the file itself
-            if BRIDGES.get(name.rpartition("/")[0]) == included.rpartition("/")[0]:
-                continue
-            if target is None or target not in (layer, *LAYERS[layer], EXCEPTIONS.get(name)):
+            if target is None or target not in (layer, *LAYERS[layer]):
                 complaints.append(f"{name}: {layer} may not include {included}")
             elif target == layer and not may_enter(layer, name, included):
                 complaints.append(f"{name}: {room_of(layer, name)}/ may not include {included}")
@@ -167,6 +163,17 @@ def check_lengths(root):
                                       f"at most {MAX_FUNCTION_LINES}")
                 start = None
     return complaints
+
+
+def check_folders(root):
+    """Corpora, fixtures and patches are data, and do not count."""
+    counts = collections.Counter(
+        path.parent.relative_to(root).as_posix()
+        for top in ("common", "tls", "proto", "raft", "server", "client", "tests")
+        for path in (root / top).rglob("*") if path.is_file())
+    data = re.compile(r"tests/(fuzz/corpus|fixtures|break)/|.*/(__pycache__|node_modules)")
+    return [f"{folder}: {n} files, at most {MAX_FOLDER_FILES}" for folder, n in counts.items()
+            if n > MAX_FOLDER_FILES and not data.match(folder)]
 
 
 def plain_symbol(symbol):

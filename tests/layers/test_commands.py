@@ -77,7 +77,7 @@ def test_a_new_one_waits_for_its_version(first_release):
 
 
 def test_nodes_answer_theirs():
-    sources = read("server/node/*.c")
+    sources = read("server/node/**/*.c")
     lack = missing(OF_NODES, lambda _, tag: re.search(rf"KV__REQUEST__COMMAND_{tag}\b", sources))
     assert [name for name in lack if name != "watch"] == [], "nothing in server/node answers them"
 
@@ -93,7 +93,7 @@ def test_libkv_has_a_function():
 
 
 def test_kvctl_has_a_command():
-    sources = read("client/kvctl/*.c")
+    sources = read("client/kvctl/**/*.c")
     lack = missing(
         OF_CLIENTS,
         lambda name, tag: re.search(rf"KV__REQUEST__COMMAND_{tag}\b|\bkv_{name}\(", sources),
@@ -103,23 +103,23 @@ def test_kvctl_has_a_command():
 
 def test_the_guide_has_the_commands_of_kvctl():
     guide = read("docs/guide/*.md")
-    names = re.findall(r'\{\.name = "([^"]+)",\n', read("client/kvctl/*.c"))
+    names = re.findall(r'\{\.name = "([^"]+)",\n', read("client/kvctl/**/*.c"))
     lack = [name for name in names if not re.search(rf"\b{name}\b", guide)]
     assert len(names) > 100 and lack == [], "name them in docs/guide, for types in types.md"
 
 
 def test_tests_ask_for_each():
     commands = [(name, tag) for name, tag in OF_CLIENTS if name not in SETTINGS]
-    words = read("tests/integration/test_kvctl_words.py")
+    words = read("tests/integration/kvctl/test_kvctl_words.py")
     lack = missing(
         commands, lambda name, _: name in OF_FILES or re.search(rf"['\"]{name} ?\{{", words)
     )
     assert lack == [], "add what kvctl makes of its words to test_kvctl_words.py"
-    programs = read("tests/unit/client_*_test.c")
+    programs = read("tests/unit/**/client_*_test.c")
     lack = missing(commands, lambda name, _: function_of(name) in programs)
     assert lack == [], "add what libkv asks and returns to a test of tests/unit/client_*"
-    machine = read(*(f"tests/{folder}/machine_*.c" for folder in ("unit", "property", "support")))
-    real = read("tests/integration/*.py").replace(words, "")
+    machine = read(*(f"tests/{folder}/**/machine_*.c" for folder in ("unit", "property", "support")))
+    real = read("tests/integration/*/*.py").replace(words, "")
     lack = missing(
         commands,
         lambda name, tag: re.search(rf"\b(KV__REQUEST__COMMAND_)?{tag}\b", machine)

@@ -14,7 +14,7 @@ ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).pare
 BUILD = pathlib.Path(os.environ.get("KVD_BUILD_DIR", ROOT / "build" / "dev"))
 
 ARCHIVES = {
-    "redis": BUILD / "server" / "libkvredis.a",
+    "redis": BUILD / "proto" / "libkvredis.a",
     "etcd": BUILD / "server" / "libkvetcd.a",
     "memcached": BUILD / "server" / "libkvmemcached.a",
     "machine": BUILD / "server" / "libkvmachine.a",
@@ -31,6 +31,15 @@ def test_files_and_functions_are_short():
     assert layers.check_lengths(ROOT) == []
 
 
+def test_folders_are_small(tmp_path):
+    assert layers.check_folders(ROOT) == []
+    (tmp_path / "raft").mkdir()
+    for number in range(33):
+        assert layers.check_folders(tmp_path) == []
+        (tmp_path / "raft" / f"{number}.c").touch()
+    assert layers.check_folders(tmp_path) == ["raft: 33 files, at most 32"]
+
+
 @pytest.mark.parametrize("part", sorted(ARCHIVES))
 def test_core_calls_nothing_outside(part):
     assert layers.check_symbols(part, ARCHIVES[part]) == []
@@ -39,7 +48,7 @@ def test_core_calls_nothing_outside(part):
 @pytest.mark.parametrize("path, included", [
     ("common/arena.c", "proto/frame.h"),
     ("proto/frame.c", "server/machine/machine.h"),
-    ("server/machine/store/tree.c", "raft/wal/wal.h"),
+    ("server/machine/store/tree/tree.c", "raft/wal/wal.h"),
     ("raft/wal/read.c", "raft/replica.h"),
     ("raft/snapshot/fetch.c", "raft/wal/wal.h"),
     ("raft/io/worker.c", "raft/snapshot/file.h"),
@@ -47,17 +56,18 @@ def test_core_calls_nothing_outside(part):
     ("raft/replica.c", "server/node/node.h"),
     ("raft/replica.c", "proto/kv.pb-c.h"),
     ("server/node/node.c", "server/net/listener.h"),
-    ("server/front/redis/string.c", "server/machine/machine.h"),
-    ("server/machine/store/tree.c", "server/front/redis/redis.h"),
-    ("server/machine/script/call.c", "server/front/etcd/etcd.h"),
+    ("proto/redis/data/string.c", "server/machine/machine.h"),
+    ("server/node/node.c", "proto/redis/redis.h"),
+    ("server/api/memcached/conn.c", "server/api/redis/resp_conn.h"),
+    ("server/machine/script/call.c", "server/api/etcd/services/etcd.h"),
     ("server/machine/script/call.c", "server/machine/state/internal.h"),
-    ("server/machine/store/tree.c", "server/machine/types/collection.h"),
+    ("server/machine/store/tree/tree.c", "server/machine/types/collection.h"),
     ("server/machine/types/list.c", "server/machine/commands/command.h"),
     ("server/machine/types/list.c", "server/machine/machine.h"),
-    ("server/machine/commands/list.c", "server/machine/machine.h"),
-    ("server/machine/commands/list.c", "server/machine/snapshot/snapshot.h"),
-    ("client/session.c", "raft/io/env.h"),
-    ("client/kvctl/main.c", "server/node/config.h"),
+    ("server/machine/commands/types/list.c", "server/machine/machine.h"),
+    ("server/machine/commands/types/list.c", "server/machine/snapshot/snapshot.h"),
+    ("client/lib/core/session.c", "raft/io/env.h"),
+    ("client/kvctl/main.c", "server/config/config.h"),
 ])
 def test_wrong_arrow_is_found(tmp_path, path, included):
     source = tmp_path / path
@@ -73,7 +83,7 @@ def test_right_arrows_pass(tmp_path):
     assert layers.check_includes(tmp_path) == []
 
 
-@pytest.mark.parametrize("path", ["server/machine/machine.c", "server/machine/commands/list.c"])
+@pytest.mark.parametrize("path", ["server/machine/machine.c", "server/machine/commands/types/list.c"])
 def test_right_arrows_within_a_layer_pass(tmp_path, path):
     source = tmp_path / path
     source.parent.mkdir(parents=True)

@@ -13,25 +13,25 @@ def applies(patch: pathlib.Path) -> bool:
 
 
 def test_each_patch_applies() -> None:
-    patches = sorted((ROOT / "tests" / "break").glob("*.patch"))
+    patches = sorted((ROOT / "tests" / "break").rglob("*.patch"))
     assert len(patches) > 100
     assert [patch.name for patch in patches if not applies(patch)] == [], \
         "write these again: docs/internals/testing.md, Planted faults"
 
 
 def test_a_stale_patch_is_seen(tmp_path: pathlib.Path) -> None:
-    text = (ROOT / "tests" / "break" / "applied-twice.patch").read_text()
+    text = (ROOT / "tests" / "break" / "raft" / "applied-twice.patch").read_text()
     (tmp_path / "stale.patch").write_text(text.replace("\n-    r->", "\n-    other->"))
     assert not applies(tmp_path / "stale.patch")
 
 
 def test_each_patch_names_tests_that_exist():
-    files = {"ctest": "{}/{}.c", "pytest": "{}/test_{}.py"}
+    files = {"ctest": "{}/**/{}.c", "pytest": "{}/**/test_{}.py"}
     missing = [
         f"{patch.name}: {kind} {folder}/{name}"
-        for patch in sorted((ROOT / "tests" / "break").glob("*.patch"))
+        for patch in sorted((ROOT / "tests" / "break").rglob("*.patch"))
         for kind, folder, name in re.findall(r"^Found-by: (ctest|pytest) (\w+)/(\w+)",
                                              patch.read_text(), re.MULTILINE)
-        if not (ROOT / "tests" / files[kind].format(folder, name)).exists()
+        if not any((ROOT / "tests").glob(files[kind].format(folder, name)))
     ]
     assert not missing

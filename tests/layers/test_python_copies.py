@@ -64,7 +64,7 @@ def test_every_command_is_sent():
 
 
 def test_every_method_is_tested():
-    tests = "".join(path.read_text() for path in ROOT.glob("tests/integration/test_python*.py"))
+    tests = "".join(path.read_text() for path in ROOT.glob("tests/integration/*/test_python*.py"))
     methods = [name for name in dir(kvd.Client) if not name.startswith("_")]
     assert [name for name in methods if not re.search(rf"\.{name}\b", tests)] == []
     assert methods == [name for name in dir(kvd.AsyncClient) if not name.startswith("_")]

@@ -1,28 +1,15 @@
 # What judges a recorded history; the simulator and the fault tests link it.
-add_library(kv_sim_check STATIC
-    check.c
-    describe.c
-    history.c
-    linear.c
-    linear_search.c
-    model.c
-    replay.c
-    replay_gaps.c
-    touch.c)
+file(GLOB check_sources CONFIGURE_DEPENDS check/linear/*.c)
+list(FILTER check_sources EXCLUDE REGEX "/check_history[.]c$")
+add_library(kv_sim_check STATIC ${check_sources})
 target_link_libraries(kv_sim_check PUBLIC kvproto PRIVATE PkgConfig::XXHASH)
 
 # Judges what the tests of real processes recorded.
-add_executable(kv_check_history check_history.c)
+add_executable(kv_check_history check/linear/check_history.c)
 target_link_libraries(kv_check_history PRIVATE kv_sim_check PkgConfig::JANSSON)
 
 # The simulator: kvsim runs seeds.
-set(kvsim_sources
-    access.c amounts.c calls.c checkers.c differ.c follow.c follow_topics.c lives.c locks.c oracle.c policy.c queues.c
-    ranges.c real_time.c resume.c shape.c sim.c sim_client.c sim_copies.c sim_disk.c sim_fault.c sim_follow.c sim_large.c
-    sim_lives.c sim_load.c sim_locks.c sim_login.c sim_members.c sim_net.c sim_node.c sim_profile.c sim_queue.c
-    sim_resume.c sim_scripts.c sim_server.c sim_settings.c sim_snapshots.c sim_split.c sim_spoil.c sim_strikes.c
-    sim_streams.c sim_topics.c sim_types.c sim_users.c sim_versions.c sim_watch.c truth.c
-    sim_bits.c etcd_claims.c sim_etcd.c sim_etcd_host.c)
+file(GLOB kvsim_sources CONFIGURE_DEPENDS world/*.c load/*.c check/*.c)
 add_library(kvsim_core STATIC ${kvsim_sources})
 target_link_libraries(kvsim_core PUBLIC kv_sim_check kv_test_support kvnet kvnode kvraft kvmachine kv
                                         PRIVATE PkgConfig::XXHASH PkgConfig::PROTOBUF_C Kv::Raft)
@@ -30,11 +17,8 @@ add_executable(kvsim kvsim.c)
 target_compile_definitions(kvsim PRIVATE KVSIM_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 target_link_libraries(kvsim PRIVATE kvsim_core Kv::Raft PkgConfig::PROTOBUF_C)
 
-add_executable(sim_checkers_test checkers_test.c)
-target_link_libraries(sim_checkers_test PRIVATE kvsim_core PkgConfig::CMOCKA PkgConfig::PROTOBUF_C)
-add_test(NAME sim/checkers COMMAND sim_checkers_test)
-foreach(name oracle follow topics lives access)
-    add_executable(sim_${name}_test ${name}_test.c)
+foreach(name checkers oracle follow topics lives access)
+    add_executable(sim_${name}_test check/controls/${name}_test.c)
     target_link_libraries(sim_${name}_test PRIVATE kvsim_core PkgConfig::CMOCKA PkgConfig::PROTOBUF_C)
     add_test(NAME sim/${name} COMMAND sim_${name}_test)
 endforeach()

@@ -1,6 +1,6 @@
 /* kvsim: runs the simulator for one seed or many, says what failed and how to see it again. */
 #define _GNU_SOURCE /* fork, alarm of shrinking */
-#include "tests/sim/sim.h"
+#include "tests/sim/world/sim.h"
 
 #include "common/assert.h"
 #include "common/log.h"

@@ -1,6 +1,7 @@
 /* Users, roles and the cluster's mode. Part of the state, without history: changed by committed
- * entries only. This is the table; the commands are in commands/user.c and commands/role.c, the
- * check in commands/access.c. Core thread. Without memory the process ends (machine.h). */
+ * entries only. This is the table; the commands are in commands/cluster/user.c and
+ * commands/cluster/role.c, the check in commands/cluster/access.c. Core thread. Without memory the
+ * process ends (machine.h). */
 #ifndef KV_MACHINE_USERS_H
 #define KV_MACHINE_USERS_H
 

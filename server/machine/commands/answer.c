@@ -1,6 +1,6 @@
 /* What a command answers with: memory, limits of a reply, and records as the protocol has them. */
 #include "common/assert.h"
-#include "common/number.h"
+#include "common/text/number.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/notices.h"
 

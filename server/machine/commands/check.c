@@ -1,7 +1,7 @@
 /* What can be told of a request without the state. */
 #include "common/assert.h"
 #include "common/fiber.h"
-#include "common/xxh3.h"
+#include "common/math/xxh3.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/memory.h"
 

@@ -1,6 +1,6 @@
 /* The commands for one consumer group, except its read. */
 #include "common/reached.h"
-#include "server/machine/commands/stream.h"
+#include "server/machine/commands/types/stream.h"
 
 /* ---------------------------------------------------------------- the group */
 

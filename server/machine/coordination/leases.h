@@ -8,7 +8,7 @@
 
 #include "common/status.h"
 #include "server/machine/store/heap.h"
-#include "server/machine/store/tree.h"
+#include "server/machine/store/tree/tree.h"
 
 struct kv_machine_lease {
     struct kv_heap_item item; /* deadline; its number is the id */

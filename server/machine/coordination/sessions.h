@@ -3,9 +3,9 @@
  * acknowledgements as in its section on sessions of LogCabin). Part of the state: changed by
  * committed entries only, times are cluster times.
  *
- * This is the table; what a stamp means is commands/session.c. Ids ascend and are never used again,
- * so an id below the counter that is not here belongs to a session that has ended. Core thread.
- * Memory that cannot be had aborts the process (machine.h). */
+ * This is the table; what a stamp means is commands/cluster/session.c. Ids ascend and are never
+ * used again, so an id below the counter that is not here belongs to a session that has ended. Core
+ * thread. Memory that cannot be had aborts the process (machine.h). */
 #ifndef KV_MACHINE_SESSIONS_H
 #define KV_MACHINE_SESSIONS_H
 

@@ -13,7 +13,7 @@
 #ifndef KV_MACHINE_TOPICS_H
 #define KV_MACHINE_TOPICS_H
 
-#include "server/machine/store/tree.h"
+#include "server/machine/store/tree/tree.h"
 
 /* Of a message: those of one revision are numbered from 0 in the order of their publication. */
 struct kv_topic_position {

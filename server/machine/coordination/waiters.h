@@ -3,8 +3,8 @@
  * session that has no answer yet; it ends when it is served, at its deadline, when it is cancelled,
  * and with its session. While its client is away it is parked: then it gets nothing, and ends soon.
  *
- * This is the table; what the commands do with it is commands/wait.c. Core thread. Memory that
- * cannot be had aborts the process (machine.h). */
+ * This is the table; what the commands do with it is commands/types/wait.c. Core thread. Memory
+ * that cannot be had aborts the process (machine.h). */
 #ifndef KV_MACHINE_WAITERS_H
 #define KV_MACHINE_WAITERS_H
 

@@ -2,7 +2,7 @@
  * values, of a large one by the records of its elements. */
 #include "server/machine/events/internal.h"
 
-#include "server/machine/commands/stream.h"
+#include "server/machine/commands/types/stream.h"
 #include "server/machine/store/elements_index.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/collection.h"

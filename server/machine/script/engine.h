@@ -5,7 +5,7 @@
 #ifndef KV_MACHINE_SCRIPT_ENGINE_H
 #define KV_MACHINE_SCRIPT_ENGINE_H
 
-#include "common/sha1.h"
+#include "common/math/sha1.h"
 #include "server/machine/access/rights.h"
 #include "server/machine/script/stored.h"
 #include "server/machine/store/store.h"

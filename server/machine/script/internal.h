@@ -3,9 +3,9 @@
 #ifndef KV_MACHINE_SCRIPT_INTERNAL_H
 #define KV_MACHINE_SCRIPT_INTERNAL_H
 
-#include "server/front/redis/access.h"
+#include "proto/redis/access.h"
 #include "server/machine/script/engine.h"
-#include "server/machine/script/vm.h"
+#include "server/machine/script/lua/vm.h"
 
 #include <lauxlib.h>
 

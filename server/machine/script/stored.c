@@ -2,7 +2,7 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
-#include "common/sha1.h"
+#include "common/math/sha1.h"
 #include "server/machine/store/memory.h"
 
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #include "server/machine/script/internal.h"
 
 #include "common/assert.h"
-#include "common/decimal.h"
+#include "common/math/decimal.h"
 
 #include <math.h>
 #include <stdlib.h>

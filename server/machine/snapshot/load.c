@@ -3,7 +3,7 @@
 
 #include "common/assert.h"
 #include "common/format.h"
-#include "common/xxh3.h"
+#include "common/math/xxh3.h"
 #include "server/machine/snapshot/load_internal.h"
 
 #include <inttypes.h>

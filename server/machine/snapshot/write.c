@@ -2,7 +2,7 @@
 #include "server/machine/snapshot/snapshot.h"
 
 #include "common/assert.h"
-#include "common/xxh3.h"
+#include "common/math/xxh3.h"
 #include "server/machine/snapshot/access.h"
 #include "server/machine/snapshot/format.h"
 #include "server/machine/state/internal.h"

@@ -18,7 +18,7 @@
 struct kv_script_engine;
 struct kv_trial_refusal;
 
-/* The origin of a request, as of the state in which it runs (commands/access.c). */
+/* The origin of a request, as of the state in which it runs (commands/cluster/access.c). */
 struct kv_caller {
     uint64_t identity;
     Kv__AuthMode mode;

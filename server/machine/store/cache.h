@@ -6,7 +6,7 @@
 #define KV_MACHINE_CACHE_H
 
 #include "proto/kv.pb-c.h"
-#include "server/machine/store/tree.h"
+#include "server/machine/store/tree/tree.h"
 
 struct kv_store;
 struct kv_cache_reads;

@@ -10,7 +10,7 @@
 #ifndef KV_MACHINE_HISTORY_H
 #define KV_MACHINE_HISTORY_H
 
-#include "server/machine/store/tree.h"
+#include "server/machine/store/tree/tree.h"
 
 struct kv_history_chunk;
 

@@ -6,7 +6,7 @@
 #ifndef KV_MACHINE_QUOTAS_H
 #define KV_MACHINE_QUOTAS_H
 
-#include "server/machine/store/tree.h"
+#include "server/machine/store/tree/tree.h"
 
 enum kv_quota_amount { KV_QUOTA_KEYS, KV_QUOTA_BYTES, KV_QUOTA_LEASED_KEYS, KV_QUOTA_AMOUNTS };
 

@@ -8,7 +8,7 @@
 #include <string.h>
 /* Most inputs are short: a call would cost as much as the hash. */
 #define XXH_INLINE_ALL
-#include "common/xxh3.h"
+#include "common/math/xxh3.h"
 
 const char *kv_machine_type_name(enum kv_machine_type type)
 {

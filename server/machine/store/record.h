@@ -5,7 +5,7 @@
 
 #include "common/bytes.h"
 #include "common/limits.h"
-#include "common/slabs.h"
+#include "common/memory/slabs.h"
 
 #include <stdbool.h>
 #include <stddef.h>

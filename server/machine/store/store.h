@@ -15,7 +15,7 @@
 #include "server/machine/store/history.h"
 #include "server/machine/store/notices.h"
 #include "server/machine/store/quotas.h"
-#include "server/machine/store/tree.h"
+#include "server/machine/store/tree/tree.h"
 
 /* Large collections that no read can see any more, in the order in which they are freed. A ring. */
 struct kv_dropped {

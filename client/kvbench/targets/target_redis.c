@@ -1,0 +1,127 @@
+#include "client/kvbench/in_order.h"
+#include "common/text/number.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const char *const names[] = {
+    [OPERATION_PUT] = "SET",
+    [OPERATION_GET] = "GET",
+    [OPERATION_COUNTER_ADD] = "INCRBY",
+    [OPERATION_HASH_SET] = "HSET",
+    [OPERATION_ZSET_ADD] = "ZADD",
+    [OPERATION_ZSET_RANK] = "ZREVRANK",
+    [OPERATION_LIST_PUSH] = "RPUSH",
+    [OPERATION_LIST_POP] = "LPOP",
+};
+/* Those whose last word is the value. */
+static const unsigned values =
+    1u << OPERATION_PUT | 1u << OPERATION_HASH_SET | 1u << OPERATION_LIST_PUSH;
+
+static int append_head(struct kv_buf *out, char type, size_t number)
+{
+    char head[1 + KV_INT64_DIGITS_MAX + 2] = {type};
+    size_t size = 1 + kv_int64_format((int64_t)number, head + 1);
+
+    head[size++] = '\r';
+    head[size++] = '\n';
+    return kv_buf_append(out, head, size);
+}
+
+static int append_bulk(struct kv_buf *out, struct kv_slice bytes)
+{
+    int status = append_head(out, '$', bytes.size);
+
+    status = status ? status : kv_buf_append(out, bytes.data, bytes.size);
+    return status ? status : kv_buf_append(out, "\r\n", 2);
+}
+
+static int append_command(struct kv_buf *out, const struct kv_slice *words, size_t n_words)
+{
+    int status = append_head(out, '*', n_words);
+
+    for (size_t i = 0; i < n_words && status == 0; i++) {
+        status = append_bulk(out, words[i]);
+    }
+    return status;
+}
+
+static struct kv_slice word(const char *text)
+{
+    return kv_slice_of(text, strlen(text));
+}
+
+static int redis_open(struct bench_conn *conn)
+{
+    if (in_order_open(conn) != 0) {
+        return KV_NO_MEMORY;
+    }
+    if (conn->user) {
+        const struct kv_slice words[] = {word("AUTH"), word(conn->user), word(conn->password)};
+
+        return append_command(&conn->out, words, 3);
+    }
+    conn->ready = true;
+    return 0;
+}
+
+static int redis_encode(struct bench_conn *conn, unsigned slot, const struct bench_request *request)
+{
+    struct kv_slice words[4];
+    size_t n_words = 0;
+    char score[32];
+
+    words[n_words++] = word(names[request->operation]);
+    words[n_words++] = request->key;
+    if (request->operation == OPERATION_ZSET_ADD) {
+        snprintf(score, sizeof score, "%.17g", request->score);
+        words[n_words++] = word(score);
+    } else if (request->operation == OPERATION_COUNTER_ADD) {
+        words[n_words++] = word("1");
+    }
+    if (request->element.size > 0) {
+        words[n_words++] = request->element;
+    }
+    if (values & 1u << request->operation) {
+        words[n_words++] = request->value;
+    }
+    in_order_add(conn, slot);
+    return append_command(&conn->out, words, n_words);
+}
+
+static size_t reply_size(const uint8_t *p, size_t size, bool *ret_is_error)
+{
+    const uint8_t *end = memchr(p, '\n', size);
+    size_t line;
+    long length;
+
+    if (!end) {
+        return 0;
+    }
+    line = (size_t)(end - p) + 1;
+    *ret_is_error = p[0] == '-';
+    if (p[0] != '$') {
+        return line;
+    }
+    length = strtol((const char *)p + 1, NULL, 10);
+    if (length < 0) {
+        return line;
+    }
+    return size >= line + (size_t)length + 2 ? line + (size_t)length + 2 : 0;
+}
+
+static int redis_parse(struct bench_conn *conn, completed_fn completed)
+{
+    return in_order_parse(conn, reply_size, completed);
+}
+
+/* A limiter would be a script of one's own. */
+const struct target target_redis = {
+    .name = "redis",
+    .operations = ((1u << (OPERATION_LIST_POP + 1)) - 1) & ~(1u << OPERATION_LIMITER),
+    .open = redis_open,
+    .close = in_order_close,
+    .encode = redis_encode,
+    .parse = redis_parse,
+};

@@ -1,0 +1,222 @@
+/* kvctl snapshot list and --keep: the backups of a folder, as `kvd restore` sees them. */
+#include "client/kvctl/admin/save.h"
+#include "client/kvctl/config/config.h"
+#include "common/format.h"
+#include "common/write_out.h"
+#include "server/backups/folder.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+/* ---------------------------------------------------------------- list */
+
+static void print_time(FILE *out, const char *name, int64_t time_ms)
+{
+    fprintf(out, ",\"%s\":\"%s\"", name, kv_time_text(time_ms).text);
+}
+
+static void print_backup(FILE *out, const struct kv_folder_backup *backup)
+{
+    fprintf(out,
+            "{\"file\":\"%s\",\"cluster_id\":\"%" PRIu64 "\",\"first_revision\":%" PRId64
+            ",\"last_revision\":%" PRId64 ",\"last_revision_exact\":%s",
+            backup->name,
+            backup->cluster_id,
+            backup->first.revision,
+            backup->last.revision,
+            backup->is_end_open ? "false" : "true");
+    print_time(out, "first_time", backup->first.time_ms);
+    print_time(out, "last_time", backup->last.time_ms);
+    if (backup->twice_until_ms != 0) {
+        print_time(out, "ambiguous_from", backup->twice_from_ms);
+        print_time(out, "ambiguous_until", backup->twice_until_ms);
+    }
+    if (backup->log_fault.status != 0) {
+        fputs(",\"log_error\":", out);
+        kvctl_print_json_string(out, backup->log_fault.message);
+    }
+    fputc('}', out);
+}
+
+static void print_gap(FILE *out, const struct kv_folder_backup *backup)
+{
+    int64_t first, last;
+
+    fprintf(out,
+            "{\"other_cluster\":%s",
+            backup->gap_from->lineage != backup->lineage ? "true" : "false");
+    if (kv_folder_gap_revisions(backup, &first, &last)) {
+        fprintf(out, ",\"first_revision\":%" PRId64 ",\"last_revision\":%" PRId64, first, last);
+    }
+    print_time(out, "after", backup->gap_from->last.time_ms);
+    print_time(out, "before", backup->first.time_ms);
+    fputc('}', out);
+}
+
+static void print_json(FILE *out, const struct kv_folder *folder)
+{
+    const char *separator = "";
+
+    fputs("{\"backups\":[", out);
+    for (size_t i = 0; i < folder->n_sound; i++) {
+        fputs(i > 0 ? "," : "", out);
+        print_backup(out, &folder->backups[i]);
+    }
+    fputs("],\"gaps\":[", out);
+    for (size_t i = 0; i < folder->n_sound; i++) {
+        if (folder->backups[i].gap_from) {
+            fputs(separator, out);
+            print_gap(out, &folder->backups[i]);
+            separator = ",";
+        }
+    }
+    fputs("],\"unusable\":[", out);
+    for (size_t i = folder->n_sound; i < folder->n; i++) {
+        fputs(i > folder->n_sound ? "," : "", out);
+        fprintf(out, "{\"file\":\"%s\",\"error\":", folder->backups[i].name);
+        kvctl_print_json_string(out, folder->backups[i].fault.message);
+        fputc('}', out);
+    }
+    fputs("]}\n", out);
+}
+
+int kvctl_run_snapshot_list(struct kvctl *kvctl)
+{
+    struct kv_folder folder;
+    struct kv_error error;
+    int code = KVCTL_OK;
+
+    if (kv_folder_read(kvctl->args.arguments[0], KV_FOLDER_ALL, &folder, &error) != 0) {
+        return kvctl_local_fault(kvctl, &error);
+    }
+    if (kvctl->args.format == KVCTL_JSON) {
+        print_json(kvctl->out, &folder);
+    } else {
+        kv_folder_print(&folder, kvctl->out);
+    }
+    if (folder.n_sound == 0) {
+        fflush(kvctl->out);
+        fprintf(kvctl->err,
+                "kvctl snapshot list: %s has no backup that can be restored (main-1-TIME.snap)\n",
+                folder.path);
+        code = KVCTL_NOT_MET;
+    }
+    kv_folder_deinit(&folder);
+    return code;
+}
+
+/* ---------------------------------------------------------------- names */
+
+void kvctl_name_backup(const char *folder, char *ret_path, size_t size)
+{
+    /* The name of this second may be taken, and a log may depend on that backup. */
+    time_t time_s = time(NULL);
+
+    do {
+        char name[64] = "";
+        struct tm utc;
+
+        if (gmtime_r(&time_s, &utc)) {
+            (void)strftime(name, sizeof name, KV_FOLDER_NAME_FORMAT, &utc);
+        }
+        kv_format(ret_path, size, "%s/%s", folder, name);
+        time_s++;
+    } while (strlen(ret_path) + 1 < size && access(ret_path, F_OK) == 0);
+}
+
+/* ---------------------------------------------------------------- retention */
+
+/* With the log that follows it, if there is one. */
+static void remove_one(struct kvctl *kvctl, const char *folder, const char *name)
+{
+    char path[PATH_MAX];
+    int status;
+
+    if (snprintf(path, sizeof path, "%s/%s", folder, name) >= (int)sizeof path) {
+        return;
+    }
+    status = kv_unlink_in_steps(AT_FDCWD, path);
+    if (status != 0) {
+        fprintf(kvctl->err,
+                "kvctl %s: cannot remove %s: %s\n",
+                kvctl->args.command->name,
+                path,
+                strerror(-status));
+    }
+    kvctl_log_path(path);
+    (void)!kv_unlink_in_steps(AT_FDCWD, path);
+}
+
+/* Tells whether the new backup surely replaces the other one. */
+static bool replaces(const struct kv_folder_backup *saved, const struct kv_folder_backup *other)
+{
+    if (other->fault.status == 0) {
+        return kv_folder_precedes(other, saved);
+    }
+    return other->fault.status == KV_CORRUPT && other->name_ms < saved->name_ms &&
+           strlen(other->name) == strlen(saved->name);
+}
+
+/* Gives the places to the newest of the sound files, or of the others, and deletes the rest.
+ * Returns how many it was not sure of. */
+static size_t thin_out(struct kvctl *kvctl,
+                       const struct kv_folder *folder,
+                       const struct kv_folder_backup *saved,
+                       bool of_sound,
+                       int64_t *n_places)
+{
+    const size_t first = of_sound ? 0 : folder->n_sound;
+    size_t n_spared = 0;
+
+    for (size_t i = of_sound ? folder->n_sound : folder->n; i-- > first;) {
+        const struct kv_folder_backup *other = &folder->backups[i];
+
+        if (other == saved) {
+            continue;
+        }
+        if (!replaces(saved, other)) {
+            n_spared++;
+        } else if (*n_places > 0) {
+            --*n_places;
+        } else {
+            remove_one(kvctl, folder->path, other->name);
+        }
+    }
+    return n_spared;
+}
+
+void kvctl_remove_backups(struct kvctl *kvctl, const char *path, const struct kvctl_saved *saved)
+{
+    const char *command = kvctl->args.command->name;
+    const char *name = strrchr(saved->path, '/') + 1;
+    int64_t n_places = kvctl->args.numbers[KVCTL_KEEP_SETS] - 1;
+    const struct kv_folder_backup *own = NULL;
+    struct kv_folder folder;
+    struct kv_error error;
+    size_t n_spared;
+
+    if (kv_folder_read(path, KV_FOLDER_HEADS, &folder, &error) != 0) {
+        fprintf(kvctl->err, "kvctl %s: --keep deletes nothing: %s\n", command, error.message);
+        return;
+    }
+    for (size_t i = 0; i < folder.n_sound; i++) {
+        own = strcmp(folder.backups[i].name, name) == 0 ? &folder.backups[i] : own;
+    }
+    /* A damaged file never takes the place of a sound one. */
+    n_spared = own ? thin_out(kvctl, &folder, own, true, &n_places) : folder.n;
+    n_spared += own ? thin_out(kvctl, &folder, own, false, &n_places) : 0;
+    if (n_spared > 0) {
+        fprintf(kvctl->err,
+                "kvctl %s: --keep leaves %zu file%s alone that the new backup may not replace: of "
+                "another cluster, newer, or not readable. See `kvctl snapshot list %s`\n",
+                command,
+                n_spared,
+                n_spared == 1 ? "" : "s",
+                path);
+    }
+    kv_folder_deinit(&folder);
+}

@@ -1,0 +1,509 @@
+/* A terminal's screen by the escape sequences that all of them know (ECMA-48, and xterm's other
+ * screen), and the same numbers as lines and as JSON. */
+#include "client/kvctl/admin/top.h"
+#include "common/format.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <termios.h>
+#include <unistd.h>
+
+enum {
+    ROWS_DEFAULT = 24,
+    COLUMNS_DEFAULT = 80,
+    PREFIXES_IN_LINE = 5,
+    USAGE_ROWS_MIN = 3, /* of a table on the screen; a higher screen gives each a sixth */
+    TEXT_BYTES = 32,
+    SLOWEST_BYTES = 200
+};
+#define ENTER "\033[?1049h\033[?25l"
+#define LEAVE "\033[?25h\033[?1049l"
+#define HOME "\033[H"
+#define CLEAR_LINE "\033[K"
+#define CLEAR_BELOW "\033[J"
+#define BOLD "\033[1m"
+#define PLAIN "\033[0m"
+
+static struct termios before;
+static bool is_raw;
+static bool has_quit;
+
+/* ---------------------------------------------------------------- the terminal */
+
+bool kvctl_top_screen_begin(FILE *out)
+{
+    struct termios raw;
+
+    has_quit = false;
+    if (!isatty(fileno(out))) {
+        return false;
+    }
+    /* Signals stay: ctrl-C is one. */
+    if (isatty(STDIN_FILENO) && tcgetattr(STDIN_FILENO, &before) == 0) {
+        raw = before;
+        raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
+        is_raw = tcsetattr(STDIN_FILENO, TCSANOW, &raw) == 0;
+    }
+    fputs(ENTER, out);
+    return true;
+}
+
+void kvctl_top_screen_end(FILE *out)
+{
+    if (is_raw) {
+        (void)tcsetattr(STDIN_FILENO, TCSANOW, &before);
+        is_raw = false;
+    }
+    fputs(LEAVE, out);
+    fflush(out);
+}
+
+bool kvctl_top_screen_quit(void)
+{
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    char c;
+
+    while (is_raw && !has_quit && poll(&input, 1, 0) == 1) {
+        ssize_t n = read(STDIN_FILENO, &c, 1);
+
+        has_quit = n <= 0 || c == 'q' || c == 'Q';
+    }
+    return has_quit;
+}
+
+/* ---------------------------------------------------------------- numbers */
+
+static const char *rate_text(double rate, char text[TEXT_BYTES])
+{
+    if (rate < 0) {
+        return "-";
+    }
+    snprintf(text, TEXT_BYTES, rate < 10 ? "%.1f" : "%.0f", rate);
+    return text;
+}
+
+static const char *latency_text(uint64_t us, uint64_t count, char text[TEXT_BYTES])
+{
+    if (count == 0) {
+        return "-";
+    }
+    if (us == UINT64_MAX) {
+        return ">5s";
+    }
+    snprintf(text, TEXT_BYTES, "<%gms", (double)us / 1000);
+    return text;
+}
+
+static const char *bytes_text(uint64_t bytes, char text[TEXT_BYTES])
+{
+    static const char units[] = "BKMGT";
+    double value = (double)bytes;
+    size_t unit = 0;
+
+    while (value >= 1024 && units[unit + 1]) {
+        value /= 1024;
+        unit++;
+    }
+    snprintf(text, TEXT_BYTES, unit && value < 10 ? "%.1f%c" : "%.0f%c", value, units[unit]);
+    return text;
+}
+
+/* The longest turn of a core: nobody else is served while it lasts. False: there was no long one.
+ */
+static bool slowest_text(const struct kvctl_top_sample *sample, char text[SLOWEST_BYTES])
+{
+    const struct kvctl_top_node *node = kvctl_top_slowest(sample);
+    const Kv__StatusResult *status = node ? kvctl_top_status(node) : NULL;
+
+    if (!status) {
+        return false;
+    }
+    snprintf(text,
+             SLOWEST_BYTES,
+             "longest turn: %" PRIu64 " ms, for %.40s, on node %" PRIu64 "; it had %" PRIu64
+             " over 20 ms",
+             status->slowest_turn_us / 1000,
+             status->slowest_turn_cause,
+             status->node_id,
+             status->slow_turns);
+    return true;
+}
+
+/* The name of a user or the prefix of a quota, cut, in printable ASCII. */
+static const char *
+name_text(const Kv__Usage *row, const char *of_none, char text[KV_BUSY_PREFIX_BYTES])
+{
+    size_t size = 0;
+
+    for (; size < row->name.len && size < KV_BUSY_PREFIX_BYTES - 1; size++) {
+        const uint8_t c = row->name.data[size];
+
+        text[size] = (char)(c >= ' ' && c <= '~' ? c : '?');
+    }
+    text[size] = '\0';
+    return size > 0 ? text : of_none;
+}
+
+/* ---------------------------------------------------------------- a screen */
+
+/* Lines that fit. */
+struct screen {
+    FILE *out;
+    int rows;
+    int columns;
+    int row;
+};
+
+static void line(struct screen *screen, bool bold, const char *format, ...) KV_PRINTF(3, 4);
+static void line(struct screen *screen, bool bold, const char *format, ...)
+{
+    char text[512];
+    va_list arguments;
+
+    if (screen->row >= screen->rows) {
+        return;
+    }
+    va_start(arguments, format);
+    kv_vformat(text, sizeof text, format, arguments);
+    va_end(arguments);
+    /* No newline behind the last: the screen would move. */
+    fprintf(screen->out,
+            "%s%s%.*s%s" CLEAR_LINE,
+            screen->row ? "\r\n" : HOME,
+            bold ? BOLD : "",
+            screen->columns,
+            text,
+            bold ? PLAIN : "");
+    screen->row++;
+}
+
+static void show_cluster(struct screen *screen, const struct kvctl_top_sample *sample)
+{
+    const struct kv_node_info *newest = kvctl_top_newest(sample);
+    char numbers[4][TEXT_BYTES];
+
+    if (!newest) {
+        line(screen, true, "no node answers");
+        return;
+    }
+    line(screen,
+         true,
+         "cluster %016" PRIx64 "  leader %" PRIu64 " (%s)  term %" PRIu64,
+         newest->cluster_id,
+         newest->leader_id,
+         newest->leader_address[0] ? newest->leader_address : "unknown",
+         newest->term);
+    line(screen,
+         false,
+         "revision %" PRId64 " (%s/s)  log index %" PRIu64 " (%s/s)  keys %" PRIu64
+         "  data %s  history %s  sessions %" PRIu64,
+         newest->revision,
+         rate_text(sample->changes_per_s, numbers[0]),
+         newest->commit_index,
+         rate_text(sample->entries_per_s, numbers[1]),
+         newest->keys,
+         bytes_text(newest->data_bytes, numbers[2]),
+         bytes_text(newest->history_bytes, numbers[3]),
+         newest->sessions);
+}
+
+static void show_node(struct screen *screen, const struct kvctl_top_node *node)
+{
+    const struct kv_node_info *info = &node->info;
+    char numbers[3][TEXT_BYTES];
+    char lag[TEXT_BYTES] = "-";
+
+    if (node->has_lag) {
+        snprintf(lag, sizeof lag, "%" PRIu64, node->lag);
+    }
+    if (!node->answers) {
+        line(screen, false, "%-22.22s does not answer: %s", node->address, node->error);
+        return;
+    }
+    line(screen,
+         false,
+         "%-22.22s %4" PRIu64 " %-10.10s %-10.10s %10" PRIu64 " %6" PRIu64 " %8" PRIu64
+         " %9s %9s %9s %7s",
+         node->address,
+         info->node_id,
+         info->role,
+         info->state,
+         info->applied_index,
+         info->connections,
+         info->watches + info->subscriptions,
+         rate_text(node->requests_per_s, numbers[0]),
+         latency_text(node->latency.median_us, node->latency.count, numbers[1]),
+         latency_text(node->latency.p99_us, node->latency.count, numbers[2]),
+         lag);
+}
+
+static void show_usage(struct screen *screen,
+                       const struct kvctl_top_usage *table,
+                       bool of_users,
+                       double seconds)
+{
+    const size_t most =
+        screen->rows / 6 > USAGE_ROWS_MIN ? (size_t)screen->rows / 6 : USAGE_ROWS_MIN;
+
+    if (table->n_rows == 0) {
+        return;
+    }
+    line(screen, false, "%s", "");
+    line(screen,
+         true,
+         "%-36s %10s %10s %10s %10s",
+         of_users ? "users" : "prefixes with a quota",
+         "req/s",
+         "limited/s",
+         "refused/s",
+         of_users ? "bytes/s" : "");
+    for (size_t i = 0; i < table->n_rows && i < most; i++) {
+        const Kv__Usage *row = &table->rows[i];
+        char name[KV_BUSY_PREFIX_BYTES];
+        char numbers[4][TEXT_BYTES];
+
+        line(screen,
+             false,
+             "%-36.36s %10s %10s %10s %10s",
+             name_text(row, of_users ? "(no login)" : "(all keys)", name),
+             rate_text((double)row->requests / seconds, numbers[0]),
+             rate_text((double)row->rate_limited / seconds, numbers[1]),
+             rate_text((double)row->refused / seconds, numbers[2]),
+             of_users ? bytes_text((uint64_t)((double)row->bytes / seconds), numbers[3]) : "");
+    }
+}
+
+static void show_busy(struct screen *screen, const struct kvctl_top_busy *busy, double seconds)
+{
+    line(screen, false, "%s", "");
+    line(screen, true, "%-48s %10s", "busiest prefixes", "changes/s");
+    if (!busy->watch) {
+        line(screen, false, "not known: %s", busy->error);
+    }
+    for (size_t i = 0; i < busy->counts.n_prefixes && screen->row < screen->rows; i++) {
+        char number[TEXT_BYTES];
+
+        line(screen,
+             false,
+             "%-48s %10s",
+             busy->counts.prefixes[i].text,
+             rate_text((double)busy->counts.prefixes[i].changes / seconds, number));
+    }
+}
+
+void kvctl_top_show_screen(FILE *out,
+                           const struct kvctl_top_sample *sample,
+                           const struct kvctl_top_busy *busy,
+                           double seconds)
+{
+    struct screen screen = {.out = out, .rows = ROWS_DEFAULT, .columns = COLUMNS_DEFAULT};
+    char slowest[SLOWEST_BYTES];
+    struct winsize size;
+
+    if (ioctl(fileno(out), TIOCGWINSZ, &size) == 0 && size.ws_row > 0 && size.ws_col > 0) {
+        screen.rows = size.ws_row;
+        screen.columns = size.ws_col;
+    }
+    show_cluster(&screen, sample);
+    line(&screen, false, "%s", "");
+    line(&screen,
+         true,
+         "%-22s %4s %-10s %-10s %10s %6s %8s %9s %9s %9s %7s",
+         "node",
+         "id",
+         "role",
+         "state",
+         "applied",
+         "conns",
+         "watchers",
+         "req/s",
+         "median",
+         "p99",
+         "lag");
+    for (size_t i = 0; i < sample->n_nodes; i++) {
+        show_node(&screen, &sample->nodes[i]);
+    }
+    if (slowest_text(sample, slowest)) {
+        line(&screen, false, "%s", slowest);
+    }
+    show_usage(&screen, &sample->users, true, seconds);
+    show_usage(&screen, &sample->quotas, false, seconds);
+    show_busy(&screen, busy, seconds);
+    fputs(CLEAR_BELOW, out);
+    fflush(out);
+}
+
+/* ---------------------------------------------------------------- lines */
+
+static void
+show_usage_line(FILE *out, const struct kvctl_top_usage *table, bool of_users, double seconds)
+{
+    for (size_t i = 0; i < table->n_rows && i < PREFIXES_IN_LINE; i++) {
+        const Kv__Usage *row = &table->rows[i];
+        char name[KV_BUSY_PREFIX_BYTES];
+        char numbers[2][TEXT_BYTES];
+
+        fprintf(out,
+                "%s %s %s/s",
+                i          ? ","
+                : of_users ? "users:"
+                           : "quotas:",
+                name_text(row, of_users ? "(no login)" : "(all keys)", name),
+                rate_text((double)row->requests / seconds, numbers[0]));
+        if (row->rate_limited > 0 || row->refused > 0) {
+            fprintf(out,
+                    " (%s/s limited, %s/s refused)",
+                    rate_text((double)row->rate_limited / seconds, numbers[0]),
+                    rate_text((double)row->refused / seconds, numbers[1]));
+        }
+    }
+    fputs(table->n_rows > 0 ? "\n" : "", out);
+}
+
+void kvctl_top_show_lines(FILE *out,
+                          const struct kvctl_top_sample *sample,
+                          const struct kvctl_top_busy *busy,
+                          double seconds)
+{
+    char numbers[3][TEXT_BYTES];
+    char slowest[SLOWEST_BYTES];
+
+    for (size_t i = 0; i < sample->n_nodes; i++) {
+        const struct kvctl_top_node *node = &sample->nodes[i];
+
+        if (!node->answers) {
+            fprintf(out, "%s: does not answer: %s\n", node->address, node->error);
+            continue;
+        }
+        fprintf(out,
+                "%s: node %" PRIu64 ", %s, %s, applied %" PRIu64 ", %" PRIu64
+                " connections, %" PRIu64 " watchers, %s requests/s, median %s, p99 %s\n",
+                node->address,
+                node->info.node_id,
+                node->info.role,
+                node->info.state,
+                node->info.applied_index,
+                node->info.connections,
+                node->info.watches + node->info.subscriptions,
+                rate_text(node->requests_per_s, numbers[0]),
+                latency_text(node->latency.median_us, node->latency.count, numbers[1]),
+                latency_text(node->latency.p99_us, node->latency.count, numbers[2]));
+    }
+    if (slowest_text(sample, slowest)) {
+        fprintf(out, "%s\n", slowest);
+    }
+    show_usage_line(out, &sample->users, true, seconds);
+    show_usage_line(out, &sample->quotas, false, seconds);
+    fprintf(out, "changes: %s/s", rate_text((double)busy->counts.total / seconds, numbers[0]));
+    for (size_t i = 0; i < busy->counts.n_prefixes && i < PREFIXES_IN_LINE; i++) {
+        fprintf(out,
+                "%s %s %s/s",
+                i ? "," : "; busiest:",
+                busy->counts.prefixes[i].text,
+                rate_text((double)busy->counts.prefixes[i].changes / seconds, numbers[0]));
+    }
+    fprintf(out, "%s%s\n", busy->watch ? "" : "; not counted: ", busy->watch ? "" : busy->error);
+}
+
+static void show_node_json(FILE *out, const struct kvctl_top_node *node)
+{
+    const struct kv_node_info *info = &node->info;
+    const Kv__StatusResult *status;
+
+    fputs("{\"address\":", out);
+    kvctl_print_json_string(out, node->address);
+    if (node->has_lag) {
+        fprintf(out, ",\"lag\":%" PRIu64, node->lag);
+    }
+    if (!node->answers) {
+        fputs(",\"error\":", out);
+        kvctl_print_json_string(out, node->error);
+        fputc('}', out);
+        return;
+    }
+    fprintf(out,
+            ",\"node_id\":%" PRIu64 ",\"role\":\"%s\",\"state\":\"%s\",\"leader_id\":%" PRIu64
+            ",\"applied_index\":%" PRIu64 ",\"revision\":%" PRId64 ",\"connections\":%" PRIu64
+            ",\"watches\":%" PRIu64 ",\"subscriptions\":%" PRIu64 ",\"behind\":%" PRIu64
+            ",\"requests\":%" PRIu64,
+            info->node_id,
+            info->role,
+            info->state,
+            info->leader_id,
+            info->applied_index,
+            info->revision,
+            info->connections,
+            info->watches,
+            info->subscriptions,
+            info->watches_behind,
+            info->requests);
+    if (node->requests_per_s >= 0) {
+        fprintf(out, ",\"requests_per_s\":%.1f", node->requests_per_s);
+    }
+    if (node->latency.count > 0 && node->latency.p99_us != UINT64_MAX) {
+        fprintf(out,
+                ",\"median_us\":%" PRIu64 ",\"p99_us\":%" PRIu64,
+                node->latency.median_us,
+                node->latency.p99_us);
+    }
+    status = kvctl_top_status(node);
+    fprintf(out, ",\"slow_turns\":%" PRIu64, status->slow_turns);
+    if (status->slowest_turn_us > 0) {
+        fprintf(out, ",\"slowest_turn_us\":%" PRIu64, status->slowest_turn_us);
+        fputs(",\"slowest_turn_cause\":", out);
+        kvctl_print_json_string(out, status->slowest_turn_cause);
+    }
+    fputc('}', out);
+}
+
+static void show_usage_json(FILE *out, const struct kvctl_top_usage *table, bool of_users)
+{
+    fprintf(out, ",\"%s\":[", of_users ? "users" : "quotas");
+    for (size_t i = 0; i < table->n_rows; i++) {
+        const Kv__Usage *row = &table->rows[i];
+
+        fputs(i ? ",{" : "{", out);
+        kvctl_print_json_bytes(
+            out, of_users ? "user" : "prefix", kv_bytes_of(row->name.data, row->name.len));
+        if (of_users) {
+            fprintf(out, ",\"bytes\":%" PRIu64, row->bytes);
+        }
+        fprintf(out,
+                ",\"requests\":%" PRIu64 ",\"rate_limited\":%" PRIu64 ",\"refused\":%" PRIu64 "}",
+                row->requests,
+                row->rate_limited,
+                row->refused);
+    }
+    fputc(']', out);
+}
+
+void kvctl_top_show_json(FILE *out,
+                         const struct kvctl_top_sample *sample,
+                         const struct kvctl_top_busy *busy,
+                         double seconds)
+{
+    fputs("{\"nodes\":[", out);
+    for (size_t i = 0; i < sample->n_nodes; i++) {
+        fputs(i ? "," : "", out);
+        show_node_json(out, &sample->nodes[i]);
+    }
+    fprintf(out,
+            "],\"seconds\":%.3f,\"changes\":%" PRIu64 ",\"prefixes\":[",
+            seconds,
+            busy->counts.total);
+    for (size_t i = 0; i < busy->counts.n_prefixes; i++) {
+        fputs(i ? ",{\"prefix\":" : "{\"prefix\":", out);
+        kvctl_print_json_string(out, busy->counts.prefixes[i].text);
+        fprintf(out, ",\"changes\":%" PRIu64 "}", busy->counts.prefixes[i].changes);
+    }
+    fputc(']', out);
+    if (sample->has_usage) {
+        show_usage_json(out, &sample->users, true);
+        show_usage_json(out, &sample->quotas, false);
+    }
+    fputs("}\n", out);
+}

@@ -1,0 +1,84 @@
+/* What is said of a diff that is applied, or would be. */
+#include "client/kvctl/config/diff.h"
+
+#include <inttypes.h>
+
+static int say_json(const struct kvctl_plan *plan, int64_t revision, bool applied, size_t pieces)
+{
+    const struct kvctl_diff *diff = plan->diff;
+    const bool *set = plan->kvctl->args.set;
+    FILE *out = plan->kvctl->out;
+    struct kv_error error;
+    int code = KVCTL_OK;
+
+    fputc('{', out);
+    if (set[KVCTL_DIFF] || set[KVCTL_DRY_RUN]) {
+        if (kvctl_diff_print_json(diff, out, &error) < 0) {
+            code = kvctl_fail(plan->kvctl, &error);
+        }
+        fputc(',', out);
+    }
+    fprintf(out,
+            "\"created\":%zu,\"changed\":%zu,\"deleted\":%zu,\"applied\":%s",
+            diff->n[KVCTL_CREATE],
+            diff->n[KVCTL_CHANGE],
+            diff->n[KVCTL_REMOVE],
+            applied ? "true" : "false");
+    fprintf(out, ",\"revision\":%" PRId64, applied ? revision : plan->revision);
+    if (pieces > 1) {
+        fprintf(out, ",\"transactions\":%zu", pieces);
+    }
+    fputs("}\n", out);
+    return code;
+}
+
+static void say(const struct kvctl_plan *plan, int64_t revision, bool applied, size_t pieces)
+{
+    const struct kvctl_diff *diff = plan->diff;
+    FILE *out = plan->kvctl->out;
+
+    if (diff->n_changes == 0) {
+        fputs("nothing to change\n", out);
+        return;
+    }
+    fprintf(out,
+            "%zu created, %zu changed, %zu deleted",
+            diff->n[KVCTL_CREATE],
+            diff->n[KVCTL_CHANGE],
+            diff->n[KVCTL_REMOVE]);
+    if (applied && pieces > 1) {
+        fprintf(out, ", revision %" PRId64 ", in %zu transactions\n", revision, pieces);
+    } else if (applied) {
+        fprintf(out, ", revision %" PRId64 "\n", revision);
+    } else {
+        fputs(" (dry run: nothing was applied)\n", out);
+    }
+}
+
+int kvctl_plan_run(const struct kvctl_plan *plan)
+{
+    const bool *set = plan->kvctl->args.set;
+    bool json = plan->kvctl->args.format == KVCTL_JSON;
+    bool applied = plan->diff->n_changes > 0 && !set[KVCTL_DRY_RUN];
+    int64_t revision = 0;
+    size_t pieces = 1;
+    int code = KVCTL_OK;
+
+    if ((set[KVCTL_DIFF] || set[KVCTL_DRY_RUN]) && !json) {
+        kvctl_diff_print(plan->diff, plan->kvctl->out);
+    }
+    if (applied) {
+        code = kvctl_plan_apply(plan, &revision);
+        if (code == KVCTL_SPLIT) {
+            code = kvctl_plan_apply_pieces(plan, &revision, &pieces);
+        }
+    }
+    if (code != KVCTL_OK) {
+        return code;
+    }
+    if (json) {
+        return say_json(plan, revision, applied, pieces);
+    }
+    say(plan, revision, applied, pieces);
+    return KVCTL_OK;
+}

@@ -1,0 +1,495 @@
+/* kvctl's commands on scripts and libraries of functions. */
+#include "client/kvctl/kvctl.h"
+#include "common/text/text.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <string.h>
+
+#define MORE KVCTL_MORE_BIT
+
+static struct kv_bytes bytes_of(ProtobufCBinaryData data)
+{
+    return kv_bytes_of(data.data, data.len);
+}
+
+/* Reads the i-th word as kvctl_value() does. Lua takes neither a byte-order mark nor UTF-16. */
+static int read_source(struct kvctl_call *call, size_t i, ProtobufCBinaryData *ret_text)
+{
+    struct kv_error error;
+    struct kv_buf scratch;
+    struct kv_slice text;
+    int code = kvctl_value(call, i, ret_text);
+
+    if (code != KVCTL_OK) {
+        return code;
+    }
+    kv_buf_init(&scratch, 2 * KV_VALUE_BYTES_MAX);
+    text = kv_slice_of(ret_text->data, ret_text->len);
+    if (kv_text_decode(text, call->args->arguments[i], KV_TEXT_COPIED, &scratch, &text, &error) <
+        0) {
+        code = kvctl_usage(call->kvctl, "%s", error.message);
+    } else if (text.size > 0 && text.data != ret_text->data) {
+        ret_text->data = memcpy(kvctl_alloc(call, text.size), text.data, text.size);
+    }
+    ret_text->len = text.size;
+    kv_buf_deinit(&scratch);
+    return code;
+}
+
+/* ---------------------------------------------------------------- running */
+
+/* SOURCE [NUMKEYS [KEY...] [ARGUMENT...]] */
+static int fill_script(struct kvctl_call *call, Kv__Script__SourceCase source)
+{
+    const struct kvctl_args *args = call->args;
+    Kv__Script *command = kvctl_begin(call,
+                                      args->set[KVCTL_READ_ONLY] ? KV__REQUEST__COMMAND_SCRIPT_READ
+                                                                 : KV__REQUEST__COMMAND_SCRIPT);
+    int64_t n_keys = 0;
+    int code = KVCTL_OK;
+
+    if (args->n_arguments > 1 &&
+        !kvctl_parse_number(args->arguments[1], 0, (int64_t)args->n_arguments - 2, &n_keys)) {
+        return kvctl_usage(call->kvctl,
+                           "%s: NUMKEYS says how many of the %zu words after it are keys, not "
+                           "\"%.100s\"",
+                           args->command->name,
+                           args->n_arguments - 2,
+                           args->arguments[1]);
+    }
+    command->source_case = source;
+    /* The three sources share their place. */
+    command->text = kvctl_word(call, 0);
+    if (source == KV__SCRIPT__SOURCE_TEXT) {
+        code = read_source(call, 0, &command->text);
+    }
+    if (code != KVCTL_OK || args->n_arguments == 1) {
+        return code;
+    }
+    command->keys = kvctl_words(call, 2, &command->n_keys);
+    command->n_keys = (size_t)n_keys;
+    return kvctl_values(call, 2 + command->n_keys, &command->arguments, &command->n_arguments);
+}
+
+static int fill_eval(struct kvctl_call *call)
+{
+    return fill_script(call, KV__SCRIPT__SOURCE_TEXT);
+}
+
+static int fill_evalsha(struct kvctl_call *call)
+{
+    return fill_script(call, KV__SCRIPT__SOURCE_SHA1);
+}
+
+static int fill_fcall(struct kvctl_call *call)
+{
+    return fill_script(call, KV__SCRIPT__SOURCE_FUNCTION);
+}
+
+static bool is_collection(const Kv__ScriptValue *value)
+{
+    return value->kind >= KV__SCRIPT_KIND__SCRIPT_ARRAY &&
+           value->kind <= KV__SCRIPT_KIND__SCRIPT_MAP;
+}
+
+static void print_json_text(FILE *out, const Kv__ScriptValue *value)
+{
+    const char *name = value->kind == KV__SCRIPT_KIND__SCRIPT_STATUS  ? "ok"
+                       : value->kind == KV__SCRIPT_KIND__SCRIPT_ERROR ? "err"
+                                                                      : NULL;
+
+    if (!name && kvctl_is_text(bytes_of(value->text))) {
+        kvctl_print_json_text(
+            out, value->text.len > 0 ? (const char *)value->text.data : "", value->text.len);
+        return;
+    }
+    fputc('{', out);
+    kvctl_print_json_bytes(out, name ? name : "value", bytes_of(value->text));
+    fputc('}', out);
+}
+
+static void print_scalar(struct kvctl_call *call, const Kv__ScriptValue *value)
+{
+    const enum kvctl_format format = call->args->format;
+    FILE *out = call->kvctl->out;
+    const char *quote = format == KVCTL_JSON && !isfinite(value->number) ? "\"" : "";
+
+    switch (value->kind) {
+    case KV__SCRIPT_KIND__SCRIPT_NIL:
+        fputs(format == KVCTL_JSON ? "null" : format == KVCTL_TEXT ? "(nil)" : "", out);
+        break;
+    case KV__SCRIPT_KIND__SCRIPT_INTEGER:
+        fprintf(out, "%" PRId64, value->integer);
+        break;
+    case KV__SCRIPT_KIND__SCRIPT_BOOLEAN:
+        fputs(value->integer ? "true" : "false", out);
+        break;
+    case KV__SCRIPT_KIND__SCRIPT_DOUBLE:
+        fputs(quote, out);
+        kvctl_print_score(out, value->number);
+        fputs(quote, out);
+        break;
+    default:
+        if (format == KVCTL_JSON) {
+            print_json_text(out, value);
+            break;
+        }
+        fputs(value->kind == KV__SCRIPT_KIND__SCRIPT_ERROR ? "(error) " : "", out);
+        kvctl_show_bytes(call, "value", bytes_of(value->text));
+    }
+}
+
+/* An array, set or map that is being printed. */
+struct level {
+    uint64_t n, n_printed; /* a map's keys and values count separately */
+    bool is_map;
+};
+
+/* What stands before the next element. JSON: a map is an array of pairs. Text: each element or pair
+ * of the outermost value has a line, and what it contains has columns. */
+static const char *separator(const struct kvctl_call *call, const struct level *level, size_t depth)
+{
+    const bool json = call->args->format == KVCTL_JSON;
+    const bool begins_pair = level->is_map && level->n_printed % 2 == 0;
+
+    if (level->n_printed == 0) {
+        return json && level->is_map ? "[" : "";
+    }
+    if (json) {
+        return begins_pair ? "],[" : ",";
+    }
+    if (depth == 1 && (begins_pair || !level->is_map)) {
+        return "\n";
+    }
+    /* A table has only the columns of its titles. */
+    return call->kvctl->in_table ? " " : "\t";
+}
+
+static void print_tree(struct kvctl_call *call, const Kv__ScriptResult *result)
+{
+    struct level *levels = kvctl_alloc(call, result->n_values * sizeof *levels);
+    const bool json = call->args->format == KVCTL_JSON;
+    FILE *out = call->kvctl->out;
+    size_t depth = 0;
+
+    for (size_t i = 0; i < result->n_values; i++) {
+        const Kv__ScriptValue *value = result->values[i];
+        const bool is_map = value->kind == KV__SCRIPT_KIND__SCRIPT_MAP;
+
+        if (depth > 0) {
+            fputs(separator(call, &levels[depth - 1], depth), out);
+            levels[depth - 1].n_printed++;
+        }
+        if (is_collection(value)) {
+            fputs(json ? "[" : "", out);
+            levels[depth++] = (struct level){(uint64_t)value->integer << is_map, 0, is_map};
+        } else {
+            print_scalar(call, value);
+        }
+        for (; depth > 0 && levels[depth - 1].n_printed == levels[depth - 1].n; depth--) {
+            fputs(!json                                                 ? ""
+                  : levels[depth - 1].is_map && levels[depth - 1].n > 0 ? "]]"
+                                                                        : "]",
+                  out);
+        }
+    }
+}
+
+static int print_result(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__ScriptResult *result = reply->script;
+    const Kv__ScriptValue *first = result->n_values > 0 ? result->values[0] : NULL;
+    FILE *out = call->kvctl->out;
+    FILE *err = call->kvctl->err;
+
+    if (!first) {
+        fputs("kvctl: the reply of the server has no value\n", err);
+        return KVCTL_REFUSED;
+    }
+    if (call->args->format == KVCTL_JSON) {
+        fputs("{\"result\":", out);
+        print_tree(call, result);
+        kvctl_show_end(call, reply);
+    } else if (first->kind != KV__SCRIPT_KIND__SCRIPT_ERROR) {
+        print_tree(call, result);
+        if (is_collection(first) ? first->integer > 0 : call->args->format == KVCTL_TEXT) {
+            fputc('\n', out);
+        }
+    }
+    if (first->kind == KV__SCRIPT_KIND__SCRIPT_ERROR) {
+        fputs("kvctl: the script has failed: ", err);
+        kvctl_print_escaped(err, bytes_of(first->text));
+        fputc('\n', err);
+        return KVCTL_REFUSED;
+    }
+    return first->kind == KV__SCRIPT_KIND__SCRIPT_NIL ? KVCTL_NOT_MET : KVCTL_OK;
+}
+
+/* ---------------------------------------------------------------- stored scripts */
+
+static int fill_script_load(struct kvctl_call *call)
+{
+    Kv__ScriptLoad *command = kvctl_begin(call, KV__REQUEST__COMMAND_SCRIPT_LOAD);
+
+    return read_source(call, 0, &command->text);
+}
+
+static int fill_script_exists(struct kvctl_call *call)
+{
+    Kv__ScriptExists *command = kvctl_begin(call, KV__REQUEST__COMMAND_SCRIPT_EXISTS);
+
+    command->sha1s = kvctl_words(call, 0, &command->n_sha1s);
+    return KVCTL_OK;
+}
+
+static int print_script_exists(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__PresentResult *result = reply->script_exists;
+    const bool json = call->args->format == KVCTL_JSON;
+    FILE *out = call->kvctl->out;
+    bool all = true;
+
+    fputs(json ? "{\"asked\":[" : "", out);
+    for (size_t i = 0; i < call->args->n_arguments; i++) {
+        const bool present = i < result->n_present && result->present[i];
+
+        all = all && present;
+        fputs(!json ? "" : i > 0 ? ",{" : "{", out);
+        kvctl_show_bytes(call, "name", bytes_of(kvctl_word(call, i)));
+        if (json) {
+            fprintf(out, ",\"present\":%s}", present ? "true" : "false");
+        } else {
+            fputs(present ? "\tyes\n" : "\tno\n", out);
+        }
+    }
+    if (json) {
+        fputc(']', out);
+        kvctl_show_end(call, reply);
+    }
+    return all ? KVCTL_OK : KVCTL_NOT_MET;
+}
+
+static int fill_script_flush(struct kvctl_call *call)
+{
+    (void)kvctl_begin(call, KV__REQUEST__COMMAND_SCRIPT_FLUSH);
+    return KVCTL_OK;
+}
+
+/* ---------------------------------------------------------------- libraries */
+
+static int fill_function_load(struct kvctl_call *call)
+{
+    Kv__LibraryLoad *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIBRARY_LOAD);
+    int code = KVCTL_OK;
+
+    command->replace = call->args->set[KVCTL_REPLACE];
+    command->texts = kvctl_words(call, 0, &command->n_texts);
+    for (size_t i = 0; i < command->n_texts && code == KVCTL_OK; i++) {
+        code = read_source(call, i, &command->texts[i]);
+    }
+    return code;
+}
+
+/* Without a name: function flush. */
+static int fill_function_delete(struct kvctl_call *call)
+{
+    Kv__LibraryDelete *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIBRARY_DELETE);
+
+    command->all = call->args->n_arguments == 0;
+    if (!command->all) {
+        command->name = kvctl_word(call, 0);
+    }
+    return KVCTL_OK;
+}
+
+static int fill_function_list(struct kvctl_call *call)
+{
+    Kv__LibraryList *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIBRARY_LIST);
+
+    if (call->args->n_arguments > 0) {
+        command->pattern = kvctl_word(call, 0);
+    }
+    command->with_text = call->args->set[KVCTL_WITH_CODE];
+    return KVCTL_OK;
+}
+
+static void print_json_library(FILE *out, const Kv__Library *library, bool with_code)
+{
+    kvctl_print_json_bytes(out, "name", bytes_of(library->name));
+    fputs(",\"functions\":[", out);
+    for (size_t i = 0; i < library->n_functions; i++) {
+        const Kv__LibraryFunction *function = library->functions[i];
+
+        fputs(i > 0 ? ",{" : "{", out);
+        kvctl_print_json_bytes(out, "name", bytes_of(function->name));
+        fputc(',', out);
+        kvctl_print_json_bytes(out, "description", bytes_of(function->description));
+        fputs(",\"flags\":[", out);
+        for (size_t k = 0; k < function->n_flags; k++) {
+            fputs(k > 0 ? "," : "", out);
+            kvctl_print_json_text(
+                out, (const char *)function->flags[k].data, function->flags[k].len);
+        }
+        fputs("]}", out);
+    }
+    fputs(with_code ? "]," : "]", out);
+    if (with_code) {
+        kvctl_print_json_bytes(out, "code", bytes_of(library->text));
+    }
+}
+
+static void print_functions(FILE *out, const Kv__Library *library)
+{
+    for (size_t i = 0; i < library->n_functions; i++) {
+        const Kv__LibraryFunction *function = library->functions[i];
+
+        kvctl_print_escaped(out, bytes_of(library->name));
+        fputc('\t', out);
+        kvctl_print_escaped(out, bytes_of(function->name));
+        fputc('\t', out);
+        for (size_t k = 0; k < function->n_flags; k++) {
+            fputs(k > 0 ? "," : "", out);
+            kvctl_print_escaped(out, bytes_of(function->flags[k]));
+        }
+        fputc('\t', out);
+        kvctl_print_escaped(out, bytes_of(function->description));
+        fputc('\n', out);
+    }
+}
+
+static int print_function_list(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__LibraryListResult *result = reply->library_list;
+    const bool with_code = call->args->set[KVCTL_WITH_CODE];
+    const bool json = call->args->format == KVCTL_JSON;
+    FILE *out = call->kvctl->out;
+
+    fputs(json ? "{\"libraries\":[" : "", out);
+    for (size_t i = 0; i < result->n_libraries; i++) {
+        if (json) {
+            fputs(i > 0 ? ",{" : "{", out);
+            print_json_library(out, result->libraries[i], with_code);
+            fputc('}', out);
+        } else if (with_code) {
+            kvctl_show_bytes(call, "code", bytes_of(result->libraries[i]->text));
+            fputc('\n', out);
+        } else {
+            print_functions(out, result->libraries[i]);
+        }
+    }
+    if (json) {
+        fputc(']', out);
+        kvctl_show_end(call, reply);
+    }
+    return KVCTL_OK;
+}
+
+/* ---------------------------------------------------------------- the table */
+
+#define CALL_ARGUMENTS "[NUMKEYS [KEY...] [ARGUMENT...]]"
+#define CALL_HELP "Arguments, output and exit codes are those of eval."
+
+static const struct kvctl_command script_commands[] = {
+    {.name = "eval",
+     .arguments = "SCRIPT " CALL_ARGUMENTS,
+     .min_arguments = 1,
+     .max_arguments = -1,
+     .more_options = MORE(KVCTL_READ_ONLY),
+     .columns = "RESULT",
+     .summary = "run a Lua script as one command",
+     .details =
+         "SCRIPT and each ARGUMENT may be @FILE, or - for standard input. The script gets "
+         "NUMKEYS words as KEYS, and the\nrest as ARGV. Each element of a result has a line. "
+         "The exit code is 2 for nil or false, and 4 for an error of\nthe script. Writes "
+         "before such an error stay.",
+     .example = "kvctl eval \"return redis.call('incrby', KEYS[1], ARGV[1])\" 1 visits 5",
+     .fill = fill_eval,
+     .print = print_result},
+    {.name = "evalsha",
+     .arguments = "SHA1 " CALL_ARGUMENTS,
+     .min_arguments = 1,
+     .max_arguments = -1,
+     .more_options = MORE(KVCTL_READ_ONLY),
+     .columns = "RESULT",
+     .summary = "run a stored script",
+     .details = CALL_HELP,
+     .example = "kvctl evalsha e0e1f9fabfc9d4800c877a703b823ac0578ff8db",
+     .fill = fill_evalsha,
+     .print = print_result},
+    {.name = "fcall",
+     .arguments = "FUNCTION " CALL_ARGUMENTS,
+     .min_arguments = 1,
+     .max_arguments = -1,
+     .more_options = MORE(KVCTL_READ_ONLY),
+     .columns = "RESULT",
+     .summary = "run a function of a library",
+     .details = CALL_HELP,
+     .example = "kvctl fcall reserve 1 stock:7 2",
+     .fill = fill_fcall,
+     .print = print_result},
+    {.name = "script load",
+     .arguments = "SCRIPT",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .summary = "store a script, and print its SHA1",
+     .details = "SCRIPT may be @FILE, or - for standard input.",
+     .example = "kvctl script load \"return 1\"",
+     .fill = fill_script_load,
+     .print = kvctl_show_element},
+    {.name = "script exists",
+     .arguments = "SHA1...",
+     .min_arguments = 1,
+     .max_arguments = -1,
+     .columns = "SHA1\tEXISTS",
+     .summary = "check which scripts are stored",
+     .details = "The exit code is 2 if a script is missing.",
+     .example = "kvctl script exists e0e1f9fabfc9d4800c877a703b823ac0578ff8db",
+     .fill = fill_script_exists,
+     .print = print_script_exists},
+    {.name = "script flush",
+     .arguments = "",
+     .summary = "delete all stored scripts",
+     .details = "Prints their number. Libraries stay.",
+     .example = "kvctl script flush",
+     .fill = fill_script_flush,
+     .print = kvctl_show_count},
+    {.name = "function load",
+     .arguments = "CODE...",
+     .min_arguments = 1,
+     .max_arguments = -1,
+     .more_options = MORE(KVCTL_REPLACE),
+     .summary = "store libraries of functions, all or none",
+     .details = "CODE may be @FILE, or - for standard input. It begins with the line #!lua "
+                "name=NAME. Prints the names.",
+     .example = "kvctl function load --replace @shop.lua",
+     .fill = fill_function_load,
+     .print = kvctl_show_elements},
+    {.name = "function list",
+     .arguments = "[PATTERN]",
+     .max_arguments = 1,
+     .more_options = MORE(KVCTL_WITH_CODE),
+     .columns = "LIBRARY\tFUNCTION\tFLAGS\tDESCRIPTION",
+     .summary = "list the functions of the libraries whose names match",
+     .details = "--with-code --output value prints the code of the libraries as it was loaded.",
+     .example = "kvctl function list",
+     .fill = fill_function_list,
+     .print = print_function_list},
+    {.name = "function delete",
+     .arguments = "LIBRARY",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .summary = "delete a library with its functions",
+     .example = "kvctl function delete shop",
+     .fill = fill_function_delete,
+     .print = kvctl_show_done},
+    {.name = "function flush",
+     .arguments = "",
+     .summary = "delete all libraries",
+     .details = "Prints their number.",
+     .example = "kvctl function flush",
+     .fill = fill_function_delete,
+     .print = kvctl_show_count},
+};
+const struct kvctl_group kvctl_script_group = {
+    "scripts", script_commands, sizeof script_commands / sizeof script_commands[0]};

@@ -1,0 +1,517 @@
+/* kvctl's commands on what ends by itself: expiry of keys, leases. */
+#include "client/kvctl/kvctl.h"
+#include "common/text/spelling.h"
+
+#include <inttypes.h>
+
+#define B KVCTL_BIT
+
+/* As kvctl reads it. */
+static void show_duration(FILE *file, uint64_t ms)
+{
+    char text[KV_AMOUNT_TEXT_BYTES];
+
+    fputs(kv_format_time(ms, text), file);
+}
+
+/* In text as a duration, as a value in milliseconds. */
+static void show_ms(struct kvctl_call *call, uint64_t ms)
+{
+    if (call->args->format == KVCTL_VALUE) {
+        fprintf(call->kvctl->out, "%" PRIu64, ms);
+    } else {
+        show_duration(call->kvctl->out, ms);
+    }
+}
+
+static int duration_word(struct kvctl_call *call, size_t i, uint64_t *ret_ms)
+{
+    int64_t ms;
+
+    if (!kvctl_parse_duration_ms(call->args->arguments[i], &ms)) {
+        return kvctl_usage(call->kvctl,
+                           "%s: TIME must be " KV_TIME_FORMS ", above zero and at most 3650d, not "
+                           "\"%.100s\"",
+                           call->args->command->name,
+                           call->args->arguments[i]);
+    }
+    *ret_ms = (uint64_t)ms;
+    return KVCTL_OK;
+}
+
+static int lease_word(struct kvctl_call *call, size_t i, int64_t *ret_id)
+{
+    if (kvctl_parse_number(call->args->arguments[i], INT64_MIN, INT64_MAX, ret_id) &&
+        *ret_id != 0) {
+        return KVCTL_OK;
+    }
+    return kvctl_usage(call->kvctl,
+                       "%s: the ID of a lease must be a number other than 0, not \"%.100s\"",
+                       call->args->command->name,
+                       call->args->arguments[i]);
+}
+
+/* ---------------------------------------------------------------- keys */
+
+static int fill_expire(struct kvctl_call *call)
+{
+    Kv__Expire *command = kvctl_begin(call, KV__REQUEST__COMMAND_EXPIRE);
+    bool leased = call->args->set[KVCTL_LEASE];
+
+    if (leased + call->args->set[KVCTL_UNTIL] + (call->args->n_arguments == 2) != 1) {
+        return kvctl_usage(call->kvctl,
+                           "expire needs KEY TIME or KEY --lease ID or KEY --until MS");
+    }
+    command->key = kvctl_word(call, 0);
+    command->if_endless = call->args->set[KVCTL_NX];
+    command->if_ending = call->args->set[KVCTL_XX];
+    command->if_later = call->args->set[KVCTL_GT];
+    command->if_earlier = call->args->set[KVCTL_LT];
+    if (call->args->set[KVCTL_UNTIL]) {
+        command->expiry_case = KV__EXPIRE__EXPIRY_UNTIL_MS;
+        command->until_ms = (uint64_t)call->args->numbers[KVCTL_UNTIL];
+        return KVCTL_OK;
+    }
+    if (leased) {
+        command->expiry_case = KV__EXPIRE__EXPIRY_LEASE_ID;
+        command->lease_id = call->args->numbers[KVCTL_LEASE];
+        return KVCTL_OK;
+    }
+    command->expiry_case = KV__EXPIRE__EXPIRY_TTL_MS;
+    return duration_word(call, 1, &command->ttl_ms);
+}
+
+static int fill_getex(struct kvctl_call *call)
+{
+    Kv__Expire *command = kvctl_begin(call, KV__REQUEST__COMMAND_EXPIRE);
+
+    command->key = kvctl_word(call, 0);
+    command->return_value = true;
+    if (call->args->n_arguments == 1) {
+        command->expiry_case = KV__EXPIRE__EXPIRY_PERSIST;
+        command->persist = true;
+        return KVCTL_OK;
+    }
+    command->expiry_case = KV__EXPIRE__EXPIRY_TTL_MS;
+    return duration_word(call, 1, &command->ttl_ms);
+}
+
+static int print_getex(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    Kv__GetResult result = KV__GET_RESULT__INIT;
+    Kv__Reply get = *reply;
+
+    result.kv = reply->expire->kv;
+    get.get = &result;
+    return kvctl_print_pair(call, &get);
+}
+
+static int fill_persist(struct kvctl_call *call)
+{
+    Kv__Persist *command = kvctl_begin(call, KV__REQUEST__COMMAND_PERSIST);
+
+    command->key = kvctl_word(call, 0);
+    return KVCTL_OK;
+}
+
+static int fill_ttl(struct kvctl_call *call)
+{
+    Kv__Ttl *command = kvctl_begin(call, KV__REQUEST__COMMAND_TTL);
+
+    command->key = kvctl_word(call, 0);
+    return KVCTL_OK;
+}
+
+static int print_ttl(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__TtlResult *result = reply->ttl;
+    FILE *out = call->kvctl->out;
+
+    if (call->args->format == KVCTL_JSON) {
+        fprintf(out,
+                "{\"remaining_ms\":%" PRId64 ",\"lease_id\":%" PRId64,
+                result->remaining_ms,
+                result->lease_id);
+        kvctl_show_end(call, reply);
+        return KVCTL_OK;
+    }
+    if (result->remaining_ms < 0) {
+        fputs(call->args->format == KVCTL_TEXT ? "(none)" : "-1", out);
+    } else {
+        show_ms(call, (uint64_t)result->remaining_ms);
+    }
+    if (result->lease_id != 0 && call->args->format == KVCTL_TEXT) {
+        fprintf(out, ", lease %" PRId64, result->lease_id);
+    }
+    fputc('\n', out);
+    return KVCTL_OK;
+}
+
+/* ---------------------------------------------------------------- leases */
+
+static int fill_grant(struct kvctl_call *call)
+{
+    Kv__LeaseGrant *command = kvctl_begin(call, KV__REQUEST__COMMAND_LEASE_GRANT);
+
+    command->lease_id = call->args->numbers[KVCTL_ID];
+    if (call->args->set[KVCTL_ID] && command->lease_id == 0) {
+        return kvctl_usage(call->kvctl, "lease grant: --id must be a number other than 0");
+    }
+    return duration_word(call, 0, &command->ttl_ms);
+}
+
+static void show_lease_json(FILE *out, const Kv__LeaseResult *lease)
+{
+    fprintf(
+        out, "{\"lease_id\":%" PRId64 ",\"ttl_ms\":%" PRIu64 "}", lease->lease_id, lease->ttl_ms);
+}
+
+static int print_grant(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    if (call->args->format == KVCTL_JSON) {
+        show_lease_json(call->kvctl->out, reply->lease_grant);
+        fputc('\n', call->kvctl->out);
+    } else {
+        fprintf(call->kvctl->out, "%" PRId64 "\n", reply->lease_grant->lease_id);
+    }
+    return KVCTL_OK;
+}
+
+static int fill_revoke(struct kvctl_call *call)
+{
+    Kv__LeaseRevoke *command = kvctl_begin(call, KV__REQUEST__COMMAND_LEASE_REVOKE);
+
+    return lease_word(call, 0, &command->lease_id);
+}
+
+static int fill_keepalive(struct kvctl_call *call)
+{
+    Kv__LeaseKeepAlive *command = kvctl_begin(call, KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE);
+    int code = KVCTL_OK;
+
+    command->n_lease_ids = call->args->n_arguments;
+    command->lease_ids = kvctl_alloc(call, command->n_lease_ids * sizeof *command->lease_ids);
+    for (size_t i = 0; i < command->n_lease_ids && code == KVCTL_OK; i++) {
+        code = lease_word(call, i, &command->lease_ids[i]);
+    }
+    return code;
+}
+
+static int print_keepalive(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__LeaseKeepAliveResult *result = reply->lease_keep_alive;
+    bool json = call->args->format == KVCTL_JSON;
+    FILE *out = call->kvctl->out;
+    bool all = true;
+
+    fputs(json ? "[" : "", out);
+    for (size_t i = 0; i < result->n_leases; i++) {
+        const Kv__LeaseResult *lease = result->leases[i];
+
+        all = all && lease->ttl_ms > 0;
+        if (json) {
+            fputs(i ? "," : "", out);
+            show_lease_json(out, lease);
+            continue;
+        }
+        fprintf(out, "%" PRId64 "\t", lease->lease_id);
+        if (lease->ttl_ms > 0) {
+            show_ms(call, lease->ttl_ms);
+        } else {
+            fputs("(ended)", out);
+        }
+        fputc('\n', out);
+    }
+    fputs(json ? "]\n" : "", out);
+    return all ? KVCTL_OK : KVCTL_NOT_MET;
+}
+
+static int fill_info(struct kvctl_call *call)
+{
+    Kv__LeaseInfo *command = kvctl_begin(call, KV__REQUEST__COMMAND_LEASE_INFO);
+    int code = lease_word(call, 0, &command->lease_id);
+
+    command->with_keys = true;
+    command->limit = (uint64_t)call->args->numbers[KVCTL_LIMIT];
+    return code == KVCTL_OK ? kvctl_cursor(call, &command->cursor) : code;
+}
+
+/* Says that `what` are left out of the output. */
+static void show_hidden(struct kvctl_call *call, const char *what)
+{
+    if (call->args->format == KVCTL_JSON) {
+        fputs(",\"partial\":true", call->kvctl->out);
+    } else {
+        fprintf(call->kvctl->err, "kvctl %s: %s are left out\n", call->args->command->name, what);
+    }
+}
+
+static int print_info(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__LeaseInfoResult *info = reply->lease_info;
+    bool json = call->args->format == KVCTL_JSON;
+    FILE *out = call->kvctl->out;
+
+    if (json) {
+        fprintf(out,
+                "{\"lease_id\":%" PRId64 ",\"ttl_ms\":%" PRIu64 ",\"remaining_ms\":%" PRIu64
+                ",\"key_count\":%" PRIu64 ",\"keys\":[",
+                info->lease_id,
+                info->ttl_ms,
+                info->remaining_ms,
+                info->key_count);
+    } else if (call->args->format == KVCTL_TEXT) {
+        fprintf(out, "lease %" PRId64 ", ttl ", info->lease_id);
+        show_duration(out, info->ttl_ms);
+        fputs(", remaining ", out);
+        show_duration(out, info->remaining_ms);
+        fprintf(out, ", %" PRIu64 " keys\n", info->key_count);
+    }
+    for (size_t i = 0; i < info->n_keys; i++) {
+        struct kv_bytes key = kv_bytes_of(info->keys[i].data, info->keys[i].len);
+
+        fputs(json ? (i ? ",{" : "{") : "", out);
+        kvctl_show_bytes(call, "key", key);
+        fputs(json ? "}" : "\n", out);
+    }
+    fputs(json ? "]" : "", out);
+    if (info->hidden) {
+        show_hidden(call, "keys that the user may not read");
+    }
+    if (info->more && info->n_keys > 0) {
+        kvctl_show_more(call, &info->keys[info->n_keys - 1]);
+    }
+    if (json) {
+        kvctl_show_end(call, reply);
+    }
+    return KVCTL_OK;
+}
+
+static int fill_list(struct kvctl_call *call)
+{
+    Kv__LeaseList *command = kvctl_begin(call, KV__REQUEST__COMMAND_LEASE_LIST);
+
+    command->limit = (uint64_t)call->args->numbers[KVCTL_LIMIT];
+    return call->args->n_arguments ? lease_word(call, 0, &command->after_id) : KVCTL_OK;
+}
+
+static int print_list(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__LeaseListResult *result = reply->lease_list;
+    bool json = call->args->format == KVCTL_JSON;
+    FILE *out = call->kvctl->out;
+
+    fputs(json ? "{\"lease_ids\":[" : "", out);
+    for (size_t i = 0; i < result->n_lease_ids; i++) {
+        fprintf(out,
+                json ? "%s%" PRId64 : "%s%" PRId64 "\n",
+                json && i ? "," : "",
+                result->lease_ids[i]);
+    }
+    fputs(json ? "]" : "", out);
+    if (result->hidden) {
+        show_hidden(call, "leases of other users");
+    }
+    if (json) {
+        fprintf(out, ",\"more\":%s", result->more ? "true" : "false");
+        if (result->more) {
+            fprintf(out, ",\"last_id\":%" PRId64, result->last_id);
+        }
+        kvctl_show_end(call, reply);
+    } else if (result->more) {
+        fprintf(call->kvctl->err,
+                "kvctl: there is more: continue with AFTER %" PRId64 " as AFTER\n",
+                result->last_id);
+    }
+    return KVCTL_OK;
+}
+
+/* ---------------------------------------------------------------- fields */
+
+static int fill_hpersist(struct kvctl_call *call)
+{
+    Kv__HashExpire *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_EXPIRE);
+
+    command->key = kvctl_word(call, 0);
+    command->fields = kvctl_words(call, 1, &command->n_fields);
+    return KVCTL_OK;
+}
+
+static int fill_hexpire(struct kvctl_call *call)
+{
+    Kv__HashExpire *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_EXPIRE);
+    const bool *set = call->args->set;
+
+    command->key = kvctl_word(call, 0);
+    command->fields = kvctl_words(call, set[KVCTL_UNTIL] ? 1 : 2, &command->n_fields);
+    if (command->n_fields == 0) {
+        return kvctl_usage(call->kvctl, "hexpire needs a FIELD after TIME");
+    }
+    command->if_endless = set[KVCTL_NX];
+    command->if_ending = set[KVCTL_XX];
+    command->if_later = set[KVCTL_GT];
+    command->if_earlier = set[KVCTL_LT];
+    if (set[KVCTL_UNTIL]) {
+        command->expiry_case = KV__HASH_EXPIRE__EXPIRY_UNTIL_MS;
+        command->until_ms = (uint64_t)call->args->numbers[KVCTL_UNTIL];
+        return KVCTL_OK;
+    }
+    command->expiry_case = KV__HASH_EXPIRE__EXPIRY_TTL_MS;
+    return duration_word(call, 1, &command->ttl_ms);
+}
+
+static int fill_httl(struct kvctl_call *call)
+{
+    Kv__HashTtl *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_TTL);
+
+    command->key = kvctl_word(call, 0);
+    command->fields = kvctl_words(call, 1, &command->n_fields);
+    return KVCTL_OK;
+}
+
+static int print_numbers(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const bool json = call->args->format == KVCTL_JSON;
+    FILE *out = call->kvctl->out;
+
+    fputs(json ? "{\"numbers\":[" : "", out);
+    for (size_t i = 0; i < reply->hash_ttl->n_numbers; i++) {
+        fprintf(out,
+                "%s%" PRId64 "%s",
+                json && i ? "," : "",
+                reply->hash_ttl->numbers[i],
+                json ? "" : "\n");
+    }
+    if (json) {
+        fputc(']', out);
+        kvctl_show_end(call, reply);
+    }
+    return KVCTL_OK;
+}
+
+/* ---------------------------------------------------------------- the table */
+
+static const struct kvctl_command time_commands[] = {
+    {.name = "expire",
+     .arguments = "KEY [TIME]",
+     .min_arguments = 1,
+     .max_arguments = 2,
+     .options =
+         B(KVCTL_LEASE) | B(KVCTL_UNTIL) | B(KVCTL_NX) | B(KVCTL_XX) | B(KVCTL_GT) | B(KVCTL_LT),
+     .summary = "let a key expire after a time, or with a lease",
+     .details =
+         "The key is deleted within about 100 ms after its time, and watches get an expire "
+         "event. The exit code is 2\nif the key or the lease does not exist. --nx: only if the "
+         "key does not expire so far, --xx: only if it does; --gt,\n--lt: only if it would "
+         "expire later, or earlier, than so far.",
+     .example = "kvctl expire session/42 30m",
+     .fill = fill_expire,
+     .print = kvctl_show_done},
+    {.name = "getex",
+     .arguments = "KEY [TIME]",
+     .min_arguments = 1,
+     .max_arguments = 2,
+     .summary = "print the value of a key and let it expire after a time, or no longer without one",
+     .details = "The exit code is 2 if the key does not exist.",
+     .example = "kvctl getex session/42 30m",
+     .fill = fill_getex,
+     .print = print_getex},
+    {.name = "persist",
+     .arguments = "KEY",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .summary = "remove the expiry and the lease of a key",
+     .details = "The exit code is 2 if the key does not exist.",
+     .example = "kvctl persist session/42",
+     .fill = fill_persist,
+     .print = kvctl_show_done},
+    {.name = "ttl",
+     .arguments = "KEY",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .summary = "print the remaining time of a key",
+     .details =
+         "Prints (none) for a key that does not expire. --output value prints milliseconds, or -1.",
+     .example = "kvctl ttl session/42",
+     .fill = fill_ttl,
+     .print = print_ttl},
+    {.name = "hexpire",
+     .arguments = "KEY TIME FIELD... | KEY FIELD... --until MS",
+     .min_arguments = 2,
+     .max_arguments = -1,
+     .options = B(KVCTL_UNTIL) | B(KVCTL_NX) | B(KVCTL_XX) | B(KVCTL_GT) | B(KVCTL_LT),
+     .summary = "let fields of a hash expire",
+     .details = "A line for each field: 1 done, 0 condition not met, 2 deleted at once, -2 absent.",
+     .example = "kvctl hexpire user:42 30m token",
+     .fill = fill_hexpire,
+     .print = print_numbers},
+    {.name = "hpersist",
+     .arguments = "KEY FIELD...",
+     .min_arguments = 2,
+     .max_arguments = -1,
+     .summary = "remove the expiry of fields",
+     .details = "A line for each field: 1 done, 0 it had no expiry, -2 absent.",
+     .example = "kvctl hpersist user:42 token",
+     .fill = fill_hpersist,
+     .print = print_numbers},
+    {.name = "httl",
+     .arguments = "KEY FIELD...",
+     .min_arguments = 2,
+     .max_arguments = -1,
+     .summary = "print the remaining time of fields",
+     .details = "A line for each field: milliseconds, -1 it does not expire, -2 absent.",
+     .example = "kvctl httl user:42 token",
+     .fill = fill_httl,
+     .print = print_numbers},
+    {.name = "lease grant",
+     .arguments = "TIME",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .options = B(KVCTL_ID),
+     .summary = "create a lease, and print its id",
+     .details = "The lease expires TIME after its last renewal, together with the keys that were "
+                "put with it.",
+     .example = "kvctl lease grant 30s",
+     .fill = fill_grant,
+     .print = print_grant},
+    {.name = "lease revoke",
+     .arguments = "ID",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .summary = "end a lease now, and delete its keys",
+     .details = "Prints the number of deleted keys.",
+     .example = "kvctl lease revoke 7",
+     .fill = fill_revoke,
+     .print = kvctl_show_count},
+    {.name = "lease keepalive",
+     .arguments = "ID...",
+     .min_arguments = 1,
+     .max_arguments = -1,
+     .summary = "renew leases once",
+     .details = "Text: id, tab, remaining time. A lease that no longer exists prints (ended), and "
+                "the exit code is 2.",
+     .example = "kvctl lease keepalive 7",
+     .fill = fill_keepalive,
+     .print = print_keepalive},
+    {.name = "lease info",
+     .arguments = "ID",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .options = B(KVCTL_LIMIT) | B(KVCTL_CURSOR),
+     .summary = "print the remaining time and the keys of a lease",
+     .example = "kvctl lease info 7",
+     .fill = fill_info,
+     .print = print_info},
+    {.name = "lease list",
+     .arguments = "[AFTER]",
+     .min_arguments = 0,
+     .max_arguments = 1,
+     .options = B(KVCTL_LIMIT),
+     .summary = "list the ids of leases",
+     .details = "With AFTER only the ids greater than AFTER.",
+     .example = "kvctl lease list",
+     .fill = fill_list,
+     .print = print_list},
+};
+const struct kvctl_group kvctl_time_group = {
+    "time: expiry and leases", time_commands, sizeof time_commands / sizeof time_commands[0]};

@@ -1,0 +1,656 @@
+/* kvctl's commands on stream keys. Those on their groups are in commands_xgroup.c. */
+#include "client/kvctl/data/stream.h"
+#include "client/kvctl/data/xstream.h"
+#include "common/bytes.h"
+#include "common/limits.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <string.h>
+
+#define B KVCTL_BIT
+#define M KVCTL_MORE_BIT
+
+/* One request of xread --follow waits so long. */
+enum { FOLLOW_WAIT_MS = 60000 };
+
+/* ---------------------------------------------------------------- words */
+
+static Kv__StreamId *make_id(struct kvctl_call *call, struct kv_xid id)
+{
+    Kv__StreamId *message = kvctl_alloc(call, sizeof *message);
+
+    *message = kv_xid_to_proto(id);
+    return message;
+}
+
+int kvctl_xid(struct kvctl_call *call, const char *text, const char *name, Kv__StreamId **ret_id)
+{
+    struct kv_xid id;
+
+    if (!kv_xid_parse(text, &id)) {
+        return kvctl_usage(call->kvctl,
+                           "%s: %s must be an id such as 1700000000000-0 or 5, not \"%.100s\"",
+                           call->args->command->name,
+                           name,
+                           text);
+    }
+    *ret_id = make_id(call, id);
+    return KVCTL_OK;
+}
+
+int kvctl_xids(struct kvctl_call *call, size_t i, Kv__StreamId ***ret_ids, size_t *ret_n)
+{
+    const size_t n = call->args->n_arguments - i;
+    Kv__StreamId **ids = kvctl_alloc(call, n * sizeof(Kv__StreamId *));
+    int code = KVCTL_OK;
+
+    for (size_t k = 0; k < n && code == KVCTL_OK; k++) {
+        code = kvctl_xid(call, call->args->arguments[i + k], "ID", &ids[k]);
+    }
+    *ret_ids = ids;
+    *ret_n = n;
+    return code;
+}
+
+int kvctl_xblock(struct kvctl_call *call, uint64_t *ret_ms)
+{
+    const int64_t ms = call->args->numbers[KVCTL_BLOCK];
+
+    if (ms > KV_DEADLINE_MAX_MS) {
+        return kvctl_usage(call->kvctl,
+                           "%s: --block must be at most 10m, not \"%.100s\"",
+                           call->args->command->name,
+                           call->args->strings[KVCTL_BLOCK]);
+    }
+    *ret_ms = (uint64_t)ms;
+    call->wait_ms = (unsigned)ms;
+    return KVCTL_OK;
+}
+
+/* ---------------------------------------------------------------- output */
+
+void kvctl_print_xid(FILE *file, const Kv__StreamId *id)
+{
+    char text[KV_XID_TEXT_SIZE];
+
+    fputs(kv_xid_format(kv_xid_of_proto(id), text), file);
+}
+
+static struct kv_bytes bytes_of(ProtobufCBinaryData data)
+{
+    return kv_bytes_of(data.data, data.len);
+}
+
+static void print_json(FILE *out, const ProtobufCBinaryData *key, const Kv__StreamEntry *entry)
+{
+    fputc('{', out);
+    if (key) {
+        kvctl_print_json_bytes(out, "key", bytes_of(*key));
+        fputc(',', out);
+    }
+    fputs("\"id\":\"", out);
+    kvctl_print_xid(out, entry->id);
+    fputs(entry->deleted ? "\",\"deleted\":true,\"fields\":[" : "\",\"fields\":[", out);
+    for (size_t i = 0; i + 1 < entry->n_pairs; i += 2) {
+        fputs(i ? ",{" : "{", out);
+        kvctl_print_json_bytes(out, "name", bytes_of(entry->pairs[i]));
+        fputc(',', out);
+        kvctl_print_json_bytes(out, "value", bytes_of(entry->pairs[i + 1]));
+        fputc('}', out);
+    }
+    fputs("]}", out);
+}
+
+static void
+print_text(struct kvctl_call *call, const ProtobufCBinaryData *key, const Kv__StreamEntry *entry)
+{
+    FILE *out = call->kvctl->out;
+
+    if (key) {
+        kvctl_print_escaped(out, bytes_of(*key));
+        fputc('\t', out);
+    }
+    kvctl_print_xid(out, entry->id);
+    for (size_t i = 0; i + 1 < entry->n_pairs; i += 2) {
+        fputc(i > 0 && call->kvctl->in_table ? ' ' : '\t', out);
+        kvctl_print_escaped(out, bytes_of(entry->pairs[i]));
+        fputc('=', out);
+        kvctl_print_escaped(out, bytes_of(entry->pairs[i + 1]));
+    }
+    fputs(entry->deleted ? "\t(deleted)\n" : "\n", out);
+}
+
+/* key NULL: it is not shown. JSON has no end of line. */
+static void
+show_entry(struct kvctl_call *call, const ProtobufCBinaryData *key, const Kv__StreamEntry *entry)
+{
+    FILE *out = call->kvctl->out;
+
+    if (call->args->format == KVCTL_JSON) {
+        print_json(out, key, entry);
+    } else if (call->args->format == KVCTL_TEXT) {
+        print_text(call, key, entry);
+    }
+    for (size_t i = 1; call->args->format == KVCTL_VALUE && i < entry->n_pairs; i += 2) {
+        kvctl_print_raw(out, bytes_of(entry->pairs[i]));
+        fputc('\n', out);
+    }
+}
+
+/* Continues a list of which *n_shown entries are printed. */
+static void show_list(struct kvctl_call *call,
+                      const ProtobufCBinaryData *key,
+                      Kv__StreamEntry *const *entries,
+                      size_t n,
+                      uint64_t *n_shown)
+{
+    for (size_t i = 0; i < n; i++, ++*n_shown) {
+        fputs(*n_shown > 0 && call->args->format == KVCTL_JSON ? "," : "", call->kvctl->out);
+        show_entry(call, key, entries[i]);
+    }
+}
+
+static void print_if_json(struct kvctl_call *call, const char *text)
+{
+    fputs(call->args->format == KVCTL_JSON ? text : "", call->kvctl->out);
+}
+
+static void end_list(struct kvctl_call *call, const Kv__Reply *reply, bool more)
+{
+    if (call->args->format == KVCTL_JSON) {
+        fputs(more ? "],\"more\":true" : "]", call->kvctl->out);
+        kvctl_show_end(call, reply);
+    } else if (more) {
+        fputs("kvctl: there is more: continue after the last id\n", call->kvctl->err);
+    }
+}
+
+void kvctl_show_xentries(struct kvctl_call *call, Kv__StreamEntry *const *entries, size_t n)
+{
+    uint64_t n_shown = 0;
+
+    print_if_json(call, "\"entries\":[");
+    show_list(call, NULL, entries, n, &n_shown);
+    print_if_json(call, "]");
+}
+
+/* Text names the key only if there are several. */
+static const ProtobufCBinaryData *shown_key(const struct kvctl_call *call,
+                                            const Kv__StreamEntries *stream)
+{
+    const bool has_several = call->request.command_case == KV__REQUEST__COMMAND_STREAM_READ &&
+                             call->request.stream_read->n_keys > 1;
+
+    return has_several || call->args->format == KVCTL_JSON ? &stream->key : NULL;
+}
+
+int kvctl_show_xread(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__StreamReadResult *result = reply->stream_read;
+    uint64_t n_shown = 0;
+    size_t n = 0;
+    bool more = false;
+
+    for (size_t i = 0; i < result->n_streams; i++) {
+        n += result->streams[i]->n_entries;
+        more = more || result->streams[i]->more;
+    }
+    if (n == 0) {
+        kvctl_show_nil(call);
+        return KVCTL_NOT_MET;
+    }
+    print_if_json(call, "{\"entries\":[");
+    for (size_t i = 0; i < result->n_streams; i++) {
+        const Kv__StreamEntries *stream = result->streams[i];
+
+        show_list(call, shown_key(call, stream), stream->entries, stream->n_entries, &n_shown);
+    }
+    end_list(call, reply, more);
+    return KVCTL_OK;
+}
+
+/* ---------------------------------------------------------------- adding and deleting */
+
+/* --maxlen or --minid; *ret_trim stays NULL without them. */
+static int fill_retention(struct kvctl_call *call, Kv__StreamRetention **ret_trim)
+{
+    const struct kvctl_args *args = call->args;
+    Kv__StreamRetention *trim;
+
+    if (args->set[KVCTL_MAXLEN] && args->set[KVCTL_MIN_ID]) {
+        return kvctl_usage(
+            call->kvctl, "%s takes --maxlen or --minid, not both", args->command->name);
+    }
+    if (!args->set[KVCTL_MAXLEN] && !args->set[KVCTL_MIN_ID]) {
+        return KVCTL_OK;
+    }
+    trim = *ret_trim = kvctl_alloc(call, sizeof *trim);
+    kv__stream_retention__init(trim);
+    if (args->set[KVCTL_MAXLEN]) {
+        trim->keep_case = KV__STREAM_RETENTION__KEEP_MAX_LENGTH;
+        trim->max_length = (uint64_t)args->numbers[KVCTL_MAXLEN];
+        return KVCTL_OK;
+    }
+    trim->keep_case = KV__STREAM_RETENTION__KEEP_MIN_ID;
+    return kvctl_xid(call, args->strings[KVCTL_MIN_ID], "--minid", &trim->min_id);
+}
+
+/* "*", "MS-*" or an id. */
+static int fill_new_id(struct kvctl_call *call, const char *word, Kv__StreamAdd *command)
+{
+    const char *dash = strchr(word, '-');
+    char ms[KV_XID_TEXT_SIZE] = "";
+    struct kv_xid id;
+
+    if (strcmp(word, "*") == 0) {
+        return KVCTL_OK;
+    }
+    command->next_sequence = dash && strcmp(dash, "-*") == 0 && (size_t)(dash - word) < sizeof ms;
+    if (command->next_sequence) {
+        memcpy(ms, word, (size_t)(dash - word));
+    }
+    if (!kv_xid_parse(command->next_sequence ? ms : word, &id)) {
+        return kvctl_usage(
+            call->kvctl, "xadd: a FIELD lacks its VALUE, or \"%.100s\" is no ID", word);
+    }
+    command->id = make_id(call, id);
+    return KVCTL_OK;
+}
+
+static int fill_xadd(struct kvctl_call *call)
+{
+    Kv__StreamAdd *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_ADD);
+    const bool has_id = call->args->n_arguments % 2 == 0;
+    const size_t first = has_id ? 2 : 1;
+    int code = has_id ? fill_new_id(call, call->args->arguments[1], command) : KVCTL_OK;
+
+    command->key = kvctl_word(call, 0);
+    command->if_present = call->args->set[KVCTL_XX];
+    command->pairs = kvctl_words(call, first, &command->n_pairs);
+    for (size_t i = 1; i < command->n_pairs && code == KVCTL_OK; i += 2) {
+        code = kvctl_value(call, first + i, &command->pairs[i]);
+    }
+    return code == KVCTL_OK ? fill_retention(call, &command->trim) : code;
+}
+
+static int print_xadd(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    FILE *out = call->kvctl->out;
+
+    if (!reply->stream_add->id) {
+        kvctl_show_nil(call);
+        return KVCTL_NOT_MET;
+    }
+    print_if_json(call, "{\"id\":\"");
+    kvctl_print_xid(out, reply->stream_add->id);
+    if (call->args->format == KVCTL_JSON) {
+        fprintf(out, "\",\"length\":%" PRIu64, reply->stream_add->length);
+        kvctl_show_end(call, reply);
+    } else {
+        fputc('\n', out);
+    }
+    return KVCTL_OK;
+}
+
+static int fill_xtrim(struct kvctl_call *call)
+{
+    Kv__StreamTrim *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_TRIM);
+    const int code = fill_retention(call, &command->trim);
+
+    command->key = kvctl_word(call, 0);
+    if (code == KVCTL_OK && !command->trim) {
+        return kvctl_usage(call->kvctl, "xtrim needs --maxlen N or --minid ID");
+    }
+    return code;
+}
+
+static int fill_xdel(struct kvctl_call *call)
+{
+    Kv__StreamDelete *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_DELETE);
+
+    command->key = kvctl_word(call, 0);
+    return kvctl_xids(call, 1, &command->ids, &command->n_ids);
+}
+
+static int fill_xsetid(struct kvctl_call *call)
+{
+    Kv__StreamSet *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_SET);
+
+    command->key = kvctl_word(call, 0);
+    return kvctl_xid(call, call->args->arguments[1], "ID", &command->last_id);
+}
+
+/* ---------------------------------------------------------------- xlen, xrange */
+
+static int fill_xlen(struct kvctl_call *call)
+{
+    Kv__StreamLen *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_LEN);
+
+    command->key = kvctl_word(call, 0);
+    command->at_revision = call->args->numbers[KVCTL_AT];
+    return KVCTL_OK;
+}
+
+static int fill_xrange(struct kvctl_call *call)
+{
+    Kv__StreamRange *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_RANGE);
+    const struct kvctl_args *args = call->args;
+    const char *min = args->n_arguments > 1 ? args->arguments[1] : "-";
+    const char *max = args->n_arguments > 2 ? args->arguments[2] : "+";
+    int code = strcmp(min, "-") == 0 ? KVCTL_OK : kvctl_xid(call, min, "MIN", &command->min);
+
+    if (code == KVCTL_OK && strcmp(max, "+") != 0) {
+        code = kvctl_xid(call, max, "MAX", &command->max);
+    }
+    if (command->max && !strchr(max, '-')) {
+        command->max->sequence = UINT64_MAX;
+    }
+    command->key = kvctl_word(call, 0);
+    command->descending = args->set[KVCTL_DESC];
+    command->limit = (uint64_t)args->numbers[KVCTL_LIMIT];
+    command->at_revision = args->numbers[KVCTL_AT];
+    return code;
+}
+
+static int print_xrange(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__StreamEntries *result = reply->stream_range;
+    uint64_t n_shown = 0;
+
+    print_if_json(call, "{\"entries\":[");
+    show_list(call, NULL, result->entries, result->n_entries, &n_shown);
+    end_list(call, reply, result->more);
+    return KVCTL_OK;
+}
+
+/* Makes the request that of the next page, at the same revision. An id has a neighbour there, since
+ * more entries follow it. */
+static void turn_page(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    const Kv__StreamEntries *page = reply->stream_range;
+    Kv__StreamRange *command = call->request.stream_range;
+    struct kv_xid id = kv_xid_of_proto(page->entries[page->n_entries - 1]->id);
+
+    if (command->descending) {
+        id.ms -= id.sequence-- == 0;
+        command->max = make_id(call, id);
+    } else {
+        id.ms += ++id.sequence == 0;
+        command->min = make_id(call, id);
+    }
+    command->limit -= command->limit > 0 ? page->n_entries : 0;
+    command->at_revision = command->at_revision ? command->at_revision : reply->revision;
+}
+
+static int show_pages(struct kvctl_call *call)
+{
+    const struct kv_call_options options = kvctl_call_options(call->kvctl);
+    uint64_t n_shown = 0;
+    bool more = true;
+
+    while (more && !ferror(call->kvctl->out)) {
+        struct kv_error error;
+        Kv__Reply *reply;
+
+        if (kvctl_ask(call->kvctl->client, &call->request, &options, &reply, &error) != 0) {
+            return kvctl_fail(call->kvctl, &error);
+        }
+        print_if_json(call, n_shown == 0 ? "{\"entries\":[" : "");
+        show_list(
+            call, NULL, reply->stream_range->entries, reply->stream_range->n_entries, &n_shown);
+        more = reply->stream_range->more && reply->stream_range->n_entries > 0;
+        if (more) {
+            turn_page(call, reply);
+        } else {
+            end_list(call, reply, false);
+        }
+        kv_reply_free(reply);
+    }
+    return KVCTL_OK;
+}
+
+/* Fills the command's request, and leaves the rest to `go`. */
+static int run_with(struct kvctl *kvctl, int (*go)(struct kvctl_call *call))
+{
+    struct kv_arena arena;
+    struct kvctl_call call = {.kvctl = kvctl, .args = &kvctl->args, .arena = &arena};
+    int code;
+
+    kv_arena_init(&arena, KV_REQUEST_BYTES_MAX);
+    kv__request__init(&call.request);
+    code = kvctl->args.command->fill(&call);
+    if (code == KVCTL_OK) {
+        code = go(&call);
+    }
+    kv_arena_deinit(&arena);
+    return code;
+}
+
+static int run_xrange(struct kvctl *kvctl)
+{
+    return run_with(kvctl, show_pages);
+}
+
+/* ---------------------------------------------------------------- xread */
+
+static int fill_xread(struct kvctl_call *call)
+{
+    Kv__StreamRead *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_READ);
+    const struct kvctl_args *args = call->args;
+    const bool waits = args->set[KVCTL_BLOCK] || args->set[KVCTL_FOLLOW];
+    const char *after = args->set[KVCTL_AFTER] ? args->strings[KVCTL_AFTER] : waits ? "$" : "0";
+    int code = kvctl_xblock(call, &command->block_ms);
+
+    if (args->set[KVCTL_FOLLOW] && (call->nested || args->set[KVCTL_BLOCK])) {
+        return kvctl_usage(call->kvctl,
+                           "xread --follow has no end: it works alone, and without --block");
+    }
+    if (args->set[KVCTL_COUNT] && !args->set[KVCTL_FOLLOW]) {
+        return kvctl_usage(call->kvctl, "xread: --count needs --follow; write --limit N");
+    }
+    command->keys = kvctl_words(call, 0, &command->n_keys);
+    command->limit = (uint64_t)args->numbers[KVCTL_LIMIT];
+    if (strcmp(after, "$") == 0) {
+        return code;
+    }
+    command->positions = kvctl_alloc(call, command->n_keys * sizeof(Kv__StreamPosition *));
+    while (command->n_positions < command->n_keys && code == KVCTL_OK) {
+        Kv__StreamPosition *position = kvctl_alloc(call, sizeof *position);
+
+        kv__stream_position__init(position);
+        command->positions[command->n_positions++] = position;
+        code = kvctl_xid(call, after, "--after", &position->id);
+    }
+    return code;
+}
+
+/* Puts the last ids of the streams in the place of "$", which would miss the entries that are added
+ * between two requests. */
+static int fix_positions(struct kvctl_call *call)
+{
+    const struct kv_call_options options = kvctl_call_options(call->kvctl);
+    Kv__StreamRead *command = call->request.stream_read;
+
+    command->positions = kvctl_alloc(call, command->n_keys * sizeof(Kv__StreamPosition *));
+    for (size_t i = 0; i < command->n_keys; i++) {
+        struct kv_xstream_info info = {0};
+        struct kv_error error;
+        const int status =
+            kv_xinfo(call->kvctl->client, bytes_of(command->keys[i]), &options, &info, &error);
+
+        if (status != 0 && status != KV_NOT_FOUND) {
+            return kvctl_fail(call->kvctl, &error);
+        }
+        command->positions[i] = kvctl_alloc(call, sizeof(Kv__StreamPosition));
+        kv__stream_position__init(command->positions[i]);
+        command->positions[i]->id = make_id(call, info.last_id);
+        kv_xstream_info_free(&info);
+    }
+    command->n_positions = command->n_keys;
+    return KVCTL_OK;
+}
+
+/* Prints at most *n_left entries, and moves the stream's position after them. */
+static void show_news(struct kvctl_call *call, const Kv__StreamEntries *stream, int64_t *n_left)
+{
+    const Kv__StreamRead *command = call->request.stream_read;
+
+    for (size_t i = 0; i<stream->n_entries && * n_left> 0; i++, --*n_left) {
+        show_entry(call, shown_key(call, stream), stream->entries[i]);
+        print_if_json(call, "\n");
+    }
+    for (size_t i = 0; i < command->n_keys && stream->n_entries > 0; i++) {
+        if (kv_slice_equal(kv_slice_of(command->keys[i].data, command->keys[i].len),
+                           kv_slice_of(stream->key.data, stream->key.len))) {
+            *command->positions[i]->id =
+                kv_xid_to_proto(kv_xid_of_proto(stream->entries[stream->n_entries - 1]->id));
+        }
+    }
+}
+
+/* A read changes nothing, so it is repeated after every failure that can pass. */
+static int follow_once(struct kvctl_call *call, int64_t *n_left, bool *is_away)
+{
+    struct kv_call_options options = kvctl_call_options(call->kvctl);
+    struct kv_error error;
+    Kv__Reply *reply;
+    int status;
+
+    options.deadline_ms = FOLLOW_WAIT_MS + KV_DEADLINE_DEFAULT_MS;
+    status = kvctl_ask(call->kvctl->client, &call->request, &options, &reply, &error);
+    if (status == 0) {
+        for (size_t i = 0; i < reply->stream_read->n_streams; i++) {
+            show_news(call, reply->stream_read->streams[i], n_left);
+        }
+        kv_reply_free(reply);
+        *is_away = false;
+        return fflush(call->kvctl->out) == 0 && !ferror(call->kvctl->out) ? KVCTL_OK : KVCTL_LOCAL;
+    }
+    if (kvctl_interrupted() || status == KV_DEADLINE) {
+        return KVCTL_OK;
+    }
+    if (kv_status_retry(status) == KV_RETRY_NEVER || kv_status_retry(status) == KV_RETRY_FATAL) {
+        return kvctl_fail(call->kvctl, &error);
+    }
+    if (!*is_away) {
+        fprintf(call->kvctl->err, "kvctl xread: trying again: %s\n", error.message);
+    }
+    *is_away = true;
+    (void)poll(NULL, 0, KVCTL_LOOK_MS);
+    return KVCTL_OK;
+}
+
+static int follow(struct kvctl_call *call)
+{
+    const struct kvctl_args *args = call->args;
+    int64_t n_left = args->set[KVCTL_COUNT] ? args->numbers[KVCTL_COUNT] : INT64_MAX;
+    bool is_away = false;
+    int code = call->request.stream_read->n_positions == 0 ? fix_positions(call) : KVCTL_OK;
+
+    call->request.stream_read->block_ms = FOLLOW_WAIT_MS;
+    kvctl_interrupts_begin();
+    while (code == KVCTL_OK && n_left > 0) {
+        code = follow_once(call, &n_left, &is_away);
+        if (code == KVCTL_OK && kvctl_interrupted()) {
+            code = kvctl_interrupt_code();
+        }
+    }
+    kvctl_interrupts_end();
+    return code;
+}
+
+static int run_xread(struct kvctl *kvctl)
+{
+    return kvctl->args.set[KVCTL_FOLLOW] ? run_with(kvctl, follow) : kvctl_run_request(kvctl);
+}
+
+/* ---------------------------------------------------------------- the table */
+
+static const struct kvctl_command xstream_commands[] = {
+    {.name = "xadd",
+     .arguments = "KEY [ID] FIELD VALUE...",
+     .min_arguments = 3,
+     .max_arguments = -1,
+     .options = B(KVCTL_XX),
+     .more_options = M(KVCTL_MAXLEN) | M(KVCTL_MIN_ID),
+     .summary = "append an entry to a stream",
+     .details = "Prints the id of the entry. Without ID, or with *, the cluster makes it from its "
+                "time. ID must be after\nthe stream's last id; MS-* takes the next free one of "
+                "that millisecond. VALUE is a text, - for standard\ninput, @FILE for the content "
+                "of a file, or @@TEXT for the text @TEXT.",
+     .example = "kvctl xadd orders item book count 2 --maxlen 10000",
+     .fill = fill_xadd,
+     .print = print_xadd},
+    {.name = "xrange",
+     .arguments = "KEY [MIN [MAX]]",
+     .min_arguments = 1,
+     .max_arguments = 3,
+     .options = B(KVCTL_LIMIT) | B(KVCTL_DESC) | B(KVCTL_AT),
+     .columns = "ID\tFIELDS",
+     .summary = "print the entries from MIN to MAX",
+     .details = "MIN and MAX are included. They are ids, Unix times in milliseconds, or - and + "
+                "for the ends.\n" KVCTL_ENTRIES_HELP,
+     .example = "kvctl xrange orders --desc --limit 10",
+     .run = run_xrange,
+     .fill = fill_xrange,
+     .print = print_xrange},
+    {.name = "xread",
+     .arguments = "KEY...",
+     .min_arguments = 1,
+     .max_arguments = -1,
+     .options = B(KVCTL_LIMIT) | B(KVCTL_COUNT),
+     .more_options = M(KVCTL_AFTER) | M(KVCTL_BLOCK) | M(KVCTL_FOLLOW),
+     .summary = "print the entries after an id, or wait for new ones",
+     .details = "Without --after, --block and --follow begin with the next entry that is added. "
+                "--follow misses no entry,\nalso when nodes are lost. It ends with ctrl-C (exit "
+                "code 130), or after --count entries. Without an\nentry: (nil) and exit code 2. "
+                "With several keys each line begins with its key.\n" KVCTL_ENTRIES_HELP,
+     .example = "kvctl xread orders --after 0 --limit 10",
+     .session = true,
+     .run = run_xread,
+     .fill = fill_xread,
+     .print = kvctl_show_xread},
+    {.name = "xlen",
+     .arguments = "KEY",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .options = B(KVCTL_AT),
+     .summary = "print the number of entries of a stream",
+     .example = "kvctl xlen orders",
+     .fill = fill_xlen,
+     .print = kvctl_show_count},
+    {.name = "xtrim",
+     .arguments = "KEY --maxlen N | --minid ID",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .more_options = M(KVCTL_MAXLEN) | M(KVCTL_MIN_ID),
+     .summary = "delete the oldest entries",
+     .details = "Prints the number of deleted entries. The stream stays, also without entries.",
+     .example = "kvctl xtrim orders --maxlen 1000",
+     .fill = fill_xtrim,
+     .print = kvctl_show_count},
+    {.name = "xdel",
+     .arguments = "KEY ID...",
+     .min_arguments = 2,
+     .max_arguments = -1,
+     .summary = "delete entries",
+     .details = "Prints the number of deleted entries.",
+     .example = "kvctl xdel orders 1700000000000-0",
+     .fill = fill_xdel,
+     .print = kvctl_show_count},
+    {.name = "xsetid",
+     .arguments = "KEY ID",
+     .min_arguments = 2,
+     .max_arguments = 2,
+     .summary = "set the id after which new entries come",
+     .details = "ID must not be before the newest entry.",
+     .example = "kvctl xsetid orders 9000000000000-0",
+     .fill = fill_xsetid,
+     .print = kvctl_show_done},
+};
+const struct kvctl_group kvctl_xstream_group = {
+    "stream keys",
+    xstream_commands,
+    sizeof xstream_commands / sizeof xstream_commands[0],
+};

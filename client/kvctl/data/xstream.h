@@ -1,0 +1,27 @@
+/* Inside kvctl: what the commands of stream keys (commands_xstream.c) and of their groups
+ * (commands_xgroup.c) share. */
+#ifndef KV_KVCTL_XSTREAM_H
+#define KV_KVCTL_XSTREAM_H
+
+#include "client/kvctl/kvctl.h"
+#include "client/lib/commands/xstream.h"
+
+#define KVCTL_ENTRIES_HELP                                                                    \
+    "Text: an entry per line, with its id and each FIELD=VALUE, separated by tabs. --output " \
+    "value "                                                                                  \
+    "prints the values."
+
+/* Reads an id. KVCTL_OK, or KVCTL_USAGE said with its name. */
+int kvctl_xid(struct kvctl_call *call, const char *text, const char *name, Kv__StreamId **ret_id);
+/* Reads the words from the i-th on as ids; likewise. */
+int kvctl_xids(struct kvctl_call *call, size_t i, Kv__StreamId ***ret_ids, size_t *ret_n);
+/* Reads --block; the call gets that much longer for its answer. Likewise. */
+int kvctl_xblock(struct kvctl_call *call, uint64_t *ret_ms);
+
+void kvctl_print_xid(FILE *file, const Kv__StreamId *id);
+/* Prints entries: lines, or in JSON the member "entries". */
+void kvctl_show_xentries(struct kvctl_call *call, Kv__StreamEntry *const *entries, size_t n);
+/* Prints the result of StreamRead or GroupRead. Without entries: (nil), KVCTL_NOT_MET. */
+int kvctl_show_xread(struct kvctl_call *call, const Kv__Reply *reply);
+
+#endif

@@ -1,0 +1,540 @@
+/* Import from a running etcd. A pass reads the keys in pages at one revision, and with --follow a
+ * watch continues from there. No event tells of the renewal of a lease, so each lease is looked at
+ * again when half of its time in the cluster has passed. */
+#include "client/kvctl/migrate/move.h"
+#include "client/kvctl/migrate/move_grpc.h"
+#include "proto/etcd.pb-c.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+enum { TEND_MS = 250 }; /* between two looks at the leases; the shortest one of etcd has 1 s */
+
+struct etcd {
+    struct kvctl_move *move;
+    /* A response stays until the next one of its connection, so each use has its own. */
+    struct kvctl_grpc *pages, *others, *watch;
+    char *token;              /* NULL: no login */
+    int64_t revision;         /* of the pass */
+    struct kv_buf start, end; /* of the keys */
+    json_t *leases;           /* from the bytes of an id to the time of the next look at it */
+    json_t *granted;          /* a set: those of them that the cluster did not have */
+    bool is_written;          /* a page has shown a later revision than that of the pass */
+    int64_t tend_ms;
+    int64_t renewals[KV_LEASE_KEEP_ALIVE_MAX];
+    size_t n_renewals;
+};
+
+static void check_memory(struct etcd *etcd, bool has_memory)
+{
+    if (!has_memory && etcd->move->error.status == 0) {
+        kv_error_set(&etcd->move->error, KV_NO_MEMORY, "out of memory");
+    }
+}
+
+static struct kv_slice slice_of(ProtobufCBinaryData bytes)
+{
+    return kv_slice_of(bytes.data, bytes.len);
+}
+
+static ProtobufCBinaryData proto_of(const struct kv_buf *buf)
+{
+    return (ProtobufCBinaryData){buf->size, buf->data};
+}
+
+/* ---------------------------------------------------------------- calls */
+
+static int call_once(struct kvctl_grpc *grpc,
+                     const struct kvctl_grpc_call *call,
+                     const void **ret_response,
+                     struct kv_error *ret_error)
+{
+    const int status = kvctl_grpc_begin(grpc, call, ret_error);
+
+    return status ? status : kvctl_grpc_next(grpc, ret_response, ret_error);
+}
+
+static int log_in(struct etcd *etcd, struct kvctl_grpc *grpc, struct kv_error *ret_error)
+{
+    struct kvctl_origin *origin = &etcd->move->origin;
+    Etcd__AuthenticateRequest request = ETCD__AUTHENTICATE_REQUEST__INIT;
+    const struct kvctl_grpc_call call = {.path = "/etcdserverpb.Auth/Authenticate",
+                                         .request = &request.base,
+                                         .response = &etcd__authenticate_response__descriptor};
+    const void *response;
+    int status;
+
+    request.name = (char *)(uintptr_t)origin->user;
+    request.password = origin->password.text;
+    status = call_once(grpc, &call, &response, ret_error);
+    if (status == 0) {
+        free(etcd->token);
+        etcd->token = strdup(((const Etcd__AuthenticateResponse *)response)->token);
+        check_memory(etcd, etcd->token != NULL);
+    }
+    return status;
+}
+
+/* Logs in again if the token has expired. */
+static int call_etcd(struct etcd *etcd,
+                     struct kvctl_grpc *grpc,
+                     struct kvctl_grpc_call call,
+                     const void **ret_response,
+                     struct kv_error *ret_error)
+{
+    int status;
+
+    call.token = etcd->token;
+    status = call_once(grpc, &call, ret_response, ret_error);
+    if (status == KV_UNAUTHENTICATED && etcd->token &&
+        (status = log_in(etcd, grpc, ret_error)) == 0) {
+        call.token = etcd->token;
+        status = call_once(grpc, &call, ret_response, ret_error);
+    }
+    return status;
+}
+
+/* ---------------------------------------------------------------- leases */
+
+/* Returns the remaining time of a lease in the cluster; -1: it is not there. */
+static int64_t ask_cluster(struct kvctl_move *move, int64_t id)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__LeaseInfo command = KV__LEASE_INFO__INIT;
+    Kv__Reply *reply = NULL;
+    struct kv_error error;
+    int64_t remaining_ms = -1;
+    int status;
+
+    command.lease_id = id;
+    request.command_case = KV__REQUEST__COMMAND_LEASE_INFO;
+    request.lease_info = &command;
+    status = kvctl_move_ask(move, &request, &reply, &error);
+    if (status == 0) {
+        remaining_ms = (int64_t)reply->lease_info->remaining_ms;
+    } else if (status != KV_NOT_FOUND) {
+        move->error = error;
+    }
+    kv_reply_free(reply);
+    return remaining_ms;
+}
+
+/* Returns NULL if the lease has expired, or after a failure. */
+static const Etcd__LeaseTimeToLiveResponse *ask_source(struct etcd *etcd, int64_t id)
+{
+    Etcd__LeaseTimeToLiveRequest request = ETCD__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    const struct kvctl_grpc_call call = {.path = "/etcdserverpb.Lease/LeaseTimeToLive",
+                                         .request = &request.base,
+                                         .response =
+                                             &etcd__lease_time_to_live_response__descriptor};
+    const Etcd__LeaseTimeToLiveResponse *lease;
+    const void *response = NULL;
+    struct kv_error error;
+
+    request.id = id;
+    (void)kvctl_move_check(
+        etcd->move, call_etcd(etcd, etcd->others, call, &response, &error), &error);
+    lease = response;
+    return lease && lease->ttl >= 0 && lease->grantedttl > 0 &&
+                   lease->grantedttl <= KV_ETCD_LEASE_TTL_S_MAX
+               ? lease
+               : NULL;
+}
+
+static void grant(struct kvctl_move *move, int64_t id, int64_t ttl_ms, int64_t remaining_ms)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__LeaseGrant command = KV__LEASE_GRANT__INIT;
+    Kv__Reply *reply = NULL;
+    struct kv_error error;
+
+    command.lease_id = id;
+    command.ttl_ms = (uint64_t)ttl_ms;
+    command.remaining_ms = (uint64_t)remaining_ms;
+    request.command_case = KV__REQUEST__COMMAND_LEASE_GRANT;
+    request.lease_grant = &command;
+    if (kvctl_move_ask(move, &request, &reply, &error) != 0) {
+        kv_error_set(
+            &move->error, error.status, "lease %" PRIx64 ": %s", (uint64_t)id, error.message);
+    }
+    kv_reply_free(reply);
+}
+
+/* A renewal takes up to half a second, so they are sent together. */
+static void send_renewals(struct etcd *etcd)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__LeaseKeepAlive command = KV__LEASE_KEEP_ALIVE__INIT;
+    Kv__Reply *reply = NULL;
+    struct kv_error error;
+    int status;
+
+    command.lease_ids = etcd->renewals;
+    command.n_lease_ids = etcd->n_renewals;
+    request.command_case = KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE;
+    request.lease_keep_alive = &command;
+    if (etcd->n_renewals == 0 || !kvctl_move_goes_on(etcd->move)) {
+        etcd->n_renewals = 0;
+        return;
+    }
+    status = kvctl_move_ask(etcd->move, &request, &reply, &error);
+    for (size_t i = 0; status == 0 && i < reply->lease_keep_alive->n_leases; i++) {
+        etcd->move->needs_pass |= reply->lease_keep_alive->leases[i]->ttl_ms == 0;
+    }
+    if (status == KV_NOT_FOUND) {
+        etcd->move->needs_pass = true;
+    } else if (status != 0) {
+        etcd->move->error = error;
+    }
+    kv_reply_free(reply);
+    etcd->n_renewals = 0;
+}
+
+/* Makes the lease last in the cluster at least as long as in the source. Returns when to look at it
+ * again; 0: it has expired in the source. */
+static int64_t copy_lease(struct etcd *etcd, int64_t id, bool is_known)
+{
+    struct kvctl_move *move = etcd->move;
+    int64_t here_ms = ask_cluster(move, id);
+    const Etcd__LeaseTimeToLiveResponse *lease =
+        kvctl_move_goes_on(move) ? ask_source(etcd, id) : NULL;
+    int64_t there_ms;
+
+    if (!lease) {
+        return 0;
+    }
+    there_ms = (lease->ttl < lease->grantedttl ? lease->ttl : lease->grantedttl) * 1000;
+    if (here_ms < 0) {
+        /* etcd tells whole seconds, rounded down. */
+        here_ms = there_ms + 1000;
+        grant(move, id, lease->grantedttl * 1000, here_ms);
+        /* Its keys have expired with it. */
+        move->needs_pass |= is_known;
+        check_memory(etcd,
+                     json_object_setn_new_nocheck(
+                         etcd->granted, (const char *)&id, sizeof id, json_null()) == 0);
+    } else if (here_ms < there_ms) {
+        here_ms = there_ms;
+        etcd->renewals[etcd->n_renewals++] = id;
+    }
+    if (etcd->n_renewals == KV_LEASE_KEEP_ALIVE_MAX) {
+        send_renewals(etcd);
+    }
+    return kvctl_now_ms() + here_ms / 2;
+}
+
+/* Copies a lease when it is first named. False: it has expired in the source. */
+static bool need_lease(struct etcd *etcd, int64_t id)
+{
+    int64_t due_ms;
+
+    if (json_object_getn(etcd->leases, (const char *)&id, sizeof id)) {
+        return true;
+    }
+    due_ms = copy_lease(etcd, id, false);
+    if (due_ms != 0) {
+        check_memory(etcd,
+                     json_object_setn_new_nocheck(
+                         etcd->leases, (const char *)&id, sizeof id, json_integer(due_ms)) == 0);
+    }
+    return due_ms != 0;
+}
+
+static void tend_leases(struct etcd *etcd)
+{
+    const int64_t now_ms = kvctl_now_ms();
+    const char *name;
+    json_t *due;
+    size_t size;
+    void *next;
+
+    if (now_ms < etcd->tend_ms) {
+        return;
+    }
+    json_object_keylen_foreach_safe(etcd->leases, next, name, size, due)
+    {
+        int64_t id, due_ms;
+
+        if (json_integer_value(due) > now_ms || !kvctl_move_goes_on(etcd->move)) {
+            continue;
+        }
+        memcpy(&id, name, sizeof id);
+        due_ms = copy_lease(etcd, id, true);
+        if (due_ms != 0) {
+            (void)json_integer_set(due, due_ms);
+        } else {
+            (void)json_object_deln(etcd->granted, name, size);
+            (void)json_object_deln(etcd->leases, name, size);
+        }
+    }
+    send_renewals(etcd);
+    etcd->tend_ms = kvctl_now_ms() + TEND_MS;
+}
+
+/* A client may hold a lease that has no key yet. */
+static void copy_all_leases(struct etcd *etcd)
+{
+    const Etcd__LeaseLeasesRequest request = ETCD__LEASE_LEASES_REQUEST__INIT;
+    const struct kvctl_grpc_call call = {.path = "/etcdserverpb.Lease/LeaseLeases",
+                                         .request = &request.base,
+                                         .response = &etcd__lease_leases_response__descriptor};
+    const Etcd__LeaseLeasesResponse *list;
+    const void *response = NULL;
+    struct kv_error error;
+
+    (void)kvctl_move_check(
+        etcd->move, call_etcd(etcd, etcd->pages, call, &response, &error), &error);
+    list = response;
+    for (size_t i = 0; list && i < list->n_leases && kvctl_move_goes_on(etcd->move); i++) {
+        if (list->leases[i]->id != 0) {
+            (void)need_lease(etcd, list->leases[i]->id);
+        }
+        tend_leases(etcd);
+    }
+}
+
+/* ---------------------------------------------------------------- keys */
+
+/* A lease that had to be granted may have expired with its keys after the pass has listed them. */
+static bool begin_key(struct etcd *etcd, const Etcd__KeyValue *kv)
+{
+    const struct kv_slice key = slice_of(kv->key);
+    struct kvctl_journal_entry *entry;
+
+    if (json_object_getn(etcd->granted, (const char *)&kv->lease, sizeof kv->lease) &&
+        (entry = kvctl_journal_find(etcd->move->journal, key))) {
+        entry->is_intact = false;
+    }
+    return kvctl_move_begin_key(
+        etcd->move,
+        key,
+        XXH3_64bits_withSeed(kv->value.data, kv->value.len, (uint64_t)kv->lease),
+        0);
+}
+
+static void copy_key(struct etcd *etcd, const Etcd__KeyValue *kv)
+{
+    struct kvctl_move *move = etcd->move;
+
+    if (kv->lease != 0 && !need_lease(etcd, kv->lease)) {
+        if (kvctl_move_goes_on(move)) {
+            move->counts.keys++;
+            move->counts.expired++;
+            kvctl_move_delete(move, slice_of(kv->key));
+        }
+    } else if (!begin_key(etcd, kv)) {
+        return;
+    } else if (kv->value.len > KV_VALUE_BYTES_MAX) {
+        kvctl_move_refuse_key(move, "a value has at most 8 MiB");
+    } else {
+        kvctl_move_put(move, slice_of(kv->value), kv->lease);
+    }
+}
+
+/* Copies the keys from *from on, and advances it. False: there are no more. */
+static bool copy_page(struct etcd *etcd, struct kv_buf *from)
+{
+    struct kvctl_move *move = etcd->move;
+    Etcd__RangeRequest request = ETCD__RANGE_REQUEST__INIT;
+    const struct kvctl_grpc_call call = {.path = "/etcdserverpb.KV/Range",
+                                         .request = &request.base,
+                                         .response = &etcd__range_response__descriptor};
+    const Etcd__RangeResponse *page;
+    const void *response = NULL;
+    uint64_t size_bytes = 0;
+    struct kv_error error;
+    int status;
+
+    request.key = proto_of(from);
+    request.range_end = proto_of(&etcd->end);
+    request.limit = (int64_t)move->page_keys;
+    request.revision = etcd->revision;
+    status = call_etcd(etcd, etcd->pages, call, &response, &error);
+    move->needs_pass |= status == KV_COMPACTED;
+    if (status == KV_COMPACTED || !kvctl_move_check(move, status, &error) || !response) {
+        return false;
+    }
+    page = response;
+    if (etcd->revision == 0 && page->header) {
+        etcd->revision = page->header->revision;
+        move->progress.total = (uint64_t)page->count;
+    }
+    etcd->is_written = page->header && page->header->revision > etcd->revision;
+    for (size_t i = 0; i < page->n_kvs && kvctl_move_goes_on(move); i++) {
+        size_bytes += page->kvs[i]->key.len + page->kvs[i]->value.len;
+        copy_key(etcd, page->kvs[i]);
+        tend_leases(etcd);
+    }
+    kvctl_move_adapt_page(move, page->n_kvs, size_bytes);
+    if (!page->more || page->n_kvs == 0) {
+        return false;
+    }
+    request.key = page->kvs[page->n_kvs - 1]->key;
+    kv_buf_clear(from);
+    check_memory(etcd,
+                 kv_buf_append(from, request.key.data, request.key.len) == 0 &&
+                     kv_buf_append(from, "", 1) == 0);
+    return true;
+}
+
+static void copy(void *arg)
+{
+    struct etcd *etcd = arg;
+    struct kv_buf from;
+
+    etcd->revision = 0;
+    kv_buf_init(&from, KV_REQUEST_BYTES_MAX);
+    check_memory(etcd, kv_buf_append(&from, etcd->start.data, etcd->start.size) == 0);
+    while (kvctl_move_goes_on(etcd->move) && copy_page(etcd, &from)) {
+    }
+    kv_buf_deinit(&from);
+    kvctl_move_flush(etcd->move);
+    if (kvctl_move_goes_on(etcd->move) && etcd->move->range.start.size == 0) {
+        copy_all_leases(etcd);
+    }
+    send_renewals(etcd);
+    if (etcd->is_written) {
+        kvctl_move_warn_of_writers(etcd->move);
+    }
+}
+
+/* ---------------------------------------------------------------- the watch */
+
+static int begin_watch(struct etcd *etcd, struct kv_error *ret_error)
+{
+    Etcd__WatchRequest request = ETCD__WATCH_REQUEST__INIT;
+    Etcd__WatchCreateRequest create = ETCD__WATCH_CREATE_REQUEST__INIT;
+    struct kvctl_grpc_call call = {.path = "/etcdserverpb.Watch/Watch",
+                                   .request = &request.base,
+                                   .response = &etcd__watch_response__descriptor,
+                                   .is_stream = true};
+    int status = kvctl_grpc_open(&etcd->move->origin, &etcd->watch, ret_error);
+
+    create.key = proto_of(&etcd->start);
+    create.range_end = proto_of(&etcd->end);
+    create.start_revision = etcd->revision + 1;
+    create.fragment = true;
+    request.request_union_case = ETCD__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    request.create_request = &create;
+    if (status == 0 && etcd->token) {
+        status = log_in(etcd, etcd->watch, ret_error);
+    }
+    call.token = etcd->token;
+    return status ? status : kvctl_grpc_begin(etcd->watch, &call, ret_error);
+}
+
+static void take_events(struct etcd *etcd, const Etcd__WatchResponse *response)
+{
+    struct kvctl_move *move = etcd->move;
+
+    for (size_t i = 0; i < response->n_events && kvctl_move_goes_on(move); i++) {
+        const Etcd__Event *event = response->events[i];
+
+        if (event->kv && event->type == ETCD__EVENT__EVENT_TYPE__DELETE) {
+            kvctl_move_delete(move, slice_of(event->kv->key));
+        } else if (event->kv) {
+            copy_key(etcd, event->kv);
+        }
+    }
+    if (response->compact_revision != 0) {
+        move->needs_pass = true;
+    } else if (response->canceled && kvctl_move_goes_on(move)) {
+        kv_error_set(&move->error,
+                     KV_PERMISSION,
+                     "%s: the watch is cancelled: %s",
+                     move->origin.address,
+                     response->cancel_reason);
+    }
+}
+
+static void follow(void *arg)
+{
+    struct etcd *etcd = arg;
+    const int64_t end_ms = kvctl_now_ms() + KV_MOVE_FOLLOW_MS;
+    struct kv_error error;
+    int status = etcd->watch ? 0 : begin_watch(etcd, &error);
+
+    while (status == 0 && kvctl_move_goes_on(etcd->move) && !etcd->move->needs_pass &&
+           kvctl_now_ms() < end_ms &&
+           (status = kvctl_grpc_poll(etcd->watch, KV_MOVE_FOLLOW_MS, &error)) == 1) {
+        const void *response;
+
+        status = kvctl_grpc_next(etcd->watch, &response, &error);
+        if (status == 0) {
+            take_events(etcd, response);
+        }
+    }
+    (void)kvctl_move_check(etcd->move, status, &error);
+    tend_leases(etcd);
+}
+
+/* ---------------------------------------------------------------- life */
+
+static void connect_etcd(void *arg)
+{
+    struct etcd *etcd = arg;
+    const struct kvctl_origin *origin = &etcd->move->origin;
+    struct kv_error error;
+    int status = kvctl_grpc_open(origin, &etcd->pages, &error);
+
+    status = status ? status : kvctl_grpc_open(origin, &etcd->others, &error);
+    if (status == 0 && origin->user) {
+        status = log_in(etcd, etcd->others, &error);
+    }
+    (void)kvctl_move_check(etcd->move, status, &error);
+    etcd->leases = json_object();
+    etcd->granted = json_object();
+    check_memory(etcd, etcd->leases && etcd->granted);
+}
+
+static void disconnect_etcd(void *arg)
+{
+    struct etcd *etcd = arg;
+
+    kvctl_grpc_close(etcd->pages);
+    kvctl_grpc_close(etcd->others);
+    kvctl_grpc_close(etcd->watch);
+    json_decref(etcd->leases);
+    json_decref(etcd->granted);
+    etcd->pages = etcd->others = etcd->watch = NULL;
+    etcd->leases = etcd->granted = NULL;
+}
+
+/* To etcd a zero byte is the first key, and as an end it is none. */
+static bool make_range(struct etcd *etcd, struct kv_bytes prefix)
+{
+    const uint8_t *bytes = prefix.data;
+    size_t size = prefix.size;
+
+    while (size > 0 && bytes[size - 1] == 0xff) {
+        size--;
+    }
+    if (kv_buf_append(
+            &etcd->start, prefix.size ? prefix.data : "", prefix.size ? prefix.size : 1) != 0 ||
+        kv_buf_append(&etcd->end, size ? prefix.data : "", size ? size : 1) != 0) {
+        return false;
+    }
+    if (size > 0) {
+        etcd->end.data[size - 1]++;
+    }
+    return true;
+}
+
+void kvctl_move_from_etcd(struct kvctl_move *move)
+{
+    struct etcd etcd = {.move = move};
+    const struct kvctl_move_source source = {connect_etcd, copy, follow, disconnect_etcd, &etcd};
+
+    /* For each page etcd counts all keys that follow it, so a pass is quadratic in its pages. */
+    move->page_keys_max = 16 * (size_t)KV_MOVE_PAGE_KEYS;
+    kv_buf_init(&etcd.start, KV_REQUEST_BYTES_MAX);
+    kv_buf_init(&etcd.end, KV_REQUEST_BYTES_MAX);
+    check_memory(&etcd, make_range(&etcd, move->range.start));
+    kvctl_move_mirror(move, &source);
+    kv_buf_deinit(&etcd.start);
+    kv_buf_deinit(&etcd.end);
+    free(etcd.token);
+}

@@ -1,0 +1,428 @@
+/* CONFIG: kvd's settings under redis's names, and what redis has that makes no difference here. */
+#include "proto/keyspace.h"
+#include "proto/redis/command.h"
+#include "proto/redis/glob.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Where a value is, and what it may be. */
+enum kind {
+    FIXED,    /* kvd knows no other */
+    PASSWORD, /* of the user `default`: it is neither shown nor set here */
+    /* Remembered by the node, without effect. */
+    TRUTH,
+    NUMBER,
+    TEXT,
+    /* The cluster's settings data-limit, value-limit and keyspace-events. */
+    DATA_LIMIT,
+    VALUE_LIMIT,
+    EVENTS,
+    /* The node's. */
+    SLOWER_THAN,
+    SPIKE,
+    CONNECTIONS,
+    PORT,
+};
+
+struct setting {
+    const char *name;
+    const char *first; /* its value until it is set */
+    enum kind kind;
+};
+
+static const struct setting settings[] = {
+    {"activedefrag", "no", TRUTH},
+    {"activerehashing", "yes", TRUTH},
+    {"appendfsync", "always", FIXED},
+    {"appendonly", "yes", FIXED},
+    {"auto-aof-rewrite-min-size", "67108864", NUMBER},
+    {"auto-aof-rewrite-percentage", "100", NUMBER},
+    {"bind", "", FIXED},
+    {"client-output-buffer-limit",
+     "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60",
+     TEXT},
+    {"client-query-buffer-limit", "1073741824", NUMBER},
+    {"cluster-enabled", "no", FIXED},
+    {"databases", "16", FIXED},
+    {"dbfilename", "dump.rdb", TEXT},
+    {"dir", "", TEXT},
+    {"dynamic-hz", "yes", TRUTH},
+    {"hash-max-listpack-entries", "128", NUMBER},
+    {"hash-max-listpack-value", "64", NUMBER},
+    {"hash-max-ziplist-entries", "128", NUMBER},
+    {"hash-max-ziplist-value", "64", NUMBER},
+    {"hz", "10", NUMBER},
+    {"latency-monitor-threshold", "", SPIKE},
+    {"lazyfree-lazy-eviction", "no", TRUTH},
+    {"lazyfree-lazy-expire", "no", TRUTH},
+    {"lazyfree-lazy-server-del", "no", TRUTH},
+    {"lazyfree-lazy-user-del", "no", TRUTH},
+    {"list-compress-depth", "0", NUMBER},
+    {"list-max-listpack-size", "-2", NUMBER},
+    {"list-max-ziplist-size", "-2", NUMBER},
+    {"loglevel", "notice", TEXT},
+    {"maxclients", "", CONNECTIONS},
+    {"maxmemory", "", DATA_LIMIT},
+    {"maxmemory-policy", "noeviction", FIXED},
+    {"maxmemory-samples", "5", NUMBER},
+    {"min-replicas-max-lag", "10", NUMBER},
+    {"min-replicas-to-write", "0", NUMBER},
+    {"notify-keyspace-events", "", EVENTS},
+    {"port", "", PORT},
+    {"proto-max-bulk-len", "", VALUE_LIMIT},
+    {"protected-mode", "no", TRUTH},
+    {"rdbcompression", "yes", TRUTH},
+    {"repl-backlog-size", "1048576", NUMBER},
+    {"repl-timeout", "60", NUMBER},
+    {"requirepass", "", PASSWORD},
+    {"save", "", TEXT},
+    {"set-max-intset-entries", "512", NUMBER},
+    {"slowlog-log-slower-than", "", SLOWER_THAN},
+    {"slowlog-max-len", "128", FIXED},
+    {"stop-writes-on-bgsave-error", "yes", TRUTH},
+    {"stream-node-max-bytes", "4096", NUMBER},
+    {"stream-node-max-entries", "100", NUMBER},
+    {"tcp-keepalive", "60", FIXED},
+    {"timeout", "0", FIXED},
+    {"zset-max-listpack-entries", "128", NUMBER},
+    {"zset-max-listpack-value", "64", NUMBER},
+    {"zset-max-ziplist-entries", "128", NUMBER},
+    {"zset-max-ziplist-value", "64", NUMBER},
+};
+enum { SETTINGS = sizeof settings / sizeof settings[0] };
+_Static_assert(sizeof settings / sizeof settings[0] <= KV_REDIS_SETTINGS_MAX,
+               "the host has room for each value");
+
+/* ---------------------------------------------------------------- notify-keyspace-events */
+
+/* The letter A stands for those before n. */
+static uint64_t all_events(void)
+{
+    return kv_keyspace_bit('n') - 1;
+}
+
+static bool parse_events(struct kv_slice letters, uint64_t *ret_bits)
+{
+    uint64_t bits = 0;
+
+    for (size_t i = 0; i < letters.size; i++) {
+        const char letter = (char)letters.data[i];
+        const uint64_t bit = letter == 'A' ? all_events() : kv_keyspace_bit(letter);
+
+        if (bit == 0) {
+            return false;
+        }
+        bits |= bit;
+    }
+    *ret_bits = bits;
+    return true;
+}
+
+static void write_events(struct kv_redis_out *out, uint64_t bits)
+{
+    char letters[sizeof KV_KEYSPACE_LETTERS];
+    size_t n = 0;
+
+    if ((bits & all_events()) == all_events()) {
+        letters[n++] = 'A';
+        bits &= ~all_events();
+    }
+    for (const char *letter = KV_KEYSPACE_LETTERS; *letter; letter++) {
+        if (bits & kv_keyspace_bit(*letter)) {
+            letters[n++] = *letter;
+        }
+    }
+    kv_redis_write_bulk(out, kv_slice_of(letters, n));
+}
+
+/* The node's facts may be older than a CONFIG SET, so this setting is read if it is asked alone. */
+static bool ask_events(struct kv_redis_call *call)
+{
+    if (call->n_words != 3 || !kv_redis_is(call, 2, "notify-keyspace-events") ||
+        call->client->lacks_channels || call->client->runs_exec) {
+        return false;
+    }
+    Kv__ConfigGet *get =
+        kv_redis_ask(call, KV__REQUEST__COMMAND_CONFIG_GET, &kv__config_get__descriptor);
+
+    if (get) {
+        get->name = (char *)(uintptr_t) "keyspace-events";
+    }
+    return true;
+}
+
+void kv_redis_render_config_get(const struct kv_redis_call *call,
+                                const Kv__Reply *reply,
+                                struct kv_redis_out *out)
+{
+    (void)call;
+    kv_redis_write_map(out, 1);
+    kv_redis_write_string(out, "notify-keyspace-events");
+    write_events(out, reply->config_get->entry->value);
+}
+
+/* ---------------------------------------------------------------- config get */
+
+static void write_value(struct kv_redis_call *call, size_t row, const struct kv_redis_facts *facts)
+{
+    struct kv_redis_host *host = call->host;
+
+    switch (settings[row].kind) {
+    case DATA_LIMIT:
+        kv_redis_write_digits(call->out, (int64_t)facts->data_limit_bytes);
+        return;
+    case VALUE_LIMIT:
+        kv_redis_write_digits(call->out, (int64_t)facts->value_limit_bytes);
+        return;
+    case EVENTS:
+        write_events(call->out, facts->keyspace_events);
+        return;
+    case SLOWER_THAN:
+        kv_redis_write_digits(call->out, host->slower_than_us);
+        return;
+    case SPIKE:
+        kv_redis_write_digits(call->out, host->stats.spike_ms);
+        return;
+    case CONNECTIONS:
+        kv_redis_write_digits(call->out, (int64_t)facts->max_connections);
+        return;
+    case PORT:
+        kv_redis_write_digits(call->out, host->port);
+        return;
+    case FIXED:
+    case PASSWORD:
+    case TRUTH:
+    case NUMBER:
+    case TEXT:
+        break;
+    }
+    host->lock(host->arg);
+    kv_redis_write_string(call->out,
+                          host->settings[row] ? host->settings[row] : settings[row].first);
+    host->unlock(host->arg);
+}
+
+/* Marks the settings that the words name. Patterns are compared in small letters. False: answered.
+ */
+static bool find_asked(struct kv_redis_call *call, bool is_asked[SETTINGS])
+{
+    struct kv_redis_matcher matcher;
+
+    for (uint32_t i = 2; i < call->n_words; i++) {
+        if (!kv_redis_check_pattern(call, call->words[i])) {
+            return false;
+        }
+        kv_redis_matcher_init(&matcher, call->words[i]);
+        for (size_t row = 0; row < SETTINGS; row++) {
+            is_asked[row] = is_asked[row] || kv_redis_is(call, i, settings[row].name) ||
+                            kv_redis_matcher_accepts(&matcher, kv_slice_str(settings[row].name));
+        }
+    }
+    return true;
+}
+
+void kv_redis_translate_config_get(struct kv_redis_call *call)
+{
+    struct kv_redis_facts facts = {0};
+    bool is_asked[SETTINGS] = {false};
+    size_t n = 0;
+
+    if (ask_events(call) || !kv_redis_check_names(call, 2) || !find_asked(call, is_asked)) {
+        return;
+    }
+    call->host->facts(call->host->arg, &facts);
+    for (size_t i = 0; i < SETTINGS; i++) {
+        n += is_asked[i];
+    }
+    kv_redis_write_map(call->out, n);
+    for (size_t i = 0; i < SETTINGS; i++) {
+        if (is_asked[i]) {
+            kv_redis_write_string(call->out, settings[i].name);
+            write_value(call, i, &facts);
+        }
+    }
+}
+
+/* ---------------------------------------------------------------- config set */
+
+/* 100, 100kb (of 1024 bytes each), 100k (of 1000). */
+static bool parse_bytes(struct kv_slice word, uint64_t *ret_bytes)
+{
+    static const struct {
+        const char *unit;
+        uint64_t bytes;
+    } units[] = {
+        {"", 1},
+        {"b", 1},
+        {"k", 1000},
+        {"kb", 1024},
+        {"m", 1000 * 1000},
+        {"mb", 1024 * 1024},
+        {"g", 1000 * 1000 * 1000},
+        {"gb", 1024 * 1024 * 1024},
+    };
+    size_t digits = 0;
+    int64_t number;
+
+    while (digits < word.size && word.data[digits] >= '0' && word.data[digits] <= '9') {
+        digits++;
+    }
+    if (!kv_int64_parse(kv_slice_of(word.data, digits), &number)) {
+        return false;
+    }
+    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+        if (kv_redis_word_is(kv_slice_of(word.data + digits, word.size - digits), units[i].unit)) {
+            return !__builtin_mul_overflow((uint64_t)number, units[i].bytes, ret_bytes);
+        }
+    }
+    return false;
+}
+
+/* Why the value cannot be; NULL: it can. */
+static const char *find_fault(const struct kv_redis_call *call, uint32_t word, size_t row)
+{
+    const struct kv_slice value = call->words[word + 1];
+    int64_t number;
+    uint64_t bytes;
+
+    switch (settings[row].kind) {
+    case TRUTH:
+        return kv_redis_is(call, word + 1, "yes") || kv_redis_is(call, word + 1, "no")
+                   ? NULL
+                   : "argument must be 'yes' or 'no'";
+    case NUMBER:
+    case SLOWER_THAN:
+    case SPIKE:
+        return kv_int64_parse(value, &number) ? NULL
+                                              : "argument couldn't be parsed into an integer";
+    case TEXT:
+        return value.size <= KV_REDIS_SETTING_BYTES_MAX ? NULL : "argument is too long";
+    case DATA_LIMIT:
+    case VALUE_LIMIT:
+        if (call->n_words > 4) {
+            return "it is a setting of the cluster: set it in a command of its own";
+        }
+        return parse_bytes(value, &bytes) ? NULL : "argument must be a memory value";
+    case EVENTS:
+        if (call->client->lacks_channels && value.size > 0) {
+            return "it works when all members run kvd 0.10.0 or newer, after kvctl cluster upgrade";
+        }
+        return parse_events(value, &bytes)
+                   ? NULL
+                   : "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
+    case FIXED:
+        return kv_redis_is(call, word + 1, settings[row].first) ? NULL
+                                                                : "kvd has no other value for it";
+    case PASSWORD:
+        return value.size == 0 && !call->client->users.exist
+                   ? NULL
+                   : "kvd has users instead: give the user default a password (ACL SETUSER or "
+                     "kvctl user), and run kvctl auth on";
+    case CONNECTIONS:
+    case PORT:
+        break;
+    }
+    return "can't set immutable config";
+}
+
+static bool find_row(const struct kv_redis_call *call, uint32_t word, size_t *ret_row)
+{
+    for (size_t i = 0; i < SETTINGS; i++) {
+        if (kv_redis_is(call, word, settings[i].name)) {
+            *ret_row = i;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool check_settings(struct kv_redis_call *call)
+{
+    size_t row;
+
+    for (uint32_t i = 2; i < call->n_words; i += 2) {
+        const struct kv_slice name = call->words[i];
+        const int size = (int)(name.size < 128 ? name.size : 128);
+        const char *fault;
+
+        if (i + 1 == call->n_words || !find_row(call, i, &row)) {
+            kv_redis_write_error(
+                call->out,
+                "ERR Unknown option or number of arguments for CONFIG SET - '%.*s'",
+                size,
+                (const char *)name.data);
+            return false;
+        }
+        fault = find_fault(call, i, row);
+        if (fault) {
+            kv_redis_write_error(call->out,
+                                 "ERR CONFIG SET failed (possibly related to argument '%.*s') - %s",
+                                 size,
+                                 (const char *)name.data,
+                                 fault);
+            return false;
+        }
+    }
+    return true;
+}
+
+static void remember(struct kv_redis_host *host, size_t row, struct kv_slice value)
+{
+    char *copy = strndup((const char *)value.data, value.size);
+
+    if (copy) {
+        host->lock(host->arg);
+        free(host->settings[row]);
+        host->settings[row] = copy;
+        host->unlock(host->arg);
+    }
+}
+
+/* One of the cluster's. */
+static void ask_setting(struct kv_redis_call *call, enum kind kind, struct kv_slice value)
+{
+    Kv__ConfigSet *set =
+        kv_redis_ask(call, KV__REQUEST__COMMAND_CONFIG_SET, &kv__config_set__descriptor);
+
+    if (set && kind == EVENTS) {
+        set->name = (char *)(uintptr_t) "keyspace-events";
+        (void)!parse_events(value, &set->value);
+    } else if (set) {
+        set->name = (char *)(uintptr_t)(kind == DATA_LIMIT ? "data-limit" : "value-limit");
+        (void)!parse_bytes(value, &set->value);
+    }
+}
+
+void kv_redis_translate_config_set(struct kv_redis_call *call)
+{
+    size_t row = 0;
+
+    if (!kv_redis_check_names(call, 2) || !check_settings(call)) {
+        return;
+    }
+    for (uint32_t i = 2; i < call->n_words && find_row(call, i, &row); i += 2) {
+        int64_t number = 0;
+
+        if (settings[row].kind == EVENTS && call->client->lacks_channels) {
+            continue;
+        }
+        if (settings[row].kind >= DATA_LIMIT && settings[row].kind <= EVENTS) {
+            ask_setting(call, settings[row].kind, call->words[i + 1]);
+            if (!call->request) {
+                return;
+            }
+        } else if (settings[row].kind == SLOWER_THAN &&
+                   kv_int64_parse(call->words[i + 1], &number)) {
+            call->host->slower_than_us = number;
+        } else if (settings[row].kind == SPIKE && kv_int64_parse(call->words[i + 1], &number)) {
+            call->host->stats.spike_ms = number;
+        } else if (settings[row].kind != FIXED) {
+            remember(call->host, row, call->words[i + 1]);
+        }
+    }
+    if (!call->request) {
+        kv_redis_write_text(call->out, "OK");
+    }
+}

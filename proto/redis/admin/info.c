@@ -1,0 +1,455 @@
+/* INFO, and what else clients and tools ask a node about itself. */
+#include "proto/redis/access.h"
+
+#include "common/format.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+struct text {
+    char bytes[8192 + 128 * KV_REDIS_COMMANDS_MAX];
+    size_t size;
+};
+
+KV_PRINTF(2, 3) static void add(struct text *text, const char *format, ...)
+{
+    const size_t room = sizeof text->bytes - text->size;
+    va_list arguments;
+    int size;
+
+    va_start(arguments, format);
+    size = vsnprintf(text->bytes + text->size, room, format, arguments);
+    va_end(arguments);
+    text->size += size > 0 && (size_t)size < room ? (size_t)size : 0;
+}
+
+/* A size as redis prints it for people. */
+static void add_human(struct text *text, const char *name, uint64_t bytes)
+{
+    static const char units[] = "BKMGT";
+    double value = (double)bytes;
+    size_t unit = 0;
+
+    while (value >= 1024 && unit + 2 < sizeof units) {
+        value /= 1024;
+        unit++;
+    }
+    add(text, unit == 0 ? "%s:%.0f%c\r\n" : "%s:%.2f%c\r\n", name, value, units[unit]);
+}
+
+static void
+add_server(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    const struct kv_redis_host *host = call->host;
+
+    add(text,
+        "redis_version:%s\r\nredis_mode:standalone\r\nos:Linux\r\narch_bits:64\r\n"
+        "process_id:%u\r\nrun_id:%040llx\r\ntcp_port:%d\r\nserver_time_usec:%llu\r\n"
+        "uptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
+        KV_REDIS_VERSION,
+        host->process_id,
+        (unsigned long long)host->run,
+        host->port,
+        (unsigned long long)host->unix_us(),
+        (unsigned long long)(facts->uptime_ms / 1000),
+        (unsigned long long)(facts->uptime_ms / 86400000));
+}
+
+static void
+add_clients(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    unsigned n = 0, n_blocked = 0, n_tracking = 0;
+
+    call->host->lock(call->host->arg);
+    for (const struct kv_redis_client *client = call->host->clients; client;
+         client = client->next) {
+        n++;
+        n_blocked += client->is_blocked;
+        n_tracking += client->tracking.mode != KV_REDIS_TRACKS_NOTHING;
+    }
+    call->host->unlock(call->host->arg);
+    add(text,
+        "connected_clients:%u\r\nmaxclients:%llu\r\nblocked_clients:%u\r\ntracking_clients:%u\r\n",
+        n,
+        (unsigned long long)facts->max_connections,
+        n_blocked,
+        n_tracking);
+}
+
+static void
+add_memory(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    (void)call;
+    add(text, "used_memory:%llu\r\n", (unsigned long long)facts->used_bytes);
+    add_human(text, "used_memory_human", facts->used_bytes);
+    add(text, "used_memory_peak:%llu\r\n", (unsigned long long)facts->peak_bytes);
+    add_human(text, "used_memory_peak_human", facts->peak_bytes);
+    add(text, "used_memory_dataset:%llu\r\n", (unsigned long long)facts->data_bytes);
+    add(text,
+        "number_of_cached_scripts:%llu\r\nnumber_of_functions:%llu\r\nnumber_of_libraries:%llu\r\n"
+        "used_memory_scripts:%llu\r\n",
+        (unsigned long long)facts->scripts,
+        (unsigned long long)facts->functions,
+        (unsigned long long)facts->libraries,
+        (unsigned long long)facts->script_bytes);
+    add_human(text, "used_memory_scripts_human", facts->script_bytes);
+    add(text, "maxmemory:%llu\r\n", (unsigned long long)facts->data_limit_bytes);
+    add_human(text, "maxmemory_human", facts->data_limit_bytes);
+    add(text, "maxmemory_policy:noeviction\r\n");
+    add(text, "used_memory_rss:%llu\r\n", (unsigned long long)facts->memory.resident_bytes);
+    add_human(text, "used_memory_rss_human", facts->memory.resident_bytes);
+    add(text, "kvd_memory_limit:%llu\r\n", (unsigned long long)facts->memory.limit_bytes);
+    for (size_t i = 0; i < KV_MEMORY_PARTS && facts->memory.parts[i].name; i++) {
+        add(text,
+            "kvd_memory_%s:%llu\r\n",
+            facts->memory.parts[i].name,
+            (unsigned long long)facts->memory.parts[i].bytes);
+    }
+}
+
+static void
+add_persistence(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    (void)call;
+    add(text,
+        "loading:%d\r\nasync_loading:0\r\nrdb_bgsave_in_progress:0\r\nrdb_last_bgsave_status:ok\r\n"
+        "aof_enabled:1\r\naof_rewrite_in_progress:0\r\naof_last_write_status:ok\r\n",
+        !facts->is_serving);
+}
+
+static void
+add_stats(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    (void)call;
+    add(text,
+        "total_connections_received:%llu\r\ntotal_commands_processed:%llu\r\n"
+        "total_net_input_bytes:%llu\r\ntotal_net_output_bytes:%llu\r\n"
+        "rejected_connections:%llu\r\nexpired_keys:%llu\r\nevicted_keys:%llu\r\n",
+        (unsigned long long)facts->accepted,
+        (unsigned long long)facts->requests,
+        (unsigned long long)facts->received_bytes,
+        (unsigned long long)facts->sent_bytes,
+        (unsigned long long)facts->refused,
+        (unsigned long long)facts->expired_keys,
+        (unsigned long long)facts->evicted_keys);
+}
+
+/* Each node takes writes, so each is a master; the others are no replicas of it that a client could
+ * ask for old values. */
+static void
+add_replication(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    (void)call;
+    add(text,
+        "role:master\r\nconnected_slaves:0\r\nmaster_failover_state:no-failover\r\n"
+        "master_repl_offset:%llu\r\n",
+        (unsigned long long)facts->commit_index);
+}
+
+static void
+add_cluster(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    (void)call;
+    (void)facts;
+    add(text, "cluster_enabled:0\r\n");
+}
+
+static void
+add_keyspace(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    (void)call;
+    if (facts->keys > 0) {
+        add(text,
+            "db0:keys=%llu,expires=%llu,avg_ttl=0\r\n",
+            (unsigned long long)facts->keys,
+            (unsigned long long)facts->expiring_keys);
+    }
+}
+
+static void
+add_commands(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    (void)facts;
+    for (size_t row = 0; kv_redis_command_at(row); row++) {
+        const unsigned long long calls = kv_redis_total(call->host, row, KV_REDIS_CALLS);
+        const unsigned long long us = kv_redis_total(call->host, row, KV_REDIS_TIME_US);
+        const unsigned long long rejected = kv_redis_total(call->host, row, KV_REDIS_REJECTED);
+
+        if (calls + rejected > 0) {
+            add(text,
+                "cmdstat_%s:calls=%llu,usec=%llu,usec_per_call=%.2f,rejected_calls=%llu,"
+                "failed_calls=%llu\r\n",
+                kv_redis_command_at(row)->name,
+                calls,
+                us,
+                calls > 0 ? (double)us / (double)calls : 0,
+                rejected,
+                (unsigned long long)kv_redis_total(call->host, row, KV_REDIS_FAILED));
+        }
+    }
+}
+
+static void
+add_errors(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    const struct kv_redis_error_count *errors = call->host->stats.errors;
+
+    (void)facts;
+    call->host->lock(call->host->arg);
+    for (size_t i = 0; i < KV_REDIS_ERROR_WORDS_MAX && errors[i].count > 0; i++) {
+        add(text,
+            "errorstat_%s:count=%llu\r\n",
+            errors[i].word,
+            (unsigned long long)errors[i].count);
+    }
+    call->host->unlock(call->host->arg);
+}
+
+static const struct section {
+    const char *name;
+    const char *title;
+    void (*add)(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text);
+} sections[] = {
+    {"server", "Server", add_server},
+    {"clients", "Clients", add_clients},
+    {"memory", "Memory", add_memory},
+    {"persistence", "Persistence", add_persistence},
+    {"stats", "Stats", add_stats},
+    {"replication", "Replication", add_replication},
+    {"commandstats", "Commandstats", add_commands},
+    {"errorstats", "Errorstats", add_errors},
+    {"cluster", "Cluster", add_cluster},
+    {"keyspace", "Keyspace", add_keyspace},
+};
+
+static bool is_asked(const struct kv_redis_call *call, const char *section)
+{
+    const bool is_default = strcmp(section, "commandstats") != 0;
+
+    for (uint32_t i = 1; i < call->n_words; i++) {
+        if (kv_redis_is(call, i, section) || (is_default && kv_redis_is(call, i, "default")) ||
+            kv_redis_is(call, i, "all") || kv_redis_is(call, i, "everything")) {
+            return true;
+        }
+    }
+    return is_default && call->n_words == 1;
+}
+
+/* Counts of all keys are for users that may read all keys. */
+static void find_visible_facts(struct kv_redis_call *call, struct kv_redis_facts *facts)
+{
+    call->host->facts(call->host->arg, facts);
+    if (!kv_redis_reads_all(call->client)) {
+        facts->keys = facts->expiring_keys = facts->expired_keys = facts->evicted_keys = 0;
+    }
+}
+
+void kv_redis_translate_info(struct kv_redis_call *call)
+{
+    struct kv_redis_facts facts = {0};
+    struct text text = {.size = 0};
+
+    find_visible_facts(call, &facts);
+    for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
+        if (is_asked(call, sections[i].name)) {
+            add(&text, "%s# %s\r\n", text.size > 0 ? "\r\n" : "", sections[i].title);
+            sections[i].add(call, &facts, &text);
+        }
+    }
+    kv_redis_write_verbatim(call->out, kv_slice_of(text.bytes, text.size));
+}
+
+/* ---------------------------------------------------------------- short ones */
+
+void kv_redis_translate_ok(struct kv_redis_call *call)
+{
+    kv_redis_write_text(call->out, "OK");
+}
+
+void kv_redis_translate_time(struct kv_redis_call *call)
+{
+    const uint64_t now_us = call->host->unix_us();
+
+    kv_redis_write_array(call->out, 2);
+    kv_redis_write_digits(call->out, (int64_t)(now_us / 1000000));
+    kv_redis_write_digits(call->out, (int64_t)(now_us % 1000000));
+}
+
+void kv_redis_translate_role(struct kv_redis_call *call)
+{
+    struct kv_redis_facts facts = {0};
+
+    call->host->facts(call->host->arg, &facts);
+    kv_redis_write_array(call->out, 3);
+    kv_redis_write_string(call->out, "master");
+    kv_redis_write_integer(call->out, (int64_t)facts.commit_index);
+    kv_redis_write_array(call->out, 0);
+}
+
+/* Each write is on disk before it is answered. */
+void kv_redis_translate_lastsave(struct kv_redis_call *call)
+{
+    kv_redis_write_integer(call->out, (int64_t)(call->host->unix_us() / 1000000));
+}
+
+/* save, bgsave, bgrewriteaof: a snapshot of this node. It goes on after the deadline. */
+void kv_redis_translate_save(struct kv_redis_call *call)
+{
+    if (kv_redis_ask(call, KV__REQUEST__COMMAND_SNAPSHOT_NOW, &kv__snapshot_now__descriptor)) {
+        call->request->deadline_ms = kv_redis_is(call, 0, "save") ? KV_DEADLINE_MAX_MS : 1;
+    }
+}
+
+void kv_redis_render_bgsave(const struct kv_redis_call *call,
+                            const Kv__Reply *reply,
+                            struct kv_redis_out *out)
+{
+    (void)reply;
+    kv_redis_write_text(out,
+                        kv_redis_is(call, 0, "bgsave")
+                            ? "Background saving started"
+                            : "Background append only file rewriting started");
+}
+
+void kv_redis_translate_memory_stats(struct kv_redis_call *call)
+{
+    struct kv_redis_facts facts = {0};
+
+    find_visible_facts(call, &facts);
+    kv_redis_write_map(call->out, 3);
+    kv_redis_write_string(call->out, "total.allocated");
+    kv_redis_write_integer(call->out, (int64_t)facts.used_bytes);
+    kv_redis_write_string(call->out, "keys.count");
+    kv_redis_write_integer(call->out, (int64_t)facts.keys);
+    kv_redis_write_string(call->out, "dataset.bytes");
+    kv_redis_write_integer(call->out, (int64_t)facts.data_bytes);
+}
+
+void kv_redis_translate_memory_doctor(struct kv_redis_call *call)
+{
+    kv_redis_write_verbatim(
+        call->out,
+        kv_slice_str("kvd reports its memory as metrics: see /metrics on its http port.\n"));
+}
+
+/* wait, waitaof: an answered write is on the disks of a majority. */
+void kv_redis_translate_wait(struct kv_redis_call *call)
+{
+    struct kv_redis_facts facts = {0};
+    int64_t number;
+
+    if (!kv_redis_integer(call, 1, &number) ||
+        !kv_redis_integer(call, call->n_words - 2, &number) ||
+        !kv_redis_time_ms(call, call->n_words - 1, &number)) {
+        return;
+    }
+    call->host->facts(call->host->arg, &facts);
+    if (kv_redis_is(call, 0, "waitaof")) {
+        kv_redis_write_array(call->out, 2);
+        kv_redis_write_integer(call->out, 1);
+    }
+    kv_redis_write_integer(call->out, facts.voters / 2);
+}
+
+void kv_redis_translate_lolwut(struct kv_redis_call *call)
+{
+    kv_redis_write_verbatim(call->out, kv_slice_str("kvd, as Redis ver. " KV_REDIS_VERSION "\n"));
+}
+
+/* Also sync, psync, replconf. */
+void kv_redis_translate_replicaof(struct kv_redis_call *call)
+{
+    if (call->command->arity == 3 && kv_redis_is(call, 1, "no") && kv_redis_is(call, 2, "one")) {
+        kv_redis_write_text(call->out, "OK");
+    } else {
+        kv_redis_write_error(call->out, "ERR kvd replicates by itself");
+    }
+}
+
+void kv_redis_translate_shutdown(struct kv_redis_call *call)
+{
+    kv_redis_write_error(call->out, "ERR end the node by its service");
+}
+
+/* module|list, cluster|links: there are none. */
+void kv_redis_translate_empty(struct kv_redis_call *call)
+{
+    kv_redis_write_array(call->out, 0);
+}
+
+/* cluster|count-failure-reports: members send none. */
+void kv_redis_translate_zero(struct kv_redis_call *call)
+{
+    kv_redis_write_integer(call->out, 0);
+}
+
+void kv_redis_translate_latency_doctor(struct kv_redis_call *call)
+{
+    kv_redis_write_verbatim(
+        call->out,
+        kv_slice_str("kvd keeps latencies as metrics: see /metrics on its http port.\n"));
+}
+
+/* ---------------------------------------------------------------- slowlog */
+
+static void write_slow(const struct kv_redis_slow *slow, struct kv_redis_out *out)
+{
+    const uint8_t *p = slow->words;
+
+    kv_redis_write_array(out, 6);
+    kv_redis_write_integer(out, (int64_t)slow->id);
+    kv_redis_write_integer(out, (int64_t)slow->at_s);
+    kv_redis_write_integer(out, (int64_t)slow->duration_us);
+    kv_redis_write_array(out, slow->n_words);
+    for (uint32_t i = 0; i < slow->n_words; i++) {
+        const uint32_t size = kv_get_u32(p);
+
+        kv_redis_write_bulk(out, kv_slice_of(p + 4, size));
+        p += 4 + size;
+    }
+    kv_redis_write_string(out, slow->address);
+    kv_redis_write_string(out, slow->name);
+}
+
+void kv_redis_translate_slowlog_get(struct kv_redis_call *call)
+{
+    struct kv_redis_host *host = call->host;
+    int64_t limit = 10;
+    uint64_t n;
+
+    if (call->n_words > 3 || (call->n_words == 3 && !kv_redis_integer(call, 2, &limit))) {
+        if (call->n_words > 3) {
+            kv_redis_write_error(call->out,
+                                 "ERR wrong number of arguments for 'slowlog|get' command");
+        }
+        return;
+    }
+    if (limit < -1) {
+        kv_redis_write_error(call->out, "ERR count should be greater than or equal to -1");
+        return;
+    }
+    host->lock(host->arg);
+    n = host->next_slow - host->first_slow;
+    n = limit >= 0 && (uint64_t)limit < n ? (uint64_t)limit : n;
+    kv_redis_write_array(call->out, n);
+    for (uint64_t i = 1; i <= n; i++) {
+        write_slow(&host->slow[(host->next_slow - i) % KV_REDIS_SLOW_MAX], call->out);
+    }
+    host->unlock(host->arg);
+}
+
+void kv_redis_translate_slowlog_len(struct kv_redis_call *call)
+{
+    struct kv_redis_host *host = call->host;
+
+    host->lock(host->arg);
+    kv_redis_write_integer(call->out, (int64_t)(host->next_slow - host->first_slow));
+    host->unlock(host->arg);
+}
+
+void kv_redis_translate_slowlog_reset(struct kv_redis_call *call)
+{
+    kv_redis_forget_slow(call->host);
+    kv_redis_write_text(call->out, "OK");
+}

@@ -1,0 +1,429 @@
+/* COMMAND: what clients and tools learn from the table of commands. */
+#include "proto/redis/access.h"
+#include "proto/redis/data/stream.h"
+#include "proto/redis/glob.h"
+
+#include <string.h>
+
+/* Whether the row is a part of another one, as client|id is. */
+static bool is_part(const struct kv_redis_command *command)
+{
+    return strchr(command->name, '|') != NULL;
+}
+
+/* ---------------------------------------------------------------- keys */
+
+/* Words with keys: first, last (below 0: from the end) and step; 0: there are none. */
+struct positions {
+    int first, last, step;
+};
+
+static struct positions positions_of(const struct kv_redis_command *command)
+{
+    const int first = 1 + is_part(command);
+
+    switch (command->keys) {
+    case KV_REDIS_KEYS_ONE:
+        return (struct positions){first, first, 1};
+    case KV_REDIS_KEYS_TWO:
+        return (struct positions){first, first + 1, 1};
+    case KV_REDIS_KEYS_ALL:
+        return (struct positions){first, -1, 1};
+    case KV_REDIS_KEYS_FROM_SECOND:
+        return (struct positions){first + 1, -1, 1};
+    case KV_REDIS_KEYS_PAIRS:
+        return (struct positions){first, -1, 2};
+    case KV_REDIS_KEYS_BEFORE_LAST:
+        return (struct positions){first, -2, 1};
+    case KV_REDIS_KEYS_ONE_AND_STORE:
+    case KV_REDIS_KEYS_ONE_AND_COUNTED:
+        return (struct positions){first, first, 1};
+    case KV_REDIS_KEYS_COUNTED:
+    case KV_REDIS_KEYS_COUNTED_SECOND:
+    case KV_REDIS_KEYS_STREAMS:
+    case KV_REDIS_KEYS_NONE:
+        break;
+    }
+    return (struct positions){0, 0, 0};
+}
+
+/* The word with the number of the keys that follow it; 0: there is none. */
+static int count_position(const struct kv_redis_command *command)
+{
+    switch (command->keys) {
+    case KV_REDIS_KEYS_COUNTED:
+        return 1;
+    case KV_REDIS_KEYS_COUNTED_SECOND:
+    case KV_REDIS_KEYS_ONE_AND_COUNTED:
+        return 2;
+    default:
+        return 0;
+    }
+}
+
+/* For GETKEYSANDFLAGS: a command that writes is said to read and change each of its keys. */
+static void
+write_key(struct kv_redis_call *call, const struct kv_redis_command *command, struct kv_slice key)
+{
+    const bool writes =
+        kv_redis_has_flag(command, "write") ||
+        (command->render == kv_redis_render_eval && !kv_redis_has_flag(command, "readonly"));
+
+    if (!kv_redis_is(call, 1, "getkeysandflags")) {
+        kv_redis_write_bulk(call->out, key);
+        return;
+    }
+    kv_redis_write_array(call->out, 2);
+    kv_redis_write_bulk(call->out, key);
+    kv_redis_write_set(call->out, writes ? 3 : 2);
+    kv_redis_write_text(call->out, writes ? "RW" : "RO");
+    kv_redis_write_text(call->out, "access");
+    if (writes) {
+        kv_redis_write_text(call->out, "update");
+    }
+}
+
+/* Of a command whose words say how many keys they have. */
+static void write_counted_keys(struct kv_redis_call *call, const struct kv_redis_command *command)
+{
+    const struct kv_slice *words = call->words + 2;
+    const int64_t at = count_position(command);
+    const bool has_other = command->keys == KV_REDIS_KEYS_ONE_AND_COUNTED;
+    int64_t n;
+
+    if (!kv_int64_parse(words[at], &n) || n < 1 || n > (int64_t)call->n_words - 3 - at) {
+        if (kv_redis_has_flag(command, "no_mandatory_keys")) {
+            kv_redis_write_array(call->out, 0);
+            return;
+        }
+        kv_redis_write_error(call->out, "ERR Invalid arguments specified for command");
+        return;
+    }
+    kv_redis_write_array(call->out, (size_t)n + has_other);
+    if (has_other) {
+        write_key(call, command, words[1]);
+    }
+    for (int64_t i = 1; i <= n; i++) {
+        write_key(call, command, words[at + i]);
+    }
+}
+
+static void write_store_keys(struct kv_redis_call *call, const struct kv_redis_command *command)
+{
+    uint32_t store = 0;
+
+    /* The options follow the words that the command must have. */
+    for (uint32_t i = 2 + (uint32_t)-command->arity; i + 1 < call->n_words; i++) {
+        if (kv_redis_is(call, i, "store") || kv_redis_is(call, i, "storedist")) {
+            store = ++i;
+        } else if (kv_redis_is(call, i, "by") || kv_redis_is(call, i, "get")) {
+            i++;
+        }
+    }
+    kv_redis_write_array(call->out, store > 0 ? 2 : 1);
+    write_key(call, command, call->words[3]);
+    if (store > 0) {
+        write_key(call, command, call->words[store]);
+    }
+}
+
+static void write_stream_keys(struct kv_redis_call *call, const struct kv_redis_command *command)
+{
+    const uint32_t first = kv_redis_first_stream(call->words + 2, call->n_words - 2);
+    const uint32_t n = (call->n_words - 2 - first) / 2;
+
+    if (first == 0) {
+        kv_redis_write_error(call->out, "ERR Invalid arguments specified for command");
+        return;
+    }
+    kv_redis_write_array(call->out, n);
+    for (uint32_t i = 0; i < n; i++) {
+        write_key(call, command, call->words[2 + first + i]);
+    }
+}
+
+/* The row that the words after GETKEYS name, which may be that of a part. NULL: none. */
+static const struct kv_redis_command *find_asked(const struct kv_redis_call *call)
+{
+    const struct kv_redis_command *command = kv_redis_command_find(call->words[2]);
+    const struct kv_redis_command *part;
+
+    if (!command || command->translate != kv_redis_translate_container || call->n_words < 4) {
+        return command;
+    }
+    for (size_t i = 0; (part = kv_redis_command_at(i)); i++) {
+        if (kv_redis_is_part_of(part, command) &&
+            kv_redis_is(call, 3, part->name + strlen(command->name) + 1)) {
+            return part;
+        }
+    }
+    return command;
+}
+
+void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
+{
+    const struct kv_redis_command *command = find_asked(call);
+    const uint32_t n = call->n_words - 2;
+    struct positions keys;
+    uint32_t last;
+
+    if (!command) {
+        kv_redis_write_error(call->out, "ERR Invalid command specified");
+        return;
+    }
+    keys = positions_of(command);
+    if (command->keys == KV_REDIS_KEYS_NONE) {
+        kv_redis_write_error(call->out, "ERR The command has no key arguments");
+        return;
+    }
+    if (command->arity >= 0 ? n != (uint32_t)command->arity : n < (uint32_t)-command->arity) {
+        kv_redis_write_error(call->out, "ERR Invalid number of arguments specified for command");
+        return;
+    }
+    if (count_position(command) > 0) {
+        write_counted_keys(call, command);
+        return;
+    }
+    if (command->keys == KV_REDIS_KEYS_STREAMS) {
+        write_stream_keys(call, command);
+        return;
+    }
+    if (command->keys == KV_REDIS_KEYS_ONE_AND_STORE) {
+        write_store_keys(call, command);
+        return;
+    }
+    last = keys.last < 0 ? n - (uint32_t)-keys.last : (uint32_t)keys.last;
+    kv_redis_write_array(call->out, (last - (uint32_t)keys.first) / (uint32_t)keys.step + 1);
+    for (uint32_t i = (uint32_t)keys.first; i <= last; i += (uint32_t)keys.step) {
+        write_key(call, command, call->words[2 + i]);
+    }
+}
+
+/* ---------------------------------------------------------------- command, command info */
+
+static void write_flags(const struct kv_redis_command *command, struct kv_redis_out *out)
+{
+    size_t n = command->flags[0] != '\0';
+
+    for (const char *p = command->flags; *p; p++) {
+        n += *p == ' ';
+    }
+    kv_redis_write_set(out, n);
+    for (const char *p = command->flags; n > 0; n--) {
+        const size_t size = strcspn(p, " ");
+        char flag[32];
+
+        memcpy(flag, p, size);
+        flag[size] = '\0';
+        kv_redis_write_text(out, flag);
+        p += size + 1;
+    }
+}
+
+static void write_categories(const struct kv_redis_command *command, struct kv_redis_out *out)
+{
+    const uint32_t categories = kv_redis_categories_of(command);
+
+    kv_redis_write_set(out, (size_t)__builtin_popcount(categories));
+    for (size_t i = 0; kv_redis_category_at(i); i++) {
+        if (categories >> i & 1) {
+            kv_redis_write_text(out, kv_redis_category_at(i));
+        }
+    }
+}
+
+static bool has_parts(const struct kv_redis_command *command)
+{
+    return command->translate == kv_redis_translate_container;
+}
+
+static size_t count_parts(const struct kv_redis_command *command)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; has_parts(command) && kv_redis_command_at(i); i++) {
+        n += kv_redis_is_part_of(kv_redis_command_at(i), command);
+    }
+    return n;
+}
+
+/* All but the parts. */
+static void write_row(const struct kv_redis_command *command, struct kv_redis_out *out)
+{
+    const struct positions keys = positions_of(command);
+
+    kv_redis_write_array(out, 10);
+    kv_redis_write_string(out, command->name);
+    kv_redis_write_integer(out, command->arity);
+    write_flags(command, out);
+    kv_redis_write_integer(out, keys.first);
+    kv_redis_write_integer(out, keys.last);
+    kv_redis_write_integer(out, keys.step);
+    write_categories(command, out);
+    kv_redis_write_array(out, 0); /* tips for clients of a cluster */
+    kv_redis_write_array(out, 0); /* specifications of keys, which the positions say */
+}
+
+static void write_command(const struct kv_redis_command *command, struct kv_redis_out *out)
+{
+    write_row(command, out);
+    kv_redis_write_array(out, count_parts(command));
+    for (size_t i = 0; has_parts(command) && kv_redis_command_at(i); i++) {
+        if (kv_redis_is_part_of(kv_redis_command_at(i), command)) {
+            write_row(kv_redis_command_at(i), out);
+            kv_redis_write_array(out, 0);
+        }
+    }
+}
+
+static size_t count_commands(void)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; kv_redis_command_at(i); i++) {
+        n += !is_part(kv_redis_command_at(i));
+    }
+    return n;
+}
+
+void kv_redis_translate_command_count(struct kv_redis_call *call)
+{
+    kv_redis_write_integer(call->out, (int64_t)count_commands());
+}
+
+/* Also "command" alone: all. */
+void kv_redis_translate_command_info(struct kv_redis_call *call)
+{
+    if (call->n_words <= 2) {
+        kv_redis_write_array(call->out, count_commands());
+        for (size_t i = 0; kv_redis_command_at(i); i++) {
+            if (!is_part(kv_redis_command_at(i))) {
+                write_command(kv_redis_command_at(i), call->out);
+            }
+        }
+        return;
+    }
+    if (!kv_redis_check_names(call, 2)) {
+        return;
+    }
+    kv_redis_write_array(call->out, call->n_words - 2);
+    for (uint32_t i = 2; i < call->n_words; i++) {
+        const struct kv_redis_command *command = kv_redis_command_find(call->words[i]);
+
+        if (command) {
+            write_command(command, call->out);
+        } else {
+            kv_redis_write_nil_array(call->out);
+        }
+    }
+}
+
+/* ---------------------------------------------------------------- command docs, command list */
+
+static void write_docs(const struct kv_redis_command *command, struct kv_redis_out *out)
+{
+    const size_t parts = count_parts(command);
+
+    kv_redis_write_string(out, command->name);
+    kv_redis_write_map(out, parts > 0 ? 3 : 2);
+    kv_redis_write_string(out, "summary");
+    kv_redis_write_string(out, "As in redis.");
+    kv_redis_write_string(out, "group");
+    kv_redis_write_string(out, command->group);
+    if (parts == 0) {
+        return;
+    }
+    kv_redis_write_string(out, "subcommands");
+    kv_redis_write_map(out, parts);
+    for (size_t i = 0; kv_redis_command_at(i); i++) {
+        const struct kv_redis_command *part = kv_redis_command_at(i);
+
+        if (kv_redis_is_part_of(part, command)) {
+            kv_redis_write_string(out, part->name);
+            kv_redis_write_map(out, 2);
+            kv_redis_write_string(out, "summary");
+            kv_redis_write_string(out, "As in redis.");
+            kv_redis_write_string(out, "group");
+            kv_redis_write_string(out, part->group);
+        }
+    }
+}
+
+void kv_redis_translate_command_docs(struct kv_redis_call *call)
+{
+    size_t n = call->n_words == 2 ? count_commands() : 0;
+
+    if (!kv_redis_check_names(call, 2)) {
+        return;
+    }
+    for (uint32_t i = 2; i < call->n_words; i++) {
+        n += kv_redis_command_find(call->words[i]) != NULL;
+    }
+    kv_redis_write_map(call->out, n);
+    for (size_t i = 0; call->n_words == 2 && kv_redis_command_at(i); i++) {
+        if (!is_part(kv_redis_command_at(i))) {
+            write_docs(kv_redis_command_at(i), call->out);
+        }
+    }
+    for (uint32_t i = 2; i < call->n_words; i++) {
+        const struct kv_redis_command *command = kv_redis_command_find(call->words[i]);
+
+        if (command) {
+            write_docs(command, call->out);
+        }
+    }
+}
+
+static bool passes_filter(const struct kv_redis_call *call, const struct kv_redis_command *command)
+{
+    if (call->n_words == 2) {
+        return true;
+    }
+    if (kv_redis_is(call, 3, "pattern")) {
+        return kv_redis_glob(call->words[4], kv_slice_str(command->name));
+    }
+    return kv_redis_is(call, 3, "aclcat") &&
+           (kv_redis_categories_of(command) & kv_redis_category_find(call->words[4]));
+}
+
+/* [FILTERBY PATTERN pattern | ACLCAT category | MODULE name] */
+void kv_redis_translate_command_list(struct kv_redis_call *call)
+{
+    const bool has_filter = call->n_words == 5 && kv_redis_is(call, 2, "filterby") &&
+                            (kv_redis_is(call, 3, "pattern") || kv_redis_is(call, 3, "aclcat") ||
+                             kv_redis_is(call, 3, "module"));
+    size_t n = 0;
+
+    if (call->n_words != 2 && !has_filter) {
+        kv_redis_syntax_error(call);
+        return;
+    }
+    if (has_filter && !kv_redis_check_pattern(call, call->words[4])) {
+        return;
+    }
+    for (size_t i = 0; kv_redis_command_at(i); i++) {
+        n += passes_filter(call, kv_redis_command_at(i));
+    }
+    kv_redis_write_array(call->out, n);
+    for (size_t i = 0; kv_redis_command_at(i); i++) {
+        if (passes_filter(call, kv_redis_command_at(i))) {
+            kv_redis_write_string(call->out, kv_redis_command_at(i)->name);
+        }
+    }
+}
+
+/* ---------------------------------------------------------------- help */
+
+/* CLIENT HELP and its like: the parts of the command. */
+void kv_redis_write_help(const struct kv_redis_command *command, struct kv_redis_out *out)
+{
+    const size_t size = strlen(command->name) + 1;
+
+    kv_redis_write_array(out, count_parts(command) + 1);
+    kv_redis_write_text(out, "The subcommands are:");
+    for (size_t i = 0; kv_redis_command_at(i); i++) {
+        if (kv_redis_is_part_of(kv_redis_command_at(i), command)) {
+            kv_redis_write_text(out, kv_redis_command_at(i)->name + size);
+        }
+    }
+}

@@ -1,0 +1,690 @@
+/* The way of a command: look-up, translation, answer. */
+#include "proto/redis/access.h"
+
+#include "common/assert.h"
+#include "proto/commands.h"
+#include "proto/keyspace.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+/* Of the names in the table. */
+enum { NAME_BYTES_MAX = 40 };
+
+static const struct kv_redis_command table[] = {
+#define ROW(name_, arity_, group_, flags_, needs_, keys_, translate_, render_, otherwise_) \
+    {.name = (name_),                                                                      \
+     .group = (group_),                                                                    \
+     .flags = (flags_),                                                                    \
+     .arity = (arity_),                                                                    \
+     .needs = KV_REDIS_NEEDS_##needs_,                                                     \
+     .keys = KV_REDIS_KEYS_##keys_,                                                        \
+     .otherwise = KV_REDIS_##otherwise_,                                                   \
+     .translate = kv_redis_translate_##translate_,                                         \
+     .render = kv_redis_render_##render_},
+    KV_REDIS_COMMAND_MAP(ROW)
+#undef ROW
+};
+
+static uint8_t small_letter(uint8_t c)
+{
+    return c >= 'A' && c <= 'Z' ? c | 0x20 : c;
+}
+
+/* As strcmp() of the word in small letters. */
+static int compare(struct kv_slice word, const char *name)
+{
+    for (size_t i = 0; i < word.size; i++) {
+        const int difference = small_letter(word.data[i]) - (uint8_t)name[i];
+
+        if (name[i] == '\0') {
+            return 1;
+        }
+        if (difference != 0) {
+            return difference;
+        }
+    }
+    return name[word.size] == '\0' ? 0 : -1;
+}
+
+const struct kv_redis_command *kv_redis_command_find(struct kv_slice name)
+{
+    size_t from = 0;
+    size_t to = sizeof table / sizeof table[0];
+
+    while (from < to) {
+        const size_t middle = (from + to) / 2;
+        const int order = compare(name, table[middle].name);
+
+        if (order == 0) {
+            return &table[middle];
+        }
+        if (order < 0) {
+            to = middle;
+        } else {
+            from = middle + 1;
+        }
+    }
+    return NULL;
+}
+
+bool kv_redis_has_flag(const struct kv_redis_command *command, const char *flag)
+{
+    const size_t size = strlen(flag);
+
+    for (const char *p = command->flags; (p = strstr(p, flag)); p += size) {
+        if ((p == command->flags || p[-1] == ' ') && (p[size] == ' ' || p[size] == '\0')) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const struct kv_redis_command *kv_redis_command_at(size_t row)
+{
+    return row < sizeof table / sizeof table[0] ? &table[row] : NULL;
+}
+
+size_t kv_redis_command_row(const struct kv_redis_command *command)
+{
+    return (size_t)(command - table);
+}
+_Static_assert(sizeof table / sizeof table[0] <= KV_REDIS_COMMANDS_MAX, "each row is counted");
+
+bool kv_redis_is_part_of(const struct kv_redis_command *part,
+                         const struct kv_redis_command *command)
+{
+    const size_t size = strlen(command->name);
+
+    return strncmp(part->name, command->name, size) == 0 && part->name[size] == '|';
+}
+
+/* ---------------------------------------------------------------- for translate */
+
+void kv_redis_refuse(struct kv_redis_call *call, int status, const char *message, const char *limit)
+{
+    Kv__Reply reply = KV__REPLY__INIT;
+    Kv__Hint hint = KV__HINT__INIT;
+
+    hint.limit = (char *)(uintptr_t)limit;
+    reply.hint = &hint;
+    reply.code = (Kv__Code)-status;
+    reply.message = (char *)(uintptr_t)message;
+    call->request = NULL;
+    kv_redis_render(call, &reply, call->out);
+}
+
+void *kv_redis_alloc(struct kv_redis_call *call, size_t size)
+{
+    void *memory = kv_arena_alloc(call->arena, size);
+
+    if (!memory && call->host->is_of_machine) {
+        kv_out_of_memory("a call of a script");
+    }
+    if (!memory) {
+        kv_redis_refuse(call, KV_BUSY, "the server has no memory for a command", "");
+    }
+    return memory;
+}
+
+char *kv_redis_string(struct kv_redis_call *call, uint32_t word)
+{
+    const struct kv_slice given = call->words[word];
+    const size_t size = memchr(given.data, 0, given.size) ? 0 : given.size;
+    char *string = kv_redis_alloc(call, size + 1);
+
+    if (string) {
+        memcpy(string, given.data, size);
+        string[size] = '\0';
+    }
+    return string;
+}
+
+/* NULL: no memory, which is answered. */
+static Kv__Request *make_request(struct kv_redis_call *call,
+                                 Kv__Request__CommandCase command,
+                                 const ProtobufCMessageDescriptor *message)
+{
+    Kv__Request *request = kv_redis_alloc(call, sizeof *request);
+    void *asked = request ? kv_redis_alloc(call, message->sizeof_message) : NULL;
+
+    if (!asked) {
+        return NULL;
+    }
+    message->message_init(asked);
+    kv__request__init(request);
+    request->command_case = command;
+    /* Each command is a pointer at the same place. */
+    request->put = asked;
+    return request;
+}
+
+void *kv_redis_ask(struct kv_redis_call *call,
+                   Kv__Request__CommandCase command,
+                   const ProtobufCMessageDescriptor *message)
+{
+    call->request = make_request(call, command, message);
+    return call->request ? call->request->put : NULL;
+}
+
+void *kv_redis_ask_step(struct kv_redis_call *call,
+                        Kv__Request__CommandCase command,
+                        const ProtobufCMessageDescriptor *message,
+                        void (*step)(struct kv_redis_call *, const Kv__Reply *))
+{
+    call->step = step;
+    return kv_redis_ask(call, command, message);
+}
+
+void *kv_redis_add_operation(struct kv_redis_call *call,
+                             Kv__Txn *txn,
+                             size_t n,
+                             Kv__Request__CommandCase command,
+                             const ProtobufCMessageDescriptor *message)
+{
+    Kv__Request *request = make_request(call, command, message);
+
+    if (request && !txn->then) {
+        txn->then = kv_redis_alloc(call, n * sizeof *txn->then);
+    }
+    if (!request || !txn->then) {
+        return NULL;
+    }
+    txn->then[txn->n_then++] = request;
+    return request->put;
+}
+
+ProtobufCBinaryData
+kv_redis_key_in(struct kv_redis_call *call, uint8_t database, struct kv_slice name)
+{
+    uint8_t *key;
+
+    kv_redis_step(call);
+    if (database == 0) {
+        return (ProtobufCBinaryData){name.size, (uint8_t *)(uintptr_t)name.data};
+    }
+    key = kv_redis_alloc(call, KV_DATABASE_BYTES + name.size);
+    if (!key) {
+        return (ProtobufCBinaryData){0, NULL};
+    }
+    memcpy(key, KV_DATABASE_PREFIX, KV_DATABASE_BYTES - 1);
+    key[KV_DATABASE_BYTES - 1] = database;
+    if (name.size > 0) {
+        memcpy(key + KV_DATABASE_BYTES, name.data, name.size);
+    }
+    return (ProtobufCBinaryData){KV_DATABASE_BYTES + name.size, key};
+}
+
+struct kv_slice kv_redis_name_of(const struct kv_redis_call *call, ProtobufCBinaryData key)
+{
+    const size_t before = call->database == 0 ? 0 : KV_DATABASE_BYTES;
+
+    return kv_slice_of(key.data + before, key.len - before);
+}
+
+uint8_t kv_redis_split_key(struct kv_slice *key)
+{
+    return kv_keyspace_split(key);
+}
+
+bool kv_redis_reaches_databases(struct kv_slice prefix)
+{
+    const size_t size = prefix.size < KV_DATABASE_BYTES - 1 ? prefix.size : KV_DATABASE_BYTES - 1;
+
+    return memcmp(prefix.data, KV_DATABASE_PREFIX, size) == 0;
+}
+
+/* ---------------------------------------------------------------- cursors */
+
+bool kv_redis_find_cursor(struct kv_redis_call *call, uint32_t word, ProtobufCBinaryData *ret_place)
+{
+    struct kv_buf place;
+    int64_t number;
+    bool is_found;
+
+    if (!kv_int64_parse(call->words[word], &number) || number < 0) {
+        kv_redis_write_error(call->out, "ERR invalid cursor");
+        return false;
+    }
+    *ret_place = (ProtobufCBinaryData){0, NULL};
+    if (number == 0) {
+        return true;
+    }
+    kv_buf_init(&place, KV_REDIS_PLACE_BYTES_MAX);
+    is_found = kv_redis_find_place(call->host, call->user_id, (uint64_t)number, &place);
+    if (is_found && place.size > 0) {
+        ret_place->data = kv_arena_copy(call->arena, place.data, place.size);
+        ret_place->len = ret_place->data ? place.size : 0;
+        if (!ret_place->data && call->host->is_of_machine) {
+            kv_out_of_memory("a call of a script");
+        }
+    }
+    kv_buf_deinit(&place);
+    return true;
+}
+
+bool kv_redis_write_cursor(const struct kv_redis_call *call,
+                           ProtobufCBinaryData place,
+                           struct kv_redis_out *out)
+{
+    const uint64_t number =
+        place.len > 0
+            ? kv_redis_keep_place(call->host, call->user_id, kv_slice_of(place.data, place.len))
+            : 0;
+
+    if (place.len > 0 && number == 0) {
+        kv_redis_write_error(out, "ERR the server has no memory for a cursor");
+        return false;
+    }
+    kv_redis_write_array(out, 2);
+    kv_redis_write_digits(out, (int64_t)number);
+    return true;
+}
+
+ProtobufCBinaryData *
+kv_redis_keys(struct kv_redis_call *call, uint32_t first, uint32_t step, size_t *ret_n)
+{
+    const size_t n = (call->n_words - first + step - 1) / step;
+    ProtobufCBinaryData *keys = kv_redis_alloc(call, n * sizeof *keys);
+
+    for (size_t i = 0; keys && i < n; i++) {
+        keys[i] = kv_redis_key(call, first + (uint32_t)i * step);
+    }
+    *ret_n = n;
+    return keys;
+}
+
+bool kv_redis_word_is(struct kv_slice word, const char *name)
+{
+    return compare(word, name) == 0;
+}
+
+bool kv_redis_integer(struct kv_redis_call *call, uint32_t word, int64_t *ret_value)
+{
+    if (kv_int64_parse(call->words[word], ret_value)) {
+        return true;
+    }
+    kv_redis_write_error(call->out, "ERR value is not an integer or out of range");
+    return false;
+}
+
+bool kv_redis_check_pattern(struct kv_redis_call *call, struct kv_slice pattern)
+{
+    if (pattern.size <= KV_REDIS_PATTERN_BYTES_MAX) {
+        return true;
+    }
+    kv_redis_write_error(
+        call->out, "ERR a pattern has at most %u bytes", KV_REDIS_PATTERN_BYTES_MAX);
+    return false;
+}
+
+bool kv_redis_check_names(struct kv_redis_call *call, uint32_t first)
+{
+    size_t bytes = 0;
+
+    for (uint32_t i = first; i < call->n_words; i++) {
+        bytes += call->words[i].size;
+    }
+    if (call->n_words <= first + KV_REDIS_NAMES_MAX && bytes <= KV_REDIS_NAMES_BYTES_MAX) {
+        return true;
+    }
+    kv_redis_write_error(call->out,
+                         "ERR '%s' takes at most %u names of %llu bytes together: ask for fewer",
+                         call->command->name,
+                         KV_REDIS_NAMES_MAX,
+                         KV_REDIS_NAMES_BYTES_MAX);
+    return false;
+}
+
+void kv_redis_syntax_error(struct kv_redis_call *call)
+{
+    kv_redis_write_error(call->out, "ERR syntax error");
+}
+
+void kv_redis_expire_error(struct kv_redis_call *call)
+{
+    kv_redis_write_error(call->out, "ERR invalid expire time in '%s' command", call->command->name);
+}
+
+/* ---------------------------------------------------------------- from words to a request */
+
+/* Names what came, as far as it is short. */
+static void answer_unknown(struct kv_redis_call *call)
+{
+    char arguments[160];
+    size_t size = 0;
+
+    arguments[0] = '\0';
+    for (uint32_t i = 1; i < call->n_words && size < 128; i++) {
+        size += (size_t)snprintf(
+            arguments + size,
+            sizeof arguments - size,
+            "'%.*s' ",
+            (int)(call->words[i].size < 128 - size ? call->words[i].size : 128 - size),
+            (const char *)call->words[i].data);
+    }
+    kv_redis_write_error(call->out,
+                         "ERR unknown command '%.*s', with args beginning with: %s",
+                         (int)(call->words[0].size < 128 ? call->words[0].size : 128),
+                         (const char *)call->words[0].data,
+                         arguments);
+}
+
+static bool check_arity(struct kv_redis_call *call)
+{
+    const int arity = call->command->arity;
+
+    if (arity >= 0 ? call->n_words == (uint32_t)arity : call->n_words >= (uint32_t)-arity) {
+        return true;
+    }
+    kv_redis_write_error(
+        call->out, "ERR wrong number of arguments for '%s' command", call->command->name);
+    return false;
+}
+
+/* The row of "client info" is that of "client|info". False: it is answered. */
+static bool find_part(struct kv_redis_call *call)
+{
+    /* "command" alone, the one that may be, tells of all. */
+    const struct kv_slice part = call->n_words > 1 ? call->words[1] : kv_slice_str("info");
+    char name[NAME_BYTES_MAX];
+    const int size = snprintf(name, sizeof name, "%s|", call->command->name);
+    const struct kv_redis_command *command = NULL;
+
+    if (part.size < sizeof name - (size_t)size) {
+        memcpy(name + size, part.data, part.size);
+        command = kv_redis_command_find(kv_slice_of(name, (size_t)size + part.size));
+    }
+    if (!command && kv_redis_word_is(part, "help")) {
+        if (kv_redis_admit(call)) {
+            kv_redis_write_help(call->command, call->out);
+        }
+        return false;
+    }
+    if (!command) {
+        char upper[NAME_BYTES_MAX];
+
+        for (size_t i = 0; i < sizeof upper; i++) {
+            upper[i] = (char)toupper((unsigned char)call->command->name[i]);
+            if (upper[i] == '\0') {
+                break;
+            }
+        }
+        kv_redis_write_error(call->out,
+                             "ERR unknown subcommand '%.*s'. Try %s HELP.",
+                             (int)(part.size < 128 ? part.size : 128),
+                             (const char *)part.data,
+                             upper);
+        return false;
+    }
+    call->command = command;
+    return call->n_words == 1 || check_arity(call);
+}
+
+bool kv_redis_find_row(struct kv_redis_call *call)
+{
+    struct kv_redis_client *client = call->client;
+    const struct kv_redis_command *last = atomic_load_explicit(&client->last, memory_order_relaxed);
+
+    if (!last || compare(call->words[0], last->name) != 0) {
+        const struct kv_redis_command *command = kv_redis_command_find(call->words[0]);
+
+        if (!command || strchr(command->name, '|')) {
+            /* Lines of HTTP: a browser that was talked into sending commands here. */
+            client->closes = kv_redis_is(call, 0, "post") || kv_redis_is(call, 0, "host:");
+            if (!client->closes) {
+                answer_unknown(call);
+            }
+            return false;
+        }
+        atomic_store_explicit(&client->last, command, memory_order_relaxed);
+        last = command;
+    }
+    call->command = last;
+    return check_arity(call) &&
+           (call->command->translate != kv_redis_translate_container || find_part(call));
+}
+
+/* By the first word, so that a command with a wrong subcommand or too few words counts, too. */
+static bool is_secret(const struct kv_redis_call *call)
+{
+    if (call->command->needs == KV_REDIS_NEEDS_NOTHING) {
+        return call->n_words > 1;
+    }
+    if (kv_redis_is(call, 0, "acl")) {
+        return call->n_words > 2;
+    }
+    for (uint32_t i = 1; kv_redis_is(call, 0, "config") && i < call->n_words; i++) {
+        if (kv_redis_is(call, i, "requirepass") || kv_redis_is(call, i, "masterauth")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Finds the command, and checks that the client may send it now. False: it is answered. */
+static bool may_run(struct kv_redis_call *call)
+{
+    const bool is_found = kv_redis_find_row(call);
+
+    call->is_secret =
+        call->command && call->command->needs != KV_REDIS_NEEDS_GRANTS && is_secret(call);
+    return is_found && kv_redis_admit(call) && kv_redis_may_now(call);
+}
+
+static void translate(struct kv_redis_call *call)
+{
+    kv_redis_translate_slice(call);
+    if (!call->is_partial && call->client->is_readonly && call->request &&
+        !kv_command_writes(call->request)) {
+        call->request->serializable = true;
+    }
+}
+
+struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
+                                         struct kv_arena *arena,
+                                         const struct kv_redis_words *words,
+                                         struct kv_redis_out *out)
+{
+    struct kv_redis_call *call = kv_arena_alloc(arena, sizeof *call);
+
+    if (!call) {
+        return NULL;
+    }
+    *call = (struct kv_redis_call){
+        .words = words->words,
+        .n_words = words->n,
+        .host = client->host,
+        .protocol = client->protocol,
+        .database = client->database,
+        .user_id = client->user.id,
+        .arena = arena,
+        .client = client,
+        .out = out,
+        .has_caching = client->tracking.has_caching,
+        .is_silent = client->replies != KV_REDIS_REPLIES_ON,
+    };
+    if (client->replies == KV_REDIS_REPLIES_SKIP) {
+        client->replies = KV_REDIS_REPLIES_ON;
+    }
+    out->protocol = client->protocol;
+    if (!may_run(call)) {
+        client->aborted = client->in_multi;
+    } else if (!client->in_multi || !kv_redis_queue(call)) {
+        call->has_run = true;
+        translate(call);
+    }
+    return call;
+}
+
+void kv_redis_translate_more(struct kv_redis_call *call, struct kv_redis_out *out)
+{
+    out->protocol = call->protocol;
+    call->out = out;
+    translate(call);
+}
+
+/* ---------------------------------------------------------------- from a reply to bytes */
+
+/* What redis says to a code. Clients tell errors apart by the first word. */
+static const struct {
+    Kv__Code code;
+    const char *command; /* a part of its name */
+    const char *text;
+} errors[] = {
+    {KV__CODE__WRONG_TYPE, "", "WRONGTYPE Operation against a key holding the wrong kind of value"},
+    {KV__CODE__NOT_A_NUMBER, "hincrbyfloat", "ERR hash value is not a float"},
+    {KV__CODE__NOT_A_NUMBER, "hincrby", "ERR hash value is not an integer"},
+    {KV__CODE__NOT_A_NUMBER, "sort", "ERR One or more scores can't be converted into double"},
+    {KV__CODE__NOT_A_NUMBER, "float", "ERR value is not a valid float"},
+    {KV__CODE__NOT_A_NUMBER, "", "ERR value is not an integer or out of range"},
+    {KV__CODE__CONDITION_FAILED,
+     "xadd",
+     "ERR The ID specified in XADD is equal or smaller than the target stream top item"},
+    {KV__CODE__OUT_OF_BOUNDS,
+     "xsetid",
+     "ERR The entries_added specified in XSETID is smaller than the target stream length"},
+    {KV__CODE__OVERFLOW,
+     "xadd",
+     "ERR The stream has exhausted the last possible ID, unable to add more items"},
+    {KV__CODE__OVERFLOW, "float", "ERR increment would produce NaN or Infinity"},
+    {KV__CODE__OVERFLOW, "", "ERR increment or decrement would overflow"},
+    {KV__CODE__NOT_LEADER, "failover", "ERR FAILOVER is not valid when server is a replica."},
+    {KV__CODE__NOT_FOUND, "failover", "ERR FAILOVER requires connected replicas."},
+    {KV__CODE__NOT_FOUND, "", "ERR no such key"},
+    {KV__CODE__NO_SPACE, "", "OOM command not allowed when used memory > 'maxmemory'."},
+    {KV__CODE__UNAUTHENTICATED, "", KV_REDIS_NOAUTH},
+};
+
+void kv_redis_write_failure(const struct kv_redis_call *call,
+                            const Kv__Reply *reply,
+                            struct kv_redis_out *out)
+{
+    const bool is_read = call->request && !kv_command_writes(call->request);
+    const char *word = reply->code == KV__CODE__QUOTA ? "OOM" : "ERR";
+
+    if (reply->code == KV__CODE__PERMISSION) {
+        kv_redis_write_refusal(call, reply->message, out);
+        return;
+    }
+    if (reply->hint && reply->hint->hll_fault != KV__HLL_FAULT__HLL_FAULT_NONE) {
+        kv_redis_write_error(out,
+                             reply->hint->hll_fault == KV__HLL_FAULT__HLL_FAULT_HEADER
+                                 ? "WRONGTYPE Key is not a valid HyperLogLog string value."
+                                 : "INVALIDOBJ Corrupted HLL object detected");
+        return;
+    }
+    for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
+        if (errors[i].code == reply->code && strstr(call->command->name, errors[i].command)) {
+            kv_redis_write_error(out, "%s", errors[i].text);
+            return;
+        }
+    }
+    if (reply->code == KV__CODE__TOO_LARGE && reply->hint &&
+        strcmp(reply->hint->limit, "value-limit") == 0) {
+        kv_redis_write_error(out, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+        return;
+    }
+    switch (kv_status_retry((int)reply->code)) {
+    case KV_RETRY_LATER:
+    case KV_RETRY_ELSEWHERE:
+        /* Nothing was done. On this word clients connect again and repeat the command. */
+        word = is_read ? "MASTERDOWN" : "NOREPLICAS Not enough good replicas to write.";
+        break;
+    case KV_RETRY_UNKNOWN:
+        /* No client knows this word, so none repeats what may have been done. */
+        word = is_read ? "MASTERDOWN" : "UNCERTAIN the write may or may not have been done:";
+        break;
+    case KV_RETRY_OK:
+    case KV_RETRY_NEVER:
+    case KV_RETRY_FATAL:
+        break;
+    }
+    kv_redis_write_error(out, "%s %s", word, reply->message);
+}
+
+/* The row's answer to a code that tells of the data. False: the code is an error. */
+static bool write_otherwise(const struct kv_redis_call *call, struct kv_redis_out *out)
+{
+    switch (call->command->otherwise) {
+    case KV_REDIS_NIL:
+        kv_redis_write_nil(out);
+        return true;
+    case KV_REDIS_NIL_ARRAY:
+        kv_redis_write_nil_array(out);
+        return true;
+    case KV_REDIS_ZERO:
+        kv_redis_write_integer(out, 0);
+        return true;
+    case KV_REDIS_MINUS_TWO:
+        kv_redis_write_integer(out, -2);
+        return true;
+    case KV_REDIS_NO_SUCH_KEY:
+        kv_redis_write_error(out, "ERR no such key");
+        return true;
+    case KV_REDIS_NO_SUCH_INDEX:
+        kv_redis_write_error(out, "ERR index out of range");
+        return true;
+    case KV_REDIS_ERROR:
+    case KV_REDIS_RENDER:
+        break;
+    }
+    return false;
+}
+
+static bool tells_of_data(const struct kv_redis_call *call, const Kv__Reply *reply)
+{
+    const Kv__Code code = reply->code;
+
+    if (call->command->render == kv_redis_render_bgsave) {
+        return code == KV__CODE__DEADLINE;
+    }
+    /* What the node says has a hint: the element may have been taken. */
+    if (code == KV__CODE__DEADLINE && !reply->hint) {
+        return strstr(call->command->flags, "blocking") != NULL;
+    }
+    return code == KV__CODE__NOT_FOUND || code == KV__CODE__EXISTS ||
+           code == KV__CODE__CONDITION_FAILED ||
+           (code == KV__CODE__OUT_OF_BOUNDS && call->command->otherwise == KV_REDIS_NO_SUCH_INDEX);
+}
+
+void kv_redis_render(const struct kv_redis_call *call,
+                     const Kv__Reply *reply,
+                     struct kv_redis_out *out)
+{
+    const bool is_otherwise = tells_of_data(call, reply);
+
+    if (call->group) {
+        kv_redis_render_group(call->group, reply, out);
+    } else if (call->flush && call->request && !kv_redis_plan_piece(call, reply)) {
+        kv_redis_write_error(out,
+                             "ERR keys are added as fast as they are deleted: stop the writers");
+    } else if (reply->code != KV__CODE__OK && kv_redis_flush_has_deleted(call)) {
+        /* NOPERM, NOAUTH and NOREPLICAS would say that nothing was done. */
+        kv_redis_write_error(out,
+                             "ERR the flush has stopped, and a part of the keys is deleted: %s",
+                             reply->message);
+    } else if (reply->code == KV__CODE__OK && reply->result_case == KV__REPLY__RESULT__NOT_SET &&
+               kv_command_writes(call->request)) {
+        /* A write that was sent again, whose session has not kept the answer. */
+        kv_redis_write_error(out, "UNCERTAIN the write was done, but its answer is lost");
+    } else if (reply->code == KV__CODE__OK ||
+               (is_otherwise && call->command->otherwise == KV_REDIS_RENDER)) {
+        call->command->render(call, reply, out);
+    } else if (!is_otherwise || !write_otherwise(call, out)) {
+        kv_redis_write_failure(call, reply, out);
+    }
+}
+
+void kv_redis_continue(struct kv_redis_call *call, const Kv__Reply *reply, struct kv_redis_out *out)
+{
+    const Kv__Request *answered = call->request;
+
+    call->out = out;
+    out->protocol = call->protocol;
+    call->step(call, reply);
+    if (call->request == answered) {
+        call->request = NULL;
+    }
+}

@@ -1,0 +1,229 @@
+/* What the files of the commands share: a row of the table, and how `translate` and `render` are
+ * written.
+ *
+ * A translate function looks at call->words and either asks the store (kv_redis_ask) or writes the
+ * answer to call->out, also an error. What redis checks before it looks at the key is checked here,
+ * in the same order, since clients get the first error. */
+#ifndef KV_FRONT_REDIS_COMMAND_H
+#define KV_FRONT_REDIS_COMMAND_H
+
+#include "common/fiber.h"
+#include "proto/redis/host.h"
+#include "proto/redis/redis.h"
+#include "proto/redis/table.h"
+
+/* Which words are keys. */
+enum kv_redis_keys {
+    KV_REDIS_KEYS_NONE,
+    KV_REDIS_KEYS_ONE,             /* the first, behind the name or its second part */
+    KV_REDIS_KEYS_TWO,             /* the first and the second */
+    KV_REDIS_KEYS_ALL,             /* from the first to the last */
+    KV_REDIS_KEYS_FROM_SECOND,     /* from the second to the last */
+    KV_REDIS_KEYS_PAIRS,           /* every other one, from the first on */
+    KV_REDIS_KEYS_BEFORE_LAST,     /* all but the last */
+    KV_REDIS_KEYS_ONE_AND_STORE,   /* the first, and the one after the last STORE or STOREDIST */
+    KV_REDIS_KEYS_COUNTED,         /* the first is their number */
+    KV_REDIS_KEYS_COUNTED_SECOND,  /* the second is their number */
+    KV_REDIS_KEYS_ONE_AND_COUNTED, /* the first, and those behind their number, the second */
+    KV_REDIS_KEYS_STREAMS,         /* the first half of the words after STREAMS */
+};
+
+/* What a user needs for a command, beside the user's own rules (rules.c). */
+enum kv_redis_needs {
+    KV_REDIS_NEEDS_NOTHING, /* not even a login; no rule takes the command away */
+    KV_REDIS_NEEDS_LOGIN,   /* the answer tells nothing of keys or of other clients */
+    KV_REDIS_NEEDS_GRANTS,  /* a login, and the rights that the machine checks for its request */
+    KV_REDIS_NEEDS_OPERATE, /* it shows or changes other clients, or the node */
+    KV_REDIS_NEEDS_ROOT,    /* it shows or changes users, or shows the words of other clients */
+};
+
+/* The answer to NOT_FOUND, EXISTS and CONDITION_FAILED, the codes that tell of the data; of
+ * commands that wait also to DEADLINE, when the machine has waited for as long as it should. */
+enum kv_redis_otherwise {
+    KV_REDIS_ERROR, /* the one of the code */
+    KV_REDIS_NIL,
+    KV_REDIS_NIL_ARRAY,
+    KV_REDIS_ZERO,
+    KV_REDIS_MINUS_TWO,
+    KV_REDIS_NO_SUCH_KEY,
+    KV_REDIS_NO_SUCH_INDEX, /* OUT_OF_BOUNDS tells of the data, too */
+    KV_REDIS_RENDER,        /* `render` is called for them, too */
+};
+
+struct kv_redis_command {
+    const char *name;
+    const char *group;
+    const char *flags;
+    int arity;
+    enum kv_redis_needs needs;
+    enum kv_redis_keys keys;
+    enum kv_redis_otherwise otherwise;
+    void (*translate)(struct kv_redis_call *call);
+    void (*render)(const struct kv_redis_call *call,
+                   const Kv__Reply *reply,
+                   struct kv_redis_out *out);
+};
+
+#define KV_REDIS_DECLARE(name, arity, group, flags, needs, keys, translate, render, otherwise) \
+    void kv_redis_translate_##translate(struct kv_redis_call *call);                           \
+    void kv_redis_render_##render(                                                             \
+        const struct kv_redis_call *call, const Kv__Reply *reply, struct kv_redis_out *out);
+KV_REDIS_COMMAND_MAP(KV_REDIS_DECLARE)
+#undef KV_REDIS_DECLARE
+
+/* NULL: there is no such command. In either case of its letters. */
+const struct kv_redis_command *kv_redis_command_find(struct kv_slice name);
+
+bool kv_redis_has_flag(const struct kv_redis_command *command, const char *flag);
+
+/* Rows in the order of their names; NULL: there are no more. */
+const struct kv_redis_command *kv_redis_command_at(size_t row);
+size_t kv_redis_command_row(const struct kv_redis_command *command);
+
+/* Whether `part` is one of the command's: client|id of client. */
+bool kv_redis_is_part_of(const struct kv_redis_command *part,
+                         const struct kv_redis_command *command);
+/* Sets call->command from the words, and checks their number. False: it is answered. */
+bool kv_redis_find_row(struct kv_redis_call *call) KV_MUST_CHECK;
+
+/* Of a command that is a group of others: "client info" has the row "client|info". */
+void kv_redis_translate_container(struct kv_redis_call *call);
+
+/* Answers "client help" and its like. */
+void kv_redis_write_help(const struct kv_redis_command *command, struct kv_redis_out *out);
+
+/* --- pubsub.c --- */
+/* A client of protocol 2 that has subscribed may do little else, which is answered. */
+bool kv_redis_may_now(struct kv_redis_call *call) KV_MUST_CHECK;
+
+/* --- cluster.c --- */
+enum { KV_REDIS_SLOTS = 16384 };
+unsigned kv_redis_slot(struct kv_slice key);
+
+/* --- group.c --- */
+void kv_redis_render_group(struct kv_redis_group *group,
+                           const Kv__Reply *reply,
+                           struct kv_redis_out *out);
+
+/* --- monitor.c --- */
+void kv_redis_monitor_leave(struct kv_redis_client *client);
+
+/* --- multi.c --- */
+/* Within MULTI: keeps the command for EXEC and answers. False: it is one that runs at once. */
+bool kv_redis_queue(struct kv_redis_call *call) KV_MUST_CHECK;
+/* Forgets what WATCH and MULTI have kept. */
+void kv_redis_forget(struct kv_redis_client *client);
+
+/* --- slices.c --- */
+/* Runs the command's `translate`, or the next slice of it. Sets call->is_partial. */
+void kv_redis_translate_slice(struct kv_redis_call *call);
+
+/* --- scan.c --- */
+/* Notes whether another piece of the flush follows this reply. False: there are too many pieces. */
+bool kv_redis_plan_piece(const struct kv_redis_call *call, const Kv__Reply *reply) KV_MUST_CHECK;
+/* Tells whether the call is a flush of which a piece is done. */
+bool kv_redis_flush_has_deleted(const struct kv_redis_call *call);
+
+/* --- for translate --- */
+
+/* Marks the work on one word, where a translation may pause. That of a script has few words. */
+static inline void kv_redis_step(const struct kv_redis_call *call)
+{
+    if (kv_fiber_steps != 0 && !call->host->is_of_machine) {
+        kv_fiber_step();
+    }
+}
+
+/* Makes call->request with this command, and returns the command's message, initialised. NULL: no
+ * memory, which is answered.
+ *
+ *     Kv__Get *get = kv_redis_ask(call, KV__REQUEST__COMMAND_GET, &kv__get__descriptor); */
+void *kv_redis_ask(struct kv_redis_call *call,
+                   Kv__Request__CommandCase command,
+                   const ProtobufCMessageDescriptor *message) KV_MUST_CHECK;
+/* The same as an operation of call->request, which is this transaction of up to n operations. */
+void *kv_redis_add_operation(struct kv_redis_call *call,
+                             Kv__Txn *txn,
+                             size_t n,
+                             Kv__Request__CommandCase command,
+                             const ProtobufCMessageDescriptor *message) KV_MUST_CHECK;
+/* As kv_redis_ask(), for a dialog: `step` gets the reply, and asks again or answers. */
+void *kv_redis_ask_step(struct kv_redis_call *call,
+                        Kv__Request__CommandCase command,
+                        const ProtobufCMessageDescriptor *message,
+                        void (*step)(struct kv_redis_call *, const Kv__Reply *)) KV_MUST_CHECK;
+/* Memory until the answer; NULL as above. */
+void *kv_redis_alloc(struct kv_redis_call *call, size_t size) KV_MUST_CHECK;
+/* The same, with a word as a string; "": it has a null byte. */
+char *kv_redis_string(struct kv_redis_call *call, uint32_t word) KV_MUST_CHECK;
+/* The key that has this name in a database. data NULL: no memory, which is answered. */
+ProtobufCBinaryData
+kv_redis_key_in(struct kv_redis_call *call, uint8_t database, struct kv_slice name);
+/* The key that this word names in the client's database. */
+static inline ProtobufCBinaryData kv_redis_key(struct kv_redis_call *call, uint32_t word)
+{
+    return kv_redis_key_in(call, call->database, call->words[word]);
+}
+/* Takes the prefix of a database from a key, and returns the database. */
+uint8_t kv_redis_split_key(struct kv_slice *key);
+/* Whether names of database 0 that begin so can be keys of another database. */
+bool kv_redis_reaches_databases(struct kv_slice prefix);
+/* The name of a key of the client's database. */
+struct kv_slice kv_redis_name_of(const struct kv_redis_call *call, ProtobufCBinaryData key);
+/* The keys from this word on, `step` words apart. NULL: no memory, which is answered. */
+ProtobufCBinaryData *kv_redis_keys(struct kv_redis_call *call,
+                                   uint32_t first,
+                                   uint32_t step,
+                                   size_t *ret_n) KV_MUST_CHECK;
+/* The bytes of a word. */
+static inline ProtobufCBinaryData kv_redis_bytes(const struct kv_redis_call *call, uint32_t word)
+{
+    kv_redis_step(call);
+    return (ProtobufCBinaryData){call->words[word].size,
+                                 (uint8_t *)(uintptr_t)call->words[word].data};
+}
+/* Whether the word is this one, in either case; `name` is in small letters. */
+bool kv_redis_word_is(struct kv_slice word, const char *name);
+static inline bool kv_redis_is(const struct kv_redis_call *call, uint32_t word, const char *name)
+{
+    kv_redis_step(call);
+    return kv_redis_word_is(call->words[word], name);
+}
+/* Takes the word as the client's name, library or version, and keeps it there. False: it is none,
+ * which is answered. */
+bool kv_redis_set_name(struct kv_redis_call *call, uint32_t word, char *name) KV_MUST_CHECK;
+/* False: it is none, which is answered as redis does. */
+bool kv_redis_integer(struct kv_redis_call *call, uint32_t word, int64_t *ret_value) KV_MUST_CHECK;
+/* The same of a time-out in milliseconds. */
+bool kv_redis_time_ms(struct kv_redis_call *call, uint32_t word, int64_t *ret_ms) KV_MUST_CHECK;
+/* The place behind which the cursor in this word goes on; empty: from the start. False: the word is
+ * no cursor, which is answered. */
+bool kv_redis_find_cursor(struct kv_redis_call *call,
+                          uint32_t word,
+                          ProtobufCBinaryData *ret_place) KV_MUST_CHECK;
+/* False: the pattern is too long, which is answered. */
+bool kv_redis_check_pattern(struct kv_redis_call *call, struct kv_slice pattern) KV_MUST_CHECK;
+/* For words, from this one on, that are each compared with a whole table. False: they are too many,
+ * which is answered. */
+bool kv_redis_check_names(struct kv_redis_call *call, uint32_t first) KV_MUST_CHECK;
+/* Answers "ERR syntax error". */
+void kv_redis_syntax_error(struct kv_redis_call *call);
+/* Answers that a time is none that a key can have. */
+void kv_redis_expire_error(struct kv_redis_call *call);
+
+/* --- for render --- */
+
+/* Writes the head of an answer of SCAN and its kin: an array of a cursor, and of what follows.
+ * place: as of kv_redis_find_cursor(); empty: the walk is at its end. False: an error is written.
+ */
+bool kv_redis_write_cursor(const struct kv_redis_call *call,
+                           ProtobufCBinaryData place,
+                           struct kv_redis_out *out) KV_MUST_CHECK;
+/* Writes the error for the code of a reply. */
+void kv_redis_write_failure(const struct kv_redis_call *call,
+                            const Kv__Reply *reply,
+                            struct kv_redis_out *out);
+/* As TYPE says it. */
+const char *kv_redis_type_name(Kv__Type type);
+
+#endif

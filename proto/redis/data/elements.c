@@ -1,0 +1,122 @@
+#include "proto/redis/data/elements.h"
+
+#include <string.h>
+
+ProtobufCBinaryData *
+kv_redis_names(struct kv_redis_call *call, uint32_t first, uint32_t step, size_t *ret_n)
+{
+    const size_t n = (call->n_words - first + step - 1) / step;
+    ProtobufCBinaryData *names = kv_redis_alloc(call, n * sizeof *names);
+
+    for (size_t i = 0; names && i < n; i++) {
+        names[i] = kv_redis_bytes(call, first + (uint32_t)i * step);
+    }
+    *ret_n = names ? n : 0;
+    return names;
+}
+
+bool kv_redis_count(struct kv_redis_call *call, uint32_t word, uint64_t *ret_count)
+{
+    int64_t count;
+
+    if (!kv_int64_parse(call->words[word], &count) || count < 0) {
+        kv_redis_write_error(call->out, "ERR value is out of range, must be positive");
+        return false;
+    }
+    *ret_count = (uint64_t)count;
+    return true;
+}
+
+ProtobufCBinaryData kv_redis_store_key(struct kv_redis_call *call)
+{
+    const ProtobufCBinaryData key = kv_redis_key(call, 1);
+
+    if (key.len == 0 && call->request) {
+        kv_redis_refuse(call, KV_INVALID, "the key to store in is empty", "");
+    }
+    return key;
+}
+
+void kv_redis_arity_error(struct kv_redis_call *call)
+{
+    kv_redis_write_error(
+        call->out, "ERR wrong number of arguments for '%s' command", call->command->name);
+}
+
+Kv__Compare *kv_redis_set_compare(struct kv_redis_call *call, Kv__Txn *txn, ProtobufCBinaryData key)
+{
+    struct {
+        Kv__Compare compare;
+        Kv__KeyRange range;
+        Kv__Compare *list[1];
+    } *one = kv_redis_alloc(call, sizeof *one);
+
+    if (!one) {
+        return NULL;
+    }
+    kv__compare__init(&one->compare);
+    kv__key_range__init(&one->range);
+    one->range.start = key;
+    one->compare.range = &one->range;
+    one->list[0] = &one->compare;
+    txn->compares = one->list;
+    txn->n_compares = 1;
+    return &one->compare;
+}
+
+uint64_t kv_redis_walk_limit(const struct kv_redis_call *call)
+{
+    enum { SMALL_ELEMENTS = 128 };
+    const struct kv_redis_filter *filter = call->memo;
+
+    return filter->limit > SMALL_ELEMENTS ? filter->limit : SMALL_ELEMENTS;
+}
+
+void kv_redis_begin_matching(const struct kv_redis_call *call, struct kv_redis_matcher *matcher)
+{
+    const struct kv_redis_filter *filter = call->memo;
+
+    kv_redis_matcher_init(matcher, filter->pattern.size > 0 ? filter->pattern : kv_slice_str("*"));
+}
+
+bool kv_redis_is_wanted(struct kv_redis_matcher *matcher, ProtobufCBinaryData name)
+{
+    return kv_redis_matcher_accepts(matcher, kv_slice_of(name.data, name.len));
+}
+
+void kv_redis_write_bytes(struct kv_redis_out *out, ProtobufCBinaryData bytes)
+{
+    kv_redis_write_bulk(out, kv_slice_of(bytes.data, bytes.len));
+}
+
+bool kv_redis_is_whole(bool more, const char *walk, struct kv_redis_out *out)
+{
+    if (more) {
+        kv_redis_write_error(out, "ERR there are too many elements for one answer: use %s", walk);
+    }
+    return !more;
+}
+
+void kv_redis_write_limited(uint64_t limit, size_t n, struct kv_redis_out *out)
+{
+    kv_redis_write_integer(out, (int64_t)(limit > 0 && limit < n ? limit : n));
+}
+
+/* All results that count have the same type. */
+void kv_redis_render_count(const struct kv_redis_call *call,
+                           const Kv__Reply *reply,
+                           struct kv_redis_out *out)
+{
+    (void)call;
+    kv_redis_write_integer(out, (int64_t)reply->hash_len->count);
+}
+
+/* A command of redis that kvd lacks. */
+void kv_redis_translate_missing(struct kv_redis_call *call)
+{
+    if (strcmp(call->command->group, "cluster") == 0) {
+        kv_redis_write_error(call->out, "ERR This instance has cluster support disabled");
+    } else {
+        kv_redis_write_error(call->out, "ERR kvd has no '%s' command", call->command->name);
+    }
+}

@@ -1,0 +1,486 @@
+/* The keys of a database: walks through them, how many there are, and all of them deleted.
+ *
+ * Databases 1 to 15 have a prefix each. Database 0 has every other key, so it lies before and
+ * behind the range of the prefixes. */
+#include "common/fiber.h"
+#include "proto/redis/access.h"
+#include "proto/redis/data/elements.h"
+#include "proto/redis/glob.h"
+#include "proto/redis/host.h"
+
+#include <string.h>
+
+enum { SPANS_MAX = 2, COUNT_DEFAULT = 10 };
+
+/* All databases but 0 are between these two. */
+static const uint8_t reserved_start[] = {0xff, 0xff, 'k', 'v', 'd', 0};
+static const uint8_t reserved_end[] = {0xff, 0xff, 'k', 'v', 'd', 1};
+/* No key is before it. */
+static const uint8_t least[] = {0};
+
+static ProtobufCBinaryData bytes_of(const uint8_t *data, size_t size)
+{
+    return (ProtobufCBinaryData){size, (uint8_t *)(uintptr_t)data};
+}
+
+/* The ranges with all keys of the client's database that begin so. 0: no memory, answered. */
+static size_t find_spans(struct kv_redis_call *call, struct kv_slice prefix, Kv__KeyRange **spans)
+{
+    Kv__KeyRange *ranges = kv_redis_alloc(call, SPANS_MAX * sizeof *ranges);
+
+    if (!ranges) {
+        return 0;
+    }
+    for (size_t i = 0; i < SPANS_MAX; i++) {
+        kv__key_range__init(&ranges[i]);
+        spans[i] = &ranges[i];
+    }
+    if (call->database > 0 || (prefix.size > 0 && prefix.data[0] != 0xff)) {
+        ranges[0].special = KV__KEY_RANGE__SPECIAL__PREFIX;
+        ranges[0].start = kv_redis_key_in(call, call->database, prefix);
+        return ranges[0].start.data ? 1 : 0;
+    }
+    ranges[0].start = bytes_of(least, sizeof least);
+    ranges[0].end = bytes_of(reserved_start, sizeof reserved_start);
+    ranges[1].start = bytes_of(reserved_end, sizeof reserved_end);
+    ranges[1].special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
+    return 2;
+}
+
+/* Makes the request of one command for each span: itself, or a transaction. */
+static void *ask_each(struct kv_redis_call *call,
+                      size_t n,
+                      Kv__Request__CommandCase command,
+                      const ProtobufCMessageDescriptor *message,
+                      void *commands[SPANS_MAX])
+{
+    Kv__Txn *txn;
+
+    if (n < 2) {
+        commands[0] = kv_redis_ask(call, command, message);
+        return commands[0];
+    }
+    txn = kv_redis_ask(call, KV__REQUEST__COMMAND_TXN, &kv__txn__descriptor);
+    for (size_t i = 0; txn && i < n; i++) {
+        commands[i] = kv_redis_add_operation(call, txn, n, command, message);
+        if (!commands[i]) {
+            return NULL;
+        }
+    }
+    return txn;
+}
+
+/* Older machines do not know permitted_only, and have no other mode. */
+static bool asks_permitted_only(const struct kv_redis_call *call)
+{
+    return call->client->users.mode != KV__AUTH_MODE__AUTH_OFF;
+}
+
+/* What the spans have answered. */
+static const Kv__Reply *reply_of(const Kv__Reply *reply, size_t span)
+{
+    if (reply->result_case == KV__REPLY__RESULT_TXN) {
+        return span < reply->txn->n_replies ? reply->txn->replies[span] : NULL;
+    }
+    return span == 0 ? reply : NULL;
+}
+
+/* ---------------------------------------------------------------- scan, keys */
+
+static bool is_wanted(const struct kv_redis_call *call,
+                      struct kv_redis_matcher *matcher,
+                      const Kv__KeyValue *kv)
+{
+    const struct kv_redis_filter *filter = call->memo;
+    const char *type = kv_redis_type_name(kv->type);
+
+    kv_fiber_step();
+    return kv_redis_matcher_accepts(matcher, kv_redis_name_of(call, kv->key)) &&
+           (!filter->has_slot || kv_redis_slot(kv_redis_name_of(call, kv->key)) == filter->slot) &&
+           (filter->type.size == 0 || kv_slice_equal(filter->type, kv_slice_str(type)));
+}
+
+/* Keys behind `cursor`, or all. */
+static void ask_keys(struct kv_redis_call *call, ProtobufCBinaryData cursor)
+{
+    const struct kv_redis_filter *filter = call->memo;
+    const struct kv_slice prefix =
+        kv_slice_of(filter->pattern.data, kv_redis_glob_prefix(filter->pattern));
+    Kv__KeyRange *spans[SPANS_MAX];
+    void *ranges[SPANS_MAX] = {0};
+    const size_t n = find_spans(call, prefix, spans);
+
+    if (n == 0 || !ask_each(call, n, KV__REQUEST__COMMAND_RANGE, &kv__range__descriptor, ranges)) {
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        Kv__Range *range = ranges[i];
+
+        range->range = spans[i];
+        range->keys_only = true;
+        range->permitted_only = asks_permitted_only(call);
+        range->limit = filter->limit;
+        range->cursor = cursor;
+    }
+}
+
+static size_t count_keys(const struct kv_redis_call *call, const Kv__RangeResult *const *results)
+{
+    struct kv_redis_matcher matcher;
+    size_t n = 0;
+
+    kv_redis_begin_matching(call, &matcher);
+    for (size_t i = 0; i < SPANS_MAX && results[i]; i++) {
+        for (size_t k = 0; k < results[i]->n_kvs; k++) {
+            n += is_wanted(call, &matcher, results[i]->kvs[k]);
+        }
+    }
+    return n;
+}
+
+static void write_keys(const struct kv_redis_call *call,
+                       const Kv__RangeResult *const *results,
+                       size_t most,
+                       struct kv_redis_out *out)
+{
+    size_t n = count_keys(call, results);
+    struct kv_redis_matcher matcher;
+
+    kv_redis_begin_matching(call, &matcher);
+    n = n < most ? n : most;
+    kv_redis_write_array(out, n);
+    for (size_t i = 0; i < SPANS_MAX && results[i]; i++) {
+        for (size_t k = 0; k < results[i]->n_kvs && n > 0; k++) {
+            if (is_wanted(call, &matcher, results[i]->kvs[k])) {
+                kv_redis_write_bulk(out, kv_redis_name_of(call, results[i]->kvs[k]->key));
+                n--;
+            }
+        }
+    }
+}
+
+/* Those that go on from one to the next. Returns the one that is not at its end; NULL: all are. */
+static const Kv__RangeResult *gather(const Kv__Reply *reply, const Kv__RangeResult **results)
+{
+    for (size_t i = 0; i < SPANS_MAX && reply_of(reply, i); i++) {
+        results[i] = reply_of(reply, i)->range;
+        if (results[i]->more) {
+            return results[i];
+        }
+    }
+    return NULL;
+}
+
+static bool
+read_scan_options(struct kv_redis_call *call, uint32_t first, struct kv_redis_filter *filter)
+{
+    const bool is_of_keys = call->command->keys == KV_REDIS_KEYS_NONE;
+    int64_t limit = COUNT_DEFAULT;
+
+    for (uint32_t i = first; i < call->n_words; i += 2) {
+        const bool has_value = i + 1 < call->n_words;
+
+        if (has_value && kv_redis_is(call, i, "count")) {
+            if (!kv_redis_integer(call, i + 1, &limit)) {
+                return false;
+            }
+        } else if (has_value && kv_redis_is(call, i, "match")) {
+            filter->pattern = call->words[i + 1];
+        } else if (has_value && is_of_keys && kv_redis_is(call, i, "type")) {
+            filter->type = call->words[i + 1];
+        } else {
+            limit = 0;
+        }
+        if (limit < 1) {
+            kv_redis_syntax_error(call);
+            return false;
+        }
+    }
+    filter->limit = (uint64_t)limit;
+    return kv_redis_check_pattern(call, filter->pattern);
+}
+
+bool kv_redis_begin_walk(struct kv_redis_call *call, uint32_t word, ProtobufCBinaryData *ret_cursor)
+{
+    struct kv_redis_filter *filter = kv_redis_alloc(call, sizeof *filter);
+
+    if (!filter) {
+        return false;
+    }
+    *filter = (struct kv_redis_filter){0};
+    call->memo = filter;
+    return kv_redis_find_cursor(call, word, ret_cursor) &&
+           read_scan_options(call, word + 1, filter);
+}
+
+void kv_redis_translate_scan(struct kv_redis_call *call)
+{
+    ProtobufCBinaryData cursor = {0};
+
+    if (kv_redis_begin_walk(call, 1, &cursor)) {
+        ask_keys(call, cursor);
+    }
+}
+
+void kv_redis_render_scan(const struct kv_redis_call *call,
+                          const Kv__Reply *reply,
+                          struct kv_redis_out *out)
+{
+    const Kv__RangeResult *results[SPANS_MAX] = {0};
+    const Kv__RangeResult *last = gather(reply, results);
+
+    if (kv_redis_write_cursor(call, last ? last->cursor : (ProtobufCBinaryData){0}, out)) {
+        write_keys(call, results, SIZE_MAX, out);
+    }
+}
+
+void kv_redis_translate_keys(struct kv_redis_call *call)
+{
+    struct kv_redis_filter *filter = kv_redis_alloc(call, sizeof *filter);
+
+    if (filter && kv_redis_check_pattern(call, call->words[1])) {
+        *filter = (struct kv_redis_filter){.pattern = call->words[1]};
+        call->memo = filter;
+        ask_keys(call, (ProtobufCBinaryData){0});
+    }
+}
+
+void kv_redis_render_keys(const struct kv_redis_call *call,
+                          const Kv__Reply *reply,
+                          struct kv_redis_out *out)
+{
+    const Kv__RangeResult *results[SPANS_MAX] = {0};
+
+    if (gather(reply, results)) {
+        kv_redis_write_error(out, "ERR there are too many keys for one answer: use SCAN");
+    } else {
+        write_keys(call, results, SIZE_MAX, out);
+    }
+}
+
+/* cluster|countkeysinslot, cluster|getkeysinslot: there is no index of slots, so all keys are read.
+ */
+void kv_redis_translate_slot_keys(struct kv_redis_call *call)
+{
+    struct kv_redis_filter *filter = kv_redis_alloc(call, sizeof *filter);
+    const bool lists = call->n_words > 3;
+    int64_t slot, most = 0;
+
+    if (!filter || !kv_redis_integer(call, 2, &slot) ||
+        (lists && !kv_redis_integer(call, 3, &most))) {
+        return;
+    }
+    if (slot < 0 || slot >= KV_REDIS_SLOTS || most < 0) {
+        kv_redis_write_error(call->out, "ERR Invalid slot%s", lists ? " or number of keys" : "");
+        return;
+    }
+    *filter = (struct kv_redis_filter){.has_slot = true, .slot = slot};
+    call->memo = filter;
+    call->options = most < UINT32_MAX ? (uint32_t)most : UINT32_MAX;
+    ask_keys(call, (ProtobufCBinaryData){0});
+}
+
+void kv_redis_render_slot_keys(const struct kv_redis_call *call,
+                               const Kv__Reply *reply,
+                               struct kv_redis_out *out)
+{
+    const Kv__RangeResult *results[SPANS_MAX] = {0};
+
+    if (!kv_redis_is_whole(gather(reply, results), "SCAN", out)) {
+        return;
+    }
+    if (call->n_words > 3) {
+        write_keys(call, results, call->options, out);
+    } else {
+        kv_redis_write_integer(out, (int64_t)count_keys(call, results));
+    }
+}
+
+static struct kv_slice slice_of(ProtobufCBinaryData bytes)
+{
+    return kv_slice_of(bytes.data, bytes.len);
+}
+
+/* Narrows a range to a span; each has an end, or is FROM_KEY. False: nothing is left. */
+static bool narrow(Kv__KeyRange *range, const Kv__KeyRange *span)
+{
+    if (kv_slice_compare(slice_of(range->start), slice_of(span->start)) < 0) {
+        range->start = span->start;
+    }
+    if (span->end.len > 0 &&
+        (range->end.len == 0 || kv_slice_compare(slice_of(span->end), slice_of(range->end)) < 0)) {
+        range->end = span->end;
+        range->special = KV__KEY_RANGE__SPECIAL__NONE;
+    }
+    return range->end.len == 0 ||
+           kv_slice_compare(slice_of(range->start), slice_of(range->end)) < 0;
+}
+
+/* Copies a range whose bytes are borrowed. NULL: no memory, which is answered. */
+static Kv__KeyRange *copy_range(struct kv_redis_call *call, const Kv__KeyRange *range)
+{
+    Kv__KeyRange *copy = kv_redis_alloc(call, sizeof *copy + range->start.len + range->end.len);
+
+    if (copy) {
+        *copy = *range;
+        copy->start.data = memcpy(copy + 1, range->start.data, range->start.len);
+    }
+    if (copy && range->end.len > 0) {
+        copy->end.data =
+            memcpy(copy->start.data + range->start.len, range->end.data, range->end.len);
+    }
+    return copy;
+}
+
+/* Replaces the spans of the database by the parts of them that the user may read. */
+static void keep_readable(struct kv_redis_call *call, Kv__KeyRandom *command)
+{
+    const struct kv_redis_user *user = &call->client->user;
+    Kv__KeyRange *const *spans = command->ranges;
+    const size_t n_spans = command->n_ranges;
+    Kv__KeyRange range;
+    size_t n = 0;
+
+    if (call->database > 0) {
+        spans[0]->end = kv_redis_key_in(call, call->database + 1, kv_slice_of(NULL, 0));
+    }
+    while (call->host->readable_at(user, n, &range)) {
+        n++;
+    }
+    command->ranges = call->request ? kv_redis_alloc(call, (n + 1) * sizeof(void *)) : NULL;
+    command->n_ranges = 0;
+    for (size_t i = 0; call->request && i < n * n_spans; i++) {
+        if (call->host->readable_at(user, i / n_spans, &range) &&
+            narrow(&range, spans[i % n_spans])) {
+            command->ranges[command->n_ranges++] = copy_range(call, &range);
+        }
+    }
+    if (call->request && command->n_ranges == 0) {
+        call->request = NULL;
+        kv_redis_write_nil(call->out);
+    }
+}
+
+void kv_redis_translate_randomkey(struct kv_redis_call *call)
+{
+    Kv__KeyRandom *command =
+        kv_redis_ask(call, KV__REQUEST__COMMAND_KEY_RANDOM, &kv__key_random__descriptor);
+    Kv__KeyRange **spans = command ? kv_redis_alloc(call, SPANS_MAX * sizeof *spans) : NULL;
+
+    if (spans) {
+        command->ranges = spans;
+        command->n_ranges = find_spans(call, kv_slice_of(NULL, 0), spans);
+    }
+    if (spans && call->request && !kv_redis_reads_all(call->client)) {
+        keep_readable(call, command);
+    }
+}
+
+void kv_redis_render_randomkey(const struct kv_redis_call *call,
+                               const Kv__Reply *reply,
+                               struct kv_redis_out *out)
+{
+    if (reply->key_random->n_elements > 0) {
+        kv_redis_write_bulk(out, kv_redis_name_of(call, reply->key_random->elements[0]));
+    } else {
+        kv_redis_write_nil(out);
+    }
+}
+
+/* ---------------------------------------------------------------- dbsize, flushdb, flushall */
+
+void kv_redis_translate_dbsize(struct kv_redis_call *call)
+{
+    Kv__KeyRange *spans[SPANS_MAX];
+    void *counts[SPANS_MAX] = {0};
+    const size_t n = find_spans(call, kv_slice_of(NULL, 0), spans);
+
+    if (n > 0 && ask_each(call, n, KV__REQUEST__COMMAND_COUNT, &kv__count__descriptor, counts)) {
+        for (size_t i = 0; i < n; i++) {
+            ((Kv__Count *)counts[i])->range = spans[i];
+            ((Kv__Count *)counts[i])->permitted_only = asks_permitted_only(call);
+        }
+    }
+}
+
+void kv_redis_render_dbsize(const struct kv_redis_call *call,
+                            const Kv__Reply *reply,
+                            struct kv_redis_out *out)
+{
+    uint64_t n = 0;
+
+    (void)call;
+    for (size_t i = 0; reply_of(reply, i); i++) {
+        n += reply_of(reply, i)->count->count;
+    }
+    kv_redis_write_integer(out, (int64_t)n);
+}
+
+/* A deletion that is too large for one command is repeated in pieces. */
+struct kv_redis_flush {
+    uint64_t next_limit; /* of the next piece; 0: the command is over */
+    uint32_t n_pieces;
+    bool has_deleted;
+};
+
+bool kv_redis_plan_piece(const struct kv_redis_call *call, const Kv__Reply *reply)
+{
+    const uint64_t limit = call->request->delete_->limit;
+    const bool is_full =
+        reply->result_case == KV__REPLY__RESULT_DELETE && reply->delete_->deleted == limit;
+    uint64_t next = is_full ? limit : 0;
+
+    if (reply->code == KV__CODE__TOO_LARGE) {
+        next = limit == 0 ? KV_REDIS_FLUSH_PIECE_KEYS : limit / 2;
+    }
+    call->flush->has_deleted |= reply->code == KV__CODE__OK;
+    call->flush->next_limit = call->flush->n_pieces < KV_REDIS_FLUSH_PIECES_MAX ? next : 0;
+    return call->flush->next_limit == next;
+}
+
+bool kv_redis_flush_has_deleted(const struct kv_redis_call *call)
+{
+    return call->flush && call->flush->has_deleted;
+}
+
+bool kv_redis_has_piece(const struct kv_redis_call *call)
+{
+    return call->flush && call->flush->next_limit > 0;
+}
+
+void kv_redis_begin_piece(const struct kv_redis_call *call)
+{
+    call->request->delete_->limit = call->flush->next_limit;
+    call->request->session = NULL;
+    call->flush->next_limit = 0;
+    call->flush->n_pieces++;
+}
+
+/* flushall: every database. */
+void kv_redis_translate_flush(struct kv_redis_call *call)
+{
+    const bool is_all = kv_slice_equal(kv_slice_str(call->command->name), kv_slice_str("flushall"));
+    Kv__KeyRange **spans;
+    Kv__Delete *command;
+
+    if (call->n_words > 2 ||
+        (call->n_words == 2 && !kv_redis_is(call, 1, "async") && !kv_redis_is(call, 1, "sync"))) {
+        kv_redis_syntax_error(call);
+        return;
+    }
+    command = kv_redis_ask(call, KV__REQUEST__COMMAND_DELETE, &kv__delete__descriptor);
+    spans = command ? kv_redis_alloc(call, SPANS_MAX * sizeof *spans) : NULL;
+    call->flush = spans ? kv_redis_alloc(call, sizeof *call->flush) : NULL;
+    if (!call->flush) {
+        return;
+    }
+    *call->flush = (struct kv_redis_flush){0};
+    call->is_lesson = true;
+    command->ranges = spans;
+    command->n_ranges = find_spans(call, kv_slice_of(NULL, 0), spans);
+    if (is_all && command->n_ranges > 0) {
+        kv__key_range__init(spans[0]);
+        spans[0]->special = KV__KEY_RANGE__SPECIAL__ALL;
+        command->n_ranges = 1;
+    }
+}

@@ -1,0 +1,166 @@
+/* What the clients of redis of one process share: who they are, cursors, slow commands, settings
+ * that redis has for a node. Any thread: the functions take the lock by themselves. */
+#ifndef KV_FRONT_REDIS_HOST_H
+#define KV_FRONT_REDIS_HOST_H
+
+#include "common/budget.h"
+#include "common/bytes.h"
+#include "common/limits.h"
+#include "common/names.h"
+#include "proto/needs.h"
+#include "proto/redis/admin/stats.h"
+#include "proto/redis/redis.h"
+
+#include <stdatomic.h>
+
+struct kv_redis_call;
+struct kv_redis_client;
+struct kv_redis_user;
+
+/* A member of the cluster, and its port for clients of redis. */
+struct kv_redis_node {
+    uint64_t id;
+    char host[KV_PEER_ADDRESS_BYTES];
+    int port; /* 0: unknown */
+    bool is_connected;
+};
+
+/* What INFO and its kin tell of the node; the rest is told by the clients themselves. */
+struct kv_redis_facts {
+    uint64_t uptime_ms;
+    uint64_t keys, expiring_keys, expired_keys;
+    uint64_t evicted_keys;
+    uint64_t scripts, libraries, functions, script_bytes;
+    uint64_t peak_bytes; /* the most of used_bytes */
+    uint64_t data_bytes, used_bytes, data_limit_bytes, value_limit_bytes;
+    struct kv_memory_report memory;
+    uint64_t keyspace_events; /* the setting */
+    uint64_t commit_index;
+    uint64_t connections, accepted, refused, max_connections;
+    uint64_t requests, received_bytes, sent_bytes;
+    unsigned voters;
+    bool is_serving;
+    bool is_cut_off; /* from a majority of the voters */
+    uint64_t cluster_id;
+    uint64_t leader_id; /* 0: unknown */
+    struct kv_redis_node self;
+    struct kv_redis_node others[KV_MEMBERS_MAX]; /* whose address is known */
+    size_t n_others;
+};
+
+/* A place in a walk through keys or elements, which the client knows by a number. */
+struct kv_redis_place {
+    uint8_t *bytes;
+    uint32_t size;
+    uint64_t user_id; /* a place tells of names that other users may not read */
+};
+
+/* A channel or pattern to which clients of this node have subscribed. */
+struct kv_redis_topic {
+    struct kv_name name; /* first */
+    enum kv_redis_topic_kind kind;
+    int64_t n_subscribers;
+    uint8_t text[];
+};
+
+/* A command that took long, as SLOWLOG tells it. */
+struct kv_redis_slow {
+    uint64_t id, at_s, duration_us;
+    uint8_t *words; /* each with its size (u32) before it; NULL: the slot is free */
+    uint32_t n_words;
+    char address[KV_REDIS_ADDRESS_BYTES];
+    char name[KV_NAME_BYTES_MAX + 1];
+};
+
+/* An entry of ACL LOG. */
+struct kv_redis_denial {
+    uint64_t id, count;
+    uint64_t first_ms, last_ms; /* Unix time */
+    const char *reason;         /* auth, command, key or channel */
+    bool in_multi;
+    uint8_t object[KV_AUDIT_KEY_BYTES];
+    size_t object_size;
+    char user[KV_USER_NAME_BYTES_MAX + 1];
+    uint64_t client_id, client_age_s;
+    uint8_t database;
+    char address[KV_REDIS_ADDRESS_BYTES];
+    char client_name[KV_NAME_BYTES_MAX + 1];
+};
+
+enum { KV_REDIS_SETTINGS_MAX = 64 };
+
+struct kv_redis_host {
+    /* Given by who opens the port. */
+    void *arg;
+    void (*lock)(void *arg);
+    void (*unlock)(void *arg);
+    uint64_t (*unix_us)(void);
+    uint64_t (*now_ns)(void); /* monotonic */
+    void (*facts)(void *arg, struct kv_redis_facts *ret_facts);
+    void (*wake)(void *arg);                  /* makes the threads look at their clients */
+    bool (*random)(void *bytes, size_t size); /* fit for a secret; false: there are none */
+    /* Finds another user than that of a client, and borrows it for as long. */
+    bool (*find_user)(const struct kv_redis_user *own, const char *name, struct kv_redis_user *ret);
+    /* Whether the user's grants meet a need of keys or topics. */
+    bool (*has_right)(const struct kv_redis_user *user, const struct kv_need *need);
+    /* Gives the ranges of keys that the user may read, in order; each has an end or is FROM_KEY.
+     * Borrows the bytes until the next call. False: there are no more. */
+    bool (*readable_at)(const struct kv_redis_user *user, size_t i, Kv__KeyRange *ret_range);
+    /* The host of scripts: its answers reach the state. It has its own cursors, and without memory
+     * the process ends. */
+    bool is_of_machine;
+    uint64_t (*keep_place)(void *arg, struct kv_slice place);
+    bool (*find_place)(void *arg, uint64_t number, struct kv_buf *to);
+    const char *cluster_name; /* may be NULL */
+    int port;
+    uint32_t process_id;
+    uint64_t run; /* random: of this start of the process */
+
+    struct kv_redis_client *clients;          /* all, the newest first */
+    struct kv_redis_client *_Atomic monitors; /* those of MONITOR */
+    size_t n_monitors;
+    char master_names[KV_REDIS_MASTER_NAMES_MAX][KV_NAME_BYTES_MAX + 1]; /* a ring; "": free */
+    uint64_t n_master_names;                                             /* ever */
+    struct kv_names topics[KV_REDIS_KINDS];
+    struct kv_redis_place *places; /* a ring */
+    uint64_t first_place, next_place;
+    size_t place_bytes;
+    struct kv_redis_slow slow[KV_REDIS_SLOW_MAX]; /* a ring */
+    uint64_t first_slow, next_slow;
+    struct kv_redis_denial denials[KV_REDIS_DENIALS_MAX]; /* a ring */
+    uint64_t first_denial, next_denial;
+    uint32_t categories[KV_REDIS_COMMANDS_MAX]; /* of each row, a bit each; constant */
+    _Atomic int64_t slower_than_us;             /* below 0: none is kept */
+    _Atomic uint64_t reads_pause_ns;            /* CLIENT PAUSE holds them until then */
+    _Atomic uint64_t writes_pause_ns;
+    struct kv_redis_stats stats;
+    char *settings[KV_REDIS_SETTINGS_MAX]; /* by their row in config.c; NULL: as it is at first */
+};
+
+/* The first fields are set, the others are 0. */
+void kv_redis_host_init(struct kv_redis_host *host);
+void kv_redis_host_deinit(struct kv_redis_host *host);
+
+/* The number by which the client goes on behind this place; never 0. KV_NO_MEMORY as 0. */
+uint64_t kv_redis_keep_place(struct kv_redis_host *host,
+                             uint64_t user_id,
+                             struct kv_slice place) KV_MUST_CHECK;
+/* Appends the place to `to`. False: it is forgotten or another user's, so the walk begins again. */
+bool kv_redis_find_place(struct kv_redis_host *host,
+                         uint64_t user_id,
+                         uint64_t number,
+                         struct kv_buf *to);
+
+/* Counts a subscriber, until kv_redis_topic_remove(). Copies the name. NULL: no memory. */
+struct kv_redis_topic *
+kv_redis_topic_add(struct kv_redis_host *host, enum kv_redis_topic_kind kind, struct kv_slice name);
+void kv_redis_topic_remove(struct kv_redis_host *host, struct kv_redis_topic *topic);
+
+/* Keeps the command if it took long. On the thread of its client. */
+void kv_redis_note_time(struct kv_redis_host *host,
+                        const struct kv_redis_client *client,
+                        const struct kv_redis_call *call,
+                        uint64_t duration_ns);
+void kv_redis_forget_slow(struct kv_redis_host *host);
+
+#endif

@@ -1,0 +1,267 @@
+/* What surrounds the values: the footer of a payload, and the records of a file. */
+#include "proto/redis/rdb/internal.h"
+
+#include <string.h>
+
+/* The first byte of a record that is no key. */
+enum opcode {
+    SLOT_SIZES = 244,
+    MODULE_DATA = 247,
+    IDLE_TIME = 248,
+    FREQUENCY = 249,
+    AUXILIARY = 250,
+    DATABASE_SIZES = 251,
+    EXPIRY_MS = 252,
+    EXPIRY_S = 253,
+    DATABASE = 254,
+    END = 255,
+};
+
+enum { MAGIC_BYTES = 9, FIRST_VERSION_WITH_CHECKSUM = 5 };
+
+/* ---------------------------------------------------------------- payloads */
+
+int kv_rdb_open_payload(struct kv_slice payload,
+                        struct kv_slice *ret_body,
+                        unsigned *ret_version,
+                        struct kv_error *ret_error)
+{
+    const size_t size = payload.size;
+    unsigned version;
+
+    if (size < KV_RDB_FOOTER_BYTES ||
+        kv_rdb_crc(0, kv_slice_of(payload.data, size - 8)) != kv_get_u64(payload.data + size - 8)) {
+        return kv_error_set(ret_error, KV_CORRUPT, "the checksum of the payload is wrong");
+    }
+    version = kv_get_u16(payload.data + size - KV_RDB_FOOTER_BYTES);
+    if (!kv_rdb_is_known_version(version)) {
+        return kv_error_set(
+            ret_error, KV_UNSUPPORTED, "the payload has the unknown version %u", version);
+    }
+    *ret_body = kv_slice_of(payload.data, size - KV_RDB_FOOTER_BYTES);
+    *ret_version = version;
+    return 0;
+}
+
+int kv_rdb_read_value(struct kv_slice body,
+                      unsigned version,
+                      uint64_t expanded_bytes_max,
+                      const struct kv_rdb_sink *sink,
+                      uint64_t *ret_steps,
+                      struct kv_error *ret_error)
+{
+    struct kv_rdb_reader reader;
+
+    kv_rdb_reader_init(&reader, body);
+    reader.version = version;
+    reader.expansion_left_bytes = expanded_bytes_max;
+    kv_rdb_get_value(&reader, (unsigned)kv_rdb_get_fixed(&reader, 1), sink);
+    if (ret_steps) {
+        *ret_steps = reader.steps;
+    }
+    return kv_rdb_reader_end(&reader, ret_error);
+}
+
+int kv_rdb_read_library(struct kv_slice *body, struct kv_buf *ret_code, struct kv_error *ret_error)
+{
+    struct kv_rdb_reader reader;
+    struct kv_slice code;
+    int status;
+
+    kv_rdb_reader_init(&reader, *body);
+    if (kv_rdb_get_fixed(&reader, 1) != KV_RDB_LIBRARY) {
+        kv_rdb_fail(&reader, KV_UNSUPPORTED, "the record is no library of functions");
+    }
+    code = kv_rdb_get_string(&reader, KV_VALUE_BYTES_MAX);
+    status = code.size > 0 ? kv_buf_append(ret_code, code.data, code.size) : 0;
+    if (status != 0) {
+        kv_rdb_fail(&reader, status, "the libraries are too large");
+    }
+    if (kv_rdb_is_ok(&reader)) {
+        *body = kv_slice_of(body->data + reader.at, body->size - reader.at);
+    }
+    return kv_rdb_reader_end(&reader, ret_error);
+}
+
+/* ---------------------------------------------------------------- files */
+
+struct file {
+    struct kv_rdb_reader reader;
+    struct kv_rdb_key key; /* what the records so far say of the next key */
+    struct kv_buf name;
+};
+
+/* "REDIS0012" or "VALKEY080". */
+static void get_magic(struct kv_rdb_reader *reader)
+{
+    uint8_t magic[MAGIC_BYTES] = {0};
+    size_t at;
+
+    kv_rdb_get_bytes(reader, magic, sizeof magic);
+    at = memcmp(magic, "REDIS", 5) == 0 ? 5 : memcmp(magic, "VALKEY", 6) == 0 ? 6 : 0;
+    for (; at > 0 && at < sizeof magic && magic[at] >= '0' && magic[at] <= '9'; at++) {
+        reader->version = 10 * reader->version + (unsigned)(magic[at] - '0');
+    }
+    if (at < sizeof magic) {
+        kv_rdb_fail(reader, KV_CORRUPT, "this is no RDB file: it does not begin with REDIS");
+    } else if (!kv_rdb_is_known_version(reader->version)) {
+        kv_rdb_fail(reader, KV_UNSUPPORTED, "the file has the unknown version %u", reader->version);
+    }
+}
+
+static void get_checksum(struct kv_rdb_reader *reader)
+{
+    const uint64_t crc = kv_rdb_crc(reader->crc, kv_slice_of(reader->block.data, reader->at));
+    const uint64_t stored =
+        reader->version >= FIRST_VERSION_WITH_CHECKSUM ? kv_rdb_get_fixed(reader, 8) : 0;
+
+    /* With `rdbchecksum no` it is 0. */
+    if (stored != 0 && stored != crc) {
+        kv_rdb_fail(reader, KV_CORRUPT, "the checksum of the bytes before is wrong");
+    }
+}
+
+/* An append-only file may begin as an RDB file. Other bytes are harmless: in a pipe, redis-cli
+ * leaves the hexadecimal mark that ends a transfer. */
+static void check_rest(struct kv_rdb_reader *reader)
+{
+    struct kv_slice rest;
+
+    if (!kv_rdb_is_ok(reader)) {
+        return;
+    }
+    rest = kv_slice_of(reader->block.data + reader->at, reader->block.size - reader->at);
+    if (rest.size == 0) {
+        reader->error.status = reader->file->read(reader->file->arg, &rest, &reader->error);
+    }
+    if (rest.size > 0 && (rest.data[0] == '*' || rest.data[0] == '#')) {
+        kv_rdb_fail(reader,
+                    KV_UNSUPPORTED,
+                    "commands follow, so this is an append-only file: let redis load and SAVE it");
+    }
+}
+
+/* Reads a name or a library, without which the file makes no sense. */
+static struct kv_slice get_whole_string(struct kv_rdb_reader *reader)
+{
+    const struct kv_slice string = kv_rdb_get_string(reader, KV_RDB_PACK_BYTES_MAX);
+
+    if (reader->refusal.status != 0) {
+        kv_rdb_fail(reader, KV_TOO_LARGE, "%s", reader->refusal.message);
+    }
+    return string;
+}
+
+static void get_key(struct file *file, unsigned type)
+{
+    struct kv_rdb_reader *reader = &file->reader;
+    const struct kv_rdb_visitor *visitor = reader->file;
+    const struct kv_slice name = get_whole_string(reader);
+    const struct kv_rdb_sink *sink = NULL;
+
+    kv_buf_clear(&file->name);
+    if (name.size > 0 && kv_buf_append(&file->name, name.data, name.size) != 0) {
+        kv_rdb_fail(reader, KV_NO_MEMORY, "no memory for the name of a key");
+    }
+    file->key.name = kv_slice_of(file->name.data, file->name.size);
+    if (kv_rdb_is_ok(reader)) {
+        reader->error.status = visitor->key(visitor->arg, &file->key, &sink, &reader->error);
+    }
+    kv_rdb_get_value(reader, type, sink);
+    if (kv_rdb_is_ok(reader) && sink && reader->refusal.status != 0) {
+        reader->error.status =
+            visitor->refused(visitor->arg, reader->refusal.message, &reader->error);
+    }
+    reader->refusal.status = 0;
+    file->key.expires = false;
+}
+
+static void get_library(struct kv_rdb_reader *reader)
+{
+    const struct kv_slice code = get_whole_string(reader);
+
+    if (kv_rdb_is_ok(reader)) {
+        reader->error.status = reader->file->library(reader->file->arg, code, &reader->error);
+    }
+}
+
+static void get_module_data(struct kv_rdb_reader *reader)
+{
+    char name[KV_RDB_MODULE_NAME_BYTES];
+
+    kv_rdb_skip_module(reader, name);
+    if (kv_rdb_is_ok(reader)) {
+        reader->error.status = reader->file->module(reader->file->arg, name, &reader->error);
+    }
+}
+
+static void skip_lengths(struct kv_rdb_reader *reader, int n)
+{
+    for (int i = 0; i < n; i++) {
+        (void)kv_rdb_get_length(reader);
+    }
+}
+
+static void get_record(struct file *file, unsigned first)
+{
+    struct kv_rdb_reader *reader = &file->reader;
+
+    switch (first) {
+    case SLOT_SIZES:
+        skip_lengths(reader, 3);
+        break;
+    case DATABASE_SIZES:
+        skip_lengths(reader, 2);
+        break;
+    case IDLE_TIME:
+        skip_lengths(reader, 1);
+        break;
+    case FREQUENCY:
+        kv_rdb_get_bytes(reader, NULL, 1);
+        break;
+    case AUXILIARY:
+        kv_rdb_skip_string(reader);
+        kv_rdb_skip_string(reader);
+        break;
+    case EXPIRY_MS:
+    case EXPIRY_S:
+        file->key.expires = true;
+        file->key.until_ms = first == EXPIRY_MS ? (int64_t)kv_rdb_get_fixed(reader, 8)
+                                                : (int64_t)kv_rdb_get_fixed(reader, 4) * 1000;
+        break;
+    case DATABASE:
+        file->key.database = kv_rdb_get_length(reader);
+        break;
+    case KV_RDB_LIBRARY:
+        get_library(reader);
+        break;
+    case MODULE_DATA:
+        get_module_data(reader);
+        break;
+    default:
+        if (first > KV_RDB_HASH_LISTPACK_EXPIRING) {
+            kv_rdb_fail(reader, KV_UNSUPPORTED, "the type %u of a record is unknown", first);
+        } else {
+            get_key(file, first);
+        }
+    }
+}
+
+int kv_rdb_read_file(const struct kv_rdb_visitor *visitor, struct kv_error *ret_error)
+{
+    struct file file = {0};
+    struct kv_rdb_reader *reader = &file.reader;
+    unsigned first;
+
+    kv_rdb_reader_init(reader, kv_slice_of(NULL, 0));
+    reader->file = visitor;
+    kv_buf_init(&file.name, KV_RDB_PACK_BYTES_MAX);
+    get_magic(reader);
+    while ((first = (unsigned)kv_rdb_get_fixed(reader, 1)) != END && kv_rdb_is_ok(reader)) {
+        get_record(&file, first);
+    }
+    get_checksum(reader);
+    check_rest(reader);
+    kv_buf_deinit(&file.name);
+    return kv_rdb_reader_end(reader, ret_error);
+}

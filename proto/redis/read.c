@@ -1,0 +1,297 @@
+/* From bytes to words: arrays of RESP, and lines as people type them. */
+#include "common/assert.h"
+#include "proto/redis/redis.h"
+
+#include <limits.h>
+#include <string.h>
+
+enum {
+    TYPE_BYTES = 1, /* '*' or '$' */
+    CRLF_BYTES = 2,
+};
+
+/* ---------------------------------------------------------------- arrays */
+
+/* Reads the number of a head "*3\r\n" at `at`. Returns the size of the head, 0 when it is not all
+ * there, or KV_INVALID: then *ret_too_long tells whether the line has no end. */
+static int64_t read_any_head(struct kv_slice in, size_t at, int64_t *ret_number, bool *ret_too_long)
+{
+    const uint8_t *start = in.data + at + TYPE_BYTES;
+    const size_t room = in.size - at - TYPE_BYTES;
+    const uint8_t *end = memchr(
+        start, '\r', room < KV_REDIS_LINE_BYTES_MAX ? room : (size_t)KV_REDIS_LINE_BYTES_MAX);
+
+    *ret_too_long = !end && room >= KV_REDIS_LINE_BYTES_MAX;
+    if (!end) {
+        return *ret_too_long ? KV_INVALID : 0;
+    }
+    if ((size_t)(end - start) + CRLF_BYTES > room) {
+        return 0;
+    }
+    if (!kv_int64_parse(kv_slice_of(start, (size_t)(end - start)), ret_number)) {
+        return KV_INVALID;
+    }
+    return TYPE_BYTES + (end - start) + CRLF_BYTES;
+}
+
+/* The same, and faster for the one or two digits that most heads have. */
+static inline int64_t
+read_head(struct kv_slice in, size_t at, int64_t *ret_number, bool *ret_too_long)
+{
+    const uint8_t *p = in.data + at + TYPE_BYTES;
+
+    if (in.size - at >= TYPE_BYTES + 2 + CRLF_BYTES && p[0] >= '1' && p[0] <= '9') {
+        const int n = p[1] >= '0' && p[1] <= '9' ? 2 : 1;
+
+        if (p[n] == '\r') {
+            *ret_number = n == 1 ? p[0] - '0' : (p[0] - '0') * 10 + p[1] - '0';
+            return TYPE_BYTES + n + CRLF_BYTES;
+        }
+    }
+    return read_any_head(in, at, ret_number, ret_too_long);
+}
+
+/* The head of the array, once. Returns as read_head(). */
+static int64_t read_count(struct kv_slice in, int64_t *ret_n, struct kv_error *ret_error)
+{
+    bool too_long = false;
+    int64_t size = read_head(in, 0, ret_n, &too_long);
+
+    if (size > 0 && *ret_n > KV_REDIS_WORDS_MAX) {
+        size = KV_INVALID;
+    }
+    if (size < 0) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            too_long ? "Protocol error: too big mbulk count string"
+                                     : "Protocol error: invalid multibulk length");
+    }
+    return size;
+}
+
+/* The head of a word at `at`. Returns as read_head(). */
+static int64_t
+read_length(struct kv_slice in, size_t at, int64_t *ret_length, struct kv_error *ret_error)
+{
+    bool too_long = false;
+    int64_t size;
+
+    if (at >= in.size) {
+        return 0;
+    }
+    if (in.data[at] != '$') {
+        return kv_error_set(
+            ret_error, KV_INVALID, "Protocol error: expected '$', got '%c'", in.data[at]);
+    }
+    size = read_head(in, at, ret_length, &too_long);
+    if (size > 0 && (*ret_length < 0 || (uint64_t)*ret_length + at > KV_REQUEST_BYTES_MAX)) {
+        size = KV_INVALID;
+    }
+    if (size < 0) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            too_long ? "Protocol error: too big bulk count string"
+                                     : "Protocol error: invalid bulk length");
+    }
+    return size;
+}
+
+static int refuse_stranger(const char *what, struct kv_error *ret_error)
+{
+    return kv_error_set(ret_error, KV_INVALID, "Protocol error: unauthenticated %s length", what);
+}
+
+/* Looks on where it stopped the last time, so that a command which comes in pieces is looked
+ * through once. Returns its size, or 0. */
+static int64_t
+measure_array(struct kv_redis_reader *reader, struct kv_slice in, struct kv_error *ret_error)
+{
+    int64_t number = 0;
+    int64_t size;
+
+    if (reader->at == 0) {
+        size = read_count(in, &number, ret_error);
+        if (size <= 0) {
+            return size;
+        }
+        if (reader->is_stranger && number > KV_REDIS_STRANGER_WORDS_MAX) {
+            return refuse_stranger("multibulk", ret_error);
+        }
+        reader->at = (size_t)size;
+        reader->n_words = reader->n_left = number > 0 ? (uint32_t)number : 0;
+    }
+    for (; reader->n_left > 0; reader->n_left--) {
+        size = read_length(in, reader->at, &number, ret_error);
+        if (size <= 0) {
+            return size;
+        }
+        if (reader->is_stranger && (uint64_t)number > KV_REDIS_STRANGER_WORD_BYTES_MAX) {
+            return refuse_stranger("bulk", ret_error);
+        }
+        if ((size_t)size + (size_t)number + CRLF_BYTES > in.size - reader->at) {
+            return 0;
+        }
+        reader->at += (size_t)size + (size_t)number + CRLF_BYTES;
+    }
+    return (int64_t)reader->at;
+}
+
+/* The words of a whole command that was measured. */
+static void split_array(const uint8_t *bytes, struct kv_redis_words *words)
+{
+    const uint8_t *p = bytes;
+
+    while (*p != '\r') {
+        p++;
+    }
+    for (uint32_t i = 0; i < words->n; i++) {
+        size_t size = 0;
+
+        for (p += CRLF_BYTES + TYPE_BYTES; *p != '\r'; p++) {
+            size = size * 10 + (size_t)(*p - '0');
+        }
+        words->words[i] = kv_slice_of(p + CRLF_BYTES, size);
+        p += CRLF_BYTES + size;
+    }
+}
+
+/* ---------------------------------------------------------------- lines */
+
+/* Returns the size of the line with its end, or 0. */
+static int64_t
+measure_line(struct kv_redis_reader *reader, struct kv_slice in, struct kv_error *ret_error)
+{
+    const uint8_t *end = memchr(in.data + reader->at, '\n', in.size - reader->at);
+
+    if (end) {
+        return end - in.data + 1;
+    }
+    reader->at = in.size;
+    return in.size > KV_REDIS_LINE_BYTES_MAX
+               ? kv_error_set(ret_error, KV_INVALID, "Protocol error: too big inline request")
+               : 0;
+}
+
+static bool is_blank(uint8_t c)
+{
+    return c == ' ' || (c >= '\t' && c <= '\r');
+}
+
+static int hex_digit(uint8_t c)
+{
+    if (c >= '0' && c <= '9') {
+        return c - '0';
+    }
+    c |= 0x20;
+    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+/* The character of an escape at p, which stands on the backslash and is moved to its last one. */
+static uint8_t unescape(uint8_t **p, const uint8_t *end)
+{
+    static const char letters[] = "nrtba";
+    static const char meant[] = "\n\r\t\b\a";
+    const char *letter;
+
+    if (end - *p > 3 && (*p)[1] == 'x' && hex_digit((*p)[2]) >= 0 && hex_digit((*p)[3]) >= 0) {
+        *p += 3;
+        return (uint8_t)(hex_digit((*p)[-1]) * 16 + hex_digit((*p)[0]));
+    }
+    (*p)++;
+    letter = **p ? strchr(letters, **p) : NULL;
+    return letter ? (uint8_t)meant[letter - letters] : **p;
+}
+
+/* Takes a word's part in quotes, whose first one is at *p, and writes it to `to`. Returns its end
+ * there; NULL: no second quote, or no blank after it. */
+static uint8_t *unquote(uint8_t **p, const uint8_t *end, uint8_t *to)
+{
+    const uint8_t quote = *(*p)++;
+
+    for (; *p < end && **p != quote; (*p)++) {
+        if (**p == '\\' && quote == '"' && end - *p > 1) {
+            *to++ = unescape(p, end);
+        } else if (**p == '\\' && quote == '\'' && end - *p > 1 && (*p)[1] == '\'') {
+            *to++ = *++*p;
+        } else {
+            *to++ = **p;
+        }
+    }
+    if (*p >= end) {
+        return NULL;
+    }
+    (*p)++;
+    return *p == end || is_blank(**p) ? to : NULL;
+}
+
+/* The words of a line, in place: none becomes longer. */
+static int split_line(uint8_t *line, size_t size, struct kv_redis_words *words)
+{
+    uint8_t *p = line;
+    uint8_t *const end = line + strnlen((const char *)line, size);
+
+    words->n = 0;
+    for (;;) {
+        uint8_t *to;
+        uint8_t *start;
+
+        while (p < end && is_blank(*p)) {
+            p++;
+        }
+        if (p == end) {
+            return 0;
+        }
+        start = to = p;
+        while (p < end && !is_blank(*p)) {
+            if (*p == '"' || *p == '\'') {
+                to = unquote(&p, end, to);
+                if (!to) {
+                    return KV_INVALID;
+                }
+                break;
+            }
+            *to++ = *p++;
+        }
+        words->words[words->n++] = kv_slice_of(start, (size_t)(to - start));
+    }
+}
+
+/* ---------------------------------------------------------------- both */
+
+int64_t kv_redis_read(struct kv_redis_reader *reader,
+                      struct kv_slice in,
+                      struct kv_arena *arena,
+                      struct kv_redis_words *ret_words,
+                      struct kv_error *ret_error)
+{
+    const bool is_line = in.size > 0 && in.data[0] != '*';
+    int64_t size;
+    size_t room;
+    uint8_t *bytes;
+
+    if (in.size == 0) {
+        return 0;
+    }
+    size = is_line ? measure_line(reader, in, ret_error) : measure_array(reader, in, ret_error);
+    if (size <= 0) {
+        return size;
+    }
+    /* In a line a blank stands between two words. */
+    room = is_line ? (size_t)size / 2 + 1 : reader->n_words;
+    ret_words->n = reader->n_words;
+    bytes = reader->borrows && (size_t)size > KV_COPY_BYTES_MAX
+                ? (uint8_t *)(uintptr_t)in.data
+                : kv_arena_copy(arena, in.data, (size_t)size);
+    *reader = (struct kv_redis_reader){0};
+    ret_words->words = kv_arena_alloc(arena, (room + 1) * sizeof *ret_words->words);
+    if (!bytes || !ret_words->words) {
+        return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a command");
+    }
+    ret_words->bytes = kv_slice_of(bytes, (size_t)size);
+    if (!is_line) {
+        split_array(bytes, ret_words);
+    } else if (split_line(bytes, (size_t)size - 1, ret_words) != 0) {
+        return kv_error_set(ret_error, KV_INVALID, "Protocol error: unbalanced quotes in request");
+    }
+    return size;
+}

@@ -1,0 +1,19 @@
+/* The console's answers as JSON, as proto/json.h writes it. Bytes are base64url without padding.
+ * Values and lists are cut, keys never. Pure; any thread. */
+#ifndef KV_CONSOLE_JSON_H
+#define KV_CONSOLE_JSON_H
+
+#include "common/text/busy.h"
+#include "proto/kv.pb-c.h"
+
+/* Each appends one object. KV_TOO_LARGE, KV_NO_MEMORY: of `to`. */
+int kv_console_json_reply(struct kv_buf *to, const Kv__Reply *reply) KV_MUST_CHECK;
+int kv_console_json_item(struct kv_buf *to, const Kv__StreamItem *item) KV_MUST_CHECK;
+/* busy: sorted. is_complete: it has every change of these seconds. */
+int kv_console_json_busy(struct kv_buf *to,
+                         const struct kv_busy *busy,
+                         double seconds,
+                         bool is_complete) KV_MUST_CHECK;
+int kv_console_json_user(struct kv_buf *to, const char *name) KV_MUST_CHECK;
+
+#endif

@@ -1,0 +1,61 @@
+/* What http.c, which has the pages and asks the core, shares with http_conn.c, which speaks HTTP.
+ */
+#ifndef KV_NET_HTTP_INTERNAL_H
+#define KV_NET_HTTP_INTERNAL_H
+
+#include "server/api/admin/console/console.h"
+#include "server/api/admin/http.h"
+#include "server/net/http/http_write.h"
+#include "server/net/net_internal.h"
+
+/* All on the port's thread. */
+struct kv_http_conn {
+    struct kv_conn conn; /* first */
+    enum kv_http_page {
+        KV_HTTP_NOT_FOUND,
+        KV_HTTP_LIVEZ,
+        KV_HTTP_READY,
+        KV_HTTP_HEALTH,
+        KV_HTTP_STATUS,
+        KV_HTTP_METRICS,
+        KV_HTTP_CONSOLE,
+    } page;
+    bool is_head;
+    bool closes;               /* after the answer */
+    struct kv_http_conn *next; /* of those that wait for the core */
+    uint64_t question;         /* whose answer it waits for; 0: it does not wait */
+    struct kv_console_conn console;
+};
+
+/* Probes come from anywhere, and seldom speak TLS or have a login. */
+static inline bool kv_http_is_probe(const struct kv_http_conn *conn)
+{
+    return conn->page == KV_HTTP_LIVEZ || conn->page == KV_HTTP_READY;
+}
+
+/* --- http_conn.c --- */
+void kv_http_respond(struct kv_http_conn *http,
+                     unsigned code,
+                     const char *type,
+                     struct kv_slice body);
+
+/* --- http_login.c --- */
+/* Logs the connection in for one request, and then serves that, or refuses it. Cleanses the value
+ * of Authorization, which lies in the input. KV_BUSY. */
+int kv_http_authorize(struct kv_http_conn *conn,
+                      struct kv_slice authorization,
+                      struct kv_error *ret_error) KV_MUST_CHECK;
+/* Answers KV_UNAUTHENTICATED with 401, KV_PERMISSION with 403, and another status with 503. */
+void kv_http_refuse(struct kv_http_conn *conn, int status, const char *message);
+/* Answers with 401 or 403 if the connection may not have its page. */
+bool kv_http_refuses_stranger(struct kv_http_conn *conn);
+
+/* --- http.c --- */
+/* Answers the request, now or when the core has said how it is. */
+void kv_http_serve(struct kv_http_conn *conn);
+/* It waits no longer. */
+void kv_http_forget(struct kv_http_conn *conn);
+/* The end of each turn of the thread. */
+void kv_http_turn(struct kv_net_thread *thread);
+
+#endif

@@ -1,0 +1,228 @@
+/* A connection of the redis port, for the files that serve it. On its thread. */
+#ifndef KV_NET_RESP_CONN_H
+#define KV_NET_RESP_CONN_H
+
+#include "proto/redis/redis.h"
+#include "server/net/pipeline/pipeline.h"
+
+struct resp_request {
+    struct kv_net_request request; /* first; its id is the number of its place */
+    struct kv_redis_call *call;
+};
+
+/* A group that was refused. Its commands go one by one, before any that follow. */
+struct resp_split {
+    const struct kv_redis_group *group; /* NULL: there is none */
+    struct kv_net_batch *batch;         /* its memory */
+    uint32_t next;
+};
+
+/* A command that takes several requests, or a login. Nothing is taken until its answer. */
+struct resp_dialog {
+    struct kv_redis_call *call; /* NULL: there is none */
+    struct kv_net_batch *batch; /* its memory */
+    struct kv_slice secret;     /* its words, if they are to be cleansed */
+    uint64_t place;             /* of its answer */
+    uint64_t began_ns;
+    struct kv_buf answer;
+    int status; /* of writing the answer */
+};
+
+/* A command that goes on in a later turn. Nothing is taken meanwhile. */
+struct resp_paused {
+    struct kv_redis_call *call; /* NULL: there is none */
+    struct kv_net_batch *batch; /* its memory */
+    struct kv_redis_words words;
+};
+
+/* Invalidations that connections of other threads have redirected. Under the host's lock. */
+struct resp_mail {
+    struct kv_buf items; /* each after its size (u32) */
+    bool is_lost;        /* one did not fit */
+    bool is_listed;      /* among the thread's addressees */
+    struct resp_conn *next;
+};
+
+struct resp_conn {
+    struct kv_conn conn; /* first */
+    struct kv_redis_client client;
+    struct kv_redis_reader reader;
+    struct kv_pipeline pipeline;
+    /* A command that waits until the others are answered, in the memory of its batch. */
+    struct resp_request *waiting;
+    struct kv_net_batch *waiting_batch;
+    bool learns; /* what follows waits for an answer that the client learns from */
+    /* A pop that waits for an element. What follows is read, so that the client's end is seen, but
+     * not taken. */
+    struct kv_net_request *blocked;
+    struct kv_names topics; /* channels and patterns */
+    struct kv_buf early;    /* pushes that must not wait for the command that waits */
+    struct kv_net_request *tracker, *former_tracker;
+    uint64_t tracker_identity;
+    struct resp_mail mail;
+    /* Of a subscriber to changes of the master: the leader that it knows. */
+    bool follows_leader;
+    uint64_t leader_id, leader_term;
+    struct resp_split split;
+    struct resp_dialog dialog;
+    struct resp_paused paused;
+    /* What client.user was found by. */
+    uint64_t directory_number, identity;
+    /* Of the pop that waits: the directory by which the user may do it; 0: by none. */
+    uint64_t pop_permitted_by;
+    bool is_pop_revoked;
+};
+
+/* --- resp.c --- */
+/* Checks the request of a call, and sets pipeline.decoded. False: decoded.status says why not. */
+bool kv_resp_judge(struct resp_conn *resp, struct kv_redis_call *call) KV_MUST_CHECK;
+/* Makes the judged request of a call, which has its place, the one that waits. KV_NO_MEMORY. */
+int kv_resp_ask_again(struct resp_conn *resp,
+                      struct kv_net_batch *batch,
+                      struct kv_redis_call *call,
+                      uint64_t place) KV_MUST_CHECK;
+/* Lets a command go on in the connection's next turn. Takes a reference of its batch. */
+void kv_resp_pause(struct resp_conn *resp, const struct resp_paused *paused);
+/* Counts a command, or those of a group, with the answer. */
+void kv_resp_tally(struct resp_conn *resp,
+                   const struct kv_redis_call *call,
+                   struct kv_slice answer,
+                   uint64_t duration_ns);
+/* Ends the place of a command with an answer that this thread has written. */
+int kv_resp_answer(struct resp_conn *resp,
+                   const struct kv_redis_call *call,
+                   uint64_t place,
+                   struct kv_slice answer) KV_MUST_CHECK;
+
+/* --- resp_dialog.c --- */
+/* Takes a call that has a `step`, and the bytes of its words. KV_NO_MEMORY. */
+int kv_resp_dialog_begin(struct resp_conn *resp,
+                         struct kv_net_batch *batch,
+                         struct kv_redis_call *call,
+                         struct kv_slice bytes) KV_MUST_CHECK;
+/* Takes the packed reply to its request. */
+void kv_resp_dialog_reply(struct resp_conn *resp, struct kv_slice packed);
+/* Its request has not gone, as pipeline.decoded says. */
+void kv_resp_dialog_refused(struct resp_conn *resp);
+/* After a reply: makes the next request, or answers. */
+void kv_resp_dialog_go_on(struct resp_conn *resp);
+void kv_resp_dialog_forget(struct resp_conn *resp);
+
+/* --- resp_pop.c --- */
+/* Translates a pop that waits, maybe for ever, once more into a batch of its own: so it holds no
+ * others' memory meanwhile. NULL: no memory. */
+struct kv_redis_call *kv_resp_translate_pop(struct resp_conn *resp,
+                                            const struct kv_redis_words *words,
+                                            struct kv_redis_out *out,
+                                            struct kv_net_batch **batch);
+/* The pop has gone to the core. */
+void kv_resp_begin_pop(struct resp_conn *resp, struct resp_request *request);
+/* Cancels the pop if its user has lost the right. Its answer then ends the connection. */
+void kv_resp_recheck_pop(struct resp_conn *resp);
+/* The answer of the pop has come. Writes another one, if that is to take its place. */
+void kv_resp_end_pop(struct resp_conn *resp,
+                     Kv__Code code,
+                     bool is_error,
+                     struct kv_redis_out *out);
+
+/* --- resp_host.c --- */
+/* Notes the addresses of both ends, when the client speaks first. */
+void kv_resp_note_address(struct resp_conn *resp);
+
+/* --- resp_users.c --- */
+/* Gives resp->client the user of the connection. Each function of the protocol that looks at the
+ * user calls it first, since the thread may have another directory. */
+void kv_resp_find_user(struct resp_conn *resp);
+/* Ends MONITOR, and a pop that waits, when the user may not do them any more. */
+void kv_resp_recheck(struct resp_conn *resp);
+/* Does what follows from a command that the front has answered alone. */
+void kv_resp_conclude(struct resp_conn *resp,
+                      const struct kv_redis_call *call,
+                      const struct kv_redis_words *words);
+/* Sets the functions of the host that tell of users. */
+void kv_resp_offer_users(struct kv_redis_host *host);
+
+/* --- resp_group.c --- */
+/* Takes a judged command. Returns it, or a group of it and the commands at the front of *rest. Then
+ * *rest is moved after these, and pipeline.decoded is the group's. */
+struct kv_redis_call *
+kv_resp_group(struct resp_conn *resp, struct kv_redis_call *first, struct kv_slice *rest);
+/* Counts the commands of a group with their answers. */
+void kv_resp_group_tally(struct resp_conn *resp,
+                         const struct kv_redis_group *group,
+                         struct kv_slice answers,
+                         uint64_t duration_ns);
+/* Makes a refused group resp->split. */
+void kv_resp_group_split(struct resp_conn *resp,
+                         const struct kv_redis_group *group,
+                         struct kv_net_batch *batch);
+/* Returns the next command of resp->split, and sets pipeline.decoded. NULL: the split has ended. */
+struct kv_redis_call *kv_resp_group_next(struct resp_conn *resp);
+void kv_resp_group_forget(struct resp_conn *resp);
+
+/* --- resp_render.c: members of struct kv_protocol --- */
+size_t kv_resp_reply_size(const Kv__Reply *reply);
+int kv_resp_render(const struct kv_net_request *request,
+                   const Kv__Reply *reply,
+                   size_t size,
+                   struct kv_buf *to);
+int kv_resp_render_item(const struct kv_net_request *request,
+                        const Kv__StreamItem *item,
+                        size_t size,
+                        struct kv_buf *to);
+
+/* --- resp_topics.c --- */
+/* SUBSCRIBE and its kin, with their answers. KV_NO_MEMORY. */
+int kv_resp_change_topics(struct resp_conn *resp,
+                          struct kv_net_batch *batch,
+                          struct kv_redis_call *call) KV_MUST_CHECK;
+/* A subscription for the node (node/subscriptions/push.h). */
+struct resp_listening {
+    enum kv_listening listens;
+    struct kv_slice topic; /* copied */
+    void *owner;
+};
+/* Errors of kv_net_subscription_submit(); KV_INVALID of a pattern. */
+int kv_resp_listen(struct resp_conn *resp,
+                   struct kv_net_batch *batch,
+                   const struct resp_listening *listening,
+                   struct kv_net_request **ret_request,
+                   struct kv_error *ret_error) KV_MUST_CHECK;
+/* What no command has asked for is written to `out`, between these two calls. The end closes a
+ * connection that does not read. */
+struct resp_push {
+    struct kv_redis_out out;
+    size_t at;
+};
+struct resp_push kv_resp_push_begin(struct resp_conn *resp);
+void kv_resp_push_end(struct resp_conn *resp, const struct resp_push *push);
+/* The command that has waited goes now. */
+void kv_resp_push_early(struct resp_conn *resp);
+void kv_resp_topic_item(struct resp_conn *resp,
+                        struct kv_net_answer *answer,
+                        struct kv_slice bytes);
+void kv_resp_topic_done(struct resp_conn *resp, const struct kv_net_request *request);
+/* Publishes +switch-master to the connection if there was an election. */
+void kv_resp_tell_leader(struct resp_conn *resp);
+/* The client goes. */
+void kv_resp_leave_topics(struct resp_conn *resp);
+
+/* --- resp_tracking.c --- */
+/* After a command is translated: submits another tracker, if the client needs one. On an error
+ * tracking is off. kv_resp_tracking_cancel_former() follows when the batch is no longer used. */
+int kv_resp_tracking_update(struct resp_conn *resp,
+                            struct kv_net_batch *batch,
+                            struct kv_error *ret_error) KV_MUST_CHECK;
+void kv_resp_tracking_cancel_former(struct resp_conn *resp);
+/* Sets op.tracking of a client that tracks. KV_NO_MEMORY. */
+int kv_resp_track(struct resp_conn *resp, struct resp_request *request) KV_MUST_CHECK;
+void kv_resp_tracker_item(struct resp_conn *resp,
+                          struct kv_net_answer *answer,
+                          struct kv_slice item);
+void kv_resp_tracker_done(struct resp_conn *resp, const struct kv_net_request *request);
+/* Writes what other threads have redirected to the connections of this one. */
+void kv_resp_take_mail(struct kv_net_thread *thread);
+/* The client goes. */
+void kv_resp_tracking_leave(struct resp_conn *resp);
+
+#endif

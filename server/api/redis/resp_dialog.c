@@ -1,0 +1,167 @@
+/* Dialogs: commands such as AUTH and ACL SETUSER, whose replies come back to the front on the
+ * connection's thread. A Login goes to login.h and not to the core, and so does a new password. */
+#include "server/api/redis/resp_conn.h"
+
+#include <string.h>
+
+static void cleanse(const void *bytes, size_t size)
+{
+    kv_crypto_cleanse((void *)(uintptr_t)bytes, size);
+}
+
+void kv_resp_dialog_forget(struct resp_conn *resp)
+{
+    struct resp_dialog *dialog = &resp->dialog;
+
+    if (dialog->call) {
+        cleanse(dialog->secret.data, dialog->secret.size);
+        kv_buf_deinit(&dialog->answer);
+        kv_net_batch_recycle(dialog->batch);
+        dialog->call = NULL;
+    }
+}
+
+/* ---------------------------------------------------------------- replies */
+
+static void take_reply(struct resp_conn *resp, const Kv__Reply *reply)
+{
+    struct kv_redis_out out = {.to = &resp->dialog.answer};
+
+    kv_resp_find_user(resp);
+    kv_redis_continue(resp->dialog.call, reply, &out);
+    resp->dialog.status = out.status;
+}
+
+static void take_status(struct resp_conn *resp, int status, const char *message)
+{
+    Kv__Reply reply = KV__REPLY__INIT;
+
+    reply.code = (Kv__Code)-status;
+    reply.message = (char *)(uintptr_t)message;
+    take_reply(resp, &reply);
+}
+
+void kv_resp_dialog_reply(struct resp_conn *resp, struct kv_slice packed)
+{
+    Kv__Reply *reply = kv__reply__unpack(NULL, packed.size, packed.data);
+
+    if (reply) {
+        take_reply(resp, reply);
+        kv__reply__free_unpacked(reply, NULL);
+    } else {
+        resp->dialog.status = KV_NO_MEMORY;
+    }
+}
+
+void kv_resp_dialog_refused(struct resp_conn *resp)
+{
+    take_status(resp, resp->pipeline.decoded.status, resp->pipeline.decoded.error.message);
+    kv_resp_dialog_go_on(resp);
+}
+
+static void on_login(struct kv_conn *conn, const struct kv_login_outcome *outcome)
+{
+    take_status((struct resp_conn *)conn, outcome->status, outcome->message);
+    kv_resp_dialog_go_on((struct resp_conn *)conn);
+}
+
+static void on_hash(struct kv_conn *conn, const struct kv_login_outcome *outcome)
+{
+    struct resp_conn *resp = (struct resp_conn *)conn;
+    Kv__UserSet *set = resp->dialog.call->request->user_set;
+
+    if (outcome->status == 0) {
+        set->secret_case = KV__USER_SET__SECRET_VERIFIER;
+        set->verifier = kv_arena_copy(
+            &resp->dialog.batch->arena, outcome->verifier, strlen(outcome->verifier) + 1);
+        resp->dialog.status = set->verifier ? 0 : KV_NO_MEMORY;
+    } else {
+        take_status(resp, outcome->status, outcome->message);
+    }
+    kv_resp_dialog_go_on(resp);
+}
+
+/* ---------------------------------------------------------------- requests */
+
+/* Sends the call's request on its way. Errors are in pipeline.decoded.error. */
+static int ask(struct resp_conn *resp)
+{
+    struct resp_dialog *dialog = &resp->dialog;
+    const Kv__Request *request = dialog->call->request;
+    struct kv_error *error = &resp->pipeline.decoded.error;
+    int status;
+
+    if (request->command_case == KV__REQUEST__COMMAND_LOGIN) {
+        const struct kv_credentials credentials = {
+            .way = KV_LOGIN_BY_PASSWORD,
+            .user = kv_slice_str(request->login->user),
+            .secret = kv_slice_of(request->login->password.data, request->login->password.len),
+            .only_checks = dialog->call->only_tries};
+
+        return kv_login_begin(&resp->conn, &credentials, on_login, error);
+    }
+    if (!kv_resp_judge(resp, dialog->call)) {
+        return resp->pipeline.decoded.status;
+    }
+    if (kv_command_has_password(request)) {
+        status = kv_login_hash(&resp->conn, request->user_set, on_hash, error);
+        /* password_sha256 is at the same place. */
+        cleanse(request->user_set->password.data, request->user_set->password.len);
+        return status;
+    }
+    dialog->status = kv_resp_ask_again(resp, dialog->batch, dialog->call, dialog->place);
+    return 0;
+}
+
+static int finish(struct resp_conn *resp)
+{
+    struct resp_dialog *dialog = &resp->dialog;
+    const struct kv_slice answer = kv_slice_of(dialog->answer.data, dialog->answer.size);
+    int status;
+
+    kv_resp_tally(resp, dialog->call, answer, resp->conn.thread->now_ns - dialog->began_ns);
+    status = kv_resp_answer(resp, dialog->call, dialog->place, answer);
+    kv_resp_dialog_forget(resp);
+    resp->conn.is_busy = false;
+    return status;
+}
+
+/* Each step asks something else or answers, so the loop ends. */
+static int advance(struct resp_conn *resp)
+{
+    struct resp_dialog *dialog = &resp->dialog;
+    int status;
+
+    while (dialog->status == 0 && dialog->call->request && (status = ask(resp)) != 0) {
+        take_status(resp, status, resp->pipeline.decoded.error.message);
+    }
+    return dialog->status != 0 || dialog->call->request ? dialog->status : finish(resp);
+}
+
+void kv_resp_dialog_go_on(struct resp_conn *resp)
+{
+    if (!kv_conn_is_open(&resp->conn)) {
+        return;
+    }
+    kv_conn_put(&resp->conn, advance(resp));
+    if (resp->client.closes && kv_answer_order_count(&resp->pipeline.order) == 0) {
+        kv_conn_end(&resp->conn);
+    }
+}
+
+int kv_resp_dialog_begin(struct resp_conn *resp,
+                         struct kv_net_batch *batch,
+                         struct kv_redis_call *call,
+                         struct kv_slice bytes)
+{
+    int status = kv_answer_order_add(&resp->pipeline.order);
+
+    resp->dialog = (struct resp_dialog){.call = call,
+                                        .batch = batch,
+                                        .secret = call->is_secret ? bytes : kv_slice_of(NULL, 0),
+                                        .place = resp->pipeline.order.next - 1,
+                                        .began_ns = resp->conn.thread->now_ns};
+    kv_buf_init(&resp->dialog.answer, KV_CONNECTION_OUT_BYTES_MAX);
+    atomic_fetch_add_explicit(&batch->references, 1, memory_order_relaxed);
+    return status ? status : advance(resp);
+}

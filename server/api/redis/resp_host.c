@@ -1,0 +1,192 @@
+/* What the clients of redis of this process share: its lock, its clock, and what INFO tells. */
+#include "server/api/redis/resp_conn.h"
+
+#include "common/fiber.h"
+#include "common/text/number.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <time.h>
+#include <unistd.h>
+
+/* A fiber must not pause while it has the lock. */
+static _Thread_local unsigned steps_before_lock;
+
+static void lock(void *arg)
+{
+    steps_before_lock = kv_fiber_allow(0);
+    uv_mutex_lock(&((struct kv_server *)arg)->redis_lock);
+}
+
+static void unlock(void *arg)
+{
+    uv_mutex_unlock(&((struct kv_server *)arg)->redis_lock);
+    (void)kv_fiber_allow(steps_before_lock);
+}
+
+static uint64_t unix_us(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+static void wake(void *arg)
+{
+    struct kv_server *server = arg;
+
+    atomic_store(&server->is_tick_due, true);
+    kv_wakeup_send(&server->wake);
+}
+
+/* address: host:port, or [host]:port. */
+static bool read_address(const char *address, struct kv_redis_node *node)
+{
+    const char *colon = address ? strrchr(address, ':') : NULL;
+    const int bracket = colon && address[0] == '[';
+    int64_t port;
+
+    if (!colon || colon - address <= 2L * bracket ||
+        !kv_int64_parse(kv_slice_str(colon + 1), &port) || port < 1 || port > UINT16_MAX) {
+        return false;
+    }
+    snprintf(node->host,
+             sizeof node->host,
+             "%.*s",
+             (int)(colon - address) - 2 * bracket,
+             address + bracket);
+    node->port = (int)port;
+    return true;
+}
+
+static void fill_members(const struct kv_node_status *status, struct kv_redis_facts *facts)
+{
+    unsigned connected = 0;
+
+    for (size_t i = 0; i < status->n_members; i++) {
+        const struct kv_member_status *member = &status->members[i];
+        struct kv_redis_node node = {.id = member->id, .is_connected = member->is_connected};
+
+        facts->voters += member->is_voter;
+        connected += member->is_voter && member->is_connected;
+        if (read_address(status->redis_addresses[i], &node)) {
+            facts->others[facts->n_others++] = node;
+        }
+    }
+    facts->is_cut_off = !status->serving && connected <= facts->voters / 2;
+}
+
+static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
+{
+    struct kv_server *server = arg;
+    struct kv_stats_total stats;
+
+    kv_server_stats(server, &stats);
+    uv_mutex_lock(&server->lock);
+    *ret_facts = (struct kv_redis_facts){
+        .uptime_ms = server->status.uptime_ms,
+        .keys = server->status.keys,
+        .expiring_keys = server->status.expiring,
+        .evicted_keys = server->status.evictions,
+        .scripts = server->status.scripts,
+        .libraries = server->status.libraries,
+        .functions = server->status.functions,
+        .script_bytes = server->status.script_bytes,
+        .data_bytes = server->status.data_bytes,
+        .used_bytes = server->status.used_bytes,
+        .data_limit_bytes = server->status.settings.data_bytes,
+        .value_limit_bytes = server->status.settings.value_bytes,
+        .keyspace_events = server->status.settings.keyspace_events,
+        .commit_index = server->status.commit_index,
+        .peak_bytes = server->peak_bytes,
+        .memory = server->status.memory,
+        .cluster_id = server->status.cluster_id,
+        .leader_id = server->status.leader_id,
+        .self = {.id = server->status.node_id, .is_connected = true},
+        .is_serving = server->status.serving,
+    };
+    fill_members(&server->status, ret_facts);
+    for (size_t i = 0; i <= KV_LATENESS_BUCKETS; i++) {
+        ret_facts->expired_keys += server->status.lateness.counts[i];
+    }
+    uv_mutex_unlock(&server->lock);
+    (void)read_address(server->options.redis_address, &ret_facts->self);
+    ret_facts->connections = stats.connections;
+    ret_facts->accepted = stats.accepted;
+    ret_facts->refused = stats.refused;
+    ret_facts->requests = stats.requests;
+    ret_facts->received_bytes = stats.received_bytes;
+    ret_facts->sent_bytes = stats.sent_bytes;
+    ret_facts->max_connections = server->options.max_connections;
+}
+
+/* Host and port of one end; false: it is not known any more. */
+static bool
+read_socket_address(const struct sockaddr_storage *address, char *host, size_t size, int *port)
+{
+    const struct sockaddr_in6 *ip6 = (const struct sockaddr_in6 *)address;
+    const struct sockaddr_in *ip4 = (const struct sockaddr_in *)address;
+
+    if (address->ss_family == AF_INET6) {
+        *port = ntohs(ip6->sin6_port);
+        return uv_ip6_name(ip6, host, size) == 0;
+    }
+    *port = ntohs(ip4->sin_port);
+    return address->ss_family == AF_INET && uv_ip4_name(ip4, host, size) == 0;
+}
+
+void kv_resp_note_address(struct resp_conn *resp)
+{
+    struct kv_redis_client *client = &resp->client;
+    struct sockaddr_storage address = {0};
+    int size = sizeof address;
+    char host[INET6_ADDRSTRLEN] = "?";
+    int port = 0;
+
+    if (uv_tcp_getpeername(&resp->conn.tcp, (struct sockaddr *)&address, &size) == 0) {
+        (void)read_socket_address(&address, host, sizeof host, &port);
+    }
+    client->host->lock(client->host->arg);
+    snprintf(client->address,
+             sizeof client->address,
+             strchr(host, ':') ? "[%s]:%d" : "%s:%d",
+             host,
+             port);
+    client->host->unlock(client->host->arg);
+    size = sizeof address;
+    if (uv_tcp_getsockname(&resp->conn.tcp, (struct sockaddr *)&address, &size) == 0) {
+        (void)read_socket_address(
+            &address, client->local_host, sizeof client->local_host, &client->local_port);
+    }
+}
+
+void kv_resp_host_init(struct kv_server *server)
+{
+    uv_mutex_init(&server->redis_lock);
+    server->redis = (struct kv_redis_host){.arg = server,
+                                           .lock = lock,
+                                           .unlock = unlock,
+                                           .unix_us = unix_us,
+                                           .now_ns = server->options.now_ns,
+                                           .facts = fill_facts,
+                                           .wake = wake,
+                                           .cluster_name = server->options.cluster_name,
+                                           .process_id = (uint32_t)getpid()};
+    if (getrandom(&server->redis.run, sizeof server->redis.run, 0) < 0) {
+        server->redis.run = unix_us();
+    }
+    kv_resp_offer_users(&server->redis);
+    kv_redis_host_init(&server->redis);
+    for (unsigned i = 0; i < server->n_threads; i++) {
+        kv_redis_tally_join(&server->redis, &server->threads[i].redis_tally);
+    }
+}
+
+void kv_resp_host_deinit(struct kv_server *server)
+{
+    kv_redis_host_deinit(&server->redis);
+    uv_mutex_destroy(&server->redis_lock);
+}

@@ -1,0 +1,65 @@
+/* Replies become the bytes for a client of redis. On the core, or on the read worker. */
+#include "proto/pack.h"
+#include "server/api/redis/resp_conn.h"
+
+/* The reply of a dialog goes to the connection's thread as it is. */
+static int pack(const Kv__Reply *reply, struct kv_buf *to)
+{
+    uint8_t *bytes = kv_buf_reserve(to, kv_proto_size(&reply->base));
+
+    if (!bytes) {
+        return KV_NO_MEMORY;
+    }
+    to->size += kv_proto_pack(&reply->base, bytes);
+    return 0;
+}
+
+int kv_resp_render(const struct kv_net_request *request,
+                   const Kv__Reply *reply,
+                   size_t size,
+                   struct kv_buf *to)
+{
+    const struct kv_redis_call *call = ((const struct resp_request *)request)->call;
+    struct kv_redis_out out = {.to = to};
+    Kv__Reply doubt;
+
+    (void)size;
+    reply = kv_pipeline_certain_reply(&request->op, reply, &doubt);
+    if (call->step) {
+        return pack(reply, to);
+    }
+    out.protocol = call->protocol;
+    kv_redis_render(call, reply, &out);
+    return out.status;
+}
+
+/* Most answers are short or a string. */
+size_t kv_resp_reply_size(const Kv__Reply *reply)
+{
+    enum { SHORT_BYTES = 256 };
+
+    switch (reply->result_case) {
+    case KV__REPLY__RESULT__NOT_SET:
+    case KV__REPLY__RESULT_COUNTER_ADD:
+        return SHORT_BYTES;
+    case KV__REPLY__RESULT_GET:
+        return SHORT_BYTES + (reply->get->kv ? reply->get->kv->value.len : 0);
+    case KV__REPLY__RESULT_PUT:
+        return SHORT_BYTES + (reply->put->previous ? reply->put->previous->value.len : 0);
+    default:
+        /* All results are at this place. The fields of the reply around them take long to count. */
+        return SHORT_BYTES + kv_proto_size(&reply->put->base);
+    }
+}
+
+/* Of a subscription: the thread makes a message of it, as of those that many connections get. */
+int kv_resp_render_item(const struct kv_net_request *request,
+                        const Kv__StreamItem *item,
+                        size_t size,
+                        struct kv_buf *to)
+{
+    (void)request;
+    kv_proto_pack(&item->base, to->data + to->size);
+    to->size += size;
+    return 0;
+}

@@ -1,0 +1,464 @@
+/* What is right for the text of an option, and for several options together. */
+#include "common/format.h"
+#include "common/text/spelling.h"
+#include "server/config/config_internal.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+/* What may stand in a host name or a numeric address; so no address needs quoting anywhere. */
+static const char host_bytes[] =
+    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]%";
+
+/* The port of HOST:PORT, -1 when it is none. */
+static long port_of(const char *address)
+{
+    const char *colon = strrchr(address, ':');
+    long port;
+
+    if (!colon || strlen(colon + 1) > 5 || colon[1] == '\0' ||
+        strspn(colon + 1, "0123456789") != strlen(colon + 1)) {
+        return -1;
+    }
+    port = strtol(colon + 1, NULL, 10);
+    return port <= 65535 ? port : -1;
+}
+
+static size_t host_size(const char *address)
+{
+    const char *colon = strrchr(address, ':');
+
+    return colon ? (size_t)(colon - address) : 0;
+}
+
+/* An address to listen on may have no host and any port; one to connect to needs both. */
+static int
+check_address(const char *option, const char *address, bool to_connect, struct kv_error *ret_error)
+{
+    size_t size = host_size(address);
+    const char *colon = memchr(address, ':', size);
+    bool is_port_alone = strspn(address, "0123456789") == strlen(address);
+
+    if (port_of(address) < 0 || strspn(address, host_bytes) != strlen(address) ||
+        size > KV_NAME_BYTES_MAX || (colon && address[0] != '[') || (to_connect && size == 0)) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "%s: \"%.80s\" is not an address: use HOST:PORT or [IPV6]:PORT%s",
+                            option,
+                            address,
+                            is_port_alone && !to_connect ? "; :PORT is every address of this host"
+                                                         : "");
+    }
+    if (to_connect && port_of(address) == 0) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "%s: no node can connect to port 0 of \"%.80s\": name its real port",
+                            option,
+                            address);
+    }
+    if (to_connect && kv_config_is_wildcard(address)) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "%s: \"%.80s\" means every address: name the one to connect to",
+                            option,
+                            address);
+    }
+    return 0;
+}
+
+bool kv_config_is_wildcard(const char *address)
+{
+    size_t size = host_size(address);
+
+    return size == 0 || (size == 7 && strncmp(address, "0.0.0.0", size) == 0) ||
+           (size == 4 && strncmp(address, "[::]", size) == 0);
+}
+
+static int
+parse_member(struct kv_config *config, const char *text, size_t size, struct kv_error *ret_error)
+{
+    struct kv_config_member *member = &config->members[config->n_members];
+    char copy[320];
+    char *equals;
+    char *end;
+    int status;
+
+    if (config->n_members == KV_MEMBERS_MAX) {
+        return kv_error_set(
+            ret_error, KV_INVALID, "members: the limit is %u members", KV_MEMBERS_MAX);
+    }
+    if (size >= sizeof copy) {
+        return kv_error_set(
+            ret_error, KV_INVALID, "members: a member is longer than %zu bytes", sizeof copy - 1);
+    }
+    memcpy(copy, text, size);
+    copy[size] = '\0';
+    equals = strchr(copy, '=');
+    member->id = strtoull(copy, &end, 10);
+    if (!equals || end != equals || copy[0] < '0' || copy[0] > '9' || member->id == 0 ||
+        member->id > INT64_MAX || strlen(equals + 1) >= sizeof member->address) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "members: \"%.80s\" is not a member: use ID=HOST:PORT,...",
+                            copy);
+    }
+    status = check_address("members", equals + 1, true, ret_error);
+    if (status != 0) {
+        return status;
+    }
+    memcpy(member->address, equals + 1, strlen(equals + 1) + 1);
+    for (size_t i = 0; i < config->n_members; i++) {
+        if (config->members[i].id == member->id) {
+            return kv_error_set(
+                ret_error, KV_INVALID, "members: node %" PRIu64 " appears twice", member->id);
+        }
+        if (strcmp(config->members[i].address, member->address) == 0) {
+            return kv_error_set(ret_error,
+                                KV_INVALID,
+                                "members: nodes %" PRIu64 " and %" PRIu64
+                                " have the same address, %s",
+                                config->members[i].id,
+                                member->id,
+                                member->address);
+        }
+    }
+    config->n_members++;
+    return 0;
+}
+
+static int parse_members(struct kv_config *config, struct kv_error *ret_error)
+{
+    const char *p = config->members_text;
+    int status = 0;
+
+    config->n_members = 0;
+    while (*p && status == 0) {
+        size_t size = strcspn(p, ",");
+
+        status = parse_member(config, p, size, ret_error);
+        p += size + (p[size] == ',');
+    }
+    return status;
+}
+
+static int check_addresses(const char *option, const char *text, struct kv_error *ret_error)
+{
+    struct kv_slice item;
+    int status = 0;
+
+    while (status == 0 && kv_next_item(&text, &item)) {
+        char address[320];
+
+        (void)snprintf(address, sizeof address, "%.*s", (int)item.size, (const char *)item.data);
+        status = check_address(option, address, true, ret_error);
+    }
+    return status;
+}
+
+static int parse_client_listeners(struct kv_config *config, struct kv_error *ret_error)
+{
+    const char *list = config->listen_client;
+    struct kv_slice item;
+    int status = list[0] ? 0 : check_address("client-listen", list, false, ret_error);
+
+    config->n_client_listeners = 0;
+    while (status == 0 && kv_next_item(&list, &item)) {
+        char address[KV_CONFIG_TEXT_BYTES];
+
+        if (config->n_client_listeners == KV_CLIENT_ADDRESSES_MAX) {
+            return kv_error_set(ret_error,
+                                KV_INVALID,
+                                "client-listen: the limit is %u addresses",
+                                KV_CLIENT_ADDRESSES_MAX);
+        }
+        kv_format(address, sizeof address, "%.*s", (int)item.size, (const char *)item.data);
+        status = check_address("client-listen", address, false, ret_error);
+        kv_format(config->client_listeners[config->n_client_listeners++],
+                  KV_ADDRESS_BYTES,
+                  "%s",
+                  address);
+    }
+    return status;
+}
+
+int kv_option_check(struct kv_config *config,
+                    const struct kv_option *option,
+                    struct kv_error *ret_error)
+{
+    const char *text = (const char *)config + option->offset;
+    bool may_be_empty =
+        option->type == KV_OPTION_FILE || strcmp(option->name, "http-listen") == 0 ||
+        strcmp(option->name, "redis-listen") == 0 ||
+        strcmp(option->name, "etcd-member-names") == 0 || option->type == KV_OPTION_ADDRESS ||
+        option->type == KV_OPTION_ADDRESSES || option->type == KV_OPTION_MEMBERS;
+
+    if (!kv_option_is_text(option) || (text[0] == '\0' && may_be_empty)) {
+        return 0;
+    }
+    if (option->type == KV_OPTION_CHOICE) {
+        return kv_option_check_choice(option, text, ret_error);
+    }
+    if (option->type == KV_OPTION_MEMBERS) {
+        return parse_members(config, ret_error);
+    }
+    if (option->type == KV_OPTION_ADDRESSES) {
+        return check_addresses(option->name, text, ret_error);
+    }
+    if (option->type == KV_OPTION_LISTENS) {
+        return parse_client_listeners(config, ret_error);
+    }
+    if (option->type == KV_OPTION_LISTEN || option->type == KV_OPTION_ADDRESS) {
+        return check_address(option->name, text, option->type == KV_OPTION_ADDRESS, ret_error);
+    }
+    if (text[0] == '\0') {
+        return kv_error_set(ret_error, KV_INVALID, "%s is empty", option->name);
+    }
+    if (strcmp(option->name, "log-level") == 0 && kv_log_level_parse(text, &config->level) != 0) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "log-level must be debug, info, warn, error or off, not \"%.40s\"",
+                            text);
+    }
+    return kv_option_check_protocols(config, option, ret_error);
+}
+
+static int check_join(const struct kv_config *config, struct kv_error *ret_error)
+{
+    if (!config->join[0]) {
+        return config->replaces == 0 && !config->stay
+                   ? 0
+                   : kv_error_set(ret_error,
+                                  KV_INVALID,
+                                  "%s needs join: the address of a member",
+                                  config->stay ? "stay" : "replaces");
+    }
+    if (config->members_text[0]) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "members and join exclude each other: a node is one of the first "
+                            "members, or joins them");
+    }
+    if (!config->peer_address[0] &&
+        (kv_config_is_wildcard(config->listen_peer) || port_of(config->listen_peer) == 0)) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "peer-address is missing: the other nodes connect to this one, and "
+                            "peer-listen %.80s has no host or port",
+                            config->listen_peer);
+    }
+    return 0;
+}
+
+static int check_members(struct kv_config *config, struct kv_error *ret_error)
+{
+    if (config->join[0]) {
+        config->n_members = 0;
+        return 0;
+    }
+    if (config->members_text[0] == '\0') {
+        config->members[0].id = config->node_id;
+        snprintf(config->members[0].address, sizeof config->members[0].address, "127.0.0.1:0");
+        config->n_members = 1;
+        return 0;
+    }
+    for (size_t i = 0; i < config->n_members; i++) {
+        if (config->members[i].id == config->node_id) {
+            return 0;
+        }
+    }
+    return kv_error_set(ret_error,
+                        KV_INVALID,
+                        "node-id %" PRIu64 " is not among the members \"%.200s\"",
+                        config->node_id,
+                        config->members_text);
+}
+
+/* Two listeners on one port of one address. */
+static bool is_same_place(const char *a, const char *b)
+{
+    return port_of(a) != 0 && port_of(a) == port_of(b) &&
+           (kv_config_is_wildcard(a) || kv_config_is_wildcard(b) || strcmp(a, b) == 0);
+}
+
+bool kv_config_may_lack_redis(const struct kv_config *config)
+{
+    const char *name = "redis-listen";
+
+    return strcmp(config->listen_redis, kv_option_find(name, strlen(name))->default_text) == 0;
+}
+
+struct listener {
+    const char *option;
+    const char *address; /* "": none */
+};
+
+enum { LISTENERS_MAX = KV_CLIENT_ADDRESSES_MAX + 3 };
+
+/* Returns their number. redis-listen is the last one. */
+static size_t list_listeners(const struct kv_config *config, struct listener *ret_listeners)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < config->n_client_listeners; i++) {
+        ret_listeners[n++] = (struct listener){"client-listen", config->client_listeners[i]};
+    }
+    ret_listeners[n++] = (struct listener){"peer-listen", config->listen_peer};
+    ret_listeners[n++] = (struct listener){"http-listen", config->listen_http};
+    ret_listeners[n++] = (struct listener){"redis-listen", config->listen_redis};
+    return n;
+}
+
+static int check_listeners(struct kv_config *config, struct kv_error *ret_error)
+{
+    struct listener listeners[LISTENERS_MAX];
+    const size_t n = list_listeners(config, listeners);
+
+    for (size_t i = 0; i < n; i++) {
+        for (size_t k = 0; k < i; k++) {
+            if (!listeners[i].address[0] || !listeners[k].address[0] ||
+                !is_same_place(listeners[i].address, listeners[k].address)) {
+                continue;
+            }
+            /* A port that an older kvd had for something else stays with that. */
+            if (i == n - 1 && kv_config_may_lack_redis(config)) {
+                config->listen_redis[0] = '\0';
+                return 0;
+            }
+            if (i < config->n_client_listeners) {
+                return kv_error_set(ret_error,
+                                    KV_INVALID,
+                                    "client-listen: %.80s and %.80s are the same port",
+                                    listeners[k].address,
+                                    listeners[i].address);
+            }
+            return kv_error_set(ret_error,
+                                KV_INVALID,
+                                "%s and %s cannot both be %.80s",
+                                listeners[k].option,
+                                listeners[i].option,
+                                listeners[i].address);
+        }
+    }
+    return 0;
+}
+
+/* The others tell clients where this node is. */
+static int check_advertised(const struct kv_config *config, struct kv_error *ret_error)
+{
+    if (config->n_members != 1 && !config->advertise_client[0] &&
+        kv_config_is_wildcard(config->client_listeners[0])) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "client-address is missing: the other nodes send clients here, and "
+                            "client-listen %.80s has no host",
+                            config->client_listeners[0]);
+    }
+    return 0;
+}
+
+void kv_config_warn(const struct kv_config *config,
+                    void (*fn)(void *arg, const char *warning),
+                    void *arg)
+{
+    char text[256];
+
+    if (config->n_members > 0 && config->n_members % 2 == 0) {
+        snprintf(text,
+                 sizeof text,
+                 "a cluster of %zu nodes tolerates no more failed nodes than one of %zu",
+                 config->n_members,
+                 config->n_members - 1);
+        fn(arg, text);
+    }
+    for (size_t i = 0; i < config->n_members && config->members_text[0]; i++) {
+        const struct kv_config_member *member = &config->members[i];
+
+        if (member->id == config->node_id && !config->peer_address[0] &&
+            port_of(config->listen_peer) != 0 &&
+            port_of(member->address) != port_of(config->listen_peer)) {
+            snprintf(text,
+                     sizeof text,
+                     "the other nodes connect to this node at %.80s, but peer-listen is %.80s",
+                     member->address,
+                     config->listen_peer);
+            fn(arg, text);
+        }
+    }
+    kv_config_warn_security(config, fn, arg);
+}
+
+static struct kv_slice host_of(const char *address)
+{
+    const char *colon = strrchr(address, ':');
+
+    return kv_slice_of(address, colon ? (size_t)(colon - address) : strlen(address));
+}
+
+uint64_t kv_config_members_here(const struct kv_config *config)
+{
+    const char *own = "";
+    uint64_t n = 0;
+
+    for (size_t i = 0; i < config->n_members; i++) {
+        own = config->members[i].id == config->node_id ? config->members[i].address : own;
+    }
+    for (size_t i = 0; i < config->n_members; i++) {
+        n += kv_slice_equal(host_of(config->members[i].address), host_of(own));
+    }
+    return n > 0 && config->memory_limit_bytes == KV_CONFIG_AUTO ? n : 1;
+}
+
+uint64_t kv_config_data_limit(const struct kv_config *config, uint64_t memory_bytes)
+{
+    const uint64_t memory = memory_bytes / kv_config_members_here(config);
+    const uint64_t share = memory / 100 * 70 / KV_MIB * KV_MIB;
+
+    if (config->max_data_bytes != KV_CONFIG_AUTO) {
+        return config->max_data_bytes;
+    }
+    if (memory_bytes == 0) {
+        return 0; /* unknown: no limit */
+    }
+    if (share < KV_DATA_BYTES_BESIDE + KV_DATA_BYTES_MIN_AUTO) {
+        return KV_DATA_BYTES_MIN_AUTO;
+    }
+    return share - KV_DATA_BYTES_BESIDE < KV_DATA_BYTES_MAX ? share - KV_DATA_BYTES_BESIDE
+                                                            : KV_DATA_BYTES_MAX;
+}
+
+int kv_config_check(struct kv_config *config, struct kv_error *ret_error)
+{
+    int status = check_listeners(config, ret_error);
+
+    if (status == 0) {
+        status = check_join(config, ret_error);
+    }
+    if (status == 0) {
+        status = check_members(config, ret_error);
+    }
+    if (status == 0) {
+        status = check_advertised(config, ret_error);
+    }
+    if (status == 0) {
+        status = kv_config_check_security(config, ret_error);
+    }
+    if (status != 0) {
+        return status;
+    }
+    if (config->heartbeat_ms * 3 > config->election_timeout_ms) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "heartbeat-interval %" PRIu64
+                            "ms is more than a third of election-timeout %" PRIu64
+                            "ms: two lost heartbeats would start an election",
+                            config->heartbeat_ms,
+                            config->election_timeout_ms);
+    }
+    /* Never 0, and the same on every node. */
+    config->cluster_id = config->given_cluster_id
+                             ? config->given_cluster_id
+                             : XXH3_64bits(config->cluster, strlen(config->cluster)) >> 1 | 1;
+    return 0;
+}

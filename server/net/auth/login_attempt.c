@@ -1,0 +1,556 @@
+/* A login from its credentials to its outcome: the barrier, the directory, the hash, the delay of a
+ * refusal. A new password takes the same way, but for the barrier. */
+#include "common/assert.h"
+#include "server/net/auth/password.h"
+#include "server/net/auth/token.h"
+#include "server/net/net_internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* After this time the node's own state decides, as it does without a leader. */
+enum { BARRIER_MS = 2000 };
+
+/* The password thread owns all but `conn` while the job is out. */
+struct kv_login_attempt {
+    struct kv_conn *conn; /* NULL: it has ended meanwhile */
+    struct kv_logins *logins;
+    kv_login_fn done;
+    enum kv_logins_queue queue;
+    int place; /* in that queue; below 0: none */
+    enum kv_login_way way;
+    bool only_checks;
+    char name[KV_USER_NAME_BYTES_MAX + 1];
+    uint8_t secret[KV_TOKEN_BYTES]; /* of a password: its SHA-256 */
+    size_t secret_size;
+    bool may_be_stale; /* the directory may lack acknowledged changes */
+    uint64_t identity; /* that the credentials claim; 0: no user can have them */
+    int64_t token_expires_ms;
+    struct kv_user_state *state; /* held; may be NULL */
+    char verifier[KV_VERIFIER_BYTES_MAX + 1];
+    int status;
+    struct kv_crypto_job job;
+    bool is_hashing;
+    bool is_timed;
+    uint64_t due_ms;
+    struct kv_login_attempt *prev, *next;
+};
+
+static void free_attempt(struct kv_login_attempt *attempt)
+{
+    if (attempt->place >= 0) {
+        kv_logins_leave(attempt->logins, attempt->queue, attempt->place);
+    }
+    kv_user_state_release(attempt->state);
+    kv_crypto_cleanse(attempt, sizeof *attempt);
+    free(attempt);
+}
+
+/* ---------------------------------------------------------------- the outcome */
+
+static const char *message_of(const struct kv_login_attempt *attempt, int status)
+{
+    switch (status) {
+    case 0:
+        return "";
+    case KV_UNAUTHENTICATED:
+        return attempt->way == KV_LOGIN_BY_PASSWORD ? "wrong name or password"
+               : attempt->way == KV_LOGIN_BY_TOKEN
+                   ? "this login has ended: log in again"
+                   : "wrong key: admin.key is of one node, and is new at each start";
+    case KV_NO_LEADER:
+        return "this node does not know the login, but it has no leader and may be behind: try "
+               "again";
+    case KV_SHUTTING_DOWN:
+        return "this server is shutting down: use another";
+    default:
+        return "too many logins or passwords wait at this node: try again later";
+    }
+}
+
+/* A token gives no new token, which would never expire. A certificate gives none, which would
+ * outlive its revocation. */
+static void
+give_token(const struct kv_login_attempt *attempt, char *text, struct kv_login_outcome *outcome)
+{
+    const struct kv_directory *directory = attempt->conn->thread->login.directory;
+    const int64_t now_ms = kv_logins_time_ms(attempt->logins);
+    const struct kv_token token = {attempt->identity,
+                                   attempt->way == KV_LOGIN_BY_TOKEN ? attempt->token_expires_ms
+                                                                     : now_ms + KV_TOKEN_TTL_MS};
+
+    if ((attempt->way == KV_LOGIN_BY_PASSWORD || attempt->way == KV_LOGIN_BY_TOKEN) &&
+        directory->has_secret && token.expires_ms > now_ms &&
+        kv_token_write(directory->secret, token, text) == 0) {
+        outcome->token = text;
+        outcome->token_ttl_ms = (uint64_t)(token.expires_ms - now_ms);
+    }
+}
+
+/* A name that no user has may be a password, typed in the wrong place. */
+static void record(const struct kv_login_attempt *attempt, int status)
+{
+    static const char *const methods[] = {[KV_LOGIN_BY_PASSWORD] = "password",
+                                          [KV_LOGIN_BY_TOKEN] = "token",
+                                          [KV_LOGIN_BY_ADMIN_KEY] = "admin_key"};
+    const struct kv_directory *directory = attempt->conn->thread->login.directory;
+    const struct kv_directory_user *user =
+        attempt->way == KV_LOGIN_BY_PASSWORD
+            ? kv_directory_find(directory, kv_slice_str(attempt->name))
+            : kv_directory_identify(directory, attempt->identity);
+    const char *other =
+        attempt->way == KV_LOGIN_BY_ADMIN_KEY ? KV_AUDIT_ADMINISTRATOR : KV_AUDIT_UNKNOWN_USER;
+
+    if (attempt->queue == KV_QUEUE_LOGINS && attempt->way != KV_LOGIN_BY_CERTIFICATE) {
+        kv_usage_login(attempt->conn, user ? user->name : other, methods[attempt->way], status);
+    }
+}
+
+/* Each attempt of an open connection ends here. */
+static void finish(struct kv_login_attempt *attempt)
+{
+    struct kv_conn *conn = attempt->conn;
+    struct kv_login_outcome outcome = {.status = attempt->status, .token = "", .verifier = ""};
+    char token[KV_TOKEN_BYTES + 1];
+
+    if (outcome.status == KV_UNAUTHENTICATED && attempt->may_be_stale) {
+        outcome.status = KV_NO_LEADER;
+    } else if (outcome.status == KV_NO_MEMORY || outcome.status == KV_INTERNAL) {
+        outcome.status = KV_BUSY;
+    }
+    outcome.message = message_of(attempt, outcome.status);
+    record(attempt, outcome.status);
+    conn->login.attempt = NULL;
+    if (outcome.status == 0 && attempt->queue == KV_QUEUE_NEW_PASSWORDS) {
+        outcome.verifier = attempt->verifier;
+    } else if (outcome.status == 0 && !attempt->only_checks) {
+        conn->login = (struct kv_conn_login){.way = attempt->way, .identity = attempt->identity};
+        give_token(attempt, token, &outcome);
+    }
+    conn->thread->now_ns = conn->thread->server->options.now_ns();
+    attempt->done(conn, &outcome);
+    kv_crypto_cleanse(token, sizeof token);
+    free_attempt(attempt);
+    if (kv_conn_is_open(conn)) {
+        /* The end of the turn resumes it. */
+        kv_conn_put(conn, 0);
+    }
+}
+
+static void leave_timer(struct kv_thread_login *login, struct kv_login_attempt *attempt)
+{
+    *(attempt->prev ? &attempt->prev->next : &login->first) = attempt->next;
+    *(attempt->next ? &attempt->next->prev : &login->last) = attempt->prev;
+    attempt->is_timed = false;
+}
+
+static void on_timer(uv_timer_t *timer);
+
+static void set_timer(struct kv_net_thread *thread)
+{
+    const struct kv_login_attempt *first = thread->login.first;
+    const uint64_t now_ms = uv_now(thread->loop);
+
+    if (first) {
+        uv_timer_start(
+            &thread->login.timer, on_timer, first->due_ms > now_ms ? first->due_ms - now_ms : 0, 0);
+    }
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct kv_net_thread *thread = timer->data;
+    struct kv_login_attempt *attempt;
+
+    kv_login_refresh(thread);
+    while ((attempt = thread->login.first) && attempt->due_ms <= uv_now(thread->loop)) {
+        KV_ASSERT(!attempt->prev);
+        leave_timer(&thread->login, attempt);
+        finish(attempt);
+    }
+    set_timer(thread);
+}
+
+/* Finishes from the loop. Only a password can be guessed, so only its refusal is late. That holds
+ * for BUSY, too, which shows that the password is not the remembered one. */
+static void conclude(struct kv_login_attempt *attempt, int status)
+{
+    struct kv_net_thread *thread = attempt->conn->thread;
+    struct kv_thread_login *login = &thread->login;
+    const bool is_late = (status == KV_UNAUTHENTICATED || status == KV_BUSY) &&
+                         attempt->queue == KV_QUEUE_LOGINS && attempt->way == KV_LOGIN_BY_PASSWORD;
+
+    attempt->status = status;
+    attempt->is_timed = true;
+    attempt->due_ms = uv_now(thread->loop) + (is_late ? KV_LOGIN_REFUSAL_MS : 0);
+    attempt->prev = is_late ? login->last : NULL;
+    attempt->next = is_late ? NULL : login->first;
+    *(attempt->prev ? &attempt->prev->next : &login->first) = attempt;
+    *(attempt->next ? &attempt->next->prev : &login->last) = attempt;
+    set_timer(thread);
+}
+
+/* ---------------------------------------------------------------- the password thread */
+
+static void run_hash(struct kv_crypto_job *job)
+{
+    struct kv_login_attempt *attempt = job->arg;
+
+    if (attempt->queue == KV_QUEUE_NEW_PASSWORDS) {
+        attempt->status = kv_password_hash(attempt->secret, attempt->verifier);
+        return;
+    }
+    /* The connections of a pool log in together: the first one pays for all. */
+    if (kv_logins_remembers(attempt->logins, attempt->state, attempt->identity, attempt->secret)) {
+        attempt->status = 0;
+        return;
+    }
+    attempt->status = kv_password_verify(attempt->secret, attempt->verifier);
+    if (attempt->status == 0) {
+        kv_logins_remember(attempt->logins, attempt->state, attempt->identity, attempt->secret);
+    }
+}
+
+static void on_hashed(struct kv_crypto_job *job)
+{
+    struct kv_login_attempt *attempt = job->arg;
+    int status = attempt->status;
+
+    attempt->is_hashing = false;
+    if (!attempt->conn) {
+        free_attempt(attempt);
+        return;
+    }
+    kv_login_refresh(attempt->conn->thread);
+    if (status == 0 && attempt->queue == KV_QUEUE_LOGINS &&
+        !kv_directory_identify(attempt->conn->thread->login.directory, attempt->identity)) {
+        status = KV_UNAUTHENTICATED;
+    }
+    conclude(attempt, status);
+}
+
+/* KV_BUSY. */
+static int submit_hash(struct kv_login_attempt *attempt)
+{
+    struct kv_net_thread *thread = attempt->conn->thread;
+
+    if (!thread->login.inbox) {
+        struct kv_crypto_pool *pool = kv_logins_pool(attempt->logins);
+
+        if (!pool || kv_crypto_inbox_open(pool, thread->loop, &thread->login.inbox) != 0) {
+            return KV_BUSY;
+        }
+    }
+    attempt->place = kv_logins_enter(attempt->logins, attempt->queue, attempt->conn->address);
+    if (attempt->place < 0) {
+        return KV_BUSY;
+    }
+    attempt->job = (struct kv_crypto_job){.run = run_hash, .done = on_hashed, .arg = attempt};
+    attempt->is_hashing = true;
+    kv_crypto_submit(thread->login.inbox, &attempt->job, KV_CRYPTO_CLIENT);
+    return 0;
+}
+
+/* ---------------------------------------------------------------- the decision */
+
+/* An unknown or disabled user costs the same hash, so the time does not show the names. */
+static void check_password(struct kv_login_attempt *attempt, const struct kv_directory *directory)
+{
+    const struct kv_directory_user *user =
+        kv_directory_find(directory, kv_slice_str(attempt->name));
+
+    if (user && user->enabled) {
+        attempt->identity = user->identity;
+        attempt->state = kv_user_state_hold(user->state);
+        (void)snprintf(attempt->verifier, sizeof attempt->verifier, "%s", user->verifier);
+    }
+    if (kv_logins_remembers(attempt->logins, attempt->state, attempt->identity, attempt->secret)) {
+        conclude(attempt, 0);
+    } else if (submit_hash(attempt) != 0) {
+        conclude(attempt, KV_BUSY);
+    }
+}
+
+static int check_token(struct kv_login_attempt *attempt, const struct kv_directory *directory)
+{
+    struct kv_token token;
+    const int status = directory->has_secret
+                           ? kv_token_read(directory->secret,
+                                           kv_slice_of(attempt->secret, attempt->secret_size),
+                                           &token)
+                           : KV_UNAUTHENTICATED;
+
+    if (status != 0) {
+        return status;
+    }
+    if (token.expires_ms <= kv_logins_time_ms(attempt->logins) ||
+        !kv_directory_identify(directory, token.identity)) {
+        return KV_UNAUTHENTICATED;
+    }
+    attempt->identity = token.identity;
+    attempt->token_expires_ms = token.expires_ms;
+    return 0;
+}
+
+static int check_admin_key(struct kv_login_attempt *attempt)
+{
+    if (attempt->secret_size != KV_ADMIN_KEY_BYTES ||
+        !kv_crypto_equal(
+            attempt->secret, kv_logins_admin_key(attempt->logins), KV_ADMIN_KEY_BYTES)) {
+        return KV_UNAUTHENTICATED;
+    }
+    attempt->identity = KV_IDENTITY_ADMINISTRATOR;
+    return 0;
+}
+
+static void decide(struct kv_login_attempt *attempt)
+{
+    const struct kv_directory *directory = attempt->conn->thread->login.directory;
+
+    attempt->may_be_stale =
+        attempt->way != KV_LOGIN_BY_ADMIN_KEY && (attempt->may_be_stale || directory->is_closed);
+    switch (attempt->way) {
+    case KV_LOGIN_BY_CERTIFICATE:
+        conclude(attempt, 0);
+        return;
+    case KV_LOGIN_BY_PASSWORD:
+        check_password(attempt, directory);
+        return;
+    case KV_LOGIN_BY_TOKEN:
+        conclude(attempt, check_token(attempt, directory));
+        return;
+    case KV_LOGIN_BY_ADMIN_KEY:
+        conclude(attempt, check_admin_key(attempt));
+        return;
+    }
+}
+
+/* ---------------------------------------------------------------- the barrier */
+
+/* A Login without credentials. The node answers it when it has applied what was acknowledged. */
+struct barrier {
+    struct kv_net_request request; /* first */
+    Kv__Request message;
+    Kv__Login login;
+};
+
+/* On the core. The answer is one byte: whether the node has a leader that confirms its state. */
+static int on_barrier_reply(const struct kv_net_request *request,
+                            const Kv__Reply *reply,
+                            size_t size,
+                            struct kv_buf *to)
+{
+    const uint8_t is_current =
+        reply->code == KV__CODE__OK && request->batch->thread->server->status.serving;
+
+    (void)size;
+    return kv_buf_append(to, &is_current, 1);
+}
+
+static void
+on_barrier_answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes)
+{
+    struct kv_login_attempt *attempt = conn->login.attempt;
+
+    if (!attempt) {
+        /* An ending connection has waited for this answer. */
+        if (kv_conn_is_open(conn)) {
+            kv_conn_put(conn, 0);
+        }
+        return;
+    }
+    attempt->may_be_stale = bytes.data[0] == 0;
+    if (answer->code == KV__CODE__SHUTTING_DOWN && attempt->way != KV_LOGIN_BY_CERTIFICATE) {
+        conclude(attempt, KV_SHUTTING_DOWN);
+    } else {
+        decide(attempt);
+    }
+}
+
+static void on_barrier_done(struct kv_conn *conn, struct kv_net_request *request)
+{
+    (void)conn;
+    (void)request;
+}
+
+static const struct kv_protocol barrier_protocol = {
+    .answer = on_barrier_answer, .done = on_barrier_done, .reply = on_barrier_reply};
+
+static int submit_barrier(struct kv_conn *conn)
+{
+    struct kv_net_batch *batch = kv_net_thread_batch(conn->thread);
+    struct barrier *barrier = batch ? kv_arena_alloc(&batch->arena, sizeof *barrier) : NULL;
+    struct kv_decoded_request decoded;
+
+    if (!barrier) {
+        return KV_BUSY;
+    }
+    *barrier = (struct barrier){.message = KV__REQUEST__INIT, .login = KV__LOGIN__INIT};
+    barrier->message.deadline_ms = BARRIER_MS;
+    barrier->message.command_case = KV__REQUEST__COMMAND_LOGIN;
+    barrier->message.login = &barrier->login;
+    kv_decoded_request_init(&decoded, &barrier->message);
+    decoded.cls = KV_COMMAND_NODE;
+    if (kv_net_request_submit(&barrier->request, conn, batch, &decoded) != 0) {
+        return KV_BUSY;
+    }
+    /* The core has not seen the batch yet. */
+    barrier->request.protocol = &barrier_protocol;
+    return 0;
+}
+
+/* ---------------------------------------------------------------- the beginning */
+
+static struct kv_login_attempt *
+new_attempt(struct kv_conn *conn, enum kv_logins_queue queue, kv_login_fn done)
+{
+    struct kv_login_attempt *attempt = calloc(1, sizeof *attempt);
+
+    KV_ASSERT(!conn->login.attempt);
+    if (attempt) {
+        attempt->conn = conn;
+        attempt->logins = conn->thread->server->logins;
+        attempt->done = done;
+        attempt->queue = queue;
+        attempt->place = -1;
+    }
+    return attempt;
+}
+
+/* A name or secret that cannot be right stays empty, and is refused like a wrong one. */
+static int copy_credentials(struct kv_login_attempt *attempt,
+                            const struct kv_credentials *credentials)
+{
+    const struct kv_slice name = credentials->user;
+    const struct kv_slice secret = credentials->secret;
+
+    attempt->way = credentials->way;
+    attempt->only_checks = credentials->only_checks;
+    if (name.size > 0 && name.size < sizeof attempt->name && !memchr(name.data, 0, name.size)) {
+        memcpy(attempt->name, name.data, name.size);
+    }
+    if (attempt->way == KV_LOGIN_BY_PASSWORD) {
+        return kv_crypto_sha256(secret, attempt->secret);
+    }
+    if (secret.size > 0 && secret.size <= sizeof attempt->secret) {
+        memcpy(attempt->secret, secret.data, secret.size);
+        attempt->secret_size = secret.size;
+    }
+    return 0;
+}
+
+int kv_login_begin(struct kv_conn *conn,
+                   const struct kv_credentials *credentials,
+                   kv_login_fn done,
+                   struct kv_error *ret_error)
+{
+    const bool has_barrier =
+        !conn->protocol->skips_barrier && credentials->way != KV_LOGIN_BY_ADMIN_KEY;
+    struct kv_login_attempt *attempt = new_attempt(conn, KV_QUEUE_LOGINS, done);
+
+    if (!attempt || copy_credentials(attempt, credentials) != 0 ||
+        (has_barrier && submit_barrier(conn) != 0)) {
+        if (attempt) {
+            free_attempt(attempt);
+        }
+        return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a login");
+    }
+    conn->login.attempt = attempt;
+    if (!has_barrier) {
+        decide(attempt);
+    }
+    return 0;
+}
+
+/* The state machine has the last word. This check only keeps others from the password thread. */
+static int check_may_set(struct kv_conn *conn, const Kv__UserSet *set, struct kv_error *ret_error)
+{
+    const struct kv_directory_user *user = kv_login_of(conn)->user;
+    const int status = kv_login_check(conn, ret_error);
+
+    if (status != 0 || !user || conn->thread->login.directory->mode != KV__AUTH_MODE__AUTH_ON ||
+        user->is_root || (user->verifier[0] && strcmp(user->name, set->name) == 0)) {
+        return status;
+    }
+    return kv_error_set(
+        ret_error,
+        KV_PERMISSION,
+        "user %s may not do this without the role root: kvctl whoami shows what it may",
+        user->name);
+}
+
+int kv_login_hash(struct kv_conn *conn,
+                  const Kv__UserSet *set,
+                  kv_login_fn done,
+                  struct kv_error *ret_error)
+{
+    struct kv_login_attempt *attempt;
+    int status = check_may_set(conn, set, ret_error);
+
+    if (status != 0) {
+        Kv__Request request = KV__REQUEST__INIT;
+
+        request.command_case = KV__REQUEST__COMMAND_USER_SET;
+        request.user_set = (Kv__UserSet *)(uintptr_t)set;
+        kv_usage_refuse(conn, NULL, &request, ret_error);
+        return status;
+    }
+    attempt = new_attempt(conn, KV_QUEUE_NEW_PASSWORDS, done);
+    if (!attempt) {
+        return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a password");
+    }
+    if (set->secret_case == KV__USER_SET__SECRET_PASSWORD) {
+        status =
+            kv_crypto_sha256(kv_slice_of(set->password.data, set->password.len), attempt->secret);
+    } else {
+        KV_ASSERT(set->secret_case == KV__USER_SET__SECRET_PASSWORD_SHA256 &&
+                  set->password_sha256.len == KV_SHA256_BYTES);
+        memcpy(attempt->secret, set->password_sha256.data, KV_SHA256_BYTES);
+    }
+    if (status != 0 || submit_hash(attempt) != 0) {
+        status = kv_error_set(ret_error, KV_BUSY, "%s", message_of(attempt, KV_BUSY));
+        free_attempt(attempt);
+        return status;
+    }
+    conn->login.attempt = attempt;
+    return 0;
+}
+
+/* ---------------------------------------------------------------- connections and threads */
+
+void kv_login_abandon(struct kv_conn *conn)
+{
+    struct kv_login_attempt *attempt = conn->login.attempt;
+
+    if (!attempt) {
+        return;
+    }
+    /* A client that guesses does not wait for the refusal. */
+    record(attempt, attempt->is_timed ? attempt->status : KV_OUTCOME_UNKNOWN);
+    conn->login.attempt = NULL;
+    if (attempt->is_timed) {
+        leave_timer(&conn->thread->login, attempt);
+    }
+    if (attempt->is_hashing && !kv_crypto_cancel(&attempt->job)) {
+        attempt->conn = NULL;
+    } else {
+        free_attempt(attempt);
+    }
+}
+
+void kv_login_thread_start(struct kv_net_thread *thread)
+{
+    kv_login_refresh(thread);
+    uv_timer_init(thread->loop, &thread->login.timer);
+    thread->login.timer.data = thread;
+}
+
+void kv_login_thread_stop(struct kv_net_thread *thread)
+{
+    kv_crypto_inbox_close(thread->login.inbox);
+    thread->login.inbox = NULL;
+    if (!uv_is_closing((uv_handle_t *)&thread->login.timer)) {
+        uv_close((uv_handle_t *)&thread->login.timer, NULL);
+    }
+}

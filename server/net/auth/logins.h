@@ -1,0 +1,57 @@
+/* What the logins of all ports of a node share: the newest directory, the administrator's key, the
+ * thread that hashes passwords, and the bound on what waits for it. Any thread, unless noted. */
+#ifndef KV_NET_LOGINS_H
+#define KV_NET_LOGINS_H
+
+#include "server/net/auth/directory.h"
+
+struct kv_crypto_pool;
+struct kv_logins;
+
+enum { KV_ADMIN_KEY_BYTES = 32 };
+
+/* Draws the keys. KV_NO_MEMORY, KV_INTERNAL. */
+int kv_logins_open(struct kv_logins **ret_logins) KV_MUST_CHECK;
+/* After the threads of all ports have ended. Takes NULL. */
+void kv_logins_close(struct kv_logins *logins);
+
+/* On the core: makes a new directory if the machine has changed. Returns the newest one, borrowed
+ * until the next call. */
+const struct kv_directory *kv_logins_publish(struct kv_logins *logins,
+                                             const struct kv_machine *machine);
+/* On the core: sets whether the next calls of kv_logins_publish() give a closed directory. */
+void kv_logins_set_closed(struct kv_logins *logins, bool is_closed);
+/* Replaces *directory, which is owned or NULL, if there is a newer one. */
+void kv_logins_refresh(struct kv_logins *logins, struct kv_directory **directory);
+
+/* The cluster time, by which tokens expire. The core sets that of the newest entry, from which it
+ * runs on. */
+void kv_logins_set_time(struct kv_logins *logins, int64_t cluster_time_ms);
+int64_t kv_logins_time_ms(const struct kv_logins *logins);
+
+/* Returns KV_ADMIN_KEY_BYTES, which are new at each start. */
+const uint8_t *kv_logins_admin_key(const struct kv_logins *logins);
+
+/* A correct password is remembered as its HMAC by a key of this process, until the user's identity
+ * changes. So only the first login costs a hash. */
+void kv_logins_remember(struct kv_logins *logins,
+                        struct kv_user_state *state,
+                        uint64_t identity,
+                        const uint8_t sha256[KV_SHA256_BYTES]);
+/* state may be NULL. */
+bool kv_logins_remembers(struct kv_logins *logins,
+                         const struct kv_user_state *state,
+                         uint64_t identity,
+                         const uint8_t sha256[KV_SHA256_BYTES]);
+
+/* Each queue has KV_LOGINS_WAITING_MAX places, of which one host gets half. */
+enum kv_logins_queue { KV_QUEUE_LOGINS, KV_QUEUE_NEW_PASSWORDS, KV_LOGINS_QUEUES };
+/* address: HOST:PORT. Returns the place, or KV_BUSY. */
+int kv_logins_enter(struct kv_logins *logins,
+                    enum kv_logins_queue queue,
+                    const char *address) KV_MUST_CHECK;
+void kv_logins_leave(struct kv_logins *logins, enum kv_logins_queue queue, int place);
+/* Returns the thread that hashes passwords, which the first call starts. NULL: it cannot start. */
+struct kv_crypto_pool *kv_logins_pool(struct kv_logins *logins);
+
+#endif

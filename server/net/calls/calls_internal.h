@@ -1,0 +1,105 @@
+/* What calls.c, calls_commands.c and calls_login.c share. */
+#ifndef KV_NET_ETCD_CALLS_INTERNAL_H
+#define KV_NET_ETCD_CALLS_INTERNAL_H
+
+#include "server/api/etcd/services/watch.h"
+#include "server/api/native/frames.h"
+#include "server/net/auth/token.h"
+#include "server/net/calls/call.h"
+#include "server/net/calls/calls.h"
+
+/* A token that was valid by one directory. */
+struct kv_known_token {
+    uint64_t directory_number; /* 0: the place is free */
+    struct kv_token token;
+    uint8_t text[KV_TOKEN_BYTES];
+};
+
+/* What the calls of a thread share. */
+struct kv_calls_shared {
+    struct kv_etcd_context context;
+    unsigned status_version; /* that the context was made of */
+    struct kv_arena scratch; /* of one event */
+    struct kv_arena ahead;   /* of `unpacked` */
+    const void *unpacked;    /* the next answer, or NULL */
+    struct kv_etcd_watch_cache watch_cache;
+    struct kv_known_token tokens[KV_ETCD_TOKENS_CACHED];
+};
+
+/* A request that waits for its call. */
+struct kv_rpc_message {
+    struct kv_rpc_message *next;
+    size_t size;
+    uint8_t data[];
+};
+
+struct kv_rpc {
+    struct kv_etcd_call call; /* first, for the way back */
+    struct kv_calls *calls;
+    const struct kv_rpc_ops *ops; /* NULL: the transport has given the call up */
+    void *owner;
+    struct kv_method_stats *stats;
+    uint64_t opened_ns;
+    uint64_t deadline_ns; /* UINT64_MAX: none */
+    struct kv_caller caller;
+    struct kv_rpc_message *inbox, *inbox_last;
+    size_t inbox_bytes;
+    struct kv_net_room *room;   /* of its streams; NULL until it needs one */
+    struct kv_id_table streams; /* that are in progress, by tag */
+    size_t unsent_bytes;
+    size_t reply_bytes;  /* of these, counted as a large answer */
+    int64_t room_change; /* bytes that the rooms have yet to count */
+    size_t n_holders;    /* its transport, its commands, and a function that works on it */
+    struct kv_crypto_digest *sha256;
+    bool is_admitted;     /* false while the node checks its login */
+    bool has_half_close;  /* after the messages of the inbox */
+    bool wants_room;      /* has_room() was false */
+    bool has_lost_output; /* a response could not be queued */
+    bool is_waiting;      /* in calls->waiting */
+    struct kv_rpc *prev, *next;
+    struct kv_rpc *prev_waiting, *next_waiting;
+};
+
+static inline struct kv_rpc *kv_rpc_of(struct kv_etcd_call *call)
+{
+    return (struct kv_rpc *)call;
+}
+
+/* --- calls.c --- */
+/* Prepares one event of the call, and holds the call. */
+void kv_rpc_enter(struct kv_rpc *rpc);
+/* Ends that event. May free the call. */
+void kv_rpc_leave(struct kv_rpc *rpc);
+/* Drops a holder. May free the call. */
+void kv_rpc_release(struct kv_rpc *rpc);
+/* Runs what has waited and can go on. Every entry to the driver ends with it. */
+void kv_calls_settle(struct kv_calls *calls);
+
+/* --- calls_commands.c --- */
+/* These four are functions of struct kv_etcd_host. */
+void kv_rpc_submit(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request);
+void kv_rpc_progress(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request);
+void kv_rpc_cancel(struct kv_etcd_call *call, uint64_t tag);
+void kv_rpc_credit(struct kv_etcd_call *call, uint64_t tag, uint64_t bytes);
+void kv_rpc_cancel_streams(struct kv_rpc *rpc);
+/* Has the node check the call's login by a current directory, and then calls kv_rpc_admit().
+ * token: empty for the certificate. */
+void kv_rpc_confirm_login(struct kv_rpc *rpc, struct kv_slice token);
+/* Answers one refused command, or submits one delayed command. False: neither is possible now. */
+bool kv_calls_run_command(struct kv_calls *calls);
+/* Frees the commands that are left, without answers. */
+void kv_calls_drop_commands(struct kv_calls *calls);
+
+/* --- calls_login.c --- */
+/* Finds the user of a new call. The call is then admitted, ended, or waits for a confirmation. */
+void kv_rpc_identify(struct kv_rpc *rpc, struct kv_slice token);
+/* Admits or ends a call whose login was confirmed. status: of the login. */
+void kv_rpc_admit(struct kv_rpc *rpc, int status, const char *message);
+/* Makes conn->login that of the caller, for admission, rates and the audit log. */
+void kv_calls_act_as(struct kv_calls *calls, struct kv_caller caller);
+/* Makes the user in conn->login, if any, the connection's user between calls. */
+void kv_calls_keep_login(struct kv_calls *calls);
+/* Overwrites the request, and the copies of its texts. message may be NULL. */
+void kv_rpc_cleanse(const ProtobufCMessage *message, struct kv_slice bytes);
+
+#endif

@@ -1,0 +1,162 @@
+/* The user of a call. Calls of different users may share a connection, so the driver lends the
+ * connection's login to each call in turn. */
+#include "server/net/calls/calls_internal.h"
+
+#include <string.h>
+
+static const struct kv_caller by_certificate = {KV_LOGIN_BY_CERTIFICATE, 0};
+
+void kv_calls_act_as(struct kv_calls *calls, struct kv_caller caller)
+{
+    struct kv_conn_login *login = &calls->conn->login;
+
+    if (login->way != caller.way ||
+        (caller.way != KV_LOGIN_BY_CERTIFICATE && login->identity != caller.identity)) {
+        *login = (struct kv_conn_login){
+            .way = caller.way, .identity = caller.identity, .attempt = login->attempt};
+    }
+}
+
+void kv_calls_keep_login(struct kv_calls *calls)
+{
+    const struct kv_conn_login *login = &calls->conn->login;
+
+    if (login->way != KV_LOGIN_BY_CERTIFICATE) {
+        calls->last_caller = (struct kv_caller){KV_LOGIN_BY_TOKEN, login->identity};
+    }
+}
+
+void kv_calls_take_login(struct kv_calls *calls)
+{
+    kv_calls_keep_login(calls);
+    kv_calls_settle(calls);
+}
+
+/* Returns the identity of a valid token, or 0. The HMAC is computed once for each directory. */
+static uint64_t identity_of(struct kv_conn *conn, struct kv_slice text)
+{
+    const struct kv_directory *directory = conn->thread->login.directory;
+    const struct kv_directory_user *user;
+    struct kv_known_token *known;
+    struct kv_token token;
+    uint32_t hash;
+
+    if (text.size != KV_TOKEN_BYTES || !directory->has_secret) {
+        return 0;
+    }
+    hash = kv_get_u32(text.data + KV_TOKEN_BYTES - sizeof hash) * UINT32_C(0x9E3779B1) >> 16;
+    known = &conn->thread->calls.shared->tokens[hash % KV_ETCD_TOKENS_CACHED];
+    if (known->directory_number != directory->number ||
+        !kv_crypto_equal(known->text, text.data, KV_TOKEN_BYTES)) {
+        user = kv_token_read(directory->secret, text, &token) == 0
+                   ? kv_directory_identify(directory, token.identity)
+                   : NULL;
+        if (!user) {
+            return 0;
+        }
+        known->directory_number = directory->number;
+        known->token = token;
+        memcpy(known->text, text.data, KV_TOKEN_BYTES);
+    }
+    return known->token.expires_ms > kv_logins_time_ms(conn->thread->server->logins)
+               ? known->token.identity
+               : 0;
+}
+
+static void fail(struct kv_rpc *rpc, struct kv_etcd_status status)
+{
+    kv_etcd_call_abort(&rpc->call, status.code, status.text);
+}
+
+/* Admits the call, unless its caller is a stranger. */
+static void admit_caller(struct kv_rpc *rpc)
+{
+    struct kv_conn *conn = rpc->calls->conn;
+    struct kv_error error;
+
+    kv_calls_act_as(rpc->calls, rpc->caller);
+    rpc->is_admitted = rpc->call.method->is_open || kv_login_check(conn, &error) == 0;
+    if (rpc->is_admitted) {
+        return;
+    }
+    kv_usage_refuse(conn, rpc->call.method->name, NULL, &error);
+    if (error.status == KV_PERMISSION) {
+        /* No right of a user is missing: the message names open-to. */
+        fail(rpc, (struct kv_etcd_status){KV_GRPC_PERMISSION_DENIED, error.message});
+    } else if (error.status == KV_UNAUTHENTICATED && rpc->caller.way == KV_LOGIN_BY_CERTIFICATE) {
+        fail(rpc, kv_etcd_status(KV_ETCD_USER_EMPTY));
+    } else {
+        fail(rpc, kv_etcd_status_of((Kv__Code)-error.status, error.message));
+    }
+}
+
+/* The first call of a user on a connection counts as its login, for the audit log. */
+static void take_identity(struct kv_rpc *rpc, uint64_t identity)
+{
+    struct kv_calls *calls = rpc->calls;
+    uint64_t *recorded = calls->recorded_identities;
+
+    rpc->caller = calls->last_caller = (struct kv_caller){KV_LOGIN_BY_TOKEN, identity};
+    for (unsigned i = 0; i < KV_CALLS_IDENTITIES; i++) {
+        if (recorded[i] == identity) {
+            return;
+        }
+    }
+    memmove(recorded + 1, recorded, (KV_CALLS_IDENTITIES - 1) * sizeof *recorded);
+    recorded[0] = identity;
+    kv_calls_act_as(calls, rpc->caller);
+    kv_usage_login(calls->conn, kv_login_of(calls->conn)->user->name, "token", 0);
+}
+
+static bool needs_login(const struct kv_rpc *rpc)
+{
+    return rpc->calls->conn->thread->login.directory->mode == KV__AUTH_MODE__AUTH_ON &&
+           !rpc->call.method->is_open;
+}
+
+void kv_rpc_identify(struct kv_rpc *rpc, struct kv_slice token)
+{
+    struct kv_conn *conn = rpc->calls->conn;
+    const uint64_t identity = identity_of(conn, token);
+
+    rpc->caller = by_certificate;
+    if (identity != 0) {
+        take_identity(rpc, identity);
+    } else if (needs_login(rpc)) {
+        /* This node may not have applied the entry that makes the token or certificate valid. */
+        kv_calls_act_as(rpc->calls, by_certificate);
+        if (token.size > 0 || (conn->certificate_user[0] && kv_login_of(conn)->is_stranger)) {
+            kv_rpc_confirm_login(rpc, token);
+            return;
+        }
+    }
+    admit_caller(rpc);
+}
+
+void kv_rpc_admit(struct kv_rpc *rpc, int status, const char *message)
+{
+    const struct kv_conn_login *login = &rpc->calls->conn->login;
+
+    /* The barrier may have brought the entry that turns users off. Then the token is ignored. */
+    if (status != 0 && (status != KV_UNAUTHENTICATED || needs_login(rpc))) {
+        fail(rpc, kv_etcd_status_of((Kv__Code)-status, message));
+        return;
+    }
+    rpc->caller = status == 0 ? (struct kv_caller){login->way, login->identity} : by_certificate;
+    admit_caller(rpc);
+}
+
+void kv_rpc_cleanse(const ProtobufCMessage *message, struct kv_slice bytes)
+{
+    for (unsigned i = 0; message && i < message->descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &message->descriptor->fields[i];
+        char *text;
+
+        if (field->type == PROTOBUF_C_TYPE_STRING && field->label == PROTOBUF_C_LABEL_NONE &&
+            !(field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF)) {
+            memcpy(&text, (const char *)message + field->offset, sizeof text);
+            kv_crypto_cleanse(text, strlen(text));
+        }
+    }
+    kv_crypto_cleanse((void *)(uintptr_t)bytes.data, bytes.size);
+}

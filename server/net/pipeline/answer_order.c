@@ -1,0 +1,138 @@
+#include "server/net/pipeline/answer_order.h"
+
+#include "common/assert.h"
+
+#include <stdlib.h>
+
+enum { FIRST_CAPACITY = 16, KEEP_BYTES = 64 * 1024 };
+
+void kv_answer_order_init(struct kv_answer_order *order, size_t max_held_bytes)
+{
+    *order = (struct kv_answer_order){0};
+    kv_buf_init(&order->held, max_held_bytes);
+}
+
+void kv_answer_order_deinit(struct kv_answer_order *order)
+{
+    kv_buf_deinit(&order->held);
+    free(order->places);
+    order->places = NULL;
+}
+
+static struct kv_answer_place *place_of(const struct kv_answer_order *order, uint64_t number)
+{
+    return &order->places[number & (order->capacity - 1)];
+}
+
+static int grow(struct kv_answer_order *order)
+{
+    struct kv_answer_order larger = *order;
+
+    larger.capacity = order->capacity ? 2 * order->capacity : FIRST_CAPACITY;
+    larger.places = malloc(larger.capacity * sizeof *larger.places);
+    if (!larger.places) {
+        return KV_NO_MEMORY;
+    }
+    for (uint64_t i = order->first; i < order->next; i++) {
+        *place_of(&larger, i) = *place_of(order, i);
+    }
+    free(order->places);
+    *order = larger;
+    return 0;
+}
+
+int kv_answer_order_add(struct kv_answer_order *order)
+{
+    int status = kv_answer_order_count(order) == order->capacity ? grow(order) : 0;
+
+    if (status == 0) {
+        *place_of(order, order->next++) = (struct kv_answer_place){0};
+    }
+    return status;
+}
+
+int kv_answer_order_add_held(struct kv_answer_order *order, size_t at)
+{
+    int status = kv_answer_order_add(order);
+
+    if (status == 0) {
+        *place_of(order, order->next - 1) =
+            (struct kv_answer_place){.at = at, .size = order->held.size - at, .is_done = true};
+        order->held_bytes += order->held.size - at;
+    }
+    return status;
+}
+
+int kv_answer_order_put(struct kv_answer_order *order,
+                        uint64_t number,
+                        struct kv_slice bytes,
+                        struct kv_buf *out)
+{
+    struct kv_answer_place *place = place_of(order, number);
+
+    KV_ASSERT(number >= order->first && number < order->next && !place->is_done);
+    if (number == order->first) {
+        return kv_buf_append(out, bytes.data, bytes.size);
+    }
+    /* Each is answered in one piece. */
+    KV_ASSERT(place->size == 0);
+    place->at = order->held.size;
+    place->size = bytes.size;
+    order->held_bytes += bytes.size;
+    return kv_buf_append(&order->held, bytes.data, bytes.size);
+}
+
+void kv_answer_order_keep(struct kv_answer_order *order,
+                          uint64_t number,
+                          struct kv_net_large *large)
+{
+    struct kv_answer_place *place = place_of(order, number);
+
+    KV_ASSERT(number > order->first && number < order->next && !place->is_done && !place->large);
+    place->large = large;
+    order->large_bytes += large->counted_bytes;
+}
+
+struct kv_net_large *kv_answer_order_forget(struct kv_answer_order *order)
+{
+    struct kv_net_large *all = NULL;
+
+    for (uint64_t i = order->first; i < order->next; i++) {
+        struct kv_net_large *large = place_of(order, i)->large;
+
+        if (large) {
+            place_of(order, i)->large = NULL;
+            large->next = all;
+            all = large;
+        }
+    }
+    order->large_bytes = 0;
+    return all;
+}
+
+int kv_answer_order_end(struct kv_answer_order *order, uint64_t number, struct kv_output *out)
+{
+    int status = 0;
+
+    place_of(order, number)->is_done = true;
+    while (order->first < order->next && place_of(order, order->first)->is_done) {
+        const struct kv_answer_place *place = place_of(order, order->first++);
+
+        if (out && place->size > 0 && status == 0) {
+            status = kv_buf_append(&out->small, order->held.data + place->at, place->size);
+        }
+        if (place->large) {
+            KV_ASSERT(out);
+            order->large_bytes -= place->large->counted_bytes;
+            kv_output_add(out, place->large);
+        }
+        order->held_bytes -= place->size;
+    }
+    if (order->held_bytes == 0) {
+        kv_buf_clear(&order->held);
+        if (order->held.capacity > KEEP_BYTES) {
+            kv_buf_deinit(&order->held);
+        }
+    }
+    return status;
+}

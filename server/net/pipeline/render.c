@@ -1,0 +1,144 @@
+#include "server/net/pipeline/render.h"
+
+#include "common/budget.h"
+#include "common/fiber.h"
+#include "proto/pack.h"
+#include "proto/unpack.h"
+#include "server/net/net_internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct kv_rendering {
+    struct kv_rendering *next;
+    struct kv_net_request *request;
+    struct kv_arena arena; /* of the unpacked reply */
+    struct kv_buf answer;
+    int64_t revision;
+    bool is_complete;
+    size_t size;
+    uint8_t packed[];
+};
+
+/* ---------------------------------------------------------------- on the fiber */
+
+static void render_first(void *arg)
+{
+    struct kv_server *server = arg;
+    struct kv_rendering *rendering = server->renderer.first;
+    const struct kv_op *op = &rendering->request->op;
+    const Kv__Reply *reply;
+
+    (void)kv_fiber_allow(KV_APPLY_STEPS);
+    reply = kv_proto_unpack_in(
+        &rendering->arena, &kv__reply__descriptor, kv_slice_of(rendering->packed, rendering->size));
+    rendering->is_complete = reply && op->render(op, reply, &rendering->answer) == 0;
+}
+
+static bool is_slice_over(const struct kv_server *server)
+{
+    return !server->stopping && server->options.now_ns() >= server->renderer.pause_ns;
+}
+
+static void steps_used(void *arg)
+{
+    if (is_slice_over(arg)) {
+        kv_fiber_pause();
+    }
+    (void)kv_fiber_allow(KV_APPLY_STEPS);
+}
+
+/* ---------------------------------------------------------------- the queue */
+
+/* Returns the place for a packed reply of this size; NULL: no memory. It counts as an answer on its
+ * way, and so the queue has the limit of these. */
+static uint8_t *
+add(struct kv_server *server, struct kv_net_request *request, size_t size, int64_t revision)
+{
+    static const struct kv_fiber_ops ops = {render_first, steps_used};
+    struct kv_renderer *renderer = &server->renderer;
+    struct kv_rendering *rendering;
+
+    if (!renderer->fiber && kv_fiber_open(&ops, server, &renderer->fiber) != 0) {
+        return NULL;
+    }
+    rendering = malloc(sizeof *rendering + size);
+    if (!rendering) {
+        return NULL;
+    }
+    *rendering = (struct kv_rendering){.request = request, .revision = revision, .size = size};
+    kv_arena_init(&rendering->arena, KV_REPLY_MEMORY_BYTES_MAX);
+    kv_buf_init(&rendering->answer, KV_NET_ANSWER_BYTES_MAX);
+    *(renderer->first ? &renderer->last->next : &renderer->first) = rendering;
+    renderer->last = rendering;
+    kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)size);
+    return rendering->packed;
+}
+
+static void answer_first(struct kv_server *server)
+{
+    struct kv_rendering *rendering = server->renderer.first;
+
+    server->renderer.first = rendering->next;
+    kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)rendering->size);
+    kv_net_answer_with(rendering->request,
+                       KV__CODE__OK,
+                       rendering->revision,
+                       rendering->is_complete ? &rendering->answer : NULL);
+    kv_buf_deinit(&rendering->answer);
+    kv_arena_deinit(&rendering->arena);
+    free(rendering);
+}
+
+bool kv_render_later(struct kv_server *server,
+                     struct kv_net_request *request,
+                     const Kv__Reply *reply)
+{
+    uint8_t *packed = add(server, request, kv_proto_size(&reply->base), reply->revision);
+
+    if (packed) {
+        kv_proto_pack(&reply->base, packed);
+    }
+    return packed != NULL;
+}
+
+bool kv_render_packed_later(struct kv_server *server,
+                            struct kv_net_request *request,
+                            struct kv_slice reply,
+                            int64_t revision)
+{
+    uint8_t *packed = add(server, request, reply.size, revision);
+
+    if (packed) {
+        memcpy(packed, reply.data, reply.size);
+    }
+    return packed != NULL;
+}
+
+void kv_render_turn(struct kv_server *server)
+{
+    struct kv_renderer *renderer = &server->renderer;
+
+    if (!renderer->first) {
+        return;
+    }
+    renderer->pause_ns = server->options.now_ns() + KV_NET_SLICE_NS;
+    do {
+        kv_fiber_run(renderer->fiber);
+        if (!kv_fiber_is_paused(renderer->fiber)) {
+            answer_first(server);
+        }
+    } while (renderer->first && !is_slice_over(server));
+    if (renderer->first) {
+        kv_wakeup_send(&server->wake);
+    }
+}
+
+void kv_render_drop(struct kv_server *server)
+{
+    server->node = NULL;
+    while (server->renderer.first) {
+        answer_first(server);
+    }
+    kv_fiber_close(server->renderer.fiber);
+}

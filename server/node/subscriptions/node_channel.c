@@ -1,0 +1,380 @@
+/* Subscribers of channels, and the keyspace notifications that they get (channel.h). */
+#include "proto/keyspace.h"
+#include "server/machine/commands/cluster/topic.h"
+#include "server/machine/commands/notices.h"
+#include "server/machine/store/glob.h"
+#include "server/node/node_internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Of "__keyspace@255__:". */
+enum { NOTICE_HEAD_BYTES_MAX = 32 };
+/* Steps of matching that take as long as one unit of kv_applying.effort. */
+enum { EFFORT_STEPS = 128 };
+
+struct subscriber {
+    struct kv_receiver receiver; /* first */
+    struct kv_seat seat;         /* it has its audience from the start, and listens once begun */
+};
+
+static struct subscriber *subscriber_of(const struct kv_subscription *sub)
+{
+    return (struct subscriber *)(uintptr_t)sub;
+}
+
+/* ---------------------------------------------------------------- delivery */
+
+/* A message on its way to the audiences of this node. */
+struct delivery {
+    struct kv_push push;
+    const struct kv_slice *key; /* of a notification: only its readers get it */
+    struct kv_shared *item;
+};
+
+static void deliver_to(struct kv_node *node, struct kv_audience *audience, struct delivery *d)
+{
+    for (const struct kv_seat *seat = kv_audience_visit(node, audience); seat; seat = seat->next) {
+        const struct kv_subscription *sub = &seat->receiver->common;
+
+        if (sub->begun && (!d->key || kv_machine_may_read(node->machine, sub->identity, *d->key))) {
+            kv_receiver_send(node, seat->receiver, &d->push, &d->item);
+            node->channels.messages++;
+        }
+    }
+}
+
+static void lose_patterns(struct kv_node *node)
+{
+    for (struct kv_receiver *each = node->channels.receivers; each; each = each->next) {
+        if (each->common.begun && each->common.op->listens == KV_LISTENS_TO_PATTERN) {
+            kv_receiver_lose(node, each, "one command has too much to match");
+        }
+    }
+    node->channels.match_work = UINT64_MAX;
+}
+
+/* As in redis, no pattern matches the empty name. */
+static void deliver_to_patterns(struct kv_node *node, struct delivery *delivery)
+{
+    struct kv_channels *channels = &node->channels;
+    const struct kv_slice name = delivery->push.name;
+
+    if (channels->match_revision != kv_machine_revision(node->machine)) {
+        channels->match_revision = kv_machine_revision(node->machine);
+        channels->match_work = 0;
+    }
+    const uint64_t work_before = channels->match_work;
+
+    for (struct kv_audience *audience = channels->patterns;
+         audience && name.size > 0 && channels->match_work != UINT64_MAX;
+         audience = audience->next_pattern) {
+        if (channels->match_work >= KV_CHANNEL_MATCH_WORK_MAX) {
+            lose_patterns(node);
+        } else if (kv_glob_match(audience->glob, name, &channels->match_work)) {
+            deliver_to(node, audience, delivery);
+        }
+    }
+    /* So the turn ends in time when many commands have much to match. */
+    node->applying.effort += channels->match_work - work_before < KV_CHANNEL_MATCH_WORK_MAX
+                                 ? (channels->match_work - work_before) / EFFORT_STEPS
+                                 : KV_CHANNEL_MATCH_WORK_MAX / EFFORT_STEPS;
+}
+
+static void
+deliver(struct kv_node *node, const struct kv_topic_message *message, const struct kv_slice *key)
+{
+    const enum kv_listening scope =
+        message->is_sharded ? KV_LISTENS_TO_SHARD : KV_LISTENS_TO_CHANNEL;
+    struct delivery delivery = {{KV_PUSH_MESSAGE, message->topic, message->payload}, key, NULL};
+
+    deliver_to(node, kv_audience_find(node, scope, message->topic), &delivery);
+    if (!message->is_sharded && node->channels.patterns) {
+        deliver_to_patterns(node, &delivery);
+    }
+    kv_shared_release(delivery.item);
+}
+
+size_t kv_channels_count(const struct kv_node *node, struct kv_slice channel, uint64_t *work)
+{
+    const struct kv_audience *audience = kv_audience_find(node, KV_LISTENS_TO_CHANNEL, channel);
+    size_t n = audience ? audience->n : 0;
+
+    for (audience = node->channels.patterns; audience; audience = audience->next_pattern) {
+        n += kv_glob_match(audience->glob, channel, work) ? audience->n : 0;
+    }
+    return n;
+}
+
+/* ---------------------------------------------------------------- keyspace notifications */
+
+/* Publishes `payload` to the channel "__KIND@DATABASE__:REST". */
+static void notify(struct kv_node *node,
+                   const struct kv_notice *notice,
+                   const char *kind,
+                   struct kv_slice rest,
+                   struct kv_slice payload)
+{
+    const struct kv_slice key = kv_record_key(notice->record);
+    struct kv_slice name = key;
+    char channel[NOTICE_HEAD_BYTES_MAX + KV_KEY_BYTES_MAX];
+    const size_t size = (size_t)snprintf(
+        channel, NOTICE_HEAD_BYTES_MAX, "__%s@%u__:", kind, kv_keyspace_split(&name));
+
+    memcpy(channel + size, rest.data, rest.size);
+    deliver(node,
+            &(struct kv_topic_message){.topic = kv_slice_of(channel, size + rest.size),
+                                       .payload = payload},
+            &key);
+}
+
+/* Sends those that precede the command's message with this number. */
+static void send_notices(struct kv_node *node, uint64_t number)
+{
+    const uint64_t events = kv_machine_settings_of(node->machine)->keyspace_events;
+    const struct kv_notice *notice;
+
+    if (events == 0 || node->channels.n_keyspace == 0) {
+        return;
+    }
+    while ((notice = kv_machine_next_notice(node->machine, number))) {
+        if (!notice->record || !(events & kv_keyspace_bit(notice->kind))) {
+            continue;
+        }
+        struct kv_slice name = kv_record_key(notice->record);
+
+        (void)kv_keyspace_split(&name);
+        if (events & kv_keyspace_bit('K')) {
+            notify(node, notice, "keyspace", name, kv_slice_str(notice->name));
+        }
+        if (events & kv_keyspace_bit('E')) {
+            notify(node, notice, "keyevent", kv_slice_str(notice->name), name);
+        }
+    }
+}
+
+static void on_changes(void *arg, struct kv_changes *changes)
+{
+    struct kv_node *node = arg;
+
+    send_notices(node, UINT64_MAX);
+    if (node->channels.n_trackers > 0) {
+        kv_tracking_changed(node, changes);
+    }
+}
+
+void kv_channels_ask_machine(struct kv_node *node)
+{
+    kv_machine_want_changes(node->machine,
+                            node->channels.n_keyspace > 0 || node->channels.n_trackers > 0);
+}
+
+void kv_channels_attach(struct kv_node *node)
+{
+    kv_machine_on_changes(node->machine, on_changes, node);
+    kv_channels_ask_machine(node);
+    node->channels.is_current = node->channels.has_gap = false;
+    for (struct kv_receiver *each = node->channels.receivers; each; each = each->next) {
+        if (each->common.begun && each->common.op->listens < KV_LISTENS_TO_READ_KEYS) {
+            kv_receiver_lose(node, each, "the node has installed a snapshot");
+        }
+    }
+    kv_tracking_flush(node);
+}
+
+/* ---------------------------------------------------------------- messages */
+
+void kv_channels_published(struct kv_node *node, const struct kv_topic_message *message)
+{
+    struct kv_channels *channels = &node->channels;
+
+    if (node->slice.op) {
+        channels->is_current = true;
+        channels->has_gap = channels->has_gap ||
+                            kv_machine_floor_revision(node->machine) == message->position.revision;
+    }
+    if (channels->n_subscribers > 0) {
+        send_notices(node, message->position.number);
+        deliver(node, message, NULL);
+    }
+}
+
+/* T13: no other node can have a subscriber, and no other subscription needs a revision. */
+static bool may_skip_log(struct kv_node *node, const struct kv_op *op)
+{
+    const struct kv_channels *channels = &node->channels;
+    const Kv__Publish *command = op->request->publish;
+    struct kv_error error;
+
+    if (!channels->is_current || kv_replica_members(node->replica)->n != 1 ||
+        node->replica_status.role != KV_ROLE_LEADER || kv_node_is_paused(node) ||
+        op->request->session || op->listener->n_writes > 0 ||
+        channels->n_visits >= KV_CHANNEL_DIRECT_PUSHES_MAX ||
+        channels->direct_work >= KV_GLOB_WORK_MAX ||
+        kv_machine_keeps_message(node->machine, command)) {
+        return false;
+    }
+    if (!command->sharded &&
+        (!channels->has_gap ||
+         kv_topic_is_followed(node, kv_slice_of(command->topic.data, command->topic.len)))) {
+        return false;
+    }
+    return kv_machine_check_request(node->machine, op->request, &error) == 0;
+}
+
+bool kv_channels_publish_direct(struct kv_node *node, struct kv_op *op)
+{
+    const Kv__Publish *command = op->request->publish;
+    Kv__PublishResult result = KV__PUBLISH_RESULT__INIT;
+    Kv__Reply reply = KV__REPLY__INIT;
+
+    if (!may_skip_log(node, op)) {
+        return false;
+    }
+    node->channels.match_work = 0;
+    deliver(node,
+            &(struct kv_topic_message){
+                .topic = kv_slice_of(command->topic.data, command->topic.len),
+                .payload = kv_slice_of(command->payload.data, command->payload.len),
+                .is_sharded = command->sharded},
+            NULL);
+    /* The log bounds a turn by time, so long matches send the following messages there. */
+    node->channels.direct_work += node->channels.match_work < KV_CHANNEL_MATCH_WORK_MAX
+                                      ? node->channels.match_work
+                                      : KV_CHANNEL_MATCH_WORK_MAX;
+    reply.revision = result.revision = kv_machine_revision(node->machine);
+    reply.result_case = KV__REPLY__RESULT_PUBLISH;
+    reply.publish = &result;
+    kv_node_finish(node, op, &reply);
+    return true;
+}
+
+/* ---------------------------------------------------------------- life */
+
+static bool may_get_notices(const struct kv_audience *audience)
+{
+    const struct kv_slice start = kv_slice_str("__key");
+    const struct kv_glob *glob = audience->glob;
+
+    if (!glob) {
+        return audience->name.scope == KV_LISTENS_TO_CHANNEL &&
+               kv_slice_has_prefix(audience->name.text, start);
+    }
+    return memcmp(glob->prefix,
+                  start.data,
+                  glob->prefix_size < start.size ? glob->prefix_size : start.size) == 0;
+}
+
+static int
+add_pattern(struct kv_channels *channels, struct kv_audience *audience, struct kv_error *ret_error)
+{
+    struct kv_glob *glob;
+    int status;
+
+    if (channels->n_patterns >= KV_NODE_PATTERNS_MAX) {
+        return kv_error_set(ret_error,
+                            KV_BUSY,
+                            "this node has %u different patterns of channels: use another",
+                            KV_NODE_PATTERNS_MAX);
+    }
+    glob = malloc(sizeof *glob);
+    status = glob ? kv_glob_compile(audience->name.text, glob, ret_error)
+                  : kv_error_set(ret_error, KV_BUSY, "no memory for a pattern");
+    if (status != 0) {
+        free(glob);
+        return status;
+    }
+    audience->glob = glob;
+    audience->next_pattern = channels->patterns;
+    channels->patterns = audience;
+    channels->n_patterns++;
+    return 0;
+}
+
+static void remove_pattern(struct kv_channels *channels, const struct kv_audience *audience)
+{
+    struct kv_audience **link = &channels->patterns;
+
+    while (*link != audience) {
+        link = &(*link)->next_pattern;
+    }
+    *link = audience->next_pattern;
+    channels->n_patterns--;
+}
+
+static int begin(struct kv_node *node, struct kv_subscription *sub, struct kv_error *ret_error)
+{
+    struct subscriber *subscriber = subscriber_of(sub);
+    struct kv_audience *audience = subscriber->seat.audience;
+    const int status = audience->name.scope == KV_LISTENS_TO_PATTERN && !audience->glob
+                           ? add_pattern(&node->channels, audience, ret_error)
+                           : 0;
+
+    if (status != 0) {
+        return status;
+    }
+    node->channels.n_subscribers++;
+    node->channels.n_keyspace += may_get_notices(audience);
+    kv_channels_ask_machine(node);
+    kv_receiver_send_one(node, &subscriber->receiver, &(struct kv_push){.kind = KV_PUSH_BEGUN});
+    return 0;
+}
+
+static void free_subscriber(struct kv_node *node, struct kv_subscription *sub)
+{
+    struct subscriber *subscriber = subscriber_of(sub);
+    const struct kv_audience *audience = subscriber->seat.audience;
+    struct kv_channels *channels = &node->channels;
+
+    if (sub->begun) {
+        channels->n_subscribers--;
+        channels->n_keyspace -= may_get_notices(audience);
+        kv_channels_ask_machine(node);
+    }
+    if (audience->n == 1) {
+        channels->bytes -= audience->name.text.size;
+    }
+    if (audience->n == 1 && audience->glob) {
+        remove_pattern(channels, audience);
+    }
+    kv_audience_leave(node, &subscriber->seat);
+    kv_receiver_deinit(node, &subscriber->receiver);
+    free(subscriber);
+}
+
+static struct kv_need need(const struct kv_subscription *sub, Kv__KeyRange *range)
+{
+    const struct kv_name *name = &subscriber_of(sub)->seat.audience->name;
+
+    (void)range;
+    return kv_need_of_topic(name->text, name->scope == KV_LISTENS_TO_PATTERN);
+}
+
+static const struct kv_subscription_kind channel_kind = {
+    .need = need,
+    .begin = begin,
+    .catch_up = kv_receiver_catch_up,
+    .join = kv_receiver_stay,
+    .leave = kv_receiver_stay,
+    .free = free_subscriber,
+};
+
+struct kv_subscription *kv_channel_new(struct kv_node *node, struct kv_op *op)
+{
+    const ProtobufCBinaryData name = op->request->subscribe->topic;
+    struct subscriber *subscriber = calloc(1, sizeof *subscriber);
+
+    if (!subscriber) {
+        return NULL;
+    }
+    subscriber->seat.receiver = &subscriber->receiver;
+    if (kv_audience_join(node, &subscriber->seat, op->listens, kv_slice_of(name.data, name.len)) !=
+        0) {
+        free(subscriber);
+        return NULL;
+    }
+    node->channels.bytes += subscriber->seat.audience->n == 1 ? name.len : 0;
+    kv_receiver_init(node, &subscriber->receiver, &channel_kind, op);
+    return &subscriber->receiver.common;
+}

@@ -1,0 +1,297 @@
+#define _GNU_SOURCE /* nftw */
+#include "server/offline/restore.h"
+
+#include "proto/entry.h"
+#include "raft/io/disk_posix.h"
+#include "server/config/config_open_to.h"
+#include "server/offline/backup.h"
+#include "server/offline/past.h"
+
+#include <errno.h>
+#include <ftw.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+static const char usage[] =
+    "Usage: kvd restore FILE --data-dir DIR\n"
+    "       kvd restore FOLDER [--to TIME|REVISION] --data-dir DIR\n\n"
+    "Makes a new cluster of one node from a backup (`kvctl snapshot save`). DIR must be empty, or "
+    "not exist.\n"
+    "FILE is copied and stays as it is.\n"
+    "FOLDER is one that `kvctl snapshot follow` or `save` has filled; `kvctl snapshot list` shows "
+    "what it can\nrestore. TIME is like 2026-12-24T17:15:00Z or 2026-12-24T18:15:00.250+01:00; "
+    "without a zone it is UTC.\n\n"
+    "Exit codes: 0 done; 1 usage; 2 it cannot be read or written, DIR has files, or FOLDER lacks "
+    "that moment;\n3 DIR is in use; 4 the backup needs a newer kvd; 5 it is damaged, or of another "
+    "format.\n";
+
+/* Entries a second that no cluster reaches: the index of the log begins at the time of the restore,
+ * so that ids made of it (leases) were never given before. */
+enum { ENTRIES_PER_S = 65536 };
+/* 2026-01-01. A clock that is before it was never set. */
+#define FIRST_US UINT64_C(1767225600000000)
+
+static uint64_t time_us(void)
+{
+    struct timespec now;
+
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+static int make_entry(uint64_t now_us, uint64_t boundary, struct kv_buf *entry)
+{
+    Kv__Restored command = KV__RESTORED__INIT;
+    Kv__Request request = KV__REQUEST__INIT;
+    uint8_t packed[64];
+    uint8_t *p;
+
+    command.now_us = now_us;
+    command.boundary = boundary;
+    request.command_case = KV__REQUEST__COMMAND_RESTORED;
+    request.restored = &command;
+    kv_buf_init(entry, 256);
+    p = kv_buf_reserve(entry, kv_entry_size_max(sizeof packed, 1));
+    if (!p) {
+        return KV_NO_MEMORY;
+    }
+    /* Time 0 leaves the cluster's own where it was. */
+    entry->size = kv_entry_write_head(p, KV_MACHINE_VERSION, 0);
+    entry->size += kv_entry_write_request(p + entry->size,
+                                          kv_slice_of(packed, kv__request__pack(&request, packed)));
+    return 0;
+}
+
+int kv_restore_plan(const struct kv_restore_origin *origin,
+                    struct kv_buf *entry,
+                    struct kv_restore *ret_restore,
+                    struct kv_error *ret_error)
+{
+    const uint64_t now_us = time_us();
+    const uint64_t index = now_us / 1000000 * ENTRIES_PER_S;
+    uint64_t random[2];
+
+    if (now_us < FIRST_US || now_us > KV_RESTORED_US_MAX || index <= origin->last_index) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "the clock of this machine is wrong: it says %" PRIu64
+                            " s since 1970. Set it first: the new cluster's revisions begin there",
+                            now_us / 1000000);
+    }
+    if (getrandom(random, sizeof random, 0) != (ssize_t)sizeof random ||
+        make_entry(now_us, index, entry) != 0) {
+        return kv_error_set(ret_error, KV_NO_MEMORY, "no memory, or no random numbers");
+    }
+    *ret_restore = (struct kv_restore){
+        .cluster_id = random[0] >> 1 | 1,
+        .node_id = origin->last_member + 1,
+        .index = index,
+        .term = origin->last_term + 1,
+        .log_seed = random[1],
+        .first_entry = kv_slice_of(entry->data, entry->size),
+    };
+    return 0;
+}
+
+/* ---------------------------------------------------------------- owner */
+
+static struct stat owner; /* nftw has no argument for its function */
+
+static int give(const char *path, const struct stat *what, int kind, struct FTW *place)
+{
+    (void)what;
+    (void)kind;
+    (void)place;
+    return lchown(path, owner.st_uid, owner.st_gid);
+}
+
+int kv_restore_hand_over(const char *directory, struct kv_error *ret_error)
+{
+    if (geteuid() != 0 || stat(directory, &owner) != 0 || owner.st_uid == 0) {
+        return 0;
+    }
+    if (nftw(directory, give, 8, FTW_PHYS) != 0) {
+        return kv_error_set(ret_error,
+                            KV_IO,
+                            "cannot give the files in %.300s to its owner: %s",
+                            directory,
+                            strerror(errno));
+    }
+    return 0;
+}
+
+/* ---------------------------------------------------------------- the command */
+
+void kv_restore_tell(const struct kv_restore *restore, const char *directory)
+{
+    printf("cluster %" PRIu64 " begins with node %" PRIu64 " alone. Start it with\n"
+           "    kvd --node-id %" PRIu64 " --data-dir %s\n"
+           "and the other options of the lost nodes, but without --members.\n"
+           "Sessions and locks of the lost cluster have ended. Its nodes must not start again.\n",
+           restore->cluster_id,
+           restore->node_id,
+           restore->node_id,
+           directory);
+}
+
+/* next gives the state, as kv_restore.next. */
+static int restore_into(const char *directory,
+                        const struct kv_restore_origin *origin,
+                        int (*next)(void *arg, struct kv_buf *raw, struct kv_error *ret_error),
+                        void *arg,
+                        struct kv_error *ret_error)
+{
+    struct kv_buf entry = {0};
+    struct kv_disk_posix *posix = NULL;
+    struct kv_restore restore;
+    struct kv_disk disk;
+    int status = kv_restore_plan(origin, &entry, &restore, ret_error);
+
+    if (status == 0) {
+        status = kv_disk_posix_open(directory, &posix, ret_error);
+    }
+    if (status == 0) {
+        disk = kv_disk_posix_disk(posix);
+        restore.next = next;
+        restore.arg = arg;
+        status = kv_restore_check(&disk, ret_error);
+    }
+    if (status == 0) {
+        status = kv_restore_write(&disk, &restore, ret_error);
+    }
+    if (status == 0) {
+        status = kv_open_to_mark(&disk, ret_error);
+    }
+    if (status == 0) {
+        status = kv_restore_hand_over(directory, ret_error);
+    }
+    if (status == 0) {
+        kv_restore_tell(&restore, directory);
+    }
+    kv_disk_posix_close(posix);
+    kv_buf_deinit(&entry);
+    return status;
+}
+
+static int restore_file(const char *path, const char *directory, struct kv_error *ret_error)
+{
+    struct kv_backup *backup = NULL;
+    struct kv_restore_origin origin;
+    int status = kv_backup_open(path, &backup, ret_error);
+
+    if (status == 0) {
+        const struct kv_snapshot_meta *meta = kv_backup_meta(backup);
+
+        origin = (struct kv_restore_origin){meta->index, meta->term, 0};
+        status = kv_restore_last_member(meta->configuration, &origin.last_member);
+        if (status != 0) {
+            (void)!kv_error_set(ret_error, status, "the members in the backup are damaged");
+        }
+    }
+    if (status == 0) {
+        status = restore_into(directory, &origin, kv_backup_next, backup, ret_error);
+    }
+    kv_backup_close(backup);
+    return status;
+}
+
+/* Of `kvctl snapshot follow`. */
+static int restore_moment(const char *path,
+                          const struct kv_moment *moment,
+                          const char *directory,
+                          struct kv_error *ret_error)
+{
+    struct kv_state_view view = {0};
+    struct kv_restore_origin origin;
+    struct kv_machine *machine;
+    int status = kv_past_load(path, moment, &machine, &origin, ret_error);
+
+    if (status != 0) {
+        return status;
+    }
+    status = kv_machine_view_open(machine, &view.view) == 0
+                 ? restore_into(directory, &origin, kv_state_view_next, &view, ret_error)
+                 : kv_error_set(ret_error, KV_NO_MEMORY, "no memory");
+    kv_machine_view_close(machine, view.view);
+    kv_machine_close(machine);
+    return status;
+}
+
+static const char *advice_for(int status)
+{
+    return status == KV_CORRUPT       ? ". Nothing was restored: use another backup"
+           : status == KV_UNSUPPORTED ? ". Nothing was restored: use the kvd that made the backup"
+                                      : "";
+}
+
+struct arguments {
+    const char *path;
+    const char *directory;
+    const char *to; /* NULL: all that there is */
+};
+
+/* False: wrong usage. */
+static bool parse(int argc, char *const *argv, struct arguments *ret_arguments)
+{
+    struct arguments arguments = {0};
+
+    for (int i = 0; i < argc; i++) {
+        const char *directory = kv_offline_option(argc, argv, &i, "data-dir");
+        const char *to = directory ? NULL : kv_offline_option(argc, argv, &i, "to");
+
+        if (directory) {
+            arguments.directory = directory;
+        } else if (to) {
+            arguments.to = to;
+        } else if (arguments.path || argv[i][0] == '-') {
+            return false;
+        } else {
+            arguments.path = argv[i];
+        }
+    }
+    *ret_arguments = arguments;
+    return arguments.path && arguments.directory && arguments.directory[0];
+}
+
+static bool is_folder(const char *path)
+{
+    struct stat what;
+
+    return stat(path, &what) == 0 && S_ISDIR(what.st_mode);
+}
+
+int kv_restore_main(int argc, char *const *argv)
+{
+    struct arguments arguments;
+    struct kv_moment moment = {0};
+    struct kv_error error = {0};
+    int status = 0;
+
+    if (argc == 1 && strcmp(argv[0], "--help") == 0) {
+        fputs(usage, stdout);
+        return 0;
+    }
+    if (!parse(argc, argv, &arguments) || (arguments.to && !is_folder(arguments.path))) {
+        fputs(usage, stderr);
+        return kv_offline_exit_code(KV_INVALID);
+    }
+    if (arguments.to) {
+        status = kv_moment_parse(arguments.to, &moment, &error);
+    }
+    if (status == 0) {
+        status = is_folder(arguments.path)
+                     ? restore_moment(arguments.path, &moment, arguments.directory, &error)
+                     : restore_file(arguments.path, arguments.directory, &error);
+    }
+    if (status != 0) {
+        fflush(stdout);
+        fprintf(stderr, "kvd restore: %s%s\n", error.message, advice_for(status));
+    }
+    return kv_offline_exit_code(status);
+}

@@ -1,0 +1,52 @@
+"""Programs of libkv send a node more than it can serve (crowd.c). The rules of the refusals are
+tested in unit/server/net/net_overload_test.c."""
+
+import contextlib
+import json
+import os
+import re
+import subprocess
+
+import pytest
+from certs import Authority
+from kvcluster import HOST, PATIENCE_S, ROOT, Cluster, kv, wait_until
+
+CROWD = os.environ.get("KV_CROWD_BIN", str(ROOT / "build/dev/tests/kv_crowd"))
+# Above the least backlog of an overload, and below the core's limit, which also answers BUSY.
+CLIENTS, DEPTH = 48, 1024
+
+
+def refusals(node):
+    found = re.search(r'^kvd_replies_total{code="BUSY"} (\d+)', node.http("/metrics")[1], re.M)
+    return int(found[1]) if found else 0
+
+
+@contextlib.contextmanager
+def crowd_at(node, *ca):
+    command = [CROWD, f"{HOST}:{node.ports['client']}", "add", str(CLIENTS), str(DEPTH), *ca]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as crowd:
+        try:
+            yield crowd
+        finally:
+            crowd.kill()
+
+
+@pytest.mark.parametrize("role, tls", [("leader", False), ("follower", True)])
+def test_refused_writes_are_repeated_and_done_once(tmp_path, role, tls):
+    ca = Authority(tmp_path / "certs")
+    with Cluster(tmp_path, options=["--tls=allow", *ca.node().options()]) as cluster:
+        node = cluster.leader() if role == "leader" else cluster.followers()[0]
+        with crowd_at(node, *[ca.cert] * tls) as crowd, contextlib.closing(node.client()) as modest:
+
+            def is_refused():
+                assert crowd.poll() is None
+                assert modest.put(b"modest", b"1", deadline_ms=PATIENCE_S * 1000).code == kv.OK
+                return refusals(node) > CLIENTS * DEPTH
+
+            wait_until(is_refused, "the node refuses the crowd")
+            output, _ = crowd.communicate(timeout=2 * PATIENCE_S)
+            assert crowd.returncode == 0
+            counters = [modest.call(counter_get=kv.CounterGet(key=b"crowd/%d" % i))
+                        for i in range(CLIENTS)]
+        acknowledged = json.loads(output.splitlines()[-1])
+        assert [reply.counter_get.value for reply in counters] == acknowledged

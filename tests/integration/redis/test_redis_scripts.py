@@ -1,0 +1,187 @@
+"""Scripts, functions and SORT answer as in redis-server, byte by byte, in both versions of RESP.
+Most commands are random (support/redis/redis_scripts.py). KV_SEED=n replays one run."""
+
+import hashlib
+import os
+import random
+import re
+from collections.abc import Iterator
+
+import pytest
+
+import redis_commands
+import redis_scripts
+import redis_types
+from kvcluster import wait_until
+from kvd_process import Kvd
+from redis_server import redis_server, version_of
+from redis_types import Words
+from resp import Resp, decode, encode, parts
+
+STEPS = 40
+# Later versions run them in a script without waiting, as kvd does.
+REFUSED_BY_7_0 = {"BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BZPOPMIN", "BZPOPMAX"}
+Both = tuple[Resp, Resp]
+
+
+@pytest.fixture(scope="module")
+def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    with redis_server(tmp_path_factory.mktemp("redis")) as path:
+        yield path
+
+
+@pytest.fixture(scope="module")
+def kvd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, int]]:
+    with Kvd(tmp_path_factory.mktemp("kvd"), "--redis-listen", "127.0.0.1:0") as node:
+        address = ("127.0.0.1", node.redis_port)
+        with Resp(address) as client:
+            while not client.call("DEL", "none").startswith(b":"):
+                pass
+        yield address
+
+
+@pytest.fixture(params=[2, 3])
+def both(redis: str, kvd: tuple[str, int], request: pytest.FixtureRequest) -> Iterator[Both]:
+    """Redis and kvd, with the same keys and without scripts."""
+    with Resp(redis) as theirs, Resp(kvd) as ours:
+        for side in (theirs, ours):
+            ask(side, [["HELLO", request.param], ["FLUSHALL"], ["SCRIPT", "FLUSH"],
+                       ["FUNCTION", "FLUSH"], *redis_types.FIXED.values()])
+        yield theirs, ours
+
+
+@pytest.fixture
+def r() -> random.Random:
+    seed = int(os.environ.get("KV_SEED", random.randrange(10**9)))
+    print(f"KV_SEED={seed}")
+    return random.Random(seed)
+
+
+def ask(side: Resp, pipeline: list[Words]) -> list[bytes]:
+    side.send(b"".join(encode(*words) for words in pipeline))
+    return [side.read() for _ in pipeline]
+
+
+def ask_in_multi(side: Resp, pipeline: list[Words]) -> list[bytes]:
+    answers = ask(side, [["MULTI"], *pipeline, ["EXEC"]])
+    return parts(answers[-1])[1] or answers[1:-1]
+
+
+def comparable(name: str, answer: bytes) -> object:
+    """The answer; what has no order is sorted."""
+    size = redis_types.UNORDERED.get(name, 0)
+    head, elements = parts(answer)
+    if size == 0 or not elements:
+        return answer
+    if name.endswith("SCAN"):
+        return head, elements[0], comparable("HGETALL" if size == 2 else "HKEYS", elements[1])
+    return head, sorted(tuple(elements[i:i + size]) for i in range(0, len(elements), size))
+
+
+def is_same(words: Words, theirs: bytes, ours: bytes) -> bool:
+    """Of two errors kvd tells the one in the words, redis sometimes that of the key."""
+    name = str(words[3]) if words[0] == "EVAL" and words[2] == 0 and words[3:] else ""
+    if name == "TTL" and theirs[:1] == ours[:1] == b":":
+        # The two servers read their clocks at different moments.
+        return abs(int(theirs[1:]) - int(ours[1:])) <= 60
+    return comparable(name, theirs) == comparable(name, ours) or \
+        (name != "" and theirs.startswith(b"-WRONGTYPE") and ours.startswith(b"-ERR"))
+
+
+def check(both: Both, pipeline: list[Words], in_multi: bool = False) -> None:
+    theirs, ours = ((ask_in_multi if in_multi else ask)(side, pipeline) for side in both)
+    differences = [f"{words}:\n redis {a!r}\n kvd   {b!r}"
+                   for words, a, b in zip(pipeline, theirs, ours, strict=True)
+                   if not is_same(words, a, b)]
+    assert not differences, "\n".join(differences)
+
+
+def test_sort(both: Both, r: random.Random) -> None:
+    for database in (0, 3):
+        check(both, [["SELECT", database], *redis_scripts.SORTED])
+        for step in range(STEPS // 2):
+            commands = [redis_scripts.sorts(r) for _ in range(20)]
+            check(both, [redis_scripts.wrapped(r, words) if step % 5 == 0 else words
+                         for words in commands], in_multi=step % 4 == 0)
+    check(both, [["COMMAND", "GETKEYS", *words.split()] for words in (
+        "sort a", "sort a by store get store", "sort a store b limit 0 1 store c", "sort_ro a")])
+
+
+def test_commands_within_scripts(both: Both, r: random.Random) -> None:
+    kinds = [*redis_types.ALL, redis_commands.strings, redis_commands.numbers, redis_commands.keys,
+             redis_commands.times, redis_commands.decimals]
+    # The generators rely on the keys of redis_types.FIXED.
+    left_out = {"FLUSHDB", "FLUSHALL"} | (REFUSED_BY_7_0 if version_of(both[0]) < (7, 2) else set())
+    for step in range(STEPS):
+        commands = [words for _ in range(20) if (words := r.choice(kinds)(r))[0] not in left_out]
+        # Plain reads between the scripts make groups of them.
+        check(both, [redis_scripts.wrapped(r, words) if r.random() < 0.9 else ["GET", "string:1"]
+                     for words in commands], in_multi=step % 4 == 0)
+    check(both, [redis_scripts.wrapped(r, [name]) for name in ("DBSIZE", "FLUSHDB", "DBSIZE")])
+
+
+@pytest.mark.parametrize("version", [2, 3])
+def test_values(both: Both, version: int) -> None:
+    check(both, [["EVAL", f"redis.setresp({version}) return {value}", 1, "key", "a", ""]
+                 for value in redis_scripts.VALUES])
+
+
+def test_errors(both: Both) -> None:
+    check(both, [[command, text.strip(), 1, "key"] for command in ("EVAL", "EVAL_RO")
+                 for text in redis_scripts.FAILURES + redis_scripts.SHEBANGS])
+
+
+def test_stored_scripts(both: Both) -> None:
+    text = "return redis.call('incr', KEYS[1])"
+    sha1, other = (hashlib.sha1(one.encode()).hexdigest() for one in (text, "return 1"))
+    exists: Words = ["SCRIPT", "EXISTS", sha1, other, "x", ""]
+    calls: list[Words] = [["EVALSHA", sha1, 1, "n"], ["EVALSHA", sha1.upper(), 1, "n"],
+                          ["EVALSHA_RO", sha1, 1, "n"], ["EVALSHA_RO", other, 0], exists]
+    wrong = ["EVAL x x", "EVAL x -1", "EVAL x 1", "EVALSHA x x", f"EVALSHA {sha1} 2 a", "SCRIPT x",
+             "SCRIPT LOAD +", "SCRIPT FLUSH x", "SCRIPT KILL",
+             "COMMAND GETKEYS eval x 0", "COMMAND GETKEYS fcall x 1 a b",
+             "COMMAND GETKEYSANDFLAGS eval x 1 a", "COMMAND GETKEYSANDFLAGS eval_ro x 1 a"]
+    for in_multi in (False, True):
+        check(both, [*calls, ["SCRIPT", "LOAD", text], ["EVAL_RO", "return 1", 0], *calls,
+                     ["FLUSHALL"], ["DBSIZE"], ["SCAN", 0], *calls, ["SCRIPT", "FLUSH", "sync"],
+                     *calls], in_multi)
+    check(both, [list(line.split()) for line in wrong])
+    for word in ("no", "x"):
+        # Redis refuses it in a pipeline.
+        check(both, [["SCRIPT", "DEBUG", word]])
+
+
+def test_functions(both: Both, r: random.Random) -> None:
+    check(both, [["FUNCTION", "LOAD", text] for text in redis_scripts.WRONG_LIBRARIES])
+    for step in range(STEPS // 2):
+        check(both, [redis_scripts.functions(r) for _ in range(20)])
+        check(both, [["FCALL", "add", 1, "n", 1], ["FUNCTION", "DELETE", "a"], ["GET", "n"]], True)
+
+
+def test_each_restores_the_libraries_of_the_other(both: Both) -> None:
+    texts = [redis_scripts.library("a", redis_scripts.ADD, "--" + "compressible " * 99),
+             redis_scripts.library("b", redis_scripts.PEEK)]
+    listed: list[Words] = [["FUNCTION", "LIST", "WITHCODE", "LIBRARYNAME", name] for name in "abc"]
+    check(both, [["FUNCTION", "LOAD", text] for text in texts])
+    for payload in [side.call("FUNCTION", "DUMP").split(b"\r\n", 1)[1][:-2] for side in both]:
+        restore: Words = ["FUNCTION", "RESTORE", payload]
+        check(both, [["FUNCTION", "FLUSH"], restore, *listed, ["FUNCTION", "DELETE", "a"], restore,
+                     *listed, ["FUNCTION", "LOAD", redis_scripts.LIBRARIES[4]],
+                     [*restore, "REPLACE"], *listed, [*restore, "flush"], *listed,
+                     ["FUNCTION", "RESTORE", payload[1:], "FLUSH"], ["FCALL", "add", 1, "n", 2]])
+
+
+def test_info_counts_what_is_stored(both: Both) -> None:
+    def counts(side: Resp) -> list[bytes]:
+        return re.findall(rb"number_of_\w+:\d+", side.call("INFO", "memory"))
+
+    library = redis_scripts.library("a", redis_scripts.ADD, redis_scripts.PEEK)
+    check(both, [["FUNCTION", "LOAD", library], *[["EVAL", f"return {n}", 0] for n in range(3)]])
+    wait_until(lambda: counts(both[1]) == counts(both[0]) != [], "the node's status has them")
+
+
+def test_categories(redis: str, kvd: tuple[str, int]) -> None:
+    with Resp(redis) as theirs, Resp(kvd) as ours:
+        for name in "eval eval_ro fcall_ro script|load function|load function|list sort".split():
+            rows = [decode(side.call("COMMAND", "INFO", name)) for side in (theirs, ours)]
+            assert rows[0][0][6] == rows[1][0][6], name

@@ -1,0 +1,215 @@
+#include "tests/sim/check/calls.h"
+
+#include "common/assert.h"
+#include "common/limits.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#define ARENA_BYTES_MAX (1024 * KV_MIB)
+
+void history_init(struct history *history)
+{
+    *history = (struct history){0};
+    kv_arena_init(&history->arena, ARENA_BYTES_MAX);
+}
+
+void history_deinit(struct history *history)
+{
+    for (unsigned i = 0; i < HISTORY_CLIENTS_MAX; i++) {
+        free(history->tries[i].all);
+    }
+    free(history->calls);
+    kv_arena_deinit(&history->arena);
+}
+
+static struct kv_slice pack(struct history *history, const ProtobufCMessage *message)
+{
+    size_t size = protobuf_c_message_get_packed_size(message);
+    uint8_t *data = kv_arena_alloc(&history->arena, size + 1);
+
+    KV_ASSERT(data);
+    protobuf_c_message_pack(message, data);
+    return kv_slice_of(data, size);
+}
+
+size_t history_call(struct history *history,
+                    unsigned client,
+                    uint64_t now_ns,
+                    const Kv__Request *request,
+                    bool repeatable)
+{
+    struct history_call *call;
+
+    if (history->n_calls == history->capacity) {
+        history->capacity = history->capacity ? history->capacity * 2 : 1024;
+        history->calls = realloc(history->calls, history->capacity * sizeof *call);
+        KV_ASSERT(history->calls);
+    }
+    call = &history->calls[history->n_calls];
+    *call = (struct history_call){
+        .client = client,
+        .cls = kv_command_classify(request),
+        .serializable = request->serializable,
+        .repeatable = repeatable,
+        .renews = request->command_case == KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE,
+        .may_wait = kv_command_waits(request),
+        .called_ns = now_ns,
+        .recorded = SIZE_MAX,
+    };
+    call->request = pack(history, &request->base);
+    return history->n_calls++;
+}
+
+uint64_t history_hash_pairs(uint64_t hash, const Kv__RangeResult *result)
+{
+    for (size_t i = 0; i < result->n_kvs; i++) {
+        const Kv__KeyValue *kv = result->kvs[i];
+        const int64_t numbers[] = {kv->create_revision, kv->mod_revision, kv->version};
+
+        hash = XXH3_64bits_withSeed(kv->key.data, kv->key.len, hash);
+        hash = XXH3_64bits_withSeed(kv->value.data, kv->value.len, hash);
+        hash = XXH3_64bits_withSeed(numbers, sizeof numbers, hash);
+    }
+    return hash;
+}
+
+void history_item(struct history *history, size_t number, const Kv__StreamItem *item)
+{
+    struct history_call *call = &history->calls[number];
+
+    if (item->item_case == KV__STREAM_ITEM__ITEM_RANGE) {
+        call->stream_revision = item->range->revision;
+        call->stream_keys += item->range->n_kvs;
+        call->stream_hash = history_hash_pairs(call->stream_hash, item->range);
+    }
+}
+
+void history_return(
+    struct history *history, size_t number, uint64_t now_ns, int status, const Kv__Reply *reply)
+{
+    struct history_call *call = &history->calls[number];
+
+    KV_ASSERT(!call->has_returned);
+    call->has_returned = true;
+    call->returned_ns = now_ns;
+    call->status = status;
+    if (reply) {
+        call->has_reply = true;
+        call->reply_id = reply->id;
+        call->revision = reply->revision;
+        call->reply = pack(history, &reply->base);
+    }
+}
+
+static uint64_t try_number(uint64_t wire_id)
+{
+    return (wire_id & ((UINT64_C(1) << HISTORY_ID_CLIENT_SHIFT) - 1)) >> HISTORY_ID_SLOT_BITS;
+}
+
+void history_try(struct history *history, unsigned client, uint64_t wire_id, size_t call)
+{
+    struct history_tries *tries = &history->tries[client];
+    uint64_t number = try_number(wire_id);
+
+    KV_ASSERT(wire_id >> HISTORY_ID_CLIENT_SHIFT == client);
+    if (number >= tries->capacity) {
+        size_t former = tries->capacity;
+
+        while (number >= tries->capacity) {
+            tries->capacity = tries->capacity ? tries->capacity * 2 : 256;
+        }
+        tries->all = realloc(tries->all, tries->capacity * sizeof *tries->all);
+        KV_ASSERT(tries->all);
+        memset(tries->all + former, 0, (tries->capacity - former) * sizeof *tries->all);
+    }
+    tries->all[number].call = (uint32_t)call + 1;
+    tries->n = number >= tries->n ? number + 1 : tries->n;
+}
+
+static struct history_try *find_try(struct history *history, uint64_t wire_id)
+{
+    uint64_t client = wire_id >> HISTORY_ID_CLIENT_SHIFT;
+    uint64_t number = try_number(wire_id);
+
+    if (client >= HISTORY_CLIENTS_MAX || number >= history->tries[client].n ||
+        history->tries[client].all[number].call == 0) {
+        return NULL;
+    }
+    return &history->tries[client].all[number];
+}
+
+struct history_call *history_find(struct history *history, uint64_t wire_id)
+{
+    const struct history_try *try = find_try(history, wire_id);
+
+    return try ? &history->calls[try->call - 1] : NULL;
+}
+
+void history_identify(struct history *history, uint64_t wire_id, uint64_t identity)
+{
+    struct history_try *try = find_try(history, wire_id);
+
+    if (try) {
+        try->identity = identity;
+    }
+}
+
+uint64_t history_identity(struct history *history, uint64_t wire_id)
+{
+    const struct history_try *try = find_try(history, wire_id);
+
+    return try ? try->identity : 0;
+}
+
+bool history_is_refused_unseen(const struct history_call *call)
+{
+    return call->cls == KV_COMMAND_READ && call->has_reply && call->revision == 0 &&
+           call->status != 0 && kv_status_retry(call->status) == KV_RETRY_NEVER;
+}
+
+void history_explain_refusals(struct history *history, const struct kv_machine_settings *settings)
+{
+    for (size_t i = 0; i < history->n_calls; i++) {
+        struct history_call *call = &history->calls[i];
+        Kv__Request *request;
+        struct kv_error error;
+
+        if (call->is_due || !history_is_refused_unseen(call)) {
+            continue;
+        }
+        request = kv__request__unpack(NULL, call->request.size, call->request.data);
+        KV_ASSERT(request);
+        /* One that libkv stamps is refused for the stamp, which it has not here. */
+        call->is_due = (call->status == KV_INVALID && call->is_stampable) ||
+                       kv_command_validate(request, settings, &error) == call->status;
+        kv__request__free_unpacked(request, NULL);
+    }
+}
+
+bool history_is_of_leader(const Kv__Request *request)
+{
+    return request->id == 0 && ((request->command_case == KV__REQUEST__COMMAND_CONFIG_SET &&
+                                 request->config_set->at_bootstrap) ||
+                                (request->command_case == KV__REQUEST__COMMAND_USER_SET &&
+                                 request->user_set->at_bootstrap) ||
+                                (request->command_case == KV__REQUEST__COMMAND_AUTH_SET &&
+                                 request->auth_set->at_bootstrap) ||
+                                request->command_case == KV__REQUEST__COMMAND_COMPACT ||
+                                request->command_case == KV__REQUEST__COMMAND_CACHE_USE ||
+                                request->command_case == KV__REQUEST__COMMAND_SESSION_PARK ||
+                                request->command_case == KV__REQUEST__COMMAND_SESSION_CANCEL);
+}
+
+const char *history_call_name(const struct history_call *call)
+{
+    Kv__Request *request = kv__request__unpack(NULL, call->request.size, call->request.data);
+    const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(
+        &kv__request__descriptor, request ? request->command_case : 0);
+
+    if (request) {
+        kv__request__free_unpacked(request, NULL);
+    }
+    return field ? field->name : "?";
+}

@@ -1,0 +1,176 @@
+#include "tests/sim/check/ranges.h"
+
+#include "common/assert.h"
+#include "common/reached.h"
+#include "server/machine/state/internal.h"
+#include "server/machine/store/bounds.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { DIGITS_BYTES = 24 };
+
+/* The keys of a range at a revision, ascending. */
+struct listing {
+    const struct kv_record **records;
+    size_t n;
+};
+
+static struct listing
+list(const struct kv_machine *machine, const Kv__KeyRange *range, int64_t revision)
+{
+    struct listing listing = {0};
+    struct kv_tree_cursor cursor;
+    struct kv_bounds bounds;
+
+    kv_bounds_of(range, &bounds);
+    kv_tree_seek(&machine->store.tree, bounds.start, &cursor);
+    for (const struct kv_record *newest;
+         (newest = kv_tree_cursor_get(&cursor)) &&
+         (!bounds.has_end || kv_slice_compare(kv_record_key(newest), bounds.end) < 0);
+         kv_tree_next(&cursor)) {
+        const struct kv_record *record = kv_record_at(newest, revision);
+
+        if (record) {
+            const struct kv_record **records =
+                realloc(listing.records, (listing.n + 1) * sizeof(struct kv_record *));
+
+            KV_ASSERT(records);
+            listing.records = records;
+            listing.records[listing.n++] = record;
+        }
+    }
+    return listing;
+}
+
+static struct kv_slice text_of(const struct kv_record *record, char digits[DIGITS_BYTES])
+{
+    if (record->type == KV_MACHINE_TYPE_COUNTER) {
+        const int64_t number = (int64_t)kv_get_u64(kv_record_value(record).data);
+
+        (void)snprintf(digits, DIGITS_BYTES, "%" PRId64, number);
+        return kv_slice_str(digits);
+    }
+    return record->type == KV_MACHINE_TYPE_STRING ? kv_record_value(record) : kv_slice_str("");
+}
+
+static bool is_before(const Kv__Range *range, const struct kv_record *a, const struct kv_record *b)
+{
+    char digits[2][DIGITS_BYTES];
+    int64_t sign;
+
+    switch (range->order_by) {
+    case KV__RANGE_ORDER__ORDER_VERSION:
+        sign = (int64_t)a->version - (int64_t)b->version;
+        break;
+    case KV__RANGE_ORDER__ORDER_CREATE:
+        sign = a->create_revision - b->create_revision;
+        break;
+    case KV__RANGE_ORDER__ORDER_MOD:
+        sign = a->mod_revision - b->mod_revision;
+        break;
+    default:
+        sign = kv_slice_compare(text_of(a, digits[0]), text_of(b, digits[1]));
+        break;
+    }
+    return sign == 0 ? kv_slice_compare(kv_record_key(a), kv_record_key(b)) < 0
+                     : (sign > 0) == (range->descending != 0);
+}
+
+static bool is_within(int64_t revision, int64_t min, int64_t max)
+{
+    return revision >= min && (max == 0 || revision <= max);
+}
+
+/* Returns the first record after `last` that passes the filters, or NULL. */
+static const struct kv_record *
+next_after(const struct listing *listing, const Kv__Range *range, const struct kv_record *last)
+{
+    const struct kv_record *next = NULL;
+
+    for (size_t i = 0; i < listing->n; i++) {
+        const struct kv_record *record = listing->records[i];
+
+        if (is_within(record->mod_revision, range->min_mod_revision, range->max_mod_revision) &&
+            is_within(
+                record->create_revision, range->min_create_revision, range->max_create_revision) &&
+            (!last || is_before(range, last, record)) &&
+            (!next || is_before(range, record, next))) {
+            next = record;
+        }
+    }
+    return next;
+}
+
+static bool
+is_in_order(const struct listing *listing, const Kv__Range *range, const Kv__RangeResult *result)
+{
+    const struct kv_record *last = NULL;
+
+    for (size_t i = 0; i < listing->n; i++) {
+        if (kv_slice_equal(kv_record_key(listing->records[i]), kv_slice_of_proto(range->cursor))) {
+            last = listing->records[i];
+        }
+    }
+    for (size_t i = 0; i < result->n_kvs; i++) {
+        last = next_after(listing, range, last);
+        if (!last || !kv_slice_equal(kv_record_key(last), kv_slice_of_proto(result->kvs[i]->key))) {
+            return false;
+        }
+    }
+    return (range->limit == 0 || result->n_kvs <= range->limit) &&
+           (next_after(listing, range, last) != NULL) == (result->more != 0);
+}
+
+static const char *
+judge_range(const struct kv_machine *machine, const Kv__Range *range, const Kv__RangeResult *result)
+{
+    const bool is_ordered = range->order_by != KV__RANGE_ORDER__ORDER_KEY && !range->count_only;
+    const char *objection = NULL;
+    struct listing listing;
+
+    if (!is_ordered && !range->with_total) {
+        return NULL;
+    }
+    listing = list(machine, range->range, result->revision);
+    if (range->with_total && listing.n > result->count &&
+        result->revision < machine->store.revision) {
+        KV_REACHED("total-of-the-past");
+    }
+    if (result->total != (range->with_total ? listing.n : 0)) {
+        objection = "its total is not the number of keys";
+    } else if (is_ordered && !is_in_order(&listing, range, result)) {
+        objection = "its keys are not the first in their order";
+    }
+    free(listing.records);
+    return objection;
+}
+
+static const char *judge_digest(const struct kv_machine *machine,
+                                const Kv__Digest *digest,
+                                const Kv__DigestResult *result)
+{
+    const struct listing listing = list(machine, digest->range, result->revision);
+    uint64_t hash = 0;
+
+    for (size_t i = 0; i < listing.n; i++) {
+        hash += kv_record_hash(listing.records[i]);
+    }
+    free(listing.records);
+    return result->keys == listing.n && result->hash == hash ? NULL : "it is not that of the keys";
+}
+
+const char *ranges_objection(const struct kv_machine *machine,
+                             const Kv__Request *request,
+                             const Kv__Reply *reply)
+{
+    switch (reply->result_case) {
+    case KV__REPLY__RESULT_RANGE:
+        return judge_range(machine, request->range, reply->range);
+    case KV__REPLY__RESULT_DIGEST:
+        return judge_digest(machine, request->digest, reply->digest);
+    default:
+        return NULL;
+    }
+}

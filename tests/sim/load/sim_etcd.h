@@ -1,0 +1,51 @@
+/* Clients of etcd's API, in the profile `etcd`. They run the real calls of
+ * server/api/etcd/services.
+ *
+ * A call runs at the client's end of a simulated connection, which stands for the rings between a
+ * network thread and the core. It ends without a clean-up when its node does. */
+#ifndef KV_TESTS_SIM_SIM_ETCD_H
+#define KV_TESTS_SIM_SIM_ETCD_H
+
+#include "server/api/etcd/services/watch.h"
+#include "server/net/calls/call.h"
+#include "tests/sim/world/sim.h"
+
+enum { SIM_RPC_COMMANDS_MAX = 32 };
+
+struct sim_rpc_command {
+    uint64_t id; /* 0: the place is free */
+    uint64_t tag;
+    size_t call; /* in the history; SIZE_MAX: a watch or a progress request */
+};
+
+/* One call after the other, on a connection of its own. */
+struct sim_rpc {
+    struct kv_etcd_call call; /* first, so that the host finds the rest */
+    struct sim *sim;
+    unsigned peer;     /* the client's number in events and in the history */
+    unsigned endpoint; /* its number among the client's */
+    uint64_t *last_id; /* of the client */
+    void (*on_response)(struct sim_rpc *rpc, const ProtobufCMessage *response);
+    void *arg;
+
+    bool has_call;
+    uint64_t conn; /* number; 0: none */
+    struct kv_arena scratch;
+    struct kv_etcd_context context;
+    struct kv_etcd_watch_cache cache;
+    struct sim_rpc_command commands[SIM_RPC_COMMANDS_MAX];
+};
+
+/* sim_etcd_host.c */
+void sim_rpc_init(struct sim_rpc *rpc);
+void sim_rpc_deinit(struct sim_rpc *rpc);
+/* Begins a call of the method with this path of the gateway. False: the node is down. */
+bool sim_rpc_begin(struct sim_rpc *rpc, const char *path, unsigned node);
+void sim_rpc_message(struct sim_rpc *rpc, const ProtobufCMessage *request);
+/* The client goes, and the call cleans up. */
+void sim_rpc_abort(struct sim_rpc *rpc);
+/* Drops the call if its node has ended. */
+void sim_rpc_check_node(struct sim_rpc *rpc);
+void sim_rpc_on_bytes(struct sim_rpc *rpc, const struct sim_event *event);
+
+#endif

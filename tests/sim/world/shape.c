@@ -1,0 +1,36 @@
+#include "tests/sim/world/shape.h"
+
+#include "server/machine/state/internal.h"
+
+enum { TREE_SLOTS = 8, RECLAIM_PIECES = 8, QUOTA_KEYS = 3 };
+
+void shape_machine(struct kv_machine *machine)
+{
+    struct kv_tree *const trees[] = {&machine->store.tree,
+                                     &machine->store.elements,
+                                     &machine->store.scores,
+                                     &machine->store.deadlines,
+                                     &machine->store.fields,
+                                     &machine->store.lease_keys,
+                                     &machine->leases.by_id,
+                                     &machine->topics.names,
+                                     &machine->topics.messages};
+
+    for (size_t i = 0; i < sizeof trees / sizeof trees[0]; i++) {
+        trees[i]->slots = TREE_SLOTS;
+    }
+    machine->reclaim_per_entry = RECLAIM_PIECES;
+}
+
+void shape_defragmentation(struct kv_machine *machine)
+{
+    machine->store.slabs.defrag.moves_all = true;
+}
+
+void shape_history(struct kv_machine *machine, size_t marks)
+{
+    if (marks > 0) {
+        machine->store.history.marks_max = marks;
+        machine->count_per_entry = QUOTA_KEYS;
+    }
+}

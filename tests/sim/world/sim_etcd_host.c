@@ -1,0 +1,341 @@
+/* The host of a simulated client's calls (sim_etcd.h). Their commands go into the history, so the
+ * oracle judges them as those of every other client. */
+#include "tests/sim/load/sim_etcd.h"
+
+#include "common/assert.h"
+#include "proto/frame.h"
+#include "server/net/decode.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { PROGRESS_MS = 700 };
+#define SCRATCH_BYTES_MAX (256 * KV_MIB)
+
+static void
+send_frame(struct sim_rpc *rpc, enum kv_frame_kind kind, const ProtobufCMessage *message)
+{
+    struct kv_buf buf;
+
+    kv_buf_init(&buf, KV_REQUEST_BYTES_MAX);
+    KV_ASSERT(kv_frame_append(&buf, kind, message, false) == 0);
+    sim_client_send(rpc->sim, sim_conn_of(rpc->sim, rpc->conn), kv_slice_of(buf.data, buf.size));
+    kv_buf_deinit(&buf);
+}
+
+/* ---------------------------------------------------------------- commands */
+
+static struct sim_rpc_command *find_command(struct sim_rpc *rpc, uint64_t id)
+{
+    size_t i = 0;
+
+    while (rpc->commands[i].id != id) {
+        KV_ASSERT(++i < SIM_RPC_COMMANDS_MAX);
+    }
+    return &rpc->commands[i];
+}
+
+/* The search for an order knows of a write only that it may make a revision. */
+static size_t record(struct sim_rpc *rpc, uint64_t id, Kv__Request request)
+{
+    struct sim *sim = rpc->sim;
+    Kv__Txn nothing = KV__TXN__INIT;
+    Kv__Request foreign = KV__REQUEST__INIT;
+    struct history_call *call;
+    size_t number;
+
+    request.deadline_ms = 0;
+    number = history_call(&sim->history, rpc->peer, sim->now_ns, &request, false);
+    history_try(&sim->history, rpc->peer, id, number);
+    call = &sim->history.calls[number];
+    foreign.command_case = KV__REQUEST__COMMAND_TXN;
+    foreign.txn = &nothing;
+    if (call->cls == KV_COMMAND_WRITE) {
+        KV_ASSERT(
+            kv_history_begin(
+                sim->recorded, rpc->peer + 1, (int64_t)sim->now_ns, &foreign, &call->recorded) ==
+            0);
+    }
+    sim->counts.commands++;
+    return number;
+}
+
+/* reply NULL: the node has ended. */
+static void record_end(struct sim_rpc *rpc, size_t number, const Kv__Reply *reply)
+{
+    struct sim *sim = rpc->sim;
+    const int status = reply ? -(int)reply->code : KV_OUTCOME_UNKNOWN;
+    Kv__Reply foreign = KV__REPLY__INIT;
+
+    if (number == SIZE_MAX) {
+        return;
+    }
+    history_return(&sim->history, number, sim->now_ns, status, reply);
+    if (reply && sim->history.calls[number].recorded != SIZE_MAX) {
+        foreign.code = reply->code;
+        foreign.revision = reply->revision;
+        KV_ASSERT(kv_history_end(sim->recorded,
+                                 sim->history.calls[number].recorded,
+                                 (int64_t)sim->now_ns,
+                                 0,
+                                 status,
+                                 &foreign) == 0);
+    }
+}
+
+static void send_command(struct sim_rpc *rpc, uint64_t tag, Kv__Request request, bool is_recorded)
+{
+    struct sim_rpc_command *command = find_command(rpc, 0);
+
+    command->id = (uint64_t)rpc->peer << HISTORY_ID_CLIENT_SHIFT | ++*rpc->last_id
+                                                                       << HISTORY_ID_SLOT_BITS;
+    command->tag = tag;
+    command->call = is_recorded ? record(rpc, command->id, request) : SIZE_MAX;
+    request.id = command->id;
+    send_frame(rpc, KV_FRAME_REQUEST, &request.base);
+}
+
+static void cancel_command(struct sim_rpc *rpc, const struct sim_rpc_command *command)
+{
+    Kv__Cancel cancel = KV__CANCEL__INIT;
+
+    if (command->id != 0 && command->call == SIZE_MAX) {
+        cancel.id = command->id;
+        send_frame(rpc, KV_FRAME_CANCEL, &cancel.base);
+    }
+}
+
+/* ---------------------------------------------------------------- the host */
+
+static void host_submit(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request)
+{
+    send_command(
+        (struct sim_rpc *)call, tag, *request, request->command_case != KV__REQUEST__COMMAND_WATCH);
+}
+
+/* sim_server.c recognises it by its command. */
+static void host_progress(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request)
+{
+    KV_ASSERT(request->command_case == KV__REQUEST__COMMAND_CONFIG_LIST);
+    send_command((struct sim_rpc *)call, tag, *request, false);
+}
+
+static void host_cancel(struct kv_etcd_call *call, uint64_t tag)
+{
+    struct sim_rpc *rpc = (struct sim_rpc *)call;
+
+    for (size_t i = 0; i < SIM_RPC_COMMANDS_MAX; i++) {
+        if (rpc->commands[i].tag == tag) {
+            cancel_command(rpc, &rpc->commands[i]);
+        }
+    }
+}
+
+static void host_send(struct kv_etcd_call *call, const ProtobufCMessage *response)
+{
+    struct sim_rpc *rpc = (struct sim_rpc *)call;
+
+    rpc->on_response(rpc, response);
+}
+
+static void
+host_send_packed(struct kv_etcd_call *call, struct kv_slice head, struct kv_shared *rest)
+{
+    ProtobufCMessage *response;
+    struct kv_buf buf;
+
+    kv_buf_init(&buf, SCRATCH_BYTES_MAX);
+    KV_ASSERT(kv_buf_append(&buf, head.data, head.size) == 0);
+    KV_ASSERT(!rest || kv_buf_append(&buf, rest->data, rest->size) == 0);
+    response = protobuf_c_message_unpack(call->method->response, NULL, buf.size, buf.data);
+    KV_ASSERT(response);
+    host_send(call, response);
+    protobuf_c_message_free_unpacked(response, NULL);
+    kv_buf_deinit(&buf);
+}
+
+static bool host_has_room(struct kv_etcd_call *call)
+{
+    (void)call;
+    return true;
+}
+
+static void host_end(struct kv_etcd_call *call, enum kv_grpc_code code, const char *text)
+{
+    struct sim_rpc *rpc = (struct sim_rpc *)call;
+
+    if (code != KV_GRPC_OK && rpc->sim->options.trace) {
+        sim_note(rpc->sim, 0, "etcd client %u %s: %s", rpc->peer, call->method->name, text);
+    }
+    for (size_t i = 0; i < SIM_RPC_COMMANDS_MAX; i++) {
+        cancel_command(rpc, &rpc->commands[i]);
+    }
+}
+
+static bool host_hold(struct kv_etcd_call *call, int64_t bytes)
+{
+    (void)call;
+    (void)bytes;
+    return true;
+}
+
+/* ---------------------------------------------------------------- life */
+
+static void close_call(struct sim_rpc *rpc)
+{
+    if (rpc->has_call) {
+        kv_etcd_call_deinit(&rpc->call);
+        rpc->has_call = false;
+    }
+}
+
+static void end_event(struct sim_rpc *rpc)
+{
+    kv_arena_reset(&rpc->scratch);
+    if (rpc->has_call && kv_etcd_call_is_done(&rpc->call)) {
+        close_call(rpc);
+    }
+}
+
+static void disconnect(struct sim_rpc *rpc)
+{
+    if (rpc->conn != 0) {
+        sim_client_send(rpc->sim, sim_conn_of(rpc->sim, rpc->conn), (struct kv_slice){0});
+    }
+    rpc->conn = 0;
+    for (size_t i = 0; i < SIM_RPC_COMMANDS_MAX; i++) {
+        if (rpc->commands[i].id != 0) {
+            record_end(rpc, rpc->commands[i].call, NULL);
+            rpc->commands[i].id = 0;
+        }
+    }
+    close_call(rpc);
+}
+
+void sim_rpc_init(struct sim_rpc *rpc)
+{
+    kv_arena_init(&rpc->scratch, SCRATCH_BYTES_MAX);
+    rpc->context = (struct kv_etcd_context){.revision = 1,
+                                            .machine_version = KV_MACHINE_VERSION,
+                                            .lease_ttl_min_ms = KV_LEASE_TTL_MIN_MS,
+                                            .lease_ttl_max_ms = KV_DEADLINE_DEFAULT_MS,
+                                            .progress_ms = PROGRESS_MS,
+                                            .watch_cache = &rpc->cache};
+}
+
+void sim_rpc_deinit(struct sim_rpc *rpc)
+{
+    close_call(rpc);
+    kv_etcd_watch_cache_clear(&rpc->cache);
+    kv_arena_deinit(&rpc->scratch);
+}
+
+void sim_rpc_check_node(struct sim_rpc *rpc)
+{
+    if (rpc->conn != 0 && !sim_conn_is_alive(rpc->sim, sim_conn_of(rpc->sim, rpc->conn))) {
+        disconnect(rpc);
+    }
+}
+
+bool sim_rpc_begin(struct sim_rpc *rpc, const char *path, unsigned node)
+{
+    static const struct kv_etcd_host host = {.submit = host_submit,
+                                             .cancel = host_cancel,
+                                             .progress = host_progress,
+                                             .send = host_send,
+                                             .send_packed = host_send_packed,
+                                             .has_room = host_has_room,
+                                             .end = host_end,
+                                             .hold = host_hold};
+    Kv__Hello hello = KV__HELLO__INIT;
+
+    KV_ASSERT(!rpc->has_call);
+    if (!rpc->sim->nodes[node].is_up) {
+        return false;
+    }
+    if (rpc->conn == 0 || sim_conn_of(rpc->sim, rpc->conn)->node != node) {
+        disconnect(rpc);
+        rpc->conn = sim_server_accept(rpc->sim, node, rpc->peer, rpc->endpoint)->number;
+        hello.protocol_version = KV_PROTOCOL_VERSION;
+        send_frame(rpc, KV_FRAME_HELLO, &hello.base);
+    }
+    kv_etcd_call_init(&rpc->call,
+                      kv_etcd_method_of_gateway(kv_slice_str(path)),
+                      &host,
+                      &rpc->context,
+                      &rpc->scratch);
+    rpc->has_call = true;
+    return true;
+}
+
+void sim_rpc_message(struct sim_rpc *rpc, const ProtobufCMessage *request)
+{
+    kv_etcd_call_message(&rpc->call, request);
+    end_event(rpc);
+}
+
+void sim_rpc_abort(struct sim_rpc *rpc)
+{
+    kv_etcd_call_abort(&rpc->call, KV_GRPC_CANCELED, "the client has gone");
+    end_event(rpc);
+}
+
+/* ---------------------------------------------------------------- answers */
+
+static void on_reply(struct sim_rpc *rpc, struct kv_slice body)
+{
+    Kv__Reply *reply = kv__reply__unpack(NULL, body.size, body.data);
+    struct sim_rpc_command *command = find_command(rpc, reply->id);
+
+    command->id = 0;
+    record_end(rpc, command->call, reply);
+    kv_etcd_call_reply(&rpc->call, command->tag, reply);
+    kv__reply__free_unpacked(reply, NULL);
+}
+
+static void on_item(struct sim_rpc *rpc, struct kv_slice body)
+{
+    Kv__StreamItem *item = kv__stream_item__unpack(NULL, body.size, body.data);
+    struct sim_rpc_command *command = find_command(rpc, item->id);
+
+    if (item->end) {
+        command->id = 0;
+        kv_etcd_call_item(&rpc->call, command->tag, item);
+    } else {
+        struct kv_shared *shared = kv_shared_new(body.size);
+
+        KV_ASSERT(shared);
+        memcpy(shared->data, body.data, body.size);
+        kv_etcd_call_shared(&rpc->call, command->tag, shared);
+        kv_shared_release(shared);
+        rpc->sim->counts.stream_items++;
+    }
+    kv__stream_item__free_unpacked(item, NULL);
+}
+
+void sim_rpc_on_bytes(struct sim_rpc *rpc, const struct sim_event *event)
+{
+    struct kv_slice rest = kv_slice_of(event->data, event->size);
+    struct kv_frame frame;
+    struct kv_error error;
+
+    if (rpc->conn != event->number) {
+        return;
+    }
+    if (event->size == 0) {
+        disconnect(rpc);
+    }
+    /* The simulated server sends whole frames. */
+    while (rest.size > 0) {
+        const int64_t size = kv_frame_peek(rest, KV_REPLY_FRAME_BYTES_MAX, &frame, &error);
+
+        KV_ASSERT(size > 0);
+        if (frame.kind == KV_FRAME_REPLY) {
+            on_reply(rpc, frame.body);
+        } else if (frame.kind == KV_FRAME_STREAM_ITEM) {
+            on_item(rpc, frame.body);
+        }
+        end_event(rpc);
+        rest = kv_slice_of(rest.data + size, rest.size - (size_t)size);
+    }
+}

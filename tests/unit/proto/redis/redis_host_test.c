@@ -1,0 +1,187 @@
+/* What clients of redis share: cursors, slow commands, the list of clients; and patterns. */
+#include "proto/redis/glob.h"
+#include "proto/redis/redis.h"
+#include "tests/support/c/net/redis_host.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+static int setup(void **state)
+{
+    struct kv_redis_host *host = malloc(sizeof *host);
+
+    redis_host_init(host);
+    *state = host;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    kv_redis_host_deinit(*state);
+    free(*state);
+    return 0;
+}
+
+static void assert_place(struct kv_redis_host *host, uint64_t number, const char *expected)
+{
+    struct kv_buf place;
+
+    kv_buf_init(&place, 100);
+    assert_int_equal(kv_redis_find_place(host, 0, number, &place), expected != NULL);
+    if (expected) {
+        assert_true(kv_slice_equal(kv_slice_of(place.data, place.size), kv_slice_str(expected)));
+    }
+    kv_buf_deinit(&place);
+}
+
+static void test_places(void **state)
+{
+    struct kv_redis_host *host = *state;
+    const uint64_t first = kv_redis_keep_place(host, 0, kv_slice_str("a"));
+    const uint64_t second = kv_redis_keep_place(host, 0, kv_slice_str("b"));
+
+    assert_true(first > 0 && first < 1ULL << 53);
+    assert_place(host, first, "a");
+    assert_place(host, second, "b");
+    assert_place(host, second + 1, NULL);
+    assert_place(host, first - 1, NULL);
+    /* Of another start of the process. */
+    assert_place(host, first ^ 1ULL << 50, NULL);
+    /* The oldest goes when there are too many. */
+    for (unsigned i = 0; i < KV_REDIS_PLACES_MAX - 1; i++) {
+        assert_true(kv_redis_keep_place(host, 0, kv_slice_str("c")) > 0);
+    }
+    assert_place(host, first, NULL);
+    assert_place(host, second, "b");
+}
+
+static void test_places_have_a_size(void **state)
+{
+    struct kv_redis_host *host = *state;
+    uint8_t *large = calloc(1, KV_REDIS_PLACE_BYTES_MAX / 2);
+    const uint64_t first = kv_redis_keep_place(host, 0, kv_slice_str("a"));
+
+    for (int i = 0; i < 3; i++) {
+        assert_true(kv_redis_keep_place(host, 0, kv_slice_of(large, KV_REDIS_PLACE_BYTES_MAX / 2)) >
+                    0);
+        assert_true(host->place_bytes <= KV_REDIS_PLACE_BYTES_MAX);
+    }
+    assert_place(host, first, NULL);
+    free(large);
+}
+
+static void test_slow_commands(void **state)
+{
+    struct kv_redis_host *host = *state;
+    struct kv_slice words[40];
+    struct kv_redis_client client = {.address = "1.2.3.4:5"};
+    struct kv_redis_call call = {.words = words, .n_words = 2};
+    char text[200];
+
+    memset(text, 'x', sizeof text);
+    words[0] = kv_slice_str("get");
+    words[1] = kv_slice_of(text, sizeof text);
+    kv_redis_note_time(host, &client, &call, 1000);
+    assert_int_equal(host->next_slow, 0);
+    kv_redis_note_time(host, &client, &call, KV_REDIS_SLOW_US * 1000);
+    assert_int_equal(host->next_slow, 1);
+    assert_int_equal(host->slow[0].duration_us, KV_REDIS_SLOW_US);
+    assert_string_equal(host->slow[0].address, "1.2.3.4:5");
+    assert_memory_equal(host->slow[0].words + 4, "get", 3);
+    assert_int_equal(kv_get_u32(host->slow[0].words + 7), 128 + strlen("... (72 more bytes)"));
+    /* Of many words the last one says how many more there were, as in redis. */
+    for (unsigned i = 0; i < 40; i++) {
+        words[i] = kv_slice_str("w");
+    }
+    call.n_words = 40;
+    kv_redis_note_time(host, &client, &call, KV_REDIS_SLOW_US * 1000);
+    assert_int_equal(host->slow[1].n_words, 32);
+    assert_memory_equal(host->slow[1].words + 31 * 5 + 4, "... (9 more arguments)", 22);
+    for (unsigned i = 0; i < 2 * KV_REDIS_SLOW_MAX; i++) {
+        kv_redis_note_time(host, &client, &call, KV_REDIS_SLOW_US * 1000);
+    }
+    assert_int_equal(host->next_slow - host->first_slow, KV_REDIS_SLOW_MAX);
+    host->slower_than_us = -1;
+    kv_redis_forget_slow(host);
+    kv_redis_note_time(host, &client, &call, UINT64_MAX);
+    assert_int_equal(host->next_slow, host->first_slow);
+}
+
+static bool matches(const char *pattern, const char *text)
+{
+    return kv_redis_glob(kv_slice_str(pattern), kv_slice_str(text));
+}
+
+/* Random patterns of up to 200 parts, with texts that they nearly match. */
+static void test_the_matcher_agrees_with_glob(void **state)
+{
+    static const char *const parts[] = {"a", "a", "?", "*", "[ab]", "[^b]", "\\a", "[a-b]", "**"};
+    static const char *const ends[] = {"", "b", "\\", "[a", "[", "[]", "*"};
+    static struct kv_redis_matcher matcher;
+    unsigned seed = 1, n_matches = 0;
+
+    (void)state;
+    for (unsigned round = 0; round < 2000; round++) {
+        const unsigned n_parts = (unsigned)rand_r(&seed) % (round % 2 ? 200 : 6);
+        char pattern[KV_REDIS_PATTERN_BYTES_MAX], text[256], *end = pattern;
+
+        for (unsigned i = 0; i < n_parts; i++) {
+            end = stpcpy(end, parts[rand_r(&seed) % (sizeof parts / sizeof parts[0])]);
+        }
+        stpcpy(end, ends[rand_r(&seed) % (sizeof ends / sizeof ends[0])]);
+        kv_redis_matcher_init(&matcher, kv_slice_str(pattern));
+        for (unsigned k = 0; k < 20; k++) {
+            const size_t size = (size_t)rand_r(&seed) % (n_parts + 4);
+
+            memset(text, 'a', size);
+            text[rand_r(&seed) % (size + 1)] = "ab\\"[k % 3];
+            text[size] = '\0';
+            assert_int_equal(kv_redis_matcher_accepts(&matcher, kv_slice_str(text)),
+                             matches(pattern, text));
+            n_matches += matches(pattern, text);
+        }
+    }
+    assert_in_range(n_matches, 2000, 38000);
+}
+
+static void test_glob(void **state)
+{
+    char pattern[201];
+
+    (void)state;
+    assert_true(matches("*", "") && matches("*", "abc") && matches("", ""));
+    assert_true(matches("a*c", "abc") && matches("a*c", "abcbc") && !matches("a*c", "abcb"));
+    assert_true(matches("h?llo", "hello") && !matches("h?llo", "hllo"));
+    assert_true(matches("h[ae]llo", "hallo") && !matches("h[ae]llo", "hillo"));
+    assert_true(matches("h[^e]llo", "hallo") && !matches("h[^e]llo", "hello"));
+    assert_true(matches("h[a-b]llo", "hbllo") && matches("h[b-a]llo", "hallo"));
+    assert_true(matches("\\*", "*") && !matches("\\*", "a") && matches("a\\", "a\\"));
+    assert_true(matches("[\\]]", "]") && matches("[ab", "b"));
+    assert_int_equal(kv_redis_glob_prefix(kv_slice_str("user:*")), 5);
+    assert_int_equal(kv_redis_glob_prefix(kv_slice_str("user")), 4);
+    /* No pattern takes more than the product of the sizes. */
+    for (size_t i = 0; i < 200; i += 2) {
+        memcpy(pattern + i, "*a", 2);
+    }
+    pattern[200] = '\0';
+    assert_false(matches(pattern,
+                         "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
+                         "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaab"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_places, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_places_have_a_size, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_slow_commands, setup, teardown),
+        cmocka_unit_test(test_glob),
+        cmocka_unit_test(test_the_matcher_agrees_with_glob),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

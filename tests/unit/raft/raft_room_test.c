@@ -1,0 +1,108 @@
+/* What a leader believes of the disks of its followers. It cuts history and refuses writes when
+ * they are short. The test plays the peers of node 1. */
+#include "tests/support/c/raft/replica_rig.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+static struct replica_rig rig;
+
+static int set_up(void **state)
+{
+    (void)state;
+    replica_rig_init(&rig, 3);
+    replica_rig_start(&rig);
+    replica_rig_settle(&rig);
+    replica_rig_lead(&rig);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    assert_int_equal(rig.n_fatal, 0);
+    replica_rig_deinit(&rig);
+    return 0;
+}
+
+static void both_report(enum kv_room room, raft_index last_log_index)
+{
+    struct raft_message message = {.type = RAFT_APPEND_ENTRIES_RESULT};
+
+    message.append_entries_result = (struct raft_append_entries_result){
+        .version = 2,
+        .term = raft_current_term(&rig.replica->raft),
+        .last_log_index = last_log_index,
+        .features = 1,
+        .capacity = (unsigned short)room,
+    };
+    replica_rig_receive(&rig, 2, &message);
+    replica_rig_receive(&rig, 3, &message);
+}
+
+/* A heartbeat of node 2. */
+static void hear_leader_of(raft_term term)
+{
+    const struct raft_append_entries append = {.term = term};
+
+    replica_rig_append(&rig, 2, &append, NULL, 0);
+    replica_rig_settle(&rig);
+}
+
+static void short_disks_count_until_they_have_room(void **state)
+{
+    (void)state;
+    both_report(KV_ROOM_SHORT, 1);
+    assert_false(kv_replica_has_room(rig.replica));
+    assert_true(kv_replica_can_write(rig.replica));
+    both_report(KV_ROOM_NONE, 1);
+    assert_false(kv_replica_can_write(rig.replica));
+    both_report(KV_ROOM_ENOUGH, 1);
+    assert_true(kv_replica_has_room(rig.replica));
+}
+
+static void the_answer_to_an_older_leader_reports_the_disk_as_it_is(void **state)
+{
+    const Kv__PeerMessage *answer;
+
+    (void)state;
+    replica_rig_forget(&rig);
+    hear_leader_of(raft_current_term(&rig.replica->raft) - 1);
+    answer = replica_rig_sent(&rig, 2, KV__PEER_MESSAGE__BODY_APPEND_ENTRIES_RESULT);
+    assert_non_null(answer);
+    assert_int_equal(answer->append_entries_result->features, 1);
+    assert_int_equal(answer->append_entries_result->capacity, KV_ROOM_ENOUGH);
+}
+
+static void that_answer_of_an_older_release_is_no_full_disk(void **state)
+{
+    (void)state;
+    both_report(KV_ROOM_NONE, 0);
+    assert_true(kv_replica_has_room(rig.replica));
+}
+
+static void a_report_ends_with_its_term(void **state)
+{
+    (void)state;
+    both_report(KV_ROOM_SHORT, 1);
+    hear_leader_of(raft_current_term(&rig.replica->raft) + 1);
+    replica_rig_lead(&rig);
+    assert_true(kv_replica_has_room(rig.replica));
+}
+
+int main(void)
+{
+#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        CASE(short_disks_count_until_they_have_room),
+        CASE(the_answer_to_an_older_leader_reports_the_disk_as_it_is),
+        CASE(that_answer_of_an_older_release_is_no_full_disk),
+        CASE(a_report_ends_with_its_term),
+    };
+#undef CASE
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
