@@ -455,7 +455,7 @@
 /* To decode the payloads of one EXEC: twice what the largest write of plain elements takes. */
 #define KV_RDB_EXEC_STEPS_MAX (8 * (uint64_t)KV_REQUEST_BYTES_MAX)
 
-/* --- kvctl import from redis and etcd (docs/guide/moving.md) --- */
+/* --- kvctl import from redis and etcd (docs/guide/migration.md) --- */
 #define KV_MOVE_PIECE_ELEMENTS 2048u            /* of one write: about 1 ms of the core */
 #define KV_MOVE_PIECE_BYTES (256 * KV_KIB)      /* of one write; its last element may exceed it */
 #define KV_MOVE_ROUND_BYTES_MAX (1024 * KV_MIB) /* of the writes of a round, as structs */

@@ -126,7 +126,7 @@ static void tell_loop(const char *directory, const struct kv_deaths *deaths)
         "crash_loop",
         "entry=%" PRIu64 " command=%" PRIu32 " deaths=%" PRIu32
         " advice=\"this node dies while it applies this entry. First give it more memory, which "
-        "loses nothing (docs/operations/problems.md, A node dies at each start). Only if no node "
+        "loses nothing (docs/operations/troubleshooting.md, A node dies at each start). Only if no node "
         "can apply the entry, %s\"",
         deaths->entry,
         deaths->command,

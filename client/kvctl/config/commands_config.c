@@ -57,7 +57,7 @@ static const struct kvctl_command commands[] = {
      "--from-etcd copy all keys of a server, and overwrite keys of the same name. The same "
      "command\nagain writes only what differs, and deletes the imported keys that the source no "
      "longer has. A key that the\ncluster cannot hold is named, and the exit code is 4. See "
-     "docs/guide/moving.md.",
+     "docs/guide/migration.md.",
      .example = "kvctl import config.yaml --prefix config/ --delete-missing --diff",
      .run = kvctl_run_import},
     {.name = "edit",

@@ -1,4 +1,4 @@
-/* Inside kvctl: import from redis, from an RDB file and from etcd (docs/guide/moving.md).
+/* Inside kvctl: import from redis, from an RDB file and from etcd (docs/guide/migration.md).
  *
  * A source reads keys and gives them to the target (move_target.c), which writes them in rounds.
  * An import keeps its first error, and after it the functions do nothing. */

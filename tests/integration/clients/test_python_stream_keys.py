@@ -17,7 +17,7 @@ from pythoncase import PROJECT, kvd
 from kvd import XId, scan
 from kvd import kv_pb2 as pb
 
-PAGE = (ROOT / "docs" / "guide" / "stream-keys.md").read_text()
+PAGE = (ROOT / "docs" / "guide" / "streams.md").read_text()
 LAST = XId(2**64 - 1, 2**64 - 1)
 
 

@@ -565,8 +565,8 @@ def test_edit_changed_meanwhile(types, tmp_path):
 
 
 def test_guide(cluster, tmp_path):
-    """docs/guide/configuration.md as it stands: each block runs, and the last lines are what the keys say."""
-    page = (ROOT / "docs" / "guide" / "configuration.md").read_text()
+    """docs/guide/service-configuration.md as it stands: each block runs, and the last lines are what the keys say."""
+    page = (ROOT / "docs" / "guide" / "service-configuration.md").read_text()
     blocks = re.findall(r"^```sh\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
     result = subprocess.run(["bash", "-ec", "\n".join(blocks)], cwd=tmp_path, capture_output=True, text=True, timeout=60,
                             env={**os.environ, "KVCTL_ENDPOINTS": cluster.endpoints(), "KVCTL_HISTORY": "",

@@ -26,7 +26,7 @@ def endpoints(tmp_path_factory):
 BLOCK = re.compile(r"^( *)```sh\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 
 
-@pytest.mark.parametrize("page, said", [("streams.md", "put config/theme=dark"), ("coordination.md", "one at a time")])
+@pytest.mark.parametrize("page, said", [("watches.md", "put config/theme=dark"), ("coordination.md", "one at a time")])
 def test_guide_as_it_stands(tmp_path, page, said):
     blocks = [block for _, block in BLOCK.findall((ROOT / "docs" / "guide" / page).read_text())]
     assert len(blocks) >= 4
