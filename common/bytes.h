@@ -17,6 +17,11 @@ struct kv_slice {
 
 struct kv_slice kv_slice_of(const void *data, size_t size);
 struct kv_slice kv_slice_str(const char *string);
+/* Returns the slice without its first `size` bytes, which it has. */
+static inline struct kv_slice kv_slice_after(struct kv_slice slice, size_t size)
+{
+    return (struct kv_slice){slice.data + size, slice.size - size};
+}
 /* memcmp order, the shorter first when one is a prefix of the other. */
 int kv_slice_compare(struct kv_slice a, struct kv_slice b);
 bool kv_slice_equal(struct kv_slice a, struct kv_slice b);
@@ -32,6 +37,11 @@ struct kv_buf {
 
 void kv_buf_init(struct kv_buf *buf, size_t max_size);
 void kv_buf_deinit(struct kv_buf *buf);
+/* Borrows the content until the buffer changes. */
+static inline struct kv_slice kv_buf_slice(const struct kv_buf *buf)
+{
+    return (struct kv_slice){buf->data, buf->size};
+}
 /* Keeps the memory. */
 void kv_buf_clear(struct kv_buf *buf);
 /* Frees the memory of an empty buffer, if it has more than keep_bytes. Returns what it still has.
@@ -89,9 +99,25 @@ static inline uint64_t kv_get_u64(const uint8_t *p)
     return (uint64_t)kv_get_u32(p) | (uint64_t)kv_get_u32(p + 4) << 32;
 }
 /* Big endian: the bytes are in the order of the numbers. */
+static inline void kv_put_u16_be(uint8_t *p, uint16_t v)
+{
+    kv_put_u16(p, __builtin_bswap16(v));
+}
+static inline void kv_put_u32_be(uint8_t *p, uint32_t v)
+{
+    kv_put_u32(p, __builtin_bswap32(v));
+}
 static inline void kv_put_u64_be(uint8_t *p, uint64_t v)
 {
     kv_put_u64(p, __builtin_bswap64(v));
+}
+static inline uint16_t kv_get_u16_be(const uint8_t *p)
+{
+    return __builtin_bswap16(kv_get_u16(p));
+}
+static inline uint32_t kv_get_u32_be(const uint8_t *p)
+{
+    return __builtin_bswap32(kv_get_u32(p));
 }
 static inline uint64_t kv_get_u64_be(const uint8_t *p)
 {

@@ -2,6 +2,7 @@
 #ifndef KV_CLIENT_BLOCKING_H
 #define KV_CLIENT_BLOCKING_H
 
+#include "client/lib/bytes.h"
 #include "proto/kv.pb-c.h"
 
 #include <kv/async.h>
@@ -18,7 +19,6 @@ int kv_put_to_proto(const struct kv_put_options *options,
                     struct kv_error *ret_error) KV_MUST_CHECK;
 /* Borrows. */
 struct kv_pair kv_pair_of_proto(const Kv__KeyValue *kv, int64_t revision);
-ProtobufCBinaryData kv_bytes_to_proto(struct kv_bytes bytes);
 /* A reply of code OK without the result that its request has: KV_INTERNAL. */
 int kv_missing_result(struct kv_error *ret_error);
 

@@ -14,11 +14,6 @@ struct kv_bytes kv_bytes_str(const char *string)
     return (struct kv_bytes){string, strlen(string)};
 }
 
-ProtobufCBinaryData kv_bytes_to_proto(struct kv_bytes bytes)
-{
-    return (ProtobufCBinaryData){.len = bytes.size, .data = (uint8_t *)bytes.data};
-}
-
 struct kv_pair kv_pair_of_proto(const Kv__KeyValue *kv, int64_t revision)
 {
     return (struct kv_pair){

@@ -2,8 +2,8 @@
 #ifndef KV_MACHINE_BOUNDS_H
 #define KV_MACHINE_BOUNDS_H
 
-#include "common/bytes.h"
 #include "common/limits.h"
+#include "proto/bytes.h"
 #include "proto/kv.pb-c.h"
 
 struct kv_bounds {
@@ -17,15 +17,5 @@ struct kv_bounds {
 void kv_bounds_of(const Kv__KeyRange *range, struct kv_bounds *ret_bounds);
 /* Gives the bounds of all names that begin with the prefix, which it borrows. */
 void kv_bounds_of_prefix(struct kv_slice prefix, struct kv_bounds *ret_bounds);
-
-static inline struct kv_slice kv_slice_of_proto(ProtobufCBinaryData data)
-{
-    return (struct kv_slice){data.data, data.len};
-}
-
-static inline ProtobufCBinaryData kv_proto_of_slice(struct kv_slice slice)
-{
-    return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
 
 #endif

@@ -129,6 +129,20 @@ static void room_is_prepared_in_parts_behind_the_content(void **state)
     kv_buf_deinit(&buf);
 }
 
+static void big_endian_integers_begin_with_the_highest_byte(void **state)
+{
+    uint8_t bytes[14];
+
+    (void)state;
+    kv_put_u16_be(bytes, 0x8102);
+    kv_put_u32_be(bytes + 2, 0x83040506);
+    kv_put_u64_be(bytes + 6, 0x8708090a0b0c0d0e);
+    assert_memory_equal(bytes, "\x81\2\x83\4\5\6\x87\10\11\12\13\14\15\16", sizeof bytes);
+    assert_int_equal(kv_get_u16_be(bytes), 0x8102);
+    assert_int_equal(kv_get_u32_be(bytes + 2), 0x83040506);
+    assert_int_equal(kv_get_u64_be(bytes + 6), 0x8708090a0b0c0d0e);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -138,6 +152,7 @@ int main(void)
         cmocka_unit_test(room_is_prepared_in_parts_behind_the_content),
         cmocka_unit_test(what_is_consumed_goes_from_the_front),
         cmocka_unit_test(integers_are_little_endian),
+        cmocka_unit_test(big_endian_integers_begin_with_the_highest_byte),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
