@@ -26,9 +26,12 @@ def endpoints(tmp_path_factory):
 BLOCK = re.compile(r"^( *)```sh\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 
 
-@pytest.mark.parametrize("page, said", [("watches.md", "put config/theme=dark"), ("coordination.md", "one at a time")])
-def test_guide_as_it_stands(tmp_path, page, said):
-    blocks = [block for _, block in BLOCK.findall((ROOT / "docs" / "guide" / page).read_text())]
+@pytest.mark.parametrize("pages, said", [
+    (["expiry-and-leases.md", "watches.md", "pubsub.md"], "put config/theme=dark"),
+    (["coordination.md"], "one at a time")])
+def test_guide_as_it_stands(tmp_path, pages, said):
+    blocks = [block for page in pages
+              for _, block in BLOCK.findall((ROOT / "docs" / "guide" / page).read_text())]
     assert len(blocks) >= 4
     with Kvd(tmp_path) as server:
         environment = {**os.environ, "KVCTL_ENDPOINTS": f"{HOST}:{server.client_port}",
