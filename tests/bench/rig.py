@@ -1,9 +1,10 @@
 """What the benchmarks share: processes of kvd and of its peers on loopback, and their load.
 
-etcd, redis and valkey are Debian 13's. Their packages are unpacked once into build/peers, and the
-programs run with the libraries of that release.
+etcd, Redis and Valkey are Debian 13's. Their packages are unpacked once into build/peers, and the
+programs run with the libraries of that release. Memcached is the host's.
 """
 
+import getpass
 import http.client
 import importlib
 import json
@@ -49,7 +50,9 @@ def version_of(*command):
 
 
 def peer_version(name):
-    """Returns name and version of etcd, redis or valkey."""
+    """Returns name and version of etcd, redis, valkey or memcached."""
+    if name == "memcached":
+        return version_of("memcached", "-V")
     text = version_of(*peer_command(name if name == "etcd" else f"{name}-server"), "--version")
     return name + " " + re.search(r"\d+\.\d+\.\d+", text)[0]
 
@@ -57,6 +60,13 @@ def peer_version(name):
 def describe_machine():
     memory_kib = int(re.search(r"MemTotal:\s+(\d+)", pathlib.Path("/proc/meminfo").read_text())[1])
     return f"{os.cpu_count()} cores, {memory_kib / 1048576:.0f} GiB, Linux {platform.release()}"
+
+
+def write_section(marker, lines):
+    """Replaces the text between the two comments of the page that have this name."""
+    PAGE.write_text(re.sub(rf"(<!-- {marker} -->\n).*?(<!-- end {marker} -->)",
+                           lambda found: found[1] + "\n".join(lines) + "\n" + found[2],
+                           PAGE.read_text(), flags=re.S))
 
 
 def free_ports(count):
@@ -111,9 +121,9 @@ def build_program(build, directory, source):
     return program
 
 
-def fill(system, keys, operation="put", prefix="m"):
+def fill(system, keys, operation="put", prefix="m", *options):
     system.load("--sequential", f"--op={operation}", f"--keys={keys}", f"--count={keys}",
-                "--connections=16", "--pipeline=64", f"--prefix={prefix}")
+                "--connections=16", "--pipeline=64", f"--prefix={prefix}", *options)
 
 
 class System:
@@ -227,6 +237,34 @@ class Kvd(System):
         """Returns a histogram as (bound, count of all up to it), ascending."""
         found = re.findall(rf'^{name}_bucket{{le="([^"]+)"}} (\d+)', self.metrics(), flags=re.M)
         return sorted((float(bound), int(count)) for bound, count in found)
+
+
+class KvdAsMemcached(Kvd):
+    """Its load speaks Memcached's text protocol to the leader."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.target = "memcached"
+
+    def endpoints(self):
+        return f"{HOST}:{self.client[self.leader()]}"
+
+
+class Memcached(System):
+    """One server with a thread for each core but one, and four at most."""
+
+    def __init__(self, directory, bench):
+        super().__init__("memcached", directory, bench)
+        self.port = free_ports(1)[0]
+        threads = min(4, max(1, len(os.sched_getaffinity(0)) - 1))
+        self.commands = [["memcached", "-l", HOST, "-p", str(self.port), "-m", "1024",
+                          "-t", str(threads), "-u", getpass.getuser()]]
+
+    def endpoints(self):
+        return f"{HOST}:{self.port}"
+
+    def serves(self):
+        return accepts(self.port)
 
 
 class Etcd(System):

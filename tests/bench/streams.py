@@ -29,10 +29,9 @@ class Measured:
             system.start()
         return started
 
-    def row(self, what, found, text, goal="", met=None):
+    def row(self, what, found, text):
         """found: figures by system; text: how one is written."""
-        verdict = goal if met is None else f"{goal}: {'met' if met else 'missed'}"
-        self.rows.append({"what": what, "goal": verdict,
+        self.rows.append({"what": what,
                           **{name: text(found[name]) if name in found else "-" for name in ("kvd", "etcd")}})
         self.raw[what] = found
         print(self.rows[-1], flush=True)
@@ -78,19 +77,16 @@ def fan_out(measured):
             raise SystemExit(f"events are missing: {found}")
         return found
 
-    for connections, rate, goal_ms in ((10, 100, 2), (100, 100, 2), (1000, 100, 4), (100, 500, 2)):
+    for connections, rate in ((10, 100), (100, 100), (1000, 100), (100, 500)):
         found = measure("after_commit_p50_us", f"--rate={rate}", "--pipeline=256", f"--connections={connections}")
-        kvd, etcd = (found[name]["after_commit_p50_us"] for name in ("kvd", "etcd"))
         measured.row(f"1000 watchers of one key on {connections} connections, {rate} puts/s: the last receives it (p50 / p99)",
-                     found, milliseconds, f"{goal_ms} ms ({etcd / kvd:.1f}x sooner)", kvd <= goal_ms * 1000)
+                     found, milliseconds)
     # With 1,000 such puts, the writes to etcd fail.
     for deep in (64, 256):
         found = measure("events_rate", "--connections=100", f"--pipeline={deep}")
-        kvd, etcd = (found[name]["events_rate"] for name in ("kvd", "etcd"))
         measured.row(f"the same on 100 connections, {deep} puts not yet received by all: events delivered", found,
                      lambda figure: f"{figure['events_rate'] / 1e6:.2f} M/s (kvbench: {figure['cpu']:.2f} of a core), the last receives it "
-                                    f"{figure['p50_us'] / 1000:.1f} ms after sending (p50)",
-                     f"4 M/s, 3x ({kvd / etcd:.1f}x)", kvd >= 4e6 and kvd >= 3 * etcd)
+                                    f"{figure['p50_us'] / 1000:.1f} ms after sending (p50)")
 
 
 def idle(measured):
@@ -117,12 +113,10 @@ def idle(measured):
         found[system.name] = {"bytes": bytes_more, "opened_s": opened, "without": without, "with": with_watchers,
                               "ratio": statistics.median(with_watchers) / statistics.median(without)}
         system.stop()
-    kvd = found["kvd"]
     measured.row("100,000 idle watchers of single keys: memory of their node; opened after", found,
-                 lambda f: f"{f['bytes'] / 1e6:.0f} MB; {f['opened_s']:.2f} s", "100 MB", kvd["bytes"] <= 100e6)
-    measured.row("puts (16 connections, 16 deep) without them; with them", found,
-                 lambda f: f"{statistics.median(f['without']):,.0f}/s; {statistics.median(f['with']):,.0f}/s "
-                           f"({f['ratio'] * 100:.0f} %)", "90 %", kvd["ratio"] >= 0.9)
+                 lambda f: f"{f['bytes'] / 1e6:.0f} MB; {f['opened_s']:.2f} s")
+    measured.row("rate of puts (16 connections, 16 deep) with them, of the rate without", found,
+                 lambda f: f"{f['ratio'] * 100:.0f} %")
 
 
 def catch_up(measured):
@@ -140,13 +134,11 @@ def catch_up(measured):
         caught = watcher.end()
         found[system.name] = {**caught, "p99_us": [before["p99_us"], during["p99_us"]]}
         system.stop()
-    kvd = found["kvd"]
-    ratio = kvd["p99_us"][1] / kvd["p99_us"][0]
     measured.row("one watcher 1,000,000 events behind (etcd: 50,000) catches up", found,
-                 lambda f: f"{f['rate']:,.0f}/s (kvbench: {f['cpu']:.2f} of a core)", "500,000/s", kvd["rate"] >= 500000)
+                 lambda f: f"{f['rate']:,.0f}/s (kvbench: {f['cpu']:.2f} of a core)")
     measured.row("2,000 puts/s of others, p99 before; meanwhile", found,
                  lambda f: f"{f['p99_us'][0] / 1000:.1f} ms; {f['p99_us'][1] / 1000:.1f} ms "
-                           f"({f['p99_us'][1] / f['p99_us'][0]:.1f}x)", "1.5x", ratio <= 1.5)
+                           f"({f['p99_us'][1] / f['p99_us'][0]:.1f}x)")
 
 
 def leases(measured):
@@ -170,8 +162,7 @@ def leases(measured):
             raise SystemExit(f"not all leases were kept alive: {alive} are left, {found}")
     system.stop()
     measured.row("100,000 leases renewed every 5 s, 4,000 by one call: part of a core on the leader", {"kvd": found[4000]},
-                 lambda f: f"{f['leader_cores'] * 100:.1f} %; granted {f['granted']:,.0f}/s", "10 %",
-                 found[4000]["leader_cores"] <= 0.1)
+                 lambda f: f"{f['leader_cores'] * 100:.1f} %; granted {f['granted']:,.0f}/s")
     measured.row("the same, a call for each (20,000 calls/s)", {"kvd": found[1]}, lambda f: f"{f['leader_cores'] * 100:.1f} %")
 
 
@@ -198,10 +189,9 @@ def expiry(measured):
     found = {"kvd": {"before_us": before["p99_us"], "p99_us": during["worst_second_p99_us"], "max_us": during["max_us"],
                      "lateness": late, "last_s": took}}
     measured.row("2,000 puts/s while 1,000,000 keys expire in the same second: p99 before; of the worst second", found,
-                 lambda f: f"{f['before_us'] / 1000:.1f} ms; {f['p99_us'] / 1000:.1f} ms (longest {f['max_us'] / 1000:.1f} ms)",
-                 "10 ms", during["worst_second_p99_us"] <= 10000)
+                 lambda f: f"{f['before_us'] / 1000:.1f} ms; {f['p99_us'] / 1000:.1f} ms (longest {f['max_us'] / 1000:.1f} ms)")
     measured.row("how late those expire, p99; the last is gone after", found,
-                 lambda f: f"{at_most(quantile(late, 0.99))}; {took:.1f} s", "the last after 2 s", took <= 2)
+                 lambda f: f"{at_most(quantile(late, 0.99))}; {took:.1f} s")
 
 
 def steady_expiry(measured):
@@ -213,7 +203,7 @@ def steady_expiry(measured):
     system.stop()
     p99 = quantile(late, 0.99)
     measured.row("20,000 puts/s with a ttl of 2 s, so that as many keys expire: how late, p99; p99 of the puts",
-                 {"kvd": {**load, "lateness": late}}, lambda f: f"{at_most(p99)}; {f['p99_us'] / 1000:.1f} ms", "100 ms", p99 <= 0.1)
+                 {"kvd": {**load, "lateness": late}}, lambda f: f"{at_most(p99)}; {f['p99_us'] / 1000:.1f} ms")
 
 
 def at_most(bound):
@@ -237,7 +227,7 @@ def topics(measured):
     measured.row("publish 20,000 messages/s to 100 subscribers on 10 connections: delivered, the last receives it (p50 / p99)",
                  {"kvd": found},
                  lambda f: f"{f['rate']:,.0f} messages/s, {f['events_rate'] / 1e6:.2f} M/s, {f['p50_us'] / 1000:.2f} / "
-                           f"{f['p99_us'] / 1000:.2f} ms after sending", "20,000/s", found["rate"] >= 19800)
+                           f"{f['p99_us'] / 1000:.2f} ms after sending")
 
 
 def sessions(measured):
@@ -249,8 +239,8 @@ def sessions(measured):
             plain.append(system.load("--op=put", *measured.options.span, *options)["rate"])
             stamped.append(system.load("--op=put", "--session", *measured.options.span, *options)["rate"])
         a, b = statistics.median(plain), statistics.median(stamped)
-        measured.row(f"put 256 B, {what}: plain; exactly once (in a session)", {"kvd": {"plain": plain, "session": stamped}},
-                     lambda f, a=a, b=b: f"{a:,.0f}/s; {b:,.0f}/s ({b / a * 100:.0f} %)")
+        measured.row(f"put 256 B, {what}: rate in a session (exactly once), of the plain rate", {"kvd": {"plain": plain, "session": stamped}},
+                     lambda f, a=a, b=b: f"{b / a * 100:.0f} %")
     system.stop()
 
 
@@ -273,5 +263,5 @@ def measure(lab, last):
 
 def show(part):
     rows = [row for name in GROUPS if name in part["groups"] for row in part["groups"][name]["rows"]]
-    return ["| what | kvd | etcd | goal |", "|---|---|---|---|",
-            *(f"| {row['what']} | {row['kvd']} | {row['etcd']} | {row['goal']} |" for row in rows)]
+    return ["| load | kvd | etcd |", "|---|---|---|",
+            *(f"| {row['what']} | {row['kvd']} | {row['etcd']} |" for row in rows)]
