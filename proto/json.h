@@ -7,7 +7,7 @@
 #ifndef KV_PROTO_JSON_H
 #define KV_PROTO_JSON_H
 
-#include "common/text/base64.h"
+#include "common/text/json_write.h"
 
 #include <protobuf-c/protobuf-c.h>
 
@@ -19,21 +19,16 @@ struct kv_json_style {
     size_t (*list_max)(const ProtobufCMessage *message);
 };
 
-/* The functions append to `to`, and do nothing after the first failure. */
-struct kv_json_writer {
-    struct kv_buf *to;
-    const struct kv_json_style *style; /* for messages */
-    int status;                        /* KV_TOO_LARGE, KV_NO_MEMORY: of `to` */
-};
+/* Recurses as deep as the message is: the caller passes only messages that kvd has built. The
+ * writer has a buffer. */
+void kv_json_put_message(struct kv_json_writer *writer,
+                         const char *name,
+                         const ProtobufCMessage *message,
+                         const struct kv_json_style *style);
 
-/* Appends the text as it is. */
-void kv_json_add(struct kv_json_writer *writer, const char *text);
-/* The same for a formatted text of less than 128 bytes. */
-void kv_json_add_format(struct kv_json_writer *writer, const char *format, ...) KV_PRINTF(2, 3);
-/* Appends a string in quotes. A text may quote a key, so the characters of markup are escaped, too.
- * A byte that is not UTF-8 becomes U+FFFD. Takes NULL. */
-void kv_json_add_string(struct kv_json_writer *writer, const char *text);
-/* Recurses as deep as the message is: the caller passes only messages that kvd has built. */
-void kv_json_add_message(struct kv_json_writer *writer, const ProtobufCMessage *message);
+/* For JSON that is written by hand, outside of any object of the writer. */
+#define kv_json_add(writer, text) kv_json_put_raw(writer, NULL, kv_slice_str(text))
+#define kv_json_add_format(writer, ...) kv_json_put_format(writer, NULL, __VA_ARGS__)
+#define kv_json_add_string(writer, text) kv_json_put_string(writer, NULL, text)
 
 #endif

@@ -116,12 +116,12 @@ static int save(const struct kv_left_out_command *command,
 {
     static const struct kv_json_style style = {.omits_defaults = true};
     struct kv_buf text;
-    struct kv_json_writer writer = {.to = &text, .style = &style};
+    struct kv_json_writer writer = {.to = &text};
     int status;
 
     kv_buf_init(&text, JSON_BYTES_MAX);
-    kv_json_add_message(&writer, &command->request->base);
-    kv_json_add(&writer, "\n");
+    kv_json_put_message(&writer, NULL, &command->request->base, &style);
+    kv_json_end_line(&writer);
     status = writer.status == 0
                  ? kv_meta_write_file(disk, name, text.data, text.size, ret_error)
                  : kv_error_set(ret_error, KV_NO_MEMORY, "no memory to write %s", name);

@@ -1,5 +1,6 @@
 #include "server/api/admin/pages.h"
 
+#include "common/text/json_write.h"
 #include "proto/gates.h"
 
 #include <inttypes.h>
@@ -672,84 +673,63 @@ int kv_page_metrics(struct kv_buf *page,
 
 /* ---------------------------------------------------------------- status */
 
-/* A string in quotes as JSON has it. */
-static void add_string(struct kv_buf *page, int *status, const char *name, const char *text)
-{
-    add(page, status, "\"%s\":\"", name);
-    for (; *text; text++) {
-        unsigned char c = (unsigned char)*text;
-
-        if (c == '"' || c == '\\') {
-            add(page, status, "\\%c", c);
-        } else if (c < 0x20 || c >= 0x7f) {
-            add(page, status, "\\u%04x", c);
-        } else {
-            add(page, status, "%c", c);
-        }
-    }
-    add(page, status, "\",");
-}
-
-static void add_number(struct kv_buf *page, int *status, const char *name, uint64_t value)
-{
-    add(page, status, "\"%s\":%" PRIu64 ",", name, value);
-}
-
 int kv_page_status(struct kv_buf *page,
                    const struct kv_node_status *status,
                    const struct kv_stats_total *stats,
                    const char *version)
 {
-    int ret = 0;
+    struct kv_json_writer writer = {.to = page, .escapes = KV_JSON_BYTEWISE};
 
-    add(page, &ret, "{");
-    add_string(page, &ret, "version", version);
+    kv_json_begin_object(&writer, NULL);
+    kv_json_put_string(&writer, "version", version);
     /* Readers of JSON keep 53 bits of a number. */
-    add(page, &ret, "\"cluster_id\":\"%" PRIu64 "\",", status->cluster_id);
-    add_number(page, &ret, "node_id", status->node_id);
-    add_string(page, &ret, "role", status->role);
-    add_string(page, &ret, "state", status->state);
-    add_string(page, &ret, "waits_for", status->waits_for);
-    add_number(page, &ret, "machine_version", KV_MACHINE_VERSION);
-    add_number(page, &ret, "active_machine_version", status->machine_version);
-    add_string(page, &ret, "upgrade_waits", status->upgrade_waits);
-    add(page, &ret, "\"serving\":%s,", status->serving ? "true" : "false");
-    add_number(page, &ret, "leader_id", status->leader_id);
-    add_string(page, &ret, "leader_address", status->leader_address);
-    add_number(page, &ret, "term", status->term);
-    add_number(page, &ret, "commit_index", status->commit_index);
-    add_number(page, &ret, "applied_index", status->applied_index);
-    add_number(page, &ret, "last_index", status->last_index);
-    add_number(page, &ret, "revision", (uint64_t)status->revision);
-    add_number(page, &ret, "oldest_revision", (uint64_t)status->oldest_revision);
-    add_number(page, &ret, "cluster_time_ms", (uint64_t)status->cluster_time_ms);
-    add_number(page, &ret, "keys", status->keys);
-    add_number(page, &ret, "data_bytes", status->data_bytes);
-    add_number(page, &ret, "history_bytes", status->history_bytes);
-    add_number(page, &ret, "history_versions", status->history_versions);
-    add_number(page, &ret, "sessions", status->sessions);
-    add_number(page, &ret, "session_bytes", status->session_bytes);
-    add_number(page, &ret, "topics", status->topics);
-    add_number(page, &ret, "topic_messages", status->topic_messages);
-    add_number(page, &ret, "topic_bytes", status->topic_bytes);
-    add_number(page, &ret, "topic_subscriptions", status->topic_subscriptions);
-    add_number(page, &ret, "topic_deliveries", status->topic_deliveries);
-    add_number(page, &ret, "topic_gaps", status->topic_gaps);
-    add_number(page, &ret, "watches", status->watches);
-    add_number(page, &ret, "subscription_bytes", status->subscription_bytes);
-    add_number(page, &ret, "subscriptions_behind", status->subscriptions_behind);
-    add_number(page, &ret, "used_bytes", status->used_bytes);
-    add_number(page, &ret, "data_limit_bytes", status->settings.data_bytes);
-    add_number(page, &ret, "wal_bytes", status->wal_bytes);
-    add_number(page, &ret, "snapshot_index", status->snapshot_index);
-    add_number(page, &ret, "snapshot_bytes", status->snapshot_bytes);
-    add_number(page, &ret, "snapshots_taken", status->snapshots_taken);
-    add_number(page, &ret, "snapshots_installed", status->snapshots_installed);
-    add_number(page, &ret, "snapshot_fetch_index", status->snapshot_fetch_index);
-    add_number(page, &ret, "snapshot_fetch_bytes", status->snapshot_fetch_bytes);
-    add_number(page, &ret, "connections", stats->connections);
-    add(page, &ret, "\"uptime_ms\":%" PRIu64 "}\n", status->uptime_ms);
-    return ret;
+    kv_json_put_format(&writer, "cluster_id", "\"%" PRIu64 "\"", status->cluster_id);
+    kv_json_put_uint(&writer, "node_id", status->node_id);
+    kv_json_put_string(&writer, "role", status->role);
+    kv_json_put_string(&writer, "state", status->state);
+    kv_json_put_string(&writer, "waits_for", status->waits_for);
+    kv_json_put_uint(&writer, "machine_version", KV_MACHINE_VERSION);
+    kv_json_put_uint(&writer, "active_machine_version", status->machine_version);
+    kv_json_put_string(&writer, "upgrade_waits", status->upgrade_waits);
+    kv_json_put_bool(&writer, "serving", status->serving);
+    kv_json_put_uint(&writer, "leader_id", status->leader_id);
+    kv_json_put_string(&writer, "leader_address", status->leader_address);
+    kv_json_put_uint(&writer, "term", status->term);
+    kv_json_put_uint(&writer, "commit_index", status->commit_index);
+    kv_json_put_uint(&writer, "applied_index", status->applied_index);
+    kv_json_put_uint(&writer, "last_index", status->last_index);
+    kv_json_put_uint(&writer, "revision", (uint64_t)status->revision);
+    kv_json_put_uint(&writer, "oldest_revision", (uint64_t)status->oldest_revision);
+    kv_json_put_uint(&writer, "cluster_time_ms", (uint64_t)status->cluster_time_ms);
+    kv_json_put_uint(&writer, "keys", status->keys);
+    kv_json_put_uint(&writer, "data_bytes", status->data_bytes);
+    kv_json_put_uint(&writer, "history_bytes", status->history_bytes);
+    kv_json_put_uint(&writer, "history_versions", status->history_versions);
+    kv_json_put_uint(&writer, "sessions", status->sessions);
+    kv_json_put_uint(&writer, "session_bytes", status->session_bytes);
+    kv_json_put_uint(&writer, "topics", status->topics);
+    kv_json_put_uint(&writer, "topic_messages", status->topic_messages);
+    kv_json_put_uint(&writer, "topic_bytes", status->topic_bytes);
+    kv_json_put_uint(&writer, "topic_subscriptions", status->topic_subscriptions);
+    kv_json_put_uint(&writer, "topic_deliveries", status->topic_deliveries);
+    kv_json_put_uint(&writer, "topic_gaps", status->topic_gaps);
+    kv_json_put_uint(&writer, "watches", status->watches);
+    kv_json_put_uint(&writer, "subscription_bytes", status->subscription_bytes);
+    kv_json_put_uint(&writer, "subscriptions_behind", status->subscriptions_behind);
+    kv_json_put_uint(&writer, "used_bytes", status->used_bytes);
+    kv_json_put_uint(&writer, "data_limit_bytes", status->settings.data_bytes);
+    kv_json_put_uint(&writer, "wal_bytes", status->wal_bytes);
+    kv_json_put_uint(&writer, "snapshot_index", status->snapshot_index);
+    kv_json_put_uint(&writer, "snapshot_bytes", status->snapshot_bytes);
+    kv_json_put_uint(&writer, "snapshots_taken", status->snapshots_taken);
+    kv_json_put_uint(&writer, "snapshots_installed", status->snapshots_installed);
+    kv_json_put_uint(&writer, "snapshot_fetch_index", status->snapshot_fetch_index);
+    kv_json_put_uint(&writer, "snapshot_fetch_bytes", status->snapshot_fetch_bytes);
+    kv_json_put_uint(&writer, "connections", stats->connections);
+    kv_json_put_uint(&writer, "uptime_ms", status->uptime_ms);
+    kv_json_end_object(&writer);
+    kv_json_end_line(&writer);
+    return writer.status;
 }
 
 const char *kv_page_unhealthy(const struct kv_node_status *status)

@@ -2,8 +2,6 @@
 
 #include "proto/json.h"
 
-#include <inttypes.h>
-
 static size_t item_bytes_max(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
 {
     const bool is_key = message->descriptor == &kv__key_value__descriptor &&
@@ -34,17 +32,17 @@ static const struct kv_json_style item_style = {
 
 int kv_console_json_reply(struct kv_buf *to, const Kv__Reply *reply)
 {
-    struct kv_json_writer writer = {.to = to, .style = &reply_style};
+    struct kv_json_writer writer = {.to = to};
 
-    kv_json_add_message(&writer, &reply->base);
+    kv_json_put_message(&writer, NULL, &reply->base, &reply_style);
     return writer.status;
 }
 
 int kv_console_json_item(struct kv_buf *to, const Kv__StreamItem *item)
 {
-    struct kv_json_writer writer = {.to = to, .style = &item_style};
+    struct kv_json_writer writer = {.to = to};
 
-    kv_json_add_message(&writer, &item->base);
+    kv_json_put_message(&writer, NULL, &item->base, &item_style);
     return writer.status;
 }
 
@@ -55,17 +53,19 @@ int kv_console_json_busy(struct kv_buf *to,
 {
     struct kv_json_writer writer = {.to = to};
 
-    kv_json_add_format(&writer,
-                       "{\"seconds\":%.3f,\"complete\":%s,\"changes\":%" PRIu64 ",\"prefixes\":[",
-                       seconds,
-                       is_complete ? "true" : "false",
-                       busy->total);
+    kv_json_begin_object(&writer, NULL);
+    kv_json_put_format(&writer, "seconds", "%.3f", seconds);
+    kv_json_put_bool(&writer, "complete", is_complete);
+    kv_json_put_uint(&writer, "changes", busy->total);
+    kv_json_begin_array(&writer, "prefixes");
     for (size_t i = 0; i < busy->n_prefixes && i < KV_CONSOLE_ROWS_MAX; i++) {
-        kv_json_add(&writer, i > 0 ? ",{\"prefix\":" : "{\"prefix\":");
-        kv_json_add_string(&writer, busy->prefixes[i].text);
-        kv_json_add_format(&writer, ",\"changes\":%" PRIu64 "}", busy->prefixes[i].changes);
+        kv_json_begin_object(&writer, NULL);
+        kv_json_put_string(&writer, "prefix", busy->prefixes[i].text);
+        kv_json_put_uint(&writer, "changes", busy->prefixes[i].changes);
+        kv_json_end_object(&writer);
     }
-    kv_json_add(&writer, "]}");
+    kv_json_end_array(&writer);
+    kv_json_end_object(&writer);
     return writer.status;
 }
 
@@ -73,8 +73,8 @@ int kv_console_json_user(struct kv_buf *to, const char *name)
 {
     struct kv_json_writer writer = {.to = to};
 
-    kv_json_add(&writer, "{\"user\":");
-    kv_json_add_string(&writer, name);
-    kv_json_add(&writer, "}");
+    kv_json_begin_object(&writer, NULL);
+    kv_json_put_string(&writer, "user", name);
+    kv_json_end_object(&writer);
     return writer.status;
 }

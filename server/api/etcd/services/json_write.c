@@ -41,11 +41,16 @@ unsigned kv_etcd_http_code(unsigned code)
 
 int kv_etcd_json_write(struct kv_buf *to, const ProtobufCMessage *message, bool is_in_stream)
 {
-    struct kv_json_writer writer = {.to = to, .style = &style};
+    struct kv_json_writer writer = {.to = to};
 
-    kv_json_add(&writer, is_in_stream ? "{\"result\":" : "");
-    kv_json_add_message(&writer, message);
-    kv_json_add(&writer, is_in_stream ? "}\n" : "");
+    if (is_in_stream) {
+        kv_json_begin_object(&writer, NULL);
+        kv_json_put_message(&writer, "result", message, &style);
+        kv_json_end_object(&writer);
+        kv_json_end_line(&writer);
+    } else {
+        kv_json_put_message(&writer, NULL, message, &style);
+    }
     return writer.status;
 }
 
@@ -54,17 +59,21 @@ int kv_etcd_json_write_error(struct kv_buf *to, unsigned code, const char *text,
     const struct http_status http = http_status_of(code);
     struct kv_json_writer writer = {.to = to};
 
+    kv_json_begin_object(&writer, NULL);
     if (is_in_stream) {
-        kv_json_add_format(
-            &writer, "{\"error\":{\"grpc_code\":%u,\"http_code\":%u,\"message\":", code, http.code);
-        kv_json_add_string(&writer, text);
-        kv_json_add_format(&writer, ",\"http_status\":\"%s\"}}\n", http.text);
+        kv_json_begin_object(&writer, "error");
+        kv_json_put_uint(&writer, "grpc_code", code);
+        kv_json_put_uint(&writer, "http_code", http.code);
+        kv_json_put_string(&writer, "message", text);
+        kv_json_put_string(&writer, "http_status", http.text);
+        kv_json_end_object(&writer);
+        kv_json_end_object(&writer);
+        kv_json_end_line(&writer);
     } else {
-        kv_json_add(&writer, "{\"error\":");
-        kv_json_add_string(&writer, text);
-        kv_json_add(&writer, ",\"message\":");
-        kv_json_add_string(&writer, text);
-        kv_json_add_format(&writer, ",\"code\":%u}", code);
+        kv_json_put_string(&writer, "error", text);
+        kv_json_put_string(&writer, "message", text);
+        kv_json_put_uint(&writer, "code", code);
+        kv_json_end_object(&writer);
     }
     return writer.status;
 }
