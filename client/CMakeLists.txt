@@ -29,20 +29,34 @@ add_custom_command(
             -P ${CMAKE_CURRENT_SOURCE_DIR}/exports.cmake
     DEPENDS libkv.map exports.cmake ${kv_public_headers}
     VERBATIM)
-add_library(kv_shared SHARED ${kv_sources} ${kv_exports})
+
+# The archive holds all layers under libkv.
+get_target_property(common_sources kvcommon KV_LIBKV_SOURCES)
+get_target_property(tls_sources kvtls SOURCES)
+get_target_property(proto_sources kvproto KV_LIBKV_SOURCES)
+if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
+    # Both libraries take the objects that the programs use.
+    set(names ${common_sources} ${tls_sources} ${proto_sources})
+    list(TRANSFORM names REPLACE "^.*/([^/]*)[.]c$" "\\1")
+    list(JOIN names | names)
+    set(shared_parts $<TARGET_OBJECTS:kv>)
+    set(static_parts $<TARGET_OBJECTS:kv>)
+    foreach(layer kvcommon kvtls kvproto)
+        list(APPEND static_parts "$<FILTER:$<TARGET_OBJECTS:${layer}>,INCLUDE,/(${names})[.]c[.]o$>")
+    endforeach()
+else()
+    # The sources are compiled again, because objects of link-time optimization suit only the compiler that made them.
+    set(shared_parts ${kv_sources})
+    set(static_parts ${kv_sources} ${common_sources} ${tls_sources} ${proto_sources})
+endif()
+add_library(kv_shared SHARED ${shared_parts} ${kv_exports})
 set_target_properties(kv_shared PROPERTIES
     OUTPUT_NAME kv VERSION ${kv_soversion}.${PROJECT_VERSION} SOVERSION ${kv_soversion} C_VISIBILITY_PRESET default
     LINK_DEPENDS ${kv_exports})
 target_link_libraries(kv_shared PRIVATE kvproto kvtls PkgConfig::UV PkgConfig::LZ4 Threads::Threads)
 target_link_options(kv_shared PRIVATE -Wl,--version-script=${kv_exports})
 
-# One archive with all layers under libkv. They are compiled again, because the objects of link-time optimization
-# suit only the compiler that made them.
-get_target_property(common_sources kvcommon KV_LIBKV_SOURCES)
-get_target_property(tls_sources kvtls SOURCES)
-get_target_property(proto_sources kvproto KV_LIBKV_SOURCES)
-add_library(kv_static STATIC ${kv_sources} ${common_sources} ${tls_sources} ${proto_sources}
-                             $<TARGET_OBJECTS:kvproto_messages>)
+add_library(kv_static STATIC ${static_parts} $<TARGET_OBJECTS:kvproto_messages>)
 set_target_properties(kv_static PROPERTIES
     OUTPUT_NAME kv ARCHIVE_OUTPUT_DIRECTORY static POSITION_INDEPENDENT_CODE ON INTERPROCEDURAL_OPTIMIZATION OFF)
 # An installed libkv gets its libraries from kvdConfig.cmake.in.
