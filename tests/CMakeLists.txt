@@ -1,16 +1,36 @@
-# Unit and property tests: tests/{unit,property}/<library>_<what>_test.c, one executable each, linked
-# with kv<library> (client_: kv; sim_: kv_sim_check, and kvmachine to make histories with). Integration and fault tests: tests/{integration,fault}/test_*.py, one
-# ctest test a file. Labels: unit property integration released fault fuzz docs
-# container roots clients packages.
+# Unit and property tests: tests/{unit,property}/**/<library>_<what>_test.c, a program each, linked with kv<library>.
+# Integration and fault tests: tests/{integration,fault}/**/test_*.py, one ctest test for each file.
+# CONTRIBUTING.md lists the labels.
+
 # Time limits only end what hangs; tests/run --long, which runs more of each, configures longer ones.
 set(KV_TEST_PATIENCE 1 CACHE STRING "Factor of the tests' time limits")
+
+# Gives a test its label and time limit, and a line in index.txt. There tests/run finds the tests of a file or folder,
+# and the target that builds them.
+function(kv_describe_test name label timeout_s file target)
+    math(EXPR timeout_s "${timeout_s} * ${KV_TEST_PATIENCE}")
+    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout_s})
+    file(REAL_PATH ${file} file)
+    file(REAL_PATH ${CMAKE_SOURCE_DIR} root)
+    file(RELATIVE_PATH file ${root} ${file})
+    set_property(GLOBAL APPEND_STRING PROPERTY KV_TEST_INDEX "${file} ${name} ${label} ${target}\n")
+endfunction()
+
+# lld links these 250 programs in a third of the time. It cannot optimize the objects of gcc across files.
+include(CheckLinkerFlag)
+set(lld -fuse-ld=lld -Wl,--threads=1)
+check_linker_flag(C "${lld}" KV_HAS_LLD)
+if(KV_HAS_LLD AND NOT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
+    add_link_options(${lld})
+endif()
+# For code that runs once: it compiles in a quarter of the time. The libraries keep their flags.
+set(unoptimized $<$<CONFIG:RelWithDebInfo>:-O0>)
+
 # Stand-ins for disk, network and clock, for the tests of the layers that reach the outside through
 # raft/io/env.h.
 file(GLOB_RECURSE support_sources CONFIGURE_DEPENDS support/*.c)
-if(support_sources)
-    add_library(kv_test_support STATIC ${support_sources})
-    target_link_libraries(kv_test_support PUBLIC kvraft PRIVATE PkgConfig::CMOCKA Kv::Raft PkgConfig::UV)
-endif()
+add_library(kv_test_support STATIC ${support_sources})
+target_link_libraries(kv_test_support PUBLIC kvraft PRIVATE PkgConfig::CMOCKA Kv::Raft PkgConfig::UV)
 
 add_subdirectory(sim)
 
@@ -26,14 +46,13 @@ function(kv_add_cmocka_test kind source)
         set(target kvoffline)
     endif()
     if(NOT TARGET ${target})
-        return()
+        message(FATAL_ERROR "${source}: the name of a test begins with its library, and there is no ${target}")
     endif()
     add_executable(${name} ${source})
     if(kind STREQUAL "unit")
-        # Its own code runs once, and compiles a third faster than with -O2. The libraries keep their flags.
-        target_compile_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
+        target_compile_options(${name} PRIVATE ${unoptimized})
     endif()
-    if(TARGET kv_test_support AND library MATCHES "^(machine|raft|node|net)$")
+    if(library MATCHES "^(machine|raft|node|net)$")
         target_link_libraries(${name} PRIVATE kv_test_support)
     elseif(library STREQUAL "etcd")
         target_link_libraries(${name} PRIVATE kv_test_support kvnode)
@@ -41,10 +60,9 @@ function(kv_add_cmocka_test kind source)
         target_link_libraries(${name} PRIVATE kvmachine)
     endif()
     target_link_libraries(${name} PRIVATE ${target} PkgConfig::CMOCKA PkgConfig::PROTOBUF_C PkgConfig::UV
-                                          Kv::Raft)
+                                          Kv::Raft m)
     add_test(NAME ${kind}/${name} COMMAND ${name})
-    math(EXPR timeout_s "120 * ${KV_TEST_PATIENCE}")
-    set_tests_properties(${kind}/${name} PROPERTIES LABELS ${kind} TIMEOUT ${timeout_s})
+    kv_describe_test(${kind}/${name} ${kind} 300 ${source} ${name})
 endfunction()
 
 foreach(kind unit property)
@@ -60,7 +78,9 @@ add_test(NAME unit/gates COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} -
                                  -P ${CMAKE_CURRENT_SOURCE_DIR}/unit/proto/gates_test.cmake)
 add_test(NAME unit/commands COMMAND ${CMAKE_COMMAND} -DCC=${CMAKE_C_COMPILER} -DSOURCE=${CMAKE_SOURCE_DIR}
                                     -DBINARY=${CMAKE_BINARY_DIR} -P ${CMAKE_CURRENT_SOURCE_DIR}/unit/proto/commands_test.cmake)
-set_tests_properties(unit/gates unit/commands PROPERTIES LABELS unit TIMEOUT 60)
+foreach(name gates commands)
+    kv_describe_test(unit/${name} unit 300 unit/proto/${name}_test.cmake kvproto_generate)
+endforeach()
 # They compare pages of docs/ with the tables of options, and of commands of redis.
 target_compile_definitions(node_config_test PRIVATE KV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 target_compile_definitions(redis_docs_test PRIVATE KV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
@@ -119,7 +139,6 @@ function(kv_add_pytest label file timeout_s)
     file(RELATIVE_PATH path ${CMAKE_CURRENT_SOURCE_DIR} ${file})
     string(REGEX REPLACE "^([a-z]+).*/test_(.*)\\.py$" "\\1/\\2" name ${path})
     string(REPLACE "/" "." report ${name})
-    math(EXPR timeout_s "${timeout_s} * ${KV_TEST_PATIENCE}")
     add_test(NAME ${name}
              COMMAND /usr/bin/python3 -m pytest -q -p no:cacheprovider -ra
                      --junitxml=${CMAKE_BINARY_DIR}/pytest/${report}.xml ${file}
@@ -135,7 +154,8 @@ function(kv_add_pytest label file timeout_s)
         KV_CROWD_BIN=${CMAKE_BINARY_DIR}/tests/kv_crowd
         KV_CHECK_HISTORY_BIN=${CMAKE_BINARY_DIR}/tests/sim/kv_check_history
         PYTHONDONTWRITEBYTECODE=1)
-    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout_s} ${ARGN} ENVIRONMENT "${environment}")
+    kv_describe_test(${name} ${label} ${timeout_s} ${file} pytest_programs)
+    set_tests_properties(${name} PROPERTIES ${ARGN} ENVIRONMENT "${environment}")
     if(PROCESSORS IN_LIST ARGN)
         set_property(TEST ${name} APPEND PROPERTY LABELS alone)
     endif()
@@ -158,6 +178,9 @@ foreach(file ${pytest_files})
     elseif(file MATCHES "/test_released")
         # It builds the releases, once.
         kv_add_pytest(released ${file} 900 ${alone})
+    elseif(file MATCHES "/test_(up|replace|docs_tour)[.]py$")
+        # They call deploy/up, which builds the release.
+        kv_add_pytest(up ${file} 300 RESOURCE_LOCK release)
     elseif(file MATCHES "/test_docs")
         kv_add_pytest(docs ${file} 300)
     elseif(file MATCHES "/integration/")
@@ -172,10 +195,10 @@ foreach(file ${pytest_files})
     endif()
 endforeach()
 
-# They call deploy/up, which builds the release.
-set_tests_properties(integration/up integration/replace integration/docs_tour PROPERTIES RESOURCE_LOCK release)
-
 add_subdirectory(fuzz)
+
+get_property(index GLOBAL PROPERTY KV_TEST_INDEX)
+file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/index.txt "${index}")
 
 # Not built: tests/lint takes the flags of these files from compile_commands.json.
 file(GLOB project_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/guide/examples/projects/*/*.c)

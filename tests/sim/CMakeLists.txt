@@ -19,25 +19,36 @@ target_link_libraries(kvsim PRIVATE kvsim_core Kv::Raft PkgConfig::PROTOBUF_C)
 
 foreach(name checkers oracle follow topics lives access)
     add_executable(sim_${name}_test check/controls/${name}_test.c)
+    target_compile_options(sim_${name}_test PRIVATE ${unoptimized})
     target_link_libraries(sim_${name}_test PRIVATE kvsim_core PkgConfig::CMOCKA PkgConfig::PROTOBUF_C)
     add_test(NAME sim/${name} COMMAND sim_${name}_test)
+    kv_describe_test(sim/${name} sim 600 check/controls/${name}_test.c sim_${name}_test)
 endforeach()
 add_test(NAME sim/determinism COMMAND ${CMAKE_COMMAND} -DKVSIM=$<TARGET_FILE:kvsim>
                                       -P ${CMAKE_CURRENT_SOURCE_DIR}/determinism.cmake)
+kv_describe_test(sim/determinism sim 600 determinism.cmake kvsim)
+
+# A fixed range of seeds on each change. The arguments are those of kvsim.
+function(kv_add_seeds name)
+    add_test(NAME sim/${name} COMMAND kvsim ${ARGN})
+    kv_describe_test(sim/${name} sim 600 kvsim.c kvsim)
+endfunction()
+kv_add_seeds(seeds --seeds 500)
 # Members that come and go.
-add_test(NAME sim/members COMMAND kvsim --profile members --seeds 60)
+kv_add_seeds(members --profile members --seeds 60)
 # Users whose rights change.
-add_test(NAME sim/users COMMAND kvsim --profile users --seeds 40)
+kv_add_seeds(users --profile users --seeds 40)
 # Clients of etcd's API.
-add_test(NAME sim/etcd COMMAND kvsim --profile etcd --seeds 20)
-# A fixed range of seeds on each change; KV_LONG (tests/run --long) adds many more, and demands that every
-# listed rare path was taken.
-add_test(NAME sim/seeds COMMAND kvsim --seeds 500)
-add_test(NAME sim/many-seeds COMMAND sh -c "[ -n \"$KV_LONG\" ] || exit 77; exec \"$1\" --from 1000000 --seeds 20000 --probes \"$2\""
-                                     sh $<TARGET_FILE:kvsim> ${CMAKE_CURRENT_SOURCE_DIR}/probes.txt)
-add_test(NAME sim/many-users COMMAND sh -c "[ -n \"$KV_LONG\" ] || exit 77; exec \"$1\" --profile users --from 1000000 --seeds 5000 --probes \"$2\""
-                                     sh $<TARGET_FILE:kvsim> ${CMAKE_CURRENT_SOURCE_DIR}/probes.txt)
-add_test(NAME sim/many-etcd COMMAND sh -c "[ -n \"$KV_LONG\" ] || exit 77; exec \"$1\" --profile etcd --from 1000000 --seeds 2000 --probes \"$2\""
-                                    sh $<TARGET_FILE:kvsim> ${CMAKE_CURRENT_SOURCE_DIR}/probes.txt)
-set_tests_properties(sim/checkers sim/oracle sim/follow sim/topics sim/lives sim/access sim/determinism sim/seeds sim/members sim/users sim/etcd PROPERTIES LABELS sim TIMEOUT 600)
-set_tests_properties(sim/many-seeds sim/many-users sim/many-etcd PROPERTIES LABELS sim TIMEOUT 7200 SKIP_RETURN_CODE 77)
+kv_add_seeds(etcd --profile etcd --seeds 20)
+
+# KV_LONG (tests/run --long) adds many more, and demands that every listed rare path was taken.
+function(kv_add_many_seeds name)
+    add_test(NAME sim/many-${name}
+             COMMAND sh -c "[ -n \"$KV_LONG\" ] || exit 77; exec \"$@\"" sh $<TARGET_FILE:kvsim> ${ARGN} --from 1000000
+                     --probes ${CMAKE_CURRENT_SOURCE_DIR}/probes.txt)
+    kv_describe_test(sim/many-${name} sim 600 kvsim.c kvsim)
+    set_tests_properties(sim/many-${name} PROPERTIES TIMEOUT 7200 SKIP_RETURN_CODE 77)
+endfunction()
+kv_add_many_seeds(seeds --seeds 20000)
+kv_add_many_seeds(users --profile users --seeds 5000)
+kv_add_many_seeds(etcd --profile etcd --seeds 2000)
