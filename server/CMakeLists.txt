@@ -4,7 +4,7 @@ endforeach()
 # The pure parts of APIs are libraries of their own: tests/layers checks their symbols.
 file(GLOB etcd_sources CONFIGURE_DEPENDS api/etcd/services/*.c net/calls/call.c)
 file(GLOB memcached_sources CONFIGURE_DEPENDS api/memcached/commands/*.c)
-list(APPEND net_sources ${api_sources})
+list(APPEND net_sources ${api_sources} apis.c)
 list(REMOVE_ITEM net_sources ${etcd_sources} ${memcached_sources})
 foreach(name backups config machine node offline net etcd memcached)
     add_library(kv${name} STATIC ${${name}_sources})
@@ -38,7 +38,7 @@ target_link_libraries(kvbackups PUBLIC kvproto PRIVATE kvraft)
 target_link_libraries(kvconfig PUBLIC kvraft PRIVATE PkgConfig::YAML)
 target_link_libraries(kvnode PUBLIC kvraft kvmachine PRIVATE PkgConfig::XXHASH)
 target_link_libraries(kvoffline PUBLIC kvnode kvbackups kvconfig PRIVATE PkgConfig::XXHASH)
-target_link_libraries(kvnet PUBLIC kvnode kvredis kvetcd kvmemcached PRIVATE PkgConfig::ARGON2 PkgConfig::NGHTTP2 PkgConfig::UV Threads::Threads)
+target_link_libraries(kvnet PUBLIC kvnode kvconfig kvredis kvetcd kvmemcached PRIVATE PkgConfig::ARGON2 PkgConfig::NGHTTP2 PkgConfig::UV Threads::Threads)
 
 # Defaults of --data-dir and of the host in --client-listen, --peer-listen and --http-listen, where others fit better.
 set(KV_DATA_DIR_DEFAULT "" CACHE STRING "Data directory when none is given")

@@ -30,7 +30,7 @@ void kv_addresses_choose_client(struct kv_addresses *addresses,
     choose(addresses->redis,
            config->advertise_redis,
            config->listen_redis,
-           kv_server_redis_port(server));
+           kv_server_api_port(server, "redis"));
 }
 
 void kv_addresses_choose_peer(struct kv_addresses *addresses,

@@ -554,7 +554,7 @@ static int announce_ports(const struct app *app, struct kv_error *ret_error)
     const struct kv_ports ports = {.client = kv_server_port(app->server),
                                    .peer = kv_transport_port(app->transport),
                                    .http = app->http ? kv_http_port(app->http) : 0,
-                                   .redis = kv_server_redis_port(app->server)};
+                                   .redis = kv_server_api_port(app->server, "redis")};
 
     return kv_ports_announce(&app->config, &ports, ret_error);
 }

@@ -1,7 +1,7 @@
 #include "server/notify.h"
 
 #include "common/limits.h"
-#include "server/api/admin/pages.h"
+#include "server/net/metrics/metrics.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,6 +3,7 @@
 #include "common/format.h"
 #include "common/log.h"
 #include "common/memory/available.h"
+#include "server/apis.h"
 
 #include <errno.h>
 #include <string.h>
@@ -28,16 +29,8 @@ int kv_ports_open_client(const struct kv_config *config,
     const struct kv_server_options options = {
         .loop = loop,
         .listen = config->listen_client,
-        .speaks_etcd = config->speaks_etcd,
-        .speaks_memcached = config->speaks_memcached,
-        .etcd_version = config->etcd_version,
-        .etcd_member_names = config->etcd_member_names,
-        .etcd_progress_ms = (unsigned)config->etcd_progress_ms,
-        .memcached_prefix = config->memcached_prefix,
-        .listen_redis = config->listen_redis[0] ? config->listen_redis : NULL,
-        .may_lack_redis = kv_config_may_lack_redis(config),
-        .redis_address = config->advertise_redis,
-        .cluster_name = config->cluster,
+        .apis = kv_apis,
+        .config = config,
         .n_threads = kv_ports_count_threads(config),
         .max_connections = (unsigned)config->max_connections,
         .max_over_limit = max_over_limit,

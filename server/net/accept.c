@@ -29,14 +29,15 @@ static struct kv_conn *new_conn(struct kv_net_port *port)
     }
     conn->thread = thread;
     conn->port = port;
-    conn->protocol = port->protocol;
+    conn->api = port->api;
+    conn->protocol = port->api->protocol;
     conn->is_choosing = kv_detect_is_needed(port);
     conn->tcp.data = conn;
     conn->certificate_user = "";
     conn->opened_ms = conn->read_ms = uv_now(thread->loop);
     conn->read_bytes = KV_NET_READ_BYTES_MIN;
     conn->share.turn = thread->turn - 1;
-    kv_buf_init(&conn->in, port->protocol->message_bytes_max + KV_NET_READ_BYTES);
+    kv_buf_init(&conn->in, conn->protocol->message_bytes_max + KV_NET_READ_BYTES);
     conn->took_ms = conn->opened_ms;
     kv_output_init(&conn->out, KV_CONNECTION_OUT_BYTES_MAX + 2 * KV_REPLY_FRAME_BYTES_MAX);
     kv_buf_init(&conn->waiting, WAITING_BYTES_MAX);
@@ -87,7 +88,7 @@ bool kv_conn_accept(struct kv_net_port *port)
     uint64_t open;
     int fd;
 
-    if (port->protocol->is_brief &&
+    if (port->api->protocol->is_brief &&
         thread->server->connections >= thread->server->options.max_connections) {
         kv_acceptor_pause(&port->acceptor);
         return false;

@@ -15,16 +15,6 @@ static const char http_version[] = " HTTP/";
 _Static_assert(COMMAND_BYTES_MAX + 1 + KEY_BYTES_MAX + sizeof http_version <= KV_DETECT_BYTES_MAX,
                "the longest start of a line that is looked at");
 
-static const struct kv_protocol *const protocols[KV_DETECTED_MORE] = {
-    [KV_DETECTED_FRAMES] = &kv_protocol_frames,
-
-    [KV_DETECTED_HTTP2] = &kv_protocol_http2,
-
-    [KV_DETECTED_HTTP1] = &kv_protocol_gateway,
-
-    [KV_DETECTED_MEMCACHED] = &kv_protocol_memcached,
-};
-
 /* ---------------------------------------------------------------- the first bytes */
 
 /* Returns where the word at `start` ends; looks at bytes_max + 1 bytes at most. */
@@ -51,13 +41,13 @@ static enum kv_detected choose_lower_case(struct kv_slice line)
         return KV_DETECTED_FRAMES;
     }
     if (command_end < line.size && line.data[command_end] == '\n') {
-        return KV_DETECTED_MEMCACHED;
+        return KV_DETECTED_TEXT;
     }
     if (command_end + 1 >= line.size) {
         return KV_DETECTED_MORE;
     }
     if (line.data[command_end + 1] != '/') {
-        return KV_DETECTED_MEMCACHED;
+        return KV_DETECTED_TEXT;
     }
     key_end = end_of_word(line, command_end + 1, KEY_BYTES_MAX + 1);
     if (key_end - (command_end + 1) > KEY_BYTES_MAX + 1) { /* with a carriage return */
@@ -65,7 +55,7 @@ static enum kv_detected choose_lower_case(struct kv_slice line)
     }
     size = line.size - key_end < strlen(http_version) ? line.size - key_end : strlen(http_version);
     if (memcmp(line.data + key_end, http_version, size) != 0) {
-        return KV_DETECTED_MEMCACHED;
+        return KV_DETECTED_TEXT;
     }
     return size == strlen(http_version) ? KV_DETECTED_HTTP1 : KV_DETECTED_MORE;
 }
@@ -93,9 +83,8 @@ static enum kv_detected choose_binary(struct kv_slice header)
     if (header.size < 5) {
         return KV_DETECTED_MORE;
     }
-    return header.data[2] == 0 && header.data[3] == 0 && header.data[4] != 0
-               ? KV_DETECTED_FRAMES
-               : KV_DETECTED_MEMCACHED;
+    return header.data[2] == 0 && header.data[3] == 0 && header.data[4] != 0 ? KV_DETECTED_FRAMES
+                                                                             : KV_DETECTED_TEXT;
 }
 
 enum kv_detected kv_detect(struct kv_slice first)
@@ -118,70 +107,80 @@ enum kv_detected kv_detect(struct kv_slice first)
 
 /* ---------------------------------------------------------------- connections */
 
-/* NULL: the server does not speak it. */
-static const struct kv_protocol *protocol_of(const struct kv_server *server,
-                                             enum kv_detected choice)
+/* NULL: the API does not take connections of the main port that begin so. */
+static const struct kv_protocol *protocol_of(const struct kv_api *api, enum kv_detected choice)
 {
-    const bool is_on = choice == KV_DETECTED_MEMCACHED
-                           ? server->options.speaks_memcached
-                           : choice == KV_DETECTED_FRAMES || server->options.speaks_etcd;
-
-    return is_on ? protocols[choice] : NULL;
+    if (choice == KV_DETECTED_HTTP1 || choice == KV_DETECTED_HTTP2) {
+        return !api->speaks_http             ? NULL
+               : choice == KV_DETECTED_HTTP1 ? &kv_protocol_gateway
+                                             : &kv_protocol_http2;
+    }
+    return api->first_bytes == choice && !api->listen ? api->protocol : NULL;
 }
 
 bool kv_detect_is_needed(const struct kv_net_port *port)
 {
-    const struct kv_server_options *options = &port->thread->server->options;
+    const struct kv_api_slot *slot = port->thread->apis;
+    bool is_shared = false;
 
-    return port->protocol == &kv_protocol_frames &&
-           (options->speaks_etcd || options->speaks_memcached);
+    while (port->api == port->thread->apis[0].api && (++slot)->api) {
+        is_shared = is_shared || !slot->api->listen;
+    }
+    return is_shared;
 }
 
 size_t kv_detect_conn_bytes(const struct kv_net_port *port)
 {
-    size_t bytes = port->protocol->conn_bytes;
+    const struct kv_api_slot *slot = port->thread->apis;
+    const bool is_needed = kv_detect_is_needed(port);
+    size_t bytes = port->api->protocol->conn_bytes;
 
-    for (unsigned i = 0; i < KV_DETECTED_MORE && kv_detect_is_needed(port); i++) {
-        const struct kv_protocol *protocol = protocol_of(port->thread->server, i);
+    while (is_needed && (++slot)->api) {
+        for (unsigned i = 0; i < KV_DETECTED_MORE; i++) {
+            const struct kv_protocol *protocol = protocol_of(slot->api, i);
 
-        bytes = protocol && protocol->conn_bytes > bytes ? protocol->conn_bytes : bytes;
+            bytes = protocol && protocol->conn_bytes > bytes ? protocol->conn_bytes : bytes;
+        }
     }
     return bytes;
+}
+
+static int
+refuse(const struct kv_server *server, enum kv_detected choice, struct kv_error *ret_error)
+{
+    const struct kv_api *const *each = server->options.apis;
+
+    while (*each && !(protocol_of(*each, choice) && (*each)->off_message)) {
+        each++;
+    }
+    return kv_error_set(ret_error,
+                        KV_INVALID,
+                        "%s",
+                        *each ? (*each)->off_message : "this server does not speak this protocol");
 }
 
 int kv_detect_protocol(struct kv_conn *conn, struct kv_error *ret_error)
 {
     const enum kv_detected choice = kv_detect(kv_slice_of(conn->in.data, conn->in.size));
-    const struct kv_protocol *protocol;
+    const struct kv_api_slot *slot = conn->thread->apis;
+    const struct kv_protocol *protocol = NULL;
 
     if (choice == KV_DETECTED_MORE) {
         return 0;
     }
     conn->is_choosing = false;
-    protocol = protocol_of(conn->thread->server, choice);
+    while (slot->api && !(protocol = protocol_of(slot->api, choice))) {
+        slot++;
+    }
     if (!protocol) {
-        return kv_error_set(ret_error,
-                            KV_INVALID,
-                            choice == KV_DETECTED_MEMCACHED
-                                ? "this is memcached's protocol, and the option protocols lacks it"
-                                : "this is HTTP, and the option protocols lacks etcd");
+        return refuse(conn->thread->server, choice, ret_error);
     }
     /* The limit keeps what was added to it for one read, and for TLS. */
     conn->in.max_size += protocol->message_bytes_max - conn->protocol->message_bytes_max;
+    conn->api = slot->api;
     conn->protocol = protocol;
     if (protocol->open) {
         protocol->open(conn);
     }
     return 0;
-}
-
-void kv_detect_turn(struct kv_net_thread *thread)
-{
-    for (unsigned i = KV_DETECTED_FRAMES + 1; i < KV_DETECTED_MORE; i++) {
-        const struct kv_protocol *protocol = protocol_of(thread->server, i);
-
-        if (protocol && protocol->turn) {
-            protocol->turn(thread);
-        }
-    }
 }

@@ -17,7 +17,7 @@ enum kv_detected {
     KV_DETECTED_FRAMES, /* also bytes of no known protocol, which frames.c refuses by name */
     KV_DETECTED_HTTP2,
     KV_DETECTED_HTTP1,
-    KV_DETECTED_MEMCACHED,
+    KV_DETECTED_TEXT, /* lines of lower-case commands, as in Memcached */
     KV_DETECTED_MORE, /* the bytes do not tell yet */
 };
 
@@ -25,7 +25,7 @@ enum kv_detected {
 #define KV_DETECT_BYTES_MAX 320u
 
 /* Tells the protocol that begins with these bytes. More bytes never change an answer but
- * KV_DETECTED_MORE. No request of a browser is KV_DETECTED_MEMCACHED, whatever its method. */
+ * KV_DETECTED_MORE. No request of a browser is KV_DETECTED_TEXT, whatever its method. */
 enum kv_detected kv_detect(struct kv_slice first);
 
 /* --- on the thread --- */
@@ -36,7 +36,5 @@ size_t kv_detect_conn_bytes(const struct kv_net_port *port);
 /* If conn->in tells the protocol: clears conn->is_choosing, sets the protocol and calls its `open`.
  * KV_INVALID: the server does not speak it, and the connection stays one of frames. */
 int kv_detect_protocol(struct kv_conn *conn, struct kv_error *ret_error) KV_MUST_CHECK;
-/* Calls `turn` of each protocol that can be chosen. */
-void kv_detect_turn(struct kv_net_thread *thread);
 
 #endif

@@ -1,4 +1,4 @@
-#include "server/api/native/frames.h"
+#include "server/net/net_internal.h"
 
 #include <stdlib.h>
 

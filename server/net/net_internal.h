@@ -6,11 +6,9 @@
 #include "common/arena.h"
 #include "common/limits.h"
 #include "proto/frame.h"
-#include "proto/redis/host.h"
 #include "raft/io/acceptor.h"
 #include "raft/io/wakeup.h"
-#include "server/api/memcached/commands/memcached.h"
-#include "server/api/redis/resp_thread.h"
+#include "server/net/api.h"
 #include "server/net/auth/login.h"
 #include "server/net/calls/calls_thread.h"
 #include "server/net/decode.h"
@@ -137,6 +135,7 @@ struct kv_net_room {
 struct kv_conn {
     struct kv_net_thread *thread;
     struct kv_net_port *port;
+    const struct kv_api *api;
     const struct kv_protocol *protocol;
     bool is_choosing; /* its first bytes will choose the protocol (detect.h); frames until then */
     bool was_silent;  /* is_choosing for longer than a hello may take */
@@ -202,21 +201,18 @@ static inline bool kv_conn_is_decided(const struct kv_conn *conn)
 /* One address that a thread listens on. */
 struct kv_net_port {
     struct kv_net_thread *thread;
-    const struct kv_protocol *protocol;
-    int listen_fd; /* -1: the acceptor has it */
+    const struct kv_api *api; /* NULL: the place is not used */
+    int listen_fd;            /* -1: the acceptor has it */
     struct kv_acceptor acceptor;
 };
 
-/* The addresses of options.listen are KV_NET_PORT_MAIN and those after it. */
-enum {
-    KV_NET_PORT_REDIS,
-    KV_NET_PORT_MAIN,
-    KV_NET_PORTS = KV_NET_PORT_MAIN + KV_CLIENT_ADDRESSES_MAX
-};
+/* The addresses of options.listen, then a place for the own port of each API. */
+enum { KV_NET_PORT_APIS = KV_CLIENT_ADDRESSES_MAX, KV_NET_PORTS = KV_NET_PORT_APIS + KV_APIS_MAX };
 
 struct kv_net_thread {
     struct kv_server *server;
     unsigned number;
+    struct kv_api_slot apis[KV_APIS_MAX + 1];
     uv_thread_t thread;
     struct kv_net_port ports[KV_NET_PORTS];
     uv_loop_t *loop; /* own_loop, or the core's: then there is no thread (docs/adr/0008) */
@@ -244,7 +240,6 @@ struct kv_net_thread {
     struct kv_thread_shares shares;
     struct kv_thread_memory memory;
     size_t n_lingering;
-    size_t n_console_requests;  /* without a final answer */
     struct kv_net_batch *batch; /* being filled */
     struct kv_net_batch *spare_batches;
     unsigned n_spare_batches;
@@ -261,9 +256,6 @@ struct kv_net_thread {
     struct kv_node_status status;   /* thread: copy for hellos and checks */
     unsigned status_version;
     struct kv_net_stats stats; /* thread */
-    struct kv_redis_tally redis_tally;
-    struct kv_memcached_tally memcached_tally;
-    struct kv_resp_thread resp;
     /* Sessions that no connection has now, by their owner; the last used first. */
     struct kv_pipeline_session *sessions[KV_PIPELINE_SESSION_LISTS];
     struct kv_thread_tls tls;
@@ -271,11 +263,12 @@ struct kv_net_thread {
     struct kv_thread_usage usage;
     struct kv_thread_overload overload;
     struct kv_thread_calls calls;
-    struct kv_large_request *large_request; /* of kvd's protocol; NULL until there is one */
 };
 
 struct kv_server {
     struct kv_server_options options;
+    struct kv_api_slot apis[KV_APIS_MAX + 1];
+    bool has_open_apis;
     struct kv_node *node;
     /* Core: the server whose options.logins_of is this one. It gets the same node, and its answers
      * leave with those of this server. May be NULL. */
@@ -302,12 +295,7 @@ struct kv_server {
     void *stopped_arg;
     atomic_uint status_version;
     _Atomic uint64_t connections;
-    atomic_uint n_newcomers;    /* of these: a handshake is in progress, or awaited */
-    struct kv_redis_host redis; /* what its clients share */
-    uv_mutex_t redis_lock;
-    /* The sums of the threads' tallies at the last `stats reset`. */
-    struct kv_memcached_tally memcached_at_reset;
-    _Atomic uint64_t clients;            /* of redis, ever: their ids */
+    atomic_uint n_newcomers;             /* of these: a handshake is in progress, or awaited */
     _Atomic(struct kv_net_room *) rooms; /* that are awaited and were made; told with the wake */
     struct kv_large_pool larges;
     struct kv_renderer renderer; /* core */
@@ -376,9 +364,6 @@ void kv_conn_check_time(struct kv_conn *conn, uint64_t now_ms);
 /* Frees what is left of a connection whose handle is closed and whose requests are all gone. */
 void kv_conn_free_if_done(struct kv_conn *conn);
 
-/* --- frames_large.c --- */
-void kv_frames_large_free(struct kv_net_thread *thread);
-
 /* --- server.c, on the core --- */
 /* Gives the last answer, which is made already, and may take its memory. answer NULL: there was no
  * memory for it. revision 0: not known. */
@@ -387,9 +372,20 @@ void kv_net_answer_with(struct kv_net_request *request,
                         int64_t revision,
                         struct kv_buf *answer);
 
-/* --- resp_host.c --- */
-void kv_resp_host_init(struct kv_server *server);
-void kv_resp_host_deinit(struct kv_server *server);
+/* --- id_table.c --- */
+/* Outstanding requests of a connection by id. A request is in one table at most. */
+struct kv_id_table {
+    struct kv_net_request **chains;
+    size_t capacity; /* 0, or a power of two less one: ids in steps of a power of two spread too */
+    size_t count;
+};
+struct kv_net_request *kv_id_table_find(const struct kv_id_table *table, uint64_t id);
+int kv_id_table_add(struct kv_id_table *table, struct kv_net_request *request) KV_MUST_CHECK;
+void kv_id_table_remove(struct kv_id_table *table, uint64_t id);
+/* Returns the request after `previous` in any order, or the first for NULL. NULL: no more. */
+struct kv_net_request *kv_id_table_next(const struct kv_id_table *table,
+                                        const struct kv_net_request *previous);
+void kv_id_table_deinit(struct kv_id_table *table);
 
 /* --- request.c --- */
 /* Hands over a request that gets one answer: zeros but for its id, in the memory of `batch`.
@@ -400,7 +396,6 @@ int kv_net_request_submit(struct kv_net_request *request,
                           struct kv_decoded_request *decoded) KV_MUST_CHECK;
 /* The same of a subscription, which stays in a batch of its own. requests: where it is added, or
  * NULL. *ret_request lives until its last answer. */
-struct kv_id_table;
 int kv_net_subscription_submit(struct kv_conn *conn,
                                struct kv_net_batch *batch,
                                struct kv_decoded_request *decoded,
@@ -412,6 +407,20 @@ int kv_net_request_tell(struct kv_net_request *request,
                         enum kv_net_item_type type,
                         uint64_t credit,
                         struct kv_error *ret_error) KV_MUST_CHECK;
+/* For a protocol whose answers leave the core as packed messages of kv.proto. */
+int kv_net_pack_reply(const struct kv_net_request *request,
+                      const Kv__Reply *reply,
+                      size_t size,
+                      struct kv_buf *to);
+int kv_net_copy_reply(const struct kv_net_request *request,
+                      struct kv_slice reply,
+                      struct kv_buf *to);
+int kv_net_pack_item(const struct kv_net_request *request,
+                     const Kv__StreamItem *item,
+                     size_t size,
+                     struct kv_buf *to);
+#define KV_PROTOCOL_PACKED \
+    .reply = kv_net_pack_reply, .reply_packed = kv_net_copy_reply, .stream_item = kv_net_pack_item
 /* The id of a stream item as packed; returns its size. */
 enum { KV_STREAM_ID_BYTES_MAX = 11 };
 size_t kv_stream_id_pack(uint64_t id, uint8_t p[KV_STREAM_ID_BYTES_MAX]);

@@ -1,7 +1,7 @@
 #include "server/net/overload.h"
 
 #include "common/assert.h"
-#include "server/api/native/frames.h"
+#include "server/net/net_internal.h"
 
 #include <string.h>
 #include <sys/ioctl.h>

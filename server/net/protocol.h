@@ -15,10 +15,8 @@
 struct kv_conn;
 struct kv_net_answer;
 struct kv_net_request;
-struct kv_net_thread;
 
 struct kv_protocol {
-    const char *name; /* for the audit log */
     /* For messages: who uses the port, the option that names it, what a client sends first, and
      * what it sends then. */
     const char *users;
@@ -45,6 +43,8 @@ struct kv_protocol {
     bool waits_for_permits;
     /* A login does not wait for the core: the users that this node knows decide. */
     bool skips_barrier;
+    /* Its greeting may have the admin key. That gets past TLS and max-connections. */
+    bool takes_admin_key;
 
     /* --- on the connection's thread --- */
     /* A client has come, or its first bytes have chosen this protocol: fills its struct, which is
@@ -87,8 +87,6 @@ struct kv_protocol {
     size_t (*trim)(struct kv_conn *conn, size_t keep_bytes);
     /* Twice a second at least, while the connection is open. NULL: nothing is to be done. */
     void (*tick)(struct kv_conn *conn);
-    /* The end of each turn of a thread. NULL: nothing is to be done. */
-    void (*turn)(struct kv_net_thread *thread);
 
     /* --- on the core --- */
     /* About what the answer takes. NULL: as much as the packed message. */
@@ -108,14 +106,5 @@ struct kv_protocol {
                        size_t size,
                        struct kv_buf *to);
 };
-
-/* kvd's own: frames of kv.proto. */
-extern const struct kv_protocol kv_protocol_frames;
-/* The pages of the http port (http.h). */
-extern const struct kv_protocol kv_protocol_http;
-/* RESP, of redis. */
-extern const struct kv_protocol kv_protocol_redis;
-/* The text protocol of memcached. */
-extern const struct kv_protocol kv_protocol_memcached;
 
 #endif

@@ -484,8 +484,6 @@ void kv_server_publish(struct kv_server *server, const struct kv_node_status *st
 
 static struct kv_server *new_server(const struct kv_server_options *options)
 {
-    const struct kv_protocol *protocol =
-        options->protocol ? options->protocol : &kv_protocol_frames;
     struct kv_server *server = calloc(1, sizeof *server);
 
     if (!server) {
@@ -514,17 +512,13 @@ static struct kv_server *new_server(const struct kv_server_options *options)
         server->threads[i].server = server;
         server->threads[i].number = options->logins_of ? KV_NET_THREAD_HTTP : i;
         for (unsigned k = 0; k < KV_NET_PORTS; k++) {
-            server->threads[i].ports[k] = (struct kv_net_port){.thread = &server->threads[i],
-                                                               .protocol = protocol,
-                                                               .listen_fd = -1,
-                                                               .acceptor.fd = -1};
+            server->threads[i].ports[k] = (struct kv_net_port){
+                .thread = &server->threads[i], .listen_fd = -1, .acceptor.fd = -1};
         }
-        server->threads[i].ports[KV_NET_PORT_REDIS].protocol = &kv_protocol_redis;
         server->threads[i].wake.fd = -1;
         server->threads[i].dirty_end = &server->threads[i].dirty;
     }
     uv_mutex_init(&server->lock);
-    kv_resp_host_init(server);
     atomic_init(&server->status_version, 1);
     return server;
 }
@@ -533,17 +527,19 @@ static struct kv_server *new_server(const struct kv_server_options *options)
 static int
 bind_port(struct kv_server *server, unsigned port, const char *listen, struct kv_error *ret_error)
 {
-    const struct kv_protocol *protocol = server->threads[0].ports[port].protocol;
+    const struct kv_api *api =
+        server->apis[port < KV_NET_PORT_APIS ? 0 : port - KV_NET_PORT_APIS].api;
     int fds[KV_NET_THREADS_MAX];
     int status = kv_listen_bind(listen,
-                                protocol->users,
-                                protocol->listen_option,
+                                api->protocol->users,
+                                api->protocol->listen_option,
                                 server->n_threads,
                                 fds,
                                 &server->ports[port],
                                 ret_error);
 
     for (unsigned i = 0; i < server->n_threads && status == 0; i++) {
+        server->threads[i].ports[port].api = api;
         server->threads[i].ports[port].listen_fd = fds[i];
     }
     return status;
@@ -555,12 +551,33 @@ static int bind_main_ports(struct kv_server *server, struct kv_error *ret_error)
     struct kv_slice item;
     int status = 0;
 
-    for (unsigned port = KV_NET_PORT_MAIN; status == 0 && kv_next_item(&list, &item); port++) {
+    for (unsigned port = 0; status == 0 && kv_next_item(&list, &item); port++) {
         char address[KV_ADDRESS_BYTES];
 
-        KV_ASSERT(port < KV_NET_PORTS);
+        KV_ASSERT(port < KV_NET_PORT_APIS);
         snprintf(address, sizeof address, "%.*s", (int)item.size, (const char *)item.data);
         status = bind_port(server, port, address, ret_error);
+    }
+    return status;
+}
+
+static int bind_api_ports(struct kv_server *server, struct kv_error *ret_error)
+{
+    int status = 0;
+
+    for (unsigned i = 0; server->apis[i].api && status == 0; i++) {
+        const struct kv_api *api = server->apis[i].api;
+        bool is_optional = false;
+        const char *address =
+            api->listen ? api->listen(server->options.config, &is_optional) : NULL;
+        char event[64];
+
+        status = address ? bind_port(server, KV_NET_PORT_APIS + i, address, ret_error) : 0;
+        if (status == KV_IN_USE && is_optional) {
+            snprintf(event, sizeof event, "%s_port_taken", api->name);
+            KV_LOG(INFO, "net", event, "address=%s", address);
+            status = 0;
+        }
     }
     return status;
 }
@@ -575,7 +592,8 @@ int kv_server_open(const struct kv_server_options *options,
     KV_ASSERT(options->n_threads <= KV_NET_THREADS_MAX);
     KV_ASSERT(!options->logins_of || (options->n_threads == 1 && !options->logins_of->companion));
     server = new_server(options);
-    if (!server) {
+    if (!server || kv_apis_init(server) != 0) {
+        kv_server_free(server);
         return kv_error_set(ret_error, KV_NO_MEMORY, "no memory for the client side");
     }
     if (options->logins_of) {
@@ -586,14 +604,7 @@ int kv_server_open(const struct kv_server_options *options,
         return kv_error_set(ret_error, KV_NO_MEMORY, "no memory or no random bytes for logins");
     }
     status = bind_main_ports(server, ret_error);
-    if (status == 0 && options->listen_redis) {
-        status = bind_port(server, KV_NET_PORT_REDIS, options->listen_redis, ret_error);
-        if (status == KV_IN_USE && options->may_lack_redis) {
-            KV_LOG(INFO, "net", "redis_port_taken", "address=%s", options->listen_redis);
-            status = 0;
-        }
-    }
-    server->redis.port = server->ports[KV_NET_PORT_REDIS];
+    status = status ? status : bind_api_ports(server, ret_error);
     if (status == 0 && kv_wakeup_init(&server->wake, options->loop, on_wake, server) != 0) {
         status = kv_error_set(ret_error, KV_IO, "cannot make a wake-up for the client side");
     }
@@ -604,6 +615,7 @@ int kv_server_open(const struct kv_server_options *options,
     if (options->logins_of) {
         options->logins_of->companion = server;
     }
+    kv_apis_open(server);
     *ret_server = server;
     return 0;
 }
@@ -624,7 +636,7 @@ int kv_server_start(struct kv_server *server, struct kv_node *node, struct kv_er
             return kv_error_set(ret_error,
                                 status,
                                 "cannot start serving %s on %.100s: no memory or no thread",
-                                server->threads[i].ports[KV_NET_PORT_MAIN].protocol->users,
+                                server->apis[0].api->protocol->users,
                                 server->options.listen);
         }
     }
@@ -686,11 +698,11 @@ void kv_server_free(struct kv_server *server)
     for (unsigned i = 0; i < server->n_threads; i++) {
         kv_net_thread_free(&server->threads[i]);
     }
+    kv_apis_deinit(server);
     if (!server->options.logins_of) {
         kv_logins_close(server->logins);
     }
     uv_mutex_destroy(&server->lock);
-    kv_resp_host_deinit(server);
     server->node = NULL;
     kv_net_rooms_take(server);
     kv_large_pool_deinit(&server->larges);
@@ -705,56 +717,15 @@ struct kv_logins *kv_server_logins(const struct kv_server *server)
 
 int kv_server_port(const struct kv_server *server)
 {
-    return server->ports[KV_NET_PORT_MAIN];
+    return server->ports[0];
 }
 
-int kv_server_redis_port(const struct kv_server *server)
+int kv_server_api_port(const struct kv_server *server, const char *name)
 {
-    return server->ports[KV_NET_PORT_REDIS];
-}
-
-void kv_server_stats(const struct kv_server *server, struct kv_stats_total *ret_stats)
-{
-    memset(ret_stats, 0, sizeof *ret_stats);
-    for (unsigned i = 0; i < server->n_threads; i++) {
-        kv_stats_sum(ret_stats, &server->threads[i].stats);
-    }
-    ret_stats->answer_bytes = kv_budget_charged(KV_BUDGET_REPLIES);
-}
-
-/* Their time is that of what they wait for. */
-static bool is_waiting_command(unsigned command)
-{
-    return command == KV__REQUEST__COMMAND_LIST_POP || command == KV__REQUEST__COMMAND_LIST_MOVE ||
-           command == KV__REQUEST__COMMAND_WATCH || command == KV__REQUEST__COMMAND_SUBSCRIBE;
-}
-
-void kv_server_fill_status(struct kv_server *server, Kv__StatusResult *status)
-{
-    struct kv_stats_total stats;
-    uint64_t *counts = server->latency_counts;
-
-    kv_server_stats(server, &stats);
-    memset(counts, 0, sizeof server->latency_counts);
-    for (unsigned i = 0; i < KV_STATS_COMMANDS; i++) {
-        const struct kv_stats_command_total *command = &stats.commands[i];
-        uint64_t in_classes = 0;
-
-        for (unsigned k = 0; k < KV_STATS_BUCKETS && !is_waiting_command(i); k++) {
-            counts[k] += command->buckets[k];
-            in_classes += command->buckets[k];
-        }
-        if (!is_waiting_command(i) && command->count > in_classes) {
-            counts[KV_STATS_BUCKETS] += command->count - in_classes;
+    for (unsigned i = 0; server->apis[i].api; i++) {
+        if (strcmp(server->apis[i].api->name, name) == 0) {
+            return server->ports[KV_NET_PORT_APIS + i];
         }
     }
-    for (unsigned k = 0; k < KV_STATS_BUCKETS; k++) {
-        server->latency_bounds_us[k] = kv_stats_bounds_ns[k] / 1000;
-    }
-    status->connections = stats.connections;
-    status->requests = stats.requests;
-    status->n_latency_counts = KV_STATS_BUCKETS + 1;
-    status->latency_counts = counts;
-    status->n_latency_bounds_us = KV_STATS_BUCKETS;
-    status->latency_bounds_us = server->latency_bounds_us;
+    return 0;
 }

@@ -11,9 +11,10 @@
 #include "server/net/stats.h"
 #include "server/node/node.h"
 
+struct kv_api;
 struct kv_audit_log;
+struct kv_config;
 struct kv_logins;
-struct kv_protocol;
 struct kv_server;
 struct uv_loop_s;
 
@@ -21,21 +22,12 @@ struct uv_loop_s;
 #define KV_NET_OVER_LIMIT_MAX 64u
 
 struct kv_server_options {
-    struct uv_loop_s *loop;             /* the core's */
-    const char *listen;                 /* host:port,...; port 0: any */
-    const struct kv_protocol *protocol; /* NULL: kvd's own */
-    void *protocol_arg;                 /* for that */
-    bool speaks_etcd;                   /* beside kvd's own: gRPC and HTTP/1.1 */
-    bool speaks_memcached;              /* likewise */
-    const char *etcd_version;           /* "3.5.33"; with speaks_etcd */
-    const char *etcd_member_names;      /* NAME=PEER_ADDRESS,...; may be NULL */
-    unsigned etcd_progress_ms;          /* between progress notifications of an idle watch */
-    const char *memcached_prefix;       /* with speaks_memcached; not empty */
-    const char *listen_redis;           /* another port, for clients of redis; NULL: none */
-    bool may_lack_redis;                /* when another process has that port */
-    const char *redis_address;          /* for SENTINEL and CLUSTER; NULL or "": as connected */
-    const char *cluster_name;           /* for SENTINEL; may be NULL */
-    unsigned n_threads;                 /* 0: clients are served on the core's loop itself */
+    struct uv_loop_s *loop;           /* the core's */
+    const char *listen;               /* host:port,...; port 0: any */
+    const struct kv_api *const *apis; /* ends with NULL */
+    const struct kv_config *config;   /* for the APIs; borrowed */
+    void *api_arg;                    /* likewise */
+    unsigned n_threads;               /* 0: clients are served on the core's loop itself */
     unsigned max_connections;
     unsigned max_over_limit; /* 0: KV_NET_OVER_LIMIT_MAX */
     struct kv_net_security security;
@@ -69,8 +61,9 @@ void kv_server_end(struct kv_server *server);
 /* After kv_node_close and a last turn of the core's loop, or of a server never started. Takes NULL.
  */
 void kv_server_free(struct kv_server *server);
-int kv_server_port(const struct kv_server *server);       /* of the first address */
-int kv_server_redis_port(const struct kv_server *server); /* 0: none */
+int kv_server_port(const struct kv_server *server); /* of the first address */
+/* Returns the own port of the API with this name. 0: it has none. */
+int kv_server_api_port(const struct kv_server *server, const char *name);
 
 /* The answers' way out: struct kv_node_ops' first seven, arg is the server. */
 void kv_server_on_reply(void *server, struct kv_op *op, const Kv__Reply *reply);

@@ -348,12 +348,11 @@ static void on_prepare(uv_prepare_t *prepare)
         for_each(thread, kv_conn_resume);
         send_batch(thread);
     }
-    for (unsigned i = 0; i <= KV_NET_PORT_MAIN; i++) {
-        if (thread->ports[i].protocol->turn) {
-            thread->ports[i].protocol->turn(thread);
+    for (const struct kv_api_slot *slot = thread->apis; slot->api; slot++) {
+        if (slot->api->turn) {
+            slot->api->turn(thread);
         }
     }
-    kv_detect_turn(thread);
     kv_recheck_turn(thread);
     thread->turn++;
     thread->taken_bytes = 0;
@@ -605,8 +604,6 @@ void kv_net_thread_free(struct kv_net_thread *thread)
     while ((entry = kv_ring_take(&thread->spare))) {
         kv_net_answers_free(entry);
     }
-    kv_frames_large_free(thread);
-    kv_resp_thread_deinit(&thread->resp);
     kv_thread_calls_deinit(&thread->calls);
     kv_pipeline_sessions_free(thread);
     kv_directory_release(thread->login.directory);

@@ -4,7 +4,7 @@
 #include "common/limits.h"
 #include "server/api/admin/http_internal.h"
 #include "server/api/admin/pages.h"
-#include "server/net/metrics.h"
+#include "server/net/metrics/metrics.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -155,7 +155,7 @@ static void respond_page(const struct kv_http *http,
 
 static struct kv_http *http_of(const struct kv_net_thread *thread)
 {
-    return thread->server->options.protocol_arg;
+    return thread->server->options.api_arg;
 }
 
 void kv_http_serve(struct kv_http_conn *conn)
@@ -235,7 +235,7 @@ static bool take_answer(struct kv_http *http, bool *ret_has_status)
     return is_answered;
 }
 
-void kv_http_turn(struct kv_net_thread *thread)
+static void turn(struct kv_net_thread *thread)
 {
     struct kv_http *http = http_of(thread);
     bool has_status;
@@ -264,13 +264,21 @@ static void on_closed(uv_handle_t *handle)
     free(http);
 }
 
+const struct kv_api kv_api_admin = {
+    .name = "http",
+    .protocol = &kv_protocol_http,
+    .thread_bytes = sizeof(struct kv_console_thread),
+    .turn = turn,
+};
+
 static int start_port(struct kv_http *http, struct kv_error *ret_error)
 {
+    static const struct kv_api *const apis[] = {&kv_api_admin, NULL};
     int status =
         kv_server_open(&(struct kv_server_options){.loop = http->options.loop,
                                                    .listen = http->options.listen,
-                                                   .protocol = &kv_protocol_http,
-                                                   .protocol_arg = http,
+                                                   .apis = apis,
+                                                   .api_arg = http,
                                                    .n_threads = 1,
                                                    .security = http->options.security,
                                                    .logins_of = http->options.server,

@@ -157,7 +157,6 @@ static void deinit(struct kv_conn *conn)
 }
 
 const struct kv_protocol kv_protocol_http = {
-    .name = "http",
     .users = "http",
     .listen_option = "http-listen",
     .greeting_name = "request",
@@ -177,9 +176,8 @@ const struct kv_protocol kv_protocol_http = {
     .end = end,
     .done = kv_console_done,
     .deinit = deinit,
-    .turn = kv_http_turn,
     .reply_size = kv_console_reply_size,
     .reply = kv_console_reply,
     .reply_packed = kv_console_reply_packed,
-    .stream_item = kv_console_stream_item,
+    .stream_item = kv_net_pack_item,
 };

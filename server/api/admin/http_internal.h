@@ -8,6 +8,9 @@
 #include "server/net/http/http_write.h"
 #include "server/net/net_internal.h"
 
+extern const struct kv_api kv_api_admin;
+extern const struct kv_protocol kv_protocol_http;
+
 /* All on the port's thread. */
 struct kv_http_conn {
     struct kv_conn conn; /* first */
@@ -55,7 +58,5 @@ bool kv_http_refuses_stranger(struct kv_http_conn *conn);
 void kv_http_serve(struct kv_http_conn *conn);
 /* It waits no longer. */
 void kv_http_forget(struct kv_http_conn *conn);
-/* The end of each turn of the thread. */
-void kv_http_turn(struct kv_net_thread *thread);
 
 #endif

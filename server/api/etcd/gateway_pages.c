@@ -2,10 +2,10 @@
  * no login, as on the http port. */
 #include "proto/json.h"
 #include "server/api/admin/http_login.h"
-#include "server/api/admin/pages.h"
 #include "server/api/etcd/gateway_internal.h"
 #include "server/api/etcd/metrics.h"
-#include "server/net/metrics.h"
+#include "server/config/config.h"
+#include "server/net/metrics/metrics.h"
 
 #include <string.h>
 
@@ -33,7 +33,7 @@ static void answer_page(
 
 static void serve_version(struct kv_exchange *exchange)
 {
-    const char *version = conn_of(exchange)->thread->server->options.etcd_version;
+    const char *version = conn_of(exchange)->thread->server->options.config->etcd_version;
     struct kv_buf page;
     struct kv_json_writer writer = {.to = &page};
 
@@ -151,8 +151,6 @@ on_scrape_answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_s
     }
     kv_buf_init(&page, KV_HTTP_PAGE_BYTES_MAX);
     status = kv_metrics_write(&page, conn->thread, &scrape->status, &scrape->quotas);
-    status =
-        status == 0 ? kv_etcd_metrics_write(&page, conn->thread->server, &scrape->status) : status;
     answer_page(exchange, 200, KV_HTTP_TYPE_METRICS, &page, status);
 }
 

@@ -1,8 +1,9 @@
 #include "server/api/etcd/metrics.h"
 
 #include "common/memory/available.h"
+#include "server/config/config.h"
 #include "server/net/calls/call.h"
-#include "server/net/metrics.h"
+#include "server/net/metrics/metrics.h"
 #include "server/net/net_internal.h"
 
 #include <inttypes.h>
@@ -386,7 +387,7 @@ int kv_etcd_metrics_write(struct kv_buf *page,
 {
     struct kv_metrics out = {.text = page};
 
-    add_names(&out, server->options.etcd_version, status->node_id);
+    add_names(&out, server->options.config->etcd_version, status->node_id);
     add_consensus(&out, server, status);
     add_store(&out, status);
     add_process(&out);

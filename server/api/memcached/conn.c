@@ -3,6 +3,7 @@
 #include "server/api/memcached/conn.h"
 
 #include "proto/pack.h"
+#include "server/config/config.h"
 
 #include <string.h>
 
@@ -89,7 +90,7 @@ static void on_open(struct kv_conn *conn)
     struct memcached_conn *client = client_of(conn);
 
     conn->greeted = true;
-    client->host.prefix = kv_slice_str(conn->thread->server->options.memcached_prefix);
+    client->host.prefix = kv_slice_str(conn->thread->server->options.config->memcached_prefix);
     kv_pipeline_init(&client->pipeline, conn, pack);
 }
 
@@ -155,7 +156,7 @@ static int conclude(struct memcached_conn *client,
     if (call->outcome == KV_MEMCACHED_FAILED && call->is_partial) {
         kv_memcached_abandon(&client->reader);
     }
-    kv_memcached_tally_add(&client->conn.thread->memcached_tally, call);
+    kv_memcached_tally_add(kv_api_thread_state(client->conn.thread, &kv_api_memcached), call);
     return 0;
 }
 
@@ -507,8 +508,7 @@ static size_t trim(struct kv_conn *conn, size_t keep_bytes)
     return kv_answer_order_trim(&((struct memcached_conn *)conn)->pipeline.order, keep_bytes);
 }
 
-const struct kv_protocol kv_protocol_memcached = {
-    .name = "memcached",
+static const struct kv_protocol protocol = {
     .users = "clients of memcached",
     .listen_option = "client-listen",
     .greeting_name = "command",
@@ -533,4 +533,19 @@ const struct kv_protocol kv_protocol_memcached = {
     .reply_size = kv_memcached_reply_size,
     .reply = render,
     .reply_packed = kv_pipeline_render_packed,
+};
+
+static bool is_on(const struct kv_config *config)
+{
+    return config->speaks_memcached;
+}
+
+const struct kv_api kv_api_memcached = {
+    .name = "memcached",
+    .is_on = is_on,
+    .off_message = "this is memcached's protocol, and the option protocols lacks it",
+    .protocol = &protocol,
+    .first_bytes = KV_DETECTED_TEXT,
+    .server_bytes = sizeof(struct kv_memcached_tally),
+    .thread_bytes = sizeof(struct kv_memcached_tally),
 };

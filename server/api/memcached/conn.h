@@ -5,6 +5,9 @@
 #include "server/api/memcached/commands/memcached.h"
 #include "server/net/pipeline/pipeline.h"
 
+/* The state of a thread is its tally. The server's is their sum at the last `stats reset`. */
+extern const struct kv_api kv_api_memcached;
+
 /* A call that has its place in the order of answers. */
 struct memcached_command {
     struct kv_net_request request; /* first; its id is the number of the place */

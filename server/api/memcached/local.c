@@ -96,12 +96,20 @@ static void audit_stranger(struct kv_conn *conn, const struct kv_memcached_call 
 
 /* ---------------------------------------------------------------- statistics */
 
+static struct kv_memcached_tally *last_reset_of(const struct kv_server *server)
+{
+    return kv_api_server_state(server, &kv_api_memcached);
+}
+
 static uint64_t count_of(const struct kv_server *server, size_t kind, size_t find)
 {
     uint64_t sum = 0;
 
     for (unsigned i = 0; i < server->n_threads; i++) {
-        sum += server->threads[i].memcached_tally.finds[kind][find];
+        const struct kv_memcached_tally *tally =
+            kv_api_thread_state(&server->threads[i], &kv_api_memcached);
+
+        sum += tally->finds[kind][find];
     }
     return sum;
 }
@@ -152,7 +160,7 @@ static int answer_stats(struct memcached_conn *client, const struct kv_memcached
     for (size_t kind = 0; kind < KV_MEMCACHED_KINDS; kind++) {
         for (size_t find = 0; find < KV_MEMCACHED_FINDS; find++) {
             /* Read first, so that a reset on another thread cannot make it the larger one. */
-            const uint64_t at_reset = server->memcached_at_reset.finds[kind][find];
+            const uint64_t at_reset = last_reset_of(server)->finds[kind][find];
 
             stats.finds[kind][find] = count_of(server, kind, find) - at_reset;
         }
@@ -179,7 +187,7 @@ static int reset_stats(struct memcached_conn *client, const struct kv_memcached_
     kv_usage_privileged(conn, call->name);
     for (size_t kind = 0; kind < KV_MEMCACHED_KINDS; kind++) {
         for (size_t find = 0; find < KV_MEMCACHED_FINDS; find++) {
-            server->memcached_at_reset.finds[kind][find] = count_of(server, kind, find);
+            last_reset_of(server)->finds[kind][find] = count_of(server, kind, find);
         }
     }
     return kv_memcached_conn_answer(client, call->answer);

@@ -1,6 +1,5 @@
 /* kvd's own protocol behind struct kv_protocol: frames in, frames out. */
 #include "server/api/native/frames.h"
-#include "proto/pack.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -221,47 +220,7 @@ static void deinit(struct kv_conn *conn)
     kv_buf_deinit(&kv_frames_of(conn)->user_set);
 }
 
-/* ---------------------------------------------------------------- on the core */
-
-/* `to` has room. */
-static int pack(const ProtobufCMessage *message, size_t size, struct kv_buf *to)
-{
-    if (size < KV_NET_LARGE_BYTES) {
-        kv_proto_pack(message, to->data + to->size);
-    } else {
-        kv_proto_pack_large(message, size, to->data + to->size);
-    }
-    to->size += size;
-    return 0;
-}
-
-static int pack_reply(const struct kv_net_request *request,
-                      const Kv__Reply *reply,
-                      size_t size,
-                      struct kv_buf *to)
-{
-    (void)request;
-    return pack(&reply->base, size, to);
-}
-
-static int
-pack_packed(const struct kv_net_request *request, struct kv_slice reply, struct kv_buf *to)
-{
-    (void)request;
-    return kv_buf_append(to, reply.data, reply.size);
-}
-
-static int pack_item(const struct kv_net_request *request,
-                     const Kv__StreamItem *item,
-                     size_t size,
-                     struct kv_buf *to)
-{
-    (void)request;
-    return pack(&item->base, size, to);
-}
-
-const struct kv_protocol kv_protocol_frames = {
-    .name = "kvd",
+static const struct kv_protocol protocol = {
     .users = "clients",
     .listen_option = "client-listen",
     .greeting_name = "hello",
@@ -270,6 +229,7 @@ const struct kv_protocol kv_protocol_frames = {
     .unread_bytes_max = KV_CONNECTION_OUT_BYTES_MAX,
     .conn_bytes = sizeof(struct kv_frames_conn),
     .checks_login = true,
+    .takes_admin_key = true,
     .take = take,
     .answer = answer,
     .more = more,
@@ -279,8 +239,13 @@ const struct kv_protocol kv_protocol_frames = {
     .end = end,
     .done = done,
     .deinit = deinit,
+    KV_PROTOCOL_PACKED,
+};
+
+const struct kv_api kv_api_native = {
+    .name = "kvd",
+    .protocol = &protocol,
+    .thread_bytes = sizeof(struct kv_native_thread),
+    .close = kv_frames_large_free,
     .turn = turn,
-    .reply = pack_reply,
-    .reply_packed = pack_packed,
-    .stream_item = pack_item,
 };

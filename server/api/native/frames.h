@@ -1,23 +1,15 @@
-/* kvd's own protocol: what frames.c, which has its table, shares with request.c,
+/* kvd's own protocol: what frames.c, which has its table, shares with frames_request.c,
  * frames_large.c and frames_login.c. On the network thread. */
 #ifndef KV_NET_FRAMES_H
 #define KV_NET_FRAMES_H
 
 #include "server/net/net_internal.h"
 
-/* Outstanding requests of a connection by id. A request is in one table at most. */
-struct kv_id_table {
-    struct kv_net_request **chains;
-    size_t capacity; /* 0, or a power of two less one: ids in steps of a power of two spread too */
-    size_t count;
+extern const struct kv_api kv_api_native;
+
+struct kv_native_thread {
+    struct kv_large_request *large; /* NULL until there is one */
 };
-struct kv_net_request *kv_id_table_find(const struct kv_id_table *table, uint64_t id);
-int kv_id_table_add(struct kv_id_table *table, struct kv_net_request *request) KV_MUST_CHECK;
-void kv_id_table_remove(struct kv_id_table *table, uint64_t id);
-/* Returns the request after `previous` in any order, or the first for NULL. NULL: no more. */
-struct kv_net_request *kv_id_table_next(const struct kv_id_table *table,
-                                        const struct kv_net_request *previous);
-void kv_id_table_deinit(struct kv_id_table *table);
 
 struct kv_frames_conn {
     struct kv_conn conn; /* first */
@@ -40,8 +32,8 @@ static inline struct kv_frames_conn *kv_frames_of(struct kv_conn *conn)
 /* Appends a frame to what is to be sent. */
 void kv_frames_send(struct kv_conn *conn, enum kv_frame_kind kind, const ProtobufCMessage *message);
 
-/* --- request.c: from a frame's body to items of the batch. 0, or a negative status with a message:
- * the connection is refused with it --- */
+/* --- frames_request.c: from a frame's body to items of the batch. 0, or a negative status with a
+ * message: the connection is refused with it --- */
 int kv_frames_request(struct kv_frames_conn *frames,
                       struct kv_slice body,
                       struct kv_error *ret_error) KV_MUST_CHECK;
@@ -77,6 +69,7 @@ int kv_frames_large_frame(struct kv_frames_conn *frames,
                           struct kv_slice *rest,
                           struct kv_error *ret_error) KV_MUST_CHECK;
 void kv_frames_large_turn(struct kv_net_thread *thread);
+void kv_frames_large_free(struct kv_server *server);
 /* Drops the request of a connection that ends. */
 void kv_frames_large_end(struct kv_frames_conn *frames);
 

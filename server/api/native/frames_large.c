@@ -61,6 +61,11 @@ static void decode(void *arg)
 
 /* ---------------------------------------------------------------- beside it */
 
+static struct kv_native_thread *native_of(const struct kv_net_thread *thread)
+{
+    return kv_api_thread_state(thread, &kv_api_native);
+}
+
 static bool is_paused(const struct kv_large_request *large)
 {
     return large && kv_fiber_is_paused(large->fiber);
@@ -108,7 +113,7 @@ static int finish(struct kv_large_request *large)
 static struct kv_large_request *large_of(struct kv_net_thread *thread)
 {
     static const struct kv_fiber_ops ops = {decode, pause_if_due};
-    struct kv_large_request *large = thread->large_request;
+    struct kv_large_request *large = native_of(thread)->large;
 
     if (!large) {
         large = calloc(1, sizeof *large);
@@ -117,14 +122,14 @@ static struct kv_large_request *large_of(struct kv_net_thread *thread)
             return NULL;
         }
         large->thread = thread;
-        thread->large_request = large;
+        native_of(thread)->large = large;
     }
     return large;
 }
 
 bool kv_frames_large_waits(const struct kv_conn *conn, const struct kv_frame *frame)
 {
-    return is_paused(conn->thread->large_request) &&
+    return is_paused(native_of(conn->thread)->large) &&
            kv_frame_raw_size(frame) > KV_FRAMES_QUICK_BYTES_MAX;
 }
 
@@ -183,7 +188,7 @@ int kv_frames_large_frame(struct kv_frames_conn *frames,
 
 void kv_frames_large_turn(struct kv_net_thread *thread)
 {
-    struct kv_large_request *large = thread->large_request;
+    struct kv_large_request *large = native_of(thread)->large;
     struct kv_frames_conn *frames;
 
     if (!is_paused(large)) {
@@ -209,7 +214,7 @@ void kv_frames_large_turn(struct kv_net_thread *thread)
 
 void kv_frames_large_end(struct kv_frames_conn *frames)
 {
-    struct kv_large_request *large = frames->conn.thread->large_request;
+    struct kv_large_request *large = native_of(frames->conn.thread)->large;
 
     if (large && large->frames == frames) {
         large->frames = NULL;
@@ -217,17 +222,19 @@ void kv_frames_large_end(struct kv_frames_conn *frames)
     }
 }
 
-void kv_frames_large_free(struct kv_net_thread *thread)
+void kv_frames_large_free(struct kv_server *server)
 {
-    struct kv_large_request *large = thread->large_request;
+    for (unsigned i = 0; i < server->n_threads; i++) {
+        struct kv_large_request *large = native_of(&server->threads[i])->large;
 
-    if (is_paused(large)) {
-        kv_fiber_abandon(large->fiber);
-        run_slice(large);
-        kv_net_batch_release(large->batch);
-    }
-    if (large) {
-        kv_fiber_close(large->fiber);
-        free(large);
+        if (is_paused(large)) {
+            kv_fiber_abandon(large->fiber);
+            run_slice(large);
+            kv_net_batch_release(large->batch);
+        }
+        if (large) {
+            kv_fiber_close(large->fiber);
+            free(large);
+        }
     }
 }

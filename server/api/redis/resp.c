@@ -19,12 +19,11 @@ static struct resp_conn *resp_of(struct kv_conn *conn)
 static void on_open(struct kv_conn *conn)
 {
     struct resp_conn *resp = resp_of(conn);
+    struct kv_resp_server *shared = kv_resp_server_of(conn->thread->server);
 
     /* Pools open connections and say nothing for long. */
     conn->greeted = true;
-    kv_redis_client_init(&resp->client,
-                         &conn->thread->server->redis,
-                         atomic_fetch_add(&conn->thread->server->clients, 1) + 1);
+    kv_redis_client_init(&resp->client, &shared->host, atomic_fetch_add(&shared->n_clients, 1) + 1);
     kv_pipeline_init(&resp->pipeline, conn, kv_redis_pack);
     kv_buf_init(&resp->early, KV_CHANNEL_UNREAD_BYTES_MAX);
     kv_buf_init(&resp->mail.items, KV_CHANNEL_UNREAD_BYTES_MAX);
@@ -393,7 +392,8 @@ static int run(struct resp_conn *resp,
         return kv_resp_dialog_begin(resp, batch, call, words->bytes);
     }
     if (call->topics != KV_REDIS_LEAVES_TOPICS) {
-        kv_redis_tally_add(&resp->conn.thread->redis_tally, call, kv_slice_of(NULL, 0), 0);
+        kv_redis_tally_add(
+            &kv_resp_thread_of(resp->conn.thread)->tally, call, kv_slice_of(NULL, 0), 0);
         return kv_resp_change_topics(resp, batch, call);
     }
     if (call->request && judge(resp, call)) {
@@ -406,7 +406,7 @@ static int run(struct resp_conn *resp,
         return status;
     }
     if (to->size > before) {
-        kv_redis_tally_add(&resp->conn.thread->redis_tally,
+        kv_redis_tally_add(&kv_resp_thread_of(resp->conn.thread)->tally,
                            call,
                            kv_slice_of(to->data + before, to->size - before),
                            0);
@@ -516,7 +516,7 @@ void kv_resp_tally(struct resp_conn *resp,
     if (call->group) {
         kv_resp_group_tally(resp, call->group, answer, duration_ns);
     } else {
-        kv_redis_tally_add(&resp->conn.thread->redis_tally, call, answer, duration_ns);
+        kv_redis_tally_add(&kv_resp_thread_of(resp->conn.thread)->tally, call, answer, duration_ns);
     }
 }
 
@@ -674,7 +674,7 @@ static void done(struct kv_conn *conn, struct kv_net_request *request)
         kv_resp_group_split(resp, call->group, request->batch);
         kv_conn_put(conn, 0);
     } else if (request != resp->blocked) {
-        kv_redis_note_time(&conn->thread->server->redis,
+        kv_redis_note_time(resp_of(conn)->client.host,
                            &resp->client,
                            call,
                            conn->thread->now_ns - request->arrived_ns);
@@ -766,7 +766,6 @@ static size_t trim(struct kv_conn *conn, size_t keep_bytes)
 }
 
 const struct kv_protocol kv_protocol_redis = {
-    .name = "redis",
     .users = "clients of redis",
     .listen_option = "redis-listen",
     .greeting_name = "command",
@@ -787,7 +786,6 @@ const struct kv_protocol kv_protocol_redis = {
     .end = end,
     .done = done,
     .tick = tick,
-    .turn = kv_resp_take_mail,
     .trim = trim,
     .deinit = on_deinit,
     .reply_size = kv_resp_reply_size,

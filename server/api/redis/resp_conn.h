@@ -2,8 +2,41 @@
 #ifndef KV_NET_RESP_CONN_H
 #define KV_NET_RESP_CONN_H
 
+#include "proto/redis/host.h"
 #include "proto/redis/redis.h"
 #include "server/net/pipeline/pipeline.h"
+
+extern const struct kv_api kv_api_redis;
+extern const struct kv_protocol kv_protocol_redis;
+
+/* What all connections of the port share. */
+struct kv_resp_server {
+    struct kv_redis_host host;
+    uv_mutex_t lock;
+    _Atomic uint64_t n_clients; /* ever: their ids */
+};
+
+/* What its connections on one thread share. */
+struct kv_resp_thread {
+    struct kv_redis_tally tally;
+    /* Merged grants of the users that were asked about last, by their id. */
+    struct kv_resp_rights {
+        uint64_t user_id, directory_number;
+        struct kv_rights *rights;
+    } rights[KV_REDIS_RIGHTS_KEPT];
+    /* Connections with invalidations from other threads. Changed under the host's lock. */
+    struct resp_conn *_Atomic addressees;
+};
+
+static inline struct kv_resp_server *kv_resp_server_of(const struct kv_server *server)
+{
+    return kv_api_server_state(server, &kv_api_redis);
+}
+
+static inline struct kv_resp_thread *kv_resp_thread_of(const struct kv_net_thread *thread)
+{
+    return kv_api_thread_state(thread, &kv_api_redis);
+}
 
 struct resp_request {
     struct kv_net_request request; /* first; its id is the number of its place */
@@ -141,6 +174,7 @@ void kv_resp_conclude(struct resp_conn *resp,
                       const struct kv_redis_words *words);
 /* Sets the functions of the host that tell of users. */
 void kv_resp_offer_users(struct kv_redis_host *host);
+void kv_resp_thread_deinit(struct kv_resp_thread *shared);
 
 /* --- resp_group.c --- */
 /* Takes a judged command. Returns it, or a group of it and the commands at the front of *rest. Then

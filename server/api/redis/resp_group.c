@@ -77,7 +77,7 @@ void kv_resp_group_tally(struct resp_conn *resp,
     for (uint32_t i = 0; i < group->n; i++) {
         const struct kv_redis_member *member = &group->members[i];
 
-        kv_redis_tally_add(&resp->conn.thread->redis_tally,
+        kv_redis_tally_add(&kv_resp_thread_of(resp->conn.thread)->tally,
                            member->call,
                            kv_slice_of(at, member->answer_bytes),
                            duration_ns);

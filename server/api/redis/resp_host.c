@@ -3,6 +3,7 @@
 
 #include "common/fiber.h"
 #include "common/text/number.h"
+#include "server/config/config.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -17,12 +18,12 @@ static _Thread_local unsigned steps_before_lock;
 static void lock(void *arg)
 {
     steps_before_lock = kv_fiber_allow(0);
-    uv_mutex_lock(&((struct kv_server *)arg)->redis_lock);
+    uv_mutex_lock(&kv_resp_server_of(arg)->lock);
 }
 
 static void unlock(void *arg)
 {
-    uv_mutex_unlock(&((struct kv_server *)arg)->redis_lock);
+    uv_mutex_unlock(&kv_resp_server_of(arg)->lock);
     (void)kv_fiber_allow(steps_before_lock);
 }
 
@@ -113,7 +114,7 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
         ret_facts->expired_keys += server->status.lateness.counts[i];
     }
     uv_mutex_unlock(&server->lock);
-    (void)read_address(server->options.redis_address, &ret_facts->self);
+    (void)read_address(server->options.config->advertise_redis, &ret_facts->self);
     ret_facts->connections = stats.connections;
     ret_facts->accepted = stats.accepted;
     ret_facts->refused = stats.refused;
@@ -163,30 +164,61 @@ void kv_resp_note_address(struct resp_conn *resp)
     }
 }
 
-void kv_resp_host_init(struct kv_server *server)
+/* ---------------------------------------------------------------- the API */
+
+static void open_host(struct kv_server *server)
 {
-    uv_mutex_init(&server->redis_lock);
-    server->redis = (struct kv_redis_host){.arg = server,
-                                           .lock = lock,
-                                           .unlock = unlock,
-                                           .unix_us = unix_us,
-                                           .now_ns = server->options.now_ns,
-                                           .facts = fill_facts,
-                                           .wake = wake,
-                                           .cluster_name = server->options.cluster_name,
-                                           .process_id = (uint32_t)getpid()};
-    if (getrandom(&server->redis.run, sizeof server->redis.run, 0) < 0) {
-        server->redis.run = unix_us();
+    struct kv_redis_host *host = &kv_resp_server_of(server)->host;
+
+    uv_mutex_init(&kv_resp_server_of(server)->lock);
+    *host = (struct kv_redis_host){.arg = server,
+                                   .lock = lock,
+                                   .unlock = unlock,
+                                   .unix_us = unix_us,
+                                   .now_ns = server->options.now_ns,
+                                   .facts = fill_facts,
+                                   .wake = wake,
+                                   .cluster_name = server->options.config->cluster,
+                                   .process_id = (uint32_t)getpid()};
+    if (getrandom(&host->run, sizeof host->run, 0) < 0) {
+        host->run = unix_us();
     }
-    kv_resp_offer_users(&server->redis);
-    kv_redis_host_init(&server->redis);
+    kv_resp_offer_users(host);
+    kv_redis_host_init(host);
+    host->port = kv_server_api_port(server, kv_api_redis.name);
     for (unsigned i = 0; i < server->n_threads; i++) {
-        kv_redis_tally_join(&server->redis, &server->threads[i].redis_tally);
+        kv_redis_tally_join(host, &kv_resp_thread_of(&server->threads[i])->tally);
     }
 }
 
-void kv_resp_host_deinit(struct kv_server *server)
+static void close_host(struct kv_server *server)
 {
-    kv_redis_host_deinit(&server->redis);
-    uv_mutex_destroy(&server->redis_lock);
+    for (unsigned i = 0; i < server->n_threads; i++) {
+        kv_resp_thread_deinit(kv_resp_thread_of(&server->threads[i]));
+    }
+    kv_redis_host_deinit(&kv_resp_server_of(server)->host);
+    uv_mutex_destroy(&kv_resp_server_of(server)->lock);
 }
+
+static bool is_on(const struct kv_config *config)
+{
+    return config->listen_redis[0] != '\0';
+}
+
+static const char *address_of(const struct kv_config *config, bool *ret_is_optional)
+{
+    *ret_is_optional = kv_config_may_lack_redis(config);
+    return config->listen_redis;
+}
+
+const struct kv_api kv_api_redis = {
+    .name = "redis",
+    .is_on = is_on,
+    .protocol = &kv_protocol_redis,
+    .listen = address_of,
+    .server_bytes = sizeof(struct kv_resp_server),
+    .thread_bytes = sizeof(struct kv_resp_thread),
+    .open = open_host,
+    .close = close_host,
+    .turn = kv_resp_take_mail,
+};

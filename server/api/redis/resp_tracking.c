@@ -124,6 +124,7 @@ static void write_broken(struct resp_conn *resp)
 static void post(struct resp_conn *target, struct kv_slice item)
 {
     struct kv_net_thread *thread = target->conn.thread;
+    struct kv_resp_thread *shared = kv_resp_thread_of(thread);
     struct resp_mail *mail = &target->mail;
     uint8_t *p = kv_budget_reserve(&mail->items, 4 + item.size);
 
@@ -135,8 +136,8 @@ static void post(struct resp_conn *target, struct kv_slice item)
     mail->is_lost = mail->is_lost || !p;
     if (!mail->is_listed) {
         mail->is_listed = true;
-        mail->next = thread->resp.addressees;
-        thread->resp.addressees = target;
+        mail->next = shared->addressees;
+        shared->addressees = target;
         kv_wakeup_send(&thread->wake);
     }
 }
@@ -170,18 +171,19 @@ static void invalidate(struct resp_conn *resp, struct kv_slice item)
 
 void kv_resp_take_mail(struct kv_net_thread *thread)
 {
-    struct kv_redis_host *host = &thread->server->redis;
+    struct kv_resp_thread *shared = kv_resp_thread_of(thread);
 
     /* Only this thread takes connections out of the list. */
-    while (thread->resp.addressees) {
+    while (shared->addressees) {
+        struct kv_redis_host *host = &kv_resp_server_of(thread->server)->host;
         struct resp_conn *resp;
         struct resp_mail mail;
         struct kv_slice items, item;
 
         host->lock(host->arg);
-        resp = thread->resp.addressees;
+        resp = shared->addressees;
         mail = resp->mail;
-        thread->resp.addressees = mail.next;
+        shared->addressees = mail.next;
         resp->mail = (struct resp_mail){0};
         kv_buf_init(&resp->mail.items, KV_CHANNEL_UNREAD_BYTES_MAX);
         host->unlock(host->arg);
@@ -221,7 +223,7 @@ void kv_resp_tracker_done(struct resp_conn *resp, const struct kv_net_request *r
 void kv_resp_tracking_leave(struct resp_conn *resp)
 {
     struct kv_redis_host *host = resp->client.host;
-    struct kv_resp_thread *shared = &resp->conn.thread->resp;
+    struct kv_resp_thread *shared = kv_resp_thread_of(resp->conn.thread);
 
     cancel(&resp->former_tracker);
     cancel(&resp->tracker);

@@ -35,7 +35,8 @@ static const struct kv_rights *rights_of(const struct kv_redis_user *user)
 {
     struct kv_net_thread *thread = user->arg;
     const struct kv_directory *directory = thread->login.directory;
-    struct kv_resp_rights *kept = &thread->resp.rights[user->id % KV_REDIS_RIGHTS_KEPT];
+    struct kv_resp_rights *kept =
+        &kv_resp_thread_of(thread)->rights[user->id % KV_REDIS_RIGHTS_KEPT];
 
     if (kept->user_id != user->id || kept->directory_number != directory->number) {
         kv_rights_release(kept->rights);

@@ -3,6 +3,7 @@
 #include "common/budget.h"
 #include "proto/pack.h"
 #include "proto/unpack.h"
+#include "server/config/config.h"
 #include "server/net/calls/calls_internal.h"
 
 #include <stdio.h>
@@ -17,7 +18,6 @@ enum { CHECK_MS = 100 };
 static struct kv_calls_shared *shared_of(struct kv_net_thread *thread)
 {
     const struct kv_server_options *options = &thread->server->options;
-    const char *names = options->etcd_member_names;
     const bool has_peer_tls = options->security.peer_keeper != NULL;
     struct kv_calls_shared *shared = thread->calls.shared;
 
@@ -26,10 +26,10 @@ static struct kv_calls_shared *shared_of(struct kv_net_thread *thread)
     }
     kv_arena_init(&shared->scratch, KV_REPLY_MEMORY_BYTES_MAX);
     kv_arena_init(&shared->ahead, KV_REPLY_MEMORY_BYTES_MAX);
-    shared->context = (struct kv_etcd_context){.progress_ms = options->etcd_progress_ms,
-                                               .etcd_version = options->etcd_version,
+    shared->context = (struct kv_etcd_context){.progress_ms = options->config->etcd_progress_ms,
+                                               .etcd_version = options->config->etcd_version,
                                                .kvd_version = options->version,
-                                               .member_names = names ? names : "",
+                                               .member_names = options->config->etcd_member_names,
                                                .peer_scheme = has_peer_tls ? "https" : "http",
                                                .watch_cache = &shared->watch_cache};
     thread->calls.shared = shared;

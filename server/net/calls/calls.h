@@ -96,22 +96,8 @@ bool kv_calls_is_full(const struct kv_calls *calls);
 /* Returns the memory that the calls hold, without the transport's queues. */
 size_t kv_calls_held_bytes(const struct kv_calls *calls);
 
-/* On the core: answers travel as packed messages of kv.proto. */
-int kv_calls_reply(const struct kv_net_request *request,
-                   const Kv__Reply *reply,
-                   size_t size,
-                   struct kv_buf *to);
-int kv_calls_reply_packed(const struct kv_net_request *request,
-                          struct kv_slice reply,
-                          struct kv_buf *to);
-int kv_calls_stream_item(const struct kv_net_request *request,
-                         const Kv__StreamItem *item,
-                         size_t size,
-                         struct kv_buf *to);
-#define KV_CALLS_PROTOCOL                                                                  \
-    .checks_login = true, .follows_leader = true, .waits_for_permits = true,               \
-    .turn = kv_calls_turn, .reply = kv_calls_reply, .reply_packed = kv_calls_reply_packed, \
-    .stream_item = kv_calls_stream_item
+#define KV_CALLS_PROTOCOL \
+    .checks_login = true, .follows_leader = true, .waits_for_permits = true, KV_PROTOCOL_PACKED
 
 /* Begins a call, which lives until kv_rpc_close(). A refusal comes by ops->end, possibly before
  * this returns. NULL: no memory. */

@@ -576,29 +576,6 @@ bool kv_calls_run_command(struct kv_calls *calls)
 
 /* ---------------------------------------------------------------- answers */
 
-int kv_calls_reply(const struct kv_net_request *request,
-                   const Kv__Reply *reply,
-                   size_t size,
-                   struct kv_buf *to)
-{
-    return kv_protocol_frames.reply(request, reply, size, to);
-}
-
-int kv_calls_reply_packed(const struct kv_net_request *request,
-                          struct kv_slice reply,
-                          struct kv_buf *to)
-{
-    return kv_protocol_frames.reply_packed(request, reply, to);
-}
-
-int kv_calls_stream_item(const struct kv_net_request *request,
-                         const Kv__StreamItem *item,
-                         size_t size,
-                         struct kv_buf *to)
-{
-    return kv_protocol_frames.stream_item(request, item, size, to);
-}
-
 static const void *
 unpack_answer(struct kv_arena *arena, const struct kv_net_answer *answer, struct kv_slice bytes)
 {

@@ -3,7 +3,6 @@
 #define KV_NET_ETCD_CALLS_INTERNAL_H
 
 #include "server/api/etcd/services/watch.h"
-#include "server/api/native/frames.h"
 #include "server/net/auth/token.h"
 #include "server/net/calls/call.h"
 #include "server/net/calls/calls.h"

@@ -296,7 +296,6 @@ static void deinit(struct kv_conn *conn)
 }
 
 const struct kv_protocol kv_protocol_gateway = {
-    .name = "etcd",
     .users = "clients",
     .listen_option = "client-listen",
     .greeting_name = "request",

@@ -588,7 +588,6 @@ static void tick(struct kv_conn *conn)
 }
 
 const struct kv_protocol kv_protocol_http2 = {
-    .name = "etcd",
     .users = "clients",
     .listen_option = "client-listen",
     .greeting_name = "SETTINGS frame",

@@ -194,7 +194,7 @@ static bool may_bring_admin_key(struct kv_conn *conn)
     char own[KV_SOCKET_ADDRESS_TEXT_BYTES];
     int size = sizeof address;
 
-    if (conn->protocol != &kv_protocol_frames || !security_of(conn->thread)->is_admin_plain ||
+    if (!conn->protocol->takes_admin_key || !security_of(conn->thread)->is_admin_plain ||
         uv_tcp_getsockname(&conn->tcp, (struct sockaddr *)&address, &size) != 0) {
         return false;
     }
@@ -217,7 +217,7 @@ static void decide(struct kv_conn *conn)
     }
     is_admitted = conn->protocol->checks_gate || kv_gate_check(conn, &error) == 0 ||
                   may_bring_admin_key(conn);
-    if (conn->tls.is_one_too_many && is_admitted && conn->protocol == &kv_protocol_frames) {
+    if (conn->tls.is_one_too_many && is_admitted && conn->protocol->takes_admin_key) {
         /* Its hello may have the admin key. The time for that begins now. */
         conn->opened_ms = uv_now(conn->thread->loop);
     } else if (conn->tls.is_one_too_many) {

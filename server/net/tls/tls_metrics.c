@@ -1,5 +1,5 @@
 /* What /metrics says about certificates and handshakes. */
-#include "server/net/metrics.h"
+#include "server/net/metrics/metrics.h"
 #include "server/net/net_internal.h"
 
 #include <inttypes.h>

@@ -69,9 +69,8 @@ source_of(const struct kv_conn *conn, const struct kv_lane *lane, bool is_admini
 {
     const char *other = is_administrator ? KV_AUDIT_ADMINISTRATOR : KV_AUDIT_NO_LOGIN;
 
-    return (struct kv_audit_source){.user = lane ? lane->name : other,
-                                    .address = conn->address,
-                                    .protocol = conn->protocol->name};
+    return (struct kv_audit_source){
+        .user = lane ? lane->name : other, .address = conn->address, .protocol = conn->api->name};
 }
 
 static void count_refusal(struct kv_net_thread *thread, struct kv_lane *lane, unsigned code)
@@ -138,9 +137,8 @@ void kv_usage_login(struct kv_conn *conn, const char *user, const char *method, 
     kv_stats_add(&conn->thread->usage.logins[status == 0 ? KV_LOGIN_OK : bad], 1);
     if (log) {
         kv_audit_add_login(log,
-                           &(struct kv_audit_source){.user = user,
-                                                     .address = conn->address,
-                                                     .protocol = conn->protocol->name},
+                           &(struct kv_audit_source){
+                               .user = user, .address = conn->address, .protocol = conn->api->name},
                            method,
                            (unsigned)-status);
     }

@@ -4,7 +4,7 @@
 #include "server/machine/commands/cluster/access.h"
 #include "server/machine/store/bounds.h"
 #include "server/machine/store/quotas.h"
-#include "server/net/metrics.h"
+#include "server/net/metrics/metrics.h"
 #include "server/net/net_internal.h"
 
 #include <inttypes.h>

@@ -12,6 +12,11 @@
 /* The first room for a reply; it grows. */
 enum { REPLY_BYTES = 1024 };
 
+static struct kv_console_thread *console_of(const struct kv_net_thread *thread)
+{
+    return kv_api_thread_state(thread, &kv_api_admin);
+}
+
 /* ---------------------------------------------------------------- answers */
 
 static unsigned code_of(int status)
@@ -165,7 +170,7 @@ void kv_console_answer(struct kv_conn *conn, struct kv_net_answer *answer, struc
 void kv_console_done(struct kv_conn *conn, struct kv_net_request *request)
 {
     (void)request;
-    conn->thread->n_console_requests--;
+    console_of(conn->thread)->n_requests--;
 }
 
 /* ---------------------------------------------------------------- on the core */
@@ -205,14 +210,6 @@ static int render(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf 
     return kv_console_json_reply(to, reply);
 }
 
-int kv_console_stream_item(const struct kv_net_request *request,
-                           const Kv__StreamItem *item,
-                           size_t size,
-                           struct kv_buf *to)
-{
-    return kv_protocol_frames.stream_item(request, item, size, to);
-}
-
 /* ---------------------------------------------------------------- requests */
 
 static int lack_memory(struct kv_error *ret_error)
@@ -228,7 +225,7 @@ static int check_room(const struct kv_net_thread *thread, struct kv_error *ret_e
     if (!atomic_load(&thread->server->has_node)) {
         return kv_error_set(ret_error, KV_NO_LEADER, "starting: this node reads its log");
     }
-    if (thread->n_console_requests >= most) {
+    if (console_of(thread)->n_requests >= most) {
         return kv_error_set(ret_error,
                             KV_BUSY,
                             "this node has %u requests of consoles in progress: close a console, "
@@ -331,6 +328,6 @@ void kv_console_ask(struct kv_http_conn *conn, struct kv_slice name, struct kv_s
         respond_error(conn, status, decoded.error.message);
         return;
     }
-    conn->conn.thread->n_console_requests++;
+    console_of(conn->conn.thread)->n_requests++;
     conn->conn.is_busy = true;
 }

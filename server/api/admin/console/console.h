@@ -9,6 +9,10 @@
 struct kv_busy;
 struct kv_http_conn;
 
+struct kv_console_thread {
+    size_t n_requests; /* without a final answer */
+};
+
 /* The part of struct kv_http_conn that belongs to this folder. */
 struct kv_console_conn {
     /* Of the HTTP request, whose head is gone when its login has been checked. */
@@ -57,9 +61,5 @@ int kv_console_reply(const struct kv_net_request *request,
 int kv_console_reply_packed(const struct kv_net_request *request,
                             struct kv_slice reply,
                             struct kv_buf *to);
-int kv_console_stream_item(const struct kv_net_request *request,
-                           const Kv__StreamItem *item,
-                           size_t size,
-                           struct kv_buf *to);
 
 #endif

@@ -7,6 +7,8 @@
 #include "common/assert.h"
 #include "common/budget.h"
 #include "common/log.h"
+#include "server/apis.h"
+#include "server/config/config.h"
 #include "server/net/net_internal.h"
 
 #include <arpa/inet.h>
@@ -158,12 +160,13 @@ static inline void rig_turn(struct kv_node *node)
 /* frame_timeout_ms: 0 for the usual one. */
 static inline struct kv_node *rig_open(unsigned frame_timeout_ms)
 {
+    static const struct kv_config config = {
+        .speaks_etcd = true, .etcd_version = "3.5.0", .etcd_progress_ms = 1000};
     static struct kv_node_status status = {.leader_id = 1, .machine_version = KV_MACHINE_VERSION};
     struct kv_node *node = calloc(1, sizeof *node);
     struct kv_server_options options = {.listen = "127.0.0.1:0",
-                                        .speaks_etcd = true,
-                                        .etcd_version = "3.5.0",
-                                        .etcd_progress_ms = 1000,
+                                        .apis = kv_apis,
+                                        .config = &config,
                                         .max_connections = 10,
                                         .version = "1.2.3",
                                         .now_ns = uv_hrtime,

@@ -5,6 +5,8 @@
 
 #include "common/limits.h"
 #include "common/log.h"
+#include "server/apis.h"
+#include "server/config/config.h"
 #include "server/net/net_internal.h"
 #include "server/net/server.h"
 
@@ -230,6 +232,7 @@ static unsigned default_threads;
 
 static inline struct kv_node *start_with(struct kv_server_options options)
 {
+    static const struct kv_config only_native;
     struct kv_node *node = calloc(1, sizeof *node);
     struct kv_node_status status = {.cluster_id = 77, .node_id = 3, .leader_id = 2};
     struct kv_error error;
@@ -248,6 +251,8 @@ static inline struct kv_node *start_with(struct kv_server_options options)
     uv_check_start(&node->check, on_check);
     options.loop = &node->loop;
     options.listen = "127.0.0.1:0";
+    options.apis = options.apis ? options.apis : kv_apis;
+    options.config = options.config ? options.config : &only_native;
     options.version = "1.2.3";
     options.now_ns = options.now_ns ? options.now_ns : now_ns;
     options.n_threads = options.n_threads ? options.n_threads : default_threads;

@@ -48,14 +48,14 @@ static void test_each_client_gets_its_protocol(void **state)
     expect_text("GET /version HTTP/1.1\r\n", KV_DETECTED_HTTP1);
     expect_text("POST /v3/kv/put HTTP/1.1\r\n", KV_DETECTED_HTTP1);
     expect_text("OPTIONS * HTTP/1.1\r\n", KV_DETECTED_HTTP1);
-    expect_text("mn\n", KV_DETECTED_MEMCACHED);
-    expect_text("version\r\n", KV_DETECTED_MEMCACHED);
-    expect_text("get a\r\n", KV_DETECTED_MEMCACHED);
-    expect_text("get /a\r\n", KV_DETECTED_MEMCACHED);
-    expect_text("get /a HTTP\r\n", KV_DETECTED_MEMCACHED);
-    expect_text("set /a 0 0 1\r\n", KV_DETECTED_MEMCACHED);
-    expect("\x80\x00\x00\x01\x00", 5, KV_DETECTED_MEMCACHED);
-    expect("\x80\x0b\x00\x00\x00", 5, KV_DETECTED_MEMCACHED);
+    expect_text("mn\n", KV_DETECTED_TEXT);
+    expect_text("version\r\n", KV_DETECTED_TEXT);
+    expect_text("get a\r\n", KV_DETECTED_TEXT);
+    expect_text("get /a\r\n", KV_DETECTED_TEXT);
+    expect_text("get /a HTTP\r\n", KV_DETECTED_TEXT);
+    expect_text("set /a 0 0 1\r\n", KV_DETECTED_TEXT);
+    expect("\x80\x00\x00\x01\x00", 5, KV_DETECTED_TEXT);
+    expect("\x80\x0b\x00\x00\x00", 5, KV_DETECTED_TEXT);
     expect_text("*1\r\n$4\r\nPING\r\n", KV_DETECTED_FRAMES);
     expect_text("PING\r\n", KV_DETECTED_FRAMES);
     expect_text("SSH-2.0-x\r\n", KV_DETECTED_FRAMES);
@@ -74,7 +74,7 @@ static void test_no_request_of_a_web_page_is_memcached(void **state)
         (void)snprintf(line, sizeof line, "%s / HTTP/1.1\r\n", word);
         expect_text(line, size <= 32 ? KV_DETECTED_HTTP1 : KV_DETECTED_FRAMES);
         (void)snprintf(line, sizeof line, "get /%s\r\n", word);
-        expect_text(line, size < 250 ? KV_DETECTED_MEMCACHED : KV_DETECTED_HTTP1);
+        expect_text(line, size < 250 ? KV_DETECTED_TEXT : KV_DETECTED_HTTP1);
     }
 }
 

@@ -262,8 +262,9 @@ static void test_silence_ends(void **state)
 
 static void test_a_silent_connection_of_a_pool_stays(void **state)
 {
-    struct kv_node *node = start_with((struct kv_server_options){
-        .hello_timeout_ms = 50, .speaks_memcached = true, .memcached_prefix = "m/"});
+    static const struct kv_config config = {.speaks_memcached = true, .memcached_prefix = "m/"};
+    struct kv_node *node =
+        start_with((struct kv_server_options){.hello_timeout_ms = 50, .config = &config});
     int silent = dial(node);
     int begun = dial(node);
     char got[256] = {0};
@@ -590,6 +591,8 @@ static void test_taken_port_is_refused(void **state)
     for (unsigned n_threads = 1; n_threads <= 2; n_threads++) {
         struct kv_server_options options = {.loop = &node->loop,
                                             .listen = address,
+                                            .apis = kv_apis,
+                                            .config = &(struct kv_config){0},
                                             .n_threads = n_threads,
                                             .max_connections = 1,
                                             .now_ns = now_ns};

@@ -5,8 +5,8 @@ static const char version[] = "GET /version HTTP/1.1\r\n\r\n";
 
 static struct kv_node *start_impatient(void)
 {
-    return start_with((struct kv_server_options){
-        .speaks_etcd = true, .etcd_version = "3.5.33", .frame_timeout_ms = 50});
+    static const struct kv_config config = {.speaks_etcd = true, .etcd_version = "3.5.33"};
+    return start_with((struct kv_server_options){.config = &config, .frame_timeout_ms = 50});
 }
 
 static void send_text(int fd, const char *text)

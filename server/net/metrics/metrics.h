@@ -7,6 +7,7 @@
 struct kv_net_thread;
 struct kv_node_status;
 struct kv_quota_rows;
+struct kv_stats_total;
 
 /* A page that is being written. The functions do nothing after the first failure. */
 struct kv_metrics {
@@ -29,5 +30,13 @@ int kv_metrics_write(struct kv_buf *page,
                      const struct kv_net_thread *thread,
                      const struct kv_node_status *status,
                      const struct kv_quota_rows *quotas) KV_MUST_CHECK;
+/* The part of it that needs no thread. */
+int kv_page_metrics(struct kv_buf *page,
+                    const struct kv_node_status *status,
+                    const struct kv_stats_total *stats,
+                    const char *version) KV_MUST_CHECK;
+
+/* Why linearizable reads are not served, for people; "" when they are. Static. */
+const char *kv_page_unhealthy(const struct kv_node_status *status);
 
 #endif

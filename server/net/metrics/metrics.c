@@ -1,8 +1,7 @@
-#include "server/net/metrics.h"
+#include "server/net/metrics/metrics.h"
 
 #include "common/format.h"
 #include "common/memory/available.h"
-#include "server/api/admin/pages.h"
 #include "server/net/net_internal.h"
 
 #include <inttypes.h>
@@ -81,5 +80,9 @@ int kv_metrics_write(struct kv_buf *page,
     rv = rv == 0 ? write_warnings(page, status) : rv;
     rv = rv == 0 ? add_memory(page, status) : rv;
     rv = rv == 0 ? kv_net_tls_metrics(page, clients) : rv;
-    return rv == 0 ? kv_usage_metrics(page, clients, thread->login.directory, quotas) : rv;
+    rv = rv == 0 ? kv_usage_metrics(page, clients, thread->login.directory, quotas) : rv;
+    for (const struct kv_api_slot *slot = clients->apis; slot->api && rv == 0; slot++) {
+        rv = slot->api->metrics ? slot->api->metrics(page, thread, clients, status) : 0;
+    }
+    return rv;
 }
