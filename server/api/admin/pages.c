@@ -4,6 +4,7 @@
 #include "proto/gates.h"
 #include "server/net/metrics/metrics.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 int kv_page_status(struct kv_buf *page,
