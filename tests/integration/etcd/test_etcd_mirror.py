@@ -1,4 +1,4 @@
-"""The way of docs/guide/etcd.md, "Moving the data"."""
+"""The way of docs/guide/etcd.md, "Migration"."""
 
 import subprocess
 
