@@ -6,7 +6,7 @@ target_link_libraries(kv_sim_check PUBLIC kvproto PRIVATE PkgConfig::XXHASH)
 
 # Judges what the tests of real processes recorded.
 add_executable(kv_check_history check/linear/check_history.c)
-target_link_libraries(kv_check_history PRIVATE kv_sim_check PkgConfig::JANSSON)
+target_link_libraries(kv_check_history PRIVATE kv_sim_check)
 
 # The simulator: kvsim runs seeds.
 file(GLOB kvsim_sources CONFIGURE_DEPENDS world/*.c load/*.c check/*.c)

@@ -19,16 +19,22 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "common/text/json_read.h"
+#include "common/text/number.h"
 
-#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum { EXIT_BAD = 1, EXIT_USAGE = 2, EXIT_GAVE_UP = 3 };
 #define HISTORY_BYTES_MAX (2048 * KV_MIB)
 
+/* The texts are in `line`, which is owned. One that is missing has no data. */
 struct record {
-    json_t *object;
+    char *line;
+    int64_t client, node, begin_ns, end_ns;
+    bool has_client, has_begin, has_end;
+    struct kv_slice request, reply; /* hexadecimal */
+    struct kv_slice items;          /* an array of JSON */
     size_t op;
 };
 
@@ -44,30 +50,30 @@ struct records {
     size_t capacity;
 };
 
-static int digit(char c)
+static struct kv_json_reader reader_of(struct kv_slice text)
 {
-    return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+    return (struct kv_json_reader){
+        .text = text, .depth_max = KV_JSON_READER_DEPTH_MAX, .values_max = SIZE_MAX};
 }
 
 /* The message, to be freed with protobuf-c; NULL: it is none. */
-static void *decode(const json_t *hex, const ProtobufCMessageDescriptor *descriptor)
+static void *decode(struct kv_slice hex, const ProtobufCMessageDescriptor *descriptor)
 {
-    const char *text = json_string_value(hex);
-    size_t size = text ? strlen(text) / 2 : 0;
+    const size_t size = hex.size / 2;
     uint8_t *bytes = malloc(size ? size : 1);
     void *message = NULL;
 
     KV_ASSERT(bytes);
     for (size_t i = 0; i < size; i++) {
-        int high = digit(text[2 * i]);
-        int low = digit(text[2 * i + 1]);
+        int high = kv_hex_digit(hex.data[2 * i]);
+        int low = kv_hex_digit(hex.data[2 * i + 1]);
 
         if (high < 0 || low < 0) {
             goto out;
         }
         bytes[i] = (uint8_t)(high << 4 | low);
     }
-    if (text && strlen(text) % 2 == 0) {
+    if (hex.size % 2 == 0) {
         message = protobuf_c_message_unpack(descriptor, NULL, size, bytes);
     }
 out:
@@ -75,11 +81,51 @@ out:
     return message;
 }
 
-static bool is_complete(const json_t *object)
+static bool is(struct kv_slice name, const char *word)
 {
-    return json_is_integer(json_object_get(object, "client")) &&
-           json_is_integer(json_object_get(object, "begin")) &&
-           json_is_string(json_object_get(object, "request"));
+    return kv_slice_equal(name, kv_slice_str(word));
+}
+
+/* Reads the value of a member. False: it is malformed. */
+static bool read_member(struct kv_json_reader *reader, struct kv_slice name, struct record *record)
+{
+    const struct kv_json_token value = kv_json_next(reader);
+    const bool is_number = value.kind == KV_JSON_NUMBER;
+
+    while (reader->depth > 1 && reader->fault == KV_JSON_NO_FAULT) {
+        (void)kv_json_next(reader);
+    }
+    if (is(name, "client")) {
+        record->has_client = is_number && kv_int64_parse(value.text, &record->client);
+    } else if (is(name, "node")) {
+        (void)(is_number && kv_int64_parse(value.text, &record->node));
+    } else if (is(name, "begin")) {
+        record->has_begin = is_number && kv_int64_parse(value.text, &record->begin_ns);
+    } else if (is(name, "end")) {
+        record->has_end = is_number && kv_int64_parse(value.text, &record->end_ns);
+    } else if (is(name, "request") || is(name, "reply")) {
+        *(is(name, "reply") ? &record->reply : &record->request) = value.text;
+        return value.kind == KV_JSON_STRING;
+    } else if (is(name, "items") && value.kind == KV_JSON_ARRAY) {
+        record->items = kv_slice_of(reader->text.data + value.offset, reader->at - value.offset);
+    }
+    return reader->fault == KV_JSON_NO_FAULT;
+}
+
+/* False: the line is no operation. */
+static bool read_record(struct record *record, size_t size)
+{
+    struct kv_json_reader reader = reader_of(kv_slice_of(record->line, size));
+    struct kv_json_token token;
+
+    if (kv_json_next(&reader).kind != KV_JSON_OBJECT) {
+        return false;
+    }
+    do {
+        token = kv_json_next(&reader);
+    } while (token.kind == KV_JSON_NAME && read_member(&reader, token.text, record));
+    return token.kind == KV_JSON_END && kv_json_at_end(&reader) && record->has_client &&
+           record->has_begin && record->request.data;
 }
 
 /* 0, or the number of the bad line. */
@@ -87,26 +133,22 @@ static size_t read_records(FILE *file, struct records *records)
 {
     char *line = NULL;
     size_t room = 0;
-    size_t number = 0;
     size_t bad = 0;
     ssize_t size;
 
     while (bad == 0 && (size = getline(&line, &room, file)) > 0) {
-        json_error_t error;
-        json_t *object = json_loadb(line, (size_t)size, 0, &error);
+        struct record *record;
 
-        number++;
         if (records->count == records->capacity) {
             records->capacity = records->capacity ? 2 * records->capacity : 1024;
             records->list = realloc(records->list, records->capacity * sizeof *records->list);
             KV_ASSERT(records->list);
         }
-        if (!object || !is_complete(object)) {
-            json_decref(object);
-            bad = number;
-        } else {
-            records->list[records->count++] = (struct record){.object = object};
-        }
+        record = &records->list[records->count++];
+        *record = (struct record){.line = line};
+        line = NULL;
+        room = 0;
+        bad = read_record(record, (size_t)size) ? 0 : records->count;
     }
     free(line);
     return bad;
@@ -133,12 +175,11 @@ static struct event *sort_events(const struct records *records, size_t *ret_coun
 
     KV_ASSERT(events);
     for (size_t i = 0; i < records->count; i++) {
-        const json_t *end = json_object_get(records->list[i].object, "end");
+        const struct record *record = &records->list[i];
 
-        events[n++] = (struct event){
-            json_integer_value(json_object_get(records->list[i].object, "begin")), false, i};
-        if (json_is_integer(end)) {
-            events[n++] = (struct event){json_integer_value(end), true, i};
+        events[n++] = (struct event){record->begin_ns, false, i};
+        if (record->has_end) {
+            events[n++] = (struct event){record->end_ns, true, i};
         }
     }
     qsort(events, n, sizeof *events, compare_events);
@@ -148,17 +189,11 @@ static struct event *sort_events(const struct records *records, size_t *ret_coun
 
 static int begin_record(struct kv_history *history, struct record *record, int64_t time_ns)
 {
-    Kv__Request *request =
-        decode(json_object_get(record->object, "request"), &kv__request__descriptor);
+    Kv__Request *request = decode(record->request, &kv__request__descriptor);
     int status = KV_INVALID;
 
     if (request) {
-        status = kv_history_begin(
-            history,
-            (uint64_t)json_integer_value(json_object_get(record->object, "client")),
-            time_ns,
-            request,
-            &record->op);
+        status = kv_history_begin(history, (uint64_t)record->client, time_ns, request, &record->op);
         kv__request__free_unpacked(request, NULL);
     }
     return status;
@@ -167,11 +202,16 @@ static int begin_record(struct kv_history *history, struct record *record, int64
 /* Gives the status that the last item ends with. */
 static int add_items(struct kv_history *history, const struct record *record, int *ret_end)
 {
-    const json_t *items = json_object_get(record->object, "items");
+    struct kv_json_reader reader = reader_of(record->items);
+    struct kv_json_token hex;
     int status = 0;
 
-    for (size_t i = 0; i < json_array_size(items) && status == 0; i++) {
-        Kv__StreamItem *item = decode(json_array_get(items, i), &kv__stream_item__descriptor);
+    if (kv_json_next(&reader).kind != KV_JSON_ARRAY) {
+        return 0;
+    }
+    while (status == 0 && (hex = kv_json_next(&reader)).kind != KV_JSON_END) {
+        Kv__StreamItem *item =
+            hex.kind == KV_JSON_STRING ? decode(hex.text, &kv__stream_item__descriptor) : NULL;
 
         if (!item) {
             return KV_INVALID;
@@ -185,22 +225,16 @@ static int add_items(struct kv_history *history, const struct record *record, in
 
 static int end_record(struct kv_history *history, const struct record *record, int64_t time_ns)
 {
-    const json_t *hex = json_object_get(record->object, "reply");
-    Kv__Reply *reply = hex ? decode(hex, &kv__reply__descriptor) : NULL;
+    const struct kv_slice hex = record->reply;
+    Kv__Reply *reply = hex.data ? decode(hex, &kv__reply__descriptor) : NULL;
     int end = reply ? -(int)reply->code : 0;
     int status = KV_INVALID;
 
-    if (!hex || reply) {
+    if (!hex.data || reply) {
         status = add_items(history, record, &end);
     }
     if (status == 0) {
-        status =
-            kv_history_end(history,
-                           record->op,
-                           time_ns,
-                           (uint64_t)json_integer_value(json_object_get(record->object, "node")),
-                           end,
-                           reply);
+        status = kv_history_end(history, record->op, time_ns, (uint64_t)record->node, end, reply);
     }
     if (reply) {
         kv__reply__free_unpacked(reply, NULL);
@@ -279,7 +313,7 @@ int main(int argc, char **argv)
 out:
     kv_history_close(history);
     for (size_t i = 0; i < records.count; i++) {
-        json_decref(records.list[i].object);
+        free(records.list[i].line);
     }
     free(records.list);
     if (file && file != stdin) {
