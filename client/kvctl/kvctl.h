@@ -154,9 +154,8 @@ enum kvctl_option_id {
     KVCTL_MOST_LEASES,
     KVCTL_MOST_WATCHES,
     KVCTL_RESET,
-    /* those of kvctl_command.more_options */
-    KVCTL_MORE_OPTIONS,
-    KVCTL_MAXLEN = KVCTL_MORE_OPTIONS,
+    /* stream keys, sorting, scripts, bitmaps and geospatial indexes */
+    KVCTL_MAXLEN,
     KVCTL_MIN_ID,
     KVCTL_AFTER,
     KVCTL_BLOCK,
@@ -193,29 +192,18 @@ enum kvctl_option_id {
     KVCTL_SOURCE_SERVER_NAME,
     KVCTL_N_OPTIONS,
 };
-/* A set of options. */
-__extension__ typedef unsigned __int128 kvctl_bits;
-#define KVCTL_BIT(id) ((kvctl_bits)1 << (id))
-#define KVCTL_MORE_BIT(id) KVCTL_BIT((id) - (int)KVCTL_MORE_OPTIONS)
-_Static_assert(KVCTL_MORE_OPTIONS <= 128 && KVCTL_N_OPTIONS - KVCTL_MORE_OPTIONS <= 128,
-               "an option has a bit in one of two sets");
-/* Tells whether a set of KVCTL_BIT has the option. */
-static inline bool kvctl_bits_have(kvctl_bits bits, size_t id)
-{
-    return id < KVCTL_MORE_OPTIONS && (bits & KVCTL_BIT(id));
-}
+
+/* A list of options, for a row. KVCTL_N_OPTIONS ends it. */
+#define KVCTL_OPTIONS(...) ((const enum kvctl_option_id[]){__VA_ARGS__, KVCTL_N_OPTIONS})
+/* The options that select a range of keys, as a part of such a list. */
+#define KVCTL_RANGE_OPTIONS KVCTL_PREFIX, KVCTL_FROM, KVCTL_TO, KVCTL_ALL
 /* The options that say which node kvctl connects to, how, and as which user. */
-#define KVCTL_CONNECTION_OPTIONS                                                   \
-    (KVCTL_BIT(KVCTL_ENDPOINTS) | KVCTL_BIT(KVCTL_TLS) | KVCTL_BIT(KVCTL_CA) |     \
-     KVCTL_BIT(KVCTL_CERT) | KVCTL_BIT(KVCTL_KEY) | KVCTL_BIT(KVCTL_SERVER_NAME) | \
-     KVCTL_BIT(KVCTL_USER) | KVCTL_BIT(KVCTL_PASSWORD_FILE) | KVCTL_BIT(KVCTL_LOCAL_DIR))
-/* The options of every command. */
-#define KVCTL_GLOBAL_OPTIONS                                                         \
-    (KVCTL_CONNECTION_OPTIONS | KVCTL_BIT(KVCTL_OUTPUT) | KVCTL_BIT(KVCTL_TIMEOUT) | \
-     KVCTL_BIT(KVCTL_SERIALIZABLE) | KVCTL_BIT(KVCTL_HELP) | KVCTL_BIT(KVCTL_LINES))
-/* The options that select a range of keys. */
-#define KVCTL_RANGE_OPTIONS \
-    (KVCTL_BIT(KVCTL_PREFIX) | KVCTL_BIT(KVCTL_FROM) | KVCTL_BIT(KVCTL_TO) | KVCTL_BIT(KVCTL_ALL))
+extern const enum kvctl_option_id *const kvctl_connection_options;
+/* Tells whether the list has the option. NULL is the empty list. */
+bool kvctl_options_have(const enum kvctl_option_id *list, size_t id);
+/* Tells whether every command has the option. */
+bool kvctl_is_global_option(size_t id);
+
 /* Ten years: no sum of such times overflows; the server's own bounds are narrower. */
 #define KVCTL_DURATION_MAX_MS (3650LL * 86400000)
 
@@ -249,12 +237,11 @@ struct kvctl_command {
     const char *name;      /* "put", "config list" */
     const char *arguments; /* for help */
     int min_arguments;
-    int max_arguments;       /* -1: any number */
-    kvctl_bits options;      /* KVCTL_BIT of those beyond the global ones */
-    kvctl_bits more_options; /* KVCTL_MORE_BIT of those from KVCTL_MORE_OPTIONS on */
-    bool writes;             /* whatever its request does: of those that have run */
-    bool offline;            /* needs no cluster */
-    bool opens;              /* opens its client itself */
+    int max_arguments;                   /* -1: any number */
+    const enum kvctl_option_id *options; /* beyond the global ones; NULL: none */
+    bool writes;                         /* whatever its request does: of those that have run */
+    bool offline;                        /* needs no cluster */
+    bool opens;                          /* opens its client itself */
     bool session; /* needs a session in the cluster: it waits, is many commands, or a large one */
     bool waits;   /* --timeout is how long it waits for its turn, not for an answer */
     bool stays;   /* until it is told to end: through the loss of nodes, too */
@@ -269,8 +256,7 @@ struct kvctl_command {
 /* Tells whether the command has the option beyond the global ones. */
 static inline bool kvctl_has_option(const struct kvctl_command *command, size_t id)
 {
-    return id < KVCTL_MORE_OPTIONS ? kvctl_bits_have(command->options, id)
-                                   : (command->more_options & KVCTL_MORE_BIT(id)) != 0;
+    return kvctl_options_have(command->options, id);
 }
 struct kvctl_group {
     const char *title;

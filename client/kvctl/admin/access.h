@@ -7,9 +7,7 @@
 #include "common/limits.h"
 
 #define KVCTL_GRANT_ARGUMENTS "read|write|readwrite KEY... | --prefix P | --from A [--to B] | --all"
-#define KVCTL_GRANT_OPTIONS                                                  \
-    (KVCTL_BIT(KVCTL_PREFIX) | KVCTL_BIT(KVCTL_FROM) | KVCTL_BIT(KVCTL_TO) | \
-     KVCTL_BIT(KVCTL_ALL) | KVCTL_BIT(KVCTL_TOPICS))
+#define KVCTL_GRANT_OPTIONS KVCTL_PREFIX, KVCTL_FROM, KVCTL_TO, KVCTL_ALL, KVCTL_TOPICS
 
 /* --- from words --- */
 /* A change of grants with the memory that it points to; it borrows from the command line. */

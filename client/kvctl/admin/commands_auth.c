@@ -148,7 +148,7 @@ static const struct kvctl_command commands[] = {
      .run = run_trial},
     {.name = "auth report",
      .arguments = "",
-     .options = KVCTL_BIT(KVCTL_RESET),
+     .options = KVCTL_OPTIONS(KVCTL_RESET),
      .summary = "list what the trial would have refused",
      .details = "Asks every member. Prints for each missing right the command that would grant it: "
                 "read it before you run it.\n--output value prints these commands alone. The exit "

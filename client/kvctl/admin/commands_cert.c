@@ -361,12 +361,10 @@ static int run_revoke(struct kvctl *kvctl)
                         status == 0 ? revoke_file(&office, kvctl->args.arguments[0]) : status);
 }
 
-#define B KVCTL_BIT
-
 static const struct kvctl_command cert_commands[] = {
     {.name = "cert ca",
      .arguments = "",
-     .options = B(KVCTL_DIR) | B(KVCTL_DAYS),
+     .options = KVCTL_OPTIONS(KVCTL_DIR, KVCTL_DAYS),
      .offline = true,
      .summary = "make a certificate authority",
      .details = "Writes ca.pem, ca.key and the empty revocation list crl.pem. The CA is valid for "
@@ -377,7 +375,7 @@ static const struct kvctl_command cert_commands[] = {
      .arguments = "NAME...",
      .min_arguments = 1,
      .max_arguments = NAMES_MAX,
-     .options = B(KVCTL_DIR) | B(KVCTL_DAYS) | B(KVCTL_NODE_ID) | B(KVCTL_YES),
+     .options = KVCTL_OPTIONS(KVCTL_DIR, KVCTL_DAYS, KVCTL_NODE_ID, KVCTL_YES),
      .offline = true,
      .summary = "make the key and certificate of a node",
      .details = "Give each host name and IP address by which clients or other nodes reach the "
@@ -389,7 +387,7 @@ static const struct kvctl_command cert_commands[] = {
      .arguments = "NAME",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_DIR) | B(KVCTL_DAYS) | B(KVCTL_YES),
+     .options = KVCTL_OPTIONS(KVCTL_DIR, KVCTL_DAYS, KVCTL_YES),
      .offline = true,
      .summary = "make the key and certificate of a user",
      .details = "Writes user-NAME.pem and user-NAME.key. The certificate is valid for 90 days, and "
@@ -400,7 +398,7 @@ static const struct kvctl_command cert_commands[] = {
      .arguments = "FILE",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_DIR),
+     .options = KVCTL_OPTIONS(KVCTL_DIR),
      .offline = true,
      .summary = "add a certificate to the revocation list",
      .details = "Extends crl.pem. Nodes refuse the certificate after they have read the new list.",

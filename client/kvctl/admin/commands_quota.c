@@ -226,15 +226,17 @@ static int run_list(struct kvctl *kvctl)
     return KVCTL_OK;
 }
 
-#define B KVCTL_BIT
-
 static const struct kvctl_command commands[] = {
     {.name = "quota set",
      .arguments = "PREFIX | --all",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_IS_PREFIX) | B(KVCTL_ALL) | B(KVCTL_MOST_KEYS) | B(KVCTL_MOST_BYTES) |
-                B(KVCTL_MOST_LEASED_KEYS) | B(KVCTL_REQUESTS_PER_S),
+     .options = KVCTL_OPTIONS(KVCTL_IS_PREFIX,
+                              KVCTL_ALL,
+                              KVCTL_MOST_KEYS,
+                              KVCTL_MOST_BYTES,
+                              KVCTL_MOST_LEASED_KEYS,
+                              KVCTL_REQUESTS_PER_S),
      .writes = true,
      .summary = "limit the keys that begin with a prefix",
      .details = "Changes only the limits that are named; 0 is no limit. A write that raises an "
@@ -245,7 +247,7 @@ static const struct kvctl_command commands[] = {
      .arguments = "[PREFIX]",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_IS_PREFIX),
+     .options = KVCTL_OPTIONS(KVCTL_IS_PREFIX),
      .columns = "PREFIX\tKEYS\tBYTES\tLEASED\tREQUESTS/S\tREFUSED",
      .summary = "list the quotas with what is used",
      .details = "With PREFIX it lists the quotas whose prefix begins so.",
@@ -255,7 +257,7 @@ static const struct kvctl_command commands[] = {
      .arguments = "PREFIX | --all",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_IS_PREFIX) | B(KVCTL_ALL),
+     .options = KVCTL_OPTIONS(KVCTL_IS_PREFIX, KVCTL_ALL),
      .writes = true,
      .summary = "delete the quota of a prefix",
      .details = "--all names the one quota of all keys. No key is deleted.",

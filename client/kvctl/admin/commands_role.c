@@ -112,14 +112,12 @@ static int run_list(struct kvctl *kvctl)
     return KVCTL_OK;
 }
 
-#define B KVCTL_BIT
-
 static const struct kvctl_command commands[] = {
     {.name = "role add",
      .arguments = "NAME",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_OPERATE) | B(KVCTL_AUDIT),
+     .options = KVCTL_OPTIONS(KVCTL_OPERATE, KVCTL_AUDIT),
      .writes = true,
      .summary = "create a role",
      .details = "The role root is built in, and may do everything.",
@@ -129,8 +127,8 @@ static const struct kvctl_command commands[] = {
      .arguments = "NAME",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_OPERATE) | B(KVCTL_NO_OPERATE) | B(KVCTL_AUDIT) | B(KVCTL_NO_AUDIT) |
-                B(KVCTL_CLEAR_GRANTS),
+     .options = KVCTL_OPTIONS(
+         KVCTL_OPERATE, KVCTL_NO_OPERATE, KVCTL_AUDIT, KVCTL_NO_AUDIT, KVCTL_CLEAR_GRANTS),
      .writes = true,
      .summary = "change a role",
      .details = "Changes only what the options name.",
@@ -140,7 +138,7 @@ static const struct kvctl_command commands[] = {
      .arguments = "NAME " KVCTL_GRANT_ARGUMENTS,
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = KVCTL_GRANT_OPTIONS,
+     .options = KVCTL_OPTIONS(KVCTL_GRANT_OPTIONS),
      .writes = true,
      .summary = "give a role a right to keys or topics",
      .details = "--prefix can be given several times. The right applies at once, also on open "
@@ -151,7 +149,7 @@ static const struct kvctl_command commands[] = {
      .arguments = "NAME " KVCTL_GRANT_ARGUMENTS,
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = KVCTL_GRANT_OPTIONS,
+     .options = KVCTL_OPTIONS(KVCTL_GRANT_OPTIONS),
      .writes = true,
      .summary = "take back such a right",
      .details = "Name the keys exactly as role list shows them. Revoking write from a grant of "

@@ -263,18 +263,16 @@ static int run_list(struct kvctl *kvctl)
     return KVCTL_OK;
 }
 
-#define B KVCTL_BIT
-#define OF_NEW_USER                                                                                \
-    (B(KVCTL_NEW_PASSWORD_FILE) | B(KVCTL_NO_PASSWORD) | B(KVCTL_CERTIFICATE) | B(KVCTL_DISABLE) | \
-     B(KVCTL_ROLE) | B(KVCTL_REQUESTS_PER_S) | B(KVCTL_BYTES_PER_S) | B(KVCTL_MOST_LEASES) |       \
-     B(KVCTL_MOST_WATCHES))
+#define OF_NEW_USER                                                                           \
+    KVCTL_NEW_PASSWORD_FILE, KVCTL_NO_PASSWORD, KVCTL_CERTIFICATE, KVCTL_DISABLE, KVCTL_ROLE, \
+        KVCTL_REQUESTS_PER_S, KVCTL_BYTES_PER_S, KVCTL_MOST_LEASES, KVCTL_MOST_WATCHES
 
 static const struct kvctl_command commands[] = {
     {.name = "user add",
      .arguments = "NAME",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = OF_NEW_USER,
+     .options = KVCTL_OPTIONS(OF_NEW_USER),
      .writes = true,
      .summary = "create a user",
      .details = "The terminal asks twice for the password, unless --new-password-file, "
@@ -286,8 +284,12 @@ static const struct kvctl_command commands[] = {
      .arguments = "NAME",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = OF_NEW_USER | B(KVCTL_NO_CERTIFICATE) | B(KVCTL_ENABLE) | B(KVCTL_REMOVE_ROLE) |
-                B(KVCTL_CLEAR_ROLES) | B(KVCTL_CLEAR_GRANTS),
+     .options = KVCTL_OPTIONS(OF_NEW_USER,
+                              KVCTL_NO_CERTIFICATE,
+                              KVCTL_ENABLE,
+                              KVCTL_REMOVE_ROLE,
+                              KVCTL_CLEAR_ROLES,
+                              KVCTL_CLEAR_GRANTS),
      .writes = true,
      .summary = "change the roles, limits or ways to log in of a user",
      .details = "Changes only what the options name. A limit of 0 is no limit. The logins of the "
@@ -298,7 +300,7 @@ static const struct kvctl_command commands[] = {
      .arguments = "[NAME]",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_NEW_PASSWORD_FILE),
+     .options = KVCTL_OPTIONS(KVCTL_NEW_PASSWORD_FILE),
      .writes = true,
      .summary = "change the password of a user, or the own one",
      .details = "The terminal asks twice for the new password. All logins of the user end.",
@@ -318,7 +320,7 @@ static const struct kvctl_command commands[] = {
      .arguments = "NAME " KVCTL_GRANT_ARGUMENTS,
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = KVCTL_GRANT_OPTIONS,
+     .options = KVCTL_OPTIONS(KVCTL_GRANT_OPTIONS),
      .writes = true,
      .summary = "give one user a right, beside those of its roles",
      .example = "kvctl user grant shop read --prefix prices/",
@@ -327,7 +329,7 @@ static const struct kvctl_command commands[] = {
      .arguments = "NAME " KVCTL_GRANT_ARGUMENTS,
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = KVCTL_GRANT_OPTIONS,
+     .options = KVCTL_OPTIONS(KVCTL_GRANT_OPTIONS),
      .writes = true,
      .summary = "take back such a right",
      .details =

@@ -73,7 +73,7 @@ static const char *nearest_option(const struct kvctl_command *command, const cha
     struct nearest nearest = {.text = text, .edits = DISTANCE_MAX + 1};
 
     for (size_t i = 0; i < kvctl_n_options; i++) {
-        if (!command || kvctl_bits_have(KVCTL_GLOBAL_OPTIONS, i) || kvctl_has_option(command, i)) {
+        if (!command || kvctl_is_global_option(i) || kvctl_has_option(command, i)) {
             look_at(&nearest, kvctl_options[i].name);
         }
     }
@@ -531,7 +531,7 @@ static int take_command(struct parser *parser)
     memmove(args->arguments, args->arguments + words, (args->n_arguments + 1) * sizeof(char *));
     alias = kvctl_find_alias(name);
     for (size_t i = 0; alias && i < kvctl_n_options; i++) {
-        args->set[i] |= kvctl_bits_have(alias->flags, i);
+        args->set[i] |= kvctl_options_have(alias->flags, i);
     }
     kvctl_take_keywords(args, name);
     return KVCTL_OK;
@@ -540,8 +540,8 @@ static int take_command(struct parser *parser)
 /* Says whether --prefix selects the keys of the command, instead of further arguments. */
 static bool selects_by_prefix(const struct kvctl_command *command)
 {
-    return command && (command->options & KVCTL_BIT(KVCTL_PREFIX)) &&
-           (command->min_arguments == 0 || (command->options & KVCTL_BIT(KVCTL_FROM)));
+    return command && kvctl_has_option(command, KVCTL_PREFIX) &&
+           (command->min_arguments == 0 || kvctl_has_option(command, KVCTL_FROM));
 }
 
 /* Makes the one further argument the value of a --prefix that had none. */
@@ -596,8 +596,7 @@ static int check(struct parser *parser)
     for (size_t i = 0; i < kvctl_n_options; i++) {
         const struct kvctl_option *option = &kvctl_options[i];
 
-        if (args->set[i] && !kvctl_bits_have(KVCTL_GLOBAL_OPTIONS, i) &&
-            !kvctl_has_option(command, i)) {
+        if (args->set[i] && !kvctl_is_global_option(i) && !kvctl_has_option(command, i)) {
             kv_error_set(parser->error,
                          KV_INVALID,
                          "%s has no option --%s; see kvctl help %s (write -- before a key or value "

@@ -3,46 +3,45 @@
 #include <string.h>
 #include <strings.h>
 
-#define B KVCTL_BIT
 #define COUNT_OF(array) (sizeof(array) / sizeof(array)[0])
 
 /* ---------------------------------------------------------------- aliases */
 
 static const struct kvctl_alias aliases[] = {
-    {"set", "put", 0},
-    {"setnx", "put", B(KVCTL_IF_ABSENT)},
-    {"msetnx", "mset", B(KVCTL_NX)},
-    {"substr", "getrange", 0},
-    {"hmset", "hset", 0},
-    {"hsetnx", "hset", B(KVCTL_NX)},
-    {"lpushx", "lpush", B(KVCTL_XX)},
-    {"rpushx", "rpush", B(KVCTL_XX)},
-    {"zrevrank", "zrank", B(KVCTL_REV)},
-    {"zrevrange", "zrange", B(KVCTL_REV)},
-    {"zrangebyscore", "zrange", B(KVCTL_BY_SCORE)},
-    {"zrevrangebyscore", "zrange", B(KVCTL_BY_SCORE) | B(KVCTL_REV)},
-    {"zrangebylex", "zrange", B(KVCTL_BY_LEX)},
-    {"zrevrangebylex", "zrange", B(KVCTL_BY_LEX) | B(KVCTL_REV)},
-    {"zremrangebyrank", "zremrange", 0},
-    {"zremrangebyscore", "zremrange", B(KVCTL_BY_SCORE)},
-    {"zremrangebylex", "zremrange", B(KVCTL_BY_LEX)},
-    {"rm", "del", 0},
-    {"delete", "del", 0},
-    {"unlink", "del", 0},
-    {"list", "ls", 0},
-    {"dbsize", "count", 0},
-    {"mv", "rename", 0},
-    {"renamenx", "rename", B(KVCTL_NX)},
-    {"cp", "copy", 0},
-    {"compaction", "compact", 0},
-    {"lease timetolive", "lease info", 0},
-    {"info", "status", 0},
-    {"endpoint status", "status", 0},
-    {"ping", "health", 0},
-    {"endpoint health", "health", 0},
-    {"move-leader", "leader transfer", 0},
-    {"user get", "user list", 0},
-    {"role get", "role list", 0},
+    {"set", "put", NULL},
+    {"setnx", "put", KVCTL_OPTIONS(KVCTL_IF_ABSENT)},
+    {"msetnx", "mset", KVCTL_OPTIONS(KVCTL_NX)},
+    {"substr", "getrange", NULL},
+    {"hmset", "hset", NULL},
+    {"hsetnx", "hset", KVCTL_OPTIONS(KVCTL_NX)},
+    {"lpushx", "lpush", KVCTL_OPTIONS(KVCTL_XX)},
+    {"rpushx", "rpush", KVCTL_OPTIONS(KVCTL_XX)},
+    {"zrevrank", "zrank", KVCTL_OPTIONS(KVCTL_REV)},
+    {"zrevrange", "zrange", KVCTL_OPTIONS(KVCTL_REV)},
+    {"zrangebyscore", "zrange", KVCTL_OPTIONS(KVCTL_BY_SCORE)},
+    {"zrevrangebyscore", "zrange", KVCTL_OPTIONS(KVCTL_BY_SCORE, KVCTL_REV)},
+    {"zrangebylex", "zrange", KVCTL_OPTIONS(KVCTL_BY_LEX)},
+    {"zrevrangebylex", "zrange", KVCTL_OPTIONS(KVCTL_BY_LEX, KVCTL_REV)},
+    {"zremrangebyrank", "zremrange", NULL},
+    {"zremrangebyscore", "zremrange", KVCTL_OPTIONS(KVCTL_BY_SCORE)},
+    {"zremrangebylex", "zremrange", KVCTL_OPTIONS(KVCTL_BY_LEX)},
+    {"rm", "del", NULL},
+    {"delete", "del", NULL},
+    {"unlink", "del", NULL},
+    {"list", "ls", NULL},
+    {"dbsize", "count", NULL},
+    {"mv", "rename", NULL},
+    {"renamenx", "rename", KVCTL_OPTIONS(KVCTL_NX)},
+    {"cp", "copy", NULL},
+    {"compaction", "compact", NULL},
+    {"lease timetolive", "lease info", NULL},
+    {"info", "status", NULL},
+    {"endpoint status", "status", NULL},
+    {"ping", "health", NULL},
+    {"endpoint health", "health", NULL},
+    {"move-leader", "leader transfer", NULL},
+    {"user get", "user list", NULL},
+    {"role get", "role list", NULL},
 };
 
 const struct kvctl_alias *kvctl_alias_at(size_t i)
@@ -64,7 +63,7 @@ void kvctl_print_meaning(FILE *file, const struct kvctl_alias *alias)
 {
     fputs(alias->command, file);
     for (size_t i = 0; i < kvctl_n_options; i++) {
-        if (kvctl_bits_have(alias->flags, i)) {
+        if (kvctl_options_have(alias->flags, i)) {
             fprintf(file, " --%s", kvctl_options[i].name);
         }
     }

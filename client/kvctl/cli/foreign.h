@@ -6,9 +6,9 @@
 #include "client/kvctl/kvctl.h"
 
 struct kvctl_alias {
-    const char *name;    /* one word or two */
-    const char *command; /* the name of a row */
-    kvctl_bits flags;    /* that the alias implies */
+    const char *name;                  /* one word or two */
+    const char *command;               /* the name of a row */
+    const enum kvctl_option_id *flags; /* that the alias implies */
 };
 
 /* Returns the i-th alias; NULL after the last. */

@@ -24,7 +24,7 @@ static void print_option(FILE *file, const struct kvctl_option *option)
 static void print_options(FILE *file, const struct kvctl_command *command)
 {
     for (size_t i = 0; i < kvctl_n_options; i++) {
-        if (command ? kvctl_has_option(command, i) : kvctl_bits_have(KVCTL_GLOBAL_OPTIONS, i)) {
+        if (command ? kvctl_has_option(command, i) : kvctl_is_global_option(i)) {
             print_option(file, &kvctl_options[i]);
         }
     }

@@ -36,7 +36,7 @@ static const char *value_of(const struct kvctl *kvctl, enum kvctl_option_id id)
 const struct kvctl_option *kvctl_connection_option(const struct kvctl_args *args)
 {
     for (size_t i = 0; i < kvctl_n_options; i++) {
-        if (args->set[i] && kvctl_bits_have(KVCTL_CONNECTION_OPTIONS, i)) {
+        if (args->set[i] && kvctl_options_have(kvctl_connection_options, i)) {
             return &kvctl_options[i];
         }
     }

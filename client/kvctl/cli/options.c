@@ -666,3 +666,32 @@ const struct kvctl_option kvctl_options[] = {
      "the name in the source's certificate (default: its host)"},
 };
 const size_t kvctl_n_options = sizeof kvctl_options / sizeof kvctl_options[0];
+
+const enum kvctl_option_id *const kvctl_connection_options = KVCTL_OPTIONS(KVCTL_ENDPOINTS,
+                                                                           KVCTL_TLS,
+                                                                           KVCTL_CA,
+                                                                           KVCTL_CERT,
+                                                                           KVCTL_KEY,
+                                                                           KVCTL_SERVER_NAME,
+                                                                           KVCTL_USER,
+                                                                           KVCTL_PASSWORD_FILE,
+                                                                           KVCTL_LOCAL_DIR);
+
+bool kvctl_options_have(const enum kvctl_option_id *list, size_t id)
+{
+    while (list && *list != KVCTL_N_OPTIONS) {
+        if (*list++ == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool kvctl_is_global_option(size_t id)
+{
+    return kvctl_options_have(kvctl_connection_options, id) ||
+           kvctl_options_have(
+               KVCTL_OPTIONS(
+                   KVCTL_OUTPUT, KVCTL_TIMEOUT, KVCTL_SERIALIZABLE, KVCTL_HELP, KVCTL_LINES),
+               id);
+}

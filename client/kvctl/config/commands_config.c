@@ -2,8 +2,6 @@
  * named after them. */
 #include "client/kvctl/config/config.h"
 
-#define MORE KVCTL_MORE_BIT
-#define B KVCTL_BIT
 #define FILE_HELP                                                                                  \
     "A file maps keys to values, in YAML or JSON. A text is a string. Other types are {$counter: " \
     "5},\n{$hash: {NAME: VALUE}}, {$list: [...]}, {$set: [...]}, {$zset: {MEMBER: SCORE}}, "       \
@@ -16,7 +14,7 @@ static const struct kvctl_command commands[] = {
      .arguments = "[PREFIX]",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_IS_PREFIX) | B(KVCTL_NOTATION) | B(KVCTL_AT) | B(KVCTL_AS_LINES),
+     .options = KVCTL_OPTIONS(KVCTL_IS_PREFIX, KVCTL_NOTATION, KVCTL_AT, KVCTL_AS_LINES),
      .summary = "write keys with their types as YAML or JSON",
      .details = FILE_HELP
      "\n$ttl_ms is the remaining time of a key, $lease its lease, and $flags the flags of a "
@@ -30,16 +28,33 @@ static const struct kvctl_command commands[] = {
      .arguments = "FILE | --from-redis HOST:PORT | --from-rdb FILE | --from-etcd HOST:PORT",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_PREFIX) | B(KVCTL_ALL) | B(KVCTL_DRY_RUN) | B(KVCTL_DIFF) |
-                B(KVCTL_DELETE_MISSING) | B(KVCTL_ATOMIC) | B(KVCTL_NOTATION) | B(KVCTL_LISTS) |
-                B(KVCTL_NULLS) | B(KVCTL_INTO) | B(KVCTL_AS_LINES) | B(KVCTL_IF_ABSENT) |
-                B(KVCTL_MOVE),
-     .more_options = MORE(KVCTL_FROM_REDIS) | MORE(KVCTL_FROM_RDB) | MORE(KVCTL_FROM_ETCD) |
-                     MORE(KVCTL_MATCH) | MORE(KVCTL_KEEP_FOLLOWING) |
-                     MORE(KVCTL_ENABLE_NOTIFICATIONS) | MORE(KVCTL_JOURNAL) |
-                     MORE(KVCTL_SOURCE_USER) | MORE(KVCTL_SOURCE_PASSWORD_FILE) |
-                     MORE(KVCTL_SOURCE_TLS) | MORE(KVCTL_SOURCE_CA) | MORE(KVCTL_SOURCE_CERT) |
-                     MORE(KVCTL_SOURCE_KEY) | MORE(KVCTL_SOURCE_SERVER_NAME),
+     .options = KVCTL_OPTIONS(KVCTL_PREFIX,
+                              KVCTL_ALL,
+                              KVCTL_DRY_RUN,
+                              KVCTL_DIFF,
+                              KVCTL_DELETE_MISSING,
+                              KVCTL_ATOMIC,
+                              KVCTL_NOTATION,
+                              KVCTL_LISTS,
+                              KVCTL_NULLS,
+                              KVCTL_INTO,
+                              KVCTL_AS_LINES,
+                              KVCTL_IF_ABSENT,
+                              KVCTL_MOVE,
+                              KVCTL_FROM_REDIS,
+                              KVCTL_FROM_RDB,
+                              KVCTL_FROM_ETCD,
+                              KVCTL_MATCH,
+                              KVCTL_KEEP_FOLLOWING,
+                              KVCTL_ENABLE_NOTIFICATIONS,
+                              KVCTL_JOURNAL,
+                              KVCTL_SOURCE_USER,
+                              KVCTL_SOURCE_PASSWORD_FILE,
+                              KVCTL_SOURCE_TLS,
+                              KVCTL_SOURCE_CA,
+                              KVCTL_SOURCE_CERT,
+                              KVCTL_SOURCE_KEY,
+                              KVCTL_SOURCE_SERVER_NAME),
      .writes = true,
      .session = true,
      .summary = "set keys from a file, in one transaction if possible; or from redis or etcd",
@@ -64,7 +79,7 @@ static const struct kvctl_command commands[] = {
      .arguments = "PREFIX",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_IS_PREFIX) | B(KVCTL_YES),
+     .options = KVCTL_OPTIONS(KVCTL_IS_PREFIX, KVCTL_YES),
      .writes = true,
      .session = true,
      .summary = "edit keys in an editor, and apply the changes in one transaction",
@@ -78,8 +93,8 @@ static const struct kvctl_command commands[] = {
      .arguments = "KEY | PREFIX/ | --prefix P | --all --to REVISION",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_PREFIX) | B(KVCTL_ALL) | B(KVCTL_BACK_TO) | B(KVCTL_DRY_RUN) |
-                B(KVCTL_DIFF) | B(KVCTL_ATOMIC),
+     .options = KVCTL_OPTIONS(
+         KVCTL_PREFIX, KVCTL_ALL, KVCTL_BACK_TO, KVCTL_DRY_RUN, KVCTL_DIFF, KVCTL_ATOMIC),
      .writes = true,
      .session = true,
      .summary = "return keys to their state at a revision, in one transaction if possible",
@@ -95,7 +110,7 @@ static const struct kvctl_command commands[] = {
      .arguments = "TEMPLATE FILE",
      .min_arguments = 2,
      .max_arguments = 2,
-     .options = B(KVCTL_WATCH) | B(KVCTL_ONCE) | B(KVCTL_DEBOUNCE) | B(KVCTL_CHECK) | B(KVCTL_EXEC),
+     .options = KVCTL_OPTIONS(KVCTL_WATCH, KVCTL_ONCE, KVCTL_DEBOUNCE, KVCTL_CHECK, KVCTL_EXEC),
      .summary = "write a file from a template and keys",
      .details =
          "In a template:\n\n  {{ key \"app/db/host\" }}                    a string or counter, "
@@ -116,8 +131,12 @@ static const struct kvctl_command commands[] = {
      .arguments = "--prefix P [--prefix P ...] -- COMMAND [ARGUMENTS]",
      .min_arguments = 1,
      .max_arguments = -1,
-     .options = B(KVCTL_PREFIX) | B(KVCTL_ON_CHANGE) | B(KVCTL_DEBOUNCE) | B(KVCTL_GRACE) |
-                B(KVCTL_CACHE) | B(KVCTL_RESTART_ON_EXIT),
+     .options = KVCTL_OPTIONS(KVCTL_PREFIX,
+                              KVCTL_ON_CHANGE,
+                              KVCTL_DEBOUNCE,
+                              KVCTL_GRACE,
+                              KVCTL_CACHE,
+                              KVCTL_RESTART_ON_EXIT),
      .opens = true,
      .summary = "run a command with keys as its environment",
      .details =

@@ -5,9 +5,6 @@
 #include <inttypes.h>
 #include <strings.h>
 
-#define B KVCTL_BIT
-#define MORE KVCTL_MORE_BIT
-
 /* Returns the place of the i-th word among the names, or -1. */
 static int find_word(const struct kvctl_call *call, size_t i, const char *const *names)
 {
@@ -292,7 +289,7 @@ static const struct kvctl_command bit_commands[] = {
      .arguments = "KEY OFFSET",
      .min_arguments = 2,
      .max_arguments = 2,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "print a bit of a string",
      .details = "Bits after the end of the string are 0.",
      .example = "kvctl getbit active:monday 42",
@@ -302,8 +299,7 @@ static const struct kvctl_command bit_commands[] = {
      .arguments = "KEY [FIRST [LAST]]",
      .min_arguments = 1,
      .max_arguments = 3,
-     .options = B(KVCTL_AT),
-     .more_options = MORE(KVCTL_IN_BITS),
+     .options = KVCTL_OPTIONS(KVCTL_AT, KVCTL_IN_BITS),
      .summary = "count the bits that are 1",
      .details = RANGE_HELP,
      .example = "kvctl bitcount active:monday",
@@ -313,8 +309,7 @@ static const struct kvctl_command bit_commands[] = {
      .arguments = "KEY BIT [FIRST [LAST]]",
      .min_arguments = 2,
      .max_arguments = 4,
-     .options = B(KVCTL_AT),
-     .more_options = MORE(KVCTL_IN_BITS),
+     .options = KVCTL_OPTIONS(KVCTL_AT, KVCTL_IN_BITS),
      .summary = "print the offset of the first 0 or 1",
      .details = RANGE_HELP "\nPrints -1 with exit code 2 if there is no such bit. Without LAST, "
                            "zeros follow the string.",
@@ -335,7 +330,7 @@ static const struct kvctl_command bit_commands[] = {
      .arguments = "KEY ACTION...",
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "read and change integers within a string",
      .details = "An ACTION is get TYPE OFFSET, set TYPE OFFSET N, incrby TYPE OFFSET N, or "
                 "overflow wrap|sat|fail for the\nactions after it. TYPE is u1 to u63, or i1 to "
@@ -357,7 +352,7 @@ static const struct kvctl_command bit_commands[] = {
      .arguments = "KEY...",
      .min_arguments = 1,
      .max_arguments = -1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "estimate the number of different elements in HyperLogLogs",
      .details = "An element of several keys counts once. The standard error is 0.81 %.",
      .example = "kvctl pfcount visitors:monday visitors:tuesday",

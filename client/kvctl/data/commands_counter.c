@@ -6,8 +6,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define B KVCTL_BIT
-
 /* ---------------------------------------------------------------- counters */
 
 static Kv__Int64Bound *bound(struct kvctl_call *call, enum kvctl_option_id id)
@@ -182,7 +180,7 @@ static const struct kvctl_command counter_commands[] = {
      .arguments = "KEY",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_MIN) | B(KVCTL_MAX) | B(KVCTL_INITIAL) | B(KVCTL_TTL),
+     .options = KVCTL_OPTIONS(KVCTL_MIN, KVCTL_MAX, KVCTL_INITIAL, KVCTL_TTL),
      .summary = "add 1 to a counter, and print it",
      .details = BOUNDS_HELP,
      .example = "kvctl incr visits",
@@ -192,7 +190,7 @@ static const struct kvctl_command counter_commands[] = {
      .arguments = "KEY",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_MIN) | B(KVCTL_MAX) | B(KVCTL_INITIAL) | B(KVCTL_TTL),
+     .options = KVCTL_OPTIONS(KVCTL_MIN, KVCTL_MAX, KVCTL_INITIAL, KVCTL_TTL),
      .summary = "subtract 1 from a counter, and print it",
      .details = BOUNDS_HELP,
      .example = "kvctl decr --min 0 --initial 10 tickets",
@@ -202,7 +200,7 @@ static const struct kvctl_command counter_commands[] = {
      .arguments = "KEY N",
      .min_arguments = 2,
      .max_arguments = 2,
-     .options = B(KVCTL_MIN) | B(KVCTL_MAX) | B(KVCTL_INITIAL) | B(KVCTL_TTL),
+     .options = KVCTL_OPTIONS(KVCTL_MIN, KVCTL_MAX, KVCTL_INITIAL, KVCTL_TTL),
      .summary = "add N to a counter, and print it",
      .details = BOUNDS_HELP,
      .example = "kvctl incrby visits 10",
@@ -212,7 +210,7 @@ static const struct kvctl_command counter_commands[] = {
      .arguments = "KEY N",
      .min_arguments = 2,
      .max_arguments = 2,
-     .options = B(KVCTL_MIN) | B(KVCTL_MAX) | B(KVCTL_INITIAL) | B(KVCTL_TTL),
+     .options = KVCTL_OPTIONS(KVCTL_MIN, KVCTL_MAX, KVCTL_INITIAL, KVCTL_TTL),
      .summary = "subtract N from a counter, and print it",
      .details = BOUNDS_HELP,
      .example = "kvctl decrby tickets 2 --min 0",
@@ -230,7 +228,7 @@ static const struct kvctl_command counter_commands[] = {
      .arguments = "KEY [N]",
      .min_arguments = 1,
      .max_arguments = 2,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "print or set a counter",
      .details = "A string of digits is read and set like a counter, and stays a string.",
      .example = "kvctl counter visits",
@@ -240,7 +238,7 @@ static const struct kvctl_command counter_commands[] = {
      .arguments = "KEY --rate N/TIME [--burst N] [--permits N]",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_RATE) | B(KVCTL_BURST) | B(KVCTL_PERMITS),
+     .options = KVCTL_OPTIONS(KVCTL_RATE, KVCTL_BURST, KVCTL_PERMITS),
      .summary = "take permits from a rate limiter",
      .details = "The exit code is 0 if the request is allowed, and 2 if it is refused: then the "
                 "answer has the time to wait.\nA limiter that does not exist is created.",

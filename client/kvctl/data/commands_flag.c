@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define B KVCTL_BIT
 #define PREFIX_DEFAULT "flags/"
 
 /* Others may change it at the same time; so often in a row is no chance. */
@@ -268,7 +267,7 @@ static const struct kvctl_command flag_commands[] = {
      .arguments = "",
      .min_arguments = 0,
      .max_arguments = 0,
-     .options = B(KVCTL_PREFIX),
+     .options = KVCTL_OPTIONS(KVCTL_PREFIX),
      .columns = "FLAG\tSTATE",
      .summary = "list feature flags",
      .details = "A flag is a key below flags/, or below another --prefix.",
@@ -278,7 +277,7 @@ static const struct kvctl_command flag_commands[] = {
      .arguments = "NAME on|off [PERCENT]",
      .min_arguments = 2,
      .max_arguments = 3,
-     .options = B(KVCTL_PREFIX),
+     .options = KVCTL_OPTIONS(KVCTL_PREFIX),
      .writes = true,
      .summary = "create or change a feature flag",
      .details = "Without PERCENT the flag is on for all ids, or off.",
@@ -288,7 +287,7 @@ static const struct kvctl_command flag_commands[] = {
      .arguments = "NAME",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_PREFIX),
+     .options = KVCTL_OPTIONS(KVCTL_PREFIX),
      .writes = true,
      .summary = "turn a feature flag on",
      .details = "The flag keeps its percentage. A flag that does not exist is created for all ids.",
@@ -298,7 +297,7 @@ static const struct kvctl_command flag_commands[] = {
      .arguments = "NAME",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_PREFIX),
+     .options = KVCTL_OPTIONS(KVCTL_PREFIX),
      .writes = true,
      .summary = "turn a feature flag off for all ids",
      .details = "The flag keeps its percentage for the next `flag on`.",
@@ -308,7 +307,7 @@ static const struct kvctl_command flag_commands[] = {
      .arguments = "NAME PERCENT",
      .min_arguments = 2,
      .max_arguments = 2,
-     .options = B(KVCTL_PREFIX),
+     .options = KVCTL_OPTIONS(KVCTL_PREFIX),
      .writes = true,
      .summary = "turn a feature flag on for a percentage of all ids",
      .details = "Ids that have the flag keep it while the percentage grows.",
@@ -318,7 +317,7 @@ static const struct kvctl_command flag_commands[] = {
      .arguments = "NAME",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_PREFIX) | B(KVCTL_FOR),
+     .options = KVCTL_OPTIONS(KVCTL_PREFIX, KVCTL_FOR),
      .summary = "check whether a feature flag is on",
      .details = "The exit code is 0 if the flag is on, and 2 if it is off or does not exist. --for "
                 "names the id.",

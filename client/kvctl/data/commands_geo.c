@@ -4,9 +4,6 @@
 #include <string.h>
 #include <strings.h>
 
-#define B KVCTL_BIT
-#define MORE KVCTL_MORE_BIT
-
 /* ---------------------------------------------------------------- words */
 
 /* Returns 0 for an unknown unit. */
@@ -234,7 +231,7 @@ static const struct kvctl_command geo_commands[] = {
      .arguments = "KEY LONGITUDE LATITUDE MEMBER...",
      .min_arguments = 4,
      .max_arguments = -1,
-     .options = B(KVCTL_NX) | B(KVCTL_XX) | B(KVCTL_CH),
+     .options = KVCTL_OPTIONS(KVCTL_NX, KVCTL_XX, KVCTL_CH),
      .summary = "add places to a sorted set, or move them",
      .details = "Each place has the three words. Prints the number of new members. zrem removes a "
                 "place.",
@@ -245,7 +242,7 @@ static const struct kvctl_command geo_commands[] = {
      .arguments = "KEY MEMBER...",
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .columns = "MEMBER\tLONGITUDE\tLATITUDE",
      .summary = "print the positions of places",
      .details = "A missing member is left out, and the exit code is 2.",
@@ -256,7 +253,7 @@ static const struct kvctl_command geo_commands[] = {
      .arguments = "KEY MEMBER MEMBER [m|km|ft|mi]",
      .min_arguments = 3,
      .max_arguments = 4,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "print the distance between two places",
      .details = "The default unit is m. Prints (nil) with exit code 2 if a member is missing.",
      .example = "kvctl geodist cities berlin hamburg km",
@@ -266,8 +263,8 @@ static const struct kvctl_command geo_commands[] = {
      .arguments = "KEY MEMBER | KEY LONGITUDE LATITUDE",
      .min_arguments = 2,
      .max_arguments = 3,
-     .options = B(KVCTL_LIMIT) | B(KVCTL_DESC) | B(KVCTL_STORE),
-     .more_options = MORE(KVCTL_RADIUS) | MORE(KVCTL_BOX) | MORE(KVCTL_ANY) | MORE(KVCTL_DISTANCES),
+     .options = KVCTL_OPTIONS(
+         KVCTL_LIMIT, KVCTL_DESC, KVCTL_STORE, KVCTL_RADIUS, KVCTL_BOX, KVCTL_ANY, KVCTL_DISTANCES),
      .columns = "MEMBER\tLONGITUDE\tLATITUDE\tDISTANCE",
      .summary = "print the places around a center, nearest first",
      .details = "Needs --radius or --box. Distances have the same unit: m, km, ft or mi. Text: "

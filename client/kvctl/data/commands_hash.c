@@ -3,8 +3,6 @@
 
 #include <inttypes.h>
 
-#define B KVCTL_BIT
-
 static int fill_hset(struct kvctl_call *call)
 {
     Kv__HashSet *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_SET);
@@ -268,7 +266,7 @@ static const struct kvctl_command hash_commands[] = {
      .arguments = "KEY FIELD VALUE [FIELD VALUE]...",
      .min_arguments = 3,
      .max_arguments = -1,
-     .options = B(KVCTL_NX) | B(KVCTL_TTL),
+     .options = KVCTL_OPTIONS(KVCTL_NX, KVCTL_TTL),
      .summary = "set fields of a hash",
      .details = "Prints the number of new fields. With --nx it sets the fields only if none of "
                 "them exists, otherwise the exit\ncode is 2. With --ttl these fields expire, "
@@ -281,7 +279,7 @@ static const struct kvctl_command hash_commands[] = {
      .arguments = "KEY FIELD",
      .min_arguments = 2,
      .max_arguments = 2,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "print a field of a hash",
      .details = "Prints (nil) with exit code 2 if the field does not exist.",
      .example = "kvctl hget user:42 name",
@@ -291,7 +289,7 @@ static const struct kvctl_command hash_commands[] = {
      .arguments = "KEY FIELD...",
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .columns = "FIELD\tVALUE",
      .summary = "print several fields of a hash",
      .details = "Text: field, tab, value; (nil) for a field that does not exist.",
@@ -302,7 +300,7 @@ static const struct kvctl_command hash_commands[] = {
      .arguments = "KEY",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .columns = "FIELD\tVALUE",
      .summary = "print all fields of a hash, in bytewise order",
      .details = "Text: field, tab, value. If the hash is too large for one reply, use hscan.",
@@ -313,7 +311,7 @@ static const struct kvctl_command hash_commands[] = {
      .arguments = "KEY",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_CURSOR) | B(KVCTL_LIMIT) | B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_CURSOR, KVCTL_LIMIT, KVCTL_AT),
      .columns = "FIELD\tVALUE",
      .summary = "print fields of a hash in pieces",
      .details = "If there are more fields, the --cursor for the next piece is printed (JSON: more, "
@@ -325,7 +323,7 @@ static const struct kvctl_command hash_commands[] = {
      .arguments = "KEY",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_CURSOR) | B(KVCTL_LIMIT) | B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_CURSOR, KVCTL_LIMIT, KVCTL_AT),
      .summary = "print the names of the fields of a hash, in bytewise order",
      .details = "If there are more fields than --limit or a reply allows, the --cursor for the "
                 "next ones is printed.",
@@ -336,7 +334,7 @@ static const struct kvctl_command hash_commands[] = {
      .arguments = "KEY [COUNT]",
      .min_arguments = 1,
      .max_arguments = 2,
-     .options = B(KVCTL_REPEATS),
+     .options = KVCTL_OPTIONS(KVCTL_REPEATS),
      .summary = "print different random fields of a hash",
      .details = "Text: field, tab, value.",
      .example = "kvctl hrandfield user:42 2",
@@ -355,7 +353,7 @@ static const struct kvctl_command hash_commands[] = {
      .arguments = "KEY FIELD...",
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "check which fields a hash has",
      .details = "The exit code is 2 if a field is missing.",
      .example = "kvctl hexists user:42 name",
@@ -365,7 +363,7 @@ static const struct kvctl_command hash_commands[] = {
      .arguments = "KEY",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "count the fields of a hash",
      .example = "kvctl hlen user:42",
      .fill = fill_hlen,

@@ -5,8 +5,6 @@
 #include <string.h>
 #include <strings.h>
 
-#define B KVCTL_BIT
-
 static int fill_push(struct kvctl_call *call, Kv__ListEnd end)
 {
     Kv__ListPush *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_PUSH);
@@ -227,7 +225,7 @@ static const struct kvctl_command list_commands[] = {
      .arguments = "KEY ELEMENT...",
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = B(KVCTL_XX),
+     .options = KVCTL_OPTIONS(KVCTL_XX),
      .summary = "add elements at the left end, one after the other",
      .details = ELEMENT_HELP "\nPrints the new length.",
      .example = "kvctl lpush notifications:42 \"Ada wrote\"",
@@ -237,7 +235,7 @@ static const struct kvctl_command list_commands[] = {
      .arguments = "KEY ELEMENT...",
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = B(KVCTL_XX),
+     .options = KVCTL_OPTIONS(KVCTL_XX),
      .summary = "add elements at the right end",
      .details = ELEMENT_HELP "\nPrints the new length.",
      .example = "kvctl rpush jobs one two three",
@@ -285,7 +283,7 @@ static const struct kvctl_command list_commands[] = {
      .arguments = "KEY FIRST LAST",
      .min_arguments = 3,
      .max_arguments = 3,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .columns = "ELEMENT",
      .summary = "print the elements from FIRST to LAST",
      .details = INDEX_HELP,
@@ -296,7 +294,7 @@ static const struct kvctl_command list_commands[] = {
      .arguments = "KEY INDEX",
      .min_arguments = 2,
      .max_arguments = 2,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "print an element",
      .details = INDEX_HELP,
      .example = "kvctl lindex jobs -1",
@@ -315,7 +313,7 @@ static const struct kvctl_command list_commands[] = {
      .arguments = "KEY",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "print the length of a list",
      .example = "kvctl llen jobs",
      .fill = fill_llen,

@@ -6,8 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define B KVCTL_BIT
-
 /* Who we are, for those who look. */
 static struct kv_bytes own_name(char name[64])
 {
@@ -208,7 +206,7 @@ static const struct kvctl_command lock_commands[] = {
      .arguments = "NAME [--] [COMMAND...]",
      .min_arguments = 1,
      .max_arguments = -1,
-     .options = B(KVCTL_TRY) | B(KVCTL_TTL) | B(KVCTL_SHARED) | B(KVCTL_PERMITS) | B(KVCTL_GRACE),
+     .options = KVCTL_OPTIONS(KVCTL_TRY, KVCTL_TTL, KVCTL_SHARED, KVCTL_PERMITS, KVCTL_GRACE),
      .waits = true,
      .stays = true,
      .session = true,
@@ -230,7 +228,7 @@ static const struct kvctl_command lock_commands[] = {
      .arguments = "NAME [VALUE] [--] [COMMAND...]",
      .min_arguments = 1,
      .max_arguments = -1,
-     .options = B(KVCTL_TRY) | B(KVCTL_TTL) | B(KVCTL_OBSERVE) | B(KVCTL_COUNT) | B(KVCTL_GRACE),
+     .options = KVCTL_OPTIONS(KVCTL_TRY, KVCTL_TTL, KVCTL_OBSERVE, KVCTL_COUNT, KVCTL_GRACE),
      .waits = true,
      .stays = true,
      .session = true,

@@ -6,8 +6,6 @@
 #include <math.h>
 #include <string.h>
 
-#define MORE KVCTL_MORE_BIT
-
 static struct kv_bytes bytes_of(ProtobufCBinaryData data)
 {
     return kv_bytes_of(data.data, data.len);
@@ -395,7 +393,7 @@ static const struct kvctl_command script_commands[] = {
      .arguments = "SCRIPT " CALL_ARGUMENTS,
      .min_arguments = 1,
      .max_arguments = -1,
-     .more_options = MORE(KVCTL_READ_ONLY),
+     .options = KVCTL_OPTIONS(KVCTL_READ_ONLY),
      .columns = "RESULT",
      .summary = "run a Lua script as one command",
      .details =
@@ -410,7 +408,7 @@ static const struct kvctl_command script_commands[] = {
      .arguments = "SHA1 " CALL_ARGUMENTS,
      .min_arguments = 1,
      .max_arguments = -1,
-     .more_options = MORE(KVCTL_READ_ONLY),
+     .options = KVCTL_OPTIONS(KVCTL_READ_ONLY),
      .columns = "RESULT",
      .summary = "run a stored script",
      .details = CALL_HELP,
@@ -421,7 +419,7 @@ static const struct kvctl_command script_commands[] = {
      .arguments = "FUNCTION " CALL_ARGUMENTS,
      .min_arguments = 1,
      .max_arguments = -1,
-     .more_options = MORE(KVCTL_READ_ONLY),
+     .options = KVCTL_OPTIONS(KVCTL_READ_ONLY),
      .columns = "RESULT",
      .summary = "run a function of a library",
      .details = CALL_HELP,
@@ -458,7 +456,7 @@ static const struct kvctl_command script_commands[] = {
      .arguments = "CODE...",
      .min_arguments = 1,
      .max_arguments = -1,
-     .more_options = MORE(KVCTL_REPLACE),
+     .options = KVCTL_OPTIONS(KVCTL_REPLACE),
      .summary = "store libraries of functions, all or none",
      .details = "CODE may be @FILE, or - for standard input. It begins with the line #!lua "
                 "name=NAME. Prints the names.",
@@ -468,7 +466,7 @@ static const struct kvctl_command script_commands[] = {
     {.name = "function list",
      .arguments = "[PATTERN]",
      .max_arguments = 1,
-     .more_options = MORE(KVCTL_WITH_CODE),
+     .options = KVCTL_OPTIONS(KVCTL_WITH_CODE),
      .columns = "LIBRARY\tFUNCTION\tFLAGS\tDESCRIPTION",
      .summary = "list the functions of the libraries whose names match",
      .details = "--with-code --output value prints the code of the libraries as it was loaded.",

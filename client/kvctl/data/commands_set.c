@@ -1,8 +1,6 @@
 /* kvctl's commands on sets. */
 #include "client/kvctl/kvctl.h"
 
-#define B KVCTL_BIT
-
 static int fill_sadd(struct kvctl_call *call)
 {
     Kv__SetAdd *command = kvctl_begin(call, KV__REQUEST__COMMAND_SET_ADD);
@@ -159,7 +157,7 @@ static const struct kvctl_command set_commands[] = {
      .arguments = "KEY MEMBER",
      .min_arguments = 2,
      .max_arguments = 2,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "check whether a set has a member",
      .details = "Prints yes, or no with exit code 2.",
      .example = "kvctl sismember user:42:skills math",
@@ -169,7 +167,7 @@ static const struct kvctl_command set_commands[] = {
      .arguments = "KEY MEMBER...",
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "check which members a set has",
      .details = "The exit code is 2 if a member is missing.",
      .example = "kvctl smismember user:42:skills c math",
@@ -179,7 +177,7 @@ static const struct kvctl_command set_commands[] = {
      .arguments = "KEY",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_CURSOR) | B(KVCTL_LIMIT) | B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_CURSOR, KVCTL_LIMIT, KVCTL_AT),
      .columns = "MEMBER",
      .summary = "print the members of a set, in bytewise order",
      .details = "If there are more members than --limit or a reply allows, the --cursor for the "
@@ -191,7 +189,7 @@ static const struct kvctl_command set_commands[] = {
      .arguments = "KEY",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "count the members of a set",
      .example = "kvctl scard user:42:skills",
      .fill = fill_scard,
@@ -209,7 +207,7 @@ static const struct kvctl_command set_commands[] = {
      .arguments = "KEY [COUNT]",
      .min_arguments = 1,
      .max_arguments = 2,
-     .options = B(KVCTL_REPEATS),
+     .options = KVCTL_OPTIONS(KVCTL_REPEATS),
      .summary = "print different random members of a set",
      .details = POP_HELP,
      .example = "kvctl srandmember raffle 3",

@@ -3,9 +3,6 @@
 
 #include <string.h>
 
-#define B KVCTL_BIT
-#define MORE KVCTL_MORE_BIT
-
 static ProtobufCBinaryData text_of(const struct kvctl_args *args, enum kvctl_option_id option)
 {
     const char *text = args->set[option] ? args->strings[option] : "";
@@ -88,8 +85,8 @@ static const struct kvctl_command sort_commands[] = {
      .arguments = "KEY [PATTERN...]",
      .min_arguments = 1,
      .max_arguments = -1,
-     .options = B(KVCTL_DESC) | B(KVCTL_OFFSET) | B(KVCTL_LIMIT) | B(KVCTL_STORE) | B(KVCTL_AT),
-     .more_options = MORE(KVCTL_BY) | MORE(KVCTL_ALPHA),
+     .options = KVCTL_OPTIONS(
+         KVCTL_DESC, KVCTL_OFFSET, KVCTL_LIMIT, KVCTL_STORE, KVCTL_AT, KVCTL_BY, KVCTL_ALPHA),
      .summary = "print the elements of a list, set or sorted set in order",
      .details =
          "A pattern names a value for each element, which replaces its *: name:* is a string, "

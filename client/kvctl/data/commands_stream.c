@@ -4,8 +4,6 @@
 
 #include <inttypes.h>
 
-#define B KVCTL_BIT
-
 static int fill_publish(struct kvctl_call *call)
 {
     Kv__Publish *command = kvctl_begin(call, KV__REQUEST__COMMAND_PUBLISH);
@@ -83,8 +81,14 @@ static const struct kvctl_command stream_commands[] = {
      .arguments = "KEY | --prefix P | --all",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_IS_PREFIX) | B(KVCTL_ALL) | B(KVCTL_START_REVISION) | B(KVCTL_PREV) |
-                B(KVCTL_KINDS) | B(KVCTL_EXEC) | B(KVCTL_COUNT) | B(KVCTL_KEYS_ONLY),
+     .options = KVCTL_OPTIONS(KVCTL_IS_PREFIX,
+                              KVCTL_ALL,
+                              KVCTL_START_REVISION,
+                              KVCTL_PREV,
+                              KVCTL_KINDS,
+                              KVCTL_EXEC,
+                              KVCTL_COUNT,
+                              KVCTL_KEYS_ONLY),
      .stays = true,
      .summary = "print the changes of keys as they happen",
      .details =
@@ -111,7 +115,7 @@ static const struct kvctl_command stream_commands[] = {
      .arguments = "[TOPIC]",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_PATTERN) | B(KVCTL_LAST) | B(KVCTL_START_REVISION) | B(KVCTL_COUNT),
+     .options = KVCTL_OPTIONS(KVCTL_PATTERN, KVCTL_LAST, KVCTL_START_REVISION, KVCTL_COUNT),
      .stays = true,
      .summary = "print the messages of topics as they arrive",
      .details = "Text: revision, topic, payload. --last starts with messages that are kept, --rev "
@@ -124,7 +128,7 @@ static const struct kvctl_command stream_commands[] = {
      .arguments = "[PREFIX]",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_IS_PREFIX) | B(KVCTL_LIMIT) | B(KVCTL_CURSOR),
+     .options = KVCTL_OPTIONS(KVCTL_IS_PREFIX, KVCTL_LIMIT, KVCTL_CURSOR),
      .columns = "TOPIC\tMESSAGES\tBYTES\tSUBSCRIBERS\tREVISION",
      .summary = "list topics and the messages that are kept",
      .details = "The number of subscribers is that of the node that answers.",

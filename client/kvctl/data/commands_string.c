@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 
-#define B KVCTL_BIT
 #define VALUE_HELP                                                                           \
     "VALUE is a text, - for standard input, @FILE for the content of a file, or @@TEXT for " \
     "the text @TEXT."
@@ -287,9 +286,17 @@ static const struct kvctl_command string_commands[] = {
      .arguments = "KEY VALUE",
      .min_arguments = 2,
      .max_arguments = 2,
-     .options = B(KVCTL_ONLY_STRING) | B(KVCTL_IF_ABSENT) | B(KVCTL_IF_PRESENT) | B(KVCTL_IF_REV) |
-                B(KVCTL_IF_VALUE) | B(KVCTL_PREV) | B(KVCTL_TTL) | B(KVCTL_UNTIL) | B(KVCTL_LEASE) |
-                B(KVCTL_KEEP) | B(KVCTL_FLAGS),
+     .options = KVCTL_OPTIONS(KVCTL_ONLY_STRING,
+                              KVCTL_IF_ABSENT,
+                              KVCTL_IF_PRESENT,
+                              KVCTL_IF_REV,
+                              KVCTL_IF_VALUE,
+                              KVCTL_PREV,
+                              KVCTL_TTL,
+                              KVCTL_UNTIL,
+                              KVCTL_LEASE,
+                              KVCTL_KEEP,
+                              KVCTL_FLAGS),
      .summary = "set a key to a string",
      .details =
          VALUE_HELP "\nIf a condition is not met, nothing changes and the exit code is "
@@ -301,8 +308,8 @@ static const struct kvctl_command string_commands[] = {
      .arguments = "KEY... | --prefix P | --from A [--to B] | --all",
      .min_arguments = 0,
      .max_arguments = -1,
-     .options = B(KVCTL_AT) | KVCTL_RANGE_OPTIONS | B(KVCTL_LIMIT) | B(KVCTL_KEYS_ONLY) |
-                B(KVCTL_COUNT_ONLY) | B(KVCTL_DESC),
+     .options = KVCTL_OPTIONS(
+         KVCTL_AT, KVCTL_RANGE_OPTIONS, KVCTL_LIMIT, KVCTL_KEYS_ONLY, KVCTL_COUNT_ONLY, KVCTL_DESC),
      .summary = "print the value of a key, of several keys, or of a range",
      .details = "--output value prints the exact bytes and nothing else. With several keys get is "
                 "mget, and with a range it is\nrange.",
@@ -313,7 +320,7 @@ static const struct kvctl_command string_commands[] = {
      .arguments = "KEY...",
      .min_arguments = 1,
      .max_arguments = -1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .columns = "KEY\tVALUE",
      .summary = "print the values of several keys",
      .details = "Text: key, tab, value; (nil) for a key that does not exist or holds a collection.",
@@ -324,7 +331,7 @@ static const struct kvctl_command string_commands[] = {
      .arguments = "KEY VALUE [KEY VALUE]...",
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = B(KVCTL_NX),
+     .options = KVCTL_OPTIONS(KVCTL_NX),
      .summary = "put several keys at once",
      .details =
          "Prints the number of new keys. With --nx it puts them only if none of them exists, "
@@ -362,7 +369,7 @@ static const struct kvctl_command string_commands[] = {
      .arguments = "KEY",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "print the length of a string in bytes",
      .details = "Prints 0 if the key does not exist.",
      .example = "kvctl strlen greeting",
@@ -372,7 +379,7 @@ static const struct kvctl_command string_commands[] = {
      .arguments = "KEY FIRST LAST",
      .min_arguments = 3,
      .max_arguments = 3,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "print a part of a string",
      .details =
          "Prints the bytes FIRST to LAST, both included. Negative positions count from the end.",

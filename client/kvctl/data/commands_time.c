@@ -4,8 +4,6 @@
 
 #include <inttypes.h>
 
-#define B KVCTL_BIT
-
 /* As kvctl reads it. */
 static void show_duration(FILE *file, uint64_t ms)
 {
@@ -396,8 +394,7 @@ static const struct kvctl_command time_commands[] = {
      .arguments = "KEY [TIME]",
      .min_arguments = 1,
      .max_arguments = 2,
-     .options =
-         B(KVCTL_LEASE) | B(KVCTL_UNTIL) | B(KVCTL_NX) | B(KVCTL_XX) | B(KVCTL_GT) | B(KVCTL_LT),
+     .options = KVCTL_OPTIONS(KVCTL_LEASE, KVCTL_UNTIL, KVCTL_NX, KVCTL_XX, KVCTL_GT, KVCTL_LT),
      .summary = "let a key expire after a time, or with a lease",
      .details =
          "The key is deleted within about 100 ms after its time, and watches get an expire "
@@ -439,7 +436,7 @@ static const struct kvctl_command time_commands[] = {
      .arguments = "KEY TIME FIELD... | KEY FIELD... --until MS",
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = B(KVCTL_UNTIL) | B(KVCTL_NX) | B(KVCTL_XX) | B(KVCTL_GT) | B(KVCTL_LT),
+     .options = KVCTL_OPTIONS(KVCTL_UNTIL, KVCTL_NX, KVCTL_XX, KVCTL_GT, KVCTL_LT),
      .summary = "let fields of a hash expire",
      .details = "A line for each field: 1 done, 0 condition not met, 2 deleted at once, -2 absent.",
      .example = "kvctl hexpire user:42 30m token",
@@ -467,7 +464,7 @@ static const struct kvctl_command time_commands[] = {
      .arguments = "TIME",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_ID),
+     .options = KVCTL_OPTIONS(KVCTL_ID),
      .summary = "create a lease, and print its id",
      .details = "The lease expires TIME after its last renewal, together with the keys that were "
                 "put with it.",
@@ -497,7 +494,7 @@ static const struct kvctl_command time_commands[] = {
      .arguments = "ID",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_LIMIT) | B(KVCTL_CURSOR),
+     .options = KVCTL_OPTIONS(KVCTL_LIMIT, KVCTL_CURSOR),
      .summary = "print the remaining time and the keys of a lease",
      .example = "kvctl lease info 7",
      .fill = fill_info,
@@ -506,7 +503,7 @@ static const struct kvctl_command time_commands[] = {
      .arguments = "[AFTER]",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = B(KVCTL_LIMIT),
+     .options = KVCTL_OPTIONS(KVCTL_LIMIT),
      .summary = "list the ids of leases",
      .details = "With AFTER only the ids greater than AFTER.",
      .example = "kvctl lease list",

@@ -4,9 +4,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define B KVCTL_BIT
-#define M KVCTL_MORE_BIT
-
 enum { AUTOCLAIM_LIMIT_DEFAULT = 100 };
 
 /* ---------------------------------------------------------------- xgroup */
@@ -377,7 +374,7 @@ static const struct kvctl_command xgroup_commands[] = {
      .arguments = "KEY GROUP [AFTER]",
      .min_arguments = 2,
      .max_arguments = 3,
-     .more_options = M(KVCTL_CREATE_STREAM),
+     .options = KVCTL_OPTIONS(KVCTL_CREATE_STREAM),
      .summary = "create a group of consumers",
      .details = AFTER_HELP " Without AFTER it delivers all.\nThe exit code is 2 if the group "
                            "exists, or the key does not.",
@@ -425,8 +422,7 @@ static const struct kvctl_command xgroup_commands[] = {
      .arguments = "KEY GROUP CONSUMER",
      .min_arguments = 3,
      .max_arguments = 3,
-     .options = B(KVCTL_LIMIT),
-     .more_options = M(KVCTL_BLOCK) | M(KVCTL_NO_ACK) | M(KVCTL_PENDING),
+     .options = KVCTL_OPTIONS(KVCTL_LIMIT, KVCTL_BLOCK, KVCTL_NO_ACK, KVCTL_PENDING),
      .summary = "take the entries that no consumer of the group has got",
      .details = "Each entry is pending with CONSUMER until xack. Without an entry: (nil) and exit "
                 "code 2.\n" KVCTL_ENTRIES_HELP,
@@ -447,8 +443,7 @@ static const struct kvctl_command xgroup_commands[] = {
      .arguments = "KEY GROUP [MIN]",
      .min_arguments = 2,
      .max_arguments = 3,
-     .options = B(KVCTL_LIMIT),
-     .more_options = M(KVCTL_IDLE) | M(KVCTL_CONSUMER),
+     .options = KVCTL_OPTIONS(KVCTL_LIMIT, KVCTL_IDLE, KVCTL_CONSUMER),
      .columns = "ID\tCONSUMER\tIDLE_MS\tDELIVERIES",
      .summary = "list the entries that are delivered and not acknowledged",
      .details = "Text: id, consumer, milliseconds since the last delivery, number of deliveries. "
@@ -460,7 +455,7 @@ static const struct kvctl_command xgroup_commands[] = {
      .arguments = "KEY GROUP CONSUMER ID...",
      .min_arguments = 4,
      .max_arguments = -1,
-     .more_options = M(KVCTL_IDLE),
+     .options = KVCTL_OPTIONS(KVCTL_IDLE),
      .columns = "ID\tFIELDS",
      .summary = "give pending entries to another consumer",
      .details = CLAIM_HELP,
@@ -471,8 +466,7 @@ static const struct kvctl_command xgroup_commands[] = {
      .arguments = "KEY GROUP CONSUMER [MIN]",
      .min_arguments = 3,
      .max_arguments = 4,
-     .options = B(KVCTL_LIMIT),
-     .more_options = M(KVCTL_IDLE),
+     .options = KVCTL_OPTIONS(KVCTL_LIMIT, KVCTL_IDLE),
      .columns = "ID\tFIELDS",
      .summary = "give the first pending entries that are idle to another consumer",
      .details = "Claims up to 100 entries, or --limit, from the id MIN on.\n" CLAIM_HELP,

@@ -8,9 +8,6 @@
 #include <poll.h>
 #include <string.h>
 
-#define B KVCTL_BIT
-#define M KVCTL_MORE_BIT
-
 /* One request of xread --follow waits so long. */
 enum { FOLLOW_WAIT_MS = 60000 };
 
@@ -572,8 +569,7 @@ static const struct kvctl_command xstream_commands[] = {
      .arguments = "KEY [ID] FIELD VALUE...",
      .min_arguments = 3,
      .max_arguments = -1,
-     .options = B(KVCTL_XX),
-     .more_options = M(KVCTL_MAXLEN) | M(KVCTL_MIN_ID),
+     .options = KVCTL_OPTIONS(KVCTL_XX, KVCTL_MAXLEN, KVCTL_MIN_ID),
      .summary = "append an entry to a stream",
      .details = "Prints the id of the entry. Without ID, or with *, the cluster makes it from its "
                 "time. ID must be after\nthe stream's last id; MS-* takes the next free one of "
@@ -586,7 +582,7 @@ static const struct kvctl_command xstream_commands[] = {
      .arguments = "KEY [MIN [MAX]]",
      .min_arguments = 1,
      .max_arguments = 3,
-     .options = B(KVCTL_LIMIT) | B(KVCTL_DESC) | B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_LIMIT, KVCTL_DESC, KVCTL_AT),
      .columns = "ID\tFIELDS",
      .summary = "print the entries from MIN to MAX",
      .details = "MIN and MAX are included. They are ids, Unix times in milliseconds, or - and + "
@@ -599,8 +595,7 @@ static const struct kvctl_command xstream_commands[] = {
      .arguments = "KEY...",
      .min_arguments = 1,
      .max_arguments = -1,
-     .options = B(KVCTL_LIMIT) | B(KVCTL_COUNT),
-     .more_options = M(KVCTL_AFTER) | M(KVCTL_BLOCK) | M(KVCTL_FOLLOW),
+     .options = KVCTL_OPTIONS(KVCTL_LIMIT, KVCTL_COUNT, KVCTL_AFTER, KVCTL_BLOCK, KVCTL_FOLLOW),
      .summary = "print the entries after an id, or wait for new ones",
      .details = "Without --after, --block and --follow begin with the next entry that is added. "
                 "--follow misses no entry,\nalso when nodes are lost. It ends with ctrl-C (exit "
@@ -615,7 +610,7 @@ static const struct kvctl_command xstream_commands[] = {
      .arguments = "KEY",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "print the number of entries of a stream",
      .example = "kvctl xlen orders",
      .fill = fill_xlen,
@@ -624,7 +619,7 @@ static const struct kvctl_command xstream_commands[] = {
      .arguments = "KEY --maxlen N | --minid ID",
      .min_arguments = 1,
      .max_arguments = 1,
-     .more_options = M(KVCTL_MAXLEN) | M(KVCTL_MIN_ID),
+     .options = KVCTL_OPTIONS(KVCTL_MAXLEN, KVCTL_MIN_ID),
      .summary = "delete the oldest entries",
      .details = "Prints the number of deleted entries. The stream stays, also without entries.",
      .example = "kvctl xtrim orders --maxlen 1000",

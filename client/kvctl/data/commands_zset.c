@@ -6,8 +6,6 @@
 #include <string.h>
 #include <strings.h>
 
-#define B KVCTL_BIT
-
 /* ---------------------------------------------------------------- adding, removing */
 
 static int fill_members(struct kvctl_call *call, Kv__ZSetAdd *command)
@@ -481,8 +479,8 @@ static int fill_zinterstore(struct kvctl_call *call)
 
 /* ---------------------------------------------------------------- the table */
 
-#define SPAN (B(KVCTL_BY_SCORE) | B(KVCTL_BY_LEX))
-#define COMBINE (B(KVCTL_WEIGHTS) | B(KVCTL_AGGREGATE) | B(KVCTL_WITH_SETS))
+#define SPAN KVCTL_BY_SCORE, KVCTL_BY_LEX
+#define COMBINE KVCTL_WEIGHTS, KVCTL_AGGREGATE, KVCTL_WITH_SETS
 #define BOUNDS_HELP                                                                               \
     "Ranks count from 0, negative ones from the end. With --by-score a bound is 1.5, (1.5 to "    \
     "exclude it,\n-inf or inf. With --by-lex, for sets whose scores are all equal, it is [a, (a " \
@@ -497,7 +495,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY SCORE MEMBER [SCORE MEMBER]...",
      .min_arguments = 3,
      .max_arguments = -1,
-     .options = B(KVCTL_NX) | B(KVCTL_XX) | B(KVCTL_GT) | B(KVCTL_LT) | B(KVCTL_INCR) | B(KVCTL_CH),
+     .options = KVCTL_OPTIONS(KVCTL_NX, KVCTL_XX, KVCTL_GT, KVCTL_LT, KVCTL_INCR, KVCTL_CH),
      .summary = "set the scores of members of a sorted set",
      .details = "Prints the number of new members. A score is a number, inf or -inf.",
      .example = "kvctl zadd leaderboard 1500 player:1 1720.5 player:2",
@@ -524,7 +522,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY MEMBER",
      .min_arguments = 2,
      .max_arguments = 2,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "print the score of a member",
      .details = "Prints (nil) with exit code 2 if the member does not exist.",
      .example = "kvctl zscore leaderboard player:1",
@@ -534,7 +532,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY MEMBER...",
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .columns = "MEMBER\tSCORE",
      .summary = "print the scores of members",
      .details = "Text: member, tab, score; (nil) for a member that does not exist.",
@@ -545,7 +543,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY MEMBER",
      .min_arguments = 2,
      .max_arguments = 2,
-     .options = B(KVCTL_REV) | B(KVCTL_SCORES) | B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_REV, KVCTL_SCORES, KVCTL_AT),
      .summary = "print the rank of a member, counted from 0",
      .details =
          "--rev counts from the greatest score. The exit code is 2 if the member does not exist.",
@@ -556,8 +554,8 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY FIRST LAST | KEY MIN MAX --by-score | --by-lex",
      .min_arguments = 3,
      .max_arguments = 3,
-     .options = SPAN | B(KVCTL_REV) | B(KVCTL_SCORES) | B(KVCTL_STORE) | B(KVCTL_OFFSET) |
-                B(KVCTL_LIMIT) | B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(
+         SPAN, KVCTL_REV, KVCTL_SCORES, KVCTL_STORE, KVCTL_OFFSET, KVCTL_LIMIT, KVCTL_AT),
      .columns = "MEMBER\tSCORE",
      .summary = "print members in order",
      .details =
@@ -569,7 +567,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY MIN MAX",
      .min_arguments = 3,
      .max_arguments = 3,
-     .options = B(KVCTL_BY_LEX) | B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_BY_LEX, KVCTL_AT),
      .summary = "count the members between two scores",
      .details = BOUNDS_HELP,
      .example = "kvctl zcount leaderboard 1000 '(2000'",
@@ -579,7 +577,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY",
      .min_arguments = 1,
      .max_arguments = 1,
-     .options = B(KVCTL_AT),
+     .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "count the members of a sorted set",
      .example = "kvctl zcard leaderboard",
      .fill = fill_zcard,
@@ -628,7 +626,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY [COUNT]",
      .min_arguments = 1,
      .max_arguments = 2,
-     .options = B(KVCTL_REPEATS) | B(KVCTL_SCORES),
+     .options = KVCTL_OPTIONS(KVCTL_REPEATS, KVCTL_SCORES),
      .summary = "print different random members of a sorted set",
      .example = "kvctl zrandmember leaderboard 3",
      .fill = fill_zrandmember,
@@ -637,7 +635,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY FIRST LAST | KEY MIN MAX --by-score | --by-lex",
      .min_arguments = 3,
      .max_arguments = 3,
-     .options = SPAN,
+     .options = KVCTL_OPTIONS(SPAN),
      .summary = "remove members by rank, score or name",
      .details = BOUNDS_HELP "\nPrints the number of removed members.",
      .example = "kvctl zremrange leaderboard -inf '(1000' --by-score",
@@ -647,7 +645,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY...",
      .min_arguments = 1,
      .max_arguments = -1,
-     .options = COMBINE | B(KVCTL_SCORES),
+     .options = KVCTL_OPTIONS(COMBINE, KVCTL_SCORES),
      .columns = "MEMBER\tSCORE",
      .summary = "print the union of sorted sets",
      .example = "kvctl zunion week:1 week:2 --weights 1,2 --scores",
@@ -657,7 +655,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY...",
      .min_arguments = 1,
      .max_arguments = -1,
-     .options = COMBINE | B(KVCTL_SCORES),
+     .options = KVCTL_OPTIONS(COMBINE, KVCTL_SCORES),
      .columns = "MEMBER\tSCORE",
      .summary = "print the intersection of sorted sets",
      .example = "kvctl zinter week:1 week:2 --aggregate max --scores",
@@ -667,7 +665,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "KEY...",
      .min_arguments = 1,
      .max_arguments = -1,
-     .options = B(KVCTL_SCORES),
+     .options = KVCTL_OPTIONS(KVCTL_SCORES),
      .columns = "MEMBER\tSCORE",
      .summary = "print the members of the first sorted set that no other has",
      .example = "kvctl zdiff week:2 week:1",
@@ -677,7 +675,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "TOKEY KEY...",
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = COMBINE,
+     .options = KVCTL_OPTIONS(COMBINE),
      .summary = "store the union of sorted sets",
      .details = STORE_HELP,
      .example = "kvctl zunionstore month week:1 week:2",
@@ -687,7 +685,7 @@ static const struct kvctl_command zset_commands[] = {
      .arguments = "TOKEY KEY...",
      .min_arguments = 2,
      .max_arguments = -1,
-     .options = COMBINE,
+     .options = KVCTL_OPTIONS(COMBINE),
      .summary = "store the intersection of sorted sets",
      .details = STORE_HELP,
      .example = "kvctl zinterstore regulars week:1 week:2 --aggregate min",

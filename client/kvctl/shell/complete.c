@@ -90,8 +90,7 @@ static void offer_options(struct kvctl_offers *offers, const struct kvctl_comman
         const bool is_own = command ? kvctl_has_option(command, i) : i == KVCTL_VERSION;
         char name[NAME_BYTES];
 
-        if ((is_own || kvctl_bits_have(KVCTL_GLOBAL_OPTIONS, i)) &&
-            !kvctl_bits_have(offers->hidden, i)) {
+        if ((is_own || kvctl_is_global_option(i)) && !kvctl_options_have(offers->hidden, i)) {
             snprintf(name, sizeof name, "--%s", kvctl_options[i].name);
             offer(offers, name, strlen(name), kvctl_options[i].help);
         }

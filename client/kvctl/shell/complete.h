@@ -19,8 +19,8 @@ enum kvctl_wanted {
 };
 
 struct kvctl_offers {
-    const char *word;  /* as far as it is typed */
-    kvctl_bits hidden; /* options that are not offered */
+    const char *word;                   /* as far as it is typed */
+    const enum kvctl_option_id *hidden; /* options that are not offered */
     /* Gets each text that continues the word after its lead. `help` may be "". Borrows. */
     void (*add)(struct kvctl_offers *offers, const char *text, const char *help);
     size_t lead; /* set before add is called: the size of --name= or @ at the start of the word */

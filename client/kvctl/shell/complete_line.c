@@ -250,7 +250,7 @@ static void take_connection(const struct line *line, struct kvctl_args *args)
         const struct kvctl_option *option = kvctl_word_option(NULL, line->words[i]);
         const char *equals = strchr(line->words[i], '=');
 
-        if (option && kvctl_bits_have(KVCTL_CONNECTION_OPTIONS, option->id)) {
+        if (option && kvctl_options_have(kvctl_connection_options, option->id)) {
             args->set[option->id] = true;
             if (option->type != KVCTL_FLAG) {
                 args->strings[option->id] = equals ? equals + 1 : line->words[++i];

@@ -147,7 +147,7 @@ static void
 complete_half(struct kvctl_shell *shell, const struct half *half, struct kvctl_completion *ret)
 {
     struct shell_offers own = {
-        .offers = {.word = half->word, .hidden = KVCTL_CONNECTION_OPTIONS, .add = add_offer},
+        .offers = {.word = half->word, .hidden = kvctl_connection_options, .add = add_offer},
         .completion = ret,
     };
 
