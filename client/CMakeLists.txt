@@ -90,7 +90,7 @@ if(kvctl_sources)
     add_library(kvkvctl STATIC ${kvctl_sources})
     target_link_libraries(kvkvctl PUBLIC kv PRIVATE kvbackups kvredis kvtls PkgConfig::JANSSON PkgConfig::YAML PkgConfig::EDIT
                                            PkgConfig::UV PkgConfig::XXHASH PkgConfig::NGHTTP2 kvproto_etcd m)
-    set_source_files_properties(kvctl/run.c PROPERTIES COMPILE_DEFINITIONS KVCTL_VERSION_TEXT="${PROJECT_VERSION}")
+    set_source_files_properties(kvctl/table.c PROPERTIES COMPILE_DEFINITIONS KVCTL_VERSION_TEXT="${PROJECT_VERSION}")
     add_executable(kvctl kvctl/main.c)
     target_link_libraries(kvctl PRIVATE kvkvctl PkgConfig::UV Threads::Threads)
 endif()

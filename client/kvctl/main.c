@@ -1,4 +1,4 @@
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/kvctl.h"
 #include "common/standard.h"
 
 #include <signal.h>

@@ -1,233 +1,39 @@
-/* The commands that are not of one type; those are beside their functions, in commands_*.c. */
+/* The list of all groups of commands, and the rows of the one group that spans several folders. */
+#include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/save.h"
+#include "client/kvctl/config/config.h"
+#include "client/kvctl/data/data.h"
 #include "client/kvctl/kvctl.h"
+#include "client/kvctl/shell/shell.h"
 
-#define PAIR_COLUMNS "KEY\tTYPE\tREVISION\tVALUE"
+#ifndef KVCTL_VERSION_TEXT
+#define KVCTL_VERSION_TEXT "unknown"
+#endif
 
-static const struct kvctl_command key_commands[] = {
-    {.name = "del",
-     .arguments = "KEY... | --prefix P | --from A [--to B] | --all",
-     .min_arguments = 0,
-     .max_arguments = -1,
-     .options = KVCTL_OPTIONS(KVCTL_RANGE_OPTIONS, KVCTL_ATOMIC, KVCTL_PREV, KVCTL_YES),
-     .writes = true,
-     .summary = "delete keys or a range",
-     .details = "A range that exceeds the work limit is deleted in pieces, each at its own "
-                "revision, unless --atomic is\ngiven. --prev works with keys, not with a range. "
-                "Prints the number of deleted keys, which can be 0.\nOn a terminal --all asks "
-                "first, unless --yes is given.",
-     .example = "kvctl del --prefix user/",
-     .run = kvctl_run_del,
-     .fill = kvctl_fill_del,
-     .print = kvctl_print_deleted},
-    {.name = "range",
-     .arguments = "[--prefix P | --from A [--to B] | --all]",
-     .min_arguments = 0,
-     .max_arguments = 0,
-     .options = KVCTL_OPTIONS(KVCTL_RANGE_OPTIONS,
-                              KVCTL_LIMIT,
-                              KVCTL_KEYS_ONLY,
-                              KVCTL_COUNT_ONLY,
-                              KVCTL_DESC,
-                              KVCTL_SORT,
-                              KVCTL_AT),
-     .columns = PAIR_COLUMNS,
-     .summary = "list keys with their values, in order",
-     .details = "Without a selection it lists all keys. Text: key, tab, value. All keys are of one "
-                "revision. If that\nrevision is compacted while the keys are read, the rest is "
-                "read at the newest revision, with a message on\nstandard error. With --at or "
-                "--sort-by the command fails with COMPACTED instead.",
-     .example = "kvctl range --prefix user/ --limit 10",
-     .run = kvctl_run_range},
-    {.name = "ls",
-     .arguments = "[PREFIX]",
-     .min_arguments = 0,
-     .max_arguments = 1,
-     .options = KVCTL_OPTIONS(
-         KVCTL_RANGE_OPTIONS, KVCTL_LIMIT, KVCTL_COUNT_ONLY, KVCTL_DESC, KVCTL_SORT, KVCTL_AT),
-     .columns = PAIR_COLUMNS,
-     .summary = "list keys without values",
-     .details = "PREFIX is the same as --prefix PREFIX.",
-     .example = "kvctl ls user/",
-     .run = kvctl_run_ls},
-    {.name = "keys",
-     .arguments = "[PATTERN]",
-     .min_arguments = 0,
-     .max_arguments = 1,
-     .options = KVCTL_OPTIONS(KVCTL_LIMIT, KVCTL_DESC, KVCTL_AT),
-     .columns = PAIR_COLUMNS,
-     .summary = "list the keys that match a pattern",
-     .details = "In PATTERN * is any text, ? one character, [a-z] one of a set, and \\ quotes the "
-                "next character. kvctl reads\nall keys that begin with the text before the first "
-                "of these, in pages and at one revision.",
-     .example = "kvctl keys \"user/*/name\"",
-     .run = kvctl_run_keys},
-    {.name = "scan",
-     .arguments = "[0] [MATCH PATTERN] [COUNT N]",
-     .min_arguments = 0,
-     .max_arguments = 1,
-     .options = KVCTL_OPTIONS(KVCTL_PATTERN, KVCTL_COUNT, KVCTL_AT),
-     .columns = PAIR_COLUMNS,
-     .summary = "as keys, in the words of redis",
-     .details =
-         "Lists all keys that match, so it prints no cursor. COUNT and --count have no effect.",
-     .example = "kvctl scan 0 MATCH \"user/*\"",
-     .run = kvctl_run_scan},
-    {.name = "count",
-     .arguments = "[--prefix P | --from A [--to B] | --all]",
-     .min_arguments = 0,
-     .max_arguments = 0,
-     .options = KVCTL_OPTIONS(KVCTL_RANGE_OPTIONS, KVCTL_AT),
-     .summary = "count keys",
-     .example = "kvctl count --prefix user/",
-     .run = kvctl_run_count,
-     .fill = kvctl_fill_count,
-     .print = kvctl_show_count},
-    {.name = "exists",
-     .arguments = "KEY...",
-     .min_arguments = 1,
-     .max_arguments = -1,
-     .options = KVCTL_OPTIONS(KVCTL_AT),
-     .columns = "KEY\tEXISTS",
-     .summary = "check which keys exist",
-     .details = "The exit code is 2 if a key is missing.",
-     .example = "kvctl exists greeting color",
-     .fill = kvctl_fill_exists,
-     .print = kvctl_print_exists},
-    {.name = "type",
-     .arguments = "KEY",
-     .min_arguments = 1,
-     .max_arguments = 1,
-     .options = KVCTL_OPTIONS(KVCTL_AT),
-     .summary = "print the type of a key",
-     .details = "Prints none if the key does not exist.",
-     .example = "kvctl type greeting",
-     .fill = kvctl_fill_type,
-     .print = kvctl_print_type},
-    {.name = "rename",
-     .arguments = "KEY NEWKEY",
-     .min_arguments = 2,
-     .max_arguments = 2,
-     .options = KVCTL_OPTIONS(KVCTL_NX),
-     .summary = "rename a key",
-     .details = "An existing NEWKEY is overwritten; with --nx the command fails with exit code 2.",
-     .example = "kvctl rename draft article",
-     .fill = kvctl_fill_rename,
-     .print = kvctl_show_done},
-    {.name = "copy",
-     .arguments = "KEY NEWKEY",
-     .min_arguments = 2,
-     .max_arguments = 2,
-     .options = KVCTL_OPTIONS(KVCTL_NX, KVCTL_KEEP),
-     .summary = "copy a key with its content",
-     .details = "An existing NEWKEY is overwritten; with --nx the command fails with exit code 2.",
-     .example = "kvctl copy article article:backup",
-     .fill = kvctl_fill_copy,
-     .print = kvctl_show_done},
-    {.name = "dump",
-     .arguments = "KEY",
-     .min_arguments = 1,
-     .max_arguments = 1,
-     .summary = "print what a key of any type holds, as one word for restore",
-     .details = "The word is base64. It has no expiry, lease or flags of the key.",
-     .example = "kvctl dump article",
-     .fill = kvctl_fill_dump,
-     .print = kvctl_print_dump},
-    {.name = "restore",
-     .arguments = "KEY DUMP",
-     .min_arguments = 2,
-     .max_arguments = 2,
-     .options = KVCTL_OPTIONS(KVCTL_NX, KVCTL_TTL),
-     .summary = "set a key to what dump has printed",
-     .details = "DUMP may be - (standard input) or @FILE. A backup of a cluster is restored by "
-                "`kvd restore`.",
-     .example = "kvctl restore greeting CAESAmhp --ttl 1h",
-     .fill = kvctl_fill_restore,
-     .print = kvctl_show_done},
-    {.name = "size",
-     .arguments = "KEY",
-     .min_arguments = 1,
-     .max_arguments = 1,
-     .summary = "print the bytes that a key and its content take",
-     .example = "kvctl size article",
-     .fill = kvctl_fill_size,
-     .print = kvctl_show_count},
-    {.name = "randomkey",
-     .arguments = "",
-     .min_arguments = 0,
-     .max_arguments = 0,
-     .options = KVCTL_OPTIONS(KVCTL_PREFIX, KVCTL_FROM, KVCTL_TO),
-     .summary = "print a random key",
-     .details = "Prints (nil) with exit code 2 if there is no key.",
-     .example = "kvctl randomkey --prefix user:",
-     .fill = kvctl_fill_randomkey,
-     .print = kvctl_show_element},
-    {.name = "touch",
-     .arguments = "KEY...",
-     .min_arguments = 1,
-     .max_arguments = -1,
-     .summary = "raise the version of keys",
-     .details = "Prints the number of keys that exist.",
-     .example = "kvctl touch article",
-     .fill = kvctl_fill_touch,
-     .print = kvctl_show_count},
-    {.name = "history",
-     .arguments = "KEY",
-     .min_arguments = 1,
-     .max_arguments = 1,
-     .options = KVCTL_OPTIONS(KVCTL_FROM_REVISION, KVCTL_TO_REVISION, KVCTL_LIMIT, KVCTL_DESC),
-     .columns = "REVISION\tVERSION\tTYPE\tVALUE",
-     .summary = "print the versions of a key that are still kept",
-     .details = "Text: revision, version, type, value; (deleted) for a deletion. The content of a "
-                "collection is not\nprinted: read it with --at REVISION.",
-     .example = "kvctl history greeting --desc --limit 3",
-     .fill = kvctl_fill_history,
-     .print = kvctl_print_history},
-    {.name = "compact",
-     .arguments = "REVISION",
-     .min_arguments = 1,
-     .max_arguments = 1,
-     .summary = "delete the history before a revision",
-     .details = "Prints the oldest revision that can still be read. A future revision is an error.",
-     .example = "kvctl compact 1000",
-     .fill = kvctl_fill_compact,
-     .print = kvctl_print_compact},
-    {.name = "digest",
-     .arguments = "[--prefix P | --from A [--to B] | --all]",
-     .min_arguments = 0,
-     .max_arguments = 0,
-     .options = KVCTL_OPTIONS(KVCTL_RANGE_OPTIONS, KVCTL_AT),
-     .summary = "print a hash of keys, equal on all nodes",
-     .details = "Text: hash, number of keys, revision. With --serializable the node that is asked "
-                "answers from its\nown state.",
-     .example = "kvctl digest --prefix config/",
-     .fill = kvctl_fill_digest,
-     .print = kvctl_print_digest},
-    {.name = "txn",
-     .arguments = "[FILE]",
-     .min_arguments = 0,
-     .max_arguments = 1,
-     .options = KVCTL_OPTIONS(KVCTL_EACH_ALONE, KVCTL_REPLY_LIMIT),
-     .writes = true,
-     .summary = "run a transaction from standard input or a file",
-     .details =
-         "One line each: first the compares, then the operations, which are commands of kvctl:\n\n "
-         " if counter account:1 >= 100     # all compares must be true\n  if absent frozen:1\n  "
-         "then\n  incrby account:1 -100\n  incrby account:2 100\n  else\n  incrby refused "
-         "1\n\nCompares: value KEY OP V, version KEY OP N, created KEY OP REVISION, modified KEY "
-         "OP REVISION,\ntype KEY OP TYPE, exists KEY, absent KEY, counter KEY OP N, field KEY NAME "
-         "OP V,\nmember KEY M, not-member KEY M, score KEY M OP S; OP: = != < <= > >=. Instead of "
-         "KEY:\n--prefix P, --from A [--to B] or --all, which must be true for each key. `begin` "
-         "and `end` on\nlines of their own enclose an inner transaction. Words are quoted as in "
-         "`kvctl shell`.\nJSON: "
-         "{\"if\":[[\"counter\",\"account:1\",\">=\",100]],\"then\":[[\"incrby\",\"account:1\",-"
-         "100]],\"else\":[]}.\nThe exit code is 0 if all compares were true, and 2 if not: then "
-         "`else` ran.",
-     .example = "kvctl txn transfer.txn",
-     .run = kvctl_run_txn},
-};
-const struct kvctl_group kvctl_key_group = {
-    "keys", key_commands, sizeof key_commands / sizeof key_commands[0]};
+static int run_version(struct kvctl *kvctl)
+{
+    fprintf(kvctl->out, "kvctl " KVCTL_VERSION_TEXT "\n");
+    return KVCTL_OK;
+}
+
+int kvctl_run_help(struct kvctl *kvctl)
+{
+    const struct kvctl_command *command;
+    struct kv_error error;
+    size_t used;
+
+    if (kvctl->args.n_arguments == 0) {
+        kvctl_help(kvctl->out);
+        return KVCTL_OK;
+    }
+    command = kvctl_words_command(kvctl->args.arguments, kvctl->args.n_arguments, &used);
+    if (!command) {
+        kvctl_unknown_command(kvctl->args.arguments, kvctl->args.n_arguments, &error);
+        return kvctl_usage(kvctl, "%s", error.message);
+    }
+    kvctl_help_command(kvctl->out, command);
+    return KVCTL_OK;
+}
 
 static const struct kvctl_command cluster_commands[] = {
     {.name = "config list",
@@ -427,7 +233,7 @@ static const struct kvctl_command cluster_commands[] = {
      .options = KVCTL_OPTIONS(KVCTL_VERSION),
      .summary = "print the version of kvctl",
      .example = "kvctl version",
-     .run = kvctl_run_version},
+     .run = run_version},
     {.name = "shell",
      .arguments = "",
      .summary = "run commands from a prompt, or from the lines of standard input",
@@ -458,17 +264,17 @@ static const struct kvctl_command cluster_commands[] = {
      .session = true,
      .run = kvctl_run_pipe},
 };
-const struct kvctl_group kvctl_cluster_group = {"the cluster, and kvctl itself",
-                                                cluster_commands,
-                                                sizeof cluster_commands /
-                                                    sizeof cluster_commands[0]};
+static const struct kvctl_group cluster_group = {"the cluster, and kvctl itself",
+                                                 cluster_commands,
+                                                 sizeof cluster_commands /
+                                                     sizeof cluster_commands[0]};
 
 const struct kvctl_group *const kvctl_groups[] = {
     &kvctl_string_group, &kvctl_counter_group,       &kvctl_hash_group,    &kvctl_list_group,
     &kvctl_set_group,    &kvctl_zset_group,          &kvctl_xstream_group, &kvctl_xgroup_group,
     &kvctl_bit_group,    &kvctl_geo_group,           &kvctl_sort_group,    &kvctl_key_group,
     &kvctl_script_group, &kvctl_configuration_group, &kvctl_time_group,    &kvctl_stream_group,
-    &kvctl_lock_group,   &kvctl_flag_group,          &kvctl_cluster_group, &kvctl_auth_group,
+    &kvctl_lock_group,   &kvctl_flag_group,          &cluster_group,       &kvctl_auth_group,
     &kvctl_user_group,   &kvctl_role_group,          &kvctl_quota_group,   &kvctl_cert_group,
 };
 const size_t kvctl_n_groups = sizeof kvctl_groups / sizeof kvctl_groups[0];

@@ -59,6 +59,13 @@ ROOMS = {
         "events": ["store", "types", "coordination", "state", "commands"],
         "snapshot": ["store", "types", "coordination", "access", "state"],
     },
+    # These serve the commands, which are in the other folders, and call none of them.
+    "client/kvctl": {
+        "output": [],
+        "cli": ["output"],
+        "process": ["output", "cli"],
+        "formats": ["output", "cli"],
+    },
 }
 # The replica carries opaque bytes: the public API is none of its business.
 FORBIDDEN_INCLUDES = {"raft": ["proto/kv.pb-c.h"]}

@@ -3,7 +3,7 @@
 #ifndef KV_KVCTL_ACCESS_H
 #define KV_KVCTL_ACCESS_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 #include "common/limits.h"
 
 #define KVCTL_GRANT_ARGUMENTS "read|write|readwrite KEY... | --prefix P | --from A [--to B] | --all"

@@ -1,7 +1,7 @@
 /* A certificate authority in a directory: kvctl cert. No command here needs a cluster. */
 #define _GNU_SOURCE /* flock, explicit_bzero */
+#include "client/kvctl/admin/admin.h"
 #include "client/kvctl/cli/file.h"
-#include "client/kvctl/kvctl.h"
 #include "tls/issue.h"
 
 #include <errno.h>

@@ -1,5 +1,6 @@
 /* kvctl's commands on settings and nodes. */
 #include "client/kvctl/admin/access.h"
+#include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/members.h"
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/config/config.h"

@@ -1,5 +1,5 @@
 /* Changes of the members. New ones are added by `kvd --join`. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/admin/admin.h"
 
 #include <stdio.h>
 

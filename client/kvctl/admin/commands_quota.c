@@ -1,5 +1,6 @@
 /* kvctl's commands on the quotas of prefixes. */
 #include "client/kvctl/admin/access.h"
+#include "client/kvctl/admin/admin.h"
 
 #include <inttypes.h>
 #include <string.h>

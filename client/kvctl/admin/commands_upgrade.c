@@ -1,5 +1,5 @@
 /* The cluster's machine version, after an upgrade of all its nodes. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/admin/admin.h"
 #include "common/limits.h"
 
 #include <inttypes.h>

@@ -1,5 +1,6 @@
 /* kvctl's commands on users. */
 #include "client/kvctl/admin/access.h"
+#include "client/kvctl/admin/admin.h"
 #include "client/kvctl/cli/login.h"
 
 #include <string.h>

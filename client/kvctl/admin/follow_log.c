@@ -1,7 +1,7 @@
 /* kvctl snapshot follow: a backup, and beside it the log from there on, in pieces. */
+#include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/save.h"
 #include "client/kvctl/cli/login.h"
-#include "client/kvctl/data/stream.h"
 #include "common/limits.h"
 #include "proto/log.pb-c.h"
 #include "proto/log_copy.h"

@@ -3,7 +3,7 @@
 #ifndef KV_KVCTL_MEMBERS_H
 #define KV_KVCTL_MEMBERS_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 #include "client/lib/core/session.h"
 #include "common/limits.h"
 

@@ -1,8 +1,9 @@
 /* `kvctl cluster restart`: says which node may be restarted now, and waits until it is back. */
+#include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/members.h"
 #include "client/kvctl/cli/login.h"
-#include "client/kvctl/data/stream.h"
 #include "client/kvctl/process/job.h"
+#include "client/kvctl/process/process.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -1,10 +1,10 @@
 /* kvctl snapshot save: the copy of a store, as a node streams it, into a file. */
 #include "client/kvctl/admin/save.h"
+#include "client/kvctl/admin/admin.h"
 #include "client/kvctl/cli/file.h"
 #include "client/kvctl/cli/login.h"
+#include "client/kvctl/cli/progress.h"
 #include "client/kvctl/config/config.h"
-#include "client/kvctl/data/stream.h"
-#include "client/kvctl/output/progress.h"
 #include "common/limits.h"
 #include "common/write_out.h"
 #include "proto/log_copy.h"

@@ -2,7 +2,7 @@
 #ifndef KV_KVCTL_SAVE_H
 #define KV_KVCTL_SAVE_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 
 struct kvctl_saved {
     char path[4096];
@@ -26,6 +26,5 @@ void kvctl_name_backup(const char *folder, char *ret_path, size_t size);
 void kvctl_remove_backups(struct kvctl *kvctl, const char *path, const struct kvctl_saved *saved);
 /* Makes the path of a backup that of its log. */
 void kvctl_log_path(char *path);
-int kvctl_run_snapshot_list(struct kvctl *kvctl);
 
 #endif

@@ -1,4 +1,5 @@
 /* kvctl snapshot list and --keep: the backups of a folder, as `kvd restore` sees them. */
+#include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/save.h"
 #include "client/kvctl/config/config.h"
 #include "common/format.h"

@@ -1,5 +1,6 @@
 /* kvctl top: what the cluster does, again and again. */
 #include "client/kvctl/admin/top.h"
+#include "client/kvctl/admin/admin.h"
 
 #include <stdlib.h>
 #include <time.h>

@@ -3,7 +3,7 @@
 #ifndef KV_KVCTL_TOP_H
 #define KV_KVCTL_TOP_H
 
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/cli/cli.h"
 #include "common/limits.h"
 #include "common/text/busy.h"
 

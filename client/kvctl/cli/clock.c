@@ -1,4 +1,4 @@
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 
 #include <time.h>
 

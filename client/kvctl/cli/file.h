@@ -2,7 +2,7 @@
 #ifndef KV_KVCTL_FILE_H
 #define KV_KVCTL_FILE_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/output/output.h"
 #include "common/bytes.h"
 
 /* The file's bytes, or standard input's ("-"), into an empty buffer that has the maximum. KV_IO,

@@ -3,7 +3,7 @@
 #ifndef KV_KVCTL_FOREIGN_H
 #define KV_KVCTL_FOREIGN_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 
 struct kvctl_alias {
     const char *name;                  /* one word or two */

@@ -1,7 +1,6 @@
 /* Signals that end what stays: noted, and looked at by its loop. */
 #define _GNU_SOURCE /* SI_KERNEL */
-#include "client/kvctl/data/stream.h"
-#include "client/kvctl/process/child.h"
+#include "client/kvctl/cli/cli.h"
 
 #include <signal.h>
 #include <unistd.h>

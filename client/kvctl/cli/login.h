@@ -4,7 +4,7 @@
 #ifndef KV_KVCTL_LOGIN_H
 #define KV_KVCTL_LOGIN_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 #include "common/limits.h"
 
 /* --- password.c --- */

@@ -1,5 +1,5 @@
 /* Numbers, times and scores in the words of a command line. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 #include "common/text/spelling.h"
 
 #include <errno.h>

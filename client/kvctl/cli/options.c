@@ -1,5 +1,5 @@
 /* Every option of kvctl, a row each, in the order of enum kvctl_option_id. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/options.h"
 
 const struct kvctl_option kvctl_options[] = {
     /* for every command */

@@ -1,7 +1,6 @@
 /* Passwords from a terminal, a file or standard input. They are read without stdio, which would
  * keep a copy, and would take more of standard input than the one line. */
 #include "client/kvctl/cli/login.h"
-#include "client/kvctl/data/stream.h"
 #include "common/text/text.h"
 #include "tls/crypto.h"
 

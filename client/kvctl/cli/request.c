@@ -1,9 +1,8 @@
 /* From a command's words to its request, and from the reply to text: what the commands share. */
-#include "client/kvctl/data/stream.h"
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/request.h"
 #include "common/limits.h"
 
-#include <inttypes.h>
+#include <kv/keys.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -211,24 +210,60 @@ int kvctl_cursor(struct kvctl_call *call, ProtobufCBinaryData *ret_cursor)
     return KVCTL_OK;
 }
 
-/* ---------------------------------------------------------------- showing */
-
-void kvctl_show_bytes(struct kvctl_call *call, const char *name, struct kv_bytes bytes)
+int kvctl_select_range(struct kvctl *kvctl,
+                       const struct kvctl_args *args,
+                       struct kv_range_spec *ret_spec)
 {
-    FILE *out = call->kvctl->out;
+    bool between = args->set[KVCTL_FROM] || args->set[KVCTL_TO];
 
-    switch (call->args->format) {
-    case KVCTL_TEXT:
-        kvctl_print_text(out, bytes);
-        break;
-    case KVCTL_JSON:
-        kvctl_print_json_bytes(out, name, bytes);
-        break;
-    case KVCTL_VALUE:
-        kvctl_print_raw(out, bytes);
-        break;
+    if (args->set[KVCTL_PREFIX] + between + args->set[KVCTL_ALL] > 1) {
+        return kvctl_usage(
+            kvctl, "%s takes one of --prefix, --from/--to and --all", args->command->name);
     }
+    *ret_spec = (struct kv_range_spec){.kind = KV_RANGE_ALL};
+    if (args->set[KVCTL_PREFIX]) {
+        ret_spec->kind = args->strings[KVCTL_PREFIX][0] ? KV_RANGE_PREFIX : KV_RANGE_ALL;
+        ret_spec->start = kv_bytes_str(args->strings[KVCTL_PREFIX]);
+        return KVCTL_OK;
+    }
+    if (args->set[KVCTL_FROM]) {
+        ret_spec->kind = KV_RANGE_FROM;
+        ret_spec->start = kv_bytes_str(args->strings[KVCTL_FROM]);
+    }
+    if (args->set[KVCTL_TO]) {
+        ret_spec->kind = KV_RANGE_BETWEEN;
+        ret_spec->end = kv_bytes_str(args->strings[KVCTL_TO]);
+        if (!args->set[KVCTL_FROM]) {
+            /* The least key there can be. */
+            ret_spec->start = kv_bytes_of("\0", 1);
+        }
+    }
+    return KVCTL_OK;
 }
+
+int kvctl_range_message(struct kvctl_call *call, Kv__KeyRange **ret_range)
+{
+    static const Kv__KeyRange__Special specials[] = {
+        [KV_RANGE_PREFIX] = KV__KEY_RANGE__SPECIAL__PREFIX,
+        [KV_RANGE_FROM] = KV__KEY_RANGE__SPECIAL__FROM_KEY,
+        [KV_RANGE_ALL] = KV__KEY_RANGE__SPECIAL__ALL,
+    };
+    Kv__KeyRange *range = kvctl_alloc(call, sizeof *range);
+    struct kv_range_spec spec;
+    int code = kvctl_select_range(call->kvctl, call->args, &spec);
+
+    if (code != KVCTL_OK) {
+        return code;
+    }
+    kv__key_range__init(range);
+    range->special = specials[spec.kind];
+    range->start = (ProtobufCBinaryData){spec.start.size, (uint8_t *)spec.start.data};
+    range->end = (ProtobufCBinaryData){spec.end.size, (uint8_t *)spec.end.data};
+    *ret_range = range;
+    return KVCTL_OK;
+}
+
+/* ---------------------------------------------------------------- running */
 
 void kvctl_show_nil(struct kvctl_call *call)
 {
@@ -236,149 +271,6 @@ void kvctl_show_nil(struct kvctl_call *call)
         fputs(call->args->format == KVCTL_JSON ? "null\n" : "(nil)\n", call->kvctl->out);
     }
 }
-
-void kvctl_show_end(struct kvctl_call *call, const Kv__Reply *reply)
-{
-    if (reply->revision != 0) {
-        fprintf(call->kvctl->out, ",\"revision\":%" PRId64, reply->revision);
-    }
-    fputs("}\n", call->kvctl->out);
-}
-
-int kvctl_show_done(struct kvctl_call *call, const Kv__Reply *reply)
-{
-    if (call->args->format == KVCTL_JSON) {
-        fputs("{\"done\":true", call->kvctl->out);
-        kvctl_show_end(call, reply);
-    } else if (call->args->format == KVCTL_TEXT) {
-        fputs("OK\n", call->kvctl->out);
-    }
-    return KVCTL_OK;
-}
-
-static void show_number(struct kvctl_call *call, const Kv__Reply *reply, uint64_t count)
-{
-    if (call->args->format == KVCTL_JSON) {
-        fprintf(call->kvctl->out, "{\"count\":%" PRIu64, count);
-        kvctl_show_end(call, reply);
-    } else {
-        fprintf(call->kvctl->out, "%" PRIu64 "\n", count);
-    }
-}
-
-int kvctl_show_count(struct kvctl_call *call, const Kv__Reply *reply)
-{
-    show_number(call, reply, reply->count->count);
-    return KVCTL_OK;
-}
-
-int kvctl_show_stored(struct kvctl_call *call, const Kv__Reply *reply)
-{
-    bool sorted = reply->result_case != KV__REPLY__RESULT_SET_COMBINE;
-
-    show_number(call, reply, sorted ? reply->zset_combine->stored : reply->set_combine->stored);
-    return KVCTL_OK;
-}
-
-int kvctl_show_counter(struct kvctl_call *call, const Kv__Reply *reply)
-{
-    if (call->args->format == KVCTL_JSON) {
-        fprintf(call->kvctl->out, "{\"value\":%" PRId64, reply->counter_get->value);
-        kvctl_show_end(call, reply);
-    } else {
-        fprintf(call->kvctl->out, "%" PRId64 "\n", reply->counter_get->value);
-    }
-    return KVCTL_OK;
-}
-
-void kvctl_show_more(struct kvctl_call *call, const ProtobufCBinaryData *cursor)
-{
-    bool json = call->args->format == KVCTL_JSON;
-    FILE *file = json ? call->kvctl->out : call->kvctl->err;
-
-    fputs(json ? ",\"more\":true,\"cursor\":\"" : "kvctl: there is more: continue with --cursor ",
-          file);
-    for (size_t i = 0; i < cursor->len; i++) {
-        fprintf(file, "%02x", cursor->data[i]);
-    }
-    fputs(json ? "\"" : "\n", file);
-}
-
-int kvctl_show_elements(struct kvctl_call *call, const Kv__Reply *reply)
-{
-    const Kv__ElementsResult *result = reply->list_range;
-    bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
-
-    fputs(json ? "{\"elements\":[" : "", out);
-    for (size_t i = 0; i < result->n_elements; i++) {
-        fputs(json ? (i ? ",{" : "{") : "", out);
-        kvctl_show_bytes(
-            call, "element", kv_bytes_of(result->elements[i].data, result->elements[i].len));
-        fputs(json ? "}" : "\n", out);
-    }
-    fputs(json ? "]" : "", out);
-    if (result->more) {
-        kvctl_show_more(call, &result->cursor);
-    }
-    if (json) {
-        kvctl_show_end(call, reply);
-    }
-    return KVCTL_OK;
-}
-
-int kvctl_show_element(struct kvctl_call *call, const Kv__Reply *reply)
-{
-    const Kv__ElementsResult *result = reply->list_range;
-    bool json = call->args->format == KVCTL_JSON;
-
-    if (result->n_elements == 0) {
-        kvctl_show_nil(call);
-        return KVCTL_NOT_MET;
-    }
-    fputs(json ? "{" : "", call->kvctl->out);
-    kvctl_show_bytes(
-        call, "element", kv_bytes_of(result->elements[0].data, result->elements[0].len));
-    if (json) {
-        kvctl_show_end(call, reply);
-    } else if (call->args->format == KVCTL_TEXT) {
-        fputc('\n', call->kvctl->out);
-    }
-    return KVCTL_OK;
-}
-
-int kvctl_show_present(struct kvctl_call *call, const Kv__Reply *reply)
-{
-    const Kv__PresentResult *result = reply->set_has;
-    bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
-    bool all = true;
-
-    fputs(json ? "{\"asked\":[" : "", out);
-    for (size_t i = 0; i < result->n_present; i++) {
-        ProtobufCBinaryData word = kvctl_word(call, 1 + i);
-
-        all = all && result->present[i];
-        if (json) {
-            fputs(i ? ",{" : "{", out);
-            kvctl_print_json_bytes(out, "name", kv_bytes_of(word.data, word.len));
-            fprintf(out, ",\"present\":%s}", result->present[i] ? "true" : "false");
-            continue;
-        }
-        if (result->n_present > 1 && call->args->format == KVCTL_TEXT) {
-            kvctl_print_escaped(out, kv_bytes_of(word.data, word.len));
-            fputc('\t', out);
-        }
-        fputs(result->present[i] ? "yes\n" : "no\n", out);
-    }
-    if (json) {
-        fputc(']', out);
-        kvctl_show_end(call, reply);
-    }
-    return all ? KVCTL_OK : KVCTL_NOT_MET;
-}
-
-/* ---------------------------------------------------------------- running */
 
 static struct kv_call_options options_of(const struct kvctl_call *call)
 {
@@ -426,7 +318,7 @@ int kvctl_show_outcome(struct kvctl_call *call,
         status = kv_error_set(&missing, KV_INTERNAL, "the reply of the server has no result");
         error = &missing;
     }
-    return status < 0 ? kvctl_fail_request(call, error) : code;
+    return status < 0 ? kvctl_fail_request(call->kvctl, &call->request, error) : code;
 }
 
 static int send_and_print(struct kvctl_call *call)
@@ -452,41 +344,6 @@ static int send_and_print(struct kvctl_call *call)
     code = kvctl_show_outcome(call, status, reply, &error);
     kv_reply_free(reply);
     return code;
-}
-
-int kvctl_ask(struct kv_client *client,
-              const Kv__Request *request,
-              const struct kv_call_options *options,
-              Kv__Reply **ret_reply,
-              struct kv_error *ret_error)
-{
-    Kv__Reply *reply = NULL;
-    int status = kv_call(client, request, options, &reply, ret_error);
-
-    if (status == 0 && (int)reply->result_case != (int)request->command_case) {
-        status = KV_INTERNAL;
-        kv_error_set(ret_error, status, "the reply of the server has no result");
-    }
-    if (status != 0) {
-        kv_reply_free(reply);
-        return status;
-    }
-    *ret_reply = reply;
-    return 0;
-}
-
-int kvctl_run_change(struct kvctl *kvctl, const Kv__Request *request)
-{
-    const struct kv_call_options options = kvctl_call_options(kvctl);
-    struct kv_error error;
-
-    if (kv_call(kvctl->client, request, &options, NULL, &error) < 0) {
-        return kvctl_fail(kvctl, &error);
-    }
-    if (kvctl->args.format != KVCTL_VALUE) {
-        fputs(kvctl->args.format == KVCTL_JSON ? "{\"done\":true}\n" : "OK\n", kvctl->out);
-    }
-    return KVCTL_OK;
 }
 
 int kvctl_run_request(struct kvctl *kvctl)

@@ -1,5 +1,5 @@
 /* Values from the command line, standard input or a file. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 #include "common/bytes.h"
 #include "common/limits.h"
 

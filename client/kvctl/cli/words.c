@@ -1,5 +1,5 @@
 /* A line of text to the words of a command: the quoting of `kvctl shell` and of transactions. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 #include "common/text/text.h"
 
 #include <ctype.h>

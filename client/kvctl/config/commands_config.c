@@ -1,6 +1,7 @@
 /* The rows of the commands that keep a service's configuration; their functions are in the files
  * named after them. */
 #include "client/kvctl/config/config.h"
+#include "client/kvctl/service/service.h"
 
 #define FILE_HELP                                                                                  \
     "A file maps keys to values, in YAML or JSON. A text is a string. Other types are {$counter: " \

@@ -4,6 +4,8 @@
 
 #include "client/kvctl/config/diff.h"
 
+extern const struct kvctl_group kvctl_configuration_group;
+
 int kvctl_run_export(struct kvctl *kvctl);
 int kvctl_run_import(struct kvctl *kvctl);
 int kvctl_run_rollback(struct kvctl *kvctl);
@@ -14,8 +16,6 @@ int kvctl_import_lines(struct kvctl *kvctl);
 bool kvctl_is_move(const struct kvctl_args *args);
 int kvctl_run_move(struct kvctl *kvctl);
 int kvctl_run_edit(struct kvctl *kvctl);
-int kvctl_run_render(struct kvctl *kvctl);
-int kvctl_run_service(struct kvctl *kvctl);
 
 struct kvctl_source kvctl_source_of(const struct kvctl *kvctl);
 /* Keys that begin with it; all for "". */

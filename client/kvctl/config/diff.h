@@ -2,6 +2,7 @@
 #ifndef KV_KVCTL_DIFF_H
 #define KV_KVCTL_DIFF_H
 
+#include "client/kvctl/cli/cli.h"
 #include "client/kvctl/config/fetch.h"
 
 enum kvctl_change_kind { KVCTL_CREATE, KVCTL_CHANGE, KVCTL_REMOVE, KVCTL_N_CHANGE_KINDS };

@@ -2,7 +2,7 @@
 #define _GNU_SOURCE /* mkstemps */
 #include "client/kvctl/cli/file.h"
 #include "client/kvctl/config/config.h"
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/process/process.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -1,7 +1,8 @@
 /* kvctl export, import and rollback: documents out of the cluster and into it. */
 #include "client/kvctl/cli/file.h"
+#include "client/kvctl/cli/progress.h"
+#include "client/kvctl/cli/request.h"
 #include "client/kvctl/config/config.h"
-#include "client/kvctl/output/progress.h"
 
 #include <inttypes.h>
 #include <string.h>

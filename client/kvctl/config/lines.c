@@ -1,10 +1,9 @@
 /* Export and import by lines: any number of keys, a JSON object for each. The first line says the
  * version of the notation and the revision, the last one how many keys there are. So a file that
  * was cut is known. */
+#include "client/kvctl/cli/progress.h"
 #include "client/kvctl/config/config.h"
 #include "client/kvctl/config/lines_libraries.h"
-#include "client/kvctl/data/stream.h"
-#include "client/kvctl/output/progress.h"
 #include "client/kvctl/process/child.h"
 #include "common/text/text.h"
 

@@ -2,7 +2,7 @@
 #ifndef KV_KVCTL_LINES_LIBRARIES_H
 #define KV_KVCTL_LINES_LIBRARIES_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 
 #include <jansson.h>
 #include <kv/script.h>

@@ -1,8 +1,8 @@
 /* A diff that is too large for one transaction, as many: keys in their order, and a large
  * collection by itself, some of its elements after the other. */
+#include "client/kvctl/cli/progress.h"
+#include "client/kvctl/cli/request.h"
 #include "client/kvctl/config/diff.h"
-#include "client/kvctl/data/stream.h"
-#include "client/kvctl/output/progress.h"
 
 #include <inttypes.h>
 

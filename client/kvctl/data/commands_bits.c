@@ -1,5 +1,5 @@
 /* kvctl's commands on bitmaps and HyperLogLogs. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/data/data.h"
 #include "common/limits.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* kvctl's commands on counters and rate limiters. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/data/data.h"
 #include "common/text/spelling.h"
 
 #include <ctype.h>

@@ -1,5 +1,5 @@
 /* kvctl's commands on feature flags: see kv/flags.h. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/data/data.h"
 #include "common/text/spelling.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* kvctl's commands on places. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/data/data.h"
 
 #include <string.h>
 #include <strings.h>

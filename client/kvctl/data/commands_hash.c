@@ -1,5 +1,5 @@
 /* kvctl's commands on hashes. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/data/data.h"
 
 #include <inttypes.h>
 

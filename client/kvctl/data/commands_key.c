@@ -1,12 +1,12 @@
 /* kvctl's commands on keys of any type, and on their past. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/data/data.h"
 #include "common/text/base64.h"
 #include "proto/unpack.h"
 
 #include <inttypes.h>
 #include <kv/keys.h>
 
-int kvctl_fill_exists(struct kvctl_call *call)
+static int fill_exists(struct kvctl_call *call)
 {
     Kv__Exists *command = kvctl_begin(call, KV__REQUEST__COMMAND_EXISTS);
 
@@ -15,7 +15,7 @@ int kvctl_fill_exists(struct kvctl_call *call)
     return KVCTL_OK;
 }
 
-int kvctl_print_exists(struct kvctl_call *call, const Kv__Reply *reply)
+static int print_exists(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__ExistsResult *result = reply->exists;
     bool json = call->args->format == KVCTL_JSON;
@@ -38,7 +38,7 @@ int kvctl_print_exists(struct kvctl_call *call, const Kv__Reply *reply)
     return result->count == call->args->n_arguments ? KVCTL_OK : KVCTL_NOT_MET;
 }
 
-int kvctl_fill_type(struct kvctl_call *call)
+static int fill_type(struct kvctl_call *call)
 {
     Kv__TypeOf *command = kvctl_begin(call, KV__REQUEST__COMMAND_TYPE);
 
@@ -47,7 +47,7 @@ int kvctl_fill_type(struct kvctl_call *call)
     return KVCTL_OK;
 }
 
-int kvctl_print_type(struct kvctl_call *call, const Kv__Reply *reply)
+static int print_type(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const char *name = kv_type_name((enum kv_type)reply->type->type);
 
@@ -60,7 +60,7 @@ int kvctl_print_type(struct kvctl_call *call, const Kv__Reply *reply)
     return KVCTL_OK;
 }
 
-int kvctl_fill_rename(struct kvctl_call *call)
+static int fill_rename(struct kvctl_call *call)
 {
     Kv__Rename *command = kvctl_begin(call, KV__REQUEST__COMMAND_RENAME);
 
@@ -70,7 +70,7 @@ int kvctl_fill_rename(struct kvctl_call *call)
     return KVCTL_OK;
 }
 
-int kvctl_fill_copy(struct kvctl_call *call)
+static int fill_copy(struct kvctl_call *call)
 {
     Kv__Copy *command = kvctl_begin(call, KV__REQUEST__COMMAND_COPY);
 
@@ -81,7 +81,7 @@ int kvctl_fill_copy(struct kvctl_call *call)
     return KVCTL_OK;
 }
 
-int kvctl_fill_dump(struct kvctl_call *call)
+static int fill_dump(struct kvctl_call *call)
 {
     Kv__Dump *command = kvctl_begin(call, KV__REQUEST__COMMAND_DUMP);
 
@@ -89,7 +89,7 @@ int kvctl_fill_dump(struct kvctl_call *call)
     return KVCTL_OK;
 }
 
-int kvctl_print_dump(struct kvctl_call *call, const Kv__Reply *reply)
+static int print_dump(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const size_t size = kv__content__get_packed_size(reply->dump);
     uint8_t *bytes = kvctl_alloc(call, size + 1);
@@ -105,7 +105,7 @@ int kvctl_print_dump(struct kvctl_call *call, const Kv__Reply *reply)
     return KVCTL_OK;
 }
 
-int kvctl_fill_restore(struct kvctl_call *call)
+static int fill_restore(struct kvctl_call *call)
 {
     Kv__Restore *command = kvctl_begin(call, KV__REQUEST__COMMAND_RESTORE);
     ProtobufCBinaryData text;
@@ -133,7 +133,7 @@ int kvctl_fill_restore(struct kvctl_call *call)
     return KVCTL_OK;
 }
 
-int kvctl_fill_size(struct kvctl_call *call)
+static int fill_size(struct kvctl_call *call)
 {
     Kv__KeySize *command = kvctl_begin(call, KV__REQUEST__COMMAND_KEY_SIZE);
 
@@ -141,7 +141,7 @@ int kvctl_fill_size(struct kvctl_call *call)
     return KVCTL_OK;
 }
 
-int kvctl_fill_randomkey(struct kvctl_call *call)
+static int fill_randomkey(struct kvctl_call *call)
 {
     Kv__KeyRandom *command = kvctl_begin(call, KV__REQUEST__COMMAND_KEY_RANDOM);
 
@@ -150,7 +150,7 @@ int kvctl_fill_randomkey(struct kvctl_call *call)
     return kvctl_range_message(call, command->ranges);
 }
 
-int kvctl_fill_touch(struct kvctl_call *call)
+static int fill_touch(struct kvctl_call *call)
 {
     Kv__Touch *command = kvctl_begin(call, KV__REQUEST__COMMAND_TOUCH);
 
@@ -160,7 +160,7 @@ int kvctl_fill_touch(struct kvctl_call *call)
 
 /* ---------------------------------------------------------------- the past */
 
-int kvctl_fill_history(struct kvctl_call *call)
+static int fill_history(struct kvctl_call *call)
 {
     Kv__KeyHistory *command = kvctl_begin(call, KV__REQUEST__COMMAND_KEY_HISTORY);
 
@@ -204,7 +204,7 @@ static void show_version(struct kvctl_call *call, const Kv__KeyVersion *version)
     fputc('\n', out);
 }
 
-int kvctl_print_history(struct kvctl_call *call, const Kv__Reply *reply)
+static int print_history(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__KeyHistoryResult *result = reply->key_history;
     bool json = call->args->format == KVCTL_JSON;
@@ -231,14 +231,14 @@ int kvctl_print_history(struct kvctl_call *call, const Kv__Reply *reply)
     return KVCTL_OK;
 }
 
-int kvctl_fill_compact(struct kvctl_call *call)
+static int fill_compact(struct kvctl_call *call)
 {
     Kv__Compact *command = kvctl_begin(call, KV__REQUEST__COMMAND_COMPACT);
 
     return kvctl_integer(call, 0, "REVISION", &command->revision);
 }
 
-int kvctl_print_compact(struct kvctl_call *call, const Kv__Reply *reply)
+static int print_compact(struct kvctl_call *call, const Kv__Reply *reply)
 {
     if (call->args->format == KVCTL_JSON) {
         fprintf(call->kvctl->out, "{\"oldest_revision\":%" PRId64, reply->compact->oldest_revision);
@@ -249,7 +249,7 @@ int kvctl_print_compact(struct kvctl_call *call, const Kv__Reply *reply)
     return KVCTL_OK;
 }
 
-int kvctl_fill_digest(struct kvctl_call *call)
+static int fill_digest(struct kvctl_call *call)
 {
     Kv__Digest *command = kvctl_begin(call, KV__REQUEST__COMMAND_DIGEST);
 
@@ -257,7 +257,7 @@ int kvctl_fill_digest(struct kvctl_call *call)
     return kvctl_range_message(call, &command->range);
 }
 
-int kvctl_print_digest(struct kvctl_call *call, const Kv__Reply *reply)
+static int print_digest(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__DigestResult *result = reply->digest;
     FILE *out = call->kvctl->out;
@@ -280,3 +280,232 @@ int kvctl_print_digest(struct kvctl_call *call, const Kv__Reply *reply)
     }
     return KVCTL_OK;
 }
+
+/* ---------------------------------------------------------------- the table */
+
+#define PAIR_COLUMNS "KEY\tTYPE\tREVISION\tVALUE"
+
+static const struct kvctl_command key_commands[] = {
+    {.name = "del",
+     .arguments = "KEY... | --prefix P | --from A [--to B] | --all",
+     .min_arguments = 0,
+     .max_arguments = -1,
+     .options = KVCTL_OPTIONS(KVCTL_RANGE_OPTIONS, KVCTL_ATOMIC, KVCTL_PREV, KVCTL_YES),
+     .writes = true,
+     .summary = "delete keys or a range",
+     .details = "A range that exceeds the work limit is deleted in pieces, each at its own "
+                "revision, unless --atomic is\ngiven. --prev works with keys, not with a range. "
+                "Prints the number of deleted keys, which can be 0.\nOn a terminal --all asks "
+                "first, unless --yes is given.",
+     .example = "kvctl del --prefix user/",
+     .run = kvctl_run_del,
+     .fill = kvctl_fill_del,
+     .print = kvctl_print_deleted},
+    {.name = "range",
+     .arguments = "[--prefix P | --from A [--to B] | --all]",
+     .min_arguments = 0,
+     .max_arguments = 0,
+     .options = KVCTL_OPTIONS(KVCTL_RANGE_OPTIONS,
+                              KVCTL_LIMIT,
+                              KVCTL_KEYS_ONLY,
+                              KVCTL_COUNT_ONLY,
+                              KVCTL_DESC,
+                              KVCTL_SORT,
+                              KVCTL_AT),
+     .columns = PAIR_COLUMNS,
+     .summary = "list keys with their values, in order",
+     .details = "Without a selection it lists all keys. Text: key, tab, value. All keys are of one "
+                "revision. If that\nrevision is compacted while the keys are read, the rest is "
+                "read at the newest revision, with a message on\nstandard error. With --at or "
+                "--sort-by the command fails with COMPACTED instead.",
+     .example = "kvctl range --prefix user/ --limit 10",
+     .run = kvctl_run_range},
+    {.name = "ls",
+     .arguments = "[PREFIX]",
+     .min_arguments = 0,
+     .max_arguments = 1,
+     .options = KVCTL_OPTIONS(
+         KVCTL_RANGE_OPTIONS, KVCTL_LIMIT, KVCTL_COUNT_ONLY, KVCTL_DESC, KVCTL_SORT, KVCTL_AT),
+     .columns = PAIR_COLUMNS,
+     .summary = "list keys without values",
+     .details = "PREFIX is the same as --prefix PREFIX.",
+     .example = "kvctl ls user/",
+     .run = kvctl_run_ls},
+    {.name = "keys",
+     .arguments = "[PATTERN]",
+     .min_arguments = 0,
+     .max_arguments = 1,
+     .options = KVCTL_OPTIONS(KVCTL_LIMIT, KVCTL_DESC, KVCTL_AT),
+     .columns = PAIR_COLUMNS,
+     .summary = "list the keys that match a pattern",
+     .details = "In PATTERN * is any text, ? one character, [a-z] one of a set, and \\ quotes the "
+                "next character. kvctl reads\nall keys that begin with the text before the first "
+                "of these, in pages and at one revision.",
+     .example = "kvctl keys \"user/*/name\"",
+     .run = kvctl_run_keys},
+    {.name = "scan",
+     .arguments = "[0] [MATCH PATTERN] [COUNT N]",
+     .min_arguments = 0,
+     .max_arguments = 1,
+     .options = KVCTL_OPTIONS(KVCTL_PATTERN, KVCTL_COUNT, KVCTL_AT),
+     .columns = PAIR_COLUMNS,
+     .summary = "as keys, in the words of redis",
+     .details =
+         "Lists all keys that match, so it prints no cursor. COUNT and --count have no effect.",
+     .example = "kvctl scan 0 MATCH \"user/*\"",
+     .run = kvctl_run_scan},
+    {.name = "count",
+     .arguments = "[--prefix P | --from A [--to B] | --all]",
+     .min_arguments = 0,
+     .max_arguments = 0,
+     .options = KVCTL_OPTIONS(KVCTL_RANGE_OPTIONS, KVCTL_AT),
+     .summary = "count keys",
+     .example = "kvctl count --prefix user/",
+     .run = kvctl_run_count,
+     .fill = kvctl_fill_count,
+     .print = kvctl_show_count},
+    {.name = "exists",
+     .arguments = "KEY...",
+     .min_arguments = 1,
+     .max_arguments = -1,
+     .options = KVCTL_OPTIONS(KVCTL_AT),
+     .columns = "KEY\tEXISTS",
+     .summary = "check which keys exist",
+     .details = "The exit code is 2 if a key is missing.",
+     .example = "kvctl exists greeting color",
+     .fill = fill_exists,
+     .print = print_exists},
+    {.name = "type",
+     .arguments = "KEY",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .options = KVCTL_OPTIONS(KVCTL_AT),
+     .summary = "print the type of a key",
+     .details = "Prints none if the key does not exist.",
+     .example = "kvctl type greeting",
+     .fill = fill_type,
+     .print = print_type},
+    {.name = "rename",
+     .arguments = "KEY NEWKEY",
+     .min_arguments = 2,
+     .max_arguments = 2,
+     .options = KVCTL_OPTIONS(KVCTL_NX),
+     .summary = "rename a key",
+     .details = "An existing NEWKEY is overwritten; with --nx the command fails with exit code 2.",
+     .example = "kvctl rename draft article",
+     .fill = fill_rename,
+     .print = kvctl_show_done},
+    {.name = "copy",
+     .arguments = "KEY NEWKEY",
+     .min_arguments = 2,
+     .max_arguments = 2,
+     .options = KVCTL_OPTIONS(KVCTL_NX, KVCTL_KEEP),
+     .summary = "copy a key with its content",
+     .details = "An existing NEWKEY is overwritten; with --nx the command fails with exit code 2.",
+     .example = "kvctl copy article article:backup",
+     .fill = fill_copy,
+     .print = kvctl_show_done},
+    {.name = "dump",
+     .arguments = "KEY",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .summary = "print what a key of any type holds, as one word for restore",
+     .details = "The word is base64. It has no expiry, lease or flags of the key.",
+     .example = "kvctl dump article",
+     .fill = fill_dump,
+     .print = print_dump},
+    {.name = "restore",
+     .arguments = "KEY DUMP",
+     .min_arguments = 2,
+     .max_arguments = 2,
+     .options = KVCTL_OPTIONS(KVCTL_NX, KVCTL_TTL),
+     .summary = "set a key to what dump has printed",
+     .details = "DUMP may be - (standard input) or @FILE. A backup of a cluster is restored by "
+                "`kvd restore`.",
+     .example = "kvctl restore greeting CAESAmhp --ttl 1h",
+     .fill = fill_restore,
+     .print = kvctl_show_done},
+    {.name = "size",
+     .arguments = "KEY",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .summary = "print the bytes that a key and its content take",
+     .example = "kvctl size article",
+     .fill = fill_size,
+     .print = kvctl_show_count},
+    {.name = "randomkey",
+     .arguments = "",
+     .min_arguments = 0,
+     .max_arguments = 0,
+     .options = KVCTL_OPTIONS(KVCTL_PREFIX, KVCTL_FROM, KVCTL_TO),
+     .summary = "print a random key",
+     .details = "Prints (nil) with exit code 2 if there is no key.",
+     .example = "kvctl randomkey --prefix user:",
+     .fill = fill_randomkey,
+     .print = kvctl_show_element},
+    {.name = "touch",
+     .arguments = "KEY...",
+     .min_arguments = 1,
+     .max_arguments = -1,
+     .summary = "raise the version of keys",
+     .details = "Prints the number of keys that exist.",
+     .example = "kvctl touch article",
+     .fill = fill_touch,
+     .print = kvctl_show_count},
+    {.name = "history",
+     .arguments = "KEY",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .options = KVCTL_OPTIONS(KVCTL_FROM_REVISION, KVCTL_TO_REVISION, KVCTL_LIMIT, KVCTL_DESC),
+     .columns = "REVISION\tVERSION\tTYPE\tVALUE",
+     .summary = "print the versions of a key that are still kept",
+     .details = "Text: revision, version, type, value; (deleted) for a deletion. The content of a "
+                "collection is not\nprinted: read it with --at REVISION.",
+     .example = "kvctl history greeting --desc --limit 3",
+     .fill = fill_history,
+     .print = print_history},
+    {.name = "compact",
+     .arguments = "REVISION",
+     .min_arguments = 1,
+     .max_arguments = 1,
+     .summary = "delete the history before a revision",
+     .details = "Prints the oldest revision that can still be read. A future revision is an error.",
+     .example = "kvctl compact 1000",
+     .fill = fill_compact,
+     .print = print_compact},
+    {.name = "digest",
+     .arguments = "[--prefix P | --from A [--to B] | --all]",
+     .min_arguments = 0,
+     .max_arguments = 0,
+     .options = KVCTL_OPTIONS(KVCTL_RANGE_OPTIONS, KVCTL_AT),
+     .summary = "print a hash of keys, equal on all nodes",
+     .details = "Text: hash, number of keys, revision. With --serializable the node that is asked "
+                "answers from its\nown state.",
+     .example = "kvctl digest --prefix config/",
+     .fill = fill_digest,
+     .print = print_digest},
+    {.name = "txn",
+     .arguments = "[FILE]",
+     .min_arguments = 0,
+     .max_arguments = 1,
+     .options = KVCTL_OPTIONS(KVCTL_EACH_ALONE, KVCTL_REPLY_LIMIT),
+     .writes = true,
+     .summary = "run a transaction from standard input or a file",
+     .details =
+         "One line each: first the compares, then the operations, which are commands of kvctl:\n\n "
+         " if counter account:1 >= 100     # all compares must be true\n  if absent frozen:1\n  "
+         "then\n  incrby account:1 -100\n  incrby account:2 100\n  else\n  incrby refused "
+         "1\n\nCompares: value KEY OP V, version KEY OP N, created KEY OP REVISION, modified KEY "
+         "OP REVISION,\ntype KEY OP TYPE, exists KEY, absent KEY, counter KEY OP N, field KEY NAME "
+         "OP V,\nmember KEY M, not-member KEY M, score KEY M OP S; OP: = != < <= > >=. Instead of "
+         "KEY:\n--prefix P, --from A [--to B] or --all, which must be true for each key. `begin` "
+         "and `end` on\nlines of their own enclose an inner transaction. Words are quoted as in "
+         "`kvctl shell`.\nJSON: "
+         "{\"if\":[[\"counter\",\"account:1\",\">=\",100]],\"then\":[[\"incrby\",\"account:1\",-"
+         "100]],\"else\":[]}.\nThe exit code is 0 if all compares were true, and 2 if not: then "
+         "`else` ran.",
+     .example = "kvctl txn transfer.txn",
+     .run = kvctl_run_txn},
+};
+const struct kvctl_group kvctl_key_group = {
+    "keys", key_commands, sizeof key_commands / sizeof key_commands[0]};

@@ -1,4 +1,5 @@
 /* kvctl's commands of coordination: lock, elect. */
+#include "client/kvctl/data/data.h"
 #include "client/kvctl/process/hold.h"
 
 #include <inttypes.h>

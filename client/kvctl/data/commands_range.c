@@ -1,7 +1,7 @@
 /* kvctl's commands on ranges: range, ls, keys, scan, count, del. */
+#include "client/kvctl/cli/progress.h"
 #include "client/kvctl/config/config.h"
-#include "client/kvctl/data/stream.h"
-#include "client/kvctl/output/progress.h"
+#include "client/kvctl/data/data.h"
 #include "client/lib/blocking.h"
 #include "client/lib/commands/ranges.h"
 #include "common/limits.h"
@@ -13,38 +13,6 @@
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
-
-/* --prefix, --from and --to, --all; KVCTL_OK or KVCTL_USAGE. Without any: everything. */
-int kvctl_select_range(struct kvctl *kvctl,
-                       const struct kvctl_args *args,
-                       struct kv_range_spec *ret_spec)
-{
-    bool between = args->set[KVCTL_FROM] || args->set[KVCTL_TO];
-
-    if (args->set[KVCTL_PREFIX] + between + args->set[KVCTL_ALL] > 1) {
-        return kvctl_usage(
-            kvctl, "%s takes one of --prefix, --from/--to and --all", args->command->name);
-    }
-    *ret_spec = (struct kv_range_spec){.kind = KV_RANGE_ALL};
-    if (args->set[KVCTL_PREFIX]) {
-        ret_spec->kind = args->strings[KVCTL_PREFIX][0] ? KV_RANGE_PREFIX : KV_RANGE_ALL;
-        ret_spec->start = kv_bytes_str(args->strings[KVCTL_PREFIX]);
-        return KVCTL_OK;
-    }
-    if (args->set[KVCTL_FROM]) {
-        ret_spec->kind = KV_RANGE_FROM;
-        ret_spec->start = kv_bytes_str(args->strings[KVCTL_FROM]);
-    }
-    if (args->set[KVCTL_TO]) {
-        ret_spec->kind = KV_RANGE_BETWEEN;
-        ret_spec->end = kv_bytes_str(args->strings[KVCTL_TO]);
-        if (!args->set[KVCTL_FROM]) {
-            /* The least key there can be. */
-            ret_spec->start = kv_bytes_of("\0", 1);
-        }
-    }
-    return KVCTL_OK;
-}
 
 /* A range that is shown. The whole of it is asked for first: only a refusal tells that the result
  * is a part, and that the cluster knows permitted_only. */
@@ -405,28 +373,6 @@ int kvctl_run_scan(struct kvctl *kvctl)
                            "MATCH PATTERN, or keys PATTERN");
     }
     return list_matches(kvctl, kvctl->args.strings[KVCTL_PATTERN]);
-}
-
-int kvctl_range_message(struct kvctl_call *call, Kv__KeyRange **ret_range)
-{
-    static const Kv__KeyRange__Special specials[] = {
-        [KV_RANGE_PREFIX] = KV__KEY_RANGE__SPECIAL__PREFIX,
-        [KV_RANGE_FROM] = KV__KEY_RANGE__SPECIAL__FROM_KEY,
-        [KV_RANGE_ALL] = KV__KEY_RANGE__SPECIAL__ALL,
-    };
-    Kv__KeyRange *range = kvctl_alloc(call, sizeof *range);
-    struct kv_range_spec spec;
-    int code = kvctl_select_range(call->kvctl, call->args, &spec);
-
-    if (code != KVCTL_OK) {
-        return code;
-    }
-    kv__key_range__init(range);
-    range->special = specials[spec.kind];
-    range->start = (ProtobufCBinaryData){spec.start.size, (uint8_t *)spec.start.data};
-    range->end = (ProtobufCBinaryData){spec.end.size, (uint8_t *)spec.end.data};
-    *ret_range = range;
-    return KVCTL_OK;
 }
 
 int kvctl_fill_count(struct kvctl_call *call)

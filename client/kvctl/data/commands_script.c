@@ -1,5 +1,5 @@
 /* kvctl's commands on scripts and libraries of functions. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/data/data.h"
 #include "common/text/text.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* kvctl's commands on sets. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/data/data.h"
 
 static int fill_sadd(struct kvctl_call *call)
 {

@@ -1,5 +1,5 @@
 /* kvctl sort. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/data/data.h"
 
 #include <string.h>
 

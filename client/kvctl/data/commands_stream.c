@@ -1,6 +1,6 @@
 /* kvctl's commands on topics and streams: publish and topics are here; what stays and prints is in
  * watch.c and subscribe.c. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/data/data.h"
 
 #include <inttypes.h>
 

@@ -1,5 +1,5 @@
 /* kvctl's commands on what ends by itself: expiry of keys, leases. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/data/data.h"
 #include "common/text/spelling.h"
 
 #include <inttypes.h>

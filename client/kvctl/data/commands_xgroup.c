@@ -1,4 +1,5 @@
 /* kvctl's commands on the consumer groups of stream keys. */
+#include "client/kvctl/data/data.h"
 #include "client/kvctl/data/xstream.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* kvctl's commands on stream keys. Those on their groups are in commands_xgroup.c. */
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/data/data.h"
 #include "client/kvctl/data/xstream.h"
 #include "common/bytes.h"
 #include "common/limits.h"

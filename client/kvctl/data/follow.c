@@ -2,7 +2,7 @@
  * only that there is something new: who follows reads all of it at one revision. */
 #define _GNU_SOURCE /* eventfd */
 #include "client/kvctl/data/follow.h"
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/cli/cli.h"
 
 #include <kv/watch.h>
 #include <pthread.h>

@@ -1,5 +1,5 @@
 /* kvctl subscribe: messages to lines. */
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/data/data.h"
 
 #include <inttypes.h>
 #include <kv/topic.h>

@@ -2,6 +2,7 @@
 #include "client/kvctl/data/txn.h"
 #include "client/kvctl/cli/file.h"
 #include "client/kvctl/cli/login.h"
+#include "client/kvctl/data/data.h"
 #include "client/kvctl/formats/document.h"
 #include "common/format.h"
 #include "common/limits.h"

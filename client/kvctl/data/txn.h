@@ -2,7 +2,7 @@
 #ifndef KV_KVCTL_TXN_H
 #define KV_KVCTL_TXN_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/request.h"
 #include "common/bytes.h"
 
 struct kvctl_txn;

@@ -1,5 +1,6 @@
 /* kvctl watch: events to lines, or to commands. */
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/data/data.h"
+#include "client/kvctl/process/process.h"
 
 #include <kv/keys.h>
 #include <kv/watch.h>

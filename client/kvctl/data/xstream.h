@@ -3,7 +3,7 @@
 #ifndef KV_KVCTL_XSTREAM_H
 #define KV_KVCTL_XSTREAM_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/request.h"
 #include "client/lib/commands/xstream.h"
 
 #define KVCTL_ENTRIES_HELP                                                                    \

@@ -18,7 +18,8 @@
 #ifndef KV_KVCTL_DOCUMENT_H
 #define KV_KVCTL_DOCUMENT_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/output/output.h"
+#include "common/arena.h"
 
 /* A file is read as a whole, and a document is held three times (file, tree, request) at most:
  * memory is what ends it, since an export of any size is to be read again. */

@@ -11,6 +11,7 @@
 #ifndef KV_KVCTL_DOCUMENT_STREAM_H
 #define KV_KVCTL_DOCUMENT_STREAM_H
 
+#include "client/kvctl/cli/request.h"
 #include "client/kvctl/formats/document.h"
 
 #include <kv/xstream.h>

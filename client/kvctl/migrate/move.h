@@ -5,10 +5,9 @@
 #ifndef KV_KVCTL_MOVE_H
 #define KV_KVCTL_MOVE_H
 
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/cli/progress.h"
 #include "client/kvctl/migrate/move_journal.h"
 #include "client/kvctl/migrate/move_link.h"
-#include "client/kvctl/output/progress.h"
 #include "proto/redis/rdb/rdb.h"
 
 /* Of a pass, or of the time in which a source is followed. */

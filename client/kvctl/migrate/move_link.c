@@ -1,6 +1,5 @@
 #define _GNU_SOURCE /* SOCK_NONBLOCK */
 #include "client/kvctl/migrate/move_link.h"
-#include "client/kvctl/data/stream.h"
 #include "common/format.h"
 
 #include <errno.h>

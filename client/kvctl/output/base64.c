@@ -1,6 +1,6 @@
 /* Base64 (RFC 4648, with padding), and what is text. */
 #include "common/text/base64.h"
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/output/output.h"
 #include "common/text/text.h"
 
 bool kvctl_is_text(struct kv_bytes bytes)

@@ -6,14 +6,12 @@
 #include <locale.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <wchar.h>
 
 enum {
     COLUMNS_MAX = 10,
     GAP = 2,
     CUT_WIDTH_MIN = 12, /* a cell that is cut shorter says nothing */
-    WIDTH_MAX = 10000,  /* of the variable COLUMNS */
 };
 /* A page, and one more line with the largest key and value, each byte escaped as \xNN. */
 #define BUFFER_BYTES_MAX (KVCTL_PAGE_BYTES + 5 * KV_VALUE_BYTES_MAX)
@@ -230,53 +228,4 @@ FILE *kvctl_columns_open(FILE *out, const char *titles, size_t width)
         (void)on_close(table);
     }
     return file;
-}
-
-/* ---------------------------------------------------------------- commands */
-
-const char *kvctl_columns_titles(const struct kvctl_args *args)
-{
-    /* These options make a number of the list. */
-    if (!args->table || args->format != KVCTL_TEXT || args->set[KVCTL_COUNT_ONLY] ||
-        args->set[KVCTL_STORE]) {
-        return NULL;
-    }
-    return args->command->columns;
-}
-
-/* COLUMNS beats the terminal, as in POSIX. Other readers get whole cells. */
-static size_t width_of(FILE *out)
-{
-    const char *text = getenv("COLUMNS");
-    struct winsize size;
-    int64_t width;
-
-    if (text && kvctl_parse_number(text, 1, WIDTH_MAX, &width)) {
-        return (size_t)width;
-    }
-    return ioctl(fileno(out), TIOCGWINSZ, &size) == 0 ? size.ws_col : 0;
-}
-
-int kvctl_columns_run(struct kvctl *kvctl, const char *titles, int (*run)(struct kvctl *kvctl))
-{
-    FILE *out = kvctl->out;
-    FILE *table = kvctl_columns_open(out, titles, width_of(out));
-    bool failed = !table;
-    int code = KVCTL_OK;
-
-    if (table) {
-        kvctl->out = table;
-        kvctl->in_table = true;
-        code = run(kvctl);
-        kvctl->in_table = false;
-        kvctl->out = out;
-        failed = fflush(table) != 0 || ferror(table);
-        failed = fclose(table) != 0 || failed;
-    }
-    /* The caller reports a failure of the output itself. */
-    if (failed && !ferror(out)) {
-        fputs("kvctl: out of memory for the table: use --output text\n", kvctl->err);
-        return KVCTL_LOCAL;
-    }
-    return code;
 }

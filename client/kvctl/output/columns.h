@@ -3,7 +3,7 @@
 #ifndef KV_KVCTL_COLUMNS_H
 #define KV_KVCTL_COLUMNS_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/output/output.h"
 
 /* Rows are measured and printed in pages, so that a listing of any length needs little memory. */
 enum { KVCTL_PAGE_ROWS = 1000, KVCTL_PAGE_BYTES = 1024 * 1024 };
@@ -12,10 +12,5 @@ enum { KVCTL_PAGE_ROWS = 1000, KVCTL_PAGE_BYTES = 1024 * 1024 };
  * and is borrowed. Cells are cut so that no line is wider than `width`; 0: no limit. fclose()
  * prints the last page and leaves `out` open. NULL: no memory. */
 FILE *kvctl_columns_open(FILE *out, const char *titles, size_t width);
-
-/* Returns the titles of the table that these arguments ask for; NULL: the output is no table. */
-const char *kvctl_columns_titles(const struct kvctl_args *args);
-/* Calls `run` with kvctl->in_table set and with such a stream as kvctl->out. */
-int kvctl_columns_run(struct kvctl *kvctl, const char *titles, int (*run)(struct kvctl *kvctl));
 
 #endif

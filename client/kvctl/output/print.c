@@ -1,5 +1,5 @@
 /* Bytes on paper: escaped text, JSON, base64. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/output/output.h"
 #include "common/format.h"
 #include "common/text/text.h"
 

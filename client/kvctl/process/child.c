@@ -1,6 +1,7 @@
 /* Other programs. They are forked, since posix_spawn knows nothing of a parent's death. */
 #define _GNU_SOURCE /* sigabbrev_np, execvpe, pipe2 */
 #include "client/kvctl/process/child.h"
+#include "client/kvctl/cli/cli.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,13 +2,10 @@
 #ifndef KV_KVCTL_CHILD_H
 #define KV_KVCTL_CHILD_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/output/output.h"
 
 #include <signal.h>
 #include <sys/types.h>
-
-/* What a shell says of a command that cannot be started. */
-enum { KVCTL_CANNOT_RUN = 126, KVCTL_NO_COMMAND = 127, KVCTL_SIGNALED = 128 };
 
 struct kvctl_child {
     const char *const *argv;

@@ -1,7 +1,7 @@
 /* Commands that are run for events, one after the other. */
-#include "client/kvctl/data/stream.h"
 #include "client/kvctl/process/child.h"
 #include "client/kvctl/process/job.h"
+#include "client/kvctl/process/process.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -3,6 +3,7 @@
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/process/child.h"
 #include "client/kvctl/process/job.h"
+#include "client/kvctl/process/process.h"
 
 #include <errno.h>
 #include <inttypes.h>

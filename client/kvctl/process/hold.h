@@ -2,7 +2,7 @@
 #ifndef KV_KVCTL_HOLD_H
 #define KV_KVCTL_HOLD_H
 
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/cli/cli.h"
 
 #include <kv/lock.h>
 #include <signal.h>

@@ -1,6 +1,5 @@
 #define _GNU_SOURCE /* signalfd, SI_KERNEL */
 #include "client/kvctl/process/job.h"
-#include "client/kvctl/data/stream.h"
 #include "client/kvctl/process/child.h"
 #include "client/kvctl/process/job_tree.h"
 

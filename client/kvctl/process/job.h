@@ -6,7 +6,7 @@
 #ifndef KV_KVCTL_JOB_H
 #define KV_KVCTL_JOB_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 
 #include <signal.h>
 #include <sys/types.h>

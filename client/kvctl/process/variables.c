@@ -1,5 +1,5 @@
 /* The variables of a command that kvctl starts. */
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/process/process.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 /* Keys as environment variables. */
 #include "client/kvctl/service/environment.h"
+#include "client/kvctl/cli/cli.h"
 
 #include <inttypes.h>
 #include <kv/keys.h>

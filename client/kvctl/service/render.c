@@ -4,7 +4,8 @@
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/config/config.h"
 #include "client/kvctl/data/follow.h"
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/process/process.h"
+#include "client/kvctl/service/service.h"
 #include "client/kvctl/service/template.h"
 #include "common/text/text.h"
 

@@ -4,6 +4,7 @@
 #include "client/kvctl/process/child.h"
 #include "client/kvctl/process/job.h"
 #include "client/kvctl/service/environment.h"
+#include "client/kvctl/service/service.h"
 #include "client/kvctl/service/service_config.h"
 
 #include <errno.h>

@@ -3,6 +3,7 @@
 #ifndef KV_KVCTL_SERVICE_CONFIG_H
 #define KV_KVCTL_SERVICE_CONFIG_H
 
+#include "client/kvctl/cli/cli.h"
 #include "client/kvctl/formats/document.h"
 
 /* One state of it; owned as a whole. */

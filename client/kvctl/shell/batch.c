@@ -2,7 +2,6 @@
  * would come in any order. The next round begins with the first request that has no final answer.
  * A round of one request has the retries and the deadline of any call, and its outcome is final. */
 #include "client/kvctl/shell/batch.h"
-#include "client/kvctl/data/stream.h"
 #include "client/lib/blocking.h"
 #include "client/lib/core/session.h"
 #include "client/lib/driver_uv.h"

@@ -6,7 +6,7 @@
 #ifndef KV_KVCTL_BATCH_H
 #define KV_KVCTL_BATCH_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 
 struct kvctl_outcome {
     bool is_skipped;        /* the batch was stopped before this request: nothing was done */

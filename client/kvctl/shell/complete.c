@@ -1,4 +1,5 @@
 #include "client/kvctl/shell/complete.h"
+#include "client/kvctl/kvctl.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #ifndef KV_KVCTL_COMPLETE_H
 #define KV_KVCTL_COMPLETE_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 
 /* A Tab waits at most so long for an answer of the cluster. */
 enum { KVCTL_COMPLETE_MS = 500 };

@@ -1,5 +1,5 @@
 #include "client/kvctl/shell/script.h"
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/cli/request.h"
 #include "client/kvctl/process/child.h"
 #include "common/format.h"
 

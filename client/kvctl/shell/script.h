@@ -4,7 +4,7 @@
 #ifndef KV_KVCTL_SCRIPT_H
 #define KV_KVCTL_SCRIPT_H
 
-#include "client/kvctl/output/progress.h"
+#include "client/kvctl/cli/progress.h"
 #include "client/kvctl/shell/batch.h"
 #include "client/kvctl/shell/shell.h"
 #include "common/bytes.h"

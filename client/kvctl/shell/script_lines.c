@@ -1,6 +1,8 @@
 /* The lines of kvctl in a script. A command that is one request goes into the batch. Any other line
  * runs as in the shell, after the batch. */
 #include "client/kvctl/cli/login.h"
+#include "client/kvctl/data/data.h"
+#include "client/kvctl/kvctl.h"
 #include "client/kvctl/output/columns.h"
 #include "client/kvctl/process/child.h"
 #include "client/kvctl/shell/script.h"

@@ -1,7 +1,7 @@
 /* kvctl shell: lines to commands, on one connection. */
 #include "client/kvctl/shell/shell.h"
 #include "client/kvctl/cli/login.h"
-#include "client/kvctl/data/stream.h"
+#include "client/kvctl/kvctl.h"
 #include "client/kvctl/process/child.h"
 #include "client/kvctl/shell/script.h"
 #include "common/limits.h"

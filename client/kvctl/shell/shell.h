@@ -3,7 +3,7 @@
 #ifndef KV_KVCTL_SHELL_H
 #define KV_KVCTL_SHELL_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 
 enum { KVCTL_COMPLETIONS_MAX = 50, KVCTL_HISTORY_LINES = 1000 };
 
@@ -54,5 +54,9 @@ bool kvctl_history_add(const char *path, const char *line);
 /* Says whether the line looks like an attempt to give a password as an argument. No history keeps
  * such a line. */
 bool kvctl_may_have_password(const char *line);
+
+/* --- the commands --- */
+int kvctl_run_shell(struct kvctl *kvctl);
+int kvctl_run_pipe(struct kvctl *kvctl);
 
 #endif

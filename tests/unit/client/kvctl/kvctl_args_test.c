@@ -1,5 +1,5 @@
 /* kvctl's command line: what is taken, what is refused and how it is said. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,5 @@
 /* Keys as environment variables: names, layers, what is left out and said, bounds. */
+#include "client/kvctl/cli/cli.h"
 #include "client/kvctl/service/environment.h"
 
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* The line that a long command shows. */
-#include "client/kvctl/output/progress.h"
+#include "client/kvctl/cli/progress.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

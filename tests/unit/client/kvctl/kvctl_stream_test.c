@@ -1,5 +1,6 @@
 /* kvctl's streams: events and messages on paper, busy prefixes within their bound, variables. */
 #include "client/kvctl/admin/top.h"
+#include "client/kvctl/process/process.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "client/kvctl/output/progress.h"
+#include "client/kvctl/cli/progress.h"
 #include "common/format.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* The words that name a part of a sorted set: ranks, scores or members. */
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/data/data.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
 #ifndef KV_KVCTL_PROGRESS_H
 #define KV_KVCTL_PROGRESS_H
 
-#include "client/kvctl/kvctl.h"
+#include "client/kvctl/cli/cli.h"
 
 struct kvctl_progress {
     struct kvctl *kvctl;

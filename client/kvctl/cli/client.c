@@ -1,0 +1,79 @@
+/* The client of libkv as all commands use it. */
+#include "client/kvctl/cli/login.h"
+#include "client/lib/blocking.h"
+
+enum { TIMEOUT_DEFAULT_MS = 5000 };
+
+struct kv_call_options kvctl_call_options(const struct kvctl *kvctl)
+{
+    int64_t timeout_ms = kvctl->args.numbers[KVCTL_TIMEOUT];
+    bool waits = kvctl->args.command && kvctl->args.command->waits;
+
+    return (struct kv_call_options){
+        .deadline_ms = timeout_ms && !waits ? (unsigned)timeout_ms : TIMEOUT_DEFAULT_MS,
+        .serializable = kvctl->args.set[KVCTL_SERIALIZABLE],
+        .stop = kvctl_stop,
+    };
+}
+
+/* Space seldom comes back by itself, so the reason is not kept for the end of the timeout. */
+static void tell_no_space(void *err, const char *text)
+{
+    kvctl_print_line(err, "kvctl: waiting for space: %s", text);
+}
+
+int kvctl_open(struct kvctl *kvctl, const char *endpoints, struct kv_client **ret_client)
+{
+    struct kv_client_options options = kvctl_client_options(kvctl, endpoints);
+    struct kv_error error;
+    int status;
+
+    /* One request is not worth waiting for nodes that are not there, nor a session. */
+    options.impatient = !kvctl->args.command->stays;
+    options.no_session = !kvctl->args.command->session;
+    status = kv_client_open(&options, ret_client, &error);
+    if (status == KV_INVALID) {
+        return kvctl_usage(kvctl, "%s", error.message);
+    }
+    if (status < 0) {
+        fprintf(kvctl->err, "kvctl: %s\n", error.message);
+        return KVCTL_LOCAL;
+    }
+    kv_client_on_no_space(*ret_client, tell_no_space, kvctl->err);
+    return KVCTL_OK;
+}
+
+int kvctl_ask(struct kv_client *client,
+              const Kv__Request *request,
+              const struct kv_call_options *options,
+              Kv__Reply **ret_reply,
+              struct kv_error *ret_error)
+{
+    Kv__Reply *reply = NULL;
+    int status = kv_call(client, request, options, &reply, ret_error);
+
+    if (status == 0 && (int)reply->result_case != (int)request->command_case) {
+        status = KV_INTERNAL;
+        kv_error_set(ret_error, status, "the reply of the server has no result");
+    }
+    if (status != 0) {
+        kv_reply_free(reply);
+        return status;
+    }
+    *ret_reply = reply;
+    return 0;
+}
+
+int kvctl_run_change(struct kvctl *kvctl, const Kv__Request *request)
+{
+    const struct kv_call_options options = kvctl_call_options(kvctl);
+    struct kv_error error;
+
+    if (kv_call(kvctl->client, request, &options, NULL, &error) < 0) {
+        return kvctl_fail(kvctl, &error);
+    }
+    if (kvctl->args.format != KVCTL_VALUE) {
+        fputs(kvctl->args.format == KVCTL_JSON ? "{\"done\":true}\n" : "OK\n", kvctl->out);
+    }
+    return KVCTL_OK;
+}

@@ -1,0 +1,56 @@
+/* Inside kvctl: from a command's words to its request, and from the reply to the command's `print`.
+ * Functions that return an int give an enum kvctl_exit, and have printed the reason of a failure.
+ */
+#ifndef KV_KVCTL_REQUEST_H
+#define KV_KVCTL_REQUEST_H
+
+#include "client/kvctl/cli/cli.h"
+
+/* One command's request on its way. */
+struct kvctl_call {
+    struct kvctl *kvctl;
+    const struct kvctl_args *args;
+    struct kv_arena *arena; /* what the request refers to */
+    Kv__Request request;
+    unsigned wait_ms;   /* that the server is asked to wait, beyond the timeout */
+    bool nested;        /* an operation of a transaction: standard input is not its value */
+    bool input_taken;   /* standard input is a value already: it has an end only once */
+    size_t value_bytes; /* of the values so far */
+};
+
+/* --- request.c --- */
+/* The message of the command with this number, all fields unset; it belongs to call->request. */
+void *kvctl_begin(struct kvctl_call *call, Kv__Request__CommandCase number);
+/* Memory that lives as long as the call; zeroed. Ends the program when there is none. */
+void *kvctl_alloc(struct kvctl_call *call, size_t size);
+ProtobufCBinaryData kvctl_word(const struct kvctl_call *call, size_t i);
+/* The words from the i-th on. */
+ProtobufCBinaryData *kvctl_words(struct kvctl_call *call, size_t i, size_t *ret_n);
+/* A word by the rules of kvctl_read_value; KVCTL_OK or an exit code. */
+int kvctl_value(struct kvctl_call *call, size_t i, ProtobufCBinaryData *ret_value);
+int kvctl_values(struct kvctl_call *call, size_t i, ProtobufCBinaryData **ret_list, size_t *ret_n);
+/* A whole number; KVCTL_OK, or KVCTL_USAGE said with its name. */
+int kvctl_integer(struct kvctl_call *call, size_t i, const char *name, int64_t *ret_number);
+/* Likewise from 0, and `absent` when there is no such word. */
+int kvctl_count(
+    struct kvctl_call *call, size_t i, const char *name, uint64_t absent, uint64_t *ret_count);
+int kvctl_score(struct kvctl_call *call, size_t i, const char *name, double *ret_score);
+/* The time that a pop waits; the call gets that much longer for its answer. */
+int kvctl_block_time(struct kvctl_call *call, size_t i, uint64_t *ret_ms);
+/* The bytes of --cursor, which is in hex. */
+int kvctl_cursor(struct kvctl_call *call, ProtobufCBinaryData *ret_cursor);
+/* --prefix, --from and --to, --all; KVCTL_OK or KVCTL_USAGE. Without any: everything. */
+int kvctl_select_range(struct kvctl *kvctl,
+                       const struct kvctl_args *args,
+                       struct kv_range_spec *ret_spec);
+int kvctl_range_message(struct kvctl_call *call, Kv__KeyRange **ret_range);
+void kvctl_show_nil(struct kvctl_call *call);
+/* Prints the result or the error of the call's request, as kv_call() gave them. */
+int kvctl_show_outcome(struct kvctl_call *call,
+                       int status,
+                       const Kv__Reply *reply,
+                       const struct kv_error *error);
+/* What a transaction, or the program, does with a command that has fill and print. */
+int kvctl_run_request(struct kvctl *kvctl);
+
+#endif
