@@ -1,10 +1,109 @@
-"""Makes the modules of tests/support importable by their names, also in child processes."""
+"""The fixtures that test files share. Also makes the modules of tests/support importable by their
+names, here and in child processes."""
 
 import os
 import pathlib
+import re
 import sys
 
-TESTS = pathlib.Path(__file__).parent
-FOLDERS = [str(path) for top in ("support", "integration") for path in (TESTS / top).glob("*/")]
+import pytest
+
+FOLDERS = [str(path) for path in pathlib.Path(__file__).parent.glob("support/*/")]
 sys.path[:0] = FOLDERS
 os.environ["PYTHONPATH"] = os.pathsep.join([*FOLDERS, *filter(None, [os.getenv("PYTHONPATH")])])
+
+import chance  # noqa: E402
+import namespaces  # noqa: E402
+from joiners import Joiners  # noqa: E402
+from kvcluster import HOST, WITH_REDIS, Cluster  # noqa: E402
+from kvd_process import Kvd  # noqa: E402
+from redis_server import redis_server  # noqa: E402
+from typecase import Types  # noqa: E402
+
+
+def marked(request):
+    """Returns the arguments of the mark `cluster`."""
+    mark = request.node.get_closest_marker("cluster")
+    return dict(mark.kwargs) if mark else {}
+
+
+@pytest.fixture(scope="module")
+def shared_cluster(request, tmp_path_factory):
+    with Cluster(tmp_path_factory.mktemp("cluster"), **marked(request)) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def cluster(request, tmp_path):
+    """Three nodes that serve. The tests of a file share them, and find each other's keys.
+
+    pytest.mark.cluster(nodes=1, options=[...]) changes the nodes. With fresh=True each test gets a
+    new cluster."""
+    arguments = marked(request)
+    if arguments.pop("fresh", False):
+        with Cluster(tmp_path, **arguments) as cluster:
+            yield cluster
+    else:
+        cluster = request.getfixturevalue("shared_cluster")
+        cluster.heal()
+        yield cluster
+
+
+@pytest.fixture
+def types(cluster, request):
+    """The cluster, with keys that are named after the test."""
+    types = Types(cluster, re.sub("[^a-z0-9]+", "-", request.node.name.lower()))
+    yield types
+    types.close()
+
+
+@pytest.fixture
+def joiner(tmp_path):
+    """A function that returns a further node, which is not started yet."""
+    with Joiners(tmp_path) as joiners:
+        yield joiners.new
+
+
+@pytest.fixture(scope="module")
+def server(request, tmp_path_factory):
+    """One node that serves, with a Redis port and the options of the mark `cluster`."""
+    options = marked(request).get("options", ())
+    with Kvd(tmp_path_factory.mktemp("server"), WITH_REDIS, *options) as server:
+        server.wait_serving()
+        yield server
+
+
+@pytest.fixture(scope="module")
+def endpoints(server):
+    return server.endpoint
+
+
+@pytest.fixture(scope="module")
+def kvd(server):
+    """The address of the server's Redis port."""
+    return HOST, server.redis_port
+
+
+@pytest.fixture(scope="module")
+def redis(tmp_path_factory):
+    """The address of a redis-server."""
+    with redis_server(tmp_path_factory.mktemp("redis")) as path:
+        yield path
+
+
+@pytest.fixture(scope="module")
+def ca(tmp_path_factory):
+    from certs import Authority  # slow to import, and few files need it
+
+    return Authority(tmp_path_factory.mktemp("ca"))
+
+
+@pytest.fixture
+def r():
+    return chance.seeded()
+
+
+@pytest.fixture
+def namespace():
+    with namespaces.own_network():
+        yield

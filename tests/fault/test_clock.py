@@ -2,32 +2,32 @@
 forward and runs at another rate. Nothing acknowledged is missing, and the history is linearizable. KV_FAULT_SEED
 replays the choice of faults."""
 
-import os
 import time
 
 import pytest
 
+from ended import SANITIZE
+from faults import draw, fault_chance
 from kvcluster import kv, select_pause, wait_until
-from load import Load, seconds, seeded
+from load import Load
 from wrong_clocks import WrongCluster
 
-pytestmark = pytest.mark.skipif(bool(os.environ.get("KVD_SANITIZE")),
+pytestmark = pytest.mark.skipif(bool(SANITIZE),
                                 reason="a sanitizer wants to be loaded first, as the wrong clock does")
 
 
 def test_clocks_that_are_wrong(tmp_path):
-    rng = seeded()
+    rng = fault_chance()
     with WrongCluster(tmp_path) as cluster:
         load = Load(cluster)
-        end = time.monotonic() + seconds(8, 60)
-        while time.monotonic() < end:
+        for what in draw(rng, ["wall", "ahead", "rate", "all"], 60):
             node = cluster.leader() if rng.random() < 0.3 else rng.choice(list(cluster.nodes.values()))
-            wrong = rng.choice([
-                dict(wall_s=rng.randrange(-10**6, 10**6)),
-                dict(ahead_s=rng.choice([0.1, 0.4, 2, 100])),
-                dict(rate=rng.choice([0.05, 0.3, 0.8, 1.2, 3, 10])),
-                dict(rate=rng.choice([0.5, 2]), ahead_s=1, wall_s=-1000),
-            ])
+            wrong = {
+                "wall": dict(wall_s=rng.randrange(-10**6, 10**6)),
+                "ahead": dict(ahead_s=rng.choice([0.1, 0.4, 2, 100])),
+                "rate": dict(rate=rng.choice([0.05, 0.3, 0.8, 1.2, 3, 10])),
+                "all": dict(rate=rng.choice([0.5, 2]), ahead_s=1, wall_s=-1000),
+            }[what]
             print(f"clock of {node.number}: {wrong}")
             node.set_clock(**wrong)
             select_pause(rng.uniform(0.1, 1.5))

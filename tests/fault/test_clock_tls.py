@@ -6,7 +6,8 @@ import ssl
 import threading
 
 import pytest
-from certs import DAY, Authority, client_context
+from certs import DAY, client_context
+from ended import SANITIZE
 from kvcluster import kv, wait_until
 from tls_clients import (
     KINDS,
@@ -25,15 +26,10 @@ from tls_clients import (
 from wrong_clocks import WrongCluster
 
 pytestmark = pytest.mark.skipif(
-    bool(os.environ.get("KVD_SANITIZE")),
+    bool(SANITIZE),
     reason="a sanitizer wants to be loaded first, as the wrong clock does",
 )
 EXPIRED = "SSLV3_ALERT_CERTIFICATE_EXPIRED"
-
-
-@pytest.fixture(scope="module")
-def ca(tmp_path_factory):
-    return Authority(tmp_path_factory.mktemp("certs"))
 
 
 @pytest.fixture(scope="module")

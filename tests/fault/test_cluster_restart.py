@@ -8,19 +8,13 @@ import subprocess
 import pytest
 from fakeserver import FakeServer
 from kvcluster import HOST, KVCTL, PATIENCE_S, ROOT, Cluster, kv
-from programs import compile_program
-from test_libkv_failover import Load
-
-
-@pytest.fixture(scope="module")
-def load_program(tmp_path_factory):
-    return compile_program("libkv_load", tmp_path_factory.mktemp("program"))
+from programs import LibkvLoad
 
 
 @pytest.fixture
-def cluster(tmp_path):
-    with Cluster(tmp_path) as running:
-        yield running
+def load(cluster):
+    with LibkvLoad(cluster) as load:
+        yield load
 
 
 def start_kvctl(cluster, *options, environment=None):
@@ -40,8 +34,7 @@ def restart(cluster, number):
     node.start()
 
 
-def test_an_operator_restarts_what_kvctl_names(load_program, cluster):
-    load = Load(load_program, cluster)
+def test_an_operator_restarts_what_kvctl_names(load, cluster):
     leader = cluster.leader()
     kvctl = start_kvctl(cluster, "-o", "json")
     actions = []
@@ -52,8 +45,9 @@ def test_an_operator_restarts_what_kvctl_names(load_program, cluster):
             # A second node may not be stopped before this one is back.
             assert actions.count(("restart", said["node_id"])) == 1
             restart(cluster, said["node_id"])
-            load.wait_progress()
+            load.goes_on()
     assert kvctl.wait(PATIENCE_S) == 0, kvctl.stderr.read()
+    load.goes_on()
     load.finish()
     restarted = [number for action, number in actions if action == "restarted"]
     assert sorted(restarted) == [1, 2, 3]
@@ -61,8 +55,7 @@ def test_an_operator_restarts_what_kvctl_names(load_program, cluster):
     assert restarted == [number for action, number in actions if action == "restart"]
 
 
-def test_a_command_restarts_the_nodes(load_program, cluster, tmp_path):
-    load = Load(load_program, cluster)
+def test_a_command_restarts_the_nodes(load, cluster, tmp_path):
     asked, done = tmp_path / "asked", tmp_path / "done"
     os.mkfifo(asked)
     os.mkfifo(done)
@@ -76,6 +69,7 @@ def test_a_command_restarts_the_nodes(load_program, cluster, tmp_path):
     output, errors = kvctl.communicate(timeout=PATIENCE_S)
     assert kvctl.returncode == 0, errors
     assert output.endswith("all 3 nodes have restarted\n")
+    load.goes_on()
     load.finish()
 
 
@@ -86,7 +80,7 @@ def systemd_command():
     return re.search(row, page, re.MULTILINE)[1]
 
 
-def test_the_command_for_systemd(load_program, cluster, tmp_path):
+def test_the_command_for_systemd(load, cluster, tmp_path):
     """With programs that stand for ssh, sudo and systemctl; the last one does what a unit of type
     notify does: it returns when the node is there again."""
     asked, done = tmp_path / "asked", tmp_path / "done"
@@ -102,7 +96,6 @@ def test_the_command_for_systemd(load_program, cluster, tmp_path):
     os.mkfifo(asked)
     os.mkfifo(done)
     path = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
-    load = Load(load_program, cluster)
     kvctl = start_kvctl(cluster, "--exec", systemd_command(), environment=path)
     for _ in cluster.nodes:
         number, *words = asked.read_text().split()
@@ -112,6 +105,7 @@ def test_the_command_for_systemd(load_program, cluster, tmp_path):
     output, errors = kvctl.communicate(timeout=PATIENCE_S)
     assert (kvctl.returncode, errors) == (0, "")
     assert output.endswith("all 3 nodes have restarted\n")
+    load.goes_on()
     load.finish()
     # systemctl fails when the unit does: the other nodes are left alone.
     kvctl = start_kvctl(cluster, "--exec", systemd_command(), environment=path)

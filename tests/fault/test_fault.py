@@ -2,18 +2,15 @@
 time, and the history of all commands is linearizable. KV_FAULT_SEED replays the choice of faults, KV_FAULT_SECONDS says
 how long; in tests/run --long two minutes."""
 
-import time
-
-from faults import one_fault
+from faults import NODE_FAULTS, cause, draw, fault_chance
 from kvcluster import Cluster
-from load import Load, seconds, seeded
+from load import Load
 
 
 def test_nothing_acknowledged_is_lost_and_no_read_goes_back(tmp_path):
-    rng = seeded()
+    rng = fault_chance()
     with Cluster(tmp_path) as cluster:
         load = Load(cluster)
-        end = time.monotonic() + seconds(12, 120)
-        while time.monotonic() < end:
-            one_fault(cluster, rng)
+        for what in draw(rng, NODE_FAULTS, 120):
+            cause(cluster, rng, what)
         load.end(tmp_path)

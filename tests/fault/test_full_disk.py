@@ -7,11 +7,10 @@ import subprocess
 
 import pytest
 
-from kvcluster import KVCTL, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import KVCTL, MIB, PATIENCE_S, Cluster, kv, wait_until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
 
-MIB = 1 << 20
 SEGMENT = 20 * MIB  # the reserve, too
 OPTIONS = ["--wal-segment-size=20MiB"]
 # What is left to a node: less than its reserve, or less than half of it.
@@ -91,36 +90,12 @@ def disks(tmp_path):
         disk.unmount()
 
 
-def state(node):
-    client = node.client()
-    answer = client.call(status=kv.Status()).status
-    client.close()
-    return answer
-
-
 def becomes(node, expected):
-    wait_until(lambda: state(node).state == expected, f"node {node.number} is {expected}")
-
-
-def put(node, key, value=b"x", **fields):
-    client = node.client()
-    reply = client.put(key, value, **fields)
-    client.close()
-    return reply
-
-
-def get(node, key, **fields):
-    client = node.client()
-    reply = client.get(key, **fields)
-    client.close()
-    return reply
+    wait_until(lambda: node.ask_status().state == expected, f"node {node.number} is {expected}")
 
 
 def delete(node, key):
-    client = node.client()
-    reply = client.call(delete=kv.Delete(keys=[key]), deadline_ms=3000)
-    client.close()
-    return reply
+    return node.call(delete=kv.Delete(keys=[key]), deadline_ms=3000)
 
 
 def fill_state(node, count, size=100_000):
@@ -211,7 +186,7 @@ def test_a_full_disk_that_copies_on_write(disks):
         check_state(node, values)
         assert not said(node, "copies_on_write")
         node.disk.clear()
-        wait_until(lambda: put(node, b"more").code == kv.OK, "writes go on when there is room")
+        wait_until(lambda: node.put(b"more").code == kv.OK, "writes go on when there is room")
 
 
 def test_no_room_for_a_snapshot(disks):
@@ -238,7 +213,7 @@ def test_no_room_for_a_snapshot(disks):
         node.start("--snapshot-log-size=1MiB")
         check_state(node, values)
         node.disk.clear()
-        wait_until(lambda: state(node).snapshot_index > 0, "it is taken by itself")
+        wait_until(lambda: node.ask_status().snapshot_index > 0, "it is taken by itself")
         node.kill()
         node.start()
         check_state(node, values)
@@ -249,23 +224,23 @@ def test_no_room_for_a_snapshot(disks):
 
 def test_a_full_follower(disks):
     with disks(3, 160) as cluster:
-        assert put(cluster.leader(), b"before").code == kv.OK
+        assert cluster.leader().put(b"before").code == kv.OK
         follower = cluster.followers()[0]
         follower.disk.fill(FULL)
         becomes(follower, "no-space")
         wait_until(lambda: not follower.serves(), "it is not healthy")
         assert said(follower, r"disk_is_full directory=\S+ free_bytes=\d+ reserve_bytes=20971520")
-        had = state(follower).last_index
+        had = follower.ask_status().last_index
         for number in range(50):
-            assert put(cluster.leader(), b"key%d" % number).code == kv.OK
-        assert state(follower).last_index == had
-        assert get(follower, b"before", serializable=True).code == kv.OK
+            assert cluster.leader().put(b"key%d" % number).code == kv.OK
+        assert follower.ask_status().last_index == had
+        assert follower.get(b"before", serializable=True).code == kv.OK
         # It has no say in an election among those with room, nor is it in their way.
         leader = cluster.leader()
         assert leader is not follower
         follower.disk.clear()
         wait_until(follower.serves, "it serves when there is room")
-        assert get(follower, b"key49").get.kv.value == b"x"
+        assert follower.get(b"key49").get.kv.value == b"x"
 
 
 def test_a_follower_full_for_so_long_that_the_log_is_gone(disks):
@@ -277,44 +252,44 @@ def test_a_follower_full_for_so_long_that_the_log_is_gone(disks):
         becomes(follower, "no-space")
         for _ in range(10):
             values = fill_state(cluster.leader(), 50)
-        wait_until(lambda: state(cluster.leader()).snapshot_index > 300, "the leader has snapshots")
+        wait_until(lambda: cluster.leader().ask_status().snapshot_index > 300, "the leader has snapshots")
         assert follower.is_running() and not said(follower, "snapshot_fetch ")
         follower.disk.clear()
-        wait_until(lambda: get(follower, b"key0").code == kv.OK, "it serves when there is room")
+        wait_until(lambda: follower.get(b"key0").code == kv.OK, "it serves when there is room")
         check_state(follower, values)
 
 
 def test_a_full_leader(disks):
     with disks(3, 160) as cluster:
         leader = cluster.leader()
-        assert put(leader, b"before").code == kv.OK
+        assert leader.put(b"before").code == kv.OK
         leader.disk.fill(SHORT)
-        wait_until(lambda: state(leader).role == "follower", "it hands over")
+        wait_until(lambda: leader.ask_status().role == "follower", "it hands over")
         assert said(leader, r"hand_over_for_room to=\d")
         other = cluster.leader()
-        assert other is not leader and put(other, b"after").code == kv.OK
+        assert other is not leader and other.put(b"after").code == kv.OK
         # It still has half of its reserve, and takes entries.
-        assert state(leader).state == "no-space"
-        assert get(leader, b"after").code == kv.OK
-        assert put(leader, b"forwarded").code == kv.OK
+        assert leader.ask_status().state == "no-space"
+        assert leader.get(b"after").code == kv.OK
+        assert leader.put(b"forwarded").code == kv.OK
         leader.disk.fill(FULL)
         wait_until(lambda: said(leader, "disk_is_full"), "it is full")
-        assert put(other, b"more").code == kv.OK
+        assert other.put(b"more").code == kv.OK
         leader.disk.clear()
         wait_until(leader.serves, "it serves when there is room")
-        assert get(leader, b"more").code == kv.OK
+        assert leader.get(b"more").code == kv.OK
 
 
 def test_a_full_majority(disks):
     with disks(3, 160) as cluster:
         for key in (b"first", b"second", b"third"):
-            assert put(cluster.leader(), key).code == kv.OK
+            assert cluster.leader().put(key).code == kv.OK
         leader = cluster.leader()
         full = [node for node in cluster.nodes.values() if node is not leader]
         for node in full:
             node.disk.fill(SHORT)
             becomes(node, "no-space")
-        reply = wait_until(lambda: (r := put(leader, b"new")).code != kv.OK and r, "growth is refused")
+        reply = wait_until(lambda: (r := leader.put(b"new")).code != kv.OK and r, "growth is refused")
         assert reply.code == kv.NO_SPACE, reply
         assert delete(leader, b"first").code == kv.OK
         for node in full:
@@ -322,16 +297,16 @@ def test_a_full_majority(disks):
             wait_until(lambda n=node: said(n, "disk_is_full"), "it is full")
         # One that was proposed before the leader heard of it waits for its deadline.
         wait_until(lambda: delete(leader, b"second").code == kv.NO_SPACE, "all writes are refused")
-        assert get(leader, b"third").code == kv.OK
-        assert state(leader).role == "leader" and state(leader).state == "no-space"
+        assert leader.get(b"third").code == kv.OK
+        assert leader.ask_status().role == "leader" and leader.ask_status().state == "no-space"
         for node in full:
-            assert get(node, b"third", serializable=True).code == kv.OK
+            assert node.get(b"third", serializable=True).code == kv.OK
         full[0].disk.clear()
-        wait_until(lambda: put(cluster.leader(), b"new").code == kv.OK, "a majority has room again")
+        wait_until(lambda: cluster.leader().put(b"new").code == kv.OK, "a majority has room again")
         full[1].disk.clear()
         cluster.wait_serving()
         for node in cluster.nodes.values():
-            assert get(node, b"new").code == kv.OK
+            assert node.get(b"new").code == kv.OK
 
 
 # ---------------------------------------------------------------- fetching a snapshot
@@ -362,9 +337,9 @@ def test_no_room_for_a_snapshot_that_is_offered(laggard):
     follower.start()
     wait_until(lambda: said(follower, r'snapshot_not_fetched index=\d+ from=\d error="no room in \S+ for a snapshot of \d+'
                                       r' bytes: \d+ are free" next="tried again'), "it says so")
-    assert follower.is_running() and put(cluster.leader(), b"more").code == kv.OK
+    assert follower.is_running() and cluster.leader().put(b"more").code == kv.OK
     follower.disk.clear()
-    wait_until(lambda: state(follower).snapshot_index > 0, "it is fetched by itself")
+    wait_until(lambda: follower.ask_status().snapshot_index > 0, "it is fetched by itself")
     check_state(follower, cluster.values)
 
 
@@ -378,11 +353,11 @@ def test_a_disk_that_fills_up_in_the_middle_of_a_fetch(laggard):
     follower.signal(signal.SIGCONT)
     wait_until(lambda: said(follower, r'snapshot_not_fetched .* error="[^"]*No space left'), "it says so")
     follower.disk.fill(FULL)
-    assert put(cluster.leader(), b"more").code == kv.OK
+    assert cluster.leader().put(b"more").code == kv.OK
     follower.kill()
     follower.start()
-    assert get(follower, b"key1", serializable=True).code in (kv.NOT_FOUND, kv.OK)
+    assert follower.get(b"key1", serializable=True).code in (kv.NOT_FOUND, kv.OK)
     follower.disk.clear()
-    wait_until(lambda: state(follower).snapshot_index > 0, "it is fetched by itself")
+    wait_until(lambda: follower.ask_status().snapshot_index > 0, "it is fetched by itself")
     check_state(follower, cluster.values)
-    assert get(follower, b"more").code == kv.OK
+    assert follower.get(b"more").code == kv.OK

@@ -2,15 +2,15 @@
 three times as fast ends a lease in a third of the time and not before, others' clocks do not matter, and time does not jump
 when the leadership goes elsewhere."""
 
-import os
 import time
 
 import pytest
 
+from ended import SANITIZE
 from kvcluster import STREAM_ITEM, kv, wait_until
 from wrong_clocks import WrongCluster
 
-pytestmark = pytest.mark.skipif(bool(os.environ.get("KVD_SANITIZE")),
+pytestmark = pytest.mark.skipif(bool(SANITIZE),
                                 reason="a sanitizer wants to be loaded first, as the wrong clock does")
 # How much longer than it must a machine that has much to do may take.
 LATE_S = 8
@@ -27,8 +27,7 @@ def right_clocks(cluster):
     yield
     for node in cluster.nodes.values():
         node.set_clock()
-        node.is_running() or node.start()
-    cluster.wait_serving()
+    cluster.heal()
 
 
 class Lease:

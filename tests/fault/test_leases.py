@@ -2,19 +2,17 @@
 that nobody renews end, not before their time and not long behind it; their keys end once. KV_FAULT_SEED replays the choice of
 faults."""
 
-import json
-import subprocess
 import threading
 import time
 
 import pytest
 
 import namespaces
-from faults import one_fault
-from kvcluster import PATIENCE_S, Cluster, kv, select_pause, wait_until
-from load import DEADLINE_MS, seconds, seeded
+from faults import FEW_FAULTS, NODE_FAULTS, cause, draw, fault_chance
+from kvcluster import PATIENCE_S, Cluster, kv, select_pause, wait_for_count, wait_until
+from load import DEADLINE_MS
 from namespaces import NamespaceCluster, NamespaceNode, run
-from programs import compile_program
+from programs import Program, compiled
 from reference import read_events
 from stream_load import done_at
 from swarm import PROGRESS_MS, Link, Stream, Swarm
@@ -29,25 +27,13 @@ LEFT = kv.KeyRange(start=b"left/", special=kv.KeyRange.PREFIX)
 LATE_S = 5
 
 
-@pytest.fixture(scope="module")
-def program(tmp_path_factory):
-    return compile_program("libkv_leases", tmp_path_factory.mktemp("program"))
-
-
-class Held:
+class Held(Program):
     """The program that holds leases."""
 
-    def __init__(self, program, endpoints, *arguments, leases=LEASES, within=()):
-        self.process = subprocess.Popen([*within, program, endpoints, str(leases), str(TTL_MS), *arguments],
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        assert self.process.stdout.readline() == "ready\n"
-
-    def finish(self):
-        output, _ = self.process.communicate("", timeout=2 * PATIENCE_S)
-        assert self.process.returncode == 0
-        result = json.loads(output)
-        print(result)
-        return result
+    def __init__(self, endpoints, *arguments, leases=LEASES, within=()):
+        super().__init__(*within, compiled("libkv_leases"), endpoints, leases, TTL_MS, *arguments)
+        self.says("ready")
+        self.since = time.monotonic()
 
 
 class TimedStream(Stream):
@@ -166,40 +152,41 @@ def judge_left(cluster, leaver, stream, swarm):
     assert wrong_ends({key: lease}, events, {**stream.times, end: lease[0] + lease[2] - 0.01})
 
 
-def play(cluster, held, rng, length_s, fault):
+def play(cluster, held, rng, kinds, fault):
     stream = TimedStream(kv.Watch(range=LEFT, progress_ms=PROGRESS_MS))
     with Swarm(cluster, [Link([stream])], rng) as swarm:
         swarm.wait_told(1)
         leaver = Leaver(cluster, rng)
         leaver.start()
-        end = time.monotonic() + length_s
-        # The leaver waits for its deadline at each node that is cut off, so it may need more time.
-        while time.monotonic() < end + (PATIENCE_S if len(leaver.left) <= LEFT_MIN else 0):
-            fault()
+        for what in kinds:
+            fault(what)
         cluster.wait_serving()
+        wait_for_count(lambda: len(leaver.left), LEFT_MIN + 1, "leases are granted")
         judge_left(cluster, leaver, stream, swarm)
-    result = held.finish()
+    wait_until(lambda: time.monotonic() > held.since + TTL_MS / 1000, "renewals have been needed")
+    result = held.result()
     assert result["torn"] == 0 and result["twice"] == 0 and result["looks"] > 100, result
     return result
 
 
-def test_leases_while_nodes_die(program, tmp_path):
-    rng = seeded()
+def test_leases_while_nodes_die(tmp_path):
+    rng = fault_chance()
     with Cluster(tmp_path) as cluster:
-        held = Held(program, cluster.endpoints())
-        result = play(cluster, held, rng, seconds(6, 60), lambda: one_fault(cluster, rng))
+        held = Held(cluster.endpoints())
+        kinds = draw(rng, NODE_FAULTS, 60, FEW_FAULTS)
+        result = play(cluster, held, rng, kinds, lambda what: cause(cluster, rng, what))
         # The cluster is never away for as long as a lease lives.
         assert result["lost"] == 0 and result["expired"] == 0, result
 
 
-def test_a_key_that_goes_is_seen(program, tmp_path):
+def test_a_key_that_goes_is_seen(tmp_path):
     """Or the test above would prove nothing."""
     with Cluster(tmp_path, nodes=1) as cluster:
-        held = Held(program, cluster.endpoints(), "doctored", leases=5)
+        held = Held(cluster.endpoints(), "doctored", leases=5)
         client = cluster.nodes[1].client()
         wait_until(lambda: client.get(b"held/0").code == kv.NOT_FOUND, "the key ends before its lease")
         client.close()
-        result = held.finish()
+        result = held.result()
         assert result["torn"] > 0 and result["held"] == 5, result
 
 
@@ -230,14 +217,13 @@ REASON = namespaces.reason_to_skip()
 
 
 @pytest.mark.skipif(REASON is not None, reason=str(REASON))
-def test_leases_while_links_are_cut(program, tmp_path):
-    rng = seeded()
+def test_leases_while_links_are_cut(tmp_path):
+    rng = fault_chance()
 
-    def cut():
+    def cut(what):
         leader = cluster.leader()
         others = [node for node in cluster.nodes.values() if node is not leader]
         node = rng.choice([leader, *others])
-        what = rng.choice(["cut", "cut-leader", "deaf-leader", "mute-leader", "kill-leader"])
         print(f"{what} {(node if what == 'cut' else leader).number}")
         begin, end = {
             "cut": (node.cut, node.mend),
@@ -252,6 +238,7 @@ def test_leases_while_links_are_cut(program, tmp_path):
         select_pause(rng.uniform(0.05, 0.7))
 
     with OutsideCluster(tmp_path) as cluster:
-        held = Held(program, cluster.endpoints(), within=["ip", "netns", "exec", cluster.bridge])
+        held = Held(cluster.endpoints(), within=["ip", "netns", "exec", cluster.bridge])
         # Longer than a lease lives its keeper may well be cut off: then it must say so.
-        play(cluster, held, rng, seconds(6, 60), cut)
+        kinds = ["cut", "cut-leader", "deaf-leader", "mute-leader", "kill-leader"]
+        play(cluster, held, rng, draw(rng, kinds, 60), cut)

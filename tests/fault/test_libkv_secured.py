@@ -1,63 +1,44 @@
 """A cluster under libkv's load gets TLS, users and a quota, as an operator would give them."""
 
 import contextlib
-import json
 import pathlib
-import subprocess
-
-import pytest
 
 from asker import Asker, Cluster, arguments
 from certs import Authority
-from kvcluster import PATIENCE_S, wait_until
-from programs import compile_program
+from kvcluster import wait_until
+from programs import LibkvLoad, compiled
 from tls_clients import reload
 
 
-@pytest.fixture(scope="module")
-def programs(tmp_path_factory):
-    directory = tmp_path_factory.mktemp("programs")
-    return {name: compile_program(f"libkv_{name}", directory) for name in ("ask", "load")}
+class PrefixLoad(LibkvLoad):
+    """Four threads that write and read below a prefix, beside other such loads."""
 
-
-class Load:
-    """Four threads that write and read below a prefix. No request of them may fail."""
-
-    def __init__(self, program, cluster, prefix, first=None, **options):
-        self.cluster, self.key = cluster, f"{prefix}load/0".encode()
+    def __init__(self, cluster, prefix, first=None, **options):
+        self.key = f"{prefix}load/0".encode()
         nodes = sorted(cluster.nodes.values(), key=lambda node: node is not first)
-        endpoints = ",".join(node.endpoint() for node in nodes)
-        self.process = subprocess.Popen(
-            [program, endpoints, "4", *arguments({"prefix": prefix, **options})],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        super().__init__(cluster, 4, *arguments({"prefix": prefix, **options}),
+                         endpoints=",".join(node.endpoint() for node in nodes))
 
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.process.kill()
-        self.process.communicate()
-
-    def gets_on(self):
+    def writes(self):
         with contextlib.closing(self.cluster.leader().admin()) as client:
-            start = wait_until(lambda: client.get(self.key).get.kv.version, "the load has begun")
-            wait_until(lambda: client.get(self.key).get.kv.version > start + 5, "the load gets on")
+            return client.get(self.key).get.kv.version
+
+    def goes_on(self):
+        super().goes_on(5)
 
     def change_password(self, password):
         print(password, file=self.process.stdin, flush=True)
-        assert self.process.stdout.readline() == "OK\n"
+        self.says("OK")
 
     def finish(self):
-        result = json.loads(self.process.communicate("", timeout=PATIENCE_S)[0])
-        assert result["done"] > 0 and result["failed"] == result["lost"] == result["wrong"] == 0, (
-            result)
+        super().finish(appends_min=0)
 
 
 def restart_each(cluster, ca, mode, load):
     for node in cluster.nodes.values():
         assert node.terminate() == 0
         start(node, ca, mode)
-        load.gets_on()
+        load.goes_on()
 
 
 def start(node, ca, mode):
@@ -77,18 +58,16 @@ def has_refused_name(cluster):
     return any("refuses our certificate" in node.log.read_text() for node in cluster.nodes.values())
 
 
-def test_tls_then_users_then_a_quota(programs, tmp_path):
+def test_tls_then_users_then_a_quota(tmp_path):
     ca = Authority(tmp_path / "certs")
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster(tmp_path))
 
         def begin(prefix, **options):
-            load = stack.enter_context(Load(programs["load"], cluster, prefix, **options))
-            load.gets_on()
-            return load
+            return stack.enter_context(PrefixLoad(cluster, prefix, **options))
 
         def admin(node, *words):
-            with Asker(programs["ask"], local_dir=node.directory) as asker:
+            with Asker(compiled("libkv_ask"), local_dir=node.directory) as asker:
                 return asker.do(*words)
 
         plain = begin("plain/")
@@ -109,7 +88,7 @@ def test_tls_then_users_then_a_quota(programs, tmp_path):
         assert "[]" in rows and rows.replace("[]", "") == ""
         nameless.finish()
 
-        root = stack.enter_context(Asker(programs["ask"], endpoints=cluster.endpoints(), ca=ca.cert,
+        root = stack.enter_context(Asker(compiled("libkv_ask"), endpoints=cluster.endpoints(), ca=ca.cert,
                                          user="root", password="sesame"))
         assert root.do("whoami") == "root"
         leader = cluster.leader()
@@ -117,7 +96,7 @@ def test_tls_then_users_then_a_quota(programs, tmp_path):
         leader.kill()
         assert root.answer() == "OK "
         start(leader, ca, "require")
-        app.gets_on()
+        app.goes_on()
 
         root.do("quota", "app/", 100000)
         root.do("quota", "small/", 1)
@@ -125,24 +104,22 @@ def test_tls_then_users_then_a_quota(programs, tmp_path):
         assert root.ask("put", "small/2").startswith("QUOTA ")
         for password in "second", "third":
             app.change_password(password)
-            app.gets_on()
-        web.gets_on()
+            app.goes_on()
+        web.goes_on()
         app.finish()
         web.finish()
 
 
-def test_a_failover_hashes_nothing_and_learned_names_are_checked(programs, tmp_path):
+def test_a_failover_hashes_nothing_and_learned_names_are_checked(tmp_path):
     ca = Authority(tmp_path / "certs")
     options = ["--tls=require", *ca.node().options()]
     with Cluster(tmp_path, options=options) as cluster:
         first = cluster.leader()
         others = [node for node in cluster.nodes.values() if node is not first]
-        with Asker(programs["ask"], local_dir=first.directory) as admin:
+        with Asker(compiled("libkv_ask"), local_dir=first.directory) as admin:
             admin.do("root", "sesame")
             admin.do("auth", "on")
-        with Load(programs["load"], cluster, "app/", first, ca=ca.cert, user="root",
-                  password="sesame") as load:
-            load.gets_on()
+        with PrefixLoad(cluster, "app/", first, ca=ca.cert, user="root", password="sesame") as load:
             assert has_hashed(first)
             # On a busy machine the first connection may have gone to another node.
             for node in others:
@@ -151,7 +128,7 @@ def test_a_failover_hashes_nothing_and_learned_names_are_checked(programs, tmp_p
                     node.start()
                     cluster.wait_serving()
             first.kill()
-            load.gets_on()
+            load.goes_on()
             load.finish()
         assert not any(has_hashed(node) for node in others)
 
@@ -162,7 +139,7 @@ def test_a_failover_hashes_nothing_and_learned_names_are_checked(programs, tmp_p
             reload(node)
         cluster.wait_serving()
         port = cluster.followers()[0].ports["client"]
-        with Asker(programs["ask"], endpoints=f"localhost:{port}", ca=ca.cert, user="root",
+        with Asker(compiled("libkv_ask"), endpoints=f"localhost:{port}", ca=ca.cert, user="root",
                    password="sesame") as client:
             wait_until(lambda: client.do("put", "k") == "" and has_refused_name(cluster),
                        "the client has tried the leader's address")

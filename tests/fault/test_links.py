@@ -1,21 +1,20 @@
 """Real processes under load, in network namespaces whose links are cut both ways and one way, lose their routes, and are
 slowed: nothing acknowledged is missing, and the history is linearizable. KV_FAULT_SEED replays the choice of faults."""
 
-import time
-
 import pytest
 
 import namespaces
+from faults import draw, fault_chance
 from kvcluster import kv, select_pause, wait_until
-from load import Load, seconds, seeded
+from load import Load
 from namespaces import NamespaceCluster
 
 REASON = namespaces.reason_to_skip()
 pytestmark = pytest.mark.skipif(REASON is not None, reason=str(REASON))
+FAULTS = ["cut", "cut-leader", "deaf", "deaf-leader", "mute-leader", "pair", "route", "slow"]
 
 
-def one_fault(nodes, rng):
-    what = rng.choice(["cut", "cut-leader", "deaf", "deaf-leader", "mute-leader", "pair", "route", "slow"])
+def one_fault(nodes, rng, what):
     leader = rng.choice(nodes) if "leader" not in what else next(iter(nodes)).cluster.leader()
     node = leader
     others = [n for n in nodes if n is not node]
@@ -41,20 +40,13 @@ def one_fault(nodes, rng):
 
 
 def test_links_that_come_and_go(tmp_path):
-    rng = seeded()
+    rng = fault_chance()
     with NamespaceCluster(tmp_path) as cluster:
         load = Load(cluster)
-        end = time.monotonic() + seconds(9, 120)
-        while time.monotonic() < end:
-            one_fault(list(cluster.nodes.values()), rng)
+        # The next test has the faults of the leader.
+        for what in draw(rng, FAULTS, 120, [what for what in FAULTS if "leader" not in what]):
+            one_fault(list(cluster.nodes.values()), rng, what)
         load.end(tmp_path)
-
-
-def get(node, **fields):
-    client = node.client()
-    reply = client.get(b"key0", **fields)
-    client.close()
-    return reply
 
 
 def test_who_is_cut_off_neither_leads_nor_serves(tmp_path):
@@ -69,8 +61,8 @@ def test_who_is_cut_off_neither_leads_nor_serves(tmp_path):
             others = [node for node in cluster.nodes.values() if node is not leader]
             begin(leader, others)
             wait_until(lambda n=leader: not n.serves(), "the cut leader does not serve")
-            assert get(leader, deadline_ms=300).code in (kv.DEADLINE, kv.NO_LEADER)
-            assert get(leader, serializable=True).code == kv.OK
+            assert leader.get(b"key0", deadline_ms=300).code in (kv.DEADLINE, kv.NO_LEADER)
+            assert leader.get(b"key0", serializable=True).code == kv.OK
             wait_until(lambda o=others: any(node.serves() for node in o), "the others serve")
             before = load.acknowledged()
             wait_until(lambda n=before: load.acknowledged() > n + 50, "the others take writes")

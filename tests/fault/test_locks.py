@@ -1,54 +1,27 @@
 """Several processes count under one mutex, reading and then writing, while its holders are stopped for longer than their lease
 lives, and nodes die: the fencing token lets no update get lost. KV_FAULT_SEED replays the choice of faults."""
 
-import json
 import signal
-import subprocess
 import threading
-import time
 
 import pytest
 
-from faults import one_fault
-from kvcluster import PATIENCE_S, Cluster, kv, select_pause
-from load import seconds, seeded
-from programs import compile_program
+from faults import FEW_FAULTS, NODE_FAULTS, cause, draw, fault_chance
+from kvcluster import Cluster, kv, select_pause, wait_for_count
+from programs import Program, compiled
 from reference import read_key
 
 PROCESSES = 4
 TTL_MS = 1000
 KEY = b"count"
 COUNTS_MIN = 20
+STOPS_MIN = 4
 
 
-@pytest.fixture(scope="module")
-def program(tmp_path_factory):
-    return compile_program("libkv_locked", tmp_path_factory.mktemp("program"))
-
-
-class Counter:
-    def __init__(self, program, cluster, *arguments):
-        self.process = subprocess.Popen([program, cluster.endpoints(), "mutex", KEY.decode(), str(TTL_MS), *arguments],
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.process.send_signal(signal.SIGCONT)
-        self.process.kill()
-        self.process.wait()
-
-    def has_read(self):
-        assert self.process.stdout.readline() == "read\n"
-
-    def has_counted(self):
-        assert self.process.stdout.readline() == "counted\n"
-
-    def finish(self, line=""):
-        output, _ = self.process.communicate(line, timeout=2 * PATIENCE_S)
-        assert self.process.returncode == 0
-        return json.loads(output)
+class Counter(Program):
+    def __init__(self, cluster, *arguments):
+        super().__init__(compiled("libkv_locked"), cluster.endpoints(), "mutex", KEY.decode(),
+                         TTL_MS, *arguments)
 
 
 def count(cluster):
@@ -83,11 +56,11 @@ def lost_updates(history):
     return [(before, after) for before, after in zip([0, *history], history) if after != before + 1]
 
 
-def test_no_update_is_lost(program, tmp_path):
-    rng = seeded()
+def test_no_update_is_lost(tmp_path):
+    rng = fault_chance()
     with Cluster(tmp_path) as cluster:
-        counters = [Counter(program, cluster) for _ in range(PROCESSES)]
-        stopping = threading.Event()
+        counters = [Counter(cluster) for _ in range(PROCESSES)]
+        stopping, stopped = threading.Event(), []
         lengths_s = [rng.uniform(0.8, 2.0) * TTL_MS / 1000 for _ in range(1000)]
 
         def stop_processes():
@@ -99,23 +72,25 @@ def test_no_update_is_lost(program, tmp_path):
                     process.send_signal(signal.SIGSTOP)
                     select_pause(length_s)
                     process.send_signal(signal.SIGCONT)
+                    stopped.append(pid)
                 if stopping.is_set():
                     return
                 select_pause(0.1)
 
         thread = threading.Thread(target=stop_processes)
         thread.start()
-        end = time.monotonic() + seconds(9, 90)
-        # The holder is stopped most of the time, so the counts in a fixed time vary widely.
-        while time.monotonic() < end or (count(cluster) <= COUNTS_MIN and time.monotonic() < end + 4 * PATIENCE_S):
-            one_fault(cluster, rng)
-        stopping.set()
-        thread.join()
-        assert count(cluster) > COUNTS_MIN
+        try:
+            for what in draw(rng, NODE_FAULTS, 90, FEW_FAULTS):
+                cause(cluster, rng, what)
+            wait_for_count(lambda: len(stopped), STOPS_MIN, "holders are stopped")
+        finally:
+            stopping.set()
+            thread.join()
+        # The holder was stopped most of the time, so the counts until now vary widely.
+        wait_for_count(lambda: count(cluster), COUNTS_MIN + 1, "they count")
         for counter in counters:
-            counter.has_counted()
-        results = [counter.finish() for counter in counters]
-        print(results)
+            counter.says("counted")
+        results = [counter.result() for counter in counters]
         history = numbers(cluster)
         done = sum(result["done"] for result in results)
         assert lost_updates(history) == []
@@ -123,16 +98,16 @@ def test_no_update_is_lost(program, tmp_path):
 
 
 @pytest.mark.parametrize("mode", ["steps", "unguarded"])
-def test_a_holder_that_was_paused(program, tmp_path, mode):
+def test_a_holder_that_was_paused(tmp_path, mode):
     """The token refuses what it writes; without it the same run loses an update, which is seen."""
-    with Cluster(tmp_path, nodes=1) as cluster, Counter(program, cluster, mode) as paused:
-        paused.has_read()
+    with Cluster(tmp_path, nodes=1) as cluster, Counter(cluster, mode) as paused:
+        paused.says("read")
         paused.process.send_signal(signal.SIGSTOP)
-        with Counter(program, cluster) as other:
-            other.has_counted()
-            counted = other.finish()
+        with Counter(cluster) as other:
+            other.says("counted")
+            counted = other.result()
         paused.process.send_signal(signal.SIGCONT)
-        result = paused.finish("go on\n")
+        result = paused.result("go on\n")
         history = numbers(cluster)
         if mode == "steps":
             assert result["refused"] == 1 and lost_updates(history) == [] and len(history) == counted["done"]

@@ -8,10 +8,10 @@ import subprocess
 
 import pytest
 
-from kvcluster import PATIENCE_S, Cluster, wait_until
-from load import Load, seeded
+from faults import fault_chance
+from kvcluster import MIB, PATIENCE_S, Cluster, wait_until
+from load import Load
 
-MIB = 1 << 20
 STORAGE_FAULT = 6
 UNUSABLE_DIRECTORY = 2
 
@@ -93,7 +93,7 @@ def refuses_to_start(node):
 
 
 def test_a_disk_that_becomes_read_only(cluster, tmp_path):
-    rng = seeded()
+    rng = fault_chance()
     load = Load(cluster)
     followers = cluster.followers()
     for node in (rng.choice(followers), cluster.leader()):

@@ -5,7 +5,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from kvcluster import HOST, Cluster, kv, wait_until
+from kvcluster import HOST, WITH_REDIS, Cluster, kv, wait_until
 from resp import Resp, decode, encode
 
 KILLS = 2
@@ -78,7 +78,7 @@ def kill_leaders(cluster: Cluster, home, wait_for_progress) -> None:
 
 def test_entries_outlive_leaders(tmp_path: Path) -> None:
     with ThreadPoolExecutor(7) as pool, \
-            Cluster(tmp_path, options=[f"--redis-listen={HOST}:0"]) as cluster:
+            Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
         home = cluster.followers()[0]
         run = Run(home.ports["redis"])
         with Resp(run.address, timeout_s=60) as boss, Resp(run.address, timeout_s=60) as sleeper:

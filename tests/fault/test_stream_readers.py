@@ -9,8 +9,8 @@ import socket
 import pytest
 
 import kvctl_process
-from kvcluster import CREDIT, KEPT_BYTES, STREAM_ITEM, Cluster, kv, wait_until
-from load import seeded
+from faults import fault_chance
+from kvcluster import CREDIT, KEPT_BYTES, MIB, STREAM_ITEM, Cluster, kv, wait_until
 from reference import Reference, complaint, read_events
 from swarm import Link, Stream, Swarm
 
@@ -19,7 +19,6 @@ DEAF = 10
 WRITES = 120
 VALUE_BYTES = 100_000
 KEY = b"everybody"
-MIB = 1 << 20
 
 
 class Deaf:
@@ -62,7 +61,7 @@ def write(client, rng, times):
 
 
 def test_clients_that_do_not_read(cluster):
-    rng = seeded()
+    rng = fault_chance()
     node = cluster.nodes[1]
     client = node.client()
     links = [Link([Stream(kv.Watch(range=kv.KeyRange(start=KEY), keys_only=True))]) for _ in range(READERS)]

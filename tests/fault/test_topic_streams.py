@@ -3,12 +3,10 @@ acknowledged message once, nothing missing of what is retained, and a gap named 
 the choice of faults."""
 
 import fnmatch
-import time
 
 import kvctl_process
-from faults import one_fault
-from kvcluster import Cluster, kv
-from load import seconds, seeded
+from faults import FEW_FAULTS, NODE_FAULTS, cause, draw, fault_chance
+from kvcluster import Cluster, kv, wait_for_count
 from reference import FIRST_REVISION, difference, read_stream
 from stream_load import Writer, done_at
 from swarm import PROGRESS_MS, Link, Stream, Swarm
@@ -100,16 +98,16 @@ def refuses_what_is_wrong(swarm, messages):
     stream.entries, stream.gaps = good, []
 
 
-def under_faults(cluster, swarm, rng, length_s):
+def under_faults(cluster, swarm, rng, long_s):
     """Publishes meanwhile; the publishers, and a revision behind all that they did."""
     swarm.wait_told(1)
     publishers = [Publisher(cluster, TOPICS, number, pause_s=0.01) for number in range(WRITERS)]
     for publisher in publishers:
         publisher.start()
-    end = time.monotonic() + length_s
-    while time.monotonic() < end:
-        one_fault(cluster, rng)
+    for what in draw(rng, NODE_FAULTS, long_s, FEW_FAULTS):
+        cause(cluster, rng, what)
     cluster.wait_serving()
+    wait_for_count(lambda: sum(len(p.acknowledged) for p in publishers), 1000, "messages")
     for publisher in publishers:
         publisher.end()
     revision = done_at(cluster, put=kv.Put(key=b"last", value=b"word"))
@@ -121,25 +119,25 @@ def under_faults(cluster, swarm, rng, length_s):
 
 
 def test_one_order_and_nothing_lost(tmp_path):
-    rng = seeded()
+    rng = fault_chance()
     with Cluster(tmp_path) as cluster:
         kvctl_process.run(cluster.endpoints(), "config", "set", "topic-messages", "1000000")
         with Swarm(cluster, make_links(cluster), rng) as swarm:
-            publishers, revision = under_faults(cluster, swarm, rng, seconds(7, 60))
+            publishers, revision = under_faults(cluster, swarm, rng, 60)
             assert swarm.losses() > 0
             refuses_what_is_wrong(swarm, judge(cluster, swarm, publishers, revision))
 
 
 def test_what_is_not_retained_is_named(tmp_path):
     """The same with little retained. A quick reader on each node tells what there was."""
-    rng = seeded()
+    rng = fault_chance()
     with Cluster(tmp_path) as cluster:
         kvctl_process.run(cluster.endpoints(), "config", "set", "topic-messages", "3")
         everything = dict(topic=b"*", pattern=True, progress_ms=PROGRESS_MS)
         quick = [Link([Stream(kv.Subscribe(**everything))], home=node) for node in cluster.nodes.values()]
         lazy = [Link([Stream(kv.Subscribe(**everything))], deaf_s=4) for _ in range(LAZY)]
         with Swarm(cluster, quick + lazy, rng) as swarm:
-            _, revision = under_faults(cluster, swarm, rng, seconds(5, 30))
+            _, revision = under_faults(cluster, swarm, rng, 30)
             streams = swarm.streams()
             messages = set().union(*(stream.entries for stream in streams))
             for stream in streams:

@@ -2,13 +2,12 @@
 
 import contextlib
 import json
-import os
 import subprocess
 import threading
 import time
 
-from kvcluster import PATIENCE_S, Cluster, kv
-from load import seconds
+from faults import seconds
+from kvcluster import KVBENCH, PATIENCE_S, Cluster, kv
 
 MEMBERS = 2000
 OPERATIONS = 400
@@ -97,7 +96,7 @@ def test_a_large_write_takes_many_turns(tmp_path):
 
 def test_readers_of_large_values_take_turns(tmp_path):
     with Cluster(tmp_path, nodes=1) as cluster:
-        command = [os.environ["KVBENCH_BIN"], f"--endpoints={cluster.endpoints()}", "--json",
+        command = [KVBENCH, f"--endpoints={cluster.endpoints()}", "--json",
                    "--keys=1", "--value-size=1MiB"]
         subprocess.check_output([*command, "--count=1", "--connections=1"])
         gets = json.loads(subprocess.check_output([*command, "--op=get", "--connections=32",

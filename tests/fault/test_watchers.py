@@ -2,11 +2,8 @@
 ranges, all keys, filters, slow readers and such that do not read for seconds. What each was told is the exact sequence that
 the history gives for its range. KV_FAULT_SEED replays the choice of faults."""
 
-import time
-
-from faults import one_fault
-from kvcluster import KEPT_BYTES, Cluster, kv
-from load import seconds, seeded
+from faults import FEW_FAULTS, NODE_FAULTS, cause, draw, fault_chance
+from kvcluster import KEPT_BYTES, MIB, Cluster, kv, wait_for_count
 from reference import Reference, complaint, difference, read_events, read_key
 from stream_load import Writer, last_word
 from swarm import PROGRESS_MS, Link, Stream, Swarm
@@ -16,7 +13,6 @@ KEYS = [b"w/%02d/%02d" % (prefix, number) for prefix in range(PREFIXES) for numb
 WATCHES = 5000
 LINKS = 60
 WRITERS = 3
-MIB = 1 << 20
 WAITING_BYTES = 256 << 10  # of a connection that does not read (KV_CONNECTION_STREAM_BYTES_MAX)
 
 
@@ -102,18 +98,19 @@ def refuses_what_is_wrong(swarm, reference):
 
 
 def test_every_watch_tells_all_through_faults(tmp_path):
-    rng = seeded()
+    rng = fault_chance()
     with Cluster(tmp_path) as cluster, Swarm(cluster, make_links(cluster, rng), rng) as swarm:
         swarm.wait_told(1)
         before = most = max(node.memory_bytes() for node in cluster.nodes.values())
         writers = [Writer(cluster, KEYS, number, pause_s=0.01) for number in range(WRITERS)]
         for writer in writers:
             writer.start()
-        end = time.monotonic() + seconds(8, 90)
-        while time.monotonic() < end:
-            one_fault(cluster, rng)
+        for what in draw(rng, NODE_FAULTS, 90, FEW_FAULTS):
+            cause(cluster, rng, what)
             most = max(most, *(node.memory_bytes() for node in cluster.nodes.values()))
         cluster.wait_serving()
+        # Enough for the checks below: several events of single keys, and large revisions.
+        wait_for_count(lambda: sum(len(w.acknowledged) for w in writers), 3 * len(KEYS), "writes")
         for writer in writers:
             writer.end()
         revision = last_word(cluster, KEYS)

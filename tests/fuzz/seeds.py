@@ -26,6 +26,7 @@ with tempfile.TemporaryDirectory() as generated:
 
     sys.path[:0] = map(str, ROOT.glob("tests/support/*/"))
     import rdb
+    from checksums import crc32c
 
 
 def make(message, text):
@@ -389,15 +390,6 @@ def entry_seeds():
 ORDERED, URGENT, PEER_HELLO, PEER_HELLO_REPLY, PING, PONG, BULK = 1, 2, 3, 4, 5, 6, 7
 LAST, LZ4 = 1, 2
 RAW, FIXED, MESSAGE, REPEATED = 0, 1, 2, 3  # what the first byte of an input of fuzz_peer chooses
-
-
-def crc32c(data):
-    crc = 0xffffffff
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
-    return crc ^ 0xffffffff
 
 
 def peer_frame(kind, body=b"", flags=LAST, raw_size=0):

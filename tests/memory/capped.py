@@ -6,9 +6,7 @@ import pathlib
 import re
 
 import kvcluster
-from resp import Resp
-
-MIB = 1 << 20
+from kvcluster import MIB
 
 
 def make_cgroup(name, limit_bytes):
@@ -64,9 +62,6 @@ class Node(kvcluster.Node):
 
     def part_bytes(self, part):
         return self.metrics()[f'kvd_memory_bytes{{part="{part}"}}']
-
-    def redis(self):
-        return Resp((kvcluster.HOST, self.ports["redis"]), kvcluster.PATIENCE_S)
 
 
 class Cluster(kvcluster.Cluster):

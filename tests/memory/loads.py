@@ -10,11 +10,10 @@ import struct
 
 import kvcluster
 from etcdapi import Etcd, prefix_end
-from kvcluster import kv
+from kvcluster import MIB, kv
 from memcached import Memcached, store
 from resp import Resp, encode
 
-MIB = 1 << 20
 VALUE_BYTES_MAX = 1536 * 1024
 TIMEOUT_S = 10
 LARGE_KEYS = 12

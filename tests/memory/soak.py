@@ -13,7 +13,7 @@ import grpc
 
 import capped
 import loads
-from kvcluster import HOST, kv, select_pause, wait_until
+from kvcluster import HOST, MIB, kv, select_pause, wait_until
 
 # The loads share the cores with the nodes, which real clients do not.
 LOAD_NICENESS = 15
@@ -161,13 +161,13 @@ class Soak:
         self.look()
 
     def report(self, small):
-        peaks = ", ".join(str(node.peak_bytes() // capped.MIB)
+        peaks = ", ".join(str(node.peak_bytes() // MIB)
                           for node in self.cluster.nodes.values())
         most = self.most
         rounds = ", ".join(f"{load.__name__} {n.value}" for load, n in self.rounds.items())
-        parts = ", ".join(f"{name.split('=')[1][1:-2]} {value / capped.MIB:.0f}"
+        parts = ", ".join(f"{name.split('=')[1][1:-2]} {value / MIB:.0f}"
                           for name, value in most.items() if name.startswith("kvd_memory_bytes"))
-        return (f"peak resident memory: {peaks} MiB of {self.cluster.limit_bytes // capped.MIB}; "
+        return (f"peak resident memory: {peaks} MiB of {self.cluster.limit_bytes // MIB}; "
                 f"longest turn: {most['kvd_core_turn_cpu_max_seconds'] * 1000:.0f} ms of CPU; "
                 f"small clients: {sum(client.rounds for client in small)} rounds, the longest "
                 f"{max(client.longest_s for client in small) * 1000:.0f} ms; "

@@ -3,7 +3,6 @@ serve a small client meanwhile."""
 
 import contextlib
 import json
-import os
 import selectors
 import socket
 import struct
@@ -12,15 +11,14 @@ import time
 import pytest
 
 import capped
-import ended
 import kvcluster
-from capped import MIB
+from ended import SANITIZE
 from gatewayapi import b64
-from kvcluster import HOST, kv
+from kvcluster import HOST, LONG, MIB, kv
 from loads import frame
 from resp import encode
 
-pytestmark = pytest.mark.skipif(ended.SANITIZE, reason="a sanitizer has its own memory")
+pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
 
 QUIET_S = 0.5
 LARGE = [b"large:%d" % i for i in range(10)]
@@ -102,8 +100,8 @@ def flood(node, stack, words, connections, between):
         between()
 
 
-@pytest.mark.parametrize("name", [*FLOODS, *(SLOW_FLOODS if os.environ.get("KV_LONG") else ())])
-@pytest.mark.parametrize("threads", [0, 3] if os.environ.get("KV_LONG") else [3])
+@pytest.mark.parametrize("name", [*FLOODS, *(SLOW_FLOODS if LONG else ())])
+@pytest.mark.parametrize("threads", [0, 3] if LONG else [3])
 def test_flood(tmp_path, name, threads):
     cluster = capped.Cluster(tmp_path, 256 * MIB, nodes=1, options=[f"--net-threads={threads}"])
     with cluster, contextlib.ExitStack() as stack:

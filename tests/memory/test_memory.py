@@ -12,14 +12,13 @@ import subprocess
 import pytest
 
 import capped
-import ended
 import kvcluster
-from capped import MIB
-from kvcluster import HOST, kv, wait_until
+from ended import SANITIZE
+from kvcluster import HOST, MIB, kv, wait_until
 from memcached import STORED, Memcached, item, store
-from resp import encode
+from resp import ask, encode
 
-pytestmark = pytest.mark.skipif(ended.SANITIZE, reason="a sanitizer has its own memory")
+pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
 
 
 @pytest.fixture
@@ -28,15 +27,10 @@ def node(tmp_path):
         yield cluster.nodes[1]
 
 
-def answers(client, commands):
-    client.send(b"".join(encode(*words) for words in commands))
-    return [client.read() for _ in commands]
-
-
 def fill(client, make_command):
     """Sends commands until one is refused. Returns how many were taken, and that answer."""
     for first in range(0, 100000, 10):
-        for n, answer in enumerate(answers(client, [make_command(first + i) for i in range(10)])):
+        for n, answer in enumerate(ask(client, [make_command(first + i) for i in range(10)])):
             if answer.startswith(b"-"):
                 return first + n, answer
     raise AssertionError("the store never gets full")
@@ -107,7 +101,7 @@ def open_deaf(stack, node, words):
 def test_subscribers_that_do_not_read_are_closed(tmp_path, threads, n_deaf):
     """The subscriber that reads stays a little behind, so that its socket is full too."""
     def publish(first):
-        return answers(client, [("PUBLISH", "c", text(n)) for n in range(first, first + 10)])
+        return ask(client, [("PUBLISH", "c", text(n)) for n in range(first, first + 10)])
 
     def text(n):
         return b"%10000d" % n
@@ -138,7 +132,7 @@ def test_a_large_message_reaches_subscribers_whose_copies_would_not_fit(node):
         readers = [stack.enter_context(node.redis()) for _ in range(300)]
         for reader in readers:
             reader.call("SUBSCRIBE", "c")
-        counts = answers(client, [("PUBLISH", "c", message) for message in messages])
+        counts = ask(client, [("PUBLISH", "c", message) for message in messages])
         assert counts == [b":300\r\n"] * 4
         for reader in readers:
             assert reader.file.read(len(expected)) == expected
@@ -177,7 +171,7 @@ def test_monitors_that_do_not_read_are_closed(node):
         for _ in range(200):
             open_deaf(stack, node, encode("MONITOR")).recv(100)
         for _ in range(4):
-            assert set(answers(client, [("EXISTS", b"k" * 4000)] * 1000)) == {b":0\r\n"}
+            assert set(ask(client, [("EXISTS", b"k" * 4000)] * 1000)) == {b":0\r\n"}
 
 
 def test_transactions_that_never_end_are_closed(node):
@@ -206,7 +200,7 @@ def leave_behind(leader, laggard):
         laggard.signal(signal.SIGSTOP)
         for turn in range(3):
             writes = [("SET", 0, b"%d" % turn * 50000)] * 1000
-            assert set(answers(client, writes)) == {b"+OK\r\n"}
+            assert set(ask(client, writes)) == {b"+OK\r\n"}
             assert native.call(snapshot_now=kv.SnapshotNow(), deadline_ms=60000).code == kv.OK
         laggard.signal(signal.SIGCONT)
     return n
@@ -247,7 +241,7 @@ def test_a_member_starts_again_when_it_needs_the_state_that_it_has_dropped(tmp_p
 def test_status_info_and_metrics_show_where_the_memory_is(node):
     with node.redis() as client:
         writes = [("SET", i, b"v" * 10000) for i in range(2000)]
-        assert set(answers(client, writes)) == {b"+OK\r\n"}
+        assert set(ask(client, writes)) == {b"+OK\r\n"}
 
         def info():
             lines = client.call("INFO", "memory").decode().splitlines()

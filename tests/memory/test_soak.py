@@ -2,12 +2,12 @@
 
 import pytest
 
-import capped
-import ended
 import soak
+from ended import SANITIZE
+from kvcluster import MIB
 
 
-@pytest.mark.skipif(ended.SANITIZE, reason="a sanitizer has its own memory")
+@pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
 def test_all_loads_at_once_fit_the_memory(tmp_path):
-    most = soak.soak(tmp_path, 384 * capped.MIB, seconds=15, seed=1)
+    most = soak.soak(tmp_path, 384 * MIB, seconds=15, seed=1)
     assert most["kvd_snapshots_installed_total"] > 0

@@ -9,46 +9,11 @@ import subprocess
 import pytest
 
 import released
-from kvcluster import KVCTL, KVD, PATIENCE_S, Cluster, Node, kv, wait_until
+from backups import Restored, restore, run, save
+from checksums import crc32c
+from kvcluster import KVCTL, KVD, PATIENCE_S, Cluster, kv, wait_until
 from peer_tls import TlsCluster, TlsNode
 from resp import Resp, decode
-
-
-def run(program, *words, code=0, **options):
-    """Standard output and standard error of a program that ends with this code."""
-    result = subprocess.run(
-        [program, *map(str, words)],
-        capture_output=True,
-        text=True,
-        timeout=2 * PATIENCE_S,
-        stdin=subprocess.DEVNULL,
-        **options,
-    )
-    assert result.returncode == code, (words, result)
-    return result.stdout, result.stderr
-
-
-def save(endpoints, path, *options, code=0):
-    return run(KVCTL, "-e", endpoints, "snapshot", "save", path, *options, code=code)
-
-
-class Restored(Node):
-    """A node that began with another one's backup: its id is in what restore printed."""
-
-    def command(self, *options):
-        words = super().command(*options)
-        words[1] = f"--node-id={self.node_id}"
-        return [word for word in words if not word.startswith("--members")]
-
-
-def restore(directory, backup):
-    """A cluster of one, not started yet."""
-    directory.mkdir()
-    cluster = Cluster(directory, nodes=1)
-    node = cluster.nodes[1] = Restored(cluster, 1)
-    out, _ = run(KVD, "restore", backup, "--data-dir", node.directory)
-    node.node_id = int(re.search(r"--node-id (\d+)", out)[1])
-    return cluster
 
 
 @pytest.fixture(scope="module")
@@ -228,15 +193,6 @@ def test_another_format_is_named(tmp_path, data, way):
     for words in ["restore", "--data-dir", tmp_path / "new"], ["export"], ["inspect", "snapshot"]:
         _, error = run(KVD, *words, path, code=5)
         assert way in error and "damaged" not in error and "another backup" not in error
-
-
-def crc32c(data, former=0):
-    crc = former ^ 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
-    return crc ^ 0xFFFFFFFF
 
 
 def test_a_directory_with_data_is_refused(backup, tmp_path):

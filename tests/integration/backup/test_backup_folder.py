@@ -13,9 +13,10 @@ from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
+from backups import Restored, run, save
+from checksums import crc32c
 from kvcluster import KVCTL, KVD, Cluster, kv, wait_until
 from kvctl_process import Staying
-from test_backup import Restored, crc32c, run, save
 from wrong_clocks import WrongCluster
 
 UTC = datetime.timezone.utc

@@ -5,9 +5,9 @@ import time
 
 import pytest
 
+from backups import Restored, run
 from kvcluster import KVD, Cluster, wait_until
 from kvctl_process import Staying
-from test_backup import Restored, run
 
 
 def restore(directory, backups, *options):

@@ -5,8 +5,8 @@ import random
 import shutil
 import threading
 
+from backups import restore, save
 from kvcluster import STREAM_ITEM, Cluster, kv, wait_until
-from test_backup import restore, save
 
 KEYS = 20
 
@@ -24,10 +24,10 @@ class Writer(threading.Thread):
         self.is_over = False
 
     def run(self):
-        random.seed(self.number)
+        chance = random.Random(self.number)
         value = 0
         while not self.is_over:
-            key = b"%d/%d" % (self.number, random.randrange(KEYS))
+            key = b"%d/%d" % (self.number, chance.randrange(KEYS))
             value += 1
             self.sent[key] = value
             try:

@@ -8,10 +8,8 @@ import threading
 
 import pytest
 
-from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, Cluster, kv, wait_until
-from test_backup import run, save
-
-MIB = 1 << 20
+from backups import run, save
+from kvcluster import HOST, KVCTL, KVD, MIB, PATIENCE_S, Cluster, kv, wait_until
 
 
 class Relay:

@@ -12,18 +12,17 @@ import threading
 
 import pytest
 
-import ended
-from kvcluster import KVD, PATIENCE_S, REPLY, REQUEST, Cluster, Node, kv, wait_until
-from test_backup import Restored, run
+from backups import Restored, run
+from ended import SANITIZE
+from kvcluster import KVD, MIB, PATIENCE_S, REPLY, REQUEST, Cluster, Node, kv, wait_until
 
-MIB = 1 << 20
 OPTIONS = ["--max-data-bytes=1GiB"]
 LARGE_KEYS = 60
 OUT_OF_MEMORY = 6
 LOOP = re.compile(r" error kvd crash_loop entry=(\d+) command=(\d+) deaths=(\d+) advice=\"(.*)\"")
 FORCE = ["--force-new-cluster", "--yes-lose", "test"]
 
-without_sanitizer = pytest.mark.skipif(ended.SANITIZE, reason="a sanitizer needs memory of its own")
+without_sanitizer = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer needs memory of its own")
 
 
 class SmallNode(Node):

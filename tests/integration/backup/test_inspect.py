@@ -9,6 +9,7 @@ import subprocess
 
 import pytest
 
+from checksums import crc32c
 from kvcluster import KVD, Cluster, kv
 
 
@@ -225,15 +226,6 @@ def test_a_snapshot_of_a_newer_format(snapped):
     newest.write_bytes(data)
     code, _, complaints = inspect("snapshot", snapped)
     assert code == 4 and str(newest) in complaints and "format" in complaints
-
-
-def crc32c(data):
-    crc = 0xffffffff
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
-    return crc ^ 0xffffffff
 
 
 def test_unfinished_snapshots_are_named(snapped):

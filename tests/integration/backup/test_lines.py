@@ -6,14 +6,10 @@ import os
 
 import pytest
 
+from backups import run
 from kvcluster import KVCTL, KVD, Cluster, kv
-from test_backup import run
 
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("lines"), nodes=1) as cluster:
-        yield cluster
+pytestmark = pytest.mark.cluster(nodes=1)
 
 
 @pytest.fixture

@@ -5,11 +5,9 @@ import shutil
 
 import pytest
 
+from backups import Restored, run
+from joiners import become, kvctl, put
 from kvcluster import KVD, Client, Cluster, kv, wait_until
-from test_backup import Restored, run
-from test_members import become, kvctl, node, put
-
-__all__ = ["node"]
 
 
 def files(directory):
@@ -93,9 +91,9 @@ def is_stored_by_all(leader):
     return all(member.leader or member.match_index >= last_index for member in listed)
 
 
-def test_a_node_without_data_is_refused(node):
+def test_a_node_without_data_is_refused(joiner):
     """The new node has its id, but the leader cannot reach it."""
-    voter, standby, nobody = node(), node(), node()
+    voter, standby, nobody = joiner(), joiner(), joiner()
     voter.start()
     put([voter], "a")
     standby.join(voter, f"--peer-address={nobody.peer}")
@@ -106,9 +104,9 @@ def test_a_node_without_data_is_refused(node):
     assert not list(standby.directory.glob("lost-*"))
 
 
-def test_a_standby_becomes_a_cluster(node):
+def test_a_standby_becomes_a_cluster(joiner):
     """The only voter is lost. Its successor was a member that joined, and was even removed."""
-    voter, standby = node(), node()
+    voter, standby = joiner(), joiner()
     voter.start()
     put([voter], "a")
     standby.join(voter)

@@ -10,11 +10,14 @@ import pytest
 
 import released
 import released_build
-from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, Node, free_ports, kv, wait_until
-from resp import Resp, decode
+from ended import SANITIZE
+from kvcluster import (HOST, KVD, PATIENCE_S, WITH_REDIS, Node, free_ports, kv, wait_for_count,
+                       wait_until)
+from programs import LibkvLoad
+from resp import decode
 
 pytestmark = pytest.mark.skipif(
-    os.environ.get("KVD_SANITIZE", "") != "", reason="the programs of then have no sanitizer"
+    bool(SANITIZE), reason="the programs of then have no sanitizer"
 )
 THREADS = 8
 COMPARED_ENTRIES = 4096
@@ -38,13 +41,7 @@ class MixedNode(Node):
         if self.is_then:
             command[0] = str(released_build.kvd_of(self.cluster.release))
         has_redis = not self.is_then or self.cluster.release != released.FIRST
-        return [*command, f"--redis-listen={HOST}:0"] if has_redis else command
-
-    def status(self):
-        client = self.client()
-        status = client.call(status=kv.Status()).status
-        client.close()
-        return status
+        return [*command, WITH_REDIS] if has_redis else command
 
 
 class MixedCluster(released_build.ClusterThen):
@@ -63,28 +60,23 @@ class MixedCluster(released_build.ClusterThen):
         def leads():
             leader = self.leader()
             if leader is not node:
-                client = leader.client()
-                wanted = kv.LeaderTransfer(node_id=node.number)
-                client.call(leader_transfer=wanted, deadline_ms=500)
-                client.close()
+                leader.call(leader_transfer=kv.LeaderTransfer(node_id=node.number), deadline_ms=500)
             return leader is node
 
         wait_until(leads, f"node {node.number} leads")
 
     def compare(self):
         """Goes on until the members have compared their states, which they do at such entries."""
-        index = (self.leader().status().applied_index // COMPARED_ENTRIES + 1) * COMPARED_ENTRIES
+        index = (self.leader().ask_status().applied_index // COMPARED_ENTRIES + 1) * COMPARED_ENTRIES
         for node in self.nodes.values():
-            # How long so many entries take depends on the disk: patience is for the next one.
-            while (applied := node.status().applied_index) <= index:
-                wait_until(lambda: node.status().applied_index > applied, "entries are applied")
+            wait_for_count(lambda: node.ask_status().applied_index, index + 1, "entries are applied")
         self.is_sound()
 
     def is_sound(self):
         """All have applied the same, and nobody calls a member corrupt."""
         for node in self.nodes.values():
             if node.is_running():
-                assert node.status().state == "serving", node.last_words()
+                assert node.ask_status().state == "serving", node.last_words()
                 said = node.log.read_text()
                 assert "corrupt" not in said and "differs" not in said, said[-3000:]
 
@@ -105,44 +97,21 @@ def cluster(release, load_program, tmp_path):
         yield started
 
 
-class Load:
-    """The program of then, at work."""
+class LoadThen(LibkvLoad):
+    """released_load.c, with the libkv of the release."""
 
     def __init__(self, program, cluster):
-        self.cluster = cluster
-        self.process = subprocess.Popen(
-            [program, cluster.endpoints(), str(THREADS)],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            text=True,
-        )
+        super().__init__(cluster, THREADS, program=program)
 
-    def __enter__(self):
-        self.goes_on()
-        return self
-
-    def __exit__(self, *_):
-        if self.process.poll() is None:
-            self.process.kill()
-            self.process.wait()
-
-    def goes_on(self, changes=500):
-        start = self.cluster.leader().status().revision
-        wait_until(lambda: self.cluster.leader().status().revision > start + changes, "it writes")
-
-    def end(self, what):
-        output, _ = self.process.communicate("", timeout=60)
-        result = json.loads(output)
-        print(f"{what}: {output.strip()}")
-        assert self.process.returncode == 0
+    def finish(self):
+        result = self.result()
         assert result["requests"] > 1000 and result["failures"] == result["wrong"] == 0, result
-        return result
 
 
 def use_what_came_later(cluster):
     """Through each node, whatever it runs. A script stores what it sees, and all compare that."""
     for node in cluster.nodes.values():
-        with Resp((HOST, node.ports["redis"])) as client:
+        with node.redis() as client:
             assert client.call("EVAL", SCRIPT, 1, "observed").startswith(b":")
             assert b"work-limit" in client.call("EVAL", "while true do end", 0)
             client.call("XGROUP", "CREATE", "log", "g", 0, "MKSTREAM")
@@ -151,7 +120,7 @@ def use_what_came_later(cluster):
 
 
 def test_up_and_back_and_up(load_program, cluster):
-    with Load(load_program, cluster) as load:
+    with LoadThen(load_program, cluster) as load:
         for is_then in (False, True, False):
             for node in cluster.nodes.values():
                 cluster.replace(node, is_then)
@@ -163,7 +132,7 @@ def test_up_and_back_and_up(load_program, cluster):
                 if node.number == 2:
                     cluster.compare()
             cluster.is_sound()
-        load.end("up, back, up")
+        load.finish()
 
 
 def write_until_the_log_begins_behind(cluster, index):
@@ -186,10 +155,10 @@ def write_until_the_log_begins_behind(cluster, index):
 
 
 def test_a_laggard_of_then_fetches_a_snapshot_of_now(load_program, cluster):
-    with Load(load_program, cluster) as load:
+    with LoadThen(load_program, cluster) as load:
         laggard, *others = cluster.followers()[:1] + [cluster.leader(), cluster.followers()[1]]
         laggard.kill()
-        behind = cluster.leader().status().last_index
+        behind = cluster.leader().ask_status().last_index
         for node in others:
             cluster.replace(node, False)
         leader = cluster.leader()
@@ -202,13 +171,12 @@ def test_a_laggard_of_then_fetches_a_snapshot_of_now(load_program, cluster):
         cluster.lead_by(laggard)
         load.goes_on()
         cluster.is_sound()
-        load.end("laggard")
+        load.finish()
 
 
 def kvctl(node, *words):
     """Exit code and what was said."""
-    command = [KVCTL, "-e", f"{HOST}:{node.ports['client']}", *words]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60)
+    done = node.kvctl(*words)
     return done.returncode, done.stdout + done.stderr
 
 
@@ -219,7 +187,7 @@ def upgrade(node):
 
 def publish_as_before(node, topic):
     """PUBLISH reaches subscribers of redis, and its message is kept for those of kvctl."""
-    with Resp((HOST, node.ports["redis"])) as one, Resp((HOST, node.ports["redis"])) as two:
+    with node.redis() as one, node.redis() as two:
         two.call("SUBSCRIBE", topic)
         assert one.call("PUBLISH", topic, "kept") == b":1\r\n"
         assert decode(two.read())[2] == b"kept"
@@ -230,7 +198,7 @@ def publish_as_before(node, topic):
 
 def new_types_of_redis(node):
     """Returns the answers to NEW_TYPES."""
-    with Resp((HOST, node.ports["redis"])) as client:
+    with node.redis() as client:
         return b"".join(client.call(*line.split()) for line in NEW_TYPES)
 
 
@@ -244,7 +212,7 @@ def check_refusals(node, last):
 
 def test_the_rise(load_program, cluster):
     """Only when no member of then is left, not even one that is down; then there is no way back."""
-    with Load(load_program, cluster) as load:
+    with LoadThen(load_program, cluster) as load:
         last, *others = cluster.followers()[:1] + [cluster.leader(), cluster.followers()[1]]
         for node in others:
             cluster.replace(node, False)
@@ -268,7 +236,7 @@ def test_the_rise(load_program, cluster):
         assert publish_as_before(others[0], "after") == b":0\r\n+OK\r\n"
         assert b"-ERR" not in new_types_of_redis(others[0])
         for node in cluster.nodes.values():
-            status = node.status()
+            status = node.ask_status()
             assert status.active_machine_version == status.machine_version, status
             assert status.machine_version > cluster.release.machine_version
             assert kvctl(node, "hkeys", "none") == (0, "")
@@ -285,7 +253,7 @@ def test_the_rise(load_program, cluster):
         wait_until(follower.serves, f"it goes on\n{follower.last_words()}")
         load.goes_on()
         cluster.is_sound()
-        load.end("rise")
+        load.finish()
 
 
 @contextlib.contextmanager
@@ -316,7 +284,7 @@ def voters(node):
 def test_a_lost_member(load_program, cluster):
     """The first release knows no change of members. The others go on without the lost one, and
     another node takes its place."""
-    with Load(load_program, cluster) as load:
+    with LoadThen(load_program, cluster) as load:
         lost, *others = cluster.followers()[:1] + [cluster.leader(), cluster.followers()[1]]
         for node in others:
             cluster.replace(node, False)
@@ -343,4 +311,4 @@ def test_a_lost_member(load_program, cluster):
             wanted = sorted([node.number for node in others] + [4])
             wait_until(lambda: voters(others[0]) == wanted, "the new node has its place")
             load.goes_on()
-            load.end("lost")
+            load.finish()

@@ -12,7 +12,7 @@ import threading
 
 import pytest
 
-from kvcluster import KVCTL, KVD, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import KVD, PATIENCE_S, Cluster, kv, wait_until
 
 LOG_BYTES = 1 << 20
 OPTIONS = ["--wal-segment-size=20MiB", f"--snapshot-log-size={LOG_BYTES >> 20}MiB"]
@@ -78,14 +78,9 @@ def inspect(path):
     return subprocess.run([KVD, "inspect", "snapshot", path], capture_output=True, text=True, timeout=PATIENCE_S)
 
 
-def kvctl(cluster, *arguments):
-    return subprocess.run([KVCTL, f"--endpoints={cluster.endpoints()}", *arguments], capture_output=True, text=True,
-                          timeout=PATIENCE_S, stdin=subprocess.DEVNULL)
-
-
 def keep_little_history(cluster):
     """So that the state is small, and snapshots are taken often."""
-    result = kvctl(cluster, "config", "set", "history-bytes", str(1 << 20))
+    result = cluster.kvctl("config", "set", "history-bytes", str(1 << 20))
     assert result.returncode == 0, result.stderr
 
 
@@ -129,7 +124,7 @@ def write_until_the_log_is_gone(cluster, follower, first=1000, keys=20, size=100
     return values
 
 
-class Load(threading.Thread):
+class Writer(threading.Thread):
     """Writes one key after another until it is told to stop."""
 
     def __init__(self, node):
@@ -161,7 +156,7 @@ def test_taken_on_every_endpoint(tmp_path):
         for node in cluster.nodes.values():
             check(node, {})
             assert node.client().get(b"key001").code == kv.OK
-        result = kvctl(cluster, "snapshot", "take")
+        result = cluster.kvctl("snapshot", "take")
         assert result.returncode == 0, result.stderr
         lines = result.stdout.splitlines()
         assert len(lines) == 3
@@ -180,14 +175,14 @@ def test_taken_on_every_endpoint(tmp_path):
             for number, port in cluster.peer_ports.items():
                 assert f"member {number} at 127.0.0.1:{port}, voter" in looked.stdout
         # Again, with nothing new: the same ones.
-        result = kvctl(cluster, "-o", "json", "snapshot", "take")
+        result = cluster.kvctl("-o", "json", "snapshot", "take")
         assert result.returncode == 0, result.stderr
         for node, told in zip(cluster.nodes.values(), json.loads(result.stdout)["nodes"]):
             [path] = snapshots(node.directory)
             assert told == {"endpoint": f"127.0.0.1:{node.ports['client']}", "index": index_of(path),
                             "bytes": path.stat().st_size}
         cluster.nodes[1].kill()
-        result = kvctl(cluster, "snapshot", "take")
+        result = cluster.kvctl("snapshot", "take")
         first, *others = result.stdout.splitlines()
         assert result.returncode == 3 and first.startswith(f"127.0.0.1:{cluster.client_ports[1]}: ")
         assert "snapshot at index" not in first and all("snapshot at index" in line for line in others)
@@ -235,7 +230,7 @@ def test_history_survives_restarts(tmp_path):
         answered = {revision: kvs for revision, (code, kvs) in before.items() if code == kv.OK}
         assert answered and all(kvs == list(past[revision]) for revision, kvs in answered.items())
         wait_until(lambda: all(snapshots(n.directory) for n in cluster.nodes.values()), "snapshots")
-        assert kvctl(cluster, "snapshot", "take").returncode == 0
+        assert cluster.kvctl("snapshot", "take").returncode == 0
         for node in cluster.nodes.values():
             node.kill()
         for node in cluster.nodes.values():
@@ -279,7 +274,7 @@ def test_a_laggard_catches_up_under_load(tmp_path):
         values, _ = write(cluster.leader(), range(60))
         follower.kill()
         values.update(write_until_the_log_is_gone(cluster, follower))
-        load = Load(cluster.leader())
+        load = Writer(cluster.leader())
         load.start()
         start_saying(follower)
         follower.kill()
@@ -409,7 +404,7 @@ def test_the_leaders_newest_one_has_rotted(tmp_path, damage):
         values, _ = write(cluster.leader(), range(60))
         follower.kill()
         values.update(write_until_the_log_is_gone(cluster, follower))
-        assert kvctl(cluster, "snapshot", "take").returncode == 3  # one is down
+        assert cluster.kvctl("snapshot", "take").returncode == 3  # one is down
         leader = cluster.leader()
         rotten = snapshots(leader.directory)[0]
         damage(rotten)
@@ -448,7 +443,7 @@ def test_one_of_another_cluster(copied, tmp_path):
     (tmp_path / "other").mkdir()
     with Cluster(tmp_path / "other", nodes=1, options=["--cluster=other"]) as other:
         write(other.nodes[1], range(5))
-        assert kvctl(other, "snapshot", "take").returncode == 0
+        assert other.kvctl("snapshot", "take").returncode == 0
         [strange] = snapshots(other.nodes[1].directory)
     newest = snapshots(node.directory)[0]
     term = newest.name.split("-")[1]

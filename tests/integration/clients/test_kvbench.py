@@ -1,20 +1,11 @@
 """kvbench: each of its loads runs against three nodes and prints what its help promises. Nothing is timed."""
 
 import json
-import os
 import subprocess
 
 import pytest
 
-from kvcluster import HOST, PATIENCE_S, ROOT, Cluster
-
-KVBENCH = os.environ.get("KVBENCH_BIN", str(ROOT / "build/dev/client/kvbench"))
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
-        yield cluster
+from kvcluster import HOST, KVBENCH, PATIENCE_S
 
 
 def bench(cluster, *options, code=0):

@@ -1,24 +1,16 @@
 """libkv as others use it: installed under a prefix, found by pkg-config, the guide's program compiled and run."""
 
 import os
-import pathlib
 import re
 import subprocess
 
 import pytest
 
 import layouts
-from kvd_process import BUILD, Kvd
+from ended import SANITIZE
+from kvcluster import BUILD, ROOT
 
-ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
-SANITIZE = os.environ.get("KVD_SANITIZE", "")
 PROGRAM = re.compile(r"^```c\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-
-
-@pytest.fixture(scope="module")
-def server(tmp_path_factory):
-    with Kvd(tmp_path_factory.mktemp("data")) as server:
-        yield server
 
 
 @pytest.fixture(scope="module")

@@ -1,7 +1,6 @@
 """Programs written for the libkv of a release compile unchanged and work; the library's
 SOVERSION tells those that are compiled already which one is theirs."""
 
-import os
 import shutil
 import subprocess
 
@@ -9,11 +8,10 @@ import pytest
 
 import layouts
 import released
+from ended import SANITIZE
 from fakeserver import FakeServer
-from kvcluster import HOST, KVCTL, Cluster, kv
-from kvd_process import BUILD
+from kvcluster import BUILD, HOST, KVCTL, Cluster, kv
 
-SANITIZE = os.environ.get("KVD_SANITIZE", "")
 HEADERS = "#include <kv/kv.h>\n#include <kv/async.h>\n#include <kv/kv.pb-c.h>\n"
 # Of the guide then: what they say.
 OUTPUT = {

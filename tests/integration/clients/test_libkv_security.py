@@ -1,7 +1,6 @@
 """libkv and kvbench against one node with TLS and users, and against a plain one."""
 
 import json
-import os
 import socket
 import ssl
 import subprocess
@@ -10,11 +9,9 @@ import pytest
 
 from asker import Asker, Cluster
 from certs import Authority, client_context
-from kvcluster import HOST, PATIENCE_S, ROOT, wait_until
-from programs import compile_program
+from kvcluster import HOST, KVBENCH, PATIENCE_S, wait_until
+from programs import compiled
 from tls_clients import metrics, reload
-
-KVBENCH = os.environ.get("KVBENCH_BIN", str(ROOT / "build/dev/client/kvbench"))
 
 
 class Site:
@@ -54,8 +51,8 @@ class Site:
 
 
 @pytest.fixture(scope="module")
-def program(tmp_path_factory):
-    return compile_program("libkv_ask", tmp_path_factory.mktemp("program"))
+def program():
+    return compiled("libkv_ask")
 
 
 @pytest.fixture(scope="module")

@@ -3,14 +3,8 @@
 import pytest
 
 import projects
-from kvcluster import ROOT, Cluster
+from kvcluster import ROOT
 from projects import check_visit, needs_shared_libkv, run
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
-        yield cluster
 
 
 @pytest.fixture(scope="module")

@@ -4,25 +4,18 @@ test_packages_source.py has the projects that compile libkv themselves.
 """
 
 import json
-import os
 import re
 import subprocess
 
 import pytest
 
 import projects
-from kvcluster import ROOT, Cluster
-from kvd_process import BUILD
+from ended import SANITIZE
+from kvcluster import BUILD, ROOT
 from projects import VERSION, check_visit, needs_shared_libkv, run
 
-pytestmark = pytest.mark.skipif(os.environ.get("KVD_SANITIZE", "") != "",
+pytestmark = pytest.mark.skipif(bool(SANITIZE),
                                 reason="a plain program cannot load a sanitized library")
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
-        yield cluster
 
 
 @pytest.fixture(scope="module")

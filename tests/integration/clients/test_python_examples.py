@@ -9,10 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from examplecase import EXAMPLES
+from examplecase import EXAMPLES, OUTPUT
 from kvcluster import PATIENCE_S, Cluster
 from pythoncase import PROJECT
-from test_examples import OUTPUT
 
 # Each warning is an error, but for those that Debian 13's protobuf causes when it is imported.
 WARNINGS = ["-Werror", "-Wignore:Type google.protobuf", "-Wignore:datetime.datetime.utcfrom"]

@@ -10,7 +10,7 @@ KILLS = 2
 ADDERS = 16
 
 
-class Load:
+class Work:
     def __init__(self, client, endpoints):
         self.client = client
         self.endpoints = endpoints
@@ -70,7 +70,7 @@ class Load:
 async def main(cluster):
     events = []
     async with kvd.AsyncClient(cluster.endpoints(), timeout=2 * PATIENCE_S) as client:
-        load = Load(client, cluster.endpoints())
+        load = Work(client, cluster.endpoints())
         async with client.watch("n") as watch:
             async with asyncio.TaskGroup() as tasks:
                 for work in [load.add] * ADDERS + [load.hold, load.hold, load.hold_by_kvctl]:

@@ -11,11 +11,6 @@ from kvd import scan
 
 
 @pytest.fixture(scope="module")
-def ca(tmp_path_factory):
-    return Authority(tmp_path_factory.mktemp("ca"))
-
-
-@pytest.fixture(scope="module")
 def connect(tmp_path_factory, ca):
     cluster = Cluster(tmp_path_factory.mktemp("cluster"), nodes=1)
 

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from kvcluster import KVCTL, KVD, PATIENCE_S, ROOT, Cluster, wait_until
+from kvcluster import KVCTL, KVD, PATIENCE_S, ROOT, wait_until
 from kvctl_process import Staying, run
 from pythoncase import PROJECT, kvd
 
@@ -19,16 +19,11 @@ from kvd import kv_pb2 as pb
 
 PAGE = (ROOT / "docs" / "guide" / "streams.md").read_text()
 LAST = XId(2**64 - 1, 2**64 - 1)
+pytestmark = pytest.mark.cluster(nodes=1)
 
 
 def blocks(language):
     return "".join(re.findall(rf"^```{language}\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL))
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster"), nodes=1) as cluster:
-        yield cluster
 
 
 @pytest.fixture

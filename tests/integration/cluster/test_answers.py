@@ -2,17 +2,9 @@
 
 import pytest
 
-from kvcluster import CREDIT, STREAM_ITEM, Client, kv
-from kvd_process import Kvd
+from kvcluster import CREDIT, MIB, STREAM_ITEM, Client, kv
 
-MIB = 1 << 20
 ALL = kv.KeyRange(special=kv.KeyRange.ALL)
-
-
-@pytest.fixture(scope="module")
-def server(tmp_path_factory):
-    with Kvd(tmp_path_factory.mktemp("data")) as server:
-        yield server
 
 
 @pytest.fixture

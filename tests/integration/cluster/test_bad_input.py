@@ -1,6 +1,5 @@
 """What bad input gets: a clear error that names what, where and what to do, and nobody else disturbed."""
 
-import fcntl
 import os
 import re
 import socket
@@ -9,7 +8,7 @@ import subprocess
 
 import pytest
 
-from kvcluster import GOODBYE, HELLO, HOST, KVD, REQUEST, Client, Cluster, kv, wait_until
+from kvcluster import GOODBYE, HELLO, HOST, KVD, REQUEST, Cluster, kv, wait_until
 
 
 def kvd(*arguments, environment=None):

@@ -1,22 +1,15 @@
 """The cache of a real cluster, and what kvctl does with flags, lease ids and the prefix."""
 
 import json
-import os
 import subprocess
 
 import pytest
-from kvcluster import Cluster, kv, wait_until
+from kvcluster import KVD, Cluster, kv, wait_until
 from kvctl_process import run
 
 LIMIT = 1 << 20
 FLAGS = 2**64 - 2
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    options = [f"--max-data-bytes={LIMIT}B"]
-    with Cluster(tmp_path_factory.mktemp("cache"), options=options) as cluster:
-        yield cluster
+pytestmark = pytest.mark.cluster(options=[f"--max-data-bytes={LIMIT}B"])
 
 
 def kvctl(cluster, *words, **options):
@@ -49,7 +42,7 @@ def test_exports_keep_flags(cluster, tmp_path):
     client = cluster.leader().client()
     assert client.put(b"flags/a", b"x", flags=FLAGS).code == kv.OK
     kvctl(cluster, "snapshot", "save", str(tmp_path / "backup"))
-    command = [os.environ["KVD_BIN"], "export", tmp_path / "backup"]
+    command = [KVD, "export", tmp_path / "backup"]
     offline = subprocess.check_output(command, text=True)
     exports = [(kvctl(cluster, "export", "flags/", *form), form)
                for form in (["--lines"], ["--format", "json"], ["--format", "yaml"])]

@@ -5,15 +5,10 @@ import time
 
 import pytest
 
-from kvcluster import Cluster, kv, wait_until
+from kvcluster import kv, wait_until
 
 OK = kv.OK
-
-
-@pytest.fixture
-def cluster(tmp_path):
-    with Cluster(tmp_path) as made:
-        yield made
+pytestmark = pytest.mark.cluster(fresh=True)
 
 
 def put_ok(node, key, value):

@@ -59,12 +59,6 @@ def wait_for_watches(node, n):
     wait_until(lambda: node.ask_status().watches == n, f"{n} watches")
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("open")) as cluster:
-        yield cluster
-
-
 @pytest.fixture
 def node(cluster):
     return cluster.followers()[0]

@@ -12,6 +12,7 @@ import threading
 
 import pytest
 
+from checksums import crc32c
 from kvcluster import HOST, KVD, PATIENCE_S, Cluster, kv, wait_until
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
@@ -200,15 +201,6 @@ def test_a_parent_that_this_user_may_not_write(others):
 
 
 # ---------------------------------------------------------------- of another version
-
-
-def crc32c(data):
-    value = 0xFFFFFFFF
-    for byte in data:
-        value ^= byte
-        for _ in range(8):
-            value = value >> 1 ^ (0x82F63B78 if value & 1 else 0)
-    return value ^ 0xFFFFFFFF
 
 
 def test_data_of_a_newer_format_is_refused(tmp_path):

@@ -8,9 +8,9 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, Client, Cluster, kv, wait_until
+from kvcluster import HOST, KVCTL, KVD, Client, Cluster, kv, wait_until
 from kvd_process import Kvd
-from test_warnings import console_status, logged, shown
+from troubles import console_status, logged, shown
 
 WRITES_MAX = 100_000
 
@@ -33,11 +33,6 @@ def delete_log(directory):
 def delete(directory):
     """The node may create a spare segment meanwhile."""
     wait_until(lambda: shutil.rmtree(directory, True) or not directory.exists(), "it is deleted")
-
-
-def kvctl(node, *words):
-    command = [KVCTL, "-e", f"{HOST}:{node.ports['client']}", *words]
-    return subprocess.run(command, capture_output=True, text=True, timeout=2 * PATIENCE_S)
 
 
 def restored(folder, backup, keys):
@@ -63,7 +58,7 @@ def test_the_next_write_is_not_acknowledged(tmp_path, harm):
         reply = client.put(b"after", b"1")
         assert reply.code in (kv.OUTCOME_UNKNOWN, kv.CORRUPT) and "is gone" in reply.message
         assert client.put(b"later", b"1").code == kv.CORRUPT
-        health = kvctl(node, "health")
+        health = node.kvctl("health")
         assert health.returncode == 3 and "data directory of node 1 is gone" in health.stdout
         code, page = node.http("/health")
         assert code == 503 and page.startswith("data-gone")
@@ -82,10 +77,10 @@ def test_an_idle_node_notices_and_its_backup_restores_everything(tmp_path):
         for key, value in values.items():
             assert client.put(key, value).code == kv.OK
         # Its file goes with the directory.
-        assert kvctl(node, "snapshot", "take").returncode == 0
+        assert node.kvctl("snapshot", "take").returncode == 0
         delete(node.directory)
         wait_until(lambda: logged(node), "the log warns without a request")
-        saved = kvctl(node, "snapshot", "save", backup)
+        saved = node.kvctl("snapshot", "save", backup)
         assert saved.returncode == 0, saved
         assert not node.directory.exists() and node.terminate() == 0
     assert restored(tmp_path, backup, values) == values
@@ -108,7 +103,7 @@ def test_the_backup_has_each_write_that_was_acknowledged_during_the_deletion(tmp
         wait_until(lambda: len(acknowledged) > 100, "writes are acknowledged")
         delete(node.directory)
         assert all(refusals)
-        assert kvctl(node, "snapshot", "save", tmp_path / "backup.snap").returncode == 0
+        assert node.kvctl("snapshot", "save", tmp_path / "backup.snap").returncode == 0
     assert restored(tmp_path, tmp_path / "backup.snap", acknowledged) == acknowledged
 
 
@@ -129,9 +124,9 @@ def test_the_other_nodes_go_on(tmp_path, role):
 
         wait_until(lambda: unreachable() == [node.number], "the node counts as away")
         # Its state is old, so it gives a backup only to a client that accepts that.
-        refused = kvctl(node, "snapshot", "save", tmp_path / "new.snap")
+        refused = node.kvctl("snapshot", "save", tmp_path / "new.snap")
         assert refused.returncode != 0 and "--serializable" in refused.stderr
-        saved = kvctl(node, "snapshot", "save", "--serializable", tmp_path / "old.snap")
+        saved = node.kvctl("snapshot", "save", "--serializable", tmp_path / "old.snap")
         assert saved.returncode == 0, saved
         assert node.terminate() == 0
         node.directory.with_name("moved").rename(node.directory)

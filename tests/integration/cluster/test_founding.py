@@ -20,10 +20,6 @@ def three(tmp_path):
                 node.kill()
 
 
-def status_of(node):
-    return node.client().call(status=kv.Status()).status
-
-
 def local_value(node, key):
     """As this node has it."""
     return node.client().get(key, serializable=True).get.kv.value
@@ -62,7 +58,7 @@ def test_a_first_start_names_whom_it_waits_for(three):
     both = f"node 2 ({address[2]}), node 3 ({address[3]})"
     wait_until(lambda: says(first, "/ready", both), "it waits for two")
     assert says(first, "/health", both)
-    status = status_of(first)
+    status = first.ask_status()
     assert status.cluster_id == 0 and status.state == f"founding, waits for {both}"
     answer = first.client().put(b"key", b"value", deadline_ms=PATIENCE_S * 1000)
     assert answer.code == kv.NO_LEADER and both in answer.message
@@ -71,7 +67,7 @@ def test_a_first_start_names_whom_it_waits_for(three):
     assert f'waits_for="node 3 ({address[3]})"' in first.last_words()
     third.start()
     three.wait_serving()
-    ids = {status_of(node).cluster_id for node in three.nodes.values()}
+    ids = {node.ask_status().cluster_id for node in three.nodes.values()}
     assert len(ids) == 1 and 0 not in ids
     assert three.leader().client().put(b"key", b"value").code == kv.OK
 
@@ -104,7 +100,7 @@ def test_two_members_without_their_files_found_no_second_history(three):
     start_all(three)
     assert three.leader().client().put(b"key", b"999").code == kv.OK
     wait_until(lambda: local_value(first, b"key") == b"999", "node 1 has it")
-    written = status_of(first).last_index
+    written = first.ask_status().last_index
     first.kill()
     lose_files(second)
     lose_files(third)
@@ -116,7 +112,7 @@ def test_two_members_without_their_files_found_no_second_history(three):
     first.start()
     expect_refusal(second)
     expect_refusal(third)
-    assert status_of(first).last_index >= written
+    assert first.ask_status().last_index >= written
 
 
 def test_one_member_without_its_files_is_refused_and_the_others_serve(three):

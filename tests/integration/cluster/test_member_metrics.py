@@ -2,16 +2,9 @@
 
 import re
 
-import pytest
-from kvcluster import Cluster, kv, wait_until
+from kvcluster import kv, wait_until
 
 SAMPLE = re.compile(r"^kvd_(\w+)(?:\{(.*)\})? (\S+)$", re.MULTILINE)
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster")) as running:
-        yield running
 
 
 def metrics(node):

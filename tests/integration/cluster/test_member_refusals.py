@@ -4,11 +4,8 @@ changed."""
 import shutil
 
 import pytest
+from joiners import become, kvctl, members, put
 from kvcluster import HOST, free_ports, wait_until
-
-from test_members import become, kvctl, members, node, put
-
-__all__ = ["node"]
 
 
 def files(directory):
@@ -22,9 +19,9 @@ def listed(nodes):
 
 
 @pytest.fixture
-def pair(node):
+def pair(joiner):
     """Node 1 leads, node 2 is a standby."""
-    first, second = node(), node()
+    first, second = joiner(), joiner()
     first.start()
     put([first], "a")
     second.join(first)
@@ -33,11 +30,11 @@ def pair(node):
     return first, second
 
 
-def test_a_new_node_is_refused(pair, node):
+def test_a_new_node_is_refused(pair, joiner):
     first, second = pair
     second.kill()
     before = listed([first])
-    new = node()
+    new = joiner()
     for text, *options in (
             ("the new node is of a cluster of another name: give it --cluster test, and "
              "--cluster-id if the members have one", "--cluster=other"),
@@ -55,9 +52,9 @@ def test_a_new_node_is_refused(pair, node):
     become(first, "1 2s 3s")
 
 
-def test_a_directory_of_another_cluster_is_refused(pair, node):
+def test_a_directory_of_another_cluster_is_refused(pair, joiner):
     first, second = pair
-    other, joined = node(), node()
+    other, joined = joiner(), joiner()
     other.start()
     put([other], "b")
     joined.join(other)
@@ -99,9 +96,9 @@ def test_a_removed_directory_is_refused(pair):
     become(first, "1 3s")
 
 
-def test_an_id_that_is_taken_is_refused(node):
+def test_an_id_that_is_taken_is_refused(joiner):
     """An empty directory with the id and the address of a member."""
-    first = [node() for _ in range(3)]
+    first = [joiner() for _ in range(3)]
     members_text = ",".join(f"{i}={each.peer}" for i, each in enumerate(first, 1))
     for i, each in enumerate(first, 1):
         each.start(f"--node-id={i}", f"--members={members_text}")
@@ -120,9 +117,9 @@ def test_an_id_that_is_taken_is_refused(node):
     become(first[0], "1 2 4")
 
 
-def test_a_change_is_refused(pair, node):
+def test_a_change_is_refused(pair, joiner):
     first, second = pair
-    third = node()
+    third = joiner()
 
     def refuses(words, code, text):
         before = listed([first, second])
@@ -156,10 +153,10 @@ def test_a_change_is_refused(pair, node):
     put([first, second], "b")
 
 
-def test_one_replacement_at_a_time(pair, node):
+def test_one_replacement_at_a_time(pair, joiner):
     """The first new node gets no data, since nobody is at the address that it gives."""
     first, second = pair
-    third, fourth, fifth = node(), node(), node()
+    third, fourth, fifth = joiner(), joiner(), joiner()
     third.join(first)
     become(first, "1 2 3")
     fourth.join(first, "--replaces=3", f"--peer-address={HOST}:{free_ports(1)[0]}")

@@ -1,89 +1,15 @@
 """Members come and go, as an operator does it: kvd --join, kvctl member."""
 
 import signal
-import subprocess
 
 import pytest
-from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, Client, free_ports, kv, wait_until
-from kvd_process import SMALL_SEGMENTS
+from kvcluster import HOST, free_ports, wait_until
 
-import ended
-
-
-class Joiner:
-    """A node that is started with --join, or alone."""
-
-    def __init__(self, folder, name):
-        self.directory = folder / name
-        self.log = folder / f"{name}.log"
-        self.client_port, self.peer_port = free_ports(2)
-        self.peer = f"{HOST}:{self.peer_port}"
-        self.process = None
-
-    def start(self, *options):
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(
-                [KVD, SMALL_SEGMENTS, "--cluster=test", f"--data-dir={self.directory}",
-                 f"--peer-listen={self.peer}", f"--client-listen={HOST}:{self.client_port}",
-                 "--http-listen=", *options],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        return self
-
-    def join(self, member, *options):
-        return self.start(f"--join={member.peer}", *options)
-
-    def ends_with(self, code):
-        assert self.process.wait(PATIENCE_S) == code, self.log.read_text()
-        return self.log.read_text().strip().splitlines()[-1]
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
+from joiners import become, kvctl, members, put
 
 
-@pytest.fixture
-def node(tmp_path):
-    nodes = []
-
-    def new(name=None):
-        nodes.append(Joiner(tmp_path, name or f"n{len(nodes) + 1}"))
-        return nodes[-1]
-
-    yield new
-    started = [each for each in nodes if each.process]
-    ended.end_all([each.process for each in started])
-    for each in started:
-        if each.process.returncode not in (1, 4, 7):
-            ended.judge(each.process, each.log)
-
-
-def kvctl(nodes, *words):
-    endpoints = ",".join(f"{HOST}:{node.client_port}" for node in nodes)
-    command = [KVCTL, "-e", endpoints, *words]
-    result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S)
-    return result.returncode, (result.stdout + result.stderr).strip()
-
-
-def members(node):
-    """Ids, with an s behind a standby's; None: it does not answer."""
-    try:
-        reply = Client(node.client_port).call(member_list=kv.MemberList())
-    except OSError:
-        return None
-    listed = reply.member_list.members
-    return " ".join(f"{each.node_id}{'s' if each.role == 'standby' else ''}" for each in listed)
-
-
-def become(node, wanted):
-    wait_until(lambda: members(node) == wanted, f"the members are {wanted}")
-
-
-def put(nodes, key):
-    wait_until(lambda: kvctl(nodes, "put", key, "1")[0] == 0, f"{key} is written")
-
-
-def test_one_becomes_three_and_a_dead_one_is_replaced(node):
-    first, second, third, fourth = node(), node(), node(), node()
+def test_one_becomes_three_and_a_dead_one_is_replaced(joiner):
+    first, second, third, fourth = joiner(), joiner(), joiner(), joiner()
     first.start()
     put([first], "a")
     second.join(first)
@@ -107,8 +33,8 @@ def test_one_becomes_three_and_a_dead_one_is_replaced(node):
     assert kvctl([fourth], "get", "a") == (0, "1")
 
 
-def test_members_are_removed_and_promoted(node):
-    first, second, third = node(), node(), node()
+def test_members_are_removed_and_promoted(joiner):
+    first, second, third = joiner(), joiner(), joiner()
     first.start()
     put([first], "a")
     second.join(first)
@@ -129,8 +55,8 @@ def test_members_are_removed_and_promoted(node):
     put([second, third], "b")
 
 
-def test_a_member_moves(node):
-    first, second = node(), node()
+def test_a_member_moves(joiner):
+    first, second = joiner(), joiner()
     first.start()
     put([first], "a")
     second.join(first)
@@ -155,8 +81,8 @@ def start_all(founders, joiners):
 
 
 @pytest.mark.parametrize("n_founders, n_joiners", [(3, 0), (3, 2)])
-def test_all_peer_addresses_change(node, n_founders, n_joiners):
-    nodes = [node() for _ in range(n_founders + n_joiners)]
+def test_all_peer_addresses_change(joiner, n_founders, n_joiners):
+    nodes = [joiner() for _ in range(n_founders + n_joiners)]
     founders, joiners = nodes[:n_founders], nodes[n_founders:]
     start_all(founders, joiners)
     for each in nodes:
@@ -186,14 +112,14 @@ def replace(old, new, present):
     wait_until(lambda: member_id not in members(present).split(), f"{member_id} is removed")
 
 
-def test_a_removed_node_that_knows_nobody_hears_it(node):
+def test_a_removed_node_that_knows_nobody_hears_it(joiner):
     """While it was away all members that it knew were replaced."""
-    first = [node() for _ in range(3)]
+    first = [joiner() for _ in range(3)]
     members_text = ",".join(f"{i}={each.peer}" for i, each in enumerate(first, 1))
     for i, each in enumerate(first, 1):
         each.start(f"--node-id={i}", f"--members={members_text}")
     put(first, "a")
-    later = [node() for _ in range(3)]
+    later = [joiner() for _ in range(3)]
     replace(first[0], later[0], first[1])
     become(first[1], "2 3 4")
     replace(first[1], later[1], first[2])
@@ -214,8 +140,8 @@ def test_a_removed_node_that_knows_nobody_hears_it(node):
     assert "node 2 was removed from the cluster" in second.ends_with(7)
 
 
-def test_a_member_may_keep_join(node):
-    first, second = node(), node()
+def test_a_member_may_keep_join(joiner):
+    first, second = joiner(), joiner()
     first.start()
     put([first], "a")
     second.join(first)
@@ -229,9 +155,9 @@ def test_a_member_may_keep_join(node):
     put([first, second], "b")
 
 
-def test_a_node_joins_by_a_member_that_is_starting(node):
+def test_a_node_joins_by_a_member_that_is_starting(joiner):
     """For a second the member asks a silent node for its cluster. Meanwhile it adds nobody."""
-    first, second, third = node(), node(), node()
+    first, second, third = joiner(), joiner(), joiner()
     first.start()
     put([first], "a")
     second.join(first)

@@ -9,9 +9,9 @@ import subprocess
 
 import pytest
 from certs import Authority
-from kvcluster import HOST, PATIENCE_S, ROOT, Cluster, kv, wait_until
+from kvcluster import BUILD, HOST, PATIENCE_S, Cluster, kv, wait_until
 
-CROWD = os.environ.get("KV_CROWD_BIN", str(ROOT / "build/dev/tests/kv_crowd"))
+CROWD = os.environ.get("KV_CROWD_BIN", str(BUILD / "tests/kv_crowd"))
 # Above the least backlog of an overload, and below the core's limit, which also answers BUSY.
 CLIENTS, DEPTH = 48, 1024
 

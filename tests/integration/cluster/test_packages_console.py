@@ -4,7 +4,7 @@ import re
 
 import pytest
 from browser import Browser, is_installed
-from kvcluster import HOST, Cluster, kv, wait_until
+from kvcluster import HOST, kv, wait_until
 from users import add_user, cluster_with_users, ok
 
 pytestmark = pytest.mark.skipif(not is_installed(), reason="needs Chromium: deploy/deps --browser")
@@ -23,12 +23,6 @@ def browser(chromium):
     chromium.look(1200, 900)
     yield chromium
     assert chromium.errors() == []
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("console")) as cluster:
-        yield cluster
 
 
 @pytest.fixture

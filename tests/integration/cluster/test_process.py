@@ -11,7 +11,7 @@ import urllib.request
 
 import pytest
 
-from kvcluster import HOST, PATIENCE_S, Cluster, free_ports, kv, wait_until
+from kvcluster import HOST, KVCTL, PATIENCE_S, Cluster, free_ports, kv, wait_until
 from peer_tls import TlsCluster, TlsNode
 
 
@@ -52,7 +52,7 @@ def test_without_descriptors_clients_that_are_there_go_on(tmp_path):
         resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (3, usual[1]))
         endpoint = f"{HOST}:{node.ports['client']}"
         latecomer = subprocess.Popen(
-            [os.environ["KVCTL_BIN"], "--endpoints", endpoint, "get", "k"], stdout=subprocess.PIPE)
+            [KVCTL, "--endpoints", endpoint, "get", "k"], stdout=subprocess.PIPE)
         wait_until(lambda: "net accept_failed" in node.last_words(), "it has no descriptor left")
         assert client.put(b"k", b"v").code == kv.OK
         resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, usual)

@@ -8,12 +8,7 @@ import pytest
 from kvcluster import CANCEL, CREDIT, PATIENCE_S, STREAM_ITEM, Client, Cluster, kv, wait_until
 
 CREDIT_BYTES = 1 << 20
-
-
-@pytest.fixture
-def cluster(tmp_path):
-    with Cluster(tmp_path) as cluster:
-        yield cluster
+pytestmark = pytest.mark.cluster(fresh=True)
 
 
 @pytest.fixture

@@ -1,21 +1,6 @@
 """Counters and hashes: each command through kvctl and through protobuf alone, on a cluster of three."""
 
-import pytest
-
-from typecase import Cluster, Types, kv
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
-        yield cluster
-
-
-@pytest.fixture
-def types(cluster, request):
-    types = Types(cluster, request.node.name)
-    yield types
-    types.close()
+from kvcluster import kv
 
 
 # ---------------------------------------------------------------- counters

@@ -7,21 +7,8 @@ import subprocess
 
 import pytest
 
-from kvcluster import KVCTL, ROOT
-from typecase import Cluster, Types, kv
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
-        yield cluster
-
-
-@pytest.fixture
-def types(cluster, request):
-    types = Types(cluster, request.node.name)
-    yield types
-    types.close()
+from kvcluster import KVCTL, ROOT, kv
+from typecase import Types
 
 
 def test_type_rename_copy_touch(types):

@@ -9,12 +9,7 @@ import pytest
 
 from kvcluster import KVCTL, PATIENCE_S, Cluster, kv, wait_until
 
-
-@pytest.fixture
-def cluster(tmp_path):
-    with Cluster(tmp_path) as cluster:
-        cluster.wait_serving()
-        yield cluster
+pytestmark = pytest.mark.cluster(fresh=True)
 
 
 def start(cluster, *words, endpoints=None):

@@ -1,42 +1,13 @@
 """Trouble shows in the status, in the log and in the metrics, from its beginning to its end."""
 
 import re
-import subprocess
-import urllib.request
 
-from kvcluster import HOST, KVCTL, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import Cluster, kv, wait_until
 from kvctl_process import Staying
+from troubles import console_status, logged, shown
 
 LIMIT = 1 << 20
 VALUE = b"x" * 10000
-
-
-def kvctl(cluster, *words):
-    return subprocess.run(
-        [KVCTL, "-e", cluster.endpoints(), *words],
-        capture_output=True,
-        text=True,
-        timeout=2 * PATIENCE_S,
-    )
-
-
-def shown(node):
-    """The kinds that the metrics count, and the texts of the status."""
-    texts = list(node.ask_status().warnings)
-    kinds = re.findall(r'^kvd_warnings\{kind="(.*)"\} [1-9]', node.http("/metrics")[1], re.M)
-    assert len(kinds) == len(texts)
-    return dict(zip(kinds, texts))
-
-
-def console_status(node):
-    url = f"http://{HOST}:{node.ports['http']}/console/api/status"
-    request = urllib.request.Request(url, headers={"Kvd-Console": "1"})
-    with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
-        return answer.read().decode()
-
-
-def logged(node):
-    return re.findall(r" kvd (warning\w*) kind=(\S+)", node.log.read_text())
 
 
 def put(client, prefix, numbers, value=VALUE):
@@ -64,7 +35,7 @@ def test_a_store_warns_from_80_percent_and_when_it_is_full(tmp_path):
         assert client.put(b"more", VALUE).code == kv.NO_SPACE
         assert list(shown(node)) == ["store-full"]
         for command in "status", "health":
-            result = kvctl(cluster, command)
+            result = cluster.kvctl(command)
             assert result.returncode == 0 and "warning: the store is full" in result.stderr
             assert result.stdout.count("\n") == 1
         assert "the store is full" in console_status(node)
@@ -82,7 +53,7 @@ def test_a_store_warns_from_80_percent_and_when_it_is_full(tmp_path):
 def test_a_cache_that_evicts_is_no_trouble_but_the_data_beside_it_is(tmp_path):
     with Cluster(tmp_path, nodes=1, options=[f"--max-data-bytes={LIMIT}B"]) as cluster:
         node, client = cluster.nodes[1], cluster.nodes[1].client()
-        assert kvctl(cluster, "config", "set", "cache-prefix", "c/").returncode == 0
+        assert cluster.kvctl("config", "set", "cache-prefix", "c/").returncode == 0
         # Most of its bytes are in a few values, which a sample misses.
         put(client, b"c/large", range(30), VALUE * 5)
         put(client, b"c/small", range(400), b"x")
@@ -97,14 +68,14 @@ def test_a_cache_that_evicts_is_no_trouble_but_the_data_beside_it_is(tmp_path):
 def test_a_write_to_a_full_store_says_at_once_why_it_waits(tmp_path):
     with Cluster(tmp_path, nodes=1) as cluster:
         put(cluster.nodes[1].client(), b"k", range(104))
-        lowered = kvctl(cluster, "config", "set", "data-limit", "1000000")
+        lowered = cluster.kvctl("config", "set", "data-limit", "1000000")
         assert lowered.returncode == 0 and "warning: the store is full" in lowered.stderr
-        lock = kvctl(cluster, "lock", "-t", "1s", "name", "--", "true")
+        lock = cluster.kvctl("lock", "-t", "1s", "name", "--", "true")
         error = lock.stderr.splitlines()[-1]
         assert lock.returncode == 2 and "store is full" in error and "its turn" not in error
         with Staying(cluster.endpoints(), tmp_path, "put", "-t", "5m", "key", "value") as waiting:
             wait_until(waiting.errors, "kvctl says why it waits")
-            assert kvctl(cluster, "del", "--prefix", "k1").returncode == 0
+            assert cluster.kvctl("del", "--prefix", "k1").returncode == 0
             assert waiting.wait() == 0
             (line,) = waiting.errors().splitlines()
             assert line.startswith("kvctl: waiting for space: the store is full")
@@ -116,9 +87,9 @@ def test_a_data_limit_above_the_memory_is_a_warning_also_after_a_start(tmp_path)
         assert node.client().put(b"key", b"value").code == kv.OK
         fitting = node.ask_status().data_limit_bytes
         # As from a first leader whose memory is a few percent larger.
-        result = kvctl(cluster, "config", "set", "data-limit", str(fitting * 105 // 100))
+        result = cluster.kvctl("config", "set", "data-limit", str(fitting * 105 // 100))
         assert (result.returncode, result.stderr, shown(node)) == (0, "", {})
-        result = kvctl(cluster, "config", "set", "data-limit", str(fitting * 2))
+        result = cluster.kvctl("config", "set", "data-limit", str(fitting * 2))
         assert result.returncode == 0 and "warning" not in result.stdout
         text = shown(node)["data-limit-above-memory"]
         assert result.stderr == f"kvctl config set: warning: {text}\n"
@@ -128,6 +99,6 @@ def test_a_data_limit_above_the_memory_is_a_warning_also_after_a_start(tmp_path)
         wait_until(lambda: logged(node) == [begins, begins], "the start warns")
         # The limit that the warning names ends it.
         advised = re.search(r"holds only (\w+)", text)[1]
-        result = kvctl(cluster, "config", "set", "data-limit", advised)
+        result = cluster.kvctl("config", "set", "data-limit", advised)
         assert (result.returncode, result.stderr, shown(node)) == (0, "", {})
         assert logged(node)[2:] == [("warning_ended", "data-limit-above-memory")]

@@ -5,16 +5,10 @@ import time
 
 import pytest
 
-from kvcluster import CREDIT, CANCEL, PATIENCE_S, REPLY, STREAM_ITEM, Cluster, kv, wait_until
+from kvcluster import CANCEL, CREDIT, PATIENCE_S, STREAM_ITEM, Cluster, kv, wait_until
 
 CREDIT_BYTES = 16 << 20
 ALL = kv.KeyRange(special=kv.KeyRange.ALL)
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("watch"), nodes=3) as cluster:
-        yield cluster
 
 
 def prefix(start):

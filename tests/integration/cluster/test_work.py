@@ -23,26 +23,26 @@ import gatewayapi
 import grpc
 import pytest
 from google.protobuf import json_format
-from kvcluster import HOST, PATIENCE_S, REQUEST, ROOT, Client, Cluster, Node, kv, wait_until
+from kvcluster import (HOST, LONG, PATIENCE_S, REQUEST, ROOT, WITH_REDIS, Client, Cluster, Node, kv,
+                       wait_until)
 from resp import Resp, encode
 from work import kvd_cases, redis_cases
 
-IS_LONG = bool(os.environ.get("KV_LONG"))
 TURN_S_MAX = 0.05 * (20 if ended.SANITIZE else 1)
 # Of a collection. The full one fits work-limit.
-ELEMENTS = 99000 if IS_LONG else 4000
+ELEMENTS = 99000 if LONG else 4000
 # Of a request's lists: the most that the machine takes, and the most that a request can have.
-LENGTHS = (99000, 1000000) if IS_LONG else (10000,)
+LENGTHS = (99000, 1000000) if LONG else (10000,)
 # A message of protobuf with more entries is refused before it is decoded.
 MESSAGE_LENGTHS = [min(length, 400000) for length in LENGTHS]
 # Of a command in one transaction.
-REPEATS = 1000 if IS_LONG else 5
+REPEATS = 1000 if LONG else 5
 # Of a request or a reply. The time of one copy of the full size depends on the host.
-MESSAGE_MIB = 16 if IS_LONG else 4
+MESSAGE_MIB = 16 if LONG else 4
 REQUEST_BYTES = (MESSAGE_MIB << 20) - 1000
 RUNS_MAX = 5
 WORDS_MAX = 1 << 20
-OPTIONS = ("--net-threads=0", f"--redis-listen={HOST}:0", "--max-data-bytes=1GiB")
+OPTIONS = ("--net-threads=0", WITH_REDIS, "--max-data-bytes=1GiB")
 
 SHA = hashlib.sha1(kvd_cases.READER).hexdigest().encode()
 FUNCTION = (
@@ -141,7 +141,7 @@ class Rig:
         self.redis = Resp((HOST, self.port), PATIENCE_S)
         self.turns: dict[str, float] = {}
         self.fill()
-        if not IS_LONG:
+        if not LONG:
             self.configure("reply-limit", MESSAGE_MIB << 20)
         self.longest_turn_s()
 
@@ -285,11 +285,11 @@ def test_pipelines_and_transactions_of_slow_commands(rig: Rig) -> None:
     """Each of these would take several times the limit without a pause."""
     scripts = (encode("eval", b"local a = %d " % i + b"a = a + 1 " * 400, 0) for i in range(500))
     cases = {
-        "COMMAND DOCS": encode("command", "docs") * (500 if IS_LONG else 200),
+        "COMMAND DOCS": encode("command", "docs") * (500 if LONG else 200),
         "COMMAND": encode("command") * 200,
         "SSCAN": command("sscan wide 0 match SLOW", 0) * 12,
         "EXISTS": command("exists <k#>", 1000) * 500,
-        "ZRANGE": encode("zrange", "zset", 0, -1) * (1000 if IS_LONG else 100),
+        "ZRANGE": encode("zrange", "zset", 0, -1) * (1000 if LONG else 100),
         "LCS": encode("lcs", "text", "text") * 5,
         "PUBLISH": encode("publish", "k" * 20, "m") * 100,
         "scripts": b"".join(scripts),
@@ -461,7 +461,7 @@ def test_the_largest_range_of_etcd(rig: Rig) -> None:
 
 def test_the_longest_sort_of_etcd(rig: Rig) -> None:
     """With a target and a limit but no order, etcd sorts one key more than the limit."""
-    count = 1000000 if IS_LONG else 30000
+    count = 1000000 if LONG else 30000
     draw = random.Random(1)
     pairs = [(b"s%07d" % i, b"%d" % draw.randrange(count)) for i in range(count)]
     for first in range(0, count, 10000):
@@ -547,7 +547,7 @@ def test_the_largest_entries_on_three_nodes(tmp_path: os.PathLike[str], kind: st
     def run(entrance: Node) -> list[float]:
         size = 8 if kind == "compressible" else 1000000
         pairs[:] = [
-            (b"%d" % i, os.urandom(size) * (1000000 // size)) for i in range(16 if IS_LONG else 5)
+            (b"%d" % i, os.urandom(size) * (1000000 // size)) for i in range(16 if LONG else 5)
         ]
         for node in cluster.nodes.values():
             longest_turn_s(node)

@@ -7,7 +7,9 @@ import subprocess
 
 import pytest
 from certs import Authority
+from joiners import Joiner
 from kvcluster import ROOT, Cluster, kv, wait_until
+from manual import anchors
 from monitoring import (
     DASHBOARD,
     FILES,
@@ -17,8 +19,6 @@ from monitoring import (
     Prometheus,
     expressions_of,
 )
-from test_docs_links import anchors
-from test_members import Joiner
 
 TESTS = FILES / "kvd.rules.test.yml"
 needs_prometheus = pytest.mark.skipif(

@@ -19,9 +19,10 @@ import pytest
 
 import examplecase
 from debian import own_mirror
+from ended import SANITIZE
+from kvcluster import KVCTL, ROOT
 from pods import Pods
 
-ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 IMAGE = "debian:bookworm-slim"
 
@@ -248,9 +249,8 @@ def test_write_through_one_read_through_another(compose):
 
 
 def test_published_port_reaches_a_node(compose):
-    kvctl = os.environ.get("KVCTL_BIN", ROOT / "build" / "dev" / "client" / "kvctl")
     for port in compose.ports:
-        result = subprocess.run([kvctl, "--endpoints", f"127.0.0.1:{port}", "get", "color"], capture_output=True,
+        result = subprocess.run([KVCTL, "--endpoints", f"127.0.0.1:{port}", "get", "color"], capture_output=True,
                                 text=True)
         assert result.returncode == 0 and "blue" in result.stdout, result.stderr
 
@@ -339,7 +339,7 @@ def test_leader_is_killed_and_comes_back(compose):
 
 @pytest.fixture(scope="module")
 def programs(tmp_path_factory):
-    if os.environ.get("KVD_SANITIZE"):
+    if SANITIZE:
         pytest.skip("a plain program cannot load a sanitized library")
     return examplecase.Programs(tmp_path_factory.mktemp("programs"))
 
@@ -452,8 +452,7 @@ def test_the_service_certs_gives_the_nodes_tls(compose, tmp_path):
         assert "ca.key" not in compose("exec", "-T", "node1", "ls", "/etc/kvd/tls").stdout
         ca = tmp_path / "ca.pem"
         ca.write_text(compose("exec", "-T", "node1", "cat", "/etc/kvd/tls/ca.pem").stdout)
-        kvctl = os.environ.get("KVCTL_BIN", ROOT / "build" / "dev" / "client" / "kvctl")
-        put = [kvctl, "--endpoints", compose.endpoints("node1"), "put", "color", "blue"]
+        put = [KVCTL, "--endpoints", compose.endpoints("node1"), "put", "color", "blue"]
         assert subprocess.run([*put, "--ca", ca], capture_output=True).returncode == 0
         assert "TLS" in subprocess.run(put, capture_output=True, text=True).stderr
         compose("rm", "-s", "-f", "node3")

@@ -1,13 +1,12 @@
 """Configuring refuses any libraft but the one that kvd was written for, and says why."""
 
 import os
-import pathlib
 import re
 import subprocess
 
 import pytest
 
-ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
+from kvcluster import KVD, ROOT
 
 
 def configure(tmp_path, raft_version):
@@ -35,7 +34,7 @@ def test_newer_libraft_is_refused(tmp_path, version):
 
 
 def test_libraft_is_part_of_the_program():
-    program = os.environ.get("KVD_BIN", ROOT / "build" / "dev" / "server" / "kvd")
+    program = KVD
     libraries = subprocess.run(["ldd", program], capture_output=True, text=True, check=True).stdout
     assert "libuv" in libraries and "libraft" not in libraries
 

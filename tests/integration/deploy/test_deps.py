@@ -1,12 +1,12 @@
 """deploy/deps: where it takes the backports suite from, and what it says to wrong usage."""
 
 import os
-import pathlib
 import subprocess
 
 import pytest
 
-ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
+from kvcluster import ROOT
+
 DEPS = ROOT / "deploy" / "deps"
 
 

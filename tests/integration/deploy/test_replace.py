@@ -9,10 +9,9 @@ import subprocess
 from typing import List, Optional, Set
 
 import pytest
-from ended import SANITIZE
+from deployed import Cluster, ended
 from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, free_ports, wait_until
-from programs import compile_program
-from test_up import Cluster, ended
+from programs import LibkvLoad
 
 
 class Node:
@@ -111,12 +110,8 @@ def members(tmp_path):
 def test_each_member_is_replaced(members, tmp_path):
     """Two of them with their machines lost, one as it runs. Each time the leader is killed before
     the new node has all. No request fails, and no acknowledged write is lost."""
-    program = compile_program("libkv_load", tmp_path)
-    # No majority is left until the leader has read its log again. A sanitizer makes that slow.
-    patience = [f"deadline_ms={PATIENCE_S * 1000}"] if SANITIZE else []
-    load = subprocess.Popen(
-        [program, members.endpoints(), "8", *patience], stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE, text=True)
+    # No majority is left until the leader has read its log again, which a busy host makes slow.
+    load = LibkvLoad(members, 8, f"deadline_ms={PATIENCE_S * 1000}")
     for number in 1, 2, 3:
         if number != 2:
             members.lose(number)
@@ -129,7 +124,4 @@ def test_each_member_is_replaced(members, tmp_path):
         if number == 2:
             replaced = members.nodes.pop(number)
             wait_until(replaced.has_ended, "the replaced node ends")
-    output, _ = load.communicate("", timeout=PATIENCE_S)
-    result = json.loads(output)
-    assert load.returncode == 0 and result["appended"] > 100, result
-    assert (result["failed"], result["lost"], result["wrong"]) == (0, 0, 0), result["message"]
+    load.finish(appends_min=100)

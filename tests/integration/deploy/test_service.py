@@ -10,10 +10,8 @@ import subprocess
 
 import pytest
 
-from kvcluster import HOST, KVD, PATIENCE_S, ROOT
-from kvd_process import BUILD
-
-SANITIZE = os.environ.get("KVD_SANITIZE", "")
+from ended import SANITIZE
+from kvcluster import BUILD, HOST, KVD, PATIENCE_S, ROOT
 
 
 class Installed:

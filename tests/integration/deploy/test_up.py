@@ -1,48 +1,13 @@
 """deploy/up and deploy/down as a newcomer uses them, with a directory and ports of their own."""
 
 import os
-import pathlib
 import signal
 import socket
 import subprocess
 import time
 
 import pytest
-from ports import free_base
-
-ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
-UP = ROOT / "deploy" / "up"
-DOWN = ROOT / "deploy" / "down"
-KVCTL = ROOT / "build" / "release" / "client" / "kvctl"
-KVD = ROOT / "build" / "release" / "server" / "kvd"
-
-
-def run(*command):
-    """Without a terminal, in a session of its own, as a cron job or a pipeline would."""
-    return subprocess.run([str(part) for part in command], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                          start_new_session=True, timeout=280)
-
-
-class Cluster:
-    def __init__(self, directory, nodes):
-        self.directory = directory
-        self.nodes = nodes
-        self.port = free_base()
-        self.endpoints = ",".join(f"127.0.0.1:{self.port + 10 * i}" for i in range(nodes))
-
-    def up(self, *options):
-        return run(UP, "--no-install", "--data", self.directory, "--port", self.port, "--nodes", self.nodes, *options)
-
-    def down(self, *options):
-        return run(DOWN, "--data", self.directory, *options)
-
-    def pids(self):
-        return [int((self.directory / f"node{i + 1}" / "pid").read_text()) for i in range(self.nodes)]
-
-    def kvctl(self, *arguments, endpoints=None):
-        result = run(KVCTL, "--endpoints", endpoints or self.endpoints, *arguments)
-        assert result.returncode == 0, result.stderr
-        return result.stdout.strip()
+from deployed import DOWN, KVCTL, UP, Cluster, ended, run
 
 
 @pytest.fixture
@@ -57,15 +22,6 @@ def make_cluster(tmp_path):
     yield make
     for cluster in clusters:
         cluster.down("--purge")
-
-
-def ended(pid):
-    """With all its threads: the last thread closes the sockets."""
-    try:
-        status = pathlib.Path(f"/proc/{pid}/status").read_text()
-        return "State:\tZ" in status and "Threads:\t1\n" in status
-    except (FileNotFoundError, ProcessLookupError):
-        return True
 
 
 def kill_and_wait(pid):

@@ -2,7 +2,6 @@
 
 import importlib
 import json
-import os
 import pathlib
 import re
 import socket
@@ -13,15 +12,13 @@ from xml.etree import ElementTree
 
 import pytest
 
-from kvcluster import HOST, KVD, PATIENCE_S, ROOT
-from kvd_process import SMALL_SEGMENTS
+from kvcluster import HOST, KVBENCH, KVD, PATIENCE_S, ROOT, SMALL_SEGMENTS
 from ports import free_ports
 from relay import DelayingRelay
 
 sys.path.append(str(ROOT / "tests" / "bench"))
 chart, curves, rig = map(importlib.import_module, ("chart", "curves", "rig"))
 
-KVBENCH = os.environ.get("KVBENCH_BIN", str(ROOT / "build/dev/client/kvbench"))
 RECORDED = json.loads(rig.PAGE.with_suffix(".json").read_text())["curves"]["points"]
 SVG = "{http://www.w3.org/2000/svg}"
 

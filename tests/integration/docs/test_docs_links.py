@@ -1,23 +1,15 @@
 """Every relative link in the documentation leads to a file, and to a heading if it names one.
 Source files that are named without a link are there, too."""
 
-import os
-import pathlib
 import re
 
-ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
+from kvcluster import ROOT
+from manual import anchors
+
 LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
-CODE_BLOCK = re.compile(r"^ *```.*?^ *```$", re.MULTILINE | re.DOTALL)
-HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)
 SOURCE = re.compile(r"`([\w./-]+\.(?:c|h|py|patch|proto))`")
 # protoc or the installation makes them.
 MADE = {"kv.pb-c.h", "kv/kv.pb-c.h", "kv_pb2.py", "kv/status.h"}
-
-
-def anchors(page):
-    """Of the headings, as GitHub makes them."""
-    headings = HEADING.findall(CODE_BLOCK.sub("", page.read_text()))
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
 def pages(root):

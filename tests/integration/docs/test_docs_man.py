@@ -1,16 +1,13 @@
 """The man pages say what the help says, and man prints them without a warning."""
 
 import os
-import pathlib
 import re
 import subprocess
 
 import pytest
 
-from kvcluster import KVCTL
-from kvd_process import BUILD, KVD
+from kvcluster import BUILD, KVCTL, KVD, ROOT
 
-ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
 MAN = ROOT / "docs" / "man"
 PAGES = ("kvctl.1", "kvd.8", "kvd.yaml.5", "kvd-etcd.8")
 

@@ -7,20 +7,13 @@ import subprocess
 
 import pytest
 
-from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, ROOT, Cluster, kv
+from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, ROOT, WITH_REDIS, kv
 from kvctl_process import run
 from resp import Resp
 
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 LIBRARY = b"#!lua name=%b\nredis.register_function('%b', function() return '%b' end)"
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("kvd"), nodes=1,
-                 options=[f"--redis-listen={HOST}:0"]) as cluster:
-        cluster.leader()
-        yield cluster
+pytestmark = pytest.mark.cluster(nodes=1, options=[WITH_REDIS])
 
 
 @pytest.fixture

@@ -6,8 +6,8 @@ import re
 import shlex
 import subprocess
 
+from kvcluster import ROOT
 from ports import free_base
-from test_up import ROOT
 
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 PAGES = ("README.md", "docs/guide/tour.md")

@@ -1,13 +1,12 @@
 """The programs of docs/guide/examples that stay: several of each, on three nodes of which the leader is killed."""
 
-import os
-
 import pytest
 
 import examplecase
+from ended import SANITIZE
 from kvcluster import HOST, Cluster
 
-pytestmark = pytest.mark.skipif(os.environ.get("KVD_SANITIZE", "") != "",
+pytestmark = pytest.mark.skipif(bool(SANITIZE),
                                 reason="a plain program cannot load a sanitized library")
 
 

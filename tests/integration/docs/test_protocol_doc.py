@@ -1,16 +1,13 @@
 """The Python client of docs/protocol.md, taken from the page and run against a server."""
 
-import os
-import pathlib
 import re
 import subprocess
 import sys
 
 import pytest
 
-from kvd_process import Kvd
+from kvcluster import ROOT
 
-ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
 PYTHON = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 
@@ -25,12 +22,6 @@ def folder(tmp_path_factory):
     subprocess.run(["protoc", f"--proto_path={ROOT / 'proto'}", f"--python_out={folder}", "kv.proto"], check=True)
     (folder / "client.py").write_text(page_client())
     return folder
-
-
-@pytest.fixture(scope="module")
-def server(tmp_path_factory):
-    with Kvd(tmp_path_factory.mktemp("data")) as server:
-        yield server
 
 
 @pytest.fixture(scope="module")

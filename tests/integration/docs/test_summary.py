@@ -1,12 +1,11 @@
 """How tests/run counts: nothing that failed, crashed or did not run may look like a pass."""
 
-import os
-import pathlib
 import subprocess
 
 import pytest
 
-ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
+from kvcluster import ROOT
+
 SUMMARY = ROOT / "tests" / "support" / "summary.py"
 
 CTEST = '<testsuite>{}</testsuite>'

@@ -5,10 +5,10 @@ another etcd. KV_SEED=n replays one seed, and KV_SEEDS=n runs 1 to n. The functi
 `differs_*` are all accepted differences.
 """
 
-import os
 import random
 
 import grpc
+from chance import seeds
 import pytest
 from google.protobuf import text_format
 
@@ -22,12 +22,6 @@ LEASES = [1, 2, -3, 2**63 - 1]
 CALLS = 300
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 STATE_ERRORS = ("key not found", "lease not found", "has been compacted", "is a future revision")
-
-
-def seeds():
-    if "KV_SEED" in os.environ:
-        return [int(os.environ["KV_SEED"])]
-    return range(1, 1 + int(os.environ.get("KV_SEEDS", 40 if os.environ.get("KV_LONG") else 2)))
 
 
 def comparable(response):
@@ -438,7 +432,7 @@ def history(client, first, last):
     return differs_in_order_of_events(events)
 
 
-@pytest.mark.parametrize("seed", seeds())
+@pytest.mark.parametrize("seed", seeds(2, 40))
 def test_random_calls(pair, seed):
     dice = Dice(seed, pair)
     first = pair.revision + 1

@@ -9,11 +9,10 @@ import pytest
 from certs import Authority
 from etcdapi import etcd_server
 from gatewayapi import Gateway, b64, request
-from kvcluster import HOST, KEPT_BYTES, PATIENCE_S, Cluster, basic, wait_until
+from kvcluster import HOST, KEPT_BYTES, MIB, PATIENCE_S, Cluster, basic, wait_until
 from users import ROOT_PASSWORD, add_user, cluster_with_users, memory_of
 
 A, B, C, Z = map(b64, "abcz")
-MIB = 1 << 20
 VERSIONS = ["--http1.1", "--http2-prior-knowledge"]
 
 

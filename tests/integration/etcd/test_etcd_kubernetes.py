@@ -9,15 +9,9 @@ import subprocess
 import pytest
 
 from etcdapi import Etcd, prefix_end
-from kvcluster import HOST, KVCTL, PATIENCE_S, Cluster
+from kvcluster import HOST, KVCTL, PATIENCE_S
 
 COMPACTED = (11, "etcdserver: mvcc: required revision has been compacted")
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("kubernetes")) as nodes:
-        yield nodes
 
 
 @pytest.fixture

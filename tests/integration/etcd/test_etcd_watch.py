@@ -11,18 +11,12 @@ import pytest
 import kvctl_process
 from etcdapi import Etcd, error_of, etcd_server, pb, prefix_end
 from etcdctl import ETCDCTL
-from kvcluster import HOST, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import HOST, PATIENCE_S, kv, wait_until
 from users import ROOT_PASSWORD, add_user, cluster_with_users, ok
 
 NOPUT, NODELETE = pb.WatchCreateRequest.NOPUT, pb.WatchCreateRequest.NODELETE
 UNKNOWN, NOT_FOUND = 2, 5
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    options = ["--etcd-progress-interval=100ms"]
-    with Cluster(tmp_path_factory.mktemp("kvd"), options=options) as started:
-        yield started
+pytestmark = pytest.mark.cluster(options=["--etcd-progress-interval=100ms"])
 
 
 @pytest.fixture(scope="module")

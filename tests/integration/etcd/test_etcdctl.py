@@ -15,12 +15,7 @@ from kvcluster import HOST, KVD, PATIENCE_S, Cluster, kv, wait_until
 from ports import free_ports
 
 SMALL_LOG = "--wal-segment-size=20MiB"
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("etcdctl"), options=[SMALL_LOG]) as running:
-        yield running
+pytestmark = pytest.mark.cluster(options=[SMALL_LOG])
 
 
 @pytest.fixture
@@ -214,8 +209,8 @@ def test_errors_of_users_and_roles(api):
 
 
 @pytest.fixture(scope="module")
-def users(cluster):
-    etcdctl = Etcdctl(cluster.client_ports.values())
+def users(shared_cluster):
+    etcdctl = Etcdctl(shared_cluster.client_ports.values())
     assert etcdctl("user add root:rootsecret") == "User root created\n"
     etcdctl("role add shop")
     etcdctl("role grant-permission shop readwrite shop/ --prefix")
@@ -224,7 +219,7 @@ def users(cluster):
     etcdctl("user grant-role shop shop")
     # etcdctl creates and grants the role root when the server says that it is missing.
     assert etcdctl("auth enable") == "Authentication Enabled\n"
-    for node in cluster.nodes.values():
+    for node in shared_cluster.nodes.values():
         wait_until(lambda: node.ask_status().auth_mode == kv.AUTH_ON, "all know that users are on")
     return etcdctl.using("--user=root:rootsecret"), etcdctl.using("--user=shop:shopsecret")
 

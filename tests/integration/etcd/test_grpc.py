@@ -13,10 +13,9 @@ import pytest
 from certs import Authority, client_context
 from etcdapi import pb
 from http2 import Http2, data, frame, framed, head_block, number_frame, request
-from kvcluster import HOST, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import HOST, MIB, PATIENCE_S, Cluster, kv, wait_until
 from users import ROOT_PASSWORD, add_user, cluster_with_users, memory_of, ok
 
-MIB = 1 << 20
 OK = 0, ""
 PUT_HEAD = head_block("Put")
 

@@ -5,18 +5,9 @@ import subprocess
 
 import pytest
 
-from kvcluster import HOST, KVCTL, PATIENCE_S, Cluster, wait_until
+from kvcluster import KVCTL, PATIENCE_S, Cluster, wait_until
 from kvctl_process import run
-from kvd_process import Kvd
 from player import Player
-
-
-@pytest.fixture(scope="module")
-def endpoints(tmp_path_factory):
-    with Kvd(tmp_path_factory.mktemp("data")) as server:
-        endpoints = f"{HOST}:{server.client_port}"
-        run(endpoints, "-t", "60s", "put", "first", "x")
-        yield endpoints
 
 
 def test_words(endpoints):

@@ -2,23 +2,14 @@
 
 import json
 import os
-import pathlib
 import re
 import subprocess
 
 import pytest
 
-from kvd_process import BUILD, Kvd
+from kvcluster import KVCTL, ROOT
 
-ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
-KVCTL = os.environ.get("KVCTL_BIN", str(BUILD / "client" / "kvctl"))
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-
-
-@pytest.fixture(scope="module")
-def server(tmp_path_factory):
-    with Kvd(tmp_path_factory.mktemp("data")) as server:
-        yield server
 
 
 @pytest.fixture

@@ -8,11 +8,10 @@ import subprocess
 
 import pytest
 
-from kvcluster import KVCTL, PATIENCE_S
+from kvcluster import KVCTL, PATIENCE_S, ROOT
 from kvctl_process import run
 from kvd_process import Kvd
-from test_kvctl import ROOT
-from test_kvctl_terminal import Terminal
+from terminal import Terminal
 
 HOSTILE = "odd $(touch x)`touch x`;'\"\\!*"
 KEYS = ["user/1/name", "user/1/mail", "job:mail:1", HOSTILE, "edge'", "esc\x1b[2J", "esc\nfiles",
@@ -21,11 +20,9 @@ KEYS = ["user/1/name", "user/1/mail", "job:mail:1", HOSTILE, "edge'", "esc\x1b[2
 
 
 @pytest.fixture(scope="module")
-def endpoints(tmp_path_factory):
-    with Kvd(tmp_path_factory.mktemp("data")) as server:
-        endpoints = f"127.0.0.1:{server.client_port}"
-        run(endpoints, "mset", *(word for key in KEYS for word in (key, "v")))
-        yield endpoints
+def endpoints(endpoints):
+    run(endpoints, "mset", *(word for key in KEYS for word in (key, "v")))
+    return endpoints
 
 
 def offers(line, **variables):

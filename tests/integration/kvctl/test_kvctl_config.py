@@ -14,19 +14,6 @@ from kvcluster import HOST, KVCTL, ROOT, Cluster, kv, wait_until
 from typecase import Types
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
-        yield cluster
-
-
-@pytest.fixture
-def types(cluster, request):
-    types = Types(cluster, request.node.name.replace("[", "-").replace("]", ""))
-    yield types
-    types.close()
-
-
 def state(types, prefix):
     """What is there, read by protobuf alone: key to (type, content)."""
     found = {}

@@ -5,16 +5,7 @@ import subprocess
 
 import pytest
 
-from kvcluster import KVCTL
-from kvd_process import Kvd
-
-MIB = 1 << 20
-
-
-@pytest.fixture(scope="module")
-def server(tmp_path_factory):
-    with Kvd(tmp_path_factory.mktemp("data")) as server:
-        yield server
+from kvcluster import KVCTL, MIB
 
 
 def endpoint(server):

@@ -12,21 +12,9 @@ import pytest
 import yaml
 from configcase import ctl, run
 from fakeserver import FakeServer
-from kvcluster import HOST, KVCTL, Cluster, kv, wait_until
-from typecase import Types
+from kvcluster import HOST, KVCTL, kv, wait_until
 
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster"), nodes=1) as cluster:
-        yield cluster
-
-
-@pytest.fixture
-def types(cluster, request):
-    types = Types(cluster, re.sub("[^a-z0-9]+", "-", request.node.name))
-    yield types
-    types.close()
+pytestmark = pytest.mark.cluster(nodes=1)
 
 
 def exported(types, prefix):

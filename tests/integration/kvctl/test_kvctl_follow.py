@@ -5,25 +5,9 @@ import os
 import signal
 import subprocess
 
-import pytest
-
 from configcase import LOOP, Service
 from kvcluster import KVCTL, Cluster, wait_until
 from typecase import Types
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
-        yield cluster
-
-
-@pytest.fixture
-def types(cluster, request):
-    types = Types(cluster, request.node.name)
-    yield types
-    types.close()
-
 
 FAST = ("--debounce", "20ms")
 

@@ -14,17 +14,10 @@ import unicodedata
 import pytest
 
 from kvcluster import KVCTL, PATIENCE_S
-from kvd_process import Kvd
-from test_kvctl_terminal import Terminal
+from terminal import Terminal
 
 KEYS = {"user/1": "ann", "user/2": "bob", "user/2/name": "Bob", "users": "2", "-x": "dash"}
 USERS = "user/1\tann\nuser/2\tbob\nuser/2/name\tBob\n"
-
-
-@pytest.fixture(scope="module")
-def endpoints(tmp_path_factory):
-    with Kvd(tmp_path_factory.mktemp("data")) as server:
-        yield f"127.0.0.1:{server.client_port}"
 
 
 @pytest.fixture

@@ -8,17 +8,8 @@ import sys
 
 import pytest
 
-from kvcluster import HOST, KVCTL, PATIENCE_S, wait_until
+from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, wait_until
 from kvctl_process import Staying, run
-from kvd_process import Kvd
-
-
-@pytest.fixture(scope="module")
-def endpoints(tmp_path_factory):
-    with Kvd(tmp_path_factory.mktemp("data")) as server:
-        endpoints = f"{HOST}:{server.client_port}"
-        run(endpoints, "-t", "60s", "put", "first", "x")
-        yield endpoints
 
 
 def is_there(pid):
@@ -196,7 +187,7 @@ def test_closed_standard_streams(endpoints, closed):
 
 def test_server_with_closed_standard_streams(tmp_path):
     """Neither a socket nor a file of data is one of them: what is said there would go into it."""
-    kvd = os.environ["KVD_BIN"]
+    kvd = KVD
     script = (f"exec \"$0\" --data-dir {tmp_path}/data --client-listen {HOST}:0 "
               f"--peer-listen {HOST}:0 --http-listen {HOST}:0 "
               f"--ports-file {tmp_path}/ports <&- >&- 2>&-")

@@ -16,14 +16,6 @@ from kvd_process import Kvd
 from player import Player
 
 
-@pytest.fixture(scope="module")
-def endpoints(tmp_path_factory):
-    with Kvd(tmp_path_factory.mktemp("data")) as server:
-        endpoints = f"{HOST}:{server.client_port}"
-        run(endpoints, "-t", "60s", "put", "first", "x")
-        yield endpoints
-
-
 def queue(endpoints, name):
     """Who holds it and who waits, in the order of the queue: letters of their kinds."""
     listed = json.loads(run(endpoints, "-o", "json", "range", "--prefix", f"{name}/"))["kvs"]

@@ -11,7 +11,7 @@ import pytest
 
 from fakeserver import FakeServer
 from kvcluster import HOST, KVCTL, PATIENCE_S, kv
-from test_kvctl_terminal import Terminal
+from terminal import Terminal
 
 SECRET = "c0rrect horse"
 

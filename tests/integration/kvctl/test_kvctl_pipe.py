@@ -11,13 +11,7 @@ import time
 import pytest
 
 from fakeserver import FakeServer
-from kvcluster import HOST, KVCTL, PATIENCE_S, Cluster, kv, wait_until
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
-        yield cluster
+from kvcluster import HOST, KVCTL, PATIENCE_S, kv, wait_until
 
 
 def as_bytes(text):

@@ -3,8 +3,6 @@
 import base64
 import json
 import os
-import pty
-import select
 import signal
 import stat
 import subprocess
@@ -13,21 +11,7 @@ import threading
 import pytest
 
 from configcase import LOOP, NOWHERE, Service, ctl, run, service
-from kvcluster import KVCTL, PATIENCE_S, Cluster, kv
-from typecase import Types
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
-        yield cluster
-
-
-@pytest.fixture
-def types(cluster, request):
-    types = Types(cluster, request.node.name.replace("[", "-").replace("]", ""))
-    yield types
-    types.close()
+from kvcluster import KVCTL, PATIENCE_S, kv
 
 
 # ---------------------------------------------------------------- render

@@ -14,15 +14,6 @@ from kvcluster import HOST, KVCTL, PATIENCE_S, ROOT, Cluster, wait_until
 from kvctl_process import Staying, run
 from kvd_process import Kvd
 
-
-@pytest.fixture(scope="module")
-def endpoints(tmp_path_factory):
-    with Kvd(tmp_path_factory.mktemp("data")) as server:
-        endpoints = f"{HOST}:{server.client_port}"
-        run(endpoints, "-t", "60s", "put", "first", "x")
-        yield endpoints
-
-
 BLOCK = re.compile(r"^( *)```sh\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 
 

@@ -12,7 +12,7 @@ import pytest
 from certs import Authority
 from kvcluster import KVCTL, PATIENCE_S, ROOT, Cluster, wait_until
 from kvctl_process import Staying
-from test_kvctl_terminal import Terminal
+from terminal import Terminal
 
 BLOCK = re.compile(r"^```(sh|text)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 SECRET = "c0rrect horse"

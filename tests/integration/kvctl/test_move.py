@@ -13,7 +13,7 @@ import pytest
 import rdb
 from certs import Authority
 from etcdapi import Etcd, etcd_server
-from kvcluster import HOST, KVCTL, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import HOST, KVCTL, PATIENCE_S, WITH_REDIS, Cluster, kv, wait_until
 from kvctl_process import Staying
 from ports import free_ports
 from redis_content import LATER_S, LIBRARY, assert_equal, content, fill, redis_on_port, run
@@ -23,14 +23,7 @@ OK = b"+OK\r\n"
 LARGE = 2200  # elements: more than one piece
 HASHES = rdb.expiring_hashes(1000 * LATER_S)
 ALL = {"key": b"\0", "range_end": b"\0"}
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(
-        tmp_path_factory.mktemp("kvd"), nodes=1, options=[f"--redis-listen={HOST}:0"]
-    ) as cluster:
-        yield cluster
+pytestmark = pytest.mark.cluster(nodes=1, options=[WITH_REDIS])
 
 
 @pytest.fixture(scope="module")

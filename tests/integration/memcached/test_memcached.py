@@ -13,8 +13,10 @@ import time
 import pymemcache
 import pytest
 
-from certs import Authority, client_context
-from kvcluster import HOST, Cluster, kv, wait_until
+from certs import client_context
+from chance import seeds
+from ended import SANITIZE
+from kvcluster import HOST, MIB, Cluster, kv, wait_until
 from memcached import END, STORED, Memcached, item, memcached_server, store
 from memcached_commands import Pipeline
 from tls_clients import dial, read_to_end
@@ -24,7 +26,6 @@ from users import memory_of
 BAD_FORMAT = b"CLIENT_ERROR bad command line format\r\n"
 TOO_LARGE = b"SERVER_ERROR object too large for cache\r\n"
 UNAUTHENTICATED = b"CLIENT_ERROR unauthenticated\r\n"
-MIB = 1 << 20
 
 
 def connect(node, context=None):
@@ -54,13 +55,7 @@ def reference(tmp_path_factory):
         yield client
 
 
-def seeds():
-    if "KV_SEED" in os.environ:
-        return [int(os.environ["KV_SEED"])]
-    return range(1, 1 + int(os.environ.get("KV_SEEDS", 60 if "KV_LONG" in os.environ else 3)))
-
-
-@pytest.mark.parametrize("seed", seeds())
+@pytest.mark.parametrize("seed", seeds(3, 60))
 def test_random_pipelines_are_answered_as_by_memcached(client, reference, seed):
     draw = random.Random(seed)
     for server in client, reference:
@@ -284,11 +279,6 @@ def test_a_full_cache_takes_sets_and_keeps_what_is_read(tmp_path):
 
 
 @pytest.fixture(scope="module")
-def ca(tmp_path_factory):
-    return Authority(tmp_path_factory.mktemp("ca"))
-
-
-@pytest.fixture(scope="module")
 def guarded(tmp_path_factory, ca):
     options = ["--net-threads=2", "--tls=allow", f"--tls-ca={ca.cert}", *ca.node().options(),
                "--memcached-prefix=c/"]
@@ -336,7 +326,7 @@ def test_a_password_is_not_kept(guarded):
     set_user(guarded.admin(), "brief", password=password)
     with log_in(guarded, b"brief", password) as client:
         assert client.talk(b"") == b""
-        if not os.environ.get("KVD_SANITIZE"):
+        if not SANITIZE:
             assert not any(password in part for part in memory_of(guarded.process))
 
 

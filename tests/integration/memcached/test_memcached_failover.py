@@ -4,9 +4,7 @@ of a follower sees only a pause."""
 import socket
 import threading
 
-import pytest
-
-from kvcluster import Cluster, wait_until
+from kvcluster import wait_until
 from memcached import END, STORED, Memcached, item, store
 from tls_clients import dial
 
@@ -38,12 +36,6 @@ class Writer(threading.Thread):
                 if answer != STORED + item(key, key) + END + b"%d\r\n" % (self.count + 1):
                     self.wrong = answer
                 self.count += 1
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("kvd")) as cluster:
-        yield cluster
 
 
 def test_a_claim_goes_on_after_its_client_has_sent_all(cluster):

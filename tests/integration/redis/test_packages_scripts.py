@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from test_redis_clients import run_through_failovers
+from redis_failovers import run_through_failovers
 
 PROGRAMS = Path(__file__).with_name("redis_scripted")
 

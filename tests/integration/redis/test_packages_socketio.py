@@ -5,7 +5,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from kvcluster import HOST, Cluster, kv, wait_until
+from kvcluster import HOST, WITH_REDIS, Cluster, kv, wait_until
 from node_package import NPM_INSTALL, run
 from resp import Resp, decode
 
@@ -16,7 +16,7 @@ KILLS = 3
 def test_servers_at_different_nodes_chat_while_leaders_die(tmp_path):
     project = shutil.copytree(PROGRAM, tmp_path / "project")
     run([*NPM_INSTALL, "--ignore-scripts"], project)
-    with Cluster(tmp_path, options=[f"--redis-listen={HOST}:0"]) as cluster:
+    with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
         victim, homes = cluster.leader(), cluster.followers()
         first, second = (str(node.ports["redis"]) for node in homes)
         ports = {"plain": [first, second], "sharded": [first, second], "together": [first, first]}

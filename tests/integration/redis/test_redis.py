@@ -1,39 +1,20 @@
 """kvd answers clients of redis as redis-server does, byte by byte, in both versions of RESP.
 Commands are random (support/redis/redis_commands.py). KV_SEED=n replays one run."""
 
-import os
 import random
 import re
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 import redis_commands
+from chance import seeded
+from kvcluster import HOST, WITH_REDIS
 from kvd_process import Kvd
-from redis_server import redis_server, version_of
+from redis_server import version_of
 from resp import Resp, Value, decode, encode
 
 STEPS = 500
-
-
-@pytest.fixture(scope="module")
-def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    with redis_server(tmp_path_factory.mktemp("redis")) as path:
-        yield path
-
-
-@pytest.fixture(scope="module")
-def kvd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, int]]:
-    with Kvd(tmp_path_factory.mktemp("kvd"), "--redis-listen", "127.0.0.1:0") as node:
-        wait_until_serving(("127.0.0.1", node.redis_port))
-        yield "127.0.0.1", node.redis_port
-
-
-def wait_until_serving(address: tuple[str, int]) -> None:
-    with Resp(address) as client:
-        while not client.call("DEL", "none").startswith(b":"):
-            pass
 
 
 # ---------------------------------------------------------------- the same answers
@@ -48,12 +29,10 @@ def is_same(words: redis_commands.Words, theirs: bytes, ours: bytes) -> bool:
 
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_answers_are_those_of_redis(redis: str, tmp_path: Path, protocol: int) -> None:
-    seed = int(os.environ.get("KV_SEED", random.randrange(10**9)))
-    r = random.Random(seed)
-    with Kvd(tmp_path, "--redis-listen", "127.0.0.1:0") as node:
-        address = ("127.0.0.1", node.redis_port)
-        wait_until_serving(address)
-        with Resp(redis) as theirs, Resp(address) as ours:
+    r = seeded()
+    with Kvd(tmp_path, WITH_REDIS) as node:
+        node.wait_serving()
+        with Resp(redis) as theirs, Resp((HOST, node.redis_port)) as ours:
             theirs.call("FLUSHALL")
             for side in (theirs, ours):
                 side.call("HELLO", protocol)
@@ -63,7 +42,7 @@ def test_answers_are_those_of_redis(redis: str, tmp_path: Path, protocol: int) -
                     side.send(b"".join(encode(*words) for words in pipeline))
                 answers = [(words, theirs.read(), ours.read()) for words in pipeline]
                 trace = "\n".join(f"{words}: redis {a!r}, kvd {b!r}" for words, a, b in answers)
-                assert all(is_same(*a) for a in answers), f"seed {seed}, step {number}:\n{trace}"
+                assert all(is_same(*a) for a in answers), f"step {number}:\n{trace}"
 
 
 def rows_of(client: Resp) -> dict[bytes, Value]:

@@ -6,13 +6,13 @@ import time
 import pytest
 import redis
 
-from kvcluster import HOST, Cluster, wait_until
+from kvcluster import HOST, WITH_REDIS, Cluster, wait_until
 from resp import Resp, decode, encode
 
 
 @pytest.fixture(params=[0, 2], ids=["core", "threads"])
 def node(request, tmp_path):
-    options = [f"--redis-listen={HOST}:0", f"--net-threads={request.param}"]
+    options = [WITH_REDIS, f"--net-threads={request.param}"]
     with Cluster(tmp_path, nodes=1, options=options) as cluster:
         yield cluster.leader()
 
@@ -101,7 +101,7 @@ def test_keys_are_found_by_slot(node):
 
 
 def test_a_node_names_the_others(tmp_path):
-    with Cluster(tmp_path, options=[f"--redis-listen={HOST}:0"]) as cluster:
+    with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
         home, others = cluster.leader(), cluster.followers()
         ports = {other.ports["redis"] for other in others}
         with tool(home) as admin, raw(home) as client:
@@ -122,7 +122,7 @@ def test_a_node_names_the_others(tmp_path):
 
 
 def test_the_leader_is_the_master_and_a_change_is_published(tmp_path):
-    with Cluster(tmp_path, options=[f"--redis-listen={HOST}:0"]) as cluster:
+    with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
         leader, home = cluster.leader(), cluster.followers()[0]
         former = leader.ports["redis"]
         with tool(home) as admin, raw(home) as client:
@@ -173,6 +173,6 @@ def test_commands_tell_their_keys_and_categories(node):
 
 
 def test_a_node_names_its_given_address(tmp_path):
-    options = [f"--redis-listen={HOST}:0", "--redis-address=[::1]:6379"]
+    options = [WITH_REDIS, "--redis-address=[::1]:6379"]
     with Cluster(tmp_path, nodes=1, options=options) as cluster, tool(cluster.leader()) as admin:
         assert admin.sentinel_get_master_addr_by_name("any") == (b"::1", 6379)

@@ -1,7 +1,6 @@
 """Bitmaps, HyperLogLogs and places answer clients of redis as redis-server does, byte by byte.
 Commands are random (support/redis/redis_bits.py). KV_SEED=n replays one run."""
 
-import os
 import random
 import re
 import shlex
@@ -10,10 +9,9 @@ from collections.abc import Callable, Iterator
 import pytest
 
 import redis_bits
-from kvd_process import Kvd
-from redis_server import redis_server, version_of
+from redis_server import version_of
 from redis_types import FIXED, Words
-from resp import Resp, decode, encode, parts
+from resp import Resp, ask, decode, parts
 
 STEPS = 100
 Both = tuple[Resp, Resp]
@@ -26,36 +24,13 @@ COORDINATE = re.compile(rb"(?:\$\d+\r\n|,)(-?\d+\.\d{5,}(?:e-\d+)?)\r\n")
 DISTANCE = re.compile(rb"\$\d+\r\n(\d+\.\d{4})\r\n")
 
 
-@pytest.fixture(scope="module")
-def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, tuple[str, int]]]:
-    with redis_server(tmp_path_factory.mktemp("redis")) as path, \
-            Kvd(tmp_path_factory.mktemp("kvd"), "--redis-listen", "127.0.0.1:0") as node:
-        address = ("127.0.0.1", node.redis_port)
-        with Resp(address) as client:
-            while not client.call("PFADD", "ready").startswith(b":"):
-                pass
-        yield path, address
-
-
 @pytest.fixture
-def both(servers: tuple[str, tuple[str, int]]) -> Iterator[Both]:
+def both(redis: str, kvd: tuple[str, int]) -> Iterator[Both]:
     """Redis and kvd, which have the same keys."""
-    with Resp(servers[0]) as theirs, Resp(servers[1]) as ours:
+    with Resp(redis) as theirs, Resp(kvd) as ours:
         for side in (theirs, ours):
             ask(side, [["FLUSHALL"], FIXED["list"]])
         yield theirs, ours
-
-
-@pytest.fixture
-def r() -> random.Random:
-    seed = int(os.environ.get("KV_SEED", random.randrange(10**9)))
-    print("KV_SEED", seed)
-    return random.Random(seed)
-
-
-def ask(side: Resp, pipeline: list[Words]) -> list[bytes]:
-    side.send(b"".join(encode(*words) for words in pipeline))
-    return [side.read() for _ in pipeline]
 
 
 def compare(both: Both, pipeline: list[Words]) -> list[bytes]:

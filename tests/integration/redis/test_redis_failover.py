@@ -3,22 +3,16 @@ once and in order, and no answer is an error."""
 
 import signal
 import threading
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from kvcluster import HOST, Cluster, kv, wait_until
+from kvcluster import HOST, WITH_REDIS, Cluster, kv, wait_until
 from resp import Resp, decode, encode
 
 ROUNDS = 4
 PIPELINE = 20
-
-
-@pytest.fixture
-def cluster(tmp_path: Path) -> Iterator[Cluster]:
-    with Cluster(tmp_path, options=[f"--redis-listen={HOST}:0"]) as cluster:
-        yield cluster
+pytestmark = pytest.mark.cluster(fresh=True, options=[WITH_REDIS])
 
 
 class Counter(threading.Thread):
@@ -94,7 +88,7 @@ def test_a_blocking_pop_without_a_quorum_may_be_repeated(cluster: Cluster) -> No
 
 
 def test_a_blocking_pop_names_the_limit_of_sessions(tmp_path: Path) -> None:
-    with Cluster(tmp_path, nodes=1, options=[f"--redis-listen={HOST}:0"]) as alone:
+    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as alone:
         node = alone.nodes[1]
         native = node.client()
         assert native.call(config_set=kv.ConfigSet(name="session-limit", value=1)).code == kv.OK

@@ -6,19 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from kvcluster import HOST, Cluster, Node, kv, wait_until
+from kvcluster import WITH_REDIS, Cluster, Node, kv, wait_until
 from resp import Resp, Value, decode, encode
 
 
 @pytest.fixture(params=[0, 2], ids=["core", "threads"])
 def cluster(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Cluster]:
-    options = [f"--redis-listen={HOST}:0", f"--net-threads={request.param}"]
+    options = [WITH_REDIS, f"--net-threads={request.param}"]
     with Cluster(tmp_path, options=options) as cluster:
         yield cluster
-
-
-def connect(node: Node) -> Resp:
-    return Resp((HOST, node.ports["redis"]), timeout_s=60)
 
 
 def ask(client: Resp, *lines: str) -> list[Value]:
@@ -42,7 +38,7 @@ def wait_for_groups(node: Node, client: Resp) -> None:
 
 def test_a_mixed_pipeline_is_one_transaction(cluster: Cluster) -> None:
     for node in cluster.leader(), cluster.followers()[0]:
-        with connect(node) as client:
+        with node.redis() as client:
             wait_for_groups(node, client)
             ask(client, "DEL n", "CONFIG RESETSTAT")
             before = revision(node)
@@ -59,7 +55,7 @@ def test_a_mixed_pipeline_is_one_transaction(cluster: Cluster) -> None:
 
 def test_other_commands_keep_their_place(cluster: Cluster) -> None:
     node = cluster.followers()[0]
-    with connect(node) as client:
+    with node.redis() as client:
         wait_for_groups(node, client)
         pair = ["INCR n", "GET n"]
         answers = ask(client, *pair * 2, "SELECT 1", *pair * 2, "INCRBY n x", *pair,
@@ -76,21 +72,21 @@ def test_other_commands_keep_their_place(cluster: Cluster) -> None:
 
 def test_a_group_above_a_limit_goes_one_by_one(cluster: Cluster) -> None:
     node, value = cluster.followers()[0], b"v" * (1 << 20)
-    with connect(node) as client:
+    with node.redis() as client:
         wait_for_groups(node, client)
         client.call("SET", "large", value)
         answers = ask(client, *["INCR a", "GET large", "GET a"] * 40)
         assert answers == [each for n in range(1, 41) for each in (n, value, b"%d" % n)]
     limit = kv.ConfigSet(name="work-limit", value=100)
     assert cluster.leader().client().call(config_set=limit).code == kv.OK
-    with connect(node) as client:
+    with node.redis() as client:
         answers = ask(client, *["INCR b", "GET b"] * 300)
         assert answers == [each for n in range(1, 301) for each in (n, b"%d" % n)]
 
 
 def test_a_pop_of_the_pipeline_does_not_pass_a_waiting_one(cluster: Cluster) -> None:
     node = cluster.leader()
-    with connect(node) as client, connect(node) as worker:
+    with node.redis() as client, node.redis() as worker:
         wait_for_groups(node, client)
         worker.send(encode("BLPOP", "jobs", 0))
         wait_until(lambda: re.search(r"^kvd_pops_waiting 1$", node.http("/metrics")[1], re.M),

@@ -2,20 +2,14 @@
 
 import time
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
-from kvcluster import HOST, Cluster, kv, wait_until
+from kvcluster import HOST, WITH_REDIS, Cluster, kv, wait_until
 from resp import Resp, decode, encode
 
 OK = b"+OK\r\n"
-
-
-@pytest.fixture
-def cluster(tmp_path: Path) -> Iterator[Cluster]:
-    with Cluster(tmp_path, options=[f"--redis-listen={HOST}:0"]) as cluster:
-        yield cluster
+pytestmark = pytest.mark.cluster(fresh=True, options=[WITH_REDIS])
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@
 import pytest
 import redis
 
-from kvcluster import HOST
+from kvcluster import HOST, WITH_REDIS
 from kvd_process import Kvd
 
 NAMES = [b"%06d" % i for i in range(120000)]
@@ -13,7 +13,7 @@ MIB = b"x" * 2**20
 
 @pytest.fixture
 def client(tmp_path):
-    with Kvd(tmp_path, f"--redis-listen={HOST}:0") as node:
+    with Kvd(tmp_path, WITH_REDIS) as node:
         with redis.Redis(HOST, node.redis_port) as connection:
             yield connection
 

@@ -9,8 +9,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 import lua_calls
-from kvd_process import Kvd
-from redis_server import redis_server
+from chance import seeded
 from resp import Resp, decode
 
 CHUNKS = 100  # in one script
@@ -22,12 +21,8 @@ pytestmark = pytest.mark.skipif(platform.machine() != "x86_64",
 
 
 @pytest.fixture(scope="module")
-def both(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Both]:
-    with (redis_server(tmp_path_factory.mktemp("redis")) as path,
-          Kvd(tmp_path_factory.mktemp("kvd"), "--redis-listen", "127.0.0.1:0") as node,
-          Resp(path) as theirs, Resp(("127.0.0.1", node.redis_port)) as ours):
-        while not ours.call("DEL", "none").startswith(b":"):
-            pass
+def both(redis: str, kvd: tuple[str, int]) -> Iterator[Both]:
+    with Resp(redis) as theirs, Resp(kvd) as ours:
         yield theirs, ours
 
 
@@ -40,9 +35,7 @@ def compare(both: Both, chunks: list[str]) -> None:
 
 @pytest.mark.parametrize("subject", lua_calls.SUBJECTS)
 def test_random_calls(both: Both, subject: Callable[[random.Random], str]) -> None:
-    seed = int(os.environ.get("KV_SEED", random.randrange(10**9)))
-    print(f"KV_SEED={seed}")
-    r = random.Random(seed)
+    r = seeded()
     for _ in range(SCRIPTS):
         compare(both, [subject(r) for _ in range(CHUNKS)])
 

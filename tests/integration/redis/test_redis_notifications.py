@@ -1,8 +1,6 @@
 """Keyspace notifications and client tracking: what random commands cause is compared with
 redis-server, and nothing is missed when other nodes write or a leader dies. KV_SEED=n replays."""
 
-import os
-import random
 from collections.abc import Iterator
 from contextlib import ExitStack
 
@@ -10,18 +8,12 @@ import pytest
 
 import redis_commands
 import redis_types
-from kvcluster import HOST, Cluster, kv
-from resp import Resp, decode, encode, parts
-from test_redis import redis  # noqa: F401 (a fixture)
+from chance import seeded
+from kvcluster import HOST, WITH_REDIS, kv
+from resp import Resp, decode, encode, parts, say
 
 OK = b"+OK\r\n"
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    options = [f"--redis-listen={HOST}:0", "--net-threads=2"]
-    with Cluster(tmp_path_factory.mktemp("kvd"), options=options) as cluster:
-        yield cluster
+pytestmark = pytest.mark.cluster(options=[WITH_REDIS, "--net-threads=2"])
 
 
 @pytest.fixture
@@ -37,15 +29,6 @@ def connect() -> Iterator:
         yield make
 
 
-def say(client, line):
-    return client.call(*line.split())
-
-
-def seeded():
-    seed = int(os.environ.get("KV_SEED", random.randrange(10**9)))
-    return seed, random.Random(seed)
-
-
 # ---------------------------------------------------------------- keyspace notifications
 
 
@@ -58,8 +41,8 @@ def events(writer, listener):
     return heard
 
 
-def test_events_are_those_of_redis(redis, cluster, connect):  # noqa: F811
-    seed, r = seeded()
+def test_events_are_those_of_redis(redis, cluster, connect):
+    r = seeded()
     setup = "FLUSHALL", "CONFIG SET notify-keyspace-events KEAn"
     sides = [(connect(writes, *setup), connect(listens, "PSUBSCRIBE __key*"))
              for writes, listens in ((redis, redis), (cluster.leader(), cluster.followers()[0]))]
@@ -81,7 +64,7 @@ def test_events_are_those_of_redis(redis, cluster, connect):  # noqa: F811
             for _ in marked:
                 writer.read()
             heard.append(events(writer, listener))
-        assert heard[1] == heard[0], f"seed {seed}, step {step}"
+        assert heard[1] == heard[0], f"step {step}"
         n_events += len(heard[0]) - len(commands)
     assert n_events > 200
 
@@ -100,7 +83,7 @@ RARE = """
 """
 
 
-def test_events_of_other_commands_are_those_of_redis(redis, cluster, connect):  # noqa: F811
+def test_events_of_other_commands_are_those_of_redis(redis, cluster, connect):
     script = "redis.call('rpush', KEYS[1], 1) redis.call('publish', '__key:s', 2) " \
         "redis.pcall('incr', KEYS[1]) redis.call('lpop', KEYS[1])"
     dumper = connect(redis, "FLUSHALL", "SET text x", "RPUSH list x y", "XADD stream 1-1 f v")
@@ -117,7 +100,7 @@ def test_events_of_other_commands_are_those_of_redis(redis, cluster, connect):  
     assert not "\n".join(f"redis {a}, kvd {b}" for a, b in zip(*heard) if a != b)
 
 
-def test_the_setting_has_the_letters_of_redis(redis, cluster, connect):  # noqa: F811
+def test_the_setting_has_the_letters_of_redis(redis, cluster, connect):
     theirs, ours = connect(redis), connect(cluster.followers()[0])
     name = "notify-keyspace-events"
     for letters in ("KEA", "Ex", "gnK$", "AKEm", "dtxehszl$g", "Q", ""):
@@ -190,8 +173,8 @@ def keys_of(pushes):
 
 @pytest.mark.parametrize("options", ["", "OPTIN", "OPTOUT", "NOLOOP", "BCAST PREFIX k1 PREFIX k2",
                                      "BCAST NOLOOP"])
-def test_invalidations_are_those_of_redis(redis, cluster, connect, options):  # noqa: F811
-    seed, r = seeded()
+def test_invalidations_are_those_of_redis(redis, cluster, connect, options):
+    r = seeded()
     first, second = cluster.followers()
     sides = [(connect(writes, "FLUSHALL"),
               connect(reads, "HELLO 3", "DBSIZE", f"CLIENT TRACKING ON {options}"))
@@ -211,7 +194,7 @@ def test_invalidations_are_those_of_redis(redis, cluster, connect, options):  # 
             pushes += answer_and_pushes(reader if is_own else writer, *write.split())[1]
             # Redis sends those of prefixes when its turn ends.
             heard.append(keys_of(pushes + pushes_of(reader) + pushes_of(reader)))
-        assert heard[1] == heard[0], f"seed {seed}, step {step}: {reads}, {write}"
+        assert heard[1] == heard[0], f"step {step}: {reads}, {write}"
         n_keys += len(heard[0])
     assert n_keys > 0
 
@@ -238,7 +221,7 @@ def test_noloop_leaves_no_stale_value(cluster, connect, setup, lines):
             assert is_invalidated()
 
 
-def test_the_words_of_tracking_are_those_of_redis(redis, cluster, connect):  # noqa: F811
+def test_the_words_of_tracking_are_those_of_redis(redis, cluster, connect):
     lines = """CACHING YES | TRACKING X | TRACKING ON X | TRACKING ON PREFIX a
         TRACKING ON REDIRECT x
         TRACKING ON REDIRECT 999999 | TRACKING ON BCAST OPTIN | TRACKING ON OPTIN OPTOUT

@@ -1,26 +1,20 @@
 """Clients of redis that send many commands before they read: large answers, in order, and none of
 them is cut off."""
 
-from collections.abc import Iterator
-
 import pytest
 
-from kvd_process import Kvd
+from kvcluster import MIB
 from resp import Resp, encode
 
-MIB = 1 << 20
 VALUE = b"v" * MIB
 KEYS = 100_000
 
 
 @pytest.fixture(scope="module")
-def address(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, int]]:
-    with Kvd(tmp_path_factory.mktemp("kvd"), "--redis-listen", "127.0.0.1:0") as node:
-        address = ("127.0.0.1", node.redis_port)
-        with Resp(address) as client:
-            while client.call("SET", "value", VALUE) != b"+OK\r\n":
-                pass
-        yield address
+def address(kvd: tuple[str, int]) -> tuple[str, int]:
+    with Resp(kvd) as client:
+        assert client.call("SET", "value", VALUE) == b"+OK\r\n"
+    return kvd
 
 
 def assert_is_value(client: Resp) -> None:

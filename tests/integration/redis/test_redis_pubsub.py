@@ -1,23 +1,15 @@
 """Channels: subscribers get what redis gives them, byte by byte, from every node."""
 
-import random
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from kvcluster import HOST, STREAM_ITEM, Cluster, kv, wait_until
+from chance import seeded
+from kvcluster import HOST, STREAM_ITEM, WITH_REDIS, Cluster, kv, wait_until
 from resp import Resp, decode, encode
-from test_redis import redis  # noqa: F401 (a fixture)
 
 Address = tuple[str, int] | str
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    directory: Path = tmp_path_factory.mktemp("kvd")
-    with Cluster(directory, options=[f"--redis-listen={HOST}:0"]) as cluster:
-        yield cluster
+pytestmark = pytest.mark.cluster(options=[WITH_REDIS])
 
 
 def play(publisher: Address, subscriber: Address, protocol: int) -> list[bytes]:
@@ -46,7 +38,7 @@ def play(publisher: Address, subscriber: Address, protocol: int) -> list[bytes]:
 
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_subscribers_hear_what_redis_tells(
-        redis: str, cluster: Cluster, protocol: int) -> None:  # noqa: F811
+        redis: str, cluster: Cluster, protocol: int) -> None:
     ports = [node.ports["redis"] for node in cluster.nodes.values()]
     expected = play(redis, redis, protocol)
     assert play((HOST, ports[0]), (HOST, ports[0]), protocol) == expected
@@ -56,7 +48,7 @@ def test_subscribers_hear_what_redis_tells(
 @pytest.mark.parametrize("pattern", [b"[^a]", b"[!a]", b"[c-a]", b"[]", b"[^]", b"[ab", b"[\\]^]",
                                      b"\\", b"\\[", b"[a-]", b"?"])
 def test_patterns_are_those_of_redis(
-        redis: str, cluster: Cluster, pattern: bytes) -> None:  # noqa: F811
+        redis: str, cluster: Cluster, pattern: bytes) -> None:
     def heard(address: Address) -> list[bytes]:
         with Resp(address) as one, Resp(address) as two:
             assert two.call("PSUBSCRIBE", b"p" + pattern).startswith(b"*3")
@@ -83,12 +75,11 @@ def test_publish_counts_who_hears_it_here(cluster: Cluster) -> None:
 
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_random_commands_give_the_messages_of_redis(
-        redis: str, cluster: Cluster, protocol: int) -> None:  # noqa: F811
+        redis: str, cluster: Cluster, protocol: int) -> None:
     names = ["", "a", "ab", "b\0", "long" * 2000]
-    seed = random.randrange(10**9)
 
     def heard(address: Address) -> list[bytes]:
-        r = random.Random(seed)
+        r = seeded()
         answers = []
         with Resp(address) as one, Resp(address) as two:
             for client in (one, two):
@@ -119,7 +110,7 @@ def test_random_commands_give_the_messages_of_redis(
                        == b"*0\r\n:0\r\n", "the subscribers of other tests have gone")
         return heard(address)
 
-    assert here((HOST, cluster.nodes[2].ports["redis"])) == here(redis), f"seed {seed}"
+    assert here((HOST, cluster.nodes[2].ports["redis"])) == here(redis)
 
 
 def test_channels_make_topics_up_to_half_of_the_limit(cluster: Cluster) -> None:
@@ -172,7 +163,7 @@ def test_too_much_matching_closes_only_subscribers_of_patterns(cluster: Cluster)
 
 
 def test_a_subscriber_that_does_not_read_is_closed(tmp_path: Path) -> None:
-    with Cluster(tmp_path, nodes=1, options=[f"--redis-listen={HOST}:0"]) as alone:
+    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as alone:
         address = (HOST, alone.leader().ports["redis"])
         with Resp(address) as one, Resp(address) as slow:
             slow.call("SUBSCRIBE", "c")

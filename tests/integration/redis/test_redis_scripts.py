@@ -2,7 +2,6 @@
 Most commands are random (support/redis/redis_scripts.py). KV_SEED=n replays one run."""
 
 import hashlib
-import os
 import random
 import re
 from collections.abc import Iterator
@@ -13,31 +12,14 @@ import redis_commands
 import redis_scripts
 import redis_types
 from kvcluster import wait_until
-from kvd_process import Kvd
-from redis_server import redis_server, version_of
-from redis_types import Words
-from resp import Resp, decode, encode, parts
+from redis_server import version_of
+from redis_types import Words, comparable
+from resp import Resp, ask, decode, parts
 
 STEPS = 40
 # Later versions run them in a script without waiting, as kvd does.
 REFUSED_BY_7_0 = {"BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BZPOPMIN", "BZPOPMAX"}
 Both = tuple[Resp, Resp]
-
-
-@pytest.fixture(scope="module")
-def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    with redis_server(tmp_path_factory.mktemp("redis")) as path:
-        yield path
-
-
-@pytest.fixture(scope="module")
-def kvd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, int]]:
-    with Kvd(tmp_path_factory.mktemp("kvd"), "--redis-listen", "127.0.0.1:0") as node:
-        address = ("127.0.0.1", node.redis_port)
-        with Resp(address) as client:
-            while not client.call("DEL", "none").startswith(b":"):
-                pass
-        yield address
 
 
 @pytest.fixture(params=[2, 3])
@@ -50,32 +32,9 @@ def both(redis: str, kvd: tuple[str, int], request: pytest.FixtureRequest) -> It
         yield theirs, ours
 
 
-@pytest.fixture
-def r() -> random.Random:
-    seed = int(os.environ.get("KV_SEED", random.randrange(10**9)))
-    print(f"KV_SEED={seed}")
-    return random.Random(seed)
-
-
-def ask(side: Resp, pipeline: list[Words]) -> list[bytes]:
-    side.send(b"".join(encode(*words) for words in pipeline))
-    return [side.read() for _ in pipeline]
-
-
 def ask_in_multi(side: Resp, pipeline: list[Words]) -> list[bytes]:
     answers = ask(side, [["MULTI"], *pipeline, ["EXEC"]])
     return parts(answers[-1])[1] or answers[1:-1]
-
-
-def comparable(name: str, answer: bytes) -> object:
-    """The answer; what has no order is sorted."""
-    size = redis_types.UNORDERED.get(name, 0)
-    head, elements = parts(answer)
-    if size == 0 or not elements:
-        return answer
-    if name.endswith("SCAN"):
-        return head, elements[0], comparable("HGETALL" if size == 2 else "HKEYS", elements[1])
-    return head, sorted(tuple(elements[i:i + size]) for i in range(0, len(elements), size))
 
 
 def is_same(words: Words, theirs: bytes, ours: bytes) -> bool:
@@ -84,7 +43,7 @@ def is_same(words: Words, theirs: bytes, ours: bytes) -> bool:
     if name == "TTL" and theirs[:1] == ours[:1] == b":":
         # The two servers read their clocks at different moments.
         return abs(int(theirs[1:]) - int(ours[1:])) <= 60
-    return comparable(name, theirs) == comparable(name, ours) or \
+    return comparable([name], theirs) == comparable([name], ours) or \
         (name != "" and theirs.startswith(b"-WRONGTYPE") and ours.startswith(b"-ERR"))
 
 

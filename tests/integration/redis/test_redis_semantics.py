@@ -3,114 +3,39 @@ answers are the same. What differs by intent is stated where it is translated, a
 KV_SEED=n replays one run.
 """
 
-import os
-import pathlib
-import random
-import shutil
-import socket
-import subprocess
-import sys
-import time
+import contextlib
 
 import pytest
 
-from kvd_process import Kvd
+from kvcluster import Client, kv
+from resp import Resp, decode
 
-ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
 STEPS = 4000
-
-
-class Redis:
-    """A redis-server on a socket of its own, and the few lines of RESP that it takes to speak to it."""
-
-    def __init__(self, folder):
-        self.path = str(folder / "redis.sock")
-        self.process = subprocess.Popen(
-            ["redis-server", "--port", "0", "--unixsocket", self.path, "--save", "", "--appendonly", "no"],
-            cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL)
-        deadline = time.monotonic() + 20
-        while True:
-            self.socket = socket.socket(socket.AF_UNIX)
-            try:
-                self.socket.connect(self.path)
-                break
-            except OSError:
-                self.socket.close()
-                assert time.monotonic() < deadline and self.process.poll() is None, "redis-server did not start"
-                time.sleep(0.01)
-        self.file = self.socket.makefile("rb")
-
-    def close(self):
-        self.file.close()
-        self.socket.close()
-        self.process.terminate()
-        self.process.wait(10)
-
-    def read(self):
-        line = self.file.readline()
-        kind, rest = line[:1], line[1:-2]
-        if kind == b"+":
-            return rest
-        if kind == b"-":
-            return Error(rest.decode())
-        if kind == b":":
-            return int(rest)
-        if kind == b"$":
-            if rest == b"-1":
-                return None
-            return self.file.read(int(rest) + 2)[:-2]
-        assert kind == b"*", line
-        return None if rest == b"-1" else [self.read() for _ in range(int(rest))]
-
-    def call(self, *words):
-        words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-        self.socket.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words))
-        return self.read()
 
 
 class Error(str):
     pass
 
 
-@pytest.fixture(scope="module")
-def redis(tmp_path_factory):
-    if not shutil.which("redis-server"):
-        pytest.fail("redis-server is missing: deploy/deps --test installs it")
-    redis = Redis(tmp_path_factory.mktemp("redis"))
-    yield redis
-    redis.close()
-
-
-@pytest.fixture(scope="module")
-def module(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("client")
-    subprocess.run(["protoc", f"--proto_path={ROOT / 'proto'}", f"--python_out={folder}", "kv.proto"], check=True)
-    page = (ROOT / "docs" / "protocol.md").read_text()
-    (folder / "client.py").write_text(page.split("```python\n")[1].split("```")[0])
-    sys.path.insert(0, str(folder))
-    try:
-        import client
-        yield client
-    finally:
-        sys.path.remove(str(folder))
+class Redis(Resp):
+    def call(self, *words):
+        answer = super().call(*words)
+        return Error(answer[1:-2].decode()) if answer[:1] == b"-" else decode(answer)
 
 
 class Both:
     """Runs one command on each side and compares. kvd's answer is None for NOT_FOUND and OUT_OF_BOUNDS, else the
     name of its code when that is not OK."""
 
-    def __init__(self, redis, module, port, seed):
+    def __init__(self, redis, client, chance):
         self.redis = redis
-        self.kv = module.kv
-        self.client = module.Client("127.0.0.1", port)
-        self.random = random.Random(seed)
+        self.client = client
+        self.random = chance
         self.trace = []
 
     def kvd(self, name, message):
-        self.client.id += 1
-        self.client.send(self.kv.Request(id=self.client.id, deadline_ms=5000, **{name: message}))
-        reply = self.client.receive()
-        code = self.kv.Code.Name(reply.code)
+        reply = self.client.call(**{name: message})
+        code = kv.Code.Name(reply.code)
         if code == "OK":
             return getattr(reply, name)
         return None if code in ("NOT_FOUND", "OUT_OF_BOUNDS") else Error(code)
@@ -157,7 +82,7 @@ class Both:
     # ------------------------------------------------------------ any type
 
     def generic_step(self):
-        kv, kind = self.kv, self.random.choice(["string", "hash", "list", "set", "zset"])
+        kind = self.random.choice(["string", "hash", "list", "set", "zset"])
         key, to = self.key(kind), self.key(kind)
         choice = self.random.randrange(6)
         if choice == 0:
@@ -183,7 +108,7 @@ class Both:
     # ------------------------------------------------------------ strings and counters
 
     def string_step(self):
-        kv, key, value = self.kv, self.key("string"), self.word()
+        key, value = self.key("string"), self.word()
         a, b = self.index(), self.index()
         step = self.random.choice([
             lambda: self.check(["SET", key, value], "put", kv.Put(key=key, value=value), lambda r: b"OK"),
@@ -203,7 +128,7 @@ class Both:
         step()
 
     def counter_step(self):
-        kv, key = self.kv, b"counter/%d" % self.random.randrange(3)
+        key = b"counter/%d" % self.random.randrange(3)
         delta = self.random.choice([1, -1, 1000, 2**62, -2**62, 2**63 - 1])
         if self.random.random() < 0.8:
             self.check(["INCRBY", key, delta], "counter_add", kv.CounterAdd(key=key, delta=delta), lambda r: r.value)
@@ -214,7 +139,7 @@ class Both:
     # ------------------------------------------------------------ hashes
 
     def hash_step(self):
-        kv, key, names = self.kv, self.key("hash"), self.words()
+        key, names = self.key("hash"), self.words()
         pairs = {name: self.random.choice([self.word(), b"%d" % self.random.randint(-99, 99)]) for name in names}
         name = self.word()
 
@@ -240,7 +165,7 @@ class Both:
     def hash_add(self, key, name):
         # A field that holds no number: "ERR hash value is not an integer" there.
         theirs = self.redis.call("HINCRBY", key, name, 7)
-        ours = self.kvd("hash_add", self.kv.HashAdd(key=key, field=name, delta=7))
+        ours = self.kvd("hash_add", kv.HashAdd(key=key, field=name, delta=7))
         if isinstance(theirs, Error):
             assert ours == Error("WRONG_TYPE" if theirs.startswith("WRONGTYPE") else "NOT_A_NUMBER"), (theirs, ours)
         else:
@@ -249,7 +174,7 @@ class Both:
     # ------------------------------------------------------------ lists
 
     def list_step(self):
-        kv, key, elements = self.kv, self.key("list"), [self.word() for _ in range(self.random.randint(1, 5))]
+        key, elements = self.key("list"), [self.word() for _ in range(self.random.randint(1, 5))]
         a, b, n, word = self.index(), self.index(), self.random.randint(1, 4), self.word()
         left = self.random.random() < 0.5
         end, letter = (kv.LIST_LEFT, "L") if left else (kv.LIST_RIGHT, "R")
@@ -289,7 +214,7 @@ class Both:
 
     def trim(self, key, first, last):
         theirs = self.redis.call("LTRIM", key, first, last)
-        ours = self.kvd("list_trim", self.kv.ListTrim(key=key, first=first, last=last))
+        ours = self.kvd("list_trim", kv.ListTrim(key=key, first=first, last=last))
         if isinstance(theirs, Error):
             assert ours == Error("WRONG_TYPE")
         else:
@@ -298,7 +223,7 @@ class Both:
     # ------------------------------------------------------------ sets
 
     def set_step(self):
-        kv, key, members = self.kv, self.key("set"), self.words()
+        key, members = self.key("set"), self.words()
         keys = [self.key("set") for _ in range(self.random.randint(1, 3))]
         how, name = self.random.choice([(kv.COMBINE_UNION, "SUNION"), (kv.COMBINE_INTERSECTION, "SINTER"),
                                         (kv.COMBINE_DIFFERENCE, "SDIFF")])
@@ -332,7 +257,7 @@ class Both:
         assert isinstance(theirs, Error) == isinstance(ours, Error), (words, theirs, ours)
         if not isinstance(ours, Error):
             if read == "SMEMBERS":
-                result = self.kvd("set_members", self.kv.SetMembers(key=to))
+                result = self.kvd("set_members", kv.SetMembers(key=to))
                 assert sorted(result.elements) == sorted(self.redis.call(read, to)), words
             else:
                 self.check(["ZRANGE", to, 0, -1, "WITHSCORES"], "zset_range", self.ranks(to, 0, -1), self.scored,
@@ -349,8 +274,8 @@ class Both:
         return [(member, float(score)) for member, score in zip(answer[::2], answer[1::2])]
 
     def ranks(self, key, first, last, **options):
-        span = self.kv.ZSetSpan(ranks=self.kv.ZSetSpan.Ranks(first=first, last=last))
-        return self.kv.ZSetRange(key=key, span=span, **options)
+        span = kv.ZSetSpan(ranks=kv.ZSetSpan.Ranks(first=first, last=last))
+        return kv.ZSetRange(key=key, span=span, **options)
 
     def bounds(self):
         """Bounds of scores in both languages. Those that cross are INVALID here, an empty range there: never made."""
@@ -359,11 +284,11 @@ class Both:
         for score in (low, high):
             exclusive = low < high and self.random.random() < 0.4
             bounds.append((("(" if exclusive else "") + repr(float(score)),
-                           self.kv.ScoreBound(score=score, exclusive=exclusive)))
+                           kv.ScoreBound(score=score, exclusive=exclusive)))
         return bounds
 
     def zset_add(self, key):
-        kv, members = self.kv, {member: self.score() for member in self.words()}
+        members = {member: self.score() for member in self.words()}
         flags = self.random.choice([[], [], [], ["NX"], ["XX"], ["GT"], ["LT"], ["XX", "GT"], ["XX", "LT"]])
         named = {"NX": "if_absent", "XX": "if_present", "GT": "if_greater", "LT": "if_less"}
         changed = self.random.random() < 0.5
@@ -376,15 +301,14 @@ class Both:
     def zset_increment(self, key):
         member, delta = self.word(), self.score()
         theirs = self.redis.call("ZINCRBY", key, repr(float(delta)), member)
-        ours = self.kvd("zset_add", self.kv.ZSetAdd(
-            key=key, increment=True, members=[self.kv.ZSetMember(member=member, score=delta)]))
+        ours = self.kvd("zset_add", kv.ZSetAdd(
+            key=key, increment=True, members=[kv.ZSetMember(member=member, score=delta)]))
         if isinstance(theirs, Error):
             assert ours == Error("WRONG_TYPE" if theirs.startswith("WRONGTYPE") else "INVALID"), (theirs, ours)
         else:
             assert ours.score == float(theirs)
 
     def zset_combine(self):
-        kv = self.kv
         # redis takes sets, too, with score 1: sorted sets only.
         keys, to = [b"zset/%d" % self.random.randrange(3) for _ in range(self.random.randint(1, 3))], self.key("zset")
         if any(self.redis.call("TYPE", key) not in (b"zset", b"none") for key in keys):
@@ -404,7 +328,7 @@ class Both:
                    "ZRANGE")
 
     def zset_range(self, key):
-        kv, reverse = self.kv, self.random.random() < 0.5
+        reverse = self.random.random() < 0.5
         offset, limit = self.random.randint(0, 3), self.random.randint(1, 5)
         (low_word, low), (high_word, high) = self.bounds()
         if self.random.random() < 0.5:
@@ -419,7 +343,7 @@ class Both:
                    self.pairs)
 
     def zset_step(self):
-        kv, key, member, members = self.kv, self.key("zset"), self.word(), self.words()
+        key, member, members = self.key("zset"), self.word(), self.words()
         n, first, last, greatest = self.random.randint(1, 3), self.index(), self.index(), self.random.random() < 0.5
         (low_word, low), (high_word, high) = self.bounds()
         scores = kv.ZSetSpan(scores=kv.ZSetSpan.Scores(min=low, max=high))
@@ -449,14 +373,14 @@ class Both:
 
 
 @pytest.mark.parametrize("kind", ["string", "counter", "hash", "list", "set", "zset", "generic", "all"])
-def test_answers_are_those_of_redis(redis, module, tmp_path, kind):
-    seed = int(os.environ.get("KV_SEED", random.randrange(10**6)))
-    print(f"KV_SEED={seed}")
-    assert redis.call("FLUSHALL") == b"OK"
-    with Kvd(tmp_path) as server:
-        both = Both(redis, module, server.client_port, seed)
+def test_answers_are_those_of_redis(redis, server, r, kind):
+    with Redis(redis) as theirs, contextlib.closing(Client(server.client_port)) as ours:
+        assert theirs.call("FLUSHALL") == b"OK"
+        everything = kv.KeyRange(special=kv.KeyRange.ALL)
+        assert ours.call(delete=kv.Delete(ranges=[everything])).code == kv.OK
+        both = Both(theirs, ours, r)
         kinds = [kind] if kind != "all" else ["string", "hash", "list", "set", "zset", "generic"]
         if kind == "generic":
             kinds = ["string", "hash", "list", "set", "zset", "generic", "generic"]
         for _ in range(STEPS if kind == "all" else STEPS // 4):
-            getattr(both, both.random.choice(kinds) + "_step")()
+            getattr(both, r.choice(kinds) + "_step")()

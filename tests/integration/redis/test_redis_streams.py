@@ -2,45 +2,34 @@
 transactions, in both versions of RESP. Commands are random (support/redis/redis_streams.py).
 KV_SEED=n replays one run."""
 
-import os
-import random
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from kvcluster import wait_until
+from chance import seeded
+from kvcluster import WITH_REDIS, wait_until
 from kvctl_process import run
 from kvd_process import Kvd
-from redis_server import redis_server, version_of
+from redis_server import version_of
 from redis_streams import MAX, Streams, is_same
 from redis_types import FIXED, Words
-from resp import Resp, decode, encode, parts
+from resp import Resp, ask, decode, encode, parts, say
 
 STEPS = 120
 Both = tuple[Resp, Resp]
 Address = tuple[str, int]
+# With one thread, commands reach the store in the order in which the node has read them.
+pytestmark = pytest.mark.cluster(options=["--net-threads=1"])
 
 
 @pytest.fixture(scope="module")
-def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    with redis_server(tmp_path_factory.mktemp("redis")) as path:
-        with Resp(path) as client:
-            # Redis ends a wait at its next tick.
-            client.call("CONFIG", "SET", "hz", 500)
-        yield path
-
-
-@pytest.fixture(scope="module")
-def kvd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Address]:
-    # With one thread, commands reach the store in the order in which the node has read them.
-    options = ["--redis-listen", "127.0.0.1:0", "--net-threads", "1"]
-    with Kvd(tmp_path_factory.mktemp("kvd"), *options) as node:
-        address = ("127.0.0.1", node.redis_port)
-        with Resp(address) as client:
-            wait_until(lambda: client.call("DEL", "none").startswith(b":"), "the node serves")
-        yield address
+def redis(redis: str) -> str:
+    with Resp(redis) as client:
+        # Redis ends a wait at its next tick.
+        client.call("CONFIG", "SET", "hz", 500)
+    return redis
 
 
 @pytest.fixture(params=[(2, 0), (3, 5)], ids=["resp2", "resp3-db5"])
@@ -59,15 +48,6 @@ def boss(kvd: Address) -> Iterator[Resp]:
         yield client
 
 
-def ask(side: Resp, pipeline: list[Words]) -> list[bytes]:
-    side.send(b"".join(encode(*words) for words in pipeline))
-    return [side.read() for _ in pipeline]
-
-
-def say(client: Resp, line: str) -> bytes:
-    return client.call(*line.split())
-
-
 def start_waiting(worker: Resp, boss: Resp, line: str) -> None:
     """Returns when the command waits in the store."""
     number = say(worker, "CLIENT ID")[1:-2].decode()
@@ -82,8 +62,7 @@ def start_waiting(worker: Resp, boss: Resp, line: str) -> None:
 
 @pytest.mark.parametrize("in_multi", [False, True], ids=["pipelines", "transactions"])
 def test_answers_are_those_of_redis(both: Both, in_multi: bool) -> None:
-    seed = int(os.environ.get("KV_SEED", random.randrange(10**9)))
-    r = random.Random(seed)
+    r = seeded()
     streams, version = Streams(r), version_of(both[0])
     for number in range(STEPS):
         commands = [words for _ in range(r.choice([1, 3, 12])) for words in streams.draw()]
@@ -96,7 +75,7 @@ def test_answers_are_those_of_redis(both: Both, in_multi: bool) -> None:
         assert len(theirs) == len(ours)
         for words, a, b in zip(commands, theirs, ours):
             assert is_same(words, a, b, version), \
-                f"seed {seed}, step {number}: {words}:\nredis {a!r}\nkvd   {b!r}\n{commands}"
+                f"step {number}: {words}:\nredis {a!r}\nkvd   {b!r}\n{commands}"
 
 
 EDGES = f"""
@@ -151,7 +130,7 @@ def test_an_approximate_trim_goes_in_steps(both: Both) -> None:
 
 def test_a_range_that_is_cut_is_an_error(tmp_path: Path) -> None:
     """In a transaction that writes, an answer has the work limit."""
-    with Kvd(tmp_path, "--redis-listen", "127.0.0.1:0") as node, \
+    with Kvd(tmp_path, WITH_REDIS) as node, \
             Resp(("127.0.0.1", node.redis_port)) as client:
         run(f"127.0.0.1:{node.client_port}", "config", "set", "work-limit", "1000")
         say(client, "XGROUP CREATE s g 0 MKSTREAM")

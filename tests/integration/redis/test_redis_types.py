@@ -2,7 +2,6 @@
 alone, in pipelines and in transactions, in both versions of RESP. Commands are random
 (support/redis/redis_types.py). KV_SEED=n replays one run."""
 
-import os
 import random
 import subprocess
 from collections.abc import Callable, Iterator
@@ -12,30 +11,15 @@ import pytest
 
 import redis_commands
 import redis_types
+from chance import seeded
+from kvcluster import KVCTL, WITH_REDIS
 from kvd_process import Kvd
-from redis_server import redis_server
-from redis_types import Words
-from resp import Resp, decode, encode, parts
+from redis_types import Words, comparable
+from resp import Resp, ask, decode, encode, parts
 
 STEPS = 300
 Both = tuple[Resp, Resp]
 Draw = Callable[[random.Random], Words]
-
-
-@pytest.fixture(scope="module")
-def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    with redis_server(tmp_path_factory.mktemp("redis")) as path:
-        yield path
-
-
-@pytest.fixture(scope="module")
-def kvd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, int]]:
-    with Kvd(tmp_path_factory.mktemp("kvd"), "--redis-listen", "127.0.0.1:0") as node:
-        address = ("127.0.0.1", node.redis_port)
-        with Resp(address) as client:
-            while not client.call("DEL", "none").startswith(b":"):
-                pass
-        yield address
 
 
 @pytest.fixture(params=[2, 3])
@@ -47,22 +31,6 @@ def both(redis: str, kvd: tuple[str, int], request: pytest.FixtureRequest) -> It
             side.call("FLUSHALL")
             ask(side, list(redis_types.FIXED.values()))
         yield theirs, ours
-
-
-def comparable(words: Words, answer: bytes) -> object:
-    """The answer; what has no order is sorted."""
-    size = redis_types.UNORDERED.get(str(words[0]), 0)
-    head, elements = parts(answer)
-    if size == 0 or not elements:
-        return answer
-    if str(words[0]).endswith("SCAN"):
-        return head, elements[0], comparable(["HGETALL" if size == 2 else "HKEYS"], elements[1])
-    return head, sorted(tuple(elements[i:i + size]) for i in range(0, len(elements), size))
-
-
-def ask(side: Resp, pipeline: list[Words]) -> list[bytes]:
-    side.send(b"".join(encode(*words) for words in pipeline))
-    return [side.read() for _ in pipeline]
 
 
 def is_same(words: Words, theirs: bytes, ours: bytes) -> bool:
@@ -78,23 +46,21 @@ def check(pipeline: list[Words], theirs: list[bytes], ours: list[bytes], where: 
 
 @pytest.mark.parametrize("kind", redis_types.ALL[:4], ids=lambda kind: kind.__name__)
 def test_answers_are_those_of_redis(both: Both, kind: Draw) -> None:
-    seed = int(os.environ.get("KV_SEED", random.randrange(10**9)))
-    r = random.Random(seed)
+    r = seeded()
     for number in range(STEPS):
         pipeline = [r.choice([kind, kind, kind, r.choice(redis_types.ALL)])(r)
                     for _ in range(r.choice([1, 1, 3, 16]))]
         theirs, ours = (ask(side, pipeline) for side in both)
-        check(pipeline, theirs, ours, f"seed {seed}, step {number}")
+        check(pipeline, theirs, ours, f"step {number}")
 
 
 def test_transactions_answer_as_in_redis(both: Both) -> None:
-    seed = int(os.environ.get("KV_SEED", random.randrange(10**9)))
-    r = random.Random(seed)
+    r = seeded()
     kinds = [*redis_types.ALL, redis_commands.strings]
     for number in range(STEPS):
         commands = [r.choice(kinds)(r) for _ in range(r.randint(1, 8))]
         theirs, ours = (ask(side, [["MULTI"], *commands, ["EXEC"]]) for side in both)
-        where = f"seed {seed}, step {number}"
+        where = f"step {number}"
         check([["MULTI"], *commands], theirs[:-1], ours[:-1], where)
         answers = parts(theirs[-1])[1], parts(ours[-1])[1]
         assert len(answers[0]) == len(answers[1]), (where, theirs[-1], ours[-1])
@@ -217,9 +183,9 @@ def test_a_pop_that_waited_answers_as_in_redis(
 
 
 def test_a_pop_waits_longer_than_its_session_lives(tmp_path: Path) -> None:
-    with Kvd(tmp_path, "--redis-listen", "127.0.0.1:0") as node:
+    with Kvd(tmp_path, WITH_REDIS) as node:
         address = ("127.0.0.1", node.redis_port)
-        subprocess.run([os.environ["KVCTL_BIN"], "--endpoints", f"127.0.0.1:{node.client_port}",
+        subprocess.run([KVCTL, "--endpoints", f"127.0.0.1:{node.client_port}",
                         "config", "set", "session-ttl-max", "2000"], check=True)
         with Resp(address) as endless, Resp(address) as long, Resp(address) as boss:
             endless.send(encode("BLPOP", "jobs", 0))

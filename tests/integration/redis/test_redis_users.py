@@ -15,10 +15,10 @@ import ended
 import redis_bits
 import redis_commands
 import redis_types
-from certs import Authority, client_context
-from kvcluster import HOST, Cluster, kv, wait_until
+from certs import client_context
+from kvcluster import HOST, WITH_REDIS, Cluster, kv, wait_until
 from redis_server import redis_server, version_of
-from resp import Resp, decode, encode
+from resp import Resp, decode, encode, say
 from tls_clients import Redis
 from users import memory_of
 
@@ -77,13 +77,8 @@ def add_root(node):
 
 
 @pytest.fixture(scope="module")
-def ca(tmp_path_factory):
-    return Authority(tmp_path_factory.mktemp("ca"))
-
-
-@pytest.fixture(scope="module")
 def node(tmp_path_factory, ca):
-    options = [f"--redis-listen={HOST}:0", "--net-threads=2", "--tls=allow", f"--tls-ca={ca.cert}",
+    options = [WITH_REDIS, "--net-threads=2", "--tls=allow", f"--tls-ca={ca.cert}",
                *ca.node().options()]
     with Cluster(tmp_path_factory.mktemp("kvd"), nodes=1, options=options) as cluster:
         node = cluster.leader()
@@ -103,10 +98,6 @@ def reference(tmp_path_factory):
 
 def address(node):
     return HOST, node.ports["redis"]
-
-
-def say(client, line):
-    return client.call(*line.split())
 
 
 def log_in(where, name, password=None):

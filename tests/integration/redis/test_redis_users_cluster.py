@@ -5,7 +5,7 @@ import threading
 import pytest
 import redis
 
-from kvcluster import HOST, Cluster, kv, wait_until
+from kvcluster import HOST, WITH_REDIS, Cluster, kv, wait_until
 from resp import Resp, encode
 
 OK = b"+OK\r\n"
@@ -20,7 +20,7 @@ def administer(node, **request):
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    options = [f"--redis-listen={HOST}:0"]
+    options = [WITH_REDIS]
     with Cluster(tmp_path_factory.mktemp("kvd"), options=options) as cluster:
         leader = cluster.leader()
         administer(leader, user_set=kv.UserSet(name="root", password=b"pw", add_roles=["root"]))

@@ -11,20 +11,8 @@ import subprocess
 
 import pytest
 from certs import Authority, client_context
-from kvcluster import (
-    CANCEL,
-    HELLO,
-    HOST,
-    PATIENCE_S,
-    REPLY,
-    REQUEST,
-    STREAM_ITEM,
-    Cluster,
-    Node,
-    basic,
-    kv,
-    wait_until,
-)
+from kvcluster import (CANCEL, HELLO, HOST, PATIENCE_S, REPLY, REQUEST, STREAM_ITEM, WITH_REDIS,
+                       Cluster, Node, basic, kv, wait_until)
 from resp import Resp
 from tls_clients import Frames
 from usagecase import PASSWORD, done, grants, log_in, sample, set_quota, set_user, switch_on
@@ -56,7 +44,7 @@ class AuditedNode(Node):
         return self.cluster.directory / f"audit{self.number}"
 
     def command(self, *options):
-        return super().command(f"--audit-log={self.audit}", f"--redis-listen={HOST}:0", *options)
+        return super().command(f"--audit-log={self.audit}", WITH_REDIS, *options)
 
     def lines(self, **wanted):
         return lines_of(self.audit.read_text(), **wanted)

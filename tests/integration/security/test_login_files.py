@@ -8,11 +8,11 @@ import struct
 import subprocess
 
 import ended
+from backups import Restored, restore, run
 import pytest
 from certs import Authority, client_context
 from kvcluster import HELLO, HELLO_REPLY, KVCTL, KVD, REPLY, REQUEST, Cluster, basic, kv
 from ports import free_ports
-from test_backup import Restored, restore, run
 from tls_clients import Frames, Refused, serving
 from users import ROOT_PASSWORD, add_user, cluster_with_users, memory_of, ok, who
 

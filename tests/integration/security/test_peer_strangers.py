@@ -1,48 +1,19 @@
 """The peer port and those who do not belong there, or behave badly: the others go on, and the log names the refusal."""
 
-import importlib
 import select
 import socket
 import struct
 import subprocess
-import sys
-import tempfile
 import threading
 
 import pytest
 
-from kvcluster import HOST, PATIENCE_S, ROOT, Cluster, kv, wait_until
+from checksums import crc32c
+from kvcluster import HOST, PATIENCE_S, Cluster, generated, kv, wait_until
 
-
-def _generated():
-    directory = tempfile.mkdtemp(prefix="kvd-peer-proto-")
-    subprocess.run(["protoc", f"--python_out={directory}", f"--proto_path={ROOT / 'proto'}", "peer.proto"], check=True)
-    sys.path.insert(0, directory)
-    return importlib.import_module("peer_pb2")
-
-
-peer = _generated()
+peer = generated("peer")
 ORDERED, URGENT, HELLO, HELLO_REPLY, PING, PONG = range(1, 7)
 LAST = 1
-
-
-def _crc_table():
-    table = []
-    for byte in range(256):
-        for _ in range(8):
-            byte = byte >> 1 ^ (0x82F63B78 if byte & 1 else 0)
-        table.append(byte)
-    return table
-
-
-CRC_TABLE = _crc_table()
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc = crc >> 8 ^ CRC_TABLE[(crc ^ byte) & 0xFF]
-    return crc ^ 0xFFFFFFFF
 
 
 def frame(kind, body=b"", size=None):

@@ -13,15 +13,13 @@ import ssl
 import struct
 import subprocess
 
-import namespaces
 import pytest
 from certs import CLIENT, SERVER, Authority, client_context
+from checksums import crc32c
+from joiners import become
 from kvcluster import HOST, KVCTL, PATIENCE_S, ROOT, wait_until
 from peer_tls import TlsCluster, tls_options
 from released import Messages
-from test_members import become, node
-
-__all__ = ["node"]
 
 HELLO, HELLO_REPLY, LAST = 3, 4, 1
 OTHER_HOST = "127.0.0.9"
@@ -39,15 +37,6 @@ def peer(tmp_path_factory):
     """The messages of peer.proto."""
     copy = shutil.copy(ROOT / "proto/peer.proto", tmp_path_factory.mktemp("proto"))
     return Messages(pathlib.Path(copy))
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
-    return crc ^ 0xFFFFFFFF
 
 
 def say_hello(peer, cluster, context, source=None, **fields):
@@ -226,7 +215,7 @@ def wait_for_snapshot(joiner):
     assert "snapshot_installed" in joiner.log.read_text()
 
 
-def test_nodes_join_by_snapshot_move_and_are_replaced(tmp_path, node):
+def test_nodes_join_by_snapshot_move_and_are_replaced(tmp_path, joiner):
     with TlsCluster(tmp_path, nodes=1, options=["--snapshot-log-size=1MiB"]) as cluster:
         ca, first = cluster.ca, cluster.nodes[1]
         first.client_port = first.ports["client"]
@@ -236,7 +225,7 @@ def test_nodes_join_by_snapshot_move_and_are_replaced(tmp_path, node):
         for _ in range(2):
             cluster.put(b"mark", os.urandom(8))
             assert kvctl(first.client_port, "snapshot", "take").returncode == 0
-        second, third = node(), node()
+        second, third = joiner(), joiner()
         leaf = ca.node(file="newcomer")
         other_ca = Authority(tmp_path / "other", "other")
         for options, text in [
@@ -258,24 +247,6 @@ def test_nodes_join_by_snapshot_move_and_are_replaced(tmp_path, node):
         second.kill()
         third.join(first, "--replaces=2", *tls_options(ca, leaf, "allow"))
         wait_for_snapshot(third)
-
-
-@pytest.fixture
-def namespace():
-    """A network of its own, in which 192.0.2.1 is a local address that is not private."""
-    reason = namespaces.reason_to_skip()
-    if reason:
-        pytest.skip(reason)
-    name = f"kvd{os.getpid()}-open-to"
-    namespaces.run("ip", "netns", "add", name)
-    try:
-        namespaces.run("ip", "-n", name, "link", "set", "lo", "up")
-        for address in ("192.0.2.1/32", "10.99.0.1/32"):
-            namespaces.run("ip", "-n", name, "addr", "add", address, "dev", "lo")
-        with namespaces.inside(name):
-            yield
-    finally:
-        namespaces.run("ip", "netns", "del", name)
 
 
 def test_only_tls_is_served_outside_of_open_to(tmp_path, peer, namespace):

@@ -10,11 +10,12 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from kvcluster import CANCEL, HOST, REPLY, STREAM_ITEM, Cluster, basic, kv, select_pause, wait_until
+from kvcluster import (CANCEL, HOST, REPLY, STREAM_ITEM, WITH_REDIS, Cluster, basic, kv,
+                       select_pause, wait_until)
 from resp import Resp, encode
 from usagecase import PASSWORD, done, grants, log_in, sample, set_quota, set_user, switch_on
 
-OPTIONS = ("--net-threads=2", f"--redis-listen={HOST}:0")
+OPTIONS = ("--net-threads=2", WITH_REDIS)
 
 
 @pytest.fixture(scope="module", name="node")

@@ -6,11 +6,7 @@ import pytest
 from kvcluster import HOST, Client, kv, wait_until
 from peer_tls import TlsCluster, tls_options
 from ports import free_ports
-from test_members import node
-from test_peer_tls import namespace
 from users import ROOT_PASSWORD, ok
-
-__all__ = ["namespace", "node"]
 
 ROOT = kv.Login(user="root", password=ROOT_PASSWORD)
 
@@ -31,10 +27,10 @@ def connect(joiner, **options):
     return wait_until(attempt, "the new member listens")
 
 
-def test_a_new_member_serves_no_stranger_while_it_catches_up(tmp_path, node):
+def test_a_new_member_serves_no_stranger_while_it_catches_up(tmp_path, joiner):
     """Its log begins before `auth on`, so it passes through states with data and without users."""
     with TlsCluster(tmp_path, nodes=1) as cluster:
-        first, second = cluster.nodes[1], node()
+        first, second = cluster.nodes[1], joiner()
         cluster.put(b"secret", b"value")
         switch_users_on(first)
         tls = tls_options(cluster.ca, cluster.ca.node(file="newcomer"))
@@ -54,10 +50,10 @@ def test_a_new_member_serves_no_stranger_while_it_catches_up(tmp_path, node):
         assert ok(connect(second, login=ROOT).get(b"secret")).get.kv.value == b"value"
 
 
-def test_a_node_joins_only_after_it_has_marked_its_directory(tmp_path, node):
+def test_a_node_joins_only_after_it_has_marked_its_directory(tmp_path, joiner):
     """A member without the file users-on would start open, for example after a crash."""
     with TlsCluster(tmp_path, nodes=1) as cluster:
-        first, second = cluster.nodes[1], node()
+        first, second = cluster.nodes[1], joiner()
         root = switch_users_on(first)
         (second.directory / "users-on.tmp").mkdir(parents=True)
         second.join(first, *tls_options(cluster.ca, cluster.ca.node(file="newcomer")))

@@ -5,7 +5,7 @@ import socket
 import struct
 
 import pytest
-from kvcluster import HOST, PATIENCE_S, REQUEST, kv, wait_until
+from kvcluster import HOST, PATIENCE_S, REQUEST, WITH_REDIS, kv, wait_until
 from users import ROOT_PASSWORD, add_user, cluster_with_users, ok, who
 
 CONNECTIONS = 32
@@ -14,7 +14,7 @@ LIMIT = 16
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
-    options = [f"--max-connections={CONNECTIONS}", "--net-threads=1", f"--redis-listen={HOST}:0"]
+    options = [f"--max-connections={CONNECTIONS}", "--net-threads=1", WITH_REDIS]
     with cluster_with_users(tmp_path_factory.mktemp("shares"), 1, options) as cluster:
         yield cluster.nodes[1]
 

@@ -15,7 +15,7 @@ FOLDER = ROOT / "build" / "released"
 LOAD = ROOT / "tests" / "integration" / "backup" / "released_load.c"
 # Each costs a build. tests/run sets the variable for --ci, --long and --label released.
 WANTED = released.ALL if os.environ.get("KV_ALL_RELEASES") else [released.FIRST]
-# Later releases are several times as large as the first, so they are not optimized.
+# An optimized build would take longer than the tests.
 QUICKLY = ["-DCMAKE_INTERPROCEDURAL_OPTIMIZATION=OFF", "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-DNDEBUG"]
 
 
@@ -64,7 +64,7 @@ def build(release):
     source = folder / "source"
     take_source(release.commit, source)
     for command in (
-        ["cmake", "--preset", "release", *([] if release == released.FIRST else QUICKLY)],
+        ["cmake", "--preset", "release", *QUICKLY],
         ["cmake", "--build", "build/release", "--", "--quiet", "kvd", "kv_shared"],
     ):
         done = subprocess.run(command, cwd=source, capture_output=True, text=True, errors="replace")

@@ -75,9 +75,6 @@ class Node(kvcluster.Node):
         except (OSError, EOFError):
             return False
 
-    def endpoint(self):
-        return f"{kvcluster.HOST}:{self.cluster.client_ports[self.number]}"
-
 
 class Cluster(kvcluster.Cluster):
     node_class = Node

@@ -7,8 +7,7 @@ import signal
 import subprocess
 import sys
 
-from kvcluster import KVCTL, PATIENCE_S, ROOT, wait_until
-from kvd_process import BUILD
+from kvcluster import BUILD, PATIENCE_S, ROOT, run_kvctl, wait_until
 
 EXAMPLES = ROOT / "docs" / "guide" / "examples"
 # Those that stay until they are ended, and are run by several at a time.
@@ -98,9 +97,25 @@ class Programs:
         return Program([self.compile(name), *words], self.folder, self.number)
 
 
+# What the examples that end by themselves print.
+OUTPUT = {
+    "session_store": "a1 is taken\nada has 2 open: a1 b2\nb2 has ended by itself\nada has 1 open: a1\n"
+                     "a1 has ended by itself\na1 is not open\nada has 0 open:\n",
+    "rate_limiter": "call 1: allowed, 4 more\ncall 2: allowed, 3 more\ncall 3: allowed, 2 more\ncall 4: allowed, 1 more\n"
+                    "call 5: allowed, 0 more\ncall 6: refused, retry after at most a minute\n"
+                    "call 7: refused, retry after at most a minute\n",
+    "leaderboard": "first: cyd 1720.5 ada 1500 bob 1300\nbob: place 3 with 1300\naround: ada 1500 bob 1300 dan 1100\n",
+    "feature_flags": "on 20%: 214 of 1000 users have it, 0 lost it\non 50%: 489 of 1000 users have it, 0 lost it\n"
+                     "off 50%: 0 of 1000 users have it, 489 lost it\n",
+    "cache": "8 callers served, computed 1 time\n",
+    "job_queue": "1 given back\n9 jobs done\ngot a message\n",
+    "order_stream": "ada takes book\nbob packs book\nbob packs lamp\nbob packs chair\n0 pending\n",
+    "bank_transfer": "done, ada has 3000\nrefused, ada has 3000\nbob has 7500\naccount:ada -> account:bob: 7000\n",
+}
+
+
 def ctl(endpoints, *words):
-    result = subprocess.run([KVCTL, "-e", endpoints, "-t", "60s", *map(str, words)], capture_output=True, text=True,
-                            timeout=2 * PATIENCE_S)
+    result = run_kvctl(endpoints, "-t", "60s", *words)
     assert result.returncode == 0, (words, result)
     return result.stdout
 

@@ -5,9 +5,9 @@ import subprocess
 import tempfile
 
 import ended
-from kvcluster import PATIENCE_S, ROOT, wait_until
+from kvcluster import BUILD, PATIENCE_S, wait_until
 
-PLAY = os.environ.get("KV_COORDINATION_PLAY_BIN", str(ROOT / "build/dev/tests/kv_coordination_play"))
+PLAY = os.environ.get("KV_COORDINATION_PLAY_BIN", str(BUILD / "tests/kv_coordination_play"))
 
 
 class Player:

@@ -6,7 +6,7 @@ import pathlib
 import signal
 import subprocess
 
-SANITIZE = bool(os.environ.get("KVD_SANITIZE"))
+SANITIZE = os.environ.get("KVD_SANITIZE", "")  # "address" or "thread"
 CRASHES = {-signal.SIGABRT, -signal.SIGBUS, -signal.SIGFPE, -signal.SIGILL, -signal.SIGSEGV}
 REPORTS = ("Sanitizer", "runtime error:")
 # A node hands over first; one that cannot (its disk hangs, say) is killed after that time.

@@ -1,14 +1,40 @@
 """Faults of real processes that come by chance: nodes are killed, stopped and hung, and the leader is moved."""
 
+import os
 import signal
 import threading
+import time
 
-from kvcluster import kv, select_pause
+from chance import seeded
+from kvcluster import LONG, kv, select_pause
+
+NODE_FAULTS = ["kill", "kill", "kill-leader", "terminate", "hang", "kill-all", "kill-two", "move",
+               "mix", "mix"]
+# The short form of the tests of streams, leases and locks. test_fault.py has all kinds.
+FEW_FAULTS = ["kill-leader", "hang", "kill-all", "move"]
 
 
-def one_fault(cluster, rng):
-    """Something bad to one node or to all, and its end."""
-    what = rng.choice(["kill", "kill", "kill-leader", "terminate", "hang", "kill-all", "kill-two", "move", "mix", "mix"])
+def fault_chance():
+    return seeded("KV_FAULT_SEED")
+
+
+def seconds(short, long):
+    """Returns how long a test goes on: KV_FAULT_SECONDS, or as tests/run or --long want it."""
+    return float(os.environ.get("KV_FAULT_SECONDS", long if LONG else short))
+
+
+def draw(rng, kinds, long_s, short=None):
+    """Yields kinds of faults. tests/run gets each of `short` once, by default each kind. With
+    --long or KV_FAULT_SECONDS, further ones follow until that time is over."""
+    end = time.monotonic() + seconds(0, long_s)
+    once = list(short or dict.fromkeys(kinds))
+    yield from rng.sample(once, len(once))
+    while time.monotonic() < end:
+        yield rng.choice(kinds)
+
+
+def cause(cluster, rng, what):
+    """Causes one of NODE_FAULTS, and ends it."""
     nodes = list(cluster.nodes.values())
     if what == "mix":
         mix(nodes, rng)

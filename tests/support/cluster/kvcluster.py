@@ -5,6 +5,8 @@ import contextlib
 import importlib
 import os
 import pathlib
+import select
+import signal
 import socket
 import struct
 import subprocess
@@ -14,55 +16,77 @@ import time
 import urllib.request
 
 import ended
-from kvd_process import SMALL_SEGMENTS
 from ports import free_ports
+from resp import Resp
 
 ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
-KVD = os.environ.get("KVD_BIN", str(ROOT / "build/dev/server/kvd"))
-KVCTL = os.environ.get("KVCTL_BIN", str(ROOT / "build/dev/client/kvctl"))
+BUILD = pathlib.Path(os.environ.get("KVD_BUILD_DIR", ROOT / "build" / "dev"))
+KVD = os.environ.get("KVD_BIN", str(BUILD / "server" / "kvd"))
+KVCTL = os.environ.get("KVCTL_BIN", str(BUILD / "client" / "kvctl"))
+KVBENCH = os.environ.get("KVBENCH_BIN", str(BUILD / "client" / "kvbench"))
+LONG = bool(os.environ.get("KV_LONG"))  # tests/run --long
 HOST = "127.0.0.1"
+MIB = 1 << 20
+WITH_REDIS = f"--redis-listen={HOST}:0"
+# A new node fills two segments with zeros, which is most of the cost of its start. This is the
+# smallest size. The nodes of deploy/up, of the image and of test_service.py have the default.
+SMALL_SEGMENTS = "--wal-segment-size=20MiB"
+# For a test that needs one leader throughout: a busy host then causes no election.
+STEADY_LEADER = "--election-timeout=2s"
 # Sanitizers and a busy machine make everything slower; nothing here measures time.
 PATIENCE_S = 60 if ended.SANITIZE else 30
 # What a node may have beyond its bounds: freed memory that AddressSanitizer keeps back, to find its use (256 MiB).
 KEPT_BYTES = (256 << 20) if ended.SANITIZE else 0
 
 
-def _generated():
-    """What protoc makes of kv.proto. Once it is loaded nobody needs the file."""
+def generated(name):
+    """Returns the module that protoc makes of proto/NAME.proto."""
     with tempfile.TemporaryDirectory(prefix="kvd-proto-") as directory:
-        subprocess.run(["protoc", f"--python_out={directory}", f"--proto_path={ROOT / 'proto'}", "kv.proto"], check=True)
+        subprocess.run(["protoc", f"--python_out={directory}", f"--proto_path={ROOT / 'proto'}",
+                        f"{name}.proto"], check=True)
         sys.path.insert(0, directory)
         try:
-            return importlib.import_module("kv_pb2")
+            return importlib.import_module(f"{name}_pb2")
         finally:
             sys.path.remove(directory)
 
 
-kv = _generated()
+kv = generated("kv")
 REQUEST, REPLY, STREAM_ITEM, HELLO, HELLO_REPLY, GOODBYE, CANCEL, CREDIT = range(1, 9)
 MESSAGES = {REPLY: kv.Reply, STREAM_ITEM: kv.StreamItem, HELLO_REPLY: kv.HelloReply, GOODBYE: kv.Goodbye}
 
 
 def wait_until(condition, what, patience_s=PATIENCE_S):
-    """Asks again and again; the pause only keeps the machine free for those that are waited for."""
-    deadline = time.monotonic() + patience_s
-    while time.monotonic() < deadline:
-        result = condition()
-        if result:
-            return result
+    """Returns the first true result. The pauses grow, so that a long wait costs little CPU time."""
+    began = time.monotonic()
+    while not (result := condition()):
+        waited_s = time.monotonic() - began
+        if waited_s > patience_s:
+            raise AssertionError(f"not within {patience_s} s: {what}")
+        select_pause(min(0.002 + waited_s / 10, 0.05))
+    return result
+
+
+def wait_for_count(count, wanted, what):
+    """Waits until a count that rises has reached a value. Only a count that stands still fails."""
+    while (reached := count()) < wanted:
+        wait_until(lambda: count() > reached, what)
         select_pause(0.01)
-    raise AssertionError(f"not within {patience_s} s: {what}")
 
 
 def select_pause(seconds):
-    import select
-
     select.select([], [], [], seconds)
 
 
 def basic(name, password):
     """The value of Authorization for a name and a password in bytes."""
     return "Basic " + base64.b64encode(name.encode() + b":" + password).decode()
+
+
+def run_kvctl(endpoints, *words, stdin="", **options):
+    """Returns the CompletedProcess."""
+    return subprocess.run([KVCTL, "-e", endpoints, *map(str, words)], input=stdin, text=True,
+                          capture_output=True, timeout=2 * PATIENCE_S, **options)
 
 
 class Client:
@@ -157,6 +181,10 @@ class Node:
     def is_running(self):
         return self.process is not None and self.process.poll() is None
 
+    def is_stopped(self):
+        """Tells whether SIGSTOP holds it."""
+        return ") T " in pathlib.Path(f"/proc/{self.process.pid}/stat").read_text()
+
     def signal(self, number):
         self.process.send_signal(number)
 
@@ -180,6 +208,29 @@ class Node:
 
     def client(self, **options):
         return self.connect(Client, **options)
+
+    def call(self, **fields):
+        """Returns the reply to one request on a connection of its own."""
+        with contextlib.closing(self.client()) as client:
+            return client.call(**fields)
+
+    def put(self, key, value=b"x", **fields):
+        with contextlib.closing(self.client()) as client:
+            return client.put(key, value, **fields)
+
+    def get(self, key, **fields):
+        with contextlib.closing(self.client()) as client:
+            return client.get(key, **fields)
+
+    def redis(self):
+        """Returns a connection to the Redis port."""
+        return Resp((HOST, self.ports["redis"]), 2 * PATIENCE_S)
+
+    def endpoint(self):
+        return f"{HOST}:{self.cluster.client_ports[self.number]}"
+
+    def kvctl(self, *words):
+        return run_kvctl(self.endpoint(), *words)
 
     def admin_key(self):
         """The lines of admin.key: {"address": ..., "secret": ..., with TLS "fingerprint": ...}."""
@@ -244,6 +295,15 @@ class Cluster:
         for node in started:
             ended.judge(node.process, node.said)
 
+    def heal(self):
+        """Continues the nodes that are stopped, starts those that have ended, and waits for all."""
+        for node in self.nodes.values():
+            if node.is_running():
+                node.signal(signal.SIGCONT)
+            else:
+                node.start()
+        self.wait_serving()
+
     def wait_serving(self):
         for node in self.nodes.values():
             if node.is_running():
@@ -254,7 +314,7 @@ class Cluster:
 
         def find():
             for node in self.nodes.values():
-                if not node.is_running():
+                if not node.is_running() or node.is_stopped():
                     continue
                 try:
                     status = node.ask_status(timeout_s=2)
@@ -272,3 +332,6 @@ class Cluster:
 
     def endpoints(self):
         return ",".join(f"{HOST}:{port}" for port in self.client_ports.values())
+
+    def kvctl(self, *words):
+        return run_kvctl(self.endpoints(), *words)

@@ -1,18 +1,11 @@
-"""One kvd of its own for a test: ephemeral ports, ended with the block."""
+"""One kvd without a list of members, on ephemeral ports, ended with the block."""
 
-import os
 import pathlib
 import re
 import subprocess
-import time
 
 import ended
-
-BUILD = pathlib.Path(os.environ.get("KVD_BUILD_DIR", pathlib.Path(__file__).parents[3] / "build" / "dev"))
-KVD = os.environ.get("KVD_BIN", str(BUILD / "server" / "kvd"))
-# A new node fills two segments with zeros, which is most of the cost of its start. This is the
-# smallest size. The nodes of deploy/up, of the image and of test_service.py have the default.
-SMALL_SEGMENTS = "--wal-segment-size=20MiB"
+from kvcluster import HOST, KVD, SMALL_SEGMENTS, run_kvctl, wait_until
 
 
 class Kvd:
@@ -21,31 +14,27 @@ class Kvd:
         self.options = options
 
     def __enter__(self):
-        ports = self.folder / "ports"
-        with open(self.folder / "log", "w") as log:
+        file, log = self.folder / "ports", self.folder / "log"
+        listen = [f"--{name}-listen={HOST}:0" for name in ("client", "peer", "http")]
+        with open(log, "w") as output:
             self.process = subprocess.Popen(
-                [KVD, "--data-dir", self.folder / "data", "--client-listen", "127.0.0.1:0", "--peer-listen",
-                 "127.0.0.1:0", "--http-listen", "127.0.0.1:0", "--ports-file", ports, SMALL_SEGMENTS, *self.options],
-                stdout=log, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
+                [KVD, "--data-dir", self.folder / "data", *listen, "--ports-file", file,
+                 SMALL_SEGMENTS, *self.options],
+                stdout=output, stderr=output, stdin=subprocess.DEVNULL)
         try:
-            self.wait_for(lambda: ports.exists() and "client" in ports.read_text())
-            text = ports.read_text()
-            self.client_port = int(re.search(r"client\W+(\d+)", text).group(1))
-            self.http_port = int(re.search(r"http\W+(\d+)", text).group(1))
-            redis = re.search(r"redis=(\d+)", text)
-            self.redis_port = int(redis.group(1)) if redis else 0
+            wait_until(lambda: file.exists() or self.process.poll() is not None, "kvd listens")
+            assert self.process.poll() is None, f"kvd did not start:\n{log.read_text()}"
         except BaseException:
-            self.process.kill()
-            self.process.wait()
+            ended.end_all([self.process])
             raise
+        ports = {name: int(port) for name, port in re.findall(r"(\w+)=(\d+)", file.read_text())}
+        self.client_port, self.http_port = ports["client"], ports["http"]
+        self.redis_port = ports.get("redis", 0)
+        self.endpoint = f"{HOST}:{self.client_port}"
         return self
 
-    def wait_for(self, condition, timeout_s=20):
-        deadline = time.monotonic() + timeout_s
-        while not condition():
-            if self.process.poll() is not None or time.monotonic() > deadline:
-                raise AssertionError("kvd did not start:\n" + (self.folder / "log").read_text())
-            time.sleep(0.01)
+    def wait_serving(self):
+        wait_until(lambda: run_kvctl(self.endpoint, "count", "--all").returncode == 0, "kvd serves")
 
     def __exit__(self, *_):
         ended.end_all([self.process])

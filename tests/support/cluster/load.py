@@ -1,32 +1,23 @@
 """A load on a cluster that breaks: what clients ask and are told is recorded, and judged in the end. Used by tests/fault."""
 
 import itertools
-import os
 import random
 import threading
 import time
 
 import recorder
+from chance import seed_of
 from history import Read, Register, Write, violations
-from kvcluster import kv, select_pause, wait_until
+from kvcluster import LONG, kv, select_pause, wait_for_count, wait_until
 from recorder import RecordingClient
 
-SEED = int(os.environ.get("KV_FAULT_SEED", random.randrange(1 << 30)))
+SEED = seed_of("KV_FAULT_SEED")
 KEYS = 4
 DEADLINE_MS = 2000
+# The longest pause of a worker. The short form leaves the cores to other tests.
+PAUSE_S = 0 if LONG else 0.01
 INF = float("inf")
 DECIDED = (kv.OK, kv.NOT_FOUND, kv.EXISTS, kv.CONDITION_FAILED)
-
-
-def seconds(short, long):
-    """How long faults go on: KV_FAULT_SECONDS, or as tests/run or tests/run --long want it."""
-    return float(os.environ.get("KV_FAULT_SECONDS", long if os.environ.get("KV_LONG") else short))
-
-
-def seeded():
-    """Chance for a test; the seed is printed, and taken from KV_FAULT_SEED."""
-    print(f"KV_FAULT_SEED={SEED}")
-    return random.Random(SEED)
 
 
 class Worker(threading.Thread):
@@ -95,6 +86,7 @@ class Worker(threading.Thread):
                 if reply.code not in DECIDED or self.random.random() < 0.002:
                     self.client.close()
                     self.client = None
+                select_pause(self.random.uniform(0, PAUSE_S))
         except Exception as error:  # noqa: BLE001 - told by the main thread
             self.failure = error
 
@@ -154,6 +146,9 @@ class Load:
     def acknowledged(self):
         return sum(w.acknowledged for register in self.registers for w in register.writes)
 
+    def reads(self):
+        return sum(len(register.reads) for register in self.registers)
+
     def goes_on(self, writes=5):
         """Waits until each writer has begun so many more writes."""
         before = [worker.number for worker in self.workers[:KEYS]]
@@ -163,6 +158,8 @@ class Load:
         """All nodes serve again: nothing acknowledged is missing, no read went back, and the history is linearizable."""
         self.cluster.wait_serving()
         self.goes_on()
+        wait_for_count(self.acknowledged, 101, "writes are acknowledged")
+        wait_for_count(self.reads, 101, "reads are answered")
         for worker in self.workers:
             worker.stop = True
         for worker in self.workers:
@@ -177,9 +174,7 @@ class Load:
                 assert reply.code == kv.OK
                 register.reads.append(Read(int(reply.get.kv.value), began, time.monotonic(), f"last {node.number}"))
             client.close()
-        reads = sum(len(register.reads) for register in self.registers)
-        print(f"{self.acknowledged()} writes acknowledged, {reads} reads")
-        assert self.acknowledged() > 100 and reads > 100
+        print(f"{self.acknowledged()} writes acknowledged, {self.reads()} reads")
         found = [text for register in self.registers for text in violations(register)]
         assert not found, found[:5]
         check_recorded(self.operations, path)

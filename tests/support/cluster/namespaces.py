@@ -8,6 +8,8 @@ import itertools
 import os
 import subprocess
 
+import pytest
+
 from kvcluster import Cluster, Node
 
 CLONE_NEWNET = 0x40000000
@@ -135,3 +137,21 @@ class NamespaceCluster(Cluster):
         finally:
             for name in [self.bridge, *(node.namespace for node in self.nodes.values())]:
                 subprocess.run(["ip", "netns", "del", name], capture_output=True)
+
+
+@contextlib.contextmanager
+def own_network():
+    """A network of its own, in which 192.0.2.1 is a local address that is not private."""
+    reason = reason_to_skip()
+    if reason:
+        pytest.skip(reason)
+    name = f"kvd{os.getpid()}-open-to"
+    run("ip", "netns", "add", name)
+    try:
+        run("ip", "-n", name, "link", "set", "lo", "up")
+        for address in ("192.0.2.1/32", "10.99.0.1/32"):
+            run("ip", "-n", name, "addr", "add", address, "dev", "lo")
+        with inside(name):
+            yield
+    finally:
+        run("ip", "netns", "del", name)

@@ -3,13 +3,11 @@ file looks)."""
 
 import json
 import os
-import pathlib
 import subprocess
 import time
 
-from kvcluster import ROOT, Client, kv
+from kvcluster import BUILD, Client, kv
 
-BUILD = pathlib.Path(os.environ.get("KVD_BUILD_DIR", ROOT / "build" / "dev"))
 CHECK_HISTORY = os.environ.get("KV_CHECK_HISTORY_BIN", str(BUILD / "tests" / "sim" / "kv_check_history"))
 GOOD, BAD, UNREADABLE, GAVE_UP = range(4)
 

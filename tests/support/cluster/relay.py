@@ -6,7 +6,8 @@ import socket
 import threading
 import time
 
-HOST = "127.0.0.1"
+from kvcluster import HOST
+
 PIECE_BYTES = 256 * 1024
 # In one direction of a connection. Beyond them the sender waits.
 PIECES_MAX = 4096

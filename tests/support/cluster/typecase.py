@@ -4,7 +4,7 @@ import json
 import os
 import subprocess
 
-from kvcluster import KVCTL, Cluster, kv
+from kvcluster import KVCTL, kv
 
 
 class Types:
@@ -47,6 +47,3 @@ class Types:
 
     def close(self):
         self.client.close()
-
-
-__all__ = ["Cluster", "Types", "kv"]

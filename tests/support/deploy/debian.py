@@ -9,7 +9,8 @@ import subprocess
 
 import pytest
 
-ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[3]))
+from kvcluster import ROOT
+
 PROGRAMS = ("mmdebstrap", "unshare", "chroot", "ip", "tar", "git")
 
 # Mounts and processes of its own, which are gone when the script ends.

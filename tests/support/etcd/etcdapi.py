@@ -1,37 +1,19 @@
 """A client of etcd's v3 API over gRPC, made from proto/etcd.proto, and an etcd to compare with."""
 
 import contextlib
-import importlib
 import os
 import queue
 import shutil
 import subprocess
-import sys
-import tempfile
 
 import grpc
 
-from kvcluster import HOST, PATIENCE_S, ROOT, wait_until
+from kvcluster import HOST, PATIENCE_S, generated, wait_until
 from ports import free_ports
 
 # Another etcd to compare with, such as a newer release.
 ETCD = os.environ.get("KV_ETCD_BIN", "etcd")
-
-
-def _generated():
-    with tempfile.TemporaryDirectory(prefix="kvd-proto-") as directory:
-        subprocess.run(
-            ["protoc", f"--python_out={directory}", f"--proto_path={ROOT / 'proto'}", "etcd.proto"],
-            check=True,
-        )
-        sys.path.insert(0, directory)
-        try:
-            return importlib.import_module("etcd_pb2")
-        finally:
-            sys.path.remove(directory)
-
-
-pb = _generated()
+pb = generated("etcd")
 
 SERVICES = {
     "etcdserverpb.KV": "Range RangeStream Put DeleteRange Txn Compact",

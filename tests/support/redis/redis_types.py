@@ -3,6 +3,8 @@
 import random
 from collections.abc import Callable, Sequence
 
+from resp import parts
+
 Words = list[bytes | str | int]
 
 # Keys of each type that no command changes, since it is of another one.
@@ -247,3 +249,14 @@ UNORDERED = {
     "HGETALL": 2, "HKEYS": 1, "HVALS": 1, "HSCAN": 2, "SMEMBERS": 1, "SSCAN": 1, "SPOP": 1,
     "SRANDMEMBER": 1, "SINTER": 1, "SUNION": 1, "SDIFF": 1, "ZSCAN": 2, "HRANDFIELD": 1,
 }
+
+
+def comparable(words: Words, answer: bytes) -> object:
+    """The answer; what has no order is sorted."""
+    size = UNORDERED.get(str(words[0]), 0)
+    head, elements = parts(answer)
+    if size == 0 or not elements:
+        return answer
+    if str(words[0]).endswith("SCAN"):
+        return head, elements[0], comparable(["HGETALL" if size == 2 else "HKEYS"], elements[1])
+    return head, sorted(tuple(elements[i:i + size]) for i in range(0, len(elements), size))

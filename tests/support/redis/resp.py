@@ -44,6 +44,16 @@ class Resp:
         return line + b"".join(self.read() for _ in range(int(rest) * elements))
 
 
+def ask(client: Resp, pipeline: list) -> list[bytes]:
+    """Sends all commands before it reads their answers."""
+    client.send(b"".join(encode(*words) for words in pipeline))
+    return [client.read() for _ in pipeline]
+
+
+def say(client: Resp, line: str) -> bytes:
+    return client.call(*line.split())
+
+
 def parts(answer: bytes) -> tuple[bytes, list[bytes]]:
     """The first line of an answer, and the answers of which it consists."""
     line, rest = answer.split(b"\r\n", 1)
