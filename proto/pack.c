@@ -4,6 +4,7 @@
 
 #include "common/fiber.h"
 #include "proto/kv.pb-c.h"
+#include "proto/wire.h"
 
 #include <stdbool.h>
 #include <string.h>
@@ -36,28 +37,20 @@ enum {
     WIDE = NUMBERS_64 | (sizeof(void *) == 8 ? DELIMITED : 0),
 };
 
-INLINED size_t number_size(uint64_t value)
-{
-    return value < 0x80 ? 1 : (size_t)(70 - __builtin_clzll(value)) / 7;
-}
-
 INLINED void put_number(struct writer *writer, uint64_t value)
 {
     if (writer->mode == COUNT) {
-        writer->size += number_size(value);
-        return;
+        writer->size += kv_varint_size(value);
+    } else {
+        writer->size = (size_t)(kv_varint_put(writer->to + writer->size, value) - writer->to);
     }
-    for (; value >= 0x80; value >>= 7) {
-        writer->to[writer->size++] = (uint8_t)(value | 0x80);
-    }
-    writer->to[writer->size++] = (uint8_t)value;
 }
 
 INLINED void put_bytes(struct writer *writer, uint32_t id, const ProtobufCBinaryData *bytes)
 {
     const size_t size = bytes->len;
 
-    put_number(writer, id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
+    put_number(writer, KV_WIRE_TAG(id, KV_WIRE_BYTES));
     put_number(writer, size);
     if (writer->mode != COUNT && size > 0) {
         memcpy(writer->to + writer->size, bytes->data, size);
@@ -76,12 +69,12 @@ INLINED size_t put_filling(const struct writer *writer, const ProtobufCMessage *
     uint8_t *at = writer->to + writer->size;
     size_t place = 1, size;
 
-    while (number_size(left - place) > place) {
+    while (kv_varint_size(left - place) > place) {
         place++;
     }
     size = kv_proto_pack_large(message, left - place, at + place);
-    if (number_size(size) != place) {
-        memmove(at + number_size(size), at + place, size);
+    if (kv_varint_size(size) != place) {
+        memmove(at + kv_varint_size(size), at + place, size);
     }
     return size;
 }
@@ -92,7 +85,7 @@ put_message(struct writer *writer, uint32_t id, const ProtobufCMessage *message,
 {
     size_t size;
 
-    put_number(writer, id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
+    put_number(writer, KV_WIRE_TAG(id, KV_WIRE_BYTES));
     if (!message) {
         put_number(writer, 0);
         return;
@@ -103,7 +96,7 @@ put_message(struct writer *writer, uint32_t id, const ProtobufCMessage *message,
 
         size = (writer->has_steps ? kv_proto_pack_in_steps : kv_proto_pack)(message, at + 1);
         if (size >= 0x80) {
-            memmove(at + number_size(size), at + 1, size);
+            memmove(at + kv_varint_size(size), at + 1, size);
         }
     } else if (writer->mode == MEASURE_AND_WRITE && is_last) {
         size = put_filling(writer, message);
@@ -131,7 +124,7 @@ INLINED bool put_scalar(struct writer *writer, uint32_t id, ProtobufCType type, 
     } else if (type == PROTOBUF_C_TYPE_BOOL) {
         number = *(const protobuf_c_boolean *)value != 0;
     } else if (type == PROTOBUF_C_TYPE_DOUBLE && *(const double *)value != 0) {
-        put_number(writer, id << 3 | PROTOBUF_C_WIRE_TYPE_64BIT);
+        put_number(writer, KV_WIRE_TAG(id, KV_WIRE_FIXED64));
         if (writer->mode != COUNT) {
             kv_put_u64(writer->to + writer->size, *(const uint64_t *)value);
         }
@@ -140,7 +133,7 @@ INLINED bool put_scalar(struct writer *writer, uint32_t id, ProtobufCType type, 
     } else {
         return false;
     }
-    put_number(writer, id << 3 | PROTOBUF_C_WIRE_TYPE_VARINT);
+    put_number(writer, KV_WIRE_TAG(id, KV_WIRE_VARINT));
     put_number(writer, number);
     return true;
 }

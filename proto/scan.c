@@ -4,10 +4,10 @@
 #include "proto/frame.h"
 #include "proto/gates.h"
 #include "proto/unpack.h"
+#include "proto/wire.h"
 
 #include <protobuf-c/protobuf-c.h>
 
-enum { WIRE_VARINT = 0, WIRE_64 = 1, WIRE_BYTES = 2, WIRE_32 = 5 };
 /* Memory besides the content, as protobuf-c and an arena (which rounds to 16 and takes nothing
  * back) need it at most. */
 enum {
@@ -47,39 +47,23 @@ enter(struct scan *scan, const ProtobufCMessageDescriptor *descriptor, const uin
     }
 }
 
-static bool read_varint(struct scan *scan, const uint8_t *end, uint64_t *ret_value)
-{
-    uint64_t value = 0;
-
-    for (unsigned shift = 0; shift < 70 && scan->p < end; shift += 7) {
-        uint8_t byte = *scan->p++;
-
-        value |= shift < 64 ? (uint64_t)(byte & 0x7f) << shift : 0;
-        if (!(byte & 0x80)) {
-            *ret_value = value;
-            return true;
-        }
-    }
-    return false;
-}
-
 static unsigned expected_wire(const ProtobufCFieldDescriptor *field)
 {
     switch (field->type) {
     case PROTOBUF_C_TYPE_SFIXED32:
     case PROTOBUF_C_TYPE_FIXED32:
     case PROTOBUF_C_TYPE_FLOAT:
-        return WIRE_32;
+        return KV_WIRE_FIXED32;
     case PROTOBUF_C_TYPE_SFIXED64:
     case PROTOBUF_C_TYPE_FIXED64:
     case PROTOBUF_C_TYPE_DOUBLE:
-        return WIRE_64;
+        return KV_WIRE_FIXED64;
     case PROTOBUF_C_TYPE_STRING:
     case PROTOBUF_C_TYPE_BYTES:
     case PROTOBUF_C_TYPE_MESSAGE:
-        return WIRE_BYTES;
+        return KV_WIRE_BYTES;
     default:
-        return WIRE_VARINT;
+        return KV_WIRE_VARINT;
     }
 }
 
@@ -88,7 +72,7 @@ static bool take_bytes(struct scan *scan, const ProtobufCFieldDescriptor *field,
 {
     uint64_t length;
 
-    if (!read_varint(scan, end, &length) || length > (uint64_t)(end - scan->p)) {
+    if (!kv_varint_get(&scan->p, end, &length) || length > (uint64_t)(end - scan->p)) {
         return false;
     }
     if (field && field->type == PROTOBUF_C_TYPE_MESSAGE) {
@@ -106,7 +90,7 @@ static bool take_bytes(struct scan *scan, const ProtobufCFieldDescriptor *field,
     /* A packed number of one byte becomes eight in memory. */
     scan->decoded_bytes +=
         ELEMENT_OVERHEAD_BYTES +
-        (field && expected_wire(field) != WIRE_BYTES ? 8 * (size_t)length : (size_t)length);
+        (field && expected_wire(field) != KV_WIRE_BYTES ? 8 * (size_t)length : (size_t)length);
     return true;
 }
 
@@ -136,7 +120,7 @@ static bool take_field(struct scan *scan, struct level *level)
     unsigned wire;
     size_t fixed;
 
-    if (!read_varint(scan, level->end, &tag) || tag >> 3 == 0 || tag >> 3 > 536870911) {
+    if (!kv_varint_get(&scan->p, level->end, &tag) || tag >> 3 == 0 || tag >> 3 > 536870911) {
         return false;
     }
     wire = tag & 7;
@@ -148,25 +132,25 @@ static bool take_field(struct scan *scan, struct level *level)
         /* protobuf-c keeps unknown fields. */
         scan->decoded_bytes += 2 * ELEMENT_OVERHEAD_BYTES;
     } else if (wire != expected_wire(field) &&
-               !(wire == WIRE_BYTES && field->label == PROTOBUF_C_LABEL_REPEATED)) {
+               !(wire == KV_WIRE_BYTES && field->label == PROTOBUF_C_LABEL_REPEATED)) {
         return false;
     } else if (field->label == PROTOBUF_C_LABEL_REPEATED) {
         scan->decoded_bytes += REPEATED_OVERHEAD_BYTES;
     }
     switch (wire) {
-    case WIRE_VARINT:
-        if (!read_varint(scan, level->end, &value)) {
+    case KV_WIRE_VARINT:
+        if (!kv_varint_get(&scan->p, level->end, &value)) {
             return false;
         }
         if (field && field->type == PROTOBUF_C_TYPE_ENUM) {
             note_gate(scan, kv_gate_find(field->descriptor, value));
         }
         return true;
-    case WIRE_BYTES:
+    case KV_WIRE_BYTES:
         return take_bytes(scan, field, level->end);
-    case WIRE_32:
-    case WIRE_64:
-        fixed = wire == WIRE_32 ? 4 : 8;
+    case KV_WIRE_FIXED32:
+    case KV_WIRE_FIXED64:
+        fixed = wire == KV_WIRE_FIXED32 ? 4 : 8;
         if ((size_t)(level->end - scan->p) < fixed) {
             return false;
         }

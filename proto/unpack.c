@@ -4,6 +4,7 @@
 
 #include "common/fiber.h"
 #include "common/limits.h"
+#include "proto/wire.h"
 
 #include <stdbool.h>
 
@@ -15,21 +16,9 @@ struct reader {
 
 static void *read_message(struct reader reader, const ProtobufCMessageDescriptor *type);
 
-/* Takes only the shortest form. */
 static inline bool read_number(struct reader *reader, uint64_t *ret_value)
 {
-    uint64_t value = 0;
-
-    for (unsigned shift = 0; shift < 64 && reader->at < reader->end; shift += 7) {
-        const uint8_t byte = *reader->at++;
-
-        value |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80) {
-            *ret_value = value;
-            return shift == 0 || (byte != 0 && value >> shift == byte);
-        }
-    }
-    return false;
+    return kv_varint_get_shortest(&reader->at, reader->end, ret_value);
 }
 
 static inline bool read_part(struct reader *reader, struct reader *ret_part)
@@ -72,16 +61,16 @@ read_value(struct reader *reader, const ProtobufCFieldDescriptor *field, uint64_
     struct reader part;
 
     kv_fiber_step();
-    if (tag % 8 == PROTOBUF_C_WIRE_TYPE_VARINT) {
+    if (tag % 8 == KV_WIRE_VARINT) {
         return read_integer(reader, field->type, to);
     }
-    if (tag % 8 == PROTOBUF_C_WIRE_TYPE_64BIT && field->type == PROTOBUF_C_TYPE_DOUBLE &&
+    if (tag % 8 == KV_WIRE_FIXED64 && field->type == PROTOBUF_C_TYPE_DOUBLE &&
         reader->end - reader->at >= 8) {
         *(uint64_t *)to = kv_get_u64(reader->at);
         reader->at += 8;
         return true;
     }
-    if (tag % 8 != PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED || !read_part(reader, &part)) {
+    if (tag % 8 != KV_WIRE_BYTES || !read_part(reader, &part)) {
         return false;
     }
     if (field->type == PROTOBUF_C_TYPE_BYTES) {
@@ -108,7 +97,7 @@ static bool read_repeated(struct reader *reader,
     size_t n = 1;
     char *values;
 
-    if (tag % 8 != PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED) {
+    if (tag % 8 != KV_WIRE_BYTES) {
         return false;
     }
     while (read_part(&ahead, &part) && read_number(&ahead, &next) && next == tag) {

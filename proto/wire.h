@@ -22,7 +22,7 @@ static inline size_t kv_varint_size(uint64_t value)
 
 static inline uint8_t *kv_varint_put(uint8_t *to, uint64_t value)
 {
-    for (; value >= 0x80; value >>= 7) {
+    for (; __builtin_expect(value >= 0x80, 0); value >>= 7) {
         *to++ = (uint8_t)(value | 0x80);
     }
     *to++ = (uint8_t)value;
@@ -59,6 +59,10 @@ static inline bool kv_varint_get(const uint8_t **at, const uint8_t *end, uint64_
 {
     uint64_t value = 0;
 
+    if (*at < end && **at < 0x80) {
+        *ret_value = *(*at)++;
+        return true;
+    }
     for (unsigned shift = 0; shift < 64 && *at < end; shift += 7) {
         const uint8_t byte = *(*at)++;
 

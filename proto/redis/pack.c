@@ -1,8 +1,11 @@
 /* The log's form of the requests that clients of redis send most: the same bytes as protobuf-c
- * makes, which walks through the descriptors twice. */
+ * makes, which walks through the descriptors twice. kv_proto_pack_in() needs three to four times
+ * as many instructions for these requests. */
 #include "proto/pack.h"
 #include "common/assert.h"
+#include "proto/bytes.h"
 #include "proto/redis/redis.h"
+#include "proto/wire.h"
 
 #include <string.h>
 
@@ -11,48 +14,25 @@ enum {
     NUMBER_BYTES_MAX = 12,
     /* All but key and value. */
     FIXED_BYTES_MAX = 12 * NUMBER_BYTES_MAX,
-    BYTES = 2, /* the wire type of what has a length */
 };
-
-static uint8_t *put_number(uint8_t *p, uint64_t value)
-{
-    for (; value >= 0x80; value >>= 7) {
-        *p++ = (uint8_t)(value | 0x80);
-    }
-    *p++ = (uint8_t)value;
-    return p;
-}
 
 /* A field of a number; 0 is left out. */
 static uint8_t *put_field(uint8_t *p, unsigned field, uint64_t value)
 {
-    return value ? put_number(put_number(p, field << 3), value) : p;
+    return value ? kv_wire_put(p, KV_WIRE_TAG(field, KV_WIRE_VARINT), value) : p;
 }
 
 static uint8_t *put_bytes(uint8_t *p, unsigned field, ProtobufCBinaryData bytes)
 {
-    if (bytes.len == 0) {
-        return p;
-    }
-    p = put_number(put_number(p, field << 3 | BYTES), bytes.len);
-    memcpy(p, bytes.data, bytes.len);
-    return p + bytes.len;
-}
-
-static size_t size_of_number(uint64_t value)
-{
-    size_t size = 1;
-
-    for (; value >= 0x80; value >>= 7) {
-        size++;
-    }
-    return size;
+    return bytes.len
+               ? kv_wire_put_bytes(p, KV_WIRE_TAG(field, KV_WIRE_BYTES), kv_slice_of_proto(bytes))
+               : p;
 }
 
 /* Of put_bytes() for the fields 1 to 15. */
 static size_t size_of_bytes(ProtobufCBinaryData bytes)
 {
-    return bytes.len ? 1 + size_of_number(bytes.len) + bytes.len : 0;
+    return bytes.len ? 1 + kv_varint_size(bytes.len) + bytes.len : 0;
 }
 
 static uint8_t *put_stamp(uint8_t *p, const Kv__SessionStamp *stamp)
@@ -62,9 +42,8 @@ static uint8_t *put_stamp(uint8_t *p, const Kv__SessionStamp *stamp)
 
     end = put_field(end, 2, stamp->sequence);
     end = put_field(end, 3, stamp->acknowledged_through);
-    p = put_number(put_number(p, 4 << 3 | BYTES), (uint64_t)(end - fields));
-    memcpy(p, fields, (size_t)(end - fields));
-    return p + (end - fields);
+    return kv_wire_put_bytes(
+        p, KV_WIRE_TAG(4, KV_WIRE_BYTES), (struct kv_slice){fields, (size_t)(end - fields)});
 }
 
 /* Whether it sets nothing but key and value. */
@@ -115,16 +94,16 @@ static uint8_t *pack_plain(const Kv__Request *request, struct kv_arena *arena, u
     if (request->session) {
         p = put_stamp(p, request->session);
     }
-    p = put_number(p, (uint64_t)request->command_case << 3 | BYTES);
+    p = kv_varint_put(p, KV_WIRE_TAG(request->command_case, KV_WIRE_BYTES));
     if (is_put) {
-        p = put_number(p, size_of_bytes(key) + size_of_bytes(value));
+        p = kv_varint_put(p, size_of_bytes(key) + size_of_bytes(value));
         return put_bytes(put_bytes(p, 1, key), 2, value);
     }
-    p = put_number(p,
-                   size_of_bytes(key) +
-                       (request->counter_add->delta
-                            ? 1 + size_of_number((uint64_t)request->counter_add->delta)
-                            : 0));
+    p = kv_varint_put(p,
+                      size_of_bytes(key) +
+                          (request->counter_add->delta
+                               ? 1 + kv_varint_size((uint64_t)request->counter_add->delta)
+                               : 0));
     return put_field(put_bytes(p, 1, key), 2, (uint64_t)request->counter_add->delta);
 }
 

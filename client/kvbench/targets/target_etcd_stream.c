@@ -1,6 +1,6 @@
 #include "client/kvbench/targets/target_etcd_stream.h"
 #include "client/kvbench/targets/target_etcd_wire.h"
-#include "client/kvbench/wire.h"
+#include "proto/wire.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -97,11 +97,11 @@ int etcd_stream_watch(struct etcd_stream *stream,
 
 static int refuse(struct bench_conn *conn, struct kv_slice response)
 {
-    struct wire_field compacted = {0};
-    struct wire_field reason = {0};
-    bool known = wire_find(response, RESPONSE_REASON, &reason);
+    struct kv_wire_field compacted = {0};
+    struct kv_wire_field reason = {0};
+    bool known = kv_wire_find(response, RESPONSE_REASON, &reason);
 
-    (void)wire_find(response, RESPONSE_COMPACTED, &compacted);
+    (void)kv_wire_find(response, RESPONSE_COMPACTED, &compacted);
     snprintf(conn->error,
              sizeof conn->error,
              "a watch was canceled: compacted to %" PRIu64 ", \"%.*s\"",
@@ -114,12 +114,12 @@ static int refuse(struct bench_conn *conn, struct kv_slice response)
 static int take_response(struct bench_conn *conn, struct kv_slice response)
 {
     struct kv_slice rest = response;
-    struct wire_field field;
-    struct wire_field pair;
-    struct wire_field value;
+    struct kv_wire_field field;
+    struct kv_wire_field pair;
+    struct kv_wire_field value;
     unsigned number = 0;
 
-    while (wire_next(&rest, &field)) {
+    while (kv_wire_next(&rest, &field)) {
         if (field.number == RESPONSE_WATCH_ID) {
             number = (unsigned)field.value - 1;
         } else if (field.number == RESPONSE_CREATED) {
@@ -127,8 +127,8 @@ static int take_response(struct bench_conn *conn, struct kv_slice response)
         } else if (field.number == RESPONSE_CANCELED) {
             return refuse(conn, response);
         } else if (field.number == RESPONSE_EVENT) {
-            bool known =
-                wire_find(field.bytes, EVENT_KV, &pair) && wire_find(pair.bytes, KV_VALUE, &value);
+            bool known = kv_wire_find(field.bytes, EVENT_KV, &pair) &&
+                         kv_wire_find(pair.bytes, KV_VALUE, &value);
 
             conn->hooks->on_event(conn, number, known ? value.bytes : (struct kv_slice){0});
         }
@@ -140,11 +140,8 @@ static int take_response(struct bench_conn *conn, struct kv_slice response)
 static int take_whole(struct bench_conn *conn, struct kv_slice *bytes)
 {
     while (bytes->size >= ETCD_WIRE_HEAD_BYTES) {
-        size_t size = 0;
+        const size_t size = kv_get_u32_be(bytes->data + 1);
 
-        for (size_t i = 1; i < ETCD_WIRE_HEAD_BYTES; i++) {
-            size = size << 8 | bytes->data[i];
-        }
         if (bytes->size < ETCD_WIRE_HEAD_BYTES + size) {
             break;
         }

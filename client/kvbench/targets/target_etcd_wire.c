@@ -1,5 +1,5 @@
 #include "client/kvbench/targets/target_etcd_wire.h"
-#include "client/kvbench/wire.h"
+#include "proto/wire.h"
 
 #include <string.h>
 
@@ -9,21 +9,21 @@ enum { HEAD_BYTES = ETCD_WIRE_HEAD_BYTES, COMPARE_TARGET_MOD = 2 };
 
 static int put_varint(struct kv_buf *out, uint64_t value)
 {
-    uint8_t bytes[WIRE_VARINT_BYTES_MAX];
+    uint8_t bytes[KV_VARINT_BYTES_MAX];
 
-    return kv_buf_append(out, bytes, (size_t)(wire_write_varint(bytes, value) - bytes));
+    return kv_buf_append(out, bytes, (size_t)(kv_varint_put(bytes, value) - bytes));
 }
 
 static int put_number(struct kv_buf *out, unsigned field, uint64_t value)
 {
-    int status = put_varint(out, field << 3 | WIRE_VARINT);
+    int status = put_varint(out, KV_WIRE_TAG(field, KV_WIRE_VARINT));
 
     return status ? status : put_varint(out, value);
 }
 
 static int put_bytes(struct kv_buf *out, unsigned field, struct kv_slice bytes)
 {
-    int status = put_varint(out, field << 3 | WIRE_BYTES);
+    int status = put_varint(out, KV_WIRE_TAG(field, KV_WIRE_BYTES));
 
     status = status ? status : put_varint(out, bytes.size);
     return status ? status : kv_buf_append(out, bytes.data, bytes.size);
@@ -34,7 +34,7 @@ static int wrap(struct kv_buf *out, size_t begin, unsigned field)
 {
     size_t size = out->size - begin;
     size_t end = out->size;
-    int status = put_varint(out, field << 3 | WIRE_BYTES);
+    int status = put_varint(out, KV_WIRE_TAG(field, KV_WIRE_BYTES));
     uint8_t head[16];
     size_t head_size;
 
@@ -197,11 +197,11 @@ static struct kv_slice without_head(struct kv_slice response)
 static struct etcd_wire_current read_current(struct kv_slice range)
 {
     struct etcd_wire_current current = {0};
-    struct wire_field pair;
-    struct wire_field field;
+    struct kv_wire_field pair;
+    struct kv_wire_field field;
 
-    if (wire_find(range, 2, &pair)) {
-        while (wire_next(&pair.bytes, &field)) {
+    if (kv_wire_find(range, 2, &pair)) {
+        while (kv_wire_next(&pair.bytes, &field)) {
             if (field.number == 3) {
                 current.mod_revision = (int64_t)field.value;
             } else if (field.number == 5) {
@@ -220,23 +220,23 @@ struct etcd_wire_current etcd_wire_read_range(struct kv_slice response)
 /* AuthenticateResponse{token=2}. */
 struct kv_slice etcd_wire_read_token(struct kv_slice response)
 {
-    struct wire_field field;
+    struct kv_wire_field field;
 
-    return wire_find(without_head(response), 2, &field) ? field.bytes : (struct kv_slice){0};
+    return kv_wire_find(without_head(response), 2, &field) ? field.bytes : (struct kv_slice){0};
 }
 
 /* TxnResponse{succeeded=2, responses=3}; of ResponseOp response_range=1. */
 bool etcd_wire_read_swap(struct kv_slice response, struct etcd_wire_current *ret_current)
 {
     struct kv_slice message = without_head(response);
-    struct wire_field field;
-    struct wire_field range;
+    struct kv_wire_field field;
+    struct kv_wire_field range;
 
-    if (wire_find(message, 2, &field) && field.value == 1) {
+    if (kv_wire_find(message, 2, &field) && field.value == 1) {
         return true;
     }
     *ret_current = (struct etcd_wire_current){0};
-    if (wire_find(message, 3, &field) && wire_find(field.bytes, 1, &range)) {
+    if (kv_wire_find(message, 3, &field) && kv_wire_find(field.bytes, 1, &range)) {
         *ret_current = read_current(range.bytes);
     }
     return false;

@@ -1,8 +1,8 @@
 #include "client/kvbench/targets/target_kvd_session.h"
 #include "client/kvbench/targets/target_kvd_stream.h"
-#include "client/kvbench/wire.h"
 #include "proto/frame.h"
 #include "proto/kv.pb-c.h"
+#include "proto/wire.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -214,33 +214,29 @@ static bool is_stamped(enum operation operation)
 /* Of a field with a number below 16. An empty one is left out. */
 static size_t field_size(struct kv_slice bytes)
 {
-    return bytes.size > 0 ? 1 + wire_varint_size(bytes.size) + bytes.size : 0;
+    return bytes.size > 0 ? 1 + kv_varint_size(bytes.size) + bytes.size : 0;
 }
 
 static uint8_t *write_field(uint8_t *to, unsigned field, struct kv_slice bytes)
 {
-    if (bytes.size > 0) {
-        to = wire_write_head(to, field, WIRE_BYTES, bytes.size);
-        memcpy(to, bytes.data, bytes.size);
-    }
-    return to + bytes.size;
+    return bytes.size > 0 ? kv_wire_put_bytes(to, KV_WIRE_TAG(field, KV_WIRE_BYTES), bytes) : to;
 }
 
 /* Packs a plain put or get by hand: an overload needs several times the rate of the server. */
 static int encode_plain(struct kv_buf *out, uint64_t id, const struct bench_request *request)
 {
     const bool is_put = request->operation == OPERATION_PUT;
+    const unsigned command = is_put ? KV__REQUEST__COMMAND_PUT : KV__REQUEST__COMMAND_GET;
     const struct kv_slice value = is_put ? request->value : kv_slice_of(NULL, 0);
     const size_t size = field_size(request->key) + field_size(value);
-    uint8_t *frame = kv_buf_reserve(out, KV_FRAME_HEADER_BYTES + 4 * WIRE_VARINT_BYTES_MAX + size);
+    uint8_t *frame = kv_buf_reserve(out, KV_FRAME_HEADER_BYTES + 4 * KV_VARINT_BYTES_MAX + size);
     uint8_t *p;
 
     if (!frame) {
         return KV_NO_MEMORY;
     }
-    p = wire_write_head(frame + KV_FRAME_HEADER_BYTES, 1, WIRE_VARINT, id);
-    p = wire_write_head(
-        p, is_put ? KV__REQUEST__COMMAND_PUT : KV__REQUEST__COMMAND_GET, WIRE_BYTES, size);
+    p = kv_wire_put(frame + KV_FRAME_HEADER_BYTES, KV_WIRE_TAG(1, KV_WIRE_VARINT), id);
+    p = kv_wire_put(p, KV_WIRE_TAG(command, KV_WIRE_BYTES), size);
     p = write_field(write_field(p, 1, request->key), 2, value);
     kv_frame_write_header(frame, KV_FRAME_REQUEST, 0, (size_t)(p - frame) - KV_FRAME_HEADER_BYTES);
     out->size += (size_t)(p - frame);
@@ -302,10 +298,10 @@ static int kvd_encode(struct bench_conn *conn, unsigned slot, const struct bench
 /* Only id (1) and code (2) are of interest; they come first. */
 static void read_reply(struct kv_slice rest, uint64_t *ret_id, uint64_t *ret_code)
 {
-    struct wire_field field;
+    struct kv_wire_field field;
 
     *ret_id = *ret_code = 0;
-    while (rest.size > 0 && rest.data[0] >> 3 <= 2 && wire_next(&rest, &field)) {
+    while (rest.size > 0 && rest.data[0] >> 3 <= 2 && kv_wire_next(&rest, &field)) {
         *(field.number == 1 ? ret_id : ret_code) = field.value;
     }
 }

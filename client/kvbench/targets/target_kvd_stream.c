@@ -1,7 +1,7 @@
 #include "client/kvbench/targets/target_kvd_stream.h"
-#include "client/kvbench/wire.h"
 #include "proto/frame.h"
 #include "proto/kv.pb-c.h"
+#include "proto/wire.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -89,22 +89,22 @@ static int give_credit(struct bench_conn *conn, struct kvd_stream *stream, uint6
 static void take(struct bench_conn *conn, unsigned number, struct kv_slice item, bool topic)
 {
     uint64_t wanted = topic ? TOPIC_MESSAGE : EVENTS_EVENT;
-    struct wire_field event;
+    struct kv_wire_field event;
 
-    while (wire_next(&item, &event)) {
-        struct wire_field value = {0};
+    while (kv_wire_next(&item, &event)) {
+        struct kv_wire_field value = {0};
         bool found;
 
         if (event.number != wanted) {
             continue;
         }
         if (topic) {
-            found = wire_find(event.bytes, MESSAGE_PAYLOAD, &value);
+            found = kv_wire_find(event.bytes, MESSAGE_PAYLOAD, &value);
         } else {
-            struct wire_field pair;
+            struct kv_wire_field pair;
 
-            found =
-                wire_find(event.bytes, EVENT_KV, &pair) && wire_find(pair.bytes, KV_VALUE, &value);
+            found = kv_wire_find(event.bytes, EVENT_KV, &pair) &&
+                    kv_wire_find(pair.bytes, KV_VALUE, &value);
         }
         conn->hooks->on_event(conn, number, found ? value.bytes : (struct kv_slice){0});
     }
@@ -143,13 +143,13 @@ int kvd_stream_refused(struct bench_conn *conn, struct kv_slice body)
 int kvd_stream_item(struct bench_conn *conn, struct kvd_streams *streams, struct kv_slice body)
 {
     struct kv_slice rest = body;
-    struct wire_field field;
+    struct kv_wire_field field;
     struct kvd_stream *stream;
     uint64_t id = 0;
     bool ended = false;
     unsigned number;
 
-    while (wire_next(&rest, &field)) {
+    while (kv_wire_next(&rest, &field)) {
         if (field.number == ITEM_ID) {
             id = field.value;
         } else if ((field.number == ITEM_END || field.number == ITEM_CODE) && field.value != 0) {

@@ -2,6 +2,7 @@
 #include "client/lib/core/session_internal.h"
 #include "common/format.h"
 #include "proto/frame.h"
+#include "proto/wire.h"
 #include "tls/crypto.h"
 
 #include <stdio.h>
@@ -11,8 +12,12 @@
 enum { STAMP_BYTES_MAX = 3 * (1 + 10) };
 enum { PROTOCOL_VERSION = 1, FRAME_FIELDS_BYTES_MAX = 3 + 10 + 5 + 1 + STAMP_BYTES_MAX };
 _Static_assert(FRAME_FIELDS_BYTES_MAX <= KV_CLIENT_FIELDS_BYTES, "the largest request is a frame");
-/* Tags of kv.proto's Request: field number << 3 | varint (0), or bytes (2). */
-enum { TAG_ID = 1 << 3, TAG_DEADLINE_MS = 2 << 3, TAG_SESSION = 4 << 3 | 2 };
+/* Tags of kv.proto's Request. */
+enum {
+    TAG_ID = KV_WIRE_TAG(1, KV_WIRE_VARINT),
+    TAG_DEADLINE_MS = KV_WIRE_TAG(2, KV_WIRE_VARINT),
+    TAG_SESSION = KV_WIRE_TAG(4, KV_WIRE_BYTES),
+};
 /* Shorter messages cannot be nested deep enough to do harm. */
 enum { SCAN_FROM_BYTES = 512 };
 /* The server stops waiting a little earlier than we do, so that its own words arrive. */
@@ -70,18 +75,6 @@ static uint8_t *reserve(struct kv_endpoint *endpoint, size_t more)
 }
 
 /* ---------------------------------------------------------------- sending */
-
-static size_t write_varint(uint8_t *p, uint64_t value)
-{
-    size_t size = 0;
-
-    while (value >= 0x80) {
-        p[size++] = (uint8_t)(value | 0x80);
-        value >>= 7;
-    }
-    p[size++] = (uint8_t)value;
-    return size;
-}
 
 static size_t
 write_stamp(uint8_t *p, const struct kv_session *session, const struct kv_request *request)
@@ -141,8 +134,8 @@ bool kv_endpoint_send(struct kv_session *session,
 {
     uint64_t left_ms = (request->deadline_ns - now_ns) / KV_NS_PER_MS;
     uint64_t early_ms = left_ms / DEADLINE_SHARE;
-    uint8_t *frame;
-    size_t size = KV_FRAME_HEADER_BYTES;
+    uint8_t *frame, *p;
+    size_t size;
 
     left_ms -= early_ms < DEADLINE_EARLY_MS_MAX ? early_ms : DEADLINE_EARLY_MS_MAX;
     frame = reserve(endpoint, KV_FRAME_HEADER_BYTES + FRAME_FIELDS_BYTES_MAX + request->body_size);
@@ -150,15 +143,13 @@ bool kv_endpoint_send(struct kv_session *session,
         return false;
     }
     kv_session_stamp(session, request);
-    frame[size++] = TAG_ID;
-    size += write_varint(frame + size, request->wire_id);
+    p = kv_wire_put(frame + KV_FRAME_HEADER_BYTES, TAG_ID, request->wire_id);
     if (!request->endless) {
-        frame[size++] = TAG_DEADLINE_MS;
-        size += write_varint(frame + size, left_ms ? left_ms : 1);
+        p = kv_wire_put(p, TAG_DEADLINE_MS, left_ms ? left_ms : 1);
     }
-    size += write_stamp(frame + size, session, request);
-    memcpy(frame + size, request->body, request->body_size);
-    size += request->body_size;
+    p += write_stamp(p, session, request);
+    memcpy(p, request->body, request->body_size);
+    size = (size_t)(p - frame) + request->body_size;
     kv_frame_write_header(frame, KV_FRAME_REQUEST, 0, size - KV_FRAME_HEADER_BYTES);
     endpoint->out.size += size;
     endpoint->out_bytes += size;

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "proto/wire.h"
 #include "server/machine/events/internal.h"
 
 #include <string.h>
@@ -132,20 +133,13 @@ static void append(const Kv__Event *event, struct kv_buf *buf)
 {
     const size_t size = kv__event__get_packed_size(event);
     uint8_t *p = kv_buf_reserve(buf, size + KV_EVENT_HEAD_BYTES_MAX);
-    size_t at = 0;
 
     if (!p) {
         kv_out_of_memory("an event");
     }
-    p[at++] = KV_EVENT_TAG;
-    for (size_t rest = size;; rest >>= 7) {
-        p[at++] = (uint8_t)((rest & 0x7f) | (rest >= 0x80 ? 0x80 : 0));
-        if (rest < 0x80) {
-            break;
-        }
-    }
-    kv__event__pack(event, p + at);
-    buf->size += at + size;
+    p = kv_wire_put(p, KV_EVENT_TAG, size);
+    kv__event__pack(event, p);
+    buf->size = (size_t)(p - buf->data) + size;
 }
 
 bool kv_event_pack(struct kv_machine *machine,

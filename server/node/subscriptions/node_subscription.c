@@ -1,4 +1,5 @@
 /* The common life of subscriptions (subscription.h). */
+#include "proto/wire.h"
 #include "server/node/subscriptions/subscription.h"
 
 #include "common/assert.h"
@@ -11,8 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Field numbers of a StreamItem, and of a packed number. */
-enum { FIELD_MORE_FRAGMENTS = 3, FIELD_REVISION = 6, NUMBER_BYTES_MAX = 10, HEAD_BYTES_MAX = 64 };
+/* Field numbers of a StreamItem. */
+enum { FIELD_MORE_FRAGMENTS = 3, FIELD_REVISION = 6, HEAD_BYTES_MAX = 64 };
 
 static uint64_t now_ms(const struct kv_node *node)
 {
@@ -99,22 +100,9 @@ static void recheck_idle(struct kv_node *node)
 
 /* ---------------------------------------------------------------- items */
 
-static size_t put_number(uint8_t *p, uint64_t number)
-{
-    size_t n = 0;
-
-    for (; number >= 0x80; number >>= 7) {
-        p[n++] = (uint8_t)(number | 0x80);
-    }
-    p[n++] = (uint8_t)number;
-    return n;
-}
-
 static size_t put_field(uint8_t *p, unsigned field, unsigned wire_type, uint64_t number)
 {
-    const size_t n = put_number(p, (uint64_t)field << 3 | wire_type);
-
-    return n + put_number(p + n, number);
+    return (size_t)(kv_wire_put(p, KV_WIRE_TAG(field, wire_type), number) - p);
 }
 
 struct kv_shared *kv_subscription_item(struct kv_node *node,
@@ -124,16 +112,17 @@ struct kv_shared *kv_subscription_item(struct kv_node *node,
                                        struct kv_slice fields)
 {
     uint8_t head[HEAD_BYTES_MAX];
-    uint8_t inner[2 * NUMBER_BYTES_MAX];
-    const size_t inner_size = put_field(inner, kind->revision_field, 0, (uint64_t)revision);
+    uint8_t inner[2 * KV_VARINT_BYTES_MAX];
+    const size_t inner_size =
+        put_field(inner, kind->revision_field, KV_WIRE_VARINT, (uint64_t)revision);
     struct kv_shared *item;
     size_t n = 0;
 
     if (more_fragments) {
-        n += put_field(head, FIELD_MORE_FRAGMENTS, 0, 1);
+        n += put_field(head, FIELD_MORE_FRAGMENTS, KV_WIRE_VARINT, 1);
     }
-    n += put_field(head + n, FIELD_REVISION, 0, (uint64_t)revision);
-    n += put_field(head + n, (unsigned)kind->item_case, 2, inner_size + fields.size);
+    n += put_field(head + n, FIELD_REVISION, KV_WIRE_VARINT, (uint64_t)revision);
+    n += put_field(head + n, (unsigned)kind->item_case, KV_WIRE_BYTES, inner_size + fields.size);
     memcpy(head + n, inner, inner_size);
     n += inner_size;
     item = kv_shared_new(n + fields.size);

@@ -3,6 +3,7 @@
 #include "common/assert.h"
 #include "common/budget.h"
 #include "common/reached.h"
+#include "proto/wire.h"
 #include "server/node/node_internal.h"
 #include "server/node/subscriptions/topic_group.h"
 
@@ -11,15 +12,15 @@
 
 /* Field numbers, with their wire types. */
 enum {
-    TAG_MESSAGE = 1 << 3 | 2,
-    TAG_GAP_FROM = 2 << 3,
-    TAG_GAP_TO = 3 << 3,
+    TAG_MESSAGE = KV_WIRE_TAG(1, KV_WIRE_BYTES),
+    TAG_GAP_FROM = KV_WIRE_TAG(2, KV_WIRE_VARINT),
+    TAG_GAP_TO = KV_WIRE_TAG(3, KV_WIRE_VARINT),
     FIELD_REVISION = 4,
-    TAG_TOPIC = 1 << 3 | 2,
-    TAG_PAYLOAD = 2 << 3 | 2,
-    TAG_MESSAGE_REVISION = 3 << 3,
+    TAG_TOPIC = KV_WIRE_TAG(1, KV_WIRE_BYTES),
+    TAG_PAYLOAD = KV_WIRE_TAG(2, KV_WIRE_BYTES),
+    TAG_MESSAGE_REVISION = KV_WIRE_TAG(3, KV_WIRE_VARINT),
 };
-enum { NUMBER_BYTES_MAX = 10, MESSAGE_OVERHEAD_BYTES = 6 * NUMBER_BYTES_MAX };
+enum { MESSAGE_OVERHEAD_BYTES = 6 * KV_VARINT_BYTES_MAX };
 
 static const struct kv_subscription_kind topic_kind;
 
@@ -30,70 +31,36 @@ static struct kv_topic_subscription *topic_of(struct kv_subscription *sub)
 
 /* ---------------------------------------------------------------- packing */
 
-static size_t number_size(uint64_t number)
-{
-    size_t n = 1;
-
-    while (number >= 0x80) {
-        number >>= 7;
-        n++;
-    }
-    return n;
-}
-
-static uint8_t *put_number(uint8_t *p, uint8_t tag, uint64_t number)
-{
-    *p++ = tag;
-    for (; number >= 0x80; number >>= 7) {
-        *p++ = (uint8_t)(number | 0x80);
-    }
-    *p++ = (uint8_t)number;
-    return p;
-}
-
-static uint8_t *put_bytes(uint8_t *p, uint8_t tag, struct kv_slice bytes)
-{
-    p = put_number(p, tag, bytes.size);
-    if (bytes.size > 0) {
-        memcpy(p, bytes.data, bytes.size);
-    }
-    return p + bytes.size;
-}
-
-static size_t bytes_size(struct kv_slice bytes)
-{
-    return 1 + number_size(bytes.size) + bytes.size;
-}
-
 /* One of an item's messages. False: no memory. */
 static bool put_message(struct kv_buf *buf, const struct kv_topic_message *message)
 {
-    const size_t size = bytes_size(message->topic) + bytes_size(message->payload) + 1 +
-                        number_size((uint64_t)message->position.revision);
+    const size_t size = kv_wire_bytes_size(TAG_TOPIC, message->topic.size) +
+                        kv_wire_bytes_size(TAG_PAYLOAD, message->payload.size) + 1 +
+                        kv_varint_size((uint64_t)message->position.revision);
     uint8_t *p = kv_buf_reserve(buf, size + MESSAGE_OVERHEAD_BYTES);
     uint8_t *begin = p;
 
     if (!p) {
         return false;
     }
-    p = put_number(p, TAG_MESSAGE, size);
-    p = put_bytes(p, TAG_TOPIC, message->topic);
-    p = put_bytes(p, TAG_PAYLOAD, message->payload);
-    p = put_number(p, TAG_MESSAGE_REVISION, (uint64_t)message->position.revision);
+    p = kv_wire_put(p, TAG_MESSAGE, size);
+    p = kv_wire_put_bytes(p, TAG_TOPIC, message->topic);
+    p = kv_wire_put_bytes(p, TAG_PAYLOAD, message->payload);
+    p = kv_wire_put(p, TAG_MESSAGE_REVISION, (uint64_t)message->position.revision);
     buf->size += (size_t)(p - begin);
     return true;
 }
 
 static bool put_gap(struct kv_buf *buf, int64_t from, int64_t to)
 {
-    uint8_t *p = kv_buf_reserve(buf, 2 + 2 * NUMBER_BYTES_MAX);
+    uint8_t *p = kv_buf_reserve(buf, 2 + 2 * KV_VARINT_BYTES_MAX);
     uint8_t *begin = p;
 
     if (!p) {
         return false;
     }
-    p = put_number(p, TAG_GAP_FROM, (uint64_t)from);
-    p = put_number(p, TAG_GAP_TO, (uint64_t)to);
+    p = kv_wire_put(p, TAG_GAP_FROM, (uint64_t)from);
+    p = kv_wire_put(p, TAG_GAP_TO, (uint64_t)to);
     buf->size += (size_t)(p - begin);
     return true;
 }
