@@ -9,12 +9,12 @@
 #include <signal.h>
 #include <stdlib.h>
 
-/* Each list is a ring around a job that stands for its head. One mutex guards all lists. */
+/* One mutex guards all lists. */
 struct kv_crypto_pool {
     pthread_mutex_t mutex;
     pthread_cond_t has_work;
     pthread_cond_t has_finished;
-    struct kv_crypto_job queues[KV_CRYPTO_PRIORITIES];
+    struct kv_dlist queues[KV_CRYPTO_PRIORITIES];
     bool is_stopping;
     pthread_t threads[KV_CRYPTO_THREADS_MAX];
     unsigned n_threads;
@@ -23,29 +23,15 @@ struct kv_crypto_pool {
 struct kv_crypto_inbox {
     struct kv_wakeup wakeup;
     struct kv_crypto_pool *pool;
-    struct kv_crypto_job finished;
+    struct kv_dlist finished;
     unsigned n_running;
     bool is_closing;
 };
 
-static void list_init(struct kv_crypto_job *head)
+static void dequeue(struct kv_crypto_job *job)
 {
-    head->prev = head->next = head;
-}
-
-static void list_append(struct kv_crypto_job *head, struct kv_crypto_job *job)
-{
-    job->prev = head->prev;
-    job->next = head;
-    head->prev->next = job;
-    head->prev = job;
-}
-
-static void list_remove(struct kv_crypto_job *job)
-{
-    job->prev->next = job->next;
-    job->next->prev = job->prev;
-    job->is_queued = false;
+    kv_dlist_remove(job->queue, &job->link);
+    job->queue = NULL;
 }
 
 /* ---------------------------------------------------------------- the threads */
@@ -53,8 +39,8 @@ static void list_remove(struct kv_crypto_job *job)
 static struct kv_crypto_job *first_job(struct kv_crypto_pool *pool)
 {
     for (size_t i = 0; i < KV_CRYPTO_PRIORITIES; i++) {
-        if (pool->queues[i].next != &pool->queues[i]) {
-            return pool->queues[i].next;
+        if (!kv_dlist_is_empty(&pool->queues[i])) {
+            return KV_DLIST_FIRST(&pool->queues[i], struct kv_crypto_job, link);
         }
     }
     return NULL;
@@ -64,13 +50,13 @@ static void run_job(struct kv_crypto_pool *pool, struct kv_crypto_job *job)
 {
     struct kv_crypto_inbox *inbox = job->inbox;
 
-    list_remove(job);
+    dequeue(job);
     inbox->n_running++;
     pthread_mutex_unlock(&pool->mutex);
     job->run(job);
     pthread_mutex_lock(&pool->mutex);
     job->has_run = true;
-    list_append(&inbox->finished, job);
+    kv_dlist_append(&inbox->finished, &job->link);
     /* The woken loop may take the processor at once, and then wants the mutex. */
     pthread_mutex_unlock(&pool->mutex);
     kv_wakeup_send(&inbox->wakeup);
@@ -110,9 +96,6 @@ int kv_crypto_pool_open(const char *name, unsigned n_threads, struct kv_crypto_p
     pthread_mutex_init(&pool->mutex, NULL);
     pthread_cond_init(&pool->has_work, NULL);
     pthread_cond_init(&pool->has_finished, NULL);
-    for (size_t i = 0; i < KV_CRYPTO_PRIORITIES; i++) {
-        list_init(&pool->queues[i]);
-    }
     /* Signals are for the threads that run loops. */
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, &before);
@@ -153,18 +136,14 @@ void kv_crypto_pool_close(struct kv_crypto_pool *pool)
 static void deliver(void *arg)
 {
     struct kv_crypto_inbox *inbox = arg;
-    struct kv_crypto_job *job;
+    struct kv_dlist finished;
 
     pthread_mutex_lock(&inbox->pool->mutex);
-    inbox->finished.prev->next = NULL;
-    job = inbox->finished.next;
-    list_init(&inbox->finished);
+    finished = inbox->finished;
+    inbox->finished = (struct kv_dlist){0};
     pthread_mutex_unlock(&inbox->pool->mutex);
-    while (job) {
-        struct kv_crypto_job *next = job->next;
-
+    KV_DLIST_FOR_EACH_SAFE (job, &finished, struct kv_crypto_job, link) {
         job->done(job);
-        job = next;
     }
 }
 
@@ -180,7 +159,6 @@ int kv_crypto_inbox_open(struct kv_crypto_pool *pool,
         return status;
     }
     inbox->pool = pool;
-    list_init(&inbox->finished);
     *ret_inbox = inbox;
     return 0;
 }
@@ -201,12 +179,10 @@ void kv_crypto_inbox_close(struct kv_crypto_inbox *inbox)
     inbox->is_closing = true;
     pthread_mutex_lock(&pool->mutex);
     for (size_t i = 0; i < KV_CRYPTO_PRIORITIES; i++) {
-        for (struct kv_crypto_job *job = pool->queues[i].next, *next; job != &pool->queues[i];
-             job = next) {
-            next = job->next;
+        KV_DLIST_FOR_EACH_SAFE (job, &pool->queues[i], struct kv_crypto_job, link) {
             if (job->inbox == inbox) {
-                list_remove(job);
-                list_append(&inbox->finished, job);
+                dequeue(job);
+                kv_dlist_append(&inbox->finished, &job->link);
             }
         }
     }
@@ -228,8 +204,8 @@ void kv_crypto_submit(struct kv_crypto_inbox *inbox,
     job->inbox = inbox;
     job->has_run = false;
     pthread_mutex_lock(&pool->mutex);
-    job->is_queued = true;
-    list_append(&pool->queues[priority], job);
+    job->queue = &pool->queues[priority];
+    kv_dlist_append(job->queue, &job->link);
     pthread_mutex_unlock(&pool->mutex);
     pthread_cond_signal(&pool->has_work);
 }
@@ -240,9 +216,9 @@ bool kv_crypto_cancel(struct kv_crypto_job *job)
     bool was_queued;
 
     pthread_mutex_lock(&pool->mutex);
-    was_queued = job->is_queued;
+    was_queued = job->queue != NULL;
     if (was_queued) {
-        list_remove(job);
+        dequeue(job);
     }
     pthread_mutex_unlock(&pool->mutex);
     return was_queued;

@@ -4,6 +4,7 @@
 #ifndef KV_RAFT_IO_CRYPTO_POOL_H
 #define KV_RAFT_IO_CRYPTO_POOL_H
 
+#include "common/list.h"
 #include "common/status.h"
 
 #include <stdbool.h>
@@ -24,8 +25,8 @@ struct kv_crypto_job {
     bool has_run; /* for `done`; false: the inbox was closed first */
     /* The pool's. */
     struct kv_crypto_inbox *inbox;
-    struct kv_crypto_job *prev, *next;
-    bool is_queued;
+    struct kv_dlink link;
+    struct kv_dlist *queue; /* in which it waits; NULL: it has started */
 };
 
 /* name: of the threads, at most 15 characters. n_threads: 1 to KV_CRYPTO_THREADS_MAX.

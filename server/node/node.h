@@ -11,6 +11,7 @@
 #include "common/budget.h"
 #include "common/bytes.h"
 #include "common/limits.h"
+#include "common/list.h"
 #include "common/memory/shared.h"
 #include "common/status.h"
 #include "proto/kv.pb-c.h"
@@ -29,10 +30,10 @@ struct kv_subscription;
 /* Who takes answers, a connection: its subscriptions and reads that wait until it takes more. The
  * submitter's, zero-initialised; kept until no op of it is left. */
 struct kv_listener {
-    struct kv_subscription *waiting;
-    struct kv_op *unread, *unread_last;
-    size_t n_queued; /* writes of it that wait to be proposed, ... */
-    size_t n_large;  /* ... and that came later, and wait as large ones */
+    struct kv_dlist waiting; /* subscriptions, the newest first */
+    struct kv_dlist unread;  /* ops, the oldest first */
+    size_t n_queued;         /* writes of it that wait to be proposed, ... */
+    size_t n_large;          /* ... and that came later, and wait as large ones */
 
     size_t n_not_live;      /* its subscriptions that have not received everything */
     struct kv_op *progress; /* its progress request; NULL: none */
@@ -75,7 +76,7 @@ struct kv_op {
     /* the node's own */
     struct kv_op *next;
     struct kv_op *prev;
-    struct kv_op *next_unread, *prev_unread; /* of the listener's */
+    struct kv_dlink in_unread; /* of the listener */
     uint8_t state;
     /* By the submitter, of a write with a session's stamp: the node sends it again when the leader
      * goes, before what came later (RE3 in docs/internals/redis.md). */

@@ -14,14 +14,6 @@
 
 enum { EXPIRE_INTERVAL_MS = 20, EXPIRE_TURN_OPS = 8192 };
 
-static void leave_unread(struct kv_op *op)
-{
-    struct kv_listener *listener = op->listener;
-
-    *(op->prev_unread ? &op->prev_unread->next_unread : &listener->unread) = op->next_unread;
-    *(op->next_unread ? &op->next_unread->prev_unread : &listener->unread_last) = op->prev_unread;
-}
-
 /* The listener counts its writes that wait, and its subscriptions that are not live. */
 static void count(const struct kv_op *op, size_t more)
 {
@@ -47,7 +39,7 @@ static void unlink_op(struct kv_node *node, struct kv_op *op)
         return;
     }
     if (op->state == KV_OP_UNREAD) {
-        leave_unread(op);
+        kv_dlist_remove(&op->listener->unread, &op->in_unread);
     }
     count(op, (size_t)-1);
     if (op->prev) {
@@ -118,18 +110,15 @@ void kv_node_await_reader(struct kv_node *node, struct kv_op *op)
     struct kv_listener *listener = op->listener;
 
     kv_node_move(node, op, KV_OP_UNREAD);
-    op->next_unread = NULL;
-    op->prev_unread = listener->unread_last;
-    *(listener->unread_last ? &listener->unread_last->next_unread : &listener->unread) = op;
-    listener->unread_last = op;
+    kv_dlist_append(&listener->unread, &op->in_unread);
 }
 
 void kv_node_reader_came(struct kv_node *node, struct kv_listener *listener)
 {
     const uint64_t deadline_ns = kv_node_now_ns(node) + KV_DEADLINE_DEFAULT_MS * 1000000ull;
 
-    while (listener->unread) {
-        struct kv_op *op = listener->unread;
+    while (!kv_dlist_is_empty(&listener->unread)) {
+        struct kv_op *op = KV_DLIST_FIRST(&listener->unread, struct kv_op, in_unread);
 
         if (op->is_patient && op->deadline_ns < deadline_ns) {
             op->deadline_ns = deadline_ns;

@@ -16,8 +16,7 @@ enum {
 };
 
 struct kv_kept {
-    struct kv_kept *next;
-    struct kv_kept *prev;
+    struct kv_dlink link;
     struct kv_keeper *keeper;
     struct kv_kept_options options;
     enum kv_lease_state state; /* that was told */
@@ -30,7 +29,7 @@ struct kv_kept {
 
 struct kv_keeper {
     struct kv_session *session;
-    struct kv_kept *first;
+    struct kv_dlist all;  /* the newest first */
     struct kv_kept *next; /* while they are gone through */
     size_t n;
     size_t n_renewals;
@@ -136,7 +135,7 @@ static uint64_t next_due(struct kv_kept *kept, uint64_t from_ns)
 
 static void arm_at(struct kv_keeper *keeper, uint64_t at_ns)
 {
-    if (!keeper->timer.set || at_ns < keeper->timer.at_ns) {
+    if (!kv_dlink_is_linked(&keeper->timer.link) || at_ns < keeper->timer.at_ns) {
         kv_session_timer_set(keeper->session, &keeper->timer, at_ns);
     }
 }
@@ -145,7 +144,7 @@ static void arm(struct kv_keeper *keeper)
 {
     uint64_t at_ns = UINT64_MAX;
 
-    for (const struct kv_kept *kept = keeper->first; kept; kept = kept->next) {
+    KV_DLIST_FOR_EACH (kept, &keeper->all, const struct kv_kept, link) {
         if (!kept->renewal && kept->due_ns < at_ns) {
             at_ns = kept->due_ns;
         }
@@ -279,12 +278,13 @@ static void send(struct kv_keeper *keeper, uint64_t now_ns, struct renewal *rene
 /* Those that are due, and those that soon are. */
 static void renew(struct kv_keeper *keeper, uint64_t now_ns)
 {
-    struct kv_kept *kept = keeper->first;
+    struct kv_kept *kept = KV_DLIST_FIRST(&keeper->all, struct kv_kept, link);
 
     while (kept) {
         struct renewal *renewal = NULL;
 
-        for (; kept && (!renewal || renewal->n < KV_CLIENT_RENEWALS_MAX); kept = kept->next) {
+        for (; kept && (!renewal || renewal->n < KV_CLIENT_RENEWALS_MAX);
+             kept = KV_DLIST_NEXT(kept, struct kv_kept, link)) {
             if (kept->renewal || kept->state == KV_LEASE_LOST ||
                 kept->due_ns > now_ns + kept->interval_ns / TOGETHER_SHARE) {
                 continue;
@@ -313,11 +313,11 @@ static void on_timer(void *arg, uint64_t now_ns)
     struct kv_keeper *keeper = arg;
     bool due = false;
 
-    keeper->next = keeper->first;
+    keeper->next = KV_DLIST_FIRST(&keeper->all, struct kv_kept, link);
     while (keeper->next) {
         struct kv_kept *kept = keeper->next;
 
-        keeper->next = kept->next;
+        keeper->next = KV_DLIST_NEXT(kept, struct kv_kept, link);
         due = due || (!kept->renewal && kept->due_ns <= now_ns);
         if (kept->state == KV_LEASE_HELD && kept->certain_until_ns <= now_ns) {
             doubt(kept);
@@ -400,11 +400,7 @@ int kv_kept_open(struct kv_session *session,
     kept->interval_ns = interval_of(&kept->options);
     kept->due_ns = next_due(kept, options->granted_ns);
     kept->certain_until_ns = certain_from(kept, options->granted_ns);
-    kept->next = keeper->first;
-    if (kept->next) {
-        kept->next->prev = kept;
-    }
-    keeper->first = kept;
+    kv_dlist_prepend(&keeper->all, &kept->link);
     keeper->n++;
     if (kept->due_ns <= now_ns) {
         renew(keeper, now_ns);
@@ -428,12 +424,9 @@ void kv_kept_close(struct kv_kept *kept)
         kept->renewal->leases[kept->place] = NULL;
     }
     if (keeper->next == kept) {
-        keeper->next = kept->next;
+        keeper->next = KV_DLIST_NEXT(kept, struct kv_kept, link);
     }
-    if (kept->next) {
-        kept->next->prev = kept->prev;
-    }
-    *(kept->prev ? &kept->prev->next : &keeper->first) = kept->next;
+    kv_dlist_remove(&keeper->all, &kept->link);
     keeper->n--;
     free(kept);
 }
@@ -458,8 +451,8 @@ void kv_keeper_close(struct kv_keeper *keeper)
     }
     /* Renewals ended with the session's requests. */
     KV_ASSERT(keeper->n_renewals == 0);
-    while (keeper->first) {
-        kv_kept_close(keeper->first);
+    while (!kv_dlist_is_empty(&keeper->all)) {
+        kv_kept_close(KV_DLIST_FIRST(&keeper->all, struct kv_kept, link));
     }
     free(keeper);
 }

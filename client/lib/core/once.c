@@ -70,8 +70,8 @@ static int submit(struct kv_session *session,
 static void turn_off(struct kv_session *session)
 {
     session->once.state = KV_ONCE_OFF;
-    while (session->once.unstamped.first) {
-        struct kv_request *request = session->once.unstamped.first;
+    while (kv_request_first(&session->once.unstamped)) {
+        struct kv_request *request = kv_request_first(&session->once.unstamped);
 
         kv_request_list_remove(request);
         request->once = false;
@@ -84,9 +84,11 @@ static void turn_off(struct kv_session *session)
 /* What waits for a session will not get one. What is submitted meanwhile asks for another. */
 static void end_unstamped(struct kv_session *session, const struct kv_error *why)
 {
-    for (size_t n = session->once.unstamped.count; n > 0 && session->once.unstamped.first; n--) {
+    for (size_t n = session->once.unstamped.count;
+         n > 0 && kv_request_first(&session->once.unstamped);
+         n--) {
         kv_session_end_error(session,
-                             session->once.unstamped.first,
+                             kv_request_first(&session->once.unstamped),
                              why->status,
                              "nothing was done, no session was opened for it: %s",
                              why->message);
@@ -148,7 +150,10 @@ static void open_session(struct kv_session *session)
     request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
     request.session_open = &open;
     /* For those who wait; the others open another. */
-    if (submit(session, session->once.unstamped.first->deadline_ns, &request, on_opened) == 0) {
+    if (submit(session,
+               kv_request_first(&session->once.unstamped)->deadline_ns,
+               &request,
+               on_opened) == 0) {
         session->once.state = KV_ONCE_OPENING;
     }
 }
@@ -248,17 +253,17 @@ static void drop_stamp(struct kv_session *session, struct kv_request *request)
 /* Out of the queue with what cannot be sent any more. */
 static void sift(struct kv_session *session)
 {
-    struct kv_request *request = session->queue.first;
+    struct kv_request *request = kv_request_first(&session->queue);
 
     while (request && session->once.n_stale > 0) {
-        struct kv_request *next = request->next;
+        struct kv_request *next = kv_request_next(request);
 
         if (request->sequence != 0 && !is_current(session, request)) {
             bool ends = request->maybe_done;
 
             drop_stamp(session, request);
             /* Its callback may have changed the queue. */
-            next = ends ? session->queue.first : next;
+            next = ends ? kv_request_first(&session->queue) : next;
         }
         request = next;
     }
@@ -270,19 +275,19 @@ void kv_once_pump(struct kv_session *session, uint64_t now_ns)
 
     session->now_ns = now_ns;
     sift(session);
-    if (once->unstamped.first && once->state == KV_ONCE_NONE) {
+    if (kv_request_first(&once->unstamped) && once->state == KV_ONCE_NONE) {
         if (now_ns < once->open_at_ns) {
             kv_session_wake_at(session, once->open_at_ns);
-        } else if (now_ns < once->unstamped.first->deadline_ns) {
+        } else if (now_ns < kv_request_first(&once->unstamped)->deadline_ns) {
             open_session(session);
         }
     }
     if (once->state != KV_ONCE_OPEN) {
         return;
     }
-    while (once->unstamped.first &&
+    while (kv_request_first(&once->unstamped) &&
            once->next_sequence - once->acknowledged_through <= KV_SESSION_WINDOW) {
-        struct kv_request *request = once->unstamped.first;
+        struct kv_request *request = kv_request_first(&once->unstamped);
 
         kv_request_list_remove(request);
         request->session_id = once->session_id;

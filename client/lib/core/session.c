@@ -19,28 +19,14 @@ _Static_assert(KV_CLIENT_REQUESTS_MAX <= 1u << SLOT_BITS, "a slot's number fits 
 void kv_request_list_push(struct kv_request_list *list, struct kv_request *request)
 {
     request->list = list;
-    request->next = NULL;
-    request->prev = list->last;
-    if (list->last) {
-        list->last->next = request;
-    } else {
-        list->first = request;
-    }
-    list->last = request;
+    kv_dlist_append(&list->requests, &request->link);
     list->count++;
 }
 
 void kv_request_list_push_front(struct kv_request_list *list, struct kv_request *request)
 {
     request->list = list;
-    request->prev = NULL;
-    request->next = list->first;
-    if (list->first) {
-        list->first->prev = request;
-    } else {
-        list->last = request;
-    }
-    list->first = request;
+    kv_dlist_prepend(&list->requests, &request->link);
     list->count++;
 }
 
@@ -48,16 +34,7 @@ void kv_request_list_remove(struct kv_request *request)
 {
     struct kv_request_list *list = request->list;
 
-    if (request->prev) {
-        request->prev->next = request->next;
-    } else {
-        list->first = request->next;
-    }
-    if (request->next) {
-        request->next->prev = request->prev;
-    } else {
-        list->last = request->prev;
-    }
+    kv_dlist_remove(&list->requests, &request->link);
     list->count--;
     request->list = NULL;
 }

@@ -12,6 +12,7 @@
 
 #include "common/bytes.h"
 #include "common/limits.h"
+#include "common/list.h"
 #include "common/status.h"
 #include "proto/kv.pb-c.h"
 
@@ -79,9 +80,7 @@ bool kv_session_is_impatient(const struct kv_session *session);
 /* A moment when fn is called, once, from inside kv_session_on_timer; in it submit and cancel may be
  * called, and timers set and stopped. Embedded, zeroed; to be stopped before its memory goes. */
 struct kv_session_timer {
-    struct kv_session_timer *next;
-    struct kv_session_timer *prev;
-    bool set;
+    struct kv_dlink link; /* linked while it is set */
     uint64_t at_ns;
     void (*fn)(void *arg, uint64_t now_ns);
     void *arg;

@@ -19,8 +19,7 @@ enum kv_request_state {
 };
 
 struct kv_request {
-    struct kv_request *next;
-    struct kv_request *prev;
+    struct kv_dlink link;
     struct kv_request_list *list;
     enum kv_request_state state;
     uint64_t handle;  /* what the caller knows */
@@ -63,10 +62,25 @@ struct kv_request {
 };
 
 struct kv_request_list {
-    struct kv_request *first;
-    struct kv_request *last;
+    struct kv_dlist requests;
     size_t count;
 };
+
+/* These return NULL if there is no such request. */
+static inline struct kv_request *kv_request_first(const struct kv_request_list *list)
+{
+    return KV_DLIST_FIRST(&list->requests, struct kv_request, link);
+}
+
+static inline struct kv_request *kv_request_last(const struct kv_request_list *list)
+{
+    return KV_DLIST_LAST(&list->requests, struct kv_request, link);
+}
+
+static inline struct kv_request *kv_request_next(const struct kv_request *request)
+{
+    return KV_DLIST_NEXT(request, struct kv_request, link);
+}
 
 enum kv_link_state {
     KV_LINK_IDLE,
@@ -193,7 +207,7 @@ struct kv_session {
     uint64_t cluster_id; /* of the first hello; 0: none yet */
     uint64_t now_ns;     /* of the newest input */
     uint64_t wake_ns;
-    struct kv_session_timer *timers;
+    struct kv_dlist timers;
     struct kv_session_timer *next_timer; /* while they are looked through */
     struct kv_keeper *keeper;            /* keeper.h; NULL until a lease is kept */
     unsigned n_entry_watches;            /* entry_watch.h: those with a watch */

@@ -48,16 +48,16 @@ static void reset_link(struct kv_endpoint *endpoint)
  * safe, to an end where it is not. */
 static void empty_sent(struct kv_session *session, struct kv_endpoint *endpoint, const char *reason)
 {
-    while (endpoint->streams.last) {
+    while (kv_request_last(&endpoint->streams)) {
         kv_session_end_error(session,
-                             endpoint->streams.last,
+                             kv_request_last(&endpoint->streams),
                              KV_CLOSED,
                              "the connection to %s was lost: %s",
                              endpoint->address,
                              reason);
     }
-    while (endpoint->sent.last) {
-        struct kv_request *request = endpoint->sent.last;
+    while (kv_request_last(&endpoint->sent)) {
+        struct kv_request *request = kv_request_last(&endpoint->sent);
         bool unsent = request->out_end > endpoint->taken_bytes;
 
         if (unsent || (request->repeatable && !request->had_items)) {
@@ -409,9 +409,9 @@ static void send_queue(struct kv_session *session, uint64_t now_ns)
         kv_session_wake_at(session, session->hold_until_ns);
         return;
     }
-    while (session->queue.first &&
+    while (kv_request_first(&session->queue) &&
            endpoint->sent.count + endpoint->n_abandoned < endpoint->requests_max) {
-        struct kv_request *request = session->queue.first;
+        struct kv_request *request = kv_request_first(&session->queue);
 
         if (now_ns >= request->deadline_ns) {
             /* The timer, which is due, ends it. */
@@ -475,20 +475,20 @@ void kv_session_on_closed(struct kv_session *session,
 /* Pops that wait are silent for minutes, which says nothing of their node. */
 static bool has_only_waits(const struct kv_endpoint *endpoint)
 {
-    const struct kv_request *request = endpoint->sent.first;
+    const struct kv_request *request = kv_request_first(&endpoint->sent);
 
     while (request && request->waits) {
-        request = request->next;
+        request = kv_request_next(request);
     }
-    return endpoint->sent.first && !request;
+    return kv_request_first(&endpoint->sent) && !request;
 }
 
 static bool has_patient(const struct kv_endpoint *endpoint)
 {
-    const struct kv_request *request = endpoint->sent.first;
+    const struct kv_request *request = kv_request_first(&endpoint->sent);
 
     while (request && !is_patient(request)) {
-        request = request->next;
+        request = kv_request_next(request);
     }
     return request || endpoint->streams.count > 0;
 }
@@ -535,7 +535,8 @@ void kv_endpoint_on_timer(struct kv_session *session, uint64_t now_ns, struct kv
         return;
     }
     /* Requests may end by their deadlines sooner than that, one after the other. */
-    base_ns = endpoint->asked_ns ? endpoint->asked_ns : endpoint->sent.first->sent_at_ns;
+    base_ns =
+        endpoint->asked_ns ? endpoint->asked_ns : kv_request_first(&endpoint->sent)->sent_at_ns;
     base_ns = endpoint->heard_ns > base_ns ? endpoint->heard_ns : base_ns;
     if (now_ns - base_ns < stall_ns) {
         kv_session_wake_at(session, base_ns + stall_ns);
@@ -543,8 +544,9 @@ void kv_endpoint_on_timer(struct kv_session *session, uint64_t now_ns, struct kv
     }
     endpoint->stalled = true;
     kv_session_turn_away(session, endpoint);
-    for (struct kv_request *request = endpoint->sent.first, *next; request; request = next) {
-        next = request->next;
+    for (struct kv_request *request = kv_request_first(&endpoint->sent), *next; request;
+         request = next) {
+        next = kv_request_next(request);
         if ((request->read || request->sequence != 0) && !request->had_items &&
             now_ns - request->sent_at_ns >= stall_ns) {
             kv_endpoint_send_cancel(session, request);

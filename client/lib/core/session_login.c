@@ -405,7 +405,8 @@ send_login(struct kv_session *session, struct kv_endpoint *endpoint, struct kv_c
 /* A certificate logs in with the handshake alone, so it takes a new connection. */
 static void reconnect(struct kv_session *session, struct kv_endpoint *endpoint)
 {
-    for (const struct kv_request *sent = endpoint->sent.first; sent; sent = sent->next) {
+    for (const struct kv_request *sent = kv_request_first(&endpoint->sent); sent;
+         sent = kv_request_next(sent)) {
         if (!sent->waits && !sent->endless) {
             return;
         }
@@ -465,7 +466,7 @@ void kv_credentials_pump(struct kv_session *session)
     struct kv_endpoint *endpoint;
     int status;
 
-    if (session->current == KV_SESSION_NONE || !session->queue.first) {
+    if (session->current == KV_SESSION_NONE || !kv_request_first(&session->queue)) {
         return;
     }
     endpoint = &session->endpoints[session->current];

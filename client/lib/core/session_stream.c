@@ -101,17 +101,13 @@ bool kv_session_is_impatient(const struct kv_session *session)
 
 void kv_session_timer_stop(struct kv_session *session, struct kv_session_timer *timer)
 {
-    if (!timer->set) {
+    if (!kv_dlink_is_linked(&timer->link)) {
         return;
     }
     if (session->next_timer == timer) {
-        session->next_timer = timer->next;
+        session->next_timer = KV_DLIST_NEXT(timer, struct kv_session_timer, link);
     }
-    if (timer->next) {
-        timer->next->prev = timer->prev;
-    }
-    *(timer->prev ? &timer->prev->next : &session->timers) = timer->next;
-    timer->set = false;
+    kv_dlist_remove(&session->timers, &timer->link);
 }
 
 void kv_session_timer_set(struct kv_session *session,
@@ -120,24 +116,18 @@ void kv_session_timer_set(struct kv_session *session,
 {
     kv_session_timer_stop(session, timer);
     timer->at_ns = at_ns;
-    timer->prev = NULL;
-    timer->next = session->timers;
-    if (timer->next) {
-        timer->next->prev = timer;
-    }
-    session->timers = timer;
-    timer->set = true;
+    kv_dlist_prepend(&session->timers, &timer->link);
     kv_session_wake_at(session, at_ns);
 }
 
 void kv_session_run_timers(struct kv_session *session, uint64_t now_ns)
 {
     /* What is set in here goes in front, and is not looked at: its wake is noted. */
-    session->next_timer = session->timers;
+    session->next_timer = KV_DLIST_FIRST(&session->timers, struct kv_session_timer, link);
     while (session->next_timer) {
         struct kv_session_timer *timer = session->next_timer;
 
-        session->next_timer = timer->next;
+        session->next_timer = KV_DLIST_NEXT(timer, struct kv_session_timer, link);
         if (now_ns < timer->at_ns) {
             kv_session_wake_at(session, timer->at_ns);
             continue;

@@ -5,6 +5,7 @@
 #ifndef KV_NODE_CHANNEL_H
 #define KV_NODE_CHANNEL_H
 
+#include "common/list.h"
 #include "common/names.h"
 #include "server/machine/events/messages.h"
 #include "server/machine/state/changes.h"
@@ -13,14 +14,14 @@
 /* The first member of a subscription to a channel, and of a tracker. */
 struct kv_receiver {
     struct kv_subscription common; /* first */
-    struct kv_receiver *next, *prev;
-    const char *loss; /* static: why it has missed an item; NULL: it has not */
+    struct kv_dlink link;          /* in the receivers of the node */
+    const char *loss;              /* static: why it has missed an item; NULL: it has not */
 };
 
 /* All receivers that listen to one name. Its scope is an enum kv_listening. */
 struct kv_audience {
-    struct kv_name name; /* first */
-    struct kv_seat *first;
+    struct kv_name name;   /* first */
+    struct kv_dlist seats; /* the newest first */
     size_t n;
     bool is_lost;         /* all its receivers are */
     struct kv_glob *glob; /* of a pattern */
@@ -30,15 +31,15 @@ struct kv_audience {
 
 /* One receiver in one audience. */
 struct kv_seat {
-    struct kv_seat *next, *prev;
+    struct kv_dlink link;         /* in the seats of the audience */
     struct kv_audience *audience; /* NULL: in none */
     struct kv_receiver *receiver;
 };
 
 /* Of the node. Zero-initialise. */
 struct kv_channels {
-    struct kv_names names; /* audiences; and tracked keys, whose scope is their tracker */
-    struct kv_receiver *receivers;
+    struct kv_names names;     /* audiences; and tracked keys, whose scope is their tracker */
+    struct kv_dlist receivers; /* the newest first */
     bool has_lost;
     struct kv_audience *patterns;
     size_t n_patterns;
@@ -55,7 +56,7 @@ struct kv_channels {
     bool has_gap;           /* such a message is a gap for all subscriptions that have ended */
     /* Tracking. */
     size_t n_trackers;
-    struct kv_tracked_key *oldest_key, *newest_key;
+    struct kv_dlist keys; /* of all trackers, the oldest first */
     uint64_t key_bytes;
     size_t n_prefixes;
     uint32_t n_prefixes_of_size[KV_TRACKING_PREFIX_BYTES_MAX + 1];
@@ -91,9 +92,9 @@ int kv_audience_join(struct kv_node *node,
                      struct kv_seat *seat,
                      enum kv_listening scope,
                      struct kv_slice name) KV_MUST_CHECK;
-/* Returns the first seat for a delivery to all of them. NULL: audience is NULL, or the turn has
- * visited too many seats, and these receivers are lost. */
-struct kv_seat *kv_audience_visit(struct kv_node *node, struct kv_audience *audience);
+/* Returns the seats for a delivery to all of them. The list is empty if audience is NULL, or if the
+ * turn has visited too many seats. Then these receivers are lost. */
+struct kv_dlist kv_audience_visit(struct kv_node *node, struct kv_audience *audience);
 /* Frees the audience with its last seat. */
 void kv_audience_leave(struct kv_node *node, struct kv_seat *seat);
 

@@ -35,7 +35,9 @@ struct delivery {
 
 static void deliver_to(struct kv_node *node, struct kv_audience *audience, struct delivery *d)
 {
-    for (const struct kv_seat *seat = kv_audience_visit(node, audience); seat; seat = seat->next) {
+    const struct kv_dlist seats = kv_audience_visit(node, audience);
+
+    KV_DLIST_FOR_EACH (seat, &seats, const struct kv_seat, link) {
         const struct kv_subscription *sub = &seat->receiver->common;
 
         if (sub->begun && (!d->key || kv_machine_may_read(node->machine, sub->identity, *d->key))) {
@@ -47,7 +49,7 @@ static void deliver_to(struct kv_node *node, struct kv_audience *audience, struc
 
 static void lose_patterns(struct kv_node *node)
 {
-    for (struct kv_receiver *each = node->channels.receivers; each; each = each->next) {
+    KV_DLIST_FOR_EACH (each, &node->channels.receivers, struct kv_receiver, link) {
         if (each->common.begun && each->common.op->listens == KV_LISTENS_TO_PATTERN) {
             kv_receiver_lose(node, each, "one command has too much to match");
         }
@@ -175,7 +177,7 @@ void kv_channels_attach(struct kv_node *node)
     kv_machine_on_changes(node->machine, on_changes, node);
     kv_channels_ask_machine(node);
     node->channels.is_current = node->channels.has_gap = false;
-    for (struct kv_receiver *each = node->channels.receivers; each; each = each->next) {
+    KV_DLIST_FOR_EACH (each, &node->channels.receivers, struct kv_receiver, link) {
         if (each->common.begun && each->common.op->listens < KV_LISTENS_TO_READ_KEYS) {
             kv_receiver_lose(node, each, "the node has installed a snapshot");
         }

@@ -34,23 +34,8 @@ check_rights(struct kv_node *node, struct kv_subscription *sub, struct kv_error 
 
 static void note_checked(struct kv_node *node, struct kv_subscription *sub)
 {
-    struct kv_subscriptions *subs = &node->subscriptions;
-
     sub->users_revision = kv_machine_users(node->machine)->revision;
-    sub->next_checked = NULL;
-    sub->prev_checked = subs->last_checked;
-    *(subs->last_checked ? &subs->last_checked->next_checked : &subs->first_checked) = sub;
-    subs->last_checked = sub;
-}
-
-static void forget_checked(struct kv_node *node, struct kv_subscription *sub)
-{
-    struct kv_subscriptions *subs = &node->subscriptions;
-
-    *(sub->prev_checked ? &sub->prev_checked->next_checked : &subs->first_checked) =
-        sub->next_checked;
-    *(sub->next_checked ? &sub->next_checked->prev_checked : &subs->last_checked) =
-        sub->prev_checked;
+    kv_dlist_append(&node->subscriptions.checked, &sub->in_checked);
 }
 
 /* A4: checks one that has begun again, if users or roles have changed. */
@@ -63,7 +48,7 @@ static int recheck(struct kv_node *node, struct kv_subscription *sub, struct kv_
     }
     status = check_rights(node, sub, ret_error);
     if (status == 0) {
-        forget_checked(node, sub);
+        kv_dlist_remove(&node->subscriptions.checked, &sub->in_checked);
         note_checked(node, sub);
     }
     return status;
@@ -88,7 +73,8 @@ static void recheck_idle(struct kv_node *node)
     struct kv_subscription *sub;
 
     for (unsigned n = 0;
-         (sub = node->subscriptions.first_checked) && sub->users_revision != revision;
+         (sub = KV_DLIST_FIRST(&node->subscriptions.checked, struct kv_subscription, in_checked)) &&
+         sub->users_revision != revision;
          n++) {
         if (n == KV_RECHECKS_PER_TURN) {
             node->again = true;
@@ -173,38 +159,13 @@ static void send_empty(struct kv_node *node, struct kv_subscription *sub, int64_
 
 /* ---------------------------------------------------------------- states */
 
-static void wait_for_room(struct kv_subscription *sub)
-{
-    struct kv_listener *listener = sub->op->listener;
-
-    sub->prev_waiting = NULL;
-    sub->next_waiting = listener->waiting;
-    if (listener->waiting) {
-        listener->waiting->prev_waiting = sub;
-    }
-    listener->waiting = sub;
-}
-
-static void wait_no_longer(struct kv_subscription *sub)
-{
-    if (sub->next_waiting) {
-        sub->next_waiting->prev_waiting = sub->prev_waiting;
-    }
-    if (sub->prev_waiting) {
-        /* unreached: seldom do several wait on one connection */
-        sub->prev_waiting->next_waiting = sub->next_waiting;
-    } else {
-        sub->op->listener->waiting = sub->next_waiting;
-    }
-}
-
 /* Takes it out of where it waits. */
 static void leave_place(struct kv_node *node, struct kv_subscription *sub)
 {
     kv_heaps_remove(&node->subscriptions.heaps, KV_HEAP_FUTURE, sub);
     kv_heaps_remove(&node->subscriptions.heaps, KV_HEAP_LOST, sub);
     if (sub->op->state == KV_OP_NO_ROOM) {
-        wait_no_longer(sub);
+        kv_dlist_remove(&sub->op->listener->waiting, &sub->in_waiting);
     }
     if (sub->op->state == KV_OP_LIVE) {
         sub->kind->leave(node, sub);
@@ -240,7 +201,7 @@ static void block(struct kv_node *node, struct kv_subscription *sub)
     leave_place(node, sub);
     kv_node_move(node, sub->op, sub->op->credit == 0 ? KV_OP_NO_CREDIT : KV_OP_NO_ROOM);
     if (sub->op->state == KV_OP_NO_ROOM) {
-        wait_for_room(sub);
+        kv_dlist_prepend(&sub->op->listener->waiting, &sub->in_waiting);
     }
     if (sub->kind->needs_history && !may_begin_later(sub)) {
         kv_heaps_put(&node->subscriptions.heaps, KV_HEAP_LOST, sub, (uint64_t)sub->next_revision);
@@ -474,7 +435,7 @@ void kv_subscription_free(struct kv_node *node, struct kv_op *op)
     if (sub->begun) {
         /* As it was when the op came, for who counts it out. */
         node->subscriptions.n_begun--;
-        forget_checked(node, sub);
+        kv_dlist_remove(&node->subscriptions.checked, &sub->in_checked);
         node->n_ops++;
     }
     op->subscription = NULL;
@@ -490,8 +451,8 @@ void kv_subscription_credit(struct kv_node *node, struct kv_op *op)
 
 void kv_node_stream_room(struct kv_node *node, struct kv_listener *listener)
 {
-    while (listener->waiting) {
-        become_behind(node, listener->waiting);
+    while (!kv_dlist_is_empty(&listener->waiting)) {
+        become_behind(node, KV_DLIST_FIRST(&listener->waiting, struct kv_subscription, in_waiting));
     }
     kv_node_reader_came(node, listener);
 }

@@ -29,6 +29,12 @@ static struct kv_topic_subscription *topic_of(struct kv_subscription *sub)
     return (struct kv_topic_subscription *)sub;
 }
 
+/* NULL: the group has no live subscription. */
+static struct kv_topic_subscription *first_live(const struct kv_topic_group *group)
+{
+    return KV_DLIST_FIRST(&group->live, struct kv_topic_subscription, in_live);
+}
+
 /* ---------------------------------------------------------------- packing */
 
 /* One of an item's messages. False: no memory. */
@@ -102,7 +108,7 @@ static void forget_pending(struct kv_topic_group *group)
 static void
 flush_group(struct kv_node *node, struct kv_topic_group *group, int64_t revision, bool more)
 {
-    struct kv_topic_subscription *sub = group->live;
+    struct kv_topic_subscription *sub = first_live(group);
     struct kv_shared *item = NULL;
 
     if (group->n_pending > 0 && sub) {
@@ -113,7 +119,8 @@ flush_group(struct kv_node *node, struct kv_topic_group *group, int64_t revision
                                     kv_slice_of(group->pending.data, group->pending.size));
     }
     while (item && sub) {
-        struct kv_topic_subscription *next = sub->next_live;
+        struct kv_topic_subscription *next =
+            KV_DLIST_NEXT(sub, struct kv_topic_subscription, in_live);
 
         if (kv_subscription_may_send(node, &sub->common)) {
             kv_subscription_send(node, &sub->common, item, more ? revision : revision + 1);
@@ -138,8 +145,8 @@ static void leave_behind(struct kv_node *node,
 
     KV_REACHED("topic-left-behind");
     node->subscriptions.crowded++;
-    while (group->live) {
-        miss(node, group->live, first);
+    while (first_live(group)) {
+        miss(node, first_live(group), first);
     }
     forget_pending(group);
 }
@@ -184,11 +191,11 @@ void kv_topic_published(void *arg, const struct kv_topic_message *message, bool 
         return;
     }
     group = kv_topic_group_find(groups, message->topic, false);
-    if (group && group->live) {
+    if (group && first_live(group)) {
         add_pending(node, group, message);
     }
     for (group = groups->patterns; group; group = group->next_pattern) {
-        if (!group->live) {
+        if (!first_live(group)) {
             continue;
         }
         if (groups->match_work >= KV_NODE_MATCH_WORK_MAX) {
@@ -367,12 +374,7 @@ static void join(struct kv_node *node, struct kv_subscription *common)
 
     (void)node;
     KV_ASSERT(group->n_pending == 0);
-    sub->prev_live = NULL;
-    sub->next_live = group->live;
-    if (group->live) {
-        group->live->prev_live = sub;
-    }
-    group->live = sub;
+    kv_dlist_prepend(&group->live, &sub->in_live);
 }
 
 static void leave(struct kv_node *node, struct kv_subscription *common)
@@ -380,15 +382,7 @@ static void leave(struct kv_node *node, struct kv_subscription *common)
     struct kv_topic_subscription *sub = topic_of(common);
 
     (void)node;
-    if (sub->next_live) {
-        sub->next_live->prev_live = sub->prev_live;
-    }
-    if (sub->prev_live) {
-        sub->prev_live->next_live = sub->next_live;
-    } else {
-        sub->group->live = sub->next_live;
-    }
-    sub->next_live = sub->prev_live = NULL;
+    kv_dlist_remove(&sub->group->live, &sub->in_live);
 }
 
 static void free_sub(struct kv_node *node, struct kv_subscription *common)

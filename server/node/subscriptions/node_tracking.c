@@ -16,7 +16,7 @@ struct stamps {
 
 struct kv_tracker {
     struct kv_receiver receiver; /* first */
-    struct kv_tracked_key *oldest, *newest;
+    struct kv_dlist keys;        /* the oldest first */
     size_t n_keys;
     struct stamps own[KV_TRACKING_STAMPS]; /* a ring */
     size_t newest_own;
@@ -27,12 +27,11 @@ struct kv_tracker {
 };
 
 struct kv_tracked_key {
-    struct kv_seat seat;                                  /* first */
-    struct kv_name name;                                  /* in the scope of its tracker */
-    int64_t revision;                                     /* that the client has read */
-    int64_t written_revision;                             /* of the tracker, at the last read */
-    struct kv_tracked_key *older, *newer;                 /* of the tracker */
-    struct kv_tracked_key *older_of_node, *newer_of_node; /* of all trackers */
+    struct kv_seat seat;      /* first */
+    struct kv_name name;      /* in the scope of its tracker */
+    int64_t revision;         /* that the client has read */
+    int64_t written_revision; /* of the tracker, at the last read */
+    struct kv_dlink in_tracker, in_node;
 };
 
 static struct kv_tracker *tracker_of(const struct kv_seat *seat)
@@ -58,12 +57,8 @@ static void forget_key(struct kv_node *node, struct kv_tracked_key *key)
     struct kv_channels *channels = &node->channels;
     struct kv_tracker *tracker = tracker_of(&key->seat);
 
-    *(key->older ? &key->older->newer : &tracker->oldest) = key->newer;
-    *(key->newer ? &key->newer->older : &tracker->newest) = key->older;
-    *(key->older_of_node ? &key->older_of_node->newer_of_node : &channels->oldest_key) =
-        key->newer_of_node;
-    *(key->newer_of_node ? &key->newer_of_node->older_of_node : &channels->newest_key) =
-        key->older_of_node;
+    kv_dlist_remove(&tracker->keys, &key->in_tracker);
+    kv_dlist_remove(&channels->keys, &key->in_node);
     tracker->n_keys--;
     channels->key_bytes -= cost_of(key->name.text);
     kv_names_remove(&channels->names, &key->name);
@@ -73,8 +68,7 @@ static void forget_key(struct kv_node *node, struct kv_tracked_key *key)
 
 static void forget_keys(struct kv_node *node, const struct kv_tracker *tracker)
 {
-    for (struct kv_tracked_key *key = tracker->oldest, *newer; key; key = newer) {
-        newer = key->newer;
+    KV_DLIST_FOR_EACH_SAFE (key, &tracker->keys, struct kv_tracked_key, in_tracker) {
         forget_key(node, key);
     }
 }
@@ -91,12 +85,8 @@ static void append_key(struct kv_channels *channels, struct kv_tracked_key *key)
 {
     struct kv_tracker *tracker = tracker_of(&key->seat);
 
-    key->older = tracker->newest;
-    *(key->older ? &key->older->newer : &tracker->oldest) = key;
-    tracker->newest = key;
-    key->older_of_node = channels->newest_key;
-    *(key->older_of_node ? &key->older_of_node->newer_of_node : &channels->oldest_key) = key;
-    channels->newest_key = key;
+    kv_dlist_append(&tracker->keys, &key->in_tracker);
+    kv_dlist_append(&channels->keys, &key->in_node);
     tracker->n_keys++;
     channels->key_bytes += cost_of(key->name.text);
 }
@@ -116,11 +106,11 @@ add_key(struct kv_node *node, struct kv_tracker *tracker, struct kv_slice name, 
         return true;
     }
     if (tracker->n_keys == KV_TRACKING_KEYS_MAX) {
-        evict_key(node, tracker->oldest);
+        evict_key(node, KV_DLIST_FIRST(&tracker->keys, struct kv_tracked_key, in_tracker));
     }
     while (channels->key_bytes + cost_of(name) >
            kv_budget_bound(KV_TRACKING_BYTES_MAX, KV_BUDGET_BUFFER_SHARE)) {
-        evict_key(node, channels->oldest_key);
+        evict_key(node, KV_DLIST_FIRST(&channels->keys, struct kv_tracked_key, in_node));
     }
     key = calloc(1, sizeof *key);
     if (!key || kv_audience_join(node, &key->seat, KV_LISTENS_TO_READ_KEYS, name) != 0) {
@@ -252,10 +242,13 @@ static void notify_readers(struct kv_node *node, struct change *change)
     const struct kv_audience *audience =
         kv_audience_find(node, KV_LISTENS_TO_READ_KEYS, kv_record_key(change->record));
 
-    for (struct kv_seat *seat = audience ? audience->first : NULL, *next; seat; seat = next) {
-        struct kv_tracked_key *key = (struct kv_tracked_key *)seat;
+    if (!audience) {
+        return;
+    }
+    /* The audience is freed with its last seat. */
+    KV_DLIST_FOR_EACH_SAFE (key, &audience->seats, struct kv_tracked_key, seat.link) {
+        const struct kv_seat *seat = &key->seat;
 
-        next = seat->next;
         /* The reply came from a leader that was ahead of this node. */
         if (change->record->mod_revision <= key->revision) {
             continue;
@@ -296,8 +289,9 @@ static void notify_prefixes(struct kv_node *node, struct change *change)
             node->channels.n_prefixes_of_size[size] > 0
                 ? kv_audience_find(node, KV_LISTENS_TO_PREFIXES, kv_slice_of(name.data, size))
                 : NULL;
+        const struct kv_dlist seats = kv_audience_visit(node, audience);
 
-        for (struct kv_seat *seat = kv_audience_visit(node, audience); seat; seat = seat->next) {
+        KV_DLIST_FOR_EACH (seat, &seats, const struct kv_seat, link) {
             notify_prefix(node, seat, change);
         }
     }
@@ -305,7 +299,7 @@ static void notify_prefixes(struct kv_node *node, struct change *change)
 
 void kv_tracking_flush(struct kv_node *node)
 {
-    for (struct kv_receiver *each = node->channels.receivers; each; each = each->next) {
+    KV_DLIST_FOR_EACH (each, &node->channels.receivers, struct kv_receiver, link) {
         if (each->common.op->listens >= KV_LISTENS_TO_READ_KEYS) {
             kv_receiver_send_one(node, each, &(struct kv_push){.kind = KV_PUSH_INVALID_ALL});
             forget_keys(node, (struct kv_tracker *)each);

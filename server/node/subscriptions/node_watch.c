@@ -155,15 +155,9 @@ void kv_watch_forget_piece(struct kv_node *node)
 static void join(struct kv_node *node, struct kv_subscription *sub)
 {
     struct kv_watch *watch = (struct kv_watch *)sub;
-    struct kv_watch_group *group = watch->group;
 
     (void)node;
-    watch->prev = NULL;
-    watch->next = group->live;
-    if (group->live) {
-        group->live->prev = watch;
-    }
-    group->live = watch;
+    kv_dlist_prepend(&watch->group->live, &watch->in_live);
 }
 
 static void leave(struct kv_node *node, struct kv_subscription *sub)
@@ -171,15 +165,7 @@ static void leave(struct kv_node *node, struct kv_subscription *sub)
     struct kv_watch *watch = (struct kv_watch *)sub;
 
     (void)node;
-    if (watch->prev) {
-        watch->prev->next = watch->next;
-    } else {
-        watch->group->live = watch->next;
-    }
-    if (watch->next) {
-        watch->next->prev = watch->prev;
-    }
-    watch->next = watch->prev = NULL;
+    kv_dlist_remove(&watch->group->live, &watch->in_live);
 }
 
 static void free_watch(struct kv_node *node, struct kv_subscription *sub)
@@ -295,8 +281,7 @@ static void give(struct kv_node *node, struct kv_watch_pending *pending, int64_t
     if (!item) {
         return;
     }
-    for (struct kv_watch *watch = pending->group->live, *next; watch; watch = next) {
-        next = watch->next;
+    KV_DLIST_FOR_EACH_SAFE (watch, &pending->group->live, struct kv_watch, in_live) {
         if (kv_subscription_may_send(node, &watch->sub)) {
             kv_subscription_send(node, &watch->sub, item, revision + 1);
             node->watches.events += pending->n_events;
@@ -363,7 +348,7 @@ static void on_match(void *arg, struct kv_watch_group *group)
     struct kv_watch_pending *pending;
     const struct kv_buf *packed;
 
-    if (!group->live || !kv_event_passes(match->event, &group->query)) {
+    if (kv_dlist_is_empty(&group->live) || !kv_event_passes(match->event, &group->query)) {
         return;
     }
     pending = touch(&match->node->watches, group);
@@ -424,8 +409,9 @@ static void finish(struct kv_node *node, struct kv_watch_pending *pending)
     const int64_t lost = pending->lost_revision;
 
     give(node, pending, lost ? lost - 1 : kv_machine_revision(node->machine));
-    while (lost && group->live) {
-        kv_subscription_fall_behind(node, &group->live->sub, lost);
+    while (lost && !kv_dlist_is_empty(&group->live)) {
+        kv_subscription_fall_behind(
+            node, &KV_DLIST_FIRST(&group->live, struct kv_watch, in_live)->sub, lost);
     }
     group->pending = NULL;
     if (group->n_watches == 0) {

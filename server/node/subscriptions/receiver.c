@@ -16,19 +16,12 @@ void kv_receiver_init(struct kv_node *node,
 {
     kv_subscription_init(&receiver->common, kind, op, 0);
     receiver->common.first_told = true;
-    receiver->next = node->channels.receivers;
-    if (receiver->next) {
-        receiver->next->prev = receiver;
-    }
-    node->channels.receivers = receiver;
+    kv_dlist_prepend(&node->channels.receivers, &receiver->link);
 }
 
 void kv_receiver_deinit(struct kv_node *node, struct kv_receiver *receiver)
 {
-    *(receiver->prev ? &receiver->prev->next : &node->channels.receivers) = receiver->next;
-    if (receiver->next) {
-        receiver->next->prev = receiver->prev;
-    }
+    kv_dlist_remove(&node->channels.receivers, &receiver->link);
 }
 
 int kv_receiver_catch_up(struct kv_node *node, struct kv_subscription *sub)
@@ -117,13 +110,13 @@ void kv_receiver_send_one(struct kv_node *node,
 void kv_receivers_turn(struct kv_node *node)
 {
     struct kv_channels *channels = &node->channels;
-    struct kv_receiver *receiver = channels->has_lost ? channels->receivers : NULL;
 
     channels->n_pushes = channels->n_visits = channels->match_work = channels->direct_work = 0;
+    if (!channels->has_lost) {
+        return;
+    }
     channels->has_lost = false;
-    while (receiver) {
-        struct kv_receiver *next = receiver->next;
-
+    KV_DLIST_FOR_EACH_SAFE (receiver, &channels->receivers, struct kv_receiver, link) {
         if (receiver->loss) {
             node->subscriptions.lost++;
             kv_node_fail(node,
@@ -132,7 +125,6 @@ void kv_receivers_turn(struct kv_node *node)
                          "the subscription has missed a message: %s",
                          receiver->loss);
         }
-        receiver = next;
     }
 }
 
@@ -176,42 +168,34 @@ int kv_audience_join(struct kv_node *node,
         return KV_NO_MEMORY;
     }
     seat->audience = audience;
-    seat->prev = NULL;
-    seat->next = audience->first;
-    if (seat->next) {
-        seat->next->prev = seat;
-    }
-    audience->first = seat;
+    kv_dlist_prepend(&audience->seats, &seat->link);
     audience->n++;
     audience->is_lost = false;
     return 0;
 }
 
-struct kv_seat *kv_audience_visit(struct kv_node *node, struct kv_audience *audience)
+struct kv_dlist kv_audience_visit(struct kv_node *node, struct kv_audience *audience)
 {
     if (!audience || audience->is_lost) {
-        return NULL;
+        return (struct kv_dlist){0};
     }
     if (node->channels.n_visits + audience->n <= pushes_max()) {
         node->channels.n_visits += audience->n;
         node->applying.effort += audience->n;
-        return audience->first;
+        return audience->seats;
     }
-    for (const struct kv_seat *seat = audience->first; seat; seat = seat->next) {
+    KV_DLIST_FOR_EACH (seat, &audience->seats, const struct kv_seat, link) {
         kv_receiver_lose(node, seat->receiver, TOO_MANY);
     }
     audience->is_lost = true;
-    return NULL;
+    return (struct kv_dlist){0};
 }
 
 void kv_audience_leave(struct kv_node *node, struct kv_seat *seat)
 {
     struct kv_audience *audience = seat->audience;
 
-    *(seat->prev ? &seat->prev->next : &audience->first) = seat->next;
-    if (seat->next) {
-        seat->next->prev = seat->prev;
-    }
+    kv_dlist_remove(&audience->seats, &seat->link);
     seat->audience = NULL;
     if (--audience->n == 0) {
         kv_names_remove(&node->channels.names, &audience->name);

@@ -16,6 +16,7 @@
 #ifndef KV_NODE_SUBSCRIPTION_H
 #define KV_NODE_SUBSCRIPTION_H
 
+#include "common/list.h"
 #include "common/memory/shared.h"
 #include "server/node/node.h"
 
@@ -58,11 +59,11 @@ struct kv_subscription {
     uint64_t deadline_ms;  /* UINT64_MAX: none */
     uint32_t progress_ms;
     uint32_t heap_at[KV_HEAPS];
-    struct kv_subscription *next_waiting, *prev_waiting; /* of the listener's, for room */
+    struct kv_dlink in_waiting; /* of the listener, for room */
     uint64_t identity;
-    uint64_t users_revision;                             /* at which its rights were checked */
-    struct kv_subscription *next_checked, *prev_checked; /* of those that have begun */
-    bool has_index; /* it has waited for a read index, or wants none */
+    uint64_t users_revision;    /* at which its rights were checked */
+    struct kv_dlink in_checked; /* of those that have begun */
+    bool has_index;             /* it has waited for a read index, or wants none */
     bool begun;
     bool first_told; /* the item that says where it begins */
     bool begins_now; /* so until that item is given, it may begin later as well */
@@ -97,12 +98,12 @@ struct kv_subscriptions {
     struct kv_subscription_heaps heaps;
     size_t n;
     size_t n_begun;
-    struct kv_subscription *first_checked, *last_checked; /* these, by users_revision */
-    uint64_t leaderless_ms;                               /* since when; 0: there is a leader */
-    uint64_t items;                                       /* given, ever */
-    uint64_t lost;                                        /* ended by compaction, ever */
-    uint64_t live_bytes;                                  /* packed for live ones in this turn */
-    uint64_t crowded; /* times that a turn had too much for live ones, ever */
+    struct kv_dlist checked; /* these, by users_revision */
+    uint64_t leaderless_ms;  /* since when; 0: there is a leader */
+    uint64_t items;          /* given, ever */
+    uint64_t lost;           /* ended by compaction, ever */
+    uint64_t live_bytes;     /* packed for live ones in this turn */
+    uint64_t crowded;        /* times that a turn had too much for live ones, ever */
 };
 
 /* What a kind is asked for at the beginning. Fills what is common. */

@@ -2,6 +2,7 @@
 #ifndef KV_NODE_TOPIC_GROUP_H
 #define KV_NODE_TOPIC_GROUP_H
 
+#include "common/list.h"
 #include "server/machine/events/messages.h"
 #include "server/machine/store/glob.h"
 #include "server/node/subscriptions/topic.h"
@@ -9,7 +10,7 @@
 struct kv_topic_subscription {
     struct kv_subscription common; /* first */
     struct kv_topic_group *group;  /* NULL: it has not begun */
-    struct kv_topic_subscription *next_live, *prev_live;
+    struct kv_dlink in_live;       /* of the group */
     /* Of its next revision, when a part of that was told: the next message's. */
     uint64_t number;
     bool in_fragment; /* an item said that more of its revision follows */
@@ -34,7 +35,7 @@ struct kv_topic_group {
     bool is_dirty;
     struct kv_glob *glob; /* NULL: one topic */
     size_t n_subscriptions;
-    struct kv_topic_subscription *live;
+    struct kv_dlist live; /* subscriptions, the newest first */
     /* Messages as packed that the live ones are to get. */
     struct kv_buf pending;
     size_t n_pending;

@@ -10,7 +10,7 @@
 struct kv_watch {
     struct kv_subscription sub; /* first */
     struct kv_watch_group *group;
-    struct kv_watch *next, *prev;      /* of the group's live ones */
+    struct kv_dlink in_live;           /* of the group */
     struct kv_event_position position; /* of one that is behind; its revision is next_revision */
 };
 

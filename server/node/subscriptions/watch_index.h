@@ -5,16 +5,16 @@
 #ifndef KV_NODE_WATCH_INDEX_H
 #define KV_NODE_WATCH_INDEX_H
 
+#include "common/list.h"
 #include "server/machine/events/events.h"
 #include "server/machine/machine.h"
 
-struct kv_watch;
 struct kv_watch_pending;
 
 struct kv_watch_group {
     struct kv_event_query query; /* its bytes are in `memory` */
     size_t n_watches;
-    struct kv_watch *live;
+    struct kv_dlist live;             /* watches, the newest first */
     struct kv_watch_pending *pending; /* events that the live ones are to be told; NULL: none */
     union {
         struct kv_watch_group *chain; /* of one key: the next of the same bucket */
