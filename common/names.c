@@ -3,29 +3,45 @@
 #include "common/status.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 enum { BUCKETS_MIN = 8 };
 
-static uint64_t mix(uint64_t hash, uint64_t word)
+#define ODD_1 UINT64_C(0x9e3779b97f4a7c15)
+#define ODD_2 UINT64_C(0xd6e8feb86659fd93)
+
+/* A folded multiplication: the two halves of the product, combined. */
+static uint64_t fold(uint64_t a, uint64_t b)
 {
-    hash = (hash ^ word) * UINT64_C(0x9e3779b97f4a7c15);
-    hash = (hash ^ hash >> 32) * UINT64_C(0xd6e8feb86659fd93);
-    return hash ^ hash >> 32;
+    const __uint128_t product = (__uint128_t)a * b;
+
+    return (uint64_t)product ^ (uint64_t)(product >> 64);
 }
 
-/* The table's address is the seed, so clients cannot compute names that collide. */
-static uint64_t hash_of(const struct kv_names *names, uint64_t scope, struct kv_slice text)
+/* Takes 16 bytes a step. The table's address seeds both factors, so clients cannot compute names
+ * that collide. */
+static inline uint64_t hash_of(const struct kv_names *names, uint64_t scope, struct kv_slice text)
 {
-    uint64_t hash = mix(mix((uintptr_t)names, scope), text.size);
+    const uint64_t seed = (uintptr_t)names * ODD_1;
+    const uint8_t *p = text.data;
+    uint64_t hash = ((uintptr_t)names + scope) * ODD_2;
+    uint64_t first = 0, last = 0;
+    size_t left = text.size;
 
-    for (size_t at = 0; at < text.size; at += sizeof hash) {
-        uint64_t word = 0;
-
-        memcpy(&word, text.data + at, text.size - at < sizeof word ? text.size - at : sizeof word);
-        hash = mix(hash, word);
+    for (; left > 16; left -= 16, p += 16) {
+        hash = fold(kv_get_u64(p) ^ seed, kv_get_u64(p + 8) ^ hash);
     }
-    return hash;
+    /* These loads may overlap. Together they cover all bytes that are left. */
+    if (left >= 8) {
+        first = kv_get_u64(p);
+        last = kv_get_u64(p + left - 8);
+    } else if (left >= 4) {
+        first = kv_get_u32(p);
+        last = kv_get_u32(p + left - 4);
+    } else if (left > 0) {
+        first = (uint64_t)p[0] << 8 | p[left / 2];
+        last = p[left - 1];
+    }
+    return fold(fold(first ^ seed, last ^ hash) + text.size, ODD_1);
 }
 
 static struct kv_name **bucket_of(const struct kv_names *names, uint64_t hash)
@@ -39,13 +55,8 @@ struct kv_name *kv_names_find(const struct kv_names *names, uint64_t scope, stru
         return NULL;
     }
     const uint64_t hash = hash_of(names, scope, text);
-    struct kv_name *name = *bucket_of(names, hash);
 
-    while (name &&
-           (name->hash != hash || name->scope != scope || !kv_slice_equal(name->text, text))) {
-        name = name->next;
-    }
-    return name;
+    return kv_names_search(*bucket_of(names, hash), hash, scope, text);
 }
 
 static void put(struct kv_names *names, struct kv_name *name)

@@ -18,9 +18,25 @@ struct kv_names {
     size_t n;
 };
 
+/* Returns the first entry that matches, of a bucket from `name` on. */
+static inline struct kv_name *
+kv_names_search(struct kv_name *name, uint64_t hash, uint64_t scope, struct kv_slice text)
+{
+    while (name &&
+           (name->hash != hash || name->scope != scope || !kv_slice_equal(name->text, text))) {
+        name = name->next;
+    }
+    return name;
+}
+
 /* NULL: it is not there. */
 struct kv_name *kv_names_find(const struct kv_names *names, uint64_t scope, struct kv_slice text);
-/* Adds a name that is not there; its scope and text are set. KV_NO_MEMORY. */
+/* Returns the next entry with the scope and text of one that was found. NULL: there is none. */
+static inline struct kv_name *kv_names_find_next(const struct kv_name *name)
+{
+    return kv_names_search(name->next, name->hash, name->scope, name->text);
+}
+/* Adds an entry whose scope and text are set. Other entries may have the same. KV_NO_MEMORY. */
 int kv_names_add(struct kv_names *names, struct kv_name *name) KV_MUST_CHECK;
 /* An empty table holds no memory. */
 void kv_names_remove(struct kv_names *names, struct kv_name *name);

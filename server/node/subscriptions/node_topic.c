@@ -187,7 +187,7 @@ void kv_topic_published(void *arg, const struct kv_topic_message *message, bool 
 
     (void)last;
     kv_channels_published(node, message);
-    if (groups->n == 0 || message->is_sharded) {
+    if (groups->names.n == 0 || message->is_sharded) {
         return;
     }
     group = kv_topic_group_find(groups, message->topic, false);
@@ -449,7 +449,7 @@ bool kv_topic_is_followed(const struct kv_node *node, struct kv_slice topic)
 {
     uint64_t work = 0;
 
-    return node->topics.n > 0 && count_subscribers(&node->topics, topic, &work) > 0;
+    return node->topics.names.n > 0 && count_subscribers(&node->topics, topic, &work) > 0;
 }
 
 void kv_topic_fill_list(struct kv_node *node, Kv__TopicListResult *list)

@@ -6,6 +6,7 @@
 #ifndef KV_NODE_TOPIC_H
 #define KV_NODE_TOPIC_H
 
+#include "common/names.h"
 #include "server/machine/events/messages.h"
 #include "server/node/subscriptions/subscription.h"
 
@@ -13,9 +14,7 @@ struct kv_topic_group;
 
 /* Of the node. Zero-initialise. */
 struct kv_topic_groups {
-    struct kv_topic_group **buckets; /* by kind and name */
-    size_t n_buckets;                /* a power of two, or 0 */
-    size_t n;
+    struct kv_names names; /* of all groups */
     struct kv_topic_group *patterns;
     size_t n_patterns;
     struct kv_topic_group *dirty; /* they have something to give */

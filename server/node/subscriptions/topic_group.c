@@ -5,9 +5,6 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
-
-enum { BUCKETS_MIN = 64 };
 
 void kv_topic_groups_init(struct kv_topic_groups *groups)
 {
@@ -17,7 +14,7 @@ void kv_topic_groups_init(struct kv_topic_groups *groups)
 
 void kv_topic_groups_deinit(struct kv_topic_groups *groups)
 {
-    free(groups->buckets);
+    kv_names_deinit(&groups->names);
     kv_buf_deinit(&groups->scratch);
 }
 
@@ -43,56 +40,10 @@ void kv_topic_forget(struct kv_topic_groups *groups, struct kv_topic_subscriptio
     sub->topic_size = 0;
 }
 
-static uint64_t hash_of(struct kv_slice topic, bool is_pattern)
-{
-    return XXH3_64bits_withSeed(topic.data, topic.size, is_pattern);
-}
-
-static struct kv_topic_group **bucket_of(const struct kv_topic_groups *groups, uint64_t hash)
-{
-    return &groups->buckets[hash & (groups->n_buckets - 1)];
-}
-
 struct kv_topic_group *
 kv_topic_group_find(const struct kv_topic_groups *groups, struct kv_slice topic, bool is_pattern)
 {
-    const uint64_t hash = hash_of(topic, is_pattern);
-    struct kv_topic_group *group = groups->n_buckets ? *bucket_of(groups, hash) : NULL;
-
-    while (group && (group->hash != hash || (group->glob != NULL) != is_pattern ||
-                     !kv_slice_equal(kv_slice_of(group->topic, group->topic_size), topic))) {
-        group = group->next;
-    }
-    return group;
-}
-
-static int grow(struct kv_topic_groups *groups)
-{
-    const size_t n_buckets = groups->n_buckets ? 2 * groups->n_buckets : BUCKETS_MIN;
-    struct kv_topic_groups grown = {.n_buckets = n_buckets};
-
-    if (groups->n < groups->n_buckets) {
-        return 0;
-    }
-    grown.buckets = calloc(n_buckets, sizeof(struct kv_topic_group *));
-    if (!grown.buckets) {
-        return KV_NO_MEMORY;
-    }
-    for (size_t i = 0; i < groups->n_buckets; i++) {
-        struct kv_topic_group *group = groups->buckets[i];
-
-        while (group) {
-            struct kv_topic_group *next = group->next;
-
-            group->next = *bucket_of(&grown, group->hash);
-            *bucket_of(&grown, group->hash) = group;
-            group = next;
-        }
-    }
-    free(groups->buckets);
-    groups->buckets = grown.buckets;
-    groups->n_buckets = n_buckets;
-    return 0;
+    return (struct kv_topic_group *)kv_names_find(&groups->names, is_pattern, topic);
 }
 
 static void free_group(struct kv_topic_group *group)
@@ -115,8 +66,8 @@ static int make_group(const struct kv_topic_subscription *sub,
         return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a subscription");
     }
     kv_buf_init(&group->pending, KV_TOPIC_ITEM_BYTES_MAX);
-    group->hash = hash_of(topic, sub->is_pattern);
-    group->topic_size = sub->topic_size;
+    group->name.scope = sub->is_pattern;
+    group->name.text = kv_slice_of(group->topic, sub->topic_size);
     memcpy(group->topic, sub->topic, sub->topic_size);
     if (sub->is_pattern) {
         group->glob = malloc(sizeof *group->glob);
@@ -147,17 +98,15 @@ static int add_group(struct kv_topic_groups *groups,
                             KV_NODE_PATTERNS_MAX,
                             KV_NODE_PATTERNS_MAX);
     }
-    if (grow(groups) != 0) {
-        return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a subscription");
-    }
     status = make_group(sub, &group, ret_error);
     if (status != 0) {
         return status;
     }
-    group->next = *bucket_of(groups, group->hash);
-    *bucket_of(groups, group->hash) = group;
-    groups->n++;
-    groups->bytes += group->topic_size;
+    if (kv_names_add(&groups->names, &group->name) != 0) {
+        free_group(group);
+        return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a subscription");
+    }
+    groups->bytes += group->name.text.size;
     if (group->glob) {
         group->next_pattern = groups->patterns;
         groups->patterns = group;
@@ -186,14 +135,10 @@ int kv_topic_group_join(struct kv_topic_groups *groups,
 
 static void remove_group(struct kv_topic_groups *groups, struct kv_topic_group *group)
 {
-    struct kv_topic_group **link = bucket_of(groups, group->hash);
+    struct kv_topic_group **link;
 
-    while (*link != group) {
-        link = &(*link)->next;
-    }
-    *link = group->next;
-    groups->n--;
-    groups->bytes -= group->topic_size;
+    kv_names_remove(&groups->names, &group->name);
+    groups->bytes -= group->name.text.size;
     if (group->glob) {
         for (link = &groups->patterns; *link != group; link = &(*link)->next_pattern) {
         }

@@ -29,7 +29,7 @@ struct kv_topic_subscription {
 };
 
 struct kv_topic_group {
-    struct kv_topic_group *next;         /* of its bucket */
+    struct kv_name name;                 /* first; the scope is 1 for a pattern, else 0 */
     struct kv_topic_group *next_pattern; /* of all patterns, NULL of a topic */
     struct kv_topic_group *next_dirty;
     bool is_dirty;
@@ -41,8 +41,6 @@ struct kv_topic_group {
     size_t n_pending;
     struct kv_topic_position pending_first;
     int64_t pending_revision; /* of the last one */
-    uint64_t hash;
-    size_t topic_size;
     uint8_t topic[];
 };
 
@@ -64,7 +62,7 @@ void kv_topic_group_leave(struct kv_topic_groups *groups, struct kv_topic_subscr
 
 static inline struct kv_topic_query kv_topic_group_query(const struct kv_topic_group *group)
 {
-    return (struct kv_topic_query){kv_slice_of(group->topic, group->topic_size), group->glob};
+    return (struct kv_topic_query){group->name.text, group->glob};
 }
 
 #endif

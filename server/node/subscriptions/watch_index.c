@@ -43,49 +43,26 @@ static bool is_behind_end(const struct kv_event_query *query, struct kv_slice ke
 
 void kv_watch_index_deinit(struct kv_watch_index *index)
 {
-    free(index->buckets);
+    kv_names_deinit(&index->keys);
     *index = (struct kv_watch_index){0};
 }
 
 /* ---------------------------------------------------------------- single keys */
 
-static struct kv_watch_group **bucket(const struct kv_watch_index *index, struct kv_slice key)
+static struct kv_watch_group *group_of(struct kv_name *name)
 {
-    return &index->buckets[XXH3_64bits(key.data, key.size) & (index->n_buckets - 1)];
+    return KV_CONTAINER_OF(name, struct kv_watch_group, at.name);
 }
 
-/* Without memory the chains only grow longer. */
-static void grow_table(struct kv_watch_index *index)
+static struct kv_watch_group *find_key(const struct kv_watch_index *index,
+                                       const struct kv_event_query *query)
 {
-    struct kv_watch_index larger = {.n_buckets = index->n_buckets ? 2 * index->n_buckets : 16};
+    struct kv_name *name = kv_names_find(&index->keys, 0, query->start);
 
-    larger.buckets = calloc(larger.n_buckets, sizeof(struct kv_watch_group *));
-    if (!larger.buckets) {
-        return;
+    while (name && compare(&group_of(name)->query, query) != 0) {
+        name = kv_names_find_next(name);
     }
-    for (size_t i = 0; i < index->n_buckets; i++) {
-        for (struct kv_watch_group *group = index->buckets[i], *next; group; group = next) {
-            struct kv_watch_group **place = bucket(&larger, group->query.start);
-
-            next = group->at.chain;
-            group->at.chain = *place;
-            *place = group;
-        }
-    }
-    free(index->buckets);
-    index->buckets = larger.buckets;
-    index->n_buckets = larger.n_buckets;
-}
-
-static void remove_key(struct kv_watch_index *index, struct kv_watch_group *group)
-{
-    struct kv_watch_group **link = bucket(index, group->query.start);
-
-    while (*link != group) {
-        link = &(*link)->at.chain;
-    }
-    *link = group->at.chain;
-    index->n_keys--;
+    return name ? group_of(name) : NULL;
 }
 
 /* ---------------------------------------------------------------- ranges */
@@ -237,14 +214,10 @@ static void match_ranges(const struct kv_watch_index *index,
 struct kv_watch_group *kv_watch_index_find(const struct kv_watch_index *index,
                                            const struct kv_event_query *query)
 {
-    struct kv_watch_group *group = query->is_key ? NULL : index->root;
+    struct kv_watch_group *group = index->root;
 
-    if (query->is_key && index->n_buckets > 0) {
-        group = *bucket(index, query->start);
-        while (group && compare(&group->query, query) != 0) {
-            group = group->at.chain;
-        }
-        return group;
+    if (query->is_key) {
+        return find_key(index, query);
     }
     while (group) {
         const int order = compare(query, &group->query);
@@ -268,11 +241,7 @@ struct kv_watch_group *kv_watch_index_add(struct kv_watch_index *index,
     const size_t end_size = query->has_end ? query->end.size : 0;
     struct kv_watch_group *group = calloc(1, sizeof *group + range_bytes(query));
 
-    if (query->is_key && index->n_keys >= index->n_buckets) {
-        grow_table(index);
-    }
-    if (!group || (query->is_key && index->n_buckets == 0)) {
-        free(group);
+    if (!group) {
         return NULL;
     }
     group->query = *query;
@@ -285,11 +254,11 @@ struct kv_watch_group *kv_watch_index_add(struct kv_watch_index *index,
         memcpy(group->memory + query->start.size, query->end.data, end_size);
     }
     if (query->is_key) {
-        struct kv_watch_group **place = bucket(index, query->start);
-
-        group->at.chain = *place;
-        *place = group;
-        index->n_keys++;
+        group->at.name.text = group->query.start;
+        if (kv_names_add(&index->keys, &group->at.name) != 0) {
+            free(group);
+            return NULL;
+        }
     } else {
         insert_range(index, group);
     }
@@ -301,7 +270,7 @@ void kv_watch_index_remove(struct kv_watch_index *index, struct kv_watch_group *
 {
     index->bytes -= range_bytes(&group->query);
     if (group->query.is_key) {
-        remove_key(index, group);
+        kv_names_remove(&index->keys, &group->at.name);
     } else {
         remove_range(index, group);
     }
@@ -313,11 +282,10 @@ void kv_watch_index_match(const struct kv_watch_index *index,
                           void (*fn)(void *arg, struct kv_watch_group *group),
                           void *arg)
 {
-    if (index->n_keys > 0) {
-        for (struct kv_watch_group *group = *bucket(index, key); group; group = group->at.chain) {
-            if (kv_slice_equal(group->query.start, key)) {
-                fn(arg, group);
-            }
+    if (index->keys.n > 0) {
+        for (struct kv_name *name = kv_names_find(&index->keys, 0, key); name;
+             name = kv_names_find_next(name)) {
+            fn(arg, group_of(name));
         }
     }
     match_ranges(index, key, fn, arg);

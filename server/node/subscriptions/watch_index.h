@@ -6,6 +6,7 @@
 #define KV_NODE_WATCH_INDEX_H
 
 #include "common/list.h"
+#include "common/names.h"
 #include "server/machine/events/events.h"
 #include "server/machine/machine.h"
 
@@ -17,7 +18,7 @@ struct kv_watch_group {
     struct kv_dlist live;             /* watches, the newest first */
     struct kv_watch_pending *pending; /* events that the live ones are to be told; NULL: none */
     union {
-        struct kv_watch_group *chain; /* of one key: the next of the same bucket */
+        struct kv_name name; /* of one key; groups with other filters have the same */
         struct {
             struct kv_watch_group *left, *right, *parent;
             const struct kv_watch_group *max; /* the one with the greatest end of this subtree */
@@ -27,11 +28,9 @@ struct kv_watch_group {
     uint8_t memory[];
 };
 
-/* Zero-initialise. */
+/* Zero-initialise. The index must not move. */
 struct kv_watch_index {
-    struct kv_watch_group **buckets; /* a power of two, or none */
-    size_t n_buckets;
-    size_t n_keys;
+    struct kv_names keys;
     struct kv_watch_group *root;
     size_t n_ranges;
     uint64_t bytes; /* of all groups' starts and ends */

@@ -123,7 +123,7 @@ static void run_seed(uint64_t seed)
             kv_watch_index_remove(&index, groups[victim]);
             groups[victim] = groups[--n_groups];
         }
-        assert_int_equal(index.n_keys + index.n_ranges, n_groups);
+        assert_int_equal(index.keys.n + index.n_ranges, n_groups);
         kv_watch_index_check_invariants(&index);
         check_match(&index);
     }

@@ -446,7 +446,7 @@ static void who_goes_before_the_turn_ends_is_forgotten(void **state)
 
         cluster_run_ms(cluster, 100);
         apply_for_who_goes(node, streams, 3);
-        assert_int_equal(node->watches.n + node->topics.n, 0);
+        assert_int_equal(node->watches.n + node->topics.names.n, 0);
         assert_non_null(node->watches.touched);
         if (closes) {
             cluster_crash(cluster, 1);
@@ -454,7 +454,7 @@ static void who_goes_before_the_turn_ends_is_forgotten(void **state)
             kv_node_turn(node);
             assert_null(node->watches.touched);
             assert_null(node->watches.index.root);
-            assert_int_equal(node->watches.index.n_keys, 0);
+            assert_int_equal(node->watches.index.keys.n, 0);
         }
         cluster_free(cluster);
     }
