@@ -296,10 +296,9 @@ static int disk_overwrite_in_place(void *arg, const char *path)
     return check.status;
 }
 
-static int disk_sync_dir(void *arg, const char *path)
+static int sync_directory(int parent, const char *path)
 {
-    int fd =
-        openat(((struct kv_disk_posix *)arg)->directory, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = openat(parent, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int status;
 
     if (fd < 0) {
@@ -308,6 +307,11 @@ static int disk_sync_dir(void *arg, const char *path)
     status = result(fsync(fd));
     close(fd);
     return status;
+}
+
+static int disk_sync_dir(void *arg, const char *path)
+{
+    return sync_directory(((struct kv_disk_posix *)arg)->directory, path);
 }
 
 static int64_t disk_free_bytes(void *arg)
@@ -534,15 +538,7 @@ static int path_error(struct kv_error *ret_error, const char *what, const char *
 /* A new directory's name must be on disk before anything in it counts. */
 static int sync_parent(int directory)
 {
-    int fd = openat(directory, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int status;
-
-    if (fd < 0) {
-        return -errno;
-    }
-    status = result(fsync(fd));
-    close(fd);
-    return status;
+    return sync_directory(directory, "..");
 }
 
 int kv_disk_posix_open(const char *path,

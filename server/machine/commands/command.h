@@ -255,6 +255,14 @@ int kv_open_hash(struct kv_machine *machine,
                  struct kv_answer *answer,
                  struct kv_collection *ret_hash) KV_MUST_CHECK;
 
+/* --- zset.c --- */
+/* As kv_collection_open(). */
+int kv_open_zset(struct kv_machine *machine,
+                 ProtobufCBinaryData key,
+                 int64_t revision,
+                 struct kv_answer *answer,
+                 struct kv_collection *ret_zset) KV_MUST_CHECK;
+
 /* --- random.c --- */
 /* Returns a number for the running operation; within a write the same on all nodes. */
 uint64_t kv_random_seed(struct kv_machine *machine);

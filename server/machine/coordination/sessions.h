@@ -111,10 +111,6 @@ struct kv_sessions_copy {
 /* Costs a copy of all answers that are kept. KV_NO_MEMORY. */
 int kv_sessions_copy(const struct kv_sessions *sessions,
                      struct kv_sessions_copy *ret_copy) KV_MUST_CHECK;
-/* The body at *offset, which is moved behind it; false: there are no more. */
-bool kv_sessions_copy_next(const struct kv_sessions_copy *copy,
-                           size_t *offset,
-                           struct kv_slice *ret_body);
 void kv_sessions_copy_deinit(struct kv_sessions_copy *copy);
 /* Adds what a body says, believing nothing. now_ms: the cluster time. KV_CORRUPT with a text. */
 int kv_sessions_restore(struct kv_sessions *sessions,

@@ -69,19 +69,6 @@ int kv_sessions_copy(const struct kv_sessions *sessions, struct kv_sessions_copy
     return 0;
 }
 
-bool kv_sessions_copy_next(const struct kv_sessions_copy *copy,
-                           size_t *offset,
-                           struct kv_slice *ret_body)
-{
-    if (*offset == copy->bodies.size) {
-        return false;
-    }
-    *ret_body = kv_slice_of(copy->bodies.data + *offset + LENGTH_BYTES,
-                            kv_get_u32(copy->bodies.data + *offset));
-    *offset += LENGTH_BYTES + ret_body->size;
-    return true;
-}
-
 void kv_sessions_copy_deinit(struct kv_sessions_copy *copy)
 {
     kv_buf_deinit(&copy->bodies);

@@ -1,5 +1,6 @@
 /* The table of waiters: by session, by key, and by deadline. */
 #include "server/machine/coordination/waiters.h"
+#include "proto/bytes.h"
 #include "server/machine/store/memory.h"
 
 #include "common/assert.h"
@@ -362,7 +363,7 @@ static void join_queues(struct kv_waiters *waiters,
                         const struct kv_command_wait *wait)
 {
     for (size_t i = 0; i < wait->n_keys; i++) {
-        const struct kv_slice key = kv_slice_of(wait->keys[i].data, wait->keys[i].len);
+        const struct kv_slice key = kv_slice_of_proto(wait->keys[i]);
         const struct kv_waiters_place place = place_of(wait, i);
         struct kv_waiters_queue *queue = find_queue(waiters, key, wait->type, &place);
 

@@ -164,10 +164,6 @@ struct kv_waiters_copy {
 /* KV_NO_MEMORY. */
 int kv_waiters_copy(const struct kv_waiters *waiters,
                     struct kv_waiters_copy *ret_copy) KV_MUST_CHECK;
-/* The body at *offset, which is moved behind it; false: there are no more. */
-bool kv_waiters_copy_next(const struct kv_waiters_copy *copy,
-                          size_t *offset,
-                          struct kv_slice *ret_body);
 void kv_waiters_copy_deinit(struct kv_waiters_copy *copy);
 /* Adds what a body says, believing nothing. The sessions are there. KV_CORRUPT with a text. */
 int kv_waiters_restore(struct kv_waiters *waiters,

@@ -42,19 +42,6 @@ int kv_waiters_copy(const struct kv_waiters *waiters, struct kv_waiters_copy *re
     return 0;
 }
 
-bool kv_waiters_copy_next(const struct kv_waiters_copy *copy,
-                          size_t *offset,
-                          struct kv_slice *ret_body)
-{
-    if (*offset == copy->bodies.size) {
-        return false;
-    }
-    *ret_body = kv_slice_of(copy->bodies.data + *offset + LENGTH_BYTES,
-                            kv_get_u32(copy->bodies.data + *offset));
-    *offset += LENGTH_BYTES + ret_body->size;
-    return true;
-}
-
 void kv_waiters_copy_deinit(struct kv_waiters_copy *copy)
 {
     kv_buf_deinit(&copy->bodies);

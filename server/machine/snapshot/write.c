@@ -248,11 +248,23 @@ static bool sessions_item(const struct kv_machine_view *view, struct item *item)
     return true;
 }
 
+/* Reads the body at *offset of a copy of sessions or waiters, and advances *offset. False: there
+ * are no more. */
+static bool next_body(const struct kv_buf *bodies, size_t *offset, struct kv_slice *ret_body)
+{
+    if (*offset == bodies->size) {
+        return false;
+    }
+    *ret_body = kv_slice_of(bodies->data + *offset + 4, kv_get_u32(bodies->data + *offset));
+    *offset += 4 + ret_body->size;
+    return true;
+}
+
 static bool session_item(struct kv_machine_view *view, struct item *item)
 {
     item->kind = KV_ITEM_SESSION;
     view->session_next = view->session_at;
-    return kv_sessions_copy_next(&view->sessions, &view->session_next, &item->value);
+    return next_body(&view->sessions.bodies, &view->session_next, &item->value);
 }
 
 static bool waiters_item(const struct kv_machine_view *view, struct item *item)
@@ -270,7 +282,7 @@ static bool waiter_item(struct kv_machine_view *view, struct item *item)
 {
     item->kind = KV_ITEM_WAITER;
     view->waiter_next = view->waiter_at;
-    return kv_waiters_copy_next(&view->waiters, &view->waiter_next, &item->value);
+    return next_body(&view->waiters.bodies, &view->waiter_next, &item->value);
 }
 
 static bool topics_item(const struct kv_machine_view *view, struct item *item)

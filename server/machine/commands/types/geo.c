@@ -172,27 +172,13 @@ static int answer_places(struct kv_machine *machine,
     return 0;
 }
 
-static int open_zset(struct kv_machine *machine,
-                     ProtobufCBinaryData key,
-                     int64_t revision,
-                     struct kv_answer *answer,
-                     struct kv_collection *ret_zset)
-{
-    return kv_collection_open(&machine->store,
-                              kv_slice_of_proto(key),
-                              KV_MACHINE_TYPE_ZSET,
-                              revision,
-                              &answer->refusal,
-                              ret_zset);
-}
-
 int kv_run_geo_get(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__GeoGet *command = request->geo_get;
     struct found *found = NULL;
     struct kv_collection zset;
     size_t n = 0, capacity = 0;
-    int status = open_zset(machine, command->key, command->at_revision, answer, &zset);
+    int status = kv_open_zset(machine, command->key, command->at_revision, answer, &zset);
 
     for (size_t i = 0; i < command->n_members && status == 0; i++) {
         struct kv_machine_zset_member member = {.member = kv_slice_of_proto(command->members[i])};
@@ -233,7 +219,7 @@ static int open_search(struct kv_machine *machine,
 {
     struct kv_geo_area *area = &search->area;
     double score = 0;
-    const int status = open_zset(machine, command->key, 0, answer, &search->zset);
+    const int status = kv_open_zset(machine, command->key, 0, answer, &search->zset);
 
     if (status != 0) {
         return status;

@@ -97,11 +97,11 @@ int kv_validate_zset_rank(const Kv__Request *request,
 
 /* ---------------------------------------------------------------- changes */
 
-static int open_zset(struct kv_machine *machine,
-                     ProtobufCBinaryData key,
-                     int64_t revision,
-                     struct kv_answer *answer,
-                     struct kv_collection *ret_zset)
+int kv_open_zset(struct kv_machine *machine,
+                 ProtobufCBinaryData key,
+                 int64_t revision,
+                 struct kv_answer *answer,
+                 struct kv_collection *ret_zset)
 {
     return kv_collection_open(&machine->store,
                               kv_slice_of_proto(key),
@@ -163,7 +163,7 @@ int kv_run_zset_add(struct kv_machine *machine,
 {
     const Kv__ZSetAdd *command = request->zset_add;
     struct kv_collection zset;
-    int status = open_zset(machine, command->key, 0, answer, &zset);
+    int status = kv_open_zset(machine, command->key, 0, answer, &zset);
 
     if (status == 0) {
         status = kv_machine_work(machine, command->n_members, answer);
@@ -186,7 +186,7 @@ int kv_run_zset_remove(struct kv_machine *machine,
 {
     const Kv__ZSetRemove *command = request->zset_remove;
     struct kv_collection zset;
-    int status = open_zset(machine, command->key, 0, answer, &zset);
+    int status = kv_open_zset(machine, command->key, 0, answer, &zset);
 
     if (status == 0) {
         status = kv_machine_work(machine, command->n_members, answer);
@@ -213,7 +213,7 @@ int kv_run_zset_score(struct kv_machine *machine,
     const Kv__ZSetScore *command = request->zset_score;
     Kv__ZSetScoreResult *result = &answer->result.zset_score;
     struct kv_collection zset;
-    int status = open_zset(machine, command->key, command->at_revision, answer, &zset);
+    int status = kv_open_zset(machine, command->key, command->at_revision, answer, &zset);
 
     if (status == 0) {
         status = kv_machine_work(machine, command->n_members, answer);
@@ -247,7 +247,7 @@ int kv_run_zset_rank(struct kv_machine *machine,
     struct kv_collection zset;
     struct kv_machine_zset_view view;
     double score;
-    int status = open_zset(machine, command->key, command->at_revision, answer, &zset);
+    int status = kv_open_zset(machine, command->key, command->at_revision, answer, &zset);
 
     if (status == 0 && !kv_machine_zset_find(&zset, member, &score)) {
         status =
