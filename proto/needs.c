@@ -1,5 +1,6 @@
 #include "proto/needs.h"
 
+#include "proto/bytes.h"
 #include "proto/commands.h"
 
 #include <string.h>
@@ -21,11 +22,6 @@ static void need(struct walk *walk, const struct kv_need *need)
     }
 }
 
-static struct kv_slice slice_of(ProtobufCBinaryData data)
-{
-    return (struct kv_slice){data.data, data.len};
-}
-
 static void need_kind(struct walk *walk, enum kv_need_kind kind)
 {
     need(walk, &(struct kv_need){.kind = kind});
@@ -33,7 +29,8 @@ static void need_kind(struct walk *walk, enum kv_need_kind kind)
 
 static void need_key(struct walk *walk, ProtobufCBinaryData key, unsigned rights)
 {
-    need(walk, &(struct kv_need){.kind = KV_NEED_KEY, .rights = rights, .name = slice_of(key)});
+    need(walk,
+         &(struct kv_need){.kind = KV_NEED_KEY, .rights = rights, .name = kv_slice_of_proto(key)});
 }
 
 static void need_keys(struct walk *walk, const ProtobufCBinaryData *keys, size_t n, unsigned rights)
@@ -50,7 +47,7 @@ static void need_range(struct walk *walk, const Kv__KeyRange *range, unsigned ri
     need(walk,
          &(struct kv_need){.kind = is_key ? KV_NEED_KEY : KV_NEED_KEYS,
                            .rights = rights,
-                           .name = slice_of(range->start),
+                           .name = kv_slice_of_proto(range->start),
                            .range = range});
 }
 
@@ -310,8 +307,9 @@ static void needs_watch(struct walk *walk, const Kv__Request *request)
 static void needs_publish(struct walk *walk, const Kv__Request *request)
 {
     need(walk,
-         &(struct kv_need){
-             .kind = KV_NEED_TOPIC, .rights = WRITE, .name = slice_of(request->publish->topic)});
+         &(struct kv_need){.kind = KV_NEED_TOPIC,
+                           .rights = WRITE,
+                           .name = kv_slice_of_proto(request->publish->topic)});
 }
 
 struct kv_need kv_need_of_topic(struct kv_slice topic, bool is_pattern)
@@ -331,7 +329,7 @@ struct kv_need kv_need_of_topic(struct kv_slice topic, bool is_pattern)
 static void needs_subscribe(struct walk *walk, const Kv__Request *request)
 {
     const struct kv_need of_topic =
-        kv_need_of_topic(slice_of(request->subscribe->topic), request->subscribe->pattern);
+        kv_need_of_topic(kv_slice_of_proto(request->subscribe->topic), request->subscribe->pattern);
 
     need(walk, &of_topic);
 }
@@ -341,7 +339,7 @@ static void needs_topic_list(struct walk *walk, const Kv__Request *request)
     need(walk,
          &(struct kv_need){.kind = KV_NEED_TOPICS,
                            .rights = READ,
-                           .name = slice_of(request->topic_list->prefix)});
+                           .name = kv_slice_of_proto(request->topic_list->prefix)});
 }
 
 /* Compares sizes, so that a field that is added to UserSet later needs root by itself. */

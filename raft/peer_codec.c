@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "proto/bytes.h"
 #include "proto/frame.h"
 #include "proto/pack.h"
 #include "proto/unpack.h"
@@ -121,8 +122,7 @@ int kv_peer_encode_install(struct kv_buf *buf,
     body.last_index = install->last_index;
     body.last_term = install->last_term;
     body.configuration_index = descriptor->configuration_index;
-    body.configuration =
-        (ProtobufCBinaryData){configuration.size, (uint8_t *)(uintptr_t)configuration.data};
+    body.configuration = kv_proto_of_slice(configuration);
     body.size_bytes = descriptor->size_bytes;
     body.hash = descriptor->hash;
     message.body_case = KV__PEER_MESSAGE__BODY_INSTALL_SNAPSHOT;

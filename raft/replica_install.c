@@ -5,6 +5,7 @@
 #include "common/assert.h"
 #include "common/log.h"
 #include "common/reached.h"
+#include "proto/bytes.h"
 #include "raft/members/configuration.h"
 #include "raft/peer_codec.h"
 #include "raft/replica_internal.h"
@@ -103,8 +104,7 @@ static const char *check_offer(const Kv__InstallSnapshot *offer)
     if (offer->configuration.len == 0 || offer->configuration.len > KV_CONFIGURATION_BYTES_MAX) {
         return "a configuration of a wrong size";
     }
-    if (kv_configuration_decode(kv_slice_of(offer->configuration.data, offer->configuration.len),
-                                &configuration) != 0) {
+    if (kv_configuration_decode(kv_slice_of_proto(offer->configuration), &configuration) != 0) {
         return "a malformed configuration";
     }
     raft_configuration_close(&configuration);
@@ -176,11 +176,7 @@ void kv_replica_receive_install(struct kv_replica *r,
 
         KV_REACHED("snapshot-offer-known");
         /* The core tells the leader so. */
-        step_install(r,
-                     peer,
-                     offer->term,
-                     &descriptor,
-                     kv_slice_of(offer->configuration.data, offer->configuration.len));
+        step_install(r, peer, offer->term, &descriptor, kv_slice_of_proto(offer->configuration));
         return;
     }
     kv_fetch_offer(&r->snapshots.fetch, peer->id, offer);

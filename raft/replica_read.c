@@ -1,5 +1,6 @@
 /* Read indexes: confirm rounds on the leader, requests to the leader elsewhere. */
 #include "common/assert.h"
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "raft/peer_codec.h"
 #include "raft/replica_internal.h"
@@ -151,14 +152,10 @@ static uint64_t resend_ms(const struct kv_rounds *rounds, uint64_t sent_ms)
     return rounds->asking.first ? sent_ms + RESEND_MS : UINT64_MAX;
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t confirm_again_ms(const struct kv_replica *r)
 {
-    return least(resend_ms(&r->confirm.rounds, r->resent_ms), kv_confirm_widen_ms(&r->confirm));
+    return kv_min_u64(resend_ms(&r->confirm.rounds, r->resent_ms),
+                      kv_confirm_widen_ms(&r->confirm));
 }
 
 void kv_replica_reads_on_time(struct kv_replica *r, uint64_t now_ms)
@@ -179,10 +176,11 @@ void kv_replica_reads_on_time(struct kv_replica *r, uint64_t now_ms)
 
 uint64_t kv_replica_reads_deadline_ms(const struct kv_replica *r)
 {
-    const uint64_t timeout = least(timeout_ms(&r->confirm.rounds), timeout_ms(&r->remote));
-    const uint64_t resend = least(confirm_again_ms(r), resend_ms(&r->remote, r->remote_sent_ms));
+    const uint64_t timeout = kv_min_u64(timeout_ms(&r->confirm.rounds), timeout_ms(&r->remote));
+    const uint64_t resend =
+        kv_min_u64(confirm_again_ms(r), resend_ms(&r->remote, r->remote_sent_ms));
 
-    return least(next_round_ms(r), least(timeout, resend));
+    return kv_min_u64(next_round_ms(r), kv_min_u64(timeout, resend));
 }
 
 size_t kv_replica_count_reads(const struct kv_replica *r)

@@ -12,7 +12,7 @@ static void note_received(struct kv_tls *tls, const uint8_t *bytes, size_t size)
     for (size_t at = 0; at < size;) {
         if (tls->header_size < sizeof tls->header) {
             tls->header[tls->header_size++] = bytes[at++];
-            tls->body_left = (size_t)tls->header[3] << 8 | tls->header[4];
+            tls->body_left = kv_get_u16_be(tls->header + 3);
         } else {
             const size_t n = size - at < tls->body_left ? size - at : tls->body_left;
 

@@ -4,6 +4,7 @@
 #include "client/lib/core/session_internal.h"
 #include "client/lib/driver_uv.h"
 #include "common/assert.h"
+#include "common/list.h"
 #include "proto/pack.h"
 
 #include <pthread.h>
@@ -94,7 +95,7 @@ on_end(void *arg, int status, const struct Kv__Reply *reply, const struct kv_err
 
 static void start_job(struct kv_task *task, struct kv_async *async)
 {
-    struct job *job = (struct job *)((char *)task - offsetof(struct job, task));
+    struct job *job = KV_CONTAINER_OF(task, struct job, task);
     int status = kv_async_call(async, job->request, job->options, on_end, job, &job->id);
 
     if (status < 0) {
@@ -239,7 +240,7 @@ struct visit {
 
 static void run_visit(struct kv_task *task, struct kv_async *async)
 {
-    struct visit *visit = (struct visit *)((char *)task - offsetof(struct visit, task));
+    struct visit *visit = KV_CONTAINER_OF(task, struct visit, task);
 
     visit->fn(visit->arg, async);
     uv_sem_post(&visit->done);
@@ -274,7 +275,7 @@ void kv_client_on_no_space(struct kv_client *client,
 
 static void cancel_job(struct kv_task *task, struct kv_async *async)
 {
-    struct job *job = (struct job *)((char *)task - offsetof(struct job, cancel));
+    struct job *job = KV_CONTAINER_OF(task, struct job, cancel);
 
     /* One that has ended meanwhile is known no more. */
     kv_driver_stop(async, job->id);

@@ -2,6 +2,7 @@
 #include "client/lib/driver_uv.h"
 #include "client/lib/secure.h"
 #include "common/assert.h"
+#include "common/list.h"
 
 #include <kv/async.h>
 #include <stdio.h>
@@ -107,7 +108,7 @@ static void free_link_if_done(struct link *link, struct kv_async *async)
 /* data of every handle is the kv_async, which outlives its links. */
 static void on_link_closed(uv_handle_t *handle)
 {
-    struct link *link = (struct link *)((char *)handle - offsetof(struct link, tcp));
+    struct link *link = KV_CONTAINER_OF(handle, struct link, tcp);
 
     link->tcp_open = false;
     free_link_if_done(link, handle->data);
@@ -261,7 +262,7 @@ static void on_allocate(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf
 
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
 {
-    struct link *link = (struct link *)((char *)stream - offsetof(struct link, tcp));
+    struct link *link = KV_CONTAINER_OF(stream, struct link, tcp);
     struct kv_async *async = link->async;
 
     if (!async || size == 0) {
@@ -285,7 +286,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
 
 static void on_connected(uv_connect_t *connect, int status)
 {
-    struct link *link = (struct link *)((char *)connect - offsetof(struct link, connect));
+    struct link *link = KV_CONTAINER_OF(connect, struct link, connect);
     struct kv_async *async = link->async;
 
     if (!async) {
@@ -313,7 +314,7 @@ static void on_connected(uv_connect_t *connect, int status)
 
 static void on_address_failed(uv_handle_t *handle)
 {
-    struct link *link = (struct link *)((char *)handle - offsetof(struct link, tcp));
+    struct link *link = KV_CONTAINER_OF(handle, struct link, tcp);
     struct kv_async *async = handle->data;
 
     link->tcp_open = false;
@@ -360,7 +361,7 @@ static void try_next_address(struct link *link, int status)
 
 static void on_resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *addresses)
 {
-    struct link *link = (struct link *)((char *)resolve - offsetof(struct link, resolve));
+    struct link *link = KV_CONTAINER_OF(resolve, struct link, resolve);
 
     link->resolving = false;
     link->addresses = addresses;
@@ -452,7 +453,7 @@ static void connect_endpoint(struct kv_async *async, unsigned endpoint, const ch
 
 static void on_written(uv_write_t *write, int status)
 {
-    struct link *link = (struct link *)((char *)write - offsetof(struct link, write));
+    struct link *link = KV_CONTAINER_OF(write, struct link, write);
 
     link->writing = false;
     clear_buffer(&link->out, link->out_is_secret);

@@ -31,7 +31,7 @@ static void add_block(uint32_t hash[WORDS], const uint8_t *block)
     for (unsigned i = 0; i < ROUNDS; i++) {
         uint32_t sum;
 
-        w[i] = i < 16 ? __builtin_bswap32(kv_get_u32(block + (size_t)4 * i))
+        w[i] = i < 16 ? kv_get_u32_be(block + (size_t)4 * i)
                       : rotate(w[i - 3] ^ w[i - 8] ^ w[i - 14] ^ w[i - 16], 1);
         sum = rotate(a, 5) + mix(i, b, c, d) + e + w[i];
         e = d;

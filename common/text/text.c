@@ -165,7 +165,7 @@ static int no_room(struct kv_error *ret_error, const char *name)
 
 static uint32_t get_unit(const uint8_t *p, enum kv_encoding encoding)
 {
-    return encoding == KV_UTF16_BE ? (uint32_t)p[0] << 8 | p[1] : (uint32_t)p[1] << 8 | p[0];
+    return encoding == KV_UTF16_BE ? kv_get_u16_be(p) : kv_get_u16(p);
 }
 
 bool kv_text_ends_line(struct kv_slice raw, enum kv_encoding encoding)

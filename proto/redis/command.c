@@ -1,4 +1,5 @@
 /* The way of a command: look-up, translation, answer. */
+#include "proto/bytes.h"
 #include "proto/redis/access.h"
 
 #include "common/assert.h"
@@ -202,7 +203,7 @@ kv_redis_key_in(struct kv_redis_call *call, uint8_t database, struct kv_slice na
 
     kv_redis_step(call);
     if (database == 0) {
-        return (ProtobufCBinaryData){name.size, (uint8_t *)(uintptr_t)name.data};
+        return kv_proto_of_slice(name);
     }
     key = kv_redis_alloc(call, KV_DATABASE_BYTES + name.size);
     if (!key) {
@@ -269,9 +270,8 @@ bool kv_redis_write_cursor(const struct kv_redis_call *call,
                            struct kv_redis_out *out)
 {
     const uint64_t number =
-        place.len > 0
-            ? kv_redis_keep_place(call->host, call->user_id, kv_slice_of(place.data, place.len))
-            : 0;
+        place.len > 0 ? kv_redis_keep_place(call->host, call->user_id, kv_slice_of_proto(place))
+                      : 0;
 
     if (place.len > 0 && number == 0) {
         kv_redis_write_error(out, "ERR the server has no memory for a cursor");

@@ -8,6 +8,7 @@
 #define KV_FRONT_REDIS_COMMAND_H
 
 #include "common/fiber.h"
+#include "proto/bytes.h"
 #include "proto/redis/host.h"
 #include "proto/redis/redis.h"
 #include "proto/redis/table.h"
@@ -179,8 +180,7 @@ ProtobufCBinaryData *kv_redis_keys(struct kv_redis_call *call,
 static inline ProtobufCBinaryData kv_redis_bytes(const struct kv_redis_call *call, uint32_t word)
 {
     kv_redis_step(call);
-    return (ProtobufCBinaryData){call->words[word].size,
-                                 (uint8_t *)(uintptr_t)call->words[word].data};
+    return kv_proto_of_slice(call->words[word]);
 }
 /* Whether the word is this one, in either case; `name` is in small letters. */
 bool kv_redis_word_is(struct kv_slice word, const char *name);

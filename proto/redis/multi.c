@@ -1,5 +1,6 @@
 /* Transactions. Commands between MULTI and EXEC are kept as words and translated by EXEC, all into
  * one transaction of kv.proto: so what one of them changes of the connection holds for the next. */
+#include "proto/bytes.h"
 #include "proto/redis/access.h"
 
 #include "common/budget.h"
@@ -276,7 +277,7 @@ static bool add_compares(struct kv_redis_call *exec, Kv__Txn *txn)
         one->compare.mod_revision = (int64_t)kv_get_u64(p);
         p += 8;
         key = take_bytes(&p);
-        one->range.start = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
+        one->range.start = kv_proto_of_slice(key);
         txn->compares[txn->n_compares++] = &one->compare;
     }
     return p && txn->compares;

@@ -1,5 +1,6 @@
 /* Reading entries back, with their checks, from one segment at a time. */
 #include "common/assert.h"
+#include "common/list.h"
 #include "raft/wal/internal.h"
 
 #include <errno.h>
@@ -263,7 +264,7 @@ static int read_entries(struct kv_wal_plan *plan, struct kv_wal_read *read)
 
 static struct kv_wal_read *read_of(struct kv_job *job)
 {
-    return (struct kv_wal_read *)((char *)job - offsetof(struct kv_wal_read, job));
+    return KV_CONTAINER_OF(job, struct kv_wal_read, job);
 }
 
 static void run_read(struct kv_job *job)

@@ -2,6 +2,7 @@
 #include "raft/wal/wal.h"
 
 #include "common/assert.h"
+#include "common/math/min_max.h"
 #include "common/memory/blocks.h"
 #include "common/reached.h"
 #include "raft/wal/internal.h"
@@ -24,11 +25,6 @@ enum {
 
 _Static_assert(KV_ENTRY_BYTES_MAX + 16 * KV_WAL_RECORD_HEADER_BYTES < KV_WAL_SEGMENT_BYTES,
                "the largest entry fits a segment, with its head and end");
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* Any call can be the first to miss the directory. The newest segment on disk tells. */
 static bool are_files_gone(const struct kv_wal *wal)
@@ -512,12 +508,12 @@ uint64_t kv_wal_write_vote(struct kv_wal *wal, uint64_t term, uint64_t voted_for
 static void forget_from(struct kv_wal *wal, uint64_t index)
 {
     wal->last_index = index - 1;
-    wal->written_index = least(wal->written_index, index - 1);
+    wal->written_index = kv_min_u64(wal->written_index, index - 1);
     for (struct kv_wal_batch *batch = wal->first_batch; batch; batch = batch->next) {
-        batch->last_index = least(batch->last_index, index - 1);
+        batch->last_index = kv_min_u64(batch->last_index, index - 1);
     }
     if (wal->batch_under_way) {
-        wal->batch_under_way->last_index = least(wal->batch_under_way->last_index, index - 1);
+        wal->batch_under_way->last_index = kv_min_u64(wal->batch_under_way->last_index, index - 1);
     }
     kv_wal_points_truncate(wal, index);
     kv_wal_reads_truncate(wal, index);

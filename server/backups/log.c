@@ -1,5 +1,6 @@
 /* The copy of the log beside a backup (proto/log_copy.h): its entries, their dates, its end. */
 #define _GNU_SOURCE /* memmem */
+#include "proto/bytes.h"
 #include "server/backups/folder.h"
 
 #include "common/format.h"
@@ -87,7 +88,7 @@ static void visit_piece(struct walk *walk, const Kv__CopyPiece *piece, int64_t c
         struct kv_folder_entry entry = {.index = ++backup->last.index,
                                         .term = item->term,
                                         .type = item->type,
-                                        .data = kv_slice_of(item->data.data, item->data.len)};
+                                        .data = kv_slice_of_proto(item->data)};
 
         if (item->type == TYPE_REQUESTS) {
             date_entry(walk, entry.data, copied_ms);

@@ -4,6 +4,7 @@
  * A node whose data directory is gone has no file. It makes the bytes from its state twice: to
  * learn their number, which the first piece states, and to send them. */
 #include "common/reached.h"
+#include "proto/bytes.h"
 #include "raft/snapshot/stream.h"
 #include "server/node/node_internal.h"
 
@@ -324,7 +325,7 @@ static bool take_resume(struct kv_node_backup *backup, const Kv__BackupResume *r
         return false;
     }
     backup->file = (struct kv_held_snapshot){head.index, head.term, 0};
-    backup->head = kv_slice_of(resume->head.data, resume->head.len);
+    backup->head = kv_slice_of_proto(resume->head);
     backup->offset = resume->offset;
     return true;
 }

@@ -1,5 +1,6 @@
 /* Between the replica, which writes, fetches and installs snapshots, and the machine, which is what
  * is in them. */
+#include "common/math/min_max.h"
 #include "server/machine/machine.h"
 #include "server/machine/snapshot/snapshot.h"
 
@@ -81,11 +82,6 @@ void kv_node_room_turn(struct kv_node *node)
     }
 }
 
-static uint64_t max_of(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 void kv_node_bound_snapshot(struct kv_node *node)
 {
     const uint64_t taken = node->replica_status.snapshots_taken;
@@ -107,8 +103,9 @@ void kv_node_bound_snapshot(struct kv_node *node)
         }
     } else if (stats.unreclaimed_bytes > node->pin_bytes &&
                kv_replica_give_up_snapshot(node->replica, true)) {
-        most = max_of(KV_PIN_BYTES_MAX, max_of(data_limit, stats.used_bytes) / KV_PIN_DATA_SHARE);
-        most = max_of(most, kv_budget_limit() / KV_PIN_DATA_SHARE);
+        most = kv_max_u64(KV_PIN_BYTES_MAX,
+                          kv_max_u64(data_limit, stats.used_bytes) / KV_PIN_DATA_SHARE);
+        most = kv_max_u64(most, kv_budget_limit() / KV_PIN_DATA_SHARE);
         node->pin_bytes = 2 * node->pin_bytes < most ? 2 * node->pin_bytes : most;
     }
 }

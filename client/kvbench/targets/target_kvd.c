@@ -1,5 +1,6 @@
 #include "client/kvbench/targets/target_kvd_session.h"
 #include "client/kvbench/targets/target_kvd_stream.h"
+#include "proto/bytes.h"
 #include "proto/frame.h"
 #include "proto/kv.pb-c.h"
 #include "proto/wire.h"
@@ -20,7 +21,7 @@ static int kvd_open(struct bench_conn *conn)
 
     if (conn->user) {
         login.user = (char *)conn->user;
-        login.password = (ProtobufCBinaryData){strlen(conn->password), (uint8_t *)conn->password};
+        login.password = kv_proto_str(conn->password);
         hello.login = &login;
     }
     conn->state = calloc(1, sizeof(struct state));
@@ -36,11 +37,6 @@ static void kvd_close(struct bench_conn *conn)
 
     kvd_streams_deinit(&state->streams);
     free(state);
-}
-
-static ProtobufCBinaryData bytes(struct kv_slice slice)
-{
-    return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
 }
 
 /* Memory of the messages within a request. */
@@ -72,8 +68,8 @@ fill_string(Kv__Request *message, const struct bench_request *request, union com
 {
     if (request->operation == OPERATION_PUT) {
         command->put = (Kv__Put)KV__PUT__INIT;
-        command->put.key = bytes(request->key);
-        command->put.value = bytes(request->value);
+        command->put.key = kv_proto_of_slice(request->key);
+        command->put.value = kv_proto_of_slice(request->value);
         if (request->ttl_ms > 0) {
             command->put.expiry_case = KV__PUT__EXPIRY_TTL_MS;
             command->put.ttl_ms = request->ttl_ms;
@@ -82,7 +78,7 @@ fill_string(Kv__Request *message, const struct bench_request *request, union com
         message->put = &command->put;
     } else {
         command->get = (Kv__Get)KV__GET__INIT;
-        command->get.key = bytes(request->key);
+        command->get.key = kv_proto_of_slice(request->key);
         message->command_case = KV__REQUEST__COMMAND_GET;
         message->get = &command->get;
     }
@@ -93,13 +89,13 @@ fill_number(Kv__Request *message, const struct bench_request *request, union com
 {
     if (request->operation == OPERATION_COUNTER_ADD) {
         command->counter_add = (Kv__CounterAdd)KV__COUNTER_ADD__INIT;
-        command->counter_add.key = bytes(request->key);
+        command->counter_add.key = kv_proto_of_slice(request->key);
         command->counter_add.delta = 1;
         message->command_case = KV__REQUEST__COMMAND_COUNTER_ADD;
         message->counter_add = &command->counter_add;
     } else {
         command->limiter = (Kv__LimiterAcquire)KV__LIMITER_ACQUIRE__INIT;
-        command->limiter.key = bytes(request->key);
+        command->limiter.key = kv_proto_of_slice(request->key);
         command->limiter.rate = LIMITER_RATE;
         command->limiter.period_ms = LIMITER_PERIOD_MS;
         command->limiter.burst = LIMITER_BURST;
@@ -114,11 +110,11 @@ fill_hash_set(Kv__Request *message, const struct bench_request *request, struct 
     Kv__HashSet *set = &parts->command.hash_set;
 
     parts->field = (Kv__HashField)KV__HASH_FIELD__INIT;
-    parts->field.name = bytes(request->element);
-    parts->field.value = bytes(request->value);
+    parts->field.name = kv_proto_of_slice(request->element);
+    parts->field.value = kv_proto_of_slice(request->value);
     parts->fields[0] = &parts->field;
     *set = (Kv__HashSet)KV__HASH_SET__INIT;
-    set->key = bytes(request->key);
+    set->key = kv_proto_of_slice(request->key);
     set->n_fields = 1;
     set->fields = parts->fields;
     message->command_case = KV__REQUEST__COMMAND_HASH_SET;
@@ -133,19 +129,19 @@ fill_zset(Kv__Request *message, const struct bench_request *request, struct part
 
     if (request->operation == OPERATION_ZSET_RANK) {
         *rank = (Kv__ZSetRank)KV__ZSET_RANK__INIT;
-        rank->key = bytes(request->key);
-        rank->member = bytes(request->element);
+        rank->key = kv_proto_of_slice(request->key);
+        rank->member = kv_proto_of_slice(request->element);
         rank->descending = true;
         message->command_case = KV__REQUEST__COMMAND_ZSET_RANK;
         message->zset_rank = rank;
         return;
     }
     parts->member = (Kv__ZSetMember)KV__ZSET_MEMBER__INIT;
-    parts->member.member = bytes(request->element);
+    parts->member.member = kv_proto_of_slice(request->element);
     parts->member.score = request->score;
     parts->members[0] = &parts->member;
     *add = (Kv__ZSetAdd)KV__ZSET_ADD__INIT;
-    add->key = bytes(request->key);
+    add->key = kv_proto_of_slice(request->key);
     add->n_members = 1;
     add->members = parts->members;
     message->command_case = KV__REQUEST__COMMAND_ZSET_ADD;
@@ -160,15 +156,15 @@ fill_list(Kv__Request *message, const struct bench_request *request, struct part
 
     if (request->operation == OPERATION_LIST_POP) {
         *pop = (Kv__ListPop)KV__LIST_POP__INIT;
-        pop->key = bytes(request->key);
+        pop->key = kv_proto_of_slice(request->key);
         pop->end = KV__LIST_END__LIST_LEFT;
         message->command_case = KV__REQUEST__COMMAND_LIST_POP;
         message->list_pop = pop;
         return;
     }
-    parts->elements[0] = bytes(request->value);
+    parts->elements[0] = kv_proto_of_slice(request->value);
     *push = (Kv__ListPush)KV__LIST_PUSH__INIT;
-    push->key = bytes(request->key);
+    push->key = kv_proto_of_slice(request->key);
     push->end = KV__LIST_END__LIST_RIGHT;
     push->n_elements = 1;
     push->elements = parts->elements;
@@ -180,8 +176,8 @@ static void
 fill_publish(Kv__Request *message, const struct bench_request *request, union command *command)
 {
     command->publish = (Kv__Publish)KV__PUBLISH__INIT;
-    command->publish.topic = bytes(request->key);
-    command->publish.payload = bytes(request->value);
+    command->publish.topic = kv_proto_of_slice(request->key);
+    command->publish.payload = kv_proto_of_slice(request->value);
     message->command_case = KV__REQUEST__COMMAND_PUBLISH;
     message->publish = &command->publish;
 }

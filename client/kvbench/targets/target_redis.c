@@ -47,18 +47,14 @@ static int append_command(struct kv_buf *out, const struct kv_slice *words, size
     return status;
 }
 
-static struct kv_slice word(const char *text)
-{
-    return kv_slice_of(text, strlen(text));
-}
-
 static int redis_open(struct bench_conn *conn)
 {
     if (in_order_open(conn) != 0) {
         return KV_NO_MEMORY;
     }
     if (conn->user) {
-        const struct kv_slice words[] = {word("AUTH"), word(conn->user), word(conn->password)};
+        const struct kv_slice words[] = {
+            kv_slice_str("AUTH"), kv_slice_str(conn->user), kv_slice_str(conn->password)};
 
         return append_command(&conn->out, words, 3);
     }
@@ -72,13 +68,13 @@ static int redis_encode(struct bench_conn *conn, unsigned slot, const struct ben
     size_t n_words = 0;
     char score[32];
 
-    words[n_words++] = word(names[request->operation]);
+    words[n_words++] = kv_slice_str(names[request->operation]);
     words[n_words++] = request->key;
     if (request->operation == OPERATION_ZSET_ADD) {
         snprintf(score, sizeof score, "%.17g", request->score);
-        words[n_words++] = word(score);
+        words[n_words++] = kv_slice_str(score);
     } else if (request->operation == OPERATION_COUNTER_ADD) {
-        words[n_words++] = word("1");
+        words[n_words++] = kv_slice_str("1");
     }
     if (request->element.size > 0) {
         words[n_words++] = request->element;

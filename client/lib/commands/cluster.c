@@ -122,7 +122,7 @@ int kv_config_set_text(struct kv_client *client,
     int status;
 
     command.name = (char *)name;
-    command.text = (ProtobufCBinaryData){text.size, (uint8_t *)text.data};
+    command.text = kv_bytes_to_proto(text);
     request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
     request.config_set = &command;
     status = kv_call(client, &request, options, &reply, ret_error);

@@ -326,7 +326,7 @@ int kv_get_range(struct kv_client *client,
         call(client, &request, call_of(options), KV__REPLY__RESULT_GET_RANGE, &reply, ret_error);
     if (status == 0) {
         take_pair(reply, NULL, ret_pair);
-        ret_pair->value = kv_bytes_of(reply->get_range->value.data, reply->get_range->value.len);
+        ret_pair->value = kv_bytes_of_proto(reply->get_range->value);
     } else {
         kv_reply_free(reply);
     }

@@ -30,10 +30,8 @@ static int call_for_places(const struct kv_typed *typed,
     for (size_t i = 0; places && i < result->n_places; i++) {
         const Kv__GeoPlace *place = result->places[i];
 
-        places[i] = (struct kv_place){kv_bytes_of(place->member.data, place->member.len),
-                                      place->longitude,
-                                      place->latitude,
-                                      place->distance};
+        places[i] = (struct kv_place){
+            kv_bytes_of_proto(place->member), place->longitude, place->latitude, place->distance};
     }
     status = kv_typed_finish(typed, memory);
     if (status == 0) {

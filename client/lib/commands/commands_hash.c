@@ -115,8 +115,8 @@ static int call_for_fields(const struct kv_typed *typed,
         const Kv__HashField *field = result->fields[i];
 
         fields[i] = (struct kv_field){
-            .name = kv_bytes_of(field->name.data, field->name.len),
-            .value = kv_bytes_of(field->value.data, field->value.len),
+            .name = kv_bytes_of_proto(field->name),
+            .value = kv_bytes_of_proto(field->value),
             .ttl_ms = field->ttl_ms,
             .present = true,
         };
@@ -125,7 +125,7 @@ static int call_for_fields(const struct kv_typed *typed,
         .n_fields = result->n_fields,
         .fields = fields,
         .more = result->more,
-        .cursor = kv_bytes_of(result->cursor.data, result->cursor.len),
+        .cursor = kv_bytes_of_proto(result->cursor),
         .revision = reply->revision,
         .memory = reply,
     };

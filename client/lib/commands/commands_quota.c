@@ -46,7 +46,7 @@ static struct kv_quota_info quota_of(const Kv__QuotaUse *use)
     const Kv__Quota *quota = use->quota ? use->quota : &none;
 
     return (struct kv_quota_info){
-        .prefix = kv_bytes_of(quota->prefix.data, quota->prefix.len),
+        .prefix = kv_bytes_of_proto(quota->prefix),
         .limits = {quota->keys, quota->bytes, quota->leased_keys, quota->requests_per_s},
         .keys = use->keys,
         .bytes = use->bytes,
@@ -103,7 +103,7 @@ usages_of(struct kv_typed_memory *memory, Kv__Usage *const *messages, size_t n)
 
     for (size_t i = 0; usages && i < n; i++) {
         usages[i] = (struct kv_usage_info){
-            .name = kv_bytes_of(messages[i]->name.data, messages[i]->name.len),
+            .name = kv_bytes_of_proto(messages[i]->name),
             .requests = messages[i]->requests,
             .bytes = messages[i]->bytes,
             .rate_limited = messages[i]->rate_limited,

@@ -7,11 +7,6 @@
 
 _Static_assert((int)KV_SCRIPT_VERBATIM == (int)KV__SCRIPT_KIND__SCRIPT_VERBATIM, "as in kv.proto");
 
-static struct kv_bytes bytes_of(ProtobufCBinaryData data)
-{
-    return kv_bytes_of(data.data, data.len);
-}
-
 /* ---------------------------------------------------------------- running */
 
 void kv_script_result_free(struct kv_script_result *result)
@@ -35,7 +30,7 @@ static bool build_tree(struct kv_typed_memory *memory, struct kv_script_value *r
         const Kv__ScriptValue *given = result->values[i - 1];
         struct kv_script_value value = {.kind = (enum kv_script_kind)given->kind,
                                         .number = given->number,
-                                        .text = bytes_of(given->text)};
+                                        .text = kv_bytes_of_proto(given->text)};
         const size_t width = value.kind == KV_SCRIPT_MAP ? 2 : 1;
 
         if (value.kind < KV_SCRIPT_ARRAY || value.kind > KV_SCRIPT_MAP) {
@@ -252,10 +247,12 @@ static struct kv_library_function function_of(struct kv_typed_memory *memory,
     struct kv_bytes *flags = kv_typed_alloc(memory, given->n_flags, sizeof *flags);
 
     for (size_t i = 0; flags && i < given->n_flags; i++) {
-        flags[i] = bytes_of(given->flags[i]);
+        flags[i] = kv_bytes_of_proto(given->flags[i]);
     }
-    return (struct kv_library_function){
-        bytes_of(given->name), bytes_of(given->description), given->n_flags, flags};
+    return (struct kv_library_function){kv_bytes_of_proto(given->name),
+                                        kv_bytes_of_proto(given->description),
+                                        given->n_flags,
+                                        flags};
 }
 
 static struct kv_library library_of(struct kv_typed_memory *memory, const Kv__Library *given)
@@ -266,8 +263,10 @@ static struct kv_library library_of(struct kv_typed_memory *memory, const Kv__Li
     for (size_t i = 0; functions && i < given->n_functions; i++) {
         functions[i] = function_of(memory, given->functions[i]);
     }
-    return (struct kv_library){
-        bytes_of(given->name), bytes_of(given->text), given->n_functions, functions};
+    return (struct kv_library){kv_bytes_of_proto(given->name),
+                               kv_bytes_of_proto(given->text),
+                               given->n_functions,
+                               functions};
 }
 
 int kv_library_list(struct kv_client *client,

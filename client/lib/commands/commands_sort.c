@@ -58,7 +58,7 @@ int kv_sort(struct kv_client *client,
         return kv_typed_no_memory(&(struct kv_typed){.error = ret_error});
     }
     for (size_t i = 0; i < result->n_values; i++) {
-        fields[i].value = kv_bytes_of(result->values[i].data, result->values[i].len);
+        fields[i].value = kv_bytes_of_proto(result->values[i]);
         fields[i].present = i < result->n_present && result->present[i];
     }
     *ret_values = (struct kv_fields){

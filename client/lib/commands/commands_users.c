@@ -75,8 +75,8 @@ static struct kv_range_spec range_of(const Kv__KeyRange *range)
     if (!range) {
         return spec;
     }
-    spec.start = kv_bytes_of(range->start.data, range->start.len);
-    spec.end = kv_bytes_of(range->end.data, range->end.len);
+    spec.start = kv_bytes_of_proto(range->start);
+    spec.end = kv_bytes_of_proto(range->end);
     switch (range->special) {
     case KV__KEY_RANGE__SPECIAL__PREFIX:
         spec.kind = KV_RANGE_PREFIX;
@@ -431,7 +431,7 @@ int kv_auth_report(struct kv_client *client,
         refusals[i] = (struct kv_auth_refusal){
             .user = refusal->user,
             .right = refusal->right,
-            .example = kv_bytes_of(refusal->example.data, refusal->example.len),
+            .example = kv_bytes_of_proto(refusal->example),
             .command = refusal->command,
             .count = refusal->count,
             .ago_ms = refusal->ago_ms,

@@ -22,11 +22,6 @@ static Kv__StreamId **make_ids(const struct kv_xid *ids, size_t n)
 
 /* ---------------------------------------------------------------- results with entries */
 
-static struct kv_bytes bytes_of(ProtobufCBinaryData data)
-{
-    return kv_bytes_of(data.data, data.len);
-}
-
 /* Appends to result->entries, which has room. */
 static void take_entries(struct kv_xentries *result,
                          ProtobufCBinaryData key,
@@ -38,11 +33,11 @@ static void take_entries(struct kv_xentries *result,
         struct kv_xfield *fields = kv_typed_alloc(result->memory, n_fields, sizeof *fields);
 
         for (size_t k = 0; fields && k < n_fields; k++) {
-            fields[k].name = bytes_of(entries[i]->pairs[2 * k]);
-            fields[k].value = bytes_of(entries[i]->pairs[2 * k + 1]);
+            fields[k].name = kv_bytes_of_proto(entries[i]->pairs[2 * k]);
+            fields[k].value = kv_bytes_of_proto(entries[i]->pairs[2 * k + 1]);
         }
         result->entries[result->n_entries++] = (struct kv_xentry){
-            .key = bytes_of(key),
+            .key = kv_bytes_of_proto(key),
             .id = kv_xid_of_proto(entries[i]->id),
             .n_fields = n_fields,
             .fields = fields,
@@ -530,7 +525,7 @@ static struct kv_xdeliveries take_deliveries(struct kv_typed_memory *memory)
     for (size_t i = 0; list && i < from->n_pending; i++) {
         list[i] = (struct kv_xdelivery){
             .id = kv_xid_of_proto(from->pending[i]->id),
-            .consumer = bytes_of(from->pending[i]->consumer),
+            .consumer = kv_bytes_of_proto(from->pending[i]->consumer),
             .idle_ms = kv_xstream_idle_ms(from->now_ms, from->pending[i]->delivered_ms),
             .deliveries = from->pending[i]->deliveries,
         };
@@ -597,13 +592,13 @@ static struct kv_xgroup_info take_group(struct kv_typed_memory *memory, const Kv
 
     for (size_t i = 0; consumers && i < from->n_consumers; i++) {
         consumers[i] = (struct kv_xconsumer_info){
-            .name = bytes_of(from->consumers[i]->name),
+            .name = kv_bytes_of_proto(from->consumers[i]->name),
             .n_pending = from->consumers[i]->pending_count,
             .idle_ms = kv_xstream_idle_ms(now_ms, from->consumers[i]->seen_ms),
         };
     }
     return (struct kv_xgroup_info){
-        .name = bytes_of(from->name),
+        .name = kv_bytes_of_proto(from->name),
         .last_id = kv_xid_of_proto(from->last_id),
         .lag = from->lag,
         .n_pending = from->pending_count,

@@ -49,7 +49,7 @@ static int call_for_members(const struct kv_typed *typed,
         const Kv__ZSetMember *member = result->members[i];
 
         members[i] = (struct kv_scored){
-            .member = kv_bytes_of(member->member.data, member->member.len),
+            .member = kv_bytes_of_proto(member->member),
             .score = member->score,
             .present = true,
         };
@@ -59,7 +59,7 @@ static int call_for_members(const struct kv_typed *typed,
         .members = members,
         .more = result->more,
         .stored = result->stored,
-        .key = kv_bytes_of(result->key.data, result->key.len),
+        .key = kv_bytes_of_proto(result->key),
         .revision = reply->revision,
         .memory = reply,
     };

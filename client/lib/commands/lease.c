@@ -107,7 +107,7 @@ int kv_lease_info_of(struct kv_client *client,
         return kv_typed_no_memory(&typed);
     }
     for (size_t i = 0; i < result->n_keys; i++) {
-        keys[i] = kv_bytes_of(result->keys[i].data, result->keys[i].len);
+        keys[i] = kv_bytes_of_proto(result->keys[i]);
     }
     *ret_info = (struct kv_lease_info){
         .lease_id = result->lease_id,

@@ -5,6 +5,7 @@
 #include "client/lib/core/follow.h"
 #include "client/lib/driver_uv.h"
 #include "common/assert.h"
+#include "common/list.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -168,8 +169,7 @@ static void close_on_thread(void *arg, struct kv_async *async)
 
 static void resume_on_thread(struct kv_task *task, struct kv_async *async)
 {
-    struct kv_stream *stream =
-        (struct kv_stream *)((char *)task - offsetof(struct kv_stream, resume));
+    struct kv_stream *stream = KV_CONTAINER_OF(task, struct kv_stream, resume);
 
     uv_mutex_lock(&stream->mutex);
     stream->resuming = false;

@@ -194,16 +194,16 @@ int kv_typed_elements(const struct kv_typed *typed,
         return kv_typed_no_memory(typed);
     }
     for (size_t i = 0; i < result->n_elements; i++) {
-        elements[i] = kv_bytes_of(result->elements[i].data, result->elements[i].len);
+        elements[i] = kv_bytes_of_proto(result->elements[i]);
     }
     *ret_elements = (struct kv_elements){
         .n_elements = result->n_elements,
         .elements = elements,
         .more = result->more,
-        .cursor = kv_bytes_of(result->cursor.data, result->cursor.len),
+        .cursor = kv_bytes_of_proto(result->cursor),
         .revision = reply->revision,
         .memory = reply,
-        .key = kv_bytes_of(result->key.data, result->key.len),
+        .key = kv_bytes_of_proto(result->key),
     };
     return 0;
 }
@@ -244,7 +244,7 @@ int kv_typed_values(const struct kv_typed *typed,
     for (size_t i = 0; i < n; i++) {
         fields[i] = (struct kv_field){
             .name = values->names[i],
-            .value = kv_bytes_of(result->values[i].data, result->values[i].len),
+            .value = kv_bytes_of_proto(result->values[i]),
             .present = result->present[i],
         };
     }

@@ -87,7 +87,7 @@ int kv_xdump(struct kv_client *client,
         *ret_piece = (struct kv_xpiece){
             .content = kv_bytes_of(content, size),
             .more = result->more,
-            .cursor = kv_bytes_of(result->cursor.data, result->cursor.len),
+            .cursor = kv_bytes_of_proto(result->cursor),
             .revision = command.at_revision ? command.at_revision : memory->reply->revision,
             .memory = memory,
         };

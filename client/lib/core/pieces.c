@@ -4,6 +4,7 @@
 #include "client/lib/blocking.h"
 #include "client/lib/commands/xstream.h"
 #include "common/assert.h"
+#include "common/list.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -269,14 +270,14 @@ size_t kv_piece_count(const struct kv_piece *piece, bool topic)
 void kv_event_batch_free(struct kv_event_batch *batch)
 {
     if (batch) {
-        free((char *)batch - offsetof(struct kv_piece, batch));
+        free(KV_CONTAINER_OF(batch, struct kv_piece, batch));
     }
 }
 
 void kv_message_batch_free(struct kv_message_batch *batch)
 {
     if (batch) {
-        free((char *)batch - offsetof(struct kv_piece, batch));
+        free(KV_CONTAINER_OF(batch, struct kv_piece, batch));
     }
 }
 

@@ -4,6 +4,7 @@
  * is in progress at a time, and a refused password is not sent again for a while. */
 #include "client/lib/core/session_internal.h"
 #include "common/format.h"
+#include "proto/bytes.h"
 #include "tls/crypto.h"
 
 #include <string.h>
@@ -138,7 +139,7 @@ static void keep_token(struct kv_session *session, const Kv__LoginResult *result
     }
     if (has_password(login) && strcmp(result->user, login->user) == 0 &&
         result->token.len <= sizeof login->token.bytes) {
-        remember(login, &login->token, kv_slice_of(result->token.data, result->token.len));
+        remember(login, &login->token, kv_slice_of_proto(result->token));
         login->token_expires_ns = session->now_ns + ttl_ms * KV_NS_PER_MS;
         login->token_renew_ns = session->now_ns + ttl_ms / 2 * KV_NS_PER_MS;
     }
@@ -295,7 +296,7 @@ struct kv_slice kv_credentials_new_password(const struct kv_session_login *login
     if (set && set->name && has_password(login) && strcmp(set->name, login->user) == 0 &&
         set->secret_case == KV__USER_SET__SECRET_PASSWORD &&
         set->password.len <= KV_PASSWORD_BYTES_MAX) {
-        return kv_slice_of(set->password.data, set->password.len);
+        return kv_slice_of_proto(set->password);
     }
     return (struct kv_slice){0};
 }

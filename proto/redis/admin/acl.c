@@ -1,5 +1,6 @@
 /* ACL: the users of the cluster in the words of redis. SETUSER is in acl_setuser.c, DRYRUN in
  * access.c, LOG in denials.c and CAT in rules.c. */
+#include "proto/bytes.h"
 #include "proto/redis/access.h"
 
 #include <stdio.h>
@@ -71,7 +72,7 @@ static void add_literal(struct text *text, struct kv_slice name)
 
 static struct kv_slice start_of(const Kv__Grant *grant)
 {
-    return kv_slice_of(grant->range->start.data, grant->range->start.len);
+    return kv_slice_of_proto(grant->range->start);
 }
 
 /* Whether grants[0] is followed by its like in each other database, as SETUSER makes them. */
@@ -110,7 +111,7 @@ static void add_grant(struct text *text, const Kv__Grant *grant, bool is_everywh
     add_literal(text, start);
     if (is_range) {
         add(text, ",");
-        add_literal(text, kv_slice_of(range->end.data, range->end.len));
+        add_literal(text, kv_slice_of_proto(range->end));
         add(text, ")");
     } else if (range->special != KV__KEY_RANGE__SPECIAL__NONE) {
         add(text, "*");

@@ -1,6 +1,7 @@
 /* ACL SETUSER is a dialog. It reads the user, because modifiers such as "-get" and ">password"
  * depend on what is there. It tries a password that is said to be the user's. Then it sends all
  * changes as one UserSet, so a wrong modifier changes nothing. */
+#include "proto/bytes.h"
 #include "proto/redis/access.h"
 
 #include <stdio.h>
@@ -34,11 +35,6 @@ struct draft {
     uint8_t sha256[SHA256_BYTES];
     char rules[KV_REDIS_RULES_BYTES_MAX + 1];
 };
-
-static struct kv_slice after(struct kv_slice word, size_t size)
-{
-    return kv_slice_of(word.data + size, word.size - size);
-}
 
 static bool begins(struct kv_slice word, const char *start)
 {
@@ -82,10 +78,10 @@ static const char *change_password(struct draft *draft, uint32_t i)
     const struct kv_slice word = draft->call->words[i];
     const struct kv_slice added = draft->call->words[draft->added];
     const bool is_added = draft->added && is_hash(word) == is_hash(added) &&
-                          kv_slice_equal(after(word, 1), after(added, 1));
+                          kv_slice_equal(kv_slice_after(word, 1), kv_slice_after(added, 1));
     uint8_t sha256[SHA256_BYTES];
 
-    if (is_hash(word) && !read_sha256(after(word, 1), sha256)) {
+    if (is_hash(word) && !read_sha256(kv_slice_after(word, 1), sha256)) {
         return "The password hash must be exactly 64 characters and contain only lowercase "
                "hexadecimal characters";
     }
@@ -127,12 +123,12 @@ static void set_secret(struct draft *draft)
         set->secret_case = KV__USER_SET__SECRET_NO_PASSWORD;
         set->no_password = true;
     } else if (is_hash(word)) {
-        (void)read_sha256(after(word, 1), draft->sha256);
+        (void)read_sha256(kv_slice_after(word, 1), draft->sha256);
         set->secret_case = KV__USER_SET__SECRET_PASSWORD_SHA256;
         set->password_sha256 = (ProtobufCBinaryData){SHA256_BYTES, draft->sha256};
     } else {
         set->secret_case = KV__USER_SET__SECRET_PASSWORD;
-        set->password = (ProtobufCBinaryData){word.size - 1, (uint8_t *)(uintptr_t)word.data + 1};
+        set->password = kv_proto_of_slice(kv_slice_after(word, 1));
     }
 }
 
@@ -207,7 +203,7 @@ static const char *add_grant(struct draft *draft, const Kv__Grant *like, uint8_t
     one->grant = *like;
     one->grant.range = &one->range;
     one->range = *like->range;
-    one->range.start = kv_redis_key_in(draft->call, database, kv_slice_of(name.data, name.len));
+    one->range.start = kv_redis_key_in(draft->call, database, kv_slice_of_proto(name));
     draft->grants[draft->change.n_grant++] = &one->grant;
     return one->range.start.data ? NULL : NO_MEMORY;
 }
@@ -242,7 +238,7 @@ static const char *grant(struct draft *draft, struct kv_slice pattern, unsigned 
     if (topics || is_all) {
         return add_grant(draft, &like, 0);
     }
-    if (kv_redis_reaches_databases(kv_slice_of(range.start.data, range.start.len))) {
+    if (kv_redis_reaches_databases(kv_slice_of_proto(range.start))) {
         return "kvd keeps the keys of other databases under this prefix";
     }
     for (uint8_t database = 0; database < KV_REDIS_DATABASES && !fault; database++) {
@@ -261,7 +257,7 @@ static const char *grant_rights(struct draft *draft, struct kv_slice word)
         rights |= strchr("Rr", word.data[i]) ? KV_RIGHT_READ : KV_RIGHT_WRITE;
     }
     return rights && i < word.size && word.data[i] == '~'
-               ? grant(draft, after(word, i + 1), rights, false)
+               ? grant(draft, kv_slice_after(word, i + 1), rights, false)
                : SYNTAX;
 }
 
@@ -387,12 +383,14 @@ static const char *apply(struct draft *draft, uint32_t i)
         return change_password(draft, i);
     case '~':
     case '&':
-        return grant(draft, after(word, 1), KV_RIGHT_READ | KV_RIGHT_WRITE, word.data[0] == '&');
+        return grant(
+            draft, kv_slice_after(word, 1), KV_RIGHT_READ | KV_RIGHT_WRITE, word.data[0] == '&');
     case '%':
         return grant_rights(draft, word);
     case '+':
     case '-':
-        return begins(after(word, 1), "role:") ? change_role(draft, i) : add_rule(draft, word);
+        return begins(kv_slice_after(word, 1), "role:") ? change_role(draft, i)
+                                                        : add_rule(draft, word);
     case '(':
         return "kvd has no selectors: the rules of a user hold for all its keys. Make a second "
                "user";
@@ -474,7 +472,7 @@ static void try_password(struct kv_redis_call *call)
     if (login) {
         call->only_tries = true;
         login->user = draft->set.name;
-        login->password = (ProtobufCBinaryData){word.size - 1, (uint8_t *)(uintptr_t)word.data + 1};
+        login->password = kv_proto_of_slice(kv_slice_after(word, 1));
     }
 }
 

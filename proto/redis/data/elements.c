@@ -1,5 +1,7 @@
 #include "proto/redis/data/elements.h"
 
+#include "proto/bytes.h"
+
 #include <string.h>
 
 ProtobufCBinaryData *
@@ -81,12 +83,12 @@ void kv_redis_begin_matching(const struct kv_redis_call *call, struct kv_redis_m
 
 bool kv_redis_is_wanted(struct kv_redis_matcher *matcher, ProtobufCBinaryData name)
 {
-    return kv_redis_matcher_accepts(matcher, kv_slice_of(name.data, name.len));
+    return kv_redis_matcher_accepts(matcher, kv_slice_of_proto(name));
 }
 
 void kv_redis_write_bytes(struct kv_redis_out *out, ProtobufCBinaryData bytes)
 {
-    kv_redis_write_bulk(out, kv_slice_of(bytes.data, bytes.len));
+    kv_redis_write_bulk(out, kv_slice_of_proto(bytes));
 }
 
 bool kv_redis_is_whole(bool more, const char *walk, struct kv_redis_out *out)

@@ -1,4 +1,5 @@
 /* FUNCTION: the libraries of functions that FCALL runs. */
+#include "proto/bytes.h"
 #include "proto/redis/data/elements.h"
 
 #include "proto/redis/rdb/rdb.h"
@@ -177,7 +178,7 @@ static void write_function(const Kv__LibraryFunction *function, struct kv_redis_
     kv_redis_write_set(out, function->n_flags);
     for (size_t i = 0; i < function->n_flags; i++) {
         kv_redis_write_raw(out, kv_slice_str("+"));
-        kv_redis_write_raw(out, kv_slice_of(function->flags[i].data, function->flags[i].len));
+        kv_redis_write_raw(out, kv_slice_of_proto(function->flags[i]));
         kv_redis_write_raw(out, kv_slice_str("\r\n"));
     }
 }
@@ -256,7 +257,7 @@ void kv_redis_render_function_dump(const struct kv_redis_call *call,
 
     (void)call;
     for (size_t i = 0; codes && i < result->n_libraries; i++) {
-        codes[i] = kv_slice_of(result->libraries[i]->text.data, result->libraries[i]->text.len);
+        codes[i] = kv_slice_of_proto(result->libraries[i]->text);
     }
     kv_buf_init(&payload, KV_WHOLE_BYTES_MAX);
     if (codes && kv_rdb_write_libraries(codes, result->n_libraries, &payload) == 0) {

@@ -1,4 +1,5 @@
 /* Commands for keys of any type. */
+#include "proto/bytes.h"
 #include "proto/redis/command.h"
 
 #include <string.h>
@@ -177,7 +178,7 @@ static const char *string_encoding(ProtobufCBinaryData value)
     enum { EMBEDDED_BYTES_MAX = 44 };
     int64_t number;
 
-    if (kv_int64_parse(kv_slice_of(value.data, value.len), &number)) {
+    if (kv_int64_parse(kv_slice_of_proto(value), &number)) {
         return "int";
     }
     return value.len <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";

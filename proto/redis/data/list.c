@@ -1,4 +1,5 @@
 /* Lists: elements by place. */
+#include "proto/bytes.h"
 #include "proto/redis/data/elements.h"
 
 /* Reads LEFT or RIGHT. False: the word is neither, which is answered. */
@@ -397,8 +398,7 @@ static size_t find_places(const struct kv_redis_call *call,
         const size_t place = is_from_end ? list->n_elements - 1 - i : i;
         const ProtobufCBinaryData element = list->elements[place];
 
-        if (!kv_slice_equal(kv_slice_of(element.data, element.len), call->words[2]) ||
-            ++n_matches < first) {
+        if (!kv_slice_equal(kv_slice_of_proto(element), call->words[2]) || ++n_matches < first) {
             continue;
         }
         if (out) {

@@ -3,6 +3,7 @@
  * Databases 1 to 15 have a prefix each. Database 0 has every other key, so it lies before and
  * behind the range of the prefixes. */
 #include "common/fiber.h"
+#include "proto/bytes.h"
 #include "proto/redis/access.h"
 #include "proto/redis/data/elements.h"
 #include "proto/redis/glob.h"
@@ -17,11 +18,6 @@ static const uint8_t reserved_start[] = {0xff, 0xff, 'k', 'v', 'd', 0};
 static const uint8_t reserved_end[] = {0xff, 0xff, 'k', 'v', 'd', 1};
 /* No key is before it. */
 static const uint8_t least[] = {0};
-
-static ProtobufCBinaryData bytes_of(const uint8_t *data, size_t size)
-{
-    return (ProtobufCBinaryData){size, (uint8_t *)(uintptr_t)data};
-}
 
 /* The ranges with all keys of the client's database that begin so. 0: no memory, answered. */
 static size_t find_spans(struct kv_redis_call *call, struct kv_slice prefix, Kv__KeyRange **spans)
@@ -40,9 +36,9 @@ static size_t find_spans(struct kv_redis_call *call, struct kv_slice prefix, Kv_
         ranges[0].start = kv_redis_key_in(call, call->database, prefix);
         return ranges[0].start.data ? 1 : 0;
     }
-    ranges[0].start = bytes_of(least, sizeof least);
-    ranges[0].end = bytes_of(reserved_start, sizeof reserved_start);
-    ranges[1].start = bytes_of(reserved_end, sizeof reserved_end);
+    ranges[0].start = kv_proto_of(least, sizeof least);
+    ranges[0].end = kv_proto_of(reserved_start, sizeof reserved_start);
+    ranges[1].start = kv_proto_of(reserved_end, sizeof reserved_end);
     ranges[1].special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
     return 2;
 }
@@ -296,24 +292,20 @@ void kv_redis_render_slot_keys(const struct kv_redis_call *call,
     }
 }
 
-static struct kv_slice slice_of(ProtobufCBinaryData bytes)
-{
-    return kv_slice_of(bytes.data, bytes.len);
-}
-
 /* Narrows a range to a span; each has an end, or is FROM_KEY. False: nothing is left. */
 static bool narrow(Kv__KeyRange *range, const Kv__KeyRange *span)
 {
-    if (kv_slice_compare(slice_of(range->start), slice_of(span->start)) < 0) {
+    if (kv_slice_compare(kv_slice_of_proto(range->start), kv_slice_of_proto(span->start)) < 0) {
         range->start = span->start;
     }
     if (span->end.len > 0 &&
-        (range->end.len == 0 || kv_slice_compare(slice_of(span->end), slice_of(range->end)) < 0)) {
+        (range->end.len == 0 ||
+         kv_slice_compare(kv_slice_of_proto(span->end), kv_slice_of_proto(range->end)) < 0)) {
         range->end = span->end;
         range->special = KV__KEY_RANGE__SPECIAL__NONE;
     }
     return range->end.len == 0 ||
-           kv_slice_compare(slice_of(range->start), slice_of(range->end)) < 0;
+           kv_slice_compare(kv_slice_of_proto(range->start), kv_slice_of_proto(range->end)) < 0;
 }
 
 /* Copies a range whose bytes are borrowed. NULL: no memory, which is answered. */

@@ -1,4 +1,5 @@
 /* EVAL, FCALL and SCRIPT. The state machine runs and stores the scripts. */
+#include "proto/bytes.h"
 #include "proto/redis/command.h"
 
 #include <ctype.h>
@@ -147,7 +148,7 @@ static void write_verbatim(struct kv_redis_out *out, struct kv_slice text)
 
 static void write_value(struct kv_redis_out *out, const Kv__ScriptValue *value)
 {
-    const struct kv_slice text = kv_slice_of(value->text.data, value->text.len);
+    const struct kv_slice text = kv_slice_of_proto(value->text);
 
     switch (value->kind) {
     case KV__SCRIPT_KIND__SCRIPT_INTEGER:

@@ -1,4 +1,5 @@
 /* SORT and SORT_RO. */
+#include "proto/bytes.h"
 #include "proto/redis/command.h"
 
 #include <string.h>
@@ -93,7 +94,7 @@ void kv_redis_render_sort(const struct kv_redis_call *call,
     kv_redis_write_array(out, result->n_values);
     for (size_t i = 0; i < result->n_values; i++) {
         if (result->present[i]) {
-            kv_redis_write_bulk(out, kv_slice_of(result->values[i].data, result->values[i].len));
+            kv_redis_write_bulk(out, kv_slice_of_proto(result->values[i]));
         } else {
             kv_redis_write_nil(out);
         }

@@ -1,4 +1,5 @@
 /* Strings. A counter is one, too: its digits. */
+#include "proto/bytes.h"
 #include "proto/redis/data/elements.h"
 
 #include "common/math/decimal.h"
@@ -36,7 +37,7 @@ void kv_redis_translate_getset(struct kv_redis_call *call)
 static void write_value(struct kv_redis_out *out, const Kv__KeyValue *kv)
 {
     if (kv) {
-        kv_redis_write_bulk(out, kv_slice_of(kv->value.data, kv->value.len));
+        kv_redis_write_bulk(out, kv_slice_of_proto(kv->value));
     } else {
         kv_redis_write_nil(out);
     }
@@ -91,7 +92,7 @@ void kv_redis_render_getrange(const struct kv_redis_call *call,
     const ProtobufCBinaryData value = reply->get_range->value;
 
     (void)call;
-    kv_redis_write_bulk(out, kv_slice_of(value.data, value.len));
+    kv_redis_write_bulk(out, kv_slice_of_proto(value));
 }
 
 /* ---------------------------------------------------------------- set and its kin */
@@ -423,7 +424,7 @@ void kv_redis_render_mget(const struct kv_redis_call *call,
     kv_redis_write_array(out, result->n_present);
     for (size_t i = 0; i < result->n_present; i++) {
         if (result->present[i]) {
-            kv_redis_write_bulk(out, kv_slice_of(result->values[i].data, result->values[i].len));
+            kv_redis_write_bulk(out, kv_slice_of_proto(result->values[i]));
         } else {
             kv_redis_write_nil(out);
         }

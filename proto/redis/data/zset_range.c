@@ -1,4 +1,5 @@
 /* Parts of a sorted set: by rank, by score, and by name among members of one score. */
+#include "proto/bytes.h"
 #include "proto/redis/data/zset.h"
 
 #include <string.h>
@@ -114,8 +115,7 @@ static bool read_names(struct kv_redis_call *call, uint32_t min, uint32_t max, K
     }
     if (from.kind == GREATEST || to.kind == LEAST || (to.kind == NAME && to.name.len == 0) ||
         (from.kind == NAME && to.kind == NAME &&
-         kv_slice_compare(kv_slice_of(from.name.data, from.name.len),
-                          kv_slice_of(to.name.data, to.name.len)) >= 0)) {
+         kv_slice_compare(kv_slice_of_proto(from.name), kv_slice_of_proto(to.name)) >= 0)) {
         make_empty(span);
         return true;
     }
@@ -320,8 +320,7 @@ void kv_redis_translate_zscan(struct kv_redis_call *call)
     part->span.span_case = KV__ZSET_SPAN__SPAN_MEMBERS;
     part->span.members = &part->members;
     part->members.special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
-    if (cursor.len > 0 &&
-        !copy_name(call, kv_slice_of(cursor.data, cursor.len), true, &part->members.start)) {
+    if (cursor.len > 0 && !copy_name(call, kv_slice_of_proto(cursor), true, &part->members.start)) {
         return;
     }
     range = kv_redis_ask(call, KV__REQUEST__COMMAND_ZSET_RANGE, &kv__zset_range__descriptor);

@@ -1,5 +1,6 @@
 /* Payloads. Nothing is compressed or packed, except the entries of streams, which have no other
  * form. A redis that loads a payload chooses its own encoding. */
+#include "proto/bytes.h"
 #include "proto/redis/rdb/internal.h"
 
 #include <stdlib.h>
@@ -138,7 +139,7 @@ static void put_raw_id(struct writer *writer, const Kv__StreamId *id)
 
 static int compare_names(ProtobufCBinaryData a, ProtobufCBinaryData b)
 {
-    return kv_slice_compare(kv_slice_of(a.data, a.len), kv_slice_of(b.data, b.len));
+    return kv_slice_compare(kv_slice_of_proto(a), kv_slice_of_proto(b));
 }
 
 static void
@@ -203,7 +204,7 @@ static void put_node(struct writer *writer, Kv__StreamEntry *const *entries, siz
         uint8_t *head = writer->out->data + start;
         const uint32_t size = (uint32_t)(writer->out->size - start);
 
-        kv_put_u32(head - 4, __builtin_bswap32(size));
+        kv_put_u32_be(head - 4, size);
         kv_put_u32(head, size);
         kv_put_u16(head + 4,
                    writer->n_packed < KV_RDB_PACK_UNCOUNTED ? (uint16_t)writer->n_packed

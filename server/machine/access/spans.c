@@ -1,5 +1,6 @@
 #include "server/machine/access/spans.h"
 
+#include "proto/bytes.h"
 #include "server/machine/store/memory.h"
 
 #include <stdlib.h>
@@ -171,11 +172,9 @@ bool kv_spans_range_at(const struct kv_spans *spans, size_t i, Kv__KeyRange *ret
     }
     span = &spans->spans[i];
     kv__key_range__init(ret_range);
-    ret_range->start =
-        (ProtobufCBinaryData){span->start.size, (uint8_t *)(uintptr_t)span->start.data};
+    ret_range->start = kv_proto_of_slice(span->start);
     if (span->has_end) {
-        ret_range->end =
-            (ProtobufCBinaryData){span->end.size, (uint8_t *)(uintptr_t)span->end.data};
+        ret_range->end = kv_proto_of_slice(span->end);
     } else {
         ret_range->special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
     }

@@ -1,6 +1,7 @@
 /* What a command answers with: memory, limits of a reply, and records as the protocol has them. */
 #include "common/assert.h"
 #include "common/text/number.h"
+#include "proto/bytes.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/notices.h"
 
@@ -52,9 +53,9 @@ void kv_key_value_fill(Kv__KeyValue *kv, const struct kv_record *record, bool ke
     const struct kv_life life = kv_record_life(record);
 
     kv__key_value__init(kv);
-    kv->key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
+    kv->key = kv_proto_of_slice(key);
     if (!keys_only && record->type == KV_MACHINE_TYPE_STRING) {
-        kv->value = (ProtobufCBinaryData){value.size, (uint8_t *)(uintptr_t)value.data};
+        kv->value = kv_proto_of_slice(value);
     }
     kv->type = (Kv__Type)record->type;
     kv->create_revision = record->create_revision;

@@ -195,7 +195,7 @@ int kv_run_expire(struct kv_machine *machine, const Kv__Request *request, struct
     if (command->return_value) {
         /* The replaced record stays in the history at least until the reply is built. */
         kv_answer_key_value(machine, &answer->kv, record, true);
-        answer->kv.value = (ProtobufCBinaryData){text.size, (uint8_t *)(uintptr_t)text.data};
+        answer->kv.value = kv_proto_of_slice(text);
         answer->result.done.kv = &answer->kv;
     }
     KV_ANSWER(answer, EXPIRE, expire, done);

@@ -140,7 +140,7 @@ static Kv__KeyVersion *new_version(struct kv_machine *machine, const struct kv_r
         return version;
     }
     kv__key_value__init(version->kv);
-    version->kv->key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
+    version->kv->key = kv_proto_of_slice(key);
     version->kv->mod_revision = record->mod_revision;
     return version;
 }

@@ -1,4 +1,5 @@
 /* Ranges: as one reply, and as pieces of a stream, all at one revision. */
+#include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 
 #include "common/assert.h"
@@ -334,14 +335,8 @@ static void fill_result(struct kv_machine *machine,
         ret_result->kvs = machine->kv_pointers;
     }
     if (found->more) {
-        ret_result->cursor =
-            (ProtobufCBinaryData){found->last.size, (uint8_t *)(uintptr_t)found->last.data};
+        ret_result->cursor = kv_proto_of_slice(found->last);
     }
-}
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 /* Returns whether neither a filter nor a cursor leaves out keys of the range. */
@@ -391,7 +386,7 @@ static int find(struct kv_machine *machine,
     /* A count of the past without with_total walks: older logs rely on the work that this takes. */
     if (range->count_only && wants_all(query) && (query->revision == 0 || range->with_total)) {
         status = count_all(machine, query, answer, ret_total);
-        found->n = least(*ret_total, query->max_keys);
+        found->n = kv_min_u64(*ret_total, query->max_keys);
         return status;
     }
     if (range->order_by != KV__RANGE_ORDER__ORDER_KEY && !range->count_only) {
@@ -424,7 +419,8 @@ answer_range(struct kv_machine *machine, const Kv__Range *range, struct kv_answe
         .has_position = range->cursor.len > 0,
         .position = kv_slice_of_proto(range->cursor),
         .max_keys = range->limit ? range->limit : UINT64_MAX,
-        .max_bytes = machine->settings.reply_bytes - least(machine->settings.reply_bytes / 2, 4096),
+        .max_bytes =
+            machine->settings.reply_bytes - kv_min_u64(machine->settings.reply_bytes / 2, 4096),
         .max_visits = machine->settings.work_elements,
     };
     struct found found = {0};

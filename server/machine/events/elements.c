@@ -1,5 +1,6 @@
 /* Which elements of a collection a revision changed: of an inline one by comparing the two packed
  * values, of a large one by the records of its elements. */
+#include "proto/bytes.h"
 #include "server/machine/events/internal.h"
 
 #include "server/machine/commands/types/stream.h"
@@ -10,11 +11,6 @@
 /* Of an element on the wire besides its bytes, at most. */
 enum { ELEMENT_OVERHEAD_BYTES = 24 };
 
-static ProtobufCBinaryData proto_of(struct kv_slice bytes)
-{
-    return (ProtobufCBinaryData){bytes.size, (uint8_t *)(uintptr_t)bytes.data};
-}
-
 static void add_field(struct kv_event_builder *builder, const struct kv_element *element)
 {
     const struct kv_slice name = element->name;
@@ -23,8 +19,8 @@ static void add_field(struct kv_event_builder *builder, const struct kv_element 
     Kv__HashField *field = kv_reply_alloc(builder->machine, sizeof *field);
 
     kv__hash_field__init(field);
-    field->name = proto_of(name);
-    field->value = proto_of(value);
+    field->name = kv_proto_of_slice(name);
+    field->value = kv_proto_of_slice(value);
     field->ttl_ms = element->expires_at_ms == 0
                         ? 0
                         : (uint64_t)kv_remaining_ms(builder->machine, element->expires_at_ms);
@@ -43,7 +39,7 @@ static void add_member(struct kv_event_builder *builder, struct kv_slice name, d
     Kv__ZSetMember *member = kv_reply_alloc(builder->machine, sizeof *member);
 
     kv__zset_member__init(member);
-    member->member = proto_of(name);
+    member->member = kv_proto_of_slice(name);
     member->score = score;
     event->members = kv_reply_grow(builder->machine,
                                    event->members,
@@ -63,7 +59,7 @@ static void add_element(struct kv_event_builder *builder, struct kv_slice bytes)
                                     event->n_elements,
                                     &builder->elements_capacity,
                                     sizeof *event->elements);
-    event->elements[event->n_elements++] = proto_of(bytes);
+    event->elements[event->n_elements++] = kv_proto_of_slice(bytes);
     builder->bytes += ELEMENT_OVERHEAD_BYTES + bytes.size;
 }
 
@@ -76,7 +72,7 @@ static void add_removed(struct kv_event_builder *builder, struct kv_slice bytes)
                                    event->n_removed,
                                    &builder->removed_capacity,
                                    sizeof *event->removed);
-    event->removed[event->n_removed++] = proto_of(bytes);
+    event->removed[event->n_removed++] = kv_proto_of_slice(bytes);
     builder->bytes += ELEMENT_OVERHEAD_BYTES + bytes.size;
 }
 

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "proto/bytes.h"
 #include "proto/wire.h"
 #include "server/machine/events/internal.h"
 
@@ -117,8 +118,7 @@ static void fill_event(const struct kv_machine_event *event,
     builder->event.kv = &builder->kv;
     if (event->record->tombstone) {
         kv__key_value__init(&builder->kv);
-        builder->kv.key =
-            (ProtobufCBinaryData){event->key.size, (uint8_t *)(uintptr_t)event->key.data};
+        builder->kv.key = kv_proto_of_slice(event->key);
         builder->kv.mod_revision = event->revision;
     } else {
         kv_key_value_fill(&builder->kv, event->record, form->keys_only);

@@ -1,4 +1,5 @@
 /* The images that an engine keeps, and its two tasks: compiling a text and running it. */
+#include "proto/bytes.h"
 #include "server/machine/script/internal.h"
 
 #include "common/assert.h"
@@ -333,7 +334,7 @@ static void push_strings(lua_State *lua, const ProtobufCBinaryData *strings, siz
     kv_lua_charge(n);
     lua_createtable(lua, (int)n, 0);
     for (size_t i = 0; i < n; i++) {
-        kv_script_push(lua, kv_slice_of(strings[i].data, strings[i].len));
+        kv_script_push(lua, kv_slice_of_proto(strings[i]));
         lua_rawseti(lua, -2, (int)i + 1);
     }
 }

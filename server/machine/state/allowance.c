@@ -1,16 +1,12 @@
 #include "server/machine/state/allowance.h"
 
+#include "common/math/min_max.h"
 #include "server/machine/state/internal.h"
 
 /* A smaller part of the allowance is no flood, and so much is left to a write in any flood. */
 enum { SPARE_SHARE = 8 };
 /* Of the data limit: a node whose store is full keeps so much free (common/budget.h). */
 enum { LIMIT_SHARE = 8 };
-
-static uint64_t least_of(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static uint64_t allowance_up_to(const struct kv_machine_settings *settings, uint64_t most)
 {
@@ -22,7 +18,7 @@ static uint64_t allowance_up_to(const struct kv_machine_settings *settings, uint
     if (kv_settings_data_limit(settings) == 0) {
         return most;
     }
-    return share > KV_ALLOWANCE_BYTES_MIN ? least_of(share, most) : KV_ALLOWANCE_BYTES_MIN;
+    return share > KV_ALLOWANCE_BYTES_MIN ? kv_min_u64(share, most) : KV_ALLOWANCE_BYTES_MIN;
 }
 
 uint64_t kv_allowance_bytes(const struct kv_machine_settings *settings)
@@ -46,7 +42,7 @@ part_of(const struct kv_machine_settings *settings, enum kv_allowance_part part)
         [KV_ALLOWANCE_ANSWERS] = {4, KV_SESSIONS_REPLY_BYTES_MAX},
     };
 
-    return least_of(kv_allowance_bytes(settings) / parts[part].divisor, parts[part].most);
+    return kv_min_u64(kv_allowance_bytes(settings) / parts[part].divisor, parts[part].most);
 }
 
 uint64_t kv_allowance_part(const struct kv_machine_settings *settings, enum kv_allowance_part part)
@@ -67,7 +63,7 @@ static uint64_t flood_above(const struct kv_machine *machine, uint64_t least)
         return 0;
     }
     used = kv_machine_used_bytes(machine) + dropped;
-    return used > limit + least ? least_of(used - limit, passing) : 0;
+    return used > limit + least ? kv_min_u64(used - limit, passing) : 0;
 }
 
 static uint64_t full_allowance(const struct kv_machine *machine)
@@ -85,7 +81,7 @@ void kv_allowance_start(struct kv_machine *machine, bool is_write)
     const uint64_t spare = all / SPARE_SHARE;
     const uint64_t flood = is_write && machine->entry_changed ? flood_above(machine, spare) : 0;
 
-    machine->store.held.max_bytes = all - least_of(flood, all - spare);
+    machine->store.held.max_bytes = all - kv_min_u64(flood, all - spare);
     machine->store.written_max = part_of(&machine->settings, KV_ALLOWANCE_WRITTEN);
     machine->store.held.is_shared = flood > 0;
 }

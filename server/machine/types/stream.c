@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "proto/bytes.h"
 
 #include <string.h>
 
@@ -325,7 +326,7 @@ void kv_streams_entry_unpack(const struct kv_record *entry, ProtobufCBinaryData 
     const uint8_t *p = kv_record_value(entry).data + SIZE_BYTES;
 
     for (size_t i = 0; i < n; i++) {
-        ret_pairs[i] = (ProtobufCBinaryData){kv_get_u32(p), (uint8_t *)(uintptr_t)(p + SIZE_BYTES)};
+        ret_pairs[i] = kv_proto_of((p + SIZE_BYTES), kv_get_u32(p));
         p += SIZE_BYTES + ret_pairs[i].len;
     }
 }

@@ -39,8 +39,7 @@ static bool is_of_group(struct kv_slice name, struct kv_slice value)
                value.size - KV_STREAMS_PENDING_FIXED_BYTES <= KV_STREAM_NAME_BYTES_MAX;
     case KV_STREAMS_OWNED:
         return size >= 2 && size <= 2 + KV_STREAM_NAME_BYTES_MAX + KV_STREAMS_ID_BYTES &&
-               size == 2 + ((size_t)name.data[fixed] << 8 | name.data[fixed + 1]) +
-                           KV_STREAMS_ID_BYTES &&
+               size == 2 + (size_t)kv_get_u16_be(name.data + fixed) + KV_STREAMS_ID_BYTES &&
                value.size == 0;
     default:
         return false;

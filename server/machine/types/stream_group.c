@@ -9,11 +9,6 @@ static struct kv_collection *collection_of(const struct kv_machine_group *group)
     return &group->stream->collection;
 }
 
-static struct kv_slice after(struct kv_slice bytes, size_t n)
-{
-    return kv_slice_of(bytes.data + n, bytes.size - n);
-}
-
 /* ---------------------------------------------------------------- groups */
 
 static struct kv_slice name_group(struct kv_streams_name *name, struct kv_slice group)
@@ -39,7 +34,7 @@ struct kv_machine_group kv_groups_of_element(struct kv_machine_stream *stream,
 
     return (struct kv_machine_group){
         .stream = stream,
-        .name = after(kv_element_name(element), 1),
+        .name = kv_slice_after(kv_element_name(element), 1),
         .number = kv_get_u64(p),
         .last_id = {kv_get_u64(p + 8), kv_get_u64(p + 16)},
         .entries_read = (int64_t)kv_get_u64(p + 24),
@@ -175,7 +170,7 @@ struct kv_groups_consumer kv_groups_consumer_of(const struct kv_record *element)
     const uint8_t *p = kv_record_value(element).data;
 
     return (struct kv_groups_consumer){
-        .name = after(kv_element_name(element), KV_STREAMS_GROUP_PREFIX_BYTES + 1),
+        .name = kv_slice_after(kv_element_name(element), KV_STREAMS_GROUP_PREFIX_BYTES + 1),
         .seen_ms = (int64_t)kv_get_u64(p),
         .active_ms = (int64_t)kv_get_u64(p + 8),
     };
@@ -282,7 +277,7 @@ struct kv_groups_pending kv_groups_pending_of(const struct kv_record *element)
 
     return (struct kv_groups_pending){
         .id = kv_streams_id_of_element(element),
-        .consumer = after(value, KV_STREAMS_PENDING_FIXED_BYTES),
+        .consumer = kv_slice_after(value, KV_STREAMS_PENDING_FIXED_BYTES),
         .delivered_ms = (int64_t)kv_get_u64(value.data),
         .deliveries = kv_get_u64(value.data + 8),
     };

@@ -1,4 +1,5 @@
 /* Subscribers of channels, and the keyspace notifications that they get (channel.h). */
+#include "proto/bytes.h"
 #include "proto/keyspace.h"
 #include "server/machine/commands/cluster/topic.h"
 #include "server/machine/commands/notices.h"
@@ -218,8 +219,7 @@ static bool may_skip_log(struct kv_node *node, const struct kv_op *op)
         return false;
     }
     if (!command->sharded &&
-        (!channels->has_gap ||
-         kv_topic_is_followed(node, kv_slice_of(command->topic.data, command->topic.len)))) {
+        (!channels->has_gap || kv_topic_is_followed(node, kv_slice_of_proto(command->topic)))) {
         return false;
     }
     return kv_machine_check_request(node->machine, op->request, &error) == 0;
@@ -236,10 +236,9 @@ bool kv_channels_publish_direct(struct kv_node *node, struct kv_op *op)
     }
     node->channels.match_work = 0;
     deliver(node,
-            &(struct kv_topic_message){
-                .topic = kv_slice_of(command->topic.data, command->topic.len),
-                .payload = kv_slice_of(command->payload.data, command->payload.len),
-                .is_sharded = command->sharded},
+            &(struct kv_topic_message){.topic = kv_slice_of_proto(command->topic),
+                                       .payload = kv_slice_of_proto(command->payload),
+                                       .is_sharded = command->sharded},
             NULL);
     /* The log bounds a turn by time, so long matches send the following messages there. */
     node->channels.direct_work += node->channels.match_work < KV_CHANNEL_MATCH_WORK_MAX
@@ -371,8 +370,7 @@ struct kv_subscription *kv_channel_new(struct kv_node *node, struct kv_op *op)
         return NULL;
     }
     subscriber->seat.receiver = &subscriber->receiver;
-    if (kv_audience_join(node, &subscriber->seat, op->listens, kv_slice_of(name.data, name.len)) !=
-        0) {
+    if (kv_audience_join(node, &subscriber->seat, op->listens, kv_slice_of_proto(name)) != 0) {
         free(subscriber);
         return NULL;
     }

@@ -3,6 +3,7 @@
 #include "common/assert.h"
 #include "common/budget.h"
 #include "common/reached.h"
+#include "proto/bytes.h"
 #include "proto/wire.h"
 #include "server/node/node_internal.h"
 #include "server/node/subscriptions/topic_group.h"
@@ -417,7 +418,7 @@ static const struct kv_subscription_kind topic_kind = {
 struct kv_subscription *kv_topic_new(struct kv_node *node, struct kv_op *op)
 {
     const Kv__Subscribe *command = op->request->subscribe;
-    const struct kv_slice topic = kv_slice_of(command->topic.data, command->topic.len);
+    const struct kv_slice topic = kv_slice_of_proto(command->topic);
     struct kv_topic_subscription *sub = calloc(1, sizeof *sub);
 
     if (!sub || kv_topic_keep(&node->topics, sub, topic) != 0) {
@@ -459,7 +460,7 @@ void kv_topic_fill_list(struct kv_node *node, Kv__TopicListResult *list)
     /* It ends there, and its client asks for more. */
     for (size_t i = 0; i < list->n_topics; i++) {
         Kv__TopicInfo *info = list->topics[i];
-        const struct kv_slice name = kv_slice_of(info->topic.data, info->topic.len);
+        const struct kv_slice name = kv_slice_of_proto(info->topic);
 
         if (work >= KV_GLOB_WORK_MAX) {
             list->n_topics = i;

@@ -2,6 +2,8 @@
  * has one of its prefixes. */
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/list.h"
+#include "proto/bytes.h"
 #include "proto/keyspace.h"
 #include "server/machine/access/users.h"
 #include "server/machine/commands/notices.h"
@@ -100,7 +102,7 @@ add_key(struct kv_node *node, struct kv_tracker *tracker, struct kv_slice name, 
     struct kv_tracked_key *key;
 
     if (known) {
-        key = (struct kv_tracked_key *)((char *)known - offsetof(struct kv_tracked_key, name));
+        key = KV_CONTAINER_OF(known, struct kv_tracked_key, name);
         key->revision = revision < key->revision ? revision : key->revision;
         key->written_revision = tracker->written_revision;
         return true;
@@ -404,7 +406,7 @@ static int add_prefixes(struct kv_node *node, struct kv_tracker *tracker, struct
 struct kv_subscription *kv_tracker_new(struct kv_node *node, struct kv_op *op)
 {
     const ProtobufCBinaryData topic = op->request->subscribe->topic;
-    struct kv_slice list = kv_slice_of(topic.data, topic.len), prefix;
+    struct kv_slice list = kv_slice_of_proto(topic), prefix;
     struct kv_tracker *tracker;
     size_t n = 0;
 
@@ -420,7 +422,7 @@ struct kv_subscription *kv_tracker_new(struct kv_node *node, struct kv_op *op)
     node->channels.n_trackers++;
     kv_channels_ask_machine(node);
     op->listener->tracker = tracker;
-    if (add_prefixes(node, tracker, kv_slice_of(topic.data, topic.len)) != 0) {
+    if (add_prefixes(node, tracker, kv_slice_of_proto(topic)) != 0) {
         free_tracker(node, &tracker->receiver.common);
         return NULL;
     }

@@ -1,6 +1,7 @@
 #include "common/assert.h"
 #include "common/budget.h"
 #include "common/reached.h"
+#include "proto/bytes.h"
 #include "server/machine/store/memory.h"
 #include "server/node/node_internal.h"
 
@@ -184,10 +185,9 @@ static struct kv_need need(const struct kv_subscription *sub, Kv__KeyRange *rang
 {
     const struct kv_event_query *query = &((const struct kv_watch *)sub)->group->query;
 
-    range->start =
-        (ProtobufCBinaryData){query->start.size, (uint8_t *)(uintptr_t)query->start.data};
+    range->start = kv_proto_of_slice(query->start);
     if (query->has_end) {
-        range->end = (ProtobufCBinaryData){query->end.size, (uint8_t *)(uintptr_t)query->end.data};
+        range->end = kv_proto_of_slice(query->end);
     } else {
         range->special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
     }

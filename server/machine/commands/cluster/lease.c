@@ -313,8 +313,7 @@ collect_keys(struct kv_machine *machine, const Kv__LeaseInfo *command, struct kv
         }
         result->keys =
             kv_reply_grow(machine, result->keys, result->n_keys, &capacity, sizeof *result->keys);
-        result->keys[result->n_keys++] =
-            (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
+        result->keys[result->n_keys++] = kv_proto_of_slice(key);
         room -= cost;
         after = key;
         status = kv_machine_work(machine, 1, answer);

@@ -218,7 +218,7 @@ static Kv__TopicInfo *new_info(struct kv_machine *machine, const struct kv_recor
     Kv__TopicInfo *info = kv_reply_alloc(machine, sizeof *info);
 
     kv__topic_info__init(info);
-    info->topic = (ProtobufCBinaryData){name->key_size, (uint8_t *)(uintptr_t)name->bytes};
+    info->topic = kv_proto_of(name->bytes, name->key_size);
     info->messages = topic->n;
     info->bytes = topic->bytes;
     info->newest_revision =

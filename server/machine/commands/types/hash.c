@@ -282,7 +282,7 @@ int kv_run_hash_get(struct kv_machine *machine,
         if (!result->present[i] && is_empty_if_absent) {
             value = (struct kv_slice){0};
         }
-        result->values[i] = (ProtobufCBinaryData){value.size, (uint8_t *)(uintptr_t)value.data};
+        result->values[i] = kv_proto_of_slice(value);
         bytes += value.size + FIELD_OVERHEAD_BYTES;
         status = kv_machine_work(machine, 0, answer);
     }

@@ -170,8 +170,7 @@ static void add_element(struct kv_answer *answer, struct kv_slice element)
 {
     Kv__ElementsResult *result = &answer->result.elements;
 
-    result->elements[result->n_elements++] =
-        (ProtobufCBinaryData){element.size, (uint8_t *)(uintptr_t)element.data};
+    result->elements[result->n_elements++] = kv_proto_of_slice(element);
 }
 
 /* The place that an index means, negative ones from the end. KV_OUT_OF_BOUNDS. */

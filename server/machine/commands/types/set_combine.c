@@ -46,11 +46,6 @@ static int open_set(const struct members *members,
                               ret_set);
 }
 
-static ProtobufCBinaryData bytes_of(struct kv_slice slice)
-{
-    return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
-
 /* All members of a set behind those that are there. */
 static int append(struct members *members, ProtobufCBinaryData key, struct kv_answer *answer)
 {
@@ -71,7 +66,7 @@ static int append(struct members *members, ProtobufCBinaryData key, struct kv_an
                                        members->n,
                                        &members->capacity,
                                        sizeof *members->items);
-        members->items[members->n++] = bytes_of(element.name);
+        members->items[members->n++] = kv_proto_of_slice(element.name);
     }
     return status;
 }

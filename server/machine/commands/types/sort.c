@@ -340,8 +340,7 @@ static int project(const struct sorting *sorting, Kv__SortResult *result)
             }
             result->present[row * width + column] = found;
             result->values[row * width + column] =
-                found ? (ProtobufCBinaryData){value.size, (uint8_t *)(uintptr_t)value.data}
-                      : (ProtobufCBinaryData){0, NULL};
+                found ? kv_proto_of_slice(value) : (ProtobufCBinaryData){0, NULL};
         }
     }
     return 0;

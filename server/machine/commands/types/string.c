@@ -137,8 +137,7 @@ static void fill_string(const struct kv_machine *machine,
                         const struct kv_string *string)
 {
     kv_answer_key_value(machine, &answer->kv, string->record, true);
-    answer->kv.value =
-        (ProtobufCBinaryData){string->text.size, (uint8_t *)(uintptr_t)string->text.data};
+    answer->kv.value = kv_proto_of_slice(string->text);
 }
 
 static int not_found(struct kv_answer *answer)
@@ -450,8 +449,7 @@ int kv_run_get_range(struct kv_machine *machine,
     kv__get_range_result__init(&answer->result.get_range);
     kv_clamp_range(string.text.size, command->first, command->last, &from, &to);
     if (to > from) {
-        answer->result.get_range.value = (ProtobufCBinaryData){
-            (size_t)(to - from), (uint8_t *)(uintptr_t)string.text.data + from};
+        answer->result.get_range.value = kv_proto_of(string.text.data + from, (size_t)(to - from));
     }
     answer->reply.result_case = KV__REPLY__RESULT_GET_RANGE;
     answer->reply.get_range = &answer->result.get_range;
@@ -523,7 +521,7 @@ int kv_run_get_many(struct kv_machine *machine,
         struct kv_slice text = {0};
 
         result->present[i] = record && kv_record_text(machine, record, &text);
-        result->values[i] = (ProtobufCBinaryData){text.size, (uint8_t *)(uintptr_t)text.data};
+        result->values[i] = kv_proto_of_slice(text);
         bytes += text.size + VALUE_OVERHEAD_BYTES;
         status = kv_machine_work(machine, 0, answer);
     }

@@ -234,7 +234,7 @@ int kv_pop_choose(struct kv_machine *machine,
     if (record) {
         const struct kv_slice key = kv_record_key(record);
 
-        *ret_key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
+        *ret_key = kv_proto_of_slice(key);
     }
     return 0;
 }
@@ -475,7 +475,7 @@ static void serve(struct kv_machine *machine, struct kv_waiter *waiter)
         end_without(machine, waiter, KV_SESSION_EXPIRED, "the session has ended while it waited");
         return;
     }
-    pop.key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
+    pop.key = kv_proto_of_slice(key);
     pop.end = waiter->last_end ? KV__LIST_END__LIST_RIGHT : KV__LIST_END__LIST_LEFT;
     request.command_case = KV__REQUEST__COMMAND_LIST_POP;
     request.list_pop = &pop;

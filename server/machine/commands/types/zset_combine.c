@@ -333,8 +333,7 @@ static int give(const struct combination *all)
     result->members = kv_reply_alloc(all->machine, all->n * sizeof *result->members);
     for (size_t i = 0; i < all->n; i++) {
         kv__zset_member__init(&members[i]);
-        members[i].member = (ProtobufCBinaryData){sorted[i].member.size,
-                                                  (uint8_t *)(uintptr_t)sorted[i].member.data};
+        members[i].member = kv_proto_of_slice(sorted[i].member);
         members[i].score = sorted[i].score;
         result->members[i] = &members[i];
     }
