@@ -11,22 +11,19 @@ void kv_memcached_conn_refresh(struct memcached_conn *client)
 {
     const struct kv_node_status *status = kv_net_thread_status(client->conn.thread);
     const struct kv_machine_settings *settings = &status->settings;
-    const struct kv_conn_login *login = kv_login_of(&client->conn);
     struct kv_memcached_host *host = &client->host;
 
     host->value_bytes = settings->value_bytes;
     host->work_elements = settings->work_elements;
     host->ttl_max_ms = settings->ttl_max_ms;
     host->unix_ms = settings->epoch_ms ? settings->epoch_ms + (uint64_t)status->cluster_time_ms : 0;
-    host->is_stranger = login->is_stranger;
-    kv_pipeline_set_login(&client->pipeline, login);
+    host->is_stranger = kv_login_of(&client->conn)->is_stranger;
 }
 
 /* Takes the buffer. status: of writing it. */
 static int answer_with(struct memcached_conn *client, struct kv_buf *answer, int status)
 {
-    status =
-        status ? status : kv_memcached_conn_answer(client, kv_slice_of(answer->data, answer->size));
+    status = status ? status : kv_pipeline_answer(&client->conn, kv_buf_slice(answer));
     kv_buf_deinit(answer);
     return status;
 }
@@ -40,7 +37,7 @@ bool kv_memcached_conn_holds_stranger(struct memcached_conn *client)
     struct kv_error error;
     struct kv_buf answer;
 
-    if (is_closed && kv_pipeline_waits_for_users(&client->pipeline)) {
+    if (is_closed && kv_pipeline_waits_for_users(conn)) {
         return true;
     }
     /* Clients log in only when they connect. After the end of a login, the next set of such a
@@ -54,7 +51,7 @@ bool kv_memcached_conn_holds_stranger(struct memcached_conn *client)
     kv_buf_init(&answer, ANSWER_BYTES_MAX);
     kv_conn_put(conn,
                 answer_with(client, &answer, kv_memcached_write_error(error.message, &answer)));
-    client->closes = true;
+    kv_pipeline_close(conn);
     return true;
 }
 
@@ -66,23 +63,20 @@ static void on_login(struct kv_conn *conn, const struct kv_login_outcome *outcom
 
     kv_buf_init(&answer, ANSWER_BYTES_MAX);
     status = kv_memcached_write_login(outcome->status, outcome->message, &answer);
-    status = status ? status
-                    : kv_pipeline_answer(&client->pipeline,
-                                         client->login_place,
-                                         kv_slice_of(answer.data, answer.size));
+    status =
+        status ? status : kv_pipeline_end_place(conn, client->login_place, kv_buf_slice(&answer));
     kv_buf_deinit(&answer);
     kv_conn_put(conn, status);
+    kv_pipeline_wake(conn);
 }
 
 static int log_in(struct memcached_conn *client, const struct kv_memcached_login *login)
 {
     const struct kv_credentials credentials = {
         .way = KV_LOGIN_BY_PASSWORD, .user = login->user, .secret = login->password};
-    struct kv_answer_order *order = &client->pipeline.order;
     struct kv_error error;
-    const int status = kv_answer_order_add(order);
+    const int status = kv_pipeline_open_place(&client->conn, &client->login_place);
 
-    client->login_place = order->next - 1;
     return status ? status : kv_login_begin(&client->conn, &credentials, on_login, &error);
 }
 
@@ -181,8 +175,8 @@ static int reset_stats(struct memcached_conn *client, const struct kv_memcached_
         !user->operates) {
         error.status = kv_error_set(&error, KV_PERMISSION, "the user may not run this command");
         kv_usage_refuse(conn, call->name, NULL, &error);
-        return kv_memcached_conn_answer(
-            client, kv_slice_str("CLIENT_ERROR access denied: stats reset needs operate\r\n"));
+        return kv_pipeline_answer(
+            conn, kv_slice_str("CLIENT_ERROR access denied: stats reset needs operate\r\n"));
     }
     kv_usage_privileged(conn, call->name);
     for (size_t kind = 0; kind < KV_MEMCACHED_KINDS; kind++) {
@@ -190,7 +184,7 @@ static int reset_stats(struct memcached_conn *client, const struct kv_memcached_
             last_reset_of(server)->finds[kind][find] = count_of(server, kind, find);
         }
     }
-    return kv_memcached_conn_answer(client, call->answer);
+    return kv_pipeline_answer(conn, call->answer);
 }
 
 /* ---------------------------------------------------------------- calls */
@@ -206,7 +200,7 @@ static int run(struct memcached_conn *client, const struct kv_memcached_call *ca
     case KV_MEMCACHED_RESET:
         return reset_stats(client, call);
     default:
-        return kv_memcached_conn_answer(client, call->answer);
+        return kv_pipeline_answer(&client->conn, call->answer);
     }
 }
 
@@ -225,6 +219,8 @@ int kv_memcached_conn_run(struct memcached_conn *client,
     if (call->fault) {
         kv_conn_note_refusal(&client->conn, call->fault);
     }
-    client->closes = client->closes || call->closes;
+    if (call->closes) {
+        kv_pipeline_close(&client->conn);
+    }
     return status;
 }

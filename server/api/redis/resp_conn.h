@@ -38,18 +38,6 @@ static inline struct kv_resp_thread *kv_resp_thread_of(const struct kv_net_threa
     return kv_api_thread_state(thread, &kv_api_redis);
 }
 
-struct resp_request {
-    struct kv_net_request request; /* first; its id is the number of its place */
-    struct kv_redis_call *call;
-};
-
-/* A group that was refused. Its commands go one by one, before any that follow. */
-struct resp_split {
-    const struct kv_redis_group *group; /* NULL: there is none */
-    struct kv_net_batch *batch;         /* its memory */
-    uint32_t next;
-};
-
 /* A command that takes several requests, or a login. Nothing is taken until its answer. */
 struct resp_dialog {
     struct kv_redis_call *call; /* NULL: there is none */
@@ -77,26 +65,19 @@ struct resp_mail {
 };
 
 struct resp_conn {
-    struct kv_conn conn; /* first */
+    struct kv_conn conn;         /* first */
+    struct kv_pipeline pipeline; /* second */
     struct kv_redis_client client;
     struct kv_redis_reader reader;
-    struct kv_pipeline pipeline;
-    /* A command that waits until the others are answered, in the memory of its batch. */
-    struct resp_request *waiting;
-    struct kv_net_batch *waiting_batch;
-    bool learns; /* what follows waits for an answer that the client learns from */
-    /* A pop that waits for an element. What follows is read, so that the client's end is seen, but
-     * not taken. */
-    struct kv_net_request *blocked;
-    struct kv_names topics; /* channels and patterns */
-    struct kv_buf early;    /* pushes that must not wait for the command that waits */
+    struct kv_redis_tally *tally; /* its thread's */
+    struct kv_names topics;       /* channels and patterns */
+    struct kv_buf early;          /* pushes that must not wait for the command that waits */
     struct kv_net_request *tracker, *former_tracker;
     uint64_t tracker_identity;
     struct resp_mail mail;
     /* Of a subscriber to changes of the master: the leader that it knows. */
     bool follows_leader;
     uint64_t leader_id, leader_term;
-    struct resp_split split;
     struct resp_dialog dialog;
     struct resp_paused paused;
     /* What client.user was found by. */
@@ -107,25 +88,15 @@ struct resp_conn {
 };
 
 /* --- resp.c --- */
-/* Checks the request of a call, and sets pipeline.decoded. False: decoded.status says why not. */
-bool kv_resp_judge(struct resp_conn *resp, struct kv_redis_call *call) KV_MUST_CHECK;
-/* Makes the judged request of a call, which has its place, the one that waits. KV_NO_MEMORY. */
-int kv_resp_ask_again(struct resp_conn *resp,
-                      struct kv_net_batch *batch,
-                      struct kv_redis_call *call,
-                      uint64_t place) KV_MUST_CHECK;
 /* Lets a command go on in the connection's next turn. Takes a reference of its batch. */
 void kv_resp_pause(struct resp_conn *resp, const struct resp_paused *paused);
-/* Counts a command, or those of a group, with the answer. */
-void kv_resp_tally(struct resp_conn *resp,
-                   const struct kv_redis_call *call,
-                   struct kv_slice answer,
-                   uint64_t duration_ns);
-/* Ends the place of a command with an answer that this thread has written. */
-int kv_resp_answer(struct resp_conn *resp,
-                   const struct kv_redis_call *call,
-                   uint64_t place,
-                   struct kv_slice answer) KV_MUST_CHECK;
+
+/* --- resp_command.c --- */
+extern const struct kv_pipeline_ops kv_resp_pipeline_ops;
+/* Returns the command for a call with a request, in the call's batch. NULL: no memory. */
+struct kv_pipeline_command *kv_resp_command(struct kv_net_batch *batch, struct kv_redis_call *call);
+/* Tells whether CLIENT PAUSE holds commands of this class. */
+bool kv_resp_is_paused(struct kv_conn *conn, enum kv_command_class cls);
 
 /* --- resp_dialog.c --- */
 /* Takes a call that has a `step`, and the bytes of its words. KV_NO_MEMORY. */
@@ -133,12 +104,8 @@ int kv_resp_dialog_begin(struct resp_conn *resp,
                          struct kv_net_batch *batch,
                          struct kv_redis_call *call,
                          struct kv_slice bytes) KV_MUST_CHECK;
-/* Takes the packed reply to its request. */
+/* Takes the packed reply to its request. Makes the next request, or answers. */
 void kv_resp_dialog_reply(struct resp_conn *resp, struct kv_slice packed);
-/* Its request has not gone, as pipeline.decoded says. */
-void kv_resp_dialog_refused(struct resp_conn *resp);
-/* After a reply: makes the next request, or answers. */
-void kv_resp_dialog_go_on(struct resp_conn *resp);
 void kv_resp_dialog_forget(struct resp_conn *resp);
 
 /* --- resp_pop.c --- */
@@ -149,14 +116,16 @@ struct kv_redis_call *kv_resp_translate_pop(struct resp_conn *resp,
                                             struct kv_redis_out *out,
                                             struct kv_net_batch **batch);
 /* The pop has gone to the core. */
-void kv_resp_begin_pop(struct resp_conn *resp, struct resp_request *request);
+void kv_resp_begin_pop(struct kv_conn *conn, const struct kv_pipeline_command *pop);
+static inline bool kv_resp_is_blocked(const struct kv_conn *conn,
+                                      const struct kv_net_request *request)
+{
+    return (const struct kv_pipeline_command *)request == kv_pipeline_blocked(conn);
+}
 /* Cancels the pop if its user has lost the right. Its answer then ends the connection. */
 void kv_resp_recheck_pop(struct resp_conn *resp);
-/* The answer of the pop has come. Writes another one, if that is to take its place. */
-void kv_resp_end_pop(struct resp_conn *resp,
-                     Kv__Code code,
-                     bool is_error,
-                     struct kv_redis_out *out);
+/* Gives the pipeline the answer of the pop, or an error that takes its place. */
+void kv_resp_end_pop(struct resp_conn *resp, struct kv_net_answer *answer, struct kv_slice bytes);
 
 /* --- resp_host.c --- */
 /* Notes the addresses of both ends, when the client speaks first. */
@@ -175,24 +144,6 @@ void kv_resp_conclude(struct resp_conn *resp,
 /* Sets the functions of the host that tell of users. */
 void kv_resp_offer_users(struct kv_redis_host *host);
 void kv_resp_thread_deinit(struct kv_resp_thread *shared);
-
-/* --- resp_group.c --- */
-/* Takes a judged command. Returns it, or a group of it and the commands at the front of *rest. Then
- * *rest is moved after these, and pipeline.decoded is the group's. */
-struct kv_redis_call *
-kv_resp_group(struct resp_conn *resp, struct kv_redis_call *first, struct kv_slice *rest);
-/* Counts the commands of a group with their answers. */
-void kv_resp_group_tally(struct resp_conn *resp,
-                         const struct kv_redis_group *group,
-                         struct kv_slice answers,
-                         uint64_t duration_ns);
-/* Makes a refused group resp->split. */
-void kv_resp_group_split(struct resp_conn *resp,
-                         const struct kv_redis_group *group,
-                         struct kv_net_batch *batch);
-/* Returns the next command of resp->split, and sets pipeline.decoded. NULL: the split has ended. */
-struct kv_redis_call *kv_resp_group_next(struct resp_conn *resp);
-void kv_resp_group_forget(struct resp_conn *resp);
 
 /* --- resp_render.c: members of struct kv_protocol --- */
 size_t kv_resp_reply_size(const Kv__Reply *reply);
@@ -230,7 +181,7 @@ struct resp_push {
 };
 struct resp_push kv_resp_push_begin(struct resp_conn *resp);
 void kv_resp_push_end(struct resp_conn *resp, const struct resp_push *push);
-/* The command that has waited goes now. */
+/* Writes the pushes in resp->early, unless an answer still holds them. */
 void kv_resp_push_early(struct resp_conn *resp);
 void kv_resp_topic_item(struct resp_conn *resp,
                         struct kv_net_answer *answer,
@@ -248,8 +199,10 @@ int kv_resp_tracking_update(struct resp_conn *resp,
                             struct kv_net_batch *batch,
                             struct kv_error *ret_error) KV_MUST_CHECK;
 void kv_resp_tracking_cancel_former(struct resp_conn *resp);
-/* Sets op.tracking of a client that tracks. KV_NO_MEMORY. */
-int kv_resp_track(struct resp_conn *resp, struct resp_request *request) KV_MUST_CHECK;
+/* Sets op.tracking to the keys of the call, if the client tracks. KV_NO_MEMORY. */
+int kv_resp_track(struct resp_conn *resp,
+                  struct kv_pipeline_command *command,
+                  const struct kv_redis_call *call) KV_MUST_CHECK;
 void kv_resp_tracker_item(struct resp_conn *resp,
                           struct kv_net_answer *answer,
                           struct kv_slice item);

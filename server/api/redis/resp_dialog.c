@@ -1,8 +1,11 @@
 /* Dialogs: commands such as AUTH and ACL SETUSER, whose replies come back to the front on the
  * connection's thread. A Login goes to login.h and not to the core, and so does a new password. */
+#include "proto/bytes.h"
 #include "server/api/redis/resp_conn.h"
 
 #include <string.h>
+
+static void go_on(struct resp_conn *resp);
 
 static void cleanse(const void *bytes, size_t size)
 {
@@ -51,18 +54,13 @@ void kv_resp_dialog_reply(struct resp_conn *resp, struct kv_slice packed)
     } else {
         resp->dialog.status = KV_NO_MEMORY;
     }
-}
-
-void kv_resp_dialog_refused(struct resp_conn *resp)
-{
-    take_status(resp, resp->pipeline.decoded.status, resp->pipeline.decoded.error.message);
-    kv_resp_dialog_go_on(resp);
+    go_on(resp);
 }
 
 static void on_login(struct kv_conn *conn, const struct kv_login_outcome *outcome)
 {
     take_status((struct resp_conn *)conn, outcome->status, outcome->message);
-    kv_resp_dialog_go_on((struct resp_conn *)conn);
+    go_on((struct resp_conn *)conn);
 }
 
 static void on_hash(struct kv_conn *conn, const struct kv_login_outcome *outcome)
@@ -78,51 +76,60 @@ static void on_hash(struct kv_conn *conn, const struct kv_login_outcome *outcome
     } else {
         take_status(resp, outcome->status, outcome->message);
     }
-    kv_resp_dialog_go_on(resp);
+    go_on(resp);
 }
 
 /* ---------------------------------------------------------------- requests */
 
-/* Sends the call's request on its way. Errors are in pipeline.decoded.error. */
-static int ask(struct resp_conn *resp)
+/* Sends the call's request on its way. */
+static int ask(struct resp_conn *resp, struct kv_error *ret_error)
 {
     struct resp_dialog *dialog = &resp->dialog;
     const Kv__Request *request = dialog->call->request;
-    struct kv_error *error = &resp->pipeline.decoded.error;
+    const struct kv_decoded_request *verdict;
+    struct kv_pipeline_command *command;
     int status;
 
     if (request->command_case == KV__REQUEST__COMMAND_LOGIN) {
-        const struct kv_credentials credentials = {
-            .way = KV_LOGIN_BY_PASSWORD,
-            .user = kv_slice_str(request->login->user),
-            .secret = kv_slice_of(request->login->password.data, request->login->password.len),
-            .only_checks = dialog->call->only_tries};
+        const struct kv_credentials credentials = {.way = KV_LOGIN_BY_PASSWORD,
+                                                   .user = kv_slice_str(request->login->user),
+                                                   .secret =
+                                                       kv_slice_of_proto(request->login->password),
+                                                   .only_checks = dialog->call->only_tries};
 
-        return kv_login_begin(&resp->conn, &credentials, on_login, error);
+        return kv_login_begin(&resp->conn, &credentials, on_login, ret_error);
     }
-    if (!kv_resp_judge(resp, dialog->call)) {
-        return resp->pipeline.decoded.status;
+    verdict = kv_pipeline_check(&resp->conn, dialog->call->request);
+    if (verdict->status != 0) {
+        *ret_error = verdict->error;
+        return verdict->status;
     }
     if (kv_command_has_password(request)) {
-        status = kv_login_hash(&resp->conn, request->user_set, on_hash, error);
+        status = kv_login_hash(&resp->conn, request->user_set, on_hash, ret_error);
         /* password_sha256 is at the same place. */
         cleanse(request->user_set->password.data, request->user_set->password.len);
         return status;
     }
-    dialog->status = kv_resp_ask_again(resp, dialog->batch, dialog->call, dialog->place);
+    command = kv_resp_command(dialog->batch, dialog->call);
+    if (command) {
+        kv_pipeline_queue(&resp->conn, command, dialog->place);
+    } else {
+        dialog->status = KV_NO_MEMORY;
+    }
     return 0;
 }
 
 static int finish(struct resp_conn *resp)
 {
     struct resp_dialog *dialog = &resp->dialog;
-    const struct kv_slice answer = kv_slice_of(dialog->answer.data, dialog->answer.size);
+    const struct kv_slice answer = kv_buf_slice(&dialog->answer);
     int status;
 
-    kv_resp_tally(resp, dialog->call, answer, resp->conn.thread->now_ns - dialog->began_ns);
-    status = kv_resp_answer(resp, dialog->call, dialog->place, answer);
+    kv_redis_tally_add(
+        resp->tally, dialog->call, answer, resp->conn.thread->now_ns - dialog->began_ns);
+    status = kv_pipeline_end_place(
+        &resp->conn, dialog->place, dialog->call->is_silent ? kv_slice_of(NULL, 0) : answer);
     kv_resp_dialog_forget(resp);
-    resp->conn.is_busy = false;
     return status;
 }
 
@@ -130,22 +137,20 @@ static int finish(struct resp_conn *resp)
 static int advance(struct resp_conn *resp)
 {
     struct resp_dialog *dialog = &resp->dialog;
+    struct kv_error error;
     int status;
 
-    while (dialog->status == 0 && dialog->call->request && (status = ask(resp)) != 0) {
-        take_status(resp, status, resp->pipeline.decoded.error.message);
+    while (dialog->status == 0 && dialog->call->request && (status = ask(resp, &error)) != 0) {
+        take_status(resp, status, error.message);
     }
     return dialog->status != 0 || dialog->call->request ? dialog->status : finish(resp);
 }
 
-void kv_resp_dialog_go_on(struct resp_conn *resp)
+static void go_on(struct resp_conn *resp)
 {
-    if (!kv_conn_is_open(&resp->conn)) {
-        return;
-    }
-    kv_conn_put(&resp->conn, advance(resp));
-    if (resp->client.closes && kv_answer_order_count(&resp->pipeline.order) == 0) {
-        kv_conn_end(&resp->conn);
+    if (kv_conn_is_open(&resp->conn)) {
+        kv_conn_put(&resp->conn, advance(resp));
+        kv_pipeline_wake(&resp->conn);
     }
 }
 
@@ -154,14 +159,15 @@ int kv_resp_dialog_begin(struct resp_conn *resp,
                          struct kv_redis_call *call,
                          struct kv_slice bytes)
 {
-    int status = kv_answer_order_add(&resp->pipeline.order);
+    uint64_t place;
+    const int status = kv_pipeline_open_place(&resp->conn, &place);
 
     resp->dialog = (struct resp_dialog){.call = call,
                                         .batch = batch,
                                         .secret = call->is_secret ? bytes : kv_slice_of(NULL, 0),
-                                        .place = resp->pipeline.order.next - 1,
+                                        .place = place,
                                         .began_ns = resp->conn.thread->now_ns};
     kv_buf_init(&resp->dialog.answer, KV_CONNECTION_OUT_BYTES_MAX);
-    atomic_fetch_add_explicit(&batch->references, 1, memory_order_relaxed);
+    kv_pipeline_hold_batch(batch);
     return status ? status : advance(resp);
 }

@@ -19,7 +19,7 @@ int kv_resp_render(const struct kv_net_request *request,
                    size_t size,
                    struct kv_buf *to)
 {
-    const struct kv_redis_call *call = ((const struct resp_request *)request)->call;
+    const struct kv_redis_call *call = request->owner;
     struct kv_redis_out out = {.to = to};
     Kv__Reply doubt;
 

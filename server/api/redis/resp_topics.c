@@ -1,6 +1,7 @@
 /* Subscriptions of redis clients: each channel or pattern is an op of the node
  * (node/subscriptions/push.h). Its first item says that later messages will come, and only then is
  * the client answered. */
+#include "proto/bytes.h"
 #include "proto/redis/glob.h"
 #include "server/api/redis/resp_conn.h"
 
@@ -34,9 +35,10 @@ static const struct {
 
 /* ---------------------------------------------------------------- pushes */
 
-static bool holds_answers(const struct resp_conn *resp)
+/* Tells whether the place of a push would be after that of a command that has not gone. */
+static bool would_wait(const struct resp_conn *resp)
 {
-    return resp->pipeline.order.held_bytes > 0 || resp->pipeline.order.large_bytes > 0;
+    return kv_pipeline_holds_answers(&resp->conn) && kv_pipeline_has_queued(&resp->conn);
 }
 
 /* T11: a push never passes an answer that the connection has received before it. */
@@ -44,10 +46,10 @@ struct resp_push kv_resp_push_begin(struct resp_conn *resp)
 {
     struct kv_buf *to = &resp->conn.out.small;
 
-    if (resp->early.size > 0 || (resp->waiting && holds_answers(resp))) {
+    if (resp->early.size > 0 || would_wait(resp)) {
         to = &resp->early;
-    } else if (holds_answers(resp)) {
-        to = &resp->pipeline.order.held;
+    } else if (kv_pipeline_holds_answers(&resp->conn)) {
+        to = kv_pipeline_begin_answer(&resp->conn);
     }
     return (struct resp_push){{.to = to, .protocol = resp->client.protocol}, to->size};
 }
@@ -57,8 +59,8 @@ void kv_resp_push_end(struct resp_conn *resp, const struct resp_push *push)
     const struct kv_output *out = &resp->conn.out;
     int status = push->out.status;
 
-    if (status == 0 && push->out.to == &resp->pipeline.order.held) {
-        status = kv_answer_order_add_held(&resp->pipeline.order, push->at);
+    if (status == 0 && push->out.to != &out->small && push->out.to != &resp->early) {
+        status = kv_pipeline_end_answer(&resp->conn, push->out.to, push->at);
     }
     if (status == 0 &&
         out->small.size - out->small_done + out->shared_bytes > KV_CHANNEL_UNREAD_BYTES_MAX) {
@@ -72,12 +74,12 @@ void kv_resp_push_early(struct resp_conn *resp)
     struct kv_buf early = resp->early;
     struct resp_push push;
 
-    if (early.size == 0) {
+    if (would_wait(resp)) {
         return;
     }
     kv_buf_init(&resp->early, early.max_size);
     push = kv_resp_push_begin(resp);
-    kv_redis_write_raw(&push.out, kv_slice_of(early.data, early.size));
+    kv_redis_write_raw(&push.out, kv_buf_slice(&early));
     kv_resp_push_end(resp, &push);
     kv_buf_deinit(&early);
 }
@@ -130,18 +132,11 @@ push_message(struct resp_conn *resp, const struct resp_topic *topic, struct kv_s
 /* Puts the answer into its place, which ends it. Takes the bytes. */
 static int end_place(struct resp_conn *resp, uint64_t place, struct kv_buf *bytes, int status)
 {
-    struct kv_buf *out = &resp->conn.out.small;
-
-    if (status == 0) {
-        status = kv_answer_order_put(
-            &resp->pipeline.order, place, kv_slice_of(bytes->data, bytes->size), out);
-    }
-    status = status ? status : kv_answer_order_end(&resp->pipeline.order, place, &resp->conn.out);
-    if (kv_conn_is_open(&resp->conn)) {
-        kv_pipeline_hold(&resp->pipeline);
-    }
+    status = status ? status : kv_pipeline_end_place(&resp->conn, place, kv_buf_slice(bytes));
     kv_buf_deinit(bytes);
-    kv_conn_put(&resp->conn, status);
+    if (status != 0) {
+        kv_conn_put(&resp->conn, status);
+    }
     return status;
 }
 
@@ -259,7 +254,7 @@ int kv_resp_listen(struct resp_conn *resp,
     asked->request.command_case = KV__REQUEST__COMMAND_SUBSCRIBE;
     asked->request.subscribe = &asked->subscribe;
     asked->request.serializable = is_tracker;
-    asked->subscribe.topic = (ProtobufCBinaryData){listening->topic.size, (uint8_t *)(asked + 1)};
+    asked->subscribe.topic = kv_proto_of(asked + 1, listening->topic.size);
     if (listening->topic.size > 0) {
         memcpy(asked + 1, listening->topic.data, listening->topic.size);
     }
@@ -307,7 +302,7 @@ static int submit(struct resp_conn *resp,
     } else if (listening.listens == KV_LISTENS_TO_PATTERN &&
                listening.topic.size <= KV_GLOB_BYTES_MAX) {
         status = kv_redis_glob_to_topic(listening.topic, &pattern);
-        listening.topic = kv_slice_of(pattern.data, pattern.size);
+        listening.topic = kv_buf_slice(&pattern);
     }
     status = status ? kv_error_set(ret_error, KV_TOO_LARGE, "the pattern is too large")
                     : kv_resp_listen(resp, batch, &listening, &topic->request, ret_error);
@@ -352,22 +347,23 @@ void kv_resp_tell_leader(struct resp_conn *resp)
     topic = find(resp, KV_REDIS_CHANNEL, kv_slice_str(KV_REDIS_SWITCH_CHANNEL));
     resp->follows_leader = topic != NULL;
     /* The answer to SUBSCRIBE leaves first. */
-    if (topic && topic->place < resp->pipeline.order.first) {
+    if (topic && kv_pipeline_has_left(&resp->conn, topic->place)) {
         kv_redis_write_switch(&resp->client, resp->leader_id, &out);
         note_leader(resp);
         kv_conn_put(&resp->conn, out.status);
     }
 }
 
-static int subscribe(struct resp_conn *resp,
-                     struct kv_net_batch *batch,
-                     enum kv_redis_topic_kind kind,
-                     struct kv_slice name)
+static int subscribe(struct resp_conn *resp, enum kv_redis_topic_kind kind, struct kv_slice name)
 {
-    const uint64_t place = resp->pipeline.order.next - 1;
+    struct kv_net_batch *batch = kv_net_thread_batch(resp->conn.thread);
     struct resp_topic *topic;
     struct kv_error error;
+    uint64_t place;
 
+    if (!batch || kv_pipeline_open_place(&resp->conn, &place) != 0) {
+        return KV_NO_MEMORY;
+    }
     if (find(resp, kind, name)) {
         return answer_change(resp, place, kinds[kind].subscribe, &name, count_of(resp, kind));
     }
@@ -392,7 +388,8 @@ static int
 unsubscribe(struct resp_conn *resp, enum kv_redis_topic_kind kind, const struct kv_slice *name)
 {
     struct resp_topic *topic = name ? find(resp, kind, *name) : NULL;
-    const int status = kv_answer_order_add(&resp->pipeline.order);
+    uint64_t place;
+    const int status = kv_pipeline_open_place(&resp->conn, &place);
 
     if (status != 0) {
         return status;
@@ -400,8 +397,7 @@ unsubscribe(struct resp_conn *resp, enum kv_redis_topic_kind kind, const struct 
     if (topic) {
         leave(resp, topic);
     }
-    return answer_change(
-        resp, resp->pipeline.order.next - 1, kinds[kind].unsubscribe, name, count_of(resp, kind));
+    return answer_change(resp, place, kinds[kind].unsubscribe, name, count_of(resp, kind));
 }
 
 static int unsubscribe_all(struct resp_conn *resp, enum kv_redis_topic_kind kind)
@@ -436,7 +432,7 @@ int kv_resp_change_topics(struct resp_conn *resp,
         return unsubscribe_all(resp, kind);
     }
     /* The batch, in which the words lie, may be sent meanwhile. */
-    atomic_fetch_add_explicit(&batch->references, 1, memory_order_relaxed);
+    kv_pipeline_hold_batch(batch);
     while (call->options + 1 < call->n_words && status == 0) {
         if (n++ == KV_REDIS_TURN_TOPICS || pattern_bytes >= KV_REDIS_TURN_PATTERN_BYTES) {
             kv_resp_pause(resp, &(struct resp_paused){.call = call, .batch = batch});
@@ -445,14 +441,8 @@ int kv_resp_change_topics(struct resp_conn *resp,
         const struct kv_slice *name = &call->words[++call->options];
 
         pattern_bytes += call->is_pattern ? name->size : 0;
-        if (call->topics == KV_REDIS_UNSUBSCRIBES) {
-            status = unsubscribe(resp, kind, name);
-        } else {
-            struct kv_net_batch *items = kv_net_thread_batch(resp->conn.thread);
-
-            status = items ? kv_answer_order_add(&resp->pipeline.order) : KV_NO_MEMORY;
-            status = status ? status : subscribe(resp, items, kind, *name);
-        }
+        status = call->topics == KV_REDIS_UNSUBSCRIBES ? unsubscribe(resp, kind, name)
+                                                       : subscribe(resp, kind, *name);
     }
     kv_net_batch_recycle(batch);
     return status;
@@ -470,7 +460,7 @@ static void take_end(struct resp_conn *resp, struct resp_topic *topic, struct kv
     if (!topic->is_answered && (lacks_right || status == KV_BUSY)) {
         topic->is_answered = topic->is_refused = true;
         (void)answer_error(resp, topic->place, status, item->message);
-    } else if (topic->shared && lacks_right && kv_answer_order_count(&resp->pipeline.order) == 0) {
+    } else if (topic->shared && lacks_right && kv_pipeline_is_idle(&resp->conn)) {
         struct kv_redis_out out = {.to = &resp->conn.out.small, .protocol = resp->client.protocol};
 
         write_error(&out, status, "");

@@ -10,7 +10,7 @@
 
 static struct resp_conn *resp_of_client(struct kv_redis_client *client)
 {
-    return (struct resp_conn *)((char *)client - offsetof(struct resp_conn, client));
+    return KV_CONTAINER_OF(client, struct resp_conn, client);
 }
 
 /* ---------------------------------------------------------------- the tracker */
@@ -34,7 +34,7 @@ int kv_resp_tracking_update(struct resp_conn *resp,
     const bool has_prefixes = tracking->mode == KV_REDIS_TRACKS_PREFIXES;
     const struct resp_listening listening = {
         .listens = has_prefixes ? KV_LISTENS_TO_PREFIXES : KV_LISTENS_TO_READ_KEYS,
-        .topic = kv_slice_of(tracking->prefixes.data, tracking->prefixes.size),
+        .topic = kv_buf_slice(&tracking->prefixes),
     };
     int status = 0;
 
@@ -65,18 +65,27 @@ void kv_resp_tracking_cancel_former(struct resp_conn *resp)
     cancel(&resp->former_tracker);
 }
 
-int kv_resp_track(struct resp_conn *resp, struct resp_request *request)
+int kv_resp_track(struct resp_conn *resp,
+                  struct kv_pipeline_command *command,
+                  const struct kv_redis_call *call)
 {
-    struct kv_op_tracking *tracking = kv_arena_alloc(request->call->arena, sizeof *tracking);
+    struct kv_op_tracking *tracking;
 
+    if (resp->client.tracking.mode == KV_REDIS_TRACKS_NOTHING) {
+        return 0;
+    }
+    tracking = kv_arena_alloc(call->arena, sizeof *tracking);
     if (!tracking) {
         return KV_NO_MEMORY;
     }
     /* T14: after READONLY a read can miss the client's own write. */
     *tracking = (struct kv_op_tracking){.skips_own = resp->client.tracking.skips_own &&
                                                      !resp->client.is_readonly};
-    request->request.op.tracking = tracking;
-    return kv_redis_tracked_keys(request->call, &tracking->keys, &tracking->n_keys);
+    if (kv_redis_tracked_keys(call, &tracking->keys, &tracking->n_keys) != 0) {
+        return KV_NO_MEMORY;
+    }
+    command->request.op.tracking = tracking;
+    return 0;
 }
 
 /* ---------------------------------------------------------------- invalidations */
@@ -187,7 +196,7 @@ void kv_resp_take_mail(struct kv_net_thread *thread)
         resp->mail = (struct resp_mail){0};
         kv_buf_init(&resp->mail.items, KV_CHANNEL_UNREAD_BYTES_MAX);
         host->unlock(host->arg);
-        items = kv_slice_of(mail.items.data, mail.items.size);
+        items = kv_buf_slice(&mail.items);
         while (kv_slice_take_sized(&items, &item)) {
             write_invalidation(resp, item, true);
         }

@@ -101,7 +101,6 @@ static void set_user(struct resp_conn *resp, const struct kv_conn_login *login)
 
     resp->directory_number = directory->number;
     resp->identity = login->identity;
-    kv_pipeline_set_login(&resp->pipeline, login);
     kv_redis_set_user(&resp->client, &users, &user);
 }
 
@@ -123,11 +122,11 @@ void kv_resp_recheck(struct resp_conn *resp)
     struct kv_redis_out out = {.to = &resp->conn.out.small, .protocol = resp->client.protocol};
 
     kv_resp_find_user(resp);
-    if (resp->blocked) {
+    if (kv_pipeline_blocked(&resp->conn)) {
         kv_resp_recheck_pop(resp);
     }
     /* Lines leave under the same condition, so none leaves without this check. */
-    if (resp->client.is_monitor && kv_answer_order_count(&resp->pipeline.order) == 0 &&
+    if (resp->client.is_monitor && kv_pipeline_is_idle(&resp->conn) &&
         !kv_redis_monitor_goes_on(&resp->client, &out)) {
         kv_conn_put(&resp->conn, out.status);
         kv_conn_end(&resp->conn);

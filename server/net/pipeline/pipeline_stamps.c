@@ -1,4 +1,5 @@
 /* The session of a connection: opened for its writes, renewed while a pop waits, and given back. */
+#include "proto/pack.h"
 #include "server/net/pipeline/pipeline.h"
 #include "server/net/pipeline/pipeline_sessions.h"
 
@@ -10,7 +11,6 @@ enum { OPENED_BYTES = 16 };
 /* A command about the session, which no client has asked for. */
 struct own_request {
     struct kv_net_request request; /* first */
-    struct kv_pipeline *pipeline;
     Kv__Request asked;
     bool is_for_pop; /* the command that waits for the session cannot go without one */
 };
@@ -56,10 +56,9 @@ static void refuse_pop(struct kv_pipeline *pipeline, int code, struct kv_slice a
 static void on_answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes)
 {
     const struct own_request *own = (const struct own_request *)answer->request;
-    struct kv_pipeline *pipeline = own->pipeline;
+    struct kv_pipeline *pipeline = kv_pipeline_of(conn);
     const uint64_t id = kv_get_u64(bytes.data);
 
-    (void)conn;
     if (own->asked.command_case == KV__REQUEST__COMMAND_SESSION_OPEN) {
         pipeline->session =
             id ? kv_pipeline_session_new(id, pipeline->opened_for, kv_get_u64(bytes.data + 8))
@@ -76,15 +75,14 @@ static void on_done(struct kv_conn *conn, struct kv_net_request *request)
     const struct own_request *own = (const struct own_request *)request;
 
     if (own->asked.command_case != KV__REQUEST__COMMAND_SESSION_OPEN) {
-        own->pipeline->tends_session = false;
+        kv_pipeline_of(conn)->tends_session = false;
         return;
     }
-    own->pipeline->opens_session = false;
+    kv_pipeline_of(conn)->opens_session = false;
     if (kv_conn_is_open(conn)) {
-        conn->is_busy = false;
-        kv_conn_put(conn, 0);
+        kv_pipeline_wake(conn);
     } else {
-        kv_pipeline_leave_session(own->pipeline);
+        kv_pipeline_leave_session(conn);
     }
 }
 
@@ -94,7 +92,7 @@ static const struct kv_protocol own_protocol = {.answer = on_answer,
                                                 .reply_packed = kv_pipeline_render_packed};
 
 /* Copies the message. KV_BUSY; errors of admission. */
-static int ask(struct kv_pipeline *pipeline,
+static int ask(struct kv_conn *conn,
                struct kv_net_batch *batch,
                Kv__Request__CommandCase command,
                const ProtobufCMessage *message)
@@ -109,99 +107,125 @@ static int ask(struct kv_pipeline *pipeline,
         return KV_BUSY;
     }
     /* Each may be done twice: a spare session expires. */
-    *own = (struct own_request){.request.op.repeats = true, .pipeline = pipeline};
-    own->is_for_pop =
-        command == KV__REQUEST__COMMAND_SESSION_OPEN && kv_command_waits(pipeline->decoded.request);
+    *own = (struct own_request){.request.op.repeats = true};
+    own->is_for_pop = command == KV__REQUEST__COMMAND_SESSION_OPEN && kv_pipeline_of(conn)->blocks;
     kv__request__init(&own->asked);
     own->asked.command_case = command;
     own->asked.session_open = copy; /* each command is a pointer at this place */
     decoded.request = &own->asked;
-    decoded.bytes = pipeline->pack(decoded.request, &batch->arena);
-    status = decoded.bytes.data
-                 ? kv_net_request_submit(&own->request, pipeline->conn, batch, &decoded)
-                 : KV_BUSY;
+    decoded.bytes = kv_proto_pack_in(&batch->arena, &own->asked.base);
+    status =
+        decoded.bytes.data ? kv_net_request_submit(&own->request, conn, batch, &decoded) : KV_BUSY;
     /* The core has not seen the batch yet. */
     own->request.protocol = &own_protocol;
     return status;
 }
 
+/* Returns the owner of the sessions for the connection's next write (struct kv_pipeline_session).
+ */
+static uint64_t owner_of(struct kv_conn *conn)
+{
+    const struct kv_conn_login *login = kv_login_of(conn);
+
+    if (login->identity != KV_IDENTITY_NOBODY) {
+        return login->identity;
+    }
+    return login->user && !login->is_stranger ? login->user->id : 0;
+}
+
 /* The write that needs it waits for the answer. */
-static int open_session(struct kv_pipeline *pipeline, struct kv_net_batch *batch)
+static int open_session(struct kv_conn *conn, struct kv_net_batch *batch)
 {
     const Kv__SessionOpen open = KV__SESSION_OPEN__INIT;
-    const int status = ask(pipeline, batch, KV__REQUEST__COMMAND_SESSION_OPEN, &open.base);
+    const int status = ask(conn, batch, KV__REQUEST__COMMAND_SESSION_OPEN, &open.base);
 
-    pipeline->opens_session = status == 0;
-    pipeline->opened_for = pipeline->session_owner;
+    kv_pipeline_of(conn)->opens_session = status == 0;
+    kv_pipeline_of(conn)->opened_for = owner_of(conn);
     /* The write gets the same refusal. */
     return status == KV_UNAUTHENTICATED || status == KV_PERMISSION ? 0 : status;
 }
 
-/* Without memory there is another tick. */
-void kv_pipeline_tend_session(struct kv_pipeline *pipeline, bool cancels)
+/* Returns whether the message has gone. Without memory there is another tick. */
+static bool
+tend(struct kv_conn *conn, Kv__Request__CommandCase command, const ProtobufCMessage *message)
 {
-    struct kv_net_thread *thread = pipeline->conn->thread;
+    struct kv_pipeline *pipeline = kv_pipeline_of(conn);
+
+    if (pipeline->tends_session) {
+        return false;
+    }
+    pipeline->tends_session = ask(conn, kv_net_thread_batch(conn->thread), command, message) == 0;
+    return pipeline->tends_session;
+}
+
+void kv_pipeline_unblock(struct kv_conn *conn)
+{
+    const struct kv_pipeline_session *session = kv_pipeline_of(conn)->session;
     Kv__SessionCancel cancel = KV__SESSION_CANCEL__INIT;
+
+    if (session) {
+        cancel.session_id = session->id;
+        cancel.sequence = session->sequence;
+        (void)tend(conn, KV__REQUEST__COMMAND_SESSION_CANCEL, &cancel.base);
+    }
+}
+
+void kv_pipeline_renew_session(struct kv_conn *conn)
+{
+    struct kv_pipeline_session *session = kv_pipeline_of(conn)->session;
     Kv__SessionRenew renew = KV__SESSION_RENEW__INIT;
 
-    if (!pipeline->session || pipeline->tends_session) {
-        return;
-    }
-    if (cancels) {
-        cancel.session_id = pipeline->session->id;
-        cancel.sequence = pipeline->session->sequence;
-        pipeline->tends_session = ask(pipeline,
-                                      kv_net_thread_batch(thread),
-                                      KV__REQUEST__COMMAND_SESSION_CANCEL,
-                                      &cancel.base) == 0;
-    } else if (kv_pipeline_session_is_silent(pipeline->session, thread->now_ns)) {
-        renew.session_id = pipeline->session->id;
-        if (ask(pipeline,
-                kv_net_thread_batch(thread),
-                KV__REQUEST__COMMAND_SESSION_RENEW,
-                &renew.base) == 0) {
-            pipeline->tends_session = true;
-            pipeline->session->renewed_ns = thread->now_ns;
+    if (session && kv_pipeline_session_is_silent(session, conn->thread->now_ns)) {
+        renew.session_id = session->id;
+        if (tend(conn, KV__REQUEST__COMMAND_SESSION_RENEW, &renew.base)) {
+            session->renewed_ns = conn->thread->now_ns;
         }
     }
 }
 
-/* An only member has no other leader to send a write to again. A pop waits in its session. */
-static bool needs_session(const struct kv_pipeline *pipeline)
+bool kv_pipeline_owns_session(struct kv_conn *conn)
 {
-    return kv_net_thread_status(pipeline->conn->thread)->n_members != 1 ||
-           kv_command_waits(pipeline->decoded.request);
+    const struct kv_pipeline_session *session = kv_pipeline_of(conn)->session;
+
+    return session && session->owner == owner_of(conn);
 }
 
-bool kv_pipeline_session_fits(const struct kv_pipeline *pipeline)
+bool kv_pipeline_session_fits(struct kv_conn *conn)
 {
-    return !pipeline->session || pipeline->n_writes == 0 ||
-           (pipeline->session->owner == pipeline->session_owner &&
-            kv_pipeline_session_has_room(pipeline->session));
+    const struct kv_pipeline *pipeline = kv_pipeline_of(conn);
+
+    return !pipeline->opens_session &&
+           (!pipeline->session || pipeline->n_writes == 0 ||
+            (kv_pipeline_owns_session(conn) && kv_pipeline_session_has_room(pipeline->session)));
 }
 
-int kv_pipeline_prepare_session(struct kv_pipeline *pipeline, struct kv_net_batch *batch)
+int kv_pipeline_prepare_session(struct kv_conn *conn, struct kv_net_batch *batch)
 {
-    if (pipeline->session && pipeline->session->owner != pipeline->session_owner) {
+    struct kv_pipeline *pipeline = kv_pipeline_of(conn);
+
+    if (pipeline->session && pipeline->n_writes == 0 && !kv_pipeline_owns_session(conn)) {
         /* The user has changed while the session was opened. */
-        kv_pipeline_leave_session(pipeline);
+        kv_pipeline_leave_session(conn);
     }
-    if (pipeline->decoded.cls != KV_COMMAND_WRITE || pipeline->session || pipeline->lacks_session ||
-        !needs_session(pipeline)) {
+    /* An only member has no other leader to send a write to again. A pop waits in its session. */
+    if (pipeline->session || pipeline->lacks_session ||
+        (kv_net_thread_status(conn->thread)->n_members == 1 && !pipeline->blocks)) {
         return 0;
     }
-    pipeline->session = kv_pipeline_session_take(pipeline->conn->thread, pipeline->session_owner);
-    return pipeline->session ? 0 : open_session(pipeline, batch);
+    pipeline->session = kv_pipeline_session_take(conn->thread, owner_of(conn));
+    return pipeline->session ? 0 : open_session(conn, batch);
 }
 
-void kv_pipeline_leave_session(struct kv_pipeline *pipeline)
+void kv_pipeline_leave_session(struct kv_conn *conn)
 {
+    struct kv_pipeline *pipeline = kv_pipeline_of(conn);
+
     if (pipeline->n_writes > 0) {
         return;
     }
     pipeline->lacks_session = false;
     if (pipeline->session) {
-        kv_pipeline_session_give(pipeline->conn->thread, pipeline->session);
+        kv_pipeline_session_give(conn->thread, pipeline->session);
         pipeline->session = NULL;
     }
 }

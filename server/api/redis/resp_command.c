@@ -1,0 +1,208 @@
+/* A call of Redis as a command of the pipeline: its options, its groups, and what follows from its
+ * answer. */
+#include "proto/pack.h"
+#include "server/api/redis/resp_conn.h"
+
+static void describe(struct kv_pipeline_command *command, struct kv_redis_call *call)
+{
+    const struct kv_slice *last = &call->words[call->n_words - 1];
+
+    command->request.owner = call;
+    command->request.op.is_long = call->is_long;
+    command->request.op.may_skip_log = call->request->command_case == KV__REQUEST__COMMAND_PUBLISH;
+    command->asked = call->request;
+    command->sent_bytes = (size_t)(last->data + last->size - call->words[0].data);
+    command->is_alone = call->is_lesson || call->step;
+}
+
+struct kv_pipeline_command *kv_resp_command(struct kv_net_batch *batch, struct kv_redis_call *call)
+{
+    struct kv_pipeline_command *command = kv_pipeline_command_new(batch);
+
+    if (command) {
+        describe(command, call);
+    }
+    return command;
+}
+
+bool kv_resp_is_paused(struct kv_conn *conn, enum kv_command_class cls)
+{
+    struct kv_redis_host *host = ((struct resp_conn *)conn)->client.host;
+
+    return conn->thread->now_ns <
+           atomic_load(cls == KV_COMMAND_WRITE ? &host->writes_pause_ns : &host->reads_pause_ns);
+}
+
+/* A transaction has more than the words of its EXEC. */
+static size_t counted_bytes(const struct kv_pipeline_command *command)
+{
+    const struct kv_redis_call *call = command->request.owner;
+    size_t bytes = 0;
+
+    if (call->request->command_case == KV__REQUEST__COMMAND_TXN) {
+        return call->packed_command.size > 0 ? call->packed_command.size
+                                             : kv_proto_size(&call->request->base);
+    }
+    for (uint32_t i = 0; i < call->n_words; i++) {
+        bytes += call->words[i].size;
+    }
+    return bytes;
+}
+
+/* The translation of a large write has packed its command already. */
+static void pack(const struct kv_pipeline_command *command, struct kv_decoded_request *decoded)
+{
+    const struct kv_redis_call *call = command->request.owner;
+    const struct kv_slice packed = call->packed_command;
+
+    if (packed.size == 0) {
+        decoded->bytes = kv_redis_pack(call->request, &command->request.batch->arena);
+    } else if (packed.data) {
+        decoded->bytes = kv_redis_pack_rest(call->request, packed);
+        decoded->identity_room = packed.data + packed.size;
+    } else {
+        decoded->bytes = packed; /* it is refused for its size */
+    }
+}
+
+/* ---------------------------------------------------------------- groups */
+
+static bool may_group(struct kv_conn *conn, const struct kv_pipeline_command *first)
+{
+    (void)conn;
+    return kv_redis_may_group(first->request.owner);
+}
+
+static size_t look_ahead(struct kv_conn *conn,
+                         const struct kv_pipeline_command *first,
+                         struct kv_slice in,
+                         void **ret_call,
+                         const Kv__Request **ret_request)
+{
+    const struct kv_redis_call *first_call = first->request.owner;
+    struct kv_redis_reader reader = {0};
+    struct kv_redis_words words = {0};
+    struct kv_error error;
+    const int64_t size = kv_redis_read(&reader, in, first_call->arena, &words, &error);
+    struct kv_redis_call *call = size > 0 ? kv_redis_translate_ahead(first_call, &words) : NULL;
+
+    (void)conn;
+    if (!call) {
+        /* It is read again, and may have a password. */
+        kv_crypto_cleanse((void *)(uintptr_t)words.bytes.data, words.bytes.size);
+        return 0;
+    }
+    *ret_call = call;
+    *ret_request = call->request;
+    return (size_t)size;
+}
+
+static bool
+group(struct kv_conn *conn, struct kv_pipeline_command *first, void *const *calls, uint32_t n)
+{
+    struct kv_redis_call *members[KV_PIPELINE_GROUP_MAX];
+    struct kv_redis_call *whole;
+
+    for (uint32_t i = 0; i < n; i++) {
+        members[i] = calls[i];
+    }
+    whole = kv_redis_group(members, n);
+    if (!whole || kv_resp_track((struct resp_conn *)conn, first, whole) != 0) {
+        return false;
+    }
+    for (uint32_t i = 1; i < n; i++) {
+        kv_redis_monitor(members[i]);
+    }
+    describe(first, whole);
+    return true;
+}
+
+static int
+split(struct resp_conn *resp, const struct kv_redis_group *refused, struct kv_net_batch *batch)
+{
+    int status = 0;
+
+    for (uint32_t i = 0; i < refused->n && status == 0; i++) {
+        struct kv_redis_call *call = refused->members[i].call;
+        struct kv_pipeline_command *member = kv_resp_command(batch, call);
+
+        status = member ? kv_resp_track(resp, member, call) : KV_NO_MEMORY;
+        status = status ? status : kv_pipeline_split(&resp->conn, member, refused->n);
+    }
+    return status;
+}
+
+/* ---------------------------------------------------------------- answers */
+
+/* Counts a command, or those of a group. */
+static void tally(struct resp_conn *resp,
+                  const struct kv_redis_call *call,
+                  struct kv_slice answer,
+                  uint64_t duration_ns)
+{
+    if (!call->group) {
+        kv_redis_tally_add(resp->tally, call, answer, duration_ns);
+        return;
+    }
+    for (uint32_t i = 0; i < call->group->n; i++) {
+        const struct kv_redis_member *member = &call->group->members[i];
+
+        kv_redis_tally_add(
+            resp->tally, member->call, kv_slice_of(answer.data, member->answer_bytes), duration_ns);
+        answer.data += member->answer_bytes;
+    }
+}
+
+static int ask_next_piece(struct kv_conn *conn, struct kv_pipeline_command *last)
+{
+    struct kv_pipeline_command *next = kv_resp_command(last->request.batch, last->request.owner);
+
+    if (!next) {
+        return KV_NO_MEMORY;
+    }
+    kv_redis_begin_piece(last->request.owner);
+    kv_pipeline_repeat(conn, last, next);
+    return 0;
+}
+
+static int
+conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_slice *answer)
+{
+    struct resp_conn *resp = (struct resp_conn *)conn;
+    const struct kv_net_request *request = &command->request;
+    const struct kv_redis_call *call = request->owner;
+
+    if (call->step) {
+        command->goes_on = true;
+        kv_resp_dialog_reply(resp, *answer);
+        return 0;
+    }
+    if (call->is_lesson) {
+        if (kv_redis_has_piece(call)) {
+            return ask_next_piece(conn, command);
+        }
+        if (call->group && call->group->is_refused) {
+            return split(resp, call->group, request->batch);
+        }
+        kv_redis_learn(&resp->client, call);
+    }
+    tally(resp,
+          call,
+          *answer,
+          kv_resp_is_blocked(conn, request) ? 0 : conn->thread->now_ns - request->arrived_ns);
+    if (call->is_silent) {
+        answer->size = 0;
+    }
+    return 0;
+}
+
+const struct kv_pipeline_ops kv_resp_pipeline_ops = {
+    .conclude = conclude,
+    .is_paused = kv_resp_is_paused,
+    .counted_bytes = counted_bytes,
+    .pack = pack,
+    .blocked = kv_resp_begin_pop,
+    .may_group = may_group,
+    .look_ahead = look_ahead,
+    .group = group,
+};

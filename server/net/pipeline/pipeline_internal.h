@@ -1,0 +1,51 @@
+/* The state of a pipeline. An API embeds the struct, and only this folder uses its fields. */
+#ifndef KV_NET_PIPELINE_INTERNAL_H
+#define KV_NET_PIPELINE_INTERNAL_H
+
+#include "common/list.h"
+#include "server/net/net_internal.h"
+#include "server/net/pipeline/answer_order.h"
+
+struct kv_pipeline {
+    const struct kv_pipeline_ops *ops;
+    struct kv_answer_order order;
+    size_t n_reads, n_writes; /* unanswered */
+    size_t n_with_terms;      /* of these, the commands that have terms, ... */
+    uint64_t terms;           /* ... which are all these */
+    /* Commands that have not gone to the core. Each holds its batch. */
+    struct kv_dlist follow_ups; /* these go first */
+    struct kv_dlist waiting;    /* one command, or the members of a split group */
+    struct kv_pipeline_command *blocked;
+    struct kv_pipeline_session *session; /* while a write is unanswered */
+    uint64_t opened_for;                 /* the owner of the session that is asked for */
+    bool opens_session;                  /* a session is asked for */
+    bool tends_session;                  /* a renewal or a cancellation has no answer yet */
+    bool lacks_session;                  /* the cluster has refused a session */
+    bool awaits_alone;                   /* a command with is_alone is unanswered */
+    bool awaits_users;                   /* the next command stays unread until a tick */
+    bool closes;                         /* when the last answer has left */
+    uint32_t group_caution;              /* groups are shorter by so many after a refusal */
+    uint64_t users_due_ns; /* no command waits for the users after it; 0: none has waited */
+    /* The verdict on the request that was checked last. */
+    const struct kv_pipeline_command *checked; /* its command, while that is in a queue */
+    bool blocks;                               /* by kv_command_waits() */
+    struct kv_decoded_request decoded;
+};
+
+static inline struct kv_pipeline *kv_pipeline_of(const struct kv_conn *conn)
+{
+    return (struct kv_pipeline *)(uintptr_t)(conn + 1);
+}
+
+/* --- pipeline_stamps.c --- */
+/* Tells whether the write in `decoded` can get a stamp before the other writes are answered. */
+bool kv_pipeline_session_fits(struct kv_conn *conn);
+/* Gets a session for the write in `decoded`, or asks for one (opens_session). When the answer has
+ * come, the protocol's `take` is called again. KV_BUSY. */
+int kv_pipeline_prepare_session(struct kv_conn *conn, struct kv_net_batch *batch) KV_MUST_CHECK;
+/* Renews the session of a blocked command in time. */
+void kv_pipeline_renew_session(struct kv_conn *conn);
+/* Gives the session back if no write is unanswered. */
+void kv_pipeline_leave_session(struct kv_conn *conn);
+
+#endif
