@@ -1,14 +1,11 @@
 /* flush_all, in pieces of bounded work. Without a delay each piece deletes the first keys below the
  * prefix. With a delay each piece shortens the lives of the keys that the piece before has listed,
  * and lists the next ones. So the delay is in the log, and survives the node. */
+#include "common/math/min_max.h"
+#include "proto/bytes.h"
 #include "server/api/memcached/commands/command.h"
 
 #include <string.h>
-
-static ProtobufCBinaryData bytes_of(struct kv_slice slice)
-{
-    return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
 
 static void finish(struct kv_memcached_call *call, bool goes_on, struct kv_memcached_out *out)
 {
@@ -52,7 +49,7 @@ static void ask_to_delete(struct kv_memcached_step *step)
         return;
     }
     kv__key_range__init(&all->range);
-    all->range.start = bytes_of(step->host->prefix);
+    all->range.start = kv_proto_of_slice(step->host->prefix);
     all->range.special = KV__KEY_RANGE__SPECIAL__PREFIX;
     all->ranges[0] = &all->range;
     kv__delete__init(&all->command);
@@ -83,7 +80,7 @@ render_list(struct kv_memcached_call *call, const Kv__Reply *reply, struct kv_me
 
         kv_put_u32(size, (uint32_t)key.len);
         kv_memcached_write(out, kv_slice_of(size, sizeof size));
-        kv_memcached_write(out, kv_slice_of(key.data, key.len));
+        kv_memcached_write(out, kv_slice_of_proto(key));
     }
 }
 
@@ -96,11 +93,11 @@ static bool set_range(struct kv_memcached_step *step, struct kv_slice start, Kv_
         end.size--;
     }
     kv__key_range__init(range);
-    range->start = bytes_of(start);
+    range->start = kv_proto_of_slice(start);
     if (end.size == 0) {
         range->special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
     } else if (kv_memcached_copy(step, &end)) {
-        range->end = bytes_of(end);
+        range->end = kv_proto_of_slice(end);
         range->end.data[end.size - 1]++;
     }
     return !step->lacks_memory;
@@ -193,7 +190,7 @@ void kv_memcached_translate_flush(struct kv_memcached_step *step)
     flush.life = kv_memcached_life_of(step->host, delay);
     flush.limit =
         flush.life.seconds > 0 ? KV_MEMCACHED_GET_KEYS_MAX : KV_MEMCACHED_FLUSH_PIECE_KEYS;
-    flush.limit = flush.limit < work ? flush.limit : work;
+    flush.limit = kv_min_u64(flush.limit, work);
     ask_for_piece(step, &flush, kv_slice_of(NULL, 0));
 }
 

@@ -1,16 +1,13 @@
 /* The operations of kv.proto that the commands are made of. */
 #include "common/assert.h"
+#include "common/math/min_max.h"
+#include "proto/bytes.h"
 #include "server/api/memcached/commands/command.h"
 
 #include <string.h>
 
 /* A larger exptime is a Unix time. */
 enum { RELATIVE_MAX_S = 30 * 24 * 60 * 60 };
-
-static ProtobufCBinaryData bytes_of(struct kv_slice slice)
-{
-    return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
 
 /* ---------------------------------------------------------------- memory */
 
@@ -109,7 +106,7 @@ void kv_memcached_ask(struct kv_memcached_step *step,
 
 static struct kv_memcached_life life_for(const struct kv_memcached_host *host, uint64_t ttl_ms)
 {
-    ttl_ms = ttl_ms < host->ttl_max_ms ? ttl_ms : host->ttl_max_ms;
+    ttl_ms = kv_min_u64(ttl_ms, host->ttl_max_ms);
     return (struct kv_memcached_life){.ttl_ms = ttl_ms, .seconds = (int64_t)(ttl_ms + 999) / 1000};
 }
 
@@ -141,7 +138,7 @@ Kv__Request *kv_memcached_get(struct kv_memcached_step *step, struct kv_slice ke
     union kv_memcached_part *part = begin_operation(step, KV__REQUEST__COMMAND_GET);
 
     part->get = (Kv__Get)KV__GET__INIT;
-    part->get.key = bytes_of(key);
+    part->get.key = kv_proto_of_slice(key);
     part->request.get = &part->get;
     return &part->request;
 }
@@ -151,7 +148,7 @@ Kv__Request *kv_memcached_ttl(struct kv_memcached_step *step, struct kv_slice ke
     union kv_memcached_part *part = begin_operation(step, KV__REQUEST__COMMAND_TTL);
 
     kv__ttl__init(&part->ttl);
-    part->ttl.key = bytes_of(key);
+    part->ttl.key = kv_proto_of_slice(key);
     part->request.ttl = &part->ttl;
     return &part->request;
 }
@@ -161,7 +158,7 @@ Kv__Request *kv_memcached_exists(struct kv_memcached_step *step, struct kv_slice
     union kv_memcached_part *part = begin_operation(step, KV__REQUEST__COMMAND_EXISTS);
 
     kv__exists__init(&part->exists);
-    part->key = bytes_of(key);
+    part->key = kv_proto_of_slice(key);
     part->exists.keys = &part->key;
     part->exists.n_keys = 1;
     part->request.exists = &part->exists;
@@ -173,7 +170,7 @@ Kv__Request *kv_memcached_delete(struct kv_memcached_step *step, struct kv_slice
     union kv_memcached_part *part = begin_operation(step, KV__REQUEST__COMMAND_DELETE);
 
     kv__delete__init(&part->delete_);
-    part->key = bytes_of(key);
+    part->key = kv_proto_of_slice(key);
     part->delete_.keys = &part->key;
     part->delete_.n_keys = 1;
     part->request.delete_ = &part->delete_;
@@ -188,7 +185,7 @@ Kv__Request *kv_memcached_expire(struct kv_memcached_step *step,
     Kv__Expire *expire = &part->expire;
 
     kv__expire__init(expire);
-    expire->key = bytes_of(key);
+    expire->key = kv_proto_of_slice(key);
     if (life->ttl_ms > 0) {
         expire->expiry_case = KV__EXPIRE__EXPIRY_TTL_MS;
         expire->ttl_ms = life->ttl_ms;
@@ -212,8 +209,8 @@ Kv__Request *kv_memcached_put(struct kv_memcached_step *step,
     Kv__Put *put = &part->put;
 
     kv__put__init(put);
-    put->key = bytes_of(step->call->key);
-    put->value = bytes_of(value);
+    put->key = kv_proto_of_slice(step->call->key);
+    put->value = kv_proto_of_slice(value);
     put->flags = flags;
     if (!life) {
         put->expiry_case = KV__PUT__EXPIRY_KEEP;
@@ -246,8 +243,8 @@ static Kv__Request *append(struct kv_memcached_step *step, struct kv_slice value
     union kv_memcached_part *part = begin_operation(step, KV__REQUEST__COMMAND_APPEND);
 
     kv__append__init(&part->append);
-    part->append.key = bytes_of(step->call->key);
-    part->append.value = bytes_of(value);
+    part->append.key = kv_proto_of_slice(step->call->key);
+    part->append.value = kv_proto_of_slice(value);
     part->append.front = front;
     part->append.if_present = true;
     part->request.append = &part->append;
@@ -284,7 +281,7 @@ Kv__Request *kv_memcached_add(struct kv_memcached_step *step, uint64_t delta)
     Kv__CounterAdd *add = &part->add;
 
     kv__counter_add__init(add);
-    add->key = bytes_of(step->call->key);
+    add->key = kv_proto_of_slice(step->call->key);
     add->if_present = true;
     if (step->call->kind == KV_MEMCACHED_DECR) {
         add->unsigned_delta_case = KV__COUNTER_ADD__UNSIGNED_DELTA_DECREMENT;
@@ -330,7 +327,7 @@ static Kv__Compare *add_compare(struct kv_memcached_step *step,
 
     kv__compare__init(&part->compare);
     kv__key_range__init(&part->range);
-    part->range.start = bytes_of(step->call->key);
+    part->range.start = kv_proto_of_slice(step->call->key);
     part->compare.range = &part->range;
     part->compare.operand_case = operand;
     part->compare.comparison = comparison;
