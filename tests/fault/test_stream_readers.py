@@ -2,6 +2,7 @@
 bounded, and they miss nothing, or are told why they do."""
 
 import contextlib
+import math
 import random
 import resource
 import socket
@@ -10,7 +11,7 @@ import pytest
 
 import kvctl_process
 from faults import fault_chance
-from kvcluster import CREDIT, KEPT_BYTES, MIB, STREAM_ITEM, Cluster, kv, wait_until
+from kvcluster import CREDIT, KEPT_BYTES, MIB, STREAM_ITEM, kv, wait_until
 from reference import Reference, complaint, read_events
 from swarm import Link, Stream, Swarm
 
@@ -19,6 +20,9 @@ DEAF = 10
 WRITES = 120
 VALUE_BYTES = 100_000
 KEY = b"everybody"
+FILES = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+pytestmark = [pytest.mark.cluster(nodes=1),
+              pytest.mark.skipif(FILES < 3 * READERS, reason=f"only {FILES} files may be open")]
 
 
 class Deaf:
@@ -44,15 +48,6 @@ class Deaf:
         return self.stream
 
 
-@pytest.fixture
-def cluster(tmp_path):
-    files = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-    if files < 3 * READERS:
-        pytest.skip(f"only {files} files may be open here")
-    with Cluster(tmp_path, nodes=1) as cluster:
-        yield cluster
-
-
 def write(client, rng, times):
     for _ in range(times):
         reply = client.put(KEY, rng.randbytes(VALUE_BYTES))
@@ -67,7 +62,7 @@ def test_clients_that_do_not_read(cluster):
     links = [Link([Stream(kv.Watch(range=kv.KeyRange(start=KEY), keys_only=True))]) for _ in range(READERS)]
     for link in links:
         link.streams[0].wanted.progress_ms = 1000
-    with Swarm(cluster, links, rng) as swarm, contextlib.ExitStack() as stack:
+    with Swarm(cluster, links, rng, math.inf) as swarm, contextlib.ExitStack() as stack:
         swarm.wait_told(1)
         deaf = [Deaf(node) for _ in range(DEAF)]
         for one in deaf:

@@ -3,6 +3,7 @@ acknowledged message once, nothing missing of what is retained, and a gap named 
 the choice of faults."""
 
 import fnmatch
+import math
 
 import kvctl_process
 from faults import FEW_FAULTS, NODE_FAULTS, cause, draw, fault_chance
@@ -107,7 +108,12 @@ def under_faults(cluster, swarm, rng, long_s):
     for what in draw(rng, NODE_FAULTS, long_s, FEW_FAULTS):
         cause(cluster, rng, what)
     cluster.wait_serving()
-    wait_for_count(lambda: sum(len(p.acknowledged) for p in publishers), 1000, "messages")
+
+    def published():
+        return sum(len(publisher.acknowledged) for publisher in publishers)
+
+    # A link that is not read has lost its node by now, and misses these.
+    wait_for_count(published, published() + 4 * len(TOPICS), "messages are published")
     for publisher in publishers:
         publisher.end()
     revision = done_at(cluster, put=kv.Put(key=b"last", value=b"word"))
@@ -136,6 +142,7 @@ def test_what_is_not_retained_is_named(tmp_path):
         everything = dict(topic=b"*", pattern=True, progress_ms=PROGRESS_MS)
         quick = [Link([Stream(kv.Subscribe(**everything))], home=node) for node in cluster.nodes.values()]
         lazy = [Link([Stream(kv.Subscribe(**everything))], deaf_s=4) for _ in range(LAZY)]
+        lazy[0].deaf_s = math.inf
         with Swarm(cluster, quick + lazy, rng) as swarm:
             _, revision = under_faults(cluster, swarm, rng, 30)
             streams = swarm.streams()

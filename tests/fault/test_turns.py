@@ -7,22 +7,19 @@ import threading
 import time
 
 from faults import seconds
-from kvcluster import KVBENCH, PATIENCE_S, Cluster, kv
+from kvcluster import KVBENCH, PATIENCE_S, STEADY_LEADER, Cluster, kv
 
 MEMBERS = 2000
 OPERATIONS = 400
+GETS = 1500
 DEADLINE_MS = 60000
+ELECTION_TIMEOUT_S = 0.3  # the default
 
 
 def expect(client, **request):
     reply = client.call(deadline_ms=DEADLINE_MS, **request)
     assert reply.code == kv.OK, reply.message
     return reply
-
-
-def term_of(node):
-    with contextlib.closing(node.client()) as client:
-        return expect(client, status=kv.Status()).status.term
 
 
 def fill(client):
@@ -47,25 +44,31 @@ def fill(client):
 
 
 def test_large_requests_cost_nobody_the_lead(tmp_path):
-    with Cluster(tmp_path, nodes=3) as cluster:
+    """The CPU time of a turn shows this also on a host that is too busy for the default timeout."""
+    with Cluster(tmp_path, options=[STEADY_LEADER]) as cluster:
         leader = cluster.leader()
         with contextlib.closing(leader.client(timeout_s=PATIENCE_S)) as client:
             requests = fill(client)
-        term, stop, failed, small = term_of(leader), threading.Event(), [], 0
+        term, stop, failed, small = leader.ask_status().term, threading.Event(), [], 0
 
-        def send(request):
+        answered = [0] * 4 * len(requests)
+
+        def send(number, request):
             with contextlib.closing(leader.client(timeout_s=PATIENCE_S)) as own:
                 while not stop.is_set() and not failed:
-                    reply = own.call(deadline_ms=DEADLINE_MS, **request)
-                    if reply.code != kv.OK:
-                        failed.append(reply.message)
+                    try:
+                        expect(own, **request)
+                    except (AssertionError, EOFError, OSError) as error:
+                        failed.append(error)
+                    answered[number] += 1
 
-        threads = [threading.Thread(target=send, args=(request,)) for request in requests * 4]
+        threads = [threading.Thread(target=send, args=each, daemon=True)
+                   for each in enumerate(requests * 4)]
         for thread in threads:
             thread.start()
-        end = time.monotonic() + seconds(10, 60)
+        end = time.monotonic() + seconds(0, 60)
         with contextlib.closing(leader.client(timeout_s=PATIENCE_S)) as client:
-            while time.monotonic() < end and not failed:
+            while (time.monotonic() < end or min(answered) < 20) and not failed:
                 expect(client, put=kv.Put(key=b"small", value=b"%d" % small))
                 assert expect(client, get=kv.Get(key=b"small")).get.kv.value == b"%d" % small
                 small += 1
@@ -74,7 +77,9 @@ def test_large_requests_cost_nobody_the_lead(tmp_path):
             thread.join()
         assert not failed
         assert small > 0
-        assert term_of(leader) == term
+        assert leader.ask_status().term == term
+        for node in cluster.nodes.values():
+            assert node.metrics()["kvd_core_turn_cpu_max_seconds"] < ELECTION_TIMEOUT_S
 
 
 def test_a_large_write_takes_many_turns(tmp_path):
@@ -85,13 +90,12 @@ def test_a_large_write_takes_many_turns(tmp_path):
         for first in range(0, 300000, 50000):
             members = [b"%d" % i for i in range(first, first + 50000)]
             expect(client, set_add=kv.SetAdd(key=b"a", members=members))
-        node.http("/metrics")
-        began = time.monotonic()
+        node.metrics()
+        began_s = node.cpu_s()
         expect(client, zset_combine=kv.ZSetCombine(combination=kv.COMBINE_UNION, keys=[b"a"],
                                                    with_sets=True, store=b"b"))
-        took = time.monotonic() - began
-        page = node.http("/metrics")[1]
-        assert 0 < float(page.split("\nkvd_core_turn_cpu_max_seconds ")[1].split()[0]) < took / 2
+        took_s = node.cpu_s() - began_s
+        assert 0 < node.metrics()["kvd_core_turn_cpu_max_seconds"] < took_s / 2
 
 
 def test_readers_of_large_values_take_turns(tmp_path):
@@ -99,8 +103,10 @@ def test_readers_of_large_values_take_turns(tmp_path):
         command = [KVBENCH, f"--endpoints={cluster.endpoints()}", "--json",
                    "--keys=1", "--value-size=1MiB"]
         subprocess.check_output([*command, "--count=1", "--connections=1"])
+        began_s = cluster.nodes[1].cpu_s()
         gets = json.loads(subprocess.check_output([*command, "--op=get", "--connections=32",
-                                                   "--seconds=3", "--warmup=0"]))
-        # If a few clients got all turns, the median would be far below the mean.
-        mean_us = 32e6 / gets["rate"]
+                                                   f"--count={GETS}", "--warmup=0"]))
+        # If a few clients got all turns, the median would be far below the mean. The time in which
+        # the node had no core does not count.
+        mean_us = 32e6 * min(1 / gets["rate"], (cluster.nodes[1].cpu_s() - began_s) / GETS)
         assert gets["failed"] == 0 and gets["p50_us"] > mean_us / 3

@@ -54,12 +54,6 @@ class Node(kvcluster.Node):
         text = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()
         return int(re.search(r"VmHWM:\s+(\d+)", text).group(1)) << 10
 
-    def metrics(self):
-        """Numbers by name, with their labels."""
-        lines = self.http("/metrics")[1].splitlines()
-        return {line.rpartition(" ")[0]: float(line.rpartition(" ")[2])
-                for line in lines if line.startswith("kvd_")}
-
     def part_bytes(self, part):
         return self.metrics()[f'kvd_memory_bytes{{part="{part}"}}']
 

@@ -6,11 +6,10 @@ import contextlib
 import http.client
 import json
 import socket
-import struct
 
 import kvcluster
 from etcdapi import Etcd, prefix_end
-from kvcluster import MIB, kv
+from kvcluster import MIB, frame, kv
 from memcached import Memcached, store
 from resp import Resp, encode
 
@@ -159,11 +158,6 @@ def scripts(it):
         message = it.value(it.size(100000))
         pipeline(client, [("PUBLISH", "news", message)] * min(500, 4 * MIB // len(message)))
     it.pause(0.5)
-
-
-def frame(kind, message):
-    body = message.SerializeToString()
-    return struct.pack("<IBBH", len(body), kind, 0, 0) + body
 
 
 def never_read(it):

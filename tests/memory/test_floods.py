@@ -14,8 +14,7 @@ import capped
 import kvcluster
 from ended import SANITIZE
 from gatewayapi import b64
-from kvcluster import HOST, LONG, MIB, kv
-from loads import frame
+from kvcluster import HOST, LONG, MIB, frame, kv
 from resp import encode
 
 pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")

@@ -89,6 +89,11 @@ def run_kvctl(endpoints, *words, stdin="", **options):
                           capture_output=True, timeout=2 * PATIENCE_S, **options)
 
 
+def frame(kind, message):
+    body = message.SerializeToString()
+    return struct.pack("<IBBH", len(body), kind, 0, 0) + body
+
+
 class Client:
     """One connection."""
 
@@ -101,17 +106,16 @@ class Client:
         self.hello = self.receive(HELLO_REPLY)
 
     def send(self, kind, message):
-        body = message.SerializeToString()
-        self.socket.sendall(struct.pack("<IBBH", len(body), kind, 0, 0) + body)
+        self.socket.sendall(frame(kind, message))
 
     def _read(self, size):
-        data = b""
+        data = bytearray()
         while len(data) < size:
             piece = self.socket.recv(size - len(data))
             if not piece:
                 raise EOFError("closed by the server")
             data += piece
-        return data
+        return bytes(data)
 
     def receive(self, expected=None):
         size, kind, _flags, _zero = struct.unpack("<IBBH", self._read(8))
@@ -201,6 +205,17 @@ class Node:
         """That it has in use (its resident set)."""
         with open(f"/proc/{self.process.pid}/status") as file:
             return next((int(line.split()[1]) << 10 for line in file if line.startswith("VmRSS:")), 0)
+
+    def cpu_s(self):
+        """Returns the CPU time of its threads."""
+        fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2]
+        return sum(map(int, fields.split()[11:13])) / os.sysconf("SC_CLK_TCK")
+
+    def metrics(self):
+        """Returns the numbers by name, with their labels."""
+        lines = self.http("/metrics")[1].splitlines()
+        return {line.rpartition(" ")[0]: float(line.rpartition(" ")[2])
+                for line in lines if line.startswith("kvd_")}
 
     def connect(self, kind, *arguments, **options):
         """A client of this kind."""

@@ -7,7 +7,7 @@ import struct
 import threading
 import time
 
-from kvcluster import CREDIT, PATIENCE_S, REQUEST, STREAM_ITEM, Client, kv, wait_until
+from kvcluster import CREDIT, PATIENCE_S, REQUEST, STREAM_ITEM, Client, frame, kv, wait_for_count
 
 CREDIT_BYTES = 128 << 10
 SLOW_CREDIT_BYTES = 1 << 10  # so little that a stream falls behind, catches up and falls behind again
@@ -86,11 +86,6 @@ class Stream:
             self.part = []
 
 
-def frame(kind, message):
-    body = message.SerializeToString()
-    return struct.pack("<IBBH", len(body), kind, 0, 0) + body
-
-
 class Link:
     """A connection and its streams. deaf_s: for so long nothing is read from it, then for a third of that it is."""
 
@@ -121,7 +116,9 @@ class Link:
         self.losses += 1
 
     def is_deaf(self, now):
-        return self.deaf_s and now % (self.deaf_s * 4 / 3) < self.deaf_s
+        """Its streams begin first."""
+        return (self.deaf_s and self.streams[-1].began is not None and
+                now % (self.deaf_s * 4 / 3) < self.deaf_s)
 
     def read(self, now):
         """False: it is lost."""
@@ -174,8 +171,9 @@ class Link:
 class Swarm(threading.Thread):
     """Keeps the links going until it is stopped: with Swarm(cluster, links, rng) as swarm: ..."""
 
-    def __init__(self, cluster, links, rng):
+    def __init__(self, cluster, links, rng, silence_s=SILENCE_S):
         super().__init__(daemon=True)
+        self.silence_s = silence_s
         self.cluster = cluster
         self.links = links
         self.random = rng
@@ -213,9 +211,11 @@ class Swarm(threading.Thread):
         def told():
             assert self.failure is None, self.failure
             assert self.is_alive()
-            return all(stream.end or (stream.told or 0) >= revision for stream in self.streams())
+            return sum(revision if stream.end else min(stream.told or 0, revision)
+                       for stream in streams)
 
-        wait_until(told, f"all streams tell revision {revision}")
+        streams = self.streams()
+        wait_for_count(told, revision * len(streams), f"all streams tell revision {revision}")
 
     def losses(self):
         return sum(link.losses for link in self.links)
@@ -246,10 +246,10 @@ class Swarm(threading.Thread):
         if now >= self.next_look:
             self.next_look = now + LOOK_S
             for link in self.links:
-                self.look(link, now)
+                self.look(link, time.monotonic())
         for key, _ in self.selector.select(LOOK_S):
             link = key.data
-            if not link.read(now) or not link.write():
+            if not link.read(time.monotonic()) or not link.write():
                 self.lose(link)
 
     def look(self, link, now):
@@ -265,5 +265,5 @@ class Swarm(threading.Thread):
             if self.hurry:
                 stream.hurry()
             link.grant(number + 1, stream, now)
-        if now - link.last_heard > SILENCE_S or not link.write():
+        if now - link.last_heard > self.silence_s or not link.write():
             self.lose(link)
