@@ -6,6 +6,7 @@
 #ifndef KV_NET_LOGIN_H
 #define KV_NET_LOGIN_H
 
+#include "common/list.h"
 #include "proto/needs.h"
 #include "server/net/auth/logins.h"
 
@@ -43,9 +44,9 @@ struct kv_conn_login {
 
 /* The part of struct kv_net_thread that belongs to login*.c. */
 struct kv_thread_login {
-    struct kv_directory *directory;        /* for all code on the thread; never NULL there */
-    struct kv_crypto_inbox *inbox;         /* NULL until the first hash */
-    struct kv_login_attempt *first, *last; /* that wait for the timer, the earliest first */
+    struct kv_directory *directory; /* for all code on the thread; never NULL there */
+    struct kv_crypto_inbox *inbox;  /* NULL until the first hash */
+    struct kv_dlist timed;          /* attempts that wait for the timer, the earliest first */
     uv_timer_t timer;
 };
 

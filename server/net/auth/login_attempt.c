@@ -32,9 +32,8 @@ struct kv_login_attempt {
     int status;
     struct kv_crypto_job job;
     bool is_hashing;
-    bool is_timed;
     uint64_t due_ms;
-    struct kv_login_attempt *prev, *next;
+    struct kv_dlink link; /* linked while it waits for the timer */
 };
 
 static void free_attempt(struct kv_login_attempt *attempt)
@@ -138,18 +137,16 @@ static void finish(struct kv_login_attempt *attempt)
     }
 }
 
-static void leave_timer(struct kv_thread_login *login, struct kv_login_attempt *attempt)
+static struct kv_login_attempt *first_timed(const struct kv_net_thread *thread)
 {
-    *(attempt->prev ? &attempt->prev->next : &login->first) = attempt->next;
-    *(attempt->next ? &attempt->next->prev : &login->last) = attempt->prev;
-    attempt->is_timed = false;
+    return KV_DLIST_FIRST(&thread->login.timed, struct kv_login_attempt, link);
 }
 
 static void on_timer(uv_timer_t *timer);
 
 static void set_timer(struct kv_net_thread *thread)
 {
-    const struct kv_login_attempt *first = thread->login.first;
+    const struct kv_login_attempt *first = first_timed(thread);
     const uint64_t now_ms = uv_now(thread->loop);
 
     if (first) {
@@ -164,9 +161,8 @@ static void on_timer(uv_timer_t *timer)
     struct kv_login_attempt *attempt;
 
     kv_login_refresh(thread);
-    while ((attempt = thread->login.first) && attempt->due_ms <= uv_now(thread->loop)) {
-        KV_ASSERT(!attempt->prev);
-        leave_timer(&thread->login, attempt);
+    while ((attempt = first_timed(thread)) && attempt->due_ms <= uv_now(thread->loop)) {
+        kv_dlist_remove(&thread->login.timed, &attempt->link);
         finish(attempt);
     }
     set_timer(thread);
@@ -182,12 +178,12 @@ static void conclude(struct kv_login_attempt *attempt, int status)
                          attempt->queue == KV_QUEUE_LOGINS && attempt->way == KV_LOGIN_BY_PASSWORD;
 
     attempt->status = status;
-    attempt->is_timed = true;
     attempt->due_ms = uv_now(thread->loop) + (is_late ? KV_LOGIN_REFUSAL_MS : 0);
-    attempt->prev = is_late ? login->last : NULL;
-    attempt->next = is_late ? NULL : login->first;
-    *(attempt->prev ? &attempt->prev->next : &login->first) = attempt;
-    *(attempt->next ? &attempt->next->prev : &login->last) = attempt;
+    if (is_late) {
+        kv_dlist_append(&login->timed, &attempt->link);
+    } else {
+        kv_dlist_prepend(&login->timed, &attempt->link);
+    }
     set_timer(thread);
 }
 
@@ -527,10 +523,10 @@ void kv_login_abandon(struct kv_conn *conn)
         return;
     }
     /* A client that guesses does not wait for the refusal. */
-    record(attempt, attempt->is_timed ? attempt->status : KV_OUTCOME_UNKNOWN);
+    record(attempt, kv_dlink_is_linked(&attempt->link) ? attempt->status : KV_OUTCOME_UNKNOWN);
     conn->login.attempt = NULL;
-    if (attempt->is_timed) {
-        leave_timer(&conn->thread->login, attempt);
+    if (kv_dlink_is_linked(&attempt->link)) {
+        kv_dlist_remove(&conn->thread->login.timed, &attempt->link);
     }
     if (attempt->is_hashing && !kv_crypto_cancel(&attempt->job)) {
         attempt->conn = NULL;

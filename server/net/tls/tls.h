@@ -2,6 +2,7 @@
 #ifndef KV_NET_TLS_H
 #define KV_NET_TLS_H
 
+#include "common/list.h"
 #include "raft/io/crypto_pool.h"
 #include "tls/tls.h"
 
@@ -26,18 +27,13 @@ enum kv_conn_stage {
     KV_CONN_DECIDED,   /* plain or TLS: the protocol gets its bytes */
 };
 
-/* Newcomers that the node waits for, the longest wait first. */
-struct kv_newcomers {
-    struct kv_conn *first, *last;
-};
-
 /* The part of struct kv_conn that belongs to tls_*.c. */
 struct kv_conn_tls {
     enum kv_conn_stage stage;
-    bool is_newcomer;            /* counted among the handshakes in progress */
-    bool is_one_too_many;        /* over max-connections: refused once it can read the reason */
-    struct kv_newcomers *queue;  /* that it is in; NULL: none */
-    struct kv_conn *prev, *next; /* there */
+    bool is_newcomer;       /* counted among the handshakes in progress */
+    bool is_one_too_many;   /* over max-connections: refused once it can read the reason */
+    struct kv_dlist *queue; /* that it is in; NULL: none */
+    struct kv_dlink link;   /* there */
     uint64_t queued_ms;
     struct kv_handshake *handshake; /* while one is in progress */
     struct kv_tls *session;         /* after the handshake, until the socket is closed */
@@ -58,7 +54,8 @@ struct kv_thread_tls {
     struct kv_crypto_inbox *inbox; /* NULL: TLS is off */
     struct kv_buf received;        /* records of one read */
     struct kv_buf sealed;          /* records of one write */
-    struct kv_newcomers without_hello, with_hello;
+    /* Newcomers that the node waits for, the longest wait first. */
+    struct kv_dlist without_hello, with_hello;
     struct kv_recheck *recheck;  /* in progress */
     uint64_t checked_generation; /* all connections were verified against it */
     /* Any thread may read these. */

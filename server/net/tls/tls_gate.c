@@ -39,14 +39,13 @@ static void leave_queue(struct kv_conn *conn)
     struct kv_conn_tls *tls = &conn->tls;
 
     if (tls->queue) {
-        *(tls->prev ? &tls->prev->tls.next : &tls->queue->first) = tls->next;
-        *(tls->next ? &tls->next->tls.prev : &tls->queue->last) = tls->prev;
+        kv_dlist_remove(tls->queue, &tls->link);
         tls->queue = NULL;
     }
 }
 
 /* The node waits for the client. A client that sends byte by byte keeps its place. */
-static void join_queue(struct kv_conn *conn, struct kv_newcomers *queue)
+static void join_queue(struct kv_conn *conn, struct kv_dlist *queue)
 {
     struct kv_conn_tls *tls = &conn->tls;
 
@@ -56,10 +55,7 @@ static void join_queue(struct kv_conn *conn, struct kv_newcomers *queue)
     leave_queue(conn);
     tls->queue = queue;
     tls->queued_ms = uv_now(conn->thread->loop);
-    tls->prev = queue->last;
-    tls->next = NULL;
-    *(queue->last ? &queue->last->tls.next : &queue->first) = conn;
-    queue->last = conn;
+    kv_dlist_append(queue, &tls->link);
 }
 
 static void give_up_place(struct kv_conn *conn)
@@ -82,11 +78,12 @@ static void drop(struct kv_conn *conn, const char *reason)
 }
 
 /* Returns the first one that has had its grace. One that waits for a crypto thread is not slow. */
-static struct kv_conn *slowest_of(const struct kv_newcomers *queue, uint64_t now_ms)
+static struct kv_conn *slowest_of(const struct kv_dlist *queue, uint64_t now_ms)
 {
-    for (struct kv_conn *conn = queue->first;
-         conn && now_ms - conn->tls.queued_ms >= KV_NET_NEWCOMER_GRACE_MS;
-         conn = conn->tls.next) {
+    KV_DLIST_FOR_EACH (conn, queue, struct kv_conn, tls.link) {
+        if (now_ms - conn->tls.queued_ms < KV_NET_NEWCOMER_GRACE_MS) {
+            break;
+        }
         if (!conn->tls.handshake || !conn->tls.handshake->is_out) {
             return conn;
         }

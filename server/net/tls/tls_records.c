@@ -1,15 +1,11 @@
 /* The records of a TLS connection after its handshake. They pass through two buffers of the thread,
  * so a connection holds records only while its socket is full. */
+#include "common/math/min_max.h"
 #include "server/net/net_internal.h"
 
 #include <string.h>
 
 enum { PIECES = 32 };
-
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---------------------------------------------------------------- reading */
 
@@ -21,7 +17,7 @@ uv_buf_t kv_records_room(struct kv_conn *conn, size_t max_bytes)
     const size_t room = left > KV_TLS_RECORD_BYTES ? left - KV_TLS_RECORD_BYTES : 0;
 
     return uv_buf_init((char *)received->data,
-                       (unsigned)smaller(smaller(room, max_bytes), received->capacity));
+                       (unsigned)kv_min_size(kv_min_size(room, max_bytes), received->capacity));
 }
 
 void kv_records_receive(struct kv_conn *conn, struct kv_slice records)

@@ -46,10 +46,7 @@ void kv_share_await(struct kv_conn *conn)
     }
     conn->share.is_queued = true;
     conn->share.queued_turn = conn->thread->turn;
-    conn->share.next = NULL;
-    conn->share.prev = shares->last;
-    *(shares->last ? &shares->last->share.next : &shares->first) = conn;
-    shares->last = conn;
+    kv_dlist_append(&shares->eager, &conn->share.link);
 }
 
 void kv_share_leave(struct kv_conn *conn)
@@ -58,8 +55,7 @@ void kv_share_leave(struct kv_conn *conn)
     struct kv_conn_share *share = &conn->share;
 
     if (share->is_queued) {
-        *(share->prev ? &share->prev->share.next : &shares->first) = share->next;
-        *(share->next ? &share->next->share.prev : &shares->last) = share->prev;
+        kv_dlist_remove(&shares->eager, &share->link);
         share->is_queued = false;
         kv_overload_forget_refused(conn);
     }
@@ -72,20 +68,23 @@ void kv_shares_turn(struct kv_net_thread *thread)
     shares->read_bytes = 0;
     shares->n_called = 0;
     /* As many as the budget has smallest shares. */
-    for (size_t booked = 0; shares->first && booked < KV_NET_READ_TURN_BYTES; shares->n_called++) {
-        struct kv_conn *conn = shares->first;
+    for (size_t booked = 0; !kv_dlist_is_empty(&shares->eager) && booked < KV_NET_READ_TURN_BYTES;
+         shares->n_called++) {
+        struct kv_conn *conn = KV_DLIST_FIRST(&shares->eager, struct kv_conn, share.link);
 
         booked += KV_NET_READ_BYTES_MIN * KV_NET_READ_TURN_BYTES / turn_bytes_of(conn);
         kv_share_leave(conn);
         kv_conn_resume(conn);
     }
     /* Those of earlier turns have paused already. */
-    for (struct kv_conn *conn = shares->last; conn && thread->turn - conn->share.queued_turn <= 1;
-         conn = conn->share.prev) {
+    for (struct kv_conn *conn = KV_DLIST_LAST(&shares->eager, struct kv_conn, share.link);
+         conn && thread->turn - conn->share.queued_turn <= 1;
+         conn = KV_DLIST_ITEM(
+             kv_dlist_prev(&shares->eager, &conn->share.link), struct kv_conn, share.link)) {
         kv_conn_pause(conn);
     }
     /* The sockets of the first ones may be empty. */
-    if (shares->first) {
+    if (!kv_dlist_is_empty(&shares->eager)) {
         kv_wakeup_send(&thread->wake);
     }
 }

@@ -7,6 +7,8 @@
 #ifndef KV_NET_SHARES_H
 #define KV_NET_SHARES_H
 
+#include "common/list.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -18,14 +20,14 @@ struct kv_conn_share {
     size_t bytes;  /* ... in which the connection may still read so much */
     bool is_queued;
     unsigned queued_turn;
-    struct kv_conn *next, *prev;
+    struct kv_dlink link;
 };
 
 /* Zero-initialised. */
 struct kv_thread_shares {
     size_t read_bytes; /* in this turn */
     size_t n_called;   /* eager connections that read in this turn */
-    struct kv_conn *first, *last;
+    struct kv_dlist eager;
 };
 
 /* Returns the bytes that the connection may still read in this turn. */

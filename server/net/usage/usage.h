@@ -5,6 +5,7 @@
 #ifndef KV_NET_USAGE_H
 #define KV_NET_USAGE_H
 
+#include "common/list.h"
 #include "server/net/decode.h"
 #include "server/net/usage/audit.h"
 #include "server/net/usage/rates_prefixes.h"
@@ -35,13 +36,9 @@ struct kv_conn_usage {
     struct kv_lane *lane;  /* held; of the last request */
     uint64_t certified_id; /* the user whose login by certificate is recorded; 0: none */
     /* While the connection waits for permits, it is not read. */
-    struct kv_usage_queue *queue; /* NULL: it does not wait */
-    struct kv_conn *prev, *next;
+    struct kv_dlist *queue; /* NULL: it does not wait */
+    struct kv_dlink link;
     bool is_starved; /* it has waited, and has had no permit since */
-};
-
-struct kv_usage_queue {
-    struct kv_conn *first, *last;
 };
 
 enum kv_login_result { KV_LOGIN_OK, KV_LOGIN_WRONG, KV_LOGIN_FAILED, KV_LOGIN_RESULTS };
@@ -54,7 +51,7 @@ enum kv_refusal_kind {
 
 /* The part of struct kv_net_thread that belongs to usage*.c. Any thread may read the counts. */
 struct kv_thread_usage {
-    struct kv_usage_queue starved, served;
+    struct kv_dlist starved, served;
     uv_timer_t timer;
     _Atomic uint64_t logins[KV_LOGIN_RESULTS];
     _Atomic uint64_t refusals[KV_REFUSALS];

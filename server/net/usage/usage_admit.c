@@ -261,18 +261,17 @@ void kv_usage_stop_waiting(struct kv_conn *conn)
     struct kv_conn_usage *usage = &conn->usage;
 
     if (usage->queue) {
-        *(usage->prev ? &usage->prev->usage.next : &usage->queue->first) = usage->next;
-        *(usage->next ? &usage->next->usage.prev : &usage->queue->last) = usage->prev;
+        kv_dlist_remove(usage->queue, &usage->link);
         usage->queue = NULL;
     }
 }
 
 /* The end of the turn resumes the connections in this order. */
-static void wake_all(struct kv_usage_queue *queue)
+static void wake_all(struct kv_dlist *queue)
 {
     struct kv_conn *conn;
 
-    while ((conn = queue->first)) {
+    while ((conn = KV_DLIST_FIRST(queue, struct kv_conn, usage.link))) {
         kv_usage_stop_waiting(conn);
         if (kv_conn_is_open(conn)) {
             kv_conn_put(conn, 0);
@@ -296,7 +295,7 @@ static void on_timer(uv_timer_t *timer)
 static void wait_for_permits(struct kv_conn *conn, const struct verdict *verdict)
 {
     struct kv_thread_usage *usage = &conn->thread->usage;
-    struct kv_usage_queue *queue = conn->usage.is_starved ? &usage->starved : &usage->served;
+    struct kv_dlist *queue = conn->usage.is_starved ? &usage->starved : &usage->served;
     uint64_t ms = verdict->wait_ms > KV_RATE_RETRY_MS_MIN ? verdict->wait_ms : KV_RATE_RETRY_MS_MIN;
 
     ms = ms < KV_RATE_RETRY_MS_MAX ? ms : KV_RATE_RETRY_MS_MAX;
@@ -308,10 +307,7 @@ static void wait_for_permits(struct kv_conn *conn, const struct verdict *verdict
     }
     conn->usage.is_starved = true;
     conn->usage.queue = queue;
-    conn->usage.prev = queue->last;
-    conn->usage.next = NULL;
-    *(queue->last ? &queue->last->usage.next : &queue->first) = conn;
-    queue->last = conn;
+    kv_dlist_append(queue, &conn->usage.link);
     if (!uv_is_active((uv_handle_t *)&usage->timer) || uv_timer_get_due_in(&usage->timer) > ms) {
         uv_timer_start(&usage->timer, on_timer, ms, 0);
     }

@@ -1,3 +1,4 @@
+#include "proto/wire.h"
 #include "server/api/etcd/services/watch.h"
 
 #include "proto/pack.h"
@@ -94,23 +95,21 @@ int kv_etcd_watch_cache_fill(struct kv_etcd_watch_cache *cache,
 }
 
 /* A packed event is a tag of one byte, its length as a varint, and that many bytes. */
-static size_t event_size(const uint8_t *event)
+static size_t first_event_size(struct kv_slice events)
 {
-    size_t length = 0;
-    size_t head = 1;
+    struct kv_slice rest = kv_slice_after(events, 1);
+    uint64_t length = 0;
 
-    do {
-        length |= (size_t)(event[head] & 0x7f) << (7 * (head - 1));
-    } while (event[head++] & 0x80);
-    return head + length;
+    (void)kv_varint_take(&rest, &length);
+    return events.size - rest.size + length;
 }
 
 size_t kv_etcd_events_cut(struct kv_slice events, size_t max_bytes)
 {
-    size_t size = event_size(events.data);
+    size_t size = first_event_size(events);
 
     while (size < events.size) {
-        const size_t next = size + event_size(events.data + size);
+        const size_t next = size + first_event_size(kv_slice_after(events, size));
 
         if (next > max_bytes) {
             break;
