@@ -25,9 +25,19 @@ enum { KVCTL_CANNOT_RUN = 126, KVCTL_NO_COMMAND = 127, KVCTL_SIGNALED = 128 };
 
 struct kvctl;
 struct kvctl_call;
-/* A command has run, or, if its request is all there is to it, fill and print: then it may also be
- * an operation of a transaction. Some have both, since by themselves they do more than one request.
- */
+/* A command has `run`, or, if one request is all there is to it, `print`: then it may also be an
+ * operation of a transaction. Some have both, since by themselves they send several requests.
+ *
+ * The request is made of `request` and `fields`, then `fill` adds or checks the rest. A row has
+ * either or both. `fields` has these items, with spaces between them:
+ *
+ *     key              the next word, if there is one; all further words for a repeated field
+ *     @value           the same, by the rules of kvctl_value()
+ *     end=LIST_LEFT    a constant: a value of the enum, a number, or true
+ *     if_later=--gt    an option, if it is given
+ *
+ * The type of a field says how its word is read: bytes, int64, a count (uint64), or a StreamId.
+ * Common options need no item: --at sets at_revision (usual_fields in fields.c). */
 struct kvctl_command {
     const char *name;      /* "put", "config list" */
     const char *arguments; /* for help */
@@ -44,6 +54,8 @@ struct kvctl_command {
     const char *summary;
     const char *details; /* may be "" */
     const char *example;
+    Kv__Request__CommandCase request;
+    const char *fields;
     int (*run)(struct kvctl *kvctl); /* an enum kvctl_exit, as of the two below */
     int (*fill)(struct kvctl_call *call);
     int (*print)(struct kvctl_call *call, const Kv__Reply *reply);

@@ -1,5 +1,7 @@
 /* From a command's words to its request, and from the reply to text: what the commands share. */
 #include "client/kvctl/cli/request.h"
+#include "client/lib/bytes.h"
+#include "client/lib/commands/xstream.h"
 #include "common/limits.h"
 
 #include <kv/keys.h>
@@ -41,9 +43,7 @@ void *kvctl_begin(struct kvctl_call *call, Kv__Request__CommandCase number)
 
 ProtobufCBinaryData kvctl_word(const struct kvctl_call *call, size_t i)
 {
-    const char *word = call->args->arguments[i];
-
-    return (ProtobufCBinaryData){strlen(word), (uint8_t *)word};
+    return kv_proto_str(call->args->arguments[i]);
 }
 
 ProtobufCBinaryData *kvctl_words(struct kvctl_call *call, size_t i, size_t *ret_n)
@@ -128,15 +128,10 @@ int kvctl_integer(struct kvctl_call *call, size_t i, const char *name, int64_t *
                        word);
 }
 
-int kvctl_count(
-    struct kvctl_call *call, size_t i, const char *name, uint64_t absent, uint64_t *ret_count)
+int kvctl_count(struct kvctl_call *call, size_t i, const char *name, uint64_t *ret_count)
 {
     int64_t number;
 
-    *ret_count = absent;
-    if (i >= call->args->n_arguments) {
-        return KVCTL_OK;
-    }
     if (!kvctl_parse_number(call->args->arguments[i], 1, INT64_MAX, &number)) {
         return kvctl_usage(call->kvctl,
                            "%s: %s must be a whole number above zero, not \"%.100s\"",
@@ -159,6 +154,22 @@ int kvctl_score(struct kvctl_call *call, size_t i, const char *name, double *ret
                        call->args->command->name,
                        name,
                        call->args->arguments[i]);
+}
+
+int kvctl_xid(struct kvctl_call *call, const char *text, const char *name, Kv__StreamId **ret_id)
+{
+    struct kv_xid id;
+
+    if (!kv_xid_parse(text, &id)) {
+        return kvctl_usage(call->kvctl,
+                           "%s: %s must be an id such as 1700000000000-0 or 5, not \"%.100s\"",
+                           call->args->command->name,
+                           name,
+                           text);
+    }
+    *ret_id = kvctl_alloc(call, sizeof **ret_id);
+    **ret_id = kv_xid_to_proto(id);
+    return KVCTL_OK;
 }
 
 static int hex_digit(char c)
@@ -257,8 +268,8 @@ int kvctl_range_message(struct kvctl_call *call, Kv__KeyRange **ret_range)
     }
     kv__key_range__init(range);
     range->special = specials[spec.kind];
-    range->start = (ProtobufCBinaryData){spec.start.size, (uint8_t *)spec.start.data};
-    range->end = (ProtobufCBinaryData){spec.end.size, (uint8_t *)spec.end.data};
+    range->start = kv_bytes_to_proto(spec.start);
+    range->end = kv_bytes_to_proto(spec.end);
     *ret_range = range;
     return KVCTL_OK;
 }
@@ -346,18 +357,32 @@ static int send_and_print(struct kvctl_call *call)
     return code;
 }
 
-int kvctl_run_request(struct kvctl *kvctl)
+int kvctl_fill(struct kvctl_call *call)
+{
+    const struct kvctl_command *command = call->args->command;
+    int code;
+
+    kv__request__init(&call->request);
+    code = command->request ? kvctl_fill_fields(call) : KVCTL_OK;
+    return code == KVCTL_OK && command->fill ? command->fill(call) : code;
+}
+
+int kvctl_run_call(struct kvctl *kvctl, int (*send)(struct kvctl_call *call))
 {
     struct kv_arena arena;
     struct kvctl_call call = {.kvctl = kvctl, .args = &kvctl->args, .arena = &arena};
     int code;
 
     kv_arena_init(&arena, ARENA_BYTES_MAX);
-    kv__request__init(&call.request);
-    code = kvctl->args.command->fill(&call);
+    code = kvctl_fill(&call);
     if (code == KVCTL_OK) {
-        code = send_and_print(&call);
+        code = send(&call);
     }
     kv_arena_deinit(&arena);
     return code;
+}
+
+int kvctl_run_request(struct kvctl *kvctl)
+{
+    return kvctl_run_call(kvctl, send_and_print);
 }

@@ -18,7 +18,13 @@ struct kvctl_call {
     size_t value_bytes; /* of the values so far */
 };
 
+/* --- fields.c --- */
+/* Makes the request of the row's `request` and `fields`. A name that does not resolve is a bug. */
+int kvctl_fill_fields(struct kvctl_call *call);
+
 /* --- request.c --- */
+/* Makes call->request of the arguments, as the command's row says. */
+int kvctl_fill(struct kvctl_call *call);
 /* The message of the command with this number, all fields unset; it belongs to call->request. */
 void *kvctl_begin(struct kvctl_call *call, Kv__Request__CommandCase number);
 /* Memory that lives as long as the call; zeroed. Ends the program when there is none. */
@@ -31,10 +37,11 @@ int kvctl_value(struct kvctl_call *call, size_t i, ProtobufCBinaryData *ret_valu
 int kvctl_values(struct kvctl_call *call, size_t i, ProtobufCBinaryData **ret_list, size_t *ret_n);
 /* A whole number; KVCTL_OK, or KVCTL_USAGE said with its name. */
 int kvctl_integer(struct kvctl_call *call, size_t i, const char *name, int64_t *ret_number);
-/* Likewise from 0, and `absent` when there is no such word. */
-int kvctl_count(
-    struct kvctl_call *call, size_t i, const char *name, uint64_t absent, uint64_t *ret_count);
+/* Likewise above zero. */
+int kvctl_count(struct kvctl_call *call, size_t i, const char *name, uint64_t *ret_count);
 int kvctl_score(struct kvctl_call *call, size_t i, const char *name, double *ret_score);
+/* Reads the id of a stream's entry. */
+int kvctl_xid(struct kvctl_call *call, const char *text, const char *name, Kv__StreamId **ret_id);
 /* The time that a pop waits; the call gets that much longer for its answer. */
 int kvctl_block_time(struct kvctl_call *call, size_t i, uint64_t *ret_ms);
 /* The bytes of --cursor, which is in hex. */
@@ -50,7 +57,9 @@ int kvctl_show_outcome(struct kvctl_call *call,
                        int status,
                        const Kv__Reply *reply,
                        const struct kv_error *error);
-/* What a transaction, or the program, does with a command that has fill and print. */
+/* Fills the request of kvctl's command, and leaves the rest to `send`. */
+int kvctl_run_call(struct kvctl *kvctl, int (*send)(struct kvctl_call *call));
+/* Runs a command that is one request. */
 int kvctl_run_request(struct kvctl *kvctl);
 
 #endif

@@ -175,38 +175,17 @@ static int print_fields(struct kvctl_call *call, const Kv__Reply *reply)
 
 /* ---------------------------------------------------------------- ranges */
 
-/* Reads FIRST and LAST from the i-th word on, as far as they are there. */
-static int read_range(struct kvctl_call *call, size_t i, int64_t *ret_first, int64_t *ret_last)
-{
-    const size_t n = call->args->n_arguments;
-    const int code = i < n ? kvctl_integer(call, i, "FIRST", ret_first) : KVCTL_OK;
-
-    *ret_last = -1;
-    return code == KVCTL_OK && i + 1 < n ? kvctl_integer(call, i + 1, "LAST", ret_last) : code;
-}
-
-static int fill_bitcount(struct kvctl_call *call)
-{
-    Kv__BitCount *command = kvctl_begin(call, KV__REQUEST__COMMAND_BIT_COUNT);
-
-    command->key = kvctl_word(call, 0);
-    command->in_bits = call->args->set[KVCTL_IN_BITS];
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return read_range(call, 1, &command->first, &command->last);
-}
-
 static int fill_bitpos(struct kvctl_call *call)
 {
-    Kv__BitFind *command = kvctl_begin(call, KV__REQUEST__COMMAND_BIT_FIND);
+    Kv__BitFind *command = call->request.bit_find;
+    const size_t n = call->args->n_arguments;
     int64_t bit = 0;
-    const int code = read_bit(call, 1, &bit);
+    int code = read_bit(call, 1, &bit);
 
-    command->key = kvctl_word(call, 0);
     command->bit = bit == 1;
-    command->in_bits = call->args->set[KVCTL_IN_BITS];
-    command->past_end = call->args->n_arguments < 4;
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return code == KVCTL_OK ? read_range(call, 2, &command->first, &command->last) : code;
+    command->past_end = n < 4;
+    code = code == KVCTL_OK && n > 2 ? kvctl_integer(call, 2, "FIRST", &command->first) : code;
+    return code == KVCTL_OK && n > 3 ? kvctl_integer(call, 3, "LAST", &command->last) : code;
 }
 
 static int print_bitpos(struct kvctl_call *call, const Kv__Reply *reply)
@@ -232,15 +211,6 @@ static int fill_bitop(struct kvctl_call *call)
 
 /* ---------------------------------------------------------------- HyperLogLogs */
 
-static int fill_pfadd(struct kvctl_call *call)
-{
-    Kv__HllAdd *command = kvctl_begin(call, KV__REQUEST__COMMAND_HLL_ADD);
-
-    command->key = kvctl_word(call, 0);
-    command->elements = kvctl_words(call, 1, &command->n_elements);
-    return KVCTL_OK;
-}
-
 static int print_pfadd(struct kvctl_call *call, const Kv__Reply *reply)
 {
     if (call->args->format == KVCTL_JSON) {
@@ -249,24 +219,6 @@ static int print_pfadd(struct kvctl_call *call, const Kv__Reply *reply)
     } else {
         fputs(reply->hll_add->done ? "1\n" : "0\n", call->kvctl->out);
     }
-    return KVCTL_OK;
-}
-
-static int fill_pfcount(struct kvctl_call *call)
-{
-    Kv__HllCount *command = kvctl_begin(call, KV__REQUEST__COMMAND_HLL_COUNT);
-
-    command->keys = kvctl_words(call, 0, &command->n_keys);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
-
-static int fill_pfmerge(struct kvctl_call *call)
-{
-    Kv__HllMerge *command = kvctl_begin(call, KV__REQUEST__COMMAND_HLL_MERGE);
-
-    command->key = kvctl_word(call, 0);
-    command->sources = kvctl_words(call, 1, &command->n_sources);
     return KVCTL_OK;
 }
 
@@ -303,7 +255,8 @@ static const struct kvctl_command bit_commands[] = {
      .summary = "count the bits that are 1",
      .details = RANGE_HELP,
      .example = "kvctl bitcount active:monday",
-     .fill = fill_bitcount,
+     .request = KV__REQUEST__COMMAND_BIT_COUNT,
+     .fields = "key first last=-1 last in_bits=--bits",
      .print = kvctl_show_count},
     {.name = "bitpos",
      .arguments = "KEY BIT [FIRST [LAST]]",
@@ -314,6 +267,8 @@ static const struct kvctl_command bit_commands[] = {
      .details = RANGE_HELP "\nPrints -1 with exit code 2 if there is no such bit. Without LAST, "
                            "zeros follow the string.",
      .example = "kvctl bitpos active:monday 1",
+     .request = KV__REQUEST__COMMAND_BIT_FIND,
+     .fields = "key last=-1 in_bits=--bits",
      .fill = fill_bitpos,
      .print = print_bitpos},
     {.name = "bitop",
@@ -346,7 +301,8 @@ static const struct kvctl_command bit_commands[] = {
      .summary = "add elements to a HyperLogLog, which counts different ones",
      .details = "Prints 1 if the key has changed, else 0.",
      .example = "kvctl pfadd visitors:monday ada bob",
-     .fill = fill_pfadd,
+     .request = KV__REQUEST__COMMAND_HLL_ADD,
+     .fields = "key elements",
      .print = print_pfadd},
     {.name = "pfcount",
      .arguments = "KEY...",
@@ -356,7 +312,8 @@ static const struct kvctl_command bit_commands[] = {
      .summary = "estimate the number of different elements in HyperLogLogs",
      .details = "An element of several keys counts once. The standard error is 0.81 %.",
      .example = "kvctl pfcount visitors:monday visitors:tuesday",
-     .fill = fill_pfcount,
+     .request = KV__REQUEST__COMMAND_HLL_COUNT,
+     .fields = "keys",
      .print = kvctl_show_count},
     {.name = "pfmerge",
      .arguments = "TOKEY [KEY...]",
@@ -364,7 +321,8 @@ static const struct kvctl_command bit_commands[] = {
      .max_arguments = -1,
      .summary = "add the elements of HyperLogLogs to another one",
      .example = "kvctl pfmerge visitors:week visitors:monday visitors:tuesday",
-     .fill = fill_pfmerge,
+     .request = KV__REQUEST__COMMAND_HLL_MERGE,
+     .fields = "key sources",
      .print = kvctl_show_done},
 };
 const struct kvctl_group kvctl_bit_group = {

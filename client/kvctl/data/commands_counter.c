@@ -20,50 +20,23 @@ static Kv__Int64Bound *bound(struct kvctl_call *call, enum kvctl_option_id id)
     return bound;
 }
 
-static void fill_add(struct kvctl_call *call, int64_t delta)
+static int fill_bounds(struct kvctl_call *call)
 {
-    Kv__CounterAdd *command = kvctl_begin(call, KV__REQUEST__COMMAND_COUNTER_ADD);
-
-    command->key = kvctl_word(call, 0);
-    command->delta = delta;
-    command->min = bound(call, KVCTL_MIN);
-    command->max = bound(call, KVCTL_MAX);
-    command->initial = call->args->numbers[KVCTL_INITIAL];
-    command->ttl_ms = (uint64_t)call->args->numbers[KVCTL_TTL];
-}
-
-static int fill_incr(struct kvctl_call *call)
-{
-    fill_add(call, 1);
+    call->request.counter_add->min = bound(call, KVCTL_MIN);
+    call->request.counter_add->max = bound(call, KVCTL_MAX);
     return KVCTL_OK;
-}
-
-static int fill_decr(struct kvctl_call *call)
-{
-    fill_add(call, -1);
-    return KVCTL_OK;
-}
-
-static int fill_incrby(struct kvctl_call *call)
-{
-    int64_t delta = 0;
-    int code = kvctl_integer(call, 1, "N", &delta);
-
-    fill_add(call, delta);
-    return code;
 }
 
 static int fill_decrby(struct kvctl_call *call)
 {
-    int64_t delta = 0;
-    int code = kvctl_integer(call, 1, "N", &delta);
+    Kv__CounterAdd *command = call->request.counter_add;
 
     /* The least number has no counterpart. */
-    if (code == KVCTL_OK && delta == INT64_MIN) {
+    if (command->delta == INT64_MIN) {
         return kvctl_usage(call->kvctl, "decrby: N cannot be -2^63");
     }
-    fill_add(call, -delta);
-    return code;
+    command->delta = -command->delta;
+    return fill_bounds(call);
 }
 
 static int fill_counter(struct kvctl_call *call)
@@ -113,10 +86,9 @@ static bool parse_rate(const char *text, Kv__LimiterAcquire *command)
 
 static int fill_limit(struct kvctl_call *call)
 {
-    Kv__LimiterAcquire *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIMITER_ACQUIRE);
+    Kv__LimiterAcquire *command = call->request.limiter_acquire;
     const struct kvctl_args *args = call->args;
 
-    command->key = kvctl_word(call, 0);
     if (!args->set[KVCTL_RATE]) {
         return kvctl_usage(call->kvctl, "limit needs --rate, such as --rate 100/s");
     }
@@ -126,7 +98,6 @@ static int fill_limit(struct kvctl_call *call)
                            args->strings[KVCTL_RATE]);
     }
     command->burst = args->set[KVCTL_BURST] ? (uint64_t)args->numbers[KVCTL_BURST] : command->rate;
-    command->n = args->set[KVCTL_PERMITS] ? (uint64_t)args->numbers[KVCTL_PERMITS] : 1;
     return KVCTL_OK;
 }
 
@@ -155,20 +126,6 @@ static int print_limit(struct kvctl_call *call, const Kv__Reply *reply)
     return result->allowed ? KVCTL_OK : KVCTL_NOT_MET;
 }
 
-/* KEY [FIELD] N */
-int kvctl_fill_decimal_add(struct kvctl_call *call)
-{
-    Kv__DecimalAdd *command = kvctl_begin(call, KV__REQUEST__COMMAND_DECIMAL_ADD);
-
-    command->key = kvctl_word(call, 0);
-    command->delta = kvctl_word(call, call->args->n_arguments - 1);
-    if (call->args->n_arguments == 3) {
-        command->part_case = KV__DECIMAL_ADD__PART_FIELD;
-        command->field = kvctl_word(call, 1);
-    }
-    return KVCTL_OK;
-}
-
 /* ---------------------------------------------------------------- the table */
 
 #define BOUNDS_HELP                                                                            \
@@ -184,7 +141,9 @@ static const struct kvctl_command counter_commands[] = {
      .summary = "add 1 to a counter, and print it",
      .details = BOUNDS_HELP,
      .example = "kvctl incr visits",
-     .fill = fill_incr,
+     .request = KV__REQUEST__COMMAND_COUNTER_ADD,
+     .fields = "key delta=1 initial=--initial",
+     .fill = fill_bounds,
      .print = kvctl_show_counter},
     {.name = "decr",
      .arguments = "KEY",
@@ -194,7 +153,9 @@ static const struct kvctl_command counter_commands[] = {
      .summary = "subtract 1 from a counter, and print it",
      .details = BOUNDS_HELP,
      .example = "kvctl decr --min 0 --initial 10 tickets",
-     .fill = fill_decr,
+     .request = KV__REQUEST__COMMAND_COUNTER_ADD,
+     .fields = "key delta=-1 initial=--initial",
+     .fill = fill_bounds,
      .print = kvctl_show_counter},
     {.name = "incrby",
      .arguments = "KEY N",
@@ -204,7 +165,9 @@ static const struct kvctl_command counter_commands[] = {
      .summary = "add N to a counter, and print it",
      .details = BOUNDS_HELP,
      .example = "kvctl incrby visits 10",
-     .fill = fill_incrby,
+     .request = KV__REQUEST__COMMAND_COUNTER_ADD,
+     .fields = "key delta initial=--initial",
+     .fill = fill_bounds,
      .print = kvctl_show_counter},
     {.name = "decrby",
      .arguments = "KEY N",
@@ -214,6 +177,8 @@ static const struct kvctl_command counter_commands[] = {
      .summary = "subtract N from a counter, and print it",
      .details = BOUNDS_HELP,
      .example = "kvctl decrby tickets 2 --min 0",
+     .request = KV__REQUEST__COMMAND_COUNTER_ADD,
+     .fields = "key delta initial=--initial",
      .fill = fill_decrby,
      .print = kvctl_show_counter},
     {.name = "incrbyfloat",
@@ -222,7 +187,8 @@ static const struct kvctl_command counter_commands[] = {
      .max_arguments = 2,
      .summary = "add a decimal number to a string, and print the sum",
      .example = "kvctl incrbyfloat price 0.25",
-     .fill = kvctl_fill_decimal_add,
+     .request = KV__REQUEST__COMMAND_DECIMAL_ADD,
+     .fields = "key delta",
      .print = kvctl_show_element},
     {.name = "counter",
      .arguments = "KEY [N]",
@@ -243,6 +209,8 @@ static const struct kvctl_command counter_commands[] = {
      .details = "The exit code is 0 if the request is allowed, and 2 if it is refused: then the "
                 "answer has the time to wait.\nA limiter that does not exist is created.",
      .example = "kvctl limit api:ada --rate 100/s --burst 20",
+     .request = KV__REQUEST__COMMAND_LIMITER_ACQUIRE,
+     .fields = "key n=1 n=--permits",
      .fill = fill_limit,
      .print = print_limit},
 };

@@ -86,15 +86,12 @@ static int print_count(struct kvctl_call *call, const Kv__Reply *reply, uint64_t
 
 static int fill_geoadd(struct kvctl_call *call)
 {
-    Kv__GeoAdd *command = kvctl_begin(call, KV__REQUEST__COMMAND_GEO_ADD);
+    Kv__GeoAdd *command = call->request.geo_add;
     int code = KVCTL_OK;
 
     if (call->args->n_arguments % 3 != 1) {
         return kvctl_usage(call->kvctl, "geoadd: each place needs LONGITUDE LATITUDE MEMBER");
     }
-    command->key = kvctl_word(call, 0);
-    command->if_absent = call->args->set[KVCTL_NX];
-    command->if_present = call->args->set[KVCTL_XX];
     command->places = kvctl_alloc(call, call->args->n_arguments / 3 * sizeof(Kv__GeoPlace *));
     for (size_t i = 1; i < call->args->n_arguments && code == KVCTL_OK; i += 3) {
         Kv__GeoPlace *place = kvctl_alloc(call, sizeof *place);
@@ -112,16 +109,6 @@ static int print_geoadd(struct kvctl_call *call, const Kv__Reply *reply)
     const Kv__ZSetAddResult *result = reply->geo_add;
 
     return print_count(call, reply, call->args->set[KVCTL_CH] ? result->changed : result->added);
-}
-
-static int fill_geopos(struct kvctl_call *call)
-{
-    Kv__GeoGet *command = kvctl_begin(call, KV__REQUEST__COMMAND_GEO_GET);
-
-    command->key = kvctl_word(call, 0);
-    command->members = kvctl_words(call, 1, &command->n_members);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
 }
 
 static int print_geopos(struct kvctl_call *call, const Kv__Reply *reply)
@@ -142,7 +129,6 @@ static int fill_geodist(struct kvctl_call *call)
                            "geodist: the unit must be m, km, ft or mi, not \"%.100s\"",
                            call->args->arguments[3]);
     }
-    fill_geopos(call);
     call->request.geo_get->n_members = 2;
     return KVCTL_OK;
 }
@@ -192,17 +178,11 @@ static int read_area(struct kvctl_call *call, Kv__GeoSearch *command)
 static int fill_geosearch(struct kvctl_call *call)
 {
     const struct kvctl_args *args = call->args;
-    Kv__GeoSearch *command = kvctl_begin(call, KV__REQUEST__COMMAND_GEO_SEARCH);
-    const char *store = args->set[KVCTL_STORE] ? args->strings[KVCTL_STORE] : "";
+    Kv__GeoSearch *command = call->request.geo_search;
     int code = KVCTL_OK;
 
-    command->key = kvctl_word(call, 0);
     command->order =
         args->set[KVCTL_DESC] ? KV__GEO_ORDER__GEO_FARTHEST : KV__GEO_ORDER__GEO_NEAREST;
-    command->limit = (uint64_t)args->numbers[KVCTL_LIMIT];
-    command->any = args->set[KVCTL_ANY];
-    command->store = (ProtobufCBinaryData){strlen(store), (uint8_t *)store};
-    command->store_distances = args->set[KVCTL_DISTANCES];
     if ((args->set[KVCTL_STORE] || command->store_distances) && command->store.len == 0) {
         return kvctl_usage(call->kvctl, "geosearch: --store needs a TOKEY that is not empty");
     }
@@ -236,6 +216,8 @@ static const struct kvctl_command geo_commands[] = {
      .details = "Each place has the three words. Prints the number of new members. zrem removes a "
                 "place.",
      .example = "kvctl geoadd cities 13.405 52.52 berlin 9.993 53.551 hamburg",
+     .request = KV__REQUEST__COMMAND_GEO_ADD,
+     .fields = "key",
      .fill = fill_geoadd,
      .print = print_geoadd},
     {.name = "geopos",
@@ -247,7 +229,8 @@ static const struct kvctl_command geo_commands[] = {
      .summary = "print the positions of places",
      .details = "A missing member is left out, and the exit code is 2.",
      .example = "kvctl geopos cities berlin",
-     .fill = fill_geopos,
+     .request = KV__REQUEST__COMMAND_GEO_GET,
+     .fields = "key members",
      .print = print_geopos},
     {.name = "geodist",
      .arguments = "KEY MEMBER MEMBER [m|km|ft|mi]",
@@ -257,6 +240,8 @@ static const struct kvctl_command geo_commands[] = {
      .summary = "print the distance between two places",
      .details = "The default unit is m. Prints (nil) with exit code 2 if a member is missing.",
      .example = "kvctl geodist cities berlin hamburg km",
+     .request = KV__REQUEST__COMMAND_GEO_GET,
+     .fields = "key members",
      .fill = fill_geodist,
      .print = print_geodist},
     {.name = "geosearch",
@@ -270,6 +255,8 @@ static const struct kvctl_command geo_commands[] = {
      .details = "Needs --radius or --box. Distances have the same unit: m, km, ft or mi. Text: "
                 "member, longitude, latitude\nand distance, with tabs between them.",
      .example = "kvctl geosearch cities 11 53 --radius 200km --limit 10",
+     .request = KV__REQUEST__COMMAND_GEO_SEARCH,
+     .fields = "key any=--any store_distances=--distances",
      .fill = fill_geosearch,
      .print = print_geosearch},
 };

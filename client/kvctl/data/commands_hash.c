@@ -5,17 +5,15 @@
 
 static int fill_hset(struct kvctl_call *call)
 {
-    Kv__HashSet *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_SET);
+    Kv__HashSet *command = call->request.hash_set;
     size_t n_words = call->args->n_arguments - 1;
     int code = KVCTL_OK;
 
     if (n_words % 2 != 0) {
         return kvctl_usage(call->kvctl, "hset needs a value after each field");
     }
-    command->key = kvctl_word(call, 0);
     command->n_fields = n_words / 2;
     command->fields = kvctl_alloc(call, command->n_fields * sizeof *command->fields);
-    command->if_absent = call->args->set[KVCTL_NX];
     for (size_t i = 0; i < command->n_fields && code == KVCTL_OK; i++) {
         Kv__HashField *field = kvctl_alloc(call, sizeof *field);
 
@@ -26,16 +24,6 @@ static int fill_hset(struct kvctl_call *call)
         command->fields[i] = field;
     }
     return code;
-}
-
-static int fill_hget(struct kvctl_call *call)
-{
-    Kv__HashGet *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_GET);
-
-    command->key = kvctl_word(call, 0);
-    command->fields = kvctl_words(call, 1, &command->n_fields);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
 }
 
 static bool complete(struct kvctl_call *call, const Kv__HashGetResult *result, size_t first)
@@ -156,25 +144,6 @@ int kvctl_print_mget(struct kvctl_call *call, const Kv__Reply *reply)
     return print_values(call, reply, 0, "values");
 }
 
-static int fill_hgetall(struct kvctl_call *call)
-{
-    Kv__HashGetAll *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_GET_ALL);
-
-    command->key = kvctl_word(call, 0);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
-
-static int fill_hscan(struct kvctl_call *call)
-{
-    Kv__HashScan *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_SCAN);
-
-    command->key = kvctl_word(call, 0);
-    command->limit = (uint64_t)call->args->numbers[KVCTL_LIMIT];
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return kvctl_cursor(call, &command->cursor);
-}
-
 static int print_fields(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__HashFieldsResult *result = reply->hash_scan;
@@ -203,62 +172,6 @@ static int print_fields(struct kvctl_call *call, const Kv__Reply *reply)
     return KVCTL_OK;
 }
 
-static int fill_hkeys(struct kvctl_call *call)
-{
-    Kv__HashNames *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_NAMES);
-
-    command->key = kvctl_word(call, 0);
-    command->limit = (uint64_t)call->args->numbers[KVCTL_LIMIT];
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return kvctl_cursor(call, &command->cursor);
-}
-
-static int fill_hdel(struct kvctl_call *call)
-{
-    Kv__HashDelete *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_DELETE);
-
-    command->key = kvctl_word(call, 0);
-    command->fields = kvctl_words(call, 1, &command->n_fields);
-    return KVCTL_OK;
-}
-
-static int fill_hexists(struct kvctl_call *call)
-{
-    Kv__HashExists *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_EXISTS);
-
-    command->key = kvctl_word(call, 0);
-    command->fields = kvctl_words(call, 1, &command->n_fields);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
-
-static int fill_hlen(struct kvctl_call *call)
-{
-    Kv__HashLen *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_LEN);
-
-    command->key = kvctl_word(call, 0);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
-
-static int fill_hincrby(struct kvctl_call *call)
-{
-    Kv__HashAdd *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_ADD);
-
-    command->key = kvctl_word(call, 0);
-    command->field = kvctl_word(call, 1);
-    return kvctl_integer(call, 2, "N", &command->delta);
-}
-
-static int fill_hrandfield(struct kvctl_call *call)
-{
-    Kv__HashRandom *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_RANDOM);
-
-    command->key = kvctl_word(call, 0);
-    command->repeats = call->args->set[KVCTL_REPEATS];
-    return kvctl_count(call, 1, "COUNT", 0, &command->count);
-}
-
 /* ---------------------------------------------------------------- the table */
 
 static const struct kvctl_command hash_commands[] = {
@@ -273,6 +186,8 @@ static const struct kvctl_command hash_commands[] = {
                 "without it they do not.\nVALUE is a text, - for standard input, @FILE for the "
                 "content of a file, or @@TEXT for the text @TEXT.",
      .example = "kvctl hset user:42 name Ada city Paris",
+     .request = KV__REQUEST__COMMAND_HASH_SET,
+     .fields = "key",
      .fill = fill_hset,
      .print = kvctl_show_count},
     {.name = "hget",
@@ -283,7 +198,8 @@ static const struct kvctl_command hash_commands[] = {
      .summary = "print a field of a hash",
      .details = "Prints (nil) with exit code 2 if the field does not exist.",
      .example = "kvctl hget user:42 name",
-     .fill = fill_hget,
+     .request = KV__REQUEST__COMMAND_HASH_GET,
+     .fields = "key fields",
      .print = print_hget},
     {.name = "hmget",
      .arguments = "KEY FIELD...",
@@ -294,7 +210,8 @@ static const struct kvctl_command hash_commands[] = {
      .summary = "print several fields of a hash",
      .details = "Text: field, tab, value; (nil) for a field that does not exist.",
      .example = "kvctl hmget user:42 name city",
-     .fill = fill_hget,
+     .request = KV__REQUEST__COMMAND_HASH_GET,
+     .fields = "key fields",
      .print = print_hmget},
     {.name = "hgetall",
      .arguments = "KEY",
@@ -305,7 +222,8 @@ static const struct kvctl_command hash_commands[] = {
      .summary = "print all fields of a hash, in bytewise order",
      .details = "Text: field, tab, value. If the hash is too large for one reply, use hscan.",
      .example = "kvctl hgetall user:42",
-     .fill = fill_hgetall,
+     .request = KV__REQUEST__COMMAND_HASH_GET_ALL,
+     .fields = "key",
      .print = print_fields},
     {.name = "hscan",
      .arguments = "KEY",
@@ -317,7 +235,8 @@ static const struct kvctl_command hash_commands[] = {
      .details = "If there are more fields, the --cursor for the next piece is printed (JSON: more, "
                 "cursor). With --at REVISION\nall pieces are of one revision.",
      .example = "kvctl hscan user:42 --limit 100",
-     .fill = fill_hscan,
+     .request = KV__REQUEST__COMMAND_HASH_SCAN,
+     .fields = "key",
      .print = print_fields},
     {.name = "hkeys",
      .arguments = "KEY",
@@ -328,7 +247,8 @@ static const struct kvctl_command hash_commands[] = {
      .details = "If there are more fields than --limit or a reply allows, the --cursor for the "
                 "next ones is printed.",
      .example = "kvctl hkeys user:42",
-     .fill = fill_hkeys,
+     .request = KV__REQUEST__COMMAND_HASH_NAMES,
+     .fields = "key",
      .print = kvctl_show_elements},
     {.name = "hrandfield",
      .arguments = "KEY [COUNT]",
@@ -338,7 +258,8 @@ static const struct kvctl_command hash_commands[] = {
      .summary = "print different random fields of a hash",
      .details = "Text: field, tab, value.",
      .example = "kvctl hrandfield user:42 2",
-     .fill = fill_hrandfield,
+     .request = KV__REQUEST__COMMAND_HASH_RANDOM,
+     .fields = "key count",
      .print = print_fields},
     {.name = "hdel",
      .arguments = "KEY FIELD...",
@@ -347,7 +268,8 @@ static const struct kvctl_command hash_commands[] = {
      .summary = "delete fields of a hash",
      .details = "Prints the number of deleted fields.",
      .example = "kvctl hdel user:42 city",
-     .fill = fill_hdel,
+     .request = KV__REQUEST__COMMAND_HASH_DELETE,
+     .fields = "key fields",
      .print = kvctl_show_count},
     {.name = "hexists",
      .arguments = "KEY FIELD...",
@@ -357,7 +279,8 @@ static const struct kvctl_command hash_commands[] = {
      .summary = "check which fields a hash has",
      .details = "The exit code is 2 if a field is missing.",
      .example = "kvctl hexists user:42 name",
-     .fill = fill_hexists,
+     .request = KV__REQUEST__COMMAND_HASH_EXISTS,
+     .fields = "key fields",
      .print = kvctl_show_present},
     {.name = "hlen",
      .arguments = "KEY",
@@ -366,7 +289,8 @@ static const struct kvctl_command hash_commands[] = {
      .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "count the fields of a hash",
      .example = "kvctl hlen user:42",
-     .fill = fill_hlen,
+     .request = KV__REQUEST__COMMAND_HASH_LEN,
+     .fields = "key",
      .print = kvctl_show_count},
     {.name = "hincrbyfloat",
      .arguments = "KEY FIELD N",
@@ -374,7 +298,8 @@ static const struct kvctl_command hash_commands[] = {
      .max_arguments = 3,
      .summary = "add a decimal number to a field, and print the sum",
      .example = "kvctl hincrbyfloat user:42 balance 0.25",
-     .fill = kvctl_fill_decimal_add,
+     .request = KV__REQUEST__COMMAND_DECIMAL_ADD,
+     .fields = "key field delta",
      .print = kvctl_show_element},
     {.name = "hincrby",
      .arguments = "KEY FIELD N",
@@ -384,7 +309,8 @@ static const struct kvctl_command hash_commands[] = {
      .details = "A new field starts at 0. The field may also be one that hset wrote, if it holds a "
                 "whole number.",
      .example = "kvctl hincrby user:42 logins 1",
-     .fill = fill_hincrby,
+     .request = KV__REQUEST__COMMAND_HASH_ADD,
+     .fields = "key field delta",
      .print = kvctl_show_counter},
 };
 const struct kvctl_group kvctl_hash_group = {

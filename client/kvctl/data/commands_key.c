@@ -6,15 +6,6 @@
 #include <inttypes.h>
 #include <kv/keys.h>
 
-static int fill_exists(struct kvctl_call *call)
-{
-    Kv__Exists *command = kvctl_begin(call, KV__REQUEST__COMMAND_EXISTS);
-
-    command->keys = kvctl_words(call, 0, &command->n_keys);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
-
 static int print_exists(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__ExistsResult *result = reply->exists;
@@ -38,15 +29,6 @@ static int print_exists(struct kvctl_call *call, const Kv__Reply *reply)
     return result->count == call->args->n_arguments ? KVCTL_OK : KVCTL_NOT_MET;
 }
 
-static int fill_type(struct kvctl_call *call)
-{
-    Kv__TypeOf *command = kvctl_begin(call, KV__REQUEST__COMMAND_TYPE);
-
-    command->key = kvctl_word(call, 0);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
-
 static int print_type(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const char *name = kv_type_name((enum kv_type)reply->type->type);
@@ -57,35 +39,6 @@ static int print_type(struct kvctl_call *call, const Kv__Reply *reply)
     } else {
         fprintf(call->kvctl->out, "%s\n", name);
     }
-    return KVCTL_OK;
-}
-
-static int fill_rename(struct kvctl_call *call)
-{
-    Kv__Rename *command = kvctl_begin(call, KV__REQUEST__COMMAND_RENAME);
-
-    command->key = kvctl_word(call, 0);
-    command->to = kvctl_word(call, 1);
-    command->if_absent = call->args->set[KVCTL_NX];
-    return KVCTL_OK;
-}
-
-static int fill_copy(struct kvctl_call *call)
-{
-    Kv__Copy *command = kvctl_begin(call, KV__REQUEST__COMMAND_COPY);
-
-    command->key = kvctl_word(call, 0);
-    command->to = kvctl_word(call, 1);
-    command->if_absent = call->args->set[KVCTL_NX];
-    command->keep_life = call->args->set[KVCTL_KEEP];
-    return KVCTL_OK;
-}
-
-static int fill_dump(struct kvctl_call *call)
-{
-    Kv__Dump *command = kvctl_begin(call, KV__REQUEST__COMMAND_DUMP);
-
-    command->key = kvctl_word(call, 0);
     return KVCTL_OK;
 }
 
@@ -107,7 +60,7 @@ static int print_dump(struct kvctl_call *call, const Kv__Reply *reply)
 
 static int fill_restore(struct kvctl_call *call)
 {
-    Kv__Restore *command = kvctl_begin(call, KV__REQUEST__COMMAND_RESTORE);
+    Kv__Restore *command = call->request.restore;
     ProtobufCBinaryData text;
     uint8_t *bytes;
     size_t size;
@@ -124,53 +77,24 @@ static int fill_restore(struct kvctl_call *call)
     if (!command->content) {
         return kvctl_usage(call->kvctl, "DUMP must be what kvctl dump has printed");
     }
-    command->key = kvctl_word(call, 0);
-    command->if_absent = call->args->set[KVCTL_NX];
-    if (call->args->set[KVCTL_TTL]) {
-        command->expiry_case = KV__RESTORE__EXPIRY_TTL_MS;
-        command->ttl_ms = (uint64_t)call->args->numbers[KVCTL_TTL];
-    }
     return KVCTL_OK;
 }
 
-static int fill_size(struct kvctl_call *call)
+static int fill_count(struct kvctl_call *call)
 {
-    Kv__KeySize *command = kvctl_begin(call, KV__REQUEST__COMMAND_KEY_SIZE);
-
-    command->key = kvctl_word(call, 0);
-    return KVCTL_OK;
+    return kvctl_range_message(call, &call->request.count->range);
 }
 
 static int fill_randomkey(struct kvctl_call *call)
 {
-    Kv__KeyRandom *command = kvctl_begin(call, KV__REQUEST__COMMAND_KEY_RANDOM);
+    Kv__KeyRandom *command = call->request.key_random;
 
     command->ranges = kvctl_alloc(call, sizeof *command->ranges);
     command->n_ranges = 1;
     return kvctl_range_message(call, command->ranges);
 }
 
-static int fill_touch(struct kvctl_call *call)
-{
-    Kv__Touch *command = kvctl_begin(call, KV__REQUEST__COMMAND_TOUCH);
-
-    command->keys = kvctl_words(call, 0, &command->n_keys);
-    return KVCTL_OK;
-}
-
 /* ---------------------------------------------------------------- the past */
-
-static int fill_history(struct kvctl_call *call)
-{
-    Kv__KeyHistory *command = kvctl_begin(call, KV__REQUEST__COMMAND_KEY_HISTORY);
-
-    command->key = kvctl_word(call, 0);
-    command->from_revision = call->args->numbers[KVCTL_FROM_REVISION];
-    command->to_revision = call->args->numbers[KVCTL_TO_REVISION];
-    command->limit = (uint64_t)call->args->numbers[KVCTL_LIMIT];
-    command->descending = call->args->set[KVCTL_DESC];
-    return KVCTL_OK;
-}
 
 static void show_version_json(FILE *out, const Kv__KeyVersion *version)
 {
@@ -231,13 +155,6 @@ static int print_history(struct kvctl_call *call, const Kv__Reply *reply)
     return KVCTL_OK;
 }
 
-static int fill_compact(struct kvctl_call *call)
-{
-    Kv__Compact *command = kvctl_begin(call, KV__REQUEST__COMMAND_COMPACT);
-
-    return kvctl_integer(call, 0, "REVISION", &command->revision);
-}
-
 static int print_compact(struct kvctl_call *call, const Kv__Reply *reply)
 {
     if (call->args->format == KVCTL_JSON) {
@@ -251,10 +168,7 @@ static int print_compact(struct kvctl_call *call, const Kv__Reply *reply)
 
 static int fill_digest(struct kvctl_call *call)
 {
-    Kv__Digest *command = kvctl_begin(call, KV__REQUEST__COMMAND_DIGEST);
-
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return kvctl_range_message(call, &command->range);
+    return kvctl_range_message(call, &call->request.digest->range);
 }
 
 static int print_digest(struct kvctl_call *call, const Kv__Reply *reply)
@@ -362,7 +276,8 @@ static const struct kvctl_command key_commands[] = {
      .summary = "count keys",
      .example = "kvctl count --prefix user/",
      .run = kvctl_run_count,
-     .fill = kvctl_fill_count,
+     .request = KV__REQUEST__COMMAND_COUNT,
+     .fill = fill_count,
      .print = kvctl_show_count},
     {.name = "exists",
      .arguments = "KEY...",
@@ -373,7 +288,8 @@ static const struct kvctl_command key_commands[] = {
      .summary = "check which keys exist",
      .details = "The exit code is 2 if a key is missing.",
      .example = "kvctl exists greeting color",
-     .fill = fill_exists,
+     .request = KV__REQUEST__COMMAND_EXISTS,
+     .fields = "keys",
      .print = print_exists},
     {.name = "type",
      .arguments = "KEY",
@@ -383,7 +299,8 @@ static const struct kvctl_command key_commands[] = {
      .summary = "print the type of a key",
      .details = "Prints none if the key does not exist.",
      .example = "kvctl type greeting",
-     .fill = fill_type,
+     .request = KV__REQUEST__COMMAND_TYPE,
+     .fields = "key",
      .print = print_type},
     {.name = "rename",
      .arguments = "KEY NEWKEY",
@@ -393,7 +310,8 @@ static const struct kvctl_command key_commands[] = {
      .summary = "rename a key",
      .details = "An existing NEWKEY is overwritten; with --nx the command fails with exit code 2.",
      .example = "kvctl rename draft article",
-     .fill = fill_rename,
+     .request = KV__REQUEST__COMMAND_RENAME,
+     .fields = "key to",
      .print = kvctl_show_done},
     {.name = "copy",
      .arguments = "KEY NEWKEY",
@@ -403,7 +321,8 @@ static const struct kvctl_command key_commands[] = {
      .summary = "copy a key with its content",
      .details = "An existing NEWKEY is overwritten; with --nx the command fails with exit code 2.",
      .example = "kvctl copy article article:backup",
-     .fill = fill_copy,
+     .request = KV__REQUEST__COMMAND_COPY,
+     .fields = "key to keep_life=--keep",
      .print = kvctl_show_done},
     {.name = "dump",
      .arguments = "KEY",
@@ -412,7 +331,8 @@ static const struct kvctl_command key_commands[] = {
      .summary = "print what a key of any type holds, as one word for restore",
      .details = "The word is base64. It has no expiry, lease or flags of the key.",
      .example = "kvctl dump article",
-     .fill = fill_dump,
+     .request = KV__REQUEST__COMMAND_DUMP,
+     .fields = "key",
      .print = print_dump},
     {.name = "restore",
      .arguments = "KEY DUMP",
@@ -423,6 +343,8 @@ static const struct kvctl_command key_commands[] = {
      .details = "DUMP may be - (standard input) or @FILE. A backup of a cluster is restored by "
                 "`kvd restore`.",
      .example = "kvctl restore greeting CAESAmhp --ttl 1h",
+     .request = KV__REQUEST__COMMAND_RESTORE,
+     .fields = "key",
      .fill = fill_restore,
      .print = kvctl_show_done},
     {.name = "size",
@@ -431,7 +353,8 @@ static const struct kvctl_command key_commands[] = {
      .max_arguments = 1,
      .summary = "print the bytes that a key and its content take",
      .example = "kvctl size article",
-     .fill = fill_size,
+     .request = KV__REQUEST__COMMAND_KEY_SIZE,
+     .fields = "key",
      .print = kvctl_show_count},
     {.name = "randomkey",
      .arguments = "",
@@ -441,6 +364,7 @@ static const struct kvctl_command key_commands[] = {
      .summary = "print a random key",
      .details = "Prints (nil) with exit code 2 if there is no key.",
      .example = "kvctl randomkey --prefix user:",
+     .request = KV__REQUEST__COMMAND_KEY_RANDOM,
      .fill = fill_randomkey,
      .print = kvctl_show_element},
     {.name = "touch",
@@ -450,7 +374,8 @@ static const struct kvctl_command key_commands[] = {
      .summary = "raise the version of keys",
      .details = "Prints the number of keys that exist.",
      .example = "kvctl touch article",
-     .fill = fill_touch,
+     .request = KV__REQUEST__COMMAND_TOUCH,
+     .fields = "keys",
      .print = kvctl_show_count},
     {.name = "history",
      .arguments = "KEY",
@@ -462,7 +387,8 @@ static const struct kvctl_command key_commands[] = {
      .details = "Text: revision, version, type, value; (deleted) for a deletion. The content of a "
                 "collection is not\nprinted: read it with --at REVISION.",
      .example = "kvctl history greeting --desc --limit 3",
-     .fill = fill_history,
+     .request = KV__REQUEST__COMMAND_KEY_HISTORY,
+     .fields = "key from_revision=--from-rev to_revision=--to-rev",
      .print = print_history},
     {.name = "compact",
      .arguments = "REVISION",
@@ -471,7 +397,8 @@ static const struct kvctl_command key_commands[] = {
      .summary = "delete the history before a revision",
      .details = "Prints the oldest revision that can still be read. A future revision is an error.",
      .example = "kvctl compact 1000",
-     .fill = fill_compact,
+     .request = KV__REQUEST__COMMAND_COMPACT,
+     .fields = "revision",
      .print = print_compact},
     {.name = "digest",
      .arguments = "[--prefix P | --from A [--to B] | --all]",
@@ -482,6 +409,7 @@ static const struct kvctl_command key_commands[] = {
      .details = "Text: hash, number of keys, revision. With --serializable the node that is asked "
                 "answers from its\nown state.",
      .example = "kvctl digest --prefix config/",
+     .request = KV__REQUEST__COMMAND_DIGEST,
      .fill = fill_digest,
      .print = print_digest},
     {.name = "txn",

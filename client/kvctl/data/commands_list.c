@@ -5,45 +5,6 @@
 #include <string.h>
 #include <strings.h>
 
-static int fill_push(struct kvctl_call *call, Kv__ListEnd end)
-{
-    Kv__ListPush *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_PUSH);
-
-    command->key = kvctl_word(call, 0);
-    command->end = end;
-    command->if_present = call->args->set[KVCTL_XX];
-    return kvctl_values(call, 1, &command->elements, &command->n_elements);
-}
-
-static int fill_lpush(struct kvctl_call *call)
-{
-    return fill_push(call, KV__LIST_END__LIST_LEFT);
-}
-
-static int fill_rpush(struct kvctl_call *call)
-{
-    return fill_push(call, KV__LIST_END__LIST_RIGHT);
-}
-
-static int fill_pop(struct kvctl_call *call, Kv__ListEnd end)
-{
-    Kv__ListPop *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_POP);
-
-    command->key = kvctl_word(call, 0);
-    command->end = end;
-    return kvctl_count(call, 1, "COUNT", 0, &command->count);
-}
-
-static int fill_lpop(struct kvctl_call *call)
-{
-    return fill_pop(call, KV__LIST_END__LIST_LEFT);
-}
-
-static int fill_rpop(struct kvctl_call *call)
-{
-    return fill_pop(call, KV__LIST_END__LIST_RIGHT);
-}
-
 /* Without COUNT one element as it is, with it a list. */
 static int print_pop(struct kvctl_call *call, const Kv__Reply *reply)
 {
@@ -51,20 +12,16 @@ static int print_pop(struct kvctl_call *call, const Kv__Reply *reply)
                                        : kvctl_show_element(call, reply);
 }
 
-/* "5s" or, as redis has it, "5". */
-static int fill_blocking(struct kvctl_call *call, Kv__ListEnd end)
+/* The last word is the time. One key has a field of its own. */
+static int fill_blocking(struct kvctl_call *call)
 {
-    Kv__ListPop *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_POP);
-    const size_t n_keys = call->args->n_arguments - 1;
+    Kv__ListPop *command = call->request.list_pop;
 
-    if (n_keys == 1) {
-        command->key = kvctl_word(call, 0);
-    } else {
-        command->keys = kvctl_words(call, 0, &command->n_keys);
-        command->n_keys = n_keys;
+    if (--command->n_keys == 1) {
+        command->key = command->keys[0];
+        command->n_keys = 0;
     }
-    command->end = end;
-    return kvctl_block_time(call, n_keys, &command->block_ms);
+    return kvctl_block_time(call, call->args->n_arguments - 1, &command->block_ms);
 }
 
 /* Of several keys the one that had it stands before the element. */
@@ -91,59 +48,9 @@ static int print_blocking(struct kvctl_call *call, const Kv__Reply *reply)
     return KVCTL_OK;
 }
 
-static int fill_blpop(struct kvctl_call *call)
-{
-    return fill_blocking(call, KV__LIST_END__LIST_LEFT);
-}
-
-static int fill_brpop(struct kvctl_call *call)
-{
-    return fill_blocking(call, KV__LIST_END__LIST_RIGHT);
-}
-
-static int fill_lrange(struct kvctl_call *call)
-{
-    Kv__ListRange *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_RANGE);
-    int code = kvctl_integer(call, 1, "FIRST", &command->first);
-
-    if (code == KVCTL_OK) {
-        code = kvctl_integer(call, 2, "LAST", &command->last);
-    }
-    command->key = kvctl_word(call, 0);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return code;
-}
-
-static int fill_lindex(struct kvctl_call *call)
-{
-    Kv__ListIndex *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_INDEX);
-
-    command->key = kvctl_word(call, 0);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return kvctl_integer(call, 1, "INDEX", &command->index);
-}
-
-static int fill_lset(struct kvctl_call *call)
-{
-    Kv__ListSet *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_SET);
-    int code = kvctl_integer(call, 1, "INDEX", &command->index);
-
-    command->key = kvctl_word(call, 0);
-    return code == KVCTL_OK ? kvctl_value(call, 2, &command->element) : code;
-}
-
-static int fill_llen(struct kvctl_call *call)
-{
-    Kv__ListLen *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_LEN);
-
-    command->key = kvctl_word(call, 0);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
-
 static int fill_linsert(struct kvctl_call *call)
 {
-    Kv__ListInsert *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_INSERT);
+    Kv__ListInsert *command = call->request.list_insert;
     const char *where = call->args->arguments[1];
     int code;
 
@@ -151,30 +58,8 @@ static int fill_linsert(struct kvctl_call *call)
     if (!command->after && strcasecmp(where, "before") != 0) {
         return kvctl_usage(call->kvctl, "linsert: write before or after, not \"%.100s\"", where);
     }
-    command->key = kvctl_word(call, 0);
     code = kvctl_value(call, 2, &command->pivot);
     return code == KVCTL_OK ? kvctl_value(call, 3, &command->element) : code;
-}
-
-static int fill_lrem(struct kvctl_call *call)
-{
-    Kv__ListRemove *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_REMOVE);
-    int code = kvctl_integer(call, 1, "COUNT", &command->count);
-
-    command->key = kvctl_word(call, 0);
-    return code == KVCTL_OK ? kvctl_value(call, 2, &command->element) : code;
-}
-
-static int fill_ltrim(struct kvctl_call *call)
-{
-    Kv__ListTrim *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_TRIM);
-    int code = kvctl_integer(call, 1, "FIRST", &command->first);
-
-    if (code == KVCTL_OK) {
-        code = kvctl_integer(call, 2, "LAST", &command->last);
-    }
-    command->key = kvctl_word(call, 0);
-    return code;
 }
 
 static int parse_end(struct kvctl_call *call, size_t i, Kv__ListEnd *ret_end)
@@ -191,11 +76,9 @@ static int parse_end(struct kvctl_call *call, size_t i, Kv__ListEnd *ret_end)
 
 static int fill_lmove(struct kvctl_call *call)
 {
-    Kv__ListMove *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIST_MOVE);
+    Kv__ListMove *command = call->request.list_move;
     int code = parse_end(call, 2, &command->from);
 
-    command->key = kvctl_word(call, 0);
-    command->to = kvctl_word(call, 1);
     return code == KVCTL_OK ? parse_end(call, 3, &command->to_end) : code;
 }
 
@@ -229,7 +112,8 @@ static const struct kvctl_command list_commands[] = {
      .summary = "add elements at the left end, one after the other",
      .details = ELEMENT_HELP "\nPrints the new length.",
      .example = "kvctl lpush notifications:42 \"Ada wrote\"",
-     .fill = fill_lpush,
+     .request = KV__REQUEST__COMMAND_LIST_PUSH,
+     .fields = "key @elements end=LIST_LEFT",
      .print = kvctl_show_count},
     {.name = "rpush",
      .arguments = "KEY ELEMENT...",
@@ -239,7 +123,8 @@ static const struct kvctl_command list_commands[] = {
      .summary = "add elements at the right end",
      .details = ELEMENT_HELP "\nPrints the new length.",
      .example = "kvctl rpush jobs one two three",
-     .fill = fill_rpush,
+     .request = KV__REQUEST__COMMAND_LIST_PUSH,
+     .fields = "key @elements end=LIST_RIGHT",
      .print = kvctl_show_count},
     {.name = "lpop",
      .arguments = "KEY [COUNT]",
@@ -248,7 +133,8 @@ static const struct kvctl_command list_commands[] = {
      .summary = "remove and print elements at the left end",
      .details = POP_HELP,
      .example = "kvctl lpop jobs",
-     .fill = fill_lpop,
+     .request = KV__REQUEST__COMMAND_LIST_POP,
+     .fields = "key count end=LIST_LEFT",
      .print = print_pop},
     {.name = "rpop",
      .arguments = "KEY [COUNT]",
@@ -257,7 +143,8 @@ static const struct kvctl_command list_commands[] = {
      .summary = "remove and print elements at the right end",
      .details = POP_HELP,
      .example = "kvctl rpop notifications:42",
-     .fill = fill_rpop,
+     .request = KV__REQUEST__COMMAND_LIST_POP,
+     .fields = "key count end=LIST_RIGHT",
      .print = print_pop},
     {.name = "blpop",
      .arguments = "KEY... TIME",
@@ -267,7 +154,9 @@ static const struct kvctl_command list_commands[] = {
      .details = BLOCK_HELP,
      .example = "kvctl blpop jobs 5s",
      .session = true,
-     .fill = fill_blpop,
+     .request = KV__REQUEST__COMMAND_LIST_POP,
+     .fields = "keys end=LIST_LEFT",
+     .fill = fill_blocking,
      .print = print_blocking},
     {.name = "brpop",
      .arguments = "KEY... TIME",
@@ -277,7 +166,9 @@ static const struct kvctl_command list_commands[] = {
      .details = BLOCK_HELP,
      .example = "kvctl brpop jobs 500ms",
      .session = true,
-     .fill = fill_brpop,
+     .request = KV__REQUEST__COMMAND_LIST_POP,
+     .fields = "keys end=LIST_RIGHT",
+     .fill = fill_blocking,
      .print = print_blocking},
     {.name = "lrange",
      .arguments = "KEY FIRST LAST",
@@ -288,7 +179,8 @@ static const struct kvctl_command list_commands[] = {
      .summary = "print the elements from FIRST to LAST",
      .details = INDEX_HELP,
      .example = "kvctl lrange notifications:42 0 -1",
-     .fill = fill_lrange,
+     .request = KV__REQUEST__COMMAND_LIST_RANGE,
+     .fields = "key first last",
      .print = kvctl_show_elements},
     {.name = "lindex",
      .arguments = "KEY INDEX",
@@ -298,7 +190,8 @@ static const struct kvctl_command list_commands[] = {
      .summary = "print an element",
      .details = INDEX_HELP,
      .example = "kvctl lindex jobs -1",
-     .fill = fill_lindex,
+     .request = KV__REQUEST__COMMAND_LIST_INDEX,
+     .fields = "key index",
      .print = kvctl_show_element},
     {.name = "lset",
      .arguments = "KEY INDEX ELEMENT",
@@ -307,7 +200,8 @@ static const struct kvctl_command list_commands[] = {
      .summary = "replace an element",
      .details = INDEX_HELP "\n" ELEMENT_HELP,
      .example = "kvctl lset jobs 0 first",
-     .fill = fill_lset,
+     .request = KV__REQUEST__COMMAND_LIST_SET,
+     .fields = "key index @element",
      .print = kvctl_show_done},
     {.name = "llen",
      .arguments = "KEY",
@@ -316,7 +210,8 @@ static const struct kvctl_command list_commands[] = {
      .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "print the length of a list",
      .example = "kvctl llen jobs",
-     .fill = fill_llen,
+     .request = KV__REQUEST__COMMAND_LIST_LEN,
+     .fields = "key",
      .print = kvctl_show_count},
     {.name = "linsert",
      .arguments = "KEY before|after PIVOT ELEMENT",
@@ -326,6 +221,8 @@ static const struct kvctl_command list_commands[] = {
      .details = "Prints the new length. The exit code is 2 if no element is equal to "
                 "PIVOT.\n" ELEMENT_HELP,
      .example = "kvctl linsert jobs before two one-and-a-half",
+     .request = KV__REQUEST__COMMAND_LIST_INSERT,
+     .fields = "key",
      .fill = fill_linsert,
      .print = kvctl_show_count},
     {.name = "lrem",
@@ -336,7 +233,8 @@ static const struct kvctl_command list_commands[] = {
      .details = "COUNT N removes the first N, -N the last N, and 0 all of them. Prints the number "
                 "of removed elements.\n" ELEMENT_HELP,
      .example = "kvctl lrem jobs 0 two",
-     .fill = fill_lrem,
+     .request = KV__REQUEST__COMMAND_LIST_REMOVE,
+     .fields = "key count @element",
      .print = kvctl_show_count},
     {.name = "ltrim",
      .arguments = "KEY FIRST LAST",
@@ -345,7 +243,8 @@ static const struct kvctl_command list_commands[] = {
      .summary = "keep only the elements from FIRST to LAST",
      .details = INDEX_HELP " Prints the new length.",
      .example = "kvctl ltrim notifications:42 0 99",
-     .fill = fill_ltrim,
+     .request = KV__REQUEST__COMMAND_LIST_TRIM,
+     .fields = "key first last",
      .print = kvctl_show_count},
     {.name = "blmove",
      .arguments = "KEY TOKEY left|right left|right TIME",
@@ -355,6 +254,8 @@ static const struct kvctl_command list_commands[] = {
      .details = "TIME is that of blpop.",
      .example = "kvctl blmove jobs jobs:running left right 1s",
      .session = true,
+     .request = KV__REQUEST__COMMAND_LIST_MOVE,
+     .fields = "key to",
      .fill = fill_blmove,
      .print = kvctl_show_element},
     {.name = "lmove",
@@ -365,6 +266,8 @@ static const struct kvctl_command list_commands[] = {
      .details = "Both lists change at one revision. Prints the element; the exit code is 2 if "
                 "there is none.",
      .example = "kvctl lmove jobs jobs:running left right",
+     .request = KV__REQUEST__COMMAND_LIST_MOVE,
+     .fields = "key to",
      .fill = fill_lmove,
      .print = kvctl_show_element},
 };

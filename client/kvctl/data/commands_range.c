@@ -375,14 +375,6 @@ int kvctl_run_scan(struct kvctl *kvctl)
     return list_matches(kvctl, kvctl->args.strings[KVCTL_PATTERN]);
 }
 
-int kvctl_fill_count(struct kvctl_call *call)
-{
-    Kv__Count *count = kvctl_begin(call, KV__REQUEST__COMMAND_COUNT);
-
-    count->at_revision = call->args->numbers[KVCTL_AT];
-    return kvctl_range_message(call, &count->range);
-}
-
 /* ---------------------------------------------------------------- del */
 
 /* 1: a range, 0: keys, -1: neither or both, which is said. */

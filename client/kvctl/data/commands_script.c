@@ -228,17 +228,7 @@ static int print_result(struct kvctl_call *call, const Kv__Reply *reply)
 
 static int fill_script_load(struct kvctl_call *call)
 {
-    Kv__ScriptLoad *command = kvctl_begin(call, KV__REQUEST__COMMAND_SCRIPT_LOAD);
-
-    return read_source(call, 0, &command->text);
-}
-
-static int fill_script_exists(struct kvctl_call *call)
-{
-    Kv__ScriptExists *command = kvctl_begin(call, KV__REQUEST__COMMAND_SCRIPT_EXISTS);
-
-    command->sha1s = kvctl_words(call, 0, &command->n_sha1s);
-    return KVCTL_OK;
+    return read_source(call, 0, &call->request.script_load->text);
 }
 
 static int print_script_exists(struct kvctl_call *call, const Kv__Reply *reply)
@@ -268,48 +258,17 @@ static int print_script_exists(struct kvctl_call *call, const Kv__Reply *reply)
     return all ? KVCTL_OK : KVCTL_NOT_MET;
 }
 
-static int fill_script_flush(struct kvctl_call *call)
-{
-    (void)kvctl_begin(call, KV__REQUEST__COMMAND_SCRIPT_FLUSH);
-    return KVCTL_OK;
-}
-
 /* ---------------------------------------------------------------- libraries */
 
 static int fill_function_load(struct kvctl_call *call)
 {
-    Kv__LibraryLoad *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIBRARY_LOAD);
+    Kv__LibraryLoad *command = call->request.library_load;
     int code = KVCTL_OK;
 
-    command->replace = call->args->set[KVCTL_REPLACE];
-    command->texts = kvctl_words(call, 0, &command->n_texts);
     for (size_t i = 0; i < command->n_texts && code == KVCTL_OK; i++) {
         code = read_source(call, i, &command->texts[i]);
     }
     return code;
-}
-
-/* Without a name: function flush. */
-static int fill_function_delete(struct kvctl_call *call)
-{
-    Kv__LibraryDelete *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIBRARY_DELETE);
-
-    command->all = call->args->n_arguments == 0;
-    if (!command->all) {
-        command->name = kvctl_word(call, 0);
-    }
-    return KVCTL_OK;
-}
-
-static int fill_function_list(struct kvctl_call *call)
-{
-    Kv__LibraryList *command = kvctl_begin(call, KV__REQUEST__COMMAND_LIBRARY_LIST);
-
-    if (call->args->n_arguments > 0) {
-        command->pattern = kvctl_word(call, 0);
-    }
-    command->with_text = call->args->set[KVCTL_WITH_CODE];
-    return KVCTL_OK;
 }
 
 static void print_json_library(FILE *out, const Kv__Library *library, bool with_code)
@@ -433,6 +392,7 @@ static const struct kvctl_command script_commands[] = {
      .summary = "store a script, and print its SHA1",
      .details = "SCRIPT may be @FILE, or - for standard input.",
      .example = "kvctl script load \"return 1\"",
+     .request = KV__REQUEST__COMMAND_SCRIPT_LOAD,
      .fill = fill_script_load,
      .print = kvctl_show_element},
     {.name = "script exists",
@@ -443,14 +403,15 @@ static const struct kvctl_command script_commands[] = {
      .summary = "check which scripts are stored",
      .details = "The exit code is 2 if a script is missing.",
      .example = "kvctl script exists e0e1f9fabfc9d4800c877a703b823ac0578ff8db",
-     .fill = fill_script_exists,
+     .request = KV__REQUEST__COMMAND_SCRIPT_EXISTS,
+     .fields = "sha1s",
      .print = print_script_exists},
     {.name = "script flush",
      .arguments = "",
      .summary = "delete all stored scripts",
      .details = "Prints their number. Libraries stay.",
      .example = "kvctl script flush",
-     .fill = fill_script_flush,
+     .request = KV__REQUEST__COMMAND_SCRIPT_FLUSH,
      .print = kvctl_show_count},
     {.name = "function load",
      .arguments = "CODE...",
@@ -461,6 +422,8 @@ static const struct kvctl_command script_commands[] = {
      .details = "CODE may be @FILE, or - for standard input. It begins with the line #!lua "
                 "name=NAME. Prints the names.",
      .example = "kvctl function load --replace @shop.lua",
+     .request = KV__REQUEST__COMMAND_LIBRARY_LOAD,
+     .fields = "texts replace=--replace",
      .fill = fill_function_load,
      .print = kvctl_show_elements},
     {.name = "function list",
@@ -471,7 +434,8 @@ static const struct kvctl_command script_commands[] = {
      .summary = "list the functions of the libraries whose names match",
      .details = "--with-code --output value prints the code of the libraries as it was loaded.",
      .example = "kvctl function list",
-     .fill = fill_function_list,
+     .request = KV__REQUEST__COMMAND_LIBRARY_LIST,
+     .fields = "pattern with_text=--with-code",
      .print = print_function_list},
     {.name = "function delete",
      .arguments = "LIBRARY",
@@ -479,14 +443,16 @@ static const struct kvctl_command script_commands[] = {
      .max_arguments = 1,
      .summary = "delete a library with its functions",
      .example = "kvctl function delete shop",
-     .fill = fill_function_delete,
+     .request = KV__REQUEST__COMMAND_LIBRARY_DELETE,
+     .fields = "name",
      .print = kvctl_show_done},
     {.name = "function flush",
      .arguments = "",
      .summary = "delete all libraries",
      .details = "Prints their number.",
      .example = "kvctl function flush",
-     .fill = fill_function_delete,
+     .request = KV__REQUEST__COMMAND_LIBRARY_DELETE,
+     .fields = "all=true",
      .print = kvctl_show_count},
 };
 const struct kvctl_group kvctl_script_group = {

@@ -3,17 +3,10 @@
 
 #include <string.h>
 
-static ProtobufCBinaryData text_of(const struct kvctl_args *args, enum kvctl_option_id option)
-{
-    const char *text = args->set[option] ? args->strings[option] : "";
-
-    return (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
-}
-
 static int fill_sort(struct kvctl_call *call)
 {
     const struct kvctl_args *args = call->args;
-    Kv__Sort *command = kvctl_begin(call, KV__REQUEST__COMMAND_SORT);
+    Kv__Sort *command = call->request.sort;
 
     /* Such a word is mostly an option of redis, as in `sort KEY DESC`. */
     for (size_t i = 1; i < args->n_arguments; i++) {
@@ -24,16 +17,7 @@ static int fill_sort(struct kvctl_call *call)
                                args->arguments[i]);
         }
     }
-    command->key = kvctl_word(call, 0);
-    command->get = kvctl_words(call, 1, &command->n_get);
-    command->by = text_of(args, KVCTL_BY);
     command->unsorted = args->set[KVCTL_BY] && !strchr(args->strings[KVCTL_BY], '*');
-    command->alpha = args->set[KVCTL_ALPHA];
-    command->descending = args->set[KVCTL_DESC];
-    command->offset = (uint64_t)args->numbers[KVCTL_OFFSET];
-    command->limit = (uint64_t)args->numbers[KVCTL_LIMIT];
-    command->store = text_of(args, KVCTL_STORE);
-    command->at_revision = args->numbers[KVCTL_AT];
     if (args->set[KVCTL_STORE] && command->store.len == 0) {
         return kvctl_usage(call->kvctl, "sort: TOKEY is empty");
     }
@@ -94,6 +78,8 @@ static const struct kvctl_command sort_commands[] = {
          "values are printed, in columns. --by with a pattern\nwithout * keeps the order of "
          "the key. --store makes a list.",
      .example = "kvctl sort team 'user:*->name' --by 'user:*->age' --desc --limit 10",
+     .request = KV__REQUEST__COMMAND_SORT,
+     .fields = "key get by=--by alpha=--alpha",
      .fill = fill_sort,
      .print = print_sort},
 };

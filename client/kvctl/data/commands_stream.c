@@ -4,14 +4,6 @@
 
 #include <inttypes.h>
 
-static int fill_publish(struct kvctl_call *call)
-{
-    Kv__Publish *command = kvctl_begin(call, KV__REQUEST__COMMAND_PUBLISH);
-
-    command->topic = kvctl_word(call, 0);
-    return kvctl_value(call, 1, &command->payload);
-}
-
 static int print_publish(struct kvctl_call *call, const Kv__Reply *reply)
 {
     if (call->args->format == KVCTL_JSON) {
@@ -20,17 +12,6 @@ static int print_publish(struct kvctl_call *call, const Kv__Reply *reply)
         fprintf(call->kvctl->out, "OK, revision %" PRId64 "\n", reply->publish->revision);
     }
     return KVCTL_OK;
-}
-
-static int fill_topics(struct kvctl_call *call)
-{
-    Kv__TopicList *command = kvctl_begin(call, KV__REQUEST__COMMAND_TOPIC_LIST);
-
-    if (call->args->n_arguments > 0) {
-        command->prefix = kvctl_word(call, 0);
-    }
-    command->limit = (uint64_t)call->args->numbers[KVCTL_LIMIT];
-    return kvctl_cursor(call, &command->cursor);
 }
 
 static int print_topics(struct kvctl_call *call, const Kv__Reply *reply)
@@ -109,7 +90,8 @@ static const struct kvctl_command stream_commands[] = {
      .details = "PAYLOAD is a text, - for standard input, @FILE for the content of a file, or "
                 "@@TEXT for the text @TEXT.\nPrints the revision of the message.",
      .example = "kvctl publish chat/general \"hello, all\"",
-     .fill = fill_publish,
+     .request = KV__REQUEST__COMMAND_PUBLISH,
+     .fields = "topic @payload",
      .print = print_publish},
     {.name = "subscribe",
      .arguments = "[TOPIC]",
@@ -133,7 +115,8 @@ static const struct kvctl_command stream_commands[] = {
      .summary = "list topics and the messages that are kept",
      .details = "The number of subscribers is that of the node that answers.",
      .example = "kvctl topics chat/",
-     .fill = fill_topics,
+     .request = KV__REQUEST__COMMAND_TOPIC_LIST,
+     .fields = "prefix",
      .print = print_topics},
 };
 const struct kvctl_group kvctl_stream_group = {

@@ -62,73 +62,19 @@ static int print_strlen(struct kvctl_call *call, const Kv__Reply *reply)
 
 /* ---------------------------------------------------------------- put */
 
-static void set_condition(const struct kvctl_args *args, enum kvctl_option_id id, Kv__Put *put)
-{
-    switch (id) {
-    case KVCTL_IF_ABSENT:
-        put->condition_case = KV__PUT__CONDITION_IF_ABSENT;
-        put->if_absent = true;
-        break;
-    case KVCTL_IF_PRESENT:
-        put->condition_case = KV__PUT__CONDITION_IF_PRESENT;
-        put->if_present = true;
-        break;
-    case KVCTL_IF_REV:
-        put->condition_case = KV__PUT__CONDITION_IF_MOD_REVISION;
-        put->if_mod_revision = args->numbers[KVCTL_IF_REV];
-        break;
-    default:
-        put->condition_case = KV__PUT__CONDITION_IF_VALUE;
-        put->if_value = (ProtobufCBinaryData){kv_bytes_str(args->strings[KVCTL_IF_VALUE]).size,
-                                              (uint8_t *)args->strings[KVCTL_IF_VALUE]};
-    }
-}
-
-/* False: more than one is given. */
-static bool set_expiry(const struct kvctl_args *args, Kv__Put *put)
-{
-    if (args->set[KVCTL_TTL]) {
-        put->expiry_case = KV__PUT__EXPIRY_TTL_MS;
-        put->ttl_ms = (uint64_t)args->numbers[KVCTL_TTL];
-    } else if (args->set[KVCTL_UNTIL]) {
-        put->expiry_case = KV__PUT__EXPIRY_UNTIL_MS;
-        put->until_ms = (uint64_t)args->numbers[KVCTL_UNTIL];
-    } else if (args->set[KVCTL_LEASE]) {
-        put->expiry_case = KV__PUT__EXPIRY_LEASE_ID;
-        put->lease_id = args->numbers[KVCTL_LEASE];
-    } else if (args->set[KVCTL_KEEP]) {
-        put->expiry_case = KV__PUT__EXPIRY_KEEP;
-        put->keep = true;
-    }
-    return args->set[KVCTL_TTL] + args->set[KVCTL_UNTIL] + args->set[KVCTL_LEASE] +
-               args->set[KVCTL_KEEP] <=
-           1;
-}
-
 static int fill_put(struct kvctl_call *call)
 {
-    static const enum kvctl_option_id conditions[] = {
-        KVCTL_IF_ABSENT, KVCTL_IF_PRESENT, KVCTL_IF_REV, KVCTL_IF_VALUE};
-    Kv__Put *put = kvctl_begin(call, KV__REQUEST__COMMAND_PUT);
+    const bool *set = call->args->set;
 
-    for (size_t i = 0; i < sizeof conditions / sizeof conditions[0]; i++) {
-        if (!call->args->set[conditions[i]]) {
-            continue;
-        }
-        if (put->condition_case != KV__PUT__CONDITION__NOT_SET) {
-            return kvctl_usage(
-                call->kvctl, "put takes one of --if-absent, --if-present, --if-rev and --if-value");
-        }
-        set_condition(call->args, conditions[i], put);
+    if (set[KVCTL_IF_ABSENT] + set[KVCTL_IF_PRESENT] + set[KVCTL_IF_REV] + set[KVCTL_IF_VALUE] >
+        1) {
+        return kvctl_usage(call->kvctl,
+                           "put takes one of --if-absent, --if-present, --if-rev and --if-value");
     }
-    if (!set_expiry(call->args, put)) {
+    if (set[KVCTL_TTL] + set[KVCTL_UNTIL] + set[KVCTL_LEASE] + set[KVCTL_KEEP] > 1) {
         return kvctl_usage(call->kvctl, "put takes one of --ttl, --until, --lease and --keep");
     }
-    put->return_previous = call->args->set[KVCTL_PREV];
-    put->flags = (uint64_t)call->args->numbers[KVCTL_FLAGS];
-    put->only_string = call->args->set[KVCTL_ONLY_STRING];
-    put->key = kvctl_word(call, 0);
-    return kvctl_value(call, 1, &put->value);
+    return kvctl_value(call, 1, &call->request.put->value);
 }
 
 static int print_put(struct kvctl_call *call, const Kv__Reply *reply)
@@ -169,27 +115,9 @@ static int print_put(struct kvctl_call *call, const Kv__Reply *reply)
 
 /* ---------------------------------------------------------------- the others */
 
-static int fill_get(struct kvctl_call *call)
-{
-    Kv__Get *get = kvctl_begin(call, KV__REQUEST__COMMAND_GET);
-
-    get->key = kvctl_word(call, 0);
-    get->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
-
-static int fill_mget(struct kvctl_call *call)
-{
-    Kv__GetMany *command = kvctl_begin(call, KV__REQUEST__COMMAND_GET_MANY);
-
-    command->keys = kvctl_words(call, 0, &command->n_keys);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
-
 static int fill_mset(struct kvctl_call *call)
 {
-    Kv__PutMany *command = kvctl_begin(call, KV__REQUEST__COMMAND_PUT_MANY);
+    Kv__PutMany *command = call->request.put_many;
     int code = KVCTL_OK;
 
     if (call->args->n_arguments % 2 != 0) {
@@ -197,7 +125,6 @@ static int fill_mset(struct kvctl_call *call)
     }
     command->n_pairs = call->args->n_arguments / 2;
     command->pairs = kvctl_alloc(call, command->n_pairs * sizeof *command->pairs);
-    command->if_absent = call->args->set[KVCTL_NX];
     for (size_t i = 0; i < command->n_pairs && code == KVCTL_OK; i++) {
         Kv__StringPair *pair = kvctl_alloc(call, sizeof *pair);
 
@@ -206,52 +133,6 @@ static int fill_mset(struct kvctl_call *call)
         code = kvctl_value(call, 2 * i + 1, &pair->value);
         command->pairs[i] = pair;
     }
-    return code;
-}
-
-static int fill_append(struct kvctl_call *call)
-{
-    Kv__Append *append = kvctl_begin(call, KV__REQUEST__COMMAND_APPEND);
-
-    append->key = kvctl_word(call, 0);
-    return kvctl_value(call, 1, &append->value);
-}
-
-static int fill_getset(struct kvctl_call *call)
-{
-    Kv__GetSet *getset = kvctl_begin(call, KV__REQUEST__COMMAND_GETSET);
-
-    getset->key = kvctl_word(call, 0);
-    return kvctl_value(call, 1, &getset->value);
-}
-
-static int fill_getdel(struct kvctl_call *call)
-{
-    Kv__GetDel *getdel = kvctl_begin(call, KV__REQUEST__COMMAND_GETDEL);
-
-    getdel->key = kvctl_word(call, 0);
-    return KVCTL_OK;
-}
-
-static int fill_strlen(struct kvctl_call *call)
-{
-    Kv__StrLen *command = kvctl_begin(call, KV__REQUEST__COMMAND_STRLEN);
-
-    command->key = kvctl_word(call, 0);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
-
-static int fill_getrange(struct kvctl_call *call)
-{
-    Kv__GetRange *range = kvctl_begin(call, KV__REQUEST__COMMAND_GET_RANGE);
-    int code = kvctl_integer(call, 1, "FIRST", &range->first);
-
-    if (code == KVCTL_OK) {
-        code = kvctl_integer(call, 2, "LAST", &range->last);
-    }
-    range->key = kvctl_word(call, 0);
-    range->at_revision = call->args->numbers[KVCTL_AT];
     return code;
 }
 
@@ -268,7 +149,7 @@ static int print_part(struct kvctl_call *call, const Kv__Reply *reply)
 
 static int fill_setrange(struct kvctl_call *call)
 {
-    Kv__SetRange *range = kvctl_begin(call, KV__REQUEST__COMMAND_SET_RANGE);
+    Kv__SetRange *range = call->request.set_range;
     int64_t offset = 0;
 
     if (!kvctl_parse_number(call->args->arguments[1], 0, INT64_MAX, &offset)) {
@@ -276,7 +157,6 @@ static int fill_setrange(struct kvctl_call *call)
                            "setrange: OFFSET must be a whole number, 0 or more, not \"%.100s\"",
                            call->args->arguments[1]);
     }
-    range->key = kvctl_word(call, 0);
     range->offset = (uint64_t)offset;
     return kvctl_value(call, 2, &range->value);
 }
@@ -302,6 +182,10 @@ static const struct kvctl_command string_commands[] = {
          VALUE_HELP "\nIf a condition is not met, nothing changes and the exit code is "
                     "2.\nWithout --ttl, --until, --lease or --keep the key no longer expires.",
      .example = "kvctl put --if-absent lock/backup host-a",
+     .request = KV__REQUEST__COMMAND_PUT,
+     .fields = "key if_absent=--if-absent if_present=--if-present if_mod_revision=--if-rev "
+               "if_value=--if-value keep=--keep return_previous=--prev flags=--flags "
+               "only_string=--only-string",
      .fill = fill_put,
      .print = print_put},
     {.name = "get",
@@ -314,7 +198,8 @@ static const struct kvctl_command string_commands[] = {
      .details = "--output value prints the exact bytes and nothing else. With several keys get is "
                 "mget, and with a range it is\nrange.",
      .example = "kvctl get greeting",
-     .fill = fill_get,
+     .request = KV__REQUEST__COMMAND_GET,
+     .fields = "key",
      .print = kvctl_print_pair},
     {.name = "mget",
      .arguments = "KEY...",
@@ -325,7 +210,8 @@ static const struct kvctl_command string_commands[] = {
      .summary = "print the values of several keys",
      .details = "Text: key, tab, value; (nil) for a key that does not exist or holds a collection.",
      .example = "kvctl mget greeting visits",
-     .fill = fill_mget,
+     .request = KV__REQUEST__COMMAND_GET_MANY,
+     .fields = "keys",
      .print = kvctl_print_mget},
     {.name = "mset",
      .arguments = "KEY VALUE [KEY VALUE]...",
@@ -337,6 +223,7 @@ static const struct kvctl_command string_commands[] = {
          "Prints the number of new keys. With --nx it puts them only if none of them exists, "
          "otherwise the exit code is 2.\nVALUE as for put.",
      .example = "kvctl mset greeting hello farewell bye",
+     .request = KV__REQUEST__COMMAND_PUT_MANY,
      .fill = fill_mset,
      .print = kvctl_show_count},
     {.name = "append",
@@ -346,7 +233,8 @@ static const struct kvctl_command string_commands[] = {
      .summary = "append to a string",
      .details = VALUE_HELP "\nPrints the new length.",
      .example = "kvctl append log \"one more\"",
-     .fill = fill_append,
+     .request = KV__REQUEST__COMMAND_APPEND,
+     .fields = "key @value",
      .print = print_length},
     {.name = "getset",
      .arguments = "KEY VALUE",
@@ -355,7 +243,8 @@ static const struct kvctl_command string_commands[] = {
      .summary = "set a key, and print its previous value",
      .details = VALUE_HELP,
      .example = "kvctl getset color green",
-     .fill = fill_getset,
+     .request = KV__REQUEST__COMMAND_GETSET,
+     .fields = "key @value",
      .print = kvctl_print_pair},
     {.name = "getdel",
      .arguments = "KEY",
@@ -363,7 +252,8 @@ static const struct kvctl_command string_commands[] = {
      .max_arguments = 1,
      .summary = "delete a key, and print its value",
      .example = "kvctl getdel color",
-     .fill = fill_getdel,
+     .request = KV__REQUEST__COMMAND_GETDEL,
+     .fields = "key",
      .print = kvctl_print_pair},
     {.name = "strlen",
      .arguments = "KEY",
@@ -373,7 +263,8 @@ static const struct kvctl_command string_commands[] = {
      .summary = "print the length of a string in bytes",
      .details = "Prints 0 if the key does not exist.",
      .example = "kvctl strlen greeting",
-     .fill = fill_strlen,
+     .request = KV__REQUEST__COMMAND_STRLEN,
+     .fields = "key",
      .print = print_strlen},
     {.name = "getrange",
      .arguments = "KEY FIRST LAST",
@@ -384,7 +275,8 @@ static const struct kvctl_command string_commands[] = {
      .details =
          "Prints the bytes FIRST to LAST, both included. Negative positions count from the end.",
      .example = "kvctl getrange greeting 0 -2",
-     .fill = fill_getrange,
+     .request = KV__REQUEST__COMMAND_GET_RANGE,
+     .fields = "key first last",
      .print = print_part},
     {.name = "setrange",
      .arguments = "KEY OFFSET VALUE",
@@ -393,6 +285,8 @@ static const struct kvctl_command string_commands[] = {
      .summary = "overwrite a part of a string",
      .details = VALUE_HELP "\nZero bytes fill a gap. Prints the new length.",
      .example = "kvctl setrange greeting 0 J",
+     .request = KV__REQUEST__COMMAND_SET_RANGE,
+     .fields = "key",
      .fill = fill_setrange,
      .print = print_length},
 };

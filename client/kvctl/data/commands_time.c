@@ -51,47 +51,25 @@ static int lease_word(struct kvctl_call *call, size_t i, int64_t *ret_id)
 
 /* ---------------------------------------------------------------- keys */
 
+/* KEY [TIME] */
+static int fill_ttl(struct kvctl_call *call)
+{
+    if (call->args->n_arguments == 1) {
+        return KVCTL_OK;
+    }
+    call->request.expire->expiry_case = KV__EXPIRE__EXPIRY_TTL_MS;
+    return duration_word(call, 1, &call->request.expire->ttl_ms);
+}
+
 static int fill_expire(struct kvctl_call *call)
 {
-    Kv__Expire *command = kvctl_begin(call, KV__REQUEST__COMMAND_EXPIRE);
-    bool leased = call->args->set[KVCTL_LEASE];
+    const struct kvctl_args *args = call->args;
 
-    if (leased + call->args->set[KVCTL_UNTIL] + (call->args->n_arguments == 2) != 1) {
+    if (args->set[KVCTL_LEASE] + args->set[KVCTL_UNTIL] + (args->n_arguments == 2) != 1) {
         return kvctl_usage(call->kvctl,
                            "expire needs KEY TIME or KEY --lease ID or KEY --until MS");
     }
-    command->key = kvctl_word(call, 0);
-    command->if_endless = call->args->set[KVCTL_NX];
-    command->if_ending = call->args->set[KVCTL_XX];
-    command->if_later = call->args->set[KVCTL_GT];
-    command->if_earlier = call->args->set[KVCTL_LT];
-    if (call->args->set[KVCTL_UNTIL]) {
-        command->expiry_case = KV__EXPIRE__EXPIRY_UNTIL_MS;
-        command->until_ms = (uint64_t)call->args->numbers[KVCTL_UNTIL];
-        return KVCTL_OK;
-    }
-    if (leased) {
-        command->expiry_case = KV__EXPIRE__EXPIRY_LEASE_ID;
-        command->lease_id = call->args->numbers[KVCTL_LEASE];
-        return KVCTL_OK;
-    }
-    command->expiry_case = KV__EXPIRE__EXPIRY_TTL_MS;
-    return duration_word(call, 1, &command->ttl_ms);
-}
-
-static int fill_getex(struct kvctl_call *call)
-{
-    Kv__Expire *command = kvctl_begin(call, KV__REQUEST__COMMAND_EXPIRE);
-
-    command->key = kvctl_word(call, 0);
-    command->return_value = true;
-    if (call->args->n_arguments == 1) {
-        command->expiry_case = KV__EXPIRE__EXPIRY_PERSIST;
-        command->persist = true;
-        return KVCTL_OK;
-    }
-    command->expiry_case = KV__EXPIRE__EXPIRY_TTL_MS;
-    return duration_word(call, 1, &command->ttl_ms);
+    return fill_ttl(call);
 }
 
 static int print_getex(struct kvctl_call *call, const Kv__Reply *reply)
@@ -102,22 +80,6 @@ static int print_getex(struct kvctl_call *call, const Kv__Reply *reply)
     result.kv = reply->expire->kv;
     get.get = &result;
     return kvctl_print_pair(call, &get);
-}
-
-static int fill_persist(struct kvctl_call *call)
-{
-    Kv__Persist *command = kvctl_begin(call, KV__REQUEST__COMMAND_PERSIST);
-
-    command->key = kvctl_word(call, 0);
-    return KVCTL_OK;
-}
-
-static int fill_ttl(struct kvctl_call *call)
-{
-    Kv__Ttl *command = kvctl_begin(call, KV__REQUEST__COMMAND_TTL);
-
-    command->key = kvctl_word(call, 0);
-    return KVCTL_OK;
 }
 
 static int print_ttl(struct kvctl_call *call, const Kv__Reply *reply)
@@ -149,9 +111,8 @@ static int print_ttl(struct kvctl_call *call, const Kv__Reply *reply)
 
 static int fill_grant(struct kvctl_call *call)
 {
-    Kv__LeaseGrant *command = kvctl_begin(call, KV__REQUEST__COMMAND_LEASE_GRANT);
+    Kv__LeaseGrant *command = call->request.lease_grant;
 
-    command->lease_id = call->args->numbers[KVCTL_ID];
     if (call->args->set[KVCTL_ID] && command->lease_id == 0) {
         return kvctl_usage(call->kvctl, "lease grant: --id must be a number other than 0");
     }
@@ -177,14 +138,12 @@ static int print_grant(struct kvctl_call *call, const Kv__Reply *reply)
 
 static int fill_revoke(struct kvctl_call *call)
 {
-    Kv__LeaseRevoke *command = kvctl_begin(call, KV__REQUEST__COMMAND_LEASE_REVOKE);
-
-    return lease_word(call, 0, &command->lease_id);
+    return lease_word(call, 0, &call->request.lease_revoke->lease_id);
 }
 
 static int fill_keepalive(struct kvctl_call *call)
 {
-    Kv__LeaseKeepAlive *command = kvctl_begin(call, KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE);
+    Kv__LeaseKeepAlive *command = call->request.lease_keep_alive;
     int code = KVCTL_OK;
 
     command->n_lease_ids = call->args->n_arguments;
@@ -287,9 +246,8 @@ static int print_info(struct kvctl_call *call, const Kv__Reply *reply)
 
 static int fill_list(struct kvctl_call *call)
 {
-    Kv__LeaseList *command = kvctl_begin(call, KV__REQUEST__COMMAND_LEASE_LIST);
+    Kv__LeaseList *command = call->request.lease_list;
 
-    command->limit = (uint64_t)call->args->numbers[KVCTL_LIMIT];
     return call->args->n_arguments ? lease_word(call, 0, &command->after_id) : KVCTL_OK;
 }
 
@@ -326,45 +284,20 @@ static int print_list(struct kvctl_call *call, const Kv__Reply *reply)
 
 /* ---------------------------------------------------------------- fields */
 
-static int fill_hpersist(struct kvctl_call *call)
-{
-    Kv__HashExpire *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_EXPIRE);
-
-    command->key = kvctl_word(call, 0);
-    command->fields = kvctl_words(call, 1, &command->n_fields);
-    return KVCTL_OK;
-}
-
+/* Without --until the first of the fields is the time. */
 static int fill_hexpire(struct kvctl_call *call)
 {
-    Kv__HashExpire *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_EXPIRE);
-    const bool *set = call->args->set;
+    Kv__HashExpire *command = call->request.hash_expire;
 
-    command->key = kvctl_word(call, 0);
-    command->fields = kvctl_words(call, set[KVCTL_UNTIL] ? 1 : 2, &command->n_fields);
-    if (command->n_fields == 0) {
-        return kvctl_usage(call->kvctl, "hexpire needs a FIELD after TIME");
-    }
-    command->if_endless = set[KVCTL_NX];
-    command->if_ending = set[KVCTL_XX];
-    command->if_later = set[KVCTL_GT];
-    command->if_earlier = set[KVCTL_LT];
-    if (set[KVCTL_UNTIL]) {
-        command->expiry_case = KV__HASH_EXPIRE__EXPIRY_UNTIL_MS;
-        command->until_ms = (uint64_t)call->args->numbers[KVCTL_UNTIL];
+    if (call->args->set[KVCTL_UNTIL]) {
         return KVCTL_OK;
+    }
+    command->fields++;
+    if (--command->n_fields == 0) {
+        return kvctl_usage(call->kvctl, "hexpire needs a FIELD after TIME");
     }
     command->expiry_case = KV__HASH_EXPIRE__EXPIRY_TTL_MS;
     return duration_word(call, 1, &command->ttl_ms);
-}
-
-static int fill_httl(struct kvctl_call *call)
-{
-    Kv__HashTtl *command = kvctl_begin(call, KV__REQUEST__COMMAND_HASH_TTL);
-
-    command->key = kvctl_word(call, 0);
-    command->fields = kvctl_words(call, 1, &command->n_fields);
-    return KVCTL_OK;
 }
 
 static int print_numbers(struct kvctl_call *call, const Kv__Reply *reply)
@@ -389,6 +322,8 @@ static int print_numbers(struct kvctl_call *call, const Kv__Reply *reply)
 
 /* ---------------------------------------------------------------- the table */
 
+#define CONDITIONS "if_endless=--nx if_ending=--xx if_later=--gt if_earlier=--lt"
+
 static const struct kvctl_command time_commands[] = {
     {.name = "expire",
      .arguments = "KEY [TIME]",
@@ -402,6 +337,8 @@ static const struct kvctl_command time_commands[] = {
          "key does not expire so far, --xx: only if it does; --gt,\n--lt: only if it would "
          "expire later, or earlier, than so far.",
      .example = "kvctl expire session/42 30m",
+     .request = KV__REQUEST__COMMAND_EXPIRE,
+     .fields = "key " CONDITIONS,
      .fill = fill_expire,
      .print = kvctl_show_done},
     {.name = "getex",
@@ -411,7 +348,9 @@ static const struct kvctl_command time_commands[] = {
      .summary = "print the value of a key and let it expire after a time, or no longer without one",
      .details = "The exit code is 2 if the key does not exist.",
      .example = "kvctl getex session/42 30m",
-     .fill = fill_getex,
+     .request = KV__REQUEST__COMMAND_EXPIRE,
+     .fields = "key persist=true return_value=true",
+     .fill = fill_ttl,
      .print = print_getex},
     {.name = "persist",
      .arguments = "KEY",
@@ -420,7 +359,8 @@ static const struct kvctl_command time_commands[] = {
      .summary = "remove the expiry and the lease of a key",
      .details = "The exit code is 2 if the key does not exist.",
      .example = "kvctl persist session/42",
-     .fill = fill_persist,
+     .request = KV__REQUEST__COMMAND_PERSIST,
+     .fields = "key",
      .print = kvctl_show_done},
     {.name = "ttl",
      .arguments = "KEY",
@@ -430,7 +370,8 @@ static const struct kvctl_command time_commands[] = {
      .details =
          "Prints (none) for a key that does not expire. --output value prints milliseconds, or -1.",
      .example = "kvctl ttl session/42",
-     .fill = fill_ttl,
+     .request = KV__REQUEST__COMMAND_TTL,
+     .fields = "key",
      .print = print_ttl},
     {.name = "hexpire",
      .arguments = "KEY TIME FIELD... | KEY FIELD... --until MS",
@@ -440,6 +381,8 @@ static const struct kvctl_command time_commands[] = {
      .summary = "let fields of a hash expire",
      .details = "A line for each field: 1 done, 0 condition not met, 2 deleted at once, -2 absent.",
      .example = "kvctl hexpire user:42 30m token",
+     .request = KV__REQUEST__COMMAND_HASH_EXPIRE,
+     .fields = "key fields " CONDITIONS,
      .fill = fill_hexpire,
      .print = print_numbers},
     {.name = "hpersist",
@@ -449,7 +392,8 @@ static const struct kvctl_command time_commands[] = {
      .summary = "remove the expiry of fields",
      .details = "A line for each field: 1 done, 0 it had no expiry, -2 absent.",
      .example = "kvctl hpersist user:42 token",
-     .fill = fill_hpersist,
+     .request = KV__REQUEST__COMMAND_HASH_EXPIRE,
+     .fields = "key fields",
      .print = print_numbers},
     {.name = "httl",
      .arguments = "KEY FIELD...",
@@ -458,7 +402,8 @@ static const struct kvctl_command time_commands[] = {
      .summary = "print the remaining time of fields",
      .details = "A line for each field: milliseconds, -1 it does not expire, -2 absent.",
      .example = "kvctl httl user:42 token",
-     .fill = fill_httl,
+     .request = KV__REQUEST__COMMAND_HASH_TTL,
+     .fields = "key fields",
      .print = print_numbers},
     {.name = "lease grant",
      .arguments = "TIME",
@@ -469,6 +414,8 @@ static const struct kvctl_command time_commands[] = {
      .details = "The lease expires TIME after its last renewal, together with the keys that were "
                 "put with it.",
      .example = "kvctl lease grant 30s",
+     .request = KV__REQUEST__COMMAND_LEASE_GRANT,
+     .fields = "lease_id=--id",
      .fill = fill_grant,
      .print = print_grant},
     {.name = "lease revoke",
@@ -478,6 +425,7 @@ static const struct kvctl_command time_commands[] = {
      .summary = "end a lease now, and delete its keys",
      .details = "Prints the number of deleted keys.",
      .example = "kvctl lease revoke 7",
+     .request = KV__REQUEST__COMMAND_LEASE_REVOKE,
      .fill = fill_revoke,
      .print = kvctl_show_count},
     {.name = "lease keepalive",
@@ -488,6 +436,7 @@ static const struct kvctl_command time_commands[] = {
      .details = "Text: id, tab, remaining time. A lease that no longer exists prints (ended), and "
                 "the exit code is 2.",
      .example = "kvctl lease keepalive 7",
+     .request = KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE,
      .fill = fill_keepalive,
      .print = print_keepalive},
     {.name = "lease info",
@@ -507,6 +456,7 @@ static const struct kvctl_command time_commands[] = {
      .summary = "list the ids of leases",
      .details = "With AFTER only the ids greater than AFTER.",
      .example = "kvctl lease list",
+     .request = KV__REQUEST__COMMAND_LEASE_LIST,
      .fill = fill_list,
      .print = print_list},
 };

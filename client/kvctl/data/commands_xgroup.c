@@ -9,33 +9,14 @@ enum { AUTOCLAIM_LIMIT_DEFAULT = 100 };
 
 /* ---------------------------------------------------------------- xgroup */
 
-static int fill_group(struct kvctl_call *call, Kv__GroupAction action)
+static int fill_after(struct kvctl_call *call)
 {
-    Kv__GroupSet *command = kvctl_begin(call, KV__REQUEST__COMMAND_GROUP_SET);
-    const char *after = call->args->n_arguments > 2 ? call->args->arguments[2] : NULL;
+    Kv__GroupSet *command = call->request.group_set;
+    const char *after = call->args->arguments[2];
 
-    command->key = kvctl_word(call, 0);
-    command->group = kvctl_word(call, 1);
-    command->action = action;
-    command->create_stream = call->args->set[KVCTL_CREATE_STREAM];
     command->at_end = after && strcmp(after, "$") == 0;
     return after && !command->at_end ? kvctl_xid(call, after, "AFTER", &command->last_id)
                                      : KVCTL_OK;
-}
-
-static int fill_create(struct kvctl_call *call)
-{
-    return fill_group(call, KV__GROUP_ACTION__GROUP_CREATE);
-}
-
-static int fill_setid(struct kvctl_call *call)
-{
-    return fill_group(call, KV__GROUP_ACTION__GROUP_MOVE);
-}
-
-static int fill_destroy(struct kvctl_call *call)
-{
-    return fill_group(call, KV__GROUP_ACTION__GROUP_DESTROY);
 }
 
 static int print_destroy(struct kvctl_call *call, const Kv__Reply *reply)
@@ -47,40 +28,19 @@ static int print_destroy(struct kvctl_call *call, const Kv__Reply *reply)
     return KVCTL_NOT_MET;
 }
 
-static int fill_createconsumer(struct kvctl_call *call)
-{
-    Kv__GroupConsumer *command = kvctl_begin(call, KV__REQUEST__COMMAND_GROUP_CONSUMER);
-
-    command->key = kvctl_word(call, 0);
-    command->group = kvctl_word(call, 1);
-    command->consumer = kvctl_word(call, 2);
-    return KVCTL_OK;
-}
-
-static int fill_delconsumer(struct kvctl_call *call)
-{
-    const int code = fill_createconsumer(call);
-
-    call->request.group_consumer->remove = true;
-    return code;
-}
-
 /* ---------------------------------------------------------------- deliveries */
 
 static int fill_xreadgroup(struct kvctl_call *call)
 {
-    Kv__GroupRead *command = kvctl_begin(call, KV__REQUEST__COMMAND_GROUP_READ);
+    Kv__GroupRead *command = call->request.group_read;
     const struct kvctl_args *args = call->args;
 
     if (args->set[KVCTL_PENDING] && args->set[KVCTL_BLOCK]) {
         return kvctl_usage(call->kvctl, "xreadgroup --pending does not wait: leave out --block");
     }
-    command->keys = kvctl_words(call, 0, &command->n_keys);
     command->n_keys = 1;
     command->group = kvctl_word(call, 1);
     command->consumer = kvctl_word(call, 2);
-    command->limit = (uint64_t)args->numbers[KVCTL_LIMIT];
-    command->no_ack = args->set[KVCTL_NO_ACK];
     if (args->set[KVCTL_PENDING]) {
         command->n_positions = 1;
         command->positions = kvctl_alloc(call, sizeof(Kv__StreamPosition *));
@@ -90,42 +50,12 @@ static int fill_xreadgroup(struct kvctl_call *call)
     return kvctl_xblock(call, &command->block_ms);
 }
 
-static int fill_xack(struct kvctl_call *call)
-{
-    Kv__GroupAck *command = kvctl_begin(call, KV__REQUEST__COMMAND_GROUP_ACK);
-
-    command->key = kvctl_word(call, 0);
-    command->group = kvctl_word(call, 1);
-    return kvctl_xids(call, 2, &command->ids, &command->n_ids);
-}
-
-static Kv__GroupClaim *begin_claim(struct kvctl_call *call)
-{
-    Kv__GroupClaim *command = kvctl_begin(call, KV__REQUEST__COMMAND_GROUP_CLAIM);
-
-    command->key = kvctl_word(call, 0);
-    command->group = kvctl_word(call, 1);
-    command->consumer = kvctl_word(call, 2);
-    command->min_idle_ms = (uint64_t)call->args->numbers[KVCTL_IDLE];
-    return command;
-}
-
-static int fill_xclaim(struct kvctl_call *call)
-{
-    Kv__GroupClaim *command = begin_claim(call);
-
-    return kvctl_xids(call, 3, &command->ids, &command->n_ids);
-}
-
 static int fill_xautoclaim(struct kvctl_call *call)
 {
-    Kv__GroupClaim *command = begin_claim(call);
-    const struct kvctl_args *args = call->args;
+    Kv__GroupClaim *command = call->request.group_claim;
 
-    command->scan = args->numbers[KVCTL_LIMIT] > 0 ? (uint64_t)args->numbers[KVCTL_LIMIT]
-                                                   : AUTOCLAIM_LIMIT_DEFAULT;
-    return args->n_arguments > 3 ? kvctl_xid(call, args->arguments[3], "MIN", &command->start)
-                                 : KVCTL_OK;
+    command->scan = command->scan > 0 ? command->scan : AUTOCLAIM_LIMIT_DEFAULT;
+    return KVCTL_OK;
 }
 
 /* Ends a list that goes on at `next`, unless that is 0-0. */
@@ -244,24 +174,6 @@ static int end_rows(struct kvctl_call *call, const Kv__Reply *reply, const Kv__S
 
 /* ---------------------------------------------------------------- xpending, xinfo */
 
-static int fill_xpending(struct kvctl_call *call)
-{
-    Kv__GroupPending *command = kvctl_begin(call, KV__REQUEST__COMMAND_GROUP_PENDING);
-    const struct kvctl_args *args = call->args;
-    const char *consumer = args->strings[KVCTL_CONSUMER];
-
-    command->key = kvctl_word(call, 0);
-    command->group = kvctl_word(call, 1);
-    command->limit = (uint64_t)args->numbers[KVCTL_LIMIT];
-    command->min_idle_ms = (uint64_t)args->numbers[KVCTL_IDLE];
-    if (consumer) {
-        command->of_consumer_case = KV__GROUP_PENDING__OF_CONSUMER_CONSUMER;
-        command->consumer = (ProtobufCBinaryData){strlen(consumer), (uint8_t *)consumer};
-    }
-    return args->n_arguments > 2 ? kvctl_xid(call, args->arguments[2], "MIN", &command->min)
-                                 : KVCTL_OK;
-}
-
 static int print_xpending(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__GroupPendingResult *result = reply->group_pending;
@@ -279,33 +191,6 @@ static int print_xpending(struct kvctl_call *call, const Kv__Reply *reply)
         end_row(&row, i + 1 == result->n_pending);
     }
     return end_rows(call, reply, result->next);
-}
-
-static int fill_info(struct kvctl_call *call, Kv__StreamDetail detail)
-{
-    Kv__StreamInfo *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_INFO);
-
-    command->key = kvctl_word(call, 0);
-    command->detail = detail;
-    if (detail == KV__STREAM_DETAIL__INFO_CONSUMERS) {
-        command->group = kvctl_word(call, 1);
-    }
-    return KVCTL_OK;
-}
-
-static int fill_stream(struct kvctl_call *call)
-{
-    return fill_info(call, KV__STREAM_DETAIL__INFO_STREAM);
-}
-
-static int fill_groups(struct kvctl_call *call)
-{
-    return fill_info(call, KV__STREAM_DETAIL__INFO_GROUPS);
-}
-
-static int fill_consumers(struct kvctl_call *call)
-{
-    return fill_info(call, KV__STREAM_DETAIL__INFO_CONSUMERS);
 }
 
 static int print_stream(struct kvctl_call *call, const Kv__Reply *reply)
@@ -380,7 +265,9 @@ static const struct kvctl_command xgroup_commands[] = {
      .details = AFTER_HELP " Without AFTER it delivers all.\nThe exit code is 2 if the group "
                            "exists, or the key does not.",
      .example = "kvctl xgroup create orders packers --create",
-     .fill = fill_create,
+     .request = KV__REQUEST__COMMAND_GROUP_SET,
+     .fields = "key group action=GROUP_CREATE create_stream=--create",
+     .fill = fill_after,
      .print = kvctl_show_done},
     {.name = "xgroup setid",
      .arguments = "KEY GROUP AFTER",
@@ -389,7 +276,9 @@ static const struct kvctl_command xgroup_commands[] = {
      .summary = "set where the deliveries of a group go on",
      .details = AFTER_HELP,
      .example = "kvctl xgroup setid orders packers 0",
-     .fill = fill_setid,
+     .request = KV__REQUEST__COMMAND_GROUP_SET,
+     .fields = "key group action=GROUP_MOVE",
+     .fill = fill_after,
      .print = kvctl_show_done},
     {.name = "xgroup createconsumer",
      .arguments = "KEY GROUP CONSUMER",
@@ -398,7 +287,8 @@ static const struct kvctl_command xgroup_commands[] = {
      .summary = "create a consumer",
      .details = "Prints 1, or 0 if it exists. A read or a claim creates its consumer, too.",
      .example = "kvctl xgroup createconsumer orders packers eve",
-     .fill = fill_createconsumer,
+     .request = KV__REQUEST__COMMAND_GROUP_CONSUMER,
+     .fields = "key group consumer",
      .print = kvctl_show_count},
     {.name = "xgroup delconsumer",
      .arguments = "KEY GROUP CONSUMER",
@@ -408,7 +298,8 @@ static const struct kvctl_command xgroup_commands[] = {
      .details = "Prints the number of its pending entries. They are not delivered again: claim "
                 "them first.",
      .example = "kvctl xgroup delconsumer orders packers eve",
-     .fill = fill_delconsumer,
+     .request = KV__REQUEST__COMMAND_GROUP_CONSUMER,
+     .fields = "key group consumer remove=true",
      .print = kvctl_show_count},
     {.name = "xgroup destroy",
      .arguments = "KEY GROUP",
@@ -417,7 +308,8 @@ static const struct kvctl_command xgroup_commands[] = {
      .summary = "delete a group with its consumers and pending entries",
      .details = "The exit code is 2 if there is no such group.",
      .example = "kvctl xgroup destroy orders packers",
-     .fill = fill_destroy,
+     .request = KV__REQUEST__COMMAND_GROUP_SET,
+     .fields = "key group action=GROUP_DESTROY",
      .print = print_destroy},
     {.name = "xreadgroup",
      .arguments = "KEY GROUP CONSUMER",
@@ -429,6 +321,8 @@ static const struct kvctl_command xgroup_commands[] = {
                 "code 2.\n" KVCTL_ENTRIES_HELP,
      .example = "kvctl xreadgroup orders packers ada --limit 1 --block 5s",
      .session = true,
+     .request = KV__REQUEST__COMMAND_GROUP_READ,
+     .fields = "keys no_ack=--no-ack",
      .fill = fill_xreadgroup,
      .print = kvctl_show_xread},
     {.name = "xack",
@@ -438,7 +332,8 @@ static const struct kvctl_command xgroup_commands[] = {
      .summary = "acknowledge entries",
      .details = "Prints the number of entries that were pending.",
      .example = "kvctl xack orders packers 1700000000000-0",
-     .fill = fill_xack,
+     .request = KV__REQUEST__COMMAND_GROUP_ACK,
+     .fields = "key group ids",
      .print = kvctl_show_count},
     {.name = "xpending",
      .arguments = "KEY GROUP [MIN]",
@@ -450,7 +345,8 @@ static const struct kvctl_command xgroup_commands[] = {
      .details = "Text: id, consumer, milliseconds since the last delivery, number of deliveries. "
                 "MIN is the first id.",
      .example = "kvctl xpending orders packers --idle 1m",
-     .fill = fill_xpending,
+     .request = KV__REQUEST__COMMAND_GROUP_PENDING,
+     .fields = "key group min consumer=--consumer",
      .print = print_xpending},
     {.name = "xclaim",
      .arguments = "KEY GROUP CONSUMER ID...",
@@ -461,7 +357,8 @@ static const struct kvctl_command xgroup_commands[] = {
      .summary = "give pending entries to another consumer",
      .details = CLAIM_HELP,
      .example = "kvctl xclaim orders packers bob 1700000000000-0 --idle 1m",
-     .fill = fill_xclaim,
+     .request = KV__REQUEST__COMMAND_GROUP_CLAIM,
+     .fields = "key group consumer ids",
      .print = print_claim},
     {.name = "xautoclaim",
      .arguments = "KEY GROUP CONSUMER [MIN]",
@@ -472,6 +369,8 @@ static const struct kvctl_command xgroup_commands[] = {
      .summary = "give the first pending entries that are idle to another consumer",
      .details = "Claims up to 100 entries, or --limit, from the id MIN on.\n" CLAIM_HELP,
      .example = "kvctl xautoclaim orders packers bob --idle 1m",
+     .request = KV__REQUEST__COMMAND_GROUP_CLAIM,
+     .fields = "key group consumer start scan=--limit",
      .fill = fill_xautoclaim,
      .print = print_claim},
     {.name = "xinfo stream",
@@ -482,7 +381,8 @@ static const struct kvctl_command xgroup_commands[] = {
      .summary = "describe a stream",
      .details = "Text: length, id of the oldest entry, last id, entries ever added, groups.",
      .example = "kvctl xinfo stream orders -o table",
-     .fill = fill_stream,
+     .request = KV__REQUEST__COMMAND_STREAM_INFO,
+     .fields = "key detail=INFO_STREAM",
      .print = print_stream},
     {.name = "xinfo groups",
      .arguments = "KEY",
@@ -493,7 +393,8 @@ static const struct kvctl_command xgroup_commands[] = {
      .details = "Text: name, last delivered id, entries not delivered yet, pending entries, "
                 "consumers. The third is ?\nafter a deletion among these entries.",
      .example = "kvctl xinfo groups orders -o table",
-     .fill = fill_groups,
+     .request = KV__REQUEST__COMMAND_STREAM_INFO,
+     .fields = "key detail=INFO_GROUPS",
      .print = print_groups},
     {.name = "xinfo consumers",
      .arguments = "KEY GROUP",
@@ -503,7 +404,8 @@ static const struct kvctl_command xgroup_commands[] = {
      .summary = "list the consumers of a group",
      .details = "Text: name, pending entries, milliseconds since its last read or claim.",
      .example = "kvctl xinfo consumers orders packers",
-     .fill = fill_consumers,
+     .request = KV__REQUEST__COMMAND_STREAM_INFO,
+     .fields = "key group detail=INFO_CONSUMERS",
      .print = print_consumers},
 };
 const struct kvctl_group kvctl_xgroup_group = {

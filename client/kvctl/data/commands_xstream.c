@@ -21,35 +21,6 @@ static Kv__StreamId *make_id(struct kvctl_call *call, struct kv_xid id)
     return message;
 }
 
-int kvctl_xid(struct kvctl_call *call, const char *text, const char *name, Kv__StreamId **ret_id)
-{
-    struct kv_xid id;
-
-    if (!kv_xid_parse(text, &id)) {
-        return kvctl_usage(call->kvctl,
-                           "%s: %s must be an id such as 1700000000000-0 or 5, not \"%.100s\"",
-                           call->args->command->name,
-                           name,
-                           text);
-    }
-    *ret_id = make_id(call, id);
-    return KVCTL_OK;
-}
-
-int kvctl_xids(struct kvctl_call *call, size_t i, Kv__StreamId ***ret_ids, size_t *ret_n)
-{
-    const size_t n = call->args->n_arguments - i;
-    Kv__StreamId **ids = kvctl_alloc(call, n * sizeof(Kv__StreamId *));
-    int code = KVCTL_OK;
-
-    for (size_t k = 0; k < n && code == KVCTL_OK; k++) {
-        code = kvctl_xid(call, call->args->arguments[i + k], "ID", &ids[k]);
-    }
-    *ret_ids = ids;
-    *ret_n = n;
-    return code;
-}
-
 int kvctl_xblock(struct kvctl_call *call, uint64_t *ret_ms)
 {
     const int64_t ms = call->args->numbers[KVCTL_BLOCK];
@@ -257,13 +228,11 @@ static int fill_new_id(struct kvctl_call *call, const char *word, Kv__StreamAdd 
 
 static int fill_xadd(struct kvctl_call *call)
 {
-    Kv__StreamAdd *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_ADD);
+    Kv__StreamAdd *command = call->request.stream_add;
     const bool has_id = call->args->n_arguments % 2 == 0;
     const size_t first = has_id ? 2 : 1;
     int code = has_id ? fill_new_id(call, call->args->arguments[1], command) : KVCTL_OK;
 
-    command->key = kvctl_word(call, 0);
-    command->if_present = call->args->set[KVCTL_XX];
     command->pairs = kvctl_words(call, first, &command->n_pairs);
     for (size_t i = 1; i < command->n_pairs && code == KVCTL_OK; i += 2) {
         code = kvctl_value(call, first + i, &command->pairs[i]);
@@ -292,46 +261,20 @@ static int print_xadd(struct kvctl_call *call, const Kv__Reply *reply)
 
 static int fill_xtrim(struct kvctl_call *call)
 {
-    Kv__StreamTrim *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_TRIM);
+    Kv__StreamTrim *command = call->request.stream_trim;
     const int code = fill_retention(call, &command->trim);
 
-    command->key = kvctl_word(call, 0);
     if (code == KVCTL_OK && !command->trim) {
         return kvctl_usage(call->kvctl, "xtrim needs --maxlen N or --minid ID");
     }
     return code;
 }
 
-static int fill_xdel(struct kvctl_call *call)
-{
-    Kv__StreamDelete *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_DELETE);
-
-    command->key = kvctl_word(call, 0);
-    return kvctl_xids(call, 1, &command->ids, &command->n_ids);
-}
-
-static int fill_xsetid(struct kvctl_call *call)
-{
-    Kv__StreamSet *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_SET);
-
-    command->key = kvctl_word(call, 0);
-    return kvctl_xid(call, call->args->arguments[1], "ID", &command->last_id);
-}
-
 /* ---------------------------------------------------------------- xlen, xrange */
-
-static int fill_xlen(struct kvctl_call *call)
-{
-    Kv__StreamLen *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_LEN);
-
-    command->key = kvctl_word(call, 0);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
 
 static int fill_xrange(struct kvctl_call *call)
 {
-    Kv__StreamRange *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_RANGE);
+    Kv__StreamRange *command = call->request.stream_range;
     const struct kvctl_args *args = call->args;
     const char *min = args->n_arguments > 1 ? args->arguments[1] : "-";
     const char *max = args->n_arguments > 2 ? args->arguments[2] : "+";
@@ -343,10 +286,6 @@ static int fill_xrange(struct kvctl_call *call)
     if (command->max && !strchr(max, '-')) {
         command->max->sequence = UINT64_MAX;
     }
-    command->key = kvctl_word(call, 0);
-    command->descending = args->set[KVCTL_DESC];
-    command->limit = (uint64_t)args->numbers[KVCTL_LIMIT];
-    command->at_revision = args->numbers[KVCTL_AT];
     return code;
 }
 
@@ -407,33 +346,16 @@ static int show_pages(struct kvctl_call *call)
     return KVCTL_OK;
 }
 
-/* Fills the command's request, and leaves the rest to `go`. */
-static int run_with(struct kvctl *kvctl, int (*go)(struct kvctl_call *call))
-{
-    struct kv_arena arena;
-    struct kvctl_call call = {.kvctl = kvctl, .args = &kvctl->args, .arena = &arena};
-    int code;
-
-    kv_arena_init(&arena, KV_REQUEST_BYTES_MAX);
-    kv__request__init(&call.request);
-    code = kvctl->args.command->fill(&call);
-    if (code == KVCTL_OK) {
-        code = go(&call);
-    }
-    kv_arena_deinit(&arena);
-    return code;
-}
-
 static int run_xrange(struct kvctl *kvctl)
 {
-    return run_with(kvctl, show_pages);
+    return kvctl_run_call(kvctl, show_pages);
 }
 
 /* ---------------------------------------------------------------- xread */
 
 static int fill_xread(struct kvctl_call *call)
 {
-    Kv__StreamRead *command = kvctl_begin(call, KV__REQUEST__COMMAND_STREAM_READ);
+    Kv__StreamRead *command = call->request.stream_read;
     const struct kvctl_args *args = call->args;
     const bool waits = args->set[KVCTL_BLOCK] || args->set[KVCTL_FOLLOW];
     const char *after = args->set[KVCTL_AFTER] ? args->strings[KVCTL_AFTER] : waits ? "$" : "0";
@@ -446,8 +368,6 @@ static int fill_xread(struct kvctl_call *call)
     if (args->set[KVCTL_COUNT] && !args->set[KVCTL_FOLLOW]) {
         return kvctl_usage(call->kvctl, "xread: --count needs --follow; write --limit N");
     }
-    command->keys = kvctl_words(call, 0, &command->n_keys);
-    command->limit = (uint64_t)args->numbers[KVCTL_LIMIT];
     if (strcmp(after, "$") == 0) {
         return code;
     }
@@ -559,7 +479,7 @@ static int follow(struct kvctl_call *call)
 
 static int run_xread(struct kvctl *kvctl)
 {
-    return kvctl->args.set[KVCTL_FOLLOW] ? run_with(kvctl, follow) : kvctl_run_request(kvctl);
+    return kvctl->args.set[KVCTL_FOLLOW] ? kvctl_run_call(kvctl, follow) : kvctl_run_request(kvctl);
 }
 
 /* ---------------------------------------------------------------- the table */
@@ -576,6 +496,8 @@ static const struct kvctl_command xstream_commands[] = {
                 "that millisecond. VALUE is a text, - for standard\ninput, @FILE for the content "
                 "of a file, or @@TEXT for the text @TEXT.",
      .example = "kvctl xadd orders item book count 2 --maxlen 10000",
+     .request = KV__REQUEST__COMMAND_STREAM_ADD,
+     .fields = "key",
      .fill = fill_xadd,
      .print = print_xadd},
     {.name = "xrange",
@@ -589,6 +511,8 @@ static const struct kvctl_command xstream_commands[] = {
                 "for the ends.\n" KVCTL_ENTRIES_HELP,
      .example = "kvctl xrange orders --desc --limit 10",
      .run = run_xrange,
+     .request = KV__REQUEST__COMMAND_STREAM_RANGE,
+     .fields = "key",
      .fill = fill_xrange,
      .print = print_xrange},
     {.name = "xread",
@@ -604,6 +528,8 @@ static const struct kvctl_command xstream_commands[] = {
      .example = "kvctl xread orders --after 0 --limit 10",
      .session = true,
      .run = run_xread,
+     .request = KV__REQUEST__COMMAND_STREAM_READ,
+     .fields = "keys",
      .fill = fill_xread,
      .print = kvctl_show_xread},
     {.name = "xlen",
@@ -613,7 +539,8 @@ static const struct kvctl_command xstream_commands[] = {
      .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "print the number of entries of a stream",
      .example = "kvctl xlen orders",
-     .fill = fill_xlen,
+     .request = KV__REQUEST__COMMAND_STREAM_LEN,
+     .fields = "key",
      .print = kvctl_show_count},
     {.name = "xtrim",
      .arguments = "KEY --maxlen N | --minid ID",
@@ -623,6 +550,8 @@ static const struct kvctl_command xstream_commands[] = {
      .summary = "delete the oldest entries",
      .details = "Prints the number of deleted entries. The stream stays, also without entries.",
      .example = "kvctl xtrim orders --maxlen 1000",
+     .request = KV__REQUEST__COMMAND_STREAM_TRIM,
+     .fields = "key",
      .fill = fill_xtrim,
      .print = kvctl_show_count},
     {.name = "xdel",
@@ -632,7 +561,8 @@ static const struct kvctl_command xstream_commands[] = {
      .summary = "delete entries",
      .details = "Prints the number of deleted entries.",
      .example = "kvctl xdel orders 1700000000000-0",
-     .fill = fill_xdel,
+     .request = KV__REQUEST__COMMAND_STREAM_DELETE,
+     .fields = "key ids",
      .print = kvctl_show_count},
     {.name = "xsetid",
      .arguments = "KEY ID",
@@ -641,7 +571,8 @@ static const struct kvctl_command xstream_commands[] = {
      .summary = "set the id after which new entries come",
      .details = "ID must not be before the newest entry.",
      .example = "kvctl xsetid orders 9000000000000-0",
-     .fill = fill_xsetid,
+     .request = KV__REQUEST__COMMAND_STREAM_SET,
+     .fields = "key last_id",
      .print = kvctl_show_done},
 };
 const struct kvctl_group kvctl_xstream_group = {

@@ -8,8 +8,9 @@
 
 /* ---------------------------------------------------------------- adding, removing */
 
-static int fill_members(struct kvctl_call *call, Kv__ZSetAdd *command)
+static int fill_members(struct kvctl_call *call)
 {
+    Kv__ZSetAdd *command = call->request.zset_add;
     size_t n_words = call->args->n_arguments - 1;
     int code = KVCTL_OK;
 
@@ -31,15 +32,8 @@ static int fill_members(struct kvctl_call *call, Kv__ZSetAdd *command)
 
 static int fill_zadd(struct kvctl_call *call)
 {
-    Kv__ZSetAdd *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_ADD);
     const bool *set = call->args->set;
 
-    command->key = kvctl_word(call, 0);
-    command->if_absent = set[KVCTL_NX];
-    command->if_present = set[KVCTL_XX];
-    command->if_greater = set[KVCTL_GT];
-    command->if_less = set[KVCTL_LT];
-    command->increment = set[KVCTL_INCR];
     if (set[KVCTL_NX] + set[KVCTL_GT] + set[KVCTL_LT] > 1 || (set[KVCTL_NX] && set[KVCTL_XX])) {
         return kvctl_usage(call->kvctl,
                            "zadd takes one of --nx, --gt and --lt, and not --nx with --xx");
@@ -47,16 +41,7 @@ static int fill_zadd(struct kvctl_call *call)
     if (set[KVCTL_INCR] && call->args->n_arguments != 3) {
         return kvctl_usage(call->kvctl, "zadd --incr takes one score and member");
     }
-    return fill_members(call, command);
-}
-
-static int fill_zincrby(struct kvctl_call *call)
-{
-    Kv__ZSetAdd *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_ADD);
-
-    command->key = kvctl_word(call, 0);
-    command->increment = true;
-    return fill_members(call, command);
+    return fill_members(call);
 }
 
 static void show_score(struct kvctl_call *call, const Kv__Reply *reply, double score)
@@ -102,26 +87,7 @@ static int print_zadd(struct kvctl_call *call, const Kv__Reply *reply)
     return KVCTL_OK;
 }
 
-static int fill_zrem(struct kvctl_call *call)
-{
-    Kv__ZSetRemove *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_REMOVE);
-
-    command->key = kvctl_word(call, 0);
-    command->members = kvctl_words(call, 1, &command->n_members);
-    return KVCTL_OK;
-}
-
 /* ---------------------------------------------------------------- scores, ranks */
-
-static int fill_zscore(struct kvctl_call *call)
-{
-    Kv__ZSetScore *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_SCORE);
-
-    command->key = kvctl_word(call, 0);
-    command->members = kvctl_words(call, 1, &command->n_members);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
 
 static bool complete(struct kvctl_call *call, const Kv__ZSetScoreResult *result)
 {
@@ -209,17 +175,6 @@ static int print_zmscore(struct kvctl_call *call, const Kv__Reply *reply)
     return KVCTL_OK;
 }
 
-static int fill_zrank(struct kvctl_call *call)
-{
-    Kv__ZSetRank *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_RANK);
-
-    command->key = kvctl_word(call, 0);
-    command->member = kvctl_word(call, 1);
-    command->descending = call->args->set[KVCTL_REV];
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return KVCTL_OK;
-}
-
 static int print_zrank(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__ZSetRankResult *result = reply->zset_rank;
@@ -244,35 +199,13 @@ static int print_zrank(struct kvctl_call *call, const Kv__Reply *reply)
 
 /* ---------------------------------------------------------------- spans */
 
-static Kv__ZSetSpan *whole(struct kvctl_call *call)
-{
-    Kv__ZSetSpan *span = kvctl_alloc(call, sizeof *span);
-
-    kv__zset_span__init(span);
-    span->ranks = kvctl_alloc(call, sizeof *span->ranks);
-    kv__zset_span__ranks__init(span->ranks);
-    span->span_case = KV__ZSET_SPAN__SPAN_RANKS;
-    span->ranks->last = -1;
-    return span;
-}
-
 static int fill_zrange(struct kvctl_call *call)
 {
-    Kv__ZSetRange *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_RANGE);
+    Kv__ZSetRange *command = call->request.zset_range;
 
-    command->key = kvctl_word(call, 0);
-    command->descending = call->args->set[KVCTL_REV];
-    if (call->args->set[KVCTL_STORE]) {
-        const char *store = call->args->strings[KVCTL_STORE];
-
-        if (store[0] == '\0') {
-            return kvctl_usage(call->kvctl, "zrange: TOKEY is empty");
-        }
-        command->store = (ProtobufCBinaryData){strlen(store), (uint8_t *)store};
+    if (call->args->set[KVCTL_STORE] && command->store.len == 0) {
+        return kvctl_usage(call->kvctl, "zrange: TOKEY is empty");
     }
-    command->offset = (uint64_t)call->args->numbers[KVCTL_OFFSET];
-    command->limit = (uint64_t)call->args->numbers[KVCTL_LIMIT];
-    command->at_revision = call->args->numbers[KVCTL_AT];
     return kvctl_span(call, true, &command->span);
 }
 
@@ -310,68 +243,33 @@ static int print_members(struct kvctl_call *call, const Kv__Reply *reply)
 
 static int fill_zcount(struct kvctl_call *call)
 {
-    Kv__ZSetCount *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_COUNT);
-
-    command->key = kvctl_word(call, 0);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    return kvctl_span(call, false, &command->span);
+    return kvctl_span(call, false, &call->request.zset_count->span);
 }
 
 static int fill_zcard(struct kvctl_call *call)
 {
-    Kv__ZSetCount *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_COUNT);
+    Kv__ZSetSpan *span = kvctl_alloc(call, sizeof *span);
 
-    command->key = kvctl_word(call, 0);
-    command->at_revision = call->args->numbers[KVCTL_AT];
-    command->span = whole(call);
+    kv__zset_span__init(span);
+    span->ranks = kvctl_alloc(call, sizeof *span->ranks);
+    kv__zset_span__ranks__init(span->ranks);
+    span->span_case = KV__ZSET_SPAN__SPAN_RANKS;
+    span->ranks->last = -1;
+    call->request.zset_count->span = span;
     return KVCTL_OK;
 }
 
 static int fill_zremrange(struct kvctl_call *call)
 {
-    Kv__ZSetRemoveRange *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_REMOVE_RANGE);
-
-    command->key = kvctl_word(call, 0);
-    return kvctl_span(call, true, &command->span);
+    return kvctl_span(call, true, &call->request.zset_remove_range->span);
 }
 
-static int fill_pop(struct kvctl_call *call, bool greatest)
-{
-    Kv__ZSetPop *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_POP);
-
-    command->key = kvctl_word(call, 0);
-    command->greatest = greatest;
-    return kvctl_count(call, 1, "COUNT", 0, &command->count);
-}
-
-static int fill_zpopmin(struct kvctl_call *call)
-{
-    return fill_pop(call, false);
-}
-
-static int fill_zpopmax(struct kvctl_call *call)
-{
-    return fill_pop(call, true);
-}
-
-/* bzpopmin, bzpopmax */
+/* The last word is the time. */
 static int fill_bzpop(struct kvctl_call *call)
 {
-    Kv__ZSetPop *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_POP);
+    Kv__ZSetPop *command = call->request.zset_pop;
 
-    command->greatest = strcmp(call->args->command->name, "bzpopmax") == 0;
-    command->keys = kvctl_words(call, 0, &command->n_keys);
-    command->n_keys--;
-    return kvctl_block_time(call, command->n_keys, &command->block_ms);
-}
-
-static int fill_zrandmember(struct kvctl_call *call)
-{
-    Kv__ZSetRandom *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_RANDOM);
-
-    command->key = kvctl_word(call, 0);
-    command->repeats = call->args->set[KVCTL_REPEATS];
-    return kvctl_count(call, 1, "COUNT", 0, &command->count);
+    return kvctl_block_time(call, --command->n_keys, &command->block_ms);
 }
 
 /* ---------------------------------------------------------------- combinations */
@@ -404,9 +302,10 @@ static int fill_weights(struct kvctl_call *call, Kv__ZSetCombine *command)
     return KVCTL_OK;
 }
 
-static int fill_combination(struct kvctl_call *call, Kv__ZSetCombine *command)
+static int fill_combination(struct kvctl_call *call)
 {
     static const char *const names[] = {"sum", "min", "max"};
+    Kv__ZSetCombine *command = call->request.zset_combine;
     const struct kvctl_args *args = call->args;
     bool known = !args->set[KVCTL_AGGREGATE];
 
@@ -425,56 +324,12 @@ static int fill_combination(struct kvctl_call *call, Kv__ZSetCombine *command)
     return args->set[KVCTL_WEIGHTS] ? fill_weights(call, command) : KVCTL_OK;
 }
 
-static int fill_combine(struct kvctl_call *call, Kv__Combination combination)
+static int fill_store(struct kvctl_call *call)
 {
-    Kv__ZSetCombine *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_COMBINE);
-
-    command->combination = combination;
-    command->keys = kvctl_words(call, 0, &command->n_keys);
-    return fill_combination(call, command);
-}
-
-static int fill_store(struct kvctl_call *call, Kv__Combination combination)
-{
-    Kv__ZSetCombine *command = kvctl_begin(call, KV__REQUEST__COMMAND_ZSET_COMBINE);
-
-    command->combination = combination;
-    command->store = kvctl_word(call, 0);
-    command->keys = kvctl_words(call, 1, &command->n_keys);
-    if (command->store.len == 0) {
+    if (call->request.zset_combine->store.len == 0) {
         return kvctl_usage(call->kvctl, "%s: TOKEY is empty", call->args->command->name);
     }
-    return fill_combination(call, command);
-}
-
-static int fill_zunion(struct kvctl_call *call)
-{
-    return fill_combine(call, KV__COMBINATION__COMBINE_UNION);
-}
-
-static int fill_zinter(struct kvctl_call *call)
-{
-    return fill_combine(call, KV__COMBINATION__COMBINE_INTERSECTION);
-}
-
-static int fill_zdiff(struct kvctl_call *call)
-{
-    return fill_combine(call, KV__COMBINATION__COMBINE_DIFFERENCE);
-}
-
-static int fill_zdiffstore(struct kvctl_call *call)
-{
-    return fill_store(call, KV__COMBINATION__COMBINE_DIFFERENCE);
-}
-
-static int fill_zunionstore(struct kvctl_call *call)
-{
-    return fill_store(call, KV__COMBINATION__COMBINE_UNION);
-}
-
-static int fill_zinterstore(struct kvctl_call *call)
-{
-    return fill_store(call, KV__COMBINATION__COMBINE_INTERSECTION);
+    return fill_combination(call);
 }
 
 /* ---------------------------------------------------------------- the table */
@@ -499,6 +354,8 @@ static const struct kvctl_command zset_commands[] = {
      .summary = "set the scores of members of a sorted set",
      .details = "Prints the number of new members. A score is a number, inf or -inf.",
      .example = "kvctl zadd leaderboard 1500 player:1 1720.5 player:2",
+     .request = KV__REQUEST__COMMAND_ZSET_ADD,
+     .fields = "key if_greater=--gt if_less=--lt increment=--incr",
      .fill = fill_zadd,
      .print = print_zadd},
     {.name = "zincrby",
@@ -507,7 +364,9 @@ static const struct kvctl_command zset_commands[] = {
      .max_arguments = 3,
      .summary = "add N to the score of a member, and print it",
      .example = "kvctl zincrby leaderboard 10 player:1",
-     .fill = fill_zincrby,
+     .request = KV__REQUEST__COMMAND_ZSET_ADD,
+     .fields = "key increment=true",
+     .fill = fill_members,
      .print = print_zadd},
     {.name = "zrem",
      .arguments = "KEY MEMBER...",
@@ -516,7 +375,8 @@ static const struct kvctl_command zset_commands[] = {
      .summary = "remove members from a sorted set",
      .details = "Prints the number of removed members.",
      .example = "kvctl zrem leaderboard player:1",
-     .fill = fill_zrem,
+     .request = KV__REQUEST__COMMAND_ZSET_REMOVE,
+     .fields = "key members",
      .print = kvctl_show_count},
     {.name = "zscore",
      .arguments = "KEY MEMBER",
@@ -526,7 +386,8 @@ static const struct kvctl_command zset_commands[] = {
      .summary = "print the score of a member",
      .details = "Prints (nil) with exit code 2 if the member does not exist.",
      .example = "kvctl zscore leaderboard player:1",
-     .fill = fill_zscore,
+     .request = KV__REQUEST__COMMAND_ZSET_SCORE,
+     .fields = "key members",
      .print = print_zscore},
     {.name = "zmscore",
      .arguments = "KEY MEMBER...",
@@ -537,7 +398,8 @@ static const struct kvctl_command zset_commands[] = {
      .summary = "print the scores of members",
      .details = "Text: member, tab, score; (nil) for a member that does not exist.",
      .example = "kvctl zmscore leaderboard player:1 player:2",
-     .fill = fill_zscore,
+     .request = KV__REQUEST__COMMAND_ZSET_SCORE,
+     .fields = "key members",
      .print = print_zmscore},
     {.name = "zrank",
      .arguments = "KEY MEMBER",
@@ -548,7 +410,8 @@ static const struct kvctl_command zset_commands[] = {
      .details =
          "--rev counts from the greatest score. The exit code is 2 if the member does not exist.",
      .example = "kvctl zrank leaderboard player:1 --rev",
-     .fill = fill_zrank,
+     .request = KV__REQUEST__COMMAND_ZSET_RANK,
+     .fields = "key member",
      .print = print_zrank},
     {.name = "zrange",
      .arguments = "KEY FIRST LAST | KEY MIN MAX --by-score | --by-lex",
@@ -561,6 +424,8 @@ static const struct kvctl_command zset_commands[] = {
      .details =
          BOUNDS_HELP "\nWith --rev the greatest members come first, and MAX is written before MIN.",
      .example = "kvctl zrange leaderboard 0 2 --rev --scores",
+     .request = KV__REQUEST__COMMAND_ZSET_RANGE,
+     .fields = "key",
      .fill = fill_zrange,
      .print = print_members},
     {.name = "zcount",
@@ -571,6 +436,8 @@ static const struct kvctl_command zset_commands[] = {
      .summary = "count the members between two scores",
      .details = BOUNDS_HELP,
      .example = "kvctl zcount leaderboard 1000 '(2000'",
+     .request = KV__REQUEST__COMMAND_ZSET_COUNT,
+     .fields = "key",
      .fill = fill_zcount,
      .print = kvctl_show_count},
     {.name = "zcard",
@@ -580,6 +447,8 @@ static const struct kvctl_command zset_commands[] = {
      .options = KVCTL_OPTIONS(KVCTL_AT),
      .summary = "count the members of a sorted set",
      .example = "kvctl zcard leaderboard",
+     .request = KV__REQUEST__COMMAND_ZSET_COUNT,
+     .fields = "key",
      .fill = fill_zcard,
      .print = kvctl_show_count},
     {.name = "zpopmin",
@@ -590,7 +459,8 @@ static const struct kvctl_command zset_commands[] = {
      .summary = "remove and print the members with the least scores",
      .details = "Text: member, tab, score.",
      .example = "kvctl zpopmin delayed",
-     .fill = fill_zpopmin,
+     .request = KV__REQUEST__COMMAND_ZSET_POP,
+     .fields = "key count",
      .print = print_members},
     {.name = "zpopmax",
      .arguments = "KEY [COUNT]",
@@ -600,7 +470,8 @@ static const struct kvctl_command zset_commands[] = {
      .summary = "remove and print the members with the greatest scores",
      .details = "Text: member, tab, score.",
      .example = "kvctl zpopmax leaderboard 3",
-     .fill = fill_zpopmax,
+     .request = KV__REQUEST__COMMAND_ZSET_POP,
+     .fields = "key count greatest=true",
      .print = print_members},
     {.name = "bzpopmin",
      .arguments = "KEY... TIME",
@@ -610,6 +481,8 @@ static const struct kvctl_command zset_commands[] = {
      .details = "TIME is that of blpop. Text: key, tab, member, tab, score.",
      .example = "kvctl bzpopmin delayed 1s",
      .session = true,
+     .request = KV__REQUEST__COMMAND_ZSET_POP,
+     .fields = "keys",
      .fill = fill_bzpop,
      .print = print_members},
     {.name = "bzpopmax",
@@ -620,6 +493,8 @@ static const struct kvctl_command zset_commands[] = {
      .details = "TIME is that of blpop. Text: key, tab, member, tab, score.",
      .example = "kvctl bzpopmax delayed 1s",
      .session = true,
+     .request = KV__REQUEST__COMMAND_ZSET_POP,
+     .fields = "keys greatest=true",
      .fill = fill_bzpop,
      .print = print_members},
     {.name = "zrandmember",
@@ -629,7 +504,8 @@ static const struct kvctl_command zset_commands[] = {
      .options = KVCTL_OPTIONS(KVCTL_REPEATS, KVCTL_SCORES),
      .summary = "print different random members of a sorted set",
      .example = "kvctl zrandmember leaderboard 3",
-     .fill = fill_zrandmember,
+     .request = KV__REQUEST__COMMAND_ZSET_RANDOM,
+     .fields = "key count",
      .print = print_members},
     {.name = "zremrange",
      .arguments = "KEY FIRST LAST | KEY MIN MAX --by-score | --by-lex",
@@ -639,6 +515,8 @@ static const struct kvctl_command zset_commands[] = {
      .summary = "remove members by rank, score or name",
      .details = BOUNDS_HELP "\nPrints the number of removed members.",
      .example = "kvctl zremrange leaderboard -inf '(1000' --by-score",
+     .request = KV__REQUEST__COMMAND_ZSET_REMOVE_RANGE,
+     .fields = "key",
      .fill = fill_zremrange,
      .print = kvctl_show_count},
     {.name = "zunion",
@@ -649,7 +527,9 @@ static const struct kvctl_command zset_commands[] = {
      .columns = "MEMBER\tSCORE",
      .summary = "print the union of sorted sets",
      .example = "kvctl zunion week:1 week:2 --weights 1,2 --scores",
-     .fill = fill_zunion,
+     .request = KV__REQUEST__COMMAND_ZSET_COMBINE,
+     .fields = "keys combination=COMBINE_UNION",
+     .fill = fill_combination,
      .print = print_members},
     {.name = "zinter",
      .arguments = "KEY...",
@@ -659,7 +539,9 @@ static const struct kvctl_command zset_commands[] = {
      .columns = "MEMBER\tSCORE",
      .summary = "print the intersection of sorted sets",
      .example = "kvctl zinter week:1 week:2 --aggregate max --scores",
-     .fill = fill_zinter,
+     .request = KV__REQUEST__COMMAND_ZSET_COMBINE,
+     .fields = "keys combination=COMBINE_INTERSECTION",
+     .fill = fill_combination,
      .print = print_members},
     {.name = "zdiff",
      .arguments = "KEY...",
@@ -669,7 +551,8 @@ static const struct kvctl_command zset_commands[] = {
      .columns = "MEMBER\tSCORE",
      .summary = "print the members of the first sorted set that no other has",
      .example = "kvctl zdiff week:2 week:1",
-     .fill = fill_zdiff,
+     .request = KV__REQUEST__COMMAND_ZSET_COMBINE,
+     .fields = "keys combination=COMBINE_DIFFERENCE",
      .print = print_members},
     {.name = "zunionstore",
      .arguments = "TOKEY KEY...",
@@ -679,7 +562,9 @@ static const struct kvctl_command zset_commands[] = {
      .summary = "store the union of sorted sets",
      .details = STORE_HELP,
      .example = "kvctl zunionstore month week:1 week:2",
-     .fill = fill_zunionstore,
+     .request = KV__REQUEST__COMMAND_ZSET_COMBINE,
+     .fields = "store keys combination=COMBINE_UNION",
+     .fill = fill_store,
      .print = kvctl_show_stored},
     {.name = "zinterstore",
      .arguments = "TOKEY KEY...",
@@ -689,7 +574,9 @@ static const struct kvctl_command zset_commands[] = {
      .summary = "store the intersection of sorted sets",
      .details = STORE_HELP,
      .example = "kvctl zinterstore regulars week:1 week:2 --aggregate min",
-     .fill = fill_zinterstore,
+     .request = KV__REQUEST__COMMAND_ZSET_COMBINE,
+     .fields = "store keys combination=COMBINE_INTERSECTION",
+     .fill = fill_store,
      .print = kvctl_show_stored},
     {.name = "zdiffstore",
      .arguments = "TOKEY KEY...",
@@ -698,7 +585,9 @@ static const struct kvctl_command zset_commands[] = {
      .summary = "store the members of the first sorted set that no other has",
      .details = STORE_HELP,
      .example = "kvctl zdiffstore newcomers week:2 week:1",
-     .fill = fill_zdiffstore,
+     .request = KV__REQUEST__COMMAND_ZSET_COMBINE,
+     .fields = "store keys combination=COMBINE_DIFFERENCE",
+     .fill = fill_store,
      .print = kvctl_show_stored},
 };
 const struct kvctl_group kvctl_zset_group = {

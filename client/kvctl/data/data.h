@@ -22,9 +22,6 @@ extern const struct kvctl_group kvctl_xgroup_group;
 extern const struct kvctl_group kvctl_xstream_group;
 extern const struct kvctl_group kvctl_zset_group;
 
-/* --- commands_counter.c --- */
-int kvctl_fill_decimal_add(struct kvctl_call *call);
-
 /* --- commands_hash.c --- */
 int kvctl_print_mget(struct kvctl_call *call, const Kv__Reply *reply);
 
@@ -35,7 +32,6 @@ int kvctl_run_range(struct kvctl *kvctl);
 int kvctl_run_ls(struct kvctl *kvctl);
 int kvctl_run_keys(struct kvctl *kvctl);
 int kvctl_run_scan(struct kvctl *kvctl);
-int kvctl_fill_count(struct kvctl_call *call);
 int kvctl_fill_del(struct kvctl_call *call);
 int kvctl_print_deleted(struct kvctl_call *call, const Kv__Reply *reply);
 

@@ -93,7 +93,7 @@ static int add_command(struct kvctl_txn_reader *reader,
     if (code != KVCTL_OK) {
         return kvctl_txn_wrong(reader, "%s", error.message);
     }
-    if (!args->command || !args->command->fill) {
+    if (!args->command || !args->command->print) {
         return kvctl_txn_wrong(reader,
                                "%s cannot be part of a transaction",
                                args->command ? args->command->name : "?");
@@ -106,7 +106,7 @@ static int add_command(struct kvctl_txn_reader *reader,
     }
     args->format = reader->kvctl->args.format;
     operation->words = *line;
-    code = args->command->fill(&operation->call);
+    code = kvctl_fill(&operation->call);
     return code == KVCTL_OK
                ? code
                : kvctl_txn_wrong(reader, "this operation is wrong, see the message above");

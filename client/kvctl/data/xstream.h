@@ -11,11 +11,7 @@
     "value "                                                                                  \
     "prints the values."
 
-/* Reads an id. KVCTL_OK, or KVCTL_USAGE said with its name. */
-int kvctl_xid(struct kvctl_call *call, const char *text, const char *name, Kv__StreamId **ret_id);
-/* Reads the words from the i-th on as ids; likewise. */
-int kvctl_xids(struct kvctl_call *call, size_t i, Kv__StreamId ***ret_ids, size_t *ret_n);
-/* Reads --block; the call gets that much longer for its answer. Likewise. */
+/* Reads --block; the call gets that much longer for its answer. An enum kvctl_exit. */
 int kvctl_xblock(struct kvctl_call *call, uint64_t *ret_ms);
 
 void kvctl_print_xid(FILE *file, const Kv__StreamId *id);

@@ -48,7 +48,7 @@ static bool is_one_request(const struct kvctl_args *args)
 {
     const struct kvctl_command *command = args->command;
 
-    if (!command || !command->fill || args->set[KVCTL_HELP] || kvctl_connection_option(args) ||
+    if (!command || !command->print || args->set[KVCTL_HELP] || kvctl_connection_option(args) ||
         kvctl_columns_titles(args)) {
         return false;
     }
@@ -79,8 +79,7 @@ static bool add(struct command *command, size_t line_bytes)
     command->kvctl.err = script->notes;
     *call = (struct kvctl_call){
         .kvctl = &command->kvctl, .args = &command->kvctl.args, .arena = &script->arena};
-    kv__request__init(&call->request);
-    command->fill_code = call->args->command->fill(call);
+    command->fill_code = kvctl_fill(call);
     if (command->fill_code != KVCTL_OK) {
         command->message = take_notes(script);
     } else if (call->wait_ms > 0) {

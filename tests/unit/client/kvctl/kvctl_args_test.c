@@ -240,7 +240,8 @@ static void test_every_row(void **state)
         kvctl_args_free(&args);
         kv_arena_deinit(&arena);
         /* By itself, or by its request. */
-        assert_true(command->run || (command->fill && command->print));
+        assert_true(command->run || command->print);
+        assert_true(!command->print == (!command->request && !command->fill));
     }
     assert_null(kvctl_command_at(kvctl_n_commands()));
     for (size_t i = 0; i < kvctl_n_options; i++) {
