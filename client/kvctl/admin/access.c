@@ -2,6 +2,7 @@
 #include "client/kvctl/admin/access.h"
 #include "client/kvctl/cli/request.h"
 #include "client/lib/blocking.h"
+#include "client/lib/bytes.h"
 #include "common/text/spelling.h"
 
 #include <inttypes.h>
@@ -231,82 +232,74 @@ void kvctl_print_grant(const struct kvctl *kvctl, FILE *out, const Kv__Grant *gr
     }
 }
 
-static const char *truth(bool value)
-{
-    return value ? "true" : "false";
-}
-
-static void print_grant_json(FILE *out, const Kv__Grant *grant)
+static void write_grant(struct kvctl_out *out, const Kv__Grant *grant)
 {
     const Kv__KeyRange *range = range_of(grant);
     const bool is_key = range->special == KV__KEY_RANGE__SPECIAL__NONE && range->end.len == 0;
     const bool is_prefix = range->special == KV__KEY_RANGE__SPECIAL__PREFIX;
 
-    fprintf(out,
-            "{\"read\":%s,\"write\":%s,\"topics\":%s,",
-            truth(grant->read),
-            truth(grant->write),
-            truth(grant->topics));
+    kvctl_out_begin(out, NULL);
+    kvctl_out_bool(out, "read", grant->read);
+    kvctl_out_bool(out, "write", grant->write);
+    kvctl_out_bool(out, "topics", grant->topics);
     if (range->special == KV__KEY_RANGE__SPECIAL__ALL) {
-        fputs("\"all\":true", out);
+        kvctl_out_bool(out, "all", true);
     } else {
-        kvctl_print_json_bytes(out,
-                               is_key      ? "key"
-                               : is_prefix ? "prefix"
-                                           : "from",
-                               kv_bytes_of(range->start.data, range->start.len));
+        kvctl_out_key(out,
+                      is_key      ? "key"
+                      : is_prefix ? "prefix"
+                                  : "from",
+                      kv_bytes_of_proto(range->start));
     }
     if (range->end.len > 0) {
-        fputc(',', out);
-        kvctl_print_json_bytes(out, "to", kv_bytes_of(range->end.data, range->end.len));
+        kvctl_out_key(out, "to", kv_bytes_of_proto(range->end));
     }
-    fputc('}', out);
+    kvctl_out_end(out);
 }
 
 /* Ends the line or the object of a user or role. */
-static void end_with_grants(const struct kvctl *kvctl, Kv__Grant *const *grants, size_t n)
+static void end_with_grants(const struct kvctl *kvctl,
+                            struct kvctl_out *out,
+                            Kv__Grant *const *grants,
+                            size_t n)
 {
-    const bool json = kvctl->args.format == KVCTL_JSON;
-    FILE *out = kvctl->out;
-
-    fputs(json ? ",\"grants\":[" : "\n", out);
+    kvctl_out_prose(out, "\n");
+    kvctl_out_begin_list(out, "grants");
     for (size_t i = 0; i < n; i++) {
-        if (json) {
-            fputs(i ? "," : "", out);
-            print_grant_json(out, grants[i]);
-        } else {
-            fputs("  ", out);
-            kvctl_print_grant(kvctl, out, grants[i]);
-            fputc('\n', out);
+        if (out->format == KVCTL_JSON) {
+            write_grant(out, grants[i]);
+        } else if (out->format == KVCTL_TEXT) {
+            fputs("  ", out->file);
+            kvctl_print_grant(kvctl, out->file, grants[i]);
+            fputc('\n', out->file);
         }
     }
-    fputs(json ? "]}" : "", out);
+    kvctl_out_end_list(out);
+    kvctl_out_end(out);
 }
 
 /* ---------------------------------------------------------------- users and roles */
 
-static void print_user_json(FILE *out, const Kv__User *user, const Kv__UserLimits *limits)
+static void write_user(struct kvctl_out *out, const Kv__User *user, const Kv__UserLimits *limits)
 {
-    fputs("{\"name\":", out);
-    kvctl_print_json_string(out, user->name);
-    fprintf(out,
-            ",\"id\":%" PRIu64 ",\"enabled\":%s,\"password\":%s,\"certificate\":%s,\"roles\":[",
-            user->id,
-            truth(user->enabled),
-            truth(user->has_password),
-            truth(user->by_certificate));
+    kvctl_out_string(out, "name", user->name);
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_u64(out, "id", user->id);
+    kvctl_out_bool(out, "enabled", user->enabled);
+    kvctl_out_bool(out, "password", user->has_password);
+    kvctl_out_bool(out, "certificate", user->by_certificate);
+    kvctl_out_begin_list(out, "roles");
     for (size_t i = 0; i < user->n_roles; i++) {
-        fputs(i ? "," : "", out);
-        kvctl_print_json_string(out, user->roles[i]);
+        kvctl_out_string(out, NULL, user->roles[i]);
     }
-    fprintf(out,
-            "],\"limits\":{\"requests_per_s\":%" PRIu64 ",\"bytes_per_s\":%" PRIu64
-            ",\"leases\":%" PRIu64 ",\"watches\":%" PRIu64 "},\"redis_rules\":",
-            limits->requests_per_s,
-            limits->bytes_per_s,
-            limits->leases,
-            limits->watches);
-    kvctl_print_json_string(out, user->redis_rules);
+    kvctl_out_end_list(out);
+    kvctl_out_begin(out, "limits");
+    kvctl_out_u64(out, "requests_per_s", limits->requests_per_s);
+    kvctl_out_u64(out, "bytes_per_s", limits->bytes_per_s);
+    kvctl_out_u64(out, "leases", limits->leases);
+    kvctl_out_u64(out, "watches", limits->watches);
+    kvctl_out_end(out);
+    kvctl_out_string(out, "redis_rules", user->redis_rules);
 }
 
 static const char *ways_in(const Kv__User *user)
@@ -366,7 +359,7 @@ static void print_user_row(const struct kvctl *kvctl, const Kv__User *user)
     end_row(kvctl, user->grants, user->n_grants);
 }
 
-void kvctl_print_user(const struct kvctl *kvctl, const Kv__User *user)
+void kvctl_print_user(const struct kvctl *kvctl, struct kvctl_out *out, const Kv__User *user)
 {
     static const Kv__UserLimits none = KV__USER_LIMITS__INIT;
     const Kv__UserLimits *limits = user->limits ? user->limits : &none;
@@ -375,26 +368,19 @@ void kvctl_print_user(const struct kvctl *kvctl, const Kv__User *user)
         print_user_row(kvctl, user);
         return;
     }
-    switch (kvctl->args.format) {
-    case KVCTL_TEXT:
-        print_user_line(kvctl->out, user, limits);
-        break;
-    case KVCTL_JSON:
-        print_user_json(kvctl->out, user, limits);
-        break;
-    case KVCTL_VALUE:
-        fprintf(kvctl->out, "%s\n", user->name);
-        return;
+    kvctl_out_begin(out, NULL);
+    if (out->format == KVCTL_TEXT) {
+        print_user_line(out->file, user, limits);
+    } else {
+        write_user(out, user, limits);
     }
-    end_with_grants(kvctl, user->grants, user->n_grants);
+    end_with_grants(kvctl, out, user->grants, user->n_grants);
 }
 
-void kvctl_print_role(const struct kvctl *kvctl, const Kv__Role *role)
+void kvctl_print_role(const struct kvctl *kvctl, struct kvctl_out *out, const Kv__Role *role)
 {
-    FILE *out = kvctl->out;
-
     if (kvctl->in_table) {
-        fprintf(out,
+        fprintf(out->file,
                 "%s\t%s\t%s",
                 role->name,
                 role->operate ? "yes" : "no",
@@ -402,38 +388,27 @@ void kvctl_print_role(const struct kvctl *kvctl, const Kv__Role *role)
         end_row(kvctl, role->grants, role->n_grants);
         return;
     }
-    switch (kvctl->args.format) {
-    case KVCTL_TEXT:
-        fprintf(out,
+    kvctl_out_begin(out, NULL);
+    if (out->format == KVCTL_TEXT) {
+        fprintf(out->file,
                 "role %s%s%s",
                 role->name,
                 role->operate ? ": operate" : "",
                 !role->audit    ? ""
                 : role->operate ? ", audit"
                                 : ": audit");
-        break;
-    case KVCTL_JSON:
-        fputs("{\"name\":", out);
-        kvctl_print_json_string(out, role->name);
-        fprintf(out, ",\"operate\":%s,\"audit\":%s", truth(role->operate), truth(role->audit));
-        break;
-    case KVCTL_VALUE:
-        fprintf(out, "%s\n", role->name);
-        return;
+    } else {
+        kvctl_out_string(out, "name", role->name);
+        kvctl_out_show(out, KVCTL_IN_JSON);
+        kvctl_out_bool(out, "operate", role->operate);
+        kvctl_out_bool(out, "audit", role->audit);
     }
-    end_with_grants(kvctl, role->grants, role->n_grants);
+    end_with_grants(kvctl, out, role->grants, role->n_grants);
 }
 
-void kvctl_begin_item(const struct kvctl *kvctl, size_t i)
+void kvctl_begin_items(struct kvctl_out *out)
 {
-    if (kvctl->args.format == KVCTL_JSON) {
-        fputc(i ? ',' : '[', kvctl->out);
-    }
-}
-
-void kvctl_end_list(const struct kvctl *kvctl, size_t n)
-{
-    if (kvctl->args.format == KVCTL_JSON) {
-        fputs(n ? "]\n" : "[]\n", kvctl->out);
+    if (out->depth == 0) {
+        kvctl_out_begin_list(out, NULL);
     }
 }

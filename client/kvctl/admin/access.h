@@ -34,11 +34,10 @@ void kvctl_print_word(const struct kvctl *kvctl, FILE *out, struct kv_bytes word
 /* Prints the words that make this grant: "read --prefix app/". */
 void kvctl_print_grant(const struct kvctl *kvctl, FILE *out, const Kv__Grant *grant);
 /* Print in the format of --output: a line, and one for each grant; a JSON object; the name. */
-void kvctl_print_user(const struct kvctl *kvctl, const Kv__User *user);
-void kvctl_print_role(const struct kvctl *kvctl, const Kv__Role *role);
-/* In JSON, begin the i-th item of a list, and end a list of n items. */
-void kvctl_begin_item(const struct kvctl *kvctl, size_t i);
-void kvctl_end_list(const struct kvctl *kvctl, size_t n);
+void kvctl_print_user(const struct kvctl *kvctl, struct kvctl_out *out, const Kv__User *user);
+void kvctl_print_role(const struct kvctl *kvctl, struct kvctl_out *out, const Kv__Role *role);
+/* Begins the list at the top level, unless a page before has begun it. */
+void kvctl_begin_items(struct kvctl_out *out);
 
 /* --- auth_report.c --- */
 int kvctl_run_auth_report(struct kvctl *kvctl);

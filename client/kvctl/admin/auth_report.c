@@ -3,6 +3,7 @@
 #include "client/kvctl/admin/access.h"
 #include "client/kvctl/admin/members.h"
 #include "client/kvctl/cli/login.h"
+#include "client/lib/bytes.h"
 #include "common/bytes.h"
 #include "proto/commands.h"
 
@@ -290,32 +291,32 @@ static void print_lines(const struct kvctl *kvctl, const Kv__AuthRefusal *row, c
     }
 }
 
-static void print_object(FILE *out, const Kv__AuthRefusal *row, const char *command)
+static void write_row(struct kvctl_out *out, const Kv__AuthRefusal *row, const char *command)
 {
-    fputs("{\"user\":", out);
-    kvctl_print_json_string(out, row->user);
-    fputs(",\"right\":", out);
-    kvctl_print_json_string(out, row->right);
-    fputc(',', out);
-    kvctl_print_json_bytes(out, "example", kv_bytes_of(row->example.data, row->example.len));
-    fputs(",\"command\":", out);
-    kvctl_print_json_string(out, row->command);
-    fprintf(
-        out, ",\"count\":%" PRIu64 ",\"ago_ms\":%" PRIu64 ",\"grant\":", row->count, row->ago_ms);
-    kvctl_print_json_string(out, command);
-    fputc('}', out);
+    kvctl_out_begin(out, NULL);
+    kvctl_out_string(out, "user", row->user);
+    kvctl_out_string(out, "right", row->right);
+    kvctl_out_key(out, "example", kv_bytes_of_proto(row->example));
+    kvctl_out_string(out, "command", row->command);
+    kvctl_out_u64(out, "count", row->count);
+    kvctl_out_u64(out, "ago_ms", row->ago_ms);
+    kvctl_out_string(out, "grant", command);
+    kvctl_out_end(out);
 }
 
-static void print_end(const struct report *report)
+static void print_end(const struct report *report, struct kvctl_out *out)
 {
     const struct kvctl *kvctl = report->kvctl;
 
     if (kvctl->args.format == KVCTL_JSON) {
-        fprintf(kvctl->out, "],\"others\":%" PRIu64 ",\"missing_nodes\":[", report->others);
+        kvctl_out_end_list(out);
+        kvctl_out_u64(out, "others", report->others);
+        kvctl_out_begin_list(out, "missing_nodes");
         for (size_t i = 0; i < report->n_missing; i++) {
-            fprintf(kvctl->out, "%s%" PRIu64, i ? "," : "", report->missing[i]);
+            kvctl_out_u64(out, NULL, report->missing[i]);
         }
-        fputs("]}\n", kvctl->out);
+        kvctl_out_end_list(out);
+        kvctl_out_end(out);
     } else if (report->others > 0) {
         fprintf(kvctl->err,
                 "kvctl auth report: %" PRIu64
@@ -327,8 +328,10 @@ static void print_end(const struct report *report)
 static int print_report(const struct report *report)
 {
     const struct kvctl *kvctl = report->kvctl;
+    struct kvctl_out out = kvctl_out_of(kvctl);
 
-    fputs(kvctl->args.format == KVCTL_JSON ? "{\"refusals\":[" : "", kvctl->out);
+    kvctl_out_begin(&out, NULL);
+    kvctl_out_begin_list(&out, "refusals");
     for (size_t i = 0; i < report->n_rows; i++) {
         char *command = command_of(kvctl, report->rows[i]);
 
@@ -337,8 +340,7 @@ static int print_report(const struct report *report)
             return KVCTL_LOCAL;
         }
         if (kvctl->args.format == KVCTL_JSON) {
-            fputs(i ? "," : "", kvctl->out);
-            print_object(kvctl->out, report->rows[i], command);
+            write_row(&out, report->rows[i], command);
         } else if (kvctl->args.format == KVCTL_TEXT) {
             print_lines(kvctl, report->rows[i], command);
         } else if (command[0]) {
@@ -346,7 +348,7 @@ static int print_report(const struct report *report)
         }
         free(command);
     }
-    print_end(report);
+    print_end(report, &out);
     return report->n_missing > 0 ? KVCTL_UNAVAILABLE : KVCTL_OK;
 }
 

@@ -18,46 +18,46 @@ int kvctl_ask_who(struct kvctl *kvctl, Kv__Reply **ret_reply, struct kv_error *r
 
 /* ---------------------------------------------------------------- whoami */
 
-static void print_who_json(const struct kvctl *kvctl, const Kv__WhoAmIResult *who)
+static void write_who(const struct kvctl *kvctl, struct kvctl_out *out, const Kv__WhoAmIResult *who)
 {
-    FILE *out = kvctl->out;
-
-    fprintf(out,
-            "{\"auth\":\"%s\",\"administrator\":%s,\"user\":",
-            kvctl_mode_name(who->mode),
-            who->administrator ? "true" : "false");
+    kvctl_out_begin(out, NULL);
+    kvctl_out_string(out, "auth", kvctl_mode_name(who->mode));
+    kvctl_out_bool(out, "administrator", who->administrator);
+    kvctl_out_name(out, "user");
     if (who->user) {
-        kvctl_print_user(kvctl, who->user);
+        kvctl_print_user(kvctl, out, who->user);
+    } else {
+        kvctl_out_nil(out, NULL);
     }
-    fputs(who->user ? ",\"roles\":[" : "null,\"roles\":[", out);
+    kvctl_out_begin_list(out, "roles");
     for (size_t i = 0; i < who->n_roles; i++) {
-        fputs(i ? "," : "", out);
-        kvctl_print_role(kvctl, who->roles[i]);
+        kvctl_print_role(kvctl, out, who->roles[i]);
     }
-    fputs("]}\n", out);
+    kvctl_out_end_list(out);
+    kvctl_out_end(out);
 }
 
-static void print_who_text(const struct kvctl *kvctl, const Kv__WhoAmIResult *who)
+static void
+print_who_text(const struct kvctl *kvctl, struct kvctl_out *out, const Kv__WhoAmIResult *who)
 {
     const bool is_free =
         who->mode == KV__AUTH_MODE__AUTH_OFF || who->mode == KV__AUTH_MODE__AUTH_TRIAL;
-    FILE *out = kvctl->out;
 
     if (who->user) {
-        kvctl_print_user(kvctl, who->user);
+        kvctl_print_user(kvctl, out, who->user);
     } else {
         fputs(who->administrator ? "administrator of the node: may do everything\n" : "no login\n",
-              out);
+              out->file);
     }
     for (size_t i = 0; who->user && i < who->user->n_roles; i++) {
         if (strcmp(who->user->roles[i], "root") == 0) {
-            fputs("role root: may do everything\n", out);
+            fputs("role root: may do everything\n", out->file);
         }
     }
     for (size_t i = 0; i < who->n_roles; i++) {
-        kvctl_print_role(kvctl, who->roles[i]);
+        kvctl_print_role(kvctl, out, who->roles[i]);
     }
-    fprintf(out,
+    fprintf(out->file,
             "auth %s%s\n",
             kvctl_mode_name(who->mode),
             is_free ? ": every client may do everything" : "");
@@ -65,6 +65,7 @@ static void print_who_text(const struct kvctl *kvctl, const Kv__WhoAmIResult *wh
 
 static int run_whoami(struct kvctl *kvctl)
 {
+    struct kvctl_out out = kvctl_out_of(kvctl);
     struct kv_error error;
     Kv__Reply *reply;
 
@@ -72,11 +73,11 @@ static int run_whoami(struct kvctl *kvctl)
         return kvctl_fail(kvctl, &error);
     }
     if (kvctl->args.format == KVCTL_JSON) {
-        print_who_json(kvctl, reply->who_am_i);
+        write_who(kvctl, &out, reply->who_am_i);
     } else if (kvctl->args.format == KVCTL_TEXT) {
-        print_who_text(kvctl, reply->who_am_i);
+        print_who_text(kvctl, &out, reply->who_am_i);
     } else if (reply->who_am_i->user) {
-        kvctl_print_user(kvctl, reply->who_am_i->user);
+        kvctl_print_user(kvctl, &out, reply->who_am_i->user);
     }
     kv_reply_free(reply);
     return KVCTL_OK;
@@ -116,15 +117,17 @@ static int run_status(struct kvctl *kvctl)
     const bool is_nobody = !login->user && !login->local_dir && !login->tls.cert;
     Kv__Reply *reply = NULL;
     struct kv_error error;
+    struct kvctl_out out = kvctl_out_of(kvctl);
     const int status = kvctl_ask_who(kvctl, &reply, &error);
 
     /* Only a cluster with users on asks for a login. */
     if (status < 0 && !(status == KV_UNAUTHENTICATED && is_nobody)) {
         return kvctl_fail(kvctl, &error);
     }
-    fprintf(kvctl->out,
-            kvctl->args.format == KVCTL_JSON ? "{\"auth\":\"%s\"}\n" : "%s\n",
-            kvctl_mode_name(reply ? reply->who_am_i->mode : KV__AUTH_MODE__AUTH_ON));
+    kvctl_out_begin(&out, NULL);
+    kvctl_out_string(
+        &out, "auth", kvctl_mode_name(reply ? reply->who_am_i->mode : KV__AUTH_MODE__AUTH_ON));
+    kvctl_out_end(&out);
     kv_reply_free(reply);
     return KVCTL_OK;
 }

@@ -191,22 +191,22 @@ static void print_pair(const struct office *office, const char *stem, int64_t ex
     const struct path key = path_of(office, stem, "key");
     const struct path certificate = path_of(office, stem, "pem");
     const time_t expires = (time_t)expires_s;
-    FILE *out = office->kvctl->out;
+    struct kvctl_out out = kvctl_out_of(office->kvctl);
     char date[32] = "";
     struct tm utc;
 
     if (gmtime_r(&expires, &utc)) {
         (void)strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%SZ", &utc);
     }
-    if (office->kvctl->args.format != KVCTL_JSON) {
-        fprintf(out, "wrote %s and %s, valid until %s\n", certificate.text, key.text, date);
+    if (out.format != KVCTL_JSON) {
+        fprintf(out.file, "wrote %s and %s, valid until %s\n", certificate.text, key.text, date);
         return;
     }
-    fputs("{\"certificate\":", out);
-    kvctl_print_json_string(out, certificate.text);
-    fputs(",\"key\":", out);
-    kvctl_print_json_string(out, key.text);
-    fprintf(out, ",\"expires\":\"%s\"}\n", date);
+    kvctl_out_begin(&out, NULL);
+    kvctl_out_string(&out, "certificate", certificate.text);
+    kvctl_out_string(&out, "key", key.text);
+    kvctl_out_string(&out, "expires", date);
+    kvctl_out_end(&out);
 }
 
 static int check_free(struct office *office, const char *stem, enum kv_tls_holder holder)
@@ -310,15 +310,16 @@ static int run_user(struct kvctl *kvctl)
 
 static void print_list(const struct office *office, const struct path *path)
 {
-    FILE *out = office->kvctl->out;
+    struct kvctl_out out = kvctl_out_of(office->kvctl);
 
-    if (office->kvctl->args.format != KVCTL_JSON) {
-        fprintf(out, "wrote %s: copy it to the tls-crl of each node, and reload\n", path->text);
+    if (out.format != KVCTL_JSON) {
+        fprintf(
+            out.file, "wrote %s: copy it to the tls-crl of each node, and reload\n", path->text);
         return;
     }
-    fputs("{\"crl\":", out);
-    kvctl_print_json_string(out, path->text);
-    fputs("}\n", out);
+    kvctl_out_begin(&out, NULL);
+    kvctl_out_string(&out, "crl", path->text);
+    kvctl_out_end(&out);
 }
 
 static int revoke_file(struct office *office, const char *name)

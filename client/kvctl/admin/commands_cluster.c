@@ -44,16 +44,15 @@ static void print_text_setting(struct kvctl *kvctl, const struct kv_config_entry
     }
 }
 
-static void print_setting(struct kvctl *kvctl, const struct kv_config_entry *entry, bool first)
+static void
+print_setting(struct kvctl *kvctl, struct kvctl_out *out, const struct kv_config_entry *entry)
 {
-    FILE *out = kvctl->out;
-
     if (is_text(entry) && kvctl->args.format != KVCTL_JSON) {
         print_text_setting(kvctl, entry);
         return;
     }
     if (kvctl->in_table) {
-        fprintf(out,
+        fprintf(out->file,
                 "%s\t%" PRIu64 "\t%s\t%" PRIu64 "\t%s\n",
                 entry->name,
                 entry->value,
@@ -64,7 +63,7 @@ static void print_setting(struct kvctl *kvctl, const struct kv_config_entry *ent
     }
     switch (kvctl->args.format) {
     case KVCTL_TEXT:
-        fprintf(out,
+        fprintf(out->file,
                 "%-16s %-12" PRIu64 " %s (default %" PRIu64 ", %" PRIu64 "..%" PRIu64 "): %s\n",
                 entry->name,
                 entry->value,
@@ -75,26 +74,21 @@ static void print_setting(struct kvctl *kvctl, const struct kv_config_entry *ent
                 entry->help);
         break;
     case KVCTL_JSON:
-        fputs(first ? "[{\"name\":" : ",{\"name\":", out);
-        kvctl_print_json_string(out, entry->name);
-        fprintf(out,
-                ",\"value\":%" PRIu64 ",\"default\":%" PRIu64 ",\"min\":%" PRIu64
-                ",\"max\":%" PRIu64 ",\"unit\":",
-                entry->value,
-                entry->default_value,
-                entry->min,
-                entry->max);
-        kvctl_print_json_string(out, entry->unit);
+        kvctl_out_begin(out, NULL);
+        kvctl_out_string(out, "name", entry->name);
+        kvctl_out_u64(out, "value", entry->value);
+        kvctl_out_u64(out, "default", entry->default_value);
+        kvctl_out_u64(out, "min", entry->min);
+        kvctl_out_u64(out, "max", entry->max);
+        kvctl_out_string(out, "unit", entry->unit);
         if (is_text(entry)) {
-            fputs(",\"text\":", out);
-            kvctl_print_json_text(out, entry->text.data, entry->text.size);
+            kvctl_out_text(out, "text", entry->text);
         }
-        fputs(",\"help\":", out);
-        kvctl_print_json_string(out, entry->help);
-        fputc('}', out);
+        kvctl_out_string(out, "help", entry->help);
+        kvctl_out_end(out);
         break;
     case KVCTL_VALUE:
-        fprintf(out, "%" PRIu64 "\n", entry->value);
+        fprintf(out->file, "%" PRIu64 "\n", entry->value);
         break;
     }
 }
@@ -102,29 +96,20 @@ static void print_setting(struct kvctl *kvctl, const struct kv_config_entry *ent
 int kvctl_run_config_list(struct kvctl *kvctl)
 {
     struct kv_call_options options = kvctl_call_options(kvctl);
+    struct kvctl_out out = kvctl_out_of(kvctl);
     struct kv_config_list list;
     struct kv_error error;
 
     if (kv_config_list(kvctl->client, &options, &list, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
+    kvctl_out_begin_list(&out, NULL);
     for (size_t i = 0; i < list.n_entries; i++) {
-        print_setting(kvctl, &list.entries[i], i == 0);
+        print_setting(kvctl, &out, &list.entries[i]);
     }
-    if (kvctl->args.format == KVCTL_JSON) {
-        fputs(list.n_entries ? "]\n" : "[]\n", kvctl->out);
-    }
+    kvctl_out_end_list(&out);
     kv_config_list_free(&list);
     return KVCTL_OK;
-}
-
-static void print_named(struct kvctl *kvctl, const char *name, uint64_t number)
-{
-    if (kvctl->args.format == KVCTL_JSON) {
-        fprintf(kvctl->out, "{\"%s\":%" PRIu64 "}\n", name, number);
-    } else {
-        fprintf(kvctl->out, "%" PRIu64 "\n", number);
-    }
 }
 
 static const struct kv_config_entry *find_setting(const struct kv_config_list *list,
@@ -149,12 +134,12 @@ static int get_text(struct kvctl *kvctl)
         return kvctl_fail(kvctl, &error);
     }
     entry = find_setting(&list, kvctl->args.arguments[0]);
-    if (entry && kvctl->args.format == KVCTL_JSON) {
-        fputs("{\"value\":", kvctl->out);
-        kvctl_print_json_text(kvctl->out, entry->text.data, entry->text.size);
-        fputs("}\n", kvctl->out);
-    } else if (entry) {
-        fprintf(kvctl->out, "%.*s\n", (int)entry->text.size, text_of(entry));
+    if (entry) {
+        struct kvctl_out out = kvctl_out_of(kvctl);
+
+        kvctl_out_begin(&out, NULL);
+        kvctl_out_text(&out, "value", entry->text);
+        kvctl_out_end(&out);
     }
     kv_config_list_free(&list);
     return KVCTL_OK;
@@ -172,7 +157,7 @@ int kvctl_run_config_get(struct kvctl *kvctl)
     if (strcmp(kvctl->args.arguments[0], "cache-prefix") == 0) {
         return get_text(kvctl);
     }
-    print_named(kvctl, "value", value);
+    kvctl_print_number(kvctl, "value", value);
     return KVCTL_OK;
 }
 
@@ -237,6 +222,7 @@ static int set_setting(struct kvctl *kvctl, const char *unit)
 {
     struct kv_call_options options = kvctl_call_options(kvctl);
     const char *name = kvctl->args.arguments[0];
+    struct kvctl_out out = kvctl_out_of(kvctl);
     struct kv_error error;
     uint64_t previous;
     uint64_t value;
@@ -247,17 +233,15 @@ static int set_setting(struct kvctl *kvctl, const char *unit)
     if (kv_config_set(kvctl->client, name, value, &options, &previous, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
-    switch (kvctl->args.format) {
-    case KVCTL_TEXT:
-        fprintf(kvctl->out, "OK, was %" PRIu64 "\n", previous);
-        show_setting(kvctl->out, name, unit, value);
-        break;
-    case KVCTL_JSON:
-        fprintf(kvctl->out, "{\"previous\":%" PRIu64 ",\"value\":%" PRIu64 "}\n", previous, value);
-        break;
-    case KVCTL_VALUE:
-        fprintf(kvctl->out, "%" PRIu64 "\n", previous);
-        break;
+    if (out.format == KVCTL_TEXT) {
+        fprintf(out.file, "OK, was %" PRIu64 "\n", previous);
+        show_setting(out.file, name, unit, value);
+    } else {
+        kvctl_out_begin(&out, NULL);
+        kvctl_out_u64(&out, "previous", previous);
+        kvctl_out_show(&out, KVCTL_IN_JSON);
+        kvctl_out_u64(&out, "value", value);
+        kvctl_out_end(&out);
     }
     /* A follower has applied the change when it has answered a read. */
     options.serializable = false;
@@ -274,26 +258,21 @@ static int set_text(struct kvctl *kvctl, const struct kv_config_entry *entry)
     struct kv_call_options options = kvctl_call_options(kvctl);
     const char *text = kvctl->args.arguments[1];
     const int size = (int)entry->text.size;
+    struct kvctl_out out = kvctl_out_of(kvctl);
     struct kv_error error;
 
     if (kv_config_set_text(kvctl->client, entry->name, kv_bytes_str(text), &options, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
-    switch (kvctl->args.format) {
-    case KVCTL_TEXT:
+    if (out.format == KVCTL_TEXT) {
         fprintf(
-            kvctl->out, "OK, was \"%.*s\"\n%s: \"%s\"\n", size, text_of(entry), entry->name, text);
-        break;
-    case KVCTL_JSON:
-        fputs("{\"previous\":", kvctl->out);
-        kvctl_print_json_text(kvctl->out, entry->text.data, entry->text.size);
-        fputs(",\"value\":", kvctl->out);
-        kvctl_print_json_string(kvctl->out, text);
-        fputs("}\n", kvctl->out);
-        break;
-    case KVCTL_VALUE:
-        fprintf(kvctl->out, "%.*s\n", size, text_of(entry));
-        break;
+            out.file, "OK, was \"%.*s\"\n%s: \"%s\"\n", size, text_of(entry), entry->name, text);
+    } else {
+        kvctl_out_begin(&out, NULL);
+        kvctl_out_text(&out, "previous", entry->text);
+        kvctl_out_show(&out, KVCTL_IN_JSON);
+        kvctl_out_string(&out, "value", text);
+        kvctl_out_end(&out);
     }
     return KVCTL_OK;
 }
@@ -327,43 +306,52 @@ int kvctl_run_config_set(struct kvctl *kvctl)
 /* ---------------------------------------------------------------- each endpoint by itself */
 
 /* Prints what one endpoint said, or why it said nothing. */
-typedef void (*endpoint_fn)(struct kvctl *kvctl,
-                            const char *endpoint,
-                            struct kv_client *client,
-                            bool first,
-                            int *exit_code);
+/* Asks one node, and prints a line or the further members of its object. An enum kvctl_exit. */
+typedef int (*endpoint_fn)(struct kvctl *kvctl,
+                           struct kvctl_out *out,
+                           const char *endpoint,
+                           struct kv_client *client);
 
 static int for_each_endpoint(struct kvctl *kvctl, endpoint_fn fn)
 {
+    struct kvctl_out out = kvctl_out_of(kvctl);
     struct kvctl_endpoints endpoints;
     int exit_code = kvctl_list_endpoints(kvctl, &endpoints);
 
     if (exit_code != KVCTL_OK) {
         return exit_code;
     }
+    kvctl_out_begin(&out, NULL);
+    kvctl_out_show(&out, KVCTL_IN_JSON);
+    kvctl_out_begin_list(&out, "nodes");
     for (size_t i = 0; i < endpoints.n; i++) {
         struct kv_client *client;
         int code = kvctl_open(kvctl, endpoints.addresses[i], &client);
 
         if (code != KVCTL_OK) {
-            return code;
+            exit_code = code;
+            break;
         }
-        fn(kvctl, endpoints.addresses[i], client, i == 0, &exit_code);
+        kvctl_out_begin(&out, NULL);
+        kvctl_out_string(&out, "endpoint", endpoints.addresses[i]);
+        code = fn(kvctl, &out, endpoints.addresses[i], client);
+        kvctl_out_end(&out);
+        exit_code = code == KVCTL_OK ? exit_code : code;
         kv_client_close(client);
     }
+    kvctl_out_end_list(&out);
+    kvctl_out_end(&out);
     return exit_code;
 }
 
 /* Returns the exit code. */
-static int
-print_endpoint_error(struct kvctl *kvctl, const char *endpoint, const struct kv_error *error)
+static int print_endpoint_error(struct kvctl *kvctl,
+                                struct kvctl_out *out,
+                                const char *endpoint,
+                                const struct kv_error *error)
 {
     if (kvctl->args.format == KVCTL_JSON) {
-        fputs("{\"endpoint\":", kvctl->out);
-        kvctl_print_json_string(kvctl->out, endpoint);
-        fputs(",\"error\":", kvctl->out);
-        kvctl_print_json_string(kvctl->out, error->message);
-        fputc('}', kvctl->out);
+        kvctl_out_string(out, "error", error->message);
     } else if (kvctl->in_table) {
         /* A cell would cut the reason. */
         fprintf(kvctl->out, "%s\tfailed\n", endpoint);
@@ -374,21 +362,18 @@ print_endpoint_error(struct kvctl *kvctl, const char *endpoint, const struct kv_
     return kvctl_is_denied(error->status) ? KVCTL_REFUSED : KVCTL_UNAVAILABLE;
 }
 
-static void print_security_json(FILE *out, const Kv__StatusResult *status)
+static void write_security(struct kvctl_out *out, const Kv__StatusResult *status)
 {
-    fprintf(out, ",\"auth\":\"%s\"", kvctl_mode_name(status->auth_mode));
+    kvctl_out_string(out, "auth", kvctl_mode_name(status->auth_mode));
     if (status->tls_expires_at_ms != 0) {
-        fprintf(out,
-                ",\"tls_expires_at_ms\":%" PRId64 ",\"tls_lifetime_ms\":%" PRIu64,
-                status->tls_expires_at_ms,
-                status->tls_lifetime_ms);
+        kvctl_out_i64(out, "tls_expires_at_ms", status->tls_expires_at_ms);
+        kvctl_out_u64(out, "tls_lifetime_ms", status->tls_lifetime_ms);
     }
-    fputs(",\"warnings\":[", out);
+    kvctl_out_begin_list(out, "warnings");
     for (size_t i = 0; i < status->n_warnings; i++) {
-        fputs(i ? "," : "", out);
-        kvctl_print_json_string(out, status->warnings[i]);
+        kvctl_out_string(out, NULL, status->warnings[i]);
     }
-    fputc(']', out);
+    kvctl_out_end_list(out);
 }
 
 /* Warnings go to standard error: scripts read one line for each endpoint. */
@@ -420,20 +405,17 @@ print_security(struct kvctl *kvctl, const char *endpoint, const Kv__StatusResult
     print_warnings(kvctl, endpoint, status);
 }
 
-static void print_memory_json(FILE *out, const Kv__StatusResult *status)
+static void write_memory(struct kvctl_out *out, const Kv__StatusResult *status)
 {
-    fprintf(out,
-            ",\"memory_limit_bytes\":%" PRIu64 ",\"resident_bytes\":%" PRIu64
-            ",\"data_room_bytes\":%" PRIu64 ",\"memory\":{",
-            status->memory_limit_bytes,
-            status->resident_bytes,
-            status->data_room_bytes);
+    kvctl_out_u64(out, "memory_limit_bytes", status->memory_limit_bytes);
+    kvctl_out_u64(out, "resident_bytes", status->resident_bytes);
+    kvctl_out_u64(out, "data_room_bytes", status->data_room_bytes);
+    kvctl_out_begin(out, "memory");
     for (size_t i = 0; i < status->n_memory; i++) {
-        fputs(i ? "," : "", out);
-        kvctl_print_json_string(out, status->memory[i]->name);
-        fprintf(out, ":%" PRIu64, status->memory[i]->bytes);
+        kvctl_out_name(out, status->memory[i]->name);
+        kvctl_out_u64(out, NULL, status->memory[i]->bytes);
     }
-    fputc('}', out);
+    kvctl_out_end(out);
 }
 
 /* Only for people: scripts read one line for each endpoint. Parts below 1 MiB are left out. */
@@ -461,76 +443,52 @@ static void print_memory(struct kvctl *kvctl, const Kv__StatusResult *status)
     fputc('\n', kvctl->out);
 }
 
-static void print_info_json(FILE *out, const char *endpoint, const struct kv_node_info *info)
+static void write_info(struct kvctl_out *out, const struct kv_node_info *info)
 {
     const Kv__StatusResult *status = ((const Kv__Reply *)info->memory)->status;
+    char cluster_id[17];
 
-    fputs("{\"endpoint\":", out);
-    kvctl_print_json_string(out, endpoint);
-    fprintf(out,
-            ",\"node_id\":%" PRIu64 ",\"cluster_id\":\"%016" PRIx64 "\",\"leader_id\":%" PRIu64
-            ",\"leader_address\":",
-            info->node_id,
-            info->cluster_id,
-            info->leader_id);
-    kvctl_print_json_string(out, info->leader_address);
-    fputs(",\"role\":", out);
-    kvctl_print_json_string(out, info->role);
-    fputs(",\"state\":", out);
-    kvctl_print_json_string(out, info->state);
-    fputs(",\"version\":", out);
-    kvctl_print_json_string(out, info->version);
-    fprintf(out,
-            ",\"term\":%" PRIu64 ",\"commit_index\":%" PRIu64 ",\"applied_index\":%" PRIu64
-            ",\"last_index\":%" PRIu64 ",\"revision\":%" PRId64 ",\"oldest_revision\":%" PRId64,
-            info->term,
-            info->commit_index,
-            info->applied_index,
-            info->last_index,
-            info->revision,
-            info->oldest_revision);
-    fprintf(out,
-            ",\"keys\":%" PRIu64 ",\"data_bytes\":%" PRIu64 ",\"wal_bytes\":%" PRIu64
-            ",\"connections\":%" PRIu64 ",\"uptime_ms\":%" PRIu64 ",\"cluster_time_ms\":%" PRId64
-            ",\"machine_version\":%" PRIu64 ",\"snapshot_index\":%" PRIu64
-            ",\"snapshot_bytes\":%" PRIu64 ",\"snapshot_fetch_index\":%" PRIu64
-            ",\"snapshot_fetch_bytes\":%" PRIu64 ",\"history_bytes\":%" PRIu64
-            ",\"sessions\":%" PRIu64 ",\"session_bytes\":%" PRIu64,
-            info->keys,
-            info->data_bytes,
-            info->wal_bytes,
-            info->connections,
-            info->uptime_ms,
-            info->cluster_time_ms,
-            info->machine_version,
-            info->snapshot_index,
-            info->snapshot_bytes,
-            info->snapshot_fetch_index,
-            info->snapshot_fetch_bytes,
-            info->history_bytes,
-            info->sessions,
-            info->session_bytes);
-    fprintf(out,
-            ",\"used_bytes\":%" PRIu64 ",\"data_limit_bytes\":%" PRIu64 ",\"leases\":%" PRIu64
-            ",\"topics\":%" PRIu64 ",\"watches\":%" PRIu64 ",\"subscriptions\":%" PRIu64
-            ",\"watches_behind\":%" PRIu64 ",\"active_machine_version\":%" PRIu64
-            ",\"upgrade_waits\":",
-            info->used_bytes,
-            info->data_limit_bytes,
-            info->leases,
-            info->topics,
-            info->watches,
-            info->subscriptions,
-            info->watches_behind,
-            status->active_machine_version);
-    kvctl_print_json_string(out, status->upgrade_waits);
-    fprintf(out,
-            ",\"cache_keys\":%" PRIu64 ",\"evictions\":%" PRIu64,
-            info->cache_keys,
-            info->evictions);
-    print_memory_json(out, status);
-    print_security_json(out, status);
-    fputc('}', out);
+    snprintf(cluster_id, sizeof cluster_id, "%016" PRIx64, info->cluster_id);
+    kvctl_out_u64(out, "node_id", info->node_id);
+    kvctl_out_string(out, "cluster_id", cluster_id);
+    kvctl_out_u64(out, "leader_id", info->leader_id);
+    kvctl_out_string(out, "leader_address", info->leader_address);
+    kvctl_out_string(out, "role", info->role);
+    kvctl_out_string(out, "state", info->state);
+    kvctl_out_string(out, "version", info->version);
+    kvctl_out_u64(out, "term", info->term);
+    kvctl_out_u64(out, "commit_index", info->commit_index);
+    kvctl_out_u64(out, "applied_index", info->applied_index);
+    kvctl_out_u64(out, "last_index", info->last_index);
+    kvctl_out_i64(out, "revision", info->revision);
+    kvctl_out_i64(out, "oldest_revision", info->oldest_revision);
+    kvctl_out_u64(out, "keys", info->keys);
+    kvctl_out_u64(out, "data_bytes", info->data_bytes);
+    kvctl_out_u64(out, "wal_bytes", info->wal_bytes);
+    kvctl_out_u64(out, "connections", info->connections);
+    kvctl_out_u64(out, "uptime_ms", info->uptime_ms);
+    kvctl_out_i64(out, "cluster_time_ms", info->cluster_time_ms);
+    kvctl_out_u64(out, "machine_version", info->machine_version);
+    kvctl_out_u64(out, "snapshot_index", info->snapshot_index);
+    kvctl_out_u64(out, "snapshot_bytes", info->snapshot_bytes);
+    kvctl_out_u64(out, "snapshot_fetch_index", info->snapshot_fetch_index);
+    kvctl_out_u64(out, "snapshot_fetch_bytes", info->snapshot_fetch_bytes);
+    kvctl_out_u64(out, "history_bytes", info->history_bytes);
+    kvctl_out_u64(out, "sessions", info->sessions);
+    kvctl_out_u64(out, "session_bytes", info->session_bytes);
+    kvctl_out_u64(out, "used_bytes", info->used_bytes);
+    kvctl_out_u64(out, "data_limit_bytes", info->data_limit_bytes);
+    kvctl_out_u64(out, "leases", info->leases);
+    kvctl_out_u64(out, "topics", info->topics);
+    kvctl_out_u64(out, "watches", info->watches);
+    kvctl_out_u64(out, "subscriptions", info->subscriptions);
+    kvctl_out_u64(out, "watches_behind", info->watches_behind);
+    kvctl_out_u64(out, "active_machine_version", status->active_machine_version);
+    kvctl_out_string(out, "upgrade_waits", status->upgrade_waits);
+    kvctl_out_u64(out, "cache_keys", info->cache_keys);
+    kvctl_out_u64(out, "evictions", info->evictions);
+    write_memory(out, status);
+    write_security(out, status);
 }
 
 static void print_info_row(FILE *out, const char *endpoint, const struct kv_node_info *info)
@@ -554,10 +512,6 @@ static void print_info(struct kvctl *kvctl, const char *endpoint, const struct k
 {
     const Kv__StatusResult *status = ((const Kv__Reply *)info->memory)->status;
 
-    if (kvctl->args.format == KVCTL_JSON) {
-        print_info_json(kvctl->out, endpoint, info);
-        return;
-    }
     if (kvctl->in_table) {
         print_info_row(kvctl->out, endpoint, info);
         print_warnings(kvctl, endpoint, status);
@@ -606,92 +560,79 @@ static void print_info(struct kvctl *kvctl, const char *endpoint, const struct k
     print_memory(kvctl, status);
 }
 
-static void status_of(
-    struct kvctl *kvctl, const char *endpoint, struct kv_client *client, bool first, int *exit_code)
+static int status_of(struct kvctl *kvctl,
+                     struct kvctl_out *out,
+                     const char *endpoint,
+                     struct kv_client *client)
 {
     struct kv_call_options options = kvctl_call_options(kvctl);
     struct kv_node_info info;
     struct kv_error error;
 
-    if (kvctl->args.format == KVCTL_JSON) {
-        fputs(first ? "{\"nodes\":[" : ",", kvctl->out);
-    }
     if (kv_status(client, &options, &info, &error) < 0) {
-        *exit_code = print_endpoint_error(kvctl, endpoint, &error);
-        return;
+        return print_endpoint_error(kvctl, out, endpoint, &error);
     }
-    print_info(kvctl, endpoint, &info);
+    if (out->format == KVCTL_JSON) {
+        write_info(out, &info);
+    } else {
+        print_info(kvctl, endpoint, &info);
+    }
     kv_node_info_free(&info);
+    return KVCTL_OK;
 }
 
 int kvctl_run_status(struct kvctl *kvctl)
 {
-    int code = for_each_endpoint(kvctl, status_of);
-
-    fputs(kvctl->args.format == KVCTL_JSON ? "]}\n" : "", kvctl->out);
-    return code;
+    return for_each_endpoint(kvctl, status_of);
 }
 
-static void health_of(
-    struct kvctl *kvctl, const char *endpoint, struct kv_client *client, bool first, int *exit_code)
+static int health_of(struct kvctl *kvctl,
+                     struct kvctl_out *out,
+                     const char *endpoint,
+                     struct kv_client *client)
 {
     struct kvctl_source source = kvctl_source_of(kvctl);
     struct kv_error error;
     int64_t revision;
 
-    if (kvctl->args.format == KVCTL_JSON) {
-        fputs(first ? "{\"nodes\":[" : ",", kvctl->out);
-    }
     /* Any read will do: that it is answered shows a majority. */
     source.client = client;
     if (kvctl_fetch_revision(&source, &revision, &error) < 0) {
-        *exit_code = print_endpoint_error(kvctl, endpoint, &error);
-        return;
+        return print_endpoint_error(kvctl, out, endpoint, &error);
     }
-    if (kvctl->args.format == KVCTL_JSON) {
-        fputs("{\"endpoint\":", kvctl->out);
-        kvctl_print_json_string(kvctl->out, endpoint);
-        fputs(",\"healthy\":true}", kvctl->out);
+    if (out->format == KVCTL_JSON) {
+        kvctl_out_bool(out, "healthy", true);
     } else {
-        fprintf(kvctl->out, kvctl->in_table ? "%s\thealthy\n" : "%s: healthy\n", endpoint);
+        fprintf(out->file, kvctl->in_table ? "%s\thealthy\n" : "%s: healthy\n", endpoint);
     }
     /* A full store answers reads. */
     warn_of_data_limit(kvctl, client, endpoint);
+    return KVCTL_OK;
 }
 
 int kvctl_run_health(struct kvctl *kvctl)
 {
-    int code = for_each_endpoint(kvctl, health_of);
-
-    fputs(kvctl->args.format == KVCTL_JSON ? "]}\n" : "", kvctl->out);
-    return code;
+    return for_each_endpoint(kvctl, health_of);
 }
 
 /* ---------------------------------------------------------------- members */
 
-static void print_member(struct kvctl *kvctl, const struct kv_member *member, bool first)
+static void print_member(struct kvctl *kvctl, struct kvctl_out *out, const struct kv_member *member)
 {
-    FILE *out = kvctl->out;
-
-    if (kvctl->args.format == KVCTL_JSON) {
-        fprintf(out,
-                "%s{\"node_id\":%" PRIu64 ",\"peer_address\":",
-                first ? "[" : ",",
-                member->node_id);
-        kvctl_print_json_string(out, member->peer_address);
-        fputs(",\"client_address\":", out);
-        kvctl_print_json_string(out, member->client_address);
-        fputs(",\"role\":", out);
-        kvctl_print_json_string(out, member->role);
-        fprintf(out,
-                ",\"leader\":%s,\"reachable\":%s,\"match_index\":%" PRIu64 "}",
-                member->leader ? "true" : "false",
-                member->reachable ? "true" : "false",
-                member->match_index);
+    if (out->format == KVCTL_JSON) {
+        kvctl_out_begin(out, NULL);
+        kvctl_out_u64(out, "node_id", member->node_id);
+        kvctl_out_string(out, "peer_address", member->peer_address);
+        kvctl_out_string(out, "client_address", member->client_address);
+        kvctl_out_string(out, "role", member->role);
+        kvctl_out_bool(out, "leader", member->leader);
+        kvctl_out_bool(out, "reachable", member->reachable);
+        kvctl_out_u64(out, "match_index", member->match_index);
+        kvctl_out_end(out);
         return;
     }
     if (kvctl->in_table) {
-        fprintf(out,
+        fprintf(out->file,
                 "%" PRIu64 "\t%s\t%s\t%s\t%s\n",
                 member->node_id,
                 member->role,
@@ -702,7 +643,7 @@ static void print_member(struct kvctl *kvctl, const struct kv_member *member, bo
                 member->client_address);
         return;
     }
-    fprintf(out,
+    fprintf(out->file,
             "node %" PRIu64 ": peer %s, client %s, %s%s%s\n",
             member->node_id,
             member->peer_address,
@@ -715,18 +656,18 @@ static void print_member(struct kvctl *kvctl, const struct kv_member *member, bo
 int kvctl_run_member_list(struct kvctl *kvctl)
 {
     struct kv_call_options options = kvctl_call_options(kvctl);
+    struct kvctl_out out = kvctl_out_of(kvctl);
     struct kv_member_list list;
     struct kv_error error;
 
     if (kv_member_list(kvctl->client, &options, &list, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
+    kvctl_out_begin_list(&out, NULL);
     for (size_t i = 0; i < list.n_members; i++) {
-        print_member(kvctl, &list.members[i], i == 0);
+        print_member(kvctl, &out, &list.members[i]);
     }
-    if (kvctl->args.format == KVCTL_JSON) {
-        fputs(list.n_members ? "]\n" : "[]\n", kvctl->out);
-    }
+    kvctl_out_end_list(&out);
     kv_member_list_free(&list);
     return KVCTL_OK;
 }
@@ -734,8 +675,10 @@ int kvctl_run_member_list(struct kvctl *kvctl)
 /* Writing a state of some GB takes a while. */
 enum { SNAPSHOT_TIMEOUT_MS = 300000 };
 
-static void take_snapshot_of(
-    struct kvctl *kvctl, const char *endpoint, struct kv_client *client, bool first, int *exit_code)
+static int take_snapshot_of(struct kvctl *kvctl,
+                            struct kvctl_out *out,
+                            const char *endpoint,
+                            struct kv_client *client)
 {
     struct kv_call_options options = kvctl_call_options(kvctl);
     struct kv_error error;
@@ -745,30 +688,25 @@ static void take_snapshot_of(
     if (kvctl->args.numbers[KVCTL_TIMEOUT] == 0) {
         options.deadline_ms = SNAPSHOT_TIMEOUT_MS;
     }
-    if (kvctl->args.format == KVCTL_JSON) {
-        fputs(first ? "{\"nodes\":[" : ",", kvctl->out);
-    }
     if (kv_snapshot_take(client, &options, &index, &bytes, &error) < 0) {
-        *exit_code = print_endpoint_error(kvctl, endpoint, &error);
-    } else if (kvctl->args.format == KVCTL_JSON) {
-        fputs("{\"endpoint\":", kvctl->out);
-        kvctl_print_json_string(kvctl->out, endpoint);
-        fprintf(kvctl->out, ",\"index\":%" PRIu64 ",\"bytes\":%" PRIu64 "}", index, bytes);
+        return print_endpoint_error(kvctl, out, endpoint, &error);
+    }
+    if (out->format == KVCTL_JSON) {
+        kvctl_out_u64(out, "index", index);
+        kvctl_out_u64(out, "bytes", bytes);
     } else {
-        fprintf(kvctl->out,
+        fprintf(out->file,
                 "%s: snapshot at index %" PRIu64 ", %" PRIu64 " bytes\n",
                 endpoint,
                 index,
                 bytes);
     }
+    return KVCTL_OK;
 }
 
 int kvctl_run_snapshot_take(struct kvctl *kvctl)
 {
-    int code = for_each_endpoint(kvctl, take_snapshot_of);
-
-    fputs(kvctl->args.format == KVCTL_JSON ? "]}\n" : "", kvctl->out);
-    return code;
+    return for_each_endpoint(kvctl, take_snapshot_of);
 }
 
 int kvctl_run_leader_transfer(struct kvctl *kvctl)
@@ -787,6 +725,6 @@ int kvctl_run_leader_transfer(struct kvctl *kvctl)
     if (kv_leader_transfer(kvctl->client, (uint64_t)node_id, &options, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
-    fputs(kvctl->args.format == KVCTL_JSON ? "{\"done\":true}\n" : "OK\n", kvctl->out);
+    kvctl_print_done(kvctl);
     return KVCTL_OK;
 }

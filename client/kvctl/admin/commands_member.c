@@ -44,7 +44,7 @@ static int change(struct kvctl *kvctl, const Kv__Request *request)
     if (status < 0) {
         return kvctl_fail(kvctl, &error);
     }
-    fputs(kvctl->args.format == KVCTL_JSON ? "{\"done\":true}\n" : "OK\n", kvctl->out);
+    kvctl_print_done(kvctl);
     return KVCTL_OK;
 }
 

@@ -1,6 +1,7 @@
 /* kvctl's commands on the quotas of prefixes. */
 #include "client/kvctl/admin/access.h"
 #include "client/kvctl/admin/admin.h"
+#include "client/lib/bytes.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -142,44 +143,29 @@ static void print_line(const struct kvctl *kvctl, const Kv__QuotaUse *use)
     fprintf(out, "%" PRIu64 " refused%s\n", use->refused, use->counting ? ", still counting" : "");
 }
 
-static void print_object(FILE *out, const Kv__QuotaUse *use)
+static void print_quota(const struct kvctl *kvctl, struct kvctl_out *out, const Kv__QuotaUse *use)
 {
-    const Kv__Quota *quota = use->quota;
-
-    fputc('{', out);
-    kvctl_print_json_bytes(out, "prefix", kv_bytes_of(quota->prefix.data, quota->prefix.len));
-    fprintf(out,
-            ",\"used\":{\"keys\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"leased_keys\":%" PRIu64 "}",
-            use->keys,
-            use->bytes,
-            use->leased_keys);
-    fprintf(out,
-            ",\"limits\":{\"keys\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"leased_keys\":%" PRIu64
-            ",\"requests_per_s\":%" PRIu64 "}",
-            quota->keys,
-            quota->bytes,
-            quota->leased_keys,
-            quota->requests_per_s);
-    fprintf(out,
-            ",\"refused\":%" PRIu64 ",\"counting\":%s}",
-            use->refused,
-            use->counting ? "true" : "false");
-}
-
-static void print_quota(const struct kvctl *kvctl, const Kv__QuotaUse *use)
-{
-    switch (kvctl->args.format) {
-    case KVCTL_TEXT:
+    if (out->format == KVCTL_TEXT) {
         print_line(kvctl, use);
-        break;
-    case KVCTL_JSON:
-        print_object(kvctl->out, use);
-        break;
-    case KVCTL_VALUE:
-        kvctl_print_raw(kvctl->out, kv_bytes_of(use->quota->prefix.data, use->quota->prefix.len));
-        fputc('\n', kvctl->out);
-        break;
+        return;
     }
+    kvctl_out_begin(out, NULL);
+    kvctl_out_key(out, "prefix", kv_bytes_of_proto(use->quota->prefix));
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_begin(out, "used");
+    kvctl_out_u64(out, "keys", use->keys);
+    kvctl_out_u64(out, "bytes", use->bytes);
+    kvctl_out_u64(out, "leased_keys", use->leased_keys);
+    kvctl_out_end(out);
+    kvctl_out_begin(out, "limits");
+    kvctl_out_u64(out, "keys", use->quota->keys);
+    kvctl_out_u64(out, "bytes", use->quota->bytes);
+    kvctl_out_u64(out, "leased_keys", use->quota->leased_keys);
+    kvctl_out_u64(out, "requests_per_s", use->quota->requests_per_s);
+    kvctl_out_end(out);
+    kvctl_out_u64(out, "refused", use->refused);
+    kvctl_out_bool(out, "counting", use->counting);
+    kvctl_out_end(out);
 }
 
 /* Makes `from` the least prefix after this one. False: no server has a prefix of that size. */
@@ -202,7 +188,7 @@ static int run_list(struct kvctl *kvctl)
     const ProtobufCBinaryData prefix = {strlen(word), (uint8_t *)word};
     Kv__QuotaList command = KV__QUOTA_LIST__INIT;
     uint8_t from[KV_KEY_BYTES_MAX + 1];
-    size_t n = 0;
+    struct kvctl_out out = kvctl_out_of(kvctl);
 
     command.from = prefix;
     for (bool more = true; more;) {
@@ -215,15 +201,15 @@ static int run_list(struct kvctl *kvctl)
             return code;
         }
         page = reply->quota_list;
+        kvctl_begin_items(&out);
         for (; i < page->n_quotas && begins_with(page->quotas[i], prefix); i++) {
-            kvctl_begin_item(kvctl, n++);
-            print_quota(kvctl, page->quotas[i]);
+            print_quota(kvctl, &out, page->quotas[i]);
         }
         more = page->more && i > 0 && i == page->n_quotas &&
                go_past(page->quotas[i - 1]->quota->prefix, from, &command.from);
         kv_reply_free(reply);
     }
-    kvctl_end_list(kvctl, n);
+    kvctl_out_end_list(&out);
     return KVCTL_OK;
 }
 

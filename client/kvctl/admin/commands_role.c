@@ -86,7 +86,7 @@ static int run_list(struct kvctl *kvctl)
     char cursor[KV_USER_NAME_BYTES_MAX + 1] = "";
     Kv__RoleList command = KV__ROLE_LIST__INIT;
     Kv__Request request = KV__REQUEST__INIT;
-    size_t n = 0;
+    struct kvctl_out out = kvctl_out_of(kvctl);
 
     command.name = (char *)(kvctl->args.n_arguments ? kvctl->args.arguments[0] : "");
     command.cursor = cursor;
@@ -101,15 +101,15 @@ static int run_list(struct kvctl *kvctl)
             return kvctl_fail(kvctl, &error);
         }
         page = reply->role_list;
+        kvctl_begin_items(&out);
         for (size_t i = 0; i < page->n_roles; i++) {
-            kvctl_begin_item(kvctl, n++);
-            kvctl_print_role(kvctl, page->roles[i]);
+            kvctl_print_role(kvctl, &out, page->roles[i]);
             snprintf(cursor, sizeof cursor, "%s", page->roles[i]->name);
         }
         more = page->more && page->n_roles > 0;
         kv_reply_free(reply);
     }
-    kvctl_end_list(kvctl, n);
+    kvctl_out_end_list(&out);
     return KVCTL_OK;
 }
 

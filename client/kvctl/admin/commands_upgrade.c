@@ -25,7 +25,11 @@ static int set_hold(struct kvctl *kvctl, bool hold)
         return kvctl_fail(kvctl, &error);
     }
     if (kvctl->args.format == KVCTL_JSON) {
-        fprintf(kvctl->out, "{\"held\":%s}\n", hold ? "true" : "false");
+        struct kvctl_out out = kvctl_out_of(kvctl);
+
+        kvctl_out_begin(&out, NULL);
+        kvctl_out_bool(&out, "held", hold);
+        kvctl_out_end(&out);
     } else {
         fputs(hold ? "held: the cluster does not go on to a newer machine version by itself\n"
                    : "not held: the cluster goes on to a newer machine version by itself\n",
@@ -36,13 +40,15 @@ static int set_hold(struct kvctl *kvctl, bool hold)
 
 static void print_result(struct kvctl *kvctl, const Kv__ClusterUpgradeResult *result)
 {
-    if (kvctl->args.format == KVCTL_JSON) {
-        fprintf(kvctl->out,
-                "{\"previous_version\":%" PRIu64 ",\"machine_version\":%" PRIu64 "}\n",
-                result->previous_version,
-                result->machine_version);
-    } else if (kvctl->args.format == KVCTL_VALUE) {
-        fprintf(kvctl->out, "%" PRIu64 "\n", result->machine_version);
+    if (kvctl->args.format != KVCTL_TEXT) {
+        struct kvctl_out out = kvctl_out_of(kvctl);
+
+        kvctl_out_begin(&out, NULL);
+        kvctl_out_show(&out, KVCTL_IN_JSON);
+        kvctl_out_u64(&out, "previous_version", result->previous_version);
+        kvctl_out_show(&out, KVCTL_ALWAYS);
+        kvctl_out_u64(&out, "machine_version", result->machine_version);
+        kvctl_out_end(&out);
     } else if (result->previous_version == result->machine_version) {
         fprintf(kvctl->out,
                 "nothing to do: the cluster is at machine version %" PRIu64

@@ -237,7 +237,7 @@ static int run_list(struct kvctl *kvctl)
     char cursor[KV_USER_NAME_BYTES_MAX + 1] = "";
     Kv__UserList command = KV__USER_LIST__INIT;
     Kv__Request request = KV__REQUEST__INIT;
-    size_t n = 0;
+    struct kvctl_out out = kvctl_out_of(kvctl);
 
     command.name = (char *)(kvctl->args.n_arguments ? kvctl->args.arguments[0] : "");
     command.cursor = cursor;
@@ -252,15 +252,15 @@ static int run_list(struct kvctl *kvctl)
             return kvctl_fail(kvctl, &error);
         }
         page = reply->user_list;
+        kvctl_begin_items(&out);
         for (size_t i = 0; i < page->n_users; i++) {
-            kvctl_begin_item(kvctl, n++);
-            kvctl_print_user(kvctl, page->users[i]);
+            kvctl_print_user(kvctl, &out, page->users[i]);
             snprintf(cursor, sizeof cursor, "%s", page->users[i]->name);
         }
         more = page->more && page->n_users > 0;
         kv_reply_free(reply);
     }
-    kvctl_end_list(kvctl, n);
+    kvctl_out_end_list(&out);
     return KVCTL_OK;
 }
 

@@ -1,8 +1,6 @@
 /* Tells the cluster of a backup: its nodes export the age, and an alert watches that. */
 #include "client/kvctl/admin/save.h"
 
-#include <inttypes.h>
-
 enum { REPORT_DEADLINE_MS = 5000 };
 
 void kvctl_report_backup(struct kvctl *kvctl, int64_t time_s)

@@ -207,7 +207,7 @@ static int refuse(struct restart *restart, const struct node *node, const char *
 static void
 say(struct restart *restart, const struct node *node, const char *action, const char *text)
 {
-    FILE *out = restart->kvctl->out;
+    struct kvctl_out out = kvctl_out_of(restart->kvctl);
     char line[sizeof restart->said];
 
     snprintf(line, sizeof line, "node %" PRIu64 " at %s %s", node->id, node->address, text);
@@ -215,25 +215,19 @@ say(struct restart *restart, const struct node *node, const char *action, const 
         return;
     }
     memcpy(restart->said, line, sizeof line);
-    switch (restart->kvctl->args.format) {
-    case KVCTL_TEXT:
-        fprintf(out, "%s\n", line);
-        break;
-    case KVCTL_JSON:
-        fprintf(out, "{\"node_id\":%" PRIu64 ",\"endpoint\":", node->id);
-        kvctl_print_json_string(out, node->address);
-        fprintf(out, ",\"action\":\"%s\",\"message\":", action);
-        kvctl_print_json_string(out, line);
-        fputs("}\n", out);
-        break;
-    case KVCTL_VALUE:
-        if (strcmp(action, "restart") == 0) {
-            fprintf(out, "%" PRIu64 "\n", node->id);
-        }
-        break;
+    kvctl_out_prose(&out, "%s\n", line);
+    if (out.format == KVCTL_JSON) {
+        kvctl_out_begin(&out, NULL);
+        kvctl_out_u64(&out, "node_id", node->id);
+        kvctl_out_string(&out, "endpoint", node->address);
+        kvctl_out_string(&out, "action", action);
+        kvctl_out_string(&out, "message", line);
+        kvctl_out_end(&out);
+    } else if (out.format == KVCTL_VALUE && strcmp(action, "restart") == 0) {
+        kvctl_out_u64(&out, NULL, node->id);
     }
     /* A script may wait for it. */
-    fflush(out);
+    fflush(out.file);
 }
 
 /* ---------------------------------------------------------------- one after the other */

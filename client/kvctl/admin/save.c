@@ -372,12 +372,13 @@ static int close_file(struct save *save)
 static void tell(struct kvctl *kvctl, const struct kvctl_saved *saved)
 {
     if (kvctl->args.format == KVCTL_JSON) {
-        fputs("{\"file\":", kvctl->out);
-        kvctl_print_json_string(kvctl->out, saved->path);
-        fprintf(kvctl->out,
-                ",\"bytes\":%" PRIu64 ",\"index\":%" PRIu64 "}\n",
-                saved->bytes,
-                saved->index);
+        struct kvctl_out out = kvctl_out_of(kvctl);
+
+        kvctl_out_begin(&out, NULL);
+        kvctl_out_string(&out, "file", saved->path);
+        kvctl_out_u64(&out, "bytes", saved->bytes);
+        kvctl_out_u64(&out, "index", saved->index);
+        kvctl_out_end(&out);
     } else {
         fprintf(kvctl->out,
                 "%s: %" PRIu64 " bytes, state at index %" PRIu64 "\n",

@@ -15,21 +15,22 @@
 
 /* ---------------------------------------------------------------- list */
 
-static void print_time(FILE *out, const char *name, int64_t time_ms)
+static void print_time(struct kvctl_out *out, const char *name, int64_t time_ms)
 {
-    fprintf(out, ",\"%s\":\"%s\"", name, kv_time_text(time_ms).text);
+    kvctl_out_string(out, name, kv_time_text(time_ms).text);
 }
 
-static void print_backup(FILE *out, const struct kv_folder_backup *backup)
+static void print_backup(struct kvctl_out *out, const struct kv_folder_backup *backup)
 {
-    fprintf(out,
-            "{\"file\":\"%s\",\"cluster_id\":\"%" PRIu64 "\",\"first_revision\":%" PRId64
-            ",\"last_revision\":%" PRId64 ",\"last_revision_exact\":%s",
-            backup->name,
-            backup->cluster_id,
-            backup->first.revision,
-            backup->last.revision,
-            backup->is_end_open ? "false" : "true");
+    char cluster_id[21];
+
+    snprintf(cluster_id, sizeof cluster_id, "%" PRIu64, backup->cluster_id);
+    kvctl_out_begin(out, NULL);
+    kvctl_out_string(out, "file", backup->name);
+    kvctl_out_string(out, "cluster_id", cluster_id);
+    kvctl_out_i64(out, "first_revision", backup->first.revision);
+    kvctl_out_i64(out, "last_revision", backup->last.revision);
+    kvctl_out_bool(out, "last_revision_exact", !backup->is_end_open);
     print_time(out, "first_time", backup->first.time_ms);
     print_time(out, "last_time", backup->last.time_ms);
     if (backup->twice_until_ms != 0) {
@@ -37,52 +38,50 @@ static void print_backup(FILE *out, const struct kv_folder_backup *backup)
         print_time(out, "ambiguous_until", backup->twice_until_ms);
     }
     if (backup->log_fault.status != 0) {
-        fputs(",\"log_error\":", out);
-        kvctl_print_json_string(out, backup->log_fault.message);
+        kvctl_out_string(out, "log_error", backup->log_fault.message);
     }
-    fputc('}', out);
+    kvctl_out_end(out);
 }
 
-static void print_gap(FILE *out, const struct kv_folder_backup *backup)
+static void print_gap(struct kvctl_out *out, const struct kv_folder_backup *backup)
 {
     int64_t first, last;
 
-    fprintf(out,
-            "{\"other_cluster\":%s",
-            backup->gap_from->lineage != backup->lineage ? "true" : "false");
+    kvctl_out_begin(out, NULL);
+    kvctl_out_bool(out, "other_cluster", backup->gap_from->lineage != backup->lineage);
     if (kv_folder_gap_revisions(backup, &first, &last)) {
-        fprintf(out, ",\"first_revision\":%" PRId64 ",\"last_revision\":%" PRId64, first, last);
+        kvctl_out_i64(out, "first_revision", first);
+        kvctl_out_i64(out, "last_revision", last);
     }
     print_time(out, "after", backup->gap_from->last.time_ms);
     print_time(out, "before", backup->first.time_ms);
-    fputc('}', out);
+    kvctl_out_end(out);
 }
 
-static void print_json(FILE *out, const struct kv_folder *folder)
+static void print_json(struct kvctl_out *out, const struct kv_folder *folder)
 {
-    const char *separator = "";
-
-    fputs("{\"backups\":[", out);
+    kvctl_out_begin(out, NULL);
+    kvctl_out_begin_list(out, "backups");
     for (size_t i = 0; i < folder->n_sound; i++) {
-        fputs(i > 0 ? "," : "", out);
         print_backup(out, &folder->backups[i]);
     }
-    fputs("],\"gaps\":[", out);
+    kvctl_out_end_list(out);
+    kvctl_out_begin_list(out, "gaps");
     for (size_t i = 0; i < folder->n_sound; i++) {
         if (folder->backups[i].gap_from) {
-            fputs(separator, out);
             print_gap(out, &folder->backups[i]);
-            separator = ",";
         }
     }
-    fputs("],\"unusable\":[", out);
+    kvctl_out_end_list(out);
+    kvctl_out_begin_list(out, "unusable");
     for (size_t i = folder->n_sound; i < folder->n; i++) {
-        fputs(i > folder->n_sound ? "," : "", out);
-        fprintf(out, "{\"file\":\"%s\",\"error\":", folder->backups[i].name);
-        kvctl_print_json_string(out, folder->backups[i].fault.message);
-        fputc('}', out);
+        kvctl_out_begin(out, NULL);
+        kvctl_out_string(out, "file", folder->backups[i].name);
+        kvctl_out_string(out, "error", folder->backups[i].fault.message);
+        kvctl_out_end(out);
     }
-    fputs("]}\n", out);
+    kvctl_out_end_list(out);
+    kvctl_out_end(out);
 }
 
 int kvctl_run_snapshot_list(struct kvctl *kvctl)
@@ -95,7 +94,9 @@ int kvctl_run_snapshot_list(struct kvctl *kvctl)
         return kvctl_local_fault(kvctl, &error);
     }
     if (kvctl->args.format == KVCTL_JSON) {
-        print_json(kvctl->out, &folder);
+        struct kvctl_out out = kvctl_out_of(kvctl);
+
+        print_json(&out, &folder);
     } else {
         kv_folder_print(&folder, kvctl->out);
     }

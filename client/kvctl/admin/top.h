@@ -101,7 +101,7 @@ void kvctl_top_show_lines(FILE *out,
                           const struct kvctl_top_sample *sample,
                           const struct kvctl_top_busy *busy,
                           double seconds);
-void kvctl_top_show_json(FILE *out,
+void kvctl_top_show_json(FILE *file,
                          const struct kvctl_top_sample *sample,
                          const struct kvctl_top_busy *busy,
                          double seconds);

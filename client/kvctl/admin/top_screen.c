@@ -1,6 +1,7 @@
 /* A terminal's screen by the escape sequences that all of them know (ECMA-48, and xterm's other
  * screen), and the same numbers as lines and as JSON. */
 #include "client/kvctl/admin/top.h"
+#include "client/lib/bytes.h"
 #include "common/format.h"
 
 #include <inttypes.h>
@@ -409,101 +410,93 @@ void kvctl_top_show_lines(FILE *out,
     fprintf(out, "%s%s\n", busy->watch ? "" : "; not counted: ", busy->watch ? "" : busy->error);
 }
 
-static void show_node_json(FILE *out, const struct kvctl_top_node *node)
+static void show_node_json(struct kvctl_out *out, const struct kvctl_top_node *node)
 {
     const struct kv_node_info *info = &node->info;
     const Kv__StatusResult *status;
 
-    fputs("{\"address\":", out);
-    kvctl_print_json_string(out, node->address);
+    kvctl_out_string(out, "address", node->address);
     if (node->has_lag) {
-        fprintf(out, ",\"lag\":%" PRIu64, node->lag);
+        kvctl_out_u64(out, "lag", node->lag);
     }
     if (!node->answers) {
-        fputs(",\"error\":", out);
-        kvctl_print_json_string(out, node->error);
-        fputc('}', out);
+        kvctl_out_string(out, "error", node->error);
         return;
     }
-    fprintf(out,
-            ",\"node_id\":%" PRIu64 ",\"role\":\"%s\",\"state\":\"%s\",\"leader_id\":%" PRIu64
-            ",\"applied_index\":%" PRIu64 ",\"revision\":%" PRId64 ",\"connections\":%" PRIu64
-            ",\"watches\":%" PRIu64 ",\"subscriptions\":%" PRIu64 ",\"behind\":%" PRIu64
-            ",\"requests\":%" PRIu64,
-            info->node_id,
-            info->role,
-            info->state,
-            info->leader_id,
-            info->applied_index,
-            info->revision,
-            info->connections,
-            info->watches,
-            info->subscriptions,
-            info->watches_behind,
-            info->requests);
+    kvctl_out_u64(out, "node_id", info->node_id);
+    kvctl_out_string(out, "role", info->role);
+    kvctl_out_string(out, "state", info->state);
+    kvctl_out_u64(out, "leader_id", info->leader_id);
+    kvctl_out_u64(out, "applied_index", info->applied_index);
+    kvctl_out_i64(out, "revision", info->revision);
+    kvctl_out_u64(out, "connections", info->connections);
+    kvctl_out_u64(out, "watches", info->watches);
+    kvctl_out_u64(out, "subscriptions", info->subscriptions);
+    kvctl_out_u64(out, "behind", info->watches_behind);
+    kvctl_out_u64(out, "requests", info->requests);
     if (node->requests_per_s >= 0) {
-        fprintf(out, ",\"requests_per_s\":%.1f", node->requests_per_s);
+        kvctl_out_number(out, "requests_per_s", "%.1f", node->requests_per_s);
     }
     if (node->latency.count > 0 && node->latency.p99_us != UINT64_MAX) {
-        fprintf(out,
-                ",\"median_us\":%" PRIu64 ",\"p99_us\":%" PRIu64,
-                node->latency.median_us,
-                node->latency.p99_us);
+        kvctl_out_u64(out, "median_us", node->latency.median_us);
+        kvctl_out_u64(out, "p99_us", node->latency.p99_us);
     }
     status = kvctl_top_status(node);
-    fprintf(out, ",\"slow_turns\":%" PRIu64, status->slow_turns);
+    kvctl_out_u64(out, "slow_turns", status->slow_turns);
     if (status->slowest_turn_us > 0) {
-        fprintf(out, ",\"slowest_turn_us\":%" PRIu64, status->slowest_turn_us);
-        fputs(",\"slowest_turn_cause\":", out);
-        kvctl_print_json_string(out, status->slowest_turn_cause);
+        kvctl_out_u64(out, "slowest_turn_us", status->slowest_turn_us);
+        kvctl_out_string(out, "slowest_turn_cause", status->slowest_turn_cause);
     }
-    fputc('}', out);
 }
 
-static void show_usage_json(FILE *out, const struct kvctl_top_usage *table, bool of_users)
+static void
+show_usage_json(struct kvctl_out *out, const struct kvctl_top_usage *table, bool of_users)
 {
-    fprintf(out, ",\"%s\":[", of_users ? "users" : "quotas");
+    kvctl_out_begin_list(out, of_users ? "users" : "quotas");
     for (size_t i = 0; i < table->n_rows; i++) {
         const Kv__Usage *row = &table->rows[i];
 
-        fputs(i ? ",{" : "{", out);
-        kvctl_print_json_bytes(
-            out, of_users ? "user" : "prefix", kv_bytes_of(row->name.data, row->name.len));
+        kvctl_out_begin(out, NULL);
+        kvctl_out_key(out, of_users ? "user" : "prefix", kv_bytes_of_proto(row->name));
         if (of_users) {
-            fprintf(out, ",\"bytes\":%" PRIu64, row->bytes);
+            kvctl_out_u64(out, "bytes", row->bytes);
         }
-        fprintf(out,
-                ",\"requests\":%" PRIu64 ",\"rate_limited\":%" PRIu64 ",\"refused\":%" PRIu64 "}",
-                row->requests,
-                row->rate_limited,
-                row->refused);
+        kvctl_out_u64(out, "requests", row->requests);
+        kvctl_out_u64(out, "rate_limited", row->rate_limited);
+        kvctl_out_u64(out, "refused", row->refused);
+        kvctl_out_end(out);
     }
-    fputc(']', out);
+    kvctl_out_end_list(out);
 }
 
-void kvctl_top_show_json(FILE *out,
+void kvctl_top_show_json(FILE *file,
                          const struct kvctl_top_sample *sample,
                          const struct kvctl_top_busy *busy,
                          double seconds)
 {
-    fputs("{\"nodes\":[", out);
+    struct kvctl_out out = kvctl_out_to(file, KVCTL_JSON);
+
+    kvctl_out_begin(&out, NULL);
+    kvctl_out_begin_list(&out, "nodes");
     for (size_t i = 0; i < sample->n_nodes; i++) {
-        fputs(i ? "," : "", out);
-        show_node_json(out, &sample->nodes[i]);
+        kvctl_out_begin(&out, NULL);
+        show_node_json(&out, &sample->nodes[i]);
+        kvctl_out_end(&out);
     }
-    fprintf(out,
-            "],\"seconds\":%.3f,\"changes\":%" PRIu64 ",\"prefixes\":[",
-            seconds,
-            busy->counts.total);
+    kvctl_out_end_list(&out);
+    kvctl_out_number(&out, "seconds", "%.3f", seconds);
+    kvctl_out_u64(&out, "changes", busy->counts.total);
+    kvctl_out_begin_list(&out, "prefixes");
     for (size_t i = 0; i < busy->counts.n_prefixes; i++) {
-        fputs(i ? ",{\"prefix\":" : "{\"prefix\":", out);
-        kvctl_print_json_string(out, busy->counts.prefixes[i].text);
-        fprintf(out, ",\"changes\":%" PRIu64 "}", busy->counts.prefixes[i].changes);
+        kvctl_out_begin(&out, NULL);
+        kvctl_out_string(&out, "prefix", busy->counts.prefixes[i].text);
+        kvctl_out_u64(&out, "changes", busy->counts.prefixes[i].changes);
+        kvctl_out_end(&out);
     }
-    fputc(']', out);
+    kvctl_out_end_list(&out);
     if (sample->has_usage) {
-        show_usage_json(out, &sample->users, true);
-        show_usage_json(out, &sample->quotas, false);
+        show_usage_json(&out, &sample->users, true);
+        show_usage_json(&out, &sample->quotas, false);
     }
-    fputs("}\n", out);
+    kvctl_out_end(&out);
 }

@@ -114,6 +114,12 @@ struct kvctl {
     bool in_table; /* out aligns the cells of lines (columns.h) */
 };
 
+/* Returns a writer for the command's output. */
+static inline struct kvctl_out kvctl_out_of(const struct kvctl *kvctl)
+{
+    return kvctl_out_to(kvctl->out, kvctl->args.format);
+}
+
 static inline struct kv_bytes kvctl_argument(const struct kvctl *kvctl, size_t i)
 {
     return kv_bytes_str(kvctl->args.arguments[i]);
@@ -206,6 +212,10 @@ int kvctl_ask(struct kv_client *client,
               const struct kv_call_options *options,
               Kv__Reply **ret_reply,
               struct kv_error *ret_error) KV_MUST_CHECK;
+/* Prints the number, or an object with it. */
+void kvctl_print_number(const struct kvctl *kvctl, const char *name, uint64_t number);
+/* Prints OK, or {"done":true}. */
+void kvctl_print_done(const struct kvctl *kvctl);
 /* Sends a write that has no result, and prints OK. */
 int kvctl_run_change(struct kvctl *kvctl, const Kv__Request *request);
 

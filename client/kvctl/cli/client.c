@@ -64,6 +64,28 @@ int kvctl_ask(struct kv_client *client,
     return 0;
 }
 
+void kvctl_print_number(const struct kvctl *kvctl, const char *name, uint64_t number)
+{
+    struct kvctl_out out = kvctl_out_of(kvctl);
+
+    kvctl_out_begin(&out, NULL);
+    kvctl_out_u64(&out, name, number);
+    kvctl_out_end(&out);
+}
+
+void kvctl_print_done(const struct kvctl *kvctl)
+{
+    struct kvctl_out out = kvctl_out_of(kvctl);
+
+    if (out.format != KVCTL_JSON) {
+        fputs("OK\n", out.file);
+        return;
+    }
+    kvctl_out_begin(&out, NULL);
+    kvctl_out_bool(&out, "done", true);
+    kvctl_out_end(&out);
+}
+
 int kvctl_run_change(struct kvctl *kvctl, const Kv__Request *request)
 {
     const struct kv_call_options options = kvctl_call_options(kvctl);
@@ -73,7 +95,7 @@ int kvctl_run_change(struct kvctl *kvctl, const Kv__Request *request)
         return kvctl_fail(kvctl, &error);
     }
     if (kvctl->args.format != KVCTL_VALUE) {
-        fputs(kvctl->args.format == KVCTL_JSON ? "{\"done\":true}\n" : "OK\n", kvctl->out);
+        kvctl_print_done(kvctl);
     }
     return KVCTL_OK;
 }

@@ -278,8 +278,8 @@ int kvctl_range_message(struct kvctl_call *call, Kv__KeyRange **ret_range)
 
 void kvctl_show_nil(struct kvctl_call *call)
 {
-    if (call->args->format != KVCTL_VALUE) {
-        fputs(call->args->format == KVCTL_JSON ? "null\n" : "(nil)\n", call->kvctl->out);
+    if (call->out.format != KVCTL_VALUE) {
+        kvctl_out_nil(&call->out, NULL);
     }
 }
 
@@ -363,6 +363,7 @@ int kvctl_fill(struct kvctl_call *call)
     int code;
 
     kv__request__init(&call->request);
+    call->out = kvctl_out_of(call->kvctl);
     code = command->request ? kvctl_fill_fields(call) : KVCTL_OK;
     return code == KVCTL_OK && command->fill ? command->fill(call) : code;
 }

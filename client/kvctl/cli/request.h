@@ -12,10 +12,11 @@ struct kvctl_call {
     const struct kvctl_args *args;
     struct kv_arena *arena; /* what the request refers to */
     Kv__Request request;
-    unsigned wait_ms;   /* that the server is asked to wait, beyond the timeout */
-    bool nested;        /* an operation of a transaction: standard input is not its value */
-    bool input_taken;   /* standard input is a value already: it has an end only once */
-    size_t value_bytes; /* of the values so far */
+    struct kvctl_out out; /* for its result */
+    unsigned wait_ms;     /* that the server is asked to wait, beyond the timeout */
+    bool nested;          /* an operation of a transaction: standard input is not its value */
+    bool input_taken;     /* standard input is a value already: it has an end only once */
+    size_t value_bytes;   /* of the values so far */
 };
 
 /* --- fields.c --- */

@@ -3,7 +3,6 @@
 #include "client/kvctl/formats/document_stream.h"
 #include "common/limits.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 /* The messages around what one request may carry: 100 bytes for a field, of one byte at least. */

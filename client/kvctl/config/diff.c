@@ -186,41 +186,48 @@ void kvctl_diff_print(const struct kvctl_diff *diff, FILE *file)
     }
 }
 
-static int print_side(FILE *file,
+/* A value is spelled as in a file, with spaces. */
+static int print_side(struct kvctl_out *out,
                       const char *name,
                       const struct kvctl_entry *entry,
                       struct kv_error *ret_error)
 {
+    struct kv_json_writer limiter = {.file = out->file, .is_spaced = true};
+
     if (!entry) {
         return 0;
     }
-    fprintf(file, ",\"%s\":", name);
-    if (entry->type == KV_TYPE_LIMITER) {
-        fputs("{\"$limiter\": null}", file);
-        return 0;
+    kv_json_put_raw(&out->json, name, kv_slice_str(""));
+    if (entry->type != KV_TYPE_LIMITER) {
+        return kvctl_entry_write_json(entry, out->file, ret_error);
     }
-    return kvctl_entry_write_json(entry, file, ret_error);
+    kv_json_begin_object(&limiter, NULL);
+    kv_json_put_null(&limiter, "$limiter");
+    kv_json_end_object(&limiter);
+    return 0;
 }
 
-int kvctl_diff_print_json(const struct kvctl_diff *diff, FILE *file, struct kv_error *ret_error)
+int kvctl_diff_print_json(const struct kvctl_diff *diff,
+                          struct kvctl_out *out,
+                          struct kv_error *ret_error)
 {
     static const char *const names[] = {
         [KVCTL_CREATE] = "create", [KVCTL_CHANGE] = "change", [KVCTL_REMOVE] = "delete"};
     int status = 0;
 
-    fputs("\"changes\":[", file);
+    kvctl_out_begin_list(out, "changes");
     for (size_t i = 0; i < diff->n_changes && status == 0; i++) {
         const struct kvctl_change *change = &diff->changes[i];
 
-        fputs(i ? ",{" : "{", file);
-        kvctl_print_json_bytes(file, "key", (change->to ? change->to : change->from)->key);
-        fprintf(file, ",\"change\":\"%s\"", names[change->kind]);
-        status = print_side(file, "from", change->from, ret_error);
+        kvctl_out_begin(out, NULL);
+        kvctl_out_key(out, "key", (change->to ? change->to : change->from)->key);
+        kvctl_out_string(out, "change", names[change->kind]);
+        status = print_side(out, "from", change->from, ret_error);
         if (status == 0) {
-            status = print_side(file, "to", change->to, ret_error);
+            status = print_side(out, "to", change->to, ret_error);
         }
-        fputc('}', file);
+        kvctl_out_end(out);
     }
-    fputc(']', file);
+    kvctl_out_end_list(out);
     return status;
 }

@@ -33,7 +33,7 @@ void kvctl_diff_print(const struct kvctl_diff *diff, FILE *file);
 /* "changes":[{"key":...,"change":"create|change|delete","from":VALUE,"to":VALUE},...], whole
  * values. */
 int kvctl_diff_print_json(const struct kvctl_diff *diff,
-                          FILE *file,
+                          struct kvctl_out *out,
                           struct kv_error *ret_error) KV_MUST_CHECK;
 
 /* --- apply.c --- */

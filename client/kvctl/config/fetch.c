@@ -2,7 +2,6 @@
 #include "client/kvctl/config/fetch.h"
 #include "client/kvctl/formats/document_stream.h"
 
-#include <inttypes.h>
 #include <kv/txn.h>
 #include <string.h>
 

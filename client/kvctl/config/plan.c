@@ -7,28 +7,23 @@ static int say_json(const struct kvctl_plan *plan, int64_t revision, bool applie
 {
     const struct kvctl_diff *diff = plan->diff;
     const bool *set = plan->kvctl->args.set;
-    FILE *out = plan->kvctl->out;
+    struct kvctl_out out = kvctl_out_of(plan->kvctl);
     struct kv_error error;
     int code = KVCTL_OK;
 
-    fputc('{', out);
-    if (set[KVCTL_DIFF] || set[KVCTL_DRY_RUN]) {
-        if (kvctl_diff_print_json(diff, out, &error) < 0) {
-            code = kvctl_fail(plan->kvctl, &error);
-        }
-        fputc(',', out);
+    kvctl_out_begin(&out, NULL);
+    if ((set[KVCTL_DIFF] || set[KVCTL_DRY_RUN]) && kvctl_diff_print_json(diff, &out, &error) < 0) {
+        code = kvctl_fail(plan->kvctl, &error);
     }
-    fprintf(out,
-            "\"created\":%zu,\"changed\":%zu,\"deleted\":%zu,\"applied\":%s",
-            diff->n[KVCTL_CREATE],
-            diff->n[KVCTL_CHANGE],
-            diff->n[KVCTL_REMOVE],
-            applied ? "true" : "false");
-    fprintf(out, ",\"revision\":%" PRId64, applied ? revision : plan->revision);
+    kvctl_out_u64(&out, "created", diff->n[KVCTL_CREATE]);
+    kvctl_out_u64(&out, "changed", diff->n[KVCTL_CHANGE]);
+    kvctl_out_u64(&out, "deleted", diff->n[KVCTL_REMOVE]);
+    kvctl_out_bool(&out, "applied", applied);
+    kvctl_out_i64(&out, "revision", applied ? revision : plan->revision);
     if (pieces > 1) {
-        fprintf(out, ",\"transactions\":%zu", pieces);
+        kvctl_out_u64(&out, "transactions", pieces);
     }
-    fputs("}\n", out);
+    kvctl_out_end(&out);
     return code;
 }
 

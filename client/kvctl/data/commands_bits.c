@@ -2,7 +2,6 @@
 #include "client/kvctl/data/data.h"
 #include "common/limits.h"
 
-#include <inttypes.h>
 #include <strings.h>
 
 /* Returns the place of the i-th word among the names, or -1. */
@@ -151,25 +150,18 @@ static int fill_bitfield(struct kvctl_call *call)
 static int print_fields(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__BitsResult *result = reply->bits;
-    const bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "numbers");
     int code = KVCTL_OK;
 
-    fputs(json ? "{\"numbers\":[" : "", out);
     for (size_t i = 0; i < result->n_numbers; i++) {
-        fputs(json && i > 0 ? "," : "", out);
         if (i < result->n_done && result->done[i]) {
-            fprintf(out, "%" PRId64, result->numbers[i]);
+            kvctl_out_i64(out, NULL, result->numbers[i]);
         } else {
-            fputs(json ? "null" : call->args->format == KVCTL_TEXT ? "(nil)" : "", out);
+            kvctl_out_nil(out, NULL);
             code = KVCTL_NOT_MET;
         }
-        fputs(json ? "" : "\n", out);
     }
-    if (json) {
-        fputc(']', out);
-        kvctl_show_end(call, reply);
-    }
+    kvctl_show_end_list(call, reply);
     return code;
 }
 
@@ -213,13 +205,11 @@ static int fill_bitop(struct kvctl_call *call)
 
 static int print_pfadd(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    if (call->args->format == KVCTL_JSON) {
-        fprintf(call->kvctl->out, "{\"changed\":%s", reply->hll_add->done ? "true" : "false");
-        kvctl_show_end(call, reply);
-    } else {
-        fputs(reply->hll_add->done ? "1\n" : "0\n", call->kvctl->out);
+    if (call->out.format != KVCTL_JSON) {
+        return kvctl_show_number(call, reply, reply->hll_add->done);
     }
-    return KVCTL_OK;
+    kvctl_out_bool(kvctl_show_begin(call), "changed", reply->hll_add->done);
+    return kvctl_show_end(call, reply);
 }
 
 /* ---------------------------------------------------------------- the table */

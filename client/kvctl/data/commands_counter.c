@@ -104,25 +104,23 @@ static int fill_limit(struct kvctl_call *call)
 static int print_limit(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__LimiterResult *result = reply->limiter_acquire;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin(call);
 
-    if (call->args->format == KVCTL_JSON) {
-        fprintf(out,
-                "{\"allowed\":%s,\"remaining\":%" PRIu64 ",\"retry_after_ms\":%" PRIu64,
-                result->allowed ? "true" : "false",
-                result->remaining,
-                result->retry_after_ms);
-        kvctl_show_end(call, reply);
-    } else if (call->args->format == KVCTL_VALUE) {
-        fprintf(out, "%d\n", result->allowed);
+    if (out->format == KVCTL_VALUE) {
+        kvctl_out_u64(out, NULL, result->allowed);
     } else if (result->allowed) {
-        fprintf(out, "allowed, %" PRIu64 " remaining\n", result->remaining);
+        kvctl_out_prose(out, "allowed, %" PRIu64 " remaining\n", result->remaining);
     } else {
-        fprintf(out,
-                "refused, %" PRIu64 " remaining, retry after %" PRIu64 " ms\n",
-                result->remaining,
-                result->retry_after_ms);
+        kvctl_out_prose(out,
+                        "refused, %" PRIu64 " remaining, retry after %" PRIu64 " ms\n",
+                        result->remaining,
+                        result->retry_after_ms);
     }
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_bool(out, "allowed", result->allowed);
+    kvctl_out_u64(out, "remaining", result->remaining);
+    kvctl_out_u64(out, "retry_after_ms", result->retry_after_ms);
+    kvctl_show_end(call, reply);
     return result->allowed ? KVCTL_OK : KVCTL_NOT_MET;
 }
 

@@ -2,7 +2,6 @@
 #include "client/kvctl/data/data.h"
 #include "common/text/spelling.h"
 
-#include <inttypes.h>
 #include <kv/flags.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,28 +40,20 @@ static char *key_of(struct kvctl *kvctl)
     return key;
 }
 
-static void show(struct kvctl *kvctl, struct kv_bytes name, const struct kv_flag *flag)
+static void show(struct kvctl_out *out, struct kv_bytes name, const struct kv_flag *flag)
 {
     char text[KV_FLAG_TEXT_BYTES];
 
     kv_flags_format(flag, text);
-    switch (kvctl->args.format) {
-    case KVCTL_JSON:
-        fputc('{', kvctl->out);
-        kvctl_print_json_bytes(kvctl->out, "name", name);
-        fprintf(kvctl->out,
-                ",\"enabled\":%s,\"rollout\":%g}",
-                flag->enabled ? "true" : "false",
-                flag->rollout / 100.0);
-        break;
-    case KVCTL_TEXT:
-        kvctl_print_escaped(kvctl->out, name);
-        fprintf(kvctl->out, "\t%s\n", text);
-        break;
-    case KVCTL_VALUE:
-        fprintf(kvctl->out, "%s\n", text);
-        break;
+    kvctl_out_begin(out, NULL);
+    kvctl_out_label(out, "name", name);
+    if (out->format == KVCTL_JSON) {
+        kvctl_out_bool(out, "enabled", flag->enabled);
+        kvctl_out_number(out, "rollout", "%g", flag->rollout / 100.0);
+    } else {
+        kvctl_out_string(out, "state", text);
     }
+    kvctl_out_end(out);
 }
 
 /* ---------------------------------------------------------------- list, check */
@@ -73,33 +64,30 @@ static int run_list(struct kvctl *kvctl)
     struct kv_range_spec range = {.kind = prefix[0] ? KV_RANGE_PREFIX : KV_RANGE_ALL,
                                   .start = kv_bytes_str(prefix)};
     struct kv_range_options options = {.call = kvctl_call_options(kvctl)};
-    bool json = kvctl->args.format == KVCTL_JSON;
+    struct kvctl_out out = kvctl_out_of(kvctl);
     struct kv_range_iterator *iterator;
     struct kv_error error;
     struct kv_pair pair;
-    bool first = true;
     int status;
 
     if (kv_range(kvctl->client, &range, &options, &iterator, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
-    fputs(json ? "[" : "", kvctl->out);
+    kvctl_out_begin_list(&out, NULL);
     while ((status = kv_range_next(iterator, &pair, &error)) == 1) {
         struct kv_bytes name = kv_bytes_of((const char *)pair.key.data + strlen(prefix),
                                            pair.key.size - strlen(prefix));
         struct kv_flag flag;
 
         if (pair.type == KV_TYPE_STRING && kv_flags_parse(pair.value, &flag)) {
-            fputs(json && !first ? "," : "", kvctl->out);
-            show(kvctl, name, &flag);
-            first = false;
+            show(&out, name, &flag);
         } else {
             fputs("kvctl flag list: ", kvctl->err);
             kvctl_print_escaped(kvctl->err, pair.key);
             fputs(" is off: its value is not that of a flag (on, off, on 20%)\n", kvctl->err);
         }
     }
-    fputs(json ? "]\n" : "", kvctl->out);
+    kvctl_out_end_list(&out);
     kv_range_close(iterator);
     return status < 0 ? kvctl_fail(kvctl, &error) : KVCTL_OK;
 }
@@ -151,10 +139,12 @@ static int run_check(struct kvctl *kvctl)
     }
     on = revision != 0 && kv_flags_decide(&flag, kvctl_argument(kvctl, 0), kv_bytes_str(id));
     if (kvctl->args.format == KVCTL_JSON) {
-        fprintf(kvctl->out,
-                "{\"on\":%s,\"exists\":%s}\n",
-                on ? "true" : "false",
-                revision ? "true" : "false");
+        struct kvctl_out out = kvctl_out_of(kvctl);
+
+        kvctl_out_begin(&out, NULL);
+        kvctl_out_bool(&out, "on", on);
+        kvctl_out_bool(&out, "exists", revision != 0);
+        kvctl_out_end(&out);
     } else {
         fprintf(kvctl->out, "%s\n", on ? "on" : "off");
     }
@@ -168,6 +158,7 @@ static int write_flag(struct kvctl *kvctl,
                       const struct kv_flag *flag,
                       const struct kv_put_options *options)
 {
+    struct kvctl_out out = kvctl_out_of(kvctl);
     char text[KV_FLAG_TEXT_BYTES];
     struct kv_error error;
     int status;
@@ -177,8 +168,7 @@ static int write_flag(struct kvctl *kvctl,
     if (status < 0) {
         return status == KV_CONDITION_FAILED ? -1 : kvctl_fail(kvctl, &error);
     }
-    show(kvctl, kvctl_argument(kvctl, 0), flag);
-    fputs(kvctl->args.format == KVCTL_JSON ? "\n" : "", kvctl->out);
+    show(&out, kvctl_argument(kvctl, 0), flag);
     return KVCTL_OK;
 }
 

@@ -41,45 +41,25 @@ read_point(struct kvctl_call *call, size_t i, double *ret_longitude, double *ret
 
 /* ---------------------------------------------------------------- output */
 
-/* A line, or an object of JSON. Six decimals of a degree are finer than a stored position. */
-static void print_place(struct kvctl_call *call, const Kv__GeoPlace *place, bool with_distance)
-{
-    const bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
-
-    fputs(json ? "{" : "", out);
-    kvctl_show_bytes(call, "member", kv_bytes_of(place->member.data, place->member.len));
-    if (call->args->format != KVCTL_VALUE) {
-        fprintf(out, "%s%.6f", json ? ",\"longitude\":" : "\t", place->longitude);
-        fprintf(out, "%s%.6f", json ? ",\"latitude\":" : "\t", place->latitude);
-        if (with_distance) {
-            fprintf(out, "%s%.4f", json ? ",\"distance\":" : "\t", place->distance);
-        }
-    }
-    fputs(json ? "}" : "\n", out);
-}
-
+/* Six decimals of a degree are finer than a stored position. */
 static void print_places(struct kvctl_call *call, const Kv__Reply *reply, bool with_distances)
 {
-    const Kv__GeoResult *result = reply->geo_search;
-    const bool json = call->args->format == KVCTL_JSON;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "places");
 
-    fputs(json ? "{\"places\":[" : "", call->kvctl->out);
-    for (size_t i = 0; i < result->n_places; i++) {
-        fputs(json && i > 0 ? "," : "", call->kvctl->out);
-        print_place(call, result->places[i], with_distances);
+    for (size_t i = 0; i < reply->geo_search->n_places; i++) {
+        const Kv__GeoPlace *place = reply->geo_search->places[i];
+
+        kvctl_out_begin(out, NULL);
+        kvctl_out_bytes(out, "member", kv_bytes_of_proto(place->member));
+        kvctl_out_show(out, KVCTL_IN_JSON_AND_TEXT);
+        kvctl_out_number(out, "longitude", "%.6f", place->longitude);
+        kvctl_out_number(out, "latitude", "%.6f", place->latitude);
+        if (with_distances) {
+            kvctl_out_number(out, "distance", "%.4f", place->distance);
+        }
+        kvctl_out_end(out);
     }
-    if (json) {
-        fputc(']', call->kvctl->out);
-        kvctl_show_end(call, reply);
-    }
-}
-
-static int print_count(struct kvctl_call *call, const Kv__Reply *reply, uint64_t n)
-{
-    Kv__CountResult count = {.count = n};
-
-    return kvctl_show_count(call, &(Kv__Reply){.revision = reply->revision, .count = &count});
+    kvctl_show_end_list(call, reply);
 }
 
 /* ---------------------------------------------------------------- commands */
@@ -108,7 +88,8 @@ static int print_geoadd(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__ZSetAddResult *result = reply->geo_add;
 
-    return print_count(call, reply, call->args->set[KVCTL_CH] ? result->changed : result->added);
+    return kvctl_show_number(
+        call, reply, call->args->set[KVCTL_CH] ? result->changed : result->added);
 }
 
 static int print_geopos(struct kvctl_call *call, const Kv__Reply *reply)
@@ -135,19 +116,15 @@ static int fill_geodist(struct kvctl_call *call)
 
 static int print_geodist(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    const bool json = call->args->format == KVCTL_JSON;
-
     if (reply->geo_get->n_places < 2) {
         kvctl_show_nil(call);
         return KVCTL_NOT_MET;
     }
-    fprintf(call->kvctl->out,
-            json ? "{\"distance\":%.4f" : "%.4f\n",
-            reply->geo_get->places[1]->distance / unit_of_geodist(call->args));
-    if (json) {
-        kvctl_show_end(call, reply);
-    }
-    return KVCTL_OK;
+    kvctl_out_number(kvctl_show_begin(call),
+                     "distance",
+                     "%.4f",
+                     reply->geo_get->places[1]->distance / unit_of_geodist(call->args));
+    return kvctl_show_end(call, reply);
 }
 
 static int read_area(struct kvctl_call *call, Kv__GeoSearch *command)
@@ -198,7 +175,7 @@ static int fill_geosearch(struct kvctl_call *call)
 static int print_geosearch(struct kvctl_call *call, const Kv__Reply *reply)
 {
     if (call->args->set[KVCTL_STORE]) {
-        return print_count(call, reply, reply->geo_search->stored);
+        return kvctl_show_number(call, reply, reply->geo_search->stored);
     }
     print_places(call, reply, true);
     return KVCTL_OK;

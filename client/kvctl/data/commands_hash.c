@@ -1,8 +1,6 @@
 /* kvctl's commands on hashes. */
 #include "client/kvctl/data/data.h"
 
-#include <inttypes.h>
-
 static int fill_hset(struct kvctl_call *call)
 {
     Kv__HashSet *command = call->request.hash_set;
@@ -40,7 +38,6 @@ static bool complete(struct kvctl_call *call, const Kv__HashGetResult *result, s
 static int print_hget(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__HashGetResult *result = reply->hash_get;
-    bool json = call->args->format == KVCTL_JSON;
 
     if (!complete(call, result, 1)) {
         return KVCTL_REFUSED;
@@ -49,58 +46,7 @@ static int print_hget(struct kvctl_call *call, const Kv__Reply *reply)
         kvctl_show_nil(call);
         return KVCTL_NOT_MET;
     }
-    fputs(json ? "{" : "", call->kvctl->out);
-    kvctl_show_bytes(call, "value", kv_bytes_of(result->values[0].data, result->values[0].len));
-    if (json) {
-        kvctl_show_end(call, reply);
-    } else if (call->args->format == KVCTL_TEXT) {
-        fputc('\n', call->kvctl->out);
-    }
-    return KVCTL_OK;
-}
-
-struct shown_field {
-    struct kv_bytes name;
-    struct kv_bytes value;
-    bool present;
-    uint64_t ttl_ms; /* 0: it does not end by itself */
-};
-
-/* One field of several: name, tab, value; only the value with --output value. */
-static void show_field(struct kvctl_call *call, const struct shown_field *field)
-{
-    FILE *out = call->kvctl->out;
-
-    switch (call->args->format) {
-    case KVCTL_JSON:
-        fputc('{', out);
-        kvctl_print_json_bytes(out, "name", field->name);
-        fputc(',', out);
-        if (field->present) {
-            kvctl_print_json_bytes(out, "value", field->value);
-        } else {
-            fputs("\"value\":null", out);
-        }
-        if (field->ttl_ms > 0) {
-            fprintf(out, ",\"ttl_ms\":%" PRIu64, field->ttl_ms);
-        }
-        fputc('}', out);
-        return;
-    case KVCTL_TEXT:
-        kvctl_print_escaped(out, field->name);
-        fputc('\t', out);
-        break;
-    case KVCTL_VALUE:
-        break;
-    }
-    if (field->present) {
-        kvctl_show_bytes(call, "value", field->value);
-        fputc('\n', out);
-    } else if (call->args->format == KVCTL_TEXT) {
-        fputs("(nil)\n", out);
-    } else {
-        fputc('\n', out);
-    }
+    return kvctl_show_value(call, reply, "value", result->values[0]);
 }
 
 /* The words from `first` on are what was asked for. */
@@ -108,30 +54,23 @@ static int
 print_values(struct kvctl_call *call, const Kv__Reply *reply, size_t first, const char *title)
 {
     const Kv__HashGetResult *result = reply->hash_get;
-    bool json = call->args->format == KVCTL_JSON;
+    struct kvctl_out *out;
 
     if (!complete(call, result, first)) {
         return KVCTL_REFUSED;
     }
-    if (json) {
-        fprintf(call->kvctl->out, "{\"%s\":[", title);
-    }
+    out = kvctl_show_begin_list(call, title);
     for (size_t i = 0; i < result->n_values; i++) {
-        ProtobufCBinaryData name = kvctl_word(call, first + i);
-
-        fputs(json && i ? "," : "", call->kvctl->out);
-        show_field(call,
-                   &(struct shown_field){
-                       .name = kv_bytes_of(name.data, name.len),
-                       .value = kv_bytes_of(result->values[i].data, result->values[i].len),
-                       .present = result->present[i],
-                   });
+        kvctl_out_begin(out, NULL);
+        kvctl_out_label(out, "name", kv_bytes_of_proto(kvctl_word(call, first + i)));
+        if (result->present[i]) {
+            kvctl_out_bytes(out, "value", kv_bytes_of_proto(result->values[i]));
+        } else {
+            kvctl_out_nil(out, "value");
+        }
+        kvctl_out_end(out);
     }
-    if (json) {
-        fputc(']', call->kvctl->out);
-        kvctl_show_end(call, reply);
-    }
-    return KVCTL_OK;
+    return kvctl_show_end_list(call, reply);
 }
 
 static int print_hmget(struct kvctl_call *call, const Kv__Reply *reply)
@@ -147,29 +86,21 @@ int kvctl_print_mget(struct kvctl_call *call, const Kv__Reply *reply)
 static int print_fields(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__HashFieldsResult *result = reply->hash_scan;
-    bool json = call->args->format == KVCTL_JSON;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "fields");
 
-    fputs(json ? "{\"fields\":[" : "", call->kvctl->out);
     for (size_t i = 0; i < result->n_fields; i++) {
         const Kv__HashField *field = result->fields[i];
 
-        fputs(json && i ? "," : "", call->kvctl->out);
-        show_field(call,
-                   &(struct shown_field){
-                       .name = kv_bytes_of(field->name.data, field->name.len),
-                       .value = kv_bytes_of(field->value.data, field->value.len),
-                       .present = true,
-                       .ttl_ms = field->ttl_ms,
-                   });
+        kvctl_out_begin(out, NULL);
+        kvctl_out_label(out, "name", kv_bytes_of_proto(field->name));
+        kvctl_out_bytes(out, "value", kv_bytes_of_proto(field->value));
+        if (field->ttl_ms > 0) {
+            kvctl_out_show(out, KVCTL_IN_JSON);
+            kvctl_out_u64(out, "ttl_ms", field->ttl_ms);
+        }
+        kvctl_out_end(out);
     }
-    fputs(json ? "]" : "", call->kvctl->out);
-    if (result->more) {
-        kvctl_show_more(call, &result->cursor);
-    }
-    if (json) {
-        kvctl_show_end(call, reply);
-    }
-    return KVCTL_OK;
+    return kvctl_show_end_page(call, reply, result->more ? &result->cursor : NULL);
 }
 
 /* ---------------------------------------------------------------- the table */

@@ -9,53 +9,36 @@
 static int print_exists(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__ExistsResult *result = reply->exists;
-    bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = &call->out;
 
-    fputs(json ? "[" : "", out);
+    out->format = out->format == KVCTL_VALUE ? KVCTL_TEXT : out->format;
+    kvctl_out_begin_list(out, NULL);
     for (size_t i = 0; i < result->n_present; i++) {
-        ProtobufCBinaryData key = kvctl_word(call, i);
-
-        if (json) {
-            fputs(i ? ",{" : "{", out);
-            kvctl_print_json_bytes(out, "key", kv_bytes_of(key.data, key.len));
-            fprintf(out, ",\"exists\":%s}", result->present[i] ? "true" : "false");
-        } else {
-            kvctl_print_escaped(out, kv_bytes_of(key.data, key.len));
-            fprintf(out, "\t%s\n", result->present[i] ? "yes" : "no");
-        }
+        kvctl_out_begin(out, NULL);
+        kvctl_out_key(out, "key", kv_bytes_of_proto(kvctl_word(call, i)));
+        kvctl_out_bool(out, "exists", result->present[i]);
+        kvctl_out_end(out);
     }
-    fputs(json ? "]\n" : "", out);
+    kvctl_out_end_list(out);
     return result->count == call->args->n_arguments ? KVCTL_OK : KVCTL_NOT_MET;
 }
 
 static int print_type(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    const char *name = kv_type_name((enum kv_type)reply->type->type);
-
-    if (call->args->format == KVCTL_JSON) {
-        fprintf(call->kvctl->out, "{\"type\":\"%s\"", name);
-        kvctl_show_end(call, reply);
-    } else {
-        fprintf(call->kvctl->out, "%s\n", name);
-    }
-    return KVCTL_OK;
+    kvctl_out_string(kvctl_show_begin(call), "type", kv_type_name((enum kv_type)reply->type->type));
+    return kvctl_show_end(call, reply);
 }
 
 static int print_dump(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const size_t size = kv__content__get_packed_size(reply->dump);
     uint8_t *bytes = kvctl_alloc(call, size + 1);
-    char *text = kvctl_alloc(call, kvctl_base64_size(size) + 1);
+    char *text = kvctl_alloc(call, kv_base64_size(size) + 1);
 
-    kvctl_base64_encode(kv_bytes_of(bytes, kv__content__pack(reply->dump, bytes)), text);
-    if (call->args->format == KVCTL_JSON) {
-        fprintf(call->kvctl->out, "{\"dump\":\"%s\"", text);
-        kvctl_show_end(call, reply);
-    } else {
-        fprintf(call->kvctl->out, "%s\n", text);
-    }
-    return KVCTL_OK;
+    kv_base64_encode(
+        kv_slice_of(bytes, kv__content__pack(reply->dump, bytes)), KV_BASE64_STANDARD, text);
+    kvctl_out_string(kvctl_show_begin(call), "dump", text);
+    return kvctl_show_end(call, reply);
 }
 
 static int fill_restore(struct kvctl_call *call)
@@ -96,74 +79,50 @@ static int fill_randomkey(struct kvctl_call *call)
 
 /* ---------------------------------------------------------------- the past */
 
-static void show_version_json(FILE *out, const Kv__KeyVersion *version)
+static void show_version(struct kvctl_out *out, const Kv__KeyVersion *version)
 {
-    struct kv_pair pair = kvctl_pair(version->kv);
+    const struct kv_pair pair = kvctl_pair(version->kv);
 
-    if (version->deleted) {
-        fprintf(out, "{\"deleted\":true,\"mod_revision\":%" PRId64 "}", pair.mod_revision);
-    } else {
-        kvctl_print_json_pair(out, &pair, false);
-    }
-}
-
-static void show_version(struct kvctl_call *call, const Kv__KeyVersion *version)
-{
-    const Kv__KeyValue *kv = version->kv;
-    struct kv_pair pair = kvctl_pair(kv);
-    FILE *out = call->kvctl->out;
-
-    if (call->args->format == KVCTL_VALUE) {
-        kvctl_print_raw_value(out, &pair);
-        fputc('\n', out);
+    if (!version->deleted || out->format == KVCTL_VALUE) {
+        kvctl_out_prose(out,
+                        "%" PRId64 "\t%" PRId64 "\t%s\t",
+                        pair.mod_revision,
+                        pair.version,
+                        kv_type_name(pair.type));
+        kvctl_out_pair(out, NULL, &pair, false);
         return;
     }
-    fprintf(out, "%" PRId64 "\t", kv->mod_revision);
-    if (version->deleted) {
-        fputs("(deleted)\n", out);
-        return;
-    }
-    fprintf(out, "%" PRId64 "\t%s\t", kv->version, kv_type_name(pair.type));
-    kvctl_print_text_value(out, &pair);
-    fputc('\n', out);
+    kvctl_out_prose(out, "%" PRId64 "\t(deleted)\n", pair.mod_revision);
+    kvctl_out_begin(out, NULL);
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_bool(out, "deleted", true);
+    kvctl_out_i64(out, "mod_revision", pair.mod_revision);
+    kvctl_out_end(out);
 }
 
 static int print_history(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__KeyHistoryResult *result = reply->key_history;
-    bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "versions");
 
-    fputs(json ? "{\"versions\":[" : "", out);
     for (size_t i = 0; i < result->n_versions; i++) {
-        if (!result->versions[i]->kv) {
-            continue;
-        }
-        if (json) {
-            fputs(i ? "," : "", out);
-            show_version_json(out, result->versions[i]);
-        } else {
-            show_version(call, result->versions[i]);
+        if (result->versions[i]->kv) {
+            show_version(out, result->versions[i]);
         }
     }
-    if (json) {
-        fprintf(out, "],\"more\":%s", result->more ? "true" : "false");
-        kvctl_show_end(call, reply);
+    kvctl_out_end_list(out);
+    if (out->format == KVCTL_JSON) {
+        kvctl_out_bool(out, "more", result->more);
     } else if (result->more && !call->args->set[KVCTL_LIMIT]) {
         fputs("kvctl: there is more: use --from-rev or --to-rev\n", call->kvctl->err);
     }
-    return KVCTL_OK;
+    return kvctl_show_end(call, reply);
 }
 
 static int print_compact(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    if (call->args->format == KVCTL_JSON) {
-        fprintf(call->kvctl->out, "{\"oldest_revision\":%" PRId64, reply->compact->oldest_revision);
-        kvctl_show_end(call, reply);
-    } else {
-        fprintf(call->kvctl->out, "%" PRId64 "\n", reply->compact->oldest_revision);
-    }
-    return KVCTL_OK;
+    kvctl_out_i64(kvctl_show_begin(call), "oldest_revision", reply->compact->oldest_revision);
+    return kvctl_show_end(call, reply);
 }
 
 static int fill_digest(struct kvctl_call *call)
@@ -173,26 +132,15 @@ static int fill_digest(struct kvctl_call *call)
 
 static int print_digest(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    const Kv__DigestResult *result = reply->digest;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin(call);
+    char hash[17];
 
-    if (call->args->format == KVCTL_JSON) {
-        fprintf(out,
-                "{\"hash\":\"%016" PRIx64 "\",\"keys\":%" PRIu64 ",\"at_revision\":%" PRId64,
-                result->hash,
-                result->keys,
-                result->revision);
-        kvctl_show_end(call, reply);
-    } else if (call->args->format == KVCTL_VALUE) {
-        fprintf(out, "%016" PRIx64 "\n", result->hash);
-    } else {
-        fprintf(out,
-                "%016" PRIx64 "\t%" PRIu64 "\t%" PRId64 "\n",
-                result->hash,
-                result->keys,
-                result->revision);
-    }
-    return KVCTL_OK;
+    snprintf(hash, sizeof hash, "%016" PRIx64, reply->digest->hash);
+    kvctl_out_string(out, "hash", hash);
+    kvctl_out_show(out, KVCTL_IN_JSON_AND_TEXT);
+    kvctl_out_u64(out, "keys", reply->digest->keys);
+    kvctl_out_i64(out, "at_revision", reply->digest->revision);
+    return kvctl_show_end(call, reply);
 }
 
 /* ---------------------------------------------------------------- the table */

@@ -5,13 +5,6 @@
 #include <string.h>
 #include <strings.h>
 
-/* Without COUNT one element as it is, with it a list. */
-static int print_pop(struct kvctl_call *call, const Kv__Reply *reply)
-{
-    return call->args->n_arguments > 1 ? kvctl_show_elements(call, reply)
-                                       : kvctl_show_element(call, reply);
-}
-
 /* The last word is the time. One key has a field of its own. */
 static int fill_blocking(struct kvctl_call *call)
 {
@@ -28,24 +21,16 @@ static int fill_blocking(struct kvctl_call *call)
 static int print_blocking(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__ElementsResult *result = reply->list_pop;
-    const struct kv_bytes key = kv_bytes_of(result->key.data, result->key.len);
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = &call->out;
 
-    if (key.size == 0 || result->n_elements == 0 || call->args->format == KVCTL_VALUE) {
+    if (result->key.len == 0 || result->n_elements == 0) {
         return kvctl_show_element(call, reply);
     }
-    if (call->args->format == KVCTL_TEXT) {
-        kvctl_print_escaped(out, key);
-        fputc('\t', out);
-        return kvctl_show_element(call, reply);
-    }
-    fputc('{', out);
-    kvctl_print_json_bytes(out, "key", key);
-    fputc(',', out);
-    kvctl_show_bytes(
-        call, "element", kv_bytes_of(result->elements[0].data, result->elements[0].len));
-    kvctl_show_end(call, reply);
-    return KVCTL_OK;
+    out->is_exact = true;
+    kvctl_out_begin(out, NULL);
+    kvctl_out_label(out, "key", kv_bytes_of_proto(result->key));
+    kvctl_out_bytes(out, "element", kv_bytes_of_proto(result->elements[0]));
+    return kvctl_show_end(call, reply);
 }
 
 static int fill_linsert(struct kvctl_call *call)
@@ -135,7 +120,7 @@ static const struct kvctl_command list_commands[] = {
      .example = "kvctl lpop jobs",
      .request = KV__REQUEST__COMMAND_LIST_POP,
      .fields = "key count end=LIST_LEFT",
-     .print = print_pop},
+     .print = kvctl_show_popped},
     {.name = "rpop",
      .arguments = "KEY [COUNT]",
      .min_arguments = 1,
@@ -145,7 +130,7 @@ static const struct kvctl_command list_commands[] = {
      .example = "kvctl rpop notifications:42",
      .request = KV__REQUEST__COMMAND_LIST_POP,
      .fields = "key count end=LIST_RIGHT",
-     .print = print_pop},
+     .print = kvctl_show_popped},
     {.name = "blpop",
      .arguments = "KEY... TIME",
      .min_arguments = 2,

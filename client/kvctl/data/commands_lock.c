@@ -2,7 +2,6 @@
 #include "client/kvctl/data/data.h"
 #include "client/kvctl/process/hold.h"
 
-#include <inttypes.h>
 #include <kv/election.h>
 #include <string.h>
 #include <unistd.h>
@@ -64,10 +63,7 @@ static int run_lock(struct kvctl *kvctl)
         code = kvctl_lock_failed(kvctl, &error);
     } else {
         if (kvctl->args.n_arguments == 1) {
-            fprintf(kvctl->out,
-                    kvctl->args.format == KVCTL_JSON ? "{\"token\":%" PRId64 "}\n"
-                                                     : "%" PRId64 "\n",
-                    kv_lock_token(lock));
+            kvctl_print_number(kvctl, "token", (uint64_t)kv_lock_token(lock));
             fflush(kvctl->out);
         }
         code = kvctl_hold(kvctl, lock, 1);
@@ -82,35 +78,23 @@ static int run_lock(struct kvctl *kvctl)
 
 static void show_leader(struct kvctl *kvctl, const struct kv_leader *leader)
 {
-    FILE *out = kvctl->out;
+    struct kvctl_out out = kvctl_out_of(kvctl);
 
-    switch (kvctl->args.format) {
-    case KVCTL_JSON:
-        fputs("{\"leader\":", out);
-        if (leader->present) {
-            fputc('{', out);
-            kvctl_print_json_bytes(out, "value", leader->value);
-            fputc(',', out);
-            kvctl_print_json_bytes(out, "key", leader->key);
-            fprintf(out, ",\"token\":%" PRId64 "}", leader->token);
-        } else {
-            fputs("null", out);
-        }
-        fprintf(out, ",\"revision\":%" PRId64 "}\n", leader->revision);
-        break;
-    case KVCTL_TEXT:
-        if (leader->present) {
-            kvctl_print_text(out, leader->value);
-            fprintf(out, "\t%" PRId64 "\n", leader->token);
-        } else {
-            fputs("(none)\n", out);
-        }
-        break;
-    case KVCTL_VALUE:
-        kvctl_print_raw(out, leader->value);
-        fputc('\n', out);
-        break;
+    kvctl_out_begin(&out, NULL);
+    if (leader->present) {
+        kvctl_out_begin(&out, "leader");
+        kvctl_out_bytes(&out, "value", leader->value);
+        kvctl_out_show(&out, KVCTL_IN_JSON);
+        kvctl_out_key(&out, "key", leader->key);
+        kvctl_out_show(&out, KVCTL_IN_JSON_AND_TEXT);
+        kvctl_out_i64(&out, "token", leader->token);
+        kvctl_out_end(&out);
+    } else {
+        kvctl_out_null(&out, "leader", out.format == KVCTL_TEXT ? "(none)" : "");
     }
+    kvctl_out_show(&out, KVCTL_IN_JSON);
+    kvctl_out_i64(&out, "revision", leader->revision);
+    kvctl_out_end(&out);
 }
 
 static int observe(struct kvctl *kvctl)

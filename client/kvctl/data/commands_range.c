@@ -21,6 +21,7 @@ struct listing {
     const char *pattern;     /* that the keys match; NULL: all do */
     struct kv_error refusal; /* status 0: none */
     enum kv_range_order order;
+    struct kvctl_out out; /* of the rows */
 };
 
 static bool is_partial(const struct listing *listing)
@@ -54,24 +55,28 @@ static int end_listing(struct kvctl *kvctl, const struct listing *listing, uint6
 }
 
 /* Ends the object of a listing. A revision of 0 is left out. */
-static void end_json(struct kvctl *kvctl, const struct listing *listing, int64_t revision)
+static void end_object(struct kvctl_out *out, const struct listing *listing, int64_t revision)
 {
+    kvctl_out_show(out, KVCTL_IN_JSON);
     if (revision != 0) {
-        fprintf(kvctl->out, ",\"revision\":%" PRId64, revision);
+        kvctl_out_i64(out, "revision", revision);
     }
-    fputs(is_partial(listing) ? ",\"partial\":true}\n" : "}\n", kvctl->out);
+    if (is_partial(listing)) {
+        kvctl_out_bool(out, "partial", true);
+    }
+    kvctl_out_end(out);
 }
 
 static int
 show_count(struct kvctl *kvctl, const struct listing *listing, uint64_t count, int64_t revision)
 {
     const int code = end_listing(kvctl, listing, count);
+    struct kvctl_out out = kvctl_out_of(kvctl);
 
-    if (code == KVCTL_OK && kvctl->args.format == KVCTL_JSON) {
-        fprintf(kvctl->out, "{\"count\":%" PRIu64, count);
-        end_json(kvctl, listing, revision);
-    } else if (code == KVCTL_OK) {
-        fprintf(kvctl->out, "%" PRIu64 "\n", count);
+    if (code == KVCTL_OK) {
+        kvctl_out_begin(&out, NULL);
+        kvctl_out_u64(&out, "count", count);
+        end_object(&out, listing, revision);
     }
     return code;
 }
@@ -145,33 +150,35 @@ int kvctl_run_count(struct kvctl *kvctl)
     return count_range(kvctl, &listing, revision);
 }
 
-static void print_row(struct kvctl *kvctl, const struct kv_pair *pair, bool keys_only, bool first)
+/* The list begins with its first row, so that a failure before it prints nothing. */
+static void begin_rows(struct kvctl_out *out)
 {
-    switch (kvctl->args.format) {
-    case KVCTL_TEXT:
-        kvctl_print_escaped(kvctl->out, pair->key);
-        if (kvctl->in_table) {
-            fprintf(kvctl->out, "\t%s\t%" PRId64, kv_type_name(pair->type), pair->mod_revision);
-        }
-        if (!keys_only) {
-            fputc('\t', kvctl->out);
-            kvctl_print_text_value(kvctl->out, pair);
-        }
-        fputc('\n', kvctl->out);
-        break;
-    case KVCTL_JSON:
-        fputs(first ? "{\"kvs\":[" : ",", kvctl->out);
-        kvctl_print_json_pair(kvctl->out, pair, keys_only);
-        break;
-    case KVCTL_VALUE:
-        if (keys_only) {
-            kvctl_print_raw(kvctl->out, pair->key);
-        } else {
-            kvctl_print_raw_value(kvctl->out, pair);
-        }
-        fputc('\n', kvctl->out);
-        break;
+    if (out->depth == 0) {
+        kvctl_out_begin(out, NULL);
+        kvctl_out_begin_list(out, "kvs");
     }
+}
+
+static void print_row(const struct kvctl *kvctl,
+                      struct kvctl_out *out,
+                      const struct kv_pair *pair,
+                      bool keys_only)
+{
+    begin_rows(out);
+    if (out->format == KVCTL_JSON) {
+        kvctl_out_pair(out, NULL, pair, keys_only);
+        return;
+    }
+    kvctl_out_begin(out, NULL);
+    (keys_only ? kvctl_out_key : kvctl_out_label)(out, "key", pair->key);
+    if (kvctl->in_table) {
+        kvctl_out_string(out, "type", kv_type_name(pair->type));
+        kvctl_out_i64(out, "revision", pair->mod_revision);
+    }
+    if (!keys_only) {
+        kvctl_out_pair(out, "value", pair, false);
+    }
+    kvctl_out_end(out);
 }
 
 /* The next row, 0 or an error. A long reading may outlive the history that its revision needs:
@@ -215,7 +222,7 @@ static bool matches(const char *pattern, struct kv_bytes key)
 
 /* Prints the rows. Returns 0 or an error; 1: the output has failed. */
 static int print_rows(struct kvctl *kvctl,
-                      const struct listing *listing,
+                      struct listing *listing,
                       bool keys_only,
                       uint64_t *ret_count,
                       int64_t *ret_revision,
@@ -251,7 +258,7 @@ static int print_rows(struct kvctl *kvctl,
         if (listing->pattern && !matches(listing->pattern, pair.key)) {
             continue;
         }
-        print_row(kvctl, &pair, keys_only, count == 0);
+        print_row(kvctl, &listing->out, &pair, keys_only);
         if (++count == limit) {
             status = 0;
             break;
@@ -297,7 +304,7 @@ static int list_range(struct kvctl *kvctl,
                       const char *pattern,
                       bool keys_only)
 {
-    struct listing listing = {.spec = spec, .pattern = pattern};
+    struct listing listing = {.spec = spec, .pattern = pattern, .out = kvctl_out_of(kvctl)};
     struct kv_error error;
     int64_t revision = 0;
     uint64_t count = 0;
@@ -318,8 +325,10 @@ static int list_range(struct kvctl *kvctl,
     }
     code = end_listing(kvctl, &listing, count);
     if (code == KVCTL_OK && kvctl->args.format == KVCTL_JSON) {
-        fprintf(kvctl->out, "%s],\"count\":%" PRIu64, count ? "" : "{\"kvs\":[", count);
-        end_json(kvctl, &listing, revision);
+        begin_rows(&listing.out);
+        kvctl_out_end_list(&listing.out);
+        kvctl_out_u64(&listing.out, "count", count);
+        end_object(&listing.out, &listing, revision);
     }
     return code;
 }
@@ -424,29 +433,27 @@ int kvctl_fill_del(struct kvctl_call *call)
 int kvctl_print_deleted(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__DeleteResult *result = reply->delete_;
-    bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin(call);
 
-    fprintf(out, json ? "{\"deleted\":%" PRIu64 : "%" PRIu64 "\n", result->deleted);
-    fputs(json && result->n_previous ? ",\"previous\":[" : "", out);
+    if (out->format != KVCTL_JSON) {
+        out->format = KVCTL_TEXT;
+        kvctl_out_u64(out, NULL, result->deleted);
+    } else {
+        kvctl_out_u64(out, "deleted", result->deleted);
+    }
+    if (result->n_previous == 0) {
+        return kvctl_show_end(call, reply);
+    }
+    kvctl_out_begin_list(out, "previous");
     for (size_t i = 0; i < result->n_previous; i++) {
-        struct kv_pair pair = kvctl_pair(result->previous[i]);
+        const struct kv_pair pair = kvctl_pair(result->previous[i]);
 
-        if (json) {
-            fputs(i ? "," : "", out);
-            kvctl_print_json_pair(out, &pair, false);
-        } else {
-            kvctl_print_escaped(out, pair.key);
-            fputc('\t', out);
-            kvctl_print_text_value(out, &pair);
-            fputc('\n', out);
+        if (out->format != KVCTL_JSON) {
+            kvctl_out_key(out, "key", pair.key);
         }
+        kvctl_out_pair(out, NULL, &pair, false);
     }
-    if (json) {
-        fputs(result->n_previous ? "]" : "", out);
-        kvctl_show_end(call, reply);
-    }
-    return KVCTL_OK;
+    return kvctl_show_end_list(call, reply);
 }
 
 static int delete_range(struct kvctl *kvctl)
@@ -476,9 +483,7 @@ static int delete_range(struct kvctl *kvctl)
                               &error);
     kvctl_progress_end(&progress);
     if (status == 0 || deleted > 0) {
-        fprintf(kvctl->out,
-                kvctl->args.format == KVCTL_JSON ? "{\"deleted\":%" PRIu64 "}\n" : "%" PRIu64 "\n",
-                deleted);
+        kvctl_print_number(kvctl, "deleted", deleted);
     }
     code = status < 0 ? kvctl_fail(kvctl, &error) : KVCTL_OK;
     code = status < 0 && kvctl_interrupted() ? kvctl_interrupt_code() : code;

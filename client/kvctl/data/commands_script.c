@@ -2,14 +2,7 @@
 #include "client/kvctl/data/data.h"
 #include "common/text/text.h"
 
-#include <inttypes.h>
-#include <math.h>
 #include <string.h>
-
-static struct kv_bytes bytes_of(ProtobufCBinaryData data)
-{
-    return kv_bytes_of(data.data, data.len);
-}
 
 /* Reads the i-th word as kvctl_value() does. Lua takes neither a byte-order mark nor UTF-16. */
 static int read_source(struct kvctl_call *call, size_t i, ProtobufCBinaryData *ret_text)
@@ -91,50 +84,53 @@ static bool is_collection(const Kv__ScriptValue *value)
            value->kind <= KV__SCRIPT_KIND__SCRIPT_MAP;
 }
 
-static void print_json_text(FILE *out, const Kv__ScriptValue *value)
+static void write_text(struct kvctl_out *out, const Kv__ScriptValue *value)
 {
     const char *name = value->kind == KV__SCRIPT_KIND__SCRIPT_STATUS  ? "ok"
                        : value->kind == KV__SCRIPT_KIND__SCRIPT_ERROR ? "err"
                                                                       : NULL;
 
-    if (!name && kvctl_is_text(bytes_of(value->text))) {
-        kvctl_print_json_text(
-            out, value->text.len > 0 ? (const char *)value->text.data : "", value->text.len);
+    if (!name && kvctl_is_text(kv_bytes_of_proto(value->text))) {
+        kvctl_out_text(out, NULL, kv_bytes_of_proto(value->text));
         return;
     }
-    fputc('{', out);
-    kvctl_print_json_bytes(out, name ? name : "value", bytes_of(value->text));
-    fputc('}', out);
+    kvctl_out_begin(out, NULL);
+    kvctl_out_bytes(out, name ? name : "value", kv_bytes_of_proto(value->text));
+    kvctl_out_end(out);
 }
 
+/* Outside of JSON the value gets no separator and no line end. */
 static void print_scalar(struct kvctl_call *call, const Kv__ScriptValue *value)
 {
-    const enum kvctl_format format = call->args->format;
-    FILE *out = call->kvctl->out;
-    const char *quote = format == KVCTL_JSON && !isfinite(value->number) ? "\"" : "";
+    struct kvctl_out alone = kvctl_out_to(call->out.file, call->out.format);
+    const bool json = call->out.format == KVCTL_JSON;
+    struct kvctl_out *out = json ? &call->out : &alone;
+    const char *name = json ? NULL : "value";
 
     switch (value->kind) {
     case KV__SCRIPT_KIND__SCRIPT_NIL:
-        fputs(format == KVCTL_JSON ? "null" : format == KVCTL_TEXT ? "(nil)" : "", out);
+        kvctl_out_nil(out, name);
         break;
     case KV__SCRIPT_KIND__SCRIPT_INTEGER:
-        fprintf(out, "%" PRId64, value->integer);
+        kvctl_out_i64(out, name, value->integer);
         break;
     case KV__SCRIPT_KIND__SCRIPT_BOOLEAN:
-        fputs(value->integer ? "true" : "false", out);
+        if (json) {
+            kvctl_out_bool(out, name, value->integer != 0);
+        } else {
+            kvctl_out_string(out, name, value->integer ? "true" : "false");
+        }
         break;
     case KV__SCRIPT_KIND__SCRIPT_DOUBLE:
-        fputs(quote, out);
-        kvctl_print_score(out, value->number);
-        fputs(quote, out);
+        kvctl_out_score(out, name, value->number);
         break;
     default:
-        if (format == KVCTL_JSON) {
-            print_json_text(out, value);
+        if (json) {
+            write_text(out, value);
             break;
         }
-        fputs(value->kind == KV__SCRIPT_KIND__SCRIPT_ERROR ? "(error) " : "", out);
-        kvctl_show_bytes(call, "value", bytes_of(value->text));
+        fputs(value->kind == KV__SCRIPT_KIND__SCRIPT_ERROR ? "(error) " : "", out->file);
+        kvctl_out_bytes(out, name, kv_bytes_of_proto(value->text));
     }
 }
 
@@ -144,31 +140,31 @@ struct level {
     bool is_map;
 };
 
-/* What stands before the next element. JSON: a map is an array of pairs. Text: each element or pair
- * of the outermost value has a line, and what it contains has columns. */
-static const char *separator(const struct kvctl_call *call, const struct level *level, size_t depth)
+/* JSON: a map is an array of pairs. Text: each element or pair of the outermost value has a line,
+ * and what it contains has columns. */
+static void begin_element(struct kvctl_call *call, struct level *level, size_t depth)
 {
-    const bool json = call->args->format == KVCTL_JSON;
     const bool begins_pair = level->is_map && level->n_printed % 2 == 0;
+    const bool is_first = level->n_printed++ == 0;
+    struct kvctl_out *out = &call->out;
 
-    if (level->n_printed == 0) {
-        return json && level->is_map ? "[" : "";
+    if (out->format == KVCTL_JSON && begins_pair) {
+        if (!is_first) {
+            kvctl_out_end_list(out);
+        }
+        kvctl_out_begin_list(out, NULL);
+    } else if (out->format != KVCTL_JSON && !is_first) {
+        const bool begins_line = depth == 1 && (begins_pair || !level->is_map);
+
+        /* A table has only the columns of its titles. */
+        fputs(begins_line ? "\n" : call->kvctl->in_table ? " " : "\t", out->file);
     }
-    if (json) {
-        return begins_pair ? "],[" : ",";
-    }
-    if (depth == 1 && (begins_pair || !level->is_map)) {
-        return "\n";
-    }
-    /* A table has only the columns of its titles. */
-    return call->kvctl->in_table ? " " : "\t";
 }
 
 static void print_tree(struct kvctl_call *call, const Kv__ScriptResult *result)
 {
     struct level *levels = kvctl_alloc(call, result->n_values * sizeof *levels);
-    const bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = &call->out;
     size_t depth = 0;
 
     for (size_t i = 0; i < result->n_values; i++) {
@@ -176,20 +172,19 @@ static void print_tree(struct kvctl_call *call, const Kv__ScriptResult *result)
         const bool is_map = value->kind == KV__SCRIPT_KIND__SCRIPT_MAP;
 
         if (depth > 0) {
-            fputs(separator(call, &levels[depth - 1], depth), out);
-            levels[depth - 1].n_printed++;
+            begin_element(call, &levels[depth - 1], depth);
         }
         if (is_collection(value)) {
-            fputs(json ? "[" : "", out);
+            kvctl_out_begin_list(out, NULL);
             levels[depth++] = (struct level){(uint64_t)value->integer << is_map, 0, is_map};
         } else {
             print_scalar(call, value);
         }
         for (; depth > 0 && levels[depth - 1].n_printed == levels[depth - 1].n; depth--) {
-            fputs(!json                                                 ? ""
-                  : levels[depth - 1].is_map && levels[depth - 1].n > 0 ? "]]"
-                                                                        : "]",
-                  out);
+            if (out->format == KVCTL_JSON && levels[depth - 1].is_map && levels[depth - 1].n > 0) {
+                kvctl_out_end_list(out);
+            }
+            kvctl_out_end_list(out);
         }
     }
 }
@@ -198,7 +193,7 @@ static int print_result(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__ScriptResult *result = reply->script;
     const Kv__ScriptValue *first = result->n_values > 0 ? result->values[0] : NULL;
-    FILE *out = call->kvctl->out;
+    FILE *out = call->out.file;
     FILE *err = call->kvctl->err;
 
     if (!first) {
@@ -206,7 +201,7 @@ static int print_result(struct kvctl_call *call, const Kv__Reply *reply)
         return KVCTL_REFUSED;
     }
     if (call->args->format == KVCTL_JSON) {
-        fputs("{\"result\":", out);
+        kvctl_out_name(kvctl_show_begin(call), "result");
         print_tree(call, result);
         kvctl_show_end(call, reply);
     } else if (first->kind != KV__SCRIPT_KIND__SCRIPT_ERROR) {
@@ -217,7 +212,7 @@ static int print_result(struct kvctl_call *call, const Kv__Reply *reply)
     }
     if (first->kind == KV__SCRIPT_KIND__SCRIPT_ERROR) {
         fputs("kvctl: the script has failed: ", err);
-        kvctl_print_escaped(err, bytes_of(first->text));
+        kvctl_print_escaped(err, kv_bytes_of_proto(first->text));
         fputc('\n', err);
         return KVCTL_REFUSED;
     }
@@ -234,27 +229,19 @@ static int fill_script_load(struct kvctl_call *call)
 static int print_script_exists(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__PresentResult *result = reply->script_exists;
-    const bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "asked");
     bool all = true;
 
-    fputs(json ? "{\"asked\":[" : "", out);
     for (size_t i = 0; i < call->args->n_arguments; i++) {
         const bool present = i < result->n_present && result->present[i];
 
         all = all && present;
-        fputs(!json ? "" : i > 0 ? ",{" : "{", out);
-        kvctl_show_bytes(call, "name", bytes_of(kvctl_word(call, i)));
-        if (json) {
-            fprintf(out, ",\"present\":%s}", present ? "true" : "false");
-        } else {
-            fputs(present ? "\tyes\n" : "\tno\n", out);
-        }
+        kvctl_out_begin(out, NULL);
+        kvctl_out_bytes(out, "name", kv_bytes_of_proto(kvctl_word(call, i)));
+        kvctl_out_bool(out, "present", present);
+        kvctl_out_end(out);
     }
-    if (json) {
-        fputc(']', out);
-        kvctl_show_end(call, reply);
-    }
+    kvctl_show_end_list(call, reply);
     return all ? KVCTL_OK : KVCTL_NOT_MET;
 }
 
@@ -271,29 +258,24 @@ static int fill_function_load(struct kvctl_call *call)
     return code;
 }
 
-static void print_json_library(FILE *out, const Kv__Library *library, bool with_code)
+static void write_functions(struct kvctl_out *out, const Kv__Library *library)
 {
-    kvctl_print_json_bytes(out, "name", bytes_of(library->name));
-    fputs(",\"functions\":[", out);
+    kvctl_out_bytes(out, "name", kv_bytes_of_proto(library->name));
+    kvctl_out_begin_list(out, "functions");
     for (size_t i = 0; i < library->n_functions; i++) {
         const Kv__LibraryFunction *function = library->functions[i];
 
-        fputs(i > 0 ? ",{" : "{", out);
-        kvctl_print_json_bytes(out, "name", bytes_of(function->name));
-        fputc(',', out);
-        kvctl_print_json_bytes(out, "description", bytes_of(function->description));
-        fputs(",\"flags\":[", out);
+        kvctl_out_begin(out, NULL);
+        kvctl_out_bytes(out, "name", kv_bytes_of_proto(function->name));
+        kvctl_out_bytes(out, "description", kv_bytes_of_proto(function->description));
+        kvctl_out_begin_list(out, "flags");
         for (size_t k = 0; k < function->n_flags; k++) {
-            fputs(k > 0 ? "," : "", out);
-            kvctl_print_json_text(
-                out, (const char *)function->flags[k].data, function->flags[k].len);
+            kvctl_out_text(out, NULL, kv_bytes_of_proto(function->flags[k]));
         }
-        fputs("]}", out);
+        kvctl_out_end_list(out);
+        kvctl_out_end(out);
     }
-    fputs(with_code ? "]," : "]", out);
-    if (with_code) {
-        kvctl_print_json_bytes(out, "code", bytes_of(library->text));
-    }
+    kvctl_out_end_list(out);
 }
 
 static void print_functions(FILE *out, const Kv__Library *library)
@@ -301,45 +283,40 @@ static void print_functions(FILE *out, const Kv__Library *library)
     for (size_t i = 0; i < library->n_functions; i++) {
         const Kv__LibraryFunction *function = library->functions[i];
 
-        kvctl_print_escaped(out, bytes_of(library->name));
+        kvctl_print_escaped(out, kv_bytes_of_proto(library->name));
         fputc('\t', out);
-        kvctl_print_escaped(out, bytes_of(function->name));
+        kvctl_print_escaped(out, kv_bytes_of_proto(function->name));
         fputc('\t', out);
         for (size_t k = 0; k < function->n_flags; k++) {
             fputs(k > 0 ? "," : "", out);
-            kvctl_print_escaped(out, bytes_of(function->flags[k]));
+            kvctl_print_escaped(out, kv_bytes_of_proto(function->flags[k]));
         }
         fputc('\t', out);
-        kvctl_print_escaped(out, bytes_of(function->description));
+        kvctl_print_escaped(out, kv_bytes_of_proto(function->description));
         fputc('\n', out);
     }
 }
 
 static int print_function_list(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    const Kv__LibraryListResult *result = reply->library_list;
     const bool with_code = call->args->set[KVCTL_WITH_CODE];
-    const bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "libraries");
 
-    fputs(json ? "{\"libraries\":[" : "", out);
-    for (size_t i = 0; i < result->n_libraries; i++) {
-        if (json) {
-            fputs(i > 0 ? ",{" : "{", out);
-            print_json_library(out, result->libraries[i], with_code);
-            fputc('}', out);
-        } else if (with_code) {
-            kvctl_show_bytes(call, "code", bytes_of(result->libraries[i]->text));
-            fputc('\n', out);
-        } else {
-            print_functions(out, result->libraries[i]);
+    for (size_t i = 0; i < reply->library_list->n_libraries; i++) {
+        const Kv__Library *library = reply->library_list->libraries[i];
+
+        kvctl_out_begin(out, NULL);
+        if (out->format == KVCTL_JSON) {
+            write_functions(out, library);
+        } else if (!with_code) {
+            print_functions(out->file, library);
         }
+        if (with_code) {
+            kvctl_out_bytes(out, "code", kv_bytes_of_proto(library->text));
+        }
+        kvctl_out_end(out);
     }
-    if (json) {
-        fputc(']', out);
-        kvctl_show_end(call, reply);
-    }
-    return KVCTL_OK;
+    return kvctl_show_end_list(call, reply);
 }
 
 /* ---------------------------------------------------------------- the table */

@@ -1,13 +1,6 @@
 /* kvctl's commands on sets. */
 #include "client/kvctl/data/data.h"
 
-/* Without COUNT one member as it is, with it a list. */
-static int print_pop(struct kvctl_call *call, const Kv__Reply *reply)
-{
-    return call->args->n_arguments > 1 ? kvctl_show_elements(call, reply)
-                                       : kvctl_show_element(call, reply);
-}
-
 static int check_store(struct kvctl_call *call)
 {
     if (call->request.set_combine->store.len == 0) {
@@ -99,7 +92,7 @@ static const struct kvctl_command set_commands[] = {
      .example = "kvctl spop raffle",
      .request = KV__REQUEST__COMMAND_SET_POP,
      .fields = "key count",
-     .print = print_pop},
+     .print = kvctl_show_popped},
     {.name = "srandmember",
      .arguments = "KEY [COUNT]",
      .min_arguments = 1,
@@ -110,7 +103,7 @@ static const struct kvctl_command set_commands[] = {
      .example = "kvctl srandmember raffle 3",
      .request = KV__REQUEST__COMMAND_SET_RANDOM,
      .fields = "key count",
-     .print = print_pop},
+     .print = kvctl_show_popped},
     {.name = "sunion",
      .arguments = "KEY...",
      .min_arguments = 1,

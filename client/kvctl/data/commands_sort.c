@@ -24,44 +24,32 @@ static int fill_sort(struct kvctl_call *call)
     return KVCTL_OK;
 }
 
-static void print_value(struct kvctl_call *call, const Kv__SortResult *result, size_t i)
-{
-    const bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
-
-    if (i >= result->n_present || !result->present[i]) {
-        fputs(json ? "null" : call->args->format == KVCTL_TEXT ? "(nil)" : "", out);
-        return;
-    }
-    fputs(json ? "{" : "", out);
-    kvctl_show_bytes(call, "value", kv_bytes_of(result->values[i].data, result->values[i].len));
-    fputs(json ? "}" : "", out);
-}
-
 /* Text: a line for each element, with a column for each pattern. */
 static int print_sort(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__SortResult *result = reply->sort;
     const size_t width = call->args->n_arguments > 1 ? call->args->n_arguments - 1 : 1;
-    const bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out;
 
     if (call->args->set[KVCTL_STORE]) {
-        Kv__CountResult count = {.count = result->stored};
-
-        return kvctl_show_count(call, &(Kv__Reply){.revision = reply->revision, .count = &count});
+        return kvctl_show_number(call, reply, result->stored);
     }
-    fputs(json ? "{\"values\":[" : "", out);
+    out = kvctl_show_begin_list(call, "values");
     for (size_t i = 0; i < result->n_values; i++) {
-        fputs(json && i > 0 ? "," : "", out);
-        print_value(call, result, i);
-        fputs(json ? "" : (i + 1) % width == 0 ? "\n" : "\t", out);
+        /* An object, or a value without a name, ends a line. */
+        const bool ends_line = out->format == KVCTL_JSON || (i + 1) % width == 0;
+
+        if (i >= result->n_present || !result->present[i]) {
+            kvctl_out_nil(out, ends_line ? NULL : "value");
+        } else if (ends_line) {
+            kvctl_out_begin(out, NULL);
+            kvctl_out_bytes(out, "value", kv_bytes_of_proto(result->values[i]));
+            kvctl_out_end(out);
+        } else {
+            kvctl_out_bytes(out, "value", kv_bytes_of_proto(result->values[i]));
+        }
     }
-    if (json) {
-        fputc(']', out);
-        kvctl_show_end(call, reply);
-    }
-    return KVCTL_OK;
+    return kvctl_show_end_list(call, reply);
 }
 
 static const struct kvctl_command sort_commands[] = {

@@ -6,55 +6,44 @@
 
 static int print_publish(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    if (call->args->format == KVCTL_JSON) {
-        fprintf(call->kvctl->out, "{\"revision\":%" PRId64 "}\n", reply->publish->revision);
-    } else if (call->args->format == KVCTL_TEXT) {
-        fprintf(call->kvctl->out, "OK, revision %" PRId64 "\n", reply->publish->revision);
-    }
+    struct kvctl_out *out = kvctl_show_begin(call);
+
+    kvctl_out_prose(out, "OK, revision %" PRId64 "\n", reply->publish->revision);
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_i64(out, "revision", reply->publish->revision);
+    kvctl_out_end(out);
     return KVCTL_OK;
 }
 
 static int print_topics(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__TopicListResult *result = reply->topic_list;
-    bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "topics");
+    const ProtobufCBinaryData *last = NULL;
 
-    fputs(json ? "{\"topics\":[" : "", out);
     for (size_t i = 0; i < result->n_topics; i++) {
         const Kv__TopicInfo *topic = result->topics[i];
 
-        fputs(json ? (i ? ",{" : "{") : "", out);
-        kvctl_show_bytes(call, "topic", kv_bytes_of(topic->topic.data, topic->topic.len));
-        if (json) {
-            fprintf(out,
-                    ",\"messages\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"subscribers\":%" PRIu64
-                    ",\"newest_revision\":%" PRId64 "}",
-                    topic->messages,
-                    topic->bytes,
-                    topic->subscribers,
-                    topic->newest_revision);
-        } else if (call->args->format == KVCTL_TEXT) {
-            fprintf(out,
-                    call->kvctl->in_table ? "\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%" PRId64 "\n"
-                                          : "\t%" PRIu64 " messages, %" PRIu64 " bytes, %" PRIu64
-                                            " subscribers here, newest at revision %" PRId64 "\n",
-                    topic->messages,
-                    topic->bytes,
-                    topic->subscribers,
-                    topic->newest_revision);
-        } else {
-            fputc('\n', out);
+        last = &topic->topic;
+        kvctl_out_begin(out, NULL);
+        kvctl_out_bytes(out, "topic", kv_bytes_of_proto(topic->topic));
+        if (!call->kvctl->in_table) {
+            kvctl_out_prose(out,
+                            "\t%" PRIu64 " messages, %" PRIu64 " bytes, %" PRIu64
+                            " subscribers here, newest at revision %" PRId64,
+                            topic->messages,
+                            topic->bytes,
+                            topic->subscribers,
+                            topic->newest_revision);
+            kvctl_out_show(out, KVCTL_IN_JSON);
         }
+        kvctl_out_u64(out, "messages", topic->messages);
+        kvctl_out_u64(out, "bytes", topic->bytes);
+        kvctl_out_u64(out, "subscribers", topic->subscribers);
+        kvctl_out_i64(out, "newest_revision", topic->newest_revision);
+        kvctl_out_end(out);
     }
-    fputs(json ? "]" : "", out);
-    if (result->more && result->n_topics > 0) {
-        kvctl_show_more(call, &result->topics[result->n_topics - 1]->topic);
-    }
-    if (json) {
-        kvctl_show_end(call, reply);
-    }
-    return KVCTL_OK;
+    return kvctl_show_end_page(call, reply, result->more ? last : NULL);
 }
 
 static const struct kvctl_command stream_commands[] = {

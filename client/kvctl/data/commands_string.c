@@ -7,57 +7,28 @@
     "VALUE is a text, - for standard input, @FILE for the content of a file, or @@TEXT for " \
     "the text @TEXT."
 
-static void show_pair(struct kvctl_call *call, const Kv__KeyValue *kv)
+/* Of get, getset and getdel. */
+static int print_pair(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    struct kv_pair pair = kvctl_pair(kv);
-    FILE *out = call->kvctl->out;
-
-    switch (call->args->format) {
-    case KVCTL_TEXT:
-        kvctl_print_text_value(out, &pair);
-        fputc('\n', out);
-        break;
-    case KVCTL_JSON:
-        kvctl_print_json_pair(out, &pair, false);
-        break;
-    case KVCTL_VALUE:
-        kvctl_print_raw_value(out, &pair);
-        break;
-    }
+    return kvctl_show_pair(call, reply->get->kv);
 }
 
-/* A key's value, or nothing where there was none before: text escaped and a line, value exactly. */
-int kvctl_print_pair(struct kvctl_call *call, const Kv__Reply *reply)
+static int show_length(struct kvctl_call *call, uint64_t length)
 {
-    const Kv__KeyValue *kv = reply->get->kv;
-
-    if (kv) {
-        show_pair(call, kv);
-    }
-    if (call->args->format == KVCTL_JSON) {
-        fputs(kv ? "\n" : "null\n", call->kvctl->out);
-    }
+    kvctl_out_u64(kvctl_show_begin(call), "length", length);
+    kvctl_out_end(&call->out);
     return KVCTL_OK;
-}
-
-static void show_length(struct kvctl_call *call, uint64_t length)
-{
-    fprintf(call->kvctl->out,
-            call->args->format == KVCTL_JSON ? "{\"length\":%" PRIu64 "}\n" : "%" PRIu64 "\n",
-            length);
 }
 
 /* Of append and setrange. */
 static int print_length(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    show_length(call, reply->append->length);
-    return KVCTL_OK;
+    return show_length(call, reply->append->length);
 }
 
 static int print_strlen(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    show_length(call, reply->strlen->length);
-    return KVCTL_OK;
+    return show_length(call, reply->strlen->length);
 }
 
 /* ---------------------------------------------------------------- put */
@@ -79,37 +50,34 @@ static int fill_put(struct kvctl_call *call)
 
 static int print_put(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    bool done = reply->code == KV__CODE__OK;
+    const bool done = reply->code == KV__CODE__OK;
     const Kv__PutResult *result = reply->put;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = &call->out;
 
-    if (call->args->format == KVCTL_JSON) {
-        /* A refusal without what is there has nothing to tell. */
-        if (!done && !result->previous) {
-            return KVCTL_OK;
-        }
-        fprintf(out, "{\"done\":%s", done ? "true" : "false");
-        fprintf(out, ",\"revision\":%" PRId64, reply->revision);
-        if (done) {
-            fprintf(out, ",\"version\":%" PRId64, result->version);
-        }
-        if (result->previous) {
-            fputs(",\"previous\":", out);
-            show_pair(call, result->previous);
-        }
-        fputs("}\n", out);
+    /* A refusal without what is there has nothing to tell. */
+    if (!done && !result->previous) {
         return KVCTL_OK;
     }
-    if (done && call->args->format == KVCTL_TEXT) {
-        fputs("OK", out);
-        if (!call->nested) {
-            fprintf(out, ", revision %" PRId64, reply->revision);
-        }
-        fputc('\n', out);
+    if (done && call->nested) {
+        kvctl_out_prose(out, "OK\n");
+    } else if (done) {
+        kvctl_out_prose(out, "OK, revision %" PRId64 "\n", reply->revision);
+    }
+    kvctl_out_begin(out, NULL);
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_bool(out, "done", done);
+    kvctl_out_i64(out, "revision", reply->revision);
+    if (done) {
+        kvctl_out_i64(out, "version", result->version);
     }
     if (result->previous) {
-        show_pair(call, result->previous);
+        const struct kv_pair previous = kvctl_pair(result->previous);
+
+        out->is_exact = true;
+        kvctl_out_show(out, KVCTL_ALWAYS);
+        kvctl_out_pair(out, "previous", &previous, false);
     }
+    kvctl_out_end(out);
     return KVCTL_OK;
 }
 
@@ -138,12 +106,9 @@ static int fill_mset(struct kvctl_call *call)
 
 static int print_part(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    bool json = call->args->format == KVCTL_JSON;
-    ProtobufCBinaryData value = reply->get_range->value;
-
-    fputs(json ? "{" : "", call->kvctl->out);
-    kvctl_show_bytes(call, "value", kv_bytes_of(value.data, value.len));
-    fputs(json ? "}\n" : call->args->format == KVCTL_TEXT ? "\n" : "", call->kvctl->out);
+    call->out.is_exact = true;
+    kvctl_out_bytes(kvctl_show_begin(call), "value", kv_bytes_of_proto(reply->get_range->value));
+    kvctl_out_end(&call->out);
     return KVCTL_OK;
 }
 
@@ -200,7 +165,7 @@ static const struct kvctl_command string_commands[] = {
      .example = "kvctl get greeting",
      .request = KV__REQUEST__COMMAND_GET,
      .fields = "key",
-     .print = kvctl_print_pair},
+     .print = print_pair},
     {.name = "mget",
      .arguments = "KEY...",
      .min_arguments = 1,
@@ -245,7 +210,7 @@ static const struct kvctl_command string_commands[] = {
      .example = "kvctl getset color green",
      .request = KV__REQUEST__COMMAND_GETSET,
      .fields = "key @value",
-     .print = kvctl_print_pair},
+     .print = print_pair},
     {.name = "getdel",
      .arguments = "KEY",
      .min_arguments = 1,
@@ -254,7 +219,7 @@ static const struct kvctl_command string_commands[] = {
      .example = "kvctl getdel color",
      .request = KV__REQUEST__COMMAND_GETDEL,
      .fields = "key",
-     .print = kvctl_print_pair},
+     .print = print_pair},
     {.name = "strlen",
      .arguments = "KEY",
      .min_arguments = 1,

@@ -4,21 +4,15 @@
 
 #include <inttypes.h>
 
-/* As kvctl reads it. */
-static void show_duration(FILE *file, uint64_t ms)
+/* Text has a duration as kvctl reads it, the other formats have milliseconds. */
+static void show_ms(struct kvctl_out *out, const char *name, uint64_t ms)
 {
     char text[KV_AMOUNT_TEXT_BYTES];
 
-    fputs(kv_format_time(ms, text), file);
-}
-
-/* In text as a duration, as a value in milliseconds. */
-static void show_ms(struct kvctl_call *call, uint64_t ms)
-{
-    if (call->args->format == KVCTL_VALUE) {
-        fprintf(call->kvctl->out, "%" PRIu64, ms);
+    if (out->format == KVCTL_TEXT) {
+        kvctl_out_string(out, name, kv_format_time(ms, text));
     } else {
-        show_duration(call->kvctl->out, ms);
+        kvctl_out_u64(out, name, ms);
     }
 }
 
@@ -74,37 +68,27 @@ static int fill_expire(struct kvctl_call *call)
 
 static int print_getex(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    Kv__GetResult result = KV__GET_RESULT__INIT;
-    Kv__Reply get = *reply;
-
-    result.kv = reply->expire->kv;
-    get.get = &result;
-    return kvctl_print_pair(call, &get);
+    return kvctl_show_pair(call, reply->expire->kv);
 }
 
 static int print_ttl(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__TtlResult *result = reply->ttl;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin(call);
 
-    if (call->args->format == KVCTL_JSON) {
-        fprintf(out,
-                "{\"remaining_ms\":%" PRId64 ",\"lease_id\":%" PRId64,
-                result->remaining_ms,
-                result->lease_id);
-        kvctl_show_end(call, reply);
-        return KVCTL_OK;
-    }
-    if (result->remaining_ms < 0) {
-        fputs(call->args->format == KVCTL_TEXT ? "(none)" : "-1", out);
+    if (result->remaining_ms >= 0) {
+        show_ms(out, "remaining_ms", (uint64_t)result->remaining_ms);
+    } else if (out->format == KVCTL_TEXT) {
+        kvctl_out_string(out, "remaining_ms", "(none)");
     } else {
-        show_ms(call, (uint64_t)result->remaining_ms);
+        kvctl_out_i64(out, "remaining_ms", result->remaining_ms);
     }
-    if (result->lease_id != 0 && call->args->format == KVCTL_TEXT) {
-        fprintf(out, ", lease %" PRId64, result->lease_id);
+    if (result->lease_id != 0) {
+        kvctl_out_prose(out, ", lease %" PRId64, result->lease_id);
     }
-    fputc('\n', out);
-    return KVCTL_OK;
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_i64(out, "lease_id", result->lease_id);
+    return kvctl_show_end(call, reply);
 }
 
 /* ---------------------------------------------------------------- leases */
@@ -119,20 +103,14 @@ static int fill_grant(struct kvctl_call *call)
     return duration_word(call, 0, &command->ttl_ms);
 }
 
-static void show_lease_json(FILE *out, const Kv__LeaseResult *lease)
-{
-    fprintf(
-        out, "{\"lease_id\":%" PRId64 ",\"ttl_ms\":%" PRIu64 "}", lease->lease_id, lease->ttl_ms);
-}
-
 static int print_grant(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    if (call->args->format == KVCTL_JSON) {
-        show_lease_json(call->kvctl->out, reply->lease_grant);
-        fputc('\n', call->kvctl->out);
-    } else {
-        fprintf(call->kvctl->out, "%" PRId64 "\n", reply->lease_grant->lease_id);
-    }
+    struct kvctl_out *out = kvctl_show_begin(call);
+
+    kvctl_out_i64(out, "lease_id", reply->lease_grant->lease_id);
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_u64(out, "ttl_ms", reply->lease_grant->ttl_ms);
+    kvctl_out_end(out);
     return KVCTL_OK;
 }
 
@@ -156,30 +134,24 @@ static int fill_keepalive(struct kvctl_call *call)
 
 static int print_keepalive(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    const Kv__LeaseKeepAliveResult *result = reply->lease_keep_alive;
-    bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = &call->out;
     bool all = true;
 
-    fputs(json ? "[" : "", out);
-    for (size_t i = 0; i < result->n_leases; i++) {
-        const Kv__LeaseResult *lease = result->leases[i];
+    kvctl_out_begin_list(out, NULL);
+    for (size_t i = 0; i < reply->lease_keep_alive->n_leases; i++) {
+        const Kv__LeaseResult *lease = reply->lease_keep_alive->leases[i];
 
         all = all && lease->ttl_ms > 0;
-        if (json) {
-            fputs(i ? "," : "", out);
-            show_lease_json(out, lease);
-            continue;
-        }
-        fprintf(out, "%" PRId64 "\t", lease->lease_id);
-        if (lease->ttl_ms > 0) {
-            show_ms(call, lease->ttl_ms);
+        kvctl_out_begin(out, NULL);
+        kvctl_out_i64(out, "lease_id", lease->lease_id);
+        if (lease->ttl_ms > 0 || out->format == KVCTL_JSON) {
+            show_ms(out, "ttl_ms", lease->ttl_ms);
         } else {
-            fputs("(ended)", out);
+            kvctl_out_string(out, "ttl_ms", "(ended)");
         }
-        fputc('\n', out);
+        kvctl_out_end(out);
     }
-    fputs(json ? "]\n" : "", out);
+    kvctl_out_end_list(out);
     return all ? KVCTL_OK : KVCTL_NOT_MET;
 }
 
@@ -197,7 +169,7 @@ static int fill_info(struct kvctl_call *call)
 static void show_hidden(struct kvctl_call *call, const char *what)
 {
     if (call->args->format == KVCTL_JSON) {
-        fputs(",\"partial\":true", call->kvctl->out);
+        kvctl_out_bool(&call->out, "partial", true);
     } else {
         fprintf(call->kvctl->err, "kvctl %s: %s are left out\n", call->args->command->name, what);
     }
@@ -206,42 +178,35 @@ static void show_hidden(struct kvctl_call *call, const char *what)
 static int print_info(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__LeaseInfoResult *info = reply->lease_info;
-    bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin(call);
+    char times[2][KV_AMOUNT_TEXT_BYTES];
 
-    if (json) {
-        fprintf(out,
-                "{\"lease_id\":%" PRId64 ",\"ttl_ms\":%" PRIu64 ",\"remaining_ms\":%" PRIu64
-                ",\"key_count\":%" PRIu64 ",\"keys\":[",
-                info->lease_id,
-                info->ttl_ms,
-                info->remaining_ms,
-                info->key_count);
-    } else if (call->args->format == KVCTL_TEXT) {
-        fprintf(out, "lease %" PRId64 ", ttl ", info->lease_id);
-        show_duration(out, info->ttl_ms);
-        fputs(", remaining ", out);
-        show_duration(out, info->remaining_ms);
-        fprintf(out, ", %" PRIu64 " keys\n", info->key_count);
-    }
+    kvctl_out_prose(out,
+                    "lease %" PRId64 ", ttl %s, remaining %s, %" PRIu64 " keys\n",
+                    info->lease_id,
+                    kv_format_time(info->ttl_ms, times[0]),
+                    kv_format_time(info->remaining_ms, times[1]),
+                    info->key_count);
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_i64(out, "lease_id", info->lease_id);
+    kvctl_out_u64(out, "ttl_ms", info->ttl_ms);
+    kvctl_out_u64(out, "remaining_ms", info->remaining_ms);
+    kvctl_out_u64(out, "key_count", info->key_count);
+    kvctl_out_show(out, KVCTL_ALWAYS);
+    kvctl_out_begin_list(out, "keys");
     for (size_t i = 0; i < info->n_keys; i++) {
-        struct kv_bytes key = kv_bytes_of(info->keys[i].data, info->keys[i].len);
-
-        fputs(json ? (i ? ",{" : "{") : "", out);
-        kvctl_show_bytes(call, "key", key);
-        fputs(json ? "}" : "\n", out);
+        kvctl_out_begin(out, NULL);
+        kvctl_out_bytes(out, "key", kv_bytes_of_proto(info->keys[i]));
+        kvctl_out_end(out);
     }
-    fputs(json ? "]" : "", out);
+    kvctl_out_end_list(out);
     if (info->hidden) {
         show_hidden(call, "keys that the user may not read");
     }
     if (info->more && info->n_keys > 0) {
         kvctl_show_more(call, &info->keys[info->n_keys - 1]);
     }
-    if (json) {
-        kvctl_show_end(call, reply);
-    }
-    return KVCTL_OK;
+    return kvctl_show_end(call, reply);
 }
 
 static int fill_list(struct kvctl_call *call)
@@ -254,32 +219,25 @@ static int fill_list(struct kvctl_call *call)
 static int print_list(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__LeaseListResult *result = reply->lease_list;
-    bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "lease_ids");
 
-    fputs(json ? "{\"lease_ids\":[" : "", out);
     for (size_t i = 0; i < result->n_lease_ids; i++) {
-        fprintf(out,
-                json ? "%s%" PRId64 : "%s%" PRId64 "\n",
-                json && i ? "," : "",
-                result->lease_ids[i]);
+        kvctl_out_i64(out, NULL, result->lease_ids[i]);
     }
-    fputs(json ? "]" : "", out);
+    kvctl_out_end_list(out);
     if (result->hidden) {
         show_hidden(call, "leases of other users");
     }
-    if (json) {
-        fprintf(out, ",\"more\":%s", result->more ? "true" : "false");
-        if (result->more) {
-            fprintf(out, ",\"last_id\":%" PRId64, result->last_id);
-        }
-        kvctl_show_end(call, reply);
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_bool(out, "more", result->more);
+    if (result->more && out->format == KVCTL_JSON) {
+        kvctl_out_i64(out, "last_id", result->last_id);
     } else if (result->more) {
         fprintf(call->kvctl->err,
                 "kvctl: there is more: continue with AFTER %" PRId64 " as AFTER\n",
                 result->last_id);
     }
-    return KVCTL_OK;
+    return kvctl_show_end(call, reply);
 }
 
 /* ---------------------------------------------------------------- fields */
@@ -302,22 +260,12 @@ static int fill_hexpire(struct kvctl_call *call)
 
 static int print_numbers(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    const bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "numbers");
 
-    fputs(json ? "{\"numbers\":[" : "", out);
     for (size_t i = 0; i < reply->hash_ttl->n_numbers; i++) {
-        fprintf(out,
-                "%s%" PRId64 "%s",
-                json && i ? "," : "",
-                reply->hash_ttl->numbers[i],
-                json ? "" : "\n");
+        kvctl_out_i64(out, NULL, reply->hash_ttl->numbers[i]);
     }
-    if (json) {
-        fputc(']', out);
-        kvctl_show_end(call, reply);
-    }
-    return KVCTL_OK;
+    return kvctl_show_end_list(call, reply);
 }
 
 /* ---------------------------------------------------------------- the table */

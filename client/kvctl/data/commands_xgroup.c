@@ -2,7 +2,6 @@
 #include "client/kvctl/data/data.h"
 #include "client/kvctl/data/xstream.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 enum { AUTOCLAIM_LIMIT_DEFAULT = 100 };
@@ -59,117 +58,41 @@ static int fill_xautoclaim(struct kvctl_call *call)
 }
 
 /* Ends a list that goes on at `next`, unless that is 0-0. */
-static void end_at(struct kvctl_call *call, const Kv__Reply *reply, const Kv__StreamId *next)
+static int end_at(struct kvctl_call *call, const Kv__Reply *reply, const Kv__StreamId *next)
 {
-    const bool is_json = call->args->format == KVCTL_JSON;
-    FILE *file = is_json ? call->kvctl->out : call->kvctl->err;
+    const struct kv_xid id = kv_xid_of_proto(next);
+    struct kvctl_out *out = &call->out;
+    char text[KV_XID_TEXT_SIZE];
 
-    if (!kv_xid_is_zero(kv_xid_of_proto(next))) {
-        fputs(is_json ? ",\"more\":true,\"next\":\"" : "kvctl: there is more: continue with MIN ",
-              file);
-        kvctl_print_xid(file, next);
-        fputc(is_json ? '"' : '\n', file);
+    kvctl_out_end_list(out);
+    if (!kv_xid_is_zero(id) && out->format == KVCTL_JSON) {
+        kvctl_out_bool(out, "more", true);
+        kvctl_out_xid(out, "next", id);
+    } else if (!kv_xid_is_zero(id)) {
+        fprintf(call->kvctl->err,
+                "kvctl: there is more: continue with MIN %s\n",
+                kv_xid_format(id, text));
     }
-    if (is_json) {
-        kvctl_show_end(call, reply);
-    }
+    return kvctl_show_end(call, reply);
 }
 
 static int print_claim(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__GroupClaimResult *result = reply->group_claim;
-    const bool is_json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "entries");
 
-    fputs(is_json ? "{" : "", out);
-    kvctl_show_xentries(call, result->entries, result->n_entries);
-    fputs(is_json ? ",\"deleted\":[" : "", out);
-    for (size_t i = 0; i < result->n_deleted && call->args->format != KVCTL_VALUE; i++) {
-        fputs(!is_json ? "" : i > 0 ? ",\"" : "\"", out);
-        kvctl_print_xid(out, result->deleted[i]);
-        fputs(is_json ? "\"" : "\t(deleted)\n", out);
+    kvctl_show_xentries(call, NULL, result->entries, result->n_entries);
+    kvctl_out_end_list(out);
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_begin_list(out, "deleted");
+    for (size_t i = 0; i < result->n_deleted; i++) {
+        const struct kv_xid id = kv_xid_of_proto(result->deleted[i]);
+        char text[KV_XID_TEXT_SIZE];
+
+        kvctl_out_xid(out, NULL, id);
+        kvctl_out_prose(out, "%s\t(deleted)\n", kv_xid_format(id, text));
     }
-    fputs(is_json ? "]" : "", out);
-    end_at(call, reply, result->next);
-    return KVCTL_OK;
-}
-
-/* ---------------------------------------------------------------- rows of a listing */
-
-/* One row: cells with tabs between them, or a JSON object. --output value has the first cell. */
-struct row {
-    struct kvctl_call *call;
-    size_t n_cells;
-};
-
-/* Begins a cell. False: it is not shown. */
-static bool begin_cell(struct row *row)
-{
-    const enum kvctl_format format = row->call->args->format;
-    const bool is_first = row->n_cells++ == 0;
-
-    if (format == KVCTL_JSON) {
-        fputc(is_first ? '{' : ',', row->call->kvctl->out);
-    } else if (format == KVCTL_TEXT && !is_first) {
-        fputc('\t', row->call->kvctl->out);
-    }
-    return is_first || format != KVCTL_VALUE;
-}
-
-static void put_bytes(struct row *row, const char *name, ProtobufCBinaryData bytes)
-{
-    if (begin_cell(row)) {
-        kvctl_show_bytes(row->call, name, kv_bytes_of(bytes.data, bytes.len));
-    }
-}
-
-static void put_id(struct row *row, const char *name, const Kv__StreamId *id)
-{
-    char text[KV_XID_TEXT_SIZE];
-
-    if (begin_cell(row)) {
-        kvctl_show_bytes(row->call, name, kv_bytes_str(kv_xid_format(kv_xid_of_proto(id), text)));
-    }
-}
-
-/* -1 is unknown. */
-static void put_number(struct row *row, const char *name, int64_t number)
-{
-    const bool is_json = row->call->args->format == KVCTL_JSON;
-    FILE *out = row->call->kvctl->out;
-
-    if (!begin_cell(row)) {
-        return;
-    }
-    if (is_json) {
-        fprintf(out, "\"%s\":", name);
-    }
-    if (number == -1) {
-        fputs(is_json ? "null" : "?", out);
-    } else {
-        fprintf(out, "%" PRId64, number);
-    }
-}
-
-static void end_row(struct row *row, bool is_last)
-{
-    const bool is_json = row->call->args->format == KVCTL_JSON;
-
-    fputs(!is_json ? "\n" : is_last ? "}" : "},", row->call->kvctl->out);
-}
-
-static void begin_rows(struct kvctl_call *call, const char *name)
-{
-    if (call->args->format == KVCTL_JSON) {
-        fprintf(call->kvctl->out, "{\"%s\":[", name);
-    }
-}
-
-static int end_rows(struct kvctl_call *call, const Kv__Reply *reply, const Kv__StreamId *next)
-{
-    fputs(call->args->format == KVCTL_JSON ? "]" : "", call->kvctl->out);
-    end_at(call, reply, next);
-    return KVCTL_OK;
+    return end_at(call, reply, result->next);
 }
 
 /* ---------------------------------------------------------------- xpending, xinfo */
@@ -177,75 +100,76 @@ static int end_rows(struct kvctl_call *call, const Kv__Reply *reply, const Kv__S
 static int print_xpending(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__GroupPendingResult *result = reply->group_pending;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "pending");
 
-    begin_rows(call, "pending");
     for (size_t i = 0; i < result->n_pending; i++) {
         const Kv__StreamPending *pending = result->pending[i];
-        struct row row = {call, 0};
 
-        put_id(&row, "id", pending->id);
-        put_bytes(&row, "consumer", pending->consumer);
-        put_number(
-            &row, "idle_ms", (int64_t)kv_xstream_idle_ms(result->now_ms, pending->delivered_ms));
-        put_number(&row, "deliveries", (int64_t)pending->deliveries);
-        end_row(&row, i + 1 == result->n_pending);
+        kvctl_out_begin(out, NULL);
+        kvctl_out_xid(out, "id", kv_xid_of_proto(pending->id));
+        kvctl_out_show(out, KVCTL_IN_JSON_AND_TEXT);
+        kvctl_out_bytes(out, "consumer", kv_bytes_of_proto(pending->consumer));
+        kvctl_out_u64(out, "idle_ms", kv_xstream_idle_ms(result->now_ms, pending->delivered_ms));
+        kvctl_out_u64(out, "deliveries", pending->deliveries);
+        kvctl_out_end(out);
     }
-    return end_rows(call, reply, result->next);
+    return end_at(call, reply, result->next);
 }
 
 static int print_stream(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__StreamInfoResult *info = reply->stream_info;
-    struct row row = {call, 0};
+    struct kvctl_out *out = kvctl_show_begin(call);
 
-    put_number(&row, "length", (int64_t)info->length);
-    put_id(&row, "first_id", info->first_id);
-    put_id(&row, "last_id", info->last_id);
-    put_number(&row, "entries_added", (int64_t)info->entries_added);
-    put_number(&row, "groups", (int64_t)info->group_count);
-    if (call->args->format == KVCTL_JSON) {
-        kvctl_show_end(call, reply);
-    } else {
-        end_row(&row, true);
-    }
-    return KVCTL_OK;
+    kvctl_out_u64(out, "length", info->length);
+    kvctl_out_show(out, KVCTL_IN_JSON_AND_TEXT);
+    kvctl_out_xid(out, "first_id", kv_xid_of_proto(info->first_id));
+    kvctl_out_xid(out, "last_id", kv_xid_of_proto(info->last_id));
+    kvctl_out_u64(out, "entries_added", info->entries_added);
+    kvctl_out_u64(out, "groups", info->group_count);
+    return kvctl_show_end(call, reply);
 }
 
 static int print_groups(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    const Kv__StreamInfoResult *info = reply->stream_info;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "groups");
 
-    begin_rows(call, "groups");
-    for (size_t i = 0; i < info->n_groups; i++) {
-        const Kv__StreamGroup *group = info->groups[i];
-        struct row row = {call, 0};
+    for (size_t i = 0; i < reply->stream_info->n_groups; i++) {
+        const Kv__StreamGroup *group = reply->stream_info->groups[i];
 
-        put_bytes(&row, "name", group->name);
-        put_id(&row, "last_id", group->last_id);
-        put_number(&row, "lag", group->lag);
-        put_number(&row, "pending", (int64_t)group->pending_count);
-        put_number(&row, "consumers", (int64_t)group->consumer_count);
-        end_row(&row, i + 1 == info->n_groups);
+        kvctl_out_begin(out, NULL);
+        kvctl_out_bytes(out, "name", kv_bytes_of_proto(group->name));
+        kvctl_out_show(out, KVCTL_IN_JSON_AND_TEXT);
+        kvctl_out_xid(out, "last_id", kv_xid_of_proto(group->last_id));
+        if (group->lag == -1) {
+            kvctl_out_null(out, "lag", "?");
+        } else {
+            kvctl_out_i64(out, "lag", group->lag);
+        }
+        kvctl_out_u64(out, "pending", group->pending_count);
+        kvctl_out_u64(out, "consumers", group->consumer_count);
+        kvctl_out_end(out);
     }
-    return end_rows(call, reply, NULL);
+    return kvctl_show_end_list(call, reply);
 }
 
 static int print_consumers(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__StreamInfoResult *info = reply->stream_info;
     const size_t n = info->n_groups > 0 ? info->groups[0]->n_consumers : 0;
+    struct kvctl_out *out = kvctl_show_begin_list(call, "consumers");
 
-    begin_rows(call, "consumers");
     for (size_t i = 0; i < n; i++) {
         const Kv__StreamConsumer *consumer = info->groups[0]->consumers[i];
-        struct row row = {call, 0};
 
-        put_bytes(&row, "name", consumer->name);
-        put_number(&row, "pending", (int64_t)consumer->pending_count);
-        put_number(&row, "idle_ms", (int64_t)kv_xstream_idle_ms(info->now_ms, consumer->seen_ms));
-        end_row(&row, i + 1 == n);
+        kvctl_out_begin(out, NULL);
+        kvctl_out_bytes(out, "name", kv_bytes_of_proto(consumer->name));
+        kvctl_out_show(out, KVCTL_IN_JSON_AND_TEXT);
+        kvctl_out_u64(out, "pending", consumer->pending_count);
+        kvctl_out_u64(out, "idle_ms", kv_xstream_idle_ms(info->now_ms, consumer->seen_ms));
+        kvctl_out_end(out);
     }
-    return end_rows(call, reply, NULL);
+    return kvctl_show_end_list(call, reply);
 }
 
 /* ---------------------------------------------------------------- the table */

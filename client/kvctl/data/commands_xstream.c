@@ -4,7 +4,6 @@
 #include "common/bytes.h"
 #include "common/limits.h"
 
-#include <inttypes.h>
 #include <poll.h>
 #include <string.h>
 
@@ -38,109 +37,71 @@ int kvctl_xblock(struct kvctl_call *call, uint64_t *ret_ms)
 
 /* ---------------------------------------------------------------- output */
 
-void kvctl_print_xid(FILE *file, const Kv__StreamId *id)
+/* FIELD=VALUE in cells of their own, but in one cell of a table. */
+static void print_pairs(struct kvctl_call *call, const Kv__StreamEntry *entry)
 {
-    char text[KV_XID_TEXT_SIZE];
+    FILE *file = call->out.file;
 
-    fputs(kv_xid_format(kv_xid_of_proto(id), text), file);
-}
-
-static struct kv_bytes bytes_of(ProtobufCBinaryData data)
-{
-    return kv_bytes_of(data.data, data.len);
-}
-
-static void print_json(FILE *out, const ProtobufCBinaryData *key, const Kv__StreamEntry *entry)
-{
-    fputc('{', out);
-    if (key) {
-        kvctl_print_json_bytes(out, "key", bytes_of(*key));
-        fputc(',', out);
-    }
-    fputs("\"id\":\"", out);
-    kvctl_print_xid(out, entry->id);
-    fputs(entry->deleted ? "\",\"deleted\":true,\"fields\":[" : "\",\"fields\":[", out);
     for (size_t i = 0; i + 1 < entry->n_pairs; i += 2) {
-        fputs(i ? ",{" : "{", out);
-        kvctl_print_json_bytes(out, "name", bytes_of(entry->pairs[i]));
-        fputc(',', out);
-        kvctl_print_json_bytes(out, "value", bytes_of(entry->pairs[i + 1]));
-        fputc('}', out);
+        fputc(i > 0 && call->kvctl->in_table ? ' ' : '\t', file);
+        kvctl_print_escaped(file, kv_bytes_of_proto(entry->pairs[i]));
+        fputc('=', file);
+        kvctl_print_escaped(file, kv_bytes_of_proto(entry->pairs[i + 1]));
     }
-    fputs("]}", out);
+    fputs(entry->deleted ? "\t(deleted)" : "", file);
 }
 
-static void
-print_text(struct kvctl_call *call, const ProtobufCBinaryData *key, const Kv__StreamEntry *entry)
-{
-    FILE *out = call->kvctl->out;
-
-    if (key) {
-        kvctl_print_escaped(out, bytes_of(*key));
-        fputc('\t', out);
-    }
-    kvctl_print_xid(out, entry->id);
-    for (size_t i = 0; i + 1 < entry->n_pairs; i += 2) {
-        fputc(i > 0 && call->kvctl->in_table ? ' ' : '\t', out);
-        kvctl_print_escaped(out, bytes_of(entry->pairs[i]));
-        fputc('=', out);
-        kvctl_print_escaped(out, bytes_of(entry->pairs[i + 1]));
-    }
-    fputs(entry->deleted ? "\t(deleted)\n" : "\n", out);
-}
-
-/* key NULL: it is not shown. JSON has no end of line. */
+/* key NULL: it is not shown. */
 static void
 show_entry(struct kvctl_call *call, const ProtobufCBinaryData *key, const Kv__StreamEntry *entry)
 {
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = &call->out;
 
-    if (call->args->format == KVCTL_JSON) {
-        print_json(out, key, entry);
-    } else if (call->args->format == KVCTL_TEXT) {
-        print_text(call, key, entry);
+    kvctl_out_begin(out, NULL);
+    kvctl_out_show(out, KVCTL_IN_JSON_AND_TEXT);
+    if (key) {
+        kvctl_out_key(out, "key", kv_bytes_of_proto(*key));
     }
-    for (size_t i = 1; call->args->format == KVCTL_VALUE && i < entry->n_pairs; i += 2) {
-        kvctl_print_raw(out, bytes_of(entry->pairs[i]));
-        fputc('\n', out);
+    kvctl_out_xid(out, "id", kv_xid_of_proto(entry->id));
+    if (out->format == KVCTL_TEXT) {
+        print_pairs(call, entry);
+        kvctl_out_end(out);
+        return;
     }
+    if (entry->deleted) {
+        kvctl_out_bool(out, "deleted", true);
+    }
+    kvctl_out_show(out, KVCTL_ALWAYS);
+    kvctl_out_begin_list(out, "fields");
+    for (size_t i = 0; i + 1 < entry->n_pairs; i += 2) {
+        kvctl_out_begin(out, NULL);
+        kvctl_out_label(out, "name", kv_bytes_of_proto(entry->pairs[i]));
+        kvctl_out_bytes(out, "value", kv_bytes_of_proto(entry->pairs[i + 1]));
+        kvctl_out_end(out);
+    }
+    kvctl_out_end_list(out);
+    kvctl_out_end(out);
 }
 
-/* Continues a list of which *n_shown entries are printed. */
-static void show_list(struct kvctl_call *call,
-                      const ProtobufCBinaryData *key,
-                      Kv__StreamEntry *const *entries,
-                      size_t n,
-                      uint64_t *n_shown)
+static int end_list(struct kvctl_call *call, const Kv__Reply *reply, bool more)
 {
-    for (size_t i = 0; i < n; i++, ++*n_shown) {
-        fputs(*n_shown > 0 && call->args->format == KVCTL_JSON ? "," : "", call->kvctl->out);
-        show_entry(call, key, entries[i]);
-    }
-}
-
-static void print_if_json(struct kvctl_call *call, const char *text)
-{
-    fputs(call->args->format == KVCTL_JSON ? text : "", call->kvctl->out);
-}
-
-static void end_list(struct kvctl_call *call, const Kv__Reply *reply, bool more)
-{
-    if (call->args->format == KVCTL_JSON) {
-        fputs(more ? "],\"more\":true" : "]", call->kvctl->out);
-        kvctl_show_end(call, reply);
+    kvctl_out_end_list(&call->out);
+    if (more && call->out.format == KVCTL_JSON) {
+        kvctl_out_bool(&call->out, "more", true);
     } else if (more) {
         fputs("kvctl: there is more: continue after the last id\n", call->kvctl->err);
     }
+    return kvctl_show_end(call, reply);
 }
 
-void kvctl_show_xentries(struct kvctl_call *call, Kv__StreamEntry *const *entries, size_t n)
+void kvctl_show_xentries(struct kvctl_call *call,
+                         const ProtobufCBinaryData *key,
+                         Kv__StreamEntry *const *entries,
+                         size_t n)
 {
-    uint64_t n_shown = 0;
-
-    print_if_json(call, "\"entries\":[");
-    show_list(call, NULL, entries, n, &n_shown);
-    print_if_json(call, "]");
+    for (size_t i = 0; i < n; i++) {
+        show_entry(call, key, entries[i]);
+    }
 }
 
 /* Text names the key only if there are several. */
@@ -156,7 +117,6 @@ static const ProtobufCBinaryData *shown_key(const struct kvctl_call *call,
 int kvctl_show_xread(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__StreamReadResult *result = reply->stream_read;
-    uint64_t n_shown = 0;
     size_t n = 0;
     bool more = false;
 
@@ -168,14 +128,13 @@ int kvctl_show_xread(struct kvctl_call *call, const Kv__Reply *reply)
         kvctl_show_nil(call);
         return KVCTL_NOT_MET;
     }
-    print_if_json(call, "{\"entries\":[");
+    kvctl_show_begin_list(call, "entries");
     for (size_t i = 0; i < result->n_streams; i++) {
         const Kv__StreamEntries *stream = result->streams[i];
 
-        show_list(call, shown_key(call, stream), stream->entries, stream->n_entries, &n_shown);
+        kvctl_show_xentries(call, shown_key(call, stream), stream->entries, stream->n_entries);
     }
-    end_list(call, reply, more);
-    return KVCTL_OK;
+    return end_list(call, reply, more);
 }
 
 /* ---------------------------------------------------------------- adding and deleting */
@@ -242,21 +201,17 @@ static int fill_xadd(struct kvctl_call *call)
 
 static int print_xadd(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = &call->out;
 
     if (!reply->stream_add->id) {
         kvctl_show_nil(call);
         return KVCTL_NOT_MET;
     }
-    print_if_json(call, "{\"id\":\"");
-    kvctl_print_xid(out, reply->stream_add->id);
-    if (call->args->format == KVCTL_JSON) {
-        fprintf(out, "\",\"length\":%" PRIu64, reply->stream_add->length);
-        kvctl_show_end(call, reply);
-    } else {
-        fputc('\n', out);
-    }
-    return KVCTL_OK;
+    kvctl_out_begin(out, NULL);
+    kvctl_out_xid(out, "id", kv_xid_of_proto(reply->stream_add->id));
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_u64(out, "length", reply->stream_add->length);
+    return kvctl_show_end(call, reply);
 }
 
 static int fill_xtrim(struct kvctl_call *call)
@@ -292,12 +247,10 @@ static int fill_xrange(struct kvctl_call *call)
 static int print_xrange(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__StreamEntries *result = reply->stream_range;
-    uint64_t n_shown = 0;
 
-    print_if_json(call, "{\"entries\":[");
-    show_list(call, NULL, result->entries, result->n_entries, &n_shown);
-    end_list(call, reply, result->more);
-    return KVCTL_OK;
+    kvctl_show_begin_list(call, "entries");
+    kvctl_show_xentries(call, NULL, result->entries, result->n_entries);
+    return end_list(call, reply, result->more);
 }
 
 /* Makes the request that of the next page, at the same revision. An id has a neighbour there, since
@@ -322,7 +275,6 @@ static void turn_page(struct kvctl_call *call, const Kv__Reply *reply)
 static int show_pages(struct kvctl_call *call)
 {
     const struct kv_call_options options = kvctl_call_options(call->kvctl);
-    uint64_t n_shown = 0;
     bool more = true;
 
     while (more && !ferror(call->kvctl->out)) {
@@ -332,9 +284,11 @@ static int show_pages(struct kvctl_call *call)
         if (kvctl_ask(call->kvctl->client, &call->request, &options, &reply, &error) != 0) {
             return kvctl_fail(call->kvctl, &error);
         }
-        print_if_json(call, n_shown == 0 ? "{\"entries\":[" : "");
-        show_list(
-            call, NULL, reply->stream_range->entries, reply->stream_range->n_entries, &n_shown);
+        if (call->out.depth == 0) {
+            kvctl_show_begin_list(call, "entries");
+        }
+        kvctl_show_xentries(
+            call, NULL, reply->stream_range->entries, reply->stream_range->n_entries);
         more = reply->stream_range->more && reply->stream_range->n_entries > 0;
         if (more) {
             turn_page(call, reply);
@@ -393,8 +347,8 @@ static int fix_positions(struct kvctl_call *call)
     for (size_t i = 0; i < command->n_keys; i++) {
         struct kv_xstream_info info = {0};
         struct kv_error error;
-        const int status =
-            kv_xinfo(call->kvctl->client, bytes_of(command->keys[i]), &options, &info, &error);
+        const int status = kv_xinfo(
+            call->kvctl->client, kv_bytes_of_proto(command->keys[i]), &options, &info, &error);
 
         if (status != 0 && status != KV_NOT_FOUND) {
             return kvctl_fail(call->kvctl, &error);
@@ -415,7 +369,6 @@ static void show_news(struct kvctl_call *call, const Kv__StreamEntries *stream, 
 
     for (size_t i = 0; i<stream->n_entries && * n_left> 0; i++, --*n_left) {
         show_entry(call, shown_key(call, stream), stream->entries[i]);
-        print_if_json(call, "\n");
     }
     for (size_t i = 0; i < command->n_keys && stream->n_entries > 0; i++) {
         if (kv_slice_equal(kv_slice_of(command->keys[i].data, command->keys[i].len),

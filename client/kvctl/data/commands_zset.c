@@ -1,7 +1,6 @@
 /* kvctl's commands on sorted sets. */
 #include "client/kvctl/data/data.h"
 
-#include <inttypes.h>
 #include <math.h>
 #include <string.h>
 #include <strings.h>
@@ -44,47 +43,34 @@ static int fill_zadd(struct kvctl_call *call)
     return fill_members(call);
 }
 
-static void show_score(struct kvctl_call *call, const Kv__Reply *reply, double score)
+static int show_score(struct kvctl_call *call, const Kv__Reply *reply, double score)
 {
-    FILE *out = call->kvctl->out;
-
-    if (call->args->format == KVCTL_JSON) {
-        /* JSON has no infinite numbers. */
-        fprintf(out, "{\"score\":%s", isinf(score) ? "\"" : "");
-        kvctl_print_score(out, score);
-        fputs(isinf(score) ? "\"" : "", out);
-        kvctl_show_end(call, reply);
-    } else {
-        kvctl_print_score(out, score);
-        fputc('\n', out);
-    }
+    kvctl_out_score(kvctl_show_begin(call), "score", score);
+    return kvctl_show_end(call, reply);
 }
 
 static int print_zadd(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__ZSetAddResult *result = reply->zset_add;
-    bool increment = call->args->set[KVCTL_INCR] || call->request.zset_add->increment;
+    const bool increment = call->request.zset_add->increment;
+    const bool *set = call->args->set;
+    struct kvctl_out *out = &call->out;
 
     if (increment && result->changed == 0 && !call->nested &&
-        (call->args->set[KVCTL_NX] || call->args->set[KVCTL_XX] || call->args->set[KVCTL_GT] ||
-         call->args->set[KVCTL_LT])) {
+        (set[KVCTL_NX] || set[KVCTL_XX] || set[KVCTL_GT] || set[KVCTL_LT])) {
         kvctl_show_nil(call);
         return KVCTL_NOT_MET;
     }
     if (increment) {
-        show_score(call, reply, result->score);
-    } else if (call->args->format == KVCTL_JSON) {
-        fprintf(call->kvctl->out,
-                "{\"added\":%" PRIu64 ",\"changed\":%" PRIu64,
-                result->added,
-                result->changed);
-        kvctl_show_end(call, reply);
-    } else {
-        fprintf(call->kvctl->out,
-                "%" PRIu64 "\n",
-                call->args->set[KVCTL_CH] ? result->changed : result->added);
+        return show_score(call, reply, result->score);
     }
-    return KVCTL_OK;
+    if (out->format != KVCTL_JSON) {
+        return kvctl_show_number(call, reply, set[KVCTL_CH] ? result->changed : result->added);
+    }
+    kvctl_out_begin(out, NULL);
+    kvctl_out_u64(out, "added", result->added);
+    kvctl_out_u64(out, "changed", result->changed);
+    return kvctl_show_end(call, reply);
 }
 
 /* ---------------------------------------------------------------- scores, ranks */
@@ -111,90 +97,39 @@ static int print_zscore(struct kvctl_call *call, const Kv__Reply *reply)
         kvctl_show_nil(call);
         return KVCTL_NOT_MET;
     }
-    show_score(call, reply, result->scores[0]);
-    return KVCTL_OK;
-}
-
-/* A member with its score, or (nil). */
-static void
-show_member(struct kvctl_call *call, struct kv_bytes member, const double *score, bool scores)
-{
-    FILE *out = call->kvctl->out;
-
-    if (call->args->format == KVCTL_JSON) {
-        fputc('{', out);
-        kvctl_print_json_bytes(out, "member", member);
-        fputs(",\"score\":", out);
-        fputs(score && isinf(*score) ? "\"" : "", out);
-        if (score) {
-            kvctl_print_score(out, *score);
-        } else {
-            fputs("null", out);
-        }
-        fputs(score && isinf(*score) ? "\"}" : "}", out);
-        return;
-    }
-    if (call->args->format == KVCTL_TEXT) {
-        kvctl_print_escaped(out, member);
-    } else {
-        kvctl_print_raw(out, member);
-    }
-    if (scores) {
-        fputc('\t', out);
-        if (score) {
-            kvctl_print_score(out, *score);
-        } else {
-            fputs("(nil)", out);
-        }
-    }
-    fputc('\n', out);
+    return show_score(call, reply, result->scores[0]);
 }
 
 static int print_zmscore(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__ZSetScoreResult *result = reply->zset_score;
-    bool json = call->args->format == KVCTL_JSON;
+    struct kvctl_out *out;
 
     if (!complete(call, result)) {
         return KVCTL_REFUSED;
     }
-    fputs(json ? "{\"members\":[" : "", call->kvctl->out);
+    out = kvctl_show_begin_list(call, "members");
     for (size_t i = 0; i < result->n_scores; i++) {
-        ProtobufCBinaryData member = kvctl_word(call, 1 + i);
-
-        fputs(json && i ? "," : "", call->kvctl->out);
-        show_member(call,
-                    kv_bytes_of(member.data, member.len),
-                    result->present[i] ? &result->scores[i] : NULL,
-                    true);
+        kvctl_out_begin(out, NULL);
+        kvctl_out_key(out, "member", kv_bytes_of_proto(kvctl_word(call, 1 + i)));
+        if (result->present[i]) {
+            kvctl_out_score(out, "score", result->scores[i]);
+        } else {
+            kvctl_out_null(out, "score", "(nil)");
+        }
+        kvctl_out_end(out);
     }
-    if (json) {
-        fputc(']', call->kvctl->out);
-        kvctl_show_end(call, reply);
-    }
-    return KVCTL_OK;
+    return kvctl_show_end_list(call, reply);
 }
 
 static int print_zrank(struct kvctl_call *call, const Kv__Reply *reply)
 {
-    const Kv__ZSetRankResult *result = reply->zset_rank;
-    bool json = call->args->format == KVCTL_JSON;
-    FILE *out = call->kvctl->out;
+    struct kvctl_out *out = kvctl_show_begin(call);
 
-    fprintf(out, json ? "{\"rank\":%" PRIu64 : "%" PRIu64, result->rank);
-    if (json) {
-        fprintf(out, ",\"score\":%s", isinf(result->score) ? "\"" : "");
-        kvctl_print_score(out, result->score);
-        fputs(isinf(result->score) ? "\"" : "", out);
-        kvctl_show_end(call, reply);
-        return KVCTL_OK;
-    }
-    if (call->args->set[KVCTL_SCORES]) {
-        fputc('\t', out);
-        kvctl_print_score(out, result->score);
-    }
-    fputc('\n', out);
-    return KVCTL_OK;
+    kvctl_out_u64(out, "rank", reply->zset_rank->rank);
+    kvctl_out_show(out, call->args->set[KVCTL_SCORES] ? KVCTL_ALWAYS : KVCTL_IN_JSON);
+    kvctl_out_score(out, "score", reply->zset_rank->score);
+    return kvctl_show_end(call, reply);
 }
 
 /* ---------------------------------------------------------------- spans */
@@ -212,33 +147,32 @@ static int fill_zrange(struct kvctl_call *call)
 static int print_members(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__ZSetMembersResult *result = reply->zset_range;
-    bool scores = call->args->set[KVCTL_SCORES] ||
-                  call->request.command_case == KV__REQUEST__COMMAND_ZSET_POP;
-    bool json = call->args->format == KVCTL_JSON;
+    const bool scores = call->args->set[KVCTL_SCORES] ||
+                        call->request.command_case == KV__REQUEST__COMMAND_ZSET_POP;
+    struct kvctl_out *out = &call->out;
 
     if (call->args->set[KVCTL_STORE]) {
         return kvctl_show_stored(call, reply);
     }
-    fputs(json ? "{" : "", call->kvctl->out);
+    kvctl_out_begin(out, NULL);
     if (result->key.len > 0) {
-        kvctl_show_bytes(call, "key", kv_bytes_of(result->key.data, result->key.len));
-        fputc(json ? ',' : '\t', call->kvctl->out);
+        kvctl_out_bytes(out, "key", kv_bytes_of_proto(result->key));
     }
-    fputs(json ? "\"members\":[" : "", call->kvctl->out);
+    kvctl_out_begin_list(out, "members");
     for (size_t i = 0; i < result->n_members; i++) {
-        const Kv__ZSetMember *member = result->members[i];
-
-        fputs(json && i ? "," : "", call->kvctl->out);
-        show_member(
-            call, kv_bytes_of(member->member.data, member->member.len), &member->score, scores);
+        kvctl_out_begin(out, NULL);
+        kvctl_out_key(out, "member", kv_bytes_of_proto(result->members[i]->member));
+        kvctl_out_show(out, scores ? KVCTL_ALWAYS : KVCTL_IN_JSON);
+        kvctl_out_score(out, "score", result->members[i]->score);
+        kvctl_out_end(out);
     }
-    if (json) {
-        fputs(result->more ? "],\"more\":true" : "]", call->kvctl->out);
-        kvctl_show_end(call, reply);
+    kvctl_out_end_list(out);
+    if (result->more && out->format == KVCTL_JSON) {
+        kvctl_out_bool(out, "more", true);
     } else if (result->more && !call->args->set[KVCTL_LIMIT]) {
         fputs("kvctl: there is more: use --offset and --limit\n", call->kvctl->err);
     }
-    return KVCTL_OK;
+    return kvctl_show_end(call, reply);
 }
 
 static int fill_zcount(struct kvctl_call *call)

@@ -3,6 +3,7 @@
 #define KV_KVCTL_DATA_H
 
 #include "client/kvctl/cli/request.h"
+#include "client/lib/bytes.h"
 
 extern const struct kvctl_group kvctl_bit_group;
 extern const struct kvctl_group kvctl_counter_group;
@@ -35,9 +36,6 @@ int kvctl_run_scan(struct kvctl *kvctl);
 int kvctl_fill_del(struct kvctl_call *call);
 int kvctl_print_deleted(struct kvctl_call *call, const Kv__Reply *reply);
 
-/* --- commands_string.c --- */
-int kvctl_print_pair(struct kvctl_call *call, const Kv__Reply *reply);
-
 /* --- subscribe.c --- */
 int kvctl_run_subscribe(struct kvctl *kvctl);
 
@@ -59,12 +57,32 @@ int kvctl_show_element(struct kvctl_call *call, const Kv__Reply *reply);
 int kvctl_show_present(struct kvctl_call *call, const Kv__Reply *reply);
 /* How many members were stored. */
 int kvctl_show_stored(struct kvctl_call *call, const Kv__Reply *reply);
-/* Pieces of output. */
-void kvctl_show_bytes(struct kvctl_call *call, const char *name, struct kv_bytes bytes);
-/* The cursor with which to go on. */
+/* Prints the member, or with a COUNT a list. */
+int kvctl_show_popped(struct kvctl_call *call, const Kv__Reply *reply);
+
+/* Pieces of results. Those that return an int end the result, and give KVCTL_OK. */
+/* Begins the object of a result, and returns the call's writer. */
+struct kvctl_out *kvctl_show_begin(struct kvctl_call *call);
+/* Ends it; JSON gets the reply's revision, unless that is 0. */
+int kvctl_show_end(struct kvctl_call *call, const Kv__Reply *reply);
+/* The same for a result that is one list. */
+struct kvctl_out *kvctl_show_begin_list(struct kvctl_call *call, const char *name);
+int kvctl_show_end_list(struct kvctl_call *call, const Kv__Reply *reply);
+/* The same for a list that continues at the cursor; NULL: it is complete. */
+int kvctl_show_end_page(struct kvctl_call *call,
+                        const Kv__Reply *reply,
+                        const ProtobufCBinaryData *cursor);
+/* Prints the cursor with which to go on: in JSON, or on standard error. */
 void kvctl_show_more(struct kvctl_call *call, const ProtobufCBinaryData *cursor);
-/* In JSON: ,"revision":N} or, without a revision, }. */
-void kvctl_show_end(struct kvctl_call *call, const Kv__Reply *reply);
+/* A whole result: a count. */
+int kvctl_show_number(struct kvctl_call *call, const Kv__Reply *reply, uint64_t count);
+/* A whole result: bytes, which --output value prints without a line end. */
+int kvctl_show_value(struct kvctl_call *call,
+                     const Kv__Reply *reply,
+                     const char *name,
+                     ProtobufCBinaryData value);
+/* A whole result: a key with its value, likewise; NULL: there was none. */
+int kvctl_show_pair(struct kvctl_call *call, const Kv__KeyValue *kv);
 
 /* --- span.c --- */
 /* The second and third word. ranked: they are ranks unless an option says otherwise. */

@@ -31,10 +31,12 @@ static void tell_gap(struct kvctl *kvctl, const struct kv_message_batch *batch)
         return;
     }
     if (kvctl->args.format == KVCTL_JSON) {
-        fprintf(kvctl->out,
-                "{\"gap_from\":%" PRId64 ",\"gap_to\":%" PRId64 "}\n",
-                batch->gap_from,
-                batch->gap_to);
+        struct kvctl_out out = kvctl_out_of(kvctl);
+
+        kvctl_out_begin(&out, NULL);
+        kvctl_out_i64(&out, "gap_from", batch->gap_from);
+        kvctl_out_i64(&out, "gap_to", batch->gap_to);
+        kvctl_out_end(&out);
         return;
     }
     fprintf(kvctl->err,
@@ -47,6 +49,7 @@ static void tell_gap(struct kvctl *kvctl, const struct kv_message_batch *batch)
 static int follow(struct kvctl *kvctl, struct kv_subscription *subscription)
 {
     int64_t left = kvctl->args.set[KVCTL_COUNT] ? kvctl->args.numbers[KVCTL_COUNT] : INT64_MAX;
+    struct kvctl_out out = kvctl_out_of(kvctl);
 
     while (left > 0) {
         struct kv_message_batch *batch;
@@ -61,7 +64,7 @@ static int follow(struct kvctl *kvctl, struct kv_subscription *subscription)
         if (status == 1) {
             tell_gap(kvctl, batch);
             for (size_t i = 0; i < batch->n_messages && left > 0; i++) {
-                kvctl_print_message(kvctl->out, &batch->messages[i], kvctl->args.format);
+                kvctl_print_message(&out, &batch->messages[i]);
                 left--;
             }
             kv_message_batch_free(batch);

@@ -354,122 +354,97 @@ static int read_json(struct kvctl_txn_reader *reader,
 
 /* ---------------------------------------------------------------- the answer */
 
-static int print_replies(struct kvctl *kvctl, const struct kvctl_txn *txn, const Kv__Reply *reply);
+static int
+print_replies(struct kvctl_out *out, const struct kvctl_txn *txn, const Kv__Reply *reply);
 
 /* Of an operation that failed alone. */
-static void print_error(FILE *out, enum kvctl_format format, const Kv__Reply *reply)
+static void print_error(struct kvctl_out *out, const Kv__Reply *reply)
 {
     const char *name = kv_status_name((int)reply->code);
 
-    if (format == KVCTL_JSON) {
-        fprintf(out, "{\"error\":\"%s\",\"message\":", name);
-        kvctl_print_json_string(out, reply->message);
-        fputs("}\n", out);
+    if (out->format == KVCTL_JSON) {
+        kvctl_out_begin(out, NULL);
+        kvctl_out_string(out, "error", name);
+        kvctl_out_string(out, "message", reply->message);
+        kvctl_out_end(out);
     } else {
-        kvctl_print_line(out, "%s: %s", name, reply->message);
+        kvctl_print_line(out->file, "%s: %s", name, reply->message);
     }
 }
 
-/* One reply as it is printed; of text and JSON without the last newline. The caller frees it; NULL:
- * no memory. */
-static char *reply_text(struct kvctl_operation *operation, const Kv__Reply *reply, size_t *ret_size)
+static void
+print_reply(struct kvctl_out *out, struct kvctl_operation *operation, const Kv__Reply *reply)
 {
-    struct kvctl *kvctl = operation->call.kvctl;
-    FILE *out = kvctl->out;
+    if (reply->code != KV__CODE__OK) {
+        print_error(out, reply);
+    } else if ((int)reply->result_case != (int)operation->call.request.command_case) {
+        kvctl_out_null(out, NULL, "(no result)");
+    } else if (operation->inner) {
+        print_replies(out, operation->inner, reply);
+    } else {
+        /* A command may change the settings of its writer. Only the state of the JSON goes on. */
+        operation->call.out = *out;
+        operation->args.command->print(&operation->call, reply);
+        out->json = operation->call.out.json;
+    }
+}
+
+/* Prints the operation's words, and below them its reply. Without memory the reply is left out. */
+static void
+print_text_reply(FILE *file, size_t i, struct kvctl_operation *operation, const Kv__Reply *reply)
+{
     char *text = NULL;
     size_t size = 0;
-    FILE *stream = open_memstream(&text, &size);
+    struct kvctl_out out = kvctl_out_to(open_memstream(&text, &size), KVCTL_TEXT);
 
-    if (!stream) {
-        return NULL;
+    if (out.file) {
+        print_reply(&out, operation, reply);
+        size = fclose(out.file) == 0 ? size : 0;
     }
-    kvctl->out = stream;
-    if (reply->code != KV__CODE__OK) {
-        print_error(stream, kvctl->args.format, reply);
-    } else if ((int)reply->result_case != (int)operation->call.request.command_case) {
-        fputs(kvctl->args.format == KVCTL_JSON ? "null\n" : "(no result)\n", stream);
-    } else if (operation->inner) {
-        print_replies(kvctl, operation->inner, reply);
-    } else {
-        operation->args.command->print(&operation->call, reply);
-    }
-    kvctl->out = out;
-    if (fclose(stream) != 0) {
-        free(text);
-        return NULL;
-    }
-    if (kvctl->args.format != KVCTL_VALUE && size > 0 && text[size - 1] == '\n') {
-        text[--size] = '\0';
-    }
-    *ret_size = size;
-    return text;
-}
-
-static void print_text_reply(FILE *out, size_t i, struct kvctl_operation *operation, char *text)
-{
-    fprintf(out, "%zu)", i + 1);
+    fprintf(file, "%zu)", i + 1);
     for (size_t w = 0; w < operation->words.n_words; w++) {
-        fputc(' ', out);
-        kvctl_quote(out, operation->words.words[w]);
+        fputc(' ', file);
+        kvctl_quote(file, operation->words.words[w]);
     }
-    fputs(operation->inner ? " txn\n" : "\n", out);
+    fputs(operation->inner ? " txn\n" : "\n", file);
+    if (size > 0 && text[size - 1] == '\n') {
+        size--;
+    }
     /* Set in, so that no output looks like the next operation. */
-    while (text && *text) {
-        size_t length = strcspn(text, "\n");
+    for (size_t at = 0; at < size;) {
+        const size_t length = strcspn(text + at, "\n");
 
-        fprintf(out, "   %.*s\n", (int)length, text);
-        text += length + (text[length] == '\n');
-    }
-}
-
-static void print_reply(struct kvctl *kvctl,
-                        size_t i,
-                        struct kvctl_operation *operation,
-                        const Kv__Reply *reply)
-{
-    size_t size = 0;
-    char *text = reply_text(operation, reply, &size);
-
-    switch (kvctl->args.format) {
-    case KVCTL_JSON:
-        fprintf(kvctl->out, "%s%s", i ? "," : "", text ? text : "null");
-        break;
-    case KVCTL_TEXT:
-        print_text_reply(kvctl->out, i, operation, text);
-        break;
-    case KVCTL_VALUE:
-        /* A value may have any bytes. */
-        kvctl_print_raw(kvctl->out, kv_bytes_of(text, text ? size : 0));
-        break;
+        fprintf(file, "   %.*s\n", (int)length, text + at);
+        at += length + 1;
     }
     free(text);
 }
 
-static int print_replies(struct kvctl *kvctl, const struct kvctl_txn *txn, const Kv__Reply *reply)
+static int print_replies(struct kvctl_out *out, const struct kvctl_txn *txn, const Kv__Reply *reply)
 {
     const Kv__TxnResult *result = reply->txn;
     struct kvctl_operation *operation = txn->first[!result->succeeded];
-    bool json = kvctl->args.format == KVCTL_JSON;
-    FILE *out = kvctl->out;
 
-    if (json) {
-        fprintf(out, "{\"succeeded\":%s", result->succeeded ? "true" : "false");
-        if (reply->revision != 0) {
-            fprintf(out, ",\"revision\":%" PRId64, reply->revision);
-        }
-        fputs(",\"replies\":[", out);
-    } else if (kvctl->args.format == KVCTL_TEXT) {
-        fputs(result->succeeded ? "then" : "else", out);
-        if (reply->revision != 0) {
-            fprintf(out, ", revision %" PRId64, reply->revision);
-        }
-        fputc('\n', out);
+    kvctl_out_begin(out, NULL);
+    kvctl_out_show(out, KVCTL_IN_JSON);
+    kvctl_out_bool(out, "succeeded", result->succeeded);
+    kvctl_out_prose(out, result->succeeded ? "then" : "else");
+    if (reply->revision != 0) {
+        kvctl_out_i64(out, "revision", reply->revision);
+        kvctl_out_prose(out, ", revision %" PRId64, reply->revision);
     }
-    for (size_t i = 0; i < result->n_replies && operation; i++) {
-        print_reply(kvctl, i, operation, result->replies[i]);
-        operation = operation->next;
+    kvctl_out_prose(out, "\n");
+    kvctl_out_show(out, KVCTL_ALWAYS);
+    kvctl_out_begin_list(out, "replies");
+    for (size_t i = 0; i < result->n_replies && operation; i++, operation = operation->next) {
+        if (out->format == KVCTL_TEXT) {
+            print_text_reply(out->file, i, operation, result->replies[i]);
+        } else {
+            print_reply(out, operation, result->replies[i]);
+        }
     }
-    fputs(json ? "]}\n" : "", out);
+    kvctl_out_end_list(out);
+    kvctl_out_end(out);
     return result->succeeded ? KVCTL_OK : KVCTL_NOT_MET;
 }
 
@@ -514,7 +489,9 @@ static int run_txn(struct kvctl *kvctl, struct kvctl_txn *txn)
                     reply->hint->operation + 1);
         }
     } else {
-        code = print_replies(kvctl, txn, reply);
+        struct kvctl_out out = kvctl_out_of(kvctl);
+
+        code = print_replies(&out, txn, reply);
     }
     kv_reply_free(reply);
     return code;

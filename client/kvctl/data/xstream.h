@@ -3,7 +3,7 @@
 #ifndef KV_KVCTL_XSTREAM_H
 #define KV_KVCTL_XSTREAM_H
 
-#include "client/kvctl/cli/request.h"
+#include "client/kvctl/data/data.h"
 #include "client/lib/commands/xstream.h"
 
 #define KVCTL_ENTRIES_HELP                                                                    \
@@ -14,9 +14,11 @@
 /* Reads --block; the call gets that much longer for its answer. An enum kvctl_exit. */
 int kvctl_xblock(struct kvctl_call *call, uint64_t *ret_ms);
 
-void kvctl_print_xid(FILE *file, const Kv__StreamId *id);
-/* Prints entries: lines, or in JSON the member "entries". */
-void kvctl_show_xentries(struct kvctl_call *call, Kv__StreamEntry *const *entries, size_t n);
+/* Prints entries into the open list, with the key unless it is NULL. */
+void kvctl_show_xentries(struct kvctl_call *call,
+                         const ProtobufCBinaryData *key,
+                         Kv__StreamEntry *const *entries,
+                         size_t n);
 /* Prints the result of StreamRead or GroupRead. Without entries: (nil), KVCTL_NOT_MET. */
 int kvctl_show_xread(struct kvctl_call *call, const Kv__Reply *reply);
 

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <kv/topic.h>
 #include <kv/watch.h>
-#include <math.h>
 
 /* ---------------------------------------------------------------- text */
 
@@ -72,131 +71,114 @@ static void print_text(FILE *file, const struct kv_event *event)
 
 /* ---------------------------------------------------------------- JSON */
 
-static void print_json_list(FILE *file, const char *name, const struct kv_bytes *list, size_t n)
+static void
+write_names(struct kvctl_out *out, const char *title, const struct kv_bytes *names, size_t n)
 {
     if (n == 0) {
         return;
     }
-    fprintf(file, ",\"%s\":[", name);
+    kvctl_out_begin_list(out, title);
     for (size_t i = 0; i < n; i++) {
-        fputs(i ? ",{" : "{", file);
-        kvctl_print_json_bytes(file, "name", list[i]);
-        fputc('}', file);
+        kvctl_out_begin(out, NULL);
+        kvctl_out_key(out, "name", names[i]);
+        kvctl_out_end(out);
     }
-    fputc(']', file);
+    kvctl_out_end_list(out);
 }
 
-static void print_json_fields(FILE *file, const struct kv_event *event)
+static void write_field(struct kvctl_out *out, struct kv_bytes name, struct kv_bytes value)
 {
-    fputs(event->n_fields ? ",\"fields\":[" : "", file);
-    for (size_t i = 0; i < event->n_fields; i++) {
-        fputs(i ? ",{" : "{", file);
-        kvctl_print_json_bytes(file, "name", event->fields[i].name);
-        fputc(',', file);
-        kvctl_print_json_bytes(file, "value", event->fields[i].value);
-        fputc('}', file);
-    }
-    fputs(event->n_fields ? "]" : "", file);
+    kvctl_out_begin(out, NULL);
+    kvctl_out_key(out, "name", name);
+    kvctl_out_bytes(out, "value", value);
+    kvctl_out_end(out);
 }
 
-static void print_json_members(FILE *file, const struct kv_event *event)
+static void write_entries(struct kvctl_out *out, const struct kv_event *event)
 {
-    fputs(event->n_members ? ",\"members\":[" : "", file);
-    for (size_t i = 0; i < event->n_members; i++) {
-        fputs(i ? ",{" : "{", file);
-        kvctl_print_json_bytes(file, "member", event->members[i].member);
-        fputs(isinf(event->members[i].score) ? ",\"score\":\"" : ",\"score\":", file);
-        kvctl_print_score(file, event->members[i].score);
-        fputs(isinf(event->members[i].score) ? "\"}" : "}", file);
-    }
-    fputs(event->n_members ? "]" : "", file);
-}
+    if (event->n_entries > 0) {
+        kvctl_out_begin_list(out, "entries");
+        for (size_t i = 0; i < event->n_entries; i++) {
+            const struct kv_xentry *entry = &event->entries[i];
 
-static void print_json_entries(FILE *file, const struct kv_event *event)
-{
-    char id[KV_XID_TEXT_SIZE];
-
-    for (size_t i = 0; i < event->n_entries; i++) {
-        const struct kv_xentry *entry = &event->entries[i];
-
-        fputs(i ? "," : ",\"entries\":[", file);
-        fprintf(file, "{\"id\":\"%s\",\"fields\":[", kv_xid_format(entry->id, id));
-        for (size_t k = 0; k < entry->n_fields; k++) {
-            fputs(k ? ",{" : "{", file);
-            kvctl_print_json_bytes(file, "name", entry->fields[k].name);
-            fputc(',', file);
-            kvctl_print_json_bytes(file, "value", entry->fields[k].value);
-            fputc('}', file);
+            kvctl_out_begin(out, NULL);
+            kvctl_out_xid(out, "id", entry->id);
+            kvctl_out_begin_list(out, "fields");
+            for (size_t k = 0; k < entry->n_fields; k++) {
+                write_field(out, entry->fields[k].name, entry->fields[k].value);
+            }
+            kvctl_out_end_list(out);
+            kvctl_out_end(out);
         }
-        fputs("]}", file);
+        kvctl_out_end_list(out);
     }
-    fputs(event->n_entries ? "]" : "", file);
-    for (size_t i = 0; i < event->n_removed_ids; i++) {
-        fputs(i ? "," : ",\"removed_ids\":[", file);
-        fprintf(file, "\"%s\"", kv_xid_format(event->removed_ids[i], id));
+    if (event->n_removed_ids > 0) {
+        kvctl_out_begin_list(out, "removed_ids");
+        for (size_t i = 0; i < event->n_removed_ids; i++) {
+            kvctl_out_xid(out, NULL, event->removed_ids[i]);
+        }
+        kvctl_out_end_list(out);
     }
-    fputs(event->n_removed_ids ? "]" : "", file);
 }
 
-static void print_json(FILE *file, const struct kv_event *event)
+static void write_event(struct kvctl_out *out, const struct kv_event *event)
 {
-    fprintf(file,
-            "{\"kind\":\"%s\",\"revision\":%" PRId64 ",",
-            kv_event_kind_name(event->kind),
-            event->pair.mod_revision);
-    kvctl_print_json_bytes(file, "key", event->pair.key);
+    kvctl_out_begin(out, NULL);
+    kvctl_out_string(out, "kind", kv_event_kind_name(event->kind));
+    kvctl_out_i64(out, "revision", event->pair.mod_revision);
+    kvctl_out_key(out, "key", event->pair.key);
     if (event->kind == KV_EVENT_PUT) {
-        fputs(",\"kv\":", file);
-        kvctl_print_json_pair(file, &event->pair, false);
+        kvctl_out_pair(out, "kv", &event->pair, false);
     }
     if (event->previous) {
-        fputs(",\"previous\":", file);
-        kvctl_print_json_pair(file, event->previous, false);
+        kvctl_out_pair(out, "previous", event->previous, false);
     }
-    print_json_fields(file, event);
-    print_json_list(file, "elements", event->elements, event->n_elements);
-    print_json_members(file, event);
-    print_json_entries(file, event);
-    print_json_list(file, "removed", event->removed, event->n_removed);
-    fputs(event->replaced ? ",\"replaced\":true}\n" : "}\n", file);
+    if (event->n_fields > 0) {
+        kvctl_out_begin_list(out, "fields");
+        for (size_t i = 0; i < event->n_fields; i++) {
+            write_field(out, event->fields[i].name, event->fields[i].value);
+        }
+        kvctl_out_end_list(out);
+    }
+    write_names(out, "elements", event->elements, event->n_elements);
+    if (event->n_members > 0) {
+        kvctl_out_begin_list(out, "members");
+        for (size_t i = 0; i < event->n_members; i++) {
+            kvctl_out_begin(out, NULL);
+            kvctl_out_key(out, "member", event->members[i].member);
+            kvctl_out_score(out, "score", event->members[i].score);
+            kvctl_out_end(out);
+        }
+        kvctl_out_end_list(out);
+    }
+    write_entries(out, event);
+    write_names(out, "removed", event->removed, event->n_removed);
+    if (event->replaced) {
+        kvctl_out_bool(out, "replaced", true);
+    }
+    kvctl_out_end(out);
 }
 
 void kvctl_print_event(FILE *file, const struct kv_event *event, enum kvctl_format format)
 {
-    switch (format) {
-    case KVCTL_TEXT:
+    struct kvctl_out out = kvctl_out_to(file, format);
+
+    if (format == KVCTL_JSON) {
+        write_event(&out, event);
+    } else if (format == KVCTL_TEXT) {
         print_text(file, event);
-        break;
-    case KVCTL_JSON:
-        print_json(file, event);
-        break;
-    case KVCTL_VALUE:
-        kvctl_print_raw_value(file, &event->pair);
-        fputc('\n', file);
-        break;
+    } else {
+        kvctl_out_pair(&out, NULL, &event->pair, false);
     }
 }
 
-void kvctl_print_message(FILE *file, const struct kv_message *message, enum kvctl_format format)
+void kvctl_print_message(struct kvctl_out *out, const struct kv_message *message)
 {
-    switch (format) {
-    case KVCTL_TEXT:
-        fprintf(file, "%" PRId64 "\t", message->revision);
-        kvctl_print_escaped(file, message->topic);
-        fputc('\t', file);
-        kvctl_print_text(file, message->payload);
-        fputc('\n', file);
-        break;
-    case KVCTL_JSON:
-        fprintf(file, "{\"revision\":%" PRId64 ",", message->revision);
-        kvctl_print_json_bytes(file, "topic", message->topic);
-        fputc(',', file);
-        kvctl_print_json_bytes(file, "payload", message->payload);
-        fputs("}\n", file);
-        break;
-    case KVCTL_VALUE:
-        kvctl_print_raw(file, message->payload);
-        fputc('\n', file);
-        break;
-    }
+    kvctl_out_begin(out, NULL);
+    kvctl_out_show(out, KVCTL_IN_JSON_AND_TEXT);
+    kvctl_out_i64(out, "revision", message->revision);
+    kvctl_out_key(out, "topic", message->topic);
+    kvctl_out_show(out, KVCTL_ALWAYS);
+    kvctl_out_bytes(out, "payload", message->payload);
+    kvctl_out_end(out);
 }

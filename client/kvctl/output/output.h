@@ -3,9 +3,11 @@
 #define KV_KVCTL_OUTPUT_H
 
 #include "common/status.h"
+#include "common/text/json_write.h"
 #include "proto/kv.pb-c.h"
 
 #include <kv/client.h>
+#include <kv/xstream.h>
 #include <stdio.h>
 
 enum kvctl_format { KVCTL_TEXT, KVCTL_JSON, KVCTL_VALUE };
@@ -39,25 +41,84 @@ void kvctl_print_raw_value(FILE *file, const struct kv_pair *pair);
 /* Borrows. */
 struct kv_pair kvctl_pair(const Kv__KeyValue *kv);
 void kvctl_print_raw(FILE *file, struct kv_bytes bytes);
-/* "name":"text"; bad UTF-8 becomes U+FFFD and "name_base64" follows with the exact bytes. */
-void kvctl_print_json_bytes(FILE *file, const char *name, struct kv_bytes bytes);
-void kvctl_print_json_string(FILE *file, const char *text);
 /* Well-formed UTF-8. A failure to write shows at the file's end (ferror). */
 void kvctl_print_json_text(FILE *file, const char *text, size_t size);
 /* Likewise for a value or a rendered file: escapes only what JSON requires. */
 void kvctl_store_json_text(FILE *file, const char *text, size_t size);
-/* {"key":...,"value":...,...}; without value when keys_only. */
-void kvctl_print_json_pair(FILE *file, const struct kv_pair *pair, bool keys_only);
 
 /* The shortest decimal that reads back as the same double. */
 void kvctl_print_score(FILE *file, double score);
 /* At most 32 bytes. */
 void kvctl_format_score(double score, char *ret_text, size_t size);
 
+/* --- writer.c --- */
+/* The writer of results. The same calls give JSON, or lines of cells with tabs between them:
+ *
+ *     kvctl_out_begin(out, NULL);                  json    {"name":"a","ttl_ms":5}
+ *     kvctl_out_label(out, "name", name);          text    a, tab, 5
+ *     kvctl_out_u64(out, "ttl_ms", ttl_ms);        value   5
+ *     kvctl_out_end(out);
+ *
+ * `name` is that of the JSON member; NULL in a list and at the top level. A line of JSON ends with
+ * the top level. A line of cells ends with an object, and with a value that has no name. Nothing is
+ * held back, so other output may come between the calls. A failure shows in ferror(file). */
+struct kvctl_out {
+    FILE *file;
+    enum kvctl_format format;
+    bool is_exact; /* the caller may set it: --output value has no line ends */
+    struct kv_json_writer json;
+    size_t depth;        /* open objects and lists */
+    size_t hidden_depth; /* of the object whose further members are no cells; 0: none */
+    bool has_cell;       /* in the current line */
+};
+enum kvctl_shown { KVCTL_ALWAYS, KVCTL_IN_JSON_AND_TEXT, KVCTL_IN_JSON };
+
+struct kvctl_out kvctl_out_to(FILE *file, enum kvctl_format format);
+void kvctl_out_begin(struct kvctl_out *out, const char *name);
+void kvctl_out_end(struct kvctl_out *out);
+void kvctl_out_begin_list(struct kvctl_out *out, const char *name);
+void kvctl_out_end_list(struct kvctl_out *out);
+/* Writes any text as the name of the next value, which then has none of its own. */
+void kvctl_out_name(struct kvctl_out *out, const char *name);
+/* Says which formats have the further members of the open object. */
+void kvctl_out_show(struct kvctl_out *out, enum kvctl_shown shown);
+/* Prints for --output text alone, and begins no cell. */
+void kvctl_out_prose(struct kvctl_out *out, const char *format, ...) KV_PRINTF(2, 3);
+
+void kvctl_out_u64(struct kvctl_out *out, const char *name, uint64_t number);
+void kvctl_out_i64(struct kvctl_out *out, const char *name, int64_t number);
+/* Writes a number in this format, such as "%.3f". */
+void kvctl_out_number(struct kvctl_out *out, const char *name, const char *format, ...)
+    KV_PRINTF(3, 4);
+/* JSON has no infinite numbers: it gets a string for them. */
+void kvctl_out_score(struct kvctl_out *out, const char *name, double score);
+/* The cell is yes or no. */
+void kvctl_out_bool(struct kvctl_out *out, const char *name, bool value);
+/* The cell is `text`. */
+void kvctl_out_null(struct kvctl_out *out, const char *name, const char *text);
+/* The same with (nil), or with an empty cell for --output value. */
+void kvctl_out_nil(struct kvctl_out *out, const char *name);
+/* Write a text. Its cell has no escapes: these are not for users' data. */
+void kvctl_out_text(struct kvctl_out *out, const char *name, struct kv_bytes text);
+void kvctl_out_string(struct kvctl_out *out, const char *name, const char *text);
+void kvctl_out_xid(struct kvctl_out *out, const char *name, struct kv_xid id);
+/* Writes any bytes, and needs a name. In JSON bad UTF-8 becomes U+FFFD, and NAME_base64 follows
+ * with the exact bytes. Text has kvctl_print_text(), and --output value the bytes themselves. */
+void kvctl_out_bytes(struct kvctl_out *out, const char *name, struct kv_bytes bytes);
+/* The same with kvctl_print_escaped(), for bytes that (nil) cannot stand for. */
+void kvctl_out_key(struct kvctl_out *out, const char *name, struct kv_bytes bytes);
+/* The same as a key, but --output value leaves it out. */
+void kvctl_out_label(struct kvctl_out *out, const char *name, struct kv_bytes bytes);
+/* Writes an object with all that is known of a key, or a cell with what the key holds. */
+void kvctl_out_pair(struct kvctl_out *out,
+                    const char *name,
+                    const struct kv_pair *pair,
+                    bool keys_only);
+
 /* --- events.c --- */
 struct kv_event;
 struct kv_message;
 void kvctl_print_event(FILE *file, const struct kv_event *event, enum kvctl_format format);
-void kvctl_print_message(FILE *file, const struct kv_message *message, enum kvctl_format format);
+void kvctl_print_message(struct kvctl_out *out, const struct kv_message *message);
 
 #endif

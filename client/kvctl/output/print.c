@@ -1,14 +1,12 @@
-/* Bytes on paper: escaped text, JSON, base64. */
+/* Bytes on paper: escaped text, values, scores. */
 #include "client/kvctl/output/output.h"
 #include "common/format.h"
 #include "common/text/text.h"
 
 #include <inttypes.h>
-#include <jansson.h>
 #include <kv/keys.h>
 #include <math.h>
 #include <stdlib.h>
-#include <string.h>
 
 enum { MESSAGE_BYTES = 4096 };
 
@@ -141,17 +139,6 @@ void kvctl_print_raw(FILE *file, struct kv_bytes bytes)
     }
 }
 
-static void print_base64(FILE *file, struct kv_bytes bytes)
-{
-    const uint8_t *p = bytes.data;
-    char text[5];
-
-    for (size_t i = 0; i < bytes.size; i += 3) {
-        kvctl_base64_encode(kv_bytes_of(p + i, bytes.size - i < 3 ? bytes.size - i : 3), text);
-        fputs(text, file);
-    }
-}
-
 bool kvctl_print_quoted(FILE *file, struct kv_bytes text)
 {
     const uint8_t *p = text.data;
@@ -169,116 +156,18 @@ bool kvctl_print_quoted(FILE *file, struct kv_bytes text)
     return done == text.size || fwrite(p + done, 1, text.size - done, file) == text.size - done;
 }
 
-/* jansson passes whole characters. */
-static int print_piece(const char *piece, size_t size, void *file)
-{
-    return kvctl_print_quoted(file, kv_bytes_of(piece, size)) ? 0 : -1;
-}
-
-static int store_piece(const char *piece, size_t size, void *file)
-{
-    return fwrite(piece, 1, size, file) == size ? 0 : -1;
-}
-
-static void dump_text(FILE *file, const char *text, size_t size, json_dump_callback_t dump_piece)
-{
-    json_t *string = json_stringn_nocheck(text, size);
-
-    if (!string || json_dump_callback(string, dump_piece, file, JSON_ENCODE_ANY) < 0) {
-        fputs("\"\"", file);
-    }
-    json_decref(string);
-}
-
 void kvctl_print_json_text(FILE *file, const char *text, size_t size)
 {
-    dump_text(file, text, size, print_piece);
+    kv_json_put_text(&(struct kv_json_writer){.file = file, .escapes = KV_JSON_FOR_TERMINAL},
+                     NULL,
+                     kv_slice_of(text, size));
 }
 
 void kvctl_store_json_text(FILE *file, const char *text, size_t size)
 {
-    dump_text(file, text, size, store_piece);
-}
-
-void kvctl_print_json_string(FILE *file, const char *text)
-{
-    kvctl_print_json_text(file, text, strlen(text));
-}
-
-/* Bad bytes replaced by U+FFFD; the caller frees it. NULL: no memory. */
-static char *replace_bad(struct kv_bytes bytes, size_t *ret_size, bool *ret_bad)
-{
-    static const char replacement[] = "\xef\xbf\xbd";
-    const uint8_t *p = bytes.data;
-    char *text = malloc(bytes.size * 3 + 1);
-    size_t size = 0;
-
-    *ret_bad = false;
-    for (size_t i = 0; text && i < bytes.size;) {
-        size_t length = kv_utf8_length(p + i, bytes.size - i);
-
-        if (length == 0) {
-            memcpy(text + size, replacement, 3);
-            size += 3;
-            i++;
-            *ret_bad = true;
-        } else {
-            memcpy(text + size, p + i, length);
-            size += length;
-            i += length;
-        }
-    }
-    *ret_size = size;
-    return text;
-}
-
-void kvctl_print_json_bytes(FILE *file, const char *name, struct kv_bytes bytes)
-{
-    bool bad;
-    size_t size;
-    char *text = replace_bad(bytes, &size, &bad);
-
-    fprintf(file, "\"%s\":", name);
-    kvctl_print_json_text(file, text ? text : "", text ? size : 0);
-    if (bad || !text) {
-        fprintf(file, ",\"%s_base64\":\"", name);
-        print_base64(file, bytes);
-        fputc('"', file);
-    }
-    free(text);
-}
-
-void kvctl_print_json_pair(FILE *file, const struct kv_pair *pair, bool keys_only)
-{
-    fputc('{', file);
-    kvctl_print_json_bytes(file, "key", pair->key);
-    if (keys_only) {
-        /* Neither value nor size was asked for. */
-    } else if (pair->type == KV_TYPE_STRING || pair->type == KV_TYPE_NONE) {
-        fputc(',', file);
-        kvctl_print_json_bytes(file, "value", pair->value);
-    } else if (pair->type == KV_TYPE_COUNTER) {
-        fprintf(file, ",\"value\":%" PRId64, pair->counter);
-    } else if (pair->type != KV_TYPE_LIMITER) {
-        fprintf(file, ",\"elements\":%" PRIu64, pair->elements);
-    }
-    fprintf(file,
-            ",\"type\":\"%s\",\"create_revision\":%" PRId64 ",\"mod_revision\":%" PRId64
-            ",\"version\":%" PRId64,
-            kv_type_name(pair->type),
-            pair->create_revision,
-            pair->mod_revision,
-            pair->version);
-    if (pair->lease_id != 0) {
-        fprintf(file, ",\"lease_id\":%" PRId64, pair->lease_id);
-    }
-    if (pair->flags != 0) {
-        fprintf(file, ",\"flags\":%" PRIu64, pair->flags);
-    }
-    if (pair->expires_at_ms != 0) {
-        fprintf(file, ",\"expires_at_ms\":%" PRId64, pair->expires_at_ms);
-    }
-    fputc('}', file);
+    kv_json_put_text(&(struct kv_json_writer){.file = file, .escapes = KV_JSON_MINIMAL},
+                     NULL,
+                     kv_slice_of(text, size));
 }
 
 void kvctl_format_score(double score, char *ret_text, size_t size)

@@ -6,7 +6,6 @@
 #include "client/kvctl/process/process.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>

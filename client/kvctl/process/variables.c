@@ -84,12 +84,12 @@ void kvctl_variables_set_bytes(struct kvctl_variables *variables,
         return;
     }
     snprintf(base64_name, sizeof base64_name, "%s_BASE64", name);
-    text = malloc(kvctl_base64_size(value.size) + 1);
+    text = malloc(kv_base64_size(value.size) + 1);
     if (!text) {
         variables->no_memory = true;
         return;
     }
-    kvctl_base64_encode(value, text);
+    text[kv_base64_encode(kv_slice_of(value.data, value.size), KV_BASE64_STANDARD, text)] = '\0';
     kvctl_variables_set(variables, base64_name, kv_bytes_str(text));
     free(text);
 }

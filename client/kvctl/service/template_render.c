@@ -262,37 +262,26 @@ static int filter_shell(struct run *run, struct kv_bytes text, struct kv_buf *bu
 
 static int filter_json(struct run *run, struct kv_bytes text, struct kv_buf *buf)
 {
-    char *json = NULL;
-    size_t size = 0;
-    FILE *file;
-    int status;
+    struct kv_json_writer writer = {.to = buf, .escapes = KV_JSON_MINIMAL};
 
     if (!kvctl_is_text(text)) {
         return wrong(run,
                      KV_INVALID,
                      "the value is not UTF-8, so JSON cannot hold it (use the filter base64)");
     }
-    file = open_memstream(&json, &size);
-    if (!file) {
-        return KV_NO_MEMORY;
-    }
-    kvctl_store_json_text(file, text.size ? text.data : "", text.size);
-    fclose(file);
-    status = kv_buf_append(buf, json, size);
-    free(json);
-    return status;
+    kv_json_put_text(&writer, NULL, kv_slice_of(text.data, text.size));
+    return writer.status;
 }
 
 static int filter_base64(struct kv_bytes text, struct kv_buf *buf)
 {
-    size_t size = kvctl_base64_size(text.size);
+    size_t size = kv_base64_size(text.size);
     uint8_t *p = kv_buf_reserve(buf, size + 1);
 
     if (!p) {
         return KV_TOO_LARGE;
     }
-    kvctl_base64_encode(text, (char *)p);
-    buf->size += size;
+    buf->size += kv_base64_encode(kv_slice_of(text.data, text.size), KV_BASE64_STANDARD, (char *)p);
     return 0;
 }
 

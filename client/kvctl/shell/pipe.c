@@ -37,12 +37,17 @@ bool kvctl_has_inner_return(struct kv_slice line)
 
 static void print_summary(const struct kvctl_script *script)
 {
-    fprintf(script->own.out,
-            script->own.args.format == KVCTL_JSON ? "{\"done\":%" PRIu64 ",\"failed\":%" PRIu64
-                                                    "}\n"
-                                                  : "%" PRIu64 " done, %" PRIu64 " failed\n",
-            script->n_done,
-            script->n_failed);
+    struct kvctl_out out = kvctl_out_of(&script->own);
+
+    if (out.format != KVCTL_JSON) {
+        fprintf(
+            out.file, "%" PRIu64 " done, %" PRIu64 " failed\n", script->n_done, script->n_failed);
+        return;
+    }
+    kvctl_out_begin(&out, NULL);
+    kvctl_out_u64(&out, "done", script->n_done);
+    kvctl_out_u64(&out, "failed", script->n_failed);
+    kvctl_out_end(&out);
 }
 
 int kvctl_run_pipe(struct kvctl *kvctl)

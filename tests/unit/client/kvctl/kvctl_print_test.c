@@ -2,6 +2,7 @@
 #include "client/kvctl/kvctl.h"
 #include "common/limits.h"
 
+#include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -12,11 +13,13 @@
 static char *text;
 static size_t text_size;
 static FILE *file;
+static struct kvctl_out writer;
 
 static void open_text(void)
 {
     file = open_memstream(&text, &text_size);
     assert_non_null(file);
+    writer = kvctl_out_to(file, KVCTL_JSON);
 }
 
 static void expect(const char *expected)
@@ -69,9 +72,14 @@ static void test_json_bytes(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char object[64];
+
         open_text();
-        kvctl_print_json_bytes(file, "k", kv_bytes_of(cases[i].bytes, cases[i].size));
-        expect(cases[i].expected);
+        kvctl_out_begin(&writer, NULL);
+        kvctl_out_bytes(&writer, "k", kv_bytes_of(cases[i].bytes, cases[i].size));
+        kvctl_out_end(&writer);
+        snprintf(object, sizeof object, "{%s}\n", cases[i].expected);
+        expect(object);
     }
 }
 
@@ -88,16 +96,58 @@ static void test_json_pair(void **state)
 
     (void)state;
     open_text();
-    kvctl_print_json_pair(file, &pair, false);
+    kvctl_out_pair(&writer, NULL, &pair, false);
     expect("{\"key\":\"k\",\"value\":\"v\",\"type\":\"string\",\"create_revision\":2,"
-           "\"mod_revision\":3,\"version\":2}");
+           "\"mod_revision\":3,\"version\":2}\n");
     pair.lease_id = 5;
     pair.expires_at_ms = 6;
     pair.type = (enum kv_type)99;
     open_text();
-    kvctl_print_json_pair(file, &pair, true);
+    kvctl_out_pair(&writer, NULL, &pair, true);
     expect("{\"key\":\"k\",\"type\":\"?\",\"create_revision\":2,\"mod_revision\":3,\"version\":2,"
-           "\"lease_id\":5,\"expires_at_ms\":6}");
+           "\"lease_id\":5,\"expires_at_ms\":6}\n");
+}
+
+static void test_one_description_for_all_formats(void **state)
+{
+    static const char *const expected[] = {
+        [KVCTL_TEXT] = "two rows\n(a)\t\\(b)\t1\n(a)\t(nil)\t1\nyes\ninf\n",
+        [KVCTL_JSON] = "{\"rows\":[{\"name\":\"(a)\",\"value\":\"(b)\",\"n\":1,\"ids\":[7]},"
+                       "{\"name\":\"(a)\",\"value\":null,\"n\":1,\"ids\":[7]},true,\"inf\"]}\n",
+        [KVCTL_VALUE] = "(b)\n\nyes\ninf\n",
+    };
+
+    (void)state;
+    for (enum kvctl_format format = KVCTL_TEXT; format <= KVCTL_VALUE; format++) {
+        open_text();
+        writer = kvctl_out_to(file, format);
+        kvctl_out_prose(&writer, "two rows\n");
+        kvctl_out_begin(&writer, NULL);
+        kvctl_out_begin_list(&writer, "rows");
+        for (size_t i = 0; i < 2; i++) {
+            kvctl_out_begin(&writer, NULL);
+            kvctl_out_label(&writer, "name", kv_bytes_str("(a)"));
+            if (i == 0) {
+                kvctl_out_bytes(&writer, "value", kv_bytes_str("(b)"));
+            } else {
+                kvctl_out_nil(&writer, "value");
+            }
+            kvctl_out_show(&writer, KVCTL_IN_JSON_AND_TEXT);
+            kvctl_out_u64(&writer, "n", 1);
+            kvctl_out_show(&writer, KVCTL_IN_JSON);
+            kvctl_out_begin_list(&writer, "ids");
+            /* An inner level cannot show what the outer one leaves out. */
+            kvctl_out_show(&writer, KVCTL_ALWAYS);
+            kvctl_out_i64(&writer, NULL, 7);
+            kvctl_out_end_list(&writer);
+            kvctl_out_end(&writer);
+        }
+        kvctl_out_bool(&writer, NULL, true);
+        kvctl_out_score(&writer, NULL, INFINITY);
+        kvctl_out_end_list(&writer);
+        kvctl_out_end(&writer);
+        expect(expected[format]);
+    }
 }
 
 static void test_values(void **state)
@@ -164,6 +214,7 @@ int main(void)
         cmocka_unit_test(test_escaped),
         cmocka_unit_test(test_json_bytes),
         cmocka_unit_test(test_json_pair),
+        cmocka_unit_test(test_one_description_for_all_formats),
         cmocka_unit_test(test_values),
         cmocka_unit_test(test_no_server),
     };
