@@ -541,7 +541,7 @@ static int take_command(struct parser *parser)
 static bool selects_by_prefix(const struct kvctl_command *command)
 {
     return command && kvctl_has_option(command, KVCTL_PREFIX) &&
-           (command->min_arguments == 0 || kvctl_has_option(command, KVCTL_FROM));
+           (kvctl_arity_of(command).min == 0 || kvctl_has_option(command, KVCTL_FROM));
 }
 
 /* Makes the one further argument the value of a --prefix that had none. */
@@ -551,7 +551,7 @@ static int take_marked_prefix(struct parser *parser)
     const char *prefix;
 
     if (!selects_by_prefix(args->command) || args->n_prefixes > 0 ||
-        args->n_arguments != (size_t)args->command->min_arguments + 1) {
+        args->n_arguments != kvctl_arity_of(args->command).min + 1) {
         return KVCTL_USAGE;
     }
     prefix = args->arguments[--args->n_arguments];
@@ -615,8 +615,8 @@ static int check(struct parser *parser)
                      args->strings[KVCTL_TIMEOUT]);
         return KVCTL_USAGE;
     }
-    if (args->n_arguments < (size_t)command->min_arguments ||
-        (command->max_arguments >= 0 && args->n_arguments > (size_t)command->max_arguments)) {
+    if (args->n_arguments < kvctl_arity_of(command).min ||
+        args->n_arguments > kvctl_arity_of(command).max) {
         kv_error_set(parser->error,
                      KV_INVALID,
                      "usage: kvctl %s%s%s (%zu argument%s given)",
@@ -725,7 +725,7 @@ static bool may_mark_prefix(const struct parser *parser, int result)
 
     return parser->prefix_is_odd &&
            (result == KVCTL_USAGE || (selects_by_prefix(args->command) &&
-                                      args->n_arguments > (size_t)args->command->min_arguments));
+                                      args->n_arguments > kvctl_arity_of(args->command).min));
 }
 
 int kvctl_args_parse(int argc,

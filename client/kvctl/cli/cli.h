@@ -40,9 +40,9 @@ struct kvctl_call;
  * Common options need no item: --at sets at_revision (usual_fields in fields.c). */
 struct kvctl_command {
     const char *name;      /* "put", "config list" */
-    const char *arguments; /* for help */
-    int min_arguments;
-    int max_arguments;                   /* -1: any number */
+    const char *arguments; /* as the help shows them: "KEY [COUNT]", "KEY FIELD..." */
+    int min_arguments;     /* only where kvctl_arity_of() cannot read them from that text */
+    int max_arguments;
     const enum kvctl_option_id *options; /* beyond the global ones; NULL: none */
     bool writes;                         /* whatever its request does: of those that have run */
     bool offline;                        /* needs no cluster */
@@ -157,6 +157,12 @@ bool kvctl_parse_duration_ms(const char *text, int64_t *ret_ms);
 bool kvctl_parse_score(const char *text, double *ret_score);
 
 /* --- help.c --- */
+struct kvctl_arity {
+    size_t min, max; /* SIZE_MAX: any number */
+};
+/* Returns how many arguments the command takes. Unless the row has max_arguments (-1: any number),
+ * its `arguments` say so, up to their first option or " | ". */
+struct kvctl_arity kvctl_arity_of(const struct kvctl_command *command);
 void kvctl_help(FILE *file);
 void kvctl_help_command(FILE *file, const struct kvctl_command *command);
 

@@ -126,14 +126,14 @@ static bool take_value(struct kvctl_args *args, const struct keyword *keyword, c
 
 void kvctl_take_keywords(struct kvctl_args *args, const char *name)
 {
-    const int max = args->command->max_arguments;
+    const size_t max = kvctl_arity_of(args->command).max;
     struct kvctl_args taken;
 
-    if (max < 0 || args->n_arguments <= (size_t)max) {
+    if (args->n_arguments <= max) {
         return;
     }
     taken = *args;
-    for (size_t i = (size_t)max; i < args->n_arguments; i++) {
+    for (size_t i = max; i < args->n_arguments; i++) {
         const struct keyword *keyword = find_keyword(args, name, args->arguments[i]);
 
         if (!keyword || taken.set[keyword->option]) {
@@ -145,7 +145,7 @@ void kvctl_take_keywords(struct kvctl_args *args, const char *name)
             return;
         }
     }
-    taken.n_arguments = (size_t)max;
+    taken.n_arguments = max;
     taken.arguments[max] = NULL;
     *args = taken;
 }

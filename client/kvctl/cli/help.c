@@ -6,6 +6,31 @@
 
 enum { NAME_BYTES_MAX = 64 };
 
+struct kvctl_arity kvctl_arity_of(const struct kvctl_command *command)
+{
+    struct kvctl_arity arity = {0, 0};
+    bool repeats = false;
+    size_t depth = 0; /* of brackets */
+
+    if (command->max_arguments != 0) {
+        return (struct kvctl_arity){(size_t)command->min_arguments,
+                                    command->max_arguments < 0 ? SIZE_MAX
+                                                               : (size_t)command->max_arguments};
+    }
+    for (const char *at = command->arguments; *at && !strchr("-|", at[*at == '[']);) {
+        arity.min += depth == 0 && *at != '[';
+        arity.max++;
+        for (; *at && *at != ' '; at++) {
+            depth += *at == '[';
+            depth -= *at == ']';
+            repeats = repeats || *at == '.';
+        }
+        at += *at == ' ';
+    }
+    arity.max = repeats ? SIZE_MAX : arity.max;
+    return arity;
+}
+
 static void print_option(FILE *file, const struct kvctl_option *option)
 {
     char name[NAME_BYTES_MAX];

@@ -55,8 +55,6 @@ static int print_sort(struct kvctl_call *call, const Kv__Reply *reply)
 static const struct kvctl_command sort_commands[] = {
     {.name = "sort",
      .arguments = "KEY [PATTERN...]",
-     .min_arguments = 1,
-     .max_arguments = -1,
      .options = KVCTL_OPTIONS(
          KVCTL_DESC, KVCTL_OFFSET, KVCTL_LIMIT, KVCTL_STORE, KVCTL_AT, KVCTL_BY, KVCTL_ALPHA),
      .summary = "print the elements of a list, set or sorted set in order",

@@ -156,10 +156,11 @@ static const char *form_of_option(const struct place *place)
 /* Returns the form of the i-th argument in "KEY FIELD...", or in "KEY VALUE [KEY VALUE]...". */
 static const char *form_of_argument(const struct kvctl_command *command, size_t i)
 {
+    const size_t min = kvctl_arity_of(command).min;
     const char *form = command->arguments;
 
-    if (strstr(form, "]...") && i >= (size_t)command->min_arguments) {
-        i = (size_t)command->min_arguments - 2 + (i - (size_t)command->min_arguments) % 2;
+    if (strstr(form, "]...") && i >= min) {
+        i = min - 2 + (i - min) % 2;
     }
     for (;;) {
         const size_t size = strcspn(form, " ");

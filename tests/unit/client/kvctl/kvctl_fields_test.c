@@ -16,12 +16,13 @@ struct packed {
 /* Each kind of field accepts these words. */
 static struct kvctl_args args_of(const struct kvctl_command *command, const char *words[WORDS_MAX])
 {
-    const int n = command->max_arguments < 0 ? command->min_arguments + 1 : command->max_arguments;
+    const struct kvctl_arity arity = kvctl_arity_of(command);
+    const size_t n = arity.max == SIZE_MAX ? arity.min + 1 : arity.max;
 
     for (size_t i = 0; i < WORDS_MAX; i++) {
         words[i] = "1";
     }
-    return (struct kvctl_args){.command = command, .arguments = words, .n_arguments = (size_t)n};
+    return (struct kvctl_args){.command = command, .arguments = words, .n_arguments = n};
 }
 
 /* A name of a field, an option or a constant that does not exist aborts here. */
@@ -108,10 +109,37 @@ static void test_a_forgotten_word_or_option_is_found(void **state)
     assert_false(uses_all(&command));
 }
 
+static void test_the_usage_gives_the_number_of_arguments(void **state)
+{
+    static const struct {
+        const char *usage;
+        struct kvctl_arity arity;
+    } cases[] = {
+        {"", {0, 0}},
+        {"KEY [FIRST [LAST]]", {1, 3}},
+        {"KEY FIELD VALUE [FIELD VALUE]...", {3, SIZE_MAX}},
+        {"KEY... TIME", {2, SIZE_MAX}},
+        {"KEY before|after PIVOT", {3, 3}},
+        {"KEY --maxlen N | --minid ID", {1, 1}},
+        {"KEY FIRST LAST | KEY MIN MAX", {3, 3}},
+        {"[--prefix P | --all]", {0, 0}},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct kvctl_arity arity =
+            kvctl_arity_of(&(struct kvctl_command){.arguments = cases[i].usage});
+
+        assert_int_equal(arity.min, cases[i].arity.min);
+        assert_int_equal(arity.max, cases[i].arity.max);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_row_resolves),
+        cmocka_unit_test(test_the_usage_gives_the_number_of_arguments),
         cmocka_unit_test(test_a_forgotten_word_or_option_is_found),
     };
 
