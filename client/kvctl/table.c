@@ -226,10 +226,8 @@ static const struct kvctl_command cluster_commands[] = {
      .session = true,
      .run = kvctl_run_pipe},
 };
-static const struct kvctl_group cluster_group = {"the cluster, and kvctl itself",
-                                                 cluster_commands,
-                                                 sizeof cluster_commands /
-                                                     sizeof cluster_commands[0]};
+static const struct kvctl_group cluster_group =
+    KVCTL_GROUP("the cluster, and kvctl itself", cluster_commands);
 
 const struct kvctl_group *const kvctl_groups[] = {
     &kvctl_string_group, &kvctl_counter_group,       &kvctl_hash_group,    &kvctl_list_group,

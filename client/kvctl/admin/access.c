@@ -193,7 +193,7 @@ static void
 print_part(const struct kvctl *kvctl, FILE *out, const char *before, ProtobufCBinaryData word)
 {
     fputs(before, out);
-    kvctl_print_word(kvctl, out, kv_bytes_of(word.data, word.len));
+    kvctl_print_word(kvctl, out, kv_bytes_of_proto(word));
 }
 
 static const char *right_name(const Kv__Grant *grant)

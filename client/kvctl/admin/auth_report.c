@@ -195,7 +195,7 @@ static bool make_grant(const Kv__AuthRefusal *row, Kv__Grant *grant)
     grant->write = is_right(row, "write") || is_right(row, "publish");
     grant->read = is_right(row, "read") || is_right(row, "subscribe") ||
                   (grant->write && strcmp(rule_of(row), "BOTH") == 0);
-    grant->range->start = (ProtobufCBinaryData){subject.size, (uint8_t *)subject.data};
+    grant->range->start = kv_proto_of_slice(subject);
     if (subject.size == 0) {
         grant->range->special = KV__KEY_RANGE__SPECIAL__ALL;
     } else if (!is_one_name(row)) {
@@ -280,7 +280,7 @@ static void print_lines(const struct kvctl *kvctl, const Kv__AuthRefusal *row, c
             row->command);
     if (row->example.len > 0) {
         fputc(' ', out);
-        kvctl_print_word(kvctl, out, kv_bytes_of(row->example.data, row->example.len));
+        kvctl_print_word(kvctl, out, kv_bytes_of_proto(row->example));
     }
     fputc('\n', out);
     if (remark) {

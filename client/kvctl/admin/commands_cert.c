@@ -403,5 +403,4 @@ static const struct kvctl_command cert_commands[] = {
      .run = run_revoke},
 };
 
-const struct kvctl_group kvctl_cert_group = {
-    "certificates", cert_commands, sizeof cert_commands / sizeof cert_commands[0]};
+const struct kvctl_group kvctl_cert_group = KVCTL_GROUP("certificates", cert_commands);

@@ -16,7 +16,7 @@ static int read_prefix(struct kvctl *kvctl, ProtobufCBinaryData *ret_prefix)
         return kvctl_usage(
             kvctl, "%s needs either a PREFIX that is not empty, or --all", args->command->name);
     }
-    *ret_prefix = (ProtobufCBinaryData){strlen(prefix), (uint8_t *)prefix};
+    *ret_prefix = kv_proto_str(prefix);
     return KVCTL_OK;
 }
 
@@ -124,7 +124,7 @@ static void print_line(const struct kvctl *kvctl, const Kv__QuotaUse *use)
     FILE *out = kvctl->out;
 
     if (quota->prefix.len > 0) {
-        kvctl_print_word(kvctl, out, kv_bytes_of(quota->prefix.data, quota->prefix.len));
+        kvctl_print_word(kvctl, out, kv_bytes_of_proto(quota->prefix));
     }
     fputs(quota->prefix.len > 0 ? "\t" : "--all\t", out);
     print_amount(kvctl, use->keys, quota->keys, "keys");
@@ -249,5 +249,4 @@ static const struct kvctl_command commands[] = {
      .example = "kvctl quota delete ci/",
      .run = run_delete},
 };
-const struct kvctl_group kvctl_quota_group = {
-    "quotas", commands, sizeof commands / sizeof commands[0]};
+const struct kvctl_group kvctl_quota_group = KVCTL_GROUP("quotas", commands);

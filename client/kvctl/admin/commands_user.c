@@ -2,6 +2,7 @@
 #include "client/kvctl/admin/access.h"
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/cli/login.h"
+#include "client/lib/bytes.h"
 
 #include <string.h>
 
@@ -42,7 +43,7 @@ static int send_with_password(struct kvctl *kvctl, const Kv__UserSet *rest)
 
     if (code == KVCTL_OK) {
         set.secret_case = KV__USER_SET__SECRET_PASSWORD;
-        set.password = (ProtobufCBinaryData){strlen(password.text), (uint8_t *)password.text};
+        set.password = kv_proto_str(password.text);
         code = send_change(kvctl, &set);
     }
     if (code == KVCTL_OK && login->user && strcmp(login->user, set.name) == 0) {
@@ -343,5 +344,4 @@ static const struct kvctl_command commands[] = {
      .example = "kvctl user delete shop",
      .run = run_delete},
 };
-const struct kvctl_group kvctl_user_group = {
-    "users", commands, sizeof commands / sizeof commands[0]};
+const struct kvctl_group kvctl_user_group = KVCTL_GROUP("users", commands);

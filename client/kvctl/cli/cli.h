@@ -71,6 +71,11 @@ struct kvctl_group {
     size_t n_commands;
 };
 
+#define KVCTL_GROUP(title, rows)                    \
+    {                                               \
+        title, rows, sizeof(rows) / sizeof(rows)[0] \
+    }
+
 /* All commands, in the order of the help (table.c). */
 extern const struct kvctl_group *const kvctl_groups[];
 extern const size_t kvctl_n_groups;

@@ -27,18 +27,23 @@ void *kvctl_alloc(struct kvctl_call *call, size_t size)
     return memory;
 }
 
+void *kvctl_new(struct kvctl_call *call, const ProtobufCMessageDescriptor *descriptor)
+{
+    void *message = kvctl_alloc(call, descriptor->sizeof_message);
+
+    protobuf_c_message_init(descriptor, message);
+    return message;
+}
+
 void *kvctl_begin(struct kvctl_call *call, Kv__Request__CommandCase number)
 {
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field(&kv__request__descriptor, number);
-    const ProtobufCMessageDescriptor *descriptor = field->descriptor;
-    void *message = kvctl_alloc(call, descriptor->sizeof_message);
 
-    protobuf_c_message_init(descriptor, message);
     call->request.command_case = number;
     /* Any member of the union: they are all pointers to messages. */
-    call->request.put = message;
-    return message;
+    call->request.put = kvctl_new(call, field->descriptor);
+    return call->request.put;
 }
 
 ProtobufCBinaryData kvctl_word(const struct kvctl_call *call, size_t i)
@@ -259,14 +264,13 @@ int kvctl_range_message(struct kvctl_call *call, Kv__KeyRange **ret_range)
         [KV_RANGE_FROM] = KV__KEY_RANGE__SPECIAL__FROM_KEY,
         [KV_RANGE_ALL] = KV__KEY_RANGE__SPECIAL__ALL,
     };
-    Kv__KeyRange *range = kvctl_alloc(call, sizeof *range);
+    Kv__KeyRange *range = kvctl_new(call, &kv__key_range__descriptor);
     struct kv_range_spec spec;
     int code = kvctl_select_range(call->kvctl, call->args, &spec);
 
     if (code != KVCTL_OK) {
         return code;
     }
-    kv__key_range__init(range);
     range->special = specials[spec.kind];
     range->start = kv_bytes_to_proto(spec.start);
     range->end = kv_bytes_to_proto(spec.end);

@@ -30,6 +30,8 @@ int kvctl_fill(struct kvctl_call *call);
 void *kvctl_begin(struct kvctl_call *call, Kv__Request__CommandCase number);
 /* Memory that lives as long as the call; zeroed. Ends the program when there is none. */
 void *kvctl_alloc(struct kvctl_call *call, size_t size);
+/* The same for a message, with all fields unset. */
+void *kvctl_new(struct kvctl_call *call, const ProtobufCMessageDescriptor *descriptor);
 ProtobufCBinaryData kvctl_word(const struct kvctl_call *call, size_t i);
 /* The words from the i-th on. */
 ProtobufCBinaryData *kvctl_words(struct kvctl_call *call, size_t i, size_t *ret_n);

@@ -1,6 +1,7 @@
 /* A diff as one transaction: on the condition that what it was made from is still there. */
 #include "client/kvctl/config/diff.h"
 #include "client/kvctl/formats/document_stream.h"
+#include "client/lib/bytes.h"
 #include "common/limits.h"
 
 #include <string.h>
@@ -17,11 +18,6 @@ struct builder {
     Kv__Delete *removal;
     struct kvctl_call root;
 };
-
-static ProtobufCBinaryData data_of(struct kv_bytes bytes)
-{
-    return (ProtobufCBinaryData){bytes.size, (uint8_t *)bytes.data};
-}
 
 /* ---------------------------------------------------------------- operations */
 
@@ -41,7 +37,7 @@ static void *add_operation(struct builder *builder, Kv__Request__CommandCase num
 
 static void remove_key(struct builder *builder, const struct kvctl_entry *entry)
 {
-    builder->removal->keys[builder->removal->n_keys++] = data_of(entry->key);
+    builder->removal->keys[builder->removal->n_keys++] = kv_bytes_to_proto(entry->key);
 }
 
 static const struct kvctl_element *find(const struct kvctl_entry *entry, struct kv_bytes name)
@@ -81,7 +77,7 @@ static ProtobufCBinaryData *list_gone(struct builder *builder,
 
     for (size_t i = 0; i < n_from; i++) {
         if (!find(to, from->elements[i].name)) {
-            names[n++] = data_of(from->elements[i].name);
+            names[n++] = kv_bytes_to_proto(from->elements[i].name);
         }
     }
     *ret_n = n;
@@ -102,15 +98,15 @@ set_hash(struct builder *builder, const struct kvctl_entry *from, const struct k
         if (!is_there(from, &to->elements[i])) {
             fields[n] = kvctl_alloc(&builder->root, sizeof *fields[n]);
             kv__hash_field__init(fields[n]);
-            fields[n]->name = data_of(to->elements[i].name);
+            fields[n]->name = kv_bytes_to_proto(to->elements[i].name);
             fields[n]->ttl_ms = (uint64_t)to->elements[i].ttl_ms;
-            fields[n++]->value = data_of(to->elements[i].value);
+            fields[n++]->value = kv_bytes_to_proto(to->elements[i].value);
         }
     }
     if (n > 0) {
         Kv__HashSet *set = add_operation(builder, KV__REQUEST__COMMAND_HASH_SET);
 
-        set->key = data_of(to->key);
+        set->key = kv_bytes_to_proto(to->key);
         set->fields = fields;
         set->n_fields = n;
     }
@@ -118,7 +114,7 @@ set_hash(struct builder *builder, const struct kvctl_entry *from, const struct k
     if (n_gone > 0) {
         Kv__HashDelete *delete = add_operation(builder, KV__REQUEST__COMMAND_HASH_DELETE);
 
-        delete->key = data_of(to->key);
+        delete->key = kv_bytes_to_proto(to->key);
         delete->fields = gone;
         delete->n_fields = n_gone;
     }
@@ -137,14 +133,14 @@ set_zset(struct builder *builder, const struct kvctl_entry *from, const struct k
         if (!is_there(from, &to->elements[i])) {
             members[n] = kvctl_alloc(&builder->root, sizeof *members[n]);
             kv__zset_member__init(members[n]);
-            members[n]->member = data_of(to->elements[i].name);
+            members[n]->member = kv_bytes_to_proto(to->elements[i].name);
             members[n++]->score = to->elements[i].score;
         }
     }
     if (n > 0) {
         Kv__ZSetAdd *add = add_operation(builder, KV__REQUEST__COMMAND_ZSET_ADD);
 
-        add->key = data_of(to->key);
+        add->key = kv_bytes_to_proto(to->key);
         add->members = members;
         add->n_members = n;
     }
@@ -152,7 +148,7 @@ set_zset(struct builder *builder, const struct kvctl_entry *from, const struct k
     if (n_gone > 0) {
         Kv__ZSetRemove *remove = add_operation(builder, KV__REQUEST__COMMAND_ZSET_REMOVE);
 
-        remove->key = data_of(to->key);
+        remove->key = kv_bytes_to_proto(to->key);
         remove->members = gone;
         remove->n_members = n_gone;
     }
@@ -169,13 +165,13 @@ set_set(struct builder *builder, const struct kvctl_entry *from, const struct kv
     } else {
         list = kvctl_alloc(&builder->root, to->n_elements * sizeof *list);
         for (; n < to->n_elements; n++) {
-            list[n] = data_of(to->elements[n].name);
+            list[n] = kv_bytes_to_proto(to->elements[n].name);
         }
     }
     if (n > 0) {
         Kv__SetAdd *add = add_operation(builder, KV__REQUEST__COMMAND_SET_ADD);
 
-        add->key = data_of(to->key);
+        add->key = kv_bytes_to_proto(to->key);
         add->members = list;
         add->n_members = n;
     }
@@ -183,7 +179,7 @@ set_set(struct builder *builder, const struct kvctl_entry *from, const struct kv
     if (n > 0) {
         Kv__SetRemove *remove = add_operation(builder, KV__REQUEST__COMMAND_SET_REMOVE);
 
-        remove->key = data_of(to->key);
+        remove->key = kv_bytes_to_proto(to->key);
         remove->members = list;
         remove->n_members = n;
     }
@@ -214,17 +210,17 @@ static void set_list(struct builder *builder,
     }
     elements = kvctl_alloc(&builder->root, to->n_elements * sizeof *elements);
     for (size_t i = common; i < to->n_elements; i++) {
-        elements[i - common] = data_of(to->elements[i].name);
+        elements[i - common] = kv_bytes_to_proto(to->elements[i].name);
     }
     push = add_operation(builder, KV__REQUEST__COMMAND_LIST_PUSH);
-    push->key = data_of(to->key);
+    push->key = kv_bytes_to_proto(to->key);
     push->end = KV__LIST_END__LIST_RIGHT;
     push->elements = elements;
     push->n_elements = to->n_elements - common;
     if (old > 0) {
         Kv__ListTrim *trim = add_operation(builder, KV__REQUEST__COMMAND_LIST_TRIM);
 
-        trim->key = data_of(to->key);
+        trim->key = kv_bytes_to_proto(to->key);
         trim->first = (int64_t)old;
         trim->last = -1;
     }
@@ -234,7 +230,7 @@ static void set_stream(struct builder *builder, const struct kvctl_change *chang
 {
     Kv__StreamLoad *load = add_operation(builder, KV__REQUEST__COMMAND_STREAM_LOAD);
 
-    load->key = data_of(change->to->key);
+    load->key = kv_bytes_to_proto(change->to->key);
     load->content = kvctl_stream_content(
         &builder->root, change->whole ? change->whole : change->to, change->to);
 }
@@ -244,8 +240,8 @@ set_string(struct builder *builder, const struct kvctl_entry *from, const struct
 {
     Kv__Put *put = add_operation(builder, KV__REQUEST__COMMAND_PUT);
 
-    put->key = data_of(to->key);
-    put->value = data_of(to->value);
+    put->key = kv_bytes_to_proto(to->key);
+    put->value = kv_bytes_to_proto(to->value);
     put->flags = to->flags;
     if (from && (from->ttl_ms || from->lease_id)) {
         put->expiry_case = KV__PUT__EXPIRY_KEEP;
@@ -264,7 +260,7 @@ set_expiry(struct builder *builder, struct kv_bytes key, const struct kvctl_entr
         return;
     }
     expire = add_operation(builder, KV__REQUEST__COMMAND_EXPIRE);
-    expire->key = data_of(key);
+    expire->key = kv_bytes_to_proto(key);
     if (leased) {
         expire->expiry_case = KV__EXPIRE__EXPIRY_LEASE_ID;
         expire->lease_id = expiring->lease_id;
@@ -280,7 +276,7 @@ static void set_limiter(struct builder *builder, const struct kvctl_entry *to)
     Kv__LimiterAcquire *acquire = add_operation(builder, KV__REQUEST__COMMAND_LIMITER_ACQUIRE);
     const uint64_t full_ms = (uint64_t)to->ttl_ms;
 
-    acquire->key = data_of(to->key);
+    acquire->key = kv_bytes_to_proto(to->key);
     acquire->rate = 1;
     acquire->burst = full_ms / KV_LIMITER_PERIOD_MS_MAX + 1;
     acquire->n = acquire->burst;
@@ -315,7 +311,7 @@ static void add_change(struct builder *builder, const struct kvctl_change *chang
     case KV_TYPE_COUNTER: {
         Kv__CounterSet *set = add_operation(builder, KV__REQUEST__COMMAND_COUNTER_SET);
 
-        set->key = data_of(to->key);
+        set->key = kv_bytes_to_proto(to->key);
         set->value = to->counter;
         break;
     }
@@ -378,14 +374,14 @@ static void add_compares(struct builder *builder)
         const struct kvctl_entry *from = change->from;
 
         add_compare(builder, KV__COMPARISON__COMPARE_EQUAL, from ? from->mod_revision : 0)
-            ->range->start = data_of(from ? from->key : change->to->key);
+            ->range->start = kv_bytes_to_proto(from ? from->key : change->to->key);
     }
     if (scope) {
         Kv__KeyRange *range =
             add_compare(builder, KV__COMPARISON__COMPARE_LESS_EQUAL, plan->revision)->range;
 
         range->special = specials[scope->kind];
-        range->start = data_of(scope->start);
+        range->start = kv_bytes_to_proto(scope->start);
     }
 }
 

@@ -1,6 +1,8 @@
 /* Typed keys out of a cluster, all of one revision: the range, then the content of collections. */
 #include "client/kvctl/config/fetch.h"
 #include "client/kvctl/formats/document_stream.h"
+#include "client/lib/blocking.h"
+#include "client/lib/bytes.h"
 
 #include <kv/txn.h>
 #include <string.h>
@@ -108,11 +110,6 @@ static int add_element(struct fetch *fetch,
     return status < 0 ? status : copy(fetch, value.data, value.len, &element->value);
 }
 
-static ProtobufCBinaryData data_of(struct kv_bytes bytes)
-{
-    return (ProtobufCBinaryData){bytes.size, (uint8_t *)bytes.data};
-}
-
 /* The request for the elements that come after those that the entry has. */
 struct question {
     Kv__Request request;
@@ -129,14 +126,14 @@ struct question {
 
 static void ask(const struct fetch *fetch, const struct kvctl_entry *entry, struct question *ask)
 {
-    const ProtobufCBinaryData key = data_of(entry->key);
+    const ProtobufCBinaryData key = kv_bytes_to_proto(entry->key);
 
     kv__request__init(&ask->request);
     switch (entry->type) {
     case KV_TYPE_HASH:
         kv__hash_scan__init(&ask->hash);
         ask->hash.key = key;
-        ask->hash.cursor = data_of(ask->cursor);
+        ask->hash.cursor = kv_bytes_to_proto(ask->cursor);
         ask->hash.at_revision = fetch->revision;
         ask->request.command_case = KV__REQUEST__COMMAND_HASH_SCAN;
         ask->request.hash_scan = &ask->hash;
@@ -144,7 +141,7 @@ static void ask(const struct fetch *fetch, const struct kvctl_entry *entry, stru
     case KV_TYPE_SET:
         kv__set_members__init(&ask->set);
         ask->set.key = key;
-        ask->set.cursor = data_of(ask->cursor);
+        ask->set.cursor = kv_bytes_to_proto(ask->cursor);
         ask->set.at_revision = fetch->revision;
         ask->request.command_case = KV__REQUEST__COMMAND_SET_MEMBERS;
         ask->request.set_members = &ask->set;
@@ -166,7 +163,7 @@ static void ask(const struct fetch *fetch, const struct kvctl_entry *entry, stru
     case KV_TYPE_STREAM:
         kv__stream_dump__init(&ask->stream);
         ask->stream.key = key;
-        ask->stream.cursor = data_of(ask->cursor);
+        ask->stream.cursor = kv_bytes_to_proto(ask->cursor);
         ask->stream.at_revision = fetch->revision;
         ask->request.command_case = KV__REQUEST__COMMAND_STREAM_DUMP;
         ask->request.stream_dump = &ask->stream;
@@ -388,7 +385,7 @@ static int ask_keys(struct fetch *fetch, const struct page *page, struct kv_txn_
         Kv__Range read = KV__RANGE__INIT;
         Kv__Request request = KV__REQUEST__INIT;
 
-        range.start = data_of(page->entries[i]->key);
+        range.start = kv_bytes_to_proto(page->entries[i]->key);
         read.range = &range;
         read.at_revision = fetch->revision;
         request.command_case = KV__REQUEST__COMMAND_RANGE;
@@ -406,7 +403,7 @@ static bool take_key(const struct kv_txn_result *result, size_t i, struct kv_pai
     if (!reply || reply->result_case != KV__REPLY__RESULT_RANGE || reply->range->n_kvs == 0) {
         return false;
     }
-    *ret_pair = kvctl_pair(reply->range->kvs[0]);
+    *ret_pair = kv_pair_of_proto(reply->range->kvs[0], 0);
     return true;
 }
 

@@ -28,9 +28,8 @@ static int wrong_word(struct kvctl_call *call, size_t i, const char *rule)
 
 static Kv__BitField *new_field(struct kvctl_call *call)
 {
-    Kv__BitField *field = kvctl_alloc(call, sizeof *field);
+    Kv__BitField *field = kvctl_new(call, &kv__bit_field__descriptor);
 
-    kv__bit_field__init(field);
     return field;
 }
 
@@ -297,5 +296,4 @@ static const struct kvctl_command bit_commands[] = {
      .fields = "key sources",
      .print = kvctl_show_done},
 };
-const struct kvctl_group kvctl_bit_group = {
-    "bitmaps and HyperLogLogs", bit_commands, sizeof bit_commands / sizeof bit_commands[0]};
+const struct kvctl_group kvctl_bit_group = KVCTL_GROUP("bitmaps and HyperLogLogs", bit_commands);

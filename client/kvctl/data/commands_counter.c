@@ -13,8 +13,7 @@ static Kv__Int64Bound *bound(struct kvctl_call *call, enum kvctl_option_id id)
     Kv__Int64Bound *bound = NULL;
 
     if (call->args->set[id]) {
-        bound = kvctl_alloc(call, sizeof *bound);
-        kv__int64_bound__init(bound);
+        bound = kvctl_new(call, &kv__int64_bound__descriptor);
         bound->value = call->args->numbers[id];
     }
     return bound;
@@ -198,8 +197,5 @@ static const struct kvctl_command counter_commands[] = {
      .fill = fill_limit,
      .print = print_limit},
 };
-const struct kvctl_group kvctl_counter_group = {
-    "counters and rate limiters",
-    counter_commands,
-    sizeof counter_commands / sizeof counter_commands[0],
-};
+const struct kvctl_group kvctl_counter_group =
+    KVCTL_GROUP("counters and rate limiters", counter_commands);

@@ -74,9 +74,8 @@ static int fill_geoadd(struct kvctl_call *call)
     }
     command->places = kvctl_alloc(call, call->args->n_arguments / 3 * sizeof(Kv__GeoPlace *));
     for (size_t i = 1; i < call->args->n_arguments && code == KVCTL_OK; i += 3) {
-        Kv__GeoPlace *place = kvctl_alloc(call, sizeof *place);
+        Kv__GeoPlace *place = kvctl_new(call, &kv__geo_place__descriptor);
 
-        kv__geo_place__init(place);
         place->member = kvctl_word(call, i + 2);
         command->places[command->n_places++] = place;
         code = read_point(call, i, &place->longitude, &place->latitude);
@@ -231,5 +230,4 @@ static const struct kvctl_command geo_commands[] = {
      .fill = fill_geosearch,
      .print = print_geosearch},
 };
-const struct kvctl_group kvctl_geo_group = {
-    "places", geo_commands, sizeof geo_commands / sizeof geo_commands[0]};
+const struct kvctl_group kvctl_geo_group = KVCTL_GROUP("places", geo_commands);

@@ -13,9 +13,8 @@ static int fill_hset(struct kvctl_call *call)
     command->n_fields = n_words / 2;
     command->fields = kvctl_alloc(call, command->n_fields * sizeof *command->fields);
     for (size_t i = 0; i < command->n_fields && code == KVCTL_OK; i++) {
-        Kv__HashField *field = kvctl_alloc(call, sizeof *field);
+        Kv__HashField *field = kvctl_new(call, &kv__hash_field__descriptor);
 
-        kv__hash_field__init(field);
         field->name = kvctl_word(call, 1 + 2 * i);
         field->ttl_ms = (uint64_t)call->args->numbers[KVCTL_TTL];
         code = kvctl_value(call, 2 + 2 * i, &field->value);
@@ -220,8 +219,4 @@ static const struct kvctl_command hash_commands[] = {
      .fields = "key field delta",
      .print = kvctl_show_counter},
 };
-const struct kvctl_group kvctl_hash_group = {
-    "hashes",
-    hash_commands,
-    sizeof hash_commands / sizeof hash_commands[0],
-};
+const struct kvctl_group kvctl_hash_group = KVCTL_GROUP("hashes", hash_commands);

@@ -1,5 +1,6 @@
 /* kvctl's commands on keys of any type, and on their past. */
 #include "client/kvctl/data/data.h"
+#include "client/lib/blocking.h"
 #include "common/text/base64.h"
 #include "proto/unpack.h"
 
@@ -81,7 +82,7 @@ static int fill_randomkey(struct kvctl_call *call)
 
 static void show_version(struct kvctl_out *out, const Kv__KeyVersion *version)
 {
-    const struct kv_pair pair = kvctl_pair(version->kv);
+    const struct kv_pair pair = kv_pair_of_proto(version->kv, 0);
 
     if (!version->deleted || out->format == KVCTL_VALUE) {
         kvctl_out_prose(out,
@@ -349,5 +350,4 @@ static const struct kvctl_command key_commands[] = {
      .example = "kvctl txn transfer.txn",
      .run = kvctl_run_txn},
 };
-const struct kvctl_group kvctl_key_group = {
-    "keys", key_commands, sizeof key_commands / sizeof key_commands[0]};
+const struct kvctl_group kvctl_key_group = KVCTL_GROUP("keys", key_commands);

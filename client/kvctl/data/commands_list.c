@@ -226,8 +226,4 @@ static const struct kvctl_command list_commands[] = {
      .fill = fill_lmove,
      .print = kvctl_show_element},
 };
-const struct kvctl_group kvctl_list_group = {
-    "lists",
-    list_commands,
-    sizeof list_commands / sizeof list_commands[0],
-};
+const struct kvctl_group kvctl_list_group = KVCTL_GROUP("lists", list_commands);

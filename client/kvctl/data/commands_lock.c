@@ -225,5 +225,4 @@ static const struct kvctl_command lock_commands[] = {
      .example = "kvctl elect scheduler host-a -- run-scheduler",
      .run = run_elect},
 };
-const struct kvctl_group kvctl_lock_group = {
-    "coordination", lock_commands, sizeof lock_commands / sizeof lock_commands[0]};
+const struct kvctl_group kvctl_lock_group = KVCTL_GROUP("coordination", lock_commands);

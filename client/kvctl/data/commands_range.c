@@ -446,7 +446,7 @@ int kvctl_print_deleted(struct kvctl_call *call, const Kv__Reply *reply)
     }
     kvctl_out_begin_list(out, "previous");
     for (size_t i = 0; i < result->n_previous; i++) {
-        const struct kv_pair pair = kvctl_pair(result->previous[i]);
+        const struct kv_pair pair = kv_pair_of_proto(result->previous[i], 0);
 
         if (out->format != KVCTL_JSON) {
             kvctl_out_key(out, "key", pair.key);

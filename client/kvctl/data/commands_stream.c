@@ -102,5 +102,4 @@ static const struct kvctl_command stream_commands[] = {
      .fields = "prefix",
      .print = print_topics},
 };
-const struct kvctl_group kvctl_stream_group = {
-    "watches and topics", stream_commands, sizeof stream_commands / sizeof stream_commands[0]};
+const struct kvctl_group kvctl_stream_group = KVCTL_GROUP("watches and topics", stream_commands);

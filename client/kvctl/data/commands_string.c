@@ -1,5 +1,6 @@
 /* kvctl's commands on strings. */
 #include "client/kvctl/data/data.h"
+#include "client/lib/blocking.h"
 
 #include <inttypes.h>
 
@@ -71,7 +72,7 @@ static int print_put(struct kvctl_call *call, const Kv__Reply *reply)
         kvctl_out_i64(out, "version", result->version);
     }
     if (result->previous) {
-        const struct kv_pair previous = kvctl_pair(result->previous);
+        const struct kv_pair previous = kv_pair_of_proto(result->previous, 0);
 
         out->is_exact = true;
         kvctl_out_show(out, KVCTL_ALWAYS);
@@ -94,9 +95,8 @@ static int fill_mset(struct kvctl_call *call)
     command->n_pairs = call->args->n_arguments / 2;
     command->pairs = kvctl_alloc(call, command->n_pairs * sizeof *command->pairs);
     for (size_t i = 0; i < command->n_pairs && code == KVCTL_OK; i++) {
-        Kv__StringPair *pair = kvctl_alloc(call, sizeof *pair);
+        Kv__StringPair *pair = kvctl_new(call, &kv__string_pair__descriptor);
 
-        kv__string_pair__init(pair);
         pair->key = kvctl_word(call, 2 * i);
         code = kvctl_value(call, 2 * i + 1, &pair->value);
         command->pairs[i] = pair;
@@ -237,5 +237,4 @@ static const struct kvctl_command string_commands[] = {
      .fill = fill_setrange,
      .print = print_length},
 };
-const struct kvctl_group kvctl_string_group = {
-    "strings", string_commands, sizeof string_commands / sizeof string_commands[0]};
+const struct kvctl_group kvctl_string_group = KVCTL_GROUP("strings", string_commands);

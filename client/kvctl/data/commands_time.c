@@ -386,5 +386,4 @@ static const struct kvctl_command time_commands[] = {
      .fill = fill_list,
      .print = print_list},
 };
-const struct kvctl_group kvctl_time_group = {
-    "time: expiry and leases", time_commands, sizeof time_commands / sizeof time_commands[0]};
+const struct kvctl_group kvctl_time_group = KVCTL_GROUP("time: expiry and leases", time_commands);

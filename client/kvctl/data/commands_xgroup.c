@@ -43,8 +43,7 @@ static int fill_xreadgroup(struct kvctl_call *call)
     if (args->set[KVCTL_PENDING]) {
         command->n_positions = 1;
         command->positions = kvctl_alloc(call, sizeof(Kv__StreamPosition *));
-        command->positions[0] = kvctl_alloc(call, sizeof(Kv__StreamPosition));
-        kv__stream_position__init(command->positions[0]);
+        command->positions[0] = kvctl_new(call, &kv__stream_position__descriptor);
     }
     return kvctl_xblock(call, &command->block_ms);
 }
@@ -306,8 +305,5 @@ static const struct kvctl_command xgroup_commands[] = {
      .fields = "key group detail=INFO_CONSUMERS",
      .print = print_consumers},
 };
-const struct kvctl_group kvctl_xgroup_group = {
-    "consumer groups of stream keys",
-    xgroup_commands,
-    sizeof xgroup_commands / sizeof xgroup_commands[0],
-};
+const struct kvctl_group kvctl_xgroup_group =
+    KVCTL_GROUP("consumer groups of stream keys", xgroup_commands);

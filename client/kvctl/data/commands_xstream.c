@@ -152,8 +152,7 @@ static int fill_retention(struct kvctl_call *call, Kv__StreamRetention **ret_tri
     if (!args->set[KVCTL_MAXLEN] && !args->set[KVCTL_MIN_ID]) {
         return KVCTL_OK;
     }
-    trim = *ret_trim = kvctl_alloc(call, sizeof *trim);
-    kv__stream_retention__init(trim);
+    trim = *ret_trim = kvctl_new(call, &kv__stream_retention__descriptor);
     if (args->set[KVCTL_MAXLEN]) {
         trim->keep_case = KV__STREAM_RETENTION__KEEP_MAX_LENGTH;
         trim->max_length = (uint64_t)args->numbers[KVCTL_MAXLEN];
@@ -327,9 +326,8 @@ static int fill_xread(struct kvctl_call *call)
     }
     command->positions = kvctl_alloc(call, command->n_keys * sizeof(Kv__StreamPosition *));
     while (command->n_positions < command->n_keys && code == KVCTL_OK) {
-        Kv__StreamPosition *position = kvctl_alloc(call, sizeof *position);
+        Kv__StreamPosition *position = kvctl_new(call, &kv__stream_position__descriptor);
 
-        kv__stream_position__init(position);
         command->positions[command->n_positions++] = position;
         code = kvctl_xid(call, after, "--after", &position->id);
     }
@@ -353,8 +351,7 @@ static int fix_positions(struct kvctl_call *call)
         if (status != 0 && status != KV_NOT_FOUND) {
             return kvctl_fail(call->kvctl, &error);
         }
-        command->positions[i] = kvctl_alloc(call, sizeof(Kv__StreamPosition));
-        kv__stream_position__init(command->positions[i]);
+        command->positions[i] = kvctl_new(call, &kv__stream_position__descriptor);
         command->positions[i]->id = make_id(call, info.last_id);
         kv_xstream_info_free(&info);
     }
@@ -514,8 +511,4 @@ static const struct kvctl_command xstream_commands[] = {
      .fields = "key last_id",
      .print = kvctl_show_done},
 };
-const struct kvctl_group kvctl_xstream_group = {
-    "stream keys",
-    xstream_commands,
-    sizeof xstream_commands / sizeof xstream_commands[0],
-};
+const struct kvctl_group kvctl_xstream_group = KVCTL_GROUP("stream keys", xstream_commands);

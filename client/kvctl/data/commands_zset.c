@@ -19,9 +19,8 @@ static int fill_members(struct kvctl_call *call)
     command->n_members = n_words / 2;
     command->members = kvctl_alloc(call, command->n_members * sizeof *command->members);
     for (size_t i = 0; i < command->n_members && code == KVCTL_OK; i++) {
-        Kv__ZSetMember *member = kvctl_alloc(call, sizeof *member);
+        Kv__ZSetMember *member = kvctl_new(call, &kv__zset_member__descriptor);
 
-        kv__zset_member__init(member);
         code = kvctl_score(call, 1 + 2 * i, "SCORE", &member->score);
         member->member = kvctl_word(call, 2 + 2 * i);
         command->members[i] = member;
@@ -182,11 +181,9 @@ static int fill_zcount(struct kvctl_call *call)
 
 static int fill_zcard(struct kvctl_call *call)
 {
-    Kv__ZSetSpan *span = kvctl_alloc(call, sizeof *span);
+    Kv__ZSetSpan *span = kvctl_new(call, &kv__zset_span__descriptor);
 
-    kv__zset_span__init(span);
-    span->ranks = kvctl_alloc(call, sizeof *span->ranks);
-    kv__zset_span__ranks__init(span->ranks);
+    span->ranks = kvctl_new(call, &kv__zset_span__ranks__descriptor);
     span->span_case = KV__ZSET_SPAN__SPAN_RANKS;
     span->ranks->last = -1;
     call->request.zset_count->span = span;
@@ -482,8 +479,4 @@ static const struct kvctl_command zset_commands[] = {
      .fill = fill_store,
      .print = kvctl_show_stored},
 };
-const struct kvctl_group kvctl_zset_group = {
-    "sorted sets",
-    zset_commands,
-    sizeof zset_commands / sizeof zset_commands[0],
-};
+const struct kvctl_group kvctl_zset_group = KVCTL_GROUP("sorted sets", zset_commands);

@@ -1,5 +1,6 @@
 /* The results that commands of several types share. */
 #include "client/kvctl/data/data.h"
+#include "client/lib/blocking.h"
 
 /* ---------------------------------------------------------------- pieces */
 
@@ -78,7 +79,7 @@ int kvctl_show_pair(struct kvctl_call *call, const Kv__KeyValue *kv)
 {
     call->out.is_exact = true;
     if (kv) {
-        const struct kv_pair pair = kvctl_pair(kv);
+        const struct kv_pair pair = kv_pair_of_proto(kv, 0);
 
         kvctl_out_pair(&call->out, NULL, &pair, false);
     } else if (call->out.format == KVCTL_JSON) {

@@ -6,10 +6,9 @@
 /* "1.5", "(1.5" (exclusive), "-inf", "+inf". */
 static int parse_bound(struct kvctl_call *call, size_t i, Kv__ScoreBound **ret_bound)
 {
-    Kv__ScoreBound *bound = kvctl_alloc(call, sizeof *bound);
+    Kv__ScoreBound *bound = kvctl_new(call, &kv__score_bound__descriptor);
     const char *text = call->args->arguments[i];
 
-    kv__score_bound__init(bound);
     bound->exclusive = text[0] == '(';
     if (!kvctl_parse_score(text + bound->exclusive, &bound->score)) {
         return kvctl_usage(call->kvctl,
@@ -46,10 +45,9 @@ parse_member_bound(struct kvctl_call *call, const char *text, bool is_end, Proto
 
 static int fill_lex(struct kvctl_call *call, Kv__ZSetSpan *span, const char *min, const char *max)
 {
-    Kv__KeyRange *range = kvctl_alloc(call, sizeof *range);
+    Kv__KeyRange *range = kvctl_new(call, &kv__key_range__descriptor);
     int code = KVCTL_OK;
 
-    kv__key_range__init(range);
     span->span_case = KV__ZSET_SPAN__SPAN_MEMBERS;
     span->members = range;
     if (strcmp(min, "-") == 0 && strcmp(max, "+") == 0) {
@@ -74,13 +72,12 @@ static int fill_lex(struct kvctl_call *call, Kv__ZSetSpan *span, const char *min
  * and members may come first, as in redis. */
 int kvctl_span(struct kvctl_call *call, bool ranked, Kv__ZSetSpan **ret_span)
 {
-    Kv__ZSetSpan *span = kvctl_alloc(call, sizeof *span);
+    Kv__ZSetSpan *span = kvctl_new(call, &kv__zset_span__descriptor);
     bool by_lex = call->args->set[KVCTL_BY_LEX];
     bool by_score = call->args->set[KVCTL_BY_SCORE] || !ranked;
     bool swapped = call->args->set[KVCTL_REV];
     int code;
 
-    kv__zset_span__init(span);
     *ret_span = span;
     if (by_lex && call->args->set[KVCTL_BY_SCORE]) {
         return kvctl_usage(
@@ -92,14 +89,12 @@ int kvctl_span(struct kvctl_call *call, bool ranked, Kv__ZSetSpan **ret_span)
         return fill_lex(call, span, words[swapped ? 2 : 1], words[swapped ? 1 : 2]);
     }
     if (by_score) {
-        span->scores = kvctl_alloc(call, sizeof *span->scores);
-        kv__zset_span__scores__init(span->scores);
+        span->scores = kvctl_new(call, &kv__zset_span__scores__descriptor);
         span->span_case = KV__ZSET_SPAN__SPAN_SCORES;
         code = parse_bound(call, swapped ? 2 : 1, &span->scores->min);
         return code == KVCTL_OK ? parse_bound(call, swapped ? 1 : 2, &span->scores->max) : code;
     }
-    span->ranks = kvctl_alloc(call, sizeof *span->ranks);
-    kv__zset_span__ranks__init(span->ranks);
+    span->ranks = kvctl_new(call, &kv__zset_span__ranks__descriptor);
     span->span_case = KV__ZSET_SPAN__SPAN_RANKS;
     code = kvctl_integer(call, 1, "FIRST", &span->ranks->first);
     return code == KVCTL_OK ? kvctl_integer(call, 2, "LAST", &span->ranks->last) : code;

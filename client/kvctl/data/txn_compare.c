@@ -1,5 +1,6 @@
 /* The compares of kvctl txn: from words to their message. */
 #include "client/kvctl/data/txn.h"
+#include "client/lib/bytes.h"
 
 #include <kv/keys.h>
 #include <string.h>
@@ -35,11 +36,6 @@ static const char *kind_name(size_t i)
     return kinds[i].name;
 }
 
-static ProtobufCBinaryData bytes_of(const char *word)
-{
-    return (ProtobufCBinaryData){strlen(word), (uint8_t *)word};
-}
-
 /* KEY, or --prefix P, --from A, --to B, --all; how many words that was, 0: none. */
 static size_t take_range(const char *const *words, size_t n_words, Kv__KeyRange *range)
 {
@@ -55,17 +51,17 @@ static size_t take_range(const char *const *words, size_t n_words, Kv__KeyRange 
     }
     if (strcmp(words[0], "--prefix") == 0 && n_words > 1) {
         range->special = KV__KEY_RANGE__SPECIAL__PREFIX;
-        range->start = bytes_of(words[1]);
+        range->start = kv_proto_str(words[1]);
         return 2;
     }
     if (strcmp(words[0], "--from") == 0 && n_words > 1) {
         range->special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
-        range->start = bytes_of(words[1]);
+        range->start = kv_proto_str(words[1]);
         used = 2;
     }
     if (used + 1 < n_words && strcmp(words[used], "--to") == 0) {
         range->special = KV__KEY_RANGE__SPECIAL__NONE;
-        range->end = bytes_of(words[used + 1]);
+        range->end = kv_proto_str(words[used + 1]);
         if (used == 0) {
             /* The least key there can be. */
             range->start = (ProtobufCBinaryData){1, (uint8_t *)"\0"};
@@ -77,7 +73,7 @@ static size_t take_range(const char *const *words, size_t n_words, Kv__KeyRange 
     }
     /* "--" before a key that begins with dashes. */
     used = strcmp(words[0], "--") == 0 && n_words > 1;
-    range->start = bytes_of(words[used]);
+    range->start = kv_proto_str(words[used]);
     return used + 1;
 }
 
@@ -114,7 +110,7 @@ static bool take_operand(struct kvctl_call *call,
 {
     switch (kind->operand) {
     case BYTES:
-        compare->value = bytes_of(word);
+        compare->value = kv_proto_str(word);
         return true;
     case NUMBER:
         /* Any of the int64 members: they share their place. */
@@ -122,15 +118,13 @@ static bool take_operand(struct kvctl_call *call,
     case TYPE:
         return take_type(word, compare);
     case NAME_BYTES:
-        compare->hash_field = kvctl_alloc(call, sizeof *compare->hash_field);
-        kv__compare__field_value__init(compare->hash_field);
-        compare->hash_field->field = bytes_of(name);
-        compare->hash_field->value = bytes_of(word);
+        compare->hash_field = kvctl_new(call, &kv__compare__field_value__descriptor);
+        compare->hash_field->field = kv_proto_str(name);
+        compare->hash_field->value = kv_proto_str(word);
         return true;
     case NAME_SCORE:
-        compare->zset_score = kvctl_alloc(call, sizeof *compare->zset_score);
-        kv__compare__member_score__init(compare->zset_score);
-        compare->zset_score->member = bytes_of(name);
+        compare->zset_score = kvctl_new(call, &kv__compare__member_score__descriptor);
+        compare->zset_score->member = kv_proto_str(name);
         return kvctl_parse_score(word, &compare->zset_score->score);
     default:
         return false;
@@ -159,7 +153,7 @@ static int fill_compare(struct kvctl_txn_reader *reader,
         return KVCTL_OK;
     }
     if (kind->operand == NAME) {
-        compare->set_member = bytes_of(words[0]);
+        compare->set_member = kv_proto_str(words[0]);
         return KVCTL_OK;
     }
     if (!take_comparison(words[named], &compare->comparison)) {
@@ -199,7 +193,7 @@ int kvctl_txn_compare(struct kvctl_txn_reader *reader,
                       size_t n_words)
 {
     struct kvctl_call call = {.kvctl = reader->kvctl, .arena = reader->arena};
-    Kv__Compare *compare = kvctl_alloc(&call, sizeof *compare);
+    Kv__Compare *compare = kvctl_new(&call, &kv__compare__descriptor);
     const struct kind *kind = NULL;
     size_t used;
     int code;
@@ -219,7 +213,6 @@ int kvctl_txn_compare(struct kvctl_txn_reader *reader,
                                nearest ? nearest : "",
                                nearest ? "\"?" : "");
     }
-    kv__compare__init(compare);
     compare->range = kvctl_alloc(&call, sizeof *compare->range);
     used = take_range(words + 1, n_words - 1, compare->range);
     if (used == 0) {

@@ -38,8 +38,7 @@ void kvctl_print_text(FILE *file, struct kv_bytes bytes);
 void kvctl_print_text_value(FILE *file, const struct kv_pair *pair);
 /* A string as it is, a counter's number; nothing of others. */
 void kvctl_print_raw_value(FILE *file, const struct kv_pair *pair);
-/* Borrows. */
-struct kv_pair kvctl_pair(const Kv__KeyValue *kv);
+
 void kvctl_print_raw(FILE *file, struct kv_bytes bytes);
 /* Well-formed UTF-8. A failure to write shows at the file's end (ferror). */
 void kvctl_print_json_text(FILE *file, const char *text, size_t size);

@@ -115,23 +115,6 @@ void kvctl_print_raw_value(FILE *file, const struct kv_pair *pair)
     }
 }
 
-struct kv_pair kvctl_pair(const Kv__KeyValue *kv)
-{
-    return (struct kv_pair){
-        .key = {kv->key.data, kv->key.len},
-        .value = {kv->value.data, kv->value.len},
-        .type = (enum kv_type)kv->type,
-        .create_revision = kv->create_revision,
-        .mod_revision = kv->mod_revision,
-        .version = kv->version,
-        .lease_id = kv->lease_id,
-        .expires_at_ms = kv->expires_at_ms,
-        .counter = kv->counter,
-        .elements = kv->elements,
-        .flags = kv->flags,
-    };
-}
-
 void kvctl_print_raw(FILE *file, struct kv_bytes bytes)
 {
     if (bytes.size > 0) {
