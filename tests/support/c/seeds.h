@@ -4,6 +4,7 @@
 #define KV_TEST_SEEDS_H
 
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { KV_TEST_LONG_FACTOR = 20 };
@@ -27,6 +28,18 @@ static inline struct kv_test_seeds kv_test_seeds(uint64_t usual)
         seeds.last = usual * KV_TEST_LONG_FACTOR;
     }
     return seeds;
+}
+
+/* Runs each seed, and prints it first: after a failure the last line tells how to replay it. */
+static inline void kv_test_each_seed(uint64_t usual, void (*run)(uint64_t seed))
+{
+    const struct kv_test_seeds seeds = kv_test_seeds(usual);
+
+    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
+        printf("KV_SEED=%llu\n", (unsigned long long)seed);
+        (void)fflush(stdout);
+        run(seed);
+    }
 }
 
 #endif

@@ -1,9 +1,7 @@
-/* Random commands on sets against arrays, with the state of every revision kept: small and large
- * forms, combinations and what they store, reads at revisions, failed commands, snapshots,
- * forgotten history. */
+/* Random commands on sets against arrays: small and large forms, combinations and what they store.
+ */
 #include "common/limits.h"
-#include "tests/support/c/machine/machine_rig.h"
-#include "tests/support/c/seeds.h"
+#include "tests/support/c/machine/collection_model.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,22 +11,12 @@
 
 #include <cmocka.h>
 
-enum { KEYS = 4, MEMBERS = 400, STEPS = 400, REVISIONS_MAX = STEPS + 4, BATCH_MAX = 120 };
+enum { KEYS = 4, MEMBERS = 400, STEPS = 400, BATCH_MAX = 120 };
 
 struct model_set {
     bool has[MEMBERS];
 };
-static struct model_set states[REVISIONS_MAX][KEYS];
-static int64_t revision;
-static struct machine_rig rig;
 static unsigned n_members; /* of this run: few keep sets small */
-
-static ProtobufCBinaryData key_bytes(unsigned key)
-{
-    static const char *const texts[KEYS] = {"set/a", "set/b", "set/c", "set/d"};
-
-    return machine_rig_bytes(texts[key]);
-}
 
 /* In the order of their numbers; some are long. */
 static ProtobufCBinaryData member_bytes(unsigned member)
@@ -54,17 +42,6 @@ static unsigned member_of(ProtobufCBinaryData bytes)
     return member;
 }
 
-static unsigned choose(unsigned below)
-{
-    return (unsigned)machine_rig_random(&rig, below);
-}
-
-static struct model_set *next_state(unsigned key)
-{
-    memcpy(states[revision + 1], states[revision], sizeof states[0]);
-    return &states[revision + 1][key];
-}
-
 static unsigned length(const struct model_set *set)
 {
     unsigned n = 0;
@@ -78,8 +55,8 @@ static unsigned length(const struct model_set *set)
 /* Different members in no order. */
 static unsigned some_members(unsigned numbers[BATCH_MAX], ProtobufCBinaryData bytes[BATCH_MAX])
 {
-    unsigned n = 1 + choose(choose(6) ? 4 : BATCH_MAX - 1);
-    unsigned first = choose(n_members);
+    unsigned n = 1 + model_choose(model_choose(6) ? 4 : BATCH_MAX - 1);
+    unsigned first = model_choose(n_members);
 
     n = n > n_members ? n_members : n;
     for (unsigned i = 0; i < n; i++) {
@@ -89,62 +66,46 @@ static unsigned some_members(unsigned numbers[BATCH_MAX], ProtobufCBinaryData by
     return n;
 }
 
-/* Consumes the reply. */
-static void expect_count(Kv__Reply *reply, const Kv__CountResult *result, unsigned count)
-{
-    assert_int_equal(reply->code, KV__CODE__OK);
-    assert_int_equal(result->count, count);
-    revision += count > 0;
-    assert_int_equal(reply->revision, revision);
-    kv__reply__free_unpacked(reply, NULL);
-}
-
 static void add(void)
 {
-    unsigned key = choose(KEYS);
-    struct model_set *set = next_state(key);
+    unsigned key = model_choose(KEYS);
+    struct model_set *set = model_next(key);
     unsigned numbers[BATCH_MAX];
     ProtobufCBinaryData bytes[BATCH_MAX];
     Kv__SetAdd command = KV__SET_ADD__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     unsigned added = 0;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
-    command.key = key_bytes(key);
+    command.key = model_key(key);
     command.n_members = some_members(numbers, bytes);
     command.members = bytes;
     for (unsigned i = 0; i < command.n_members; i++) {
         added += !set->has[numbers[i]];
         set->has[numbers[i]] = true;
     }
-    request.command_case = KV__REQUEST__COMMAND_SET_ADD;
-    request.set_add = &command;
-    reply = machine_rig_write(&rig, &request);
-    expect_count(reply, reply->set_add, added);
+    reply = model_write(&command, KV__CODE__OK, added > 0);
+    assert_int_equal(reply->set_add->count, added);
 }
 
 static void take_out(void)
 {
-    unsigned key = choose(KEYS);
-    struct model_set *set = next_state(key);
+    unsigned key = model_choose(KEYS);
+    struct model_set *set = model_next(key);
     unsigned numbers[BATCH_MAX];
     ProtobufCBinaryData bytes[BATCH_MAX];
     Kv__SetRemove command = KV__SET_REMOVE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     unsigned removed = 0;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
-    command.key = key_bytes(key);
+    command.key = model_key(key);
     command.n_members = some_members(numbers, bytes);
     command.members = bytes;
     for (unsigned i = 0; i < command.n_members; i++) {
         removed += set->has[numbers[i]];
         set->has[numbers[i]] = false;
     }
-    request.command_case = KV__REQUEST__COMMAND_SET_REMOVE;
-    request.set_remove = &command;
-    reply = machine_rig_write(&rig, &request);
-    expect_count(reply, reply->set_remove, removed);
+    reply = model_write(&command, KV__CODE__OK, removed > 0);
+    assert_int_equal(reply->set_remove->count, removed);
 }
 
 /* Different members of the set, in order. */
@@ -165,52 +126,42 @@ expect_some_of(const struct model_set *set, const Kv__ElementsResult *result, ui
 
 static void pop(void)
 {
-    unsigned key = choose(KEYS);
-    struct model_set *set = next_state(key);
+    unsigned key = model_choose(KEYS);
+    struct model_set *set = model_next(key);
     Kv__SetPop command = KV__SET_POP__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
-    command.key = key_bytes(key);
-    command.count = choose(choose(8) ? 5 : 2 * MEMBERS);
-    request.command_case = KV__REQUEST__COMMAND_SET_POP;
-    request.set_pop = &command;
-    reply = machine_rig_write(&rig, &request);
-    assert_int_equal(reply->code, KV__CODE__OK);
+    command.key = model_key(key);
+    command.count = model_choose(model_choose(8) ? 5 : 2 * MEMBERS);
+    reply = model_write(&command, KV__CODE__OK, length(set) > 0);
     expect_some_of(set, reply->set_pop, command.count);
     for (size_t i = 0; i < reply->set_pop->n_elements; i++) {
         set->has[member_of(reply->set_pop->elements[i])] = false;
     }
-    revision += reply->set_pop->n_elements > 0;
-    assert_int_equal(reply->revision, revision);
-    kv__reply__free_unpacked(reply, NULL);
 }
 
 static void random_members(void)
 {
-    unsigned key = choose(KEYS);
+    unsigned key = model_choose(KEYS);
     Kv__SetRandom command = KV__SET_RANDOM__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
-    command.key = key_bytes(key);
-    command.count = choose(choose(3) ? 8 : 2 * MEMBERS);
-    request.command_case = KV__REQUEST__COMMAND_SET_RANDOM;
-    request.set_random = &command;
-    reply = machine_rig_read(&rig, &request);
-    assert_int_equal(reply->code, KV__CODE__OK);
-    expect_some_of(&states[revision][key], reply->set_random, command.count);
-    kv__reply__free_unpacked(reply, NULL);
+    command.key = model_key(key);
+    command.count = model_choose(model_choose(3) ? 8 : 2 * MEMBERS);
+    reply = model_read(&command, 0, KV__CODE__OK);
+    expect_some_of(model_at(model_revision, key), reply->set_random, command.count);
 }
 
 static struct model_set
 combine(int64_t at, Kv__Combination combination, const unsigned *keys, unsigned n)
 {
-    struct model_set result = states[at][keys[0]];
+    struct model_set result = *(struct model_set *)model_at(at, keys[0]);
 
     for (unsigned i = 1; i < n; i++) {
+        const struct model_set *set = model_at(at, keys[i]);
+
         for (unsigned member = 0; member < MEMBERS; member++) {
-            bool has = states[at][keys[i]].has[member];
+            bool has = set->has[member];
 
             if (combination == KV__COMBINATION__COMBINE_UNION) {
                 result.has[member] = result.has[member] || has;
@@ -236,116 +187,101 @@ static void combination(void)
     static const Kv__Combination combinations[] = {KV__COMBINATION__COMBINE_UNION,
                                                    KV__COMBINATION__COMBINE_INTERSECTION,
                                                    KV__COMBINATION__COMBINE_DIFFERENCE};
-    unsigned keys[3] = {choose(KEYS), choose(KEYS), choose(KEYS)};
-    unsigned target = choose(KEYS);
-    ProtobufCBinaryData bytes[3] = {key_bytes(keys[0]), key_bytes(keys[1]), key_bytes(keys[2])};
+    unsigned keys[3] = {model_choose(KEYS), model_choose(KEYS), model_choose(KEYS)};
+    unsigned target = model_choose(KEYS);
+    ProtobufCBinaryData bytes[3] = {model_key(keys[0]), model_key(keys[1]), model_key(keys[2])};
     Kv__SetCombine command = KV__SET_COMBINE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
-    int64_t at = kv_machine_oldest_revision(rig.machine);
-    struct model_set result;
-    Kv__Reply *reply;
+    const int64_t at = model_choose_revision();
+    struct model_set result, *stored;
+    bool changes;
+    const Kv__Reply *reply;
 
-    at += (int64_t)machine_rig_random(&rig, (uint64_t)(revision - at) + 1);
-    command.combination = combinations[choose(3)];
-    command.n_keys = 1 + choose(3);
+    command.combination = combinations[model_choose(3)];
+    command.n_keys = 1 + model_choose(3);
     command.keys = bytes;
-    command.at_revision = choose(2) ? at : 0;
-    result = combine(
-        command.at_revision ? at : revision, command.combination, keys, (unsigned)command.n_keys);
-    request.command_case = KV__REQUEST__COMMAND_SET_COMBINE;
-    request.set_combine = &command;
-    assert_int_equal(kv_command_classify(&request), KV_COMMAND_READ);
-    reply = machine_rig_read(&rig, &request);
-    assert_int_equal(reply->code, KV__CODE__OK);
-    expect_all_of(&result, reply->set_combine);
-    kv__reply__free_unpacked(reply, NULL);
+    command.at_revision = model_choose(2) ? at : 0;
+    result = combine(command.at_revision ? at : model_revision,
+                     command.combination,
+                     keys,
+                     (unsigned)command.n_keys);
+    expect_all_of(&result, model_read(&command, 0, KV__CODE__OK)->set_combine);
 
-    command.store = key_bytes(target);
-    assert_int_equal(kv_command_classify(&request), KV_COMMAND_WRITE);
-    reply = machine_rig_write(&rig, &request);
-    assert_int_equal(reply->code, KV__CODE__OK);
+    command.store = model_key(target);
+    stored = model_next(target);
+    changes = length(&result) > 0 || length(stored) > 0;
+    *stored = result;
+    reply = model_write(&command, KV__CODE__OK, changes);
     assert_int_equal(reply->set_combine->n_elements, 0);
     assert_int_equal(reply->set_combine->stored, length(&result));
-    *next_state(target) = result;
-    revision += length(&result) > 0 || length(&states[revision][target]) > 0;
-    assert_int_equal(reply->revision, revision);
-    kv__reply__free_unpacked(reply, NULL);
 }
 
 /* A command that fails midway changes nothing: the last key holds a string. */
 static void fail_midway(void)
 {
-    ProtobufCBinaryData keys[2] = {key_bytes(0), machine_rig_bytes("string")};
+    ProtobufCBinaryData keys[2] = {model_key(0), machine_rig_bytes(MODEL_STRING_KEY)};
     Kv__SetCombine command = KV__SET_COMBINE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
 
     command.n_keys = 2;
     command.keys = keys;
-    command.store = key_bytes(1);
-    request.command_case = KV__REQUEST__COMMAND_SET_COMBINE;
-    request.set_combine = &command;
-    machine_rig_refuse(&rig, &request, KV__CODE__WRONG_TYPE);
+    command.store = model_key(1);
+    (void)model_write(&command, KV__CODE__WRONG_TYPE, false);
 }
 
 static void check_has(unsigned key, int64_t at)
 {
+    const struct model_set *set = model_at(at, key);
     unsigned numbers[BATCH_MAX];
     ProtobufCBinaryData bytes[BATCH_MAX];
     Kv__SetHas command = KV__SET_HAS__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
-    command.key = key_bytes(key);
+    command.key = model_key(key);
     command.n_members = some_members(numbers, bytes);
     command.members = bytes;
     command.at_revision = at;
-    request.command_case = KV__REQUEST__COMMAND_SET_HAS;
-    request.set_has = &command;
-    reply = machine_rig_read(&rig, &request);
-    assert_int_equal(reply->code, KV__CODE__OK);
+    reply = model_read(&command, at, KV__CODE__OK);
+    if (!reply) {
+        return;
+    }
     assert_int_equal(reply->set_has->n_present, command.n_members);
     for (unsigned i = 0; i < command.n_members; i++) {
-        assert_int_equal(reply->set_has->present[i], states[at][key].has[numbers[i]]);
+        assert_int_equal(reply->set_has->present[i], set->has[numbers[i]]);
     }
-    kv__reply__free_unpacked(reply, NULL);
 }
 
 static void check_len(unsigned key, int64_t at)
 {
     Kv__SetLen command = KV__SET_LEN__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
-    command.key = key_bytes(key);
+    command.key = model_key(key);
     command.at_revision = at;
-    request.command_case = KV__REQUEST__COMMAND_SET_LEN;
-    request.set_len = &command;
-    reply = machine_rig_read(&rig, &request);
-    assert_int_equal(reply->code, KV__CODE__OK);
-    assert_int_equal(reply->set_len->count, length(&states[at][key]));
-    kv__reply__free_unpacked(reply, NULL);
+    reply = model_read(&command, at, KV__CODE__OK);
+    if (!reply) {
+        return;
+    }
+    assert_int_equal(reply->set_len->count, length(model_at(at, key)));
 }
 
 /* All members, in pieces of some size. */
 static void check_members(unsigned key, int64_t at)
 {
-    const struct model_set *set = &states[at][key];
+    const struct model_set *set = model_at(at, key);
     Kv__SetMembers command = KV__SET_MEMBERS__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     unsigned member = 0, seen = 0;
-    uint8_t cursor[256];
     bool more = true;
 
-    command.key = key_bytes(key);
+    command.key = model_key(key);
     command.at_revision = at;
-    command.limit = choose(2) ? 0 : 1 + choose(MEMBERS);
-    request.command_case = KV__REQUEST__COMMAND_SET_MEMBERS;
-    request.set_members = &command;
+    command.limit = model_choose(2) ? 0 : 1 + model_choose(MEMBERS);
     while (more) {
-        Kv__Reply *reply = machine_rig_read(&rig, &request);
-        const Kv__ElementsResult *result = reply->set_members;
+        const Kv__Reply *reply = model_read(&command, at, KV__CODE__OK);
+        const Kv__ElementsResult *result;
 
-        assert_int_equal(reply->code, KV__CODE__OK);
+        if (!reply) {
+            return;
+        }
+        result = reply->set_members;
         for (size_t i = 0; i < result->n_elements; i++, member++, seen++) {
             while (member < MEMBERS && !set->has[member]) {
                 member++;
@@ -354,33 +290,16 @@ static void check_members(unsigned key, int64_t at)
         }
         more = result->more;
         assert_true(!more || result->n_elements == command.limit);
-        if (more) {
-            memcpy(cursor, result->cursor.data, result->cursor.len);
-        }
-        command.cursor = (ProtobufCBinaryData){result->cursor.len, cursor};
-        kv__reply__free_unpacked(reply, NULL);
+        command.cursor = result->cursor;
     }
     assert_int_equal(seen, length(set));
 }
 
-static void check_state(int64_t at)
+static void check(unsigned key, int64_t at)
 {
-    for (unsigned key = 0; key < KEYS; key++) {
-        Kv__SetLen command = KV__SET_LEN__INIT;
-        Kv__Request request = KV__REQUEST__INIT;
-
-        if (at >= kv_machine_oldest_revision(rig.machine)) {
-            check_has(key, at);
-            check_len(key, at);
-            check_members(key, at);
-            continue;
-        }
-        command.key = key_bytes(key);
-        command.at_revision = at;
-        request.command_case = KV__REQUEST__COMMAND_SET_LEN;
-        request.set_len = &command;
-        machine_rig_expect(&rig, &request, KV__CODE__COMPACTED);
-    }
+    check_has(key, at);
+    check_len(key, at);
+    check_members(key, at);
 }
 
 static void step(void)
@@ -388,43 +307,22 @@ static void step(void)
     static void (*const steps[])(void) = {
         add, add, add, add, add, take_out, take_out, pop, random_members, combination, fail_midway};
 
-    steps[choose(sizeof steps / sizeof steps[0])]();
+    steps[model_choose(sizeof steps / sizeof steps[0])]();
+    model_check(model_revision);
 }
 
-static void run(uint64_t seed)
+static void begin(uint64_t seed)
 {
-    machine_rig_open(&rig, seed);
-    memset(states[1], 0, sizeof states[1]);
-    memset(states[2], 0, sizeof states[2]);
-    machine_rig_put_string(&rig, "string");
-    revision = kv_machine_revision(rig.machine);
     n_members = seed % 3 == 0 ? 12 : seed % 3 == 1 ? 150 : MEMBERS;
-    for (unsigned i = 0; i < STEPS; i++) {
-        step();
-        check_state(1 + (int64_t)machine_rig_random(&rig, (uint64_t)revision));
-        check_state(revision);
-        if (choose(40) == 0) {
-            machine_rig_reload(&rig);
-        }
-        if (seed % 2 == 0 && choose(30) == 0) {
-            machine_rig_pass_time(&rig, 400000);
-        }
-    }
-    for (int64_t at = 1; at <= revision; at++) {
-        check_state(at);
-    }
-    machine_rig_close(&rig);
 }
 
 static void sets_do_what_arrays_do(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(12);
+    static const struct model_type type = {
+        KEYS, STEPS, sizeof(struct model_set), begin, step, check};
 
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        printf("KV_SEED=%llu\n", (unsigned long long)seed);
-        run(seed);
-    }
+    model_run(&type);
 }
 
 int main(void)

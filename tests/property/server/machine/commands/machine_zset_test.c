@@ -1,9 +1,7 @@
-/* Random commands on sorted sets against arrays, with the state of every revision kept: small and
- * large forms, all conditions, spans and combinations, reads at revisions, failed commands,
- * snapshots, forgotten history. */
+/* Random commands on sorted sets against arrays: small and large forms, all conditions, spans and
+ * combinations. */
 #include "common/limits.h"
-#include "tests/support/c/machine/machine_rig.h"
-#include "tests/support/c/seeds.h"
+#include "tests/support/c/machine/collection_model.h"
 
 #include <math.h>
 #include <setjmp.h>
@@ -15,28 +13,18 @@
 
 #include <cmocka.h>
 
-enum { KEYS = 4, MEMBERS = 300, STEPS = 400, REVISIONS_MAX = STEPS + 4, BATCH_MAX = 100 };
+enum { KEYS = 4, MEMBERS = 300, STEPS = 400, BATCH_MAX = 100 };
 
 struct model_zset {
     bool has[MEMBERS];
     double scores[MEMBERS];
 };
-static struct model_zset states[REVISIONS_MAX][KEYS];
-static int64_t revision;
-static struct machine_rig rig;
 static unsigned n_members; /* of this run: few keep sets small */
 
 struct item {
     unsigned member;
     double score;
 };
-
-static ProtobufCBinaryData key_bytes(unsigned key)
-{
-    static const char *const texts[KEYS] = {"zset/a", "zset/b", "zset/c", "zset/d"};
-
-    return machine_rig_bytes(texts[key]);
-}
 
 /* In the order of their numbers; some are long. */
 static ProtobufCBinaryData member_bytes(unsigned member)
@@ -48,15 +36,10 @@ static ProtobufCBinaryData member_bytes(unsigned member)
     return machine_rig_bytes(texts[member]);
 }
 
-static unsigned choose(unsigned below)
-{
-    return (unsigned)machine_rig_random(&rig, below);
-}
-
 /* Few different ones, so that many are the same. */
 static double choose_score(void)
 {
-    switch (choose(40)) {
+    switch (model_choose(40)) {
     case 0:
         return (double)INFINITY;
     case 1:
@@ -66,7 +49,7 @@ static double choose_score(void)
     case 3:
         return 5e-324;
     default:
-        return ((double)choose(41) - 20) / 4;
+        return ((double)model_choose(41) - 20) / 4;
     }
 }
 
@@ -75,12 +58,6 @@ static void expect_score(double score, double expected)
 {
     expected += 0.0;
     assert_memory_equal(&score, &expected, sizeof score);
-}
-
-static struct model_zset *next_state(unsigned key)
-{
-    memcpy(states[revision + 1], states[revision], sizeof states[0]);
-    return &states[revision + 1][key];
 }
 
 static unsigned length(const struct model_zset *zset)
@@ -145,35 +122,35 @@ static void choose_scores(struct span *span)
     kv__score_bound__init(&span->max);
     span->min.score = a < b ? a : b;
     span->max.score = a < b ? b : a;
-    span->min.exclusive = choose(2);
-    span->max.exclusive = choose(2);
-    span->scores.min = choose(5) ? &span->min : NULL;
-    span->scores.max = choose(5) ? &span->max : NULL;
+    span->min.exclusive = model_choose(2);
+    span->max.exclusive = model_choose(2);
+    span->scores.min = model_choose(5) ? &span->min : NULL;
+    span->scores.max = model_choose(5) ? &span->max : NULL;
     span->span.span_case = KV__ZSET_SPAN__SPAN_SCORES;
     span->span.scores = &span->scores;
 }
 
 static void choose_range(struct span *span)
 {
-    unsigned a = choose(n_members), b = choose(n_members);
+    unsigned a = model_choose(n_members), b = model_choose(n_members);
 
     kv__key_range__init(&span->members);
     span->span.span_case = KV__ZSET_SPAN__SPAN_MEMBERS;
     span->span.members = &span->members;
-    switch (choose(5)) {
+    switch (model_choose(5)) {
     case 0:
         span->members.special = KV__KEY_RANGE__SPECIAL__ALL;
         break;
     case 1:
         span->members.special = KV__KEY_RANGE__SPECIAL__PREFIX;
-        span->members.start = machine_rig_bytes(choose(2) ? "z1" : "");
+        span->members.start = machine_rig_bytes(model_choose(2) ? "z1" : "");
         break;
     case 2:
         span->members.special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
         span->members.start = member_bytes(a);
         break;
     default:
-        span->members.start = choose(4) ? member_bytes(a < b ? a : b) : machine_rig_bytes("");
+        span->members.start = model_choose(4) ? member_bytes(a < b ? a : b) : machine_rig_bytes("");
         span->members.end = member_bytes(a < b ? b : a);
         break;
     }
@@ -184,11 +161,11 @@ static void choose_span(struct span *span)
     const int beyond = (int)n_members + 4;
 
     kv__zset_span__init(&span->span);
-    switch (choose(3)) {
+    switch (model_choose(3)) {
     case 0:
         kv__zset_span__ranks__init(&span->ranks);
-        span->ranks.first = (int)choose(2 * (unsigned)beyond) - beyond;
-        span->ranks.last = (int)choose(2 * (unsigned)beyond) - beyond;
+        span->ranks.first = (int)model_choose(2 * (unsigned)beyond) - beyond;
+        span->ranks.last = (int)model_choose(2 * (unsigned)beyond) - beyond;
         span->span.span_case = KV__ZSET_SPAN__SPAN_RANKS;
         span->span.ranks = &span->ranks;
         break;
@@ -298,7 +275,7 @@ static bool model_add(struct model_zset *zset,
 
 static void choose_conditions(Kv__ZSetAdd *command)
 {
-    switch (choose(8)) {
+    switch (model_choose(8)) {
     case 0:
         command->if_absent = true;
         break;
@@ -307,22 +284,22 @@ static void choose_conditions(Kv__ZSetAdd *command)
         break;
     case 2:
         command->if_greater = true;
-        command->if_present = choose(2);
+        command->if_present = model_choose(2);
         break;
     case 3:
         command->if_less = true;
-        command->if_present = choose(2);
+        command->if_present = model_choose(2);
         break;
     default:
         break;
     }
-    command->increment = choose(4) == 0;
+    command->increment = model_choose(4) == 0;
 }
 
 static unsigned
 choose_members(struct item items[BATCH_MAX], ProtobufCBinaryData bytes[BATCH_MAX], unsigned n)
 {
-    unsigned first = choose(n_members);
+    unsigned first = model_choose(n_members);
 
     n = n > n_members ? n_members : n;
     for (unsigned i = 0; i < n; i++) {
@@ -335,21 +312,21 @@ choose_members(struct item items[BATCH_MAX], ProtobufCBinaryData bytes[BATCH_MAX
 
 static void add(void)
 {
-    unsigned key = choose(KEYS);
-    struct model_zset *zset = next_state(key);
+    unsigned key = model_choose(KEYS);
+    struct model_zset *zset = model_next(key);
     Kv__ZSetAddResult expected = KV__ZSET_ADD_RESULT__INIT;
     Kv__ZSetAdd command = KV__ZSET_ADD__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     struct item items[BATCH_MAX];
     ProtobufCBinaryData bytes[BATCH_MAX];
     Kv__ZSetMember members[BATCH_MAX], *pointers[BATCH_MAX];
-    uint64_t hash = kv_machine_state_hash(rig.machine);
     bool is_number = true;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
     choose_conditions(&command);
     command.n_members = choose_members(
-        items, bytes, command.increment ? 1 : 1 + choose(choose(6) ? 4 : BATCH_MAX - 1));
+        items,
+        bytes,
+        command.increment ? 1 : 1 + model_choose(model_choose(6) ? 4 : BATCH_MAX - 1));
     for (unsigned i = 0; i < command.n_members; i++) {
         kv__zset_member__init(&members[i]);
         members[i].member = bytes[i];
@@ -357,95 +334,72 @@ static void add(void)
         pointers[i] = &members[i];
         is_number = model_add(zset, &command, &items[i], &expected) && is_number;
     }
-    command.key = key_bytes(key);
+    command.key = model_key(key);
     command.members = pointers;
-    request.command_case = KV__REQUEST__COMMAND_ZSET_ADD;
-    request.zset_add = &command;
-    reply = machine_rig_write(&rig, &request);
+    reply =
+        model_write(&command, is_number ? KV__CODE__OK : KV__CODE__INVALID, expected.changed > 0);
     if (is_number) {
-        assert_int_equal(reply->code, KV__CODE__OK);
         assert_int_equal(reply->zset_add->added, expected.added);
         assert_int_equal(reply->zset_add->changed, expected.changed);
         expect_score(reply->zset_add->score, expected.score);
-        revision += expected.changed > 0;
-    } else {
-        assert_int_equal(reply->code, KV__CODE__INVALID);
-        assert_int_equal(kv_machine_state_hash(rig.machine), hash);
     }
-    assert_int_equal(reply->revision, revision);
-    kv__reply__free_unpacked(reply, NULL);
-}
-
-static void expect_count(Kv__Reply *reply, const Kv__CountResult *result, unsigned count)
-{
-    assert_int_equal(reply->code, KV__CODE__OK);
-    assert_int_equal(result->count, count);
-    revision += count > 0;
-    assert_int_equal(reply->revision, revision);
-    kv__reply__free_unpacked(reply, NULL);
 }
 
 static void take_out(void)
 {
-    unsigned key = choose(KEYS);
-    struct model_zset *zset = next_state(key);
+    unsigned key = model_choose(KEYS);
+    struct model_zset *zset = model_next(key);
     Kv__ZSetRemove command = KV__ZSET_REMOVE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     struct item items[BATCH_MAX];
     ProtobufCBinaryData bytes[BATCH_MAX];
     unsigned removed = 0;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
-    command.key = key_bytes(key);
-    command.n_members = choose_members(items, bytes, 1 + choose(choose(6) ? 4 : BATCH_MAX - 1));
+    command.key = model_key(key);
+    command.n_members =
+        choose_members(items, bytes, 1 + model_choose(model_choose(6) ? 4 : BATCH_MAX - 1));
     command.members = bytes;
     for (unsigned i = 0; i < command.n_members; i++) {
         removed += zset->has[items[i].member];
         zset->has[items[i].member] = false;
     }
-    request.command_case = KV__REQUEST__COMMAND_ZSET_REMOVE;
-    request.zset_remove = &command;
-    reply = machine_rig_write(&rig, &request);
-    expect_count(reply, reply->zset_remove, removed);
+    reply = model_write(&command, KV__CODE__OK, removed > 0);
+    assert_int_equal(reply->zset_remove->count, removed);
 }
 
 static void remove_range(void)
 {
-    unsigned key = choose(KEYS);
-    struct model_zset *zset = next_state(key);
+    unsigned key = model_choose(KEYS);
+    struct model_zset *zset = model_next(key);
     Kv__ZSetRemoveRange command = KV__ZSET_REMOVE_RANGE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     struct item items[MEMBERS];
     struct span span;
     unsigned n;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
     choose_span(&span);
     n = select_members(zset, &span, false, items);
     for (unsigned i = 0; i < n; i++) {
         zset->has[items[i].member] = false;
     }
-    command.key = key_bytes(key);
+    command.key = model_key(key);
     command.span = &span.span;
-    request.command_case = KV__REQUEST__COMMAND_ZSET_REMOVE_RANGE;
-    request.zset_remove_range = &command;
-    reply = machine_rig_write(&rig, &request);
-    expect_count(reply, reply->zset_remove_range, n);
+    reply = model_write(&command, KV__CODE__OK, n > 0);
+    assert_int_equal(reply->zset_remove_range->count, n);
 }
 
 static void pop(void)
 {
-    unsigned key = choose(KEYS);
-    struct model_zset *zset = next_state(key);
+    unsigned key = model_choose(KEYS);
+    struct model_zset *zset = model_next(key);
     Kv__ZSetPop command = KV__ZSET_POP__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     struct item items[MEMBERS];
     unsigned n;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
-    command.key = key_bytes(key);
-    command.count = choose(choose(8) ? 5 : 2 * MEMBERS);
-    command.greatest = choose(2);
+    command.key = model_key(key);
+    command.count = model_choose(model_choose(8) ? 5 : 2 * MEMBERS);
+    command.greatest = model_choose(2);
     n = sort_members(zset, false, command.greatest, items);
     if (n > (command.count ? command.count : 1)) {
         n = command.count ? (unsigned)command.count : 1;
@@ -453,14 +407,8 @@ static void pop(void)
     for (unsigned i = 0; i < n; i++) {
         zset->has[items[i].member] = false;
     }
-    request.command_case = KV__REQUEST__COMMAND_ZSET_POP;
-    request.zset_pop = &command;
-    reply = machine_rig_write(&rig, &request);
-    assert_int_equal(reply->code, KV__CODE__OK);
+    reply = model_write(&command, KV__CODE__OK, n > 0);
     expect_members(reply->zset_pop, items, n);
-    revision += n > 0;
-    assert_int_equal(reply->revision, revision);
-    kv__reply__free_unpacked(reply, NULL);
 }
 
 /* ---------------------------------------------------------------- combinations */
@@ -512,7 +460,7 @@ static bool combine(const Kv__ZSetCombine *command,
                     struct model_zset *ret_result)
 {
     const struct model_zset *sources[3] = {
-        &states[at][keys[0]], &states[at][keys[1]], &states[at][keys[2]]};
+        model_at(at, keys[0]), model_at(at, keys[1]), model_at(at, keys[2])};
 
     memset(ret_result, 0, sizeof *ret_result);
     for (unsigned member = 0; member < MEMBERS; member++) {
@@ -529,32 +477,26 @@ static bool combine(const Kv__ZSetCombine *command,
     return true;
 }
 
-static void expect_combination(Kv__Request *request, const struct model_zset *result)
+static void expect_combination(Kv__ZSetCombine *command, const struct model_zset *result)
 {
     struct item items[MEMBERS];
     unsigned n = sort_members(result, false, false, items);
-    Kv__Reply *reply = machine_rig_read(&rig, request);
 
-    assert_int_equal(reply->code, KV__CODE__OK);
-    expect_members(reply->zset_combine, items, n);
-    kv__reply__free_unpacked(reply, NULL);
+    expect_members(model_read(command, 0, KV__CODE__OK)->zset_combine, items, n);
 }
 
 /* The result in place of a key. */
-static void store_combination(Kv__Request *request, const struct model_zset *result)
+static void store_combination(Kv__ZSetCombine *command, const struct model_zset *result)
 {
-    unsigned target = choose(KEYS);
-    Kv__Reply *reply;
+    unsigned target = model_choose(KEYS);
+    struct model_zset *stored = model_next(target);
+    const Kv__Reply *reply;
 
-    request->zset_combine->store = key_bytes(target);
-    reply = machine_rig_write(&rig, request);
-    assert_int_equal(reply->code, KV__CODE__OK);
+    command->store = model_key(target);
+    reply = model_write(command, KV__CODE__OK, length(result) > 0 || length(stored) > 0);
     assert_int_equal(reply->zset_combine->n_members, 0);
     assert_int_equal(reply->zset_combine->stored, length(result));
-    *next_state(target) = *result;
-    revision += length(result) > 0 || length(&states[revision][target]) > 0;
-    assert_int_equal(reply->revision, revision);
-    kv__reply__free_unpacked(reply, NULL);
+    *stored = *result;
 }
 
 static void combination(void)
@@ -562,32 +504,28 @@ static void combination(void)
     static const Kv__Combination combinations[] = {KV__COMBINATION__COMBINE_UNION,
                                                    KV__COMBINATION__COMBINE_INTERSECTION,
                                                    KV__COMBINATION__COMBINE_DIFFERENCE};
-    unsigned keys[3] = {choose(KEYS), choose(KEYS), choose(KEYS)};
-    ProtobufCBinaryData bytes[3] = {key_bytes(keys[0]), key_bytes(keys[1]), key_bytes(keys[2])};
+    unsigned keys[3] = {model_choose(KEYS), model_choose(KEYS), model_choose(KEYS)};
+    ProtobufCBinaryData bytes[3] = {model_key(keys[0]), model_key(keys[1]), model_key(keys[2])};
     double weights[3] = {choose_score(), 0.5, choose_score()};
     Kv__ZSetCombine command = KV__ZSET_COMBINE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
-    int64_t at = kv_machine_oldest_revision(rig.machine);
+    const int64_t at = model_choose_revision();
     struct model_zset result;
 
-    at += (int64_t)machine_rig_random(&rig, (uint64_t)(revision - at) + 1);
-    command.combination = combinations[choose(3)];
-    command.aggregate = (Kv__Aggregate)choose(3);
-    command.n_keys = 1 + choose(3);
+    command.combination = combinations[model_choose(3)];
+    command.aggregate = (Kv__Aggregate)model_choose(3);
+    command.n_keys = 1 + model_choose(3);
     command.keys = bytes;
-    command.n_weights = choose(2) ? command.n_keys : 0;
+    command.n_weights = model_choose(2) ? command.n_keys : 0;
     command.weights = weights;
-    command.at_revision = choose(2) ? at : 0;
-    request.command_case = KV__REQUEST__COMMAND_ZSET_COMBINE;
-    request.zset_combine = &command;
-    if (combine(&command, command.at_revision ? at : revision, keys, &result)) {
-        expect_combination(&request, &result);
-        store_combination(&request, &result);
+    command.at_revision = model_choose(2) ? at : 0;
+    if (combine(&command, command.at_revision ? at : model_revision, keys, &result)) {
+        expect_combination(&command, &result);
+        store_combination(&command, &result);
         return;
     }
-    machine_rig_refuse(&rig, &request, KV__CODE__INVALID);
-    command.store = key_bytes(choose(KEYS));
-    machine_rig_refuse(&rig, &request, KV__CODE__INVALID);
+    (void)model_read(&command, 0, KV__CODE__INVALID);
+    command.store = model_key(model_choose(KEYS));
+    (void)model_write(&command, KV__CODE__INVALID, false);
 }
 
 /* ---------------------------------------------------------------- reads */
@@ -595,107 +533,96 @@ static void combination(void)
 static void check_range(unsigned key, int64_t at)
 {
     Kv__ZSetRange command = KV__ZSET_RANGE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     struct item items[MEMBERS];
     struct span span;
     uint64_t n, limit;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
     choose_span(&span);
-    command.key = key_bytes(key);
+    command.key = model_key(key);
     command.span = &span.span;
     command.at_revision = at;
-    command.descending = choose(2);
-    command.offset = choose(3) ? 0 : choose(n_members);
-    command.limit = choose(2) ? 0 : 1 + choose(n_members);
-    n = select_members(&states[at][key], &span, command.descending, items);
+    command.descending = model_choose(2);
+    command.offset = model_choose(3) ? 0 : model_choose(n_members);
+    command.limit = model_choose(2) ? 0 : 1 + model_choose(n_members);
+    n = select_members(model_at(at, key), &span, command.descending, items);
     n = n > command.offset ? n - command.offset : 0;
     limit = command.limit && command.limit < n ? command.limit : n;
-    request.command_case = KV__REQUEST__COMMAND_ZSET_RANGE;
-    request.zset_range = &command;
-    reply = machine_rig_read(&rig, &request);
-    assert_int_equal(reply->code, KV__CODE__OK);
+    reply = model_read(&command, at, KV__CODE__OK);
+    if (!reply) {
+        return;
+    }
     expect_members(reply->zset_range, items + (n > 0 ? command.offset : 0), limit);
     assert_int_equal(reply->zset_range->more, limit < n);
-    kv__reply__free_unpacked(reply, NULL);
 }
 
 static void check_count(unsigned key, int64_t at)
 {
     Kv__ZSetCount command = KV__ZSET_COUNT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     struct item items[MEMBERS];
-    unsigned n = length(&states[at][key]);
+    unsigned n = length(model_at(at, key));
     struct span span;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
-    command.key = key_bytes(key);
+    command.key = model_key(key);
     command.at_revision = at;
-    if (choose(4)) {
+    if (model_choose(4)) {
         choose_span(&span);
         command.span = &span.span;
-        n = select_members(&states[at][key], &span, false, items);
+        n = select_members(model_at(at, key), &span, false, items);
     }
-    request.command_case = KV__REQUEST__COMMAND_ZSET_COUNT;
-    request.zset_count = &command;
-    reply = machine_rig_read(&rig, &request);
-    assert_int_equal(reply->code, KV__CODE__OK);
+    reply = model_read(&command, at, KV__CODE__OK);
+    if (!reply) {
+        return;
+    }
     assert_int_equal(reply->zset_count->count, n);
-    kv__reply__free_unpacked(reply, NULL);
 }
 
 static void check_scores(unsigned key, int64_t at)
 {
-    const struct model_zset *zset = &states[at][key];
+    const struct model_zset *zset = model_at(at, key);
     Kv__ZSetScore command = KV__ZSET_SCORE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     ProtobufCBinaryData bytes[BATCH_MAX];
     struct item items[BATCH_MAX];
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
-    command.key = key_bytes(key);
+    command.key = model_key(key);
     command.n_members = choose_members(items, bytes, 10);
     command.members = bytes;
     command.at_revision = at;
-    request.command_case = KV__REQUEST__COMMAND_ZSET_SCORE;
-    request.zset_score = &command;
-    reply = machine_rig_read(&rig, &request);
-    assert_int_equal(reply->code, KV__CODE__OK);
+    reply = model_read(&command, at, KV__CODE__OK);
+    if (!reply) {
+        return;
+    }
     for (unsigned i = 0; i < command.n_members; i++) {
         unsigned member = items[i].member;
 
         assert_int_equal(reply->zset_score->present[i], zset->has[member]);
         expect_score(reply->zset_score->scores[i], zset->has[member] ? zset->scores[member] : 0);
     }
-    kv__reply__free_unpacked(reply, NULL);
 }
 
 static void check_rank(unsigned key, int64_t at)
 {
     Kv__ZSetRank command = KV__ZSET_RANK__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     struct item items[MEMBERS];
-    unsigned member = choose(n_members);
+    unsigned member = model_choose(n_members);
     unsigned n, rank = 0;
-    Kv__Reply *reply;
+    const Kv__Reply *reply;
 
-    command.key = key_bytes(key);
+    command.key = model_key(key);
     command.member = member_bytes(member);
     command.at_revision = at;
-    command.descending = choose(2);
-    n = sort_members(&states[at][key], false, command.descending, items);
+    command.descending = model_choose(2);
+    n = sort_members(model_at(at, key), false, command.descending, items);
     while (rank < n && items[rank].member != member) {
         rank++;
     }
-    request.command_case = KV__REQUEST__COMMAND_ZSET_RANK;
-    request.zset_rank = &command;
-    reply = machine_rig_read(&rig, &request);
-    assert_int_equal(reply->code, rank < n ? KV__CODE__OK : KV__CODE__NOT_FOUND);
-    if (rank < n) {
+    reply = model_read(&command, at, rank < n ? KV__CODE__OK : KV__CODE__NOT_FOUND);
+    if (reply && rank < n) {
         assert_int_equal(reply->zset_rank->rank, rank);
         expect_score(reply->zset_rank->score, items[rank].score);
     }
-    kv__reply__free_unpacked(reply, NULL);
 }
 
 /* All of it, in order. */
@@ -704,44 +631,29 @@ static void check_all(unsigned key, int64_t at)
     Kv__ZSetSpan__Scores scores = KV__ZSET_SPAN__SCORES__INIT;
     Kv__ZSetSpan span = KV__ZSET_SPAN__INIT;
     Kv__ZSetRange command = KV__ZSET_RANGE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     struct item items[MEMBERS];
-    unsigned n = sort_members(&states[at][key], false, false, items);
-    Kv__Reply *reply;
+    unsigned n = sort_members(model_at(at, key), false, false, items);
+    const Kv__Reply *reply;
 
-    command.key = key_bytes(key);
+    command.key = model_key(key);
     span.span_case = KV__ZSET_SPAN__SPAN_SCORES;
     span.scores = &scores;
     command.span = &span;
     command.at_revision = at;
-    request.command_case = KV__REQUEST__COMMAND_ZSET_RANGE;
-    request.zset_range = &command;
-    reply = machine_rig_read(&rig, &request);
-    assert_int_equal(reply->code, KV__CODE__OK);
+    reply = model_read(&command, at, KV__CODE__OK);
+    if (!reply) {
+        return;
+    }
     expect_members(reply->zset_range, items, n);
-    kv__reply__free_unpacked(reply, NULL);
 }
 
-static void check_state(int64_t at)
+static void check(unsigned key, int64_t at)
 {
-    for (unsigned key = 0; key < KEYS; key++) {
-        Kv__ZSetCount command = KV__ZSET_COUNT__INIT;
-        Kv__Request request = KV__REQUEST__INIT;
-
-        if (at >= kv_machine_oldest_revision(rig.machine)) {
-            check_all(key, at);
-            check_range(key, at);
-            check_count(key, at);
-            check_scores(key, at);
-            check_rank(key, at);
-            continue;
-        }
-        command.key = key_bytes(key);
-        command.at_revision = at;
-        request.command_case = KV__REQUEST__COMMAND_ZSET_COUNT;
-        request.zset_count = &command;
-        machine_rig_expect(&rig, &request, KV__CODE__COMPACTED);
-    }
+    check_all(key, at);
+    check_range(key, at);
+    check_count(key, at);
+    check_scores(key, at);
+    check_rank(key, at);
 }
 
 /* ---------------------------------------------------------------- runs */
@@ -751,41 +663,22 @@ static void step(void)
     static void (*const steps[])(void) = {
         add, add, add, add, add, add, take_out, take_out, pop, remove_range, combination};
 
-    steps[choose(sizeof steps / sizeof steps[0])]();
+    steps[model_choose(sizeof steps / sizeof steps[0])]();
+    model_check(model_revision);
 }
 
-static void run(uint64_t seed)
+static void begin(uint64_t seed)
 {
-    machine_rig_open(&rig, seed);
-    revision = kv_machine_revision(rig.machine);
-    memset(states[revision], 0, sizeof states[0]);
     n_members = seed % 3 == 0 ? 12 : seed % 3 == 1 ? 100 : MEMBERS;
-    for (unsigned i = 0; i < STEPS; i++) {
-        step();
-        check_state(1 + (int64_t)machine_rig_random(&rig, (uint64_t)revision));
-        check_state(revision);
-        if (choose(40) == 0) {
-            machine_rig_reload(&rig);
-        }
-        if (seed % 2 == 0 && choose(30) == 0) {
-            machine_rig_pass_time(&rig, 400000);
-        }
-    }
-    for (int64_t at = 1; at <= revision; at++) {
-        check_state(at);
-    }
-    machine_rig_close(&rig);
 }
 
 static void zsets_do_what_arrays_do(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(12);
+    static const struct model_type type = {
+        KEYS, STEPS, sizeof(struct model_zset), begin, step, check};
 
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        printf("KV_SEED=%llu\n", (unsigned long long)seed);
-        run(seed);
-    }
+    model_run(&type);
 }
 
 int main(void)
