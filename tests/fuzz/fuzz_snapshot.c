@@ -4,6 +4,7 @@
  * The first byte chooses what the rest is: the file as it is, or (odd) head, blocks and trailer
  * that are encoded well, whatever they say, so that the checks behind the checksums are reached. */
 #include "raft/snapshot/file.h"
+#include "tests/fuzz/input.h"
 #include "tests/support/c/raft/fake_disk.h"
 #include "tests/support/c/raft/snapshot_rig.h"
 
@@ -22,32 +23,6 @@ enum { FILE_BYTES_MAX = 16384 };
 #define NAME "snap/0000000000000014-0000000000000002"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void check(bool ok)
-{
-    if (!ok) {
-        abort();
-    }
-}
-
-/* ---------------------------------------------------------------- input */
-
-struct input {
-    const uint8_t *data;
-    size_t size;
-};
-
-static uint64_t take(struct input *input, size_t n)
-{
-    uint64_t value = 0;
-
-    for (size_t i = 0; i < n && input->size > 0; i++) {
-        value |= (uint64_t)*input->data << (8 * i);
-        input->data++;
-        input->size--;
-    }
-    return value;
-}
 
 /* Mostly the number itself, or one near it, or any. */
 static uint64_t take_near(struct input *input, uint64_t near)

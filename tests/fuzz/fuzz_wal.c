@@ -4,6 +4,7 @@
  * The first byte chooses what the rest is: raw content of segments, or (odd) records that are
  * encoded well, whatever they say, so that the checks behind the checksums are reached. */
 #include "raft/wal/format.h"
+#include "tests/fuzz/input.h"
 #include "tests/support/c/raft/fake_disk.h"
 
 #include "raft/wal/scan.h"
@@ -21,32 +22,6 @@ enum { FUZZ_SEGMENT_BYTES = 4096, FUZZ_SEGMENTS_MAX = 4 };
 static const uint64_t fuzz_seed = 42;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void check(bool ok)
-{
-    if (!ok) {
-        abort();
-    }
-}
-
-/* ---------------------------------------------------------------- input */
-
-struct input {
-    const uint8_t *data;
-    size_t size;
-};
-
-static uint64_t take(struct input *input, size_t n)
-{
-    uint64_t value = 0;
-
-    for (size_t i = 0; i < n && input->size > 0; i++) {
-        value |= (uint64_t)*input->data << (8 * i);
-        input->data++;
-        input->size--;
-    }
-    return value;
-}
 
 /* A number near another, or any. */
 static uint64_t take_near(struct input *input, uint64_t near)

@@ -4,6 +4,8 @@
 #include "proto/entry.h"
 #include "proto/frame.h"
 #include "proto/kv.pb-c.h"
+#include "tests/support/c/rnd.h"
+#include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,24 +18,12 @@
 
 enum { RUNS = 20000, PARTS_MAX = 8, BODY_MAX = 6000, STREAM_MAX = 1 << 20 };
 
-static uint64_t random_state;
-
-static uint64_t rnd(uint64_t below)
-{
-    random_state ^= random_state >> 12;
-    random_state ^= random_state << 25;
-    random_state ^= random_state >> 27;
-    return (random_state * UINT64_C(2685821657736338717) >> 33) % below;
-}
-
 static void for_all_seeds(void (*run)(void))
 {
-    const char *text = getenv("KV_SEED");
-    uint64_t first = text ? strtoull(text, NULL, 0) : 1;
-    uint64_t last = text ? first : RUNS;
+    const struct kv_test_seeds seeds = kv_test_seeds(RUNS);
 
-    for (uint64_t seed = first; seed <= last; seed++) {
-        random_state = seed * UINT64_C(0x9E3779B97F4A7C15) + 1;
+    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
+        rnd_seed(seed);
         run();
     }
 }

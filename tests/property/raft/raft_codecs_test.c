@@ -6,6 +6,8 @@
 #include "raft/transport/transport_frame.h"
 #include "raft/wal/format.h"
 #include "raft/wal/wal.h"
+#include "tests/support/c/rnd.h"
+#include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,21 +20,7 @@
 
 enum { RUNS = 5000, BODY_MAX = 200 * 1024, ENTRIES_MAX = 8, RECORDS_MAX = 6 };
 
-static uint64_t random_state;
 static struct kv_arena arena;
-
-static uint64_t rnd64(void)
-{
-    random_state ^= random_state >> 12;
-    random_state ^= random_state << 25;
-    random_state ^= random_state >> 27;
-    return random_state * UINT64_C(2685821657736338717);
-}
-
-static uint64_t rnd(uint64_t below)
-{
-    return (rnd64() >> 33) % below;
-}
 
 /* Of any length in bits. */
 static uint64_t random_number(void)
@@ -42,13 +30,11 @@ static uint64_t random_number(void)
 
 static void for_all_seeds(void (*run)(void), uint64_t runs)
 {
-    const char *text = getenv("KV_SEED");
-    uint64_t first = text ? strtoull(text, NULL, 0) : 1;
-    uint64_t last = text ? first : runs;
+    const struct kv_test_seeds seeds = kv_test_seeds(runs);
 
     kv_arena_init(&arena, 1024 * 1024);
-    for (uint64_t seed = first; seed <= last; seed++) {
-        random_state = seed * UINT64_C(0x9E3779B97F4A7C15) + 1;
+    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
+        rnd_seed(seed);
         run();
         kv_arena_reset(&arena);
     }

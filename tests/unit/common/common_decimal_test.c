@@ -1,5 +1,6 @@
 /* Numbers as text: their doubles, and their sums. */
 #include "common/math/decimal.h"
+#include "tests/support/c/rnd.h"
 
 #include <float.h>
 #include <inttypes.h>
@@ -67,14 +68,6 @@ static double double_of(uint64_t bits)
 
     memcpy(&number, &bits, sizeof number);
     return number;
-}
-
-static uint64_t draw(void)
-{
-    static uint64_t state = 1;
-
-    state = state * UINT64_C(6364136223846793005) + 1442695040888963407;
-    return state ^ state >> 32;
 }
 
 static void expect_number(const char *text, double expected, size_t size)
@@ -161,7 +154,7 @@ static void test_middles_go_to_the_even_double(void **state)
 {
     (void)state;
     for (unsigned i = 0; i < DRAWS / 10; i++) {
-        const uint64_t bits = (draw() % bits_of(DBL_MAX)) >> (i % 2 ? 0 : 10 + draw() % 54);
+        const uint64_t bits = (rnd64() % bits_of(DBL_MAX)) >> (i % 2 ? 0 : 10 + rnd64() % 54);
         const double low = double_of(bits), high = double_of(bits + 1);
         char text[TEXT_BYTES];
         size_t at;
@@ -196,23 +189,23 @@ static void test_normal_numbers_are_those_of_libc(void **state)
     for (unsigned i = 0; i < DRAWS; i++) {
         int size = 0;
 
-        (void)snprintf(text, sizeof text, "%.*e", (int)(draw() % 30), double_of(draw()));
+        (void)snprintf(text, sizeof text, "%.*e", (int)(rnd64() % 30), double_of(rnd64()));
         expect_as_libc(text);
         (void)snprintf(
-            text, sizeof text, "%" PRIu64 "e%d", draw() >> draw() % 64, (int)(draw() % 60) - 30);
+            text, sizeof text, "%" PRIu64 "e%d", rnd64() >> rnd64() % 64, (int)(rnd64() % 60) - 30);
         expect_as_libc(text);
         (void)snprintf(text,
                        sizeof text,
                        "0x%" PRIx64 ".%" PRIx64 "p%d",
-                       draw() >> draw() % 64,
-                       draw() << draw() % 64,
-                       (int)(draw() % 2100) - 1050);
+                       rnd64() >> rnd64() % 64,
+                       rnd64() << rnd64() % 64,
+                       (int)(rnd64() % 2100) - 1050);
         expect_as_libc(text);
-        for (uint64_t n = 1 + draw() % 7; n > 0; n--) {
+        for (uint64_t n = 1 + rnd64() % 7; n > 0; n--) {
             size += snprintf(text + size,
                              sizeof text - (size_t)size,
                              "%s",
-                             pieces[draw() % (sizeof pieces / sizeof pieces[0])]);
+                             pieces[rnd64() % (sizeof pieces / sizeof pieces[0])]);
         }
         expect_as_libc(text);
     }

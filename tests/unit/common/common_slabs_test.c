@@ -3,6 +3,7 @@
 
 #include "common/limits.h"
 #include "common/memory/blocks.h"
+#include "tests/support/c/rnd.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,13 +19,6 @@ static struct {
     size_t size;
     uint8_t content;
 } pieces[PIECES];
-static uint64_t random_state = 1;
-
-static size_t rnd(size_t below)
-{
-    random_state = random_state * UINT64_C(6364136223846793005) + 1442695040888963407u;
-    return (size_t)(random_state >> 33) % below;
-}
 
 /* Mostly small, some beyond what lies in slabs. */
 static size_t some_size(void)

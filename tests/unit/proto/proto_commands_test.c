@@ -2,6 +2,7 @@
  * on their fields. */
 #include "common/limits.h"
 #include "proto/commands.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -74,14 +75,10 @@ static void test_a_store_makes_a_write(void **state)
     uint8_t name = 'd';
     Kv__SetCombine sets = KV__SET_COMBINE__INIT;
     Kv__ZSetCombine zsets = KV__ZSET_COMBINE__INIT;
-    Kv__Request of_sets = KV__REQUEST__INIT;
-    Kv__Request of_zsets = KV__REQUEST__INIT;
+    Kv__Request of_sets = request_for(&sets);
+    Kv__Request of_zsets = request_for(&zsets);
 
     (void)state;
-    of_sets.command_case = KV__REQUEST__COMMAND_SET_COMBINE;
-    of_sets.set_combine = &sets;
-    of_zsets.command_case = KV__REQUEST__COMMAND_ZSET_COMBINE;
-    of_zsets.zset_combine = &zsets;
     assert_false(kv_command_writes(&of_sets) || kv_command_writes(&of_zsets));
     assert_true(kv_command_is_repeatable(&of_sets) && kv_command_is_repeatable(&of_zsets));
     sets.store = zsets.store = (ProtobufCBinaryData){1, &name};
@@ -92,11 +89,9 @@ static void test_a_store_makes_a_write(void **state)
 static void test_a_range_may_be_a_stream(void **state)
 {
     Kv__Range range = KV__RANGE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&range);
 
     (void)state;
-    request.command_case = KV__REQUEST__COMMAND_RANGE;
-    request.range = &range;
     assert_int_equal(kv_command_classify(&request), KV_COMMAND_READ);
     range.stream = true;
     assert_int_equal(kv_command_classify(&request), KV_COMMAND_STREAM);

@@ -1,5 +1,7 @@
 #include "proto/frame.h"
 #include "proto/kv.pb-c.h"
+#include "tests/support/c/random.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -101,12 +103,10 @@ static void test_wrong_headers(void **state)
 /* Packs a put of this value with lz4 allowed. */
 static void append_put(struct kv_buf *buf, uint8_t *value, size_t size)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Put put = KV__PUT__INIT;
+    Kv__Request request = request_for(&put);
 
     put.value = (ProtobufCBinaryData){size, value};
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     assert_int_equal(kv_frame_append(buf, KV_FRAME_REQUEST, &request.base, true), 0);
 }
 
@@ -150,13 +150,9 @@ static void test_what_does_not_shrink_stays_plain(void **state)
 {
     static uint8_t value[4000];
     struct kv_buf buf;
-    uint32_t x = 1;
 
     (void)state;
-    for (size_t i = 0; i < sizeof value; i++) {
-        x = x * 1664525 + 1013904223;
-        value[i] = (uint8_t)(x >> 24);
-    }
+    kv_test_random_fill(value, sizeof value, 1);
     kv_buf_init(&buf, KV_MIB);
     append_put(&buf, value, sizeof value);
     assert_int_equal(buf.data[5], 0);
@@ -165,15 +161,13 @@ static void test_what_does_not_shrink_stays_plain(void **state)
 
 static void test_too_large_leaves_the_buffer(void **state)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Put put = KV__PUT__INIT;
+    Kv__Request request = request_for(&put);
     static uint8_t value[200];
     struct kv_buf buf;
 
     (void)state;
     put.value = (ProtobufCBinaryData){sizeof value, value};
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     kv_buf_init(&buf, 100);
     assert_int_equal(kv_frame_append(&buf, KV_FRAME_REQUEST, &request.base, false), KV_TOO_LARGE);
     assert_int_equal(buf.size, 0);

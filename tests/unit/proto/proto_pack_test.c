@@ -2,6 +2,7 @@
 #include "proto/kv.pb-c.h"
 #include "proto/pack.h"
 #include "proto/unpack.h"
+#include "tests/support/c/rnd.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -80,14 +81,6 @@ static void test_unknown_fields_are_kept(void **state)
     kv__request__free_unpacked(request, NULL);
 }
 
-static uint64_t draw(void)
-{
-    static uint64_t state = 1;
-
-    state = state * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-    return state ^ state >> 32;
-}
-
 static ProtobufCMessage *
 draw_message(struct kv_arena *arena, const ProtobufCMessageDescriptor *type, int depth);
 
@@ -96,8 +89,8 @@ static size_t
 draw_value(struct kv_arena *arena, const ProtobufCFieldDescriptor *field, void *to, int depth)
 {
     static uint8_t text[300] = "text";
-    const unsigned shift = draw() % 64;
-    const uint64_t number = draw() % 4 ? draw() >> shift : 0;
+    const unsigned shift = rnd64() % 64;
+    const uint64_t number = rnd64() % 4 ? rnd64() >> shift : 0;
 
     switch (field->type) {
     case PROTOBUF_C_TYPE_MESSAGE:
@@ -115,7 +108,7 @@ draw_value(struct kv_arena *arena, const ProtobufCFieldDescriptor *field, void *
         *(uint32_t *)to = (uint32_t)number;
         return sizeof(uint32_t);
     case PROTOBUF_C_TYPE_DOUBLE:
-        *(uint64_t *)to = number | draw() % 2 << 63; /* also -0.0 */
+        *(uint64_t *)to = number | rnd64() % 2 << 63; /* also -0.0 */
         return sizeof number;
     default:
         *(uint64_t *)to = number;
@@ -130,12 +123,12 @@ draw_message(struct kv_arena *arena, const ProtobufCMessageDescriptor *type, int
 
     protobuf_c_message_init(type, message);
     for (int i = 0; i < 3 && depth > 0 && type->n_fields > 0; i++) {
-        const ProtobufCFieldDescriptor *field = &type->fields[draw() % type->n_fields];
+        const ProtobufCFieldDescriptor *field = &type->fields[rnd64() % type->n_fields];
         char *to = message + field->offset;
         size_t n = 1;
 
         if (field->label == PROTOBUF_C_LABEL_REPEATED) {
-            n = draw() % 3;
+            n = rnd64() % 3;
             memcpy(message + field->quantifier_offset, &n, sizeof n);
             to = kv_arena_alloc(arena, 2 * sizeof(ProtobufCBinaryData));
             memcpy(message + field->offset, &to, sizeof to);
@@ -195,10 +188,10 @@ static void test_random_bytes(void **state)
             size += kv_proto_pack(draw_message(&arena, type, 4), bytes + size);
         }
         for (int damage = 0; damage < 3 && size > 0; damage++) {
-            const size_t at = draw() % (i % 2 ? size : 16);
+            const size_t at = rnd64() % (i % 2 ? size : 16);
 
             check_unpacked(&arena, type, kv_slice_of(bytes, size));
-            bytes[at] ^= (uint8_t)(1 << draw() % 8);
+            bytes[at] ^= (uint8_t)(1 << rnd64() % 8);
         }
         kv_arena_reset(&arena);
     }

@@ -1,6 +1,7 @@
 #include "proto/frame.h"
 #include "proto/gates.h"
 #include "proto/kv.pb-c.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -22,8 +23,8 @@ static int scan(const void *bytes, size_t size, size_t max_decoded, bool *ret_un
 /* A packed Delete with many keys and a range. */
 static uint8_t *make_request(size_t n_keys, size_t *ret_size)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Delete command = KV__DELETE__INIT;
+    Kv__Request request = request_for(&command);
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
     Kv__KeyRange *ranges[] = {&range};
     uint8_t *bytes;
@@ -34,8 +35,6 @@ static uint8_t *make_request(size_t n_keys, size_t *ret_size)
     command.n_ranges = 1;
     command.ranges = ranges;
     request.id = 1;
-    request.command_case = KV__REQUEST__COMMAND_DELETE;
-    request.delete_ = &command;
     *ret_size = kv__request__get_packed_size(&request);
     bytes = malloc(*ret_size);
     assert_non_null(bytes);

@@ -1,5 +1,5 @@
 /* One replica while the members change: what it submits, whom it hears, and how it votes. */
-#include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/raft/replica_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,25 +11,7 @@
 
 enum { TERM = 5, ELECTION_MS = 1000 };
 
-static struct replica_rig rig;
-
 /* Node 1 follows node 2. */
-static int set_up(void **state)
-{
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    replica_rig_deinit(&rig);
-    return 0;
-}
-
 /* The members of the founding, without those whose bit is not in `kept`, a standby instead of the
  * voter `standby`. */
 static struct kv_members members_of(unsigned kept, uint64_t standby)
@@ -233,7 +215,7 @@ static void a_change_that_is_taken_back_leaves_its_peers(void **state)
 
 int main(void)
 {
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define CASE(name) cmocka_unit_test_setup_teardown(name, open_follower, close_replica)
     const struct CMUnitTest tests[] = {
         CASE(guard_6_commits_an_entry_of_its_term_first),
         CASE(guard_7_leaves_itself_to_another_leader),

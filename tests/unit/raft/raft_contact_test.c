@@ -1,6 +1,6 @@
 /* Whom a leader takes for silent (guard 21): followers whose heartbeats are not in step are quick
  * to be sent what is proposed, and a leader that hears of nobody steps down in time. */
-#include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/raft/replica_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,26 +9,6 @@
 #include <cmocka.h>
 
 #define APPEND KV__PEER_MESSAGE__BODY_APPEND_ENTRIES
-
-static struct replica_rig rig;
-
-static int set_up(void **state)
-{
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
-    replica_rig_lead(&rig);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    assert_int_equal(rig.n_fatal, 0);
-    replica_rig_deinit(&rig);
-    return 0;
-}
 
 static bool was_sent_entry(uint64_t to_id, raft_index index)
 {
@@ -125,7 +105,7 @@ static void a_leader_alone_steps_down_in_time(void **state)
 
 int main(void)
 {
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define CASE(name) cmocka_unit_test_setup_teardown(name, open_leader, close_healthy_replica)
     const struct CMUnitTest tests[] = {
         CASE(heartbeats_out_of_step_keep_the_pipelines),
         CASE(a_silent_follower_is_probed),

@@ -1,7 +1,7 @@
 /* What ends a replica, what it does not mind, and that it does nothing more once it has ended. The
  * test plays the peers of node 1. */
 #include "raft/peer_codec.h"
-#include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/raft/replica_fixture.h"
 #include "tests/support/c/raft/snapshot_rig.h"
 
 #include <errno.h>
@@ -14,25 +14,7 @@
 
 enum { CLUSTER_ID = 77, FILES_MAX = 16 };
 
-static struct replica_rig rig;
-
 /* A follower of term 1 whose log is the first configuration, entry 1. */
-static int set_up(void **state)
-{
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    replica_rig_deinit(&rig);
-    return 0;
-}
-
 /* n commands of the same term from a leader of that term, node 2. */
 static void append_commands(
     raft_term term, raft_index prev_index, raft_term prev_term, unsigned n, raft_index commit)
@@ -155,7 +137,7 @@ static void make_snapshot(uint64_t index, uint64_t term)
 
 static int set_up_snapshot(void **state)
 {
-    set_up(state);
+    open_follower(state);
     append_commands(2, 1, 1, 2, 3);
     replica_rig_settle(&rig);
     replica_rig_forget(&rig);
@@ -164,7 +146,7 @@ static int set_up_snapshot(void **state)
 
 static int tear_down_snapshot(void **state)
 {
-    tear_down(state);
+    close_replica(state);
     fake_disk_free(other_disk);
     return 0;
 }
@@ -689,8 +671,8 @@ static void no_more_reads_wait_than_are_bounded(void **state)
     assert_int_equal(kv_replica_read(rig.replica, &reads[KV_READS_MAX]), KV_BUSY);
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-#define CASE_AND_DISK(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down_snapshot)
+#define CASE(name) cmocka_unit_test_setup_teardown(name, open_follower, close_replica)
+#define CASE_AND_DISK(name) cmocka_unit_test_setup_teardown(name, open_follower, tear_down_snapshot)
 #define CASE_OF_SNAPSHOT(name) \
     cmocka_unit_test_setup_teardown(name, set_up_snapshot, tear_down_snapshot)
 

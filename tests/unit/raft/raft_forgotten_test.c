@@ -1,7 +1,7 @@
 /* Members that were away: a candidate that was cut off (guard 23), a peer that lost what it had
  * acknowledged (guard 25), and a configuration that was not committed before a restart (guard 5).
  * The test plays the peers of node 1. */
-#include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/raft/replica_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,24 +12,6 @@
 
 #define LOST KV__PEER_MESSAGE__BODY_ENTRIES_LOST
 #define VOTE KV__PEER_MESSAGE__BODY_REQUEST_VOTE
-
-static struct replica_rig rig;
-
-static int set_up(void **state)
-{
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    replica_rig_deinit(&rig);
-    return 0;
-}
 
 /* ---------------------------------------------------------------- guard 5 */
 
@@ -190,7 +172,7 @@ static void guard_25_who_lost_it_ends_and_says_what_to_do(void **state)
 
 int main(void)
 {
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define CASE(name) cmocka_unit_test_setup_teardown(name, open_follower, close_replica)
     const struct CMUnitTest tests[] = {
         CASE(guard_5_holds_after_a_restart),
         CASE(guard_23_a_candidate_that_is_cut_off_keeps_its_term),

@@ -1,6 +1,6 @@
 /* What one replica may answer, and when: the guards (raft/guards.h) where they are built in, the
  * term gate, confirm rounds, commit notices. The test plays the peers of node 1. */
-#include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/raft/replica_fixture.h"
 #include "tests/support/c/raft/snapshot_rig.h"
 
 #include <setjmp.h>
@@ -14,27 +14,7 @@
 #define APPEND KV__PEER_MESSAGE__BODY_APPEND_ENTRIES
 #define VOTE_RESULT KV__PEER_MESSAGE__BODY_REQUEST_VOTE_RESULT
 
-static struct replica_rig rig;
-
 /* A follower of term 1 whose log is the first configuration, entry 1. */
-static int set_up(void **state)
-{
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
-    assert_true(rig.replica->started);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    assert_int_equal(rig.n_fatal, 0);
-    replica_rig_deinit(&rig);
-    return 0;
-}
-
 static struct raft_append_entries
 after(raft_term term, raft_index prev_index, raft_term prev_term, raft_index commit)
 {
@@ -751,7 +731,7 @@ static void the_older_snapshot_and_the_log_behind_it_are_enough(void **state)
 
 int main(void)
 {
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define CASE(name) cmocka_unit_test_setup_teardown(name, open_follower, close_healthy_replica)
     const struct CMUnitTest tests[] = {
         CASE(a_follower_knows_how_far_it_is_behind),
         CASE(guard_1_an_older_leader_learns_the_term_and_nothing_else),

@@ -1,32 +1,12 @@
 /* What a leader believes of the disks of its followers. It cuts history and refuses writes when
  * they are short. The test plays the peers of node 1. */
-#include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/raft/replica_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 
 #include <cmocka.h>
-
-static struct replica_rig rig;
-
-static int set_up(void **state)
-{
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
-    replica_rig_lead(&rig);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    assert_int_equal(rig.n_fatal, 0);
-    replica_rig_deinit(&rig);
-    return 0;
-}
 
 static void both_report(enum kv_room room, raft_index last_log_index)
 {
@@ -95,7 +75,7 @@ static void a_report_ends_with_its_term(void **state)
 
 int main(void)
 {
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define CASE(name) cmocka_unit_test_setup_teardown(name, open_leader, close_healthy_replica)
     const struct CMUnitTest tests[] = {
         CASE(short_disks_count_until_they_have_room),
         CASE(the_answer_to_an_older_leader_reports_the_disk_as_it_is),

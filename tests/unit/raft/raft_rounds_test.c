@@ -1,5 +1,5 @@
 /* Rounds of reads that overlap, on a leader and on a follower. The test plays node 2. */
-#include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/raft/replica_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,25 +14,13 @@ struct reader {
     int status;
 };
 
-static struct replica_rig rig;
 /* They outlive a test, because a replica that is closed ends its reads. */
 static struct reader readers[3];
 
 static int set_up(void **state)
 {
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
+    (void)open_follower(state);
     replica_rig_wait(&rig, 0);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    assert_int_equal(rig.n_fatal, 0);
-    replica_rig_deinit(&rig);
     return 0;
 }
 
@@ -232,7 +220,7 @@ static void newer_rounds_do_not_put_off_the_timeout(void **state)
     assert_int_equal(readers[2].status, KV_NO_LEADER);
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, close_healthy_replica)
 
 int main(void)
 {

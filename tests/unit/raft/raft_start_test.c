@@ -1,5 +1,5 @@
 /* What a replica refuses to start with, and says. */
-#include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/raft/replica_fixture.h"
 #include "tests/support/c/raft/wal_rig.h"
 
 #include "raft/members/meta.h"
@@ -14,28 +14,16 @@
 
 enum { CLUSTER_ID = 77, NODE_ID = 1, FILES_MAX = 16 };
 
-static struct replica_rig rig;
-
 /* A directory in which a node of three members has run and stored two commands. */
 static int set_up(void **state)
 {
     const struct raft_append_entries append = {.term = 2, .prev_log_index = 1, .prev_log_term = 1};
     const struct kv_wal_entry entry = {2, RAFT_COMMAND, kv_slice_of("command", 7)};
 
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
+    (void)open_follower(state);
     replica_rig_append(&rig, 2, &append, &entry, 1);
     replica_rig_settle(&rig);
     replica_rig_kill(&rig);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    replica_rig_deinit(&rig);
     return 0;
 }
 
@@ -385,7 +373,7 @@ static void a_member_takes_nobody_back_with_an_empty_directory(void **state)
     assert_non_null(strstr(reason.message, "its data directory is empty"));
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, close_replica)
 
 int main(void)
 {

@@ -1,5 +1,5 @@
 /* How a replica finds the other members when its log does not say where they are. */
-#include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/raft/replica_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,25 +11,13 @@
 
 enum { TERM = 5, SECOND_MS = 1000, PATIENCE_S = 30 };
 
-static struct replica_rig rig;
-
 /* Node 1 of three; the others do not answer. */
 static int set_up(void **state)
 {
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
+    (void)open_follower(state);
     for (uint64_t id = 2; id <= 3; id++) {
         rig.handler.disconnected(rig.handler.arg, id, true);
     }
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    replica_rig_deinit(&rig);
     return 0;
 }
 
@@ -246,7 +234,7 @@ static void a_restart_of_all_does_not_wait_for_the_election_timeout(void **state
 
 int main(void)
 {
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, close_replica)
     const struct CMUnitTest tests[] = {
         CASE(a_newer_node_at_an_old_address_is_heard),
         CASE(a_member_is_found_where_another_one_was),

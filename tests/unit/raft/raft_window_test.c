@@ -1,6 +1,6 @@
 /* A member that is behind gets the log in large strides, and confirms them as such. The test plays
  * the peers of node 1. */
-#include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/raft/replica_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,17 +12,6 @@
 #define APPEND_RESULT KV__PEER_MESSAGE__BODY_APPEND_ENTRIES_RESULT
 #define APPEND KV__PEER_MESSAGE__BODY_APPEND_ENTRIES
 
-static struct replica_rig rig;
-
-static int set_up(void **state)
-{
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
-    return 0;
-}
-
 static int set_up_with_large_segments(void **state)
 {
     (void)state;
@@ -30,14 +19,6 @@ static int set_up_with_large_segments(void **state)
     rig.wal_segment_bytes = 4 * KV_APPEND_BYTES_MAX;
     replica_rig_start(&rig);
     replica_rig_settle(&rig);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    assert_int_equal(rig.n_fatal, 0);
-    replica_rig_deinit(&rig);
     return 0;
 }
 
@@ -336,13 +317,14 @@ static void other_entries_are_confirmed_one_by_one(void **state)
 
 int main(void)
 {
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define CASE(name) cmocka_unit_test_setup_teardown(name, open_follower, close_healthy_replica)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
-            a_turn_copies_a_large_entry_once, set_up_with_large_segments, tear_down),
+            a_turn_copies_a_large_entry_once, set_up_with_large_segments, close_healthy_replica),
         CASE(a_laggard_gets_a_window_of_entries_at_once),
-        cmocka_unit_test_setup_teardown(
-            peers_get_heartbeats_while_a_large_entry_waits, set_up_with_large_segments, tear_down),
+        cmocka_unit_test_setup_teardown(peers_get_heartbeats_while_a_large_entry_waits,
+                                        set_up_with_large_segments,
+                                        close_healthy_replica),
         CASE(large_entries_fill_the_window_sooner),
         CASE(a_full_window_is_left_alone),
         CASE(entries_on_their_way_are_not_sent_again),

@@ -1,8 +1,10 @@
 /* Negative controls of the checkers of histories: each kind of bad history is refused, by the
  * checkers that can see it, with the name of the key; the same history without the fault passes. */
 #include "common/limits.h"
+#include "proto/bytes.h"
 #include "tests/sim/check/linear/linear.h"
 #include "tests/sim/check/linear/replay.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,11 +16,6 @@
 
 static struct kv_history *history;
 static int64_t now_ns;
-
-static ProtobufCBinaryData bytes_of(const char *text)
-{
-    return (ProtobufCBinaryData){strlen(text), (uint8_t *)(uintptr_t)text};
-}
 
 /* --- a small language of histories --- */
 
@@ -47,26 +44,22 @@ static void refuse(size_t op, int status, int64_t revision)
 static size_t ask_put(uint64_t client, const char *key, const char *value)
 {
     Kv__Put put = KV__PUT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&put);
 
-    put.key = bytes_of(key);
-    put.value = bytes_of(value);
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
+    put.key = kv_proto_str(key);
+    put.value = kv_proto_str(value);
     return ask(client, &request);
 }
 
 static size_t ask_put_if_absent(uint64_t client, const char *key, const char *value)
 {
     Kv__Put put = KV__PUT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&put);
 
-    put.key = bytes_of(key);
-    put.value = bytes_of(value);
+    put.key = kv_proto_str(key);
+    put.value = kv_proto_str(value);
     put.condition_case = KV__PUT__CONDITION_IF_ABSENT;
     put.if_absent = true;
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     return ask(client, &request);
 }
 
@@ -90,12 +83,10 @@ static void put(const char *key, const char *value, int64_t revision, int64_t ve
 static size_t ask_append(uint64_t client, const char *key, const char *value)
 {
     Kv__Append append = KV__APPEND__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&append);
 
-    append.key = bytes_of(key);
-    append.value = bytes_of(value);
-    request.command_case = KV__REQUEST__COMMAND_APPEND;
-    request.append = &append;
+    append.key = kv_proto_str(key);
+    append.value = kv_proto_str(value);
     return ask(client, &request);
 }
 
@@ -114,13 +105,11 @@ static void tell_append(size_t op, int64_t revision, uint64_t length)
 static size_t ask_get(uint64_t client, const char *key, int64_t at_revision, bool serializable)
 {
     Kv__Get get = KV__GET__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&get);
 
-    get.key = bytes_of(key);
+    get.key = kv_proto_str(key);
     get.at_revision = at_revision;
     request.serializable = serializable;
-    request.command_case = KV__REQUEST__COMMAND_GET;
-    request.get = &get;
     return ask(client, &request);
 }
 
@@ -129,8 +118,8 @@ pair_of(const char *key, const char *value, int64_t create, int64_t mod, int64_t
 {
     Kv__KeyValue pair = KV__KEY_VALUE__INIT;
 
-    pair.key = bytes_of(key);
-    pair.value = bytes_of(value);
+    pair.key = kv_proto_str(key);
+    pair.value = kv_proto_str(value);
     pair.type = KV__TYPE__TYPE_STRING;
     pair.create_revision = create;
     pair.mod_revision = mod;
@@ -171,16 +160,14 @@ static void get(const char *key,
 
 static void delete_keys(const char *a, const char *b, int64_t revision, uint64_t deleted)
 {
-    ProtobufCBinaryData keys[] = {bytes_of(a), bytes_of(b ? b : "")};
+    ProtobufCBinaryData keys[] = {kv_proto_str(a), kv_proto_str(b ? b : "")};
     Kv__Delete command = KV__DELETE__INIT;
     Kv__DeleteResult result = KV__DELETE_RESULT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply reply = KV__REPLY__INIT;
 
     command.n_keys = b ? 2 : 1;
     command.keys = keys;
-    request.command_case = KV__REQUEST__COMMAND_DELETE;
-    request.delete_ = &command;
     result.deleted = deleted;
     reply.revision = revision;
     reply.result_case = KV__REPLY__RESULT_DELETE;
@@ -192,13 +179,11 @@ static size_t ask_range(uint64_t client, bool stream)
 {
     Kv__KeyRange bounds = KV__KEY_RANGE__INIT;
     Kv__Range range = KV__RANGE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&range);
 
     bounds.special = KV__KEY_RANGE__SPECIAL__ALL;
     range.range = &bounds;
     range.stream = stream;
-    request.command_case = KV__REQUEST__COMMAND_RANGE;
-    request.range = &range;
     return ask(client, &request);
 }
 
@@ -235,13 +220,11 @@ static void count(int64_t revision, uint64_t n)
     Kv__KeyRange bounds = KV__KEY_RANGE__INIT;
     Kv__Count command = KV__COUNT__INIT;
     Kv__CountResult result = KV__COUNT_RESULT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply reply = KV__REPLY__INIT;
 
     bounds.special = KV__KEY_RANGE__SPECIAL__ALL;
     command.range = &bounds;
-    request.command_case = KV__REQUEST__COMMAND_COUNT;
-    request.count = &command;
     result.count = n;
     reply.revision = revision;
     reply.result_case = KV__REPLY__RESULT_COUNT;

@@ -4,6 +4,9 @@
 #include "common/limits.h"
 #include "server/machine/machine.h"
 #include "tests/sim/check/linear/check.h"
+#include "tests/support/c/request.h"
+#include "tests/support/c/rnd.h"
+#include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -46,19 +49,10 @@ static Kv__Request *done_writes[OPS_MAX + LIMBO_MAX];
 static size_t n_done_writes;
 static size_t n_replica_writes;
 static uint64_t log_index;
-static uint64_t random_state;
 static unsigned long n_values;
 static int64_t now_ns;
 static struct kv_history *history;
 static struct kv_report report;
-
-static uint64_t rnd(uint64_t below)
-{
-    random_state ^= random_state >> 12;
-    random_state ^= random_state << 25;
-    random_state ^= random_state >> 27;
-    return (random_state * UINT64_C(2685821657736338717) >> 33) % below;
-}
 
 static bool percent(unsigned n)
 {
@@ -119,7 +113,7 @@ static ProtobufCBinaryData random_value(void)
 static Kv__Request *make_put(void)
 {
     Kv__Put put = KV__PUT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&put);
 
     put.key = random_key(key_text);
     put.value = random_value();
@@ -131,23 +125,19 @@ static Kv__Request *make_put(void)
             put.if_mod_revision = (int64_t)rnd((uint64_t)kv_machine_revision(machine) + 1);
         }
     }
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     return copy_request(&request);
 }
 
 static Kv__Request *make_get(void)
 {
     Kv__Get get = KV__GET__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&get);
 
     get.key = random_key(key_text);
     if (!mix.plain && percent(15)) {
         get.at_revision = 1 + (int64_t)rnd((uint64_t)kv_machine_revision(machine) + 3);
     }
     request.serializable = percent(15);
-    request.command_case = KV__REQUEST__COMMAND_GET;
-    request.get = &get;
     return copy_request(&request);
 }
 
@@ -155,7 +145,7 @@ static Kv__Request *make_range(void)
 {
     Kv__KeyRange bounds = KV__KEY_RANGE__INIT;
     Kv__Range range = KV__RANGE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&range);
 
     bounds.start = random_key(key_text);
     bounds.special = percent(50) ? KV__KEY_RANGE__SPECIAL__FROM_KEY : KV__KEY_RANGE__SPECIAL__ALL;
@@ -173,8 +163,6 @@ static Kv__Request *make_range(void)
         range.at_revision = 1 + (int64_t)rnd((uint64_t)kv_machine_revision(machine));
     }
     request.serializable = !range.stream && percent(20);
-    request.command_case = KV__REQUEST__COMMAND_RANGE;
-    request.range = &range;
     return copy_request(&request);
 }
 
@@ -184,7 +172,7 @@ static Kv__Request *make_delete(void)
     Kv__KeyRange *ranges[] = {&bounds};
     ProtobufCBinaryData keys[] = {random_key(key_text), random_key(second_key_text)};
     Kv__Delete command = KV__DELETE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.n_keys = 1 + rnd(2);
     command.keys = keys;
@@ -195,8 +183,6 @@ static Kv__Request *make_delete(void)
         command.n_ranges = 1;
         command.ranges = ranges;
     }
-    request.command_case = KV__REQUEST__COMMAND_DELETE;
-    request.delete_ = &command;
     return copy_request(&request);
 }
 
@@ -204,12 +190,10 @@ static Kv__Request *make_exists(void)
 {
     ProtobufCBinaryData keys[] = {random_key(key_text), random_key(second_key_text)};
     Kv__Exists command = KV__EXISTS__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.n_keys = 2;
     command.keys = keys;
-    request.command_case = KV__REQUEST__COMMAND_EXISTS;
-    request.exists = &command;
     return copy_request(&request);
 }
 
@@ -421,7 +405,7 @@ static void stir_limbo(void)
 static void make_history(const struct mix *wanted, uint64_t seed)
 {
     mix = *wanted;
-    random_state = seed * 2 + 1;
+    rnd_seed(seed);
     n_values = log_index = n_done_writes = n_replica_writes = 0;
     now_ns = 0;
     assert_int_equal(kv_machine_open(&machine), 0);
@@ -454,21 +438,11 @@ static void end_history(void)
     kv_history_close(history);
 }
 
-static uint64_t first_seed(void)
-{
-    const char *text = getenv("KV_SEED");
-
-    return text ? strtoull(text, NULL, 10) : 1;
-}
-
-static unsigned n_seeds(void)
-{
-    return getenv("KV_SEED") ? 1 : getenv("KV_LONG") ? 1000 : 60;
-}
+static struct kv_test_seeds seeds;
 
 static void accept_all(const struct mix *wanted, const char *name)
 {
-    for (uint64_t seed = first_seed(); seed < first_seed() + n_seeds(); seed++) {
+    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
         make_history(wanted, seed);
         kv_check_history(history, NULL, &report);
         if (report.verdict != KV_VERDICT_GOOD) {
@@ -523,7 +497,7 @@ static void test_a_changed_value_is_refused(void **state)
     unsigned n_changed = 0;
 
     (void)state;
-    for (uint64_t seed = 1; seed <= n_seeds(); seed++) {
+    for (uint64_t seed = 1; seed <= seeds.last - seeds.first + 1; seed++) {
         make_history(&all, seed);
         for (size_t i = (size_t)rnd(300); i < history->n_ops; i++) {
             Kv__Reply *reply = history->ops[i].reply;
@@ -540,7 +514,7 @@ static void test_a_changed_value_is_refused(void **state)
         assert_non_null(strstr(report.key, "key/"));
         end_history();
     }
-    assert_int_equal(n_changed, n_seeds());
+    assert_int_equal(n_changed, seeds.last - seeds.first + 1);
 }
 
 static double now_s(void)
@@ -591,5 +565,6 @@ int main(void)
         cmocka_unit_test(test_a_large_history_takes_few_steps),
     };
 
+    seeds = kv_test_seeds(60);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
  * gone. */
 #include "raft/members/identity.h"
 #include "tests/support/c/raft/fake_disk.h"
+#include "tests/support/c/random.h"
 #include "tests/support/c/seeds.h"
 
 #include "common/assert.h"
@@ -42,8 +43,7 @@ static uint64_t present_seed;
 static uint64_t pick(struct world *world, uint64_t below)
 {
     KV_ASSERT(below > 0);
-    world->random = world->random * UINT64_C(6364136223846793005) + 1442695040888963407;
-    return (world->random >> 33) % below;
+    return kv_test_random_below(&world->random, below);
 }
 
 static bool is_left(const struct world *world, unsigned id)
@@ -174,7 +174,7 @@ static void empty(struct world *world, unsigned id)
 
 static struct world new_world(uint64_t seed, unsigned n_nodes)
 {
-    struct world world = {.n_nodes = n_nodes, .random = seed, .step = 1};
+    struct world world = {.n_nodes = n_nodes, .random = kv_test_random_start(seed), .step = 1};
 
     for (unsigned i = 1; i <= n_nodes; i++) {
         world.nodes[i].disk = fake_disk_new(seed * 8 + i);

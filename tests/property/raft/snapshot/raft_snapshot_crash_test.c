@@ -6,6 +6,7 @@
 #include "raft/snapshot/file.h"
 #include "tests/support/c/raft/fake_disk.h"
 #include "tests/support/c/raft/snapshot_rig.h"
+#include "tests/support/c/random.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -400,17 +401,13 @@ int main(void)
         cmocka_unit_test(a_failed_sync_leaves_the_old),
         cmocka_unit_test(a_careless_writer_is_found_out),
     };
-    uint64_t x = 1;
     int n_failed;
 
     noise = malloc(SENT_BLOCKS * 1000 + SENT_BLOCK_BYTES);
     if (!noise) {
         return 1;
     }
-    for (size_t i = 0; i < SENT_BLOCKS * 1000 + SENT_BLOCK_BYTES; i++) {
-        x = x * UINT64_C(6364136223846793005) + 1442695040888963407;
-        noise[i] = (uint8_t)(x >> 56);
-    }
+    kv_test_random_fill(noise, SENT_BLOCKS * 1000 + SENT_BLOCK_BYTES, 1);
     sender = fake_disk_new(99);
     if (write_one(sender, 20, 2, SENT_BLOCKS, SENT_BLOCK_BYTES, &sent) != 0) {
         return 1;

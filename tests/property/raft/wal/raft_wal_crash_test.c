@@ -3,6 +3,7 @@
  * the rest is a clean prefix of what was written, and nothing else. A failing seed is printed;
  * KV_SEED replays it. */
 #include "tests/support/c/raft/wal_rig.h"
+#include "tests/support/c/random.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -58,10 +59,7 @@ static uint64_t present_seed;
 
 static uint64_t below(uint64_t n)
 {
-    run->random ^= run->random >> 12;
-    run->random ^= run->random << 25;
-    run->random ^= run->random >> 27;
-    return (run->random * UINT64_C(2685821657736338717) >> 33) % n;
+    return kv_test_random_below(&run->random, n);
 }
 
 static void apply(struct model *model, const struct event *event)
@@ -419,7 +417,7 @@ static void one_seed(uint64_t seed)
 {
     struct run *total = run;
 
-    *run = (struct run){.random = seed * UINT64_C(0x9E3779B97F4A7C15) + 1,
+    *run = (struct run){.random = kv_test_random_start(seed),
                         .next_id = 1,
                         .n_crashes = total->n_crashes,
                         .n_torn = total->n_torn,

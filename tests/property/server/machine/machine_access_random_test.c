@@ -346,26 +346,16 @@ static void quotas_are_a_recount(uint64_t seed)
     access_rig_close(&rig);
 }
 
-static void run_seeds(void (*run)(uint64_t seed), uint64_t usual)
-{
-    const struct kv_test_seeds seeds = kv_test_seeds(usual);
-
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        print_message("seed %d\n", (int)seed);
-        run(seed);
-    }
-}
-
 static void rights_are_those_of_the_grants(void **state)
 {
     (void)state;
-    run_seeds(spans_are_the_grants, 30);
+    kv_test_each_seed(30, spans_are_the_grants);
 }
 
 static void quotas_refuse_what_a_recount_refuses(void **state)
 {
     (void)state;
-    run_seeds(quotas_are_a_recount, 12);
+    kv_test_each_seed(12, quotas_are_a_recount);
     assert_true(n_refused > 0 && n_counting > 0);
 }
 

@@ -442,12 +442,8 @@ static void run_seed(uint64_t seed)
 
 static void all_nodes_evict_alike(void **state)
 {
-    const struct kv_test_seeds seeds = kv_test_seeds(4);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        run_seed(seed);
-    }
+    kv_test_each_seed(4, run_seed);
 }
 
 int main(void)

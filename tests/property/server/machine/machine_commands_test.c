@@ -5,6 +5,8 @@
 
 #include "common/limits.h"
 #include "server/machine/state/internal.h"
+#include "tests/support/c/request.h"
+#include "tests/support/c/rnd.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -28,7 +30,6 @@ struct model_record {
 /* The whole state, once per revision. */
 static struct model_record states[REVISIONS_MAX][KEYS];
 static int64_t revision;
-static uint64_t random_state;
 static struct kv_machine *machine;
 static uint64_t log_index;
 static int64_t cluster_time_ms;
@@ -43,14 +44,6 @@ static struct {
     } marks[REVISIONS_MAX];
     size_t n_marks, marks_max;
 } kept;
-
-static uint64_t rnd(uint64_t below)
-{
-    random_state ^= random_state >> 12;
-    random_state ^= random_state << 25;
-    random_state ^= random_state >> 27;
-    return (random_state * UINT64_C(2685821657736338717) >> 33) % below;
-}
 
 /* Keys share long prefixes, so that a slot's eight bytes do not decide. */
 static ProtobufCBinaryData key_bytes(unsigned key)
@@ -253,8 +246,8 @@ static void step_put(void)
 {
     unsigned key = (unsigned)rnd(KEYS);
     struct model_record before = *now(key);
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Put put = KV__PUT__INIT;
+    Kv__Request request = request_for(&put);
     char value[VALUE_MAX];
     size_t size;
     Kv__Code code;
@@ -278,8 +271,6 @@ static void step_put(void)
     } else if (put.condition_case != KV__PUT__CONDITION__NOT_SET) {
         put.if_absent = rnd(4) != 0;
     }
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     holds = condition_holds(&put, &before, &code);
     if (holds) {
         model_set(&next_state()[key], value, size);
@@ -298,8 +289,8 @@ static void step_append(void)
 {
     unsigned key = (unsigned)rnd(KEYS);
     struct model_record before = *now(key);
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Append append = KV__APPEND__INIT;
+    Kv__Request request = request_for(&append);
     char value[VALUE_MAX * 5];
     size_t size;
     Kv__Reply *reply;
@@ -312,8 +303,6 @@ static void step_append(void)
     random_value(value + (before.live ? before.size : 0), &size);
     append.key = key_bytes(key);
     append.value = (ProtobufCBinaryData){size, (uint8_t *)value + (before.live ? before.size : 0)};
-    request.command_case = KV__REQUEST__COMMAND_APPEND;
-    request.append = &append;
     changes = size > 0 || !before.live;
     size += before.live ? before.size : 0;
     if (changes) {
@@ -329,8 +318,8 @@ static void step_set_range(void)
 {
     unsigned key = (unsigned)rnd(KEYS);
     struct model_record before = *now(key);
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SetRange set_range = KV__SET_RANGE__INIT;
+    Kv__Request request = request_for(&set_range);
     char value[VALUE_MAX * 4] = {0};
     char piece[VALUE_MAX];
     size_t size;
@@ -342,8 +331,6 @@ static void step_set_range(void)
     set_range.key = key_bytes(key);
     set_range.offset = offset;
     set_range.value = (ProtobufCBinaryData){size, (uint8_t *)piece};
-    request.command_case = KV__REQUEST__COMMAND_SET_RANGE;
-    request.set_range = &set_range;
     if (size > 0) {
         memcpy(value, before.value, whole);
         memcpy(value + offset, piece, size);
@@ -360,13 +347,11 @@ static void step_get_del(void)
 {
     unsigned key = (unsigned)rnd(KEYS);
     struct model_record before = *now(key);
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__GetDel getdel = KV__GET_DEL__INIT;
+    Kv__Request request = request_for(&getdel);
     Kv__Reply *reply;
 
     getdel.key = key_bytes(key);
-    request.command_case = KV__REQUEST__COMMAND_GETDEL;
-    request.getdel = &getdel;
     if (before.live) {
         next_state()[key].live = false;
     }
@@ -429,8 +414,8 @@ static void random_range(Kv__KeyRange *range, bool covered[KEYS])
 
 static void step_delete(void)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Delete command = KV__DELETE__INIT;
+    Kv__Request request = request_for(&command);
     ProtobufCBinaryData keys[3] = {key_bytes((unsigned)rnd(KEYS)),
                                    key_bytes((unsigned)rnd(KEYS)),
                                    key_bytes((unsigned)rnd(KEYS))};
@@ -449,8 +434,6 @@ static void step_delete(void)
         command.ranges = ranges;
     }
     command.return_previous = rnd(2) != 0;
-    request.command_case = KV__REQUEST__COMMAND_DELETE;
-    request.delete_ = &command;
     for (unsigned i = 0; i < KEYS; i++) {
         for (size_t k = 0; k < command.n_keys; k++) {
             covered[i] = covered[i] || (keys[k].len == key_bytes(i).len &&
@@ -470,14 +453,12 @@ static void step_delete(void)
 
 static void set_setting(const char *name, uint64_t value)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ConfigSet command = KV__CONFIG_SET__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply *reply;
 
     command.name = (char *)(uintptr_t)name;
     command.value = value;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &command;
     reply = write_command(&request);
     assert_int_equal(reply->code, KV__CODE__OK);
     finish_write(false, reply);
@@ -513,14 +494,12 @@ static void check_get(void)
     unsigned key = (unsigned)rnd(KEYS);
     int64_t at = 1 + (int64_t)rnd((uint64_t)revision);
     const struct model_record *record;
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Get get = KV__GET__INIT;
+    Kv__Request request = request_for(&get);
     Kv__Reply *reply;
 
     get.key = key_bytes(key);
     get.at_revision = rnd(3) ? at : 0;
-    request.command_case = KV__REQUEST__COMMAND_GET;
-    request.get = &get;
     record = &states[get.at_revision ? get.at_revision : revision][key];
     reply = read_command(&request);
     if (!is_compacted(get.at_revision, reply)) {
@@ -675,8 +654,8 @@ static void check_stream(void)
 
 static void check_counts(void)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Count command = KV__COUNT__INIT;
+    Kv__Request request = request_for(&command);
     Kv__KeyRange range;
     bool covered[KEYS];
     int64_t at;
@@ -690,8 +669,6 @@ static void check_counts(void)
     for (unsigned i = 0; i < KEYS; i++) {
         n += covered[i] && states[at][i].live;
     }
-    request.command_case = KV__REQUEST__COMMAND_COUNT;
-    request.count = &command;
     reply = read_command(&request);
     if (!is_compacted(command.at_revision, reply)) {
         assert_int_equal(reply->code, KV__CODE__OK);
@@ -716,8 +693,7 @@ static void run(uint64_t seed)
                                           check_stream,
                                           check_counts};
 
-    print_message("seed %llu\n", (unsigned long long)seed);
-    random_state = seed * UINT64_C(0x9E3779B97F4A7C15) + 1;
+    rnd_seed(seed);
     memset(states, 0, sizeof states);
     revision = 1;
     log_index = 0;
@@ -744,16 +720,12 @@ static void run(uint64_t seed)
 
 static void commands_answer_as_the_model(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(60);
-
     (void)state;
     for (unsigned i = 0; i < KEYS; i++) {
         order[i] = i;
     }
     qsort(order, KEYS, sizeof order[0], compare_keys);
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        run(seed);
-    }
+    kv_test_each_seed(60, run);
 }
 
 int main(void)

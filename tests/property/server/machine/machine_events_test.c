@@ -6,7 +6,8 @@
 #include "server/machine/machine.h"
 #include "server/machine/state/internal.h"
 #include "tests/support/c/machine/machine_calls.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -21,14 +22,6 @@
 enum { KEYS = 6, STEPS = 300, REVISIONS = 2 * STEPS + 2, NAME_BYTES = 24, VALUE_BYTES = 40 };
 
 static const char *const keys[KEYS] = {"a", "b", "ba", "c", "ca", "d"};
-
-static struct machine_rig rig;
-static struct kv_arena arena;
-
-static unsigned rnd(unsigned below)
-{
-    return (unsigned)machine_rig_random(&rig, below);
-}
 
 /* ---------------------------------------------------------------- what reads tell */
 
@@ -88,8 +81,8 @@ static Kv__Reply *read_ok(Kv__Request *request)
 
 static Kv__Reply *read_zset(const char *key)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ZSetRange range = KV__ZSET_RANGE__INIT;
+    Kv__Request request = request_for(&range);
     Kv__ZSetSpan span = KV__ZSET_SPAN__INIT;
     Kv__ZSetSpan__Ranks ranks = KV__ZSET_SPAN__RANKS__INIT;
 
@@ -98,8 +91,6 @@ static Kv__Reply *read_zset(const char *key)
     span.ranks = &ranks;
     range.key = machine_rig_bytes(key);
     range.span = &span;
-    request.command_case = KV__REQUEST__COMMAND_ZSET_RANGE;
-    request.zset_range = &range;
     return read_ok(&request);
 }
 
@@ -666,13 +657,8 @@ static void run_seed(uint64_t seed)
 
 static void events_are_what_changed(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(10);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        print_message("seed %llu\n", (unsigned long long)seed);
-        run_seed(seed);
-    }
+    kv_test_each_seed(10, run_seed);
 }
 
 int main(void)

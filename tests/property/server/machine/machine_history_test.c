@@ -5,7 +5,8 @@
 #include "server/machine/events/events.h"
 #include "server/machine/snapshot/snapshot.h"
 #include "tests/support/c/machine/machine_calls.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -25,32 +26,9 @@ struct cell {
     char text[TEXT_BYTES];
 };
 
-static struct machine_rig rig;
-static struct kv_arena arena;
 static char names[KEYS][TEXT_BYTES];
 static struct cell table[REVISIONS_MAX][KEYS];
 static uint64_t digests[REVISIONS_MAX]; /* of all keys, when the revision was the newest */
-
-static int set_up(void **state)
-{
-    (void)state;
-    machine_rig_open(&rig, 1);
-    kv_arena_init(&arena, 256 * KV_MIB);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    kv_arena_deinit(&arena);
-    machine_rig_close(&rig);
-    return 0;
-}
-
-static unsigned rnd(unsigned below)
-{
-    return (unsigned)machine_rig_random(&rig, below);
-}
 
 static int64_t newest(void)
 {
@@ -87,12 +65,10 @@ static const Kv__Reply *succeed(Kv__Request *request)
 static const Kv__DigestResult *digest_of(const char *prefix, int64_t revision)
 {
     Kv__Digest command = KV__DIGEST__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.range = call_range(&arena, prefix, 0)->range->range;
     command.at_revision = revision;
-    request.command_case = KV__REQUEST__COMMAND_DIGEST;
-    request.digest = &command;
     return succeed(&request)->digest;
 }
 
@@ -307,7 +283,7 @@ static void ranges_and_events_match_the_table(void **state)
     }
     for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
         printf("KV_SEED=%llu\n", (unsigned long long)seed);
-        (void)set_up(state);
+        (void)open_machine(state);
         rig.random_state += seed;
         machine_rig_set(&rig, "history-age", HISTORY_AGE_MS);
         for (unsigned step = 0; step < STEPS; step++) {
@@ -318,7 +294,7 @@ static void ranges_and_events_match_the_table(void **state)
             check_oldest_events();
             kv_arena_reset(&arena);
         }
-        (void)tear_down(state);
+        (void)close_machine(state);
     }
 }
 
@@ -591,7 +567,7 @@ static void an_empty_range_is_one_absent_key(void **state)
     assert_false(succeed(txn)->txn->succeeded);
 }
 
-#define WITH(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+#define WITH(test) cmocka_unit_test_setup_teardown(test, open_machine, close_machine)
 
 int main(void)
 {

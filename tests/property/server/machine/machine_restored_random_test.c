@@ -5,6 +5,7 @@
 #include "server/machine/state/internal.h"
 #include "tests/support/c/machine/machine_calls.h"
 #include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/request.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -106,12 +107,10 @@ static uint64_t hash_of_keys(const struct machine_rig *rig)
 static void restore(struct machine_rig *rig, uint64_t now_us, uint64_t boundary)
 {
     Kv__Restored command = KV__RESTORED__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.now_us = now_us;
     command.boundary = rig->log_index = boundary;
-    request.command_case = KV__REQUEST__COMMAND_RESTORED;
-    request.restored = &command;
     rig->is_still = true;
     machine_rig_expect(rig, &request, KV__CODE__OK);
     rig->is_still = false;
@@ -148,13 +147,9 @@ static void run_seed(uint64_t seed)
 
 static void nothing_is_given_twice(void **state)
 {
-    const struct kv_test_seeds seeds = kv_test_seeds(60);
-
     (void)state;
     kv_arena_init(&arena, 64 * KV_MIB);
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        run_seed(seed);
-    }
+    kv_test_each_seed(60, run_seed);
     kv_arena_deinit(&arena);
 }
 

@@ -4,6 +4,8 @@
 #include "server/machine/machine.h"
 #include "server/machine/snapshot/snapshot.h"
 #include "server/machine/state/internal.h"
+#include "tests/support/c/request.h"
+#include "tests/support/c/rnd.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -40,17 +42,8 @@ static int64_t revision;
 static int64_t time_ms;
 static uint64_t entry_index;
 static struct kv_machine *machine;
-static uint64_t random_state;
 static uint64_t counts[64]; /* answers by code */
 static uint64_t n_retries;
-
-static uint64_t rnd(uint64_t below)
-{
-    random_state ^= random_state >> 12;
-    random_state ^= random_state << 25;
-    random_state ^= random_state >> 27;
-    return (random_state * UINT64_C(2685821657736338717) >> 33) % below;
-}
 
 struct answer {
     Kv__Code code;
@@ -153,9 +146,9 @@ static void check_same(struct answer is, struct answer should)
 static void step_append(void)
 {
     static const char *const keys[COMMANDS] = {"a", "b", "c"};
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__Append append = KV__APPEND__INIT;
+    Kv__Request request = request_for(&append);
     uint64_t through;
     unsigned command = (unsigned)rnd(COMMANDS);
 
@@ -171,15 +164,13 @@ static void step_append(void)
     append.key = (ProtobufCBinaryData){1, (uint8_t *)(uintptr_t)keys[command]};
     append.value = (ProtobufCBinaryData){1, (uint8_t *)(uintptr_t) "x"};
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_APPEND;
-    request.append = &append;
     check_same(run(&request), model_append(&stamp, command));
 }
 
 static void step_open(void)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionOpen open = KV__SESSION_OPEN__INIT;
+    Kv__Request request = request_for(&open);
     struct model_session *session;
 
     if (opened == SESSIONS) {
@@ -187,8 +178,6 @@ static void step_open(void)
     }
     open.ttl_ms = 1000 + rnd(3000);
     open.ordered = rnd(3) == 0;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &open;
     session = &model[++opened];
     *session = (struct model_session){.ordered = open.ordered, .ttl_ms = open.ttl_ms};
     session->deadline_ms = time_ms + (int64_t)open.ttl_ms;
@@ -286,8 +275,7 @@ static void step_entry(void)
 
 static void run_seed(uint64_t seed)
 {
-    print_message("seed %llu\n", (unsigned long long)seed);
-    random_state = seed * UINT64_C(0x9E3779B97F4A7C15) + 1;
+    rnd_seed(seed);
     opened = 0;
     revision = KV_REVISION_FIRST;
     time_ms = 0;
@@ -309,12 +297,8 @@ static void run_seed(uint64_t seed)
 
 static void sessions_do_as_the_model(void **state)
 {
-    const struct kv_test_seeds seeds = kv_test_seeds(30);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        run_seed(seed);
-    }
+    kv_test_each_seed(30, run_seed);
     print_message(
         "%llu done or retried, %llu of them retried, %llu invalid, %llu busy, %llu ended\n",
         (unsigned long long)counts[KV__CODE__OK],

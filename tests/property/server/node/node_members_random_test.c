@@ -2,6 +2,7 @@
  * no two nodes differ, and the cluster serves once the faults end. */
 #include "server/node/node_internal.h"
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -102,8 +103,8 @@ static int ask(struct play *play, const Kv__Request *request, uint64_t *ret_clus
 
 static void join(struct play *play)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__MemberAdd command = KV__MEMBER_ADD__INIT;
+    Kv__Request request = request_for(&command);
     char address[32];
     uint64_t cluster_id = 0;
 
@@ -116,8 +117,6 @@ static void join(struct play *play)
     if (cluster_random(play->cluster, 2) == 0) {
         command.replaces = 1 + cluster_random(play->cluster, play->n_joined);
     }
-    request.command_case = KV__REQUEST__COMMAND_MEMBER_ADD;
-    request.member_add = &command;
     if (ask(play, &request, &cluster_id) == KV__CODE__OK) {
         play->n_joined++;
         cluster_start_joined(play->cluster, play->n_joined, cluster_id);

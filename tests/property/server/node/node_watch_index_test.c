@@ -1,5 +1,6 @@
 /* The index of watches against a loop over all groups: random ranges, keys and removals. */
 #include "server/node/subscriptions/watch_index.h"
+#include "tests/support/c/rnd.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -12,16 +13,6 @@
 #include <cmocka.h>
 
 enum { GROUPS = 300, STEPS = 3000, TEXT_BYTES = 4 };
-
-static uint64_t random_state;
-
-static unsigned rnd(unsigned below)
-{
-    random_state ^= random_state >> 12;
-    random_state ^= random_state << 25;
-    random_state ^= random_state >> 27;
-    return (unsigned)((random_state * UINT64_C(2685821657736338717) >> 33) % below);
-}
 
 struct text {
     uint8_t bytes[TEXT_BYTES];
@@ -103,7 +94,7 @@ static void run_seed(uint64_t seed)
 {
     struct kv_watch_index index = {0};
 
-    random_state = seed * UINT64_C(0x9e3779b97f4a7c15) + 1;
+    rnd_seed(seed);
     n_groups = 0;
     for (unsigned step = 0; step < STEPS; step++) {
         struct text start, end;
@@ -137,13 +128,8 @@ static void run_seed(uint64_t seed)
 
 static void the_index_is_a_loop_over_all(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(20);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        print_message("seed %llu\n", (unsigned long long)seed);
-        run_seed(seed);
-    }
+    kv_test_each_seed(20, run_seed);
 }
 
 int main(void)

@@ -1,6 +1,9 @@
 /* Negative controls of the judgement on streams: a truth that comes from a log, and streams that
  * tell it, or something else. */
+#include "proto/bytes.h"
+#include "tests/sim/check/controls/judged.h"
 #include "tests/sim/check/follow.h"
+#include "tests/support/c/request.h"
 
 #include "server/machine/machine.h"
 
@@ -12,16 +15,8 @@
 /* after the four above */
 #include <cmocka.h>
 
-static struct checkers checkers;
-static struct truth truth;
-static struct followed followed;
 static struct kv_machine *machine;
 static uint64_t applied;
-
-static ProtobufCBinaryData bytes(const char *text)
-{
-    return (ProtobufCBinaryData){strlen(text), (uint8_t *)(uintptr_t)text};
-}
 
 /* ---------------------------------------------------------------- a truth */
 
@@ -36,12 +31,10 @@ static void execute(const Kv__Request *request)
 static void put(const char *key, const char *value)
 {
     Kv__Put command = KV__PUT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
-    command.key = bytes(key);
-    command.value = bytes(value);
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &command;
+    command.key = kv_proto_str(key);
+    command.value = kv_proto_str(value);
     execute(&request);
 }
 
@@ -50,13 +43,11 @@ static void delete_all(void)
     Kv__Delete command = KV__DELETE__INIT;
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
     Kv__KeyRange *ranges[] = {&range};
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     range.special = KV__KEY_RANGE__SPECIAL__ALL;
     command.n_ranges = 1;
     command.ranges = ranges;
-    request.command_case = KV__REQUEST__COMMAND_DELETE;
-    request.delete_ = &command;
     execute(&request);
 }
 
@@ -65,15 +56,13 @@ static void add(const char *key, const char *field, const char *value)
     Kv__HashSet command = KV__HASH_SET__INIT;
     Kv__HashField one = KV__HASH_FIELD__INIT;
     Kv__HashField *fields[] = {&one};
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
-    one.name = bytes(field);
-    one.value = bytes(value);
-    command.key = bytes(key);
+    one.name = kv_proto_str(field);
+    one.value = kv_proto_str(value);
+    command.key = kv_proto_str(key);
     command.n_fields = 1;
     command.fields = fields;
-    request.command_case = KV__REQUEST__COMMAND_HASH_SET;
-    request.hash_set = &command;
     execute(&request);
 }
 
@@ -100,14 +89,12 @@ static void watch(int64_t start_revision, bool with_previous)
 {
     Kv__Watch command = KV__WATCH__INIT;
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     range.special = KV__KEY_RANGE__SPECIAL__ALL;
     command.range = &range;
     command.start_revision = start_revision;
     command.with_previous = with_previous;
-    request.command_case = KV__REQUEST__COMMAND_WATCH;
-    request.watch = &command;
     followed_init(&followed, 1, &request, 1);
 }
 
@@ -133,7 +120,7 @@ static Kv__Event *truly(struct telling *telling, int64_t revision, const char *k
     kv__event__init(event);
     kv__key_value__init(&telling->kv[n]);
     event->kv = &telling->kv[n];
-    event->kv->key = bytes(key);
+    event->kv->key = kv_proto_str(key);
     event->kv->mod_revision = revision;
     for (size_t i = 0; i < truth.n_events; i++) {
         const struct true_event *true_event = &truth.events[i];
@@ -174,40 +161,16 @@ static void say_last(void)
     say(telling);
 }
 
-static void complains(const char *of)
+static int set_up_machine(void **state)
 {
-    followed_judge(&followed, &truth, &checkers);
-    assert_true(checkers.has_failed);
-    if (!strstr(checkers.message, of)) {
-        fail_msg("it says: %s", checkers.message);
-    }
-}
-
-static void is_content(void)
-{
-    followed_judge(&followed, &truth, &checkers);
-    if (checkers.has_failed) {
-        fail_msg("it says: %s", checkers.message);
-    }
-}
-
-static int set_up(void **state)
-{
-    (void)state;
     applied = 0;
-    checkers_init(&checkers, 1);
-    truth_init(&truth);
-    return kv_machine_open(&machine);
+    return set_up(state) || kv_machine_open(&machine);
 }
 
-static int tear_down(void **state)
+static int tear_down_machine(void **state)
 {
-    (void)state;
-    checkers_deinit(&checkers);
-    truth_deinit(&truth);
-    followed_deinit(&followed);
     kv_machine_close(machine);
-    return 0;
+    return tear_down(state);
 }
 
 /* ---------------------------------------------------------------- cases */
@@ -385,7 +348,7 @@ static void another_value(void **state)
     watch(2, false);
     say(tell(1));
     telling = tell(2);
-    truly(telling, 2, "a")->kv->value = bytes("2");
+    truly(telling, 2, "a")->kv->value = kv_proto_str("2");
     say(telling);
     complains("an event with other values");
 }
@@ -523,8 +486,8 @@ static void say_field(const char *name, const char *value)
     say(tell(2));
     telling = tell(3);
     event = truly(telling, 3, "h");
-    field.name = bytes(name);
-    field.value = bytes(value);
+    field.name = kv_proto_str(name);
+    field.value = kv_proto_str(value);
     event->n_fields = 1;
     event->fields = fields;
     say(telling);
@@ -586,7 +549,7 @@ static void ends_in_another_order(void **state)
     complains("what ended later was told sooner");
 }
 
-#define WITH(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+#define WITH(test) cmocka_unit_test_setup_teardown(test, set_up_machine, tear_down_machine)
 
 int main(void)
 {

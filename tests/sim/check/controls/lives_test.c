@@ -1,7 +1,9 @@
 /* Negative controls of what is promised of times and leases. */
+#include "proto/bytes.h"
 #include "tests/sim/check/follow.h"
 #include "tests/sim/check/lives.h"
 #include "tests/sim/check/locks.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,11 +15,6 @@
 
 static struct checkers checkers;
 static struct truth truth;
-
-static ProtobufCBinaryData bytes(const char *text)
-{
-    return (ProtobufCBinaryData){strlen(text), (uint8_t *)(uintptr_t)text};
-}
 
 static struct history history;
 static struct lives lives;
@@ -38,13 +35,11 @@ static void renewal(uint64_t called_ns, uint64_t returned_ns, uint64_t ttl_ms)
     Kv__LeaseKeepAliveResult result = KV__LEASE_KEEP_ALIVE_RESULT__INIT;
     Kv__LeaseResult lease = KV__LEASE_RESULT__INIT;
     Kv__LeaseResult *leases[] = {&lease};
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply reply = KV__REPLY__INIT;
 
     command.n_lease_ids = 1;
     command.lease_ids = ids;
-    request.command_case = KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE;
-    request.lease_keep_alive = &command;
     lease.lease_id = 7;
     lease.ttl_ms = ttl_ms;
     result.n_leases = 1;
@@ -57,12 +52,10 @@ static void renewal(uint64_t called_ns, uint64_t returned_ns, uint64_t ttl_ms)
 static void revoke(uint64_t called_ns, uint64_t returned_ns)
 {
     Kv__LeaseRevoke command = KV__LEASE_REVOKE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply reply = KV__REPLY__INIT;
 
     command.lease_id = 7;
-    request.command_case = KV__REQUEST__COMMAND_LEASE_REVOKE;
-    request.lease_revoke = &command;
     promised(&request, called_ns, returned_ns, &reply);
 }
 
@@ -165,14 +158,12 @@ static void a_clock_that_is_ahead_shortens_it_by_its_lead(void **state)
 static void put_with_ttl(void)
 {
     Kv__Put command = KV__PUT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply reply = KV__REPLY__INIT;
 
-    command.key = bytes("k");
+    command.key = kv_proto_str("k");
     command.expiry_case = KV__PUT__EXPIRY_TTL_MS;
     command.ttl_ms = 100;
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &command;
     reply.revision = 2;
     promised(&request, 1 * MS, 2 * MS, &reply);
 }

@@ -1,5 +1,6 @@
 /* Negative controls of what is judged at the end of a run: each is shown what it must refuse. */
 #include "tests/sim/check/queues.h"
+#include "tests/support/c/request.h"
 
 #include "proto/entry.h"
 #include "raft/replica.h"
@@ -110,7 +111,7 @@ get_call_at(uint64_t number, uint64_t called_ns, int64_t revision, const char *v
 {
     int64_t mod_revision = past ? past : revision;
     Kv__Get get = KV__GET__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&get);
     Kv__Reply reply = KV__REPLY__INIT;
     Kv__GetResult result = KV__GET_RESULT__INIT;
     Kv__KeyValue kv = KV__KEY_VALUE__INIT;
@@ -119,8 +120,6 @@ get_call_at(uint64_t number, uint64_t called_ns, int64_t revision, const char *v
     get.at_revision = past;
     get.key = (ProtobufCBinaryData){1, (uint8_t *)key_bytes};
     request.id = id_of(number);
-    request.command_case = KV__REQUEST__COMMAND_GET;
-    request.get = &get;
     call = history_call(&history, 0, called_ns, &request, false);
     reply.id = request.id;
     reply.revision = revision;
@@ -206,8 +205,8 @@ static void wrong_answer_to_a_write(void **state)
  * both are refused, at revisions 1 and 2. Its client was told one of it, or something else. */
 static void pop_twice(int64_t told_revision)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ListPop pop = KV__LIST_POP__INIT;
+    Kv__Request request = request_for(&pop);
     Kv__Reply reply = KV__REPLY__INIT;
     Kv__Hint hint = KV__HINT__INIT;
     size_t call;
@@ -215,8 +214,6 @@ static void pop_twice(int64_t told_revision)
     pop.key = (ProtobufCBinaryData){1, (uint8_t *)key_bytes};
     pop.block_ms = 1000;
     request.id = id_of(2);
-    request.command_case = KV__REQUEST__COMMAND_LIST_POP;
-    request.list_pop = &pop;
     call = history_call(&history, 0, 5, &request, true);
     history_try(&history, 0, request.id, call);
     reply.id = request.id;
@@ -267,7 +264,7 @@ static void refuse_fields(int status, const Kv__Request *before)
     Kv__Request operations[] = {KV__REQUEST__INIT, KV__REQUEST__INIT};
     Kv__Request *list[] = {&operations[0], &operations[1]};
     Kv__Txn txn = KV__TXN__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&txn);
     Kv__Reply reply = KV__REPLY__INIT;
 
     gets[0].key = (ProtobufCBinaryData){1, (uint8_t *)key_bytes};
@@ -280,8 +277,6 @@ static void refuse_fields(int status, const Kv__Request *before)
     txn.then = list;
     txn.n_then = 2;
     request.id = id_of(2);
-    request.command_case = KV__REQUEST__COMMAND_TXN;
-    request.txn = &txn;
     reply.id = request.id;
     reply.code = (Kv__Code)-status;
     history_return(&history, history_call(&history, 0, 30, &request, false), 40, status, &reply);
@@ -337,13 +332,11 @@ static void compact(uint64_t number, uint64_t index, uint64_t called_ns, uint64_
 {
     Kv__Compact command = KV__COMPACT__INIT;
     Kv__CompactResult result = KV__COMPACT_RESULT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply reply = KV__REPLY__INIT;
     size_t call;
 
     request.id = id_of(number);
-    request.command_case = KV__REQUEST__COMMAND_COMPACT;
-    request.compact = &command;
     command.revision = 3;
     call = history_call(&history, 0, called_ns, &request, false);
     history_try(&history, 0, request.id, call);
@@ -384,12 +377,10 @@ static void a_read_of_what_was_compacted(void **state)
 static void the_leader_compacts(void)
 {
     Kv__Compact command = KV__COMPACT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     put_call(1, 10, 20, 2);
     commit_put(1, 1);
-    request.command_case = KV__REQUEST__COMMAND_COMPACT;
-    request.compact = &command;
     command.revision = 2;
     commit(2, &request);
     history_check(&history, &checkers, NULL);

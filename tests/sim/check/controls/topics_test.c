@@ -1,5 +1,8 @@
 /* Negative controls of the judgement on topics. */
+#include "proto/bytes.h"
+#include "tests/sim/check/controls/judged.h"
 #include "tests/sim/check/follow.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,50 +11,6 @@
 
 /* after the four above */
 #include <cmocka.h>
-
-static struct checkers checkers;
-static struct truth truth;
-
-static ProtobufCBinaryData bytes(const char *text)
-{
-    return (ProtobufCBinaryData){strlen(text), (uint8_t *)(uintptr_t)text};
-}
-
-static struct followed followed;
-
-static int set_up(void **state)
-{
-    (void)state;
-    checkers_init(&checkers, 1);
-    truth_init(&truth);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    checkers_deinit(&checkers);
-    truth_deinit(&truth);
-    followed_deinit(&followed);
-    return 0;
-}
-
-static void complains(const char *of)
-{
-    followed_judge(&followed, &truth, &checkers);
-    assert_true(checkers.has_failed);
-    if (!strstr(checkers.message, of)) {
-        fail_msg("it says: %s", checkers.message);
-    }
-}
-
-static void is_content(void)
-{
-    followed_judge(&followed, &truth, &checkers);
-    if (checkers.has_failed) {
-        fail_msg("it says: %s", checkers.message);
-    }
-}
 
 /* Messages 1 to 4 of topic t, or u, at revisions 2, 3, 3 and 4. */
 static void four_messages(void)
@@ -63,8 +22,8 @@ static void four_messages(void)
     for (size_t i = 0; i < 4; i++) {
         Kv__Publish publish = KV__PUBLISH__INIT;
 
-        publish.topic = bytes(topics[i]);
-        publish.payload = bytes(payloads[i]);
+        publish.topic = kv_proto_str(topics[i]);
+        publish.payload = kv_proto_str(payloads[i]);
         truth_message(&truth, revisions[i], &publish);
     }
     truth.revision = 4;
@@ -73,14 +32,12 @@ static void four_messages(void)
 static void subscribe(const char *pattern, int64_t start_revision, uint64_t last)
 {
     Kv__Subscribe command = KV__SUBSCRIBE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
-    command.topic = bytes(pattern);
+    command.topic = kv_proto_str(pattern);
     command.pattern = true;
     command.start_revision = start_revision;
     command.last = last;
-    request.command_case = KV__REQUEST__COMMAND_SUBSCRIBE;
-    request.subscribe = &command;
     followed_init(&followed, 1, &request, 4);
 }
 

@@ -1,4 +1,5 @@
 #include "tests/support/c/machine/machine_calls.h"
+#include "proto/bytes.h"
 
 #include "common/assert.h"
 
@@ -22,17 +23,12 @@ static void *allocate(struct kv_arena *arena, size_t size)
     request->command_case = KV__REQUEST__COMMAND_##NAME;     \
     request->field = command
 
-static ProtobufCBinaryData text_bytes(const char *text)
-{
-    return (ProtobufCBinaryData){strlen(text), (uint8_t *)(uintptr_t)text};
-}
-
 static Kv__KeyRange *new_prefix(struct kv_arena *arena, const char *prefix)
 {
     Kv__KeyRange *range = allocate(arena, sizeof *range);
 
     kv__key_range__init(range);
-    range->start = text_bytes(prefix);
+    range->start = kv_proto_str(prefix);
     range->special = KV__KEY_RANGE__SPECIAL__PREFIX;
     return range;
 }
@@ -41,14 +37,14 @@ static ProtobufCBinaryData *new_key(struct kv_arena *arena, const char *key)
 {
     ProtobufCBinaryData *keys = allocate(arena, sizeof *keys);
 
-    *keys = text_bytes(key);
+    *keys = kv_proto_str(key);
     return keys;
 }
 
 Kv__Request *call_put_bytes(struct kv_arena *arena, const char *key, const void *value, size_t size)
 {
     CALL(arena, PUT, put, Put, put);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->value = (ProtobufCBinaryData){size, (uint8_t *)(uintptr_t)value};
     return request;
 }
@@ -61,15 +57,15 @@ Kv__Request *call_put(struct kv_arena *arena, const char *key, const char *value
 Kv__Request *call_append(struct kv_arena *arena, const char *key, const char *value)
 {
     CALL(arena, APPEND, append, Append, append);
-    command->key = text_bytes(key);
-    command->value = text_bytes(value);
+    command->key = kv_proto_str(key);
+    command->value = kv_proto_str(value);
     return request;
 }
 
 Kv__Request *call_get(struct kv_arena *arena, const char *key, int64_t at_revision)
 {
     CALL(arena, GET, get, Get, get);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->at_revision = at_revision;
     return request;
 }
@@ -77,15 +73,15 @@ Kv__Request *call_get(struct kv_arena *arena, const char *key, int64_t at_revisi
 Kv__Request *call_getset(struct kv_arena *arena, const char *key, const char *value)
 {
     CALL(arena, GETSET, getset, GetSet, get_set);
-    command->key = text_bytes(key);
-    command->value = text_bytes(value);
+    command->key = kv_proto_str(key);
+    command->value = kv_proto_str(value);
     return request;
 }
 
 Kv__Request *call_getdel(struct kv_arena *arena, const char *key)
 {
     CALL(arena, GETDEL, getdel, GetDel, get_del);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     return request;
 }
 
@@ -93,9 +89,9 @@ Kv__Request *
 call_set_range(struct kv_arena *arena, const char *key, uint64_t offset, const char *value)
 {
     CALL(arena, SET_RANGE, set_range, SetRange, set_range);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->offset = offset;
-    command->value = text_bytes(value);
+    command->value = kv_proto_str(value);
     return request;
 }
 
@@ -145,7 +141,7 @@ Kv__Request *call_exists(struct kv_arena *arena, const char *key, int64_t at_rev
 Kv__Request *call_type(struct kv_arena *arena, const char *key, int64_t at_revision)
 {
     CALL(arena, TYPE, type, TypeOf, type_of);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->at_revision = at_revision;
     return request;
 }
@@ -153,8 +149,8 @@ Kv__Request *call_type(struct kv_arena *arena, const char *key, int64_t at_revis
 Kv__Request *call_rename(struct kv_arena *arena, const char *key, const char *to, bool if_absent)
 {
     CALL(arena, RENAME, rename, Rename, rename);
-    command->key = text_bytes(key);
-    command->to = text_bytes(to);
+    command->key = kv_proto_str(key);
+    command->to = kv_proto_str(to);
     command->if_absent = if_absent;
     return request;
 }
@@ -162,8 +158,8 @@ Kv__Request *call_rename(struct kv_arena *arena, const char *key, const char *to
 Kv__Request *call_copy(struct kv_arena *arena, const char *key, const char *to, bool if_absent)
 {
     CALL(arena, COPY, copy, Copy, copy);
-    command->key = text_bytes(key);
-    command->to = text_bytes(to);
+    command->key = kv_proto_str(key);
+    command->to = kv_proto_str(to);
     command->if_absent = if_absent;
     return request;
 }
@@ -179,7 +175,7 @@ Kv__Request *call_touch(struct kv_arena *arena, const char *key)
 Kv__Request *call_counter_add(struct kv_arena *arena, const char *key, int64_t delta)
 {
     CALL(arena, COUNTER_ADD, counter_add, CounterAdd, counter_add);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->delta = delta;
     return request;
 }
@@ -187,7 +183,7 @@ Kv__Request *call_counter_add(struct kv_arena *arena, const char *key, int64_t d
 Kv__Request *call_counter_get(struct kv_arena *arena, const char *key, int64_t at_revision)
 {
     CALL(arena, COUNTER_GET, counter_get, CounterGet, counter_get);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->at_revision = at_revision;
     return request;
 }
@@ -195,7 +191,7 @@ Kv__Request *call_counter_get(struct kv_arena *arena, const char *key, int64_t a
 Kv__Request *call_counter_set(struct kv_arena *arena, const char *key, int64_t value)
 {
     CALL(arena, COUNTER_SET, counter_set, CounterSet, counter_set);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->value = value;
     return request;
 }
@@ -205,21 +201,21 @@ static ProtobufCBinaryData field_name(struct kv_arena *arena, unsigned field)
     char *text = allocate(arena, 16);
 
     (void)snprintf(text, 16, "f%03u", field);
-    return text_bytes(text);
+    return kv_proto_str(text);
 }
 
 Kv__Request *call_hash_set(
     struct kv_arena *arena, const char *key, unsigned first, unsigned n, const char *value)
 {
     CALL(arena, HASH_SET, hash_set, HashSet, hash_set);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->n_fields = n;
     command->fields = allocate(arena, (n + 1) * sizeof(Kv__HashField *));
     for (unsigned i = 0; i < n; i++) {
         command->fields[i] = allocate(arena, sizeof(Kv__HashField));
         kv__hash_field__init(command->fields[i]);
         command->fields[i]->name = field_name(arena, first + i);
-        command->fields[i]->value = text_bytes(value);
+        command->fields[i]->value = kv_proto_str(value);
     }
     return request;
 }
@@ -227,7 +223,7 @@ Kv__Request *call_hash_set(
 Kv__Request *call_hash_delete(struct kv_arena *arena, const char *key, unsigned first, unsigned n)
 {
     CALL(arena, HASH_DELETE, hash_delete, HashDelete, hash_delete);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->n_fields = n;
     command->fields = allocate(arena, (n + 1) * sizeof *command->fields);
     for (unsigned i = 0; i < n; i++) {
@@ -239,7 +235,7 @@ Kv__Request *call_hash_delete(struct kv_arena *arena, const char *key, unsigned 
 Kv__Request *call_hash_get_all(struct kv_arena *arena, const char *key, int64_t at_revision)
 {
     CALL(arena, HASH_GET_ALL, hash_get_all, HashGetAll, hash_get_all);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->at_revision = at_revision;
     return request;
 }
@@ -247,7 +243,7 @@ Kv__Request *call_hash_get_all(struct kv_arena *arena, const char *key, int64_t 
 Kv__Request *call_hash_add(struct kv_arena *arena, const char *key, unsigned field, int64_t delta)
 {
     CALL(arena, HASH_ADD, hash_add, HashAdd, hash_add);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->field = field_name(arena, field);
     command->delta = delta;
     return request;
@@ -256,14 +252,14 @@ Kv__Request *call_hash_add(struct kv_arena *arena, const char *key, unsigned fie
 Kv__Request *call_hash_len(struct kv_arena *arena, const char *key)
 {
     CALL(arena, HASH_LEN, hash_len, HashLen, hash_len);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     return request;
 }
 
 Kv__Request *call_acquire(struct kv_arena *arena, const char *key, const uint64_t numbers[4])
 {
     CALL(arena, LIMITER_ACQUIRE, limiter_acquire, LimiterAcquire, limiter_acquire);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->rate = numbers[0];
     command->period_ms = numbers[1];
     command->burst = numbers[2];
@@ -284,7 +280,7 @@ static ProtobufCBinaryData *new_names(struct kv_arena *arena, unsigned first, un
 Kv__Request *call_set_add(struct kv_arena *arena, const char *key, unsigned first, unsigned n)
 {
     CALL(arena, SET_ADD, set_add, SetAdd, set_add);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->n_members = n;
     command->members = new_names(arena, first, n);
     return request;
@@ -293,7 +289,7 @@ Kv__Request *call_set_add(struct kv_arena *arena, const char *key, unsigned firs
 Kv__Request *call_set_remove(struct kv_arena *arena, const char *key, unsigned first, unsigned n)
 {
     CALL(arena, SET_REMOVE, set_remove, SetRemove, set_remove);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->n_members = n;
     command->members = new_names(arena, first, n);
     return request;
@@ -302,14 +298,14 @@ Kv__Request *call_set_remove(struct kv_arena *arena, const char *key, unsigned f
 Kv__Request *call_set_members(struct kv_arena *arena, const char *key)
 {
     CALL(arena, SET_MEMBERS, set_members, SetMembers, set_members);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     return request;
 }
 
 Kv__Request *call_zset_add(struct kv_arena *arena, const char *key, unsigned first, unsigned n)
 {
     CALL(arena, ZSET_ADD, zset_add, ZSetAdd, zset_add);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->n_members = n;
     command->members = allocate(arena, (n + 1) * sizeof(Kv__ZSetMember *));
     for (unsigned i = 0; i < n; i++) {
@@ -324,7 +320,7 @@ Kv__Request *call_zset_add(struct kv_arena *arena, const char *key, unsigned fir
 Kv__Request *call_zset_pop(struct kv_arena *arena, const char *key, unsigned n)
 {
     CALL(arena, ZSET_POP, zset_pop, ZSetPop, zset_pop);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->count = n;
     return request;
 }
@@ -332,7 +328,7 @@ Kv__Request *call_zset_pop(struct kv_arena *arena, const char *key, unsigned n)
 Kv__Request *call_list_push(struct kv_arena *arena, const char *key, bool left, unsigned n)
 {
     CALL(arena, LIST_PUSH, list_push, ListPush, list_push);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->end = left ? KV__LIST_END__LIST_LEFT : KV__LIST_END__LIST_RIGHT;
     command->n_elements = n;
     command->elements = new_names(arena, 0, n);
@@ -342,7 +338,7 @@ Kv__Request *call_list_push(struct kv_arena *arena, const char *key, bool left, 
 Kv__Request *call_list_pop(struct kv_arena *arena, const char *key, bool left, unsigned n)
 {
     CALL(arena, LIST_POP, list_pop, ListPop, list_pop);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->end = left ? KV__LIST_END__LIST_LEFT : KV__LIST_END__LIST_RIGHT;
     command->count = n;
     return request;
@@ -351,7 +347,7 @@ Kv__Request *call_list_pop(struct kv_arena *arena, const char *key, bool left, u
 Kv__Request *call_list_range(struct kv_arena *arena, const char *key)
 {
     CALL(arena, LIST_RANGE, list_range, ListRange, list_range);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->last = -1;
     return request;
 }
@@ -366,7 +362,7 @@ Kv__Request *call_compact(struct kv_arena *arena, int64_t revision)
 Kv__Request *call_key_history(struct kv_arena *arena, const char *key, int64_t from, int64_t to)
 {
     CALL(arena, KEY_HISTORY, key_history, KeyHistory, key_history);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->from_revision = from;
     command->to_revision = to;
     return request;
@@ -428,7 +424,7 @@ Kv__Compare *call_compare(struct kv_arena *arena, const char *key, Kv__Compariso
     kv__compare__init(compare);
     compare->range = allocate(arena, sizeof *compare->range);
     kv__key_range__init(compare->range);
-    compare->range->start = text_bytes(key);
+    compare->range->start = kv_proto_str(key);
     compare->comparison = comparison;
     return compare;
 }
@@ -476,7 +472,7 @@ Kv__Request *call_hash_set_ttl(
 Kv__Request *call_expire(struct kv_arena *arena, const char *key, uint64_t ttl_ms)
 {
     CALL(arena, EXPIRE, expire, Expire, expire);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->expiry_case = KV__EXPIRE__EXPIRY_TTL_MS;
     command->ttl_ms = ttl_ms;
     return request;
@@ -485,7 +481,7 @@ Kv__Request *call_expire(struct kv_arena *arena, const char *key, uint64_t ttl_m
 Kv__Request *call_expire_lease(struct kv_arena *arena, const char *key, int64_t lease_id)
 {
     CALL(arena, EXPIRE, expire, Expire, expire);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     command->expiry_case = KV__EXPIRE__EXPIRY_LEASE_ID;
     command->lease_id = lease_id;
     return request;
@@ -494,14 +490,14 @@ Kv__Request *call_expire_lease(struct kv_arena *arena, const char *key, int64_t 
 Kv__Request *call_persist(struct kv_arena *arena, const char *key)
 {
     CALL(arena, PERSIST, persist, Persist, persist);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     return request;
 }
 
 Kv__Request *call_ttl(struct kv_arena *arena, const char *key)
 {
     CALL(arena, TTL, ttl, Ttl, ttl);
-    command->key = text_bytes(key);
+    command->key = kv_proto_str(key);
     return request;
 }
 

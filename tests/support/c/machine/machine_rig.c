@@ -1,4 +1,6 @@
 #include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/random.h"
+#include "tests/support/c/request.h"
 
 #include "common/limits.h"
 #include "server/machine/machine.h"
@@ -35,7 +37,7 @@ enum { HELD_ENTRIES = 20 };
 void machine_rig_open(struct machine_rig *rig, uint64_t seed)
 {
     *rig = (struct machine_rig){.cluster_time_ms = 1000,
-                                .random_state = seed * UINT64_C(0x9e3779b97f4a7c15) + 1,
+                                .random_state = kv_test_random_start(seed),
                                 .version = KV_MACHINE_VERSION,
                                 .checks = true};
     assert_int_equal(kv_machine_open(&rig->machine), 0);
@@ -80,10 +82,7 @@ void machine_rig_close(struct machine_rig *rig)
 
 uint64_t machine_rig_random(struct machine_rig *rig, uint64_t below)
 {
-    rig->random_state ^= rig->random_state >> 12;
-    rig->random_state ^= rig->random_state << 25;
-    rig->random_state ^= rig->random_state >> 27;
-    return (rig->random_state * UINT64_C(2685821657736338717) >> 33) % below;
+    return kv_test_random_below(&rig->random_state, below);
 }
 
 static void apply(struct machine_rig *rig, Kv__Request *request, Kv__Reply **ret_reply)
@@ -202,23 +201,19 @@ void machine_rig_refuse(struct machine_rig *rig, Kv__Request *request, Kv__Code 
 void machine_rig_put_string(struct machine_rig *rig, const char *key)
 {
     Kv__Put put = KV__PUT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&put);
 
     put.key = machine_rig_bytes(key);
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     machine_rig_expect(rig, &request, KV__CODE__OK);
 }
 
 void machine_rig_set(struct machine_rig *rig, const char *setting, uint64_t value)
 {
     Kv__ConfigSet command = KV__CONFIG_SET__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.name = (char *)(uintptr_t)setting;
     command.value = value;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &command;
     machine_rig_expect(rig, &request, KV__CODE__OK);
 }
 

@@ -4,6 +4,8 @@
 #include "common/assert.h"
 #include "tests/support/c/net/hello.h"
 #include "tests/support/c/raft/fake_disk.h"
+#include "tests/support/c/random.h"
+#include "tests/support/c/request.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,7 +20,7 @@ struct cluster *cluster_new(const struct cluster_options *options)
     KV_ASSERT(cluster && options->n_nodes >= 1 && options->n_nodes <= CLUSTER_NODES_MAX);
     cluster->options = *options;
     cluster->now_ns = UINT64_C(1000000000000);
-    cluster->random = options->seed * UINT64_C(0x9E3779B97F4A7C15) + 1;
+    cluster->random = kv_test_random_start(options->seed);
     for (unsigned i = 1; i <= options->n_nodes; i++) {
         struct sim_node *node = &cluster->nodes[i];
 
@@ -104,15 +106,13 @@ void cluster_start_joined(struct cluster *cluster, unsigned id, uint64_t cluster
 
 void cluster_join(struct cluster *cluster, unsigned id, unsigned replaces)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__MemberAdd command = KV__MEMBER_ADD__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
 
     command.peer_address = cluster->addresses[id - 1];
     command.nonce = id;
     command.replaces = replaces;
-    request.command_case = KV__REQUEST__COMMAND_MEMBER_ADD;
-    request.member_add = &command;
     do {
         unsigned leader = cluster_await_leader(cluster, 10000);
 
@@ -137,6 +137,35 @@ void cluster_start(struct cluster *cluster, unsigned id)
         fprintf(stderr, "node %u does not start: %s\n", id, error.message);
         KV_ASSERT(false && "a node does not start");
     }
+}
+
+unsigned cluster_start_nodes(struct cluster *cluster, unsigned n)
+{
+    unsigned leader;
+
+    for (unsigned id = 1; id <= n; id++) {
+        cluster_start(cluster, id);
+    }
+    leader = cluster_await_leader(cluster, 5000);
+    KV_ASSERT(leader != 0);
+    return leader;
+}
+
+struct cluster *cluster_new_started(unsigned n_nodes, uint64_t seed)
+{
+    struct cluster *cluster = cluster_new(&(struct cluster_options){
+        .seed = seed, .n_nodes = n_nodes, .delay_max_us = 300, .sync_max_us = 400});
+
+    (void)cluster_start_nodes(cluster, n_nodes);
+    return cluster;
+}
+
+struct kv_node_status cluster_status(struct cluster *cluster, unsigned id)
+{
+    struct kv_node_status status;
+
+    kv_node_status_get(cluster_node(cluster, id), &status);
+    return status;
 }
 
 bool cluster_has_died(const struct cluster *cluster, unsigned id)

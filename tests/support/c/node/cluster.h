@@ -36,6 +36,10 @@ void cluster_free(struct cluster *cluster);
 
 /* Nodes are numbered from 1. */
 void cluster_start(struct cluster *cluster, unsigned node);
+/* Starts the nodes 1 to n, and returns the leader that they elect within five seconds. */
+unsigned cluster_start_nodes(struct cluster *cluster, unsigned n);
+/* Returns a cluster with quick disks and links that has a leader. */
+struct cluster *cluster_new_started(unsigned n_nodes, uint64_t seed);
 /* Adds the node by the leader, and starts it as kvd --join does; it must be the next one.
  * `replaces`: 0, or a member. */
 void cluster_join(struct cluster *cluster, unsigned node, unsigned replaces);
@@ -63,6 +67,7 @@ void cluster_stall(struct cluster *cluster, unsigned node, enum cluster_worker w
 void cluster_cut(struct cluster *cluster, unsigned from, unsigned to, bool cut);
 void cluster_isolate(struct cluster *cluster, unsigned node, bool isolated);
 struct kv_node *cluster_node(struct cluster *cluster, unsigned node);
+struct kv_node_status cluster_status(struct cluster *cluster, unsigned node);
 
 uint64_t cluster_now_ms(const struct cluster *cluster);
 uint64_t cluster_random(struct cluster *cluster, uint64_t below);

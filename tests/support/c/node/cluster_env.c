@@ -3,16 +3,14 @@
 
 #include "common/assert.h"
 #include "tests/support/c/raft/fake_disk.h"
+#include "tests/support/c/random.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 uint64_t cluster_random(struct cluster *cluster, uint64_t below)
 {
-    cluster->random ^= cluster->random >> 12;
-    cluster->random ^= cluster->random << 25;
-    cluster->random ^= cluster->random >> 27;
-    return below ? (cluster->random * UINT64_C(2685821657736338717) >> 33) % below : 0;
+    return kv_test_random_below(&cluster->random, below ? below : 1);
 }
 
 static bool is_earlier(const struct event *a, const struct event *b)

@@ -1,5 +1,6 @@
 /* Requests to the nodes of a cluster, and their answers. */
 #include "tests/support/c/node/cluster_internal.h"
+#include "tests/support/c/request.h"
 
 #include "common/assert.h"
 #include "common/limits.h"
@@ -239,38 +240,32 @@ cluster_submit_bytes(struct cluster *cluster, unsigned id, struct kv_slice bytes
 
 struct cluster_request *cluster_ask_progress(struct cluster *cluster, unsigned id)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ConfigList body = KV__CONFIG_LIST__INIT;
+    Kv__Request request = request_for(&body);
     uint8_t bytes[16];
 
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_LIST;
-    request.config_list = &body;
     return submit(cluster, id, kv_slice_of(bytes, kv__request__pack(&request, bytes)), true);
 }
 
 struct cluster_request *
 cluster_put(struct cluster *cluster, unsigned id, const char *key, const char *value)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Put put = KV__PUT__INIT;
+    Kv__Request request = request_for(&put);
 
     put.key = (ProtobufCBinaryData){strlen(key), (uint8_t *)(uintptr_t)key};
     put.value = (ProtobufCBinaryData){strlen(value), (uint8_t *)(uintptr_t)value};
     request.id = 1;
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     return cluster_submit(cluster, id, &request);
 }
 
 struct cluster_request *cluster_get(struct cluster *cluster, unsigned id, const char *key)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Get get = KV__GET__INIT;
+    Kv__Request request = request_for(&get);
 
     get.key = (ProtobufCBinaryData){strlen(key), (uint8_t *)(uintptr_t)key};
     request.id = 2;
-    request.command_case = KV__REQUEST__COMMAND_GET;
-    request.get = &get;
     return cluster_submit(cluster, id, &request);
 }
 

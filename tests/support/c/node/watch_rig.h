@@ -3,6 +3,7 @@
 #define KV_TESTS_SUPPORT_WATCH_RIG_H
 
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include "common/limits.h"
 
@@ -22,10 +23,7 @@ static inline struct cluster *new_cluster(unsigned n_nodes, uint64_t seed)
     struct cluster *cluster = cluster_new(&(struct cluster_options){
         .seed = seed, .n_nodes = n_nodes, .delay_max_us = 300, .sync_max_us = 400});
 
-    for (unsigned i = 1; i <= n_nodes; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    (void)cluster_start_nodes(cluster, n_nodes);
     return cluster;
 }
 
@@ -48,8 +46,8 @@ struct want {
 static inline struct cluster_request *
 watch(struct cluster *cluster, unsigned node, const struct want *want)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Watch watch = KV__WATCH__INIT;
+    Kv__Request request = request_for(&watch);
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
 
     range.start = want->start;
@@ -62,8 +60,6 @@ watch(struct cluster *cluster, unsigned node, const struct want *want)
     watch.with_previous = want->with_previous;
     watch.keys_only = want->keys_only;
     request.id = 77;
-    request.command_case = KV__REQUEST__COMMAND_WATCH;
-    request.watch = &watch;
     return cluster_submit(cluster, node, &request);
 }
 
@@ -103,13 +99,11 @@ static inline int64_t put_many(struct cluster *cluster, unsigned node, unsigned 
 
 static inline void compact(struct cluster *cluster, unsigned node, int64_t revision)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Compact compact = KV__COMPACT__INIT;
+    Kv__Request request = request_for(&compact);
     struct cluster_request *sent;
 
     compact.revision = revision;
-    request.command_case = KV__REQUEST__COMMAND_COMPACT;
-    request.compact = &compact;
     sent = cluster_submit(cluster, node, &request);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     cluster_request_free(sent);

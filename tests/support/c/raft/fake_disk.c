@@ -1,4 +1,5 @@
 #include "tests/support/c/raft/fake_disk_internal.h"
+#include "tests/support/c/random.h"
 
 #include "common/assert.h"
 
@@ -9,10 +10,7 @@
 
 static uint64_t next_random(struct fake_disk *disk)
 {
-    disk->random ^= disk->random >> 12;
-    disk->random ^= disk->random << 25;
-    disk->random ^= disk->random >> 27;
-    return disk->random * UINT64_C(2685821657736338717) >> 33;
+    return kv_test_random_bits(&disk->random) >> 33;
 }
 
 static void release(struct inode *inode)
@@ -549,7 +547,7 @@ struct fake_disk *fake_disk_new(uint64_t seed)
     struct fake_disk *disk = calloc(1, sizeof *disk);
 
     KV_ASSERT(disk);
-    disk->random = seed * UINT64_C(0x9E3779B97F4A7C15) + 1;
+    disk->random = kv_test_random_start(seed);
     disk->disk = (struct kv_disk){&ops, disk, "disk"};
     return disk;
 }

@@ -1,4 +1,5 @@
 #include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/random.h"
 
 #include "common/assert.h"
 #include "raft/peer_codec.h"
@@ -57,8 +58,7 @@ static uint64_t next_random(void *arg)
 {
     struct replica_rig *rig = arg;
 
-    rig->random = rig->random * UINT64_C(6364136223846793005) + 1442695040888963407;
-    return rig->random >> 34;
+    return kv_test_random_bits(&rig->random) >> 34;
 }
 
 static const struct kv_clock_ops clock_ops = {now_ns, set_timer, next_random};

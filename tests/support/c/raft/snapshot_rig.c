@@ -2,18 +2,6 @@
 
 #include "common/assert.h"
 
-void snapshot_rig_fill(uint8_t *p, size_t size, uint64_t seed)
-{
-    uint64_t x = seed * UINT64_C(0x9E3779B97F4A7C15) + 1;
-
-    for (size_t i = 0; i < size; i++) {
-        x ^= x >> 12;
-        x ^= x << 25;
-        x ^= x >> 27;
-        p[i] = (uint8_t)(x * UINT64_C(2685821657736338717) >> 56);
-    }
-}
-
 struct kv_snapshot_descriptor snapshot_rig_write(struct fake_disk *disk,
                                                  const struct kv_snapshot_meta *meta,
                                                  const struct kv_slice *blocks,

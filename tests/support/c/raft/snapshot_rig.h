@@ -5,8 +5,6 @@
 #include "raft/snapshot/file.h"
 #include "tests/support/c/raft/fake_disk.h"
 
-/* Bytes that lz4 can make nothing of. */
-void snapshot_rig_fill(uint8_t *p, size_t size, uint64_t seed);
 /* Writes a snapshot of these blocks; asserts that it works. */
 struct kv_snapshot_descriptor snapshot_rig_write(struct fake_disk *disk,
                                                  const struct kv_snapshot_meta *meta,

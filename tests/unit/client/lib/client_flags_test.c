@@ -1,5 +1,6 @@
 /* Feature flags: values, buckets, the table, and readers while it is replaced. */
 #include "client/lib/recipes/flags.h"
+#include "tests/support/c/cpu_time.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -191,14 +192,7 @@ static void test_readers_while_it_is_replaced(void **state)
     free(copy);
 }
 
-/* ThreadSanitizer makes a call of every access. */
-#ifdef __SANITIZE_THREAD__
-#define CHECK_NS_MAX 20000
-#else
-#define CHECK_NS_MAX 1000
-#endif
-
-/* Best of some rounds: what is in between is other programs' time. */
+/* The best of some rounds counts. */
 static void test_a_check_takes_under_a_microsecond(void **state)
 {
     enum { ROUNDS = 20, CHECKS = 20000 };
@@ -210,7 +204,7 @@ static void test_a_check_takes_under_a_microsecond(void **state)
     memset(copy, 0, sizeof *copy);
     show_table(copy, 5000);
     for (int round = 0; round < ROUNDS; round++) {
-        uint64_t start_ns = uv_hrtime();
+        uint64_t start_ns = kv_test_cpu_ns();
 
         for (int i = 0; i < CHECKS; i++) {
             struct kv_flags_reading reading = kv_flags_copy_begin(copy);
@@ -219,12 +213,12 @@ static void test_a_check_takes_under_a_microsecond(void **state)
             on += kv_flags_decide(flag, kv_bytes_str("a"), kv_bytes_of(&i, sizeof i));
             kv_flags_copy_end(copy, &reading);
         }
-        start_ns = uv_hrtime() - start_ns;
+        start_ns = kv_test_cpu_ns() - start_ns;
         best_ns = start_ns < best_ns ? start_ns : best_ns;
     }
     print_message("%u ns a check, %u on\n", (unsigned)(best_ns / CHECKS), on);
     assert_true(on > 0);
-    assert_true(best_ns / CHECKS < CHECK_NS_MAX);
+    assert_true(best_ns / CHECKS < kv_test_microsecond_ns());
     kv_flags_copy_replace(copy, NULL);
     free(copy);
 }

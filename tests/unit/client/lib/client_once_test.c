@@ -1,6 +1,7 @@
 /* Exactly-once writes in the session core: when a session is opened, renewed and given up, which
  * stamps are sent, and what is sent again. */
 #include "tests/support/c/client/client_play.h"
+#include "tests/support/c/request.h"
 
 struct seen {
     Kv__Request__CommandCase command; /* 0: nothing was sent */
@@ -372,16 +373,14 @@ struct writer {
 static void write_again(void *arg, const struct kv_session_answer *answer)
 {
     struct writer *writer = arg;
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Put put = KV__PUT__INIT;
+    Kv__Request request = request_for(&put);
 
     if (answer && answer->status == KV_CLOSED) {
         return;
     }
     writer->writes++;
     put.key = (ProtobufCBinaryData){3, (uint8_t *)"key"};
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     assert_int_equal(kv_session_submit(writer->play->session,
                                        writer->play->now_ns,
                                        &request,
@@ -479,14 +478,12 @@ static void who_leaves_says_so(void **state)
 static uint64_t pop(struct play *play, uint64_t block_ms, unsigned deadline_ms, struct end *end)
 {
     const struct kv_call_options options = {.deadline_ms = deadline_ms};
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ListPop list_pop = KV__LIST_POP__INIT;
+    Kv__Request request = request_for(&list_pop);
     uint64_t id;
 
     list_pop.key = (ProtobufCBinaryData){3, (uint8_t *)"key"};
     list_pop.block_ms = block_ms;
-    request.command_case = KV__REQUEST__COMMAND_LIST_POP;
-    request.list_pop = &list_pop;
     assert_int_equal(
         kv_session_submit(play->session, play->now_ns, &request, &options, NULL, on_end, end, &id),
         0);

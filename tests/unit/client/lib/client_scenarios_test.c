@@ -1,6 +1,7 @@
 /* Plays the scenarios of tests/scenarios against the session core of libkv, in simulated time.
  * Their README.md has the language. */
 #include "tests/support/c/client/follow_play.h"
+#include "tests/support/c/request.h"
 
 #include <glob.h>
 
@@ -485,15 +486,13 @@ static void request(struct scene *scene, Kv__Request__CommandCase command)
 
 static void change_password(struct scene *scene)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__UserSet set = KV__USER_SET__INIT;
+    Kv__Request request = request_for(&set);
     struct play *play = scene->play;
 
     set.name = (char *)(uintptr_t) "ci";
     set.secret_case = KV__USER_SET__SECRET_PASSWORD;
     set.password = TEXT("new");
-    request.command_case = KV__REQUEST__COMMAND_USER_SET;
-    request.user_set = &set;
     assert_true(scene->n_ends < REQUESTS_MAX);
     assert_int_equal(kv_session_submit(play->session,
                                        play->now_ns,

@@ -1,5 +1,6 @@
 /* The session core against servers played by the test: bytes in, bytes out, time by hand. */
 #include "tests/support/c/client/client_play.h"
+#include "tests/support/c/request.h"
 
 /* ---------------------------------------------------------------- tests */
 
@@ -138,8 +139,8 @@ static void test_unsent_write_is_not_lost_with_the_connection(void **state)
 {
     struct play *play = play_open("a,b");
     struct end end = {0};
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Put command = KV__PUT__INIT;
+    Kv__Request request = request_for(&command);
     struct end first = {0};
 
     (void)state;
@@ -147,8 +148,6 @@ static void test_unsent_write_is_not_lost_with_the_connection(void **state)
     accept_at(play, A);
     /* In the output, but the driver has not taken it. */
     command.key = (ProtobufCBinaryData){1, (uint8_t *)"k"};
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &command;
     assert_int_equal(
         kv_session_submit(play->session, play->now_ns, &request, NULL, NULL, on_end, &end, NULL),
         0);
@@ -384,13 +383,11 @@ static void test_cancel(void **state)
 {
     struct play *play = play_open("a");
     struct end end = {0};
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Get command = KV__GET__INIT;
+    Kv__Request request = request_for(&command);
     uint64_t id;
 
     (void)state;
-    request.command_case = KV__REQUEST__COMMAND_GET;
-    request.get = &command;
     assert_int_equal(
         kv_session_submit(play->session, play->now_ns, &request, NULL, NULL, on_end, &end, &id), 0);
     kv_session_cancel(play->session, play->now_ns, id + (1u << 16));
@@ -405,13 +402,11 @@ static void test_cancel(void **state)
 
 static uint64_t submit_put(struct play *play, struct end *end)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Put command = KV__PUT__INIT;
+    Kv__Request request = request_for(&command);
     uint64_t id;
 
     *end = (struct end){0};
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &command;
     assert_int_equal(
         kv_session_submit(play->session, play->now_ns, &request, NULL, NULL, on_end, end, &id), 0);
     drive(play);
@@ -442,11 +437,9 @@ static void test_cancelled_writes_say_what_is_known(void **state)
 
 static uint64_t start_stream(struct play *play, struct end *end)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Range range = KV__RANGE__INIT;
+    Kv__Request request = request_for(&range);
 
-    request.command_case = KV__REQUEST__COMMAND_RANGE;
-    request.range = &range;
     assert_int_equal(
         kv_session_submit(play->session, play->now_ns, &request, NULL, on_item, on_end, end, NULL),
         0);

@@ -1,6 +1,6 @@
 /* Rules of commands, the check of a user, and the steps of AUTH and ACL SETUSER. */
 #include "proto/redis/access.h"
-#include "tests/support/c/net/redis_host.h"
+#include "tests/support/c/redis_rig.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,42 +10,15 @@
 
 #include <cmocka.h>
 
-struct rig {
-    struct kv_redis_host host;
-    struct kv_arena arena;
-    struct kv_buf buf;
-    struct kv_redis_out out;
-    struct kv_redis_client client;
-};
-
 static const struct kv_redis_users on = {
     .mode = KV__AUTH_MODE__AUTH_ON, .exist = true, .default_is_closed = true};
 static const struct kv_redis_user root = {.name = "root", .id = 3, .is_root = true, .rules = ""};
 static const struct kv_redis_user nobody = {.rules = ""};
 
-static int setup(void **state)
+static int setup_as_root(void **state)
 {
-    struct rig *rig = calloc(1, sizeof *rig);
-
-    kv_arena_init(&rig->arena, 64 * KV_MIB);
-    kv_buf_init(&rig->buf, KV_MIB);
-    redis_host_init(&rig->host);
-    kv_redis_client_init(&rig->client, &rig->host, 7);
-    kv_redis_set_user(&rig->client, &on, &root);
-    rig->out.to = &rig->buf;
-    *state = rig;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    struct rig *rig = *state;
-
-    kv_redis_client_deinit(&rig->client);
-    kv_redis_host_deinit(&rig->host);
-    kv_buf_deinit(&rig->buf);
-    kv_arena_deinit(&rig->arena);
-    free(rig);
+    (void)setup(state);
+    kv_redis_set_user(&((struct rig *)*state)->client, &on, &root);
     return 0;
 }
 
@@ -277,7 +250,7 @@ static void test_genpass_has_the_bits(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_as_root, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_a_later_rule_overrides),
         TEST(test_stored_rules_mean_the_same),

@@ -2,6 +2,7 @@
 #include "proto/redis/glob.h"
 #include "proto/redis/redis.h"
 #include "tests/support/c/net/redis_host.h"
+#include "tests/support/c/rnd.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -122,23 +123,23 @@ static void test_the_matcher_agrees_with_glob(void **state)
     static const char *const parts[] = {"a", "a", "?", "*", "[ab]", "[^b]", "\\a", "[a-b]", "**"};
     static const char *const ends[] = {"", "b", "\\", "[a", "[", "[]", "*"};
     static struct kv_redis_matcher matcher;
-    unsigned seed = 1, n_matches = 0;
+    unsigned n_matches = 0;
 
     (void)state;
     for (unsigned round = 0; round < 2000; round++) {
-        const unsigned n_parts = (unsigned)rand_r(&seed) % (round % 2 ? 200 : 6);
+        const unsigned n_parts = (unsigned)rnd(round % 2 ? 200 : 6);
         char pattern[KV_REDIS_PATTERN_BYTES_MAX], text[256], *end = pattern;
 
         for (unsigned i = 0; i < n_parts; i++) {
-            end = stpcpy(end, parts[rand_r(&seed) % (sizeof parts / sizeof parts[0])]);
+            end = stpcpy(end, parts[rnd(sizeof parts / sizeof parts[0])]);
         }
-        stpcpy(end, ends[rand_r(&seed) % (sizeof ends / sizeof ends[0])]);
+        stpcpy(end, ends[rnd(sizeof ends / sizeof ends[0])]);
         kv_redis_matcher_init(&matcher, kv_slice_str(pattern));
         for (unsigned k = 0; k < 20; k++) {
-            const size_t size = (size_t)rand_r(&seed) % (n_parts + 4);
+            const size_t size = rnd(n_parts + 4);
 
             memset(text, 'a', size);
-            text[rand_r(&seed) % (size + 1)] = "ab\\"[k % 3];
+            text[rnd(size + 1)] = "ab\\"[k % 3];
             text[size] = '\0';
             assert_int_equal(kv_redis_matcher_accepts(&matcher, kv_slice_str(text)),
                              matches(pattern, text));

@@ -1,7 +1,7 @@
 /* A node that joins or was removed: what its directory says, and what members answer to it. */
 #include "raft/members/joining.h"
 
-#include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/raft/replica_fixture.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -15,7 +15,6 @@
 enum { NUMBER = 4711, NAME_ID = 77 };
 
 static struct fake_disk *disk;
-static struct replica_rig rig;
 static struct kv_error error;
 
 static int set_up(void **state)
@@ -82,22 +81,6 @@ static void a_removed_node_stays_removed(void **state)
 }
 
 /* ---------------------------------------------------------------- what members answer */
-
-static int set_up_replica(void **state)
-{
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
-    return 0;
-}
-
-static int tear_down_replica(void **state)
-{
-    (void)state;
-    replica_rig_deinit(&rig);
-    return 0;
-}
 
 static struct kv_net_join_answer ask(const char *address, uint64_t name_id)
 {
@@ -207,7 +190,7 @@ static void only_the_leader_changes_members(void **state)
 int main(void)
 {
 #define DIRECTORY(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-#define REPLICA(name) cmocka_unit_test_setup_teardown(name, set_up_replica, tear_down_replica)
+#define REPLICA(name) cmocka_unit_test_setup_teardown(name, open_follower, close_replica)
     const struct CMUnitTest tests[] = {
         DIRECTORY(a_directory_keeps_its_number),
         DIRECTORY(a_number_that_cannot_be_read_is_no_other_one),

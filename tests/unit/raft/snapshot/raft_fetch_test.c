@@ -1,5 +1,5 @@
 /* How a snapshot is fetched over networks of all speeds. The test plays the leader of node 1. */
-#include "tests/support/c/raft/replica_rig.h"
+#include "tests/support/c/raft/replica_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,7 +10,6 @@
 
 enum { SIZE = 8 * 1024 * 1024 };
 
-static struct replica_rig rig;
 static uint8_t bytes[KV_SNAPSHOT_PIECE_BYTES + 1];
 static const struct kv_snapshot_descriptor descriptor = {
     .index = 50, .term = 2, .configuration_index = 1, .size_bytes = SIZE, .hash = 1};
@@ -26,20 +25,9 @@ static void offer(void)
 
 static int set_up(void **state)
 {
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
+    (void)open_follower(state);
     offer();
     replica_rig_settle(&rig);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    assert_int_equal(rig.n_fatal, 0);
-    replica_rig_deinit(&rig);
     return 0;
 }
 
@@ -198,18 +186,9 @@ static void an_offer_without_room_is_taken_later(void **state)
     assert_int_equal(asked()->size, KV_SNAPSHOT_PIECE_BYTES);
 }
 
-static int set_up_without_offer(void **state)
-{
-    (void)state;
-    replica_rig_init(&rig, 3);
-    replica_rig_start(&rig);
-    replica_rig_settle(&rig);
-    return 0;
-}
-
 int main(void)
 {
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, close_healthy_replica)
     const struct CMUnitTest tests[] = {
         CASE(less_is_asked_for_when_pieces_are_late),
         CASE(the_next_fetch_knows_of_a_slow_network),
@@ -219,7 +198,7 @@ int main(void)
         CASE(a_fetch_goes_on_when_another_node_leads),
         CASE(a_leader_that_is_gone_is_not_waited_for),
         cmocka_unit_test_setup_teardown(
-            an_offer_without_room_is_taken_later, set_up_without_offer, tear_down),
+            an_offer_without_room_is_taken_later, open_follower, close_healthy_replica),
     };
 #undef CASE
 

@@ -1,6 +1,7 @@
 /* Snapshot files: what was written comes back, or the file is refused by name, offset and reason,
  * whatever byte of it was changed, cut, moved or added. */
 #include "tests/support/c/raft/snapshot_rig.h"
+#include "tests/support/c/random.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -38,7 +39,7 @@ static struct fake_disk *make_small(struct kv_snapshot_descriptor *ret_descripto
     struct fake_disk *disk = fake_disk_new(1);
 
     fill_text(text, sizeof text);
-    snapshot_rig_fill(noise, sizeof noise, 7);
+    kv_test_random_fill(noise, sizeof noise, 7);
     *ret_descriptor = snapshot_rig_write(disk, &meta, blocks, 3);
     return disk;
 }
@@ -113,7 +114,7 @@ static void what_was_written_comes_back(void **state)
     blocks[2] = kv_slice_of(big, 1);
     blocks[3] = kv_slice_of(big, 1023);
     round_trip(blocks, 4);
-    snapshot_rig_fill(big, KV_SNAPSHOT_BLOCK_BYTES_MAX, 1);
+    kv_test_random_fill(big, KV_SNAPSHOT_BLOCK_BYTES_MAX, 1);
     round_trip(blocks, 4);
     free(big);
 }
@@ -129,7 +130,7 @@ static void compression_pays(void **state)
     assert_true(snapshot_rig_write(disk, &meta, &block, 1).size_bytes < sizeof text / 10);
     fake_disk_free(disk);
     disk = fake_disk_new(1);
-    snapshot_rig_fill(text, sizeof text, 3);
+    kv_test_random_fill(text, sizeof text, 3);
     assert_int_equal(snapshot_rig_write(disk, &meta, &block, 1).size_bytes,
                      sizeof text + 13 + KV_SNAPSHOT_HEAD_BYTES + KV_SNAPSHOT_BLOCK_HEADER_BYTES +
                          KV_SNAPSHOT_TRAILER_BYTES);
@@ -145,9 +146,9 @@ static void compression_comes_back(void **state)
     struct fake_disk *disk = fake_disk_new(1);
 
     (void)state;
-    snapshot_rig_fill(noise, sizeof noise, 3);
+    kv_test_random_fill(noise, sizeof noise, 3);
     /* A quarter can be saved, where lz4 looks closely. */
-    snapshot_rig_fill(text, sizeof text, 4);
+    kv_test_random_fill(text, sizeof text, 4);
     for (size_t i = 0; i + 64 <= sizeof text; i += 64) {
         memcpy(text + i, "0123456789abcdefghijklmn", 24);
     }
@@ -292,7 +293,7 @@ static struct fake_disk *make_even(uint64_t seed, const struct kv_snapshot_meta 
     struct fake_disk *disk = fake_disk_new(1);
 
     for (size_t i = 0; i < 4; i++) {
-        snapshot_rig_fill(noise[i], EVEN_BLOCK, seed + i);
+        kv_test_random_fill(noise[i], EVEN_BLOCK, seed + i);
         blocks[i] = kv_slice_of(noise[i], EVEN_BLOCK);
     }
     snapshot_rig_write(disk, m, blocks, 4);
@@ -623,7 +624,7 @@ static void a_full_disk_leaves_nothing(void **state)
     struct kv_error error;
 
     (void)state;
-    snapshot_rig_fill(noise, sizeof noise, 1);
+    kv_test_random_fill(noise, sizeof noise, 1);
     fake_disk_set_size(disk, 100000);
     assert_int_equal(kv_snapshot_writer_open(fake_disk_ops(disk), &meta, &writer, &error), 0);
     assert_int_equal(kv_snapshot_writer_append(writer, block, &error), 0);

@@ -1,6 +1,7 @@
 /* Transfers of snapshots in pieces: the same file arrives, whatever happens in between, or nothing
  * does and the reason is named. */
 #include "tests/support/c/raft/snapshot_rig.h"
+#include "tests/support/c/random.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -40,7 +41,7 @@ static void transfer_init(struct transfer *transfer)
     struct kv_slice blocks[4];
 
     assert_non_null(noise);
-    snapshot_rig_fill(noise, 3 * KV_MIB, 5);
+    kv_test_random_fill(noise, 3 * KV_MIB, 5);
     for (size_t i = 0; i < 4; i++) {
         blocks[i] = kv_slice_of(noise, 3 * KV_MIB);
     }

@@ -2,6 +2,7 @@
 #include "common/crc32c.h"
 #include "raft/transport/transport_frame.h"
 #include "raft/transport/transport_throttle.h"
+#include "tests/support/c/random.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,21 +15,13 @@ enum { HEADER = KV_PEER_FRAME_HEADER_BYTES, FRAGMENT = KV_PEER_FRAGMENT_BYTES };
 
 static const size_t message_max = KV_PEER_MESSAGE_BYTES_MAX;
 
-static uint32_t next_random(uint32_t *state)
-{
-    *state = *state * 1664525u + 1013904223u;
-    return *state >> 8;
-}
-
 /* Bytes that nothing compresses. */
 static uint8_t *noise(size_t size, uint32_t seed)
 {
     uint8_t *data = malloc(size + 1);
 
     assert_non_null(data);
-    for (size_t i = 0; i < size; i++) {
-        data[i] = (uint8_t)next_random(&seed);
-    }
+    kv_test_random_fill(data, size, seed);
     return data;
 }
 

@@ -4,6 +4,7 @@
 #include "server/machine/machine.h"
 #include "tests/support/c/machine/machine_calls.h"
 #include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -31,16 +32,14 @@ static const char *key_of(unsigned hash)
 static void change_all(void)
 {
     Kv__Request *operations[HASHES];
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Txn txn = KV__TXN__INIT;
+    Kv__Request request = request_for(&txn);
 
     for (unsigned i = 0; i < HASHES; i++) {
         operations[i] = call_hash_set(&arena, key_of(i), i, CHANGED, "new");
     }
     txn.n_then = HASHES;
     txn.then = operations;
-    request.command_case = KV__REQUEST__COMMAND_TXN;
-    request.txn = &txn;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 

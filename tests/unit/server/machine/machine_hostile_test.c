@@ -3,8 +3,9 @@
 #include "common/limits.h"
 #include "server/machine/state/internal.h"
 #include "tests/support/c/machine/machine_calls.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
 #include "tests/support/c/machine/request_text.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,25 +17,6 @@
 #include <cmocka.h>
 
 enum { MEMBERS_PER_CALL = 3000 };
-
-static struct machine_rig rig;
-static struct kv_arena arena;
-
-static int set_up(void **state)
-{
-    (void)state;
-    machine_rig_open(&rig, 1);
-    kv_arena_init(&arena, 256 * KV_MIB);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    machine_rig_close(&rig);
-    kv_arena_deinit(&arena);
-    return 0;
-}
 
 static void expect(Kv__Request *request, Kv__Code code)
 {
@@ -180,13 +162,11 @@ static void push(unsigned n)
 {
     ProtobufCBinaryData element = {KV_VALUE_BYTES_MAX, calloc(1, KV_VALUE_BYTES_MAX)};
     Kv__ListPush command = KV__LIST_PUSH__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.key = machine_rig_bytes("list");
     command.n_elements = 1;
     command.elements = &element;
-    request.command_case = KV__REQUEST__COMMAND_LIST_PUSH;
-    request.list_push = &command;
     for (unsigned i = 0; i < n; i++) {
         expect(&request, KV__CODE__OK);
     }
@@ -260,7 +240,7 @@ static void add_members(const char *key, unsigned n, bool has_scores)
 static void a_stored_set_is_bounded(void **state)
 {
     Kv__SetCombine command = KV__SET_COMBINE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     ProtobufCBinaryData key = machine_rig_bytes("source");
 
     (void)state;
@@ -269,8 +249,6 @@ static void a_stored_set_is_bounded(void **state)
     command.n_keys = 1;
     command.keys = &key;
     command.store = machine_rig_bytes("stored");
-    request.command_case = KV__REQUEST__COMMAND_SET_COMBINE;
-    request.set_combine = &command;
     refuse(&request, "written-bytes");
     kv_machine_check_invariants(rig.machine);
 }
@@ -469,21 +447,24 @@ static void waiters_and_kept_answers_follow_the_data_limit(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(empty_ranges_are_work, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_dead_are_stepped_over, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(old_versions_are_work, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(old_versions_of_elements_are_work, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_trim_copies_little, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_stored_set_is_bounded, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_stored_sorted_set_is_bounded, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_was_taken_back_is_not_told, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(copies_of_members_are_bounded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(empty_ranges_are_work, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(the_dead_are_stepped_over, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(old_versions_are_work, open_machine, close_machine),
         cmocka_unit_test_setup_teardown(
-            the_least_allowance_holds_two_values_and_a_reply, set_up, tear_down),
+            old_versions_of_elements_are_work, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(a_trim_copies_little, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(a_stored_set_is_bounded, open_machine, close_machine),
         cmocka_unit_test_setup_teardown(
-            the_writes_of_an_entry_share_the_allowance, set_up, tear_down),
+            a_stored_sorted_set_is_bounded, open_machine, close_machine),
         cmocka_unit_test_setup_teardown(
-            waiters_and_kept_answers_follow_the_data_limit, set_up, tear_down),
+            what_was_taken_back_is_not_told, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(copies_of_members_are_bounded, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            the_least_allowance_holds_two_values_and_a_reply, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            the_writes_of_an_entry_share_the_allowance, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            waiters_and_kept_answers_follow_the_data_limit, open_machine, close_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,7 +4,8 @@
 #include "server/machine/state/internal.h"
 #include "server/machine/types/packed.h"
 #include "tests/support/c/machine/machine_calls.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -17,30 +18,18 @@
 
 enum { WORK = 100, REPLY_BYTES = 64 * 1024, KEYS = 2 * WORK };
 
-static struct machine_rig rig;
-static struct kv_arena arena;
 static char names[KEYS][16];
 
 /* So many keys as two commands may touch. */
 static int set_up(void **state)
 {
-    (void)state;
-    machine_rig_open(&rig, 1);
-    kv_arena_init(&arena, 64 * KV_MIB);
+    (void)open_machine(state);
     rig.checks = false;
     for (unsigned i = 0; i < KEYS; i++) {
         snprintf(names[i], sizeof names[i], "k/%03u", i);
         machine_rig_expect(&rig, call_put(&arena, names[i], "value"), KV__CODE__OK);
     }
     rig.checks = true;
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    machine_rig_close(&rig);
-    kv_arena_deinit(&arena);
     return 0;
 }
 
@@ -114,8 +103,8 @@ static void the_past_of_a_key(void **state)
 
 static void large_answers(void **state)
 {
-    Kv__Request get = KV__REQUEST__INIT;
     Kv__HashGet command = KV__HASH_GET__INIT;
+    Kv__Request get = request_for(&command);
     ProtobufCBinaryData fields[2] = {machine_rig_bytes("f000"), machine_rig_bytes("f001")};
     Kv__Request *victims = call_delete(&arena, "a", true);
     ProtobufCBinaryData keys[2] = {machine_rig_bytes("a"), machine_rig_bytes("b")};
@@ -133,8 +122,6 @@ static void large_answers(void **state)
     command.key = machine_rig_bytes("h");
     command.n_fields = 2;
     command.fields = fields;
-    get.command_case = KV__REQUEST__COMMAND_HASH_GET;
-    get.hash_get = &command;
     refuse(&get);
 }
 
@@ -177,7 +164,7 @@ static void members_in_pieces(void **state)
     Kv__ZSetRange range = KV__ZSET_RANGE__INIT;
     Kv__ZSetSpan__Ranks ranks = KV__ZSET_SPAN__RANKS__INIT;
     Kv__ZSetSpan span = KV__ZSET_SPAN__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&range);
     Kv__Reply *reply;
     enum { MEMBERS = 5000 };
 
@@ -189,8 +176,6 @@ static void members_in_pieces(void **state)
     span.ranks = &ranks;
     range.key = machine_rig_bytes("z");
     range.span = &span;
-    request.command_case = KV__REQUEST__COMMAND_ZSET_RANGE;
-    request.zset_range = &range;
     reply = machine_rig_read(&rig, &request);
     assert_int_equal(reply->code, KV__CODE__OK);
     assert_true(reply->zset_range->more);
@@ -421,15 +406,13 @@ static void an_entry_of_a_later_version(void **state)
 static void a_small_list_with_a_large_element(void **state)
 {
     Kv__ListSet set = KV__LIST_SET__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&set);
 
     (void)state;
     machine_rig_expect(&rig, call_list_push(&arena, "l", false, 3), KV__CODE__OK);
     set.key = machine_rig_bytes("l");
     set.index = 1;
     set.element = machine_rig_bytes(large(KV_INLINE_BYTES_MAX));
-    request.command_case = KV__REQUEST__COMMAND_LIST_SET;
-    request.list_set = &set;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
     machine_rig_reload(&rig);
 }
@@ -437,22 +420,23 @@ static void a_small_list_with_a_large_element(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(ranges_of_many_keys, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_transaction_that_looks_at_many_keys, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_past_of_a_key, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(large_answers, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(collections_of_many_elements, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(members_in_pieces, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(counting_what_is_gone, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_lease_that_is_taken_away, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_crowded_list, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(packed_elements_that_are_none, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(no_score_between, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(numbers_that_overflow, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(requests_that_are_none, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(requests_that_are_wrong, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_entry_of_a_later_version, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_small_list_with_a_large_element, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(ranges_of_many_keys, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(
+            a_transaction_that_looks_at_many_keys, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(the_past_of_a_key, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(large_answers, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(collections_of_many_elements, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(members_in_pieces, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(counting_what_is_gone, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(a_lease_that_is_taken_away, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(a_crowded_list, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(packed_elements_that_are_none, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(no_score_between, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(numbers_that_overflow, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(requests_that_are_none, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(requests_that_are_wrong, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(an_entry_of_a_later_version, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(a_small_list_with_a_large_element, set_up, close_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,7 +3,8 @@
 #include "server/machine/events/messages.h"
 #include "server/machine/store/glob.h"
 #include "tests/support/c/machine/machine_calls.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,23 +13,10 @@
 
 #include <cmocka.h>
 
-static struct machine_rig rig;
-static struct kv_arena arena;
-
 static int set_up(void **state)
 {
-    (void)state;
-    machine_rig_open(&rig, 1);
+    (void)open_machine(state);
     rig.checks = false;
-    kv_arena_init(&arena, KV_MIB);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    kv_arena_deinit(&arena);
-    machine_rig_close(&rig);
     return 0;
 }
 
@@ -63,11 +51,9 @@ static void prefixes_of_the_highest_byte_end(void **state)
 static void publish(const char *topic)
 {
     Kv__Publish command = KV__PUBLISH__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.topic = machine_rig_bytes(topic);
-    request.command_case = KV__REQUEST__COMMAND_PUBLISH;
-    request.publish = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 
@@ -135,9 +121,10 @@ static void reads_within_an_entry_change_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(prefixes_of_the_highest_byte_end, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_search_goes_on_where_it_ended, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(reads_within_an_entry_change_nothing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(prefixes_of_the_highest_byte_end, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(a_search_goes_on_where_it_ended, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(
+            reads_within_an_entry_change_nothing, set_up, close_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,7 +4,8 @@
 #include "server/machine/events/messages.h"
 #include "server/machine/state/internal.h"
 #include "tests/support/c/machine/machine_calls.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,26 +16,6 @@
 
 enum { JUMP = 1000000 };
 static const uint64_t now_us = UINT64_C(1800000000000000);
-
-static struct machine_rig rig;
-static struct kv_arena arena;
-
-static int open_rig(void **state)
-{
-    (void)state;
-    machine_rig_open(&rig, 1);
-    rig.is_still = true;
-    kv_arena_init(&arena, KV_MIB);
-    return 0;
-}
-
-static int close_rig(void **state)
-{
-    (void)state;
-    machine_rig_close(&rig);
-    kv_arena_deinit(&arena);
-    return 0;
-}
 
 static Kv__Request *restored(uint64_t us, uint64_t boundary)
 {
@@ -62,12 +43,10 @@ static void restore(uint64_t us)
 static uint64_t open_session(void)
 {
     Kv__SessionOpen command = KV__SESSION_OPEN__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply *reply;
     uint64_t id;
 
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &command;
     reply = machine_rig_write(&rig, &request);
     assert_int_equal(reply->code, KV__CODE__OK);
     id = reply->session_open->session_id;
@@ -195,11 +174,9 @@ static struct kv_topic_position newest_loss(const char *topic, int64_t from)
 static void publish(const char *topic)
 {
     Kv__Publish command = KV__PUBLISH__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.topic = machine_rig_bytes(topic);
-    request.command_case = KV__REQUEST__COMMAND_PUBLISH;
-    request.publish = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 
@@ -234,15 +211,17 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
-            revisions_begin_behind_those_of_the_lost_cluster, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(sessions_end_and_none_is_given_again, open_rig, close_rig),
+            revisions_begin_behind_those_of_the_lost_cluster, open_still_machine, close_machine),
         cmocka_unit_test_setup_teardown(
-            pops_that_wait_end_with_their_sessions, open_rig, close_rig),
+            sessions_end_and_none_is_given_again, open_still_machine, close_machine),
         cmocka_unit_test_setup_teardown(
-            leases_begin_again_and_none_is_given_again, open_rig, close_rig),
+            pops_that_wait_end_with_their_sessions, open_still_machine, close_machine),
         cmocka_unit_test_setup_teardown(
-            a_subscriber_from_before_learns_of_a_gap, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(it_is_the_first_entry_or_nothing, open_rig, close_rig),
+            leases_begin_again_and_none_is_given_again, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            a_subscriber_from_before_learns_of_a_gap, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            it_is_the_first_entry_or_nothing, open_still_machine, close_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

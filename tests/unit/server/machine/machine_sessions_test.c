@@ -3,6 +3,7 @@
 #include "server/machine/machine.h"
 #include "server/machine/snapshot/snapshot.h"
 #include "server/machine/state/internal.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -84,13 +85,11 @@ static void pass(int64_t ms)
 
 static struct got open_with(uint64_t ttl_ms, bool ordered)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionOpen open = KV__SESSION_OPEN__INIT;
+    Kv__Request request = request_for(&open);
 
     open.ttl_ms = ttl_ms;
     open.ordered = ordered;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &open;
     return run(&request);
 }
 
@@ -104,35 +103,29 @@ static uint64_t open_session(bool ordered)
 
 static struct got renew(uint64_t id)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionRenew renew = KV__SESSION_RENEW__INIT;
+    Kv__Request request = request_for(&renew);
 
     renew.session_id = id;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_RENEW;
-    request.session_renew = &renew;
     return run(&request);
 }
 
 static struct got close_session(uint64_t id)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionClose close = KV__SESSION_CLOSE__INIT;
+    Kv__Request request = request_for(&close);
 
     close.session_id = id;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_CLOSE;
-    request.session_close = &close;
     return run(&request);
 }
 
 static void set_setting(const char *name, uint64_t value)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ConfigSet set = KV__CONFIG_SET__INIT;
+    Kv__Request request = request_for(&set);
 
     set.name = (char *)(uintptr_t)name;
     set.value = value;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &set;
     assert_int_equal(run(&request).code, KV__CODE__OK);
 }
 
@@ -144,9 +137,9 @@ static ProtobufCBinaryData text(const char *string)
 /* Appends in the session; the length that is answered tells whether it was done again. */
 static struct got append(uint64_t session, uint64_t sequence, uint64_t through, const char *value)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__Append append = KV__APPEND__INIT;
+    Kv__Request request = request_for(&append);
 
     stamp.session_id = session;
     stamp.sequence = sequence;
@@ -154,8 +147,6 @@ static struct got append(uint64_t session, uint64_t sequence, uint64_t through, 
     append.key = text("key");
     append.value = text(value);
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_APPEND;
-    request.append = &append;
     return run(&request);
 }
 
@@ -203,17 +194,15 @@ static void a_retry_gets_the_same_answer_and_does_nothing(void **state)
 static void an_error_is_recorded_too(void **state)
 {
     uint64_t session = open_session(false);
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__GetDel getdel = KV__GET_DEL__INIT;
+    Kv__Request request = request_for(&getdel);
 
     (void)state;
     stamp.session_id = session;
     stamp.sequence = 1;
     getdel.key = text("key");
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_GETDEL;
-    request.getdel = &getdel;
     assert_int_equal(run(&request).code, KV__CODE__NOT_FOUND);
     assert_int_equal(append(session, 2, 0, "abc").code, KV__CODE__OK);
     assert_int_equal(run(&request).code, KV__CODE__NOT_FOUND);
@@ -344,9 +333,9 @@ static struct got put_large(uint64_t session, uint64_t sequence, size_t size)
 static void large_answers_are_not_kept_for_ever(void **state)
 {
     uint64_t session = open_session(false);
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__GetDel getdel = KV__GET_DEL__INIT;
+    Kv__Request request = request_for(&getdel);
     struct kv_machine_stats stats;
     struct got first, second, again;
 
@@ -360,8 +349,6 @@ static void large_answers_are_not_kept_for_ever(void **state)
     getdel.key = text("large");
     stamp.session_id = session;
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_GETDEL;
-    request.getdel = &getdel;
     stamp.sequence = 1;
     again = run(&request);
     assert_int_equal(again.value_size, 600 * KV_KIB);

@@ -1,6 +1,7 @@
 /* What later versions of the machine do otherwise with limits, overflows and absent fields; the
  * earlier ones stay as they were. */
 #include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/request.h"
 
 #include <math.h>
 #include <setjmp.h>
@@ -19,16 +20,14 @@ static void pass(struct machine_rig *rig, uint32_t version)
 
 static void delete_all(struct machine_rig *rig, Kv__Code code)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Delete delete = KV__DELETE__INIT;
+    Kv__Request request = request_for(&delete);
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
     Kv__KeyRange *ranges[] = {&range};
 
     range.special = KV__KEY_RANGE__SPECIAL__ALL;
     delete.ranges = ranges;
     delete.n_ranges = 1;
-    request.command_case = KV__REQUEST__COMMAND_DELETE;
-    request.delete_ = &delete;
     machine_rig_expect(rig, &request, code);
 }
 
@@ -52,14 +51,12 @@ static void test_deletes_as_many_keys_as_the_limit(void **state)
     pass(&rig, 2);
     delete_all(&rig, KV__CODE__TOO_LARGE);
     {
-        Kv__Request request = KV__REQUEST__INIT;
         Kv__Delete delete = KV__DELETE__INIT;
+        Kv__Request request = request_for(&delete);
         ProtobufCBinaryData key = machine_rig_bytes("100");
 
         delete.keys = &key;
         delete.n_keys = 1;
-        request.command_case = KV__REQUEST__COMMAND_DELETE;
-        request.delete_ = &delete;
         machine_rig_expect(&rig, &request, KV__CODE__OK);
     }
     delete_all(&rig, KV__CODE__OK);
@@ -69,8 +66,8 @@ static void test_deletes_as_many_keys_as_the_limit(void **state)
 
 static void increment(struct machine_rig *rig, double by, Kv__Code code)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ZSetAdd add = KV__ZSET_ADD__INIT;
+    Kv__Request request = request_for(&add);
     Kv__ZSetMember member = KV__ZSET_MEMBER__INIT;
     Kv__ZSetMember *members[] = {&member};
 
@@ -80,8 +77,6 @@ static void increment(struct machine_rig *rig, double by, Kv__Code code)
     add.members = members;
     add.n_members = 1;
     add.increment = true;
-    request.command_case = KV__REQUEST__COMMAND_ZSET_ADD;
-    request.zset_add = &add;
     machine_rig_expect(rig, &request, code);
 }
 
@@ -110,12 +105,12 @@ static void test_refuses_a_score_that_overflows(void **state)
 static size_t size_of_absent(struct machine_rig *rig, bool in_log)
 {
     ProtobufCBinaryData name = machine_rig_bytes("a");
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Request operation = KV__REQUEST__INIT;
     Kv__Request touch = KV__REQUEST__INIT;
     Kv__HashGet get = KV__HASH_GET__INIT;
     Kv__Put put = KV__PUT__INIT;
     Kv__Txn txn = KV__TXN__INIT;
+    Kv__Request request = request_for(&txn);
     Kv__Request *operations[] = {&operation, &touch};
     const Kv__HashGetResult *result;
     Kv__Reply *reply;
@@ -131,8 +126,6 @@ static size_t size_of_absent(struct machine_rig *rig, bool in_log)
     touch.put = &put;
     txn.then = operations;
     txn.n_then = 2;
-    request.command_case = KV__REQUEST__COMMAND_TXN;
-    request.txn = &txn;
     reply = in_log ? machine_rig_write(rig, &request) : machine_rig_read(rig, &operation);
     assert_int_equal(reply->code, KV__CODE__OK);
     result = in_log ? reply->txn->replies[0]->hash_get : reply->hash_get;
@@ -145,8 +138,8 @@ static size_t size_of_absent(struct machine_rig *rig, bool in_log)
 static void test_an_absent_field_has_no_value(void **state)
 {
     struct machine_rig rig;
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__HashSet set = KV__HASH_SET__INIT;
+    Kv__Request request = request_for(&set);
     Kv__HashField field = KV__HASH_FIELD__INIT;
     Kv__HashField *fields[] = {&field};
 
@@ -158,8 +151,6 @@ static void test_an_absent_field_has_no_value(void **state)
     set.key = machine_rig_bytes("h");
     set.fields = fields;
     set.n_fields = 1;
-    request.command_case = KV__REQUEST__COMMAND_HASH_SET;
-    request.hash_set = &set;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
     assert_int_equal(size_of_absent(&rig, false), 0);
     assert_int_equal(size_of_absent(&rig, true), strlen("secret"));
@@ -170,25 +161,21 @@ static void test_an_absent_field_has_no_value(void **state)
 
 static void set(struct machine_rig *rig, const char *name, uint64_t value, Kv__Code code)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ConfigSet command = KV__CONFIG_SET__INIT;
+    Kv__Request request = request_for(&command);
 
     command.name = (char *)(uintptr_t)name;
     command.value = value;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &command;
     machine_rig_expect(rig, &request, code);
 }
 
 static size_t count_settings(struct machine_rig *rig)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ConfigList command = KV__CONFIG_LIST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply *reply;
     size_t n;
 
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_LIST;
-    request.config_list = &command;
     reply = machine_rig_read(rig, &request);
     n = reply->config_list->n_entries;
     kv__reply__free_unpacked(reply, NULL);

@@ -4,6 +4,7 @@
 #include "server/machine/machine.h"
 #include "server/machine/snapshot/snapshot.h"
 #include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -68,13 +69,11 @@ static void test_a_snapshot_has_it(void **state)
 
 static uint64_t open_session(struct machine_rig *rig)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionOpen open = KV__SESSION_OPEN__INIT;
+    Kv__Request request = request_for(&open);
     Kv__Reply *reply;
     uint64_t id;
 
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &open;
     reply = machine_rig_write(rig, &request);
     id = reply->session_open->session_id;
     kv__reply__free_unpacked(reply, NULL);
@@ -84,16 +83,14 @@ static uint64_t open_session(struct machine_rig *rig)
 /* The answer of a write that fails, in a session. */
 static Kv__Reply *fail_once(struct machine_rig *rig, uint64_t session, uint64_t sequence)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__GetDel getdel = KV__GET_DEL__INIT;
+    Kv__Request request = request_for(&getdel);
 
     stamp.session_id = session;
     stamp.sequence = sequence;
     getdel.key = machine_rig_bytes("none");
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_GETDEL;
-    request.getdel = &getdel;
     return machine_rig_write(rig, &request);
 }
 

@@ -37,7 +37,7 @@ static Kv__Code code_of(struct cluster *cluster, struct cluster_request *request
 /* The user root has the identity 2, and ci has 3. */
 static int open_cluster(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 17);
+    struct cluster *cluster = cluster_new_started(3, 17);
 
     cluster_run_ms(cluster, 500);
     EXPECT(cluster, 1, OK, "user_set { name: 'root' verifier: 'v' add_roles: 'root' }");

@@ -4,6 +4,7 @@
 #include "server/node/node_internal.h"
 #include "tests/support/c/node/cluster.h"
 #include "tests/support/c/raft/fake_disk.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -50,14 +51,12 @@ static struct cluster_request *
 backup(struct cluster *cluster, unsigned node, uint64_t credit, bool serializable)
 {
     Kv__Backup command = KV__BACKUP__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.credit = credit;
     request.id = 7;
     request.deadline_ms = WAIT_MS;
     request.serializable = serializable;
-    request.command_case = KV__REQUEST__COMMAND_BACKUP;
-    request.backup = &command;
     return cluster_submit(cluster, node, &request);
 }
 
@@ -65,7 +64,7 @@ static struct cluster_request *resume(
     struct cluster *cluster, unsigned node, const uint8_t *head, size_t head_size, uint64_t offset)
 {
     Kv__BackupResume command = KV__BACKUP_RESUME__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.credit = UINT32_MAX;
     command.head = (ProtobufCBinaryData){head_size, (uint8_t *)(uintptr_t)head};
@@ -73,8 +72,6 @@ static struct cluster_request *resume(
     request.id = 8;
     request.deadline_ms = WAIT_MS;
     request.serializable = true;
-    request.command_case = KV__REQUEST__COMMAND_BACKUP_RESUME;
-    request.backup_resume = &command;
     return cluster_submit(cluster, node, &request);
 }
 
@@ -255,14 +252,12 @@ static struct cluster_request *
 read_log(struct cluster *cluster, unsigned node, uint64_t after_index, uint64_t after_term)
 {
     Kv__LogRead command = KV__LOG_READ__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
 
     command.after_index = after_index;
     command.after_term = after_term;
     request.id = 9;
-    request.command_case = KV__REQUEST__COMMAND_LOG_READ;
-    request.log_read = &command;
     sent = cluster_submit(cluster, node, &request);
     assert_int_not_equal(cluster_await(cluster, sent, WAIT_MS), -1);
     return sent;

@@ -1,6 +1,7 @@
 /* Bounds of a node, and bytes that only a faulty peer or log has: each is refused with a word, or
  * changes nothing, and everybody else goes on. */
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include "common/budget.h"
 #include "common/limits.h"
@@ -175,12 +176,10 @@ static void take_ms(struct cluster *cluster, struct cluster_request *sent, uint6
 
 static void assert_status_tells_longest(struct cluster *cluster, unsigned node, const char *cause)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Status command = KV__STATUS__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
 
-    request.command_case = KV__REQUEST__COMMAND_STATUS;
-    request.status = &command;
     sent = cluster_submit(cluster, node, &request);
     assert_int_equal(cluster_await(cluster, sent, SOON_MS), KV__CODE__OK);
     assert_int_equal(sent->reply->status->slow_turns, 3);
@@ -194,16 +193,14 @@ static void long_turns_are_counted_by_their_cause(void **state)
     struct cluster *cluster = new_led_cluster(3);
     const unsigned leader = cluster_leader(cluster);
     struct kv_node *node = cluster_node(cluster, leader);
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Count count = KV__COUNT__INIT;
+    Kv__Request request = request_for(&count);
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
     struct kv_node_status status;
 
     (void)state;
     range.special = KV__KEY_RANGE__SPECIAL__ALL;
     count.range = &range;
-    request.command_case = KV__REQUEST__COMMAND_COUNT;
-    request.count = &count;
     kv_node_status_get(node, &status);
     assert_int_equal(status.turns.n_slow, 0);
     take_ms(cluster, cluster_put(cluster, leader, "k", "v"), 30);
@@ -254,8 +251,8 @@ static void renewals_go_in_pieces(void **state)
     struct cluster *cluster = new_cluster(1);
     struct cluster_request *sent[MORE];
     static int64_t ids[4000];
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__LeaseKeepAlive command = KV__LEASE_KEEP_ALIVE__INIT;
+    Kv__Request request = request_for(&command);
 
     (void)state;
     for (unsigned i = 0; i < sizeof ids / sizeof ids[0]; i++) {
@@ -263,8 +260,6 @@ static void renewals_go_in_pieces(void **state)
     }
     command.n_lease_ids = sizeof ids / sizeof ids[0];
     command.lease_ids = ids;
-    request.command_case = KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE;
-    request.lease_keep_alive = &command;
     for (unsigned i = 0; i < MORE; i++) {
         sent[i] = cluster_submit(cluster, 1, &request);
     }
@@ -278,16 +273,14 @@ static void renewals_go_in_pieces(void **state)
 
 static struct cluster_request *range(struct cluster *cluster, uint64_t credit, uint32_t deadline_ms)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Range command = KV__RANGE__INIT;
+    Kv__Request request = request_for(&command);
     Kv__KeyRange all = KV__KEY_RANGE__INIT;
 
     all.special = KV__KEY_RANGE__SPECIAL__ALL;
     command.range = &all;
     command.stream = true;
     command.credit = credit;
-    request.command_case = KV__REQUEST__COMMAND_RANGE;
-    request.range = &command;
     request.serializable = true;
     request.deadline_ms = deadline_ms;
     return cluster_submit(cluster, 1, &request);
@@ -338,15 +331,13 @@ static void a_stream_without_credit_has_its_deadline(void **state)
 
 static struct cluster_request *watch(struct cluster *cluster, const char *key)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Watch command = KV__WATCH__INIT;
+    Kv__Request request = request_for(&command);
     Kv__KeyRange one = KV__KEY_RANGE__INIT;
 
     one.start = text(key);
     command.range = &one;
     command.credit = KV_MIB;
-    request.command_case = KV__REQUEST__COMMAND_WATCH;
-    request.watch = &command;
     return cluster_submit(cluster, 1, &request);
 }
 
@@ -360,8 +351,8 @@ static void all_groups_of_an_entry_are_told(void **state)
     struct cluster *cluster = new_led_cluster(1);
     struct cluster_request *watches[GROUPS];
     Kv__Request *pointers[GROUPS];
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Txn txn = KV__TXN__INIT;
+    Kv__Request request = request_for(&txn);
 
     (void)state;
     for (unsigned i = 0; i < GROUPS; i++) {
@@ -377,8 +368,6 @@ static void all_groups_of_an_entry_are_told(void **state)
     cluster_run_ms(cluster, 100);
     txn.n_then = GROUPS;
     txn.then = pointers;
-    request.command_case = KV__REQUEST__COMMAND_TXN;
-    request.txn = &txn;
     expect(cluster, cluster_submit(cluster, 1, &request), KV__CODE__OK);
     for (unsigned i = 0; i < GROUPS; i++) {
         const Kv__StreamItem *last = watches[i]->items[watches[i]->n_items - 1];
@@ -393,13 +382,11 @@ static void all_groups_of_an_entry_are_told(void **state)
 
 static struct cluster_request *subscribe(struct cluster *cluster, const char *topic)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Subscribe command = KV__SUBSCRIBE__INIT;
+    Kv__Request request = request_for(&command);
 
     command.topic = text(topic);
     command.credit = KV_MIB;
-    request.command_case = KV__REQUEST__COMMAND_SUBSCRIBE;
-    request.subscribe = &command;
     return cluster_submit(cluster, 1, &request);
 }
 
@@ -473,8 +460,8 @@ static void live_ones_are_told_in_pieces(void **state)
     struct cluster_request *stream = watch(cluster, "k");
     const uint64_t index = kv_machine_applied_index(node->machine) + 100;
     size_t size = kv_entry_write_head(entry, KV_MACHINE_VERSION, 1);
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Put put = KV__PUT__INIT;
+    Kv__Request request = request_for(&put);
     size_t n = 0;
 
     (void)state;
@@ -482,8 +469,6 @@ static void live_ones_are_told_in_pieces(void **state)
     memset(value, 'v', BYTES);
     put.key = text("k");
     put.value = text(value);
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     for (unsigned i = 0; i < REVISIONS; i++) {
         const size_t packed_size = kv__request__pack(&request, packed);
 
@@ -526,16 +511,14 @@ static void what_cannot_be_read_is_refused_alone(void **state)
     unsigned leader = cluster_leader(cluster);
     Kv__PeerMessage message = KV__PEER_MESSAGE__INIT;
     Kv__Forward forward = KV__FORWARD__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Put put = KV__PUT__INIT;
+    Kv__Request request = request_for(&put);
     uint32_t sizes[3] = {3}, deadlines_ms[3] = {1000, 1000, 1000};
     uint8_t bulk[64] = {0xff, 0xff, 0xff};
 
     (void)state;
     put.key = text("k");
     put.value = text("v");
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     sizes[1] = (uint32_t)kv__request__pack(&request, bulk + 3);
     sizes[2] = sizeof bulk; /* more than there is */
     forward.id = 1000;
@@ -647,13 +630,11 @@ static void without_a_majority_the_leader_stops(void **state)
 static void expect_snapshot(struct cluster *cluster, uint64_t replaced_bytes, Kv__Code code)
 {
     struct kv_node *node = cluster_node(cluster, 1);
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SnapshotNow command = KV__SNAPSHOT_NOW__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
 
     expect(cluster, cluster_put(cluster, 1, "k", "v"), KV__CODE__OK);
-    request.command_case = KV__REQUEST__COMMAND_SNAPSHOT_NOW;
-    request.snapshot_now = &command;
     cluster_stall(cluster, 1, CLUSTER_SNAPSHOT, 500);
     sent = cluster_submit(cluster, 1, &request);
     cluster_run_ms(cluster, 100);

@@ -1,6 +1,8 @@
 /* Channels and trackers on the node, in the situations that real processes seldom show: an
  * installed snapshot, a follower that lags, a reader without room, a message without the log. */
+#include "proto/bytes.h"
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -17,11 +19,6 @@ static unsigned leader, follower;
 static struct cluster_request *streams[REQUESTS_MAX];
 static size_t n_streams;
 
-static ProtobufCBinaryData bytes_of(const char *text)
-{
-    return (ProtobufCBinaryData){strlen(text), (uint8_t *)(uintptr_t)text};
-}
-
 /* Returns the revision of the reply. */
 static int64_t finish(struct cluster_request *request)
 {
@@ -35,13 +32,11 @@ static int64_t finish(struct cluster_request *request)
 
 static void keep_no_messages(void)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ConfigSet set = KV__CONFIG_SET__INIT;
+    Kv__Request request = request_for(&set);
 
     set.name = (char *)(uintptr_t) "transient-channels";
     set.value = 1;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &set;
     finish(cluster_submit(cluster, leader, &request));
 }
 
@@ -79,14 +74,12 @@ static int stop(void **state)
 static struct cluster_request *
 listen_from(unsigned node, enum kv_listening listens, const char *name, int64_t revision)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Subscribe subscribe = KV__SUBSCRIBE__INIT;
+    Kv__Request request = request_for(&subscribe);
 
-    subscribe.topic = bytes_of(name);
+    subscribe.topic = kv_proto_str(name);
     subscribe.credit = UINT32_MAX;
     subscribe.start_revision = revision;
-    request.command_case = KV__REQUEST__COMMAND_SUBSCRIBE;
-    request.subscribe = &subscribe;
     cluster_prepare_op(cluster, &(struct kv_op){.listens = (uint8_t)listens});
     streams[n_streams++] = cluster_submit(cluster, node, &request);
     cluster_run_ms(cluster, SETTLE_MS);
@@ -100,14 +93,12 @@ static struct cluster_request *listen_to(unsigned node, enum kv_listening listen
 
 static struct cluster_request *send_message(const char *name, const char *payload, bool transient)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Publish publish = KV__PUBLISH__INIT;
+    Kv__Request request = request_for(&publish);
 
-    publish.topic = bytes_of(name);
-    publish.payload = bytes_of(payload);
+    publish.topic = kv_proto_str(name);
+    publish.payload = kv_proto_str(payload);
     publish.transient = transient;
-    request.command_case = KV__REQUEST__COMMAND_PUBLISH;
-    request.publish = &publish;
     cluster_prepare_op(cluster, &(struct kv_op){.may_skip_log = true});
     return cluster_submit(cluster, leader, &request);
 }

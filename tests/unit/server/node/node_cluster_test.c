@@ -1,6 +1,7 @@
 /* The core of the node, several of them in one thread with simulated clock, network, workers and
  * disks. */
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 #include "tests/support/c/seeds.h"
 
 #include "common/limits.h"
@@ -15,18 +16,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-static struct cluster *new_cluster(unsigned n_nodes, uint64_t seed)
-{
-    struct cluster *cluster = cluster_new(&(struct cluster_options){
-        .seed = seed, .n_nodes = n_nodes, .delay_max_us = 300, .sync_max_us = 400});
-
-    for (unsigned i = 1; i <= n_nodes; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
-    return cluster;
-}
 
 static void put_ok(struct cluster *cluster, unsigned node, const char *key, const char *value)
 {
@@ -49,7 +38,7 @@ static void get_is(struct cluster *cluster, unsigned node, const char *key, cons
 
 static void one_node_writes_and_reads(void **state)
 {
-    struct cluster *cluster = new_cluster(1, 1);
+    struct cluster *cluster = cluster_new_started(1, 1);
 
     (void)state;
     put_ok(cluster, 1, "a", "1");
@@ -62,7 +51,7 @@ static void one_node_writes_and_reads(void **state)
 
 static void every_node_takes_writes_and_reads(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 2);
+    struct cluster *cluster = cluster_new_started(3, 2);
 
     (void)state;
     for (unsigned i = 1; i <= 3; i++) {
@@ -80,7 +69,7 @@ static void every_node_takes_writes_and_reads(void **state)
 
 static void a_killed_leader_loses_nothing(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 3);
+    struct cluster *cluster = cluster_new_started(3, 3);
     unsigned leader = cluster_leader(cluster);
     unsigned other = leader % 3 + 1;
 
@@ -97,7 +86,7 @@ static void a_killed_leader_loses_nothing(void **state)
 
 static void all_killed_at_once_lose_nothing(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 4);
+    struct cluster *cluster = cluster_new_started(3, 4);
 
     (void)state;
     put_ok(cluster, 1, "a", "1");
@@ -127,7 +116,7 @@ static int64_t revision_of(struct cluster *cluster, unsigned node, const char *k
 static void an_answer_for_an_earlier_process_is_nobodys(void **state)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        struct cluster *cluster = new_cluster(3, seed);
+        struct cluster *cluster = cluster_new_started(3, seed);
         unsigned leader = cluster_leader(cluster);
         unsigned follower = leader % 3 + 1;
         struct cluster_request *first;
@@ -152,7 +141,7 @@ static void an_answer_for_an_earlier_process_is_nobodys(void **state)
 /* The cluster time goes on from what is logged, whatever the clock of the new leader says. */
 static void cluster_time_does_not_jump_at_a_failover(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 7);
+    struct cluster *cluster = cluster_new_started(3, 7);
     unsigned leader = cluster_leader(cluster);
     unsigned follower = leader % 3 + 1;
     struct cluster_request *request;
@@ -176,7 +165,7 @@ static void cluster_time_does_not_jump_at_a_failover(void **state)
 /* Followers commit meanwhile, so the window of proposals stays open. */
 static void a_leader_whose_disk_stands_still_goes_on(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 8);
+    struct cluster *cluster = cluster_new_started(3, 8);
     unsigned leader = cluster_leader(cluster);
 
     (void)state;
@@ -208,10 +197,7 @@ static struct cluster *new_small_cluster(unsigned n_nodes, uint64_t seed)
         .snapshot_log_bytes = 8 * KV_KIB,
     });
 
-    for (unsigned i = 1; i <= n_nodes; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    (void)cluster_start_nodes(cluster, n_nodes);
     return cluster;
 }
 
@@ -239,14 +225,6 @@ static void check_many(struct cluster *cluster, unsigned node, unsigned last)
     }
 }
 
-static struct kv_node_status status_of(struct cluster *cluster, unsigned node)
-{
-    struct kv_node_status status;
-
-    kv_node_status_get(cluster_node(cluster, node), &status);
-    return status;
-}
-
 static void snapshots_bound_the_log_and_survive_restarts(void **state)
 {
     struct cluster *cluster = new_small_cluster(3, 11);
@@ -254,15 +232,15 @@ static void snapshots_bound_the_log_and_survive_restarts(void **state)
     (void)state;
     put_many(cluster, 1, 1, 1000);
     for (unsigned i = 1; i <= 3; i++) {
-        assert_true(status_of(cluster, i).snapshots_taken > 3);
-        assert_true(status_of(cluster, i).wal_bytes < 200 * KV_KIB);
+        assert_true(cluster_status(cluster, i).snapshots_taken > 3);
+        assert_true(cluster_status(cluster, i).wal_bytes < 200 * KV_KIB);
     }
     for (unsigned i = 1; i <= 3; i++) {
         cluster_crash(cluster, i);
     }
     for (unsigned i = 1; i <= 3; i++) {
         cluster_start(cluster, i);
-        assert_true(status_of(cluster, i).snapshot_index > 500);
+        assert_true(cluster_status(cluster, i).snapshot_index > 500);
     }
     check_many(cluster, 2, 1000);
     put_many(cluster, 2, 1001, 1300);
@@ -284,7 +262,7 @@ static void a_follower_that_was_away_too_long_gets_a_snapshot(void **state)
         put_many(cluster, other, 51, 700);
         cluster_start(cluster, follower);
         check_many(cluster, follower, 700);
-        assert_int_equal(status_of(cluster, follower).snapshots_installed, 1);
+        assert_int_equal(cluster_status(cluster, follower).snapshots_installed, 1);
         put_many(cluster, follower, 701, 1000);
         check_many(cluster, follower, 1000);
         cluster_check_same(cluster);
@@ -298,7 +276,7 @@ static void a_follower_that_was_away_too_long_gets_a_snapshot(void **state)
 
 static bool is_fetching(struct cluster *cluster, void *arg)
 {
-    return status_of(cluster, *(unsigned *)arg).snapshot_fetch_index != 0;
+    return cluster_status(cluster, *(unsigned *)arg).snapshot_fetch_index != 0;
 }
 
 /* Newer snapshots of the leader meanwhile are no reason to fetch again: the log behind the fetched
@@ -317,42 +295,41 @@ static void who_has_installed_an_older_snapshot_goes_on_with_the_log(void **stat
     cluster_start(cluster, follower);
     assert_true(cluster_run_until(cluster, is_fetching, &follower, 5000));
     cluster_stall(cluster, follower, CLUSTER_SNAPSHOT, 3000);
-    taken = status_of(cluster, leader).snapshots_taken;
-    for (unsigned i = 701; status_of(cluster, leader).snapshots_taken == taken; i++) {
+    taken = cluster_status(cluster, leader).snapshots_taken;
+    for (unsigned i = 701; cluster_status(cluster, leader).snapshots_taken == taken; i++) {
         put_many(cluster, leader, i, i);
     }
     cluster_check_same(cluster);
-    assert_int_equal(status_of(cluster, follower).snapshots_installed, 1);
+    assert_int_equal(cluster_status(cluster, follower).snapshots_installed, 1);
     cluster_free(cluster);
 }
 
 static void a_snapshot_is_taken_on_request(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 12);
-    Kv__Request request = KV__REQUEST__INIT;
+    struct cluster *cluster = cluster_new_started(3, 12);
     Kv__SnapshotNow body = KV__SNAPSHOT_NOW__INIT;
+    Kv__Request request = request_for(&body);
     struct cluster_request *sent;
 
     (void)state;
     put_ok(cluster, 1, "a", "1");
     get_is(cluster, 2, "a", "1");
     request.id = 7;
-    request.command_case = KV__REQUEST__COMMAND_SNAPSHOT_NOW;
-    request.snapshot_now = &body;
     for (int i = 0; i < 2; i++) {
         sent = cluster_submit(cluster, 2, &request);
         assert_int_equal(cluster_await(cluster, sent, 5000), KV__CODE__OK);
-        assert_int_equal(sent->reply->snapshot_now->index, status_of(cluster, 2).snapshot_index);
+        assert_int_equal(sent->reply->snapshot_now->index,
+                         cluster_status(cluster, 2).snapshot_index);
         assert_true(sent->reply->snapshot_now->bytes > 0);
         cluster_request_free(sent);
     }
-    assert_int_equal(status_of(cluster, 2).snapshots_taken, 1);
+    assert_int_equal(cluster_status(cluster, 2).snapshots_taken, 1);
     cluster_free(cluster);
 }
 
 static bool is_corrupt(struct cluster *cluster, void *arg)
 {
-    return strcmp(status_of(cluster, *(unsigned *)arg).state, "corrupt") == 0;
+    return strcmp(cluster_status(cluster, *(unsigned *)arg).state, "corrupt") == 0;
 }
 
 static bool is_led_by_another(struct cluster *cluster, void *arg)
@@ -360,13 +337,13 @@ static bool is_led_by_another(struct cluster *cluster, void *arg)
     unsigned leader = cluster_leader(cluster);
 
     return leader != 0 && leader != *(unsigned *)arg &&
-           status_of(cluster, *(unsigned *)arg % 3 + 1).leader_id == leader;
+           cluster_status(cluster, *(unsigned *)arg % 3 + 1).leader_id == leader;
 }
 
 /* A state that has gone another way is found by its hash, and answers nothing any more. */
 static void who_differs_stops_serving(bool leader_differs)
 {
-    struct cluster *cluster = new_cluster(3, 13);
+    struct cluster *cluster = cluster_new_started(3, 13);
     unsigned leader = cluster_leader(cluster);
     unsigned odd = leader_differs ? leader : leader % 3 + 1;
     unsigned other = odd % 3 + 1;
@@ -412,7 +389,7 @@ static bool is_down(struct cluster *cluster, void *arg)
 
 static void a_stopped_leader_hands_over_first(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 5);
+    struct cluster *cluster = cluster_new_started(3, 5);
     unsigned leader = cluster_leader(cluster);
     unsigned other = leader % 3 + 1;
     uint64_t begin;
@@ -430,7 +407,7 @@ static void a_stopped_leader_hands_over_first(void **state)
 /* Its clients would leave a follower that says that a server ends, though it is another one. */
 static void a_follower_does_not_say_that_the_leader_ends(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 6);
+    struct cluster *cluster = cluster_new_started(3, 6);
     unsigned leader = cluster_leader(cluster);
     struct cluster_request *put;
     int code;
@@ -448,14 +425,14 @@ static void a_follower_does_not_say_that_the_leader_ends(void **state)
 
 static void without_a_majority_writes_wait_and_say_so(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 6);
+    struct cluster *cluster = cluster_new_started(3, 6);
     unsigned leader = cluster_leader(cluster);
     unsigned other = leader % 3 + 1;
     unsigned third = other % 3 + 1;
     struct cluster_request *put;
     struct cluster_request *get;
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Get body = KV__GET__INIT;
+    Kv__Request request = request_for(&body);
     int code;
 
     (void)state;
@@ -474,8 +451,6 @@ static void without_a_majority_writes_wait_and_say_so(void **state)
     cluster_request_free(put);
 
     body.key = (ProtobufCBinaryData){1, (uint8_t *)(uintptr_t) "a"};
-    request.command_case = KV__REQUEST__COMMAND_GET;
-    request.get = &body;
     request.serializable = true;
     get = cluster_submit(cluster, leader, &request);
     assert_int_equal(cluster_await(cluster, get, 10), KV__CODE__OK);
@@ -485,7 +460,7 @@ static void without_a_majority_writes_wait_and_say_so(void **state)
 
 static void a_follower_that_was_away_catches_up_from_the_log(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 7);
+    struct cluster *cluster = cluster_new_started(3, 7);
     unsigned leader = cluster_leader(cluster);
     unsigned away = leader % 3 + 1;
     static char value[200 * 1024];
@@ -507,7 +482,7 @@ static void a_follower_that_was_away_catches_up_from_the_log(void **state)
 
 static void a_cut_off_leader_serves_no_stale_reads(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 8);
+    struct cluster *cluster = cluster_new_started(3, 8);
     unsigned leader = cluster_leader(cluster);
     unsigned other = leader % 3 + 1;
     struct cluster_request *stale;
@@ -534,7 +509,7 @@ static void a_write_on_an_idle_cluster_waits_for_no_heartbeat(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 20; seed++) {
-        struct cluster *cluster = new_cluster(seed % 2 ? 3 : 5, seed);
+        struct cluster *cluster = cluster_new_started(seed % 2 ? 3 : 5, seed);
 
         /* The first one comes before the followers have answered. */
         for (int i = 0; i < 10; i++) {

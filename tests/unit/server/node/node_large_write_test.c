@@ -1,6 +1,7 @@
 /* Large writes wait for each other, and small ones of other clients pass them. */
 #include "tests/support/c/machine/machine_calls.h"
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include "common/limits.h"
 #include "raft/replica_internal.h"
@@ -29,10 +30,7 @@ static struct cluster *new_cluster(void)
                                               .wal_segment_bytes = 64 * KV_MIB});
 
     kv_arena_init(&arena, 16 * KV_MIB);
-    for (unsigned i = 1; i <= 3; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    (void)cluster_start_nodes(cluster, 3);
     return cluster;
 }
 
@@ -206,13 +204,11 @@ static bool leads(struct cluster *cluster, void *arg)
 
 static void lead_again(struct cluster *cluster, unsigned node)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__LeaderTransfer transfer = KV__LEADER_TRANSFER__INIT;
+    Kv__Request request = request_for(&transfer);
     struct cluster_request *sent;
 
     transfer.node_id = node;
-    request.command_case = KV__REQUEST__COMMAND_LEADER_TRANSFER;
-    request.leader_transfer = &transfer;
     sent = cluster_submit(cluster, cluster_leader(cluster), &request);
     assert_int_equal(cluster_await(cluster, sent, 5000), KV__CODE__OK);
     cluster_request_free(sent);

@@ -32,10 +32,7 @@ static struct cluster *new_cluster_with(uint64_t seed, uint64_t segment_bytes)
                                               .wal_segment_bytes = segment_bytes});
 
     kv_arena_init(&arena, KV_MIB);
-    for (unsigned i = 1; i <= 3; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    (void)cluster_start_nodes(cluster, 3);
     return cluster;
 }
 
@@ -62,10 +59,7 @@ static void expect(struct cluster *cluster, unsigned node, Kv__Request *request,
 
 static uint64_t last_index(struct cluster *cluster, unsigned node)
 {
-    struct kv_node_status status;
-
-    kv_node_status_get(cluster_node(cluster, node), &status);
-    return status.last_index;
+    return cluster_status(cluster, node).last_index;
 }
 
 static unsigned follower_of(struct cluster *cluster)

@@ -2,6 +2,7 @@
  * node goes on: with the same answers as on the core, whatever changes meanwhile. */
 #include "tests/support/c/machine/machine_calls.h"
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include "common/limits.h"
 #include "server/node/node_internal.h"
@@ -57,13 +58,11 @@ static struct cluster_request *range(struct cluster *cluster, uint64_t limit)
 {
     Kv__KeyRange all = KV__KEY_RANGE__INIT;
     Kv__Range command = KV__RANGE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     all.special = KV__KEY_RANGE__SPECIAL__ALL;
     command.range = &all;
     command.limit = limit;
-    request.command_case = KV__REQUEST__COMMAND_RANGE;
-    request.range = &command;
     return cluster_submit(cluster, 1, &request);
 }
 
@@ -164,13 +163,11 @@ static void a_long_read_waits_for_its_reader(void **state)
 static struct cluster_request *draw(struct cluster *cluster, uint64_t count)
 {
     Kv__SetRandom command = KV__SET_RANDOM__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
 
     command.key = (ProtobufCBinaryData){3, (uint8_t *)"set"};
     command.count = count;
-    request.command_case = KV__REQUEST__COMMAND_SET_RANDOM;
-    request.set_random = &command;
     sent = cluster_submit(cluster, 1, &request);
     assert_int_equal(cluster_await(cluster, sent, 2000), KV__CODE__OK);
     assert_int_equal(sent->reply->set_random->n_elements, count);

@@ -5,6 +5,7 @@
 #include "server/node/node_internal.h"
 #include "tests/support/c/node/cluster.h"
 #include "tests/support/c/raft/fake_disk.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -25,10 +26,7 @@ static struct cluster *start(uint64_t seed, unsigned n_first, unsigned n_nodes)
                                                                     .sync_max_us = 400,
                                                                     .nodes_may_die = true});
 
-    for (unsigned i = 1; i <= n_first; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    (void)cluster_start_nodes(cluster, n_first);
     return cluster;
 }
 
@@ -79,24 +77,20 @@ static int ask(struct cluster *cluster, const Kv__Request *request, const char *
 static int remove_member(struct cluster *cluster, unsigned id, const char **ret_message)
 {
     Kv__MemberRemove command = KV__MEMBER_REMOVE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.node_id = id;
     command.yes = true;
-    request.command_case = KV__REQUEST__COMMAND_MEMBER_REMOVE;
-    request.member_remove = &command;
     return ask(cluster, &request, ret_message);
 }
 
 static int promote(struct cluster *cluster, unsigned id, const char **ret_message)
 {
     Kv__MemberPromote command = KV__MEMBER_PROMOTE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.node_id = id;
     command.yes = true;
-    request.command_case = KV__REQUEST__COMMAND_MEMBER_PROMOTE;
-    request.member_promote = &command;
     return ask(cluster, &request, ret_message);
 }
 
@@ -167,12 +161,10 @@ static void one_becomes_three_becomes_five(void **state)
 static void set_voters(struct cluster *cluster, uint64_t n)
 {
     Kv__ConfigSet command = KV__CONFIG_SET__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.name = (char *)(uintptr_t) "voters";
     command.value = n;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &command;
     assert_int_equal(ask(cluster, &request, NULL), KV__CODE__OK);
 }
 
@@ -515,12 +507,10 @@ static struct cluster *start_forwarding(uint64_t seed)
 static struct cluster_request *submit_add(struct cluster *cluster, unsigned node, uint64_t nonce)
 {
     Kv__MemberAdd command = KV__MEMBER_ADD__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.peer_address = (char *)(uintptr_t) "node4:4701";
     command.nonce = nonce;
-    request.command_case = KV__REQUEST__COMMAND_MEMBER_ADD;
-    request.member_add = &command;
     return cluster_submit(cluster, node, &request);
 }
 
@@ -575,13 +565,11 @@ static void each_node_removes_each_member(void **state)
         const unsigned asked = (leader + i / 3) % 3 + 1;
         const unsigned removed = (leader + i) % 3 + 1;
         Kv__MemberRemove command = KV__MEMBER_REMOVE__INIT;
-        Kv__Request request = KV__REQUEST__INIT;
+        Kv__Request request = request_for(&command);
         struct cluster_request *sent;
 
         command.node_id = removed;
         command.yes = true;
-        request.command_case = KV__REQUEST__COMMAND_MEMBER_REMOVE;
-        request.member_remove = &command;
         sent = cluster_submit(cluster, asked, &request);
         assert_int_equal(cluster_await(cluster, sent, LONG_MS), KV__CODE__OK);
         cluster_request_free(sent);

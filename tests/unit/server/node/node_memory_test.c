@@ -3,6 +3,7 @@
  * that give memory. Whoever is refused says so, or the node ends; nothing is lost without a word,
  * nobody crashes. */
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include "common/arena.h"
 #include "common/memory/shared.h"
@@ -107,10 +108,7 @@ static struct cluster *new_cluster(void)
                                                                     .snapshot_log_bytes = 16 * 1024,
                                                                     .nodes_may_die = true});
 
-    for (unsigned i = 1; i <= NODES; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    (void)cluster_start_nodes(cluster, NODES);
     return cluster;
 }
 
@@ -154,15 +152,13 @@ static ProtobufCBinaryData text(const char *bytes)
 
 static struct cluster_request *watch(struct cluster *cluster, unsigned node, const char *key)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Watch command = KV__WATCH__INIT;
+    Kv__Request request = request_for(&command);
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
 
     range.start = text(key);
     command.range = &range;
     command.credit = 1024 * 1024;
-    request.command_case = KV__REQUEST__COMMAND_WATCH;
-    request.watch = &command;
     return cluster_submit(cluster, node, &request);
 }
 
@@ -175,42 +171,36 @@ struct place {
 static struct cluster_request *
 subscribe(struct cluster *cluster, unsigned node, const char *topic, struct place place)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Subscribe command = KV__SUBSCRIBE__INIT;
+    Kv__Request request = request_for(&command);
 
     command.topic = text(topic);
     command.pattern = place.is_pattern;
     command.last = place.last;
     command.start_revision = place.revision;
     command.credit = 1024 * 1024;
-    request.command_case = KV__REQUEST__COMMAND_SUBSCRIBE;
-    request.subscribe = &command;
     return cluster_submit(cluster, node, &request);
 }
 
 static struct cluster_request *publish(struct cluster *cluster, unsigned node, const char *payload)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Publish command = KV__PUBLISH__INIT;
+    Kv__Request request = request_for(&command);
 
     command.topic = text("t");
     command.payload = text(payload);
-    request.command_case = KV__REQUEST__COMMAND_PUBLISH;
-    request.publish = &command;
     return cluster_submit(cluster, node, &request);
 }
 
 /* So that a message is lost to who comes later. */
 static void keep_one_message(struct cluster *cluster)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ConfigSet command = KV__CONFIG_SET__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
 
     command.name = (char *)(uintptr_t) "topic-messages";
     command.value = 1;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &command;
     sent = cluster_submit(cluster, cluster_leader(cluster), &request);
     assert_int_equal(cluster_await(cluster, sent, SOON_MS), KV__CODE__OK);
     cluster_request_free(sent);
@@ -224,39 +214,33 @@ static void keep_one_message(struct cluster *cluster)
 
 static struct cluster_request *range(struct cluster *cluster, unsigned node)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Range command = KV__RANGE__INIT;
+    Kv__Request request = request_for(&command);
     Kv__KeyRange all = KV__KEY_RANGE__INIT;
 
     all.special = KV__KEY_RANGE__SPECIAL__ALL;
     command.range = &all;
     command.stream = true;
     command.credit = 1024 * 1024;
-    request.command_case = KV__REQUEST__COMMAND_RANGE;
-    request.range = &command;
     return cluster_submit(cluster, node, &request);
 }
 
 static struct cluster_request *snapshot(struct cluster *cluster, unsigned node)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SnapshotNow command = KV__SNAPSHOT_NOW__INIT;
+    Kv__Request request = request_for(&command);
 
-    request.command_case = KV__REQUEST__COMMAND_SNAPSHOT_NOW;
-    request.snapshot_now = &command;
     return cluster_submit(cluster, node, &request);
 }
 
 static uint64_t open_session(struct cluster *cluster)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionOpen command = KV__SESSION_OPEN__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
     uint64_t id;
 
     command.ttl_ms = 600000;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &command;
     sent = cluster_submit(cluster, cluster_leader(cluster), &request);
     assert_int_equal(cluster_await(cluster, sent, SOON_MS), KV__CODE__OK);
     id = sent->reply->session_open->session_id;
@@ -266,17 +250,15 @@ static uint64_t open_session(struct cluster *cluster)
 
 static struct cluster_request *pop(struct cluster *cluster, unsigned node, uint64_t session)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__ListPop command = KV__LIST_POP__INIT;
+    Kv__Request request = request_for(&command);
 
     stamp.session_id = session;
     stamp.sequence = 1;
     command.key = text("q");
     command.block_ms = 500;
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_LIST_POP;
-    request.list_pop = &command;
     return cluster_submit(cluster, node, &request);
 }
 

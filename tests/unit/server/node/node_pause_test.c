@@ -1,6 +1,7 @@
 /* A large write pauses. No client sees it half done, and all nodes end with the same state. */
 #include "tests/support/c/machine/machine_calls.h"
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include "server/node/node_internal.h"
 
@@ -23,10 +24,7 @@ static int set_up(void **state)
     cluster = cluster_new(&(struct cluster_options){
         .seed = 1, .n_nodes = NODES, .delay_max_us = 300, .sync_max_us = 400});
     kv_arena_init(&arena, 16 * KV_MIB);
-    for (unsigned i = 1; i <= NODES; i++) {
-        cluster_start(cluster, i);
-    }
-    leader = cluster_await_leader(cluster, 5000);
+    leader = cluster_start_nodes(cluster, NODES);
     cluster_node(cluster, leader)->options.apply_pause_steps = 10;
     return 0;
 }
@@ -85,14 +83,12 @@ static void the_node_answers_and_proposes_meanwhile(void **state)
 {
     const struct kv_node *node = cluster_node(cluster, leader);
     Kv__Status status = KV__STATUS__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&status);
     struct cluster_request *put;
 
     (void)state;
     begin_large(call_put(&arena, "last", ""));
     put = cluster_put(cluster, leader, "other", "");
-    request.command_case = KV__REQUEST__COMMAND_STATUS;
-    request.status = &status;
     expect(&request, KV__CODE__OK);
     assert_true(kv_node_is_paused(node));
     assert_int_equal(put->op.state, KV_OP_PROPOSED);

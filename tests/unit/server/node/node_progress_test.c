@@ -8,7 +8,7 @@ struct rig {
 
 static struct rig open_rig(uint64_t seed)
 {
-    struct rig rig = {.cluster = new_cluster(3, seed)};
+    struct rig rig = {.cluster = cluster_new_started(3, seed)};
 
     rig.first = watch(rig.cluster, 2, &(struct want){.start = BYTES("quiet")});
     await_told(rig.cluster, rig.first, 1);

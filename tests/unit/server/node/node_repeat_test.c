@@ -1,6 +1,7 @@
 /* Writes that the node repeats when a leader goes: each is done once, in the order in which they
  * came, and its client sees a pause (RE3). */
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,22 +19,17 @@ static struct cluster *new_cluster(uint64_t seed)
     struct cluster *cluster = cluster_new(&(struct cluster_options){
         .seed = seed, .n_nodes = 3, .delay_max_us = 300, .sync_max_us = 400});
 
-    for (unsigned i = 1; i <= 3; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    (void)cluster_start_nodes(cluster, 3);
     return cluster;
 }
 
 static uint64_t open_session(struct cluster *cluster)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionOpen open = KV__SESSION_OPEN__INIT;
+    Kv__Request request = request_for(&open);
     struct cluster_request *sent;
     uint64_t id;
 
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &open;
     sent = cluster_submit(cluster, cluster_leader(cluster), &request);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     id = sent->reply->session_open->session_id;
@@ -44,9 +40,9 @@ static uint64_t open_session(struct cluster *cluster)
 static struct cluster_request *
 add_one(struct cluster *cluster, unsigned node, uint64_t session, uint64_t sequence)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__CounterAdd command = KV__COUNTER_ADD__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
 
     stamp.session_id = session;
@@ -54,8 +50,6 @@ add_one(struct cluster *cluster, unsigned node, uint64_t session, uint64_t seque
     command.key = (ProtobufCBinaryData){1, (uint8_t *)(uintptr_t) "n"};
     command.delta = 1;
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_COUNTER_ADD;
-    request.counter_add = &command;
     sent = cluster_submit(cluster, node, &request);
     assert_non_null(sent);
     sent->op.repeats = true;
@@ -116,11 +110,9 @@ static struct cluster_request *isolate(struct cluster *cluster, unsigned leader)
 
 static struct cluster_request *hand_over(struct cluster *cluster, unsigned leader)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__LeaderTransfer transfer = KV__LEADER_TRANSFER__INIT;
+    Kv__Request request = request_for(&transfer);
 
-    request.command_case = KV__REQUEST__COMMAND_LEADER_TRANSFER;
-    request.leader_transfer = &transfer;
     return cluster_submit(cluster, leader, &request);
 }
 

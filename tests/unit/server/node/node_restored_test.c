@@ -5,6 +5,7 @@
 #include "tests/support/c/machine/machine_rig.h"
 #include "tests/support/c/node/cluster.h"
 #include "tests/support/c/raft/fake_disk.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -42,14 +43,12 @@ static void restore(const struct kv_disk *disk)
 
 static struct cluster_request *get(struct cluster *cluster)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Get command = KV__GET__INIT;
+    Kv__Request request = request_for(&command);
 
     command.key = machine_rig_bytes("a");
     request.id = 1;
     request.serializable = true;
-    request.command_case = KV__REQUEST__COMMAND_GET;
-    request.get = &command;
     return cluster_submit(cluster, 1, &request);
 }
 

@@ -1,6 +1,7 @@
 /* Sessions in a cluster: time is logged while there are deadlines and only then, silent sessions
  * end by it, and a write that is sent again anywhere is done once. */
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 #include "tests/support/c/seeds.h"
 
 #include "common/limits.h"
@@ -16,28 +17,14 @@
 
 #include <cmocka.h>
 
-static struct cluster *new_cluster(unsigned n_nodes, uint64_t seed)
-{
-    struct cluster *cluster = cluster_new(&(struct cluster_options){
-        .seed = seed, .n_nodes = n_nodes, .delay_max_us = 300, .sync_max_us = 400});
-
-    for (unsigned i = 1; i <= n_nodes; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
-    return cluster;
-}
-
 static uint64_t open_session(struct cluster *cluster, unsigned node, uint64_t ttl_ms)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionOpen open = KV__SESSION_OPEN__INIT;
+    Kv__Request request = request_for(&open);
     struct cluster_request *sent;
     uint64_t id;
 
     open.ttl_ms = ttl_ms;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &open;
     for (unsigned try = 0; try < 20; try++) {
         sent = cluster_submit(cluster, node, &request);
         if (cluster_await(cluster, sent, 6000) == KV__CODE__OK || try == 19) {
@@ -57,9 +44,9 @@ static uint64_t open_session(struct cluster *cluster, unsigned node, uint64_t tt
 static struct cluster_request *
 append(struct cluster *cluster, unsigned node, uint64_t session, uint64_t sequence)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__Append append_ = KV__APPEND__INIT;
+    Kv__Request request = request_for(&append_);
 
     stamp.session_id = session;
     stamp.sequence = sequence;
@@ -67,8 +54,6 @@ append(struct cluster *cluster, unsigned node, uint64_t session, uint64_t sequen
     append_.key = (ProtobufCBinaryData){3, (uint8_t *)(uintptr_t) "key"};
     append_.value = (ProtobufCBinaryData){1, (uint8_t *)(uintptr_t) "x"};
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_APPEND;
-    request.append = &append_;
     return cluster_submit(cluster, node, &request);
 }
 
@@ -79,15 +64,12 @@ static size_t sessions_on(struct cluster *cluster, unsigned node)
 
 static uint64_t last_index(struct cluster *cluster, unsigned node)
 {
-    struct kv_node_status status;
-
-    kv_node_status_get(cluster_node(cluster, node), &status);
-    return status.last_index;
+    return cluster_status(cluster, node).last_index;
 }
 
 static void without_deadlines_nothing_is_logged(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 1);
+    struct cluster *cluster = cluster_new_started(3, 1);
     unsigned leader = cluster_leader(cluster);
     uint64_t before;
 
@@ -107,7 +89,7 @@ static bool is_gone(struct cluster *cluster, void *arg)
 
 static void a_silent_session_ends_in_time(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 2);
+    struct cluster *cluster = cluster_new_started(3, 2);
     unsigned leader = cluster_leader(cluster);
     uint64_t opened_ms, before, entries;
 
@@ -127,15 +109,13 @@ static void a_silent_session_ends_in_time(void **state)
 
 static void many_that_end_at_once_all_go(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 3);
+    struct cluster *cluster = cluster_new_started(3, 3);
     struct cluster_request *requests[2000];
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionOpen open = KV__SESSION_OPEN__INIT;
+    Kv__Request request = request_for(&open);
 
     (void)state;
     open.ttl_ms = 1000;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &open;
     for (unsigned round = 0; round < 6; round++) {
         for (unsigned i = 0; i < 2000; i++) {
             requests[i] = cluster_submit(cluster, 1 + i % 3, &request);
@@ -152,7 +132,7 @@ static void many_that_end_at_once_all_go(void **state)
 /* Time without a leader does not count, and a failover costs a second of it at most. */
 static void time_without_a_leader_does_not_count(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 4);
+    struct cluster *cluster = cluster_new_started(3, 4);
     uint64_t session = open_session(cluster, 1, 4000);
     struct cluster_request *request;
 
@@ -162,10 +142,7 @@ static void time_without_a_leader_does_not_count(void **state)
         cluster_crash(cluster, i);
     }
     cluster_run_ms(cluster, 60000);
-    for (unsigned i = 1; i <= 3; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    (void)cluster_start_nodes(cluster, 3);
     request = append(cluster, 2, session, 1);
     assert_int_equal(cluster_await(cluster, request, 6000), KV__CODE__OK);
     cluster_request_free(request);

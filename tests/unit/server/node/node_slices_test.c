@@ -2,6 +2,7 @@
  * node ends with the same state, and nobody sees a request half done. */
 #include "tests/support/c/machine/machine_calls.h"
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include "common/limits.h"
 #include "server/machine/machine.h"
@@ -26,10 +27,7 @@ static struct cluster *new_cluster(void)
         .seed = 1, .n_nodes = NODES, .delay_max_us = 300, .sync_max_us = 400});
 
     kv_arena_init(&arena, KV_MIB);
-    for (unsigned i = 1; i <= NODES; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    (void)cluster_start_nodes(cluster, NODES);
     cluster_run_ms(cluster, 1000); /* the entry with the first settings has several requests, too */
     for (unsigned i = 1; i <= NODES; i++) {
         cluster_node(cluster, i)->options.apply_slice_effort = 1;
@@ -110,13 +108,11 @@ static void a_snapshot_has_whole_entries(void **state)
     unsigned follower = 1 + cluster_leader(cluster) % NODES;
     struct cluster_request *requests[PUTS + 1];
     Kv__SnapshotNow command = KV__SNAPSHOT_NOW__INIT;
-    Kv__Request snapshot = KV__REQUEST__INIT;
+    Kv__Request snapshot = request_for(&command);
 
     (void)state;
     submit_puts(cluster, cluster_leader(cluster), requests);
     assert_true(cluster_run_until(cluster, has_part, &follower, 5000));
-    snapshot.command_case = KV__REQUEST__COMMAND_SNAPSHOT_NOW;
-    snapshot.snapshot_now = &command;
     requests[PUTS] = cluster_submit(cluster, follower, &snapshot);
     await_all(cluster, requests, PUTS + 1);
     /* It starts from what it has just written, and goes on with the entry behind it. */

@@ -1,5 +1,6 @@
 /* Snapshots give way to writes, and still end. All times are simulated. */
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include "common/limits.h"
 #include "raft/replica_internal.h"
@@ -65,10 +66,7 @@ static struct rig new_rig(unsigned n_nodes, uint64_t log_bytes)
                           .snapshot_log_bytes = log_bytes,
                       })};
 
-    for (unsigned i = 1; i <= n_nodes; i++) {
-        cluster_start(rig.cluster, i);
-    }
-    rig.leader = cluster_await_leader(rig.cluster, 5000);
+    rig.leader = cluster_start_nodes(rig.cluster, n_nodes);
     rig.follower = rig.leader % n_nodes + 1;
     return rig;
 }
@@ -76,13 +74,11 @@ static struct rig new_rig(unsigned n_nodes, uint64_t log_bytes)
 /* Returns how long a snapshot takes beside puts of this size. 0: beside none. */
 static uint64_t snapshot_ms(const struct rig *rig, size_t put_bytes)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SnapshotNow body = KV__SNAPSHOT_NOW__INIT;
+    Kv__Request request = request_for(&body);
     struct cluster_request *sent;
     uint64_t took_ms;
 
-    request.command_case = KV__REQUEST__COMMAND_SNAPSHOT_NOW;
-    request.snapshot_now = &body;
     put(rig, 0, 1);
     cluster_run_ms(rig->cluster, put_bytes > 0 ? 0 : KV_SNAPSHOT_BUSY_MS + 1);
     sent = cluster_submit(rig->cluster, rig->leader, &request);

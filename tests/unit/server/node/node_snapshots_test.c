@@ -2,6 +2,8 @@
  * lies, files change, the power goes at any call of the disk. */
 #include "tests/support/c/node/cluster.h"
 #include "tests/support/c/raft/fake_disk.h"
+#include "tests/support/c/random.h"
+#include "tests/support/c/request.h"
 
 #include "common/limits.h"
 #include "common/log.h"
@@ -48,14 +50,6 @@ static struct kv_replica *replica_of(struct cluster *cluster, unsigned node)
     return cluster_node(cluster, node)->replica;
 }
 
-static struct kv_node_status status_of(struct cluster *cluster, unsigned node)
-{
-    struct kv_node_status status;
-
-    kv_node_status_get(cluster_node(cluster, node), &status);
-    return status;
-}
-
 static void submit_ok(struct cluster *cluster, unsigned node, const Kv__Request *request)
 {
     struct cluster_request *sent = cluster_submit(cluster, node, request);
@@ -66,25 +60,20 @@ static void submit_ok(struct cluster *cluster, unsigned node, const Kv__Request 
 
 static void snapshot_now(struct cluster *cluster, unsigned node)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SnapshotNow body = KV__SNAPSHOT_NOW__INIT;
+    Kv__Request request = request_for(&body);
 
     request.id = 3;
-    request.command_case = KV__REQUEST__COMMAND_SNAPSHOT_NOW;
-    request.snapshot_now = &body;
     submit_ok(cluster, node, &request);
 }
 
 /* Letters that lz4 makes nothing less of. */
 static void fill_value(unsigned number, char *value, size_t bytes)
 {
-    uint64_t random = number * UINT64_C(0x9E3779B97F4A7C15) + 1;
+    uint64_t random = kv_test_random_start(number);
 
     for (size_t i = 0; i < bytes; i++) {
-        random ^= random >> 12;
-        random ^= random << 25;
-        random ^= random >> 27;
-        value[i] = (char)('0' + (random * UINT64_C(2685821657736338717) >> 33) % 64);
+        value[i] = (char)('0' + kv_test_random_below(&random, 64));
     }
     value[bytes] = 0;
 }
@@ -141,18 +130,13 @@ static struct cluster *new_cluster(uint64_t seed, uint64_t segment_bytes, uint64
         .snapshot_log_bytes = log_bytes,
         .nodes_may_die = true,
     });
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ConfigSet body = KV__CONFIG_SET__INIT;
+    Kv__Request request = request_for(&body);
 
     forget();
-    for (unsigned i = 1; i <= 3; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    (void)cluster_start_nodes(cluster, 3);
     /* No history: the state is as large as the values are. */
     request.id = 4;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &body;
     body.name = (char *)(uintptr_t) "history-bytes";
     body.value = 0;
     submit_ok(cluster, 1, &request);
@@ -177,7 +161,7 @@ static struct laggard new_laggard(uint64_t seed)
     l.follower = l.leader % 3 + 1;
     put_many(l.cluster, l.leader, 1, 50, KEYS, VALUE_BYTES);
     cluster_run_ms(l.cluster, 300);
-    l.revision = status_of(l.cluster, l.follower).revision;
+    l.revision = cluster_status(l.cluster, l.follower).revision;
     cluster_crash(l.cluster, l.follower);
     put_many(l.cluster, l.leader, 51, l.last, KEYS, VALUE_BYTES);
     cluster_run_ms(l.cluster, 100);
@@ -199,7 +183,7 @@ static bool has_installed(struct cluster *cluster, void *arg)
 {
     struct laggard *l = arg;
 
-    return status_of(cluster, l->follower).snapshots_installed > 0;
+    return cluster_status(cluster, l->follower).snapshots_installed > 0;
 }
 
 static void is_whole(struct laggard *l)
@@ -249,11 +233,11 @@ static void who_fetches_does_not_serve(void **state)
     (void)state;
     cluster_start(l.cluster, l.follower);
     assert_true(cluster_run_until(l.cluster, is_fetching, &l, 5000));
-    assert_false(status_of(l.cluster, l.follower).serving);
-    assert_string_equal(status_of(l.cluster, l.follower).state, "starting");
+    assert_false(cluster_status(l.cluster, l.follower).serving);
+    assert_string_equal(cluster_status(l.cluster, l.follower).state, "starting");
     is_whole(&l);
     cluster_run_ms(l.cluster, 1000);
-    assert_true(status_of(l.cluster, l.follower).serving);
+    assert_true(cluster_status(l.cluster, l.follower).serving);
     cluster_free(l.cluster);
 }
 
@@ -273,7 +257,7 @@ static void a_laggard_that_disappears_is_forgotten(void **state)
     cluster_run_ms(l.cluster, 1000);
     assert_int_equal(replica_of(l.cluster, l.leader)->snapshots.n_kept, 2);
     assert_int_equal(count_snapshots(l.cluster, l.leader), 2);
-    assert_true(status_of(l.cluster, l.leader).wal_bytes < 16 * KV_MIB);
+    assert_true(cluster_status(l.cluster, l.leader).wal_bytes < 16 * KV_MIB);
     cluster_start(l.cluster, l.follower);
     is_whole(&l);
     cluster_free(l.cluster);
@@ -344,7 +328,7 @@ static void lie(struct laggard *l,
     heals = strstr(said, "snapshot_dropped");
     assert_true(has_installed(l->cluster, l) == heals);
     assert_false(cluster_has_died(l->cluster, l->follower));
-    assert_true(heals || status_of(l->cluster, l->follower).revision <= l->revision);
+    assert_true(heals || cluster_status(l->cluster, l->follower).revision <= l->revision);
     assert_non_null(strstr(said, "snapshot_not_fetched"));
     assert_non_null(strstr(said, message));
     if (!heals) {
@@ -467,7 +451,7 @@ static void repeated_offers_change_nothing(void **state)
         cluster_start(l.cluster, l.follower);
         assert_true(cluster_run_until(l.cluster, is_installed_under_offers, &l, 5000));
         (void)cluster_run_until(l.cluster, never_under_offers, &l, 500);
-        assert_int_equal(status_of(l.cluster, l.follower).snapshots_installed, 1);
+        assert_int_equal(cluster_status(l.cluster, l.follower).snapshots_installed, 1);
         is_whole(&l);
         cluster_free(l.cluster);
     }
@@ -487,8 +471,8 @@ static void an_install_while_an_own_snapshot_is_written(void **state)
 {
     enum { LARGE = 150000 };
     struct laggard l = {.cluster = new_cluster(50, KV_MIB, 2 * KV_MIB)};
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Delete body = KV__DELETE__INIT;
+    Kv__Request request = request_for(&body);
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
     Kv__KeyRange *ranges = &range;
     struct kv_replica *follower;
@@ -503,8 +487,6 @@ static void an_install_while_an_own_snapshot_is_written(void **state)
     body.ranges = &ranges;
     body.n_ranges = 1;
     request.id = 5;
-    request.command_case = KV__REQUEST__COMMAND_DELETE;
-    request.delete_ = &body;
     submit_ok(l.cluster, l.leader, &request);
     put_many(l.cluster, l.leader, KEYS + 1, KEYS + 40, KEYS, VALUE_BYTES);
     snapshot_now(l.cluster, l.leader);
@@ -569,7 +551,7 @@ static void a_snapshot_replaces_a_damaged_one_of_its_index(void **state)
     forget();
     cluster_start(cluster, follower);
     assert_null(strstr(said, "snapshot_refused"));
-    assert_int_equal(status_of(cluster, follower).snapshot_index, newest.index);
+    assert_int_equal(cluster_status(cluster, follower).snapshot_index, newest.index);
     cluster_check_same(cluster);
     cluster_free(cluster);
 }

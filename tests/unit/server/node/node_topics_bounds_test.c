@@ -1,36 +1,33 @@
 /* Bounds of what one turn does for subscriptions of topics: costly patterns, large messages for
  * many. Who is beyond them reads by itself, and misses nothing. */
 #include "tests/support/c/node/watch_rig.h"
+#include "tests/support/c/request.h"
 
 enum { PATTERNS = KV_NODE_PATTERNS_MAX, MESSAGES = 5, AT_ONCE = 1000 };
 
 static struct cluster_request *
 subscribe(struct cluster *cluster, const char *pattern, int64_t start_revision)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Subscribe subscribe = KV__SUBSCRIBE__INIT;
+    Kv__Request request = request_for(&subscribe);
 
     subscribe.topic = (ProtobufCBinaryData){strlen(pattern), (uint8_t *)(uintptr_t)pattern};
     subscribe.pattern = true;
     subscribe.credit = KV_STREAM_CREDIT_MAX;
     subscribe.start_revision = start_revision;
     request.id = 77;
-    request.command_case = KV__REQUEST__COMMAND_SUBSCRIBE;
-    request.subscribe = &subscribe;
     return cluster_submit(cluster, 1, &request);
 }
 
 static int64_t publish(struct cluster *cluster, struct kv_slice topic, struct kv_slice payload)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Publish publish = KV__PUBLISH__INIT;
+    Kv__Request request = request_for(&publish);
     struct cluster_request *sent;
     int64_t revision;
 
     publish.topic = (ProtobufCBinaryData){topic.size, (uint8_t *)(uintptr_t)topic.data};
     publish.payload = (ProtobufCBinaryData){payload.size, (uint8_t *)(uintptr_t)payload.data};
-    request.command_case = KV__REQUEST__COMMAND_PUBLISH;
-    request.publish = &publish;
     sent = cluster_submit(cluster, 1, &request);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     revision = sent->reply->revision;
@@ -56,10 +53,7 @@ static void check_messages(const struct cluster_request *request, int64_t from, 
 
 static uint64_t times_crowded(struct cluster *cluster)
 {
-    struct kv_node_status status;
-
-    kv_node_status_get(cluster_node(cluster, 1), &status);
-    return status.subscriptions_crowded;
+    return cluster_status(cluster, 1).subscriptions_crowded;
 }
 
 /* All patterns that a node has, each as costly as one can be, against the longest name: 16 ms for
@@ -69,7 +63,7 @@ static void costly_patterns_are_left_behind(void **state)
     static uint8_t name[KV_KEY_BYTES_MAX];
     static struct cluster_request *requests[PATTERNS];
     char pattern[KV_GLOB_PLACES_MAX + 8];
-    struct cluster *cluster = new_cluster(1, 40);
+    struct cluster *cluster = cluster_new_started(1, 40);
     int64_t first = 0, last = 0;
 
     (void)state;
@@ -142,8 +136,8 @@ static int64_t publish_to_all(struct cluster *cluster, unsigned n_topics)
     int64_t revision = 0;
 
     for (unsigned first = 0; first < n_topics; first += AT_ONCE) {
-        Kv__Request request = KV__REQUEST__INIT;
         Kv__Txn txn = KV__TXN__INIT;
+        Kv__Request request = request_for(&txn);
         struct cluster_request *sent;
 
         for (unsigned i = 0; i < AT_ONCE; i++) {
@@ -158,8 +152,6 @@ static int64_t publish_to_all(struct cluster *cluster, unsigned n_topics)
         }
         txn.n_then = AT_ONCE;
         txn.then = then;
-        request.command_case = KV__REQUEST__COMMAND_TXN;
-        request.txn = &txn;
         sent = cluster_submit(cluster, 1, &request);
         assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
         revision = sent->reply->revision;
@@ -170,14 +162,12 @@ static int64_t publish_to_all(struct cluster *cluster, unsigned n_topics)
 
 static void keep_one_message(struct cluster *cluster)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ConfigSet set = KV__CONFIG_SET__INIT;
+    Kv__Request request = request_for(&set);
     struct cluster_request *sent;
 
     set.name = (char *)(uintptr_t) "topic-messages";
     set.value = 1;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &set;
     sent = cluster_submit(cluster, 1, &request);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     cluster_request_free(sent);
@@ -188,7 +178,7 @@ static void keep_one_message(struct cluster *cluster)
 static void a_gap_of_many_topics_is_looked_for_in_pieces(void **state)
 {
     enum { TOPICS = 5000 };
-    struct cluster *cluster = new_cluster(1, 42);
+    struct cluster *cluster = cluster_new_started(1, 42);
     struct cluster_request *request;
     int64_t first, lost_to, last;
     size_t n_gaps = 0, n_messages = 0;

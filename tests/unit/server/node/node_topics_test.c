@@ -5,6 +5,7 @@
 #include "server/machine/store/glob.h"
 #include "server/node/node_internal.h"
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -80,14 +81,12 @@ static unsigned any_node(void)
 
 static void set(const char *name, uint64_t value)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ConfigSet command = KV__CONFIG_SET__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
 
     command.name = (char *)(uintptr_t)name;
     command.value = value;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &command;
     sent = cluster_submit(cluster, any_node(), &request);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     cluster_request_free(sent);
@@ -101,8 +100,8 @@ static void publish(void)
     Kv__Publish publishes[OPERATIONS];
     Kv__Request operations[OPERATIONS];
     Kv__Request *pointers[OPERATIONS];
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Txn txn = KV__TXN__INIT;
+    Kv__Request request = request_for(&txn);
     const unsigned first = n_published;
     const unsigned n = 1 + below(OPERATIONS);
     const size_t size = below(4) ? 100 : LARGE_BYTES;
@@ -125,8 +124,6 @@ static void publish(void)
     txn.n_then = n;
     txn.then = pointers;
     request.id = 5;
-    request.command_case = KV__REQUEST__COMMAND_TXN;
-    request.txn = &txn;
     sent = cluster_submit(cluster, any_node(), &request);
     if (cluster_await(cluster, sent, 8000) == KV__CODE__OK) {
         for (unsigned i = first; i < n_published; i++) {
@@ -140,8 +137,8 @@ static void publish(void)
 
 static void subscribe(struct stream *stream, int64_t from)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Subscribe command = KV__SUBSCRIBE__INIT;
+    Kv__Request request = request_for(&command);
 
     command.topic =
         (ProtobufCBinaryData){strlen(stream->query), (uint8_t *)(uintptr_t)stream->query};
@@ -152,8 +149,6 @@ static void subscribe(struct stream *stream, int64_t from)
     command.credit = below(3) ? 1 + below(200000) : KV_STREAM_CREDIT_MAX;
     request.id = 9;
     request.deadline_ms = 0;
-    request.command_case = KV__REQUEST__COMMAND_SUBSCRIBE;
-    request.subscribe = &command;
     stream->request = cluster_submit(cluster, any_node(), &request);
     stream->n_read = 0;
 }
@@ -369,17 +364,13 @@ static void settle(void)
 
 static void run_seed(uint64_t seed)
 {
-    printf("KV_SEED=%llu\n", (unsigned long long)seed);
     cluster = cluster_new(&(struct cluster_options){.seed = seed,
                                                     .n_nodes = NODES,
                                                     .delay_max_us = 300,
                                                     .sync_max_us = 400,
                                                     .wal_segment_bytes = 1 << 20,
                                                     .snapshot_log_bytes = 1 << 19});
-    for (unsigned i = 1; i <= NODES; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    (void)cluster_start_nodes(cluster, NODES);
     n_published = 0;
     set("topic-messages", RETAINED);
     for (unsigned i = 0; i < STREAMS; i++) {
@@ -406,12 +397,8 @@ static void run_seed(uint64_t seed)
 
 static void no_message_is_lost_without_a_word(void **state)
 {
-    const struct kv_test_seeds seeds = kv_test_seeds(4);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        run_seed(seed);
-    }
+    kv_test_each_seed(4, run_seed);
     printf("%lu gaps, %lu fragments, %lu resumed, %lu installed\n",
            n_gaps,
            n_fragments,
@@ -425,16 +412,14 @@ static void no_message_is_lost_without_a_word(void **state)
 static struct cluster_request *
 subscribe_to(ProtobufCBinaryData topic, bool is_pattern, uint64_t credit)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Subscribe command = KV__SUBSCRIBE__INIT;
+    Kv__Request request = request_for(&command);
 
     command.topic = topic;
     command.pattern = is_pattern;
     command.start_revision = 1;
     command.credit = credit;
     request.id = 9;
-    request.command_case = KV__REQUEST__COMMAND_SUBSCRIBE;
-    request.subscribe = &command;
     return cluster_submit(cluster, 1, &request);
 }
 
@@ -446,14 +431,12 @@ static void end_stream(struct cluster_request *request)
 
 static void publish_one(ProtobufCBinaryData topic, ProtobufCBinaryData payload)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Publish command = KV__PUBLISH__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
 
     command.topic = topic;
     command.payload = payload;
-    request.command_case = KV__REQUEST__COMMAND_PUBLISH;
-    request.publish = &command;
     sent = cluster_submit(cluster, 1, &request);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     cluster_request_free(sent);
@@ -472,15 +455,13 @@ enum { LISTED = 40, PATTERNS = 200 };
 /* Returns how many the reply has; all of them have the same number of subscribers. */
 static size_t list_behind(char *cursor, bool *ret_more)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__TopicList command = KV__TOPIC_LIST__INIT;
+    Kv__Request request = request_for(&command);
     const Kv__TopicListResult *result;
     struct cluster_request *sent;
     size_t n;
 
     command.cursor = (ProtobufCBinaryData){strlen(cursor), (uint8_t *)cursor};
-    request.command_case = KV__REQUEST__COMMAND_TOPIC_LIST;
-    request.topic_list = &command;
     sent = cluster_submit(cluster, 1, &request);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     result = sent->reply->topic_list;

@@ -3,6 +3,7 @@
 #include "proto/gates.h"
 #include "server/node/node_internal.h"
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -28,19 +29,13 @@ static struct cluster *start(uint64_t seed, uint32_t version_of_3, const struct 
                                                                     .nodes_may_die = true});
 
     cluster_set_version(cluster, 3, version_of_3);
-    for (unsigned i = 1; i <= 3; i++) {
-        cluster_start(cluster, i);
-    }
-    assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+    (void)cluster_start_nodes(cluster, 3);
     return cluster;
 }
 
 static uint32_t version_at(struct cluster *cluster, unsigned node)
 {
-    struct kv_node_status status;
-
-    kv_node_status_get(cluster_node(cluster, node), &status);
-    return status.machine_version;
+    return cluster_status(cluster, node).machine_version;
 }
 
 static void put_is(struct cluster *cluster, unsigned node, int code, const char *why)
@@ -80,33 +75,27 @@ static int ask(struct cluster *cluster, const Kv__Request *request, const char *
 static int upgrade(struct cluster *cluster, const char *message)
 {
     Kv__ClusterUpgrade command = KV__CLUSTER_UPGRADE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
-    request.command_case = KV__REQUEST__COMMAND_CLUSTER_UPGRADE;
-    request.cluster_upgrade = &command;
     return ask(cluster, &request, message);
 }
 
 static int upgrade_without(struct cluster *cluster, uint64_t node, const char *message)
 {
     Kv__UpgradeWithout command = KV__UPGRADE_WITHOUT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.n_node_ids = 1;
     command.node_ids = &node;
-    request.command_case = KV__REQUEST__COMMAND_UPGRADE_WITHOUT;
-    request.upgrade_without = &command;
     return ask(cluster, &request, message);
 }
 
 static int remove_member(struct cluster *cluster, unsigned node, const char *message)
 {
     Kv__MemberRemove command = KV__MEMBER_REMOVE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.node_id = node;
-    request.command_case = KV__REQUEST__COMMAND_MEMBER_REMOVE;
-    request.member_remove = &command;
     return ask(cluster, &request, message);
 }
 
@@ -132,10 +121,7 @@ static void a_new_cluster_waits_for_members_that_connect_late(void **state)
 
         cluster_cut(cluster, 2, 3, true);
         cluster_cut(cluster, 3, 2, true);
-        for (unsigned i = 1; i <= 3; i++) {
-            cluster_start(cluster, i);
-        }
-        assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
+        (void)cluster_start_nodes(cluster, 3);
         request = cluster_put(cluster, 2, "a", "1");
         cluster_run_ms(cluster, 200);
         cluster_cut(cluster, 2, 3, false);
@@ -248,11 +234,9 @@ static void a_lost_member_is_given_up(void **state)
 static void take_snapshot(struct cluster *cluster, unsigned node)
 {
     Kv__SnapshotNow command = KV__SNAPSHOT_NOW__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
 
-    request.command_case = KV__REQUEST__COMMAND_SNAPSHOT_NOW;
-    request.snapshot_now = &command;
     sent = cluster_submit(cluster, node, &request);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     cluster_request_free(sent);

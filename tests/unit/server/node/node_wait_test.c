@@ -1,6 +1,7 @@
 /* Pops that wait in a cluster: told on the node that was asked, also after the leader went, in
  * time, in nobody's way, and served only while their clients are there. */
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include "common/limits.h"
 #include "server/machine/state/internal.h"
@@ -35,14 +36,12 @@ static struct cluster *new_cluster(uint64_t seed)
 
 static uint64_t open_session(struct cluster *cluster)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionOpen open = KV__SESSION_OPEN__INIT;
+    Kv__Request request = request_for(&open);
     struct cluster_request *sent;
     uint64_t id;
 
     open.ttl_ms = 600000;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &open;
     sent = cluster_submit(cluster, cluster_leader(cluster), &request);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     id = sent->reply->session_open->session_id;
@@ -53,32 +52,28 @@ static uint64_t open_session(struct cluster *cluster)
 static struct cluster_request *
 pop(struct cluster *cluster, unsigned node, uint64_t session, uint64_t sequence, uint64_t block_ms)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__ListPop command = KV__LIST_POP__INIT;
+    Kv__Request request = request_for(&command);
 
     stamp.session_id = session;
     stamp.sequence = sequence;
     command.key = (ProtobufCBinaryData){1, (uint8_t *)(uintptr_t) "q"};
     command.block_ms = block_ms;
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_LIST_POP;
-    request.list_pop = &command;
     return cluster_submit(cluster, node, &request);
 }
 
 static void push(struct cluster *cluster, unsigned node, const char *text)
 {
     ProtobufCBinaryData element = {strlen(text), (uint8_t *)(uintptr_t)text};
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ListPush command = KV__LIST_PUSH__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
 
     command.key = (ProtobufCBinaryData){1, (uint8_t *)(uintptr_t) "q"};
     command.n_elements = 1;
     command.elements = &element;
-    request.command_case = KV__REQUEST__COMMAND_LIST_PUSH;
-    request.list_push = &command;
     sent = cluster_submit(cluster, node, &request);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     cluster_request_free(sent);
@@ -397,8 +392,8 @@ static void a_session_that_ended_says_nothing_of_the_try_before(void **state)
     uint64_t session = open_session(cluster);
     struct cluster_request *sent = pop(cluster, former % 3 + 1, session, 1, 60000);
     struct cluster_request *closed;
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionClose command = KV__SESSION_CLOSE__INIT;
+    Kv__Request request = request_for(&command);
 
     (void)state;
     cluster_run_ms(cluster, 200);
@@ -406,8 +401,6 @@ static void a_session_that_ended_says_nothing_of_the_try_before(void **state)
     assert_int_not_equal(cluster_await_leader(cluster, 5000), 0);
     cluster_run_ms(cluster, 500);
     command.session_id = session;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_CLOSE;
-    request.session_close = &command;
     closed = cluster_submit(cluster, cluster_leader(cluster), &request);
     assert_int_equal(cluster_await(cluster, closed, 6000), KV__CODE__OK);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OUTCOME_UNKNOWN);
@@ -507,8 +500,8 @@ static void all_are_served_without_other_entries(void **state)
     static struct cluster_request *sent[WAITING];
     struct cluster *cluster = new_cluster(7);
     uint64_t session = open_session(cluster);
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ListPush command = KV__LIST_PUSH__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *pushed;
 
     (void)state;
@@ -520,8 +513,6 @@ static void all_are_served_without_other_entries(void **state)
     command.key = (ProtobufCBinaryData){1, (uint8_t *)(uintptr_t) "q"};
     command.n_elements = WAITING;
     command.elements = elements;
-    request.command_case = KV__REQUEST__COMMAND_LIST_PUSH;
-    request.list_push = &command;
     pushed = cluster_submit(cluster, 1, &request);
     assert_int_equal(cluster_await(cluster, pushed, 6000), KV__CODE__OK);
     cluster_request_free(pushed);

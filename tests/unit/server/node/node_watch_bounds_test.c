@@ -1,5 +1,6 @@
 /* Bounds of watches that only rare ways come to: a largest item, a second time without a leader. */
 #include "tests/support/c/node/cluster.h"
+#include "tests/support/c/request.h"
 
 #include "common/limits.h"
 
@@ -15,8 +16,8 @@
 static struct cluster_request *
 watch_all(struct cluster *cluster, unsigned node, uint64_t require_leader_ms)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Watch watch = KV__WATCH__INIT;
+    Kv__Request request = request_for(&watch);
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
 
     range.special = KV__KEY_RANGE__SPECIAL__ALL;
@@ -25,8 +26,6 @@ watch_all(struct cluster *cluster, unsigned node, uint64_t require_leader_ms)
     watch.with_previous = true;
     watch.require_leader_ms = require_leader_ms;
     request.id = 77;
-    request.command_case = KV__REQUEST__COMMAND_WATCH;
-    request.watch = &watch;
     return cluster_submit(cluster, node, &request);
 }
 
@@ -71,10 +70,10 @@ static void a_former_time_without_a_leader_does_not_count(void **state)
 static void
 put_in_one(struct cluster *cluster, Kv__Put *puts, size_t n, ProtobufCBinaryData *values)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Request *operations = calloc(n, sizeof *operations);
     Kv__Request **pointers = calloc(n, sizeof(Kv__Request *));
     Kv__Txn txn = KV__TXN__INIT;
+    Kv__Request request = request_for(&txn);
     struct cluster_request *sent;
 
     for (size_t i = 0; i < n; i++) {
@@ -86,8 +85,6 @@ put_in_one(struct cluster *cluster, Kv__Put *puts, size_t n, ProtobufCBinaryData
     }
     txn.n_then = n;
     txn.then = pointers;
-    request.command_case = KV__REQUEST__COMMAND_TXN;
-    request.txn = &txn;
     sent = cluster_submit(cluster, 1, &request);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     cluster_request_free(sent);
@@ -97,14 +94,12 @@ put_in_one(struct cluster *cluster, Kv__Put *puts, size_t n, ProtobufCBinaryData
 
 static void set_value_limit(struct cluster *cluster, uint64_t bytes)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__ConfigSet command = KV__CONFIG_SET__INIT;
+    Kv__Request request = request_for(&command);
     struct cluster_request *sent;
 
     command.name = (char *)(uintptr_t) "value-limit";
     command.value = bytes;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &command;
     sent = cluster_submit(cluster, 1, &request);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     cluster_request_free(sent);
@@ -164,16 +159,14 @@ static void a_large_event_for_many_ranges_is_read(void **state)
     cluster_start(cluster, 1);
     assert_int_equal(cluster_await_leader(cluster, 5000), 1);
     for (unsigned i = 0; i < N; i++) {
-        Kv__Request request = KV__REQUEST__INIT;
         Kv__Watch watch = KV__WATCH__INIT;
+        Kv__Request request = request_for(&watch);
         Kv__KeyRange range = KV__KEY_RANGE__INIT;
 
         range.start = (ProtobufCBinaryData){i + 1, key};
         range.special = KV__KEY_RANGE__SPECIAL__PREFIX;
         watch.range = &range;
         watch.credit = KV_STREAM_CREDIT_MAX;
-        request.command_case = KV__REQUEST__COMMAND_WATCH;
-        request.watch = &watch;
         requests[i] = cluster_submit(cluster, 1, &request);
     }
     cluster_run_ms(cluster, 100);
@@ -209,36 +202,29 @@ static ProtobufCBinaryData long_name(unsigned number)
 /* A prefix: its start and its end are kept. */
 static struct cluster_request *watch_long(struct cluster *cluster, unsigned number)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Watch watch = KV__WATCH__INIT;
+    Kv__Request request = request_for(&watch);
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
 
     range.start = long_name(number);
     range.special = KV__KEY_RANGE__SPECIAL__PREFIX;
     watch.range = &range;
-    request.command_case = KV__REQUEST__COMMAND_WATCH;
-    request.watch = &watch;
     return cluster_submit(cluster, 1, &request);
 }
 
 static struct cluster_request *subscribe_long(struct cluster *cluster, unsigned number)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Subscribe subscribe = KV__SUBSCRIBE__INIT;
+    Kv__Request request = request_for(&subscribe);
 
     subscribe.topic = long_name(number);
     subscribe.credit = 1000;
-    request.command_case = KV__REQUEST__COMMAND_SUBSCRIBE;
-    request.subscribe = &subscribe;
     return cluster_submit(cluster, 1, &request);
 }
 
 static uint64_t subscription_bytes(struct cluster *cluster)
 {
-    struct kv_node_status status;
-
-    kv_node_status_get(cluster_node(cluster, 1), &status);
-    return status.subscription_bytes;
+    return cluster_status(cluster, 1).subscription_bytes;
 }
 
 static void expect_refused(struct cluster_request *request)

@@ -2,10 +2,11 @@
 #include "server/machine/state/internal.h"
 #include "server/node/node_internal.h"
 #include "tests/support/c/node/watch_rig.h"
+#include "tests/support/c/request.h"
 
 static void without_credit_it_waits_and_misses_nothing(void **state)
 {
-    struct cluster *cluster = new_cluster(1, 7);
+    struct cluster *cluster = cluster_new_started(1, 7);
     struct cluster_request *slow =
         watch(cluster,
               1,
@@ -34,7 +35,7 @@ static void without_credit_it_waits_and_misses_nothing(void **state)
 
 static void a_full_connection_is_given_nothing(void **state)
 {
-    struct cluster *cluster = new_cluster(1, 8);
+    struct cluster *cluster = cluster_new_started(1, 8);
     struct cluster_request *slow = watch_all(cluster, 1, 2);
     struct cluster_request *quick = watch_all(cluster, 1, 2);
     int64_t revision;
@@ -61,7 +62,7 @@ static void a_full_connection_is_given_nothing(void **state)
 static void room_wakes_those_of_one_connection(void **state)
 {
     enum { N = 200 };
-    struct cluster *cluster = new_cluster(1, 36);
+    struct cluster *cluster = cluster_new_started(1, 36);
     const struct kv_op_list *full;
     struct cluster_request *watches[N];
     int64_t revision;
@@ -102,7 +103,7 @@ static void room_wakes_those_of_one_connection(void **state)
 static void they_catch_up_together_each_from_its_place(void **state)
 {
     enum { KEYS_ONLY = 1, POOR = 3, LATER = 5, ALL = 7 };
-    struct cluster *cluster = new_cluster(1, 8);
+    struct cluster *cluster = cluster_new_started(1, 8);
     struct cluster_request *watches[ALL];
     int64_t revision = put_many(cluster, 1, 5);
 
@@ -141,7 +142,7 @@ static void they_catch_up_together_each_from_its_place(void **state)
 
 static void a_compacted_start_is_told_at_once(void **state)
 {
-    struct cluster *cluster = new_cluster(1, 9);
+    struct cluster *cluster = cluster_new_started(1, 9);
     int64_t revision = put_many(cluster, 1, 20);
     struct cluster_request *lost, *kept;
     const Kv__StreamItem *end;
@@ -164,7 +165,7 @@ static void a_compacted_start_is_told_at_once(void **state)
 
 static void a_slow_reader_is_told_what_it_lost(void **state)
 {
-    struct cluster *cluster = new_cluster(1, 10);
+    struct cluster *cluster = cluster_new_started(1, 10);
     struct cluster_request *slow =
         watch(cluster,
               1,
@@ -196,7 +197,7 @@ static void a_slow_reader_is_told_what_it_lost(void **state)
 /* What a watch from now was not told the beginning of, it cannot miss. */
 static void what_began_nowhere_loses_nothing(void **state)
 {
-    struct cluster *cluster = new_cluster(1, 12);
+    struct cluster *cluster = cluster_new_started(1, 12);
     struct cluster_request *slow = watch_all(cluster, 1, 0);
     int64_t first, revision;
 
@@ -219,11 +220,11 @@ static void what_began_nowhere_loses_nothing(void **state)
 /* The same entry writes, and compacts all that it wrote. */
 static void what_is_compacted_at_once_is_told_to_the_live(void **state)
 {
-    struct cluster *cluster = new_cluster(1, 11);
+    struct cluster *cluster = cluster_new_started(1, 11);
     struct cluster_request *request = watch_all(cluster, 1, 0);
     struct cluster_request *writes[4];
-    Kv__Request message = KV__REQUEST__INIT;
     Kv__Compact body = KV__COMPACT__INIT;
+    Kv__Request message = request_for(&body);
 
     (void)state;
     await_told(cluster, request, 1);
@@ -231,8 +232,6 @@ static void what_is_compacted_at_once_is_told_to_the_live(void **state)
         writes[i] = cluster_put(cluster, 1, "k", "v");
     }
     body.revision = 4;
-    message.command_case = KV__REQUEST__COMMAND_COMPACT;
-    message.compact = &body;
     writes[3] = cluster_submit(cluster, 1, &message);
     for (unsigned i = 0; i < 4; i++) {
         assert_int_equal(cluster_await(cluster, writes[i], 6000), KV__CODE__OK);

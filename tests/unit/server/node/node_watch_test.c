@@ -3,12 +3,13 @@
 #include "server/machine/state/internal.h"
 #include "server/node/node_internal.h"
 #include "tests/support/c/node/watch_rig.h"
+#include "tests/support/c/request.h"
 
 /* ---------------------------------------------------------------- beginning */
 
 static void the_first_item_says_where_it_begins(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 1);
+    struct cluster *cluster = cluster_new_started(3, 1);
     int64_t revision = put(cluster, 1, "a", "1");
     struct cluster_request *now = watch_all(cluster, 2, 0);
     struct cluster_request *past = watch_all(cluster, 3, revision);
@@ -38,16 +39,13 @@ static void the_first_item_says_where_it_begins(void **state)
 
 static uint64_t bytes_waiting(struct cluster *cluster, unsigned node)
 {
-    struct kv_node_status status;
-
-    kv_node_status_get(cluster_node(cluster, node), &status);
-    return status.request_bytes_waiting;
+    return cluster_status(cluster, node).request_bytes_waiting;
 }
 
 /* What it was asked with is given back at once, also while it waits for a read index. */
 static void the_bytes_of_a_watch_are_counted_no_longer(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 31);
+    struct cluster *cluster = cluster_new_started(3, 31);
     unsigned follower = a_follower(cluster);
     struct cluster_request *now = watch_all(cluster, follower, 0);
     struct cluster_request *ended = watch_all(cluster, follower, 0);
@@ -64,7 +62,7 @@ static void the_bytes_of_a_watch_are_counted_no_longer(void **state)
 /* It waits for the leader as long as it takes: that is no request with a deadline. */
 static void a_watch_waits_for_a_leader(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 2);
+    struct cluster *cluster = cluster_new_started(3, 2);
     unsigned follower = a_follower(cluster);
     struct cluster_request *waits, *demands;
     const Kv__StreamItem *end;
@@ -92,7 +90,7 @@ static void a_watch_waits_for_a_leader(void **state)
 
 static void a_live_one_is_told_of_the_leaders_loss(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 3);
+    struct cluster *cluster = cluster_new_started(3, 3);
     unsigned follower = a_follower(cluster);
     struct cluster_request *request =
         watch(cluster,
@@ -123,9 +121,9 @@ static void a_live_one_is_told_of_the_leaders_loss(void **state)
 
 static void a_deadline_ends_it_when_one_is_given(void **state)
 {
-    struct cluster *cluster = new_cluster(1, 4);
-    Kv__Request request = KV__REQUEST__INIT;
+    struct cluster *cluster = cluster_new_started(1, 4);
     Kv__Watch body = KV__WATCH__INIT;
+    Kv__Request request = request_for(&body);
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
     struct cluster_request *sent;
 
@@ -134,8 +132,6 @@ static void a_deadline_ends_it_when_one_is_given(void **state)
     body.range = &range;
     body.credit = 1000;
     request.deadline_ms = 700;
-    request.command_case = KV__REQUEST__COMMAND_WATCH;
-    request.watch = &body;
     sent = cluster_submit(cluster, 1, &request);
     assert_int_equal(await_end(cluster, sent)->code, KV__CODE__DEADLINE);
     assert_in_range(sent->done_ms - sent->sent_ms, 700, 710);
@@ -149,7 +145,7 @@ static void a_deadline_ends_it_when_one_is_given(void **state)
 static void joining_leaves_no_gap(void **state)
 {
     enum { N = 24 };
-    struct cluster *cluster = new_cluster(3, 5);
+    struct cluster *cluster = cluster_new_started(3, 5);
     struct cluster_request *writes[200];
     struct cluster_request *watches[N];
     int64_t begins[N], newest = 0;
@@ -186,7 +182,7 @@ static void joining_leaves_no_gap(void **state)
 
 static void a_new_leader_goes_on_with_the_same_stream(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 6);
+    struct cluster *cluster = cluster_new_started(3, 6);
     unsigned leader = cluster_await_leader(cluster, 5000);
     unsigned other = leader % 3 + 1;
     struct cluster_request *request = watch_all(cluster, other, 2);
@@ -208,7 +204,7 @@ static void a_new_leader_goes_on_with_the_same_stream(void **state)
 
 static void progress_comes_when_nothing_else_does(void **state)
 {
-    struct cluster *cluster = new_cluster(1, 12);
+    struct cluster *cluster = cluster_new_started(1, 12);
     struct cluster_request *request =
         watch(cluster, 1, &(struct want){.start = BYTES("quiet"), .progress_ms = 200});
     int64_t revision;
@@ -230,7 +226,7 @@ static void progress_comes_when_nothing_else_does(void **state)
 
 static void each_gets_the_form_it_wants(void **state)
 {
-    struct cluster *cluster = new_cluster(1, 13);
+    struct cluster *cluster = cluster_new_started(1, 13);
     struct want wants[4] = {{.start = BYTES("key")},
                             {.start = BYTES("key"), .with_previous = true},
                             {.start = BYTES("key"), .keys_only = true},
@@ -267,15 +263,15 @@ static void each_gets_the_form_it_wants(void **state)
 static void a_large_revision_comes_in_fragments(void **state)
 {
     enum { KEYS = 3000 };
-    struct cluster *cluster = new_cluster(1, 14);
+    struct cluster *cluster = cluster_new_started(1, 14);
     struct cluster_request *request = watch(
         cluster, 1, &(struct want){.special = KV__KEY_RANGE__SPECIAL__ALL, .with_previous = true});
     static Kv__Request operations[KEYS];
     static Kv__Put puts[KEYS];
     static char keys[KEYS][16];
     Kv__Request *pointers[KEYS];
-    Kv__Request message = KV__REQUEST__INIT;
     Kv__Txn txn = KV__TXN__INIT;
+    Kv__Request message = request_for(&txn);
     struct cluster_request *sent;
     size_t n_fragments = 0;
 
@@ -293,8 +289,6 @@ static void a_large_revision_comes_in_fragments(void **state)
     }
     txn.n_then = KEYS;
     txn.then = pointers;
-    message.command_case = KV__REQUEST__COMMAND_TXN;
-    message.txn = &txn;
     sent = cluster_submit(cluster, 1, &message);
     assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
     cluster_request_free(sent);
@@ -331,10 +325,7 @@ static void a_watch_goes_on_over_an_install(void **state)
     int64_t revision, cut;
 
     (void)state;
-    for (unsigned i = 1; i <= 3; i++) {
-        cluster_start(cluster, i);
-    }
-    leader = cluster_await_leader(cluster, 5000);
+    leader = cluster_start_nodes(cluster, 3);
     follower = leader % 3 + 1;
     cut = put_many(cluster, leader, 5);
     keeps = watch_all(cluster, follower, 2);
@@ -361,7 +352,7 @@ static void a_watch_goes_on_over_an_install(void **state)
 
 static void stopping_ends_every_watch(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 16);
+    struct cluster *cluster = cluster_new_started(3, 16);
     struct cluster_request *live = watch_all(cluster, 1, 0);
     struct cluster_request *future = watch_all(cluster, 1, 1000);
     struct cluster_request *blocked = watch(
@@ -385,7 +376,7 @@ static void stopping_ends_every_watch(void **state)
 
 static void an_unfit_node_ends_every_watch(void **state)
 {
-    struct cluster *cluster = new_cluster(3, 17);
+    struct cluster *cluster = cluster_new_started(3, 17);
     unsigned follower = a_follower(cluster);
     struct cluster_request *live = watch_all(cluster, follower, 0);
 

@@ -568,13 +568,8 @@ static void run_seed(uint64_t seed)
 
 static void each_ends_when_the_model_says(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(6);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        printf("KV_SEED=%llu\n", (unsigned long long)seed);
-        run_seed(seed);
-    }
+    kv_test_each_seed(6, run_seed);
 }
 
 int main(void)

@@ -156,13 +156,8 @@ static void run(uint64_t seed)
 
 static void limiters_do_what_a_bucket_does(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(40);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        printf("KV_SEED=%llu\n", (unsigned long long)seed);
-        run(seed);
-    }
+    kv_test_each_seed(40, run);
 }
 
 int main(void)

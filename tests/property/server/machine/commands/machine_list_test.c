@@ -4,6 +4,7 @@
 #include "server/machine/state/internal.h"
 #include "server/machine/types/list.h"
 #include "tests/support/c/machine/collection_model.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -417,40 +418,34 @@ static void push_one(const char *text, Kv__ListEnd end)
 {
     ProtobufCBinaryData element = machine_rig_bytes(text);
     Kv__ListPush command = KV__LIST_PUSH__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.key = model_key(0);
     command.end = end;
     command.n_elements = 1;
     command.elements = &element;
-    request.command_case = KV__REQUEST__COMMAND_LIST_PUSH;
-    request.list_push = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 
 static Kv__Reply *insert_one(const char *pivot, const char *text, bool after)
 {
     Kv__ListInsert command = KV__LIST_INSERT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.key = model_key(0);
     command.pivot = machine_rig_bytes(pivot);
     command.element = machine_rig_bytes(text);
     command.after = after;
-    request.command_case = KV__REQUEST__COMMAND_LIST_INSERT;
-    request.list_insert = &command;
     return machine_rig_write(&rig, &request);
 }
 
 static Kv__Reply *whole_list(void)
 {
     Kv__ListRange command = KV__LIST_RANGE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.key = model_key(0);
     command.last = -1;
-    request.command_case = KV__REQUEST__COMMAND_LIST_RANGE;
-    request.list_range = &command;
     return machine_rig_read(&rig, &request);
 }
 

@@ -5,6 +5,7 @@
 #include "common/text/number.h"
 #include "tests/support/c/machine/machine_calls.h"
 #include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/request.h"
 #include "tests/support/c/seeds.h"
 
 #include <inttypes.h>
@@ -213,7 +214,7 @@ static void refuse_a_list(void)
 static void step_put_many(const char *key, struct value *value)
 {
     Kv__PutMany command = KV__PUT_MANY__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__StringPair messages[4];
     Kv__StringPair *pairs[4];
     bool refused = false;
@@ -225,8 +226,6 @@ static void step_put_many(const char *key, struct value *value)
     command.n_pairs = 1 + machine_rig_random(&rig, 4);
     command.pairs = pairs;
     command.if_absent = machine_rig_random(&rig, 2) != 0;
-    request.command_case = KV__REQUEST__COMMAND_PUT_MANY;
-    request.put_many = &command;
     for (size_t i = 0; i < command.n_pairs; i++) {
         const unsigned one = (unsigned)machine_rig_random(&rig, KEYS);
 
@@ -252,7 +251,7 @@ static void check_many(void)
 {
     ProtobufCBinaryData asked[KEYS + 1];
     Kv__GetMany command = KV__GET_MANY__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply *reply;
 
     for (unsigned i = 0; i <= KEYS; i++) {
@@ -260,8 +259,6 @@ static void check_many(void)
     }
     command.n_keys = KEYS + 1;
     command.keys = asked;
-    request.command_case = KV__REQUEST__COMMAND_GET_MANY;
-    request.get_many = &command;
     reply = machine_rig_read(&rig, &request);
     assert_int_equal(reply->get_many->n_present, KEYS + 1);
     assert_int_equal(reply->get_many->n_values, KEYS + 1);

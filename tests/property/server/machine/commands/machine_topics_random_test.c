@@ -5,7 +5,8 @@
 #include "server/machine/events/messages.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/glob.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -47,12 +48,6 @@ struct reader {
 };
 static struct reader readers[READERS];
 static uint64_t n_gaps, n_dropped, n_undone, n_fragments, n_kept;
-static struct machine_rig rig;
-
-static unsigned below(unsigned n)
-{
-    return (unsigned)machine_rig_random(&rig, n);
-}
 
 static bool is_of(const struct reader *reader, unsigned topic)
 {
@@ -161,16 +156,16 @@ static void publish(void)
     Kv__GetDel getdel = KV__GET_DEL__INIT;
     Kv__Txn txn = KV__TXN__INIT;
     Kv__Request request = KV__REQUEST__INIT;
-    unsigned n = below(2) ? 1 : 1 + below(OPERATIONS);
-    bool fails = below(6) == 0;
+    unsigned n = rnd(2) ? 1 : 1 + rnd(OPERATIONS);
+    bool fails = rnd(6) == 0;
     size_t before = n_messages;
     uint64_t left = drops_per_entry;
 
-    rig.cluster_time_ms += below(40);
+    rig.cluster_time_ms += rnd(40);
     end_old();
     for (unsigned i = 0; i < n; i++) {
-        unsigned topic = below(TOPICS);
-        size_t size = sizeof n_messages + below(PAYLOAD_MAX - sizeof n_messages);
+        unsigned topic = rnd(TOPICS);
+        size_t size = sizeof n_messages + rnd(PAYLOAD_MAX - sizeof n_messages);
 
         memcpy(payloads[i], &n_messages, sizeof n_messages);
         kv__publish__init(&publishes[i]);
@@ -206,20 +201,20 @@ static void publish(void)
 
 static void change_setting(void)
 {
-    switch (below(3)) {
+    switch (rnd(3)) {
     case 0:
         end_old();
-        max_messages = 1 + below(20);
+        max_messages = 1 + rnd(20);
         machine_rig_set(&rig, "topic-messages", max_messages);
         return;
     case 1:
         end_old();
-        max_bytes = 1024 + below(1000);
+        max_bytes = 1024 + rnd(1000);
         machine_rig_set(&rig, "topic-bytes", max_bytes);
         return;
     default:
         end_old();
-        max_age_ms = 1000 + below(5000);
+        max_age_ms = 1000 + rnd(5000);
         machine_rig_set(&rig, "topic-age-ms", max_age_ms);
         return;
     }
@@ -227,7 +222,7 @@ static void change_setting(void)
 
 static void pass_time(void)
 {
-    rig.cluster_time_ms += below(1500);
+    rig.cluster_time_ms += rnd(1500);
     end_old();
     machine_rig_pass_time(&rig, 0);
 }
@@ -252,7 +247,7 @@ static size_t index_of(struct kv_topic_position position)
 static void open_reader(struct reader *reader)
 {
     const char *query = queries[reader - readers];
-    struct kv_topic_search search = {now(), now(), below(30)};
+    struct kv_topic_search search = {now(), now(), rnd(30)};
     uint64_t left = search.left;
     struct kv_error error;
 
@@ -318,7 +313,7 @@ static void read_piece(struct reader *reader)
         n_gaps++;
     }
     more = kv_machine_topics_read(
-        rig.machine, &reader->query, &reader->position, 1 + below(300), on_message, reader);
+        rig.machine, &reader->query, &reader->position, 1 + rnd(300), on_message, reader);
     pass_lost(reader, reader->position);
     n_fragments += reader->position.number > 0;
     if (!more) {
@@ -330,13 +325,13 @@ static void read_piece(struct reader *reader)
 
 static void step_reader(void)
 {
-    struct reader *reader = &readers[below(READERS)];
+    struct reader *reader = &readers[rnd(READERS)];
 
-    if (below(30) == 0) {
+    if (rnd(30) == 0) {
         open_reader(reader);
         return;
     }
-    for (unsigned n = below(4); n > 0; n--) {
+    for (unsigned n = rnd(4); n > 0; n--) {
         read_piece(reader);
     }
 }
@@ -346,14 +341,12 @@ static void step_reader(void)
 static void check_list(void)
 {
     Kv__TopicList command = KV__TOPIC_LIST__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     char cursor[8] = "";
     unsigned at = 0;
     bool more = true;
 
-    request.command_case = KV__REQUEST__COMMAND_TOPIC_LIST;
-    request.topic_list = &command;
-    command.limit = 1 + below(TOPICS);
+    command.limit = 1 + rnd(TOPICS);
     while (more) {
         Kv__Reply *reply;
 
@@ -397,7 +390,7 @@ static void take_machine(void)
 
 static void step(void)
 {
-    unsigned dice = below(100);
+    unsigned dice = rnd(100);
 
     if (dice < 50) {
         publish();
@@ -417,7 +410,6 @@ static void step(void)
 
 static void run_seed(uint64_t seed)
 {
-    printf("KV_SEED=%llu\n", (unsigned long long)seed);
     n_messages = n_told = 0;
     newest_dropped = (struct kv_topic_position){0, 0};
     max_messages = KV_TOPIC_MESSAGES_DEFAULT;
@@ -425,7 +417,7 @@ static void run_seed(uint64_t seed)
     max_age_ms = KV_TOPIC_AGE_DEFAULT_MS;
     machine_rig_open(&rig, seed);
     rig.is_still = true;
-    drops_per_entry = below(3) == 0 ? KV_TOPIC_DROPS_PER_ENTRY : below(4);
+    drops_per_entry = rnd(3) == 0 ? KV_TOPIC_DROPS_PER_ENTRY : rnd(4);
     take_machine();
     for (int i = 0; i < READERS; i++) {
         open_reader(&readers[i]);
@@ -438,12 +430,8 @@ static void run_seed(uint64_t seed)
 
 static void topics_are_what_the_model_says(void **state)
 {
-    const struct kv_test_seeds seeds = kv_test_seeds(15);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        run_seed(seed);
-    }
+    kv_test_each_seed(15, run_seed);
     assert_true(n_gaps > 0 && n_dropped > 0 && n_undone > 0 && n_fragments > 0 && n_kept > 0);
 }
 

@@ -5,6 +5,7 @@
 #include "server/machine/state/internal.h"
 #include "tests/support/c/machine/machine_calls.h"
 #include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/request.h"
 #include "tests/support/c/seeds.h"
 
 #include <inttypes.h>
@@ -409,13 +410,11 @@ static bool compare_holds(const Kv__Compare *compare)
 {
     Kv__KeyValue absent = KV__KEY_VALUE__INIT;
     Kv__Range range = KV__RANGE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&range);
     Kv__Reply *reply;
     bool result = true;
 
     range.range = compare->range;
-    request.command_case = KV__REQUEST__COMMAND_RANGE;
-    request.range = &range;
     reply = machine_rig_read(&copy, &request);
     for (size_t i = 0; i < reply->range->n_kvs; i++) {
         result = key_holds(compare, reply->range->kvs[i]) && result;
@@ -586,13 +585,8 @@ static void run(uint64_t seed)
 
 static void transactions_do_what_their_operations_do(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(20);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        printf("KV_SEED=%llu\n", (unsigned long long)seed);
-        run(seed);
-    }
+    kv_test_each_seed(20, run);
 }
 
 int main(void)

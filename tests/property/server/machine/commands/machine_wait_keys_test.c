@@ -1,7 +1,8 @@
 /* Random pops that wait for several lists or sorted sets, and moves that wait, against a model: who
  * waits longest gets what comes first to one of his keys, in the same entry. */
 #include "server/machine/state/internal.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 #include "tests/support/c/seeds.h"
 
 #include <inttypes.h>
@@ -31,15 +32,9 @@ static int items[KEYS][ITEMS_MAX];
 static size_t n_items[KEYS];
 static uint64_t last_turn;
 static int last_item;
-static struct machine_rig rig;
 
 /* "client key items;" of each answer, in order: by the machine, and by the model. */
 static char told[8192], expected[8192];
-
-static unsigned rnd(unsigned below)
-{
-    return (unsigned)machine_rig_random(&rig, below);
-}
 
 static void say(char text[8192], const char *format, ...) __attribute__((format(printf, 2, 3)));
 static void say(char text[8192], const char *format, ...)
@@ -265,10 +260,8 @@ static void add(unsigned key)
 static void open_sessions(void)
 {
     Kv__SessionOpen open = KV__SESSION_OPEN__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&open);
 
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &open;
     for (unsigned i = 0; i < CLIENTS; i++) {
         Kv__Reply *reply = machine_rig_write(&rig, &request);
 

@@ -3,7 +3,8 @@
  * ends without, and nobody twice. */
 #include "common/limits.h"
 #include "server/machine/state/internal.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -36,12 +37,6 @@ static unsigned lists[KEYS][LIST_MAX];
 static unsigned first[KEYS], last[KEYS]; /* elements are [first, last) */
 static unsigned next_element;
 static uint64_t session_ids[SESSIONS], sequences[SESSIONS];
-static struct machine_rig rig;
-
-static unsigned below(unsigned n)
-{
-    return (unsigned)machine_rig_random(&rig, n);
-}
 
 static ProtobufCBinaryData key_bytes(unsigned key)
 {
@@ -125,11 +120,11 @@ static bool somebody_waits(unsigned key)
 
 static void push(void)
 {
-    unsigned key = below(KEYS);
-    unsigned n = 1 + below(3);
+    unsigned key = rnd(KEYS);
+    unsigned n = 1 + rnd(3);
     ProtobufCBinaryData elements[3];
     Kv__ListPush command = KV__LIST_PUSH__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     for (unsigned i = 0; i < n; i++) {
         lists[key][last[key]] = next_element++;
@@ -141,18 +136,16 @@ static void push(void)
     command.end = KV__LIST_END__LIST_RIGHT;
     command.n_elements = n;
     command.elements = elements;
-    request.command_case = KV__REQUEST__COMMAND_LIST_PUSH;
-    request.list_push = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 
 /* A list gets another name, under which somebody may wait. */
 static void rename_list(void)
 {
-    unsigned from = below(KEYS);
-    unsigned to = (from + 1 + below(KEYS - 1)) % KEYS;
+    unsigned from = rnd(KEYS);
+    unsigned to = (from + 1 + rnd(KEYS - 1)) % KEYS;
     Kv__Rename command = KV__RENAME__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     if (first[from] == last[from]) {
         return;
@@ -164,24 +157,20 @@ static void rename_list(void)
     serve(2);
     command.key = key_bytes(from);
     command.to = key_bytes(to);
-    request.command_case = KV__REQUEST__COMMAND_RENAME;
-    request.rename = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 
 static void drop(void)
 {
-    unsigned key = below(KEYS);
+    unsigned key = rnd(KEYS);
     ProtobufCBinaryData name = key_bytes(key);
     Kv__Delete command = KV__DELETE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     first[key] = last[key];
     serve(2);
     command.n_keys = 1;
     command.keys = &name;
-    request.command_case = KV__REQUEST__COMMAND_DELETE;
-    request.delete_ = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 
@@ -211,7 +200,7 @@ static void send(struct model_pop *pop)
     const bool waits = pop->outcome == WAITS;
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__ListPop command = KV__LIST_POP__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     bool answered;
 
     stamp.session_id = pop->session_id;
@@ -220,8 +209,6 @@ static void send(struct model_pop *pop)
     command.end = pop->last_end ? KV__LIST_END__LIST_RIGHT : KV__LIST_END__LIST_LEFT;
     command.block_ms = block_ms_of(pop);
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_LIST_POP;
-    request.list_pop = &command;
     assert_int_equal(
         kv_machine_begin(rig.machine, ++rig.log_index, KV_MACHINE_VERSION, rig.cluster_time_ms), 0);
     serve(waits ? 1 : 2);
@@ -237,8 +224,8 @@ static void send(struct model_pop *pop)
 static void new_pop(void)
 {
     struct model_pop *pop = &pops[n_pops];
-    unsigned session = below(SESSIONS);
-    unsigned key = below(KEYS);
+    unsigned session = rnd(SESSIONS);
+    unsigned key = rnd(KEYS);
 
     if (sequences[session] == KV_SESSION_WINDOW) {
         return;
@@ -247,7 +234,7 @@ static void new_pop(void)
                               .session = session,
                               .session_id = session_ids[session],
                               .sequence = ++sequences[session],
-                              .last_end = below(2)};
+                              .last_end = rnd(2)};
     pop->deadline_ms = rig.cluster_time_ms + (int64_t)block_ms_of(pop);
     /* What is there is for those that wait already. */
     if (first[key] < last[key] && !somebody_waits(key)) {
@@ -259,7 +246,7 @@ static void new_pop(void)
 
 static void retry(void)
 {
-    struct model_pop *pop = &pops[n_pops > 0 ? below(n_pops) : 0];
+    struct model_pop *pop = &pops[n_pops > 0 ? rnd(n_pops) : 0];
 
     /* One that was away for too long would wait anew, as another one. */
     if (n_pops > 0 && pop->outcome != AWAY) {
@@ -280,13 +267,13 @@ static void park(struct model_pop *pop)
 /* One client leaves, or all; or it is said of one that has asked again since. */
 static void leave(void)
 {
-    struct model_pop *pop = &pops[n_pops > 0 ? below(n_pops) : 0];
-    const bool all = below(4) == 0;
-    const bool is_late = below(4) == 0;
+    struct model_pop *pop = &pops[n_pops > 0 ? rnd(n_pops) : 0];
+    const bool all = rnd(4) == 0;
+    const bool is_late = rnd(4) == 0;
     Kv__SessionPark__Wait wait = KV__SESSION_PARK__WAIT__INIT;
     Kv__SessionPark__Wait *waits[] = {&wait};
     Kv__SessionPark command = KV__SESSION_PARK__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     if (n_pops == 0) {
         return;
@@ -304,16 +291,14 @@ static void leave(void)
     command.n_waits = all ? 0 : 1;
     command.waits = waits;
     command.all = all;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_PARK;
-    request.session_park = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 
 static void cancel(void)
 {
-    struct model_pop *pop = &pops[n_pops > 0 ? below(n_pops) : 0];
+    struct model_pop *pop = &pops[n_pops > 0 ? rnd(n_pops) : 0];
     Kv__SessionCancel command = KV__SESSION_CANCEL__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     if (n_pops == 0 || pop->session_id != session_ids[pop->session]) {
         return;
@@ -322,14 +307,12 @@ static void cancel(void)
     serve(2);
     command.session_id = pop->session_id;
     command.sequence = pop->sequence;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_CANCEL;
-    request.session_cancel = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 
 static void pass_time(void)
 {
-    int64_t ms = below(20) == 0 ? 3000 : below(120);
+    int64_t ms = rnd(20) == 0 ? 3000 : rnd(120);
 
     for (unsigned i = 0; i < n_pops; i++) {
         if (pops[i].outcome == WAITS && pops[i].deadline_ms <= rig.cluster_time_ms + ms) {
@@ -346,13 +329,11 @@ static void pass_time(void)
 static void open_session(unsigned session)
 {
     Kv__SessionOpen open = KV__SESSION_OPEN__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&open);
     Kv__Reply *reply;
 
     serve(2);
     open.ttl_ms = 86400000;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &open;
     reply = machine_rig_write(&rig, &request);
     assert_int_equal(reply->code, KV__CODE__OK);
     session_ids[session] = reply->session_open->session_id;
@@ -362,9 +343,9 @@ static void open_session(unsigned session)
 
 static void replace_session(void)
 {
-    unsigned session = below(SESSIONS);
+    unsigned session = rnd(SESSIONS);
     Kv__SessionClose command = KV__SESSION_CLOSE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     for (unsigned i = 0; i < n_pops; i++) {
         if (pops[i].session_id == session_ids[session]) {
@@ -374,8 +355,6 @@ static void replace_session(void)
     }
     serve(2);
     command.session_id = session_ids[session];
-    request.command_case = KV__REQUEST__COMMAND_SESSION_CLOSE;
-    request.session_close = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
     open_session(session);
 }
@@ -416,7 +395,7 @@ static void check_counts(void)
 
 static void step(void)
 {
-    switch (below(40)) {
+    switch (rnd(40)) {
     case 0:
         rename_list();
         break;
@@ -437,11 +416,11 @@ static void step(void)
         leave();
         break;
     default:
-        if (below(5) == 0) {
+        if (rnd(5) == 0) {
             pass_time();
-        } else if (below(4) == 0) {
+        } else if (rnd(4) == 0) {
             retry();
-        } else if (below(2) == 0) {
+        } else if (rnd(2) == 0) {
             push();
         } else {
             new_pop();
@@ -473,13 +452,8 @@ static void run(uint64_t seed)
 
 static void each_gets_what_the_model_says(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(8);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        printf("KV_SEED=%llu\n", (unsigned long long)seed);
-        run(seed);
-    }
+    kv_test_each_seed(8, run);
 }
 
 int main(void)

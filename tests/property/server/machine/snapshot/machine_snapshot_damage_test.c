@@ -11,6 +11,9 @@
 
 #include "tests/support/c/machine/machine_calls.h"
 #include "tests/support/c/machine/request_text.h"
+#include "tests/support/c/request.h"
+#include "tests/support/c/rnd.h"
+#include "tests/support/c/seeds.h"
 #include <pthread.h>
 
 #include <setjmp.h>
@@ -29,15 +32,6 @@ static struct kv_machine *machine;
 static struct kv_buf snapshot;
 static size_t item_at[ITEMS_MAX + 1]; /* where each begins, and the end */
 static size_t n_items;
-static uint64_t random_state = 88172645463325252u;
-
-static uint64_t rnd(uint64_t below)
-{
-    random_state ^= random_state >> 12;
-    random_state ^= random_state << 25;
-    random_state ^= random_state >> 27;
-    return (random_state * UINT64_C(2685821657736338717) >> 33) % below;
-}
 
 static void expect_ok(void *arg, Kv__Reply *reply)
 {
@@ -47,13 +41,11 @@ static void expect_ok(void *arg, Kv__Reply *reply)
 
 static void put(struct kv_machine *target, unsigned key, const char *value)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Put command = KV__PUT__INIT;
+    Kv__Request request = request_for(&command);
     char text[16];
 
     snprintf(text, sizeof text, "key-%05u", key);
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &command;
     command.key = (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
     command.value = (ProtobufCBinaryData){strlen(value), (uint8_t *)(uintptr_t)value};
     kv_machine_execute(target, &request, expect_ok, NULL);
@@ -61,14 +53,12 @@ static void put(struct kv_machine *target, unsigned key, const char *value)
 
 static void delete_key(struct kv_machine *target, unsigned key)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Delete command = KV__DELETE__INIT;
+    Kv__Request request = request_for(&command);
     char text[16];
     ProtobufCBinaryData keys[1] = {{9, (uint8_t *)text}};
 
     snprintf(text, sizeof text, "key-%05u", key);
-    request.command_case = KV__REQUEST__COMMAND_DELETE;
-    request.delete_ = &command;
     command.n_keys = 1;
     command.keys = keys;
     kv_machine_execute(target, &request, expect_ok, NULL);
@@ -76,12 +66,10 @@ static void delete_key(struct kv_machine *target, unsigned key)
 
 static void publish(struct kv_machine *target, unsigned topic)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Publish command = KV__PUBLISH__INIT;
+    Kv__Request request = request_for(&command);
     char text[] = {'t', (char)('0' + topic)};
 
-    request.command_case = KV__REQUEST__COMMAND_PUBLISH;
-    request.publish = &command;
     command.topic = (ProtobufCBinaryData){sizeof text, (uint8_t *)text};
     command.payload = command.topic;
     kv_machine_execute(target, &request, expect_ok, NULL);
@@ -430,18 +418,16 @@ static void elements_that_no_key_tells_are_refused(void **state)
 /* Several random changes under a hash that fits: refused, or a machine whose invariants hold. */
 static void sealed_lies_do_no_harm(void **state)
 {
-    const char *text = getenv("KV_SEED");
-    uint64_t first = text ? strtoull(text, NULL, 0) : 1;
-    uint64_t last = text ? first : 20000;
+    const struct kv_test_seeds seeds = kv_test_seeds(20000);
     unsigned loaded_ones = 0;
 
     (void)state;
-    for (uint64_t seed = first; seed <= last; seed++) {
+    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
         struct kv_buf bytes = copy_snapshot();
         struct kv_machine *loaded;
         struct kv_error error;
 
-        random_state = seed * UINT64_C(0x9E3779B97F4A7C15) + 1;
+        rnd_seed(seed);
         for (uint64_t n = 1 + rnd(4); n > 0; n--) {
             size_t at = rnd(2) ? rnd(bytes.size) : item_at[rnd(n_items)] + rnd(16);
 
@@ -459,7 +445,7 @@ static void sealed_lies_do_no_harm(void **state)
         }
         kv_buf_deinit(&bytes);
     }
-    assert_true(text || loaded_ones > 0);
+    assert_true(seeds.first == seeds.last || loaded_ones > 0);
 }
 
 static void what_comes_behind_the_end_is_refused(void **state)

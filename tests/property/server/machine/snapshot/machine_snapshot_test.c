@@ -6,6 +6,9 @@
 
 #include "common/limits.h"
 #include "server/machine/state/internal.h"
+#include "tests/support/c/request.h"
+#include "tests/support/c/rnd.h"
+#include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -39,24 +42,10 @@ static struct entry entries[STEPS + 1]; /* by index */
 static uint64_t log_index;
 static int64_t time_ms;
 static size_t marks_max;
-static uint64_t random_state;
 static struct kv_buf answers[MACHINES];
 static uint64_t n_loaded, n_compacted;
 static uint64_t n_expired;
 static uint64_t opened; /* sessions, at most */
-
-static uint64_t rnd(uint64_t below)
-{
-    random_state ^= random_state >> 12;
-    random_state ^= random_state << 25;
-    random_state ^= random_state >> 27;
-    return (random_state * UINT64_C(2685821657736338717) >> 33) % below;
-}
-
-static void seed_random(uint64_t seed)
-{
-    random_state = seed * UINT64_C(0x9E3779B97F4A7C15) + 1;
-}
 
 static ProtobufCBinaryData random_key(void)
 {
@@ -356,8 +345,8 @@ static void step_write(void)
 /* A range at a random revision, with limits, on all of them. */
 static void step_read(void)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Range range = KV__RANGE__INIT;
+    Kv__Request request = request_for(&range);
     Kv__KeyRange keys;
 
     random_range(&keys);
@@ -372,8 +361,6 @@ static void step_read(void)
         range.at_revision =
             from + (int64_t)rnd((uint64_t)(kv_machine_revision(machines[0]) - from) + 2);
     }
-    request.command_case = KV__REQUEST__COMMAND_RANGE;
-    request.range = &range;
     clear_answers();
     for (int i = 0; i < MACHINES; i++) {
         if (machines[i]) {
@@ -508,7 +495,7 @@ static void step_view(void)
 
 static void set_up(uint64_t seed)
 {
-    seed_random(seed);
+    rnd_seed(seed);
     log_index = 0;
     time_ms = 0;
     opened = 0;
@@ -558,7 +545,6 @@ static void check_all_invariants(void)
 
 static void run(uint64_t seed)
 {
-    print_message("seed %llu\n", (unsigned long long)seed);
     set_up(seed);
     while (log_index < STEPS) {
         switch (rnd(8)) {
@@ -587,19 +573,16 @@ static void run(uint64_t seed)
 
 static void loaded_machines_go_on_alike(void **state)
 {
-    const char *text = getenv("KV_SEED");
-    uint64_t first = text ? strtoull(text, NULL, 0) : 1;
-    uint64_t last = text ? first : 60;
+    enum { SEEDS = 60 };
+    const struct kv_test_seeds seeds = kv_test_seeds(SEEDS);
 
     (void)state;
     n_loaded = n_compacted = 0;
-    for (uint64_t seed = first; seed <= last; seed++) {
-        run(seed);
-    }
+    kv_test_each_seed(SEEDS, run);
     print_message("%llu loaded, %llu reads compacted\n",
                   (unsigned long long)n_loaded,
                   (unsigned long long)n_compacted);
-    assert_true(n_loaded > last - first && n_compacted > 0 && n_expired > 0);
+    assert_true(n_loaded > seeds.last - seeds.first && n_compacted > 0 && n_expired > 0);
 }
 
 /* Negative control: a loaded machine that is not quite the same is seen. */

@@ -3,7 +3,7 @@
 #include "common/limits.h"
 #include "server/machine/state/internal.h"
 #include "tests/support/c/machine/machine_calls.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -25,16 +25,9 @@ struct change {
     unsigned value; /* of a string or counter */
 };
 
-static struct machine_rig rig;
-static struct kv_arena arena;
 static struct change changes[REVISIONS_MAX][KEYS];
 static int64_t revision;
 static int64_t oldest;
-
-static unsigned rnd(unsigned below)
-{
-    return (unsigned)machine_rig_random(&rig, below);
-}
 
 static Kv__Request *set_value(unsigned key, unsigned value)
 {
@@ -210,13 +203,8 @@ static void run(uint64_t seed)
 
 static void history_ends_where_it_was_told(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(12);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        printf("KV_SEED=%llu\n", (unsigned long long)seed);
-        run(seed);
-    }
+    kv_test_each_seed(12, run);
 }
 
 /* Writes, a compaction and writes in one entry, of which no mark tells yet. */

@@ -1,6 +1,8 @@
 /* Patterns against a matcher that tries everything, random ones over few letters so that they match
  * often; what is malformed or costly is refused with its place. */
 #include "server/machine/store/glob.h"
+#include "tests/support/c/cpu_time.h"
+#include "tests/support/c/rnd.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -9,22 +11,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include <cmocka.h>
 
 enum { PATTERNS = 20000, TEXTS = 20, PATTERN_MAX = 14, TEXT_MAX = 12 };
 
-static uint64_t random_state;
 static struct kv_glob glob;
-
-static unsigned below(unsigned n)
-{
-    random_state ^= random_state >> 12;
-    random_state ^= random_state << 25;
-    random_state ^= random_state >> 27;
-    return (unsigned)((random_state * UINT64_C(2685821657736338717) >> 33) % n);
-}
 
 /* Tells whether the byte is in the set behind the bracket; *ret_end is behind its end. */
 static bool in_set(const char *p, char byte, const char **ret_end)
@@ -79,8 +71,8 @@ static size_t random_pattern(char *p)
         "a", "b", "c", "/", "*", "?", "[ab]", "[!a]", "[a-c]", "\\*", "[b-]", "[\\]a]", "*"};
     size_t size = 0;
 
-    for (unsigned n = 1 + below(6); n > 0; n--) {
-        const char *piece = pieces[below(sizeof pieces / sizeof pieces[0])];
+    for (unsigned n = 1 + (unsigned)rnd(6); n > 0; n--) {
+        const char *piece = pieces[(unsigned)rnd(sizeof pieces / sizeof pieces[0])];
 
         if (size + strlen(piece) < PATTERN_MAX) {
             memcpy(p + size, piece, strlen(piece));
@@ -94,8 +86,7 @@ static void run_seed(uint64_t seed)
 {
     uint64_t n_matches = 0;
 
-    printf("KV_SEED=%llu\n", (unsigned long long)seed);
-    random_state = seed * UINT64_C(0x9e3779b97f4a7c15) + 1;
+    rnd_seed(seed);
     for (int i = 0; i < PATTERNS; i++) {
         char pattern[PATTERN_MAX + 1], text[TEXT_MAX + 1];
         size_t size = random_pattern(pattern);
@@ -103,11 +94,11 @@ static void run_seed(uint64_t seed)
 
         assert_int_equal(kv_glob_compile(kv_slice_of(pattern, size), &glob, &error), 0);
         for (int j = 0; j < TEXTS; j++) {
-            size_t text_size = 1 + below(TEXT_MAX);
+            size_t text_size = 1 + (unsigned)rnd(TEXT_MAX);
             bool expected;
 
             for (size_t k = 0; k < text_size; k++) {
-                text[k] = "abc/*-]"[below(7)];
+                text[k] = "abc/*-]"[(unsigned)rnd(7)];
             }
             expected = naive(pattern, pattern + size, text, text + text_size);
             n_matches += expected;
@@ -126,12 +117,8 @@ static void run_seed(uint64_t seed)
 
 static void patterns_match_what_a_naive_matcher_does(void **state)
 {
-    const struct kv_test_seeds seeds = kv_test_seeds(2);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        run_seed(seed);
-    }
+    kv_test_each_seed(2, run_seed);
 }
 
 static void assert_refused(const char *pattern, const char *message)
@@ -161,8 +148,8 @@ static void malformed_patterns_are_refused(void **state)
 static void costly_patterns_are_refused_and_others_are_fast(void **state)
 {
     char pattern[KV_GLOB_BYTES_MAX + 2], text[KV_KEY_BYTES_MAX];
+    uint64_t start_ns, took_ns;
     struct kv_error error;
-    clock_t begin;
 
     (void)state;
     memset(pattern, 'a', sizeof pattern);
@@ -182,13 +169,14 @@ static void costly_patterns_are_refused_and_others_are_fast(void **state)
     assert_non_null(strstr(error.message, "costly"));
     assert_true(kv_glob_matches(&glob, kv_slice_of(text, KV_GLOB_PLACES_MAX)));
     assert_false(kv_glob_matches(&glob, kv_slice_of(text, KV_GLOB_PLACES_MAX - 1)));
-    begin = clock();
+    start_ns = kv_test_cpu_ns();
     for (int i = 0; i < 100; i++) {
         text[sizeof text - 1] = 'b';
         assert_false(kv_glob_matches(&glob, kv_slice_of(text, sizeof text)));
     }
     /* 41 million places: without the bound of the pattern's bits it would be far more. */
-    assert_true(clock() - begin < 2 * CLOCKS_PER_SEC);
+    took_ns = kv_test_cpu_ns() - start_ns;
+    assert_true(took_ns < 2000000 * kv_test_microsecond_ns());
 }
 
 int main(void)

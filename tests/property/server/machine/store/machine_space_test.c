@@ -3,7 +3,7 @@
 #include "common/limits.h"
 #include "server/machine/state/internal.h"
 #include "tests/support/c/machine/machine_calls.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -17,14 +17,7 @@
 
 enum { KEYS = 40, STEPS = 400 };
 
-static struct machine_rig rig;
-static struct kv_arena arena;
 static char value[1024];
-
-static unsigned rnd(unsigned below)
-{
-    return (unsigned)machine_rig_random(&rig, below);
-}
 
 static const char *key_of(unsigned i)
 {
@@ -117,13 +110,8 @@ static void run(uint64_t seed)
 
 static void all_nodes_decide_alike(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(12);
-
     (void)state;
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        printf("KV_SEED=%llu\n", (unsigned long long)seed);
-        run(seed);
-    }
+    kv_test_each_seed(12, run);
 }
 
 static void history_goes_first(void **state)

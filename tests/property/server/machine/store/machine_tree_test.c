@@ -2,6 +2,7 @@
  * prefetches, and with pins whose views must not change. KV_SEED replays one run. */
 #include "server/machine/store/tree/tree.h"
 
+#include "tests/support/c/rnd.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -24,7 +25,6 @@ struct model {
 static struct kv_slabs slabs;
 static struct kv_tree tree;
 static struct model model;
-static uint64_t random_state;
 
 struct pinned {
     bool used;
@@ -32,14 +32,6 @@ struct pinned {
     struct model model;
 };
 static struct pinned pins[PINS];
-
-static uint64_t rnd(uint64_t below)
-{
-    random_state ^= random_state >> 12;
-    random_state ^= random_state << 25;
-    random_state ^= random_state >> 27;
-    return (random_state * UINT64_C(2685821657736338717) >> 33) % below;
-}
 
 static struct kv_slice key_of(unsigned number, char text[24])
 {
@@ -231,8 +223,7 @@ static void run(uint64_t seed)
 {
     bool grows = true;
 
-    print_message("seed %llu\n", (unsigned long long)seed);
-    random_state = seed * UINT64_C(0x9E3779B97F4A7C15) + 1;
+    rnd_seed(seed);
     memset(&model, 0, sizeof model);
     kv_slabs_init(&slabs);
     kv_tree_init(&tree, &slabs);
@@ -285,16 +276,12 @@ static void run(uint64_t seed)
 
 static void the_tree_is_a_sorted_array(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(12);
-
     (void)state;
     for (unsigned i = 0; i < KEYS; i++) {
         order[i] = i;
     }
     qsort(order, KEYS, sizeof order[0], compare_numbers);
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        run(seed);
-    }
+    kv_test_each_seed(12, run);
 }
 
 /* Appended or put, alone or mixed: the same content; a key that is not behind all is refused. */
@@ -302,7 +289,7 @@ static void keys_in_order_are_appended(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 6; seed++) {
-        random_state = seed;
+        rnd_seed(seed);
         memset(&model, 0, sizeof model);
         kv_slabs_init(&slabs);
         kv_tree_init(&tree, &slabs);

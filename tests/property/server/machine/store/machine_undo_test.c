@@ -6,7 +6,7 @@
 #include "server/machine/snapshot/snapshot.h"
 #include "server/machine/state/internal.h"
 #include "tests/support/c/machine/machine_calls.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -22,14 +22,6 @@ enum { KEYS = 9, OPERATIONS_MAX = 8, STEPS = 150, NAMES = 300, NAME_BYTES = 8, V
 
 static const char *const keys[KEYS] = {"z1", "z2", "z3", "l1", "l2", "l3", "s1", "s2", "s3"};
 static char names[NAMES][NAME_BYTES];
-
-static struct machine_rig rig;
-static struct kv_arena arena;
-
-static unsigned rnd(unsigned below)
-{
-    return (unsigned)machine_rig_random(&rig, below);
-}
 
 static ProtobufCBinaryData key_of(unsigned type)
 {
@@ -378,16 +370,11 @@ static void run(uint64_t seed)
 
 static void what_fails_leaves_nothing(void **state)
 {
-    struct kv_test_seeds seeds = kv_test_seeds(20);
-
     (void)state;
     for (unsigned i = 0; i < NAMES; i++) {
         (void)snprintf(names[i], NAME_BYTES, "n%03u", i);
     }
-    for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        printf("KV_SEED=%llu\n", (unsigned long long)seed);
-        run(seed);
-    }
+    kv_test_each_seed(20, run);
 }
 
 int main(void)

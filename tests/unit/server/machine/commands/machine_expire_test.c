@@ -1,6 +1,7 @@
 /* How much one entry ends. What ends, and in which order, is machine_expiry_test's matter. */
 #include "common/limits.h"
 #include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -23,16 +24,14 @@ static uint64_t expiring(void)
 
 static void put_with_ttl(unsigned number)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Put put = KV__PUT__INIT;
+    Kv__Request request = request_for(&put);
     char key[16];
 
     snprintf(key, sizeof key, "key%u", number);
     put.key = machine_rig_bytes(key);
     put.expiry_case = KV__PUT__EXPIRY_TTL_MS;
     put.ttl_ms = TTL_MS;
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 

@@ -1,7 +1,7 @@
 /* A limiter against its definition, call by call. */
 #include "common/limits.h"
 #include "tests/support/c/machine/machine_calls.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,26 +10,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-static struct machine_rig rig;
-static struct kv_arena arena;
-
-static int set_up(void **state)
-{
-    (void)state;
-    machine_rig_open(&rig, 1);
-    rig.is_still = true;
-    kv_arena_init(&arena, 64 * KV_MIB);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    machine_rig_close(&rig);
-    kv_arena_deinit(&arena);
-    return 0;
-}
 
 struct parameters {
     uint64_t rate, period_ms, burst, n;
@@ -263,15 +243,17 @@ static void extreme_parameters(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_burst_and_then_the_rate, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(time_does_not_run_back, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(many_at_once, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_is_denied_changes_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(parameters_may_change, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_full_bucket_is_no_key, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(its_life_may_be_changed, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(wrong_parameters, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(extreme_parameters, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_burst_and_then_the_rate, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(time_does_not_run_back, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(many_at_once, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            what_is_denied_changes_nothing, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(parameters_may_change, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(a_full_bucket_is_no_key, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(its_life_may_be_changed, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(wrong_parameters, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(extreme_parameters, open_still_machine, close_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,6 @@
 /* What lists refuse: wrong types, indexes and ends, and what is beyond a limit; nothing changes. */
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,13 +14,12 @@
 #define LIST "list"
 #define STRING "string"
 
-static struct machine_rig rig;
 static uint64_t state_hash;
 
 static void push(const char *key, size_t n, size_t size)
 {
     Kv__ListPush command = KV__LIST_PUSH__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     ProtobufCBinaryData elements[100];
     uint8_t *bytes = calloc(1, size + 1);
 
@@ -29,8 +29,6 @@ static void push(const char *key, size_t n, size_t size)
     command.key = machine_rig_bytes(key);
     command.n_elements = n;
     command.elements = elements;
-    request.command_case = KV__REQUEST__COMMAND_LIST_PUSH;
-    request.list_push = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
     free(bytes);
 }
@@ -38,12 +36,10 @@ static void push(const char *key, size_t n, size_t size)
 static void set_setting(const char *name, uint64_t value)
 {
     Kv__ConfigSet command = KV__CONFIG_SET__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.name = (char *)(uintptr_t)name;
     command.value = value;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 
@@ -51,13 +47,10 @@ static void set_setting(const char *name, uint64_t value)
 static int set_up(void **state)
 {
     Kv__Put put = KV__PUT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&put);
 
-    (void)state;
-    machine_rig_open(&rig, 1);
+    (void)open_machine(state);
     put.key = machine_rig_bytes(STRING);
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
     push(LIST, 100, 1000);
     push(LIST, 50, 1000);
@@ -65,13 +58,6 @@ static int set_up(void **state)
     set_setting("reply-limit", 65536);
     set_setting("value-limit", 1024);
     state_hash = kv_machine_state_hash(rig.machine);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    machine_rig_close(&rig);
     return 0;
 }
 
@@ -86,14 +72,12 @@ static void pushes(void **state)
     uint8_t bytes[2048] = {0};
     ProtobufCBinaryData elements[200];
     Kv__ListPush command = KV__LIST_PUSH__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     (void)state;
     for (size_t i = 0; i < 200; i++) {
         elements[i] = (ProtobufCBinaryData){3, bytes};
     }
-    request.command_case = KV__REQUEST__COMMAND_LIST_PUSH;
-    request.list_push = &command;
     command.elements = elements;
     refuse(&request, KV__CODE__INVALID); /* no key */
     command.key = machine_rig_bytes(LIST);
@@ -116,11 +100,9 @@ static void pushes(void **state)
 static void pops(void **state)
 {
     Kv__ListPop command = KV__LIST_POP__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     (void)state;
-    request.command_case = KV__REQUEST__COMMAND_LIST_POP;
-    request.list_pop = &command;
     refuse(&request, KV__CODE__INVALID);
     command.key = machine_rig_bytes(LIST);
     command.count = UINT64_MAX;
@@ -188,7 +170,7 @@ static void changes_in_the_middle(void **state)
 static void trims_cost_the_smaller_part(void **state)
 {
     Kv__ListTrim trim = KV__LIST_TRIM__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&trim);
     Kv__Reply *reply;
 
     (void)state;
@@ -199,8 +181,6 @@ static void trims_cost_the_smaller_part(void **state)
     set_setting("work-limit", 100);
     state_hash = kv_machine_state_hash(rig.machine);
     trim.key = machine_rig_bytes(LIST);
-    request.command_case = KV__REQUEST__COMMAND_LIST_TRIM;
-    request.list_trim = &trim;
     trim.first = 200;
     trim.last = 600;
     refuse(&request, KV__CODE__TOO_LARGE);
@@ -219,11 +199,9 @@ static void trims_cost_the_smaller_part(void **state)
 static void moves(void **state)
 {
     Kv__ListMove command = KV__LIST_MOVE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     (void)state;
-    request.command_case = KV__REQUEST__COMMAND_LIST_MOVE;
-    request.list_move = &command;
     command.key = machine_rig_bytes(LIST);
     refuse(&request, KV__CODE__INVALID);
     command.to = machine_rig_bytes(STRING);
@@ -270,12 +248,12 @@ static void reads(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(pushes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(pops, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(changes_in_the_middle, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(trims_cost_the_smaller_part, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(moves, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(reads, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(pushes, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(pops, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(changes_in_the_middle, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(trims_cost_the_smaller_part, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(moves, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(reads, set_up, close_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,7 +4,7 @@
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/collection.h"
 #include "tests/support/c/machine/machine_calls.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,25 +14,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-static struct machine_rig rig;
-static struct kv_arena arena;
-
-static int set_up(void **state)
-{
-    (void)state;
-    machine_rig_open(&rig, 1);
-    kv_arena_init(&arena, 64 * KV_MIB);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    machine_rig_close(&rig);
-    kv_arena_deinit(&arena);
-    return 0;
-}
 
 static Kv__Reply *ask(Kv__Request *request)
 {
@@ -288,13 +269,15 @@ static void touch_raises_versions(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(type_of_every_key, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(wrong_names, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(to_itself_there_is_nothing_to_do, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(rename_and_copy_over_every_type, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_copy_is_its_own, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(copies_are_bounded, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(touch_raises_versions, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(type_of_every_key, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(wrong_names, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            to_itself_there_is_nothing_to_do, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            rename_and_copy_over_every_type, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(a_copy_is_its_own, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(copies_are_bounded, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(touch_raises_versions, open_machine, close_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

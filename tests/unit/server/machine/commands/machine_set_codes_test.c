@@ -1,6 +1,7 @@
 /* What sets answer to bad input, with the state unchanged; and what chance does. */
 #include "common/limits.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,32 +11,14 @@
 
 #include <cmocka.h>
 
-static struct machine_rig rig;
-
-static int open_rig(void **state)
-{
-    (void)state;
-    machine_rig_open(&rig, 1);
-    return 0;
-}
-
-static int close_rig(void **state)
-{
-    (void)state;
-    machine_rig_close(&rig);
-    return 0;
-}
-
 /* Members "m0000" and on. */
 static void add_members(const char *key, unsigned n)
 {
     Kv__SetAdd command = KV__SET_ADD__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     char text[16];
     ProtobufCBinaryData member;
 
-    request.command_case = KV__REQUEST__COMMAND_SET_ADD;
-    request.set_add = &command;
     command.key = machine_rig_bytes(key);
     command.n_members = 1;
     command.members = &member;
@@ -133,11 +116,9 @@ static void combinations_are_checked(void **state)
     ProtobufCBinaryData keys[2] = {machine_rig_bytes("a"), {0}};
     static uint8_t long_name[KV_KEY_BYTES_MAX + 1];
     Kv__SetCombine command = KV__SET_COMBINE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     (void)state;
-    request.command_case = KV__REQUEST__COMMAND_SET_COMBINE;
-    request.set_combine = &command;
     machine_rig_refuse(&rig, &request, KV__CODE__INVALID); /* no keys */
     command.keys = keys;
     command.n_keys = 2;
@@ -292,12 +273,13 @@ static void chance_is_the_same_on_every_node(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(names_are_checked, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(other_types_stay_as_they_are, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(combinations_are_checked, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(stores_overwrite, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(work_and_replies_are_limited, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(chance_is_the_same_on_every_node, open_rig, close_rig),
+        cmocka_unit_test_setup_teardown(names_are_checked, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(other_types_stay_as_they_are, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(combinations_are_checked, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(stores_overwrite, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(work_and_replies_are_limited, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            chance_is_the_same_on_every_node, open_machine, close_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,6 @@
 /* Sort: what redis-server cannot show (test_redis_scripts.py): the past, limits and rights. */
 #include "tests/support/c/machine/access_rig.h"
+#include "tests/support/c/request.h"
 
 static struct access_rig rig;
 
@@ -102,7 +103,7 @@ static void bad_input_is_refused(void **state)
     static uint8_t stars[KV_KEY_BYTES_MAX + 1];
     ProtobufCBinaryData patterns[KV_SORT_PATTERNS_MAX + 1] = {{sizeof stars, stars}};
     Kv__Sort sort = KV__SORT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&sort);
 
     (void)state;
     EXPECT(&rig, ADMIN, INVALID, "sort { }");
@@ -112,8 +113,6 @@ static void bad_input_is_refused(void **state)
     assert_non_null(strstr(rig.reply->message, "\"3\""));
     memset(stars, '*', sizeof stars);
     request.identity = ADMIN;
-    request.command_case = KV__REQUEST__COMMAND_SORT;
-    request.sort = &sort;
     sort.key = machine_rig_bytes("ids");
     sort.get = patterns;
     sort.n_get = 1;

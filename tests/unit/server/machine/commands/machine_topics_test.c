@@ -3,7 +3,8 @@
 #include "server/machine/events/messages.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/glob.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,23 +14,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-static struct machine_rig rig;
-
-static int open_rig(void **state)
-{
-    (void)state;
-    machine_rig_open(&rig, 1);
-    rig.is_still = true;
-    return 0;
-}
-
-static int close_rig(void **state)
-{
-    (void)state;
-    machine_rig_close(&rig);
-    return 0;
-}
 
 static ProtobufCBinaryData zeros(size_t size)
 {
@@ -124,15 +108,13 @@ static void subscriptions_are_checked(void **state)
 static void only_publications_may_be_in_transactions(void **state)
 {
     Kv__Txn txn = KV__TXN__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&txn);
     Kv__Request operation = KV__REQUEST__INIT;
     Kv__Request *operations[1] = {&operation};
     Kv__Subscribe subscribe = KV__SUBSCRIBE__INIT;
     Kv__TopicList list = KV__TOPIC_LIST__INIT;
 
     (void)state;
-    request.command_case = KV__REQUEST__COMMAND_TXN;
-    request.txn = &txn;
     txn.n_then = 1;
     txn.then = operations;
     subscribe.topic = machine_rig_bytes("a");
@@ -448,21 +430,29 @@ static void the_work_of_matching_is_bounded(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(names_and_payloads_have_bounds, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(subscriptions_are_checked, open_rig, close_rig),
         cmocka_unit_test_setup_teardown(
-            only_publications_may_be_in_transactions, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(topics_are_bounded, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(messages_count_as_data, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(a_large_message_stays_alone, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(a_stamped_publication_is_done_once, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(a_lowered_limit_drops_in_pieces, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(an_entry_drops_a_bounded_number, open_rig, close_rig),
+            names_and_payloads_have_bounds, open_still_machine, close_machine),
         cmocka_unit_test_setup_teardown(
-            a_pattern_looks_at_few_losses_at_a_time, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(age_ends_messages_in_pieces, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(the_work_of_matching_is_bounded, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(losses_are_known, open_rig, close_rig),
+            subscriptions_are_checked, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            only_publications_may_be_in_transactions, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(topics_are_bounded, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(messages_count_as_data, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            a_large_message_stays_alone, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            a_stamped_publication_is_done_once, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            a_lowered_limit_drops_in_pieces, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            an_entry_drops_a_bounded_number, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            a_pattern_looks_at_few_losses_at_a_time, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            age_ends_messages_in_pieces, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            the_work_of_matching_is_bounded, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(losses_are_known, open_still_machine, close_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,7 +4,8 @@
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/map.h"
 #include "tests/support/c/machine/machine_calls.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 
 #include <math.h>
 #include <setjmp.h>
@@ -15,25 +16,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-static struct machine_rig rig;
-static struct kv_arena arena;
-
-static int set_up(void **state)
-{
-    (void)state;
-    machine_rig_open(&rig, 1);
-    kv_arena_init(&arena, 256 * KV_MIB);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    machine_rig_close(&rig);
-    kv_arena_deinit(&arena);
-    return 0;
-}
 
 static Kv__Reply *ask(Kv__Request *request)
 {
@@ -620,13 +602,11 @@ static void a_retry_has_the_codes_without_words(void **state)
 {
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__SessionOpen open = KV__SESSION_OPEN__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&open);
     Kv__Request *txn = then(each_alone(), call_getdel(&arena, "absent"));
     Kv__Reply *reply;
 
     (void)state;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &open;
     reply = ask(&request);
     stamp.session_id = reply->session_open->session_id;
     stamp.sequence = 1;
@@ -645,23 +625,30 @@ static void a_retry_has_the_codes_without_words(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(operations_see_what_earlier_ones_wrote, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(one_that_fails_undoes_all, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_compares_choose, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_failed_never_was, set_up, tear_down),
         cmocka_unit_test_setup_teardown(
-            a_version_whose_successor_failed_is_the_newest, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(only_what_finds_no_space_fails, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_reply_limit_aborts_the_whole, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_retry_has_the_codes_without_words, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(only_reads_do_not_go_through_the_log, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_may_not_be_inside, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(compares_of_members_and_scores, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(wrong_compares, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_number_of_operations_is_bounded, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_reply_is_bounded, set_up, tear_down),
+            operations_see_what_earlier_ones_wrote, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(one_that_fails_undoes_all, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(the_compares_choose, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(what_failed_never_was, open_machine, close_machine),
         cmocka_unit_test_setup_teardown(
-            a_huge_one_that_fails_restores_everything, set_up, tear_down),
+            a_version_whose_successor_failed_is_the_newest, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            only_what_finds_no_space_fails, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            a_reply_limit_aborts_the_whole, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            a_retry_has_the_codes_without_words, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            only_reads_do_not_go_through_the_log, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(what_may_not_be_inside, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            compares_of_members_and_scores, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(wrong_compares, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            the_number_of_operations_is_bounded, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(a_reply_is_bounded, open_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            a_huge_one_that_fails_restores_everything, open_machine, close_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,8 @@
 /* Pops that wait: the order in which they are served, their ends, retries that join, snapshots. */
 #include "common/limits.h"
 #include "server/machine/state/internal.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
+#include "tests/support/c/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,7 +16,6 @@
 
 #include <cmocka.h>
 
-static struct machine_rig rig;
 static uint64_t session;
 static uint32_t stamp_version = KV_MACHINE_VERSION;
 
@@ -56,13 +56,11 @@ static void watch(void)
 static uint64_t open_session(uint64_t ttl_ms)
 {
     Kv__SessionOpen command = KV__SESSION_OPEN__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply *reply;
     uint64_t id;
 
     command.ttl_ms = ttl_ms;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
-    request.session_open = &command;
     reply = machine_rig_write(&rig, &request);
     assert_int_equal(reply->code, KV__CODE__OK);
     id = reply->session_open->session_id;
@@ -72,18 +70,10 @@ static uint64_t open_session(uint64_t ttl_ms)
 
 static int set_up(void **state)
 {
-    (void)state;
-    machine_rig_open(&rig, 1);
+    (void)open_machine(state);
     watch();
     woken[0] = '\0';
     session = open_session(60000);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    machine_rig_close(&rig);
     return 0;
 }
 
@@ -121,7 +111,7 @@ pop(uint64_t sequence, const char *key, uint64_t block_ms, const char *name, Kv_
 {
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__ListPop command = KV__LIST_POP__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     bool answered;
 
     stamp.session_id = session;
@@ -129,8 +119,6 @@ pop(uint64_t sequence, const char *key, uint64_t block_ms, const char *name, Kv_
     command.key = machine_rig_bytes(key);
     command.block_ms = block_ms;
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_LIST_POP;
-    request.list_pop = &command;
     answered = run(&request, ret_code);
     if (!answered) {
         (void)kv_machine_tag_waiter(rig.machine, &stamp, (void *)(uintptr_t)name);
@@ -149,7 +137,7 @@ static void push(const char *key, const char *first, const char *second)
 {
     ProtobufCBinaryData elements[2] = {machine_rig_bytes(first)};
     Kv__ListPush command = KV__LIST_PUSH__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     if (second) {
         elements[1] = machine_rig_bytes(second);
@@ -158,21 +146,17 @@ static void push(const char *key, const char *first, const char *second)
     command.end = KV__LIST_END__LIST_RIGHT;
     command.n_elements = second ? 2 : 1;
     command.elements = elements;
-    request.command_case = KV__REQUEST__COMMAND_LIST_PUSH;
-    request.list_push = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 
 static uint64_t length(const char *key)
 {
     Kv__ListLen command = KV__LIST_LEN__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply *reply;
     uint64_t n;
 
     command.key = machine_rig_bytes(key);
-    request.command_case = KV__REQUEST__COMMAND_LIST_LEN;
-    request.list_len = &command;
     reply = machine_rig_read(&rig, &request);
     n = reply->list_len->count;
     kv__reply__free_unpacked(reply, NULL);
@@ -248,13 +232,11 @@ static void deadlines(void **state)
 static void cancel(uint64_t sequence, bool done)
 {
     Kv__SessionCancel command = KV__SESSION_CANCEL__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply *reply;
 
     command.session_id = session;
     command.sequence = sequence;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_CANCEL;
-    request.session_cancel = &command;
     reply = machine_rig_write(&rig, &request);
     assert_int_equal(reply->code, KV__CODE__OK);
     assert_int_equal(reply->session_cancel->done, done);
@@ -285,7 +267,7 @@ static void park(uint64_t sequence, uint64_t tries, bool all, bool done)
     Kv__SessionPark__Wait wait = KV__SESSION_PARK__WAIT__INIT;
     Kv__SessionPark__Wait *waits[] = {&wait};
     Kv__SessionPark command = KV__SESSION_PARK__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__Reply *reply;
 
     wait.session_id = session;
@@ -294,8 +276,6 @@ static void park(uint64_t sequence, uint64_t tries, bool all, bool done)
     command.waits = waits;
     command.n_waits = all ? 0 : 1;
     command.all = all;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_PARK;
-    request.session_park = &command;
     reply = machine_rig_write(&rig, &request);
     assert_int_equal(reply->code, KV__CODE__OK);
     assert_int_equal(reply->session_park->done, done);
@@ -383,7 +363,7 @@ static void they_are_parked_in_a_snapshot(void **state)
 static void version_1_parks_nobody(void **state)
 {
     Kv__SessionPark command = KV__SESSION_PARK__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     uint64_t hash;
 
     (void)state;
@@ -397,8 +377,6 @@ static void version_1_parks_nobody(void **state)
     hash = kv_machine_state_hash(rig.machine);
     wait_for(1, "q", 60000, "again");
     command.all = true;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_PARK;
-    request.session_park = &command;
     machine_rig_expect(&rig, &request, KV__CODE__UNSUPPORTED);
     assert_int_equal(kv_machine_state_hash(rig.machine), hash);
     push("q", "1", NULL);
@@ -409,11 +387,9 @@ static void version_1_parks_nobody(void **state)
 static void end_session(uint64_t id)
 {
     Kv__SessionClose command = KV__SESSION_CLOSE__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
 
     command.session_id = id;
-    request.command_case = KV__REQUEST__COMMAND_SESSION_CLOSE;
-    request.session_close = &command;
     machine_rig_expect(&rig, &request, KV__CODE__OK);
 }
 
@@ -442,7 +418,7 @@ static void what_is_acknowledged_does_not_wait(void **state)
 {
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__Put put = KV__PUT__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&put);
     Kv__Code code;
 
     (void)state;
@@ -452,8 +428,6 @@ static void what_is_acknowledged_does_not_wait(void **state)
     stamp.acknowledged_through = 1;
     put.key = machine_rig_bytes("k");
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_PUT;
-    request.put = &put;
     assert_true(run(&request, &code));
     assert_int_equal(code, KV__CODE__OK);
     assert_int_equal(rig.machine->waiters.n, 0);
@@ -486,7 +460,7 @@ static void in_a_transaction_nobody_waits(void **state)
     Kv__Request operations[3] = {KV__REQUEST__INIT, KV__REQUEST__INIT, KV__REQUEST__INIT};
     Kv__Request *pointers[3] = {&operations[0], &operations[1], &operations[2]};
     Kv__Txn txn = KV__TXN__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&txn);
     Kv__Reply *reply;
 
     (void)state;
@@ -503,8 +477,6 @@ static void in_a_transaction_nobody_waits(void **state)
     operations[2].list_pop = &pops[1];
     txn.n_then = 3;
     txn.then = pointers;
-    request.command_case = KV__REQUEST__COMMAND_TXN;
-    request.txn = &txn;
     reply = machine_rig_write(&rig, &request);
     assert_int_equal(reply->code, KV__CODE__OK);
     assert_int_equal(reply->txn->replies[0]->list_pop->n_elements, 0);
@@ -665,7 +637,7 @@ static void a_wait_begins_between_two_pieces_of_a_range(void **state)
     static char long_key[KV_KEY_BYTES_MAX + 1];
     Kv__SessionStamp stamp = KV__SESSION_STAMP__INIT;
     Kv__ListPop command = KV__LIST_POP__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Request request = request_for(&command);
     Kv__KeyRange all = KV__KEY_RANGE__INIT;
     Kv__Range range = KV__RANGE__INIT;
     Kv__Code code;
@@ -684,8 +656,6 @@ static void a_wait_begins_between_two_pieces_of_a_range(void **state)
     command.count = 2;
     command.block_ms = 1000;
     request.session = &stamp;
-    request.command_case = KV__REQUEST__COMMAND_LIST_POP;
-    request.list_pop = &command;
     assert_false(run(&request, &code));
     assert_int_equal(
         kv_machine_range_piece(rig.machine, &range, &stream, 1, on_piece, (char[]){'b'}, NULL), 0);
@@ -694,25 +664,25 @@ static void a_wait_begins_between_two_pieces_of_a_range(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(first_come_first_served, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_retry_gets_the_result_or_joins, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(deadlines, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(cancellation, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_element_is_for_who_is_there, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(who_came_back_is_not_parked, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(who_stays_away_ends, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(they_are_parked_in_a_snapshot, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(version_1_parks_nobody, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_end_of_its_session_ends_it, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_is_acknowledged_does_not_wait, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(they_survive_a_snapshot, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(in_a_transaction_nobody_waits, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(many_are_served_in_steps, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(they_share_slots, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_dead_session_gets_nothing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(first_come_first_served, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(a_retry_gets_the_result_or_joins, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(deadlines, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(cancellation, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(an_element_is_for_who_is_there, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(who_came_back_is_not_parked, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(who_stays_away_ends, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(they_are_parked_in_a_snapshot, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(version_1_parks_nobody, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(the_end_of_its_session_ends_it, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(what_is_acknowledged_does_not_wait, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(they_survive_a_snapshot, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(in_a_transaction_nobody_waits, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(many_are_served_in_steps, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(they_share_slots, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(a_dead_session_gets_nothing, set_up, close_machine),
         cmocka_unit_test_setup_teardown(
-            a_wait_begins_between_two_pieces_of_a_range, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(bad_input, set_up, tear_down),
+            a_wait_begins_between_two_pieces_of_a_range, set_up, close_machine),
+        cmocka_unit_test_setup_teardown(bad_input, set_up, close_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

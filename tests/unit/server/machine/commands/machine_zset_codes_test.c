@@ -1,6 +1,6 @@
 /* What sorted sets answer to bad input, with the state unchanged; infinities and limits. */
 #include "common/limits.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
 
 #include <math.h>
 #include <setjmp.h>
@@ -10,8 +10,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-static struct machine_rig rig;
 
 /* One command of each kind on the key "z", sound as it is. */
 static ProtobufCBinaryData key, member;
@@ -80,18 +78,10 @@ static void init_commands(void)
 
 static int open_rig(void **state)
 {
-    (void)state;
-    machine_rig_open(&rig, 1);
+    (void)open_machine(state);
     init_spans();
     init_commands();
     kv__request__init(&request);
-    return 0;
-}
-
-static int close_rig(void **state)
-{
-    (void)state;
-    machine_rig_close(&rig);
     return 0;
 }
 
@@ -408,18 +398,19 @@ static void replies_are_limited(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(other_types_stay_as_they_are, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(names_are_checked, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(names_are_checked_before_version_7, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(conditions_may_not_contradict, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(nan_is_refused, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(nan_of_an_aggregate_is_refused, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(spans_are_checked, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(ranks_do_not_overflow, open_rig, close_rig),
+        cmocka_unit_test_setup_teardown(other_types_stay_as_they_are, open_rig, close_machine),
+        cmocka_unit_test_setup_teardown(names_are_checked, open_rig, close_machine),
         cmocka_unit_test_setup_teardown(
-            what_changes_nothing_takes_no_revision, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(work_is_limited, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(replies_are_limited, open_rig, close_rig),
+            names_are_checked_before_version_7, open_rig, close_machine),
+        cmocka_unit_test_setup_teardown(conditions_may_not_contradict, open_rig, close_machine),
+        cmocka_unit_test_setup_teardown(nan_is_refused, open_rig, close_machine),
+        cmocka_unit_test_setup_teardown(nan_of_an_aggregate_is_refused, open_rig, close_machine),
+        cmocka_unit_test_setup_teardown(spans_are_checked, open_rig, close_machine),
+        cmocka_unit_test_setup_teardown(ranks_do_not_overflow, open_rig, close_machine),
+        cmocka_unit_test_setup_teardown(
+            what_changes_nothing_takes_no_revision, open_rig, close_machine),
+        cmocka_unit_test_setup_teardown(work_is_limited, open_rig, close_machine),
+        cmocka_unit_test_setup_teardown(replies_are_limited, open_rig, close_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

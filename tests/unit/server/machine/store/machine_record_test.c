@@ -2,29 +2,13 @@
  * are as they were after a snapshot, and take memory only where they are. */
 #include "server/machine/state/internal.h"
 #include "server/machine/types/map.h"
-#include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/machine_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>
 
 #include <cmocka.h>
-
-static struct machine_rig rig;
-
-static int set_up(void **state)
-{
-    (void)state;
-    machine_rig_open(&rig, 1);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    machine_rig_close(&rig);
-    return 0;
-}
 
 static struct kv_record *put(const char *key, const struct kv_life *life)
 {
@@ -113,7 +97,7 @@ static void names_have_up_to_65519_bytes_or_none(void **state)
 
 int main(void)
 {
-#define RECORD_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define RECORD_TEST(name) cmocka_unit_test_setup_teardown(name, open_machine, close_machine)
     const struct CMUnitTest tests[] = {
         RECORD_TEST(flags_stay_with_their_key),
         RECORD_TEST(names_have_up_to_65519_bytes_or_none),
