@@ -4,6 +4,8 @@
 
 #include "server/config/config.h"
 
+#include <string.h>
+
 /* An older cluster would refuse a whole group for one member with flags. */
 enum { GROUPS_VERSION = 10 };
 
@@ -67,9 +69,7 @@ group(struct kv_conn *conn, struct kv_pipeline_command *first, void *const *call
     struct kv_memcached_call *members[KV_PIPELINE_GROUP_MAX];
     struct kv_memcached_call *whole;
 
-    for (uint32_t i = 0; i < n; i++) {
-        members[i] = calls[i];
-    }
+    memcpy(members, calls, n * sizeof *calls);
     whole = kv_memcached_group(members, n, &client_of(conn)->host, &first->request.batch->arena);
     if (whole) {
         describe(first, whole);

@@ -3,6 +3,8 @@
 #include "proto/pack.h"
 #include "server/api/redis/resp_conn.h"
 
+#include <string.h>
+
 static void describe(struct kv_pipeline_command *command, struct kv_redis_call *call)
 {
     const struct kv_slice *last = &call->words[call->n_words - 1];
@@ -103,9 +105,7 @@ group(struct kv_conn *conn, struct kv_pipeline_command *first, void *const *call
     struct kv_redis_call *members[KV_PIPELINE_GROUP_MAX];
     struct kv_redis_call *whole;
 
-    for (uint32_t i = 0; i < n; i++) {
-        members[i] = calls[i];
-    }
+    memcpy(members, calls, n * sizeof *calls);
     whole = kv_redis_group(members, n);
     if (!whole || kv_resp_track((struct resp_conn *)conn, first, whole) != 0) {
         return false;

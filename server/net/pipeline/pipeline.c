@@ -378,7 +378,8 @@ static int submit(struct kv_conn *conn, struct kv_pipeline_command *command)
     return 0;
 }
 
-static int send_queued(struct kv_conn *conn)
+/* Not inlined, so that most commands pay only for the look at the queues. */
+__attribute__((noinline)) static int send_queued(struct kv_conn *conn)
 {
     struct kv_pipeline *pipeline = kv_pipeline_of(conn);
     int status = 0;
@@ -428,12 +429,14 @@ static uint32_t group_room(struct kv_conn *conn)
 }
 
 /* Returns the class of a later command if it may join a group, otherwise KV_COMMAND_NONE. */
-static enum kv_command_class joining_class(struct kv_conn *conn, const Kv__Request *request)
+static enum kv_command_class joining_class(struct kv_conn *conn,
+                                           const struct kv_machine_settings *settings,
+                                           const Kv__Request *request)
 {
     struct kv_decoded_request decoded;
 
     kv_decoded_request_init(&decoded, request);
-    kv_judge_request(&kv_net_thread_status(conn->thread)->settings, false, &decoded);
+    kv_judge_request(settings, false, &decoded);
     return decoded.status != 0 || kv_usage_needs_alone(conn, request) ? KV_COMMAND_NONE
                                                                       : decoded.cls;
 }
@@ -444,6 +447,7 @@ static void gather(struct kv_conn *conn, struct kv_pipeline_command *first, stru
 {
     struct kv_pipeline *pipeline = kv_pipeline_of(conn);
     const uint32_t room = group_room(conn);
+    const struct kv_machine_settings *settings = &kv_net_thread_status(conn->thread)->settings;
     struct kv_slice in = {rest->data, kv_min_size(rest->size, KV_PIPELINE_GROUP_BYTES)};
     void *calls[KV_PIPELINE_GROUP_MAX];
     bool is_mixed = false;
@@ -453,7 +457,8 @@ static void gather(struct kv_conn *conn, struct kv_pipeline_command *first, stru
     for (; n < room; n++) {
         const Kv__Request *request = NULL;
         const size_t size = pipeline->ops->look_ahead(conn, first, in, &calls[n], &request);
-        const enum kv_command_class cls = size > 0 ? joining_class(conn, request) : KV_COMMAND_NONE;
+        const enum kv_command_class cls =
+            size > 0 ? joining_class(conn, settings, request) : KV_COMMAND_NONE;
 
         if (cls == KV_COMMAND_NONE) {
             break;
