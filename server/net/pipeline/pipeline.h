@@ -8,13 +8,15 @@
  * RE3 A write is done once and in order, also when the leader changes (server/node/node_repeat.c).
  *
  * The struct of a connection begins with a struct kv_conn and a struct kv_pipeline. Its struct
- * kv_protocol has KV_PIPELINE_PROTOCOL, an `open`, a `reply` and this `take`:
+ * kv_protocol has the members below, its own `open`, `reply` and `refuse`, and this `take`:
  *
  *     int64_t size = kv_pipeline_send_queued(conn);
  *     if (size == 0 && kv_pipeline_may_take(conn))
  *         size = parse one command, then kv_pipeline_answer() it; or else
  *                kv_pipeline_command_new(), kv_pipeline_check() and kv_pipeline_ask()
  *     return kv_pipeline_end_take(conn, size, ret_error);
+ *
+ * tests/unit/server/net/net_pipeline_test.c has a complete example.
  *
  * All functions run on the connection's thread, unless noted. Their errors are KV_NO_MEMORY,
  * KV_BUSY and KV_TOO_LARGE, and the connection must end after one. */
@@ -75,11 +77,12 @@ struct kv_pipeline_ops {
 void kv_pipeline_open(struct kv_conn *conn,
                       struct kv_pipeline *pipeline,
                       const struct kv_pipeline_ops *ops);
+/* `answer`. The others have the names of their members. */
 void kv_pipeline_receive(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes);
 void kv_pipeline_done(struct kv_conn *conn, struct kv_net_request *request);
 void kv_pipeline_tick(struct kv_conn *conn);
 size_t kv_pipeline_trim(struct kv_conn *conn, size_t keep_bytes);
-/* Takes no more commands, and ends the connection after the last answer. */
+/* Also `half_close`. Takes no more commands, and ends the connection after the last answer. */
 void kv_pipeline_close(struct kv_conn *conn);
 void kv_pipeline_goodbye(struct kv_conn *conn, int status, const char *message, const char *leader);
 void kv_pipeline_end(struct kv_conn *conn);
@@ -148,7 +151,8 @@ void kv_pipeline_wake(struct kv_conn *conn);
 bool kv_pipeline_is_idle(const struct kv_conn *conn);       /* no place is open */
 bool kv_pipeline_has_queued(const struct kv_conn *conn);    /* a command waits to be sent */
 bool kv_pipeline_holds_answers(const struct kv_conn *conn); /* an answer waits for its turn */
-bool kv_pipeline_has_left(const struct kv_conn *conn, uint64_t place); /* its answer has */
+/* Tells whether the answer of a place has gone to the output. */
+bool kv_pipeline_has_left(const struct kv_conn *conn, uint64_t place);
 
 /* --- a command that blocks: the input is read, so that its end is seen, but not taken --- */
 /* Returns the command, or NULL. */
