@@ -5,7 +5,7 @@
 _Static_assert(KV_CONNECTION_REQUESTS_MAX <= KV_SESSION_WINDOW,
                "a full connection is within the window");
 _Static_assert(KV_OVERLOAD_BACKLOG_MIN < KV_NODE_REQUESTS_MAX, "cheap refusals come first");
-_Static_assert(KV_ETCD_COMMANDS_MAX < KV_CONNECTION_REQUESTS_MAX,
+_Static_assert(KV_CALL_COMMANDS_MAX < KV_CONNECTION_REQUESTS_MAX,
                "window updates are read while commands wait for them");
 _Static_assert(KV_SCRIPT_ENTRIES_MAX <= KV_CONNECTION_REQUESTS_MAX, "a node reads a whole round");
 _Static_assert(KV_REQUEST_BYTES_MAX < KV_ENTRY_BYTES_MAX, "the largest request fits an entry");

@@ -377,26 +377,26 @@
 #define KV_HTTP2_HALF_BYTES_MAX (64 * KV_MIB)    /* incomplete messages of a connection */
 #define KV_HTTP2_STRANGER_BYTES_MAX (1 * KV_MIB) /* all memory of a connection without a login */
 #define KV_ETCD_METHODS_MAX 96u    /* rows of the table, which are counted one by one */
-#define KV_ETCD_DEADLINE_MS 7000u  /* of a command whose call has no timeout, as in etcd */
-#define KV_ETCD_COMMANDS_MAX 1000u /* in progress on a connection; then messages wait */
-#define KV_ETCD_INBOX_BYTES_MAX (16 * KV_MIB)       /* of waiting messages; then reading stops */
-#define KV_ETCD_STREAM_INBOX_BYTES_MAX (4 * KV_MIB) /* of these, of one stream that is not read */
-#define KV_ETCD_ROOMS_BYTES_MAX \
+#define KV_CALL_DEADLINE_MS 7000u  /* of a command whose call has no timeout, as in etcd */
+#define KV_CALL_COMMANDS_MAX 1000u /* in progress on a connection; then messages wait */
+#define KV_CALL_INBOX_BYTES_MAX (16 * KV_MIB)       /* of waiting messages; then reading stops */
+#define KV_CALL_STREAM_INBOX_BYTES_MAX (4 * KV_MIB) /* of these, of one stream that is not read */
+#define KV_CALL_ROOMS_BYTES_MAX \
     (16 * KV_MIB) /* unsent events of a connection; then one item each */
-#define KV_ETCD_UNSENT_BYTES_MAX                                                      \
+#define KV_CALL_UNSENT_BYTES_MAX                                                      \
     (128 * KV_MIB)                  /* all unsent responses of it: two of the largest \
                                      */
-#define KV_ETCD_TOKENS_CACHED 64u   /* on a thread: other tokens cost one HMAC, about 2 us */
-#define KV_ETCD_LEADERLESS_MS 3000u /* then `hasleader` ends a stream, as with etcd's defaults */
+#define KV_CALL_TOKENS_CACHED 64u   /* on a thread: other tokens cost one HMAC, about 2 us */
+#define KV_CALL_LEADERLESS_MS 3000u /* then `hasleader` ends a stream, as with etcd's defaults */
 /* A unary call may always queue a response of this size, which tells the outcome of a write. */
-#define KV_ETCD_SMALL_RESPONSE_BYTES KV_KIB
+#define KV_CALL_SMALL_RESPONSE_BYTES KV_KIB
 /* Members tell their version when they connect. A new cluster waits so long for a silent member. */
 #define KV_FIRST_VERSION_WAIT_MS (3 * KV_ELECTION_TIMEOUT_MS)
 
 /* --- clients of etcd: the services --- */
 #define KV_ETCD_ANSWER_BYTES_MAX (64 * KV_MIB) /* of one response that is read in pages */
-#define KV_ETCD_KEPT_BYTES_MAX (256 * KV_MIB)  /* of one call: such a response, as structs */
-#define KV_ETCD_KEEP_ALIVES_MAX 4096u        /* unanswered on one stream: each takes up to 0.5 s */
+#define KV_CALL_KEPT_BYTES_MAX (256 * KV_MIB)  /* of one call: such a response, as structs */
+#define KV_CALL_KEEP_ALIVES_MAX 4096u        /* unanswered on one stream: each takes up to 0.5 s */
 #define KV_ETCD_PIECE_KEYS 1000u             /* of one response of RangeStream */
 #define KV_ETCD_LEASE_TTL_S_MAX 9000000000LL /* as in etcd */
 /* Events of unfinished revisions that one Watch RPC collects, since a revision leaves as a whole.

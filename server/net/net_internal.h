@@ -10,7 +10,6 @@
 #include "raft/io/wakeup.h"
 #include "server/net/api.h"
 #include "server/net/auth/login.h"
-#include "server/net/calls/calls_thread.h"
 #include "server/net/decode.h"
 #include "server/net/detect.h"
 #include "server/net/output.h"
@@ -150,7 +149,7 @@ struct kv_conn {
     struct kv_conn_usage usage;
     struct kv_conn_backlog backlog;
     struct kv_conn_share share;
-    struct kv_calls *calls;     /* of a client of etcd; NULL for others */
+    struct kv_calls *calls;     /* of a client of HTTP; NULL for others */
     struct kv_gateway *gateway; /* likewise */
     bool is_busy;               /* the protocol takes nothing more until it has answered */
     bool greeted;   /* the client has said what the protocol wants first: it may be silent */
@@ -262,7 +261,7 @@ struct kv_net_thread {
     struct kv_thread_login login;
     struct kv_thread_usage usage;
     struct kv_thread_overload overload;
-    struct kv_thread_calls calls;
+    struct kv_calls_shared *calls; /* NULL until the first call */
 };
 
 struct kv_server {

@@ -29,7 +29,7 @@ bool kv_net_room_has(struct kv_net_room *room, const struct kv_net_room *all)
 {
     /* An empty room always has space, so only its own bytes can make it wait. */
     const uint64_t max_bytes =
-        atomic_load_explicit(&all->bytes, memory_order_relaxed) < KV_ETCD_ROOMS_BYTES_MAX
+        atomic_load_explicit(&all->bytes, memory_order_relaxed) < KV_CALL_ROOMS_BYTES_MAX
             ? KV_CONNECTION_STREAM_BYTES_MAX
             : 1;
 

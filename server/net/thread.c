@@ -1,6 +1,7 @@
 /* A network thread: its loop, its batches to the core, the answers that come back. */
 #include "common/assert.h"
 #include "common/log.h"
+#include "server/net/calls/calls.h"
 #include "server/net/net_internal.h"
 #include "server/net/pipeline/pipeline_sessions.h"
 
@@ -604,7 +605,7 @@ void kv_net_thread_free(struct kv_net_thread *thread)
     while ((entry = kv_ring_take(&thread->spare))) {
         kv_net_answers_free(entry);
     }
-    kv_thread_calls_deinit(&thread->calls);
+    kv_calls_shared_free(thread->calls);
     kv_pipeline_sessions_free(thread);
     kv_directory_release(thread->login.directory);
     kv_net_batch_free_spare(thread);

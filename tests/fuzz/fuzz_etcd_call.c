@@ -9,7 +9,7 @@ enum { HEAD_BYTES = 3, CALLS_MAX = 64, STEP_MS = 100, WORK_LIMIT = 100 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static const struct kv_etcd_method *method_of(size_t number)
+static const struct kv_call_method *method_of(size_t number)
 {
     const struct kv_etcd_service *kv = &kv_etcd_service_kv;
     const struct kv_etcd_service *lease = &kv_etcd_service_lease;
@@ -47,7 +47,7 @@ static void check_range(const Etcd__RangeRequest *request, const Etcd__RangeResp
 }
 
 static void
-run_call(struct etcd_rig *rig, const struct kv_etcd_method *method, struct kv_slice bytes)
+run_call(struct etcd_rig *rig, const struct kv_call_method *method, struct kv_slice bytes)
 {
     ProtobufCMessage *request;
     struct kv_error error;
@@ -62,9 +62,9 @@ run_call(struct etcd_rig *rig, const struct kv_etcd_method *method, struct kv_sl
     }
     etcd_rig_begin(rig, method);
     etcd_rig_message(rig, etcd_rig_copy(request));
-    kv_etcd_call_half_close(&rig->call);
+    kv_call_half_close(&rig->call);
     etcd_rig_run(rig);
-    KV_ASSERT(kv_etcd_call_is_done(&rig->call) && rig->code != KV_GRPC_INTERNAL);
+    KV_ASSERT(kv_call_is_done(&rig->call) && rig->code != KV_GRPC_INTERNAL);
     if (rig->code == KV_GRPC_OK && method->response == &etcd__range_response__descriptor) {
         check_range((Etcd__RangeRequest *)request, (Etcd__RangeResponse *)rig->responses[0]);
     }

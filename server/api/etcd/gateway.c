@@ -1,8 +1,8 @@
 /* An exchange that is a call: its body becomes packed requests, and the responses become JSON. */
 #include "server/api/admin/http_login.h"
+#include "server/api/etcd/api.h"
 #include "server/api/etcd/gateway_internal.h"
 #include "server/api/etcd/services/json.h"
-#include "server/net/calls/call.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -103,7 +103,7 @@ static ProtobufCMessage *unpack(const struct kv_exchange *exchange,
 static int64_t on_send_large(void *owner, struct kv_buf *packed)
 {
     struct kv_exchange *exchange = owner;
-    const size_t size = kv_etcd_after_headroom(packed).size;
+    const size_t size = kv_call_after_headroom(packed).size;
     const int status = kv_large_json_begin(exchange, packed);
 
     /* The JSON has at least as many bytes. */
@@ -113,13 +113,13 @@ static int64_t on_send_large(void *owner, struct kv_buf *packed)
 
 static int64_t copy_large(struct kv_exchange *exchange, struct kv_slice response)
 {
-    const size_t size = KV_ETCD_HEADROOM_BYTES + response.size;
+    const size_t size = KV_CALL_HEADROOM_BYTES + response.size;
     int64_t result = KV_NO_MEMORY;
     struct kv_buf packed;
 
     kv_buf_init(&packed, size);
     if (kv_buf_reserve(&packed, size)) {
-        memcpy(packed.data + KV_ETCD_HEADROOM_BYTES, response.data, response.size);
+        memcpy(packed.data + KV_CALL_HEADROOM_BYTES, response.data, response.size);
         packed.size = size;
         result = on_send_large(exchange, &packed);
     }
@@ -138,7 +138,7 @@ static int64_t on_send(void *owner, struct kv_slice head, struct kv_slice rest)
     if (head.size > KV_NET_WRITE_BYTES && rest.size == 0 && !is_stream(exchange)) {
         return copy_large(exchange, head);
     }
-    kv_arena_init_small(&arena, KV_ETCD_KEPT_BYTES_MAX, 4 * KV_KIB);
+    kv_arena_init_small(&arena, KV_CALL_KEPT_BYTES_MAX, 4 * KV_KIB);
     kv_buf_init(&json, KV_GATEWAY_ANSWER_BYTES_MAX);
     response = unpack(exchange, &arena, head, rest);
     result = response ? kv_etcd_json_write(&json, response, is_stream(exchange)) : KV_NO_MEMORY;
@@ -188,9 +188,9 @@ void kv_exchange_answer_large(struct kv_exchange *exchange, struct kv_buf *json)
 
 static void refuse_body(struct kv_exchange *exchange, const struct kv_error *error)
 {
-    const struct kv_etcd_status refusal =
+    const struct kv_call_status refusal =
         error->status == KV_INVALID
-            ? (struct kv_etcd_status){KV_GRPC_INVALID_ARGUMENT, error->message}
+            ? (struct kv_call_status){KV_GRPC_INVALID_ARGUMENT, error->message}
             : kv_etcd_status(error->status == KV_TOO_LARGE ? KV_ETCD_TOO_LARGE
                                                            : KV_ETCD_TOO_MANY_REQUESTS);
 
@@ -202,7 +202,7 @@ static void refuse_body(struct kv_exchange *exchange, const struct kv_error *err
 static int
 pack_all(const struct kv_exchange *exchange, struct kv_buf *to, struct kv_error *ret_error)
 {
-    const struct kv_etcd_method *method = exchange->method;
+    const struct kv_call_method *method = exchange->method;
     const size_t n_max = method->takes_stream ? KV_GATEWAY_MESSAGES_MAX : 1;
     struct kv_etcd_json json = {.text = kv_slice_of(exchange->body.data, exchange->body.size)};
 
@@ -290,7 +290,7 @@ void kv_exchange_data_end(struct kv_exchange *exchange)
 
 /* ---------------------------------------------------------------- life */
 
-static const struct kv_etcd_method *method_of(struct kv_slice path)
+static const struct kv_call_method *method_of(struct kv_slice path)
 {
     static const char *const prefixes[] = {"/v3/", "/v3beta/", "/v3alpha/"};
 
@@ -312,12 +312,12 @@ static bool begin_call(struct kv_exchange *exchange, const struct kv_http_reques
         .send = on_send, .send_large = on_send_large, .end = on_end};
 
     exchange->rpc =
-        kv_rpc_open(exchange->gateway->calls,
-                    &(struct kv_rpc_options){.method = exchange->method,
-                                             .token = kv_http_token_of(head->authorization),
-                                             .needs_leader = head->needs_leader,
-                                             .ops = &ops,
-                                             .owner = exchange});
+        kv_etcd_open_call(exchange->gateway->calls,
+                          &(struct kv_rpc_options){.method = exchange->method,
+                                                   .token = kv_http_token_of(head->authorization),
+                                                   .needs_leader = head->needs_leader,
+                                                   .ops = &ops,
+                                                   .owner = exchange});
     kv_buf_init(&exchange->body, KV_GATEWAY_BODY_BYTES_MAX);
     if (exchange->rpc && !exchange->is_finished &&
         head->body.left_bytes > KV_GATEWAY_BODY_BYTES_MAX) {
@@ -382,7 +382,7 @@ bool kv_exchange_has_secret(const struct kv_exchange *exchange)
 
 bool kv_exchange_is_endless(const struct kv_exchange *exchange)
 {
-    const struct kv_etcd_method *method = exchange->method;
+    const struct kv_call_method *method = exchange->method;
 
     return method &&
            (method->waits || method->response == &etcd__watch_response__descriptor ||

@@ -11,7 +11,7 @@ struct kv_exchange {
     bool has_answer; /* ops->answer has queued it */
     bool is_finished;
     /* Of a call. */
-    const struct kv_etcd_method *method;
+    const struct kv_call_method *method;
     struct kv_rpc *rpc;
     struct kv_buf body;
     size_t unsent_bytes;         /* that the driver counts; an error is not among them */

@@ -39,7 +39,7 @@ static void write_all(void *arg)
 
     (void)kv_fiber_allow(KV_APPLY_STEPS);
     response = kv_proto_unpack_in(
-        &large->arena, large->exchange->method->response, kv_etcd_after_headroom(&large->packed));
+        &large->arena, large->exchange->method->response, kv_call_after_headroom(&large->packed));
     large->is_complete = response && kv_etcd_json_write(&large->json, response, false) == 0;
 }
 
@@ -78,7 +78,7 @@ int kv_large_json_begin(struct kv_exchange *exchange, struct kv_buf *packed)
         return KV_NO_MEMORY;
     }
     kv_buf_init(packed, packed->max_size);
-    kv_arena_init(&large->arena, KV_ETCD_KEPT_BYTES_MAX);
+    kv_arena_init(&large->arena, KV_CALL_KEPT_BYTES_MAX);
     kv_buf_init(&large->json, KV_GATEWAY_ANSWER_BYTES_MAX);
     /* Neither fails with these arguments. */
     (void)uv_idle_init(thread->loop, &large->turns);

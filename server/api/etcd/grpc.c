@@ -1,6 +1,6 @@
 /* gRPC on a stream of HTTP/2: the head of a call, its messages, and its status. The wire format is
  * that of PROTOCOL-HTTP2.md in the gRPC project. */
-#include "server/net/calls/call.h"
+#include "server/api/etcd/api.h"
 #include "server/net/http/http2.h"
 
 #include <stdio.h>
@@ -104,7 +104,7 @@ static void send_status(void *owner, unsigned code, const char *text)
 
 static int64_t send_large(void *owner, struct kv_buf *packed)
 {
-    _Static_assert((int)KV_ETCD_HEADROOM_BYTES == PREFIX_BYTES, "the prefix fills the headroom");
+    _Static_assert((int)KV_CALL_HEADROOM_BYTES == PREFIX_BYTES, "the prefix fills the headroom");
     struct kv_http2_stream *stream = owner;
     const size_t size = packed->size;
 
@@ -184,7 +184,7 @@ static void begin(struct kv_http2_stream *stream, const struct kv_http2_head *he
         send_status(stream, KV_GRPC_INTERNAL, "malformed grpc-timeout");
     } else if (timeout.data && options.timeout_ms == 0) {
         send_status(stream, KV_GRPC_DEADLINE_EXCEEDED, KV_RPC_DEADLINE_TEXT);
-    } else if (!(stream->state = kv_rpc_open(&stream->http2->calls, &options))) {
+    } else if (!(stream->state = kv_etcd_open_call(&stream->http2->calls, &options))) {
         send_status(stream, KV_GRPC_RESOURCE_EXHAUSTED, "kvd: the node has no memory for a call");
     } else {
         stream->expects_data = !options.method->takes_stream;

@@ -1,8 +1,8 @@
 #include "server/api/etcd/metrics.h"
 
 #include "common/memory/available.h"
+#include "server/api/etcd/api.h"
 #include "server/config/config.h"
-#include "server/net/calls/call.h"
 #include "server/net/metrics/metrics.h"
 #include "server/net/net_internal.h"
 
@@ -250,7 +250,7 @@ struct method_total {
     char labels[160];
     bool is_unary;
     uint64_t started, received, sent;
-    uint64_t handled[KV_GRPC_CODES];
+    uint64_t handled[KV_GRPC_CODE_COUNT];
     struct kv_stats_command_total latency;
 };
 
@@ -259,7 +259,7 @@ static void sum_method(struct method_total *total, const struct kv_method_stats 
     total->started += stats->started;
     total->received += stats->received_messages;
     total->sent += stats->sent_messages;
-    for (size_t i = 0; i < KV_GRPC_CODES; i++) {
+    for (size_t i = 0; i < KV_GRPC_CODE_COUNT; i++) {
         total->handled[i] += stats->handled[i];
     }
     total->latency.count += stats->latency.count;
@@ -280,7 +280,7 @@ static void for_each_method(struct kv_metrics *page,
 
     for (size_t i = 0; (service = kv_etcd_service_at(i)); i++) {
         for (size_t m = 0; m < service->method_count; m++, index++) {
-            const struct kv_etcd_method *method = &service->methods[m];
+            const struct kv_call_method *method = &service->methods[m];
             struct method_total total = {.is_unary =
                                              !method->takes_stream && !method->gives_stream};
 
@@ -291,7 +291,7 @@ static void for_each_method(struct kv_metrics *page,
                            service->name,
                            types[method->takes_stream][method->gives_stream]);
             for (unsigned t = 0; t < server->n_threads; t++) {
-                sum_method(&total, &server->threads[t].calls.methods[index]);
+                sum_method(&total, &kv_etcd_stats_of(&server->threads[t])[index]);
             }
             add(page, &total);
         }
@@ -316,25 +316,25 @@ static void add_sent(struct kv_metrics *page, const struct method_total *total)
 /* A method in use shows all codes, so that a rate sees the first error of each. */
 static void add_handled(struct kv_metrics *page, const struct method_total *total)
 {
-    static const char *const codes[KV_GRPC_CODES] = {"OK",
-                                                     "Canceled",
-                                                     "Unknown",
-                                                     "InvalidArgument",
-                                                     "DeadlineExceeded",
-                                                     "NotFound",
-                                                     "AlreadyExists",
-                                                     "PermissionDenied",
-                                                     "ResourceExhausted",
-                                                     "FailedPrecondition",
-                                                     "Aborted",
-                                                     "OutOfRange",
-                                                     "Unimplemented",
-                                                     "Internal",
-                                                     "Unavailable",
-                                                     "DataLoss",
-                                                     "Unauthenticated"};
+    static const char *const codes[KV_GRPC_CODE_COUNT] = {"OK",
+                                                          "Canceled",
+                                                          "Unknown",
+                                                          "InvalidArgument",
+                                                          "DeadlineExceeded",
+                                                          "NotFound",
+                                                          "AlreadyExists",
+                                                          "PermissionDenied",
+                                                          "ResourceExhausted",
+                                                          "FailedPrecondition",
+                                                          "Aborted",
+                                                          "OutOfRange",
+                                                          "Unimplemented",
+                                                          "Internal",
+                                                          "Unavailable",
+                                                          "DataLoss",
+                                                          "Unauthenticated"};
 
-    for (size_t i = 0; i < (total->started > 0 ? KV_GRPC_CODES : 1); i++) {
+    for (size_t i = 0; i < (total->started > 0 ? KV_GRPC_CODE_COUNT : 1); i++) {
         kv_metrics_add(page,
                        "%s{grpc_code=\"%s\",%s} %" PRIu64 "\n",
                        page->name,
@@ -365,8 +365,12 @@ static void add_calls(struct kv_metrics *page, const struct kv_server *server)
     };
 
     for (unsigned i = 0; i < server->n_threads; i++) {
-        bytes[0].value += (double)server->threads[i].calls.received_bytes;
-        bytes[1].value += (double)server->threads[i].calls.sent_bytes;
+        const struct kv_method_stats *methods = kv_etcd_stats_of(&server->threads[i]);
+
+        for (size_t m = 0; m < KV_ETCD_METHODS_MAX; m++) {
+            bytes[0].value += (double)methods[m].received_bytes;
+            bytes[1].value += (double)methods[m].sent_bytes;
+        }
     }
     add_all(page, bytes, sizeof bytes / sizeof bytes[0]);
     kv_metrics_begin(page, "grpc_server_started_total", "counter", "Calls begun, also as JSON.");

@@ -3,7 +3,6 @@
 #include "common/budget.h"
 #include "proto/pack.h"
 #include "proto/unpack.h"
-#include "server/config/config.h"
 #include "server/net/calls/calls_internal.h"
 
 #include <stdio.h>
@@ -13,51 +12,38 @@
 /* A connection that waits for permits has ticks more often than deadlines need them. */
 enum { CHECK_MS = 100 };
 
+static const char stopped[] = "this server is shutting down: use another";
+static const char no_leader[] = "this node knows no leader";
+
 /* ---------------------------------------------------------------- the thread */
 
 static struct kv_calls_shared *shared_of(struct kv_net_thread *thread)
 {
-    const struct kv_server_options *options = &thread->server->options;
-    const bool has_peer_tls = options->security.peer_keeper != NULL;
-    struct kv_calls_shared *shared = thread->calls.shared;
+    struct kv_calls_shared *shared = thread->calls;
 
     if (shared || !(shared = calloc(1, sizeof *shared))) {
         return shared;
     }
     kv_arena_init(&shared->scratch, KV_REPLY_MEMORY_BYTES_MAX);
     kv_arena_init(&shared->ahead, KV_REPLY_MEMORY_BYTES_MAX);
-    shared->context = (struct kv_etcd_context){.progress_ms = options->config->etcd_progress_ms,
-                                               .etcd_version = options->config->etcd_version,
-                                               .kvd_version = options->version,
-                                               .member_names = options->config->etcd_member_names,
-                                               .peer_scheme = has_peer_tls ? "https" : "http",
-                                               .watch_cache = &shared->watch_cache};
-    thread->calls.shared = shared;
+    thread->calls = shared;
     return shared;
 }
 
-void kv_calls_turn(struct kv_net_thread *thread)
+void kv_calls_shared_free(struct kv_calls_shared *shared)
 {
-    if (thread->calls.shared) {
-        kv_etcd_watch_cache_clear(&thread->calls.shared->watch_cache);
-    }
-}
-
-void kv_thread_calls_deinit(struct kv_thread_calls *calls)
-{
-    if (calls->shared) {
-        kv_etcd_watch_cache_clear(&calls->shared->watch_cache);
-        kv_arena_deinit(&calls->shared->scratch);
-        kv_arena_deinit(&calls->shared->ahead);
-        kv_crypto_cleanse(calls->shared->tokens, sizeof calls->shared->tokens);
-        free(calls->shared);
+    if (shared) {
+        kv_arena_deinit(&shared->scratch);
+        kv_arena_deinit(&shared->ahead);
+        kv_crypto_cleanse(shared->tokens, sizeof shared->tokens);
+        free(shared);
     }
 }
 
 static void refresh_context(struct kv_net_thread *thread)
 {
-    struct kv_calls_shared *shared = thread->calls.shared;
-    struct kv_etcd_context *context = &shared->context;
+    struct kv_calls_shared *shared = thread->calls;
+    struct kv_call_context *context = &shared->context;
     const struct kv_node_status *status = kv_net_thread_status(thread);
     const int64_t revision = atomic_load_explicit(&thread->server->revision, memory_order_acquire);
 
@@ -75,30 +61,11 @@ static void refresh_context(struct kv_net_thread *thread)
     }
 }
 
-static struct kv_method_stats *stats_of(struct kv_net_thread *thread,
-                                        const struct kv_etcd_method *method)
-{
-    const struct kv_etcd_service *service;
-    size_t index = 0;
-
-    for (size_t i = 0; (service = kv_etcd_service_at(i)); i++) {
-        const size_t place = ((uintptr_t)method - (uintptr_t)service->methods) / sizeof *method;
-
-        if (place < service->method_count) {
-            index += place;
-            break;
-        }
-        index += service->method_count;
-    }
-    KV_ASSERT(service && index < KV_ETCD_METHODS_MAX);
-    return &thread->calls.methods[index];
-}
-
 /* Tells whether the connection may keep so many bytes more beside `held`. */
 static bool has_memory(size_t held, size_t more)
 {
     return held + more <= KV_CONNECTION_STREAM_BYTES_MAX ||
-           (held + more <= KV_ETCD_UNSENT_BYTES_MAX && kv_budget_may_hold(held + more));
+           (held + more <= KV_CALL_UNSENT_BYTES_MAX && kv_budget_may_hold(held + more));
 }
 
 /* ---------------------------------------------------------------- requests that wait */
@@ -116,7 +83,7 @@ static bool call_takes_input(const struct kv_rpc *rpc)
 static bool conn_takes_input(const struct kv_calls *calls)
 {
     return !calls->delayed.first && !calls->conn->usage.queue && !calls->conn->thread->stalled &&
-           calls->n_commands - calls->conn->n_renewals < KV_ETCD_COMMANDS_MAX;
+           calls->n_commands - calls->conn->n_renewals < KV_CALL_COMMANDS_MAX;
 }
 
 static void stop_waiting(struct kv_rpc *rpc)
@@ -165,23 +132,23 @@ static void clear_inbox(struct kv_rpc *rpc)
 
 static void abort_unread(struct kv_rpc *rpc)
 {
-    kv_etcd_call_abort(&rpc->call,
-                       KV_GRPC_RESOURCE_EXHAUSTED,
-                       "kvd: the client sends requests on this stream, and does not read the "
-                       "responses");
+    kv_call_abort(&rpc->call,
+                  KV_GRPC_RESOURCE_EXHAUSTED,
+                  "kvd: the client sends requests on this stream, and does not read the "
+                  "responses");
 }
 
 static void add_to_inbox(struct kv_rpc *rpc, struct kv_slice bytes)
 {
     struct kv_rpc_message *message;
 
-    if (is_unread(rpc) && rpc->inbox_bytes >= KV_ETCD_STREAM_INBOX_BYTES_MAX) {
+    if (is_unread(rpc) && rpc->inbox_bytes >= KV_CALL_STREAM_INBOX_BYTES_MAX) {
         abort_unread(rpc);
         return;
     }
     message = malloc(sizeof *message + bytes.size);
     if (!message) {
-        kv_etcd_call_abort(
+        kv_call_abort(
             &rpc->call, KV_GRPC_RESOURCE_EXHAUSTED, "kvd: the node has no memory for a request");
         return;
     }
@@ -198,18 +165,17 @@ static void add_to_inbox(struct kv_rpc *rpc, struct kv_slice bytes)
 
 static void refuse_malformed(struct kv_rpc *rpc, const struct kv_error *error)
 {
-    const struct kv_etcd_status too_large = kv_etcd_status(KV_ETCD_TOO_LARGE);
     char text[KV_ERROR_MESSAGE_SIZE + 64];
 
     if (error->status == KV_TOO_LARGE) {
-        kv_etcd_call_abort(&rpc->call, too_large.code, too_large.text);
+        kv_rpc_abort(rpc, error->status, error->message);
         return;
     }
     (void)snprintf(text, sizeof text, "grpc: error unmarshalling request: %s", error->message);
-    kv_etcd_call_abort(&rpc->call, KV_GRPC_INTERNAL, text);
+    kv_call_abort(&rpc->call, KV_GRPC_INTERNAL, text);
 }
 
-/* Each string of etcd's API is wrong long before this length. The rest would only be copied. */
+/* Each string of a request is wrong long before this length. The rest would only be copied. */
 static void cut_strings(const ProtobufCMessage *request)
 {
     for (unsigned i = 0; i < request->descriptor->n_fields; i++) {
@@ -228,11 +194,16 @@ static void cut_strings(const ProtobufCMessage *request)
 
 static void run_message(struct kv_rpc *rpc, struct kv_slice bytes)
 {
-    const struct kv_etcd_method *method = rpc->call.method;
+    const struct kv_call_method *method = rpc->call.method;
     const ProtobufCMessage *request = NULL;
     struct kv_error error;
     bool has_unknown;
 
+    if (!method->request) {
+        kv_call_body(&rpc->call, bytes);
+        kv_rpc_cleanse(NULL, method->has_secret ? bytes : kv_slice_of(NULL, 0));
+        return;
+    }
     error.status =
         kv_proto_scan(method->request, bytes, KV_DECODED_BYTES_MAX, &has_unknown, &error);
     if (error.status == 0 &&
@@ -243,7 +214,7 @@ static void run_message(struct kv_rpc *rpc, struct kv_slice bytes)
         cut_strings(request);
     }
     if (request) {
-        kv_etcd_call_message(&rpc->call, request);
+        kv_call_message(&rpc->call, request);
     } else {
         refuse_malformed(rpc, &error);
     }
@@ -269,7 +240,7 @@ static bool run_waiting(struct kv_calls *calls)
         free(message);
     } else {
         rpc->has_half_close = false;
-        kv_etcd_call_half_close(&rpc->call);
+        kv_call_half_close(&rpc->call);
     }
     kv_rpc_leave(rpc);
     return true;
@@ -316,7 +287,7 @@ queue_response(struct kv_rpc *rpc, struct kv_slice head, struct kv_slice body, s
 {
     struct kv_calls *calls = rpc->calls;
     const size_t size = head.size + body.size;
-    const bool is_small = size <= KV_ETCD_SMALL_RESPONSE_BYTES && !rpc->call.method->gives_stream;
+    const bool is_small = size <= KV_CALL_SMALL_RESPONSE_BYTES && !rpc->call.method->gives_stream;
     int64_t queued = KV_BUSY;
 
     if (!rpc->ops || rpc->has_lost_output) {
@@ -331,7 +302,7 @@ queue_response(struct kv_rpc *rpc, struct kv_slice head, struct kv_slice body, s
         return;
     }
     kv_stats_add(&rpc->stats->sent_messages, 1);
-    kv_stats_add(&calls->conn->thread->calls.sent_bytes, size);
+    kv_stats_add(&rpc->stats->sent_bytes, size);
     rpc->unsent_bytes += (size_t)queued;
     calls->unsent_bytes += (size_t)queued;
     if (rpc->call.method->gives_stream) {
@@ -341,7 +312,7 @@ queue_response(struct kv_rpc *rpc, struct kv_slice head, struct kv_slice body, s
     }
 }
 
-static void send_response(struct kv_etcd_call *call, const ProtobufCMessage *response)
+static void send_response(struct kv_net_call *call, const ProtobufCMessage *response)
 {
     const size_t size = kv_proto_size(response);
     uint8_t *bytes = kv_arena_alloc(call->scratch, size + 1);
@@ -354,7 +325,7 @@ static void send_response(struct kv_etcd_call *call, const ProtobufCMessage *res
     queue_response(kv_rpc_of(call), kv_slice_of(bytes, size), kv_slice_of(NULL, 0), NULL);
 }
 
-static void send_packed(struct kv_etcd_call *call, struct kv_slice head, struct kv_shared *rest)
+static void send_packed(struct kv_net_call *call, struct kv_slice head, struct kv_shared *rest)
 {
     queue_response(kv_rpc_of(call),
                    head,
@@ -362,12 +333,12 @@ static void send_packed(struct kv_etcd_call *call, struct kv_slice head, struct 
                    NULL);
 }
 
-static void send_large(struct kv_etcd_call *call, struct kv_buf *packed)
+static void send_large(struct kv_net_call *call, struct kv_buf *packed)
 {
-    queue_response(kv_rpc_of(call), kv_etcd_after_headroom(packed), kv_slice_of(NULL, 0), packed);
+    queue_response(kv_rpc_of(call), kv_call_after_headroom(packed), kv_slice_of(NULL, 0), packed);
 }
 
-static bool has_room(struct kv_etcd_call *call)
+static bool has_room(struct kv_net_call *call)
 {
     struct kv_rpc *rpc = kv_rpc_of(call);
 
@@ -375,7 +346,7 @@ static bool has_room(struct kv_etcd_call *call)
     return !is_unread(rpc);
 }
 
-static void on_end(struct kv_etcd_call *call, enum kv_grpc_code code, const char *text)
+static void on_end(struct kv_net_call *call, enum kv_grpc_code code, const char *text)
 {
     struct kv_rpc *rpc = kv_rpc_of(call);
 
@@ -398,7 +369,7 @@ static void on_end(struct kv_etcd_call *call, enum kv_grpc_code code, const char
     }
 }
 
-static bool hold(struct kv_etcd_call *call, int64_t bytes)
+static bool hold(struct kv_net_call *call, int64_t bytes)
 {
     struct kv_calls *calls = kv_rpc_of(call)->calls;
 
@@ -409,7 +380,7 @@ static bool hold(struct kv_etcd_call *call, int64_t bytes)
     return true;
 }
 
-static bool add_to_sha256(struct kv_etcd_call *call, struct kv_slice bytes, uint8_t *ret_sum)
+static bool add_to_sha256(struct kv_net_call *call, struct kv_slice bytes, uint8_t *ret_sum)
 {
     struct kv_rpc *rpc = kv_rpc_of(call);
 
@@ -420,7 +391,7 @@ static bool add_to_sha256(struct kv_etcd_call *call, struct kv_slice bytes, uint
            (!ret_sum || kv_crypto_digest_finish(rpc->sha256, ret_sum) == 0);
 }
 
-static const struct kv_etcd_host host = {
+static const struct kv_call_host host = {
     .submit = kv_rpc_submit,
     .cancel = kv_rpc_cancel,
     .credit = kv_rpc_credit,
@@ -462,10 +433,10 @@ static void finish_event(struct kv_rpc *rpc)
 {
     if (rpc->wants_room && !is_unread(rpc)) {
         rpc->wants_room = false;
-        kv_etcd_call_room(&rpc->call);
+        kv_call_room(&rpc->call);
     }
     if (rpc->has_lost_output) {
-        kv_etcd_call_abort(&rpc->call, KV_GRPC_RESOURCE_EXHAUSTED, "");
+        kv_call_abort(&rpc->call, KV_GRPC_RESOURCE_EXHAUSTED, "");
     }
     update_rooms(rpc);
     if ((rpc->inbox || rpc->has_half_close) && call_takes_input(rpc)) {
@@ -494,18 +465,18 @@ void kv_rpc_release(struct kv_rpc *rpc)
         rpc->next->prev = rpc->prev;
     }
     calls->n_calls--;
-    kv_etcd_call_deinit(&rpc->call);
+    kv_call_deinit(&rpc->call);
     kv_id_table_deinit(&rpc->streams);
     kv_net_room_release(rpc->room);
     kv_crypto_digest_free(rpc->sha256);
     free(rpc);
 }
 
-static void abort_with(struct kv_rpc *rpc, enum kv_etcd_error error)
+void kv_rpc_abort(struct kv_rpc *rpc, int status, const char *message)
 {
-    const struct kv_etcd_status status = kv_etcd_status(error);
+    const struct kv_call_status own = rpc->errors->status_of((Kv__Code)-status, message);
 
-    kv_etcd_call_abort(&rpc->call, status.code, status.text);
+    kv_call_abort(&rpc->call, own.code, own.text);
 }
 
 static bool is_long_lived(const struct kv_rpc *rpc)
@@ -520,7 +491,7 @@ static bool has_lost_leader(const struct kv_rpc *rpc)
     const struct kv_calls *calls = rpc->calls;
 
     return calls->leaderless_ms != 0 &&
-           calls->checked_ms - calls->leaderless_ms >= KV_ETCD_LEADERLESS_MS;
+           calls->checked_ms - calls->leaderless_ms >= KV_CALL_LEADERLESS_MS;
 }
 
 /* ---------------------------------------------------------------- for the transport */
@@ -536,13 +507,15 @@ static struct kv_rpc *new_rpc(struct kv_calls *calls, const struct kv_rpc_option
         free(rpc);
         return NULL;
     }
-    kv_etcd_call_init(&rpc->call, options->method, &host, &shared->context, &shared->scratch);
+    kv_call_init(&rpc->call, options->method, &host, &shared->context, &shared->scratch);
+    rpc->call.api_context = options->api_context;
     rpc->call.needs_leader = options->needs_leader;
     rpc->call.is_tls = calls->conn->is_tls;
     rpc->calls = calls;
     rpc->ops = options->ops;
     rpc->owner = options->owner;
-    rpc->stats = stats_of(thread, options->method);
+    rpc->errors = options->errors;
+    rpc->stats = options->stats;
     rpc->opened_ns = thread->now_ns;
     rpc->deadline_ns = options->timeout_ms > 0 && options->timeout_ms < longest_ms
                            ? thread->now_ns + options->timeout_ms * 1000000
@@ -567,13 +540,13 @@ struct kv_rpc *kv_rpc_open(struct kv_calls *calls, const struct kv_rpc_options *
     kv_stats_add(&rpc->stats->started, 1);
     refresh_context(calls->conn->thread);
     if (calls->is_ended || (calls->is_leaving && is_long_lived(rpc))) {
-        abort_with(rpc, KV_ETCD_STOPPED);
+        kv_rpc_abort(rpc, KV_SHUTTING_DOWN, stopped);
     } else {
         kv_rpc_identify(rpc, options->token);
     }
     if (options->needs_leader && rpc->call.context->leader_id == 0 &&
         (!is_long_lived(rpc) || has_lost_leader(rpc))) {
-        abort_with(rpc, KV_ETCD_NO_LEADER);
+        kv_rpc_abort(rpc, KV_NO_LEADER, no_leader);
     }
     finish_event(rpc);
     kv_calls_settle(calls);
@@ -594,7 +567,7 @@ void kv_rpc_message(struct kv_rpc *rpc, struct kv_slice message)
     kv_rpc_enter(rpc);
     if (!rpc->call.is_ended) {
         kv_stats_add(&thread->stats.requests, 1);
-        kv_stats_add(&thread->calls.received_bytes, message.size);
+        kv_stats_add(&rpc->stats->received_bytes, message.size);
         kv_stats_add(&rpc->stats->received_messages, 1);
         if (!rpc->inbox && call_takes_input(rpc) && conn_takes_input(calls)) {
             run_message(rpc, message);
@@ -628,7 +601,7 @@ void kv_rpc_fail(struct kv_rpc *rpc, unsigned code, const char *text)
 
     KV_ASSERT(code < KV_GRPC_CODE_COUNT);
     kv_rpc_enter(rpc);
-    kv_etcd_call_abort(&rpc->call, (enum kv_grpc_code)code, text);
+    kv_call_abort(&rpc->call, (enum kv_grpc_code)code, text);
     kv_rpc_leave(rpc);
     kv_calls_settle(calls);
 }
@@ -662,7 +635,7 @@ void kv_rpc_close(struct kv_rpc *rpc)
         return;
     }
     refresh_context(calls->conn->thread);
-    kv_etcd_call_abort(&rpc->call, KV_GRPC_CANCELED, "context canceled");
+    kv_call_abort(&rpc->call, KV_GRPC_CANCELED, "context canceled");
     finish_event(rpc);
     kv_rpc_release(rpc);
     kv_calls_settle(calls);
@@ -697,9 +670,9 @@ static void check_time(struct kv_rpc *rpc)
     const struct kv_calls *calls = rpc->calls;
 
     if (calls->conn->thread->now_ns >= rpc->deadline_ns) {
-        kv_etcd_call_abort(&rpc->call, KV_GRPC_DEADLINE_EXCEEDED, KV_RPC_DEADLINE_TEXT);
+        kv_call_abort(&rpc->call, KV_GRPC_DEADLINE_EXCEEDED, KV_RPC_DEADLINE_TEXT);
     } else if (rpc->call.needs_leader && is_long_lived(rpc) && has_lost_leader(rpc)) {
-        abort_with(rpc, KV_ETCD_NO_LEADER);
+        kv_rpc_abort(rpc, KV_NO_LEADER, no_leader);
     } else if (kv_calls_is_full(calls) && rpc->inbox && is_unread(rpc)) {
         /* Its window cannot open while the connection is not read. */
         abort_unread(rpc);
@@ -727,7 +700,7 @@ void kv_calls_tick(struct kv_calls *calls)
 static void stop_if_long_lived(struct kv_rpc *rpc)
 {
     if (is_long_lived(rpc)) {
-        abort_with(rpc, KV_ETCD_STOPPED);
+        kv_rpc_abort(rpc, KV_SHUTTING_DOWN, stopped);
     }
 }
 
@@ -741,7 +714,7 @@ void kv_calls_goodbye(struct kv_calls *calls)
 static void cancel_silently(struct kv_rpc *rpc)
 {
     rpc->ops = NULL;
-    kv_etcd_call_abort(&rpc->call, KV_GRPC_CANCELED, "context canceled");
+    kv_call_abort(&rpc->call, KV_GRPC_CANCELED, "context canceled");
 }
 
 void kv_calls_end(struct kv_calls *calls)
@@ -751,15 +724,15 @@ void kv_calls_end(struct kv_calls *calls)
     kv_calls_settle(calls);
 }
 
-void kv_calls_deinit(struct kv_calls *calls)
+void kv_calls_deinit(struct kv_conn *conn)
 {
-    kv_calls_drop_commands(calls);
-    KV_ASSERT(!calls->all);
+    kv_calls_drop_commands(conn->calls);
+    KV_ASSERT(!conn->calls->all);
 }
 
 bool kv_calls_is_full(const struct kv_calls *calls)
 {
-    return calls->inbox_bytes >= KV_ETCD_INBOX_BYTES_MAX;
+    return calls->inbox_bytes >= KV_CALL_INBOX_BYTES_MAX;
 }
 
 size_t kv_calls_held_bytes(const struct kv_calls *calls)

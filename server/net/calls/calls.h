@@ -1,21 +1,21 @@
-/* The driver of etcd's calls (server/net/calls/call.h), for gRPC and for the JSON gateway. It
+/* The driver of calls (call.h), for any API and transport. It
  * finds the user of a call, submits its commands, and feeds their answers back. A transport only
- * moves packed messages. All on the connection's thread. See docs/internals/etcd.md.
+ * moves messages. All on the connection's thread. See docs/internals/etcd.md.
  *
  * A protocol that uses the driver has a struct kv_calls for each connection. Its row has
  * the fields of KV_CALLS_PROTOCOL. It passes
- * `answer`, `done`, `tick`, `goodbye`, `end` and `deinit` on to the functions below.
+ * `answer`, `tick`, `goodbye` and `end` on to the functions below.
  *
  * The driver changes conn->login: between calls it is the last user that has logged in. That
  * decides only whether the connection counts as a stranger's. */
-#ifndef KV_NET_ETCD_CALLS_H
-#define KV_NET_ETCD_CALLS_H
+#ifndef KV_NET_CALLS_H
+#define KV_NET_CALLS_H
 
+#include "server/net/calls/call.h"
 #include "server/net/net_internal.h"
 
 #define KV_RPC_DEADLINE_TEXT "context deadline exceeded"
 
-struct kv_etcd_method;
 struct kv_rpc;
 struct kv_rpc_command;
 
@@ -31,8 +31,27 @@ struct kv_rpc_ops {
     void (*end)(void *owner, unsigned code, const char *text);
 };
 
+/* The texts of an API for what the driver refuses. */
+struct kv_call_errors {
+    /* Translates a code of kv.proto. The result may borrow the message. */
+    struct kv_call_status (*status_of)(Kv__Code code, const char *message);
+    struct kv_call_status (*without_login)(void);
+};
+
+/* Of one method on one thread. Any thread may read it. */
+struct kv_method_stats {
+    _Atomic uint64_t started;
+    _Atomic uint64_t handled[KV_GRPC_CODE_COUNT]; /* a call whose client has gone is Canceled */
+    _Atomic uint64_t received_messages, sent_messages;
+    _Atomic uint64_t received_bytes, sent_bytes; /* of these messages */
+    struct kv_command_stats latency;             /* of unary calls */
+};
+
 struct kv_rpc_options {
-    const struct kv_etcd_method *method;
+    const struct kv_call_method *method;
+    const struct kv_call_errors *errors;
+    void *api_context; /* as in struct kv_net_call */
+    struct kv_method_stats *stats;
     struct kv_slice token; /* copied; empty: the user is that of the certificate, or none */
     uint64_t timeout_ms;   /* 0: none */
     bool needs_leader;     /* the metadata `hasleader` */
@@ -80,9 +99,8 @@ struct kv_calls {
 void kv_calls_init(struct kv_calls *calls, struct kv_conn *conn);
 void kv_calls_read_ahead(const struct kv_net_answer *answer, struct kv_slice bytes);
 void kv_calls_answer(struct kv_calls *calls, struct kv_net_answer *answer, struct kv_slice bytes);
-void kv_calls_done(struct kv_calls *calls, struct kv_net_request *request);
+void kv_calls_done(struct kv_conn *conn, struct kv_net_request *request);
 void kv_calls_tick(struct kv_calls *calls);
-void kv_calls_turn(struct kv_net_thread *thread);
 /* Takes conn->login back from a page, and lets the calls go on that have waited for its login. */
 void kv_calls_take_login(struct kv_calls *calls);
 /* Ends the calls that stream or wait, with the code after which clients go to another node. */
@@ -90,14 +108,18 @@ void kv_calls_goodbye(struct kv_calls *calls);
 /* Cancels all calls without a call of their ops. Their transport must still close them. */
 void kv_calls_end(struct kv_calls *calls);
 /* After the last kv_rpc_close(). */
-void kv_calls_deinit(struct kv_calls *calls);
+void kv_calls_deinit(struct kv_conn *conn);
+/* The thread has ended. Takes NULL. */
+void kv_calls_shared_free(struct kv_calls_shared *shared);
 /* Tells whether so many messages wait for their calls that the connection must not be read. */
 bool kv_calls_is_full(const struct kv_calls *calls);
 /* Returns the memory that the calls hold, without the transport's queues. */
 size_t kv_calls_held_bytes(const struct kv_calls *calls);
 
-#define KV_CALLS_PROTOCOL \
-    .checks_login = true, .follows_leader = true, .waits_for_permits = true, KV_PROTOCOL_PACKED
+#define KV_CALLS_PROTOCOL                                                                \
+    .checks_login = true, .follows_leader = true, .waits_for_permits = true,             \
+    .read_ahead = kv_calls_read_ahead, .done = kv_calls_done, .deinit = kv_calls_deinit, \
+    KV_PROTOCOL_PACKED
 
 /* Begins a call, which lives until kv_rpc_close(). A refusal comes by ops->end, possibly before
  * this returns. NULL: no memory. */

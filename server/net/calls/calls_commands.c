@@ -63,7 +63,7 @@ new_command(struct kv_rpc *rpc, uint64_t tag, enum command_kind kind, size_t siz
     struct kv_rpc_command *command = malloc(sizeof *command + size);
 
     if (!command) {
-        kv_out_of_memory("a command of a client of etcd");
+        kv_out_of_memory("a command of a call");
     }
     *command = (struct kv_rpc_command){.rpc = rpc, .tag = tag, .kind = kind, .size = size};
     rpc->n_holders++;
@@ -156,12 +156,12 @@ static int prepare(struct submission *submission, const Kv__Request *request)
 
 static uint64_t deadline_ns(const struct kv_rpc *rpc, uint64_t now_ns)
 {
-    const struct kv_etcd_method *method = rpc->call.method;
+    const struct kv_call_method *method = rpc->call.method;
     const uint64_t latest_ns = now_ns + KV_DEADLINE_MAX_MS * UINT64_C(1000000);
 
     if (rpc->deadline_ns == UINT64_MAX || method->gives_stream || method->waits ||
         rpc->call.is_ended) {
-        return now_ns + KV_ETCD_DEADLINE_MS * UINT64_C(1000000);
+        return now_ns + KV_CALL_DEADLINE_MS * UINT64_C(1000000);
     }
     return rpc->deadline_ns < latest_ns ? rpc->deadline_ns : latest_ns;
 }
@@ -175,9 +175,9 @@ static void count_command(struct kv_calls *calls, const struct kv_net_request *r
     }
     if (request->command == KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE) {
         calls->n_renewals += (size_t)change;
-        calls->conn->n_renewals = calls->n_renewals < KV_ETCD_KEEP_ALIVES_MAX
+        calls->conn->n_renewals = calls->n_renewals < KV_CALL_KEEP_ALIVES_MAX
                                       ? calls->n_renewals
-                                      : KV_ETCD_KEEP_ALIVES_MAX;
+                                      : KV_CALL_KEEP_ALIVES_MAX;
     }
 }
 
@@ -249,7 +249,7 @@ static bool is_early(const struct kv_node_status *node, const Kv__Request *reque
     return cls == KV_COMMAND_WRITE || (cls != KV_COMMAND_NODE && node->cluster_id == 0);
 }
 
-/* Returns 1 while an early command waits: until its call's deadline, or for KV_ETCD_DEADLINE_MS. */
+/* Returns 1 while an early command waits: until its call's deadline, or for KV_CALL_DEADLINE_MS. */
 static int wait_for_version(struct submission *submission, const Kv__Request *request)
 {
     const struct kv_rpc *rpc = submission->rpc;
@@ -259,7 +259,7 @@ static int wait_for_version(struct submission *submission, const Kv__Request *re
         return 0;
     }
     if (rpc->deadline_ns != UINT64_MAX ||
-        thread->now_ns < rpc->opened_ns + KV_ETCD_DEADLINE_MS * UINT64_C(1000000)) {
+        thread->now_ns < rpc->opened_ns + KV_CALL_DEADLINE_MS * UINT64_C(1000000)) {
         kv_net_thread_tick_fast(thread);
         return 1;
     }
@@ -322,12 +322,12 @@ submit(struct kv_rpc *rpc, uint64_t tag, enum command_kind kind, const Kv__Reque
     }
 }
 
-void kv_rpc_submit(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request)
+void kv_rpc_submit(struct kv_net_call *call, uint64_t tag, const Kv__Request *request)
 {
     submit(kv_rpc_of(call), tag, ORDINARY, request);
 }
 
-void kv_rpc_progress(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request)
+void kv_rpc_progress(struct kv_net_call *call, uint64_t tag, const Kv__Request *request)
 {
     submit(kv_rpc_of(call), tag, PROGRESS, request);
 }
@@ -338,11 +338,11 @@ static void tell(struct kv_net_request *request, enum kv_net_item_type type, uin
     struct kv_error error;
 
     if (kv_net_request_tell(request, type, credit, &error) != 0) {
-        kv_out_of_memory("a command of a client of etcd");
+        kv_out_of_memory("a command of a call");
     }
 }
 
-void kv_rpc_cancel(struct kv_etcd_call *call, uint64_t tag)
+void kv_rpc_cancel(struct kv_net_call *call, uint64_t tag)
 {
     struct kv_rpc *rpc = kv_rpc_of(call);
     struct kv_net_request *request = kv_id_table_find(&rpc->streams, tag);
@@ -356,7 +356,7 @@ void kv_rpc_cancel(struct kv_etcd_call *call, uint64_t tag)
     }
 }
 
-void kv_rpc_credit(struct kv_etcd_call *call, uint64_t tag, uint64_t bytes)
+void kv_rpc_credit(struct kv_net_call *call, uint64_t tag, uint64_t bytes)
 {
     struct kv_net_request *request = kv_id_table_find(&kv_rpc_of(call)->streams, tag);
 
@@ -413,7 +413,7 @@ static void answer_login(struct kv_rpc *rpc, uint64_t tag, const struct kv_login
         reply.result_case = KV__REPLY__RESULT_LOGIN;
         reply.login = &result;
     }
-    kv_etcd_call_reply(&rpc->call, tag, &reply);
+    kv_call_reply(&rpc->call, tag, &reply);
 }
 
 static void on_login(struct kv_conn *conn, const struct kv_login_outcome *outcome)
@@ -542,7 +542,7 @@ static void answer_refused(struct kv_rpc_command *command)
         kv_rpc_admit(rpc, command->refusal.status, reply.message);
     } else {
         kv_stats_code(&rpc->calls->conn->thread->stats, (unsigned)reply.code);
-        kv_etcd_call_reply(&rpc->call, command->tag, &reply);
+        kv_call_reply(&rpc->call, command->tag, &reply);
     }
     free_command(command);
     kv_rpc_leave(rpc);
@@ -587,7 +587,7 @@ unpack_answer(struct kv_arena *arena, const struct kv_net_answer *answer, struct
 
 void kv_calls_read_ahead(const struct kv_net_answer *answer, struct kv_slice bytes)
 {
-    struct kv_calls_shared *shared = answer->request->conn->thread->calls.shared;
+    struct kv_calls_shared *shared = answer->request->conn->thread->calls;
 
     shared->unpacked = unpack_answer(&shared->ahead, answer, bytes);
 }
@@ -596,19 +596,19 @@ static void feed(struct kv_rpc *rpc, const struct kv_net_answer *answer, struct 
 {
     static const char no_memory[] = "kvd: the node has no memory for an answer";
     const struct kv_net_request *request = answer->request;
-    const void *unpacked = request->conn->thread->calls.shared->unpacked;
+    const void *unpacked = request->conn->thread->calls->unpacked;
     const void *message = unpacked ? unpacked : unpack_answer(rpc->call.scratch, answer, bytes);
     Kv__Reply lost = KV__REPLY__INIT;
 
     if (message && request->is_stream) {
-        kv_etcd_call_item(&rpc->call, request->id, message);
+        kv_call_item(&rpc->call, request->id, message);
     } else if (message) {
-        kv_etcd_call_reply(&rpc->call, request->id, message);
+        kv_call_reply(&rpc->call, request->id, message);
     } else {
-        kv_etcd_call_abort(&rpc->call, KV_GRPC_UNAVAILABLE, no_memory);
+        kv_call_abort(&rpc->call, KV_GRPC_UNAVAILABLE, no_memory);
         lost.code = KV__CODE__OUTCOME_UNKNOWN;
         if (answer->final) {
-            kv_etcd_call_reply(&rpc->call, request->id, &lost);
+            kv_call_reply(&rpc->call, request->id, &lost);
         }
     }
 }
@@ -631,16 +631,16 @@ void kv_calls_answer(struct kv_calls *calls, struct kv_net_answer *answer, struc
         kv_id_table_remove(&rpc->streams, request->id);
     }
     if (answer->code == KV__CODE__DEADLINE && conn->thread->now_ns >= rpc->deadline_ns) {
-        kv_etcd_call_abort(&rpc->call, KV_GRPC_DEADLINE_EXCEEDED, KV_RPC_DEADLINE_TEXT);
+        kv_call_abort(&rpc->call, KV_GRPC_DEADLINE_EXCEEDED, KV_RPC_DEADLINE_TEXT);
     }
     if (answer->shared) {
-        kv_etcd_call_shared(&rpc->call, request->id, answer->shared);
+        kv_call_shared(&rpc->call, request->id, answer->shared);
     } else {
         feed(rpc, answer, bytes);
     }
     kv_rpc_leave(rpc);
-    conn->thread->calls.shared->unpacked = NULL;
-    kv_arena_deinit(&conn->thread->calls.shared->ahead);
+    conn->thread->calls->unpacked = NULL;
+    kv_arena_deinit(&conn->thread->calls->ahead);
     kv_calls_settle(calls);
     /* A connection that waits for this answer reads again, or ends, when it is flushed. */
     if (answer->final && (!conn->reading || conn->last_word) && kv_conn_is_open(conn)) {
@@ -648,8 +648,8 @@ void kv_calls_answer(struct kv_calls *calls, struct kv_net_answer *answer, struc
     }
 }
 
-void kv_calls_done(struct kv_calls *calls, struct kv_net_request *request)
+void kv_calls_done(struct kv_conn *conn, struct kv_net_request *request)
 {
-    (void)calls;
+    (void)conn;
     kv_rpc_release(request->owner);
 }

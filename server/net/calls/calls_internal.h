@@ -2,9 +2,7 @@
 #ifndef KV_NET_ETCD_CALLS_INTERNAL_H
 #define KV_NET_ETCD_CALLS_INTERNAL_H
 
-#include "server/api/etcd/services/watch.h"
 #include "server/net/auth/token.h"
-#include "server/net/calls/call.h"
 #include "server/net/calls/calls.h"
 
 /* A token that was valid by one directory. */
@@ -16,13 +14,12 @@ struct kv_known_token {
 
 /* What the calls of a thread share. */
 struct kv_calls_shared {
-    struct kv_etcd_context context;
+    struct kv_call_context context;
     unsigned status_version; /* that the context was made of */
     struct kv_arena scratch; /* of one event */
     struct kv_arena ahead;   /* of `unpacked` */
     const void *unpacked;    /* the next answer, or NULL */
-    struct kv_etcd_watch_cache watch_cache;
-    struct kv_known_token tokens[KV_ETCD_TOKENS_CACHED];
+    struct kv_known_token tokens[KV_CALL_TOKENS_CACHED];
 };
 
 /* A request that waits for its call. */
@@ -33,10 +30,11 @@ struct kv_rpc_message {
 };
 
 struct kv_rpc {
-    struct kv_etcd_call call; /* first, for the way back */
+    struct kv_net_call call; /* first, for the way back */
     struct kv_calls *calls;
     const struct kv_rpc_ops *ops; /* NULL: the transport has given the call up */
     void *owner;
+    const struct kv_call_errors *errors;
     struct kv_method_stats *stats;
     uint64_t opened_ns;
     uint64_t deadline_ns; /* UINT64_MAX: none */
@@ -59,7 +57,7 @@ struct kv_rpc {
     struct kv_rpc *prev_waiting, *next_waiting;
 };
 
-static inline struct kv_rpc *kv_rpc_of(struct kv_etcd_call *call)
+static inline struct kv_rpc *kv_rpc_of(struct kv_net_call *call)
 {
     return (struct kv_rpc *)call;
 }
@@ -69,17 +67,19 @@ static inline struct kv_rpc *kv_rpc_of(struct kv_etcd_call *call)
 void kv_rpc_enter(struct kv_rpc *rpc);
 /* Ends that event. May free the call. */
 void kv_rpc_leave(struct kv_rpc *rpc);
+/* Ends the call with the error that its API has for a status of kvd. */
+void kv_rpc_abort(struct kv_rpc *rpc, int status, const char *message);
 /* Drops a holder. May free the call. */
 void kv_rpc_release(struct kv_rpc *rpc);
 /* Runs what has waited and can go on. Every entry to the driver ends with it. */
 void kv_calls_settle(struct kv_calls *calls);
 
 /* --- calls_commands.c --- */
-/* These four are functions of struct kv_etcd_host. */
-void kv_rpc_submit(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request);
-void kv_rpc_progress(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request);
-void kv_rpc_cancel(struct kv_etcd_call *call, uint64_t tag);
-void kv_rpc_credit(struct kv_etcd_call *call, uint64_t tag, uint64_t bytes);
+/* These four are functions of struct kv_call_host. */
+void kv_rpc_submit(struct kv_net_call *call, uint64_t tag, const Kv__Request *request);
+void kv_rpc_progress(struct kv_net_call *call, uint64_t tag, const Kv__Request *request);
+void kv_rpc_cancel(struct kv_net_call *call, uint64_t tag);
+void kv_rpc_credit(struct kv_net_call *call, uint64_t tag, uint64_t bytes);
 void kv_rpc_cancel_streams(struct kv_rpc *rpc);
 /* Has the node check the call's login by a current directory, and then calls kv_rpc_admit().
  * token: empty for the certificate. */

@@ -45,7 +45,7 @@ static uint64_t identity_of(struct kv_conn *conn, struct kv_slice text)
         return 0;
     }
     hash = kv_get_u32(text.data + KV_TOKEN_BYTES - sizeof hash) * UINT32_C(0x9E3779B1) >> 16;
-    known = &conn->thread->calls.shared->tokens[hash % KV_ETCD_TOKENS_CACHED];
+    known = &conn->thread->calls->tokens[hash % KV_CALL_TOKENS_CACHED];
     if (known->directory_number != directory->number ||
         !kv_crypto_equal(known->text, text.data, KV_TOKEN_BYTES)) {
         user = kv_token_read(directory->secret, text, &token) == 0
@@ -63,9 +63,9 @@ static uint64_t identity_of(struct kv_conn *conn, struct kv_slice text)
                : 0;
 }
 
-static void fail(struct kv_rpc *rpc, struct kv_etcd_status status)
+static void fail(struct kv_rpc *rpc, struct kv_call_status status)
 {
-    kv_etcd_call_abort(&rpc->call, status.code, status.text);
+    kv_call_abort(&rpc->call, status.code, status.text);
 }
 
 /* Admits the call, unless its caller is a stranger. */
@@ -82,11 +82,11 @@ static void admit_caller(struct kv_rpc *rpc)
     kv_usage_refuse(conn, rpc->call.method->name, NULL, &error);
     if (error.status == KV_PERMISSION) {
         /* No right of a user is missing: the message names open-to. */
-        fail(rpc, (struct kv_etcd_status){KV_GRPC_PERMISSION_DENIED, error.message});
+        fail(rpc, (struct kv_call_status){KV_GRPC_PERMISSION_DENIED, error.message});
     } else if (error.status == KV_UNAUTHENTICATED && rpc->caller.way == KV_LOGIN_BY_CERTIFICATE) {
-        fail(rpc, kv_etcd_status(KV_ETCD_USER_EMPTY));
+        fail(rpc, rpc->errors->without_login());
     } else {
-        fail(rpc, kv_etcd_status_of((Kv__Code)-error.status, error.message));
+        kv_rpc_abort(rpc, error.status, error.message);
     }
 }
 
@@ -139,7 +139,7 @@ void kv_rpc_admit(struct kv_rpc *rpc, int status, const char *message)
 
     /* The barrier may have brought the entry that turns users off. Then the token is ignored. */
     if (status != 0 && (status != KV_UNAUTHENTICATED || needs_login(rpc))) {
-        fail(rpc, kv_etcd_status_of((Kv__Code)-status, message));
+        kv_rpc_abort(rpc, status, message);
         return;
     }
     rpc->caller = status == 0 ? (struct kv_caller){login->way, login->identity} : by_certificate;

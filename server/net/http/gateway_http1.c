@@ -285,16 +285,6 @@ static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv
     note_output(http1_of(conn));
 }
 
-static void done(struct kv_conn *conn, struct kv_net_request *request)
-{
-    kv_calls_done(&http1_of(conn)->calls, request);
-}
-
-static void deinit(struct kv_conn *conn)
-{
-    kv_calls_deinit(&http1_of(conn)->calls);
-}
-
 const struct kv_protocol kv_protocol_gateway = {
     .users = "clients",
     .listen_option = "client-listen",
@@ -305,15 +295,12 @@ const struct kv_protocol kv_protocol_gateway = {
     .conn_bytes = sizeof(struct http1),
     .open = open_conn,
     .take = take,
-    .read_ahead = kv_calls_read_ahead,
     .answer = answer,
     .fill = fill,
     .more = more,
     .refuse = refuse,
     .goodbye = goodbye,
     .end = end,
-    .done = done,
-    .deinit = deinit,
     .tick = tick,
     KV_CALLS_PROTOCOL,
 };

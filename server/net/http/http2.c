@@ -540,11 +540,6 @@ static void end(struct kv_conn *conn)
     conn->protocol_bytes = 0;
 }
 
-static void deinit(struct kv_conn *conn)
-{
-    kv_calls_deinit(&http2_of(conn)->calls);
-}
-
 /* ---------------------------------------------------------------- answers and time */
 
 /* A call may gather an answer without sending anything. */
@@ -565,11 +560,6 @@ static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv
 {
     kv_calls_answer(&http2_of(conn)->calls, answer, bytes);
     account_calls(http2_of(conn));
-}
-
-static void done(struct kv_conn *conn, struct kv_net_request *request)
-{
-    kv_calls_done(&http2_of(conn)->calls, request);
 }
 
 static void tick(struct kv_conn *conn)
@@ -597,14 +587,11 @@ const struct kv_protocol kv_protocol_http2 = {
     .conn_bytes = sizeof(struct kv_http2_conn),
     .open = open_session,
     .take = take,
-    .read_ahead = kv_calls_read_ahead,
     .answer = answer,
     .fill = fill,
     .refuse = refuse,
     .goodbye = goodbye,
     .end = end,
-    .done = done,
-    .deinit = deinit,
     .tick = tick,
     KV_CALLS_PROTOCOL,
 };

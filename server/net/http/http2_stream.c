@@ -39,7 +39,7 @@ struct kv_http2_stream *kv_http2_stream_new(struct kv_http2_conn *http2, int32_t
     }
     *stream = (struct kv_http2_stream){.http2 = http2, .id = id, .next = http2->streams};
     kv_buf_init(&stream->in, KV_HTTP2_HALF_BYTES_MAX);
-    kv_buf_init(&stream->out, 2 * KV_ETCD_UNSENT_BYTES_MAX);
+    kv_buf_init(&stream->out, 2 * KV_CALL_UNSENT_BYTES_MAX);
     stream->moved_ms = now_ms(stream);
     if (http2->streams) {
         http2->streams->prev = stream;

@@ -6,8 +6,8 @@
 #ifndef KV_TESTS_SIM_SIM_ETCD_H
 #define KV_TESTS_SIM_SIM_ETCD_H
 
+#include "server/api/etcd/services/service.h"
 #include "server/api/etcd/services/watch.h"
-#include "server/net/calls/call.h"
 #include "tests/sim/world/sim.h"
 
 enum { SIM_RPC_COMMANDS_MAX = 32 };
@@ -20,7 +20,7 @@ struct sim_rpc_command {
 
 /* One call after the other, on a connection of its own. */
 struct sim_rpc {
-    struct kv_etcd_call call; /* first, so that the host finds the rest */
+    struct kv_net_call call; /* first, so that the host finds the rest */
     struct sim *sim;
     unsigned peer;     /* the client's number in events and in the history */
     unsigned endpoint; /* its number among the client's */
@@ -31,7 +31,8 @@ struct sim_rpc {
     bool has_call;
     uint64_t conn; /* number; 0: none */
     struct kv_arena scratch;
-    struct kv_etcd_context context;
+    struct kv_call_context context;
+    struct kv_etcd_context etcd;
     struct kv_etcd_watch_cache cache;
     struct sim_rpc_command commands[SIM_RPC_COMMANDS_MAX];
 };

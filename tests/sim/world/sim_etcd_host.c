@@ -107,20 +107,20 @@ static void cancel_command(struct sim_rpc *rpc, const struct sim_rpc_command *co
 
 /* ---------------------------------------------------------------- the host */
 
-static void host_submit(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request)
+static void host_submit(struct kv_net_call *call, uint64_t tag, const Kv__Request *request)
 {
     send_command(
         (struct sim_rpc *)call, tag, *request, request->command_case != KV__REQUEST__COMMAND_WATCH);
 }
 
 /* sim_server.c recognises it by its command. */
-static void host_progress(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request)
+static void host_progress(struct kv_net_call *call, uint64_t tag, const Kv__Request *request)
 {
     KV_ASSERT(request->command_case == KV__REQUEST__COMMAND_CONFIG_LIST);
     send_command((struct sim_rpc *)call, tag, *request, false);
 }
 
-static void host_cancel(struct kv_etcd_call *call, uint64_t tag)
+static void host_cancel(struct kv_net_call *call, uint64_t tag)
 {
     struct sim_rpc *rpc = (struct sim_rpc *)call;
 
@@ -131,15 +131,14 @@ static void host_cancel(struct kv_etcd_call *call, uint64_t tag)
     }
 }
 
-static void host_send(struct kv_etcd_call *call, const ProtobufCMessage *response)
+static void host_send(struct kv_net_call *call, const ProtobufCMessage *response)
 {
     struct sim_rpc *rpc = (struct sim_rpc *)call;
 
     rpc->on_response(rpc, response);
 }
 
-static void
-host_send_packed(struct kv_etcd_call *call, struct kv_slice head, struct kv_shared *rest)
+static void host_send_packed(struct kv_net_call *call, struct kv_slice head, struct kv_shared *rest)
 {
     ProtobufCMessage *response;
     struct kv_buf buf;
@@ -154,13 +153,13 @@ host_send_packed(struct kv_etcd_call *call, struct kv_slice head, struct kv_shar
     kv_buf_deinit(&buf);
 }
 
-static bool host_has_room(struct kv_etcd_call *call)
+static bool host_has_room(struct kv_net_call *call)
 {
     (void)call;
     return true;
 }
 
-static void host_end(struct kv_etcd_call *call, enum kv_grpc_code code, const char *text)
+static void host_end(struct kv_net_call *call, enum kv_grpc_code code, const char *text)
 {
     struct sim_rpc *rpc = (struct sim_rpc *)call;
 
@@ -172,7 +171,7 @@ static void host_end(struct kv_etcd_call *call, enum kv_grpc_code code, const ch
     }
 }
 
-static bool host_hold(struct kv_etcd_call *call, int64_t bytes)
+static bool host_hold(struct kv_net_call *call, int64_t bytes)
 {
     (void)call;
     (void)bytes;
@@ -184,7 +183,7 @@ static bool host_hold(struct kv_etcd_call *call, int64_t bytes)
 static void close_call(struct sim_rpc *rpc)
 {
     if (rpc->has_call) {
-        kv_etcd_call_deinit(&rpc->call);
+        kv_call_deinit(&rpc->call);
         rpc->has_call = false;
     }
 }
@@ -192,7 +191,7 @@ static void close_call(struct sim_rpc *rpc)
 static void end_event(struct sim_rpc *rpc)
 {
     kv_arena_reset(&rpc->scratch);
-    if (rpc->has_call && kv_etcd_call_is_done(&rpc->call)) {
+    if (rpc->has_call && kv_call_is_done(&rpc->call)) {
         close_call(rpc);
     }
 }
@@ -215,12 +214,11 @@ static void disconnect(struct sim_rpc *rpc)
 void sim_rpc_init(struct sim_rpc *rpc)
 {
     kv_arena_init(&rpc->scratch, SCRATCH_BYTES_MAX);
-    rpc->context = (struct kv_etcd_context){.revision = 1,
+    rpc->context = (struct kv_call_context){.revision = 1,
                                             .machine_version = KV_MACHINE_VERSION,
                                             .lease_ttl_min_ms = KV_LEASE_TTL_MIN_MS,
-                                            .lease_ttl_max_ms = KV_DEADLINE_DEFAULT_MS,
-                                            .progress_ms = PROGRESS_MS,
-                                            .watch_cache = &rpc->cache};
+                                            .lease_ttl_max_ms = KV_DEADLINE_DEFAULT_MS};
+    rpc->etcd = (struct kv_etcd_context){.progress_ms = PROGRESS_MS, .watch_cache = &rpc->cache};
 }
 
 void sim_rpc_deinit(struct sim_rpc *rpc)
@@ -239,7 +237,7 @@ void sim_rpc_check_node(struct sim_rpc *rpc)
 
 bool sim_rpc_begin(struct sim_rpc *rpc, const char *path, unsigned node)
 {
-    static const struct kv_etcd_host host = {.submit = host_submit,
+    static const struct kv_call_host host = {.submit = host_submit,
                                              .cancel = host_cancel,
                                              .progress = host_progress,
                                              .send = host_send,
@@ -259,24 +257,25 @@ bool sim_rpc_begin(struct sim_rpc *rpc, const char *path, unsigned node)
         hello.protocol_version = KV_PROTOCOL_VERSION;
         send_frame(rpc, KV_FRAME_HELLO, &hello.base);
     }
-    kv_etcd_call_init(&rpc->call,
-                      kv_etcd_method_of_gateway(kv_slice_str(path)),
-                      &host,
-                      &rpc->context,
-                      &rpc->scratch);
+    kv_call_init(&rpc->call,
+                 kv_etcd_method_of_gateway(kv_slice_str(path)),
+                 &host,
+                 &rpc->context,
+                 &rpc->scratch);
+    rpc->call.api_context = &rpc->etcd;
     rpc->has_call = true;
     return true;
 }
 
 void sim_rpc_message(struct sim_rpc *rpc, const ProtobufCMessage *request)
 {
-    kv_etcd_call_message(&rpc->call, request);
+    kv_call_message(&rpc->call, request);
     end_event(rpc);
 }
 
 void sim_rpc_abort(struct sim_rpc *rpc)
 {
-    kv_etcd_call_abort(&rpc->call, KV_GRPC_CANCELED, "the client has gone");
+    kv_call_abort(&rpc->call, KV_GRPC_CANCELED, "the client has gone");
     end_event(rpc);
 }
 
@@ -289,7 +288,7 @@ static void on_reply(struct sim_rpc *rpc, struct kv_slice body)
 
     command->id = 0;
     record_end(rpc, command->call, reply);
-    kv_etcd_call_reply(&rpc->call, command->tag, reply);
+    kv_call_reply(&rpc->call, command->tag, reply);
     kv__reply__free_unpacked(reply, NULL);
 }
 
@@ -300,13 +299,13 @@ static void on_item(struct sim_rpc *rpc, struct kv_slice body)
 
     if (item->end) {
         command->id = 0;
-        kv_etcd_call_item(&rpc->call, command->tag, item);
+        kv_call_item(&rpc->call, command->tag, item);
     } else {
         struct kv_shared *shared = kv_shared_new(body.size);
 
         KV_ASSERT(shared);
         memcpy(shared->data, body.data, body.size);
-        kv_etcd_call_shared(&rpc->call, command->tag, shared);
+        kv_call_shared(&rpc->call, command->tag, shared);
         kv_shared_release(shared);
         rpc->sim->counts.stream_items++;
     }

@@ -6,31 +6,31 @@
 
 /* --- for all files of the service --- */
 
-void kv_etcd_auth_done(struct kv_etcd_call *call, const Kv__Reply *reply)
+void kv_etcd_auth_done(struct kv_net_call *call, const Kv__Reply *reply)
 {
     const ProtobufCMessageDescriptor *descriptor = call->method->response;
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
-    uint8_t *response = kv_etcd_alloc(call, 1, descriptor->sizeof_message);
+    uint8_t *response = kv_call_alloc(call, 1, descriptor->sizeof_message);
     const void *pointer = &header;
 
     if (response) {
         protobuf_c_message_init(descriptor, response);
         memcpy(response + descriptor->fields[0].offset, &pointer, sizeof pointer);
-        kv_etcd_answer(call, (const ProtobufCMessage *)(void *)response);
+        kv_call_answer(call, (const ProtobufCMessage *)(void *)response);
     }
 }
 
-void kv_etcd_auth_ask_self(struct kv_etcd_call *call)
+void kv_etcd_auth_ask_self(struct kv_net_call *call)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__WhoAmI who_am_i = KV__WHO_AM_I__INIT;
 
     command.command_case = KV__REQUEST__COMMAND_WHO_AM_I;
     command.who_am_i = &who_am_i;
-    kv_etcd_submit(call, KV_ETCD_AUTH_SELF, &command);
+    kv_call_submit(call, KV_ETCD_AUTH_SELF, &command);
 }
 
-void kv_etcd_auth_ask_users(struct kv_etcd_call *call, const char *name, const char *cursor)
+void kv_etcd_auth_ask_users(struct kv_net_call *call, const char *name, const char *cursor)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__UserList list = KV__USER_LIST__INIT;
@@ -39,12 +39,12 @@ void kv_etcd_auth_ask_users(struct kv_etcd_call *call, const char *name, const c
     list.cursor = (char *)(uintptr_t)cursor;
     command.command_case = KV__REQUEST__COMMAND_USER_LIST;
     command.user_list = &list;
-    kv_etcd_submit(call, KV_ETCD_AUTH_READ, &command);
+    kv_call_submit(call, KV_ETCD_AUTH_READ, &command);
 }
 
-char *kv_etcd_auth_keep(struct kv_etcd_call *call, const char *text)
+char *kv_etcd_auth_keep(struct kv_net_call *call, const char *text)
 {
-    return kv_etcd_keep(call, text, strlen(text) + 1);
+    return kv_call_keep(call, text, strlen(text) + 1);
 }
 
 bool kv_etcd_auth_has_role(const Kv__User *user, const char *role)
@@ -57,9 +57,9 @@ bool kv_etcd_auth_has_role(const Kv__User *user, const char *role)
     return false;
 }
 
-bool kv_etcd_names_reserve(struct kv_etcd_call *call, struct kv_etcd_names *names, size_t more)
+bool kv_etcd_names_reserve(struct kv_net_call *call, struct kv_etcd_names *names, size_t more)
 {
-    char **larger = kv_etcd_keep(call, NULL, (names->count + more) * sizeof *larger);
+    char **larger = kv_call_keep(call, NULL, (names->count + more) * sizeof *larger);
 
     if (larger && names->count > 0) {
         memcpy(larger, names->names, names->count * sizeof *larger);
@@ -68,7 +68,7 @@ bool kv_etcd_names_reserve(struct kv_etcd_call *call, struct kv_etcd_names *name
     return larger != NULL;
 }
 
-bool kv_etcd_names_add(struct kv_etcd_call *call, struct kv_etcd_names *names, const char *name)
+bool kv_etcd_names_add(struct kv_net_call *call, struct kv_etcd_names *names, const char *name)
 {
     names->names[names->count] = kv_etcd_auth_keep(call, name);
     return names->names[names->count++] != NULL;
@@ -88,7 +88,7 @@ void kv_etcd_names_sort(struct kv_etcd_names *names)
 
 /* --- AuthEnable, AuthDisable, AuthStatus --- */
 
-static void set_mode(struct kv_etcd_call *call, Kv__AuthMode mode)
+static void set_mode(struct kv_net_call *call, Kv__AuthMode mode)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__AuthSet set = KV__AUTH_SET__INIT;
@@ -97,10 +97,10 @@ static void set_mode(struct kv_etcd_call *call, Kv__AuthMode mode)
     set.without_login = mode == KV__AUTH_MODE__AUTH_ON;
     command.command_case = KV__REQUEST__COMMAND_AUTH_SET;
     command.auth_set = &set;
-    kv_etcd_submit(call, KV_ETCD_AUTH_WRITE, &command);
+    kv_call_submit(call, KV_ETCD_AUTH_WRITE, &command);
 }
 
-static void ask_self_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void ask_self_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     (void)message;
     kv_etcd_auth_ask_self(call);
@@ -108,9 +108,9 @@ static void ask_self_message(struct kv_etcd_call *call, const ProtobufCMessage *
 
 /* Reads the mode, then the user root, and then writes. A second AuthSet would end all tokens, so
  * nothing is written while users are on. */
-static void enable_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void enable_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
-    bool *is_on = KV_ETCD_STATE(call, bool);
+    bool *is_on = KV_CALL_STATE(call, bool);
 
     if (reply->code == KV__CODE__NOT_FOUND && !*is_on) {
         kv_etcd_fail(call, KV_ETCD_NO_ROOT_USER);
@@ -133,13 +133,13 @@ static void enable_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Repl
     }
 }
 
-static void disable_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void disable_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     (void)message;
     set_mode(call, KV__AUTH_MODE__AUTH_OFF);
 }
 
-static void disable_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void disable_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     (void)tag;
     if (!kv_etcd_failed(call, reply)) {
@@ -147,7 +147,7 @@ static void disable_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Rep
     }
 }
 
-static void status_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void status_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__AuthStatusResponse response = ETCD__AUTH_STATUS_RESPONSE__INIT;
@@ -156,7 +156,7 @@ static void status_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Repl
     if (!kv_etcd_failed(call, reply)) {
         response.header = &header;
         response.enabled = reply->who_am_i->mode == KV__AUTH_MODE__AUTH_ON;
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
@@ -168,7 +168,7 @@ struct credentials {
     char *password;
 };
 
-static void log_in(struct kv_etcd_call *call, const char *name, const char *password)
+static void log_in(struct kv_net_call *call, const char *name, const char *password)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__Login login = KV__LOGIN__INIT;
@@ -181,15 +181,15 @@ static void log_in(struct kv_etcd_call *call, const char *name, const char *pass
     login.password = (ProtobufCBinaryData){strlen(password), (uint8_t *)(uintptr_t)password};
     command.command_case = KV__REQUEST__COMMAND_LOGIN;
     command.login = &login;
-    kv_etcd_submit(call, KV_ETCD_AUTH_WRITE, &command);
+    kv_call_submit(call, KV_ETCD_AUTH_WRITE, &command);
 }
 
 /* After "not enabled" a client goes on without a token. This node may not know yet that users are
  * on, so only a linearizable read gives that answer. */
-static void authenticate_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void authenticate_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__AuthenticateRequest *request = (const Etcd__AuthenticateRequest *)message;
-    struct credentials *credentials = KV_ETCD_STATE(call, struct credentials);
+    struct credentials *credentials = KV_CALL_STATE(call, struct credentials);
 
     if (call->context->auth_mode != KV__AUTH_MODE__AUTH_OFF) {
         log_in(call, request->name, request->password);
@@ -202,7 +202,7 @@ static void authenticate_message(struct kv_etcd_call *call, const ProtobufCMessa
     }
 }
 
-static void answer_login(struct kv_etcd_call *call, const Kv__Reply *reply)
+static void answer_login(struct kv_net_call *call, const Kv__Reply *reply)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, call->context->revision);
     Etcd__AuthenticateResponse response = ETCD__AUTHENTICATE_RESPONSE__INIT;
@@ -213,17 +213,17 @@ static void answer_login(struct kv_etcd_call *call, const Kv__Reply *reply)
         return;
     }
     response.header = &header;
-    response.token = kv_etcd_alloc(call, token.len + 1, 1);
+    response.token = kv_call_alloc(call, token.len + 1, 1);
     if (response.token) {
         memcpy(response.token, token.data, token.len);
         response.token[token.len] = '\0';
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
-static void authenticate_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void authenticate_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
-    const struct credentials *credentials = KV_ETCD_STATE(call, struct credentials);
+    const struct credentials *credentials = KV_CALL_STATE(call, struct credentials);
     const bool is_refused =
         reply->code == KV__CODE__UNAUTHENTICATED || reply->code == KV__CODE__PERMISSION;
 
@@ -241,10 +241,10 @@ static void authenticate_reply(struct kv_etcd_call *call, uint64_t tag, const Kv
     }
 }
 
-static void authenticate_deinit(struct kv_etcd_call *call)
+static void authenticate_deinit(struct kv_net_call *call)
 {
     /* Volatile, so that the compiler keeps stores to memory that is freed next. */
-    for (volatile char *p = KV_ETCD_STATE(call, struct credentials)->password; p && *p; p++) {
+    for (volatile char *p = KV_CALL_STATE(call, struct credentials)->password; p && *p; p++) {
         *p = '\0';
     }
 }
@@ -257,7 +257,7 @@ static void authenticate_deinit(struct kv_etcd_call *call)
     .name = #Name, .path = (gateway_path), MESSAGES(auth_##stem), \
     .message = kv_etcd_##stem##_message, .reply = kv_etcd_##stem##_reply
 
-static const struct kv_etcd_method methods[] = {
+static const struct kv_call_method methods[] = {
     {.name = "AuthEnable",
      .path = "auth/enable",
      MESSAGES(auth_enable),

@@ -18,27 +18,27 @@ struct kv_etcd_names {
 };
 
 /* Answers with the method's response, which has only a header. */
-void kv_etcd_auth_done(struct kv_etcd_call *call, const Kv__Reply *reply);
+void kv_etcd_auth_done(struct kv_net_call *call, const Kv__Reply *reply);
 /* Submits a WhoAmI with the tag KV_ETCD_AUTH_SELF. */
-void kv_etcd_auth_ask_self(struct kv_etcd_call *call);
+void kv_etcd_auth_ask_self(struct kv_net_call *call);
 /* Submits a UserList with the tag KV_ETCD_AUTH_READ. */
-void kv_etcd_auth_ask_users(struct kv_etcd_call *call, const char *name, const char *cursor);
+void kv_etcd_auth_ask_users(struct kv_net_call *call, const char *name, const char *cursor);
 /* Returns a copy that lives as long as the call. NULL has ended the call. */
-char *kv_etcd_auth_keep(struct kv_etcd_call *call, const char *text) KV_MUST_CHECK;
+char *kv_etcd_auth_keep(struct kv_net_call *call, const char *text) KV_MUST_CHECK;
 /* Makes room for so many more names. False has ended the call. */
-bool kv_etcd_names_reserve(struct kv_etcd_call *call,
+bool kv_etcd_names_reserve(struct kv_net_call *call,
                            struct kv_etcd_names *names,
                            size_t more) KV_MUST_CHECK;
 /* Adds a copy, for which there is room. False has ended the call. */
-bool kv_etcd_names_add(struct kv_etcd_call *call,
+bool kv_etcd_names_add(struct kv_net_call *call,
                        struct kv_etcd_names *names,
                        const char *name) KV_MUST_CHECK;
 void kv_etcd_names_sort(struct kv_etcd_names *names);
 
 /* The handlers `message` and `reply` of a method. */
-#define KV_ETCD_AUTH_HANDLERS(name)                                                            \
-    void kv_etcd_##name##_message(struct kv_etcd_call *call, const ProtobufCMessage *message); \
-    void kv_etcd_##name##_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+#define KV_ETCD_AUTH_HANDLERS(name)                                                           \
+    void kv_etcd_##name##_message(struct kv_net_call *call, const ProtobufCMessage *message); \
+    void kv_etcd_##name##_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 
 KV_ETCD_AUTH_HANDLERS(user_add);
 KV_ETCD_AUTH_HANDLERS(user_get);

@@ -20,9 +20,9 @@ struct subject {
 static uint8_t zero_byte[1];
 static const ProtobufCBinaryData zero = {1, zero_byte};
 
-static struct subject *subject_of(struct kv_etcd_call *call)
+static struct subject *subject_of(struct kv_net_call *call)
 {
-    return KV_ETCD_STATE(call, struct subject);
+    return KV_CALL_STATE(call, struct subject);
 }
 
 static bool is_root(const char *role)
@@ -30,20 +30,20 @@ static bool is_root(const char *role)
     return strcmp(role, KV_ETCD_ROOT) == 0;
 }
 
-static bool failed(struct kv_etcd_call *call, const Kv__Reply *reply)
+static bool failed(struct kv_net_call *call, const Kv__Reply *reply)
 {
     if (reply->code == KV__CODE__NOT_FOUND) {
         kv_etcd_fail(call, KV_ETCD_ROLE_NOT_FOUND);
     } else if (reply->code == KV__CODE__EXISTS) {
         kv_etcd_fail(call, KV_ETCD_ROLE_EXISTS);
     } else if (reply->code == KV__CODE__TOO_LARGE) {
-        kv_etcd_end(call, KV_GRPC_INVALID_ARGUMENT, reply->message);
+        kv_call_end(call, KV_GRPC_INVALID_ARGUMENT, reply->message);
     }
     return kv_etcd_failed(call, reply);
 }
 
 static void
-ask_roles(struct kv_etcd_call *call, const char *name, const char *cursor, uint64_t limit)
+ask_roles(struct kv_net_call *call, const char *name, const char *cursor, uint64_t limit)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__RoleList list = KV__ROLE_LIST__INIT;
@@ -53,11 +53,11 @@ ask_roles(struct kv_etcd_call *call, const char *name, const char *cursor, uint6
     list.limit = limit;
     command.command_case = KV__REQUEST__COMMAND_ROLE_LIST;
     command.role_list = &list;
-    kv_etcd_submit(call, KV_ETCD_AUTH_READ, &command);
+    kv_call_submit(call, KV_ETCD_AUTH_READ, &command);
 }
 
 /* For root, the reply has another role or none. */
-static void read_role(struct kv_etcd_call *call, const char *role)
+static void read_role(struct kv_net_call *call, const char *role)
 {
     if (role[0] == '\0') {
         kv_etcd_fail(call, KV_ETCD_ROLE_NOT_FOUND);
@@ -69,13 +69,13 @@ static void read_role(struct kv_etcd_call *call, const char *role)
     }
 }
 
-static void submit_set(struct kv_etcd_call *call, Kv__RoleSet *set)
+static void submit_set(struct kv_net_call *call, Kv__RoleSet *set)
 {
     Kv__Request command = KV__REQUEST__INIT;
 
     command.command_case = KV__REQUEST__COMMAND_ROLE_SET;
     command.role_set = set;
-    kv_etcd_submit(call, KV_ETCD_AUTH_WRITE, &command);
+    kv_call_submit(call, KV_ETCD_AUTH_WRITE, &command);
 }
 
 /* --- permissions and grants --- */
@@ -88,14 +88,14 @@ static int compare_keys(ProtobufCBinaryData a, ProtobufCBinaryData b)
 /* Finds the first key after all keys with the prefix; a zero byte if there is none. False has ended
  * the call. */
 static bool
-find_prefix_end(struct kv_etcd_call *call, ProtobufCBinaryData prefix, ProtobufCBinaryData *ret_end)
+find_prefix_end(struct kv_net_call *call, ProtobufCBinaryData prefix, ProtobufCBinaryData *ret_end)
 {
     while (prefix.len > 0 && prefix.data[prefix.len - 1] == UINT8_MAX) {
         prefix.len--;
     }
     *ret_end = zero;
     if (prefix.len > 0) {
-        *ret_end = (ProtobufCBinaryData){prefix.len, kv_etcd_alloc(call, prefix.len, 1)};
+        *ret_end = (ProtobufCBinaryData){prefix.len, kv_call_alloc(call, prefix.len, 1)};
         if (!ret_end->data) {
             return false;
         }
@@ -107,7 +107,7 @@ find_prefix_end(struct kv_etcd_call *call, ProtobufCBinaryData prefix, ProtobufC
 
 /* Borrows from the grant. False has ended the call. */
 static bool
-permission_of(struct kv_etcd_call *call, const Kv__Grant *grant, Etcd__Permission *ret_permission)
+permission_of(struct kv_net_call *call, const Kv__Grant *grant, Etcd__Permission *ret_permission)
 {
     const Kv__KeyRange *range = grant->range;
 
@@ -124,7 +124,7 @@ permission_of(struct kv_etcd_call *call, const Kv__Grant *grant, Etcd__Permissio
 /* Spells the range as kvctl does, so that it shows and revokes a prefix as a prefix. False has
  * ended the call. */
 static bool
-range_of(struct kv_etcd_call *call, const Etcd__Permission *permission, Kv__KeyRange *ret_range)
+range_of(struct kv_net_call *call, const Etcd__Permission *permission, Kv__KeyRange *ret_range)
 {
     ProtobufCBinaryData prefix_end;
 
@@ -148,7 +148,7 @@ range_of(struct kv_etcd_call *call, const Etcd__Permission *permission, Kv__KeyR
 
 /* --- RoleAdd, RoleDelete --- */
 
-void kv_etcd_role_add_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+void kv_etcd_role_add_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     Kv__RoleSet set = KV__ROLE_SET__INIT;
 
@@ -163,7 +163,7 @@ void kv_etcd_role_add_message(struct kv_etcd_call *call, const ProtobufCMessage 
     }
 }
 
-void kv_etcd_role_add_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_role_add_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     (void)tag;
     if (!failed(call, reply)) {
@@ -171,7 +171,7 @@ void kv_etcd_role_add_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__R
     }
 }
 
-void kv_etcd_role_delete_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+void kv_etcd_role_delete_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__RoleDelete deletion = KV__ROLE_DELETE__INIT;
@@ -182,11 +182,11 @@ void kv_etcd_role_delete_message(struct kv_etcd_call *call, const ProtobufCMessa
     if (deletion.name[0] == '\0' || is_root(deletion.name)) {
         read_role(call, deletion.name);
     } else {
-        kv_etcd_submit(call, KV_ETCD_AUTH_WRITE, &command);
+        kv_call_submit(call, KV_ETCD_AUTH_WRITE, &command);
     }
 }
 
-void kv_etcd_role_delete_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_role_delete_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     if (failed(call, reply)) {
         return;
@@ -200,7 +200,7 @@ void kv_etcd_role_delete_reply(struct kv_etcd_call *call, uint64_t tag, const Kv
 
 /* --- RoleGet, RoleList --- */
 
-void kv_etcd_role_get_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+void kv_etcd_role_get_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     read_role(call, ((const Etcd__AuthRoleGetRequest *)message)->role);
 }
@@ -215,15 +215,15 @@ static int compare_permissions(const void *a, const void *b)
 }
 
 /* role: NULL for root. */
-static void answer_role(struct kv_etcd_call *call, const Kv__Role *role, int64_t revision)
+static void answer_role(struct kv_net_call *call, const Kv__Role *role, int64_t revision)
 {
     const size_t most = role ? role->n_grants : 1;
     Etcd__ResponseHeader header = kv_etcd_header(call, revision);
     Etcd__AuthRoleGetResponse response = ETCD__AUTH_ROLE_GET_RESPONSE__INIT;
-    Etcd__Permission *permissions = kv_etcd_alloc(call, most, sizeof *permissions);
+    Etcd__Permission *permissions = kv_call_alloc(call, most, sizeof *permissions);
 
     response.header = &header;
-    response.perm = kv_etcd_alloc(call, most, sizeof(void *));
+    response.perm = kv_call_alloc(call, most, sizeof(void *));
     if (!permissions || !response.perm) {
         return;
     }
@@ -243,11 +243,11 @@ static void answer_role(struct kv_etcd_call *call, const Kv__Role *role, int64_t
     for (size_t i = 0; i < response.n_perm; i++) {
         response.perm[i] = &permissions[i];
     }
-    kv_etcd_answer(call, &response.base);
+    kv_call_answer(call, &response.base);
 }
 
 /* Each user may read the own roles. */
-void kv_etcd_role_get_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_role_get_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     const char *name = subject_of(call)->role;
 
@@ -271,15 +271,15 @@ void kv_etcd_role_get_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__R
     kv_etcd_fail(call, KV_ETCD_PERMISSION_DENIED);
 }
 
-void kv_etcd_role_list_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+void kv_etcd_role_list_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     (void)message;
     ask_roles(call, "", "", 0);
 }
 
-void kv_etcd_role_list_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_role_list_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
-    struct kv_etcd_names *roles = KV_ETCD_STATE(call, struct kv_etcd_names);
+    struct kv_etcd_names *roles = KV_CALL_STATE(call, struct kv_etcd_names);
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__AuthRoleListResponse response = ETCD__AUTH_ROLE_LIST_RESPONSE__INIT;
 
@@ -299,7 +299,7 @@ void kv_etcd_role_list_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__
         response.header = &header;
         response.n_roles = roles->count;
         response.roles = roles->names;
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
@@ -308,7 +308,7 @@ void kv_etcd_role_list_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__
  * the role, and revoke the grants of the range in one command with the new grant. */
 
 /* No key is empty, so a range from "" begins at the zero byte. */
-static void begin_change(struct kv_etcd_call *call,
+static void begin_change(struct kv_net_call *call,
                          const char *role,
                          ProtobufCBinaryData key,
                          ProtobufCBinaryData range_end)
@@ -316,18 +316,18 @@ static void begin_change(struct kv_etcd_call *call,
     Etcd__Permission *permission = &subject_of(call)->permission;
 
     key = key.len == 0 && range_end.len > 0 ? zero : key;
-    permission->key = (ProtobufCBinaryData){key.len, kv_etcd_keep(call, key.data, key.len)};
+    permission->key = (ProtobufCBinaryData){key.len, kv_call_keep(call, key.data, key.len)};
     permission->range_end =
-        (ProtobufCBinaryData){range_end.len, kv_etcd_keep(call, range_end.data, range_end.len)};
+        (ProtobufCBinaryData){range_end.len, kv_call_keep(call, range_end.data, range_end.len)};
     if (permission->key.data && permission->range_end.data) {
         read_role(call, role);
     }
 }
 
 /* False has ended the call. */
-static bool revoke_range(struct kv_etcd_call *call, const Kv__Role *role, Kv__GrantChange *change)
+static bool revoke_range(struct kv_net_call *call, const Kv__Role *role, Kv__GrantChange *change)
 {
-    change->revoke = kv_etcd_alloc(call, role->n_grants, sizeof(void *));
+    change->revoke = kv_call_alloc(call, role->n_grants, sizeof(void *));
     for (size_t i = 0; change->revoke && i < role->n_grants; i++) {
         Etcd__Permission permission;
         Kv__Grant *revoked;
@@ -339,7 +339,7 @@ static bool revoke_range(struct kv_etcd_call *call, const Kv__Role *role, Kv__Gr
             compare_permissions(&permission, &subject_of(call)->permission) != 0) {
             continue;
         }
-        revoked = kv_etcd_alloc(call, 1, sizeof *revoked);
+        revoked = kv_call_alloc(call, 1, sizeof *revoked);
         if (!revoked) {
             return false;
         }
@@ -350,7 +350,7 @@ static bool revoke_range(struct kv_etcd_call *call, const Kv__Role *role, Kv__Gr
     return change->revoke != NULL;
 }
 
-static void submit_change(struct kv_etcd_call *call, const Kv__Role *role, bool grants)
+static void submit_change(struct kv_net_call *call, const Kv__Role *role, bool grants)
 {
     const Etcd__Permission *permission = &subject_of(call)->permission;
     Kv__RoleSet set = KV__ROLE_SET__INIT;
@@ -378,7 +378,7 @@ static void submit_change(struct kv_etcd_call *call, const Kv__Role *role, bool 
 }
 
 static void
-continue_change(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply, bool grants)
+continue_change(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply, bool grants)
 {
     struct subject *subject = subject_of(call);
 
@@ -411,7 +411,7 @@ static bool is_valid(const Etcd__Permission *permission)
                : is_open || compare_keys(permission->key, permission->range_end) < 0;
 }
 
-void kv_etcd_role_grant_permission_message(struct kv_etcd_call *call,
+void kv_etcd_role_grant_permission_message(struct kv_net_call *call,
                                            const ProtobufCMessage *message)
 {
     const Etcd__AuthRoleGrantPermissionRequest *request =
@@ -427,14 +427,14 @@ void kv_etcd_role_grant_permission_message(struct kv_etcd_call *call,
     }
 }
 
-void kv_etcd_role_grant_permission_reply(struct kv_etcd_call *call,
+void kv_etcd_role_grant_permission_reply(struct kv_net_call *call,
                                          uint64_t tag,
                                          const Kv__Reply *reply)
 {
     continue_change(call, tag, reply, true);
 }
 
-void kv_etcd_role_revoke_permission_message(struct kv_etcd_call *call,
+void kv_etcd_role_revoke_permission_message(struct kv_net_call *call,
                                             const ProtobufCMessage *message)
 {
     const Etcd__AuthRoleRevokePermissionRequest *request =
@@ -443,7 +443,7 @@ void kv_etcd_role_revoke_permission_message(struct kv_etcd_call *call,
     begin_change(call, request->role, request->key, request->range_end);
 }
 
-void kv_etcd_role_revoke_permission_reply(struct kv_etcd_call *call,
+void kv_etcd_role_revoke_permission_reply(struct kv_net_call *call,
                                           uint64_t tag,
                                           const Kv__Reply *reply)
 {

@@ -9,13 +9,13 @@ struct subject {
     char *role;
 };
 
-static void submit_set(struct kv_etcd_call *call, Kv__UserSet *set)
+static void submit_set(struct kv_net_call *call, Kv__UserSet *set)
 {
     Kv__Request command = KV__REQUEST__INIT;
 
     command.command_case = KV__REQUEST__COMMAND_USER_SET;
     command.user_set = set;
-    kv_etcd_submit(call, KV_ETCD_AUTH_WRITE, &command);
+    kv_call_submit(call, KV_ETCD_AUTH_WRITE, &command);
 }
 
 static void set_password(Kv__UserSet *set, char *password)
@@ -25,7 +25,7 @@ static void set_password(Kv__UserSet *set, char *password)
 }
 
 /* False has ended the call. To a UserList an empty name would mean all users. */
-static bool has_name(struct kv_etcd_call *call, const char *name)
+static bool has_name(struct kv_net_call *call, const char *name)
 {
     if (name[0] == '\0') {
         kv_etcd_fail(call, KV_ETCD_USER_NOT_FOUND);
@@ -33,7 +33,7 @@ static bool has_name(struct kv_etcd_call *call, const char *name)
     return name[0] != '\0';
 }
 
-static bool failed(struct kv_etcd_call *call, const Kv__Reply *reply)
+static bool failed(struct kv_net_call *call, const Kv__Reply *reply)
 {
     if (reply->code == KV__CODE__NOT_FOUND) {
         kv_etcd_fail(call, KV_ETCD_USER_NOT_FOUND);
@@ -43,12 +43,12 @@ static bool failed(struct kv_etcd_call *call, const Kv__Reply *reply)
         /* No user with the role root would be left. */
         kv_etcd_fail(call, KV_ETCD_INVALID_AUTH_MANAGEMENT);
     } else if (reply->code == KV__CODE__TOO_LARGE) {
-        kv_etcd_end(call, KV_GRPC_INVALID_ARGUMENT, reply->message);
+        kv_call_end(call, KV_GRPC_INVALID_ARGUMENT, reply->message);
     }
     return kv_etcd_failed(call, reply);
 }
 
-static void finish(struct kv_etcd_call *call, const Kv__Reply *reply)
+static void finish(struct kv_net_call *call, const Kv__Reply *reply)
 {
     if (!failed(call, reply)) {
         kv_etcd_auth_done(call, reply);
@@ -57,7 +57,7 @@ static void finish(struct kv_etcd_call *call, const Kv__Reply *reply)
 
 /* --- UserAdd, UserChangePassword, UserDelete --- */
 
-void kv_etcd_user_add_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+void kv_etcd_user_add_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__AuthUserAddRequest *request = (const Etcd__AuthUserAddRequest *)message;
     const bool has_password = !request->options || !request->options->no_password;
@@ -69,7 +69,7 @@ void kv_etcd_user_add_message(struct kv_etcd_call *call, const ProtobufCMessage 
     }
     /* In etcd such a user needs a certificate. */
     if (!has_password && strcmp(request->name, "default") == 0) {
-        kv_etcd_end(call,
+        kv_call_end(call,
                     KV_GRPC_INVALID_ARGUMENT,
                     "kvd: every client without a login would be the user \"default\"; choose "
                     "another name, or give it a password");
@@ -86,14 +86,13 @@ void kv_etcd_user_add_message(struct kv_etcd_call *call, const ProtobufCMessage 
     submit_set(call, &set);
 }
 
-void kv_etcd_user_add_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_user_add_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     (void)tag;
     finish(call, reply);
 }
 
-void kv_etcd_user_change_password_message(struct kv_etcd_call *call,
-                                          const ProtobufCMessage *message)
+void kv_etcd_user_change_password_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__AuthUserChangePasswordRequest *request =
         (const Etcd__AuthUserChangePasswordRequest *)message;
@@ -107,7 +106,7 @@ void kv_etcd_user_change_password_message(struct kv_etcd_call *call,
     }
 }
 
-void kv_etcd_user_change_password_reply(struct kv_etcd_call *call,
+void kv_etcd_user_change_password_reply(struct kv_net_call *call,
                                         uint64_t tag,
                                         const Kv__Reply *reply)
 {
@@ -115,7 +114,7 @@ void kv_etcd_user_change_password_reply(struct kv_etcd_call *call,
     finish(call, reply);
 }
 
-void kv_etcd_user_delete_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+void kv_etcd_user_delete_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__UserDelete deletion = KV__USER_DELETE__INIT;
@@ -124,11 +123,11 @@ void kv_etcd_user_delete_message(struct kv_etcd_call *call, const ProtobufCMessa
     command.command_case = KV__REQUEST__COMMAND_USER_DELETE;
     command.user_delete = &deletion;
     if (has_name(call, deletion.name)) {
-        kv_etcd_submit(call, KV_ETCD_AUTH_WRITE, &command);
+        kv_call_submit(call, KV_ETCD_AUTH_WRITE, &command);
     }
 }
 
-void kv_etcd_user_delete_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_user_delete_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     (void)tag;
     finish(call, reply);
@@ -136,9 +135,9 @@ void kv_etcd_user_delete_reply(struct kv_etcd_call *call, uint64_t tag, const Kv
 
 /* --- UserGet, UserList --- */
 
-static void read_user(struct kv_etcd_call *call, const char *user, const char *role)
+static void read_user(struct kv_net_call *call, const char *user, const char *role)
 {
-    struct subject *subject = KV_ETCD_STATE(call, struct subject);
+    struct subject *subject = KV_CALL_STATE(call, struct subject);
 
     subject->user = kv_etcd_auth_keep(call, user);
     subject->role = kv_etcd_auth_keep(call, role);
@@ -147,13 +146,13 @@ static void read_user(struct kv_etcd_call *call, const char *user, const char *r
     }
 }
 
-void kv_etcd_user_get_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+void kv_etcd_user_get_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     read_user(call, ((const Etcd__AuthUserGetRequest *)message)->name, "");
 }
 
 /* Each user may read the own roles. */
-void kv_etcd_user_get_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_user_get_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__AuthUserGetResponse response = ETCD__AUTH_USER_GET_RESPONSE__INIT;
@@ -168,7 +167,7 @@ void kv_etcd_user_get_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__R
         return;
     }
     user = tag == KV_ETCD_AUTH_READ ? reply->user_list->users[0] : reply->who_am_i->user;
-    if (!user || strcmp(user->name, KV_ETCD_STATE(call, struct subject)->user) != 0) {
+    if (!user || strcmp(user->name, KV_CALL_STATE(call, struct subject)->user) != 0) {
         kv_etcd_fail(call, KV_ETCD_PERMISSION_DENIED);
         return;
     }
@@ -182,18 +181,18 @@ void kv_etcd_user_get_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__R
     response.header = &header;
     response.n_roles = roles.count;
     response.roles = roles.names;
-    kv_etcd_answer(call, &response.base);
+    kv_call_answer(call, &response.base);
 }
 
-void kv_etcd_user_list_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+void kv_etcd_user_list_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     (void)message;
     kv_etcd_auth_ask_users(call, "", "");
 }
 
-void kv_etcd_user_list_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_user_list_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
-    struct kv_etcd_names *users = KV_ETCD_STATE(call, struct kv_etcd_names);
+    struct kv_etcd_names *users = KV_CALL_STATE(call, struct kv_etcd_names);
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__AuthUserListResponse response = ETCD__AUTH_USER_LIST_RESPONSE__INIT;
 
@@ -213,15 +212,14 @@ void kv_etcd_user_list_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__
     response.header = &header;
     response.n_users = users->count;
     response.users = users->names;
-    kv_etcd_answer(call, &response.base);
+    kv_call_answer(call, &response.base);
 }
 
 /* --- UserGrantRole, UserRevokeRole: a read of the user tells the errors apart --- */
 
-static void
-change_role(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply, bool grants)
+static void change_role(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply, bool grants)
 {
-    struct subject *subject = KV_ETCD_STATE(call, struct subject);
+    struct subject *subject = KV_CALL_STATE(call, struct subject);
     const enum kv_etcd_error no_role = grants ? KV_ETCD_ROLE_NOT_FOUND : KV_ETCD_ROLE_NOT_GRANTED;
     Kv__UserSet set = KV__USER_SET__INIT;
 
@@ -248,19 +246,19 @@ change_role(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply, boo
     submit_set(call, &set);
 }
 
-void kv_etcd_user_grant_role_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+void kv_etcd_user_grant_role_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__AuthUserGrantRoleRequest *request = (const Etcd__AuthUserGrantRoleRequest *)message;
 
     read_user(call, request->user, request->role);
 }
 
-void kv_etcd_user_grant_role_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_user_grant_role_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     change_role(call, tag, reply, true);
 }
 
-void kv_etcd_user_revoke_role_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+void kv_etcd_user_revoke_role_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__AuthUserRevokeRoleRequest *request =
         (const Etcd__AuthUserRevokeRoleRequest *)message;
@@ -268,7 +266,7 @@ void kv_etcd_user_revoke_role_message(struct kv_etcd_call *call, const ProtobufC
     read_user(call, request->name, request->role);
 }
 
-void kv_etcd_user_revoke_role_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_user_revoke_role_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     change_role(call, tag, reply, false);
 }

@@ -22,9 +22,9 @@ struct change {
     char address[KV_ADDRESS_BYTES]; /* of an addition or update */
 };
 
-static struct change *change_of(struct kv_etcd_call *call)
+static struct change *change_of(struct kv_net_call *call)
 {
-    return KV_ETCD_STATE(call, struct change);
+    return KV_CALL_STATE(call, struct change);
 }
 
 static bool is_standby(const Kv__Member *member)
@@ -32,14 +32,14 @@ static bool is_standby(const Kv__Member *member)
     return strcmp(member->role, "voter") != 0;
 }
 
-static void list_members(struct kv_etcd_call *call, enum step step)
+static void list_members(struct kv_net_call *call, enum step step)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__MemberList list = KV__MEMBER_LIST__INIT;
 
     command.command_case = KV__REQUEST__COMMAND_MEMBER_LIST;
     command.member_list = &list;
-    kv_etcd_submit(call, step, &command);
+    kv_call_submit(call, step, &command);
 }
 
 /* --- members as etcd shows them --- */
@@ -72,9 +72,9 @@ static void write_name(const char *names, const Kv__Member *member, struct shown
     kv_format(shown->name, sizeof shown->name, "node-%" PRIu64, member->node_id);
 }
 
-static void show(const struct kv_etcd_call *call, const Kv__Member *member, struct shown *shown)
+static void show(const struct kv_net_call *call, const Kv__Member *member, struct shown *shown)
 {
-    const struct kv_etcd_context *context = call->context;
+    const struct kv_etcd_context *context = kv_etcd_context_of(call);
     const bool has_client_address = member->client_address[0] != '\0';
 
     *shown = (struct shown){.member = ETCD__MEMBER__INIT};
@@ -111,7 +111,7 @@ static const Kv__Member *find_member(const Kv__MemberListResult *list, uint64_t 
 
 /* Returns the number of members. The list of a follower may still lack the call's change. */
 static size_t
-show_all(struct kv_etcd_call *call, const Kv__MemberListResult *list, struct shown *all)
+show_all(struct kv_net_call *call, const Kv__MemberListResult *list, struct shown *all)
 {
     struct change *change = change_of(call);
     size_t n = 0;
@@ -145,13 +145,13 @@ show_all(struct kv_etcd_call *call, const Kv__MemberListResult *list, struct sho
         response.header = &header;            \
         response.n_members = n;               \
         response.members = members;           \
-        kv_etcd_answer(call, &response.base); \
+        kv_call_answer(call, &response.base); \
     } while (0)
 
-static void answer(struct kv_etcd_call *call, const Kv__MemberListResult *list)
+static void answer(struct kv_net_call *call, const Kv__MemberListResult *list)
 {
-    struct shown *all = kv_etcd_alloc(call, list->n_members + 1, sizeof *all);
-    Etcd__Member **members = kv_etcd_alloc(call, list->n_members + 1, sizeof(void *));
+    struct shown *all = kv_call_alloc(call, list->n_members + 1, sizeof *all);
+    Etcd__Member **members = kv_call_alloc(call, list->n_members + 1, sizeof(void *));
     Etcd__ResponseHeader header = kv_etcd_header(call, 0);
     Etcd__MemberAddResponse added = ETCD__MEMBER_ADD_RESPONSE__INIT;
     size_t n;
@@ -217,7 +217,7 @@ static uint64_t nonce_of(const struct change *change, const Kv__MemberListResult
 }
 
 /* etcd asks for no confirmation while a majority is left, so `yes` is set. */
-static void submit_change(struct kv_etcd_call *call, const Kv__MemberListResult *list)
+static void submit_change(struct kv_net_call *call, const Kv__MemberListResult *list)
 {
     struct change *change = change_of(call);
     Kv__Request command = KV__REQUEST__INIT;
@@ -244,10 +244,10 @@ static void submit_change(struct kv_etcd_call *call, const Kv__MemberListResult 
         command.command_case = KV__REQUEST__COMMAND_MEMBER_PROMOTE;
         command.member_promote = &promote;
     }
-    kv_etcd_submit(call, STEP_CHANGE, &command);
+    kv_call_submit(call, STEP_CHANGE, &command);
 }
 
-static bool change_failed(struct kv_etcd_call *call, const Kv__Reply *reply)
+static bool change_failed(struct kv_net_call *call, const Kv__Reply *reply)
 {
     const enum kind kind = change_of(call)->kind;
 
@@ -262,7 +262,7 @@ static bool change_failed(struct kv_etcd_call *call, const Kv__Reply *reply)
     return kv_etcd_failed(call, reply);
 }
 
-static void on_reply(struct kv_etcd_call *call, uint64_t step, const Kv__Reply *reply)
+static void on_reply(struct kv_net_call *call, uint64_t step, const Kv__Reply *reply)
 {
     struct change *change = change_of(call);
     enum kv_etcd_error error;
@@ -300,7 +300,7 @@ static void on_reply(struct kv_etcd_call *call, uint64_t step, const Kv__Reply *
 /* --- requests --- */
 
 /* After any linearizable read, the node knows each change that was committed before. */
-static void begin(struct kv_etcd_call *call, enum kind kind, uint64_t id)
+static void begin(struct kv_net_call *call, enum kind kind, uint64_t id)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__ConfigList read = KV__CONFIG_LIST__INIT;
@@ -309,11 +309,11 @@ static void begin(struct kv_etcd_call *call, enum kind kind, uint64_t id)
     change_of(call)->id = id;
     command.command_case = KV__REQUEST__COMMAND_CONFIG_LIST;
     command.config_list = &read;
-    kv_etcd_submit(call, STEP_BARRIER, &command);
+    kv_call_submit(call, STEP_BARRIER, &command);
 }
 
 /* A member has one peer address: that of the first URL. False has ended the call. */
-static bool take_address(struct kv_etcd_call *call, char *const *urls, size_t n)
+static bool take_address(struct kv_net_call *call, char *const *urls, size_t n)
 {
     const char *url = n > 0 ? urls[0] : "";
     const size_t scheme_size = strncmp(url, "http://", 7) == 0    ? 7
@@ -328,7 +328,7 @@ static bool take_address(struct kv_etcd_call *call, char *const *urls, size_t n)
     return true;
 }
 
-static void list_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void list_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     if (((const Etcd__MemberListRequest *)message)->linearizable) {
         begin(call, KIND_LIST, 0);
@@ -337,7 +337,7 @@ static void list_message(struct kv_etcd_call *call, const ProtobufCMessage *mess
     }
 }
 
-static void add_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void add_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__MemberAddRequest *request = (const Etcd__MemberAddRequest *)message;
 
@@ -347,12 +347,12 @@ static void add_message(struct kv_etcd_call *call, const ProtobufCMessage *messa
     }
 }
 
-static void remove_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void remove_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     begin(call, KIND_REMOVE, ((const Etcd__MemberRemoveRequest *)message)->id);
 }
 
-static void update_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void update_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__MemberUpdateRequest *request = (const Etcd__MemberUpdateRequest *)message;
 
@@ -361,7 +361,7 @@ static void update_message(struct kv_etcd_call *call, const ProtobufCMessage *me
     }
 }
 
-static void promote_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void promote_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     begin(call, KIND_PROMOTE, ((const Etcd__MemberPromoteRequest *)message)->id);
 }
@@ -374,7 +374,7 @@ static void promote_message(struct kv_etcd_call *call, const ProtobufCMessage *m
         .reply = on_reply                                                                   \
     }
 
-static const struct kv_etcd_method methods[] = {
+static const struct kv_call_method methods[] = {
     METHOD(Add, add),
     METHOD(Remove, remove),
     METHOD(Update, update),

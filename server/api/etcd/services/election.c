@@ -6,7 +6,7 @@ static const char not_leader[] = "election: not leader";
 
 /* ---------------------------------------------------------------- Campaign */
 
-static void on_elected(struct kv_etcd_call *call, const struct kv_etcd_holder *holder)
+static void on_elected(struct kv_net_call *call, const struct kv_etcd_holder *holder)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, holder->joined_revision);
     Etcd__CampaignResponse response = ETCD__CAMPAIGN_RESPONSE__INIT;
@@ -18,10 +18,10 @@ static void on_elected(struct kv_etcd_call *call, const struct kv_etcd_holder *h
     leader.lease = holder->lease_id;
     response.header = &header;
     response.leader = &leader;
-    kv_etcd_answer(call, &response.base);
+    kv_call_answer(call, &response.base);
 }
 
-static void campaign(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void campaign(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     static const struct kv_etcd_contest contest = {on_elected, not_leader};
     const Etcd__CampaignRequest *request = (const Etcd__CampaignRequest *)message;
@@ -32,10 +32,10 @@ static void campaign(struct kv_etcd_call *call, const ProtobufCMessage *message)
 /* ---------------------------------------------------------------- Proclaim and Resign */
 
 /* False: the call has ended. */
-static bool check_leader(struct kv_etcd_call *call, const Etcd__LeaderKey *leader)
+static bool check_leader(struct kv_net_call *call, const Etcd__LeaderKey *leader)
 {
     if (!leader) {
-        kv_etcd_end(call, KV_GRPC_UNKNOWN, "\"leader\" field must be provided");
+        kv_call_end(call, KV_GRPC_UNKNOWN, "\"leader\" field must be provided");
         return false;
     }
     if (leader->key.len == 0) {
@@ -44,7 +44,7 @@ static bool check_leader(struct kv_etcd_call *call, const Etcd__LeaderKey *leade
     return leader->key.len > 0;
 }
 
-static void proclaim(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void proclaim(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__ProclaimRequest *asked = (const Etcd__ProclaimRequest *)message;
     Kv__Request request = KV__REQUEST__INIT;
@@ -55,7 +55,7 @@ static void proclaim(struct kv_etcd_call *call, const ProtobufCMessage *message)
     }
     /* The compare would take 0 for an absent key, and the put would make a key without a lease. */
     if (asked->leader->rev == 0) {
-        kv_etcd_end(call, KV_GRPC_UNKNOWN, not_leader);
+        kv_call_end(call, KV_GRPC_UNKNOWN, not_leader);
         return;
     }
     put.key = asked->leader->key;
@@ -72,7 +72,7 @@ static void proclaim(struct kv_etcd_call *call, const ProtobufCMessage *message)
     kv_etcd_submit_if_created(call, put.key, asked->leader->rev, &request);
 }
 
-static void on_proclaimed(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void on_proclaimed(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__ProclaimResponse response = ETCD__PROCLAIM_RESPONSE__INIT;
@@ -81,14 +81,14 @@ static void on_proclaimed(struct kv_etcd_call *call, uint64_t tag, const Kv__Rep
     if (reply->code != KV__CODE__OK) {
         kv_etcd_queue_fail(call, reply->code, reply->message);
     } else if (!reply->txn->succeeded) {
-        kv_etcd_end(call, KV_GRPC_UNKNOWN, not_leader);
+        kv_call_end(call, KV_GRPC_UNKNOWN, not_leader);
     } else {
         response.header = &header;
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
-static void resign(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void resign(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     Etcd__LeaderKey *leader = ((const Etcd__ResignRequest *)message)->leader;
     Kv__Request request = KV__REQUEST__INIT;
@@ -104,7 +104,7 @@ static void resign(struct kv_etcd_call *call, const ProtobufCMessage *message)
     kv_etcd_submit_if_created(call, leader->key, leader->rev, &request);
 }
 
-static void on_resigned(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void on_resigned(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__ResignResponse response = ETCD__RESIGN_RESPONSE__INIT;
@@ -112,7 +112,7 @@ static void on_resigned(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply
     (void)tag;
     if (!kv_etcd_failed(call, reply)) {
         response.header = &header;
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
@@ -125,21 +125,21 @@ struct observer {
     bool has_leader;       /* the watch is of the leader's key, and not of the prefix */
 };
 
-static struct observer *observer_of(struct kv_etcd_call *call)
+static struct observer *observer_of(struct kv_net_call *call)
 {
-    return KV_ETCD_STATE(call, struct observer);
+    return KV_CALL_STATE(call, struct observer);
 }
 
-static void read_leader(struct kv_etcd_call *call)
+static void read_leader(struct kv_net_call *call)
 {
     struct observer *observer = observer_of(call);
     struct kv_etcd_queue_read read;
 
     kv_etcd_queue_read_init(&read, observer->prefix);
-    kv_etcd_submit(call, ++observer->tag, &read.request);
+    kv_call_submit(call, ++observer->tag, &read.request);
 }
 
-static void ask_leader(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void ask_leader(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     struct observer *observer = observer_of(call);
 
@@ -149,7 +149,7 @@ static void ask_leader(struct kv_etcd_call *call, const ProtobufCMessage *messag
     }
 }
 
-static void send_leader(struct kv_etcd_call *call, const Kv__KeyValue *leader, int64_t revision)
+static void send_leader(struct kv_net_call *call, const Kv__KeyValue *leader, int64_t revision)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, revision);
     Etcd__LeaderResponse response = ETCD__LEADER_RESPONSE__INIT;
@@ -161,26 +161,26 @@ static void send_leader(struct kv_etcd_call *call, const Kv__KeyValue *leader, i
     }
     response.header = &header;
     response.kv = &kv;
-    kv_etcd_send(call, &response.base);
+    kv_call_send(call, &response.base);
     observer_of(call)->sent_revision = leader->mod_revision;
 }
 
-static void on_leader(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void on_leader(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     (void)tag;
     if (kv_etcd_failed(call, reply)) {
         return;
     }
     if (reply->range->n_kvs == 0) {
-        kv_etcd_end(call, KV_GRPC_UNKNOWN, "election: no leader");
+        kv_call_end(call, KV_GRPC_UNKNOWN, "election: no leader");
         return;
     }
     send_leader(call, reply->range->kvs[0], reply->revision);
-    kv_etcd_end(call, KV_GRPC_OK, "");
+    kv_call_end(call, KV_GRPC_OK, "");
 }
 
 /* Watches the leader's key after the revision. leader NULL: waits for the first candidate. */
-static void follow(struct kv_etcd_call *call, const Kv__KeyValue *leader, int64_t revision)
+static void follow(struct kv_net_call *call, const Kv__KeyValue *leader, int64_t revision)
 {
     struct observer *observer = observer_of(call);
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
@@ -193,7 +193,7 @@ static void follow(struct kv_etcd_call *call, const Kv__KeyValue *leader, int64_
     }
 }
 
-static void on_observed_read(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void on_observed_read(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     const Kv__KeyValue *leader;
 
@@ -209,24 +209,24 @@ static void on_observed_read(struct kv_etcd_call *call, uint64_t tag, const Kv__
     follow(call, leader, reply->revision);
 }
 
-static void on_observed_event(struct kv_etcd_call *call, const Kv__Event *event)
+static void on_observed_event(struct kv_net_call *call, const Kv__Event *event)
 {
     struct observer *observer = observer_of(call);
 
     if (event->kind != KV__EVENT_KIND__EVENT_PUT) {
         observer->has_leader = false;
-        kv_etcd_cancel(call, observer->tag);
+        kv_call_cancel(call, observer->tag);
         read_leader(call);
         return;
     }
     send_leader(call, event->kv, event->kv->mod_revision);
     if (!observer->has_leader) {
-        kv_etcd_cancel(call, observer->tag);
+        kv_call_cancel(call, observer->tag);
         follow(call, event->kv, event->kv->mod_revision);
     }
 }
 
-static void on_observed_item(struct kv_etcd_call *call, uint64_t tag, const Kv__StreamItem *item)
+static void on_observed_item(struct kv_net_call *call, uint64_t tag, const Kv__StreamItem *item)
 {
     const struct observer *observer = observer_of(call);
 
@@ -244,7 +244,7 @@ static void on_observed_item(struct kv_etcd_call *call, uint64_t tag, const Kv__
     }
 }
 
-static const struct kv_etcd_method methods[] = {
+static const struct kv_call_method methods[] = {
     {.name = "Campaign",
      .path = "election/campaign",
      .request = &etcd__campaign_request__descriptor,

@@ -1,8 +1,8 @@
 #include "server/api/etcd/services/errors.h"
 
-struct kv_etcd_status kv_etcd_status(enum kv_etcd_error error)
+struct kv_call_status kv_etcd_status(enum kv_etcd_error error)
 {
-    static const struct kv_etcd_status statuses[] = {{KV_GRPC_OK, ""},
+    static const struct kv_call_status statuses[] = {{KV_GRPC_OK, ""},
 #define ROW(name, code, text) {KV_GRPC_##code, "etcdserver: " text},
                                                      KV_ETCD_ERROR_MAP(ROW)
 #undef ROW
@@ -71,12 +71,12 @@ static enum kv_grpc_code grpc_code_of(Kv__Code code)
     }
 }
 
-struct kv_etcd_status kv_etcd_status_of(Kv__Code code, const char *message)
+struct kv_call_status kv_etcd_status_of(Kv__Code code, const char *message)
 {
     enum kv_etcd_error error = error_of(code);
 
     if (error != KV_ETCD_OK) {
         return kv_etcd_status(error);
     }
-    return (struct kv_etcd_status){grpc_code_of(code), message != NULL ? message : ""};
+    return (struct kv_call_status){grpc_code_of(code), message != NULL ? message : ""};
 }

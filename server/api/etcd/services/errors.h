@@ -2,28 +2,7 @@
 #ifndef KV_FRONT_ETCD_ERRORS_H
 #define KV_FRONT_ETCD_ERRORS_H
 
-#include "proto/kv.pb-c.h"
-
-enum kv_grpc_code {
-    KV_GRPC_OK,
-    KV_GRPC_CANCELED,
-    KV_GRPC_UNKNOWN,
-    KV_GRPC_INVALID_ARGUMENT,
-    KV_GRPC_DEADLINE_EXCEEDED,
-    KV_GRPC_NOT_FOUND,
-    KV_GRPC_ALREADY_EXISTS,
-    KV_GRPC_PERMISSION_DENIED,
-    KV_GRPC_RESOURCE_EXHAUSTED,
-    KV_GRPC_FAILED_PRECONDITION,
-    KV_GRPC_ABORTED,
-    KV_GRPC_OUT_OF_RANGE,
-    KV_GRPC_UNIMPLEMENTED,
-    KV_GRPC_INTERNAL,
-    KV_GRPC_UNAVAILABLE,
-    KV_GRPC_DATA_LOSS,
-    KV_GRPC_UNAUTHENTICATED,
-    KV_GRPC_CODE_COUNT,
-};
+#include "server/net/calls/call.h"
 
 /* X(name, gRPC code, text after "etcdserver: ") */
 #define KV_ETCD_ERROR_MAP(X)                                                                    \
@@ -89,15 +68,10 @@ enum kv_etcd_error {
 #undef KV_ETCD_ERROR_ENUM
 };
 
-struct kv_etcd_status {
-    enum kv_grpc_code code;
-    const char *text;
-};
-
-struct kv_etcd_status kv_etcd_status(enum kv_etcd_error error);
+struct kv_call_status kv_etcd_status(enum kv_etcd_error error);
 /* Translates a code of kv.proto. Where etcd has no such error, the text is `message`, which it
  * borrows. A method translates NOT_FOUND, EXISTS and OUT_OF_BOUNDS itself before, since their
  * meaning depends on the command. */
-struct kv_etcd_status kv_etcd_status_of(Kv__Code code, const char *message);
+struct kv_call_status kv_etcd_status_of(Kv__Code code, const char *message);
 
 #endif

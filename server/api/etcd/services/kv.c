@@ -49,7 +49,7 @@ void kv_etcd_put_command(const Etcd__PutRequest *request, Kv__Put *ret_put)
     }
 }
 
-bool kv_etcd_put_response(struct kv_etcd_call *call,
+bool kv_etcd_put_response(struct kv_net_call *call,
                           const Kv__PutResult *result,
                           Etcd__PutResponse *ret_response)
 {
@@ -65,7 +65,7 @@ bool kv_etcd_put_response(struct kv_etcd_call *call,
     return true;
 }
 
-bool kv_etcd_put_failed(struct kv_etcd_call *call, const Kv__Reply *reply, bool has_lease)
+bool kv_etcd_put_failed(struct kv_net_call *call, const Kv__Reply *reply, bool has_lease)
 {
     if (reply->code != KV__CODE__NOT_FOUND) {
         return kv_etcd_failed(call, reply);
@@ -78,7 +78,7 @@ bool kv_etcd_put_failed(struct kv_etcd_call *call, const Kv__Reply *reply, bool 
     return true;
 }
 
-static void put_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void put_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__PutRequest *request = (const Etcd__PutRequest *)message;
     const enum kv_etcd_error error = kv_etcd_put_check(request);
@@ -89,16 +89,16 @@ static void put_message(struct kv_etcd_call *call, const ProtobufCMessage *messa
         kv_etcd_fail(call, error);
         return;
     }
-    *KV_ETCD_STATE(call, int64_t) = request->lease;
+    *KV_CALL_STATE(call, int64_t) = request->lease;
     kv_etcd_put_command(request, &put);
     command.command_case = KV__REQUEST__COMMAND_PUT;
     command.put = &put;
-    kv_etcd_submit(call, 0, &command);
+    kv_call_submit(call, 0, &command);
 }
 
-static void put_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void put_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
-    const int64_t lease = *KV_ETCD_STATE(call, int64_t);
+    const int64_t lease = *KV_CALL_STATE(call, int64_t);
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__PutResponse response;
 
@@ -106,7 +106,7 @@ static void put_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *
     if (!kv_etcd_put_failed(call, reply, lease != 0) &&
         kv_etcd_put_response(call, reply->put, &response)) {
         response.header = &header;
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
@@ -130,7 +130,7 @@ void kv_etcd_delete_command(const Etcd__DeleteRangeRequest *request,
     }
 }
 
-bool kv_etcd_delete_response(struct kv_etcd_call *call,
+bool kv_etcd_delete_response(struct kv_net_call *call,
                              const Kv__DeleteResult *result,
                              Etcd__DeleteRangeResponse *ret_response)
 {
@@ -141,7 +141,7 @@ bool kv_etcd_delete_response(struct kv_etcd_call *call,
     return ret_response->prev_kvs != NULL;
 }
 
-static void delete_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void delete_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__DeleteRangeRequest *request = (const Etcd__DeleteRangeRequest *)message;
     const enum kv_etcd_error error = kv_etcd_keys_check(request->key, request->range_end);
@@ -155,10 +155,10 @@ static void delete_message(struct kv_etcd_call *call, const ProtobufCMessage *me
     kv_etcd_delete_command(request, &deletion);
     command.command_case = KV__REQUEST__COMMAND_DELETE;
     command.delete_ = &deletion.delete_;
-    kv_etcd_submit(call, 0, &command);
+    kv_call_submit(call, 0, &command);
 }
 
-static void delete_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void delete_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__DeleteRangeResponse response;
@@ -166,13 +166,13 @@ static void delete_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Repl
     (void)tag;
     if (!kv_etcd_failed(call, reply) && kv_etcd_delete_response(call, reply->delete_, &response)) {
         response.header = &header;
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
 /* --- Compact --- */
 
-static void compact_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void compact_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__CompactionRequest *request = (const Etcd__CompactionRequest *)message;
     Kv__Request command = KV__REQUEST__INIT;
@@ -182,15 +182,15 @@ static void compact_message(struct kv_etcd_call *call, const ProtobufCMessage *m
         kv_etcd_fail(call, KV_ETCD_COMPACTED);
         return;
     }
-    *KV_ETCD_STATE(call, int64_t) = compact.revision = request->revision;
+    *KV_CALL_STATE(call, int64_t) = compact.revision = request->revision;
     command.command_case = KV__REQUEST__COMMAND_COMPACT;
     command.compact = &compact;
-    kv_etcd_submit(call, 0, &command);
+    kv_call_submit(call, 0, &command);
 }
 
-static void compact_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void compact_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
-    const int64_t revision = *KV_ETCD_STATE(call, int64_t);
+    const int64_t revision = *KV_CALL_STATE(call, int64_t);
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__CompactionResponse response = ETCD__COMPACTION_RESPONSE__INIT;
 
@@ -201,11 +201,11 @@ static void compact_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Rep
         kv_etcd_fail(call, KV_ETCD_COMPACTED);
     } else if (!kv_etcd_failed(call, reply)) {
         response.header = &header;
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
-static const struct kv_etcd_method methods[] = {
+static const struct kv_call_method methods[] = {
     {
         .name = "Range",
         .path = "kv/range",

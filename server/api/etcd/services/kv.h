@@ -31,22 +31,22 @@ bool kv_etcd_range_is_partial(const struct kv_etcd_range_plan *plan,
                               const Kv__RangeResult *result,
                               uint64_t found);
 /* Translates a complete result, without the header. False has ended the call. */
-bool kv_etcd_range_response(struct kv_etcd_call *call,
+bool kv_etcd_range_response(struct kv_net_call *call,
                             const struct kv_etcd_range_plan *plan,
                             const Kv__RangeResult *result,
                             Etcd__RangeResponse *ret_response) KV_MUST_CHECK;
 /* Translates keys into the scratch arena. NULL has ended the call. */
-Etcd__KeyValue **kv_etcd_key_values(struct kv_etcd_call *call,
+Etcd__KeyValue **kv_etcd_key_values(struct kv_net_call *call,
                                     Kv__KeyValue *const *kvs,
                                     size_t count,
                                     bool with_values) KV_MUST_CHECK;
 
-void kv_etcd_range_message(struct kv_etcd_call *call, const ProtobufCMessage *request);
-void kv_etcd_range_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply);
-void kv_etcd_range_deinit(struct kv_etcd_call *call);
-void kv_etcd_range_stream_message(struct kv_etcd_call *call, const ProtobufCMessage *request);
-void kv_etcd_range_stream_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply);
-void kv_etcd_range_stream_room(struct kv_etcd_call *call);
+void kv_etcd_range_message(struct kv_net_call *call, const ProtobufCMessage *request);
+void kv_etcd_range_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply);
+void kv_etcd_range_deinit(struct kv_net_call *call);
+void kv_etcd_range_stream_message(struct kv_net_call *call, const ProtobufCMessage *request);
+void kv_etcd_range_stream_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply);
+void kv_etcd_range_stream_room(struct kv_net_call *call);
 
 /* --- kv.c --- */
 
@@ -62,18 +62,18 @@ void kv_etcd_put_command(const Etcd__PutRequest *request, Kv__Put *ret_put);
 void kv_etcd_delete_command(const Etcd__DeleteRangeRequest *request,
                             struct kv_etcd_delete_command *ret_command);
 /* These translate a result, without the header. False has ended the call. */
-bool kv_etcd_put_response(struct kv_etcd_call *call,
+bool kv_etcd_put_response(struct kv_net_call *call,
                           const Kv__PutResult *result,
                           Etcd__PutResponse *ret_response) KV_MUST_CHECK;
-bool kv_etcd_delete_response(struct kv_etcd_call *call,
+bool kv_etcd_delete_response(struct kv_net_call *call,
                              const Kv__DeleteResult *result,
                              Etcd__DeleteRangeResponse *ret_response) KV_MUST_CHECK;
 /* As kv_etcd_failed(), for a command with puts. has_lease: one of them names a lease. */
-bool kv_etcd_put_failed(struct kv_etcd_call *call, const Kv__Reply *reply, bool has_lease);
+bool kv_etcd_put_failed(struct kv_net_call *call, const Kv__Reply *reply, bool has_lease);
 
 /* --- txn.c --- */
 
-void kv_etcd_txn_message(struct kv_etcd_call *call, const ProtobufCMessage *request);
-void kv_etcd_txn_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply);
+void kv_etcd_txn_message(struct kv_net_call *call, const ProtobufCMessage *request);
+void kv_etcd_txn_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply);
 
 #endif

@@ -17,7 +17,7 @@ enum {
 
 /* --- LeaseGrant, LeaseRevoke --- */
 
-static void grant_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void grant_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__LeaseGrantRequest *request = (const Etcd__LeaseGrantRequest *)message;
     const int64_t setting_s = (int64_t)(call->context->lease_ttl_min_ms + MS_PER_S - 1) / MS_PER_S;
@@ -33,10 +33,10 @@ static void grant_message(struct kv_etcd_call *call, const ProtobufCMessage *mes
     grant.ttl_ms = (uint64_t)(request->ttl > min_s ? request->ttl : min_s) * MS_PER_S;
     command.command_case = KV__REQUEST__COMMAND_LEASE_GRANT;
     command.lease_grant = &grant;
-    kv_etcd_submit(call, 0, &command);
+    kv_call_submit(call, 0, &command);
 }
 
-static void grant_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void grant_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__LeaseGrantResponse response = ETCD__LEASE_GRANT_RESPONSE__INIT;
@@ -50,11 +50,11 @@ static void grant_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply
         response.header = &header;
         response.id = reply->lease_grant->lease_id;
         response.ttl = (int64_t)(reply->lease_grant->ttl_ms / MS_PER_S);
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
-static void revoke_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void revoke_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__LeaseRevoke revoke = KV__LEASE_REVOKE__INIT;
@@ -66,10 +66,10 @@ static void revoke_message(struct kv_etcd_call *call, const ProtobufCMessage *me
     }
     command.command_case = KV__REQUEST__COMMAND_LEASE_REVOKE;
     command.lease_revoke = &revoke;
-    kv_etcd_submit(call, 0, &command);
+    kv_call_submit(call, 0, &command);
 }
 
-static void revoke_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void revoke_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__LeaseRevokeResponse response = ETCD__LEASE_REVOKE_RESPONSE__INIT;
@@ -79,7 +79,7 @@ static void revoke_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Repl
         kv_etcd_fail(call, KV_ETCD_LEASE_NOT_FOUND);
     } else if (!kv_etcd_failed(call, reply)) {
         response.header = &header;
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
@@ -107,12 +107,12 @@ static struct renewal *renewal_at(const struct renewals *renewals, uint64_t numb
 }
 
 /* False has ended the call. */
-static bool grow(struct kv_etcd_call *call, struct renewals *renewals)
+static bool grow(struct kv_net_call *call, struct renewals *renewals)
 {
     struct renewals larger = *renewals;
 
     larger.capacity = renewals->capacity > 0 ? 2 * renewals->capacity : FIRST_RENEWALS;
-    larger.ring = kv_etcd_keep(call, NULL, larger.capacity * sizeof(struct renewal));
+    larger.ring = kv_call_keep(call, NULL, larger.capacity * sizeof(struct renewal));
     if (larger.ring == NULL) {
         return false;
     }
@@ -124,9 +124,9 @@ static bool grow(struct kv_etcd_call *call, struct renewals *renewals)
     return true;
 }
 
-static void send_renewals(struct kv_etcd_call *call)
+static void send_renewals(struct kv_net_call *call)
 {
-    struct renewals *renewals = KV_ETCD_STATE(call, struct renewals);
+    struct renewals *renewals = KV_CALL_STATE(call, struct renewals);
 
     while (renewals->first < renewals->end && renewal_at(renewals, renewals->first)->is_answered) {
         const struct renewal *renewal = renewal_at(renewals, renewals->first++);
@@ -136,17 +136,17 @@ static void send_renewals(struct kv_etcd_call *call)
         response.header = &header;
         response.id = renewal->id;
         response.ttl = renewal->ttl_s;
-        kv_etcd_send(call, &response.base);
+        kv_call_send(call, &response.base);
     }
-    call->is_paused = renewals->end - renewals->first >= KV_ETCD_KEEP_ALIVES_MAX;
+    call->is_paused = renewals->end - renewals->first >= KV_CALL_KEEP_ALIVES_MAX;
     if (renewals->is_closed && renewals->first == renewals->end) {
-        kv_etcd_end(call, KV_GRPC_OK, "");
+        kv_call_end(call, KV_GRPC_OK, "");
     }
 }
 
-static void keep_alive_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void keep_alive_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
-    struct renewals *renewals = KV_ETCD_STATE(call, struct renewals);
+    struct renewals *renewals = KV_CALL_STATE(call, struct renewals);
     int64_t id = ((const Etcd__LeaseKeepAliveRequest *)message)->id;
     Kv__Request command = KV__REQUEST__INIT;
     Kv__LeaseKeepAlive keep_alive = KV__LEASE_KEEP_ALIVE__INIT;
@@ -163,14 +163,14 @@ static void keep_alive_message(struct kv_etcd_call *call, const ProtobufCMessage
         keep_alive.lease_ids = &id;
         command.command_case = KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE;
         command.lease_keep_alive = &keep_alive;
-        kv_etcd_submit(call, number, &command);
+        kv_call_submit(call, number, &command);
     }
     send_renewals(call);
 }
 
-static void keep_alive_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void keep_alive_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
-    struct renewal *renewal = renewal_at(KV_ETCD_STATE(call, struct renewals), tag);
+    struct renewal *renewal = renewal_at(KV_CALL_STATE(call, struct renewals), tag);
 
     if (reply->code != KV__CODE__NOT_FOUND && kv_etcd_failed(call, reply)) {
         return;
@@ -185,9 +185,9 @@ static void keep_alive_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__
     send_renewals(call);
 }
 
-static void keep_alive_half_close(struct kv_etcd_call *call)
+static void keep_alive_half_close(struct kv_net_call *call)
 {
-    KV_ETCD_STATE(call, struct renewals)->is_closed = true;
+    KV_CALL_STATE(call, struct renewals)->is_closed = true;
     send_renewals(call);
 }
 
@@ -207,11 +207,11 @@ struct listing {
 };
 
 /* False has ended the call. */
-static bool add_bytes(struct kv_etcd_call *call, struct listing *listing, size_t bytes)
+static bool add_bytes(struct kv_net_call *call, struct listing *listing, size_t bytes)
 {
     listing->bytes += bytes;
     if (listing->bytes > KV_ETCD_ANSWER_BYTES_MAX) {
-        kv_etcd_end(call,
+        kv_call_end(call,
                     KV_GRPC_RESOURCE_EXHAUSTED,
                     "kvd: the response would exceed 64 MiB; kvctl lease reads such lists in pages");
     }
@@ -219,14 +219,11 @@ static bool add_bytes(struct kv_etcd_call *call, struct listing *listing, size_t
 }
 
 /* Returns the copy of the items. NULL has ended the call. */
-static void *add_page(struct kv_etcd_call *call,
-                      struct listing *listing,
-                      const void *items,
-                      size_t count,
-                      size_t size)
+static void *add_page(
+    struct kv_net_call *call, struct listing *listing, const void *items, size_t count, size_t size)
 {
     struct page *page = add_bytes(call, listing, count * ITEM_OVERHEAD_BYTES)
-                            ? kv_etcd_keep(call, NULL, sizeof *page + count * size)
+                            ? kv_call_keep(call, NULL, sizeof *page + count * size)
                             : NULL;
 
     if (page == NULL) {
@@ -243,9 +240,9 @@ static void *add_page(struct kv_etcd_call *call,
 }
 
 /* Returns the items of all pages in the scratch arena. NULL has ended the call. */
-static void *join_pages(struct kv_etcd_call *call, const struct listing *listing, size_t size)
+static void *join_pages(struct kv_net_call *call, const struct listing *listing, size_t size)
 {
-    uint8_t *items = kv_etcd_alloc(call, listing->count, size);
+    uint8_t *items = kv_call_alloc(call, listing->count, size);
     size_t position = listing->count;
 
     for (const struct page *page = listing->newest; items != NULL && page != NULL;
@@ -258,24 +255,23 @@ static void *join_pages(struct kv_etcd_call *call, const struct listing *listing
 
 /* --- LeaseTimeToLive --- */
 
-static void ask_info(struct kv_etcd_call *call, bool with_keys, ProtobufCBinaryData cursor)
+static void ask_info(struct kv_net_call *call, bool with_keys, ProtobufCBinaryData cursor)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__LeaseInfo info = KV__LEASE_INFO__INIT;
 
-    info.lease_id = KV_ETCD_STATE(call, struct listing)->id;
+    info.lease_id = KV_CALL_STATE(call, struct listing)->id;
     info.with_keys = with_keys;
     info.cursor = cursor;
     command.command_case = KV__REQUEST__COMMAND_LEASE_INFO;
     command.lease_info = &info;
-    kv_etcd_submit(call, 0, &command);
+    kv_call_submit(call, 0, &command);
 }
 
 /* info: NULL if there is no such lease. */
-static void
-answer_info(struct kv_etcd_call *call, int64_t revision, const Kv__LeaseInfoResult *info)
+static void answer_info(struct kv_net_call *call, int64_t revision, const Kv__LeaseInfoResult *info)
 {
-    const struct listing *listing = KV_ETCD_STATE(call, struct listing);
+    const struct listing *listing = KV_CALL_STATE(call, struct listing);
     Etcd__ResponseHeader header = kv_etcd_header(call, revision);
     Etcd__LeaseTimeToLiveResponse response = ETCD__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
 
@@ -288,14 +284,14 @@ answer_info(struct kv_etcd_call *call, int64_t revision, const Kv__LeaseInfoResu
         response.n_keys = listing->count;
         response.keys = join_pages(call, listing, sizeof(ProtobufCBinaryData));
     }
-    kv_etcd_answer(call, &response.base);
+    kv_call_answer(call, &response.base);
 }
 
-static void time_to_live_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void time_to_live_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__LeaseTimeToLiveRequest *request = (const Etcd__LeaseTimeToLiveRequest *)message;
 
-    KV_ETCD_STATE(call, struct listing)->id = request->id;
+    KV_CALL_STATE(call, struct listing)->id = request->id;
     if (request->id == 0) {
         answer_info(call, call->context->revision, NULL);
     } else {
@@ -304,21 +300,21 @@ static void time_to_live_message(struct kv_etcd_call *call, const ProtobufCMessa
 }
 
 /* False has ended the call. */
-static bool keep_keys(struct kv_etcd_call *call, const Kv__LeaseInfoResult *info)
+static bool keep_keys(struct kv_net_call *call, const Kv__LeaseInfoResult *info)
 {
-    struct listing *listing = KV_ETCD_STATE(call, struct listing);
+    struct listing *listing = KV_CALL_STATE(call, struct listing);
     ProtobufCBinaryData *keys = add_page(call, listing, info->keys, info->n_keys, sizeof *keys);
 
     for (size_t i = 0; keys != NULL && i < info->n_keys; i++) {
         if (!add_bytes(call, listing, keys[i].len) ||
-            (keys[i].data = kv_etcd_keep(call, keys[i].data, keys[i].len)) == NULL) {
+            (keys[i].data = kv_call_keep(call, keys[i].data, keys[i].len)) == NULL) {
             return false;
         }
     }
     return keys != NULL;
 }
 
-static void time_to_live_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void time_to_live_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     const Kv__LeaseInfoResult *info = reply->lease_info;
 
@@ -339,7 +335,7 @@ static void time_to_live_reply(struct kv_etcd_call *call, uint64_t tag, const Kv
 
 /* --- LeaseLeases --- */
 
-static void ask_list(struct kv_etcd_call *call, int64_t after_id)
+static void ask_list(struct kv_net_call *call, int64_t after_id)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__LeaseList list = KV__LEASE_LIST__INIT;
@@ -347,25 +343,25 @@ static void ask_list(struct kv_etcd_call *call, int64_t after_id)
     list.after_id = after_id;
     command.command_case = KV__REQUEST__COMMAND_LEASE_LIST;
     command.lease_list = &list;
-    kv_etcd_submit(call, 0, &command);
+    kv_call_submit(call, 0, &command);
 }
 
-static void leases_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void leases_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     (void)message;
     ask_list(call, 0);
 }
 
-static void answer_list(struct kv_etcd_call *call, const struct listing *listing, int64_t revision)
+static void answer_list(struct kv_net_call *call, const struct listing *listing, int64_t revision)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, revision);
     Etcd__LeaseLeasesResponse response = ETCD__LEASE_LEASES_RESPONSE__INIT;
     const int64_t *ids = join_pages(call, listing, sizeof *ids);
-    Etcd__LeaseStatus *leases = kv_etcd_alloc(call, listing->count, sizeof *leases);
+    Etcd__LeaseStatus *leases = kv_call_alloc(call, listing->count, sizeof *leases);
 
     response.header = &header;
     response.n_leases = listing->count;
-    response.leases = kv_etcd_alloc(call, listing->count, sizeof(Etcd__LeaseStatus *));
+    response.leases = kv_call_alloc(call, listing->count, sizeof(Etcd__LeaseStatus *));
     if (ids == NULL || leases == NULL || response.leases == NULL) {
         return;
     }
@@ -374,12 +370,12 @@ static void answer_list(struct kv_etcd_call *call, const struct listing *listing
         leases[i].id = ids[i];
         response.leases[i] = &leases[i];
     }
-    kv_etcd_answer(call, &response.base);
+    kv_call_answer(call, &response.base);
 }
 
-static void leases_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void leases_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
-    struct listing *listing = KV_ETCD_STATE(call, struct listing);
+    struct listing *listing = KV_CALL_STATE(call, struct listing);
     const Kv__LeaseListResult *list = reply->lease_list;
 
     (void)tag;
@@ -394,7 +390,7 @@ static void leases_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Repl
     }
 }
 
-static const struct kv_etcd_method methods[] = {
+static const struct kv_call_method methods[] = {
     {
         .name = "LeaseGrant",
         .path = "lease/grant",

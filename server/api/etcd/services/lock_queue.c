@@ -32,17 +32,17 @@ struct contender {
     bool shares_key; /* another call with the same lease had written the key before */
 };
 
-static struct contender *contender_of(struct kv_etcd_call *call)
+static struct contender *contender_of(struct kv_net_call *call)
 {
-    return KV_ETCD_STATE(call, struct contender);
+    return KV_CALL_STATE(call, struct contender);
 }
 
 /* ---------------------------------------------------------------- commands */
 
 ProtobufCBinaryData
-kv_etcd_queue_prefix(struct kv_etcd_call *call, ProtobufCBinaryData name, size_t more)
+kv_etcd_queue_prefix(struct kv_net_call *call, ProtobufCBinaryData name, size_t more)
 {
-    uint8_t *prefix = kv_etcd_keep(call, NULL, name.len + 1 + more);
+    uint8_t *prefix = kv_call_keep(call, NULL, name.len + 1 + more);
 
     if (prefix && name.len > 0) {
         memcpy(prefix, name.data, name.len);
@@ -65,7 +65,7 @@ void kv_etcd_queue_read_init(struct kv_etcd_queue_read *read, ProtobufCBinaryDat
     read->request.range = &read->body;
 }
 
-void kv_etcd_queue_watch(struct kv_etcd_call *call,
+void kv_etcd_queue_watch(struct kv_net_call *call,
                          uint64_t tag,
                          Kv__KeyRange range,
                          int64_t revision)
@@ -79,17 +79,17 @@ void kv_etcd_queue_watch(struct kv_etcd_call *call,
     body.no_elements = true;
     request.command_case = KV__REQUEST__COMMAND_WATCH;
     request.watch = &body;
-    kv_etcd_submit(call, tag, &request);
+    kv_call_submit(call, tag, &request);
 }
 
 /* The call may wait for days, and a clean-up outlives it. So each command has its own deadline. */
-static void submit(struct kv_etcd_call *call, Kv__Request *request)
+static void submit(struct kv_net_call *call, Kv__Request *request)
 {
-    request->deadline_ms = KV_ETCD_DEADLINE_MS;
-    kv_etcd_submit(call, TAG_COMMAND, request);
+    request->deadline_ms = KV_CALL_DEADLINE_MS;
+    kv_call_submit(call, TAG_COMMAND, request);
 }
 
-static void submit_txn(struct kv_etcd_call *call, Kv__Txn *txn)
+static void submit_txn(struct kv_net_call *call, Kv__Txn *txn)
 {
     Kv__Request request = KV__REQUEST__INIT;
 
@@ -99,7 +99,7 @@ static void submit_txn(struct kv_etcd_call *call, Kv__Txn *txn)
 }
 
 /* Submits the request on the condition that the key equals the operand. */
-static void submit_if(struct kv_etcd_call *call,
+static void submit_if(struct kv_net_call *call,
                       ProtobufCBinaryData key,
                       const Kv__Compare *operand,
                       Kv__Request *request)
@@ -118,7 +118,7 @@ static void submit_if(struct kv_etcd_call *call,
     submit_txn(call, &txn);
 }
 
-void kv_etcd_submit_if_created(struct kv_etcd_call *call,
+void kv_etcd_submit_if_created(struct kv_net_call *call,
                                ProtobufCBinaryData key,
                                int64_t create_revision,
                                Kv__Request *request)
@@ -131,7 +131,7 @@ void kv_etcd_submit_if_created(struct kv_etcd_call *call,
     submit_if(call, key, &compare, request);
 }
 
-void kv_etcd_queue_fail(struct kv_etcd_call *call, Kv__Code code, const char *message)
+void kv_etcd_queue_fail(struct kv_net_call *call, Kv__Code code, const char *message)
 {
     if (code == KV__CODE__NOT_FOUND) {
         kv_etcd_fail(call, KV_ETCD_LEASE_NOT_FOUND);
@@ -156,7 +156,7 @@ static bool may_retry(const struct contender *contender, Kv__Code code)
             code == KV__CODE__OUTCOME_UNKNOWN || code == KV__CODE__BUSY);
 }
 
-static void grant(struct kv_etcd_call *call)
+static void grant(struct kv_net_call *call)
 {
     Kv__Request request = KV__REQUEST__INIT;
     Kv__LeaseGrant body = KV__LEASE_GRANT__INIT;
@@ -189,7 +189,7 @@ static void name_key(struct contender *contender)
 
 /* Writes the key even if it exists, which keeps its place. The new mod revision protects it from
  * the clean-up of an earlier call with the same lease: see leave(). */
-static void join(struct kv_etcd_call *call, ProtobufCBinaryData value)
+static void join(struct kv_net_call *call, ProtobufCBinaryData value)
 {
     struct contender *contender = contender_of(call);
     Kv__Request write = KV__REQUEST__INIT;
@@ -215,7 +215,7 @@ static void join(struct kv_etcd_call *call, ProtobufCBinaryData value)
 }
 
 /* The key before this one may have left without ever holding, so each deletion needs a new look. */
-static void look(struct kv_etcd_call *call)
+static void look(struct kv_net_call *call)
 {
     struct contender *contender = contender_of(call);
     const struct kv_etcd_holder *holder = &contender->holder;
@@ -229,7 +229,7 @@ static void look(struct kv_etcd_call *call)
     kv_etcd_submit_if_created(call, holder->key, holder->create_revision, &before.request);
 }
 
-static void revoke(struct kv_etcd_call *call, int64_t lease_id)
+static void revoke(struct kv_net_call *call, int64_t lease_id)
 {
     Kv__Request request = KV__REQUEST__INIT;
     Kv__LeaseRevoke body = KV__LEASE_REVOKE__INIT;
@@ -241,8 +241,7 @@ static void revoke(struct kv_etcd_call *call, int64_t lease_id)
 }
 
 /* As submit_if() for the contender's key, and only while the queue has an older key. */
-static void
-submit_if_behind(struct kv_etcd_call *call, const Kv__Compare *own, Kv__Request *request)
+static void submit_if_behind(struct kv_net_call *call, const Kv__Compare *own, Kv__Request *request)
 {
     const struct contender *contender = contender_of(call);
     Kv__KeyRange queue = KV__KEY_RANGE__INIT;
@@ -268,7 +267,7 @@ submit_if_behind(struct kv_etcd_call *call, const Kv__Compare *own, Kv__Request 
 
 /* Deletes the key, unless the client may hold the lock from another call with the same lease. A
  * later call has changed the mod revision. An earlier one may have won if the key is the oldest. */
-static void leave(struct kv_etcd_call *call)
+static void leave(struct kv_net_call *call)
 {
     struct contender *contender = contender_of(call);
     Kv__Compare compare;
@@ -295,13 +294,13 @@ static void leave(struct kv_etcd_call *call)
     }
 }
 
-static void fail(struct kv_etcd_call *call, Kv__Code code, const char *message)
+static void fail(struct kv_net_call *call, Kv__Code code, const char *message)
 {
     kv_etcd_queue_fail(call, code, message);
     leave(call);
 }
 
-static void win(struct kv_etcd_call *call, int64_t revision)
+static void win(struct kv_net_call *call, int64_t revision)
 {
     struct contender *contender = contender_of(call);
 
@@ -311,7 +310,7 @@ static void win(struct kv_etcd_call *call, int64_t revision)
 
 /* ---------------------------------------------------------------- answers */
 
-static void on_granted(struct kv_etcd_call *call, const Kv__Reply *reply)
+static void on_granted(struct kv_net_call *call, const Kv__Reply *reply)
 {
     struct contender *contender = contender_of(call);
 
@@ -324,7 +323,7 @@ static void on_granted(struct kv_etcd_call *call, const Kv__Reply *reply)
     }
 }
 
-static void on_joined(struct kv_etcd_call *call, const Kv__Reply *reply)
+static void on_joined(struct kv_net_call *call, const Kv__Reply *reply)
 {
     struct kv_etcd_holder *holder = &contender_of(call)->holder;
     const Kv__KeyValue *previous = reply->txn->replies[0]->put->previous;
@@ -342,7 +341,7 @@ static void on_joined(struct kv_etcd_call *call, const Kv__Reply *reply)
     }
 }
 
-static void on_looked(struct kv_etcd_call *call, const Kv__Reply *reply)
+static void on_looked(struct kv_net_call *call, const Kv__Reply *reply)
 {
     struct contender *contender = contender_of(call);
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
@@ -350,7 +349,7 @@ static void on_looked(struct kv_etcd_call *call, const Kv__Reply *reply)
     if (call->is_ended) {
         leave(call);
     } else if (!reply->txn->succeeded) {
-        kv_etcd_end(call, KV_GRPC_UNKNOWN, contender->contest->lost);
+        kv_call_end(call, KV_GRPC_UNKNOWN, contender->contest->lost);
         leave(call);
     } else if (reply->txn->replies[0]->range->n_kvs == 0) {
         win(call, reply->revision);
@@ -362,7 +361,7 @@ static void on_looked(struct kv_etcd_call *call, const Kv__Reply *reply)
     }
 }
 
-static void on_error(struct kv_etcd_call *call, const Kv__Reply *reply)
+static void on_error(struct kv_net_call *call, const Kv__Reply *reply)
 {
     const struct contender *contender = contender_of(call);
 
@@ -378,12 +377,12 @@ static void on_error(struct kv_etcd_call *call, const Kv__Reply *reply)
     }
 }
 
-static bool is_awaited(struct kv_etcd_call *call, uint64_t tag)
+static bool is_awaited(struct kv_net_call *call, uint64_t tag)
 {
     return contender_of(call)->step == WAITING && tag == contender_of(call)->watch_tag;
 }
 
-void kv_etcd_contender_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_contender_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     const enum step step = contender_of(call)->step;
 
@@ -411,7 +410,7 @@ static bool has_deletion(const Kv__WatchEvents *events)
     return false;
 }
 
-void kv_etcd_contender_item(struct kv_etcd_call *call, uint64_t tag, const Kv__StreamItem *item)
+void kv_etcd_contender_item(struct kv_net_call *call, uint64_t tag, const Kv__StreamItem *item)
 {
     if (!is_awaited(call, tag)) {
         return;
@@ -419,20 +418,20 @@ void kv_etcd_contender_item(struct kv_etcd_call *call, uint64_t tag, const Kv__S
     if (item->end && item->code != KV__CODE__COMPACTED) {
         fail(call, item->code, item->message);
     } else if (item->end || has_deletion(item->watch)) {
-        kv_etcd_cancel(call, tag);
+        kv_call_cancel(call, tag);
         look(call);
     }
 }
 
 /* In every other step a reply follows, and the clean-up begins there. */
-void kv_etcd_contender_abort(struct kv_etcd_call *call)
+void kv_etcd_contender_abort(struct kv_net_call *call)
 {
     if (contender_of(call)->step == WAITING) {
         leave(call);
     }
 }
 
-void kv_etcd_contend(struct kv_etcd_call *call,
+void kv_etcd_contend(struct kv_net_call *call,
                      const struct kv_etcd_contest *contest,
                      ProtobufCBinaryData name,
                      int64_t lease_id,
@@ -451,7 +450,7 @@ void kv_etcd_contend(struct kv_etcd_call *call,
         join(call, value);
         return;
     }
-    contender->value = (ProtobufCBinaryData){value.len, kv_etcd_keep(call, value.data, value.len)};
+    contender->value = (ProtobufCBinaryData){value.len, kv_call_keep(call, value.data, value.len)};
     if (contender->value.data) {
         grant(call);
     }

@@ -10,14 +10,14 @@
 enum { TAG_STATUS, TAG_MEMBERS };
 enum { ALARM_TEXT_BYTES = 64, STATUS_ERRORS_MAX = 2 };
 
-static void ask_status(struct kv_etcd_call *call)
+static void ask_status(struct kv_net_call *call)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__Status status = KV__STATUS__INIT;
 
     command.command_case = KV__REQUEST__COMMAND_STATUS;
     command.status = &status;
-    kv_etcd_submit(call, TAG_STATUS, &command);
+    kv_call_submit(call, TAG_STATUS, &command);
 }
 
 static Etcd__AlarmType alarm_of(const Kv__StatusResult *status)
@@ -29,7 +29,7 @@ static Etcd__AlarmType alarm_of(const Kv__StatusResult *status)
 
 /* --- Status --- */
 
-static void status_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void status_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__MemberList list = KV__MEMBER_LIST__INIT;
@@ -37,11 +37,10 @@ static void status_message(struct kv_etcd_call *call, const ProtobufCMessage *me
     (void)message;
     command.command_case = KV__REQUEST__COMMAND_MEMBER_LIST;
     command.member_list = &list;
-    kv_etcd_submit(call, TAG_MEMBERS, &command);
+    kv_call_submit(call, TAG_MEMBERS, &command);
 }
 
-static void
-answer_status(struct kv_etcd_call *call, const Kv__StatusResult *status, bool is_learner)
+static void answer_status(struct kv_net_call *call, const Kv__StatusResult *status, bool is_learner)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, status->revision);
     Etcd__StatusResponse response = ETCD__STATUS_RESPONSE__INIT;
@@ -50,7 +49,7 @@ answer_status(struct kv_etcd_call *call, const Kv__StatusResult *status, bool is
 
     header.raft_term = status->term;
     response.header = &header;
-    response.version = (char *)(uintptr_t)call->context->etcd_version;
+    response.version = (char *)(uintptr_t)kv_etcd_context_of(call)->etcd_version;
     /* Monitors divide by the size, which in etcd is never 0. */
     response.dbsize = response.dbsizeinuse =
         status->used_bytes > 0 ? (int64_t)status->used_bytes : 1;
@@ -72,12 +71,12 @@ answer_status(struct kv_etcd_call *call, const Kv__StatusResult *status, bool is
                   alarm_of(status) == ETCD__ALARM_TYPE__NOSPACE ? "NOSPACE" : "CORRUPT");
         errors[response.n_errors++] = alarm;
     }
-    kv_etcd_answer(call, &response.base);
+    kv_call_answer(call, &response.base);
 }
 
-static void status_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void status_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
-    bool *is_learner = KV_ETCD_STATE(call, bool);
+    bool *is_learner = KV_CALL_STATE(call, bool);
 
     if (kv_etcd_failed(call, reply)) {
         return;
@@ -98,21 +97,21 @@ static void status_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Repl
 
 /* --- Alarm: an alarm is the state of the node, and ends with its cause --- */
 
-static void alarm_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void alarm_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__AlarmRequest *request = (const Etcd__AlarmRequest *)message;
 
     if (request->action == ETCD__ALARM_REQUEST__ALARM_ACTION__ACTIVATE) {
-        kv_etcd_end(call, KV_GRPC_UNIMPLEMENTED, "kvd: a client cannot raise an alarm");
+        kv_call_end(call, KV_GRPC_UNIMPLEMENTED, "kvd: a client cannot raise an alarm");
         return;
     }
-    *KV_ETCD_STATE(call, Etcd__AlarmRequest) = *request;
+    *KV_CALL_STATE(call, Etcd__AlarmRequest) = *request;
     ask_status(call);
 }
 
-static void alarm_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void alarm_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
-    const Etcd__AlarmRequest *request = KV_ETCD_STATE(call, Etcd__AlarmRequest);
+    const Etcd__AlarmRequest *request = KV_CALL_STATE(call, Etcd__AlarmRequest);
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__AlarmResponse response = ETCD__ALARM_RESPONSE__INIT;
     Etcd__AlarmMember alarm = ETCD__ALARM_MEMBER__INIT;
@@ -129,30 +128,30 @@ static void alarm_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply
     response.n_alarms = request->action == ETCD__ALARM_REQUEST__ALARM_ACTION__GET &&
                         alarm.alarm != ETCD__ALARM_TYPE__NONE &&
                         (request->alarm == ETCD__ALARM_TYPE__NONE || request->alarm == alarm.alarm);
-    kv_etcd_answer(call, &response.base);
+    kv_call_answer(call, &response.base);
 }
 
 /* --- Defragment: there is no file to shrink. The command only checks the login --- */
 
-static void defragment_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void defragment_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     (void)message;
     ask_status(call);
 }
 
-static void defragment_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void defragment_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     Etcd__DefragmentResponse response = ETCD__DEFRAGMENT_RESPONSE__INIT;
 
     (void)tag;
     if (!kv_etcd_failed(call, reply)) {
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
 /* --- Hash, HashKV --- */
 
-static void ask_digest(struct kv_etcd_call *call, int64_t revision)
+static void ask_digest(struct kv_net_call *call, int64_t revision)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__Digest digest = KV__DIGEST__INIT;
@@ -164,7 +163,7 @@ static void ask_digest(struct kv_etcd_call *call, int64_t revision)
     command.serializable = true;
     command.command_case = KV__REQUEST__COMMAND_DIGEST;
     command.digest = &digest;
-    kv_etcd_submit(call, 0, &command);
+    kv_call_submit(call, 0, &command);
 }
 
 static uint32_t fold(uint64_t hash)
@@ -172,13 +171,13 @@ static uint32_t fold(uint64_t hash)
     return (uint32_t)(hash ^ hash >> 32);
 }
 
-static void hash_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void hash_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     (void)message;
     ask_digest(call, 0);
 }
 
-static void hash_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void hash_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__HashResponse response = ETCD__HASH_RESPONSE__INIT;
@@ -187,16 +186,16 @@ static void hash_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply 
     if (!kv_etcd_failed(call, reply)) {
         response.header = &header;
         response.hash = fold(reply->digest->hash);
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
-static void hash_kv_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void hash_kv_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     ask_digest(call, ((const Etcd__HashKVRequest *)message)->revision);
 }
 
-static void hash_kv_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void hash_kv_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__HashKVResponse response = ETCD__HASH_KVRESPONSE__INIT;
@@ -208,7 +207,7 @@ static void hash_kv_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Rep
         response.hash_revision = reply->digest->revision;
         response.compact_revision =
             reply->digest->oldest_revision > 1 ? reply->digest->oldest_revision : -1;
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
@@ -219,7 +218,7 @@ struct snapshot {
     bool owes_credit;
 };
 
-static void snapshot_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void snapshot_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__Backup backup = KV__BACKUP__INIT;
@@ -228,49 +227,49 @@ static void snapshot_message(struct kv_etcd_call *call, const ProtobufCMessage *
     backup.credit = 1; /* one piece */
     command.command_case = KV__REQUEST__COMMAND_BACKUP;
     command.backup = &backup;
-    kv_etcd_submit(call, 0, &command);
+    kv_call_submit(call, 0, &command);
 }
 
-static void send_blob(struct kv_etcd_call *call, struct kv_slice blob, uint64_t remaining_bytes)
+static void send_blob(struct kv_net_call *call, struct kv_slice blob, uint64_t remaining_bytes)
 {
     Etcd__SnapshotResponse response = ETCD__SNAPSHOT_RESPONSE__INIT;
 
     response.blob = (ProtobufCBinaryData){blob.size, (uint8_t *)(uintptr_t)blob.data};
     response.remaining_bytes = remaining_bytes;
-    kv_etcd_send(call, &response.base);
+    kv_call_send(call, &response.base);
 }
 
-static void finish_snapshot(struct kv_etcd_call *call)
+static void finish_snapshot(struct kv_net_call *call)
 {
     static const uint8_t zeros[KV_BACKUP_BLOCK_BYTES];
-    const uint64_t size = KV_ETCD_STATE(call, struct snapshot)->sent_bytes;
+    const uint64_t size = KV_CALL_STATE(call, struct snapshot)->sent_bytes;
     const struct kv_slice padding = kv_slice_of(zeros, kv_backup_padded_bytes(size) - size);
     uint8_t sum[KV_BACKUP_SUM_BYTES];
 
     if (!call->host->sha256(call, padding, sum)) {
-        kv_etcd_fail_memory(call);
+        kv_call_fail_memory(call);
         return;
     }
     if (padding.size > 0) {
         send_blob(call, padding, 0);
     }
     send_blob(call, kv_slice_of(sum, sizeof sum), 0);
-    kv_etcd_end(call, KV_GRPC_OK, "");
+    kv_call_end(call, KV_GRPC_OK, "");
 }
 
-static void snapshot_room(struct kv_etcd_call *call)
+static void snapshot_room(struct kv_net_call *call)
 {
-    struct snapshot *snapshot = KV_ETCD_STATE(call, struct snapshot);
+    struct snapshot *snapshot = KV_CALL_STATE(call, struct snapshot);
 
-    if (snapshot->owes_credit && kv_etcd_has_room(call)) {
+    if (snapshot->owes_credit && kv_call_has_room(call)) {
         snapshot->owes_credit = false;
-        kv_etcd_credit(call, 0, 1);
+        kv_call_credit(call, 0, 1);
     }
 }
 
-static void snapshot_item(struct kv_etcd_call *call, uint64_t tag, const Kv__StreamItem *item)
+static void snapshot_item(struct kv_net_call *call, uint64_t tag, const Kv__StreamItem *item)
 {
-    struct snapshot *snapshot = KV_ETCD_STATE(call, struct snapshot);
+    struct snapshot *snapshot = KV_CALL_STATE(call, struct snapshot);
 
     (void)tag;
     if (item->code != KV__CODE__OK) {
@@ -281,7 +280,7 @@ static void snapshot_item(struct kv_etcd_call *call, uint64_t tag, const Kv__Str
         const struct kv_slice data = kv_slice_of(item->backup->data.data, item->backup->data.len);
 
         if (!call->host->sha256(call, data, NULL)) {
-            kv_etcd_fail_memory(call);
+            kv_call_fail_memory(call);
             return;
         }
         snapshot->sent_bytes += data.size;
@@ -296,7 +295,7 @@ static void snapshot_item(struct kv_etcd_call *call, uint64_t tag, const Kv__Str
 }
 
 /* Only a refusal comes as a reply. */
-static void snapshot_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void snapshot_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     (void)tag;
     kv_etcd_fail_code(call, reply->code, reply->message);
@@ -304,7 +303,7 @@ static void snapshot_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Re
 
 /* --- MoveLeader, Downgrade --- */
 
-static void move_leader_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void move_leader_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     Kv__Request command = KV__REQUEST__INIT;
     Kv__LeaderTransfer transfer = KV__LEADER_TRANSFER__INIT;
@@ -317,10 +316,10 @@ static void move_leader_message(struct kv_etcd_call *call, const ProtobufCMessag
     }
     command.command_case = KV__REQUEST__COMMAND_LEADER_TRANSFER;
     command.leader_transfer = &transfer;
-    kv_etcd_submit(call, 0, &command);
+    kv_call_submit(call, 0, &command);
 }
 
-static void move_leader_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void move_leader_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     Etcd__MoveLeaderResponse response = ETCD__MOVE_LEADER_RESPONSE__INIT;
 
@@ -328,20 +327,20 @@ static void move_leader_reply(struct kv_etcd_call *call, uint64_t tag, const Kv_
     if (reply->code == KV__CODE__NOT_FOUND) {
         kv_etcd_fail(call, KV_ETCD_BAD_TRANSFEREE);
     } else if (!kv_etcd_failed(call, reply)) {
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
-static void downgrade_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void downgrade_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     (void)message;
-    kv_etcd_end(call,
+    kv_call_end(call,
                 KV_GRPC_UNIMPLEMENTED,
                 "kvd: this cluster runs kvd, which has no versions of etcd to downgrade to; see "
                 "`kvctl cluster upgrade --help`");
 }
 
-static const struct kv_etcd_method methods[] = {
+static const struct kv_call_method methods[] = {
     {.name = "Alarm",
      .path = "maintenance/alarm",
      .request = &etcd__alarm_request__descriptor,

@@ -1,4 +1,4 @@
-#include "server/net/calls/call.h"
+#include "server/api/etcd/services/service.h"
 
 #include <string.h>
 
@@ -31,7 +31,7 @@ static int shown(struct kv_slice name)
     return name.size < NAME_SHOWN_MAX ? (int)name.size : NAME_SHOWN_MAX;
 }
 
-const struct kv_etcd_method *kv_etcd_method_find(struct kv_slice path, struct kv_error *ret_error)
+const struct kv_call_method *kv_etcd_method_find(struct kv_slice path, struct kv_error *ret_error)
 {
     const uint8_t *slash = path.size > 1 ? memchr(path.data + 1, '/', path.size - 1) : NULL;
     const struct kv_etcd_service *service;
@@ -69,13 +69,13 @@ const struct kv_etcd_method *kv_etcd_method_find(struct kv_slice path, struct kv
     return NULL;
 }
 
-const struct kv_etcd_method *kv_etcd_method_of_gateway(struct kv_slice path)
+const struct kv_call_method *kv_etcd_method_of_gateway(struct kv_slice path)
 {
     const struct kv_etcd_service *service;
 
     for (size_t i = 0; (service = kv_etcd_service_at(i)) != NULL; i++) {
         for (size_t m = 0; m < service->method_count; m++) {
-            const struct kv_etcd_method *method = &service->methods[m];
+            const struct kv_call_method *method = &service->methods[m];
 
             if (is_named(path, method->path) || is_named(path, method->alias)) {
                 return method;

@@ -123,13 +123,13 @@ bool kv_etcd_range_is_partial(const struct kv_etcd_range_plan *plan,
     return result->more && !plan->count_only && (plan->limit == 0 || found < keys_wanted(plan));
 }
 
-Etcd__KeyValue **kv_etcd_key_values(struct kv_etcd_call *call,
+Etcd__KeyValue **kv_etcd_key_values(struct kv_net_call *call,
                                     Kv__KeyValue *const *kvs,
                                     size_t count,
                                     bool with_values)
 {
     Etcd__KeyValue **list =
-        kv_etcd_alloc(call, count, sizeof(Etcd__KeyValue *) + sizeof(Etcd__KeyValue));
+        kv_call_alloc(call, count, sizeof(Etcd__KeyValue *) + sizeof(Etcd__KeyValue));
 
     if (list == NULL) {
         return NULL;
@@ -137,7 +137,7 @@ Etcd__KeyValue **kv_etcd_key_values(struct kv_etcd_call *call,
     for (size_t i = 0; i < count; i++) {
         list[i] = (Etcd__KeyValue *)(void *)(list + count) + i;
         if (!kv_etcd_key_value(call->scratch, kvs[i], with_values, list[i])) {
-            kv_etcd_fail_memory(call);
+            kv_call_fail_memory(call);
             return NULL;
         }
     }
@@ -168,7 +168,7 @@ static bool needs_values(const struct kv_etcd_range_plan *plan)
     return !plan->keys_only || plan->sort_by == ETCD__RANGE_REQUEST__SORT_TARGET__VALUE;
 }
 
-bool kv_etcd_range_response(struct kv_etcd_call *call,
+bool kv_etcd_range_response(struct kv_net_call *call,
                             const struct kv_etcd_range_plan *plan,
                             const Kv__RangeResult *result,
                             Etcd__RangeResponse *ret_response)
@@ -212,11 +212,11 @@ struct reading {
 };
 
 /* Copies the bounds of the range, for later pages. False has ended the call. */
-static bool keep_bounds(struct kv_etcd_call *call, struct reading *reading)
+static bool keep_bounds(struct kv_net_call *call, struct reading *reading)
 {
     Kv__KeyRange *keys = &reading->command.keys;
     const size_t size = keys->start.len + keys->end.len;
-    uint8_t *copy = size <= INLINE_BYTES ? reading->bounds : kv_etcd_keep(call, NULL, size);
+    uint8_t *copy = size <= INLINE_BYTES ? reading->bounds : kv_call_keep(call, NULL, size);
 
     if (copy == NULL) {
         return false;
@@ -228,20 +228,20 @@ static bool keep_bounds(struct kv_etcd_call *call, struct reading *reading)
     return true;
 }
 
-static void submit(struct kv_etcd_call *call, struct reading *reading, bool serializable)
+static void submit(struct kv_net_call *call, struct reading *reading, bool serializable)
 {
     Kv__Request request = KV__REQUEST__INIT;
 
     request.serializable = serializable;
     request.command_case = KV__REQUEST__COMMAND_RANGE;
     request.range = &reading->command.range;
-    kv_etcd_submit(call, 0, &request);
+    kv_call_submit(call, 0, &request);
 }
 
 /* Checks and translates the request. False has ended the call. */
-static bool begin(struct kv_etcd_call *call, const Etcd__RangeRequest *request)
+static bool begin(struct kv_net_call *call, const Etcd__RangeRequest *request)
 {
-    struct reading *reading = KV_ETCD_STATE(call, struct reading);
+    struct reading *reading = KV_CALL_STATE(call, struct reading);
     const enum kv_etcd_error error = kv_etcd_range_check(request);
 
     if (error != KV_ETCD_OK) {
@@ -254,15 +254,15 @@ static bool begin(struct kv_etcd_call *call, const Etcd__RangeRequest *request)
 }
 
 /* Notes a page, and makes the command ask for the next one. NULL has ended the call. */
-static struct pages *turn_page(struct kv_etcd_call *call, const Kv__Reply *reply)
+static struct pages *turn_page(struct kv_net_call *call, const Kv__Reply *reply)
 {
-    struct reading *reading = KV_ETCD_STATE(call, struct reading);
+    struct reading *reading = KV_CALL_STATE(call, struct reading);
     const Kv__RangeResult *result = reply->range;
     Kv__Range *range = &reading->command.range;
     struct pages *pages = reading->pages;
 
     if (pages == NULL) {
-        pages = reading->pages = kv_etcd_keep(call, NULL, sizeof *pages);
+        pages = reading->pages = kv_call_keep(call, NULL, sizeof *pages);
         if (pages == NULL) {
             return NULL;
         }
@@ -270,7 +270,7 @@ static struct pages *turn_page(struct kv_etcd_call *call, const Kv__Reply *reply
             .header_revision = reply->revision,
             .total = total_of(&reading->plan, result),
             .has_several = kv_etcd_range_is_partial(&reading->plan, result, result->n_kvs)};
-        kv_buf_init(&pages->packed, KV_ETCD_KEPT_BYTES_MAX);
+        kv_buf_init(&pages->packed, KV_CALL_KEPT_BYTES_MAX);
         kv_etcd_sorter_init(&pages->sorter, reading->plan.sort_by);
         range->at_revision = result->revision;
         range->with_total = false;
@@ -308,14 +308,14 @@ static uint8_t *reserve(struct pages *pages, size_t size)
 
 /* False has ended the call. */
 static bool
-pack_part(struct kv_etcd_call *call, struct pages *pages, const Etcd__RangeResponse *part)
+pack_part(struct kv_net_call *call, struct pages *pages, const Etcd__RangeResponse *part)
 {
-    const size_t before = pages->packed.size == 0 ? KV_ETCD_HEADROOM_BYTES : 0;
+    const size_t before = pages->packed.size == 0 ? KV_CALL_HEADROOM_BYTES : 0;
     const size_t size = before + kv_proto_size(&part->base);
-    uint8_t *place = kv_etcd_hold(call, (int64_t)size) ? reserve(pages, size) : NULL;
+    uint8_t *place = kv_call_hold(call, (int64_t)size) ? reserve(pages, size) : NULL;
 
     if (place == NULL) {
-        kv_etcd_fail_memory(call);
+        kv_call_fail_memory(call);
         return false;
     }
     kv_proto_pack_large(&part->base, size - before, place + before);
@@ -324,8 +324,7 @@ pack_part(struct kv_etcd_call *call, struct pages *pages, const Etcd__RangeRespo
 }
 
 /* False has ended the call. */
-static bool
-pack_keys(struct kv_etcd_call *call, struct pages *pages, Etcd__KeyValue **kvs, size_t n)
+static bool pack_keys(struct kv_net_call *call, struct pages *pages, Etcd__KeyValue **kvs, size_t n)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, pages->header_revision);
     Etcd__RangeResponse part = ETCD__RANGE_RESPONSE__INIT;
@@ -338,7 +337,7 @@ pack_keys(struct kv_etcd_call *call, struct pages *pages, Etcd__KeyValue **kvs, 
 
 /* kvs: the newest of the keys that were found. False has ended the call. */
 static bool
-keep_page(struct kv_etcd_call *call, struct reading *reading, Etcd__KeyValue **kvs, size_t n)
+keep_page(struct kv_net_call *call, struct reading *reading, Etcd__KeyValue **kvs, size_t n)
 {
     const struct kv_etcd_range_plan *plan = &reading->plan;
     struct pages *pages = reading->pages;
@@ -347,7 +346,7 @@ keep_page(struct kv_etcd_call *call, struct reading *reading, Etcd__KeyValue **k
         pages->bytes += size_of(kvs[i]);
     }
     if (pages->bytes > KV_ETCD_ANSWER_BYTES_MAX && pages->found > n) {
-        kv_etcd_end(call,
+        kv_call_end(call,
                     KV_GRPC_RESOURCE_EXHAUSTED,
                     "kvd: the response would exceed 64 MiB; read the range in pages, with a limit");
         return false;
@@ -361,10 +360,10 @@ keep_page(struct kv_etcd_call *call, struct reading *reading, Etcd__KeyValue **k
 }
 
 /* Packs the next keys of a sort, of `count` in all. False has ended the call. */
-static bool pack_sorted(struct kv_etcd_call *call, const struct reading *reading, uint64_t count)
+static bool pack_sorted(struct kv_net_call *call, const struct reading *reading, uint64_t count)
 {
     struct pages *pages = reading->pages;
-    Etcd__KeyValue **kvs = kv_etcd_alloc(call, KV_ETCD_PIECE_KEYS, sizeof(Etcd__KeyValue *));
+    Etcd__KeyValue **kvs = kv_call_alloc(call, KV_ETCD_PIECE_KEYS, sizeof(Etcd__KeyValue *));
     uint64_t bytes = 0;
     size_t n = 0;
 
@@ -381,7 +380,7 @@ static bool pack_sorted(struct kv_etcd_call *call, const struct reading *reading
 }
 
 /* Lets the thread serve others: the call goes on with any reply to a read that costs nothing. */
-static void pause_sort(struct kv_etcd_call *call, struct reading *reading)
+static void pause_sort(struct kv_net_call *call, struct reading *reading)
 {
     struct kv_etcd_range_command *command = &reading->command;
 
@@ -394,7 +393,7 @@ static void pause_sort(struct kv_etcd_call *call, struct reading *reading)
 
 /* One copy of the whole response would hold the thread for too long, so its memory changes hands.
  */
-static void answer_pages(struct kv_etcd_call *call, struct reading *reading)
+static void answer_pages(struct kv_net_call *call, struct reading *reading)
 {
     struct pages *pages = reading->pages;
     Etcd__RangeResponse last;
@@ -411,15 +410,15 @@ static void answer_pages(struct kv_etcd_call *call, struct reading *reading)
     }
     last.n_kvs = 0;
     if (pack_part(call, pages, &last)) {
-        (void)kv_etcd_hold(call, -(int64_t)pages->packed.size);
+        (void)kv_call_hold(call, -(int64_t)pages->packed.size);
         if (pages->has_several) {
             kv_buf_shrink(&pages->packed); /* the transport is charged for unused room too */
         }
-        kv_etcd_answer_large(call, &pages->packed);
+        kv_call_answer_large(call, &pages->packed);
     }
 }
 
-static void take_page(struct kv_etcd_call *call, struct reading *reading, const Kv__Reply *reply)
+static void take_page(struct kv_net_call *call, struct reading *reading, const Kv__Reply *reply)
 {
     const struct kv_etcd_range_plan *plan = &reading->plan;
     const Kv__RangeResult *result = reply->range;
@@ -453,18 +452,18 @@ static bool is_large(const Kv__RangeResult *result)
 
 /* --- Range --- */
 
-void kv_etcd_range_message(struct kv_etcd_call *call, const ProtobufCMessage *request)
+void kv_etcd_range_message(struct kv_net_call *call, const ProtobufCMessage *request)
 {
     const Etcd__RangeRequest *range = (const Etcd__RangeRequest *)request;
 
     if (begin(call, range)) {
-        submit(call, KV_ETCD_STATE(call, struct reading), range->serializable);
+        submit(call, KV_CALL_STATE(call, struct reading), range->serializable);
     }
 }
 
-void kv_etcd_range_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_range_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
-    struct reading *reading = KV_ETCD_STATE(call, struct reading);
+    struct reading *reading = KV_CALL_STATE(call, struct reading);
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__RangeResponse response;
 
@@ -481,13 +480,13 @@ void kv_etcd_range_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Repl
         take_page(call, reading, reply);
     } else if (kv_etcd_range_response(call, &reading->plan, reply->range, &response)) {
         response.header = &header;
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }
 
-void kv_etcd_range_deinit(struct kv_etcd_call *call)
+void kv_etcd_range_deinit(struct kv_net_call *call)
 {
-    struct pages *pages = KV_ETCD_STATE(call, struct reading)->pages;
+    struct pages *pages = KV_CALL_STATE(call, struct reading)->pages;
 
     if (pages != NULL) {
         kv_buf_deinit_later(&pages->packed);
@@ -504,9 +503,9 @@ static void limit_piece(struct reading *reading, uint64_t keys, uint64_t found)
     reading->command.range.limit = limit > 0 ? least(keys, limit - found) : keys;
 }
 
-void kv_etcd_range_stream_message(struct kv_etcd_call *call, const ProtobufCMessage *request)
+void kv_etcd_range_stream_message(struct kv_net_call *call, const ProtobufCMessage *request)
 {
-    struct reading *reading = KV_ETCD_STATE(call, struct reading);
+    struct reading *reading = KV_CALL_STATE(call, struct reading);
     Etcd__RangeRequest range = *(const Etcd__RangeRequest *)request;
     const enum kv_etcd_error error = kv_etcd_range_check(&range);
 
@@ -519,9 +518,9 @@ void kv_etcd_range_stream_message(struct kv_etcd_call *call, const ProtobufCMess
     }
     if (range.sort_order == ETCD__RANGE_REQUEST__SORT_ORDER__DESCEND ||
         range.sort_target != BY_KEY) {
-        kv_etcd_end(call, KV_GRPC_UNIMPLEMENTED, "RangeStream does not support custom sort orders");
+        kv_call_end(call, KV_GRPC_UNIMPLEMENTED, "RangeStream does not support custom sort orders");
     } else if (has_filter(&range)) {
-        kv_etcd_end(call, KV_GRPC_UNIMPLEMENTED, "RangeStream does not support revision filters");
+        kv_call_end(call, KV_GRPC_UNIMPLEMENTED, "RangeStream does not support revision filters");
     } else if (begin(call, &range)) {
         if (!reading->plan.count_only) {
             limit_piece(reading, FIRST_PIECE_KEYS, 0);
@@ -541,9 +540,9 @@ static uint64_t next_piece_keys(uint64_t asked, const Etcd__RangeResponse *piece
     return bytes > 0 ? least(keys, 1 + piece->n_kvs * PIECE_BYTES / bytes) : keys;
 }
 
-void kv_etcd_range_stream_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_range_stream_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
-    struct reading *reading = KV_ETCD_STATE(call, struct reading);
+    struct reading *reading = KV_CALL_STATE(call, struct reading);
     const struct kv_etcd_range_plan *plan = &reading->plan;
     Etcd__RangeStreamResponse response = ETCD__RANGE_STREAM_RESPONSE__INIT;
     Etcd__RangeResponse piece = ETCD__RANGE_RESPONSE__INIT;
@@ -565,22 +564,22 @@ void kv_etcd_range_stream_reply(struct kv_etcd_call *call, uint64_t tag, const K
         piece.header = &header;
         piece.count = (int64_t)(plan->has_total || plan->count_only ? pages->total : pages->found);
         piece.more = plan->limit > 0 && pages->total > plan->limit;
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
         return;
     }
     if (piece.n_kvs > 0) {
-        kv_etcd_send(call, &response.base);
+        kv_call_send(call, &response.base);
     }
     limit_piece(reading, next_piece_keys(reading->command.range.limit, &piece), pages->found);
     pages->waits_for_room = true;
     kv_etcd_range_stream_room(call);
 }
 
-void kv_etcd_range_stream_room(struct kv_etcd_call *call)
+void kv_etcd_range_stream_room(struct kv_net_call *call)
 {
-    struct reading *reading = KV_ETCD_STATE(call, struct reading);
+    struct reading *reading = KV_CALL_STATE(call, struct reading);
 
-    if (reading->pages != NULL && reading->pages->waits_for_room && kv_etcd_has_room(call)) {
+    if (reading->pages != NULL && reading->pages->waits_for_room && kv_call_has_room(call)) {
         reading->pages->waits_for_room = false;
         submit(call, reading, true);
     }

@@ -88,7 +88,7 @@ static uint8_t *move_bytes(ProtobufCBinaryData *bytes, uint8_t *to)
 void kv_etcd_sorter_init(struct kv_etcd_sorter *sorter, Etcd__RangeRequest__SortTarget target)
 {
     *sorter = (struct kv_etcd_sorter){.target = target};
-    kv_buf_init(&sorter->heap, KV_ETCD_KEPT_BYTES_MAX);
+    kv_buf_init(&sorter->heap, KV_CALL_KEPT_BYTES_MAX);
 }
 
 void kv_etcd_sorter_deinit(struct kv_etcd_sorter *sorter)
@@ -105,7 +105,7 @@ void kv_etcd_sorter_deinit(struct kv_etcd_sorter *sorter)
 }
 
 bool kv_etcd_sorter_add(struct kv_etcd_sorter *sorter,
-                        struct kv_etcd_call *call,
+                        struct kv_net_call *call,
                         Etcd__KeyValue *const *kvs,
                         size_t count)
 {
@@ -116,12 +116,12 @@ bool kv_etcd_sorter_add(struct kv_etcd_sorter *sorter,
     for (size_t i = 0; i < count; i++) {
         size += held_bytes_of(kvs[i]);
     }
-    if (kv_etcd_hold(call, (int64_t)size) &&
+    if (kv_call_hold(call, (int64_t)size) &&
         kv_buf_reserve(&sorter->heap, count * sizeof(Etcd__KeyValue *)) != NULL) {
         block = malloc(size - count * sizeof(Etcd__KeyValue *));
     }
     if (block == NULL) {
-        kv_etcd_fail_memory(call);
+        kv_call_fail_memory(call);
         return false;
     }
     block->older = sorter->blocks;
@@ -138,7 +138,7 @@ bool kv_etcd_sorter_add(struct kv_etcd_sorter *sorter,
     return true;
 }
 
-Etcd__KeyValue *kv_etcd_sorter_take(struct kv_etcd_sorter *sorter, struct kv_etcd_call *call)
+Etcd__KeyValue *kv_etcd_sorter_take(struct kv_etcd_sorter *sorter, struct kv_net_call *call)
 {
     Etcd__KeyValue **heap = heap_of(sorter);
     Etcd__KeyValue *least;
@@ -155,7 +155,7 @@ Etcd__KeyValue *kv_etcd_sorter_take(struct kv_etcd_sorter *sorter, struct kv_etc
         heap[at] = heap[child];
     }
     sift_up(sorter, at, heap[last]);
-    (void)kv_etcd_hold(call, -(int64_t)held_bytes_of(least));
+    (void)kv_call_hold(call, -(int64_t)held_bytes_of(least));
     kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)held_bytes_of(least));
     sorter->taken_bytes += held_bytes_of(least);
     return least;

@@ -19,11 +19,11 @@ void kv_etcd_sorter_init(struct kv_etcd_sorter *sorter, Etcd__RangeRequest__Sort
 void kv_etcd_sorter_deinit(struct kv_etcd_sorter *sorter);
 /* Copies the keys, and accounts them to the call. False has ended the call. */
 bool kv_etcd_sorter_add(struct kv_etcd_sorter *sorter,
-                        struct kv_etcd_call *call,
+                        struct kv_net_call *call,
                         Etcd__KeyValue *const *kvs,
                         size_t count) KV_MUST_CHECK;
 /* Returns the least key that is left; there must be one. It lives as long as the sorter. It now
  * counts for the node's budget alone: for the call, the response takes its place. */
-Etcd__KeyValue *kv_etcd_sorter_take(struct kv_etcd_sorter *sorter, struct kv_etcd_call *call);
+Etcd__KeyValue *kv_etcd_sorter_take(struct kv_etcd_sorter *sorter, struct kv_net_call *call);
 
 #endif

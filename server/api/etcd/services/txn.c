@@ -149,7 +149,7 @@ static bool collides(const struct write *write, const struct write *puts, size_t
 /* --- the command --- */
 
 struct builder {
-    struct kv_etcd_call *call;
+    struct kv_net_call *call;
     struct txn *txn;
     uint32_t step_count;
     struct write *puts;
@@ -211,7 +211,7 @@ static void set_operand(const Etcd__Compare *from, Kv__Compare *to)
     }
 }
 
-static bool build_compares(struct kv_etcd_call *call, const Etcd__TxnRequest *from, Kv__Txn *to)
+static bool build_compares(struct kv_net_call *call, const Etcd__TxnRequest *from, Kv__Txn *to)
 {
     static const Kv__Comparison comparisons[] = {
         [ETCD__COMPARE__COMPARE_RESULT__EQUAL] = KV__COMPARISON__COMPARE_EQUAL,
@@ -222,10 +222,10 @@ static bool build_compares(struct kv_etcd_call *call, const Etcd__TxnRequest *fr
     struct {
         Kv__Compare compare;
         Kv__KeyRange keys;
-    } *parts = kv_etcd_alloc(call, from->n_compare, sizeof *parts);
+    } *parts = kv_call_alloc(call, from->n_compare, sizeof *parts);
 
     to->n_compares = from->n_compare;
-    to->compares = kv_etcd_alloc(call, from->n_compare, sizeof(Kv__Compare *));
+    to->compares = kv_call_alloc(call, from->n_compare, sizeof(Kv__Compare *));
     if (parts == NULL || to->compares == NULL) {
         return false;
     }
@@ -320,8 +320,8 @@ static Kv__Request **build_branch(struct builder *builder,
                                   size_t count,
                                   struct place place)
 {
-    Kv__Request **requests = kv_etcd_alloc(builder->call, count, sizeof(Kv__Request *));
-    struct operation *operations = kv_etcd_alloc(builder->call, count, sizeof *operations);
+    Kv__Request **requests = kv_call_alloc(builder->call, count, sizeof(Kv__Request *));
+    struct operation *operations = kv_call_alloc(builder->call, count, sizeof *operations);
 
     if (requests == NULL || operations == NULL) {
         return NULL;
@@ -357,7 +357,7 @@ build_txn(struct builder *builder, const Etcd__TxnRequest *from, struct place pl
 }
 
 /* Returns the number of operations at all depths. Negative has ended the call. */
-static int check(struct kv_etcd_call *call, const Etcd__TxnRequest *request)
+static int check(struct kv_net_call *call, const Etcd__TxnRequest *request)
 {
     struct census census = {0};
     const enum kv_etcd_error error = check_txn(&census, request, KV_TXN_OPERATIONS_MAX, 1);
@@ -366,18 +366,18 @@ static int check(struct kv_etcd_call *call, const Etcd__TxnRequest *request)
     if (error != KV_ETCD_OK) {
         kv_etcd_fail(call, error);
     } else if (census.is_too_deep) {
-        kv_etcd_end(call, KV_GRPC_INVALID_ARGUMENT, "kvd: transactions are nested deeper than 4");
+        kv_call_end(call, KV_GRPC_INVALID_ARGUMENT, "kvd: transactions are nested deeper than 4");
     } else if (census.is_unknown) {
-        kv_etcd_end(
+        kv_call_end(
             call, KV_GRPC_INVALID_ARGUMENT, "kvd: a compare has an unknown target or result");
     }
     return call->is_ended ? -1 : (int)census.operations;
 }
 
-void kv_etcd_txn_message(struct kv_etcd_call *call, const ProtobufCMessage *request)
+void kv_etcd_txn_message(struct kv_net_call *call, const ProtobufCMessage *request)
 {
     const Etcd__TxnRequest *from = (const Etcd__TxnRequest *)request;
-    struct txn *txn = KV_ETCD_STATE(call, struct txn);
+    struct txn *txn = KV_CALL_STATE(call, struct txn);
     const int operations = check(call, from);
     const size_t steps = (size_t)operations + 1;
     struct builder builder = {.call = call, .txn = txn, .is_serializable = operations > 0};
@@ -388,9 +388,9 @@ void kv_etcd_txn_message(struct kv_etcd_call *call, const ProtobufCMessage *requ
         return;
     }
     txn->steps = steps <= INLINE_STEPS ? txn->inline_steps
-                                       : kv_etcd_keep(call, NULL, steps * sizeof(struct step));
-    builder.puts = kv_etcd_alloc(call, steps, sizeof(struct write));
-    builder.deletions = kv_etcd_alloc(call, steps, sizeof(struct write));
+                                       : kv_call_keep(call, NULL, steps * sizeof(struct step));
+    builder.puts = kv_call_alloc(call, steps, sizeof(struct write));
+    builder.deletions = kv_call_alloc(call, steps, sizeof(struct write));
     if (txn->steps == NULL || builder.puts == NULL || builder.deletions == NULL ||
         !build_txn(&builder, from, (struct place){0}, &outermost)) {
         return;
@@ -403,7 +403,7 @@ void kv_etcd_txn_message(struct kv_etcd_call *call, const ProtobufCMessage *requ
     command.serializable = builder.is_serializable;
     command.command_case = KV__REQUEST__COMMAND_TXN;
     command.txn = &outermost;
-    kv_etcd_submit(call, 0, &command);
+    kv_call_submit(call, 0, &command);
 }
 
 /* --- the response --- */
@@ -419,17 +419,17 @@ struct answer {
     };
 };
 
-static bool answer_txn(struct kv_etcd_call *call,
+static bool answer_txn(struct kv_net_call *call,
                        uint32_t step,
                        const Kv__TxnResult *result,
                        Etcd__TxnResponse *ret_response);
 
 /* The state that the range has seen may be gone, so it has no second page. */
-static bool fail_partial(struct kv_etcd_call *call)
+static bool fail_partial(struct kv_net_call *call)
 {
-    kv_etcd_end(call,
+    kv_call_end(call,
                 KV_GRPC_RESOURCE_EXHAUSTED,
-                KV_ETCD_STATE(call, struct txn)->has_write
+                KV_CALL_STATE(call, struct txn)->has_write
                     ? "kvd: the transaction was applied, but a range in it exceeds the setting "
                       "reply-limit; read that range by itself"
                     : "kvd: a range in the transaction exceeds the setting reply-limit; read that "
@@ -438,12 +438,10 @@ static bool fail_partial(struct kv_etcd_call *call)
 }
 
 /* Inner headers have the revision alone. That of a transaction is empty. */
-static bool answer_operation(struct kv_etcd_call *call,
-                             uint32_t step,
-                             const Kv__Reply *reply,
-                             struct answer *to)
+static bool
+answer_operation(struct kv_net_call *call, uint32_t step, const Kv__Reply *reply, struct answer *to)
 {
-    const struct kv_etcd_range_plan *plan = &KV_ETCD_STATE(call, struct txn)->steps[step].plan;
+    const struct kv_etcd_range_plan *plan = &KV_CALL_STATE(call, struct txn)->steps[step].plan;
     bool is_done;
 
     to->op = (Etcd__ResponseOp)ETCD__RESPONSE_OP__INIT;
@@ -481,19 +479,19 @@ static bool answer_operation(struct kv_etcd_call *call,
     return is_done;
 }
 
-static bool answer_txn(struct kv_etcd_call *call,
+static bool answer_txn(struct kv_net_call *call,
                        uint32_t step,
                        const Kv__TxnResult *result,
                        Etcd__TxnResponse *ret_response)
 {
-    const struct step *steps = KV_ETCD_STATE(call, struct txn)->steps;
-    struct answer *answers = kv_etcd_alloc(call, result->n_replies, sizeof *answers);
+    const struct step *steps = KV_CALL_STATE(call, struct txn)->steps;
+    struct answer *answers = kv_call_alloc(call, result->n_replies, sizeof *answers);
     uint32_t next = result->succeeded ? step + 1 : steps[step].failure;
 
     *ret_response = (Etcd__TxnResponse)ETCD__TXN_RESPONSE__INIT;
     ret_response->succeeded = result->succeeded;
     ret_response->n_responses = result->n_replies;
-    ret_response->responses = kv_etcd_alloc(call, result->n_replies, sizeof(Etcd__ResponseOp *));
+    ret_response->responses = kv_call_alloc(call, result->n_replies, sizeof(Etcd__ResponseOp *));
     if (answers == NULL || ret_response->responses == NULL) {
         return false;
     }
@@ -506,15 +504,15 @@ static bool answer_txn(struct kv_etcd_call *call,
     return true;
 }
 
-void kv_etcd_txn_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+void kv_etcd_txn_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__TxnResponse response;
 
     (void)tag;
-    if (!kv_etcd_put_failed(call, reply, KV_ETCD_STATE(call, struct txn)->has_lease) &&
+    if (!kv_etcd_put_failed(call, reply, KV_CALL_STATE(call, struct txn)->has_lease) &&
         answer_txn(call, 0, reply->txn, &response)) {
         response.header = &header;
-        kv_etcd_answer(call, &response.base);
+        kv_call_answer(call, &response.base);
     }
 }

@@ -56,9 +56,9 @@ static const char large_revision[] =
     "kvd: the events of one revision exceed the memory of the connection; watch fewer keys, or "
     "without prev_kv";
 
-static struct watches *watches_of(struct kv_etcd_call *call)
+static struct watches *watches_of(struct kv_net_call *call)
 {
-    return KV_ETCD_STATE(call, struct watches);
+    return KV_CALL_STATE(call, struct watches);
 }
 
 /* ---------------------------------------------------------------- the table */
@@ -88,19 +88,19 @@ static struct watch *find(const struct watches *watches, int64_t id)
     return at < watches->count && watches->all[at].id == id ? &watches->all[at] : NULL;
 }
 
-static bool grow(struct kv_etcd_call *call)
+static bool grow(struct kv_net_call *call)
 {
     struct watches *watches = watches_of(call);
     const size_t more = watches->capacity > 0 ? watches->capacity : WATCHES_FIRST;
     const int64_t more_bytes = (int64_t)(more * sizeof(struct watch));
     struct watch *all;
 
-    if (!kv_etcd_hold(call, more_bytes)) {
+    if (!kv_call_hold(call, more_bytes)) {
         return false;
     }
     all = realloc(watches->all, (watches->capacity + more) * sizeof *all);
     if (!all) {
-        kv_etcd_hold(call, -more_bytes);
+        kv_call_hold(call, -more_bytes);
         return false;
     }
     watches->all = all;
@@ -108,7 +108,7 @@ static bool grow(struct kv_etcd_call *call)
     return true;
 }
 
-static void count_not_open(struct kv_etcd_call *call, int change)
+static void count_not_open(struct kv_net_call *call, int change)
 {
     struct watches *watches = watches_of(call);
 
@@ -116,14 +116,14 @@ static void count_not_open(struct kv_etcd_call *call, int change)
     call->is_paused = watches->not_open > 0 && !call->is_ended;
 }
 
-static void set_phase(struct kv_etcd_call *call, struct watch *watch, enum phase phase)
+static void set_phase(struct kv_net_call *call, struct watch *watch, enum phase phase)
 {
     count_not_open(call, (phase != OPEN) - (watch->phase != OPEN));
     watch->phase = phase;
 }
 
 /* Returns a watch that is BEGINNING, valid until the table changes. NULL: no memory. */
-static struct watch *add(struct kv_etcd_call *call, int64_t id)
+static struct watch *add(struct kv_net_call *call, int64_t id)
 {
     struct watches *watches = watches_of(call);
     const size_t at = position_of(watches, id);
@@ -140,15 +140,15 @@ static struct watch *add(struct kv_etcd_call *call, int64_t id)
     return watch;
 }
 
-static void drop_joined(struct kv_etcd_call *call, struct watch *watch)
+static void drop_joined(struct kv_net_call *call, struct watch *watch)
 {
     watches_of(call)->joined_bytes -= watch->joined.size;
-    kv_etcd_hold(call, -(int64_t)watch->joined.size);
+    kv_call_hold(call, -(int64_t)watch->joined.size);
     kv_buf_deinit(&watch->joined);
     kv_buf_init(&watch->joined, KV_ETCD_JOINED_BYTES_MAX);
 }
 
-static void remove_watch(struct kv_etcd_call *call, struct watch *watch)
+static void remove_watch(struct kv_net_call *call, struct watch *watch)
 {
     struct watches *watches = watches_of(call);
     const size_t at = (size_t)(watch - watches->all);
@@ -169,7 +169,7 @@ struct notice {
 };
 
 /* Sends a response without events. */
-static void notify(struct kv_etcd_call *call, struct notice notice)
+static void notify(struct kv_net_call *call, struct notice notice)
 {
     Etcd__ResponseHeader header = kv_etcd_header(call, notice.revision);
     Etcd__WatchResponse response = ETCD__WATCH_RESPONSE__INIT;
@@ -182,10 +182,10 @@ static void notify(struct kv_etcd_call *call, struct notice notice)
     if (notice.reason) {
         response.cancel_reason = (char *)(uintptr_t)notice.reason;
     }
-    kv_etcd_send(call, &response.base);
+    kv_call_send(call, &response.base);
 }
 
-static void refuse(struct kv_etcd_call *call, const char *reason)
+static void refuse(struct kv_net_call *call, const char *reason)
 {
     notify(call,
            (struct notice){.id = NO_WATCH,
@@ -195,14 +195,14 @@ static void refuse(struct kv_etcd_call *call, const char *reason)
                            .canceled = true});
 }
 
-static void notify_canceled(struct kv_etcd_call *call, int64_t id, const char *reason)
+static void notify_canceled(struct kv_net_call *call, int64_t id, const char *reason)
 {
     notify(call,
            (struct notice){
                .id = id, .revision = call->context->revision, .reason = reason, .canceled = true});
 }
 
-static void send_events(struct kv_etcd_call *call,
+static void send_events(struct kv_net_call *call,
                         const struct watch *watch,
                         int64_t revision,
                         struct kv_shared *events,
@@ -215,25 +215,25 @@ static void send_events(struct kv_etcd_call *call,
     response.header = &header;
     response.watch_id = watch->id;
     response.fragment = is_fragment;
-    kv_etcd_send_packed(call, kv_slice_of(head, kv_proto_pack(&response.base, head)), events);
+    kv_call_send_packed(call, kv_slice_of(head, kv_proto_pack(&response.base, head)), events);
 }
 
 /* ---------------------------------------------------------------- ends */
 
-static void cancel(struct kv_etcd_call *call, struct watch *watch, const char *reason)
+static void cancel(struct kv_net_call *call, struct watch *watch, const char *reason)
 {
     notify_canceled(call, watch->id, reason);
     drop_joined(call, watch);
     set_phase(call, watch, ENDING);
-    kv_etcd_cancel(call, (uint64_t)watch->id);
+    kv_call_cancel(call, (uint64_t)watch->id);
 }
 
-static void end_if_idle(struct kv_etcd_call *call)
+static void end_if_idle(struct kv_net_call *call)
 {
     const struct watches *watches = watches_of(call);
 
     if (watches->is_half_closed && watches->count == 0 && watches->progress_asked == 0) {
-        kv_etcd_end(call, KV_GRPC_OK, "");
+        kv_call_end(call, KV_GRPC_OK, "");
     }
 }
 
@@ -257,7 +257,7 @@ static const char *reason_of(Kv__Code code, const char *message)
     }
 }
 
-static void notify_compacted(struct kv_etcd_call *call, const struct watch *watch, int64_t oldest)
+static void notify_compacted(struct kv_net_call *call, const struct watch *watch, int64_t oldest)
 {
     KV_REACHED("etcd-watch-compacted");
     if (watch->phase == BEGINNING) {
@@ -269,7 +269,7 @@ static void notify_compacted(struct kv_etcd_call *call, const struct watch *watc
 }
 
 /* The command of a watch has had its final answer. */
-static void on_end(struct kv_etcd_call *call,
+static void on_end(struct kv_net_call *call,
                    uint64_t tag,
                    Kv__Code code,
                    const char *message,
@@ -282,7 +282,7 @@ static void on_end(struct kv_etcd_call *call,
         /* The client knows already. */
     } else if (is_fault_of_node(code)) {
         /* clientv3 resumes its watches after this code, and gives them up after most others. */
-        kv_etcd_end(call, KV_GRPC_UNAVAILABLE, kv_etcd_status_of(code, message).text);
+        kv_call_end(call, KV_GRPC_UNAVAILABLE, kv_etcd_status_of(code, message).text);
     } else if (code == KV__CODE__COMPACTED) {
         notify_compacted(call, watch, hint->oldest_start_revision);
     } else if (watch->phase == BEGINNING) {
@@ -294,7 +294,7 @@ static void on_end(struct kv_etcd_call *call,
     end_if_idle(call);
 }
 
-static void on_item(struct kv_etcd_call *call, uint64_t tag, const Kv__StreamItem *item)
+static void on_item(struct kv_net_call *call, uint64_t tag, const Kv__StreamItem *item)
 {
     KV_ASSERT(item->end); /* all others are shared */
     on_end(call, tag, item->code, item->message, item->hint);
@@ -302,7 +302,7 @@ static void on_item(struct kv_etcd_call *call, uint64_t tag, const Kv__StreamIte
 
 /* ---------------------------------------------------------------- events */
 
-static bool join(struct kv_etcd_call *call, struct watch *watch, const struct kv_shared *events)
+static bool join(struct kv_net_call *call, struct watch *watch, const struct kv_shared *events)
 {
     struct watches *watches = watches_of(call);
 
@@ -310,11 +310,11 @@ static bool join(struct kv_etcd_call *call, struct watch *watch, const struct kv
         return true;
     }
     if (watches->joined_bytes + events->size > KV_ETCD_JOINED_BYTES_MAX ||
-        !kv_etcd_hold(call, (int64_t)events->size)) {
+        !kv_call_hold(call, (int64_t)events->size)) {
         return false;
     }
     if (kv_buf_append(&watch->joined, events->data, events->size) != 0) {
-        kv_etcd_hold(call, -(int64_t)events->size);
+        kv_call_hold(call, -(int64_t)events->size);
         return false;
     }
     watches->joined_bytes += events->size;
@@ -323,7 +323,7 @@ static bool join(struct kv_etcd_call *call, struct watch *watch, const struct kv
 
 /* Fragments leave one after the other, because clientv3 drops a response of another watch that
  * comes between two. So even a watch that accepts fragments waits for the whole revision. */
-static void send_joined(struct kv_etcd_call *call, struct watch *watch, int64_t revision)
+static void send_joined(struct kv_net_call *call, struct watch *watch, int64_t revision)
 {
     struct kv_slice rest = kv_slice_of(watch->joined.data, watch->joined.size);
 
@@ -334,7 +334,7 @@ static void send_joined(struct kv_etcd_call *call, struct watch *watch, int64_t 
         struct kv_shared *events = kv_shared_new(size);
 
         if (!events) {
-            kv_etcd_end(call, KV_GRPC_UNAVAILABLE, no_memory);
+            kv_call_end(call, KV_GRPC_UNAVAILABLE, no_memory);
             break;
         }
         memcpy(events->data, rest.data, size);
@@ -346,9 +346,8 @@ static void send_joined(struct kv_etcd_call *call, struct watch *watch, int64_t 
 }
 
 /* Sends the revisions that the item finishes. False: no memory. */
-static bool send_finished(struct kv_etcd_call *call,
-                          struct watch *watch,
-                          const struct kv_etcd_watch_cache *item)
+static bool
+send_finished(struct kv_net_call *call, struct watch *watch, const struct kv_etcd_watch_cache *item)
 {
     const bool is_split =
         item->events && watch->wants_fragments && item->events->size > KV_ETCD_FRAGMENT_BYTES;
@@ -365,7 +364,7 @@ static bool send_finished(struct kv_etcd_call *call,
 }
 
 static void
-take_events(struct kv_etcd_call *call, struct watch *watch, const struct kv_etcd_watch_cache *item)
+take_events(struct kv_net_call *call, struct watch *watch, const struct kv_etcd_watch_cache *item)
 {
     if (watch->is_mute || (!item->events && !item->unfinished && watch->joined.size == 0)) {
         if (watch->wants_progress) {
@@ -380,7 +379,7 @@ take_events(struct kv_etcd_call *call, struct watch *watch, const struct kv_etcd
 
 /* The first item names the revision before the first event. Some clients resume after the revision
  * of `created`, so the node's newer revision would make them skip events. */
-static void open_watch(struct kv_etcd_call *call, struct watch *watch, int64_t revision)
+static void open_watch(struct kv_net_call *call, struct watch *watch, int64_t revision)
 {
     if (!watch->begins_now && revision > call->context->revision) {
         revision = call->context->revision;
@@ -391,9 +390,9 @@ static void open_watch(struct kv_etcd_call *call, struct watch *watch, int64_t r
     set_phase(call, watch, OPEN);
 }
 
-static void on_shared(struct kv_etcd_call *call, uint64_t tag, struct kv_shared *item)
+static void on_shared(struct kv_net_call *call, uint64_t tag, struct kv_shared *item)
 {
-    struct kv_etcd_watch_cache *cache = call->context->watch_cache;
+    struct kv_etcd_watch_cache *cache = kv_etcd_context_of(call)->watch_cache;
     struct watch *watch = find(watches_of(call), (int64_t)tag);
 
     KV_ASSERT(watch);
@@ -401,7 +400,7 @@ static void on_shared(struct kv_etcd_call *call, uint64_t tag, struct kv_shared 
         return;
     }
     if (kv_etcd_watch_cache_fill(cache, item, call->scratch) != 0) {
-        kv_etcd_end(call, KV_GRPC_UNAVAILABLE, no_memory);
+        kv_call_end(call, KV_GRPC_UNAVAILABLE, no_memory);
     } else if (watch->phase == BEGINNING) {
         open_watch(call, watch, cache->revision);
     } else {
@@ -412,7 +411,7 @@ static void on_shared(struct kv_etcd_call *call, uint64_t tag, struct kv_shared 
 /* ---------------------------------------------------------------- progress */
 
 /* One command answers the requests that came before it. */
-static void ask_progress(struct kv_etcd_call *call)
+static void ask_progress(struct kv_net_call *call)
 {
     struct watches *watches = watches_of(call);
     Kv__Request request = KV__REQUEST__INIT;
@@ -427,11 +426,11 @@ static void ask_progress(struct kv_etcd_call *call)
     request.deadline_ms = KV_DEADLINE_DEFAULT_MS;
     request.command_case = KV__REQUEST__COMMAND_CONFIG_LIST;
     request.config_list = &body;
-    kv_etcd_progress(call, (uint64_t)NO_WATCH, &request);
+    kv_call_progress(call, (uint64_t)NO_WATCH, &request);
 }
 
 /* A request that fails gets no answer, as in etcd while a watch is behind. */
-static void on_progress(struct kv_etcd_call *call, const Kv__Reply *reply)
+static void on_progress(struct kv_net_call *call, const Kv__Reply *reply)
 {
     struct watches *watches = watches_of(call);
 
@@ -443,7 +442,7 @@ static void on_progress(struct kv_etcd_call *call, const Kv__Reply *reply)
     end_if_idle(call);
 }
 
-static void on_reply(struct kv_etcd_call *call, uint64_t tag, const Kv__Reply *reply)
+static void on_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     if ((int64_t)tag == NO_WATCH) {
         on_progress(call, reply);
@@ -465,7 +464,7 @@ static bool has_filter(const Etcd__WatchCreateRequest *create,
     return false;
 }
 
-static void submit(struct kv_etcd_call *call,
+static void submit(struct kv_net_call *call,
                    struct watch *watch,
                    const Etcd__WatchCreateRequest *create,
                    Kv__KeyRange *range)
@@ -495,12 +494,12 @@ static void submit(struct kv_etcd_call *call,
     body.range = range;
     body.start_revision = create->start_revision;
     body.with_previous = create->prev_kv;
-    body.progress_ms = create->progress_notify ? call->context->progress_ms : 0;
+    body.progress_ms = create->progress_notify ? kv_etcd_context_of(call)->progress_ms : 0;
     body.credit = UINT64_MAX;
     body.no_elements = true;
     request.command_case = KV__REQUEST__COMMAND_WATCH;
     request.watch = &body;
-    kv_etcd_submit(call, (uint64_t)watch->id, &request);
+    kv_call_submit(call, (uint64_t)watch->id, &request);
 }
 
 static int64_t choose_id(struct watches *watches)
@@ -529,7 +528,7 @@ static const char *check_create(const struct watches *watches,
     return create->watch_id != 0 && find(watches, create->watch_id) ? duplicate_id : NULL;
 }
 
-static void on_create(struct kv_etcd_call *call, const Etcd__WatchCreateRequest *create)
+static void on_create(struct kv_net_call *call, const Etcd__WatchCreateRequest *create)
 {
     struct watches *watches = watches_of(call);
     uint8_t zero = 0;
@@ -551,7 +550,7 @@ static void on_create(struct kv_etcd_call *call, const Etcd__WatchCreateRequest 
     }
 }
 
-static void on_message(struct kv_etcd_call *call, const ProtobufCMessage *message)
+static void on_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__WatchRequest *request = (const Etcd__WatchRequest *)message;
     struct watches *watches = watches_of(call);
@@ -577,13 +576,13 @@ static void on_message(struct kv_etcd_call *call, const ProtobufCMessage *messag
     }
 }
 
-static void on_half_close(struct kv_etcd_call *call)
+static void on_half_close(struct kv_net_call *call)
 {
     watches_of(call)->is_half_closed = true;
     end_if_idle(call);
 }
 
-static void deinit(struct kv_etcd_call *call)
+static void deinit(struct kv_net_call *call)
 {
     struct watches *watches = watches_of(call);
 
@@ -593,7 +592,7 @@ static void deinit(struct kv_etcd_call *call)
     free(watches->all);
 }
 
-static const struct kv_etcd_method methods[] = {
+static const struct kv_call_method methods[] = {
     {.name = "Watch",
      .path = "watch",
      .request = &etcd__watch_request__descriptor,

@@ -5,8 +5,8 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "server/api/etcd/services/service.h"
 #include "server/machine/machine.h"
-#include "server/net/calls/call.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,12 +19,13 @@ struct etcd_rig_command {
 };
 
 struct etcd_rig {
-    struct kv_etcd_call call; /* first, so that the host finds the rig */
+    struct kv_net_call call; /* first, so that the host finds the rig */
     struct kv_machine *machine;
     uint64_t log_index;
     int64_t cluster_time_ms;
     uint32_t version; /* of the entries; the newest at first */
-    struct kv_etcd_context context;
+    struct kv_call_context context;
+    struct kv_etcd_context etcd;
     struct kv_arena scratch;
     bool has_call;
     bool is_full; /* the client takes no responses */
@@ -56,7 +57,7 @@ static inline void *etcd_rig_copy(const ProtobufCMessage *message)
 }
 
 static inline void
-etcd_rig_submit(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request)
+etcd_rig_submit(struct kv_net_call *call, uint64_t tag, const Kv__Request *request)
 {
     struct etcd_rig *rig = (struct etcd_rig *)call;
 
@@ -65,7 +66,7 @@ etcd_rig_submit(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *requ
         (struct etcd_rig_command){tag, etcd_rig_copy(&request->base)};
 }
 
-static inline void etcd_rig_send(struct kv_etcd_call *call, const ProtobufCMessage *response)
+static inline void etcd_rig_send(struct kv_net_call *call, const ProtobufCMessage *response)
 {
     struct etcd_rig *rig = (struct etcd_rig *)call;
 
@@ -75,7 +76,7 @@ static inline void etcd_rig_send(struct kv_etcd_call *call, const ProtobufCMessa
 }
 
 static inline void
-etcd_rig_send_packed(struct kv_etcd_call *call, struct kv_slice head, struct kv_shared *rest)
+etcd_rig_send_packed(struct kv_net_call *call, struct kv_slice head, struct kv_shared *rest)
 {
     ProtobufCMessage *response =
         protobuf_c_message_unpack(call->method->response, NULL, head.size, head.data);
@@ -85,12 +86,12 @@ etcd_rig_send_packed(struct kv_etcd_call *call, struct kv_slice head, struct kv_
     protobuf_c_message_free_unpacked(response, NULL);
 }
 
-static inline bool etcd_rig_has_room(struct kv_etcd_call *call)
+static inline bool etcd_rig_has_room(struct kv_net_call *call)
 {
     return !((struct etcd_rig *)call)->is_full;
 }
 
-static inline void etcd_rig_end(struct kv_etcd_call *call, enum kv_grpc_code code, const char *text)
+static inline void etcd_rig_end(struct kv_net_call *call, enum kv_grpc_code code, const char *text)
 {
     struct etcd_rig *rig = (struct etcd_rig *)call;
 
@@ -100,7 +101,7 @@ static inline void etcd_rig_end(struct kv_etcd_call *call, enum kv_grpc_code cod
     (void)snprintf(rig->text, sizeof rig->text, "%s", text);
 }
 
-static inline bool etcd_rig_hold(struct kv_etcd_call *call, int64_t bytes)
+static inline bool etcd_rig_hold(struct kv_net_call *call, int64_t bytes)
 {
     struct etcd_rig *rig = (struct etcd_rig *)call;
     const bool fits = rig->held_bytes + bytes <= rig->held_bytes_max;
@@ -117,9 +118,9 @@ static inline struct etcd_rig *etcd_rig_open(void)
     rig->cluster_time_ms = 1000;
     rig->version = KV_MACHINE_VERSION;
     rig->held_bytes_max = INT64_MAX;
-    rig->context = (struct kv_etcd_context){
+    rig->context = (struct kv_call_context){
         .cluster_id = 7, .member_id = 8, .term = 9, .lease_ttl_min_ms = KV_LEASE_TTL_MIN_MS};
-    kv_arena_init(&rig->scratch, KV_ETCD_KEPT_BYTES_MAX);
+    kv_arena_init(&rig->scratch, KV_CALL_KEPT_BYTES_MAX);
     return rig;
 }
 
@@ -169,7 +170,7 @@ static inline void etcd_rig_reply(struct etcd_rig *rig, size_t position, const K
 
     kv__request__free_unpacked(command->request, NULL);
     command->request = NULL;
-    kv_etcd_call_reply(&rig->call, command->tag, reply);
+    kv_call_reply(&rig->call, command->tag, reply);
     kv_arena_reset(&rig->scratch);
 }
 
@@ -198,10 +199,10 @@ static inline void etcd_rig_finish(struct etcd_rig *rig)
     if (!rig->has_call) {
         return;
     }
-    kv_etcd_call_abort(&rig->call, KV_GRPC_CANCELED, "");
+    kv_call_abort(&rig->call, KV_GRPC_CANCELED, "");
     etcd_rig_run(rig);
-    KV_ASSERT(kv_etcd_call_is_done(&rig->call));
-    kv_etcd_call_deinit(&rig->call);
+    KV_ASSERT(kv_call_is_done(&rig->call));
+    kv_call_deinit(&rig->call);
     KV_ASSERT(rig->held_bytes == 0);
     while (rig->response_count > 0) {
         protobuf_c_message_free_unpacked(rig->responses[--rig->response_count], NULL);
@@ -211,9 +212,9 @@ static inline void etcd_rig_finish(struct etcd_rig *rig)
 }
 
 /* Finishes the present call, and begins another. Its code is KV_GRPC_CODE_COUNT until it ends. */
-static inline void etcd_rig_begin(struct etcd_rig *rig, const struct kv_etcd_method *method)
+static inline void etcd_rig_begin(struct etcd_rig *rig, const struct kv_call_method *method)
 {
-    static const struct kv_etcd_host host = {.submit = etcd_rig_submit,
+    static const struct kv_call_host host = {.submit = etcd_rig_submit,
                                              .send = etcd_rig_send,
                                              .send_packed = etcd_rig_send_packed,
                                              .has_room = etcd_rig_has_room,
@@ -221,7 +222,8 @@ static inline void etcd_rig_begin(struct etcd_rig *rig, const struct kv_etcd_met
                                              .hold = etcd_rig_hold};
 
     etcd_rig_finish(rig);
-    kv_etcd_call_init(&rig->call, method, &host, &rig->context, &rig->scratch);
+    kv_call_init(&rig->call, method, &host, &rig->context, &rig->scratch);
+    rig->call.api_context = &rig->etcd;
     rig->has_call = true;
     rig->code = KV_GRPC_CODE_COUNT;
 }
@@ -229,7 +231,7 @@ static inline void etcd_rig_begin(struct etcd_rig *rig, const struct kv_etcd_met
 /* Gives the call a request, and frees it: a call may not keep any of it. */
 static inline void etcd_rig_message(struct etcd_rig *rig, ProtobufCMessage *request)
 {
-    kv_etcd_call_message(&rig->call, request);
+    kv_call_message(&rig->call, request);
     kv_arena_reset(&rig->scratch);
     protobuf_c_message_free_unpacked(request, NULL);
 }

@@ -7,6 +7,7 @@
 #include "common/assert.h"
 #include "common/budget.h"
 #include "common/log.h"
+#include "server/api/etcd/api.h"
 #include "server/apis.h"
 #include "server/config/config.h"
 #include "server/net/net_internal.h"
@@ -215,10 +216,10 @@ static inline void rig_hang_up(struct kv_node *node, int fd)
     }
     KV_ASSERT(thread->stats.buffered_bytes == 0 && kv_budget_charged(KV_BUDGET_REPLIES) == 0);
     for (size_t i = 0; i < KV_ETCD_METHODS_MAX; i++) {
-        uint64_t n_open = thread->calls.methods[i].started;
+        uint64_t n_open = kv_etcd_stats_of(thread)[i].started;
 
-        for (size_t code = 0; code < KV_GRPC_CODES; code++) {
-            n_open -= thread->calls.methods[i].handled[code];
+        for (size_t code = 0; code < KV_GRPC_CODE_COUNT; code++) {
+            n_open -= kv_etcd_stats_of(thread)[i].handled[code];
         }
         KV_ASSERT(n_open == 0);
     }

@@ -117,7 +117,7 @@ static uint64_t n_handled(const struct kv_node *node, enum kv_grpc_code code)
     uint64_t n = 0;
 
     for (size_t i = 0; i < KV_ETCD_METHODS_MAX; i++) {
-        n += node->server->threads[0].calls.methods[i].handled[code];
+        n += kv_etcd_stats_of(node->server->threads)[i].handled[code];
     }
     return n;
 }
@@ -147,7 +147,7 @@ static void test_calls_with_hasleader_end_without_a_leader(void **state)
     kv_calls_tick(calls);
     assert_int_equal(n_handled(node, KV_GRPC_UNAVAILABLE), 1);
     calls->checked_ms = 0;
-    calls->leaderless_ms -= KV_ETCD_LEADERLESS_MS;
+    calls->leaderless_ms -= KV_CALL_LEADERLESS_MS;
     kv_calls_tick(calls);
     assert_int_equal(next_frame(node, fd, HEADERS, payload), 1);
     assert_int_equal(n_handled(node, KV_GRPC_UNAVAILABLE), 2);
@@ -241,7 +241,7 @@ static void test_a_small_response_is_sent_while_memory_is_short(void **state)
     uint8_t payload[UINT8_MAX];
 
     (void)state;
-    calls->unsent_bytes += KV_ETCD_UNSENT_BYTES_MAX;
+    calls->unsent_bytes += KV_CALL_UNSENT_BYTES_MAX;
     send_frame(fd, HEADERS, END_HEADERS, 1, BYTES(PUT));
     send_frame(fd, DATA, END_STREAM, 1, BYTES("\0\0\0\0\3\n\1a"));
     next_frame(node, fd, HEADERS, payload);

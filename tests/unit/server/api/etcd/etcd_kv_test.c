@@ -44,7 +44,7 @@ static void set(const char *name, int value)
 
 static void begin(const char *name)
 {
-    const struct kv_etcd_method *method;
+    const struct kv_call_method *method;
     struct kv_error error;
     char path[64];
 
@@ -65,9 +65,9 @@ static void *call(const char *name, const char *text)
 {
     begin(name);
     say(text);
-    kv_etcd_call_half_close(&rig->call);
+    kv_call_half_close(&rig->call);
     etcd_rig_run(rig);
-    assert_true(kv_etcd_call_is_done(&rig->call));
+    assert_true(kv_call_is_done(&rig->call));
     return rig->response_count > 0 ? rig->responses[rig->response_count - 1] : NULL;
 }
 
@@ -145,14 +145,14 @@ static void a_unary_call_takes_exactly_one_request(void **state)
 {
     (void)state;
     begin("Put");
-    kv_etcd_call_half_close(&rig->call);
+    kv_call_half_close(&rig->call);
     assert_end(KV_GRPC_INTERNAL, "got none");
     begin("Put");
     say("key: 'a'");
     say("key: 'b'");
     assert_end(KV_GRPC_INTERNAL, "got two");
     assert_int_equal(rig->command_count, 1);
-    assert_false(kv_etcd_call_is_done(&rig->call));
+    assert_false(kv_call_is_done(&rig->call));
 }
 
 static void usual_calls_keep_no_memory(void **state)
@@ -310,15 +310,15 @@ static void a_response_has_a_limit(void **state)
 }
 
 /* The connection is charged for the capacity. */
-static void send_without_room(struct kv_etcd_call *call, struct kv_buf *packed)
+static void send_without_room(struct kv_net_call *call, struct kv_buf *packed)
 {
     assert_int_equal(packed->capacity, packed->size);
-    etcd_rig_send_packed(call, kv_etcd_after_headroom(packed), NULL);
+    etcd_rig_send_packed(call, kv_call_after_headroom(packed), NULL);
 }
 
 static void a_response_of_several_pages_has_no_unused_room(void **state)
 {
-    static struct kv_etcd_host host;
+    static struct kv_call_host host;
 
     (void)state;
     fill_mib(20);
@@ -345,8 +345,8 @@ static void a_stream_reads_only_what_its_client_takes(void **state)
     assert_int_equal(rig->command_count, 1);
     native(request_of("delete { keys: 'k200' }"));
     rig->is_full = false;
-    kv_etcd_call_room(&rig->call);
-    kv_etcd_call_room(&rig->call);
+    kv_call_room(&rig->call);
+    kv_call_room(&rig->call);
     assert_int_equal(rig->command_count, 2);
     etcd_rig_run(rig);
     assert_int_equal(rig->code, KV_GRPC_OK);
@@ -517,23 +517,23 @@ static void renewals_overlap_and_are_answered_in_order(void **state)
     succeed("LeaseGrant", "ID: 3 TTL: 30");
     begin("LeaseKeepAlive");
     say("ID: 0");
-    for (unsigned id = 1; id <= KV_ETCD_KEEP_ALIVES_MAX; id++) {
+    for (unsigned id = 1; id <= KV_CALL_KEEP_ALIVES_MAX; id++) {
         assert_false(rig->call.is_paused);
         (void)snprintf(text, sizeof text, "ID: %u", id);
         say(text);
     }
     assert_true(rig->call.is_paused);
-    for (size_t i = KV_ETCD_KEEP_ALIVES_MAX - 1; i > 1; i--) {
+    for (size_t i = KV_CALL_KEEP_ALIVES_MAX - 1; i > 1; i--) {
         etcd_rig_answer(rig, i);
     }
     assert_int_equal(rig->response_count, 1);
     etcd_rig_answer(rig, 0);
     assert_false(rig->call.is_paused);
-    kv_etcd_call_half_close(&rig->call);
+    kv_call_half_close(&rig->call);
     assert_false(rig->call.is_ended);
     etcd_rig_answer(rig, 1);
     assert_int_equal(rig->code, KV_GRPC_OK);
-    assert_int_equal(rig->response_count, KV_ETCD_KEEP_ALIVES_MAX + 1);
+    assert_int_equal(rig->response_count, KV_CALL_KEEP_ALIVES_MAX + 1);
     for (size_t i = 0; i < rig->response_count; i++) {
         const Etcd__LeaseKeepAliveResponse *response = (void *)rig->responses[i];
 

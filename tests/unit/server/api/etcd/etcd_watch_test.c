@@ -34,7 +34,7 @@ static struct {
 
 /* ---------------------------------------------------------------- the host */
 
-static void host_submit(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request)
+static void host_submit(struct kv_net_call *call, uint64_t tag, const Kv__Request *request)
 {
     if (request->command_case != KV__REQUEST__COMMAND_WATCH) {
         etcd_rig_submit(call, tag, request);
@@ -45,7 +45,7 @@ static void host_submit(struct kv_etcd_call *call, uint64_t tag, const Kv__Reque
         (struct stream){.tag = tag, .request = etcd_rig_copy(&request->base), .is_open = true};
 }
 
-static void host_cancel(struct kv_etcd_call *call, uint64_t tag)
+static void host_cancel(struct kv_net_call *call, uint64_t tag)
 {
     (void)call;
     for (size_t i = 0; i < world.stream_count; i++) {
@@ -53,7 +53,7 @@ static void host_cancel(struct kv_etcd_call *call, uint64_t tag)
     }
 }
 
-static void host_progress(struct kv_etcd_call *call, uint64_t tag, const Kv__Request *request)
+static void host_progress(struct kv_net_call *call, uint64_t tag, const Kv__Request *request)
 {
     (void)call;
     (void)request;
@@ -61,8 +61,7 @@ static void host_progress(struct kv_etcd_call *call, uint64_t tag, const Kv__Req
     world.progress_tag = tag;
 }
 
-static void
-host_send_packed(struct kv_etcd_call *call, struct kv_slice head, struct kv_shared *rest)
+static void host_send_packed(struct kv_net_call *call, struct kv_slice head, struct kv_shared *rest)
 {
     struct kv_buf buf;
 
@@ -86,13 +85,13 @@ static void end_stream(size_t index, Kv__Code code)
     item.code = code;
     item.hint = &hint;
     world.streams[index].is_open = false;
-    kv_etcd_call_item(&world.rig->call, world.streams[index].tag, &item);
+    kv_call_item(&world.rig->call, world.streams[index].tag, &item);
 }
 
 static void finish_call(void)
 {
     if (world.rig->has_call) {
-        kv_etcd_call_abort(&world.rig->call, KV_GRPC_CANCELED, "");
+        kv_call_abort(&world.rig->call, KV_GRPC_CANCELED, "");
     }
     for (; world.stream_count > 0; world.stream_count--) {
         if (world.streams[world.stream_count - 1].is_open) {
@@ -106,7 +105,7 @@ static void finish_call(void)
 
 static void begin(const char *path)
 {
-    static const struct kv_etcd_host host = {.submit = host_submit,
+    static const struct kv_call_host host = {.submit = host_submit,
                                              .cancel = host_cancel,
                                              .progress = host_progress,
                                              .send = etcd_rig_send,
@@ -124,7 +123,7 @@ static int set_up(void **state)
     (void)state;
     memset(&world, 0, sizeof world);
     world.rig = etcd_rig_open();
-    world.rig->context.watch_cache = &world.cache;
+    world.rig->etcd.watch_cache = &world.cache;
     world.rig->context.revision = 20;
     world.rig->context.lease_ttl_max_ms = KV_ETCD_LOCK_LEASE_MS;
     return 0;
@@ -174,7 +173,7 @@ static void give(size_t index, int64_t revision, const int64_t *revisions)
 {
     struct kv_shared *item = make_item(revision, revisions);
 
-    kv_etcd_call_shared(&world.rig->call, world.streams[index].tag, item);
+    kv_call_shared(&world.rig->call, world.streams[index].tag, item);
     kv_arena_reset(&world.rig->scratch);
     kv_shared_release(item);
 }
@@ -229,7 +228,7 @@ static void answer_progress(Kv__Code code, int64_t revision)
 
     reply.code = code;
     reply.revision = revision;
-    kv_etcd_call_reply(&world.rig->call, world.progress_tag, &reply);
+    kv_call_reply(&world.rig->call, world.progress_tag, &reply);
 }
 
 /* Checks the responses since the last look. Each is "ID@REVISION", its flags and its events. */
@@ -299,9 +298,9 @@ static void an_item_is_translated_once_for_all_watches(void **state)
 
     (void)state;
     open_watches(2, false);
-    kv_etcd_call_shared(&world.rig->call, world.streams[0].tag, item);
+    kv_call_shared(&world.rig->call, world.streams[0].tag, item);
     first = kv_shared_hold(world.cache.events);
-    kv_etcd_call_shared(&world.rig->call, world.streams[1].tag, item);
+    kv_call_shared(&world.rig->call, world.streams[1].tag, item);
     assert_ptr_equal(world.newest_shared, first);
     expect("0@3 2 3;1@3 2 3;");
     kv_shared_release(first);
@@ -389,7 +388,7 @@ static void a_half_close_waits_for_the_last_watch(void **state)
 {
     (void)state;
     open_watches(1, false);
-    kv_etcd_call_half_close(&world.rig->call);
+    kv_call_half_close(&world.rig->call);
     GIVE(0, 2, 2);
     expect("0@2 2;");
     end_stream(0, KV__CODE__COMPACTED);
