@@ -435,11 +435,11 @@
 #define KV_HTTP_CHUNK_LINE_BYTES_MAX 1024u    /* the size of a chunk with extensions; a trailer */
 
 /* --- the JSON gateway of etcd's API --- */
-#define KV_GATEWAY_BODY_BYTES_MAX (24 * KV_MIB) /* the largest request, with base64 */
-#define KV_GATEWAY_SKIPPED_BYTES_MAX \
-    (64 * KV_KIB)                      /* of a refused body; beyond, its connection ends */
+#define KV_HTTP_BODY_BYTES_MAX (24 * KV_MIB)    /* the largest request, with base64 */
+#define KV_HTTP_SKIPPED_BYTES_MAX (64 * KV_KIB) /* of a refused body; beyond, its connection ends \
+                                                 */
 #define KV_GATEWAY_MESSAGES_MAX 16384u /* of one body: as many watches as a connection may have */
-#define KV_GATEWAY_ANSWER_BYTES_MAX (96 * KV_MIB) /* the largest response, with base64 */
+#define KV_HTTP_ANSWER_BYTES_MAX (96 * KV_MIB) /* the largest response, with base64 */
 #define KV_GATEWAY_SCRAPES_MAX 4u  /* of a connection at once: each page takes about 2 ms */
 #define KV_JSON_VALUES_MAX 262144u /* of one text: twice the largest transaction; about 20 ms */
 #define KV_JSON_DEPTH_MAX 32u      /* objects and arrays: the deepest transaction has 14 levels */

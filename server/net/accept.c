@@ -41,11 +41,7 @@ static struct kv_conn *new_conn(struct kv_net_port *port)
     conn->took_ms = conn->opened_ms;
     kv_output_init(&conn->out, KV_CONNECTION_OUT_BYTES_MAX + 2 * KV_REPLY_FRAME_BYTES_MAX);
     kv_buf_init(&conn->waiting, WAITING_BYTES_MAX);
-    conn->next = thread->conns;
-    if (thread->conns) {
-        thread->conns->prev = conn;
-    }
-    thread->conns = conn;
+    kv_dlist_prepend(&thread->conns, &conn->link);
     if (conn->protocol->open) {
         conn->protocol->open(conn);
     }

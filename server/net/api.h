@@ -6,6 +6,8 @@
 #include "server/net/detect.h"
 
 struct kv_config;
+struct kv_http2_handler;
+struct kv_http_route;
 struct kv_node_status;
 struct kv_protocol;
 struct kv_server;
@@ -26,7 +28,10 @@ struct kv_api {
     enum kv_detected first_bytes;
     /* Returns the address of its own port. *ret_is_optional: another process may have it. */
     const char *(*listen)(const struct kv_config *config, bool *ret_is_optional);
-    bool speaks_http;
+    /* Or it gets the requests of HTTP that it claims, on the main port. A route of HTTP/2 gets
+     * whole streams, and is asked first. */
+    const struct kv_http_route *route;
+    const struct kv_http2_handler *http2_route;
 
     /* --- its state, which is zero at first: kv_api_server_state(), kv_api_thread_state() --- */
     size_t server_bytes;

@@ -32,24 +32,12 @@ void kv_conn_free_if_done(struct kv_conn *conn)
     }
 }
 
-static void unlink_conn(struct kv_conn *conn)
-{
-    if (conn->prev) {
-        conn->prev->next = conn->next;
-    } else {
-        conn->thread->conns = conn->next;
-    }
-    if (conn->next) {
-        conn->next->prev = conn->prev;
-    }
-}
-
 static void on_closed(uv_handle_t *handle)
 {
     struct kv_conn *conn = handle->data;
     struct kv_net_thread *thread = conn->thread;
 
-    unlink_conn(conn);
+    kv_dlist_remove(&thread->conns, &conn->link);
     if (conn->lingering) {
         thread->n_lingering--;
     }

@@ -1,6 +1,6 @@
 #include "server/net/detect.h"
 
-#include "server/api/etcd/gateway.h"
+#include "server/net/http/http1.h"
 #include "server/net/http/http2.h"
 #include "server/net/net_internal.h"
 
@@ -111,9 +111,9 @@ enum kv_detected kv_detect(struct kv_slice first)
 static const struct kv_protocol *protocol_of(const struct kv_api *api, enum kv_detected choice)
 {
     if (choice == KV_DETECTED_HTTP1 || choice == KV_DETECTED_HTTP2) {
-        return !api->speaks_http             ? NULL
-               : choice == KV_DETECTED_HTTP1 ? &kv_protocol_gateway
-                                             : &kv_protocol_http2;
+        return !api->route && !api->http2_route ? NULL
+               : choice == KV_DETECTED_HTTP1    ? &kv_protocol_http1
+                                                : &kv_protocol_http2;
     }
     return api->first_bytes == choice && !api->listen ? api->protocol : NULL;
 }

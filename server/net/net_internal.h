@@ -5,6 +5,7 @@
 
 #include "common/arena.h"
 #include "common/limits.h"
+#include "common/list.h"
 #include "proto/frame.h"
 #include "raft/io/acceptor.h"
 #include "raft/io/wakeup.h"
@@ -149,9 +150,8 @@ struct kv_conn {
     struct kv_conn_usage usage;
     struct kv_conn_backlog backlog;
     struct kv_conn_share share;
-    struct kv_calls *calls;     /* of a client of HTTP; NULL for others */
-    struct kv_gateway *gateway; /* likewise */
-    bool is_busy;               /* the protocol takes nothing more until it has answered */
+    struct kv_calls *calls; /* of a client of HTTP; NULL for others */
+    bool is_busy;           /* the protocol takes nothing more until it has answered */
     bool greeted;   /* the client has said what the protocol wants first: it may be silent */
     bool last_word; /* nothing more is read; ends when all is written and the client closes */
     bool lingering; /* all is written: waits for the client to close, for a while */
@@ -186,7 +186,7 @@ struct kv_conn {
         size_t bytes;
         uint64_t until;
     } stream_bytes[2];
-    struct kv_conn *next, *prev; /* all of the thread */
+    struct kv_dlink link; /* among all of the thread */
     struct kv_conn *next_dirty;
     unsigned flushed_turn; /* of the thread: once in each */
 };
@@ -227,7 +227,7 @@ struct kv_net_thread {
     atomic_bool stop;        /* core -> thread */
     atomic_bool is_tick_due; /* core -> thread */
     atomic_bool ended;       /* thread -> core: nothing is left but to join it */
-    struct kv_conn *conns;
+    struct kv_dlist conns;
     /* First come, first flushed: the answer of a write does not wait for the events of it. */
     struct kv_conn *dirty;
     struct kv_conn **dirty_end;

@@ -77,7 +77,7 @@ static void resume_slowed(struct kv_net_thread *thread, int64_t room_bytes)
     struct kv_conn *oldest = NULL;
 
     thread->memory.has_slowed = false;
-    for (struct kv_conn *conn = thread->conns; conn; conn = conn->next) {
+    KV_DLIST_FOR_EACH (conn, &thread->conns, struct kv_conn, link) {
         if (!conn->memory.is_slowed || conn->closing) {
             continue;
         }
@@ -155,7 +155,7 @@ static struct kv_conn *find_fullest(const struct kv_net_thread *thread, conn_fil
     struct kv_conn *fullest = NULL;
     uint64_t most = KV_CONNECTION_SPARED_BYTES;
 
-    for (struct kv_conn *conn = thread->conns; conn; conn = conn->next) {
+    KV_DLIST_FOR_EACH (conn, &thread->conns, struct kv_conn, link) {
         if (!conn->closing && holding_of(conn) > most && (!filter || filter(conn))) {
             fullest = conn;
             most = holding_of(conn);
@@ -205,7 +205,7 @@ static void close_fullest(struct kv_net_thread *thread, int64_t bytes, conn_filt
 
 static void trim_all(struct kv_net_thread *thread)
 {
-    for (struct kv_conn *conn = thread->conns; conn; conn = conn->next) {
+    KV_DLIST_FOR_EACH (conn, &thread->conns, struct kv_conn, link) {
         account(conn, 0);
     }
 }

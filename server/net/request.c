@@ -1,5 +1,6 @@
 /* Hands the requests of any protocol to the core. Runs on a network thread. */
 #include "proto/pack.h"
+#include "proto/wire.h"
 #include "server/net/admit.h"
 #include "server/net/net_internal.h"
 
@@ -28,17 +29,7 @@ new_item(struct kv_net_batch *batch, enum kv_net_item_type type, struct kv_net_r
 
 size_t kv_stream_id_pack(uint64_t id, uint8_t p[KV_STREAM_ID_BYTES_MAX])
 {
-    size_t n = 0;
-
-    if (id == 0) {
-        return 0;
-    }
-    p[n++] = 0x08; /* field 1, a number */
-    for (; id >= 0x80; id >>= 7) {
-        p[n++] = (uint8_t)(id | 0x80);
-    }
-    p[n++] = (uint8_t)id;
-    return n;
+    return id == 0 ? 0 : (size_t)(kv_wire_put(p, KV_WIRE_TAG(1, KV_WIRE_VARINT), id) - p);
 }
 
 static void fill_request(struct kv_net_request *request,

@@ -7,6 +7,7 @@
 #include "common/log.h"
 #include "common/text/spelling.h"
 #include "proto/pack.h"
+#include "proto/wire.h"
 #include "server/net/listen.h"
 #include "server/net/net_internal.h"
 
@@ -291,28 +292,15 @@ static void note_revision(struct kv_server *server, int64_t revision)
     }
 }
 
-/* Of a Reply, whose fields lie in the order of their numbers: id and code are numbers, message and
- * hint have a length, then comes the revision. 0: it has none, or is none. */
+/* The fields of a Reply lie in the order of their numbers. 0: it has no revision. */
 static int64_t packed_revision(struct kv_slice reply)
 {
-    size_t i = 0;
+    enum { REVISION_FIELD = 5 };
+    struct kv_wire_field field = {0};
 
-    while (i < reply.size) {
-        const uint8_t tag = reply.data[i++];
-        uint64_t number = 0;
-
-        for (unsigned shift = 0; i < reply.size && shift < 64; shift += 7) {
-            number |= (uint64_t)(reply.data[i] & 0x7f) << shift;
-            if (!(reply.data[i++] & 0x80)) {
-                break;
-            }
-        }
-        if (tag >= 0x28 || ((tag & 7) == 2 && number > reply.size - i)) {
-            return tag == 0x28 ? (int64_t)number : 0;
-        }
-        i += (tag & 7) == 2 ? number : 0;
+    while (field.number < REVISION_FIELD && kv_wire_next(&reply, &field)) {
     }
-    return 0;
+    return field.number == REVISION_FIELD ? (int64_t)field.value : 0;
 }
 
 void kv_server_on_reply_packed(void *arg, struct kv_op *op, struct kv_slice reply)

@@ -101,13 +101,8 @@ void kv_net_thread_add(struct kv_net_thread *thread, struct kv_net_item *item)
 /* Calls fn for every connection; fn may close the one it is given. */
 static void for_each(struct kv_net_thread *thread, void (*fn)(struct kv_conn *conn))
 {
-    struct kv_conn *conn = thread->conns;
-
-    while (conn) {
-        struct kv_conn *next = conn->next;
-
+    KV_DLIST_FOR_EACH_SAFE (conn, &thread->conns, struct kv_conn, link) {
         fn(conn);
-        conn = next;
     }
 }
 
@@ -284,7 +279,7 @@ static void check_stop(struct kv_net_thread *thread)
     if (thread->stopping_ms == 0) {
         return;
     }
-    if (!thread->conns) {
+    if (kv_dlist_is_empty(&thread->conns)) {
         if (thread->server->is_single) {
             end(thread);
         } else {

@@ -28,9 +28,8 @@ LAYERS = {
     "server/config": ["common", "tls", "raft"],
     "server/node": BELOW_NODE,
     "server/offline": [*BELOW_NODE, "server/node", "server/backups", "server/config"],
-    "server/net": [*BELOW_APIS, *APIS, "server/config"],
+    "server/net": [*BELOW_NODE, "server/node"],
     **{api: [*BELOW_APIS, "proto/redis", "server/config"] for api in APIS},
-    "server/api/etcd": [*BELOW_APIS, "server/api/admin", "server/config"],
     # The program itself: what is in server/ but in no folder of it.
     "server": [*BELOW_APIS, *APIS, "server/config", "server/offline"],
     "client/include": [],

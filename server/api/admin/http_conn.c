@@ -1,10 +1,7 @@
-/* The protocol of the http port. One request of a connection at a time: the next is looked at when
- * the answer is written. */
+/* The route of the http port. A login counts for one request. The port has no barrier: the users
+ * that this node knows decide. */
 #include "server/api/admin/http_internal.h"
-#include "server/net/http/http_parse.h"
-
-#include <stdio.h>
-#include <string.h>
+#include "server/net/http/http_login.h"
 
 static struct kv_http_conn *http_of(struct kv_conn *conn)
 {
@@ -13,57 +10,37 @@ static struct kv_http_conn *http_of(struct kv_conn *conn)
 
 /* ---------------------------------------------------------------- out */
 
-static const char *fields_of(unsigned code)
-{
-    switch (code) {
-    case 302:
-        return "Location: /console/\r\n";
-    case 401:
-        return KV_HTTP_FIELDS_LOG_IN;
-    case 405:
-        return "Allow: GET, HEAD\r\n";
-    default:
-        return "";
-    }
-}
-
 void kv_http_respond(struct kv_http_conn *http,
                      unsigned code,
                      const char *type,
                      struct kv_slice body)
 {
-    struct kv_conn *conn = &http->conn;
-    const struct kv_http_answer answer = {
-        .code = code,
-        .type = type,
-        .fields = fields_of(code),
-        .more_fields = http->page == KV_HTTP_CONSOLE ? kv_console_fields : "",
-        .body = body,
-        .is_head = http->is_head,
-        .closes = http->closes,
-    };
+    const char *fields = code == 302   ? "Location: /console/\r\n"
+                         : code == 401 ? KV_HTTP_FIELDS_LOG_IN
+                                       : NULL;
 
-    if (!kv_conn_is_open(conn)) {
-        return;
-    }
-    kv_conn_put(conn, kv_http_write(&conn->out.small, &answer));
-    if (http->closes) {
-        kv_conn_end(conn);
-    }
+    kv_exchange_answer(
+        http->exchange,
+        &(struct kv_http_answer){.code = code, .type = type, .fields = fields, .body = body});
 }
 
-static void refuse(struct kv_conn *conn, const struct kv_error *error)
+/* Answers, and ends the connection. */
+static void respond_last(struct kv_http_conn *http, unsigned code, const char *text)
 {
-    struct kv_http_conn *http = http_of(conn);
-    char body[KV_ERROR_MESSAGE_SIZE + 2];
+    http->http1.closes = true;
+    kv_exchange_answer_text(
+        http->exchange, code, code == 405 ? "Allow: GET, HEAD\r\n" : NULL, text);
+}
 
-    http->closes = true;
-    http->is_head = false;
-    snprintf(body, sizeof body, "%s\n", error->message);
-    kv_http_respond(http,
-                    kv_http_refusal_code(error->status, conn->is_outside),
-                    KV_HTTP_TYPE_TEXT,
-                    kv_slice_str(body));
+bool kv_http_refuses_stranger(struct kv_http_conn *conn)
+{
+    struct kv_error error;
+    const int status = kv_http_is_probe(conn) ? 0 : kv_http_login_check(&conn->conn, &error);
+
+    if (status != 0) {
+        kv_exchange_refuse_login(conn->exchange, status, error.message);
+    }
+    return status != 0;
 }
 
 static void
@@ -74,12 +51,8 @@ goodbye(struct kv_conn *conn, int status, const char *message, const char *leade
     (void)status;
     (void)message;
     (void)leader_address;
-    if (http->question != 0 || http->console.request || conn->login.attempt) {
-        kv_http_forget(http);
-        kv_console_forget(http);
-        http->closes = true;
-        kv_http_respond(
-            http, 503, KV_HTTP_TYPE_TEXT, kv_slice_str("stopping: this node is shutting down\n"));
+    if (http->exchange && !http->exchange->is_finished) {
+        respond_last(http, 503, "stopping: this node is shutting down");
     }
     kv_conn_end(conn);
 }
@@ -108,76 +81,82 @@ static enum kv_http_page page_of(struct kv_slice path)
     return KV_HTTP_NOT_FOUND;
 }
 
-static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *ret_error)
+/* All users get the same pages, except for the console. Where no login is needed, the field may be
+ * meant for a proxy. */
+static bool needs_login(struct kv_http_conn *conn, struct kv_slice authorization)
 {
+    if (conn->page == KV_HTTP_CONSOLE && authorization.size > 0 &&
+        conn->conn.thread->login.directory->mode == KV__AUTH_MODE__AUTH_ON) {
+        return true;
+    }
+    return !kv_http_is_probe(conn) && kv_login_of(&conn->conn)->is_stranger;
+}
+
+static void serve(struct kv_exchange *exchange)
+{
+    kv_http_serve(http_of(exchange->conn));
+}
+
+static bool begin(struct kv_exchange *exchange, const struct kv_http_request *head)
+{
+    struct kv_conn *conn = exchange->conn;
     struct kv_http_conn *http = http_of(conn);
-    struct kv_http_request request;
-    const int64_t size = kv_http_parse(in, KV_HTTP_CONNECTION_BYTES, &request, ret_error);
-    bool is_get;
+    const bool is_get = kv_slice_equal(head->method, kv_slice_str("GET")) ||
+                        kv_slice_equal(head->method, kv_slice_str("HEAD"));
+    struct kv_error error;
 
-    if (size <= 0) {
-        return size;
+    http->exchange = exchange;
+    http->page = kv_console_owns(head) ? KV_HTTP_CONSOLE : page_of(head->path);
+    exchange->fields = http->page == KV_HTTP_CONSOLE ? kv_console_fields : NULL;
+    exchange->serve = serve;
+    kv_login_reset(conn);
+    if ((!kv_http_is_probe(http) && kv_gate_check(conn, &error) != 0) ||
+        (http->page == KV_HTTP_CONSOLE && kv_console_note(http, head, &error) != 0)) {
+        kv_conn_note_refusal(conn, error.message);
+        respond_last(http, kv_http_refusal_code(error.status, conn->is_outside), error.message);
+    } else if (!is_get || head->has_body) {
+        respond_last(http, is_get ? 400 : 405, "this port is read only: use GET, without a body");
+    } else if (needs_login(http, head->authorization)) {
+        kv_exchange_log_in(exchange, head->authorization, false);
+    } else {
+        kv_http_serve(http);
     }
-    conn->greeted = true;
-    http->page = kv_console_owns(&request) ? KV_HTTP_CONSOLE : page_of(request.path);
-    if (!kv_http_is_probe(http) && kv_gate_check(conn, ret_error) != 0) {
-        return ret_error->status;
-    }
-    http->is_head = kv_slice_equal(request.method, kv_slice_str("HEAD"));
-    is_get = http->is_head || kv_slice_equal(request.method, kv_slice_str("GET"));
-    /* The answer spares us the body, however large, and ends the connection. */
-    http->closes = request.closes || !is_get || request.has_body;
-    if (!is_get || request.has_body) {
-        kv_http_respond(http,
-                        is_get ? 400 : 405,
-                        KV_HTTP_TYPE_TEXT,
-                        kv_slice_str("this port is read only: use GET, without a body\n"));
-        return size;
-    }
-    if (http->page == KV_HTTP_CONSOLE && kv_console_note(http, &request, ret_error) != 0) {
-        return KV_BUSY;
-    }
-    return kv_http_authorize(http, request.authorization, ret_error) == 0 ? size : KV_BUSY;
+    return true;
 }
 
-static void open_conn(struct kv_conn *conn)
+static void close_exchange(struct kv_exchange *exchange)
 {
-    kv_buf_init(&http_of(conn)->console.target, KV_HTTP_CONNECTION_BYTES);
+    struct kv_http_conn *http = http_of(exchange->conn);
+
+    kv_http_forget(http);
+    kv_console_forget(http);
+    kv_buf_deinit(&http->console.target);
+    http->exchange = NULL;
 }
 
-static void end(struct kv_conn *conn)
-{
-    kv_http_forget(http_of(conn));
-    kv_console_forget(http_of(conn));
-}
-
-static void deinit(struct kv_conn *conn)
-{
-    kv_buf_deinit(&http_of(conn)->console.target);
-}
+/* No page writes, and the console has its own guards against other sites. */
+const struct kv_http_route kv_http_port_route = {
+    .checks_origin = true,
+    .exchange_bytes = sizeof(struct kv_exchange),
+    .begin = begin,
+    .close = close_exchange,
+};
 
 const struct kv_protocol kv_protocol_http = {
     .users = "http",
     .listen_option = "http-listen",
-    .greeting_name = "request",
-    .message_name = "request",
-    .message_bytes_max = KV_HTTP_CONNECTION_BYTES,
-    .unread_bytes_max = 1,
     .conn_bytes = sizeof(struct kv_http_conn),
     .is_brief = true,
     .checks_gate = true,
     .checks_login = true,
     .skips_barrier = true,
-    .open = open_conn,
-    .take = take,
     .answer = kv_console_answer,
-    .refuse = refuse,
     .goodbye = goodbye,
-    .end = end,
     .done = kv_console_done,
-    .deinit = deinit,
+    .deinit = kv_calls_deinit,
     .reply_size = kv_console_reply_size,
     .reply = kv_console_reply,
     .reply_packed = kv_console_reply_packed,
     .stream_item = kv_net_pack_item,
+    KV_HTTP1_PROTOCOL,
 };

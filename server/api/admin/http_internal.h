@@ -1,19 +1,23 @@
-/* What http.c, which has the pages and asks the core, shares with http_conn.c, which speaks HTTP.
+/* What http.c, which has the pages and asks the core, shares with http_conn.c, which is their
+ * route.
  */
 #ifndef KV_NET_HTTP_INTERNAL_H
 #define KV_NET_HTTP_INTERNAL_H
 
 #include "server/api/admin/console/console.h"
 #include "server/api/admin/http.h"
-#include "server/net/http/http_write.h"
-#include "server/net/net_internal.h"
+#include "server/net/http/http1.h"
 
 extern const struct kv_api kv_api_admin;
 extern const struct kv_protocol kv_protocol_http;
+extern const struct kv_http_route kv_http_port_route;
 
 /* All on the port's thread. */
 struct kv_http_conn {
-    struct kv_conn conn; /* first */
+    union { /* first */
+        struct kv_conn conn;
+        struct kv_http1_conn http1;
+    };
     enum kv_http_page {
         KV_HTTP_NOT_FOUND,
         KV_HTTP_LIVEZ,
@@ -23,10 +27,9 @@ struct kv_http_conn {
         KV_HTTP_METRICS,
         KV_HTTP_CONSOLE,
     } page;
-    bool is_head;
-    bool closes;               /* after the answer */
-    struct kv_http_conn *next; /* of those that wait for the core */
-    uint64_t question;         /* whose answer it waits for; 0: it does not wait */
+    struct kv_http_conn *next;    /* of those that wait for the core */
+    uint64_t question;            /* whose answer it waits for; 0: it does not wait */
+    struct kv_exchange *exchange; /* NULL: between two */
     struct kv_console_conn console;
 };
 
@@ -41,15 +44,6 @@ void kv_http_respond(struct kv_http_conn *http,
                      unsigned code,
                      const char *type,
                      struct kv_slice body);
-
-/* --- http_login.c --- */
-/* Logs the connection in for one request, and then serves that, or refuses it. Cleanses the value
- * of Authorization, which lies in the input. KV_BUSY. */
-int kv_http_authorize(struct kv_http_conn *conn,
-                      struct kv_slice authorization,
-                      struct kv_error *ret_error) KV_MUST_CHECK;
-/* Answers KV_UNAUTHENTICATED with 401, KV_PERMISSION with 403, and another status with 503. */
-void kv_http_refuse(struct kv_http_conn *conn, int status, const char *message);
 /* Answers with 401 or 403 if the connection may not have its page. */
 bool kv_http_refuses_stranger(struct kv_http_conn *conn);
 

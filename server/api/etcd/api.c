@@ -2,10 +2,10 @@
 #include "server/api/etcd/api.h"
 
 #include "common/assert.h"
-#include "server/api/etcd/gateway.h"
 #include "server/api/etcd/metrics.h"
 #include "server/api/etcd/services/watch.h"
 #include "server/config/config.h"
+#include "server/net/http/http2.h"
 
 extern const struct kv_api kv_api_etcd;
 
@@ -109,7 +109,8 @@ const struct kv_api kv_api_etcd = {
     .name = "etcd",
     .is_on = is_on,
     .off_message = "this is HTTP, and the option protocols lacks etcd",
-    .speaks_http = true,
+    .route = &kv_gateway_route,
+    .http2_route = &kv_grpc_handler,
     .thread_bytes = sizeof(struct etcd_thread),
     .open = open_threads,
     .close = close_threads,

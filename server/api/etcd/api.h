@@ -5,6 +5,9 @@
 #include "server/api/etcd/services/service.h"
 #include "server/net/calls/calls.h"
 
+extern const struct kv_http2_handler kv_grpc_handler;
+extern const struct kv_http_route kv_gateway_route;
+
 /* Returns the counts of a thread, by the place of each method in the table. Any thread. */
 const struct kv_method_stats *kv_etcd_stats_of(const struct kv_net_thread *thread);
 /* As kv_rpc_open(), after it has filled in what belongs to the API. */

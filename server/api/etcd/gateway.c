@@ -1,59 +1,21 @@
 /* An exchange that is a call: its body becomes packed requests, and the responses become JSON. */
-#include "server/api/admin/http_login.h"
-#include "server/api/etcd/api.h"
-#include "server/api/etcd/gateway_internal.h"
+#include "server/api/etcd/gateway.h"
 #include "server/api/etcd/services/json.h"
+#include "server/net/http/http_login.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 enum { ERROR_BYTES_MAX = 64 * 1024, SIZE_BYTES = 4 };
 
 /* ---------------------------------------------------------------- out */
 
-static void drop_body(struct kv_exchange *exchange)
-{
-    if (exchange->body.data && kv_exchange_has_secret(exchange)) {
-        kv_crypto_cleanse(exchange->body.data, exchange->body.size);
-    }
-    exchange->gateway->body_bytes -= exchange->body.capacity;
-    kv_buf_deinit(&exchange->body);
-}
-
-static void finish(struct kv_exchange *exchange, int status)
-{
-    exchange->is_finished = true;
-    drop_body(exchange);
-    exchange->ops->finish(exchange->owner, status != 0);
-}
-
-void kv_exchange_answer(struct kv_exchange *exchange, const struct kv_http_answer *answer)
-{
-    finish(exchange, exchange->ops->answer(exchange->owner, answer));
-}
-
-void kv_exchange_answer_text(struct kv_exchange *exchange,
-                             unsigned code,
-                             const char *fields,
-                             const char *text)
-{
-    char line[KV_ERROR_MESSAGE_SIZE + 2];
-
-    (void)snprintf(line, sizeof line, "%s\n", text);
-    kv_exchange_answer(
-        exchange,
-        &(struct kv_http_answer){
-            .code = code, .type = KV_HTTP_TYPE_TEXT, .fields = fields, .body = kv_slice_str(line)});
-}
-
-static bool is_stream(const struct kv_exchange *exchange)
+static bool is_stream(const struct kv_gateway *exchange)
 {
     return exchange->method && exchange->method->gives_stream && !exchange->is_refused;
 }
 
 /* Queues one object: the answer, or the next of a stream. The first one has the status code. */
-static int put(struct kv_exchange *exchange, enum kv_grpc_code code, struct kv_buf *json)
+static int put(struct kv_gateway *exchange, enum kv_grpc_code code, struct kv_buf *json)
 {
     const struct kv_slice object = kv_slice_of(json->data, json->size);
     int status = 0;
@@ -67,17 +29,17 @@ static int put(struct kv_exchange *exchange, enum kv_grpc_code code, struct kv_b
             .is_stream = is_stream(exchange),
         };
 
-        status = exchange->ops->answer(exchange->owner, &answer);
+        status = exchange->base.ops->answer(exchange->base.owner, &answer);
         exchange->has_answer = status == 0;
     }
     if (status == 0 && is_stream(exchange) && object.size > 0) {
-        status = exchange->ops->chunk(exchange->owner, object);
+        status = exchange->base.ops->chunk(exchange->base.owner, object);
     }
     return status;
 }
 
 /* NULL: no memory. */
-static ProtobufCMessage *unpack(const struct kv_exchange *exchange,
+static ProtobufCMessage *unpack(const struct kv_gateway *exchange,
                                 struct kv_arena *arena,
                                 struct kv_slice head,
                                 struct kv_slice rest)
@@ -102,7 +64,7 @@ static ProtobufCMessage *unpack(const struct kv_exchange *exchange,
 
 static int64_t on_send_large(void *owner, struct kv_buf *packed)
 {
-    struct kv_exchange *exchange = owner;
+    struct kv_gateway *exchange = owner;
     const size_t size = kv_call_after_headroom(packed).size;
     const int status = kv_large_json_begin(exchange, packed);
 
@@ -111,7 +73,7 @@ static int64_t on_send_large(void *owner, struct kv_buf *packed)
     return status == 0 ? (int64_t)size : status;
 }
 
-static int64_t copy_large(struct kv_exchange *exchange, struct kv_slice response)
+static int64_t copy_large(struct kv_gateway *exchange, struct kv_slice response)
 {
     const size_t size = KV_CALL_HEADROOM_BYTES + response.size;
     int64_t result = KV_NO_MEMORY;
@@ -129,7 +91,7 @@ static int64_t copy_large(struct kv_exchange *exchange, struct kv_slice response
 
 static int64_t on_send(void *owner, struct kv_slice head, struct kv_slice rest)
 {
-    struct kv_exchange *exchange = owner;
+    struct kv_gateway *exchange = owner;
     const ProtobufCMessage *response;
     struct kv_arena arena;
     struct kv_buf json;
@@ -139,7 +101,7 @@ static int64_t on_send(void *owner, struct kv_slice head, struct kv_slice rest)
         return copy_large(exchange, head);
     }
     kv_arena_init_small(&arena, KV_CALL_KEPT_BYTES_MAX, 4 * KV_KIB);
-    kv_buf_init(&json, KV_GATEWAY_ANSWER_BYTES_MAX);
+    kv_buf_init(&json, KV_HTTP_ANSWER_BYTES_MAX);
     response = unpack(exchange, &arena, head, rest);
     result = response ? kv_etcd_json_write(&json, response, is_stream(exchange)) : KV_NO_MEMORY;
     kv_arena_deinit(&arena);
@@ -156,7 +118,7 @@ static int64_t on_send(void *owner, struct kv_slice head, struct kv_slice rest)
 
 static void on_end(void *owner, unsigned code, const char *text)
 {
-    struct kv_exchange *exchange = owner;
+    struct kv_gateway *exchange = owner;
     struct kv_buf json;
     int status = 0;
 
@@ -171,10 +133,10 @@ static void on_end(void *owner, unsigned code, const char *text)
         status = put(exchange, code, &json);
     }
     kv_buf_deinit(&json);
-    finish(exchange, status);
+    kv_exchange_finish(&exchange->base, status);
 }
 
-void kv_exchange_answer_large(struct kv_exchange *exchange, struct kv_buf *json)
+void kv_gateway_answer_large(struct kv_gateway *exchange, struct kv_buf *json)
 {
     const bool is_queued = json && put(exchange, KV_GRPC_OK, json) == 0;
 
@@ -186,7 +148,7 @@ void kv_exchange_answer_large(struct kv_exchange *exchange, struct kv_buf *json)
 
 /* ---------------------------------------------------------------- in */
 
-static void refuse_body(struct kv_exchange *exchange, const struct kv_error *error)
+static void refuse_body(struct kv_gateway *exchange, const struct kv_error *error)
 {
     const struct kv_call_status refusal =
         error->status == KV_INVALID
@@ -200,11 +162,12 @@ static void refuse_body(struct kv_exchange *exchange, const struct kv_error *err
 
 /* Packs the objects of the body, each after its size. */
 static int
-pack_all(const struct kv_exchange *exchange, struct kv_buf *to, struct kv_error *ret_error)
+pack_all(const struct kv_gateway *exchange, struct kv_buf *to, struct kv_error *ret_error)
 {
     const struct kv_call_method *method = exchange->method;
     const size_t n_max = method->takes_stream ? KV_GATEWAY_MESSAGES_MAX : 1;
-    struct kv_etcd_json json = {.text = kv_slice_of(exchange->body.data, exchange->body.size)};
+    struct kv_etcd_json json = {
+        .text = kv_slice_of(exchange->base.body.data, exchange->base.body.size)};
 
     for (size_t n = 0; json.at < json.text.size || (n == 0 && !method->takes_stream); n++) {
         const size_t start = to->size + SIZE_BYTES;
@@ -233,43 +196,36 @@ pack_all(const struct kv_exchange *exchange, struct kv_buf *to, struct kv_error 
     return 0;
 }
 
-void kv_exchange_data(struct kv_exchange *exchange, struct kv_slice data)
+static void take_data(struct kv_exchange *base, struct kv_slice data)
 {
-    struct kv_gateway *gateway = exchange->gateway;
-    const size_t capacity_before = exchange->body.capacity;
-    int status;
-
-    if (!exchange->rpc || exchange->is_finished) {
-        return;
-    }
+    struct kv_gateway *exchange = (struct kv_gateway *)base;
     /* Base64 needs a third more, and the names of the fields need some. */
-    status = exchange->body.size + data.size <= kv_rpc_message_bytes_max(exchange->rpc) / 2 * 3
-                 ? kv_buf_append(&exchange->body, data.data, data.size)
-                 : KV_TOO_LARGE;
-    gateway->body_bytes += exchange->body.capacity - capacity_before;
-    if (status == 0 && gateway->body_bytes > KV_HTTP2_HALF_BYTES_MAX) {
-        status = KV_BUSY;
-    }
+    const int status =
+        exchange->rpc
+            ? kv_exchange_gather(base, data, kv_rpc_message_bytes_max(exchange->rpc) / 2 * 3)
+            : 0;
+
     if (status != 0) {
         refuse_body(exchange, &(struct kv_error){.status = status});
     }
 }
 
 /* A body is all or nothing: the call gets no request unless each one is well-formed. */
-void kv_exchange_data_end(struct kv_exchange *exchange)
+static void end_data(struct kv_exchange *base)
 {
+    struct kv_gateway *exchange = (struct kv_gateway *)base;
     struct kv_error error;
     struct kv_buf packed;
 
-    if (!exchange->rpc || exchange->is_finished) {
+    if (!exchange->rpc) {
         return;
     }
-    kv_buf_init(&packed, KV_GATEWAY_BODY_BYTES_MAX);
+    kv_buf_init(&packed, KV_HTTP_BODY_BYTES_MAX);
     if (pack_all(exchange, &packed, &error) != 0) {
         refuse_body(exchange, &error);
     }
-    drop_body(exchange);
-    for (size_t at = 0; at < packed.size && !exchange->is_finished;) {
+    kv_exchange_drop_body(base);
+    for (size_t at = 0; at < packed.size && !exchange->base.is_finished;) {
         const size_t size = kv_get_u32(packed.data + at);
 
         if (size > kv_rpc_message_bytes_max(exchange->rpc)) {
@@ -279,10 +235,10 @@ void kv_exchange_data_end(struct kv_exchange *exchange)
         }
         at += SIZE_BYTES + size;
     }
-    if (!exchange->is_finished) {
+    if (!exchange->base.is_finished) {
         kv_rpc_half_close(exchange->rpc);
     }
-    if (packed.data && kv_exchange_has_secret(exchange)) {
+    if (packed.data && exchange->base.has_secret) {
         kv_crypto_cleanse(packed.data, packed.capacity);
     }
     kv_buf_deinit(&packed);
@@ -306,67 +262,56 @@ static const struct kv_call_method *method_of(struct kv_slice path)
 
 /* The call begins before the body, so that a client without a login cannot make the node hold one.
  * False: no memory. */
-static bool begin_call(struct kv_exchange *exchange, const struct kv_http_request *head)
+static bool begin_call(struct kv_gateway *exchange, const struct kv_http_request *head)
 {
     static const struct kv_rpc_ops ops = {
         .send = on_send, .send_large = on_send_large, .end = on_end};
+    const struct kv_call_method *method = exchange->method;
 
+    exchange->base.is_endless =
+        method->waits || method->response == &etcd__watch_response__descriptor ||
+        (method->gives_stream && method->response == &etcd__leader_response__descriptor);
     exchange->rpc =
-        kv_etcd_open_call(exchange->gateway->calls,
+        kv_etcd_open_call(exchange->base.conn->calls,
                           &(struct kv_rpc_options){.method = exchange->method,
                                                    .token = kv_http_token_of(head->authorization),
                                                    .needs_leader = head->needs_leader,
                                                    .ops = &ops,
                                                    .owner = exchange});
-    kv_buf_init(&exchange->body, KV_GATEWAY_BODY_BYTES_MAX);
-    if (exchange->rpc && !exchange->is_finished &&
-        head->body.left_bytes > KV_GATEWAY_BODY_BYTES_MAX) {
+    if (exchange->rpc && !exchange->base.is_finished &&
+        head->body.left_bytes > KV_HTTP_BODY_BYTES_MAX) {
         refuse_body(exchange, &(struct kv_error){.status = KV_TOO_LARGE});
     }
     return exchange->rpc != NULL;
 }
 
-void kv_gateway_init(struct kv_gateway *gateway, struct kv_calls *calls)
+static bool begin(struct kv_exchange *base, const struct kv_http_request *head)
 {
-    *gateway = (struct kv_gateway){.calls = calls};
-    calls->conn->gateway = gateway;
-}
+    struct kv_gateway *exchange = (struct kv_gateway *)base;
 
-struct kv_exchange *kv_exchange_open(struct kv_gateway *gateway,
-                                     const struct kv_http_request *head,
-                                     const struct kv_exchange_ops *ops,
-                                     void *owner)
-{
-    struct kv_exchange *exchange = calloc(1, sizeof *exchange);
-
-    if (!exchange) {
-        return NULL;
-    }
-    *exchange = (struct kv_exchange){.gateway = gateway, .ops = ops, .owner = owner};
     /* Without users, any web page could write here through the browser of its visitor. */
     if (head->has_origin) {
-        on_end(exchange,
-               KV_GRPC_PERMISSION_DENIED,
-               "requests of web pages are refused: this one has the header Origin");
-        return exchange;
+        on_end(exchange, KV_GRPC_PERMISSION_DENIED, KV_HTTP_ORIGIN_TEXT);
+        return true;
     }
-    if (kv_exchange_serve_page(exchange, head)) {
-        return exchange;
+    if (kv_gateway_serve_page(exchange, head)) {
+        return true;
     }
     exchange->method = method_of(head->path);
+    base->has_secret = exchange->method && exchange->method->has_secret;
     if (!exchange->method) {
-        kv_exchange_answer_text(exchange, 404, NULL, "Not Found");
+        kv_exchange_answer_text(base, 404, NULL, "Not Found");
     } else if (!kv_slice_equal(head->method, kv_slice_str("POST"))) {
-        kv_exchange_answer_text(exchange, 405, "Allow: POST\r\n", "Method Not Allowed");
-    } else if (!begin_call(exchange, head)) {
-        free(exchange);
-        return NULL;
+        kv_exchange_answer_text(base, 405, "Allow: POST\r\n", "Method Not Allowed");
+    } else {
+        return begin_call(exchange, head);
     }
-    return exchange;
+    return true;
 }
 
-void kv_exchange_sent(struct kv_exchange *exchange, size_t bytes)
+static void on_sent(struct kv_exchange *base, size_t bytes)
 {
+    struct kv_gateway *exchange = (struct kv_gateway *)base;
     const size_t counted = bytes < exchange->unsent_bytes ? bytes : exchange->unsent_bytes;
 
     if (counted > 0) {
@@ -375,28 +320,22 @@ void kv_exchange_sent(struct kv_exchange *exchange, size_t bytes)
     }
 }
 
-bool kv_exchange_has_secret(const struct kv_exchange *exchange)
+static void close_exchange(struct kv_exchange *base)
 {
-    return exchange->method && exchange->method->has_secret;
-}
+    struct kv_gateway *exchange = (struct kv_gateway *)base;
 
-bool kv_exchange_is_endless(const struct kv_exchange *exchange)
-{
-    const struct kv_call_method *method = exchange->method;
-
-    return method &&
-           (method->waits || method->response == &etcd__watch_response__descriptor ||
-            (method->gives_stream && method->response == &etcd__leader_response__descriptor));
-}
-
-void kv_exchange_close(struct kv_exchange *exchange)
-{
-    if (!exchange) {
-        return;
-    }
     kv_large_json_end(exchange);
     kv_rpc_close(exchange->rpc);
-    kv_exchange_forget_page(exchange);
-    drop_body(exchange);
-    free(exchange);
+    kv_gateway_forget_page(exchange);
 }
+
+/* It claims every request, so it is the last route. */
+const struct kv_http_route kv_gateway_route = {
+    .checks_origin = true,
+    .exchange_bytes = sizeof(struct kv_gateway),
+    .begin = begin,
+    .data = take_data,
+    .data_end = end_data,
+    .sent = on_sent,
+    .close = close_exchange,
+};

@@ -3,15 +3,14 @@
 #include "common/fiber.h"
 #include "common/memory/blocks.h"
 #include "proto/unpack.h"
-#include "server/api/etcd/gateway_internal.h"
+#include "server/api/etcd/gateway.h"
 #include "server/api/etcd/services/json.h"
-#include "server/net/calls/call.h"
 
 #include <stdlib.h>
 
 struct kv_large_json {
     uv_idle_t turns;
-    struct kv_exchange *exchange;
+    struct kv_gateway *exchange;
     struct kv_fiber *fiber;
     uint64_t (*now_ns)(void);
     uint64_t pause_ns;
@@ -58,14 +57,14 @@ static void on_turn(uv_idle_t *turns)
     kv_fiber_run(large->fiber);
     charge(large, large->arena.used_bytes + large->json.size);
     if (!kv_fiber_is_paused(large->fiber)) {
-        kv_exchange_answer_large(large->exchange, large->is_complete ? &large->json : NULL);
+        kv_gateway_answer_large(large->exchange, large->is_complete ? &large->json : NULL);
     }
 }
 
-int kv_large_json_begin(struct kv_exchange *exchange, struct kv_buf *packed)
+int kv_large_json_begin(struct kv_gateway *exchange, struct kv_buf *packed)
 {
     static const struct kv_fiber_ops ops = {write_all, pause_if_due};
-    const struct kv_net_thread *thread = exchange->gateway->calls->conn->thread;
+    const struct kv_net_thread *thread = exchange->base.conn->thread;
     struct kv_large_json *large = malloc(sizeof *large);
 
     if (!large) {
@@ -79,7 +78,7 @@ int kv_large_json_begin(struct kv_exchange *exchange, struct kv_buf *packed)
     }
     kv_buf_init(packed, packed->max_size);
     kv_arena_init(&large->arena, KV_CALL_KEPT_BYTES_MAX);
-    kv_buf_init(&large->json, KV_GATEWAY_ANSWER_BYTES_MAX);
+    kv_buf_init(&large->json, KV_HTTP_ANSWER_BYTES_MAX);
     /* Neither fails with these arguments. */
     (void)uv_idle_init(thread->loop, &large->turns);
     (void)uv_idle_start(&large->turns, on_turn);
@@ -93,7 +92,7 @@ static void on_closed(uv_handle_t *handle)
     free(handle->data);
 }
 
-void kv_large_json_end(struct kv_exchange *exchange)
+void kv_large_json_end(struct kv_gateway *exchange)
 {
     struct kv_large_json *large = exchange->large;
 

@@ -1,20 +1,15 @@
 /* The pages of the client port, as etcd has them. With users on, only /version and the probes need
  * no login, as on the http port. */
 #include "proto/json.h"
-#include "server/api/admin/http_login.h"
-#include "server/api/etcd/gateway_internal.h"
+#include "server/api/etcd/gateway.h"
 #include "server/api/etcd/metrics.h"
 #include "server/config/config.h"
+#include "server/net/http/http_login.h"
 #include "server/net/metrics/metrics.h"
 
 #include <string.h>
 
 /* ---------------------------------------------------------------- small pages */
-
-static struct kv_conn *conn_of(const struct kv_exchange *exchange)
-{
-    return exchange->gateway->calls->conn;
-}
 
 /* Frees the page. status: of making it. */
 static void answer_page(
@@ -33,7 +28,7 @@ static void answer_page(
 
 static void serve_version(struct kv_exchange *exchange)
 {
-    const char *version = conn_of(exchange)->thread->server->options.config->etcd_version;
+    const char *version = exchange->conn->thread->server->options.config->etcd_version;
     struct kv_buf page;
     struct kv_json_writer writer = {.to = &page};
 
@@ -53,7 +48,7 @@ static void serve_livez(struct kv_exchange *exchange)
 
 static void serve_readyz(struct kv_exchange *exchange)
 {
-    struct kv_conn *conn = conn_of(exchange);
+    struct kv_conn *conn = exchange->conn;
     const char *why = kv_page_unhealthy(kv_net_thread_status(conn->thread));
 
     if (*why == '\0') {
@@ -72,9 +67,10 @@ static bool reads_alone(const struct kv_node_status *status)
 
 static void serve_health(struct kv_exchange *exchange)
 {
-    const struct kv_node_status *status = kv_net_thread_status(conn_of(exchange)->thread);
-    const char *why =
-        exchange->is_serializable && reads_alone(status) ? "" : kv_page_unhealthy(status);
+    const struct kv_node_status *status = kv_net_thread_status(exchange->conn->thread);
+    const char *why = ((struct kv_gateway *)exchange)->is_serializable && reads_alone(status)
+                          ? ""
+                          : kv_page_unhealthy(status);
     struct kv_buf page;
     struct kv_json_writer writer = {.to = &page};
 
@@ -93,7 +89,7 @@ struct kv_scrape {
     struct kv_net_request request; /* first */
     Kv__Request message;
     Kv__Status command;
-    struct kv_exchange *exchange; /* NULL: it waits no longer */
+    struct kv_gateway *exchange; /* NULL: it waits no longer */
     /* The core's, until the answer. */
     bool has_status;
     struct kv_node_status status;
@@ -129,13 +125,13 @@ static void
 on_scrape_answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes)
 {
     struct kv_scrape *scrape = (struct kv_scrape *)answer->request;
-    struct kv_exchange *exchange = scrape->exchange;
+    struct kv_gateway *exchange = scrape->exchange;
     struct kv_buf page;
     int status;
 
     (void)bytes;
     if (!exchange) {
-        conn->gateway->n_scrapes--;
+        kv_exchanges_of(conn)->n_scrapes--;
         /* An ending connection has waited for this answer. */
         if (kv_conn_is_open(conn)) {
             kv_conn_put(conn, 0);
@@ -146,12 +142,12 @@ on_scrape_answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_s
     exchange->has_scraped = true;
     if (!scrape->has_status) {
         kv_exchange_answer_text(
-            exchange, 503, NULL, "busy: the node is overloaded, or shutting down");
+            &exchange->base, 503, NULL, "busy: the node is overloaded, or shutting down");
         return;
     }
     kv_buf_init(&page, KV_HTTP_PAGE_BYTES_MAX);
     status = kv_metrics_write(&page, conn->thread, &scrape->status, &scrape->quotas);
-    answer_page(exchange, 200, KV_HTTP_TYPE_METRICS, &page, status);
+    answer_page(&exchange->base, 200, KV_HTTP_TYPE_METRICS, &page, status);
 }
 
 static void on_scrape_done(struct kv_conn *conn, struct kv_net_request *request)
@@ -160,21 +156,22 @@ static void on_scrape_done(struct kv_conn *conn, struct kv_net_request *request)
     (void)request;
 }
 
-static void serve_metrics(struct kv_exchange *exchange)
+static void serve_metrics(struct kv_exchange *base)
 {
     static const struct kv_protocol protocol = {.answer = on_scrape_answer,
                                                 .done = on_scrape_done,
                                                 .reply_size = scrape_reply_size,
                                                 .reply = on_scrape_reply};
-    struct kv_conn *conn = conn_of(exchange);
-    struct kv_net_batch *batch = exchange->gateway->n_scrapes < KV_GATEWAY_SCRAPES_MAX
+    struct kv_gateway *exchange = (struct kv_gateway *)base;
+    struct kv_conn *conn = base->conn;
+    struct kv_net_batch *batch = kv_exchanges_of(conn)->n_scrapes < KV_GATEWAY_SCRAPES_MAX
                                      ? kv_net_thread_batch(conn->thread)
                                      : NULL;
     struct kv_scrape *scrape = batch ? kv_arena_alloc(&batch->arena, sizeof *scrape) : NULL;
     struct kv_decoded_request decoded;
 
     if (!scrape) {
-        kv_exchange_answer_text(exchange, 503, NULL, "busy: too many scrapes at once");
+        kv_exchange_answer_text(&exchange->base, 503, NULL, "busy: too many scrapes at once");
         return;
     }
     memset(scrape, 0, sizeof *scrape);
@@ -185,69 +182,19 @@ static void serve_metrics(struct kv_exchange *exchange)
     kv_decoded_request_init(&decoded, &scrape->message);
     decoded.cls = KV_COMMAND_NODE;
     if (kv_net_request_submit(&scrape->request, conn, batch, &decoded) != 0) {
-        kv_exchange_answer_text(exchange, 503, NULL, decoded.error.message);
+        kv_exchange_answer_text(&exchange->base, 503, NULL, decoded.error.message);
         return;
     }
     /* The core has not seen the batch yet. */
     scrape->request.protocol = &protocol;
     scrape->exchange = exchange;
     exchange->scrape = scrape;
-    exchange->gateway->n_scrapes++;
-}
-
-/* ---------------------------------------------------------------- logins */
-
-static void refuse(struct kv_exchange *exchange, int status, const char *message)
-{
-    kv_exchange_answer_text(exchange,
-                            kv_http_login_code(status),
-                            status == KV_UNAUTHENTICATED ? KV_HTTP_FIELDS_LOG_IN : NULL,
-                            message);
-}
-
-static void on_login(struct kv_conn *conn, const struct kv_login_outcome *outcome)
-{
-    struct kv_gateway *gateway = conn->gateway;
-    struct kv_exchange *exchange = gateway->logging_in;
-
-    gateway->logging_in = NULL;
-    if (exchange && outcome->status == 0) {
-        exchange->serve(exchange);
-    } else if (exchange) {
-        refuse(exchange, outcome->status, outcome->message);
-    }
-    kv_calls_take_login(gateway->calls);
-}
-
-/* Where no login is needed, the field may be meant for a proxy. */
-static void log_in_and_serve(struct kv_exchange *exchange, struct kv_slice authorization)
-{
-    struct kv_conn *conn = conn_of(exchange);
-    struct kv_error error;
-    int status;
-
-    if (!kv_login_of(conn)->is_stranger) {
-        exchange->serve(exchange);
-        return;
-    }
-    if (authorization.size == 0) {
-        status = kv_http_login_check(conn, &error);
-    } else if (conn->login.attempt) {
-        status =
-            kv_error_set(&error, KV_BUSY, "busy: another login of this connection is in progress");
-    } else {
-        status = kv_http_login_begin(conn, authorization, true, on_login, &error);
-    }
-    if (status == 0) {
-        exchange->gateway->logging_in = exchange;
-    } else {
-        refuse(exchange, status, error.message);
-    }
+    kv_exchanges_of(conn)->n_scrapes++;
 }
 
 /* ---------------------------------------------------------------- requests */
 
-bool kv_exchange_serve_page(struct kv_exchange *exchange, const struct kv_http_request *head)
+bool kv_gateway_serve_page(struct kv_gateway *exchange, const struct kv_http_request *head)
 {
     static const struct page {
         const char *path;
@@ -261,6 +208,7 @@ bool kv_exchange_serve_page(struct kv_exchange *exchange, const struct kv_http_r
         {"/health", serve_health, false},
         {"/metrics", serve_metrics, false},
     };
+    struct kv_conn *conn = exchange->base.conn;
     const struct page *page = NULL;
 
     for (size_t i = 0; i < sizeof pages / sizeof pages[0] && !page; i++) {
@@ -269,29 +217,27 @@ bool kv_exchange_serve_page(struct kv_exchange *exchange, const struct kv_http_r
     if (!page) {
         return false;
     }
-    exchange->serve = page->serve;
+    exchange->base.serve = page->serve;
     exchange->is_serializable =
         kv_slice_equal(kv_http_parameter(head->query, "serializable"), kv_slice_str("true"));
     /* A login counts for one request. */
-    kv_login_reset(conn_of(exchange));
+    kv_login_reset(conn);
     if (!kv_slice_equal(head->method, kv_slice_str("GET")) &&
         !kv_slice_equal(head->method, kv_slice_str("HEAD"))) {
-        kv_exchange_answer_text(exchange, 405, "Allow: GET, HEAD\r\n", "Method Not Allowed");
-    } else if (page->is_open && !conn_of(exchange)->is_outside) {
-        page->serve(exchange);
+        kv_exchange_answer_text(&exchange->base, 405, "Allow: GET, HEAD\r\n", "Method Not Allowed");
+    } else if ((page->is_open && !conn->is_outside) || !kv_login_of(conn)->is_stranger) {
+        /* Where no login is needed, the field Authorization may be meant for a proxy. */
+        page->serve(&exchange->base);
     } else {
-        log_in_and_serve(exchange, head->authorization);
+        kv_exchange_log_in(&exchange->base, head->authorization, true);
     }
-    kv_calls_take_login(exchange->gateway->calls);
+    kv_calls_take_login(conn->calls);
     return true;
 }
 
-void kv_exchange_forget_page(struct kv_exchange *exchange)
+void kv_gateway_forget_page(struct kv_gateway *exchange)
 {
-    if (exchange->gateway->logging_in == exchange) {
-        exchange->gateway->logging_in = NULL;
-    }
-    exchange->gateway->n_scrapes -= exchange->has_scraped;
+    kv_exchanges_of(exchange->base.conn)->n_scrapes -= exchange->has_scraped;
     if (exchange->scrape) {
         exchange->scrape->exchange = NULL;
     }

@@ -14,8 +14,9 @@ enum {
 
 static const char content_type[] = "application/grpc";
 
-bool kv_grpc_is_content_type(struct kv_slice value)
+static bool claims(const struct kv_http2_head *head)
 {
+    const struct kv_slice value = head->fields[KV_HTTP2_CONTENT_TYPE];
     const size_t size = sizeof content_type - 1;
 
     return value.size >= size && memcmp(value.data, content_type, size) == 0 &&
@@ -32,9 +33,7 @@ static const nghttp2_nv response_head[] = {
 static void write_prefix(uint8_t *to, size_t size)
 {
     to[0] = 0;
-    for (unsigned i = 1; i < PREFIX_BYTES; i++) {
-        to[i] = (uint8_t)(size >> (8 * (PREFIX_BYTES - 1 - i)));
-    }
+    kv_put_u32_be(to + 1, (uint32_t)size);
 }
 
 static int64_t send_message(void *owner, struct kv_slice head, struct kv_slice body)
@@ -184,7 +183,7 @@ static void begin(struct kv_http2_stream *stream, const struct kv_http2_head *he
         send_status(stream, KV_GRPC_INTERNAL, "malformed grpc-timeout");
     } else if (timeout.data && options.timeout_ms == 0) {
         send_status(stream, KV_GRPC_DEADLINE_EXCEEDED, KV_RPC_DEADLINE_TEXT);
-    } else if (!(stream->state = kv_etcd_open_call(&stream->http2->calls, &options))) {
+    } else if (!(stream->state = kv_etcd_open_call(&stream->http2->exchanges.calls, &options))) {
         send_status(stream, KV_GRPC_RESOURCE_EXHAUSTED, "kvd: the node has no memory for a call");
     } else {
         stream->expects_data = !options.method->takes_stream;
@@ -197,12 +196,9 @@ static void begin(struct kv_http2_stream *stream, const struct kv_http2_head *he
 static size_t check_prefix(struct kv_rpc *rpc, const uint8_t *prefix)
 {
     const size_t max_bytes = kv_rpc_message_bytes_max(rpc);
-    size_t size = 0;
+    const size_t size = kv_get_u32_be(prefix + 1);
     char text[128];
 
-    for (unsigned i = 1; i < PREFIX_BYTES; i++) {
-        size = size << 8 | prefix[i];
-    }
     if (prefix[0] != 0) {
         kv_rpc_fail(
             rpc, KV_GRPC_INTERNAL, "grpc: compressed flag set with identity or empty encoding");
@@ -286,6 +282,7 @@ static void close_call(struct kv_http2_stream *stream)
 }
 
 const struct kv_http2_handler kv_grpc_handler = {
+    .claims = claims,
     .begin = begin,
     .data = take_data,
     .half_close = half_close,

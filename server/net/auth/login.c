@@ -122,7 +122,7 @@ bool kv_login_drop_stranger(struct kv_net_thread *thread)
     }
     /* The newest come first. A wrong password must hold its connection until the refusal is due,
      * which bounds the guesses a second. */
-    for (struct kv_conn *conn = thread->conns; conn; conn = conn->next) {
+    KV_DLIST_FOR_EACH (conn, &thread->conns, struct kv_conn, link) {
         if (!conn->closing && !conn->tls.is_newcomer &&
             uv_now(thread->loop) >= conn->opened_ms + KV_LOGIN_REFUSAL_MS &&
             kv_login_of(conn)->is_stranger) {

@@ -88,25 +88,15 @@ static bool conn_takes_input(const struct kv_calls *calls)
 
 static void stop_waiting(struct kv_rpc *rpc)
 {
-    struct kv_rpc_queue *queue = &rpc->calls->waiting;
-
-    if (rpc->is_waiting) {
-        *(rpc->prev_waiting ? &rpc->prev_waiting->next_waiting : &queue->first) = rpc->next_waiting;
-        *(rpc->next_waiting ? &rpc->next_waiting->prev_waiting : &queue->last) = rpc->prev_waiting;
-        rpc->is_waiting = false;
+    if (kv_dlink_is_linked(&rpc->waiting_link)) {
+        kv_dlist_remove(&rpc->calls->waiting, &rpc->waiting_link);
     }
 }
 
 static void begin_waiting(struct kv_rpc *rpc)
 {
-    struct kv_rpc_queue *queue = &rpc->calls->waiting;
-
-    if (!rpc->is_waiting) {
-        rpc->is_waiting = true;
-        rpc->prev_waiting = queue->last;
-        rpc->next_waiting = NULL;
-        *(queue->last ? &queue->last->next_waiting : &queue->first) = rpc;
-        queue->last = rpc;
+    if (!kv_dlink_is_linked(&rpc->waiting_link)) {
+        kv_dlist_append(&rpc->calls->waiting, &rpc->waiting_link);
     }
 }
 
@@ -226,7 +216,7 @@ static void run_message(struct kv_rpc *rpc, struct kv_slice bytes)
 /* Gives the first waiting call one request, so that calls take turns. */
 static bool run_waiting(struct kv_calls *calls)
 {
-    struct kv_rpc *rpc = calls->waiting.first;
+    struct kv_rpc *rpc = KV_DLIST_FIRST(&calls->waiting, struct kv_rpc, waiting_link);
 
     if (!rpc || !conn_takes_input(calls)) {
         return false;
@@ -460,10 +450,7 @@ void kv_rpc_release(struct kv_rpc *rpc)
     if (--rpc->n_holders > 0) {
         return;
     }
-    *(rpc->prev ? &rpc->prev->next : &calls->all) = rpc->next;
-    if (rpc->next) {
-        rpc->next->prev = rpc->prev;
-    }
+    kv_dlist_remove(&calls->all, &rpc->link);
     calls->n_calls--;
     kv_call_deinit(&rpc->call);
     kv_id_table_deinit(&rpc->streams);
@@ -521,11 +508,7 @@ static struct kv_rpc *new_rpc(struct kv_calls *calls, const struct kv_rpc_option
                            ? thread->now_ns + options->timeout_ms * 1000000
                            : UINT64_MAX;
     rpc->n_holders = 1;
-    rpc->next = calls->all;
-    if (calls->all) {
-        calls->all->prev = rpc;
-    }
-    calls->all = rpc;
+    kv_dlist_prepend(&calls->all, &rpc->link);
     calls->n_calls++;
     return rpc;
 }
@@ -655,8 +638,7 @@ static void for_each(struct kv_calls *calls, void (*fn)(struct kv_rpc *rpc))
     struct kv_net_thread *thread = calls->conn->thread;
 
     thread->now_ns = thread->server->options.now_ns();
-    for (struct kv_rpc *rpc = calls->all, *next; rpc; rpc = next) {
-        next = rpc->next;
+    KV_DLIST_FOR_EACH_SAFE (rpc, &calls->all, struct kv_rpc, link) {
         if (!rpc->call.is_ended) {
             kv_rpc_enter(rpc);
             fn(rpc);
@@ -727,7 +709,7 @@ void kv_calls_end(struct kv_calls *calls)
 void kv_calls_deinit(struct kv_conn *conn)
 {
     kv_calls_drop_commands(conn->calls);
-    KV_ASSERT(!conn->calls->all);
+    KV_ASSERT(kv_dlist_is_empty(&conn->calls->all));
 }
 
 bool kv_calls_is_full(const struct kv_calls *calls)

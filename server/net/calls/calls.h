@@ -59,10 +59,6 @@ struct kv_rpc_options {
     void *owner;
 };
 
-struct kv_rpc_queue {
-    struct kv_rpc *first, *last;
-};
-
 struct kv_command_queue {
     struct kv_rpc_command *first, *last;
 };
@@ -78,11 +74,11 @@ enum { KV_CALLS_IDENTITIES = 8 };
 /* The calls of one connection. All fields belong to calls*.c. */
 struct kv_calls {
     struct kv_conn *conn;
-    struct kv_rpc *all;
+    struct kv_dlist all;
     size_t n_calls;
     size_t n_renewals;               /* of leases, at the core */
     size_t n_commands;               /* at the core, without subscriptions */
-    struct kv_rpc_queue waiting;     /* with messages, for the connection */
+    struct kv_dlist waiting;         /* with messages, for the connection */
     struct kv_command_queue delayed; /* for permits, a login, a hash, or the first version */
     struct kv_command_queue refused; /* their calls get the refusal next */
     struct kv_caller last_caller;    /* of the last valid token or password */

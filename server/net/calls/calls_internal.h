@@ -52,9 +52,8 @@ struct kv_rpc {
     bool has_half_close;  /* after the messages of the inbox */
     bool wants_room;      /* has_room() was false */
     bool has_lost_output; /* a response could not be queued */
-    bool is_waiting;      /* in calls->waiting */
-    struct kv_rpc *prev, *next;
-    struct kv_rpc *prev_waiting, *next_waiting;
+    struct kv_dlink link; /* in calls->all */
+    struct kv_dlink waiting_link;
 };
 
 static inline struct kv_rpc *kv_rpc_of(struct kv_net_call *call)

@@ -61,8 +61,9 @@ static void counted_free(void *memory, void *arg)
 static void account(struct kv_http2_conn *http2)
 {
     http2->conn.protocol_bytes = http2->held_bytes + http2->head_values.capacity +
-                                 http2->gateway.body_bytes + kv_calls_held_bytes(&http2->calls);
-    http2->conn.is_busy = kv_calls_is_full(&http2->calls);
+                                 http2->exchanges.body_bytes +
+                                 kv_calls_held_bytes(&http2->exchanges.calls);
+    http2->conn.is_busy = kv_calls_is_full(&http2->exchanges.calls);
 }
 
 void kv_http2_wake(struct kv_http2_conn *http2)
@@ -140,6 +141,18 @@ static int on_header(nghttp2_session *session,
     return 0;
 }
 
+static const struct kv_http2_handler *find_handler(struct kv_conn *conn,
+                                                   const struct kv_http2_head *head)
+{
+    for (const struct kv_api_slot *slot = conn->thread->apis; slot->api; slot++) {
+        if (slot->api->http2_route && slot->api->http2_route->claims(head)) {
+            conn->api = slot->api;
+            return slot->api->http2_route;
+        }
+    }
+    return &kv_http2_exchange_handler;
+}
+
 static void begin_request(struct kv_http2_conn *http2, struct kv_http2_stream *stream)
 {
     struct kv_http2_head head = {0};
@@ -156,9 +169,7 @@ static void begin_request(struct kv_http2_conn *http2, struct kv_http2_stream *s
     } else if (head.fields[KV_HTTP2_METHOD].size == 0 || head.fields[KV_HTTP2_PATH].size == 0) {
         kv_http2_stream_refuse(stream, "400");
     } else {
-        stream->handler = kv_grpc_is_content_type(head.fields[KV_HTTP2_CONTENT_TYPE])
-                              ? &kv_grpc_handler
-                              : &kv_gateway_handler;
+        stream->handler = find_handler(&http2->conn, &head);
         stream->handler->begin(stream, &head);
     }
     if (head.fields[KV_HTTP2_TOKEN].data || head.fields[KV_HTTP2_AUTHORIZATION].data) {
@@ -315,8 +326,7 @@ static void open_session(struct kv_conn *conn)
     nghttp2_option *option = NULL;
     nghttp2_session *session = NULL;
 
-    kv_calls_init(&http2->calls, conn);
-    kv_gateway_init(&http2->gateway, &http2->calls);
+    kv_calls_init(&http2->exchanges.calls, conn);
     kv_buf_init(&http2->head_values, KV_HTTP2_HEAD_BYTES_MAX);
     if (nghttp2_session_callbacks_new(&callbacks) == 0 && nghttp2_option_new(&option) == 0) {
         set_callbacks(callbacks);
@@ -470,13 +480,6 @@ static uint32_t goaway_code(int status)
     }
 }
 
-static void put_u32_be(uint8_t *p, uint32_t value)
-{
-    for (unsigned i = 0; i < 4; i++) {
-        p[i] = (uint8_t)(value >> (24 - 8 * i));
-    }
-}
-
 /* Writes the GOAWAY itself, because a session that has failed sends nothing more. */
 static void refuse(struct kv_conn *conn, const struct kv_error *error)
 {
@@ -493,11 +496,11 @@ static void refuse(struct kv_conn *conn, const struct kv_error *error)
     if (conn->sent_bytes + conn->waiting_bytes + kv_output_size(&conn->out) == 0) {
         status = kv_buf_append(&conn->out.small, no_settings, sizeof no_settings);
     }
-    put_u32_be(head, (uint32_t)(8 + size) << 8 | NGHTTP2_GOAWAY);
-    put_u32_be(head + FRAME_HEADER_BYTES,
-               http2->session ? (uint32_t)nghttp2_session_get_last_proc_stream_id(http2->session)
-                              : 0);
-    put_u32_be(head + FRAME_HEADER_BYTES + 4, goaway_code(error->status));
+    kv_put_u32_be(head, (uint32_t)(8 + size) << 8 | NGHTTP2_GOAWAY);
+    kv_put_u32_be(head + FRAME_HEADER_BYTES,
+                  http2->session ? (uint32_t)nghttp2_session_get_last_proc_stream_id(http2->session)
+                                 : 0);
+    kv_put_u32_be(head + FRAME_HEADER_BYTES + 4, goaway_code(error->status));
     status = status ? status : kv_buf_append(&conn->out.small, head, sizeof head);
     kv_conn_put(conn, status ? status : kv_buf_append(&conn->out.small, error->message, size));
 }
@@ -520,7 +523,7 @@ goodbye(struct kv_conn *conn, int status, const char *message, const char *leade
                               NGHTTP2_NO_ERROR,
                               (const uint8_t *)message,
                               strlen(message)) != 0;
-    kv_calls_goodbye(&http2->calls);
+    kv_calls_goodbye(&http2->exchanges.calls);
     kv_http2_wake(http2);
 }
 
@@ -528,9 +531,8 @@ static void end(struct kv_conn *conn)
 {
     struct kv_http2_conn *http2 = http2_of(conn);
 
-    kv_calls_end(&http2->calls);
-    for (struct kv_http2_stream *stream = http2->streams, *next; stream; stream = next) {
-        next = stream->next;
+    kv_calls_end(&http2->exchanges.calls);
+    KV_DLIST_FOR_EACH_SAFE (stream, &http2->streams, struct kv_http2_stream, link) {
         kv_http2_stream_free(stream);
     }
     nghttp2_session_del(http2->session);
@@ -558,7 +560,7 @@ static void account_calls(struct kv_http2_conn *http2)
 
 static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes)
 {
-    kv_calls_answer(&http2_of(conn)->calls, answer, bytes);
+    kv_calls_answer(&http2_of(conn)->exchanges.calls, answer, bytes);
     account_calls(http2_of(conn));
 }
 
@@ -567,10 +569,10 @@ static void tick(struct kv_conn *conn)
     struct kv_http2_conn *http2 = http2_of(conn);
     const uint64_t now_ms = uv_now(conn->thread->loop);
 
-    kv_calls_tick(&http2->calls);
+    kv_calls_tick(&http2->exchanges.calls);
     if (now_ms - http2->checked_ms >= CHECK_MS) {
         http2->checked_ms = now_ms;
-        for (struct kv_http2_stream *stream = http2->streams; stream; stream = stream->next) {
+        KV_DLIST_FOR_EACH (stream, &http2->streams, struct kv_http2_stream, link) {
             kv_http2_stream_check_time(stream, now_ms);
         }
     }

@@ -1,10 +1,10 @@
 /* HTTP/2 on the client port, by libnghttp2 (docs/internals/etcd.md). http2.c has the session, and
- * http2_stream.c its streams. A handler gives a stream its meaning: grpc.c and gateway_http2.c are
- * the two. All on the connection's thread. */
-#ifndef KV_NET_ETCD_HTTP2_H
-#define KV_NET_ETCD_HTTP2_H
+ * http2_stream.c its streams. A handler gives a stream its meaning: that of an API, such as gRPC's,
+ * or the one that makes an exchange of it. All on the connection's thread. */
+#ifndef KV_NET_HTTP2_H
+#define KV_NET_HTTP2_H
 
-#include "server/api/etcd/gateway.h"
+#include "server/net/http/exchange.h"
 
 #include <nghttp2/nghttp2.h>
 
@@ -49,6 +49,7 @@ struct kv_http2_stream;
 
 /* What serves a stream. Arguments are borrowed. These functions must not end the connection. */
 struct kv_http2_handler {
+    bool (*claims)(const struct kv_http2_head *head);
     void (*begin)(struct kv_http2_stream *stream, const struct kv_http2_head *head);
     /* These two are not called after kv_http2_finish(). */
     void (*data)(struct kv_http2_stream *stream, struct kv_slice bytes);
@@ -61,10 +62,9 @@ struct kv_http2_handler {
 
 struct kv_http2_conn {
     struct kv_conn conn; /* first */
-    struct kv_calls calls;
-    struct kv_gateway gateway;
+    struct kv_exchanges exchanges;
     nghttp2_session *session; /* NULL: there was no memory, or the connection has ended */
-    struct kv_http2_stream *streams;
+    struct kv_dlist streams;
     /* The head that is being received. */
     struct kv_buf head_values;
     struct {
@@ -100,12 +100,11 @@ struct kv_http2_stream {
     bool is_deferred; /* nghttp2 waits for more of the body */
     bool is_finished;
     bool is_reset;
-    struct kv_http2_stream *prev, *next;
+    struct kv_dlink link;
 };
 
-extern const struct kv_http2_handler kv_grpc_handler;
-/* Tells whether a request with this content-type is one of gRPC. */
-bool kv_grpc_is_content_type(struct kv_slice value);
+/* For the streams that no API claims. */
+extern const struct kv_http2_handler kv_http2_exchange_handler;
 
 /* --- http2_stream.c, for handlers. Without memory these reset the stream. --- */
 /* Appends to stream->in. KV_BUSY: the connection holds too many incomplete messages. */

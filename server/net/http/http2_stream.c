@@ -37,14 +37,11 @@ struct kv_http2_stream *kv_http2_stream_new(struct kv_http2_conn *http2, int32_t
     if (!stream) {
         return NULL;
     }
-    *stream = (struct kv_http2_stream){.http2 = http2, .id = id, .next = http2->streams};
+    *stream = (struct kv_http2_stream){.http2 = http2, .id = id};
     kv_buf_init(&stream->in, KV_HTTP2_HALF_BYTES_MAX);
     kv_buf_init(&stream->out, 2 * KV_CALL_UNSENT_BYTES_MAX);
     stream->moved_ms = now_ms(stream);
-    if (http2->streams) {
-        http2->streams->prev = stream;
-    }
-    http2->streams = stream;
+    kv_dlist_prepend(&http2->streams, &stream->link);
     http2->held_bytes += sizeof *stream;
     return stream;
 }
@@ -69,10 +66,7 @@ void kv_http2_stream_free(struct kv_http2_stream *stream)
     struct kv_http2_conn *http2 = stream->http2;
 
     give_up(stream);
-    *(stream->prev ? &stream->prev->next : &http2->streams) = stream->next;
-    if (stream->next) {
-        stream->next->prev = stream->prev;
-    }
+    kv_dlist_remove(&http2->streams, &stream->link);
     http2->held_bytes -= sizeof *stream;
     free(stream->trailer);
     free(stream);

@@ -7,6 +7,7 @@
 #define KV_HTTP_TYPE_TEXT "text/plain; charset=utf-8"
 #define KV_HTTP_TYPE_JSON "application/json"
 #define KV_HTTP_TYPE_METRICS "text/plain; version=0.0.4; charset=utf-8"
+#define KV_HTTP_ORIGIN_TEXT "requests of web pages are refused: this one has the header Origin"
 #define KV_HTTP_FIELDS_LOG_IN                                      \
     "WWW-Authenticate: Basic realm=\"kvd\", charset=\"UTF-8\"\r\n" \
     "WWW-Authenticate: Bearer realm=\"kvd\"\r\n"

@@ -95,8 +95,9 @@ void kv_recheck_turn(struct kv_net_thread *thread)
     recheck->job = (struct kv_crypto_job){.run = run, .done = on_done, .arg = recheck};
     recheck->thread = thread;
     recheck->context = kv_tls_keeper_get(keeper, &recheck->generation);
-    for (struct kv_conn *conn = thread->conns; conn && recheck->n_items < KV_TLS_CHECKS_MAX;
-         conn = conn->next) {
+    for (struct kv_conn *conn = KV_DLIST_FIRST(&thread->conns, struct kv_conn, link);
+         conn && recheck->n_items < KV_TLS_CHECKS_MAX;
+         conn = KV_DLIST_NEXT(conn, struct kv_conn, link)) {
         if (is_served(conn) && conn->tls.generation != recheck->generation) {
             recheck->items[recheck->n_items].conn = conn;
             recheck->items[recheck->n_items++].peer = kv_tls_peer_hold(conn->tls.peer);

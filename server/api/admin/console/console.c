@@ -1,6 +1,7 @@
 /* Which clients get the console, and the files of its page. */
 #include "server/api/admin/console/files.h"
 #include "server/api/admin/http_internal.h"
+#include "server/net/http/http_login.h"
 
 #include <string.h>
 
@@ -48,7 +49,7 @@ int kv_console_note(struct kv_http_conn *conn,
 {
     struct kv_console_conn *console = &conn->console;
 
-    kv_buf_clear(&console->target);
+    kv_buf_init(&console->target, KV_HTTP_CONNECTION_BYTES);
     console->path_size = request->path.size;
     console->names_loopback = kv_http_names_loopback(request->host);
     console->is_forwarded = request->is_forwarded;
@@ -137,7 +138,7 @@ void kv_console_serve(struct kv_http_conn *conn)
 
     if (check_origin(conn, path, &error) != 0 || check_client(conn, path, &error) != 0) {
         kv_usage_refuse(&conn->conn, "page", NULL, &error);
-        kv_http_refuse(conn, error.status, error.message);
+        kv_exchange_refuse_login(conn->exchange, error.status, error.message);
     } else if (begins_with(path, api)) {
         kv_console_ask(conn,
                        after(path, strlen(api)),

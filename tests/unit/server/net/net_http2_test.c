@@ -32,6 +32,11 @@ enum { HEADER_BYTES = 9, CANCEL = 8, TIMEOUT_MS = 1 };
 #define KEEP_ALIVE POST "\004\042/etcdserverpb.Lease/LeaseKeepAlive"
 #define HAS_LEADER "\000\011hasleader\004true"
 
+static struct kv_conn *conn_of(const struct kv_node *node)
+{
+    return KV_DLIST_FIRST(&node->server->threads[0].conns, struct kv_conn, link);
+}
+
 static void send_frame(int fd, uint8_t type, uint8_t flags, uint8_t id, struct kv_slice payload)
 {
     uint8_t frame[UINT8_MAX] = {0, 0, (uint8_t)payload.size, type, flags, 0, 0, 0, id};
@@ -87,7 +92,7 @@ static void test_a_call_after_the_last_one_of_a_goaway_does_not_run(void **state
 {
     struct kv_node *node = rig_open(0);
     const int fd = greet(node, BYTES(""));
-    struct kv_conn *conn = node->server->threads[0].conns;
+    struct kv_conn *conn = conn_of(node);
     struct pollfd readable = {.events = POLLIN};
     uint8_t payload[UINT8_MAX] = {0};
 
@@ -126,7 +131,7 @@ static void test_calls_with_hasleader_end_without_a_leader(void **state)
 {
     struct kv_node *node = rig_open(0);
     const int fd = greet(node, BYTES(""));
-    struct kv_calls *calls = node->server->threads[0].conns->calls;
+    struct kv_calls *calls = conn_of(node)->calls;
     struct kv_node_status status = node->server->status;
     uint8_t payload[UINT8_MAX];
 
@@ -221,8 +226,7 @@ static void test_a_refusal_is_not_the_answer_to_a_write_of_http_1(void **state)
     while (node->n_ops == 0) {
         rig_turn(node);
     }
-    kv_conn_refuse(node->server->threads[0].conns,
-                   &(struct kv_error){.status = KV_UNAUTHENTICATED});
+    kv_conn_refuse(conn_of(node), &(struct kv_error){.status = KV_UNAUTHENTICATED});
     node->holds_requests = false;
     while ((n = recv(fd, &byte, 1, MSG_DONTWAIT)) < 0) {
         rig_turn(node);
@@ -237,7 +241,7 @@ static void test_a_small_response_is_sent_while_memory_is_short(void **state)
 {
     struct kv_node *node = rig_open(0);
     const int fd = greet(node, BYTES(""));
-    struct kv_calls *calls = node->server->threads[0].conns->calls;
+    struct kv_calls *calls = conn_of(node)->calls;
     uint8_t payload[UINT8_MAX];
 
     (void)state;

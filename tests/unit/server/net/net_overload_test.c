@@ -339,7 +339,7 @@ static void count_readers(uv_check_t *check)
     const struct kv_net_thread *thread = check->data;
     size_t n = 0;
 
-    for (const struct kv_conn *conn = thread->conns; conn; conn = conn->next) {
+    KV_DLIST_FOR_EACH (conn, &thread->conns, struct kv_conn, link) {
         n += conn->share.turn == thread->turn && conn->share.bytes == 0;
     }
     n_crowded_turns += n > FLOODERS / 3;

@@ -1,5 +1,4 @@
-/* The gateway on a stream of HTTP/2 whose request is not one of gRPC. */
-#include "server/api/etcd/gateway.h"
+/* An exchange on a stream of HTTP/2. */
 #include "server/net/http/http2.h"
 
 #include <stdio.h>
@@ -82,7 +81,7 @@ static void finish_if_due(const struct request *request)
     struct kv_http2_stream *stream = request->stream;
 
     if (request->is_answered && !stream->is_finished &&
-        (!stream->expects_data || request->skipped_bytes > KV_GATEWAY_SKIPPED_BYTES_MAX)) {
+        (!stream->expects_data || request->skipped_bytes > KV_HTTP_SKIPPED_BYTES_MAX)) {
         kv_http2_finish(stream, NULL, 0);
     }
 }
@@ -125,7 +124,7 @@ static void begin(struct kv_http2_stream *stream, const struct kv_http2_head *he
     if (request) {
         request->stream = stream;
         request->is_head = kv_slice_equal(own.method, kv_slice_str("HEAD"));
-        request->exchange = kv_exchange_open(&stream->http2->gateway, &own, &ops, request);
+        request->exchange = kv_exchange_open(&stream->http2->conn, &own, &ops, request);
     }
     if (!exchange_of(stream)) {
         kv_http2_stream_refuse(stream, "503");
@@ -158,7 +157,7 @@ static void close_request(struct kv_http2_stream *stream)
     free(stream->state);
 }
 
-const struct kv_http2_handler kv_gateway_handler = {
+const struct kv_http2_handler kv_http2_exchange_handler = {
     .begin = begin,
     .data = take_data,
     .half_close = half_close,

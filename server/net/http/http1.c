@@ -1,40 +1,22 @@
-/* The gateway over HTTP/1.1. A connection has one exchange at a time. The next request is read when
- * the answer is with the socket, so answers leave in the order of the requests. */
-#include "server/api/etcd/gateway.h"
+#include "server/net/http/http1.h"
 
 #include <stdio.h>
 
-struct http1 {
-    struct kv_conn conn; /* first */
-    struct kv_calls calls;
-    struct kv_gateway gateway;
-    struct kv_exchange *exchange; /* NULL: between two */
-    /* Of the current request. */
-    struct kv_http_body body;
-    bool is_head;
-    bool is_version_1_0;
-    bool expects_continue; /* and has not been told to */
-    bool has_secret;
-    bool has_answer; /* its head is in the output */
-    bool is_chunked; /* the answer */
-    bool is_finished;
-    bool closes; /* after the answer */
-};
-
-static struct http1 *http1_of(struct kv_conn *conn)
+static struct kv_http1_conn *http1_of(struct kv_conn *conn)
 {
-    return (struct http1 *)conn;
+    return (struct kv_http1_conn *)conn;
 }
 
 /* ---------------------------------------------------------------- out */
 
-static void count_memory(struct http1 *http)
+static void count_memory(struct kv_http1_conn *http)
 {
-    http->conn.protocol_bytes = http->gateway.body_bytes + kv_calls_held_bytes(&http->calls);
+    http->conn.protocol_bytes =
+        http->exchanges.body_bytes + kv_calls_held_bytes(&http->exchanges.calls);
 }
 
 /* Also has `fill` called. */
-static void note_output(struct http1 *http)
+static void note_output(struct kv_http1_conn *http)
 {
     if (kv_conn_is_open(&http->conn)) {
         count_memory(http);
@@ -43,16 +25,16 @@ static void note_output(struct http1 *http)
 }
 
 /* After an early answer the rest of the body is read for nothing, if it is small and on its way. */
-static bool may_skip_body(const struct http1 *http)
+static bool may_skip_body(const struct kv_http1_conn *http)
 {
     return http->body.state == KV_HTTP_BODY_DONE ||
            (http->body.state == KV_HTTP_BODY_SIZED && !http->expects_continue &&
-            http->body.left_bytes <= KV_GATEWAY_SKIPPED_BYTES_MAX);
+            http->body.left_bytes <= KV_HTTP_SKIPPED_BYTES_MAX);
 }
 
 static int on_answer(void *owner, const struct kv_http_answer *answer)
 {
-    struct http1 *http = owner;
+    struct kv_http1_conn *http = owner;
     struct kv_http_answer own = *answer;
     int status;
 
@@ -73,7 +55,7 @@ static int on_answer(void *owner, const struct kv_http_answer *answer)
 
 static int on_chunk(void *owner, struct kv_slice data)
 {
-    struct http1 *http = owner;
+    struct kv_http1_conn *http = owner;
     struct kv_buf *out = &http->conn.out.small;
     const int status = http->is_chunked ? kv_http_write_chunk(out, data)
                                         : kv_buf_append(out, data.data, data.size);
@@ -87,7 +69,7 @@ static int on_chunk(void *owner, struct kv_slice data)
 
 static void on_finish(void *owner, bool is_broken)
 {
-    struct http1 *http = owner;
+    struct kv_http1_conn *http = owner;
 
     if (is_broken || (http->is_chunked &&
                       kv_http_write_chunk(&http->conn.out.small, kv_slice_of(NULL, 0)) != 0)) {
@@ -98,9 +80,9 @@ static void on_finish(void *owner, bool is_broken)
 }
 
 /* Closes a finished exchange, which its ops must not do. */
-static void fill(struct kv_conn *conn)
+void kv_http1_fill(struct kv_conn *conn)
 {
-    struct http1 *http = http1_of(conn);
+    struct kv_http1_conn *http = http1_of(conn);
 
     if (!http->exchange || !http->is_finished) {
         return;
@@ -121,18 +103,18 @@ static void more(struct kv_conn *conn, size_t stream_bytes)
     }
 }
 
-static void end(struct kv_conn *conn)
+void kv_http1_end(struct kv_conn *conn)
 {
-    struct http1 *http = http1_of(conn);
+    struct kv_http1_conn *http = http1_of(conn);
 
-    kv_calls_end(&http->calls);
+    kv_calls_end(&http->exchanges.calls);
     kv_exchange_close(http->exchange);
     http->exchange = NULL;
 }
 
-static void refuse(struct kv_conn *conn, const struct kv_error *error)
+void kv_http1_refuse(struct kv_conn *conn, const struct kv_error *error)
 {
-    const struct http1 *http = http1_of(conn);
+    const struct kv_http1_conn *http = http1_of(conn);
     /* The client would take the error for the answer to a call that may be done. A second answer
      * to one request would be taken for that of the next. */
     const bool may_answer =
@@ -152,13 +134,13 @@ static void refuse(struct kv_conn *conn, const struct kv_error *error)
 static void
 goodbye(struct kv_conn *conn, int status, const char *message, const char *leader_address)
 {
-    struct http1 *http = http1_of(conn);
+    struct kv_http1_conn *http = http1_of(conn);
 
     (void)status;
     (void)message;
     (void)leader_address;
     http->closes = true;
-    kv_calls_goodbye(&http->calls);
+    kv_calls_goodbye(&http->exchanges.calls);
     if (!http->exchange) {
         kv_conn_end(conn);
     }
@@ -166,7 +148,7 @@ goodbye(struct kv_conn *conn, int status, const char *message, const char *leade
 
 /* ---------------------------------------------------------------- in */
 
-static void begin_request(struct http1 *http, const struct kv_http_request *head)
+static void begin_request(struct kv_http1_conn *http, const struct kv_http_request *head)
 {
     http->body = head->body;
     http->is_head = kv_slice_equal(head->method, kv_slice_str("HEAD"));
@@ -176,7 +158,7 @@ static void begin_request(struct http1 *http, const struct kv_http_request *head
     http->closes = head->closes;
 }
 
-static int64_t take_head(struct http1 *http, struct kv_slice in, struct kv_error *ret_error)
+static int64_t take_head(struct kv_http1_conn *http, struct kv_slice in, struct kv_error *ret_error)
 {
     static const struct kv_exchange_ops ops = {on_answer, on_chunk, on_finish};
     struct kv_http_request head;
@@ -187,18 +169,23 @@ static int64_t take_head(struct http1 *http, struct kv_slice in, struct kv_error
         return size;
     }
     http->conn.greeted = true;
+    /* A port that reads no body need not know where one ends. */
+    if (http->conn.protocol->is_brief && head.has_body) {
+        head.body.state = KV_HTTP_BODY_DONE;
+        head.closes = true;
+    }
     if (head.body.state == KV_HTTP_BODY_UNKNOWN) {
         return kv_http_parse_body(&head.body, in, &none, ret_error);
     }
     begin_request(http, &head);
-    http->exchange = kv_exchange_open(&http->gateway, &head, &ops, http);
+    http->exchange = kv_exchange_open(&http->conn, &head, &ops, http);
     if (head.authorization.size > 0) {
         kv_login_cleanse_input(&http->conn, head.authorization);
     }
     if (!http->exchange) {
         return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a request");
     }
-    http->has_secret = kv_exchange_has_secret(http->exchange);
+    http->has_secret = http->exchange->has_secret;
     if (http->body.state == KV_HTTP_BODY_DONE) {
         kv_exchange_data_end(http->exchange);
     } else if (http->expects_continue && !http->is_finished) {
@@ -208,7 +195,7 @@ static int64_t take_head(struct http1 *http, struct kv_slice in, struct kv_error
     return size;
 }
 
-static int64_t take_body(struct http1 *http, struct kv_slice in, struct kv_error *ret_error)
+static int64_t take_body(struct kv_http1_conn *http, struct kv_slice in, struct kv_error *ret_error)
 {
     struct kv_slice data;
     const int64_t size = kv_http_parse_body(&http->body, in, &data, ret_error);
@@ -226,9 +213,9 @@ static int64_t take_body(struct http1 *http, struct kv_slice in, struct kv_error
     return size;
 }
 
-static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *ret_error)
+int64_t kv_http1_take(struct kv_conn *conn, struct kv_slice in, struct kv_error *ret_error)
 {
-    struct http1 *http = http1_of(conn);
+    struct kv_http1_conn *http = http1_of(conn);
 
     if (in.size == 0) {
         return 0;
@@ -244,7 +231,7 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
         return take_head(http, in, ret_error);
     }
     /* Only a connection that is read shows that its client has gone, which must end the call. */
-    if (kv_exchange_is_endless(http->exchange) && !http->is_finished) {
+    if (http->exchange->is_endless && !http->is_finished) {
         http->closes = true;
         return (int64_t)in.size;
     }
@@ -254,11 +241,11 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
 
 static void tick(struct kv_conn *conn)
 {
-    struct http1 *http = http1_of(conn);
+    struct kv_http1_conn *http = http1_of(conn);
     const unsigned limit_ms = conn->thread->server->options.frame_timeout_ms;
     struct kv_error error;
 
-    kv_calls_tick(&http->calls);
+    kv_calls_tick(&http->exchanges.calls);
     if (http->body.state != KV_HTTP_BODY_DONE && conn->reading && !conn->last_word &&
         uv_now(conn->thread->loop) - conn->read_ms >= limit_ms) {
         error.status =
@@ -269,38 +256,29 @@ static void tick(struct kv_conn *conn)
 
 /* ---------------------------------------------------------------- life */
 
-static void open_conn(struct kv_conn *conn)
+void kv_http1_open(struct kv_conn *conn)
 {
-    struct http1 *http = http1_of(conn);
+    struct kv_http1_conn *http = http1_of(conn);
 
-    kv_calls_init(&http->calls, conn);
-    kv_gateway_init(&http->gateway, &http->calls);
-    conn->out.small.max_size += KV_GATEWAY_ANSWER_BYTES_MAX;
+    kv_calls_init(&http->exchanges.calls, conn);
+    conn->out.small.max_size += KV_HTTP_ANSWER_BYTES_MAX;
 }
 
 static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes)
 {
-    kv_calls_answer(&http1_of(conn)->calls, answer, bytes);
+    kv_calls_answer(&http1_of(conn)->exchanges.calls, answer, bytes);
     /* A call may gather an answer without sending anything. */
     note_output(http1_of(conn));
 }
 
-const struct kv_protocol kv_protocol_gateway = {
+const struct kv_protocol kv_protocol_http1 = {
     .users = "clients",
     .listen_option = "client-listen",
-    .greeting_name = "request",
-    .message_name = "request",
-    .message_bytes_max = KV_HTTP_CONNECTION_BYTES,
-    .unread_bytes_max = 1,
-    .conn_bytes = sizeof(struct http1),
-    .open = open_conn,
-    .take = take,
+    .conn_bytes = sizeof(struct kv_http1_conn),
     .answer = answer,
-    .fill = fill,
     .more = more,
-    .refuse = refuse,
     .goodbye = goodbye,
-    .end = end,
     .tick = tick,
+    KV_HTTP1_PROTOCOL,
     KV_CALLS_PROTOCOL,
 };

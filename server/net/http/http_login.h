@@ -2,21 +2,20 @@
 #ifndef KV_NET_HTTP_LOGIN_H
 #define KV_NET_HTTP_LOGIN_H
 
-#include "server/net/auth/login.h"
+#include "server/net/http/exchange.h"
 
 /* Returns the token of a value, which etcd's clients send without "Bearer". */
 struct kv_slice kv_http_token_of(struct kv_slice authorization);
-/* As kv_login_begin(). KV_UNAUTHENTICATED: the value is malformed. takes_bare_token: a value
- * without a scheme is a token. */
-int kv_http_login_begin(struct kv_conn *conn,
+/* Logs the connection in, and then calls exchange->serve, or refuses the request. An empty value is
+ * only for a stranger, who is told how to log in. takes_bare_token: a value without a scheme is a
+ * token. */
+void kv_exchange_log_in(struct kv_exchange *exchange,
                         struct kv_slice authorization,
-                        bool takes_bare_token,
-                        kv_login_fn done,
-                        struct kv_error *ret_error) KV_MUST_CHECK;
+                        bool takes_bare_token);
 /* As kv_login_check(), for a page. Counts and logs the refusal, whose message says how to log in.
  */
 int kv_http_login_check(struct kv_conn *conn, struct kv_error *ret_error) KV_MUST_CHECK;
-/* Returns 401 for KV_UNAUTHENTICATED, 403 for KV_PERMISSION, and 503 for another status. */
-unsigned kv_http_login_code(int status);
+/* Answers KV_UNAUTHENTICATED with 401, KV_PERMISSION with 403, and another status with 503. */
+void kv_exchange_refuse_login(struct kv_exchange *exchange, int status, const char *message);
 
 #endif
