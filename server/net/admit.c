@@ -2,6 +2,7 @@
 
 #include "common/budget.h"
 #include "proto/gates.h"
+#include "proto/wire.h"
 #include "server/net/net_internal.h"
 
 #include <string.h>
@@ -38,11 +39,7 @@ append_identity(struct kv_arena *arena, struct kv_decoded_request *decoded, uint
         }
         memcpy(bytes, decoded->bytes.data, size);
     }
-    bytes[size++] = IDENTITY_TAG;
-    for (; identity >= 0x80; identity >>= 7) {
-        bytes[size++] = (uint8_t)(identity | 0x80);
-    }
-    bytes[size++] = (uint8_t)identity;
+    size = (size_t)(kv_wire_put(bytes + size, IDENTITY_TAG, identity) - bytes);
     decoded->bytes = kv_slice_of(bytes, size);
     decoded->identity_room = NULL;
     return 0;

@@ -3,6 +3,7 @@
 #include "common/assert.h"
 #include "common/budget.h"
 #include "common/limits.h"
+#include "common/math/min_max.h"
 #include "common/memory/blocks.h"
 
 #include <stdlib.h>
@@ -157,11 +158,6 @@ void kv_output_add(struct kv_output *output, struct kv_net_large *large)
     output->shared_bytes += large->shared ? bytes_of(large).size : 0;
 }
 
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 unsigned
 kv_output_look(const struct kv_output *output, uv_buf_t *bufs, unsigned n, size_t max_bytes)
 {
@@ -182,8 +178,8 @@ kv_output_look(const struct kv_output *output, uv_buf_t *bufs, unsigned n, size_
         } else {
             break;
         }
-        bufs[used] =
-            uv_buf_init((char *)(uintptr_t)piece.data, (unsigned)smaller(piece.size, max_bytes));
+        bufs[used] = uv_buf_init((char *)(uintptr_t)piece.data,
+                                 (unsigned)kv_min_size(piece.size, max_bytes));
         max_bytes -= bufs[used++].len;
     }
     return used;
@@ -212,13 +208,13 @@ struct kv_net_large *kv_output_drop(struct kv_output *output, size_t size)
     while (size > 0) {
         struct kv_net_large *large = output->first;
         const size_t until = large ? large->at : output->small.size;
-        size_t n = smaller(size, until - output->small_done);
+        size_t n = kv_min_size(size, until - output->small_done);
 
         if (n > 0) {
             output->small_done += n;
         } else {
             KV_ASSERT(large);
-            n = smaller(size, bytes_of(large).size - large->done);
+            n = kv_min_size(size, bytes_of(large).size - large->done);
             large->done += n;
             output->large_bytes -= n;
             output->shared_bytes -= large->shared ? n : 0;

@@ -1,22 +1,14 @@
 #include "server/net/overload.h"
 
 #include "common/assert.h"
+#include "common/math/min_max.h"
+#include "proto/wire.h"
 #include "server/net/net_internal.h"
 
 #include <string.h>
 #include <sys/ioctl.h>
 
-enum { FIELD_ID = 1, FIELD_FIRST_COMMAND = 16, WIRE_NUMBER = 0, WIRE_BYTES = 2, MEAN_FRAMES = 8 };
-
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
-static size_t larger(size_t a, size_t b)
-{
-    return a > b ? a : b;
-}
+enum { FIELD_ID = 1, FIELD_FIRST_COMMAND = 16, MEAN_FRAMES = 8 };
 
 /* ---------------------------------------------------------------- the backlog */
 
@@ -37,7 +29,8 @@ static void recount(struct kv_conn *conn)
 {
     struct kv_conn_backlog *backlog = &conn->backlog;
     struct kv_thread_overload *overload = &conn->thread->overload;
-    const size_t n = smaller(waiting_of(backlog) + backlog->n_refused, KV_CONNECTION_REQUESTS_MAX);
+    const size_t n =
+        kv_min_size(waiting_of(backlog) + backlog->n_refused, KV_CONNECTION_REQUESTS_MAX);
 
     overload->n_active += (size_t)(n > 0) - (backlog->n_counted > 0);
     overload->backlog += n - backlog->n_counted;
@@ -92,7 +85,7 @@ void kv_overload_count_unread(struct kv_conn *conn)
 {
     struct kv_conn_backlog *backlog = &conn->backlog;
     /* An incomplete frame shows that the rest is no crowd of small ones. */
-    const size_t frame_bytes = larger(backlog->frame_bytes, conn->in.size - conn->in_start);
+    const size_t frame_bytes = kv_max_size(backlog->frame_bytes, conn->in.size - conn->in_start);
     uv_os_fd_t fd;
     int bytes;
 
@@ -113,7 +106,7 @@ static void note_frame_size(struct kv_conn *conn, size_t size)
 
 static void count_read(struct kv_conn *conn, size_t n)
 {
-    conn->backlog.n_unread -= smaller(n, conn->backlog.n_unread);
+    conn->backlog.n_unread -= kv_min_size(n, conn->backlog.n_unread);
     recount(conn);
 }
 
@@ -137,11 +130,11 @@ static size_t backlog_of_others(const struct kv_net_thread *thread)
 static void end_window(struct kv_net_thread *thread, uint64_t window_ms)
 {
     struct kv_thread_overload *overload = &thread->overload;
-    const size_t others = smaller(backlog_of_others(thread), KV_OVERLOAD_BACKLOG_MIN);
+    const size_t others = kv_min_size(backlog_of_others(thread), KV_OVERLOAD_BACKLOG_MIN);
     const size_t answered = overload->n_answered * KV_OVERLOAD_WAIT_MS / window_ms;
 
-    overload->limit = larger(KV_OVERLOAD_BACKLOG_MIN - others, answered);
-    overload->share = overload->limit / larger(overload->n_active, 1);
+    overload->limit = kv_max_size(KV_OVERLOAD_BACKLOG_MIN - others, answered);
+    overload->share = overload->limit / kv_max_size(overload->n_active, 1);
     overload->is_overloaded = overload->has_refused || overload->least_backlog > overload->limit;
     overload->began_ns = thread->now_ns;
     overload->least_backlog = overload->backlog;
@@ -155,7 +148,7 @@ void kv_overload_turn(struct kv_net_thread *thread)
     const uint64_t window_ms = (thread->now_ns - overload->began_ns) / 1000000;
 
     atomic_store_explicit(&overload->published, overload->backlog, memory_order_relaxed);
-    overload->least_backlog = smaller(overload->least_backlog, overload->backlog);
+    overload->least_backlog = kv_min_size(overload->least_backlog, overload->backlog);
     overload->refusal_size = 0;
     if (window_ms >= KV_OVERLOAD_WINDOW_MS) {
         end_window(thread, window_ms);
@@ -166,7 +159,7 @@ void kv_overload_turn(struct kv_net_thread *thread)
 static size_t excess(const struct kv_conn *conn)
 {
     const struct kv_thread_overload *overload = &conn->thread->overload;
-    const size_t own = smaller(waiting_of(&conn->backlog), KV_CONNECTION_REQUESTS_MAX);
+    const size_t own = kv_min_size(waiting_of(&conn->backlog), KV_CONNECTION_REQUESTS_MAX);
 
     if (!overload->is_overloaded || overload->backlog <= overload->limit ||
         own <= overload->share) {
@@ -181,25 +174,10 @@ size_t kv_overload_excess_bytes(struct kv_conn *conn)
         return 0;
     }
     kv_overload_count_unread(conn);
-    return smaller(excess(conn) * conn->backlog.frame_bytes, KV_OVERLOAD_READ_BYTES);
+    return kv_min_size(excess(conn) * conn->backlog.frame_bytes, KV_OVERLOAD_READ_BYTES);
 }
 
 /* ---------------------------------------------------------------- refusals */
-
-static inline bool read_number(struct kv_slice *rest, uint64_t *ret_number)
-{
-    uint64_t number = 0;
-
-    for (size_t i = 0; i < rest->size && i < 10; i++) {
-        number |= (uint64_t)(rest->data[i] & 0x7f) << (7 * i);
-        if (rest->data[i] < 0x80) {
-            *rest = (struct kv_slice){rest->data + i + 1, rest->size - i - 1};
-            *ret_number = number;
-            return true;
-        }
-    }
-    return false;
-}
 
 /* What a refusal needs of a Request. */
 struct head {
@@ -214,14 +192,14 @@ static inline bool peek(struct kv_slice rest, struct head *ret_head)
     uint64_t tag;
     uint64_t number;
 
-    while (read_number(&rest, &tag) && read_number(&rest, &number)) {
+    while (kv_varint_take(&rest, &tag) && kv_varint_take(&rest, &number)) {
         if (tag >> 3 >= FIELD_FIRST_COMMAND) {
             *ret_head = (struct head){id, (Kv__Request__CommandCase)(uint16_t)(tag >> 3)};
-            return (tag & 7) == WIRE_BYTES && tag >> 3 <= UINT16_MAX && number == rest.size;
+            return (tag & 7) == KV_WIRE_BYTES && tag >> 3 <= UINT16_MAX && number == rest.size;
         }
-        if ((tag & 7) == WIRE_NUMBER) {
+        if ((tag & 7) == KV_WIRE_VARINT) {
             id = tag >> 3 == FIELD_ID ? number : id;
-        } else if ((tag & 7) == WIRE_BYTES && number <= rest.size) {
+        } else if ((tag & 7) == KV_WIRE_BYTES && number <= rest.size) {
             rest = (struct kv_slice){rest.data + number, rest.size - number};
         } else {
             break;
@@ -283,7 +261,7 @@ static bool take_plain_request(struct kv_slice *in, struct kv_slice *ret_body)
         return false;
     }
     size = kv_get_u32(in->data);
-    if (size > smaller(in->size - KV_FRAME_HEADER_BYTES, KV_REQUEST_BYTES_MAX)) {
+    if (size > kv_min_size(in->size - KV_FRAME_HEADER_BYTES, KV_REQUEST_BYTES_MAX)) {
         return false;
     }
     *ret_body = (struct kv_slice){in->data + KV_FRAME_HEADER_BYTES, size};

@@ -3,7 +3,7 @@
 call, how long files and functions may be. Each function returns a list of complaints, one a line.
 
     layers.py includes|lengths ROOT
-    layers.py symbols redis|etcd|memcached|machine|raft|node ARCHIVE
+    layers.py symbols redis|call|etcd|memcached|machine|raft|node ARCHIVE
 """
 
 import collections
@@ -99,6 +99,7 @@ IMPURE = {kind: re.compile("(?:%s)" % "|".join(names.split())) for kind, names i
 # Archive members that are adapters to the outside world and may call what they wrap.
 ADAPTERS = {
     "redis": None,
+    "call": None,
     "etcd": None,
     "memcached": None,
     "machine": None,

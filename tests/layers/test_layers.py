@@ -15,6 +15,7 @@ BUILD = pathlib.Path(os.environ.get("KVD_BUILD_DIR", ROOT / "build" / "dev"))
 
 ARCHIVES = {
     "redis": BUILD / "proto" / "libkvredis.a",
+    "call": BUILD / "server" / "libkvcall.a",
     "etcd": BUILD / "server" / "libkvetcd.a",
     "memcached": BUILD / "server" / "libkvmemcached.a",
     "machine": BUILD / "server" / "libkvmachine.a",

@@ -25,7 +25,7 @@ struct kv_rpc_ops {
     /* Queues one packed response, which is `head` and then `body`; both are borrowed. Returns the
      * bytes that kv_rpc_sent() will report for it. A negative status ends the call. */
     int64_t (*send)(void *owner, struct kv_slice head, struct kv_slice body);
-    /* The same for the host's send_large. */
+    /* The same for kv_call_answer_large(). NULL if no method calls that. */
     int64_t (*send_large)(void *owner, struct kv_buf *packed);
     /* The call has ended with this code of gRPC. Called once; no message follows. */
     void (*end)(void *owner, unsigned code, const char *text);

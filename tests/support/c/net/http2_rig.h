@@ -159,14 +159,15 @@ static inline void rig_turn(struct kv_node *node)
 }
 
 /* frame_timeout_ms: 0 for the usual one. */
-static inline struct kv_node *rig_open(unsigned frame_timeout_ms)
+static inline struct kv_node *rig_open_with(const struct kv_api *const *apis,
+                                            unsigned frame_timeout_ms)
 {
     static const struct kv_config config = {
         .speaks_etcd = true, .etcd_version = "3.5.0", .etcd_progress_ms = 1000};
     static struct kv_node_status status = {.leader_id = 1, .machine_version = KV_MACHINE_VERSION};
     struct kv_node *node = calloc(1, sizeof *node);
     struct kv_server_options options = {.listen = "127.0.0.1:0",
-                                        .apis = kv_apis,
+                                        .apis = apis,
                                         .config = &config,
                                         .max_connections = 10,
                                         .version = "1.2.3",
@@ -183,6 +184,11 @@ static inline struct kv_node *rig_open(unsigned frame_timeout_ms)
     kv_server_publish(node->server, &status);
     KV_ASSERT(kv_server_start(node->server, node, &error) == 0);
     return node;
+}
+
+static inline struct kv_node *rig_open(unsigned frame_timeout_ms)
+{
+    return rig_open_with(kv_apis, frame_timeout_ms);
 }
 
 /* Returns a socket that the server has accepted. Its close sends a reset, which frees the port. */
