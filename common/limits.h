@@ -317,55 +317,11 @@
 #define KV_PIPELINE_GROUP_REPLY_BYTES (128 * KV_KIB) /* their replies wait for no room */
 #define KV_PIPELINE_SESSION_LISTS 64u /* idle sessions of a thread, by user: lists stay short */
 
-/* --- clients of redis (docs/internals/redis.md) --- */
-#define KV_REDIS_LINE_BYTES_MAX (64 * KV_KIB) /* a command that a person types, as in redis */
-#define KV_REDIS_WORDS_MAX 1048576u           /* of a command, as in redis */
-#define KV_REDIS_DATABASES 16                 /* as in redis, where nobody has set more */
-/* FLUSHALL and FLUSHDB above the work limit: keys of one piece, and pieces. */
-#define KV_REDIS_FLUSH_PIECE_KEYS 8192u
-#define KV_REDIS_FLUSH_PIECES_MAX 100000u
-#define KV_REDIS_QUEUED_BYTES_MAX \
-    KV_REQUEST_BYTES_MAX /* between MULTI and EXEC: they become one request */
-#define KV_REDIS_WATCHED_BYTES_MAX (64 * KV_KIB) /* keys of WATCH: 15 of the longest */
-#define KV_REDIS_PLACES_MAX 65536u               /* where walks by SCAN are; the oldest go first */
-#define KV_REDIS_PLACE_BYTES_MAX (16 * KV_MIB)
+/* --- what the state machine shares with proto/redis --- */
+#define KV_REDIS_DATABASES 16            /* as in redis, where nobody has set more */
 #define KV_REDIS_PATTERN_BYTES_MAX 1024u /* of MATCH and KEYS: each key is compared with it */
-/* Of a command that holds each name against all commands, settings or clients: about 10 ms. */
-#define KV_REDIS_NAMES_MAX 1024u
-#define KV_REDIS_NAMES_BYTES_MAX (64 * KV_KIB)
-/* Of one SUBSCRIBE or its kin in a turn: the core compiles each pattern, too. */
-#define KV_REDIS_TURN_TOPICS 256u
-#define KV_REDIS_TURN_PATTERN_BYTES (8 * KV_KIB)
-#define KV_REDIS_SLOW_MAX 128u            /* commands in SLOWLOG, as in redis at first */
-#define KV_REDIS_SLOW_US 10000            /* that took so long, as in redis at first */
-#define KV_REDIS_COMMANDS_MAX 448u        /* rows of the table, which are counted one by one */
-#define KV_REDIS_ERROR_WORDS_MAX 32u      /* kinds of errors that INFO counts; kvd has fewer */
-#define KV_REDIS_SPIKES_MAX 160u          /* of LATENCY HISTORY, as in redis */
-#define KV_REDIS_LCS_STEPS_MAX 10000000u  /* the product of the two lengths: 20 ms and 20 MB */
-#define KV_REDIS_ADDRESS_BYTES 64u        /* [IPv6%scope]:port */
-#define KV_REDIS_SETTING_BYTES_MAX 1024u  /* a value that CONFIG SET has given */
-#define KV_REDIS_MONITOR_LINE_BYTES 4096u /* a longer command is cut: MONITOR is for people */
-#define KV_REDIS_MONITOR_BYTES_MAX (16 * KV_MIB) /* of lines between two turns of its thread */
-#define KV_REDIS_MASTER_NAMES_MAX 16u   /* that clients have asked a sentinel for; the newest */
-#define KV_REDIS_STRANGER_WORDS_MAX 10u /* of a command before a login, as in redis */
-#define KV_REDIS_STRANGER_WORD_BYTES_MAX (16 * KV_KIB) /* of each of these, as in redis */
-#define KV_REDIS_DENIALS_MAX 128u                      /* entries of ACL LOG, as in redis */
-#define KV_REDIS_DENIAL_MERGE_MS 60000u /* equal denials within this time are one entry */
-#define KV_REDIS_USERS_PAGE 256u        /* users that ACL LIST formats in one turn */
-#define KV_REDIS_GENPASS_BITS_MAX 4096  /* as in redis */
-#define KV_REDIS_RIGHTS_KEPT 64u        /* users whose merged grants a thread keeps */
 
-/* --- clients of memcached (docs/internals/memcached.md) --- */
-#define KV_MEMCACHED_KEY_BYTES_MAX 250u              /* as in memcached */
-#define KV_MEMCACHED_LINE_BYTES_MAX (16 * KV_KIB)    /* what memcached reads at a time */
-#define KV_MEMCACHED_GET_LINE_BYTES_MAX (4 * KV_MIB) /* of get and gat: 16,000 longest keys */
-#define KV_MEMCACHED_GET_KEYS_MAX 1024u       /* of one request; a longer get takes several */
-#define KV_MEMCACHED_WORDS_MAX 19u            /* of a meta command, as in memcached */
-#define KV_MEMCACHED_OPAQUE_BYTES_MAX 32u     /* with its letter O, as in memcached */
-#define KV_MEMCACHED_FLUSH_PIECE_KEYS 8192u   /* of one request of flush_all: about 1 ms */
-#define KV_MEMCACHED_FLUSH_PIECES_MAX 100000u /* ends a flush that writers keep up with */
-
-/* --- clients of etcd: HTTP/2 and calls (docs/internals/etcd.md) --- */
+/* --- HTTP/2 and calls (docs/internals/etcd.md) --- */
 #define KV_HTTP2_STREAMS_MAX 16384u /* of a connection: jetcd opens one for each watch */
 #define KV_HTTP2_STREAM_WINDOW_BYTES (1 * KV_MIB) /* most requests need no round trip for more */
 #define KV_HTTP2_WINDOW_BYTES (16 * KV_MIB)       /* of a connection: one largest request */
@@ -376,7 +332,6 @@
 #define KV_HTTP2_FRAMES_QUEUED_MAX 65536u /* unsent: head, trailer and reset of every stream */
 #define KV_HTTP2_HALF_BYTES_MAX (64 * KV_MIB)    /* incomplete messages of a connection */
 #define KV_HTTP2_STRANGER_BYTES_MAX (1 * KV_MIB) /* all memory of a connection without a login */
-#define KV_ETCD_METHODS_MAX 96u    /* rows of the table, which are counted one by one */
 #define KV_CALL_DEADLINE_MS 7000u  /* of a command whose call has no timeout, as in etcd */
 #define KV_CALL_COMMANDS_MAX 1000u /* in progress on a connection; then messages wait */
 #define KV_CALL_INBOX_BYTES_MAX (16 * KV_MIB)       /* of waiting messages; then reading stops */
@@ -390,24 +345,10 @@
 #define KV_CALL_LEADERLESS_MS 3000u /* then `hasleader` ends a stream, as with etcd's defaults */
 /* A unary call may always queue a response of this size, which tells the outcome of a write. */
 #define KV_CALL_SMALL_RESPONSE_BYTES KV_KIB
+#define KV_CALL_KEPT_BYTES_MAX (256 * KV_MIB) /* of one call: the largest response, as structs */
+#define KV_CALL_KEEP_ALIVES_MAX 4096u         /* unanswered on one stream: each takes up to 0.5 s */
 /* Members tell their version when they connect. A new cluster waits so long for a silent member. */
 #define KV_FIRST_VERSION_WAIT_MS (3 * KV_ELECTION_TIMEOUT_MS)
-
-/* --- clients of etcd: the services --- */
-#define KV_ETCD_ANSWER_BYTES_MAX (64 * KV_MIB) /* of one response that is read in pages */
-#define KV_CALL_KEPT_BYTES_MAX (256 * KV_MIB)  /* of one call: such a response, as structs */
-#define KV_CALL_KEEP_ALIVES_MAX 4096u        /* unanswered on one stream: each takes up to 0.5 s */
-#define KV_ETCD_PIECE_KEYS 1000u             /* of one response of RangeStream */
-#define KV_ETCD_LEASE_TTL_S_MAX 9000000000LL /* as in etcd */
-/* Events of unfinished revisions that one Watch RPC collects, since a revision leaves as a whole.
- */
-#define KV_ETCD_JOINED_BYTES_MAX (64 * KV_MIB)
-#define KV_ETCD_FRAGMENT_BYTES (1536 * KV_KIB) /* of a response with `fragment`, as in etcd */
-#define KV_ETCD_PROGRESS_WAITING_MAX 128u /* requests of one Watch RPC: more get no own answer */
-#define KV_ETCD_LOCK_LEASE_MS 60000u      /* of a lock or campaign without a lease, as in etcd */
-#define KV_ETCD_LOCK_TRIES_MAX                                        \
-    8u /* of a waiting contender's command: a minute without a leader \
-        */
 
 /* --- TLS --- */
 #define KV_TLS_RECORD_BYTES (16 * KV_KIB) /* plain bytes of one record: RFC 8446, 5.1 */
@@ -431,18 +372,11 @@
 /* --- http --- */
 #define KV_HTTP_CONNECTIONS_MAX 1024u /* at once: idle ones have gone before a probe gives up */
 #define KV_HTTP_TIMEOUT_S 2           /* silence, or a client that does not read */
-#define KV_HTTP_CONNECTION_BYTES (8 * KV_KIB) /* of a request's header; 8 MiB for all */
-#define KV_HTTP_CHUNK_LINE_BYTES_MAX 1024u    /* the size of a chunk with extensions; a trailer */
-
-/* --- the JSON gateway of etcd's API --- */
+#define KV_HTTP_CONNECTION_BYTES (8 * KV_KIB)   /* of a request's header; 8 MiB for all */
+#define KV_HTTP_CHUNK_LINE_BYTES_MAX 1024u      /* the size of a chunk with extensions; a trailer */
 #define KV_HTTP_BODY_BYTES_MAX (24 * KV_MIB)    /* the largest request, with base64 */
-#define KV_HTTP_SKIPPED_BYTES_MAX (64 * KV_KIB) /* of a refused body; beyond, its connection ends \
-                                                 */
-#define KV_GATEWAY_MESSAGES_MAX 16384u /* of one body: as many watches as a connection may have */
-#define KV_HTTP_ANSWER_BYTES_MAX (96 * KV_MIB) /* the largest response, with base64 */
-#define KV_GATEWAY_SCRAPES_MAX 4u  /* of a connection at once: each page takes about 2 ms */
-#define KV_JSON_VALUES_MAX 262144u /* of one text: twice the largest transaction; about 20 ms */
-#define KV_JSON_DEPTH_MAX 32u      /* objects and arrays: the deepest transaction has 14 levels */
+#define KV_HTTP_SKIPPED_BYTES_MAX (64 * KV_KIB) /* of a refused body; more ends its connection */
+#define KV_HTTP_ANSWER_BYTES_MAX (96 * KV_MIB)  /* the largest response, with base64 */
 
 /* --- a round of commands in kvctl shell and kvctl pipe --- */
 #define KV_SCRIPT_ENTRIES_MAX 500u /* followers of older releases forward at most 511 at once */
@@ -456,6 +390,7 @@
 #define KV_RDB_EXEC_STEPS_MAX (8 * (uint64_t)KV_REQUEST_BYTES_MAX)
 
 /* --- kvctl import from redis and etcd (docs/guide/migration.md) --- */
+#define KV_ETCD_LEASE_TTL_S_MAX 9000000000LL    /* as in etcd */
 #define KV_MOVE_PIECE_ELEMENTS 2048u            /* of one write: about 1 ms of the core */
 #define KV_MOVE_PIECE_BYTES (256 * KV_KIB)      /* of one write; its last element may exceed it */
 #define KV_MOVE_ROUND_BYTES_MAX (1024 * KV_MIB) /* of the writes of a round, as structs */
@@ -469,20 +404,9 @@
 #define KV_MOVE_FOLLOW_MS 100      /* between two rounds of changes: a hot key is copied once */
 #define KV_MOVE_RECONNECTS_MAX 30u /* a second apart, while it follows the source */
 
-/* --- the console, and kvctl top --- */
-#define KV_CONSOLE_REQUESTS_MAX \
-    32u /* in progress on a node: the other connections are for probes */
-#define KV_CONSOLE_ROWS_MAX                                               \
-    100u /* keys, elements or events of an answer: under 1 ms of the core \
-          */
-#define KV_CONSOLE_EVENT_ELEMENTS_MAX 5u         /* of each list within an event: one line */
-#define KV_CONSOLE_VALUE_BYTES_MAX (16 * KV_KIB) /* shown of a string: several screens */
-#define KV_CONSOLE_ELEMENT_BYTES_MAX 256u        /* shown of an element, or of an event's value */
-#define KV_CONSOLE_CREDIT_BYTES (256 * KV_KIB)   /* of a watch: about 2 ms of the http thread */
-#define KV_CONSOLE_POLL_MS 3000u   /* a poll without events: then a closed page frees its place */
-#define KV_CONSOLE_SAMPLE_MS 1000u /* of counting changes by prefix, as in kvctl top */
-#define KV_BUSY_PREFIXES_MAX 512u  /* counted at a time; the rest is one sum */
-#define KV_BUSY_PREFIX_BYTES 48u   /* of a counted prefix, with the terminator: a column */
+/* --- busy prefixes, in the console and in kvctl top --- */
+#define KV_BUSY_PREFIXES_MAX 512u /* counted at a time; the rest is one sum */
+#define KV_BUSY_PREFIX_BYTES 48u  /* of a counted prefix, with the terminator: a column */
 
 /* --- overload (docs/internals/overload.md) --- */
 /* A backlog that stays too long for a whole window is overload. Shorter bursts are queued. */

@@ -9,6 +9,7 @@
 #include "common/names.h"
 #include "proto/needs.h"
 #include "proto/redis/admin/stats.h"
+#include "proto/redis/limits.h"
 #include "proto/redis/redis.h"
 
 #include <stdatomic.h>

@@ -18,6 +18,7 @@
 #include "common/text/number.h"
 #include "proto/kv.pb-c.h"
 #include "proto/redis/admin/tracking.h"
+#include "proto/redis/limits.h"
 
 #include <stdatomic.h>
 

@@ -1,6 +1,7 @@
 #include "client/kvctl/migrate/move_resp.h"
 #include "common/format.h"
 #include "common/text/number.h"
+#include "proto/redis/limits.h"
 
 #include <string.h>
 

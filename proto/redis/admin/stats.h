@@ -4,7 +4,7 @@
 #define KV_FRONT_REDIS_STATS_H
 
 #include "common/bytes.h"
-#include "common/limits.h"
+#include "proto/redis/limits.h"
 
 #include <stdatomic.h>
 

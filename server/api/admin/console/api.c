@@ -3,6 +3,7 @@
  * client that does not read holds nothing of the core. */
 #include "common/assert.h"
 #include "server/api/admin/console/json.h"
+#include "server/api/admin/console/limits.h"
 #include "server/api/admin/console/query.h"
 #include "server/api/admin/http_internal.h"
 

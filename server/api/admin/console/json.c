@@ -1,6 +1,7 @@
 #include "server/api/admin/console/json.h"
 
 #include "proto/json.h"
+#include "server/api/admin/console/limits.h"
 
 static size_t item_bytes_max(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
 {

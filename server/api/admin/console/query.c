@@ -1,6 +1,7 @@
 #include "server/api/admin/console/query.h"
 
 #include "common/text/base64.h"
+#include "server/api/admin/console/limits.h"
 #include "server/net/http/http_parse.h"
 
 #include <string.h>

@@ -3,6 +3,7 @@
 #define KV_FRONT_ETCD_JSON_H
 
 #include "common/bytes.h"
+#include "server/api/etcd/services/limits.h"
 
 #include <protobuf-c/protobuf-c.h>
 

@@ -4,6 +4,7 @@
 
 #include "proto/etcd.pb-c.h"
 #include "server/api/etcd/services/errors.h"
+#include "server/api/etcd/services/limits.h"
 
 struct kv_etcd_watch_cache;
 

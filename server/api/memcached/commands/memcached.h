@@ -10,6 +10,7 @@
 #include "common/bytes.h"
 #include "common/limits.h"
 #include "proto/kv.pb-c.h"
+#include "server/api/memcached/commands/limits.h"
 
 #include <stdatomic.h>
 

@@ -1,0 +1,19 @@
+/* The limits of the console, each with its reason (docs/internals/console.md). */
+#ifndef KV_API_ADMIN_CONSOLE_LIMITS_H
+#define KV_API_ADMIN_CONSOLE_LIMITS_H
+
+#include "common/limits.h"
+
+#define KV_CONSOLE_REQUESTS_MAX \
+    32u /* in progress on a node: the other connections are for probes */
+#define KV_CONSOLE_ROWS_MAX                                               \
+    100u /* keys, elements or events of an answer: under 1 ms of the core \
+          */
+#define KV_CONSOLE_EVENT_ELEMENTS_MAX 5u         /* of each list within an event: one line */
+#define KV_CONSOLE_VALUE_BYTES_MAX (16 * KV_KIB) /* shown of a string: several screens */
+#define KV_CONSOLE_ELEMENT_BYTES_MAX 256u        /* shown of an element, or of an event's value */
+#define KV_CONSOLE_CREDIT_BYTES (256 * KV_KIB)   /* of a watch: about 2 ms of the http thread */
+#define KV_CONSOLE_POLL_MS 3000u   /* a poll without events: then a closed page frees its place */
+#define KV_CONSOLE_SAMPLE_MS 1000u /* of counting changes by prefix, as in kvctl top */
+
+#endif
