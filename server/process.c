@@ -2,6 +2,7 @@
 
 #include "common/limits.h"
 #include "common/log.h"
+#include "common/math/min_max.h"
 #include "common/memory/available.h"
 #include "common/memory/blocks.h"
 #include "server/notify.h"
@@ -26,14 +27,9 @@ enum { STARTED = SIGUSR1 };
 
 static pthread_t watcher;
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t minus(uint64_t a, uint64_t b)
 {
-    return a - least(a, b);
+    return a - kv_min_u64(a, b);
 }
 
 /* Each segment of the log is an open file. The log goes back to the older of two snapshots; the
@@ -52,7 +48,7 @@ static uint64_t fit_clients(const struct kv_config *config, uint64_t limit, uint
 {
     const uint64_t safe = minus(left, log_segments(config, kv_process_memory(config)));
     const uint64_t fair =
-        least(least(limit / 2, left - left / 4), minus(left, log_segments(config, 0)));
+        kv_min_u64(kv_min_u64(limit / 2, left - left / 4), minus(left, log_segments(config, 0)));
     const uint64_t n = safe > fair ? safe : fair;
 
     return n > limit / 32 ? n : limit / 32 + 1;
@@ -71,9 +67,9 @@ struct kv_descriptors kv_process_raise_descriptors(struct kv_config *config)
     }
     limit.rlim_cur = limit.rlim_max;
     (void)setrlimit(RLIMIT_NOFILE, &limit);
-    shares.http = (unsigned)least(limit.rlim_max / 8 + 1, KV_HTTP_CONNECTIONS_MAX);
-    shares.peers = (unsigned)least(limit.rlim_max / 8 + 1, KV_PEER_ACCEPTED_MAX);
-    shares.over_limit = (unsigned)least(limit.rlim_max / 32 + 1, KV_NET_OVER_LIMIT_MAX);
+    shares.http = (unsigned)kv_min_u64(limit.rlim_max / 8 + 1, KV_HTTP_CONNECTIONS_MAX);
+    shares.peers = (unsigned)kv_min_u64(limit.rlim_max / 8 + 1, KV_PEER_ACCEPTED_MAX);
+    shares.over_limit = (unsigned)kv_min_u64(limit.rlim_max / 32 + 1, KV_NET_OVER_LIMIT_MAX);
     left = minus(limit.rlim_max,
                  DESCRIPTORS_OF_NODE + of_threads + shares.http + shares.peers + shares.over_limit);
     clients = fit_clients(config, limit.rlim_max, left);

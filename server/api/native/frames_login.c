@@ -1,12 +1,8 @@
 /* Logins in kvd's own protocol: the hello, the command Login, and the secrets of other commands. */
+#include "proto/bytes.h"
 #include "server/api/native/frames.h"
 
 #include <string.h>
-
-static struct kv_slice slice_of(ProtobufCBinaryData bytes)
-{
-    return kv_slice_of(bytes.data, bytes.len);
-}
 
 /* login: valid, or NULL for the certificate. */
 static int begin_login(struct kv_conn *conn,
@@ -19,13 +15,13 @@ static int begin_login(struct kv_conn *conn,
     if (login && login->password.len > 0) {
         credentials = (struct kv_credentials){.way = KV_LOGIN_BY_PASSWORD,
                                               .user = kv_slice_str(login->user),
-                                              .secret = slice_of(login->password)};
+                                              .secret = kv_slice_of_proto(login->password)};
     } else if (login && login->token.len > 0) {
         credentials.way = KV_LOGIN_BY_TOKEN;
-        credentials.secret = slice_of(login->token);
+        credentials.secret = kv_slice_of_proto(login->token);
     } else if (login) {
         credentials.way = KV_LOGIN_BY_ADMIN_KEY;
-        credentials.secret = slice_of(login->admin_key);
+        credentials.secret = kv_slice_of_proto(login->admin_key);
     }
     return kv_login_begin(conn, &credentials, done, ret_error);
 }

@@ -1,6 +1,7 @@
 /* A login from its credentials to its outcome: the barrier, the directory, the hash, the delay of a
  * refusal. A new password takes the same way, but for the barrier. */
 #include "common/assert.h"
+#include "proto/bytes.h"
 #include "server/net/auth/password.h"
 #include "server/net/auth/token.h"
 #include "server/net/net_internal.h"
@@ -497,8 +498,7 @@ int kv_login_hash(struct kv_conn *conn,
         return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a password");
     }
     if (set->secret_case == KV__USER_SET__SECRET_PASSWORD) {
-        status =
-            kv_crypto_sha256(kv_slice_of(set->password.data, set->password.len), attempt->secret);
+        status = kv_crypto_sha256(kv_slice_of_proto(set->password), attempt->secret);
     } else {
         KV_ASSERT(set->secret_case == KV__USER_SET__SECRET_PASSWORD_SHA256 &&
                   set->password_sha256.len == KV_SHA256_BYTES);

@@ -4,6 +4,7 @@
  * password is hashed, or while a new cluster begins. The later commands of the connection then wait
  * too. A refusal is queued, because a call is never entered from within one of its own requests. */
 #include "common/assert.h"
+#include "proto/bytes.h"
 #include "proto/pack.h"
 #include "proto/unpack.h"
 #include "server/net/calls/calls_internal.h"
@@ -494,10 +495,9 @@ static int begin_attempt(const struct kv_rpc_command *command,
     if (request) {
         const Kv__Login *login = request->login;
 
-        credentials = (struct kv_credentials){
-            .way = KV_LOGIN_BY_PASSWORD,
-            .user = kv_slice_str(login->user),
-            .secret = kv_slice_of(login->password.data, login->password.len)};
+        credentials = (struct kv_credentials){.way = KV_LOGIN_BY_PASSWORD,
+                                              .user = kv_slice_str(login->user),
+                                              .secret = kv_slice_of_proto(login->password)};
     }
     return kv_login_begin(conn, &credentials, on_login, ret_error);
 }

@@ -2,6 +2,7 @@
  * identity of the client's user, and gets one answer. A watch is cancelled with that answer, so a
  * client that does not read holds nothing of the core. */
 #include "common/assert.h"
+#include "proto/bytes.h"
 #include "server/api/admin/console/json.h"
 #include "server/api/admin/console/limits.h"
 #include "server/api/admin/console/query.h"
@@ -114,7 +115,7 @@ static void count_item(struct kv_http_conn *conn, const Kv__StreamItem *item)
     for (size_t i = 0; i < n; i++) {
         const ProtobufCBinaryData key = item->watch->events[i]->kv->key;
 
-        kv_busy_add(console->busy, kv_slice_of(key.data, key.len));
+        kv_busy_add(console->busy, kv_slice_of_proto(key));
     }
     if (item->end || console->item_bytes >= KV_CONSOLE_CREDIT_BYTES) {
         kv_busy_sort(console->busy);

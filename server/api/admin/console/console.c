@@ -31,11 +31,6 @@ static bool begins_with(struct kv_slice text, const char *start)
     return text.size >= strlen(start) && memcmp(text.data, start, strlen(start)) == 0;
 }
 
-static struct kv_slice after(struct kv_slice text, size_t size)
-{
-    return kv_slice_of(text.data + size, text.size - size);
-}
-
 bool kv_console_owns(const struct kv_http_request *request)
 {
     /* For a program, / is not found. */
@@ -141,10 +136,10 @@ void kv_console_serve(struct kv_http_conn *conn)
         kv_exchange_refuse_login(conn->exchange, error.status, error.message);
     } else if (begins_with(path, api)) {
         kv_console_ask(conn,
-                       after(path, strlen(api)),
-                       after(kv_slice_of(target->data, target->size), path.size));
+                       kv_slice_after(path, strlen(api)),
+                       kv_slice_after(kv_slice_of(target->data, target->size), path.size));
     } else if (begins_with(path, home) && !is(path, "/console/login")) {
-        serve_file(conn, after(path, strlen(home)));
+        serve_file(conn, kv_slice_after(path, strlen(home)));
     } else {
         kv_http_respond(conn, 302, text_type, kv_slice_str("the console is /console/\n"));
     }

@@ -2,6 +2,7 @@
  *
  * The role root is built in. Programs create it and grant it rights, as etcd wants, so these calls
  * succeed and change nothing. Their read of the roles checks that the caller may change roles. */
+#include "proto/bytes.h"
 #include "server/api/etcd/services/auth.h"
 
 #include <stdlib.h>
@@ -82,7 +83,7 @@ static void submit_set(struct kv_net_call *call, Kv__RoleSet *set)
 
 static int compare_keys(ProtobufCBinaryData a, ProtobufCBinaryData b)
 {
-    return kv_slice_compare(kv_slice_of(a.data, a.len), kv_slice_of(b.data, b.len));
+    return kv_slice_compare(kv_slice_of_proto(a), kv_slice_of_proto(b));
 }
 
 /* Finds the first key after all keys with the prefix; a zero byte if there is none. False has ended

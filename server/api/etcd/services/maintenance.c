@@ -3,6 +3,7 @@
 
 #include "common/format.h"
 #include "proto/backup_padding.h"
+#include "proto/bytes.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -277,7 +278,7 @@ static void snapshot_item(struct kv_net_call *call, uint64_t tag, const Kv__Stre
         return;
     }
     if (item->item_case == KV__STREAM_ITEM__ITEM_BACKUP) {
-        const struct kv_slice data = kv_slice_of(item->backup->data.data, item->backup->data.len);
+        const struct kv_slice data = kv_slice_of_proto(item->backup->data);
 
         if (!call->host->sha256(call, data, NULL)) {
             kv_call_fail_memory(call);

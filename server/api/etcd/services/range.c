@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "common/math/min_max.h"
 #include "common/memory/blocks.h"
 #include "proto/pack.h"
 #include "server/api/etcd/services/sort.h"
@@ -284,11 +285,6 @@ static struct pages *turn_page(struct kv_net_call *call, const Kv__Reply *reply)
     return pages;
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t size_of(const Etcd__KeyValue *kv)
 {
     return KEY_OVERHEAD_BYTES + kv->key.len + kv->value.len;
@@ -434,7 +430,7 @@ static void take_page(struct kv_net_call *call, struct reading *reading, const K
     }
     reading->command.range.limit = plan->limit > 0 ? keys_wanted(plan) - pages->found : 0;
     if (plan->sort_by != BY_KEY) {
-        reading->command.range.limit = least(reading->command.range.limit, SORT_PAGE_KEYS);
+        reading->command.range.limit = kv_min_u64(reading->command.range.limit, SORT_PAGE_KEYS);
     }
     /* This node has the revision already. */
     submit(call, reading, true);
@@ -500,7 +496,7 @@ static void limit_piece(struct reading *reading, uint64_t keys, uint64_t found)
 {
     const uint64_t limit = reading->plan.limit;
 
-    reading->command.range.limit = limit > 0 ? least(keys, limit - found) : keys;
+    reading->command.range.limit = limit > 0 ? kv_min_u64(keys, limit - found) : keys;
 }
 
 void kv_etcd_range_stream_message(struct kv_net_call *call, const ProtobufCMessage *request)
@@ -532,12 +528,12 @@ void kv_etcd_range_stream_message(struct kv_net_call *call, const ProtobufCMessa
 static uint64_t next_piece_keys(uint64_t asked, const Etcd__RangeResponse *piece)
 {
     uint64_t bytes = 0;
-    uint64_t keys = least(asked * PIECE_GROWTH, KV_ETCD_PIECE_KEYS);
+    uint64_t keys = kv_min_u64(asked * PIECE_GROWTH, KV_ETCD_PIECE_KEYS);
 
     for (size_t i = 0; i < piece->n_kvs; i++) {
         bytes += size_of(piece->kvs[i]);
     }
-    return bytes > 0 ? least(keys, 1 + piece->n_kvs * PIECE_BYTES / bytes) : keys;
+    return bytes > 0 ? kv_min_u64(keys, 1 + piece->n_kvs * PIECE_BYTES / bytes) : keys;
 }
 
 void kv_etcd_range_stream_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)

@@ -1,4 +1,5 @@
 #include "server/api/etcd/services/service.h"
+#include "proto/bytes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -60,8 +61,7 @@ Kv__KeyRange kv_etcd_key_range(ProtobufCBinaryData key, ProtobufCBinaryData rang
     if (range_end.len == 1 && range_end.data[0] == 0) {
         range.special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
     } else if (range_end.len > 0) {
-        bool is_empty = kv_slice_compare(kv_slice_of(range_end.data, range_end.len),
-                                         kv_slice_of(key.data, key.len)) <= 0;
+        bool is_empty = kv_slice_compare(kv_slice_of_proto(range_end), kv_slice_of_proto(key)) <= 0;
 
         range.end = is_empty ? key : range_end;
     }

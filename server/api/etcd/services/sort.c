@@ -4,6 +4,7 @@
 #include "common/budget.h"
 #include "common/limits.h"
 #include "common/memory/blocks.h"
+#include "proto/bytes.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +19,7 @@ struct kv_etcd_sorter_block {
 
 static int compare_bytes(ProtobufCBinaryData a, ProtobufCBinaryData b)
 {
-    return kv_slice_compare(kv_slice_of(a.data, a.len), kv_slice_of(b.data, b.len));
+    return kv_slice_compare(kv_slice_of_proto(a), kv_slice_of_proto(b));
 }
 
 static int compare_numbers(int64_t a, int64_t b)

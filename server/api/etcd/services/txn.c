@@ -3,6 +3,8 @@
 #include "server/api/etcd/services/kv.h"
 
 #include "common/limits.h"
+#include "common/math/min_max.h"
+#include "proto/bytes.h"
 
 #include <stdlib.h>
 
@@ -55,16 +57,11 @@ check_operation(struct census *census, const Etcd__RequestOp *op, size_t budget,
     }
 }
 
-static size_t greater(size_t a, size_t b)
-{
-    return a > b ? a : b;
-}
-
 /* The longest list of each level takes from the budget of the levels within it. */
 static enum kv_etcd_error
 check_txn(struct census *census, const Etcd__TxnRequest *txn, size_t budget, unsigned depth)
 {
-    const size_t longest = greater(txn->n_compare, greater(txn->n_success, txn->n_failure));
+    const size_t longest = kv_max_size(txn->n_compare, kv_max_size(txn->n_success, txn->n_failure));
     enum kv_etcd_error error = KV_ETCD_OK;
 
     if (depth > KV_TXN_DEPTH_MAX) {
@@ -262,11 +259,6 @@ struct place {
 static bool
 build_txn(struct builder *builder, const Etcd__TxnRequest *from, struct place place, Kv__Txn *to);
 
-static struct kv_slice slice_of(ProtobufCBinaryData bytes)
-{
-    return kv_slice_of(bytes.data, bytes.len);
-}
-
 static bool build_operation(struct builder *builder,
                             const Etcd__RequestOp *from,
                             struct place place,
@@ -291,7 +283,7 @@ static bool build_operation(struct builder *builder,
         builder->txn->has_lease |= from->request_put->lease != 0;
         builder->txn->has_write = true;
         builder->puts[builder->put_count++] =
-            (struct write){.key = slice_of(to->put.key), .path = place.path};
+            (struct write){.key = kv_slice_of_proto(to->put.key), .path = place.path};
         break;
     case ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
         kv_etcd_delete_command(from->request_delete_range, &to->deletion);
@@ -300,8 +292,8 @@ static bool build_operation(struct builder *builder,
         builder->txn->has_write = true;
         /* etcd accepts puts beside a deletion without an end. */
         if (deleted->special == KV__KEY_RANGE__SPECIAL__NONE) {
-            builder->deletions[builder->deletion_count++] =
-                (struct write){slice_of(deleted->start), slice_of(deleted->end), place.path};
+            builder->deletions[builder->deletion_count++] = (struct write){
+                kv_slice_of_proto(deleted->start), kv_slice_of_proto(deleted->end), place.path};
         }
         break;
     default:

@@ -8,6 +8,7 @@
 #include "common/assert.h"
 #include "common/limits.h"
 #include "common/reached.h"
+#include "proto/bytes.h"
 #include "proto/pack.h"
 #include "server/api/etcd/services/service.h"
 
@@ -518,8 +519,7 @@ static const char *check_create(const struct watches *watches,
     if (create->start_revision < 0) {
         return kv_etcd_status(KV_ETCD_COMPACTED).text;
     }
-    if (kv_slice_equal(kv_slice_of(range->start.data, range->start.len),
-                       kv_slice_of(range->end.data, range->end.len))) {
+    if (kv_slice_equal(kv_slice_of_proto(range->start), kv_slice_of_proto(range->end))) {
         return empty_range;
     }
     if (create->watch_id == NO_WATCH) {

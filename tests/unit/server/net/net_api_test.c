@@ -1,5 +1,6 @@
 /* A whole API, which no file of the product knows: PUT /notes stores its body in the key "note".
  * docs/internals/adding-a-protocol.md explains it. */
+#include "proto/bytes.h"
 #include "server/net/http/exchange.h"
 #include "server/net/http/http_login.h"
 #include "server/net/metrics/metrics.h"
@@ -22,8 +23,8 @@ static void put_note(struct kv_net_call *call, struct kv_slice body)
     Kv__Request request = KV__REQUEST__INIT;
     Kv__Put put = KV__PUT__INIT;
 
-    put.key = (ProtobufCBinaryData){4, (uint8_t *)(uintptr_t) "note"};
-    put.value = (ProtobufCBinaryData){body.size, (uint8_t *)(uintptr_t)body.data};
+    put.key = kv_proto_str("note");
+    put.value = kv_proto_of_slice(body);
     request.command_case = KV__REQUEST__COMMAND_PUT;
     request.put = &put;
     kv_call_submit(call, 0, &request);
