@@ -3,15 +3,24 @@
  * again when half of its time in the cluster has passed. */
 #include "client/kvctl/migrate/move.h"
 #include "client/kvctl/migrate/move_grpc.h"
+#include "common/list.h"
+#include "common/names.h"
+#include "proto/bytes.h"
 #include "proto/etcd.pb-c.h"
 
 #include <inttypes.h>
-#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
 enum { TEND_MS = 250 }; /* between two looks at the leases; the shortest one of etcd has 1 s */
+
+struct lease {
+    struct kv_name name; /* its scope is the id; it has no text */
+    struct kv_dlink link;
+    int64_t due_ms;  /* of the next look at it */
+    bool is_granted; /* the cluster did not have it */
+};
 
 struct etcd {
     struct kvctl_move *move;
@@ -20,9 +29,9 @@ struct etcd {
     char *token;              /* NULL: no login */
     int64_t revision;         /* of the pass */
     struct kv_buf start, end; /* of the keys */
-    json_t *leases;           /* from the bytes of an id to the time of the next look at it */
-    json_t *granted;          /* a set: those of them that the cluster did not have */
-    bool is_written;          /* a page has shown a later revision than that of the pass */
+    struct kv_names lease_ids;
+    struct kv_dlist leases; /* in the order in which they were first named */
+    bool is_written;        /* a page has shown a later revision than that of the pass */
     int64_t tend_ms;
     int64_t renewals[KV_LEASE_KEEP_ALIVE_MAX];
     size_t n_renewals;
@@ -33,11 +42,6 @@ static void check_memory(struct etcd *etcd, bool has_memory)
     if (!has_memory && etcd->move->error.status == 0) {
         kv_error_set(&etcd->move->error, KV_NO_MEMORY, "out of memory");
     }
-}
-
-static struct kv_slice slice_of(ProtobufCBinaryData bytes)
-{
-    return kv_slice_of(bytes.data, bytes.len);
 }
 
 static ProtobufCBinaryData proto_of(const struct kv_buf *buf)
@@ -195,8 +199,9 @@ static void send_renewals(struct etcd *etcd)
 
 /* Makes the lease last in the cluster at least as long as in the source. Returns when to look at it
  * again; 0: it has expired in the source. */
-static int64_t copy_lease(struct etcd *etcd, int64_t id, bool is_known)
+static int64_t copy_lease(struct etcd *etcd, struct lease *copy)
 {
+    const int64_t id = (int64_t)copy->name.scope;
     struct kvctl_move *move = etcd->move;
     int64_t here_ms = ask_cluster(move, id);
     const Etcd__LeaseTimeToLiveResponse *lease =
@@ -212,10 +217,8 @@ static int64_t copy_lease(struct etcd *etcd, int64_t id, bool is_known)
         here_ms = there_ms + 1000;
         grant(move, id, lease->grantedttl * 1000, here_ms);
         /* Its keys have expired with it. */
-        move->needs_pass |= is_known;
-        check_memory(etcd,
-                     json_object_setn_new_nocheck(
-                         etcd->granted, (const char *)&id, sizeof id, json_null()) == 0);
+        move->needs_pass |= kv_dlink_is_linked(&copy->link);
+        copy->is_granted = true;
     } else if (here_ms < there_ms) {
         here_ms = there_ms;
         etcd->renewals[etcd->n_renewals++] = id;
@@ -226,48 +229,59 @@ static int64_t copy_lease(struct etcd *etcd, int64_t id, bool is_known)
     return kvctl_now_ms() + here_ms / 2;
 }
 
+static struct lease *find_lease(const struct etcd *etcd, int64_t id)
+{
+    struct kv_name *name = kv_names_find(&etcd->lease_ids, (uint64_t)id, kv_slice_of(NULL, 0));
+
+    return name ? KV_CONTAINER_OF(name, struct lease, name) : NULL;
+}
+
+static void forget_lease(struct etcd *etcd, struct lease *lease)
+{
+    kv_names_remove(&etcd->lease_ids, &lease->name);
+    kv_dlist_remove(&etcd->leases, &lease->link);
+    free(lease);
+}
+
 /* Copies a lease when it is first named. False: it has expired in the source. */
 static bool need_lease(struct etcd *etcd, int64_t id)
 {
-    int64_t due_ms;
+    struct lease copy = {.name.scope = (uint64_t)id};
+    struct lease *lease;
 
-    if (json_object_getn(etcd->leases, (const char *)&id, sizeof id)) {
+    if (find_lease(etcd, id)) {
         return true;
     }
-    due_ms = copy_lease(etcd, id, false);
-    if (due_ms != 0) {
-        check_memory(etcd,
-                     json_object_setn_new_nocheck(
-                         etcd->leases, (const char *)&id, sizeof id, json_integer(due_ms)) == 0);
+    copy.due_ms = copy_lease(etcd, &copy);
+    if (copy.due_ms == 0) {
+        return false;
     }
-    return due_ms != 0;
+    lease = malloc(sizeof *lease);
+    if (lease) {
+        *lease = copy;
+    }
+    if (lease && kv_names_add(&etcd->lease_ids, &lease->name) == 0) {
+        kv_dlist_append(&etcd->leases, &lease->link);
+    } else {
+        free(lease);
+        check_memory(etcd, false);
+    }
+    return true;
 }
 
 static void tend_leases(struct etcd *etcd)
 {
     const int64_t now_ms = kvctl_now_ms();
-    const char *name;
-    json_t *due;
-    size_t size;
-    void *next;
 
     if (now_ms < etcd->tend_ms) {
         return;
     }
-    json_object_keylen_foreach_safe(etcd->leases, next, name, size, due)
-    {
-        int64_t id, due_ms;
-
-        if (json_integer_value(due) > now_ms || !kvctl_move_goes_on(etcd->move)) {
-            continue;
+    KV_DLIST_FOR_EACH_SAFE (lease, &etcd->leases, struct lease, link) {
+        if (lease->due_ms <= now_ms && kvctl_move_goes_on(etcd->move)) {
+            lease->due_ms = copy_lease(etcd, lease);
         }
-        memcpy(&id, name, sizeof id);
-        due_ms = copy_lease(etcd, id, true);
-        if (due_ms != 0) {
-            (void)json_integer_set(due, due_ms);
-        } else {
-            (void)json_object_deln(etcd->granted, name, size);
-            (void)json_object_deln(etcd->leases, name, size);
+        if (lease->due_ms == 0) {
+            forget_lease(etcd, lease);
         }
     }
     send_renewals(etcd);
@@ -301,11 +315,11 @@ static void copy_all_leases(struct etcd *etcd)
 /* A lease that had to be granted may have expired with its keys after the pass has listed them. */
 static bool begin_key(struct etcd *etcd, const Etcd__KeyValue *kv)
 {
-    const struct kv_slice key = slice_of(kv->key);
+    const struct kv_slice key = kv_slice_of_proto(kv->key);
+    const struct lease *lease = find_lease(etcd, kv->lease);
     struct kvctl_journal_entry *entry;
 
-    if (json_object_getn(etcd->granted, (const char *)&kv->lease, sizeof kv->lease) &&
-        (entry = kvctl_journal_find(etcd->move->journal, key))) {
+    if (lease && lease->is_granted && (entry = kvctl_journal_find(etcd->move->journal, key))) {
         entry->is_intact = false;
     }
     return kvctl_move_begin_key(
@@ -323,14 +337,14 @@ static void copy_key(struct etcd *etcd, const Etcd__KeyValue *kv)
         if (kvctl_move_goes_on(move)) {
             move->counts.keys++;
             move->counts.expired++;
-            kvctl_move_delete(move, slice_of(kv->key));
+            kvctl_move_delete(move, kv_slice_of_proto(kv->key));
         }
     } else if (!begin_key(etcd, kv)) {
         return;
     } else if (kv->value.len > KV_VALUE_BYTES_MAX) {
         kvctl_move_refuse_key(move, "a value has at most 8 MiB");
     } else {
-        kvctl_move_put(move, slice_of(kv->value), kv->lease);
+        kvctl_move_put(move, kv_slice_of_proto(kv->value), kv->lease);
     }
 }
 
@@ -434,7 +448,7 @@ static void take_events(struct etcd *etcd, const Etcd__WatchResponse *response)
         const Etcd__Event *event = response->events[i];
 
         if (event->kv && event->type == ETCD__EVENT__EVENT_TYPE__DELETE) {
-            kvctl_move_delete(move, slice_of(event->kv->key));
+            kvctl_move_delete(move, kv_slice_of_proto(event->kv->key));
         } else if (event->kv) {
             copy_key(etcd, event->kv);
         }
@@ -485,9 +499,6 @@ static void connect_etcd(void *arg)
         status = log_in(etcd, etcd->others, &error);
     }
     (void)kvctl_move_check(etcd->move, status, &error);
-    etcd->leases = json_object();
-    etcd->granted = json_object();
-    check_memory(etcd, etcd->leases && etcd->granted);
 }
 
 static void disconnect_etcd(void *arg)
@@ -497,10 +508,10 @@ static void disconnect_etcd(void *arg)
     kvctl_grpc_close(etcd->pages);
     kvctl_grpc_close(etcd->others);
     kvctl_grpc_close(etcd->watch);
-    json_decref(etcd->leases);
-    json_decref(etcd->granted);
     etcd->pages = etcd->others = etcd->watch = NULL;
-    etcd->leases = etcd->granted = NULL;
+    KV_DLIST_FOR_EACH_SAFE (lease, &etcd->leases, struct lease, link) {
+        forget_lease(etcd, lease);
+    }
 }
 
 /* To etcd a zero byte is the first key, and as an end it is none. */

@@ -3,11 +3,13 @@
  * before the pass on, and the keys that they name are read again. */
 #include "client/kvctl/migrate/move_resp.h"
 #include "common/format.h"
+#include "common/list.h"
+#include "common/names.h"
 #include "common/text/number.h"
 
 #include <inttypes.h>
-#include <jansson.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -20,13 +22,21 @@ enum {
     NAME_COST_BYTES = 96, /* of a name in a set, beside its bytes */
 };
 
+/* A key that a notification has named. */
+struct change {
+    struct kv_name name;
+    struct kv_dlink link;
+    uint8_t text[]; /* the database's number and the key */
+};
+
 struct redis {
     struct kvctl_move *move;
     struct kvctl_resp keys;
     struct kvctl_resp notifications;
     int64_t selected;    /* the database of `keys`, after the commands so far */
     bool has_expiretime; /* redis 7 */
-    json_t *changed;     /* a set; each name is the database's number and the key */
+    struct kv_names changed;
+    struct kv_dlist changes; /* the same, in their order */
     uint64_t changed_bytes;
     struct kv_buf page; /* keys, each as its size and such a name */
     size_t n_page;
@@ -221,18 +231,38 @@ static void copy_page(struct redis *redis)
 
 static void note_change(struct redis *redis)
 {
-    const char *name = (const char *)redis->name.data;
+    const struct kv_slice name = kv_buf_slice(&redis->name);
+    struct change *change;
 
-    if (!kvctl_move_goes_on(redis->move) ||
-        json_object_getn(redis->changed, name, redis->name.size)) {
+    if (!kvctl_move_goes_on(redis->move) || kv_names_find(&redis->changed, 0, name)) {
         return;
     }
-    redis->changed_bytes += redis->name.size + NAME_COST_BYTES;
-    if (redis->changed_bytes <= KV_MOVE_CHANGED_BYTES_MAX) {
-        check_memory(
-            redis,
-            json_object_setn_new_nocheck(redis->changed, name, redis->name.size, json_null()) == 0);
+    redis->changed_bytes += name.size + NAME_COST_BYTES;
+    if (redis->changed_bytes > KV_MOVE_CHANGED_BYTES_MAX) {
+        return;
     }
+    change = malloc(sizeof *change + name.size);
+    if (change) {
+        memcpy(change->text, name.data, name.size);
+        change->name = (struct kv_name){.text = kv_slice_of(change->text, name.size)};
+    }
+    if (change && kv_names_add(&redis->changed, &change->name) == 0) {
+        kv_dlist_append(&redis->changes, &change->link);
+    } else {
+        free(change);
+        check_memory(redis, false);
+    }
+}
+
+/* Returns the changes so far. The caller frees each. */
+static struct kv_dlist take_changes(struct redis *redis)
+{
+    const struct kv_dlist changes = redis->changes;
+
+    kv_names_deinit(&redis->changed);
+    redis->changes = (struct kv_dlist){0};
+    redis->changed_bytes = 0;
+    return changes;
 }
 
 /* The channel is "__keyspace@0__:KEY", or "__keyevent@0__:EVENT" with the key as the message. */
@@ -277,26 +307,20 @@ static void take_notifications(struct redis *redis)
 static void follow(void *arg)
 {
     struct redis *redis = arg;
-    const char *name;
-    json_t *changed, *value;
-    size_t size;
+    struct kv_dlist changes;
 
     (void)poll(NULL, 0, KV_MOVE_FOLLOW_MS);
     take_notifications(redis);
     redis->move->needs_pass = redis->changed_bytes > KV_MOVE_CHANGED_BYTES_MAX;
-    changed = redis->changed;
-    redis->changed = json_object();
-    redis->changed_bytes = 0;
-    check_memory(redis, redis->changed != NULL);
-    json_object_keylen_foreach(changed, name, size, value)
-    {
-        add_to_page(redis, kv_slice_of(name, size));
+    changes = take_changes(redis);
+    KV_DLIST_FOR_EACH_SAFE (change, &changes, struct change, link) {
+        add_to_page(redis, change->name.text);
+        free(change);
         if (redis->n_page >= redis->move->page_keys) {
             copy_page(redis);
             take_notifications(redis);
         }
     }
-    json_decref(changed);
     copy_page(redis);
 }
 
@@ -547,9 +571,6 @@ static void connect_redis(void *arg)
     struct kvctl_move *move = redis->move;
 
     redis->selected = 0;
-    redis->changed = json_object();
-    redis->changed_bytes = 0;
-    check_memory(redis, redis->changed != NULL);
     kvctl_resp_open(&redis->keys, move);
     kvctl_resp_add(&redis->keys, "PING", NULL);
     /* Without a key it is an error in any case, which tells whether the command exists. */
@@ -568,11 +589,13 @@ static void connect_redis(void *arg)
 static void disconnect_redis(void *arg)
 {
     struct redis *redis = arg;
+    const struct kv_dlist changes = take_changes(redis);
 
     kvctl_resp_close(&redis->keys);
     kvctl_resp_close(&redis->notifications);
-    json_decref(redis->changed);
-    redis->changed = NULL;
+    KV_DLIST_FOR_EACH_SAFE (change, &changes, struct change, link) {
+        free(change);
+    }
 }
 
 void kvctl_move_from_redis(struct kvctl_move *move)

@@ -2,6 +2,7 @@
  * has noted their keys, is synced, and they are sent in order, each exactly once. */
 #include "client/kvctl/migrate/move.h"
 #include "client/kvctl/shell/batch.h"
+#include "proto/bytes.h"
 #include "proto/pack.h"
 
 #include <inttypes.h>
@@ -37,11 +38,6 @@ struct deletion {
     Kv__Request operation, *operations;
     Kv__Delete command;
 };
-
-static ProtobufCBinaryData proto_of(struct kv_slice bytes)
-{
-    return (ProtobufCBinaryData){bytes.size, (uint8_t *)(uintptr_t)bytes.data};
-}
 
 static void *allocate(struct kvctl_move *move, size_t size)
 {
@@ -140,7 +136,7 @@ add_deletion(struct kvctl_move *move, enum kind kind, struct kv_slice key, int64
     kv__delete__init(&parts->command);
     parts->compares = &parts->compare;
     parts->operations = &parts->operation;
-    parts->range.start = proto_of(write->key);
+    parts->range.start = kv_proto_of_slice(write->key);
     parts->compare.range = &parts->range;
     parts->compare.comparison = KV__COMPARISON__COMPARE_LESS_EQUAL;
     parts->compare.operand_case = KV__COMPARE__OPERAND_MOD_REVISION;
@@ -368,8 +364,8 @@ void kvctl_move_put(struct kvctl_move *move, struct kv_slice value, int64_t leas
         return;
     }
     kv__put__init(put);
-    put->key = proto_of(write->key);
-    put->value = proto_of(copy);
+    put->key = kv_proto_of_slice(write->key);
+    put->value = kv_proto_of_slice(copy);
     put->expiry_case = lease_id != 0 ? KV__PUT__EXPIRY_LEASE_ID : KV__PUT__EXPIRY__NOT_SET;
     put->lease_id = lease_id;
     write->request.command_case = KV__REQUEST__COMMAND_PUT;
@@ -391,7 +387,7 @@ static void add_piece(struct kvctl_move *move, Kv__Content *piece, bool is_last)
         return;
     }
     kv__restore__init(restore);
-    restore->key = proto_of(write->key);
+    restore->key = kv_proto_of_slice(write->key);
     restore->content = piece;
     restore->continues = key->n_pieces++ > 0;
     /* A key that expired between two pieces would come back as a part of itself. */
@@ -446,7 +442,7 @@ void kvctl_move_library(struct kvctl_move *move, struct kv_slice code)
     const uint8_t *line_end = code.size > 0 ? memchr(code.data, '\n', code.size) : NULL;
     Kv__Request request = KV__REQUEST__INIT;
     Kv__LibraryLoad command = KV__LIBRARY_LOAD__INIT;
-    ProtobufCBinaryData text = proto_of(code);
+    ProtobufCBinaryData text = kv_proto_of_slice(code);
     Kv__Reply *reply = NULL;
     struct kv_error error;
     int status;
@@ -482,7 +478,7 @@ walk(struct kvctl_move *move,
     Kv__Reply *before = NULL;
     bool has_more = true;
 
-    keys.start = proto_of(kv_slice_of(move->range.start.data, move->range.start.size));
+    keys.start = kv_proto_of_slice(kv_slice_of(move->range.start.data, move->range.start.size));
     keys.special = KV__KEY_RANGE__SPECIAL__PREFIX;
     range.range = &keys;
     range.keys_only = range.permitted_only = true;
