@@ -75,7 +75,7 @@ struct kv_json_token kv_json_next(struct kv_json_reader *reader);
 /* Skips white space, and tells whether the text ends there. */
 bool kv_json_at_end(struct kv_json_reader *reader);
 /* Writes the content of a string or name, and returns its size, at most that of the token's text.
- * `to` may be that text itself. */
+ * `to` may be that text itself, or begin before it. */
 size_t kv_json_unescape(const struct kv_json_token *token, uint8_t *to);
 /* Tells whether the whole text is a number of JSON. */
 bool kv_json_is_number(struct kv_slice text);

@@ -15,7 +15,7 @@ enum {
     REPLACEMENT = 0xfffd,
 };
 
-static void add(struct kv_json_writer *writer, const void *data, size_t size)
+static void add_slowly(struct kv_json_writer *writer, const void *data, size_t size)
 {
     if (writer->status != 0) {
         return;
@@ -27,17 +27,40 @@ static void add(struct kv_json_writer *writer, const void *data, size_t size)
     }
 }
 
+/* Inline, so that a quote or a bracket is one store. */
+static inline void add(struct kv_json_writer *writer, const void *data, size_t size)
+{
+    struct kv_buf *to = writer->to;
+
+    if (to && writer->status == 0 && size > 0 && size <= to->capacity - to->size &&
+        size <= to->max_size - to->size) {
+        memcpy(to->data + to->size, data, size);
+        to->size += size;
+    } else {
+        add_slowly(writer, data, size);
+    }
+}
+
 /* ---------------------------------------------------------------- structure */
+
+static inline void add_separator(struct kv_json_writer *writer, char separator)
+{
+    add(writer, &separator, 1);
+    if (writer->is_spaced) {
+        add(writer, " ", 1);
+    }
+}
 
 static void begin_value(struct kv_json_writer *writer, const char *name)
 {
     if (writer->needs_comma && writer->depth > 0) {
-        add(writer, ", ", 1 + (size_t)writer->is_spaced);
+        add_separator(writer, ',');
     }
     if (name) {
         add(writer, "\"", 1);
         add(writer, name, strlen(name));
-        add(writer, "\": ", 2 + (size_t)writer->is_spaced);
+        add(writer, "\"", 1);
+        add_separator(writer, ':');
     }
     writer->needs_comma = true;
 }
@@ -92,7 +115,7 @@ void kv_json_indent(struct kv_json_writer *writer, const char *space)
 
 void kv_json_end_name(struct kv_json_writer *writer)
 {
-    add(writer, ": ", 1 + (size_t)writer->is_spaced);
+    add_separator(writer, ':');
     writer->needs_comma = false;
 }
 

@@ -1,8 +1,7 @@
-/* The notation is that of `kvctl export --lines` (client/kvctl/config/lines.c). */
 #include "server/offline/export.h"
 
-#include "common/text/base64.h"
-#include "common/text/text.h"
+#include "common/text/json_records.h"
+#include "proto/bytes.h"
 #include "raft/io/disk_posix.h"
 #include "raft/members/meta.h"
 #include "server/machine/machine.h"
@@ -11,7 +10,6 @@
 #include "server/offline/state.h"
 
 #include <inttypes.h>
-#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,165 +26,48 @@ static const char usage[] =
     "a newer\n"
     "kvd; 5 damaged.\n";
 
-/* Of a value on one line; the rest follows on lines of its own. Base64 of so many has no padding.
- */
-enum { LINE_BYTES = 3 * 349525 };
-
 struct export
 {
     struct kv_machine *machine;
-    FILE *out;
+    struct kv_json_writer out;
     uint64_t n_keys;
     uint64_t n_left_out; /* rate limiters of leases: nobody can tell how full they are */
     uint8_t key[KV_KEY_BYTES_MAX + 1]; /* the present one; then where the next one begins */
     size_t key_size;
-    const char *open; /* what begins its value, and ends it */
-    char close;
-    uint64_t ttl_ms;
-    uint64_t flags;
+    struct kv_key_attributes attributes;
+    const char *type; /* of a collection, such as "$hash" */
+    bool is_mapping;
     size_t line_bytes; /* of elements on the present line */
-    bool is_first;     /* no element is there yet */
     uint8_t cursor[KV_KEY_BYTES_MAX + 64];
     size_t cursor_size;
     bool has_more; /* elements, or keys */
 };
 
-/* ---------------------------------------------------------------- JSON */
-
-static bool is_text(struct kv_slice bytes)
-{
-    for (size_t i = 0; i < bytes.size;) {
-        size_t length = kv_utf8_length(bytes.data + i, bytes.size - i);
-
-        if (length == 0 || bytes.data[i] == 0) {
-            return false;
-        }
-        i += length;
-    }
-    return true;
-}
-
-static void put_text(FILE *out, struct kv_slice text)
-{
-    fputc('"', out);
-    for (size_t i = 0; i < text.size; i++) {
-        const uint8_t c = text.data[i];
-        const size_t control = kv_utf8_control(text.data + i, text.size - i);
-
-        if (c == '"' || c == '\\') {
-            fputc('\\', out);
-            fputc(c, out);
-        } else if (control > 0) {
-            fprintf(out, "\\u%04" PRIx32, kv_utf8_get(text.data + i, control));
-            i += control - 1;
-        } else {
-            fputc(c, out);
-        }
-    }
-    fputc('"', out);
-}
-
-static void put_base64(FILE *out, struct kv_slice bytes)
-{
-    enum { PIECE_BYTES = 3 * 256 };
-    char text[PIECE_BYTES / 3 * 4];
-
-    for (size_t i = 0; i < bytes.size; i += PIECE_BYTES) {
-        const size_t n = bytes.size - i < PIECE_BYTES ? bytes.size - i : PIECE_BYTES;
-
-        fwrite(text,
-               1,
-               kv_base64_encode(kv_slice_of(bytes.data + i, n), KV_BASE64_STANDARD, text),
-               out);
-    }
-}
-
-/* Keys, fields and members of sorted sets. */
-static void put_name(FILE *out, struct kv_slice name)
-{
-    if (is_text(name) && name.size > 0 && name.data[0] != '$') {
-        put_text(out, name);
-        return;
-    }
-    fputs("\"$base64:", out);
-    put_base64(out, name);
-    fputc('"', out);
-}
-
-static void put_value(FILE *out, struct kv_slice value)
-{
-    if (is_text(value)) {
-        put_text(out, value);
-        return;
-    }
-    fputs("{\"$base64\":\"", out);
-    put_base64(out, value);
-    fputs("\"}", out);
-}
-
-static struct kv_slice slice_of(ProtobufCBinaryData data)
-{
-    return kv_slice_of(data.data, data.len);
-}
-
-/* ---------------------------------------------------------------- lines */
+/* ---------------------------------------------------------------- lines of collections */
 
 static void begin_line(struct export *export)
 {
-    fputs("{\"key\":", export->out);
-    put_name(export->out, kv_slice_of(export->key, export->key_size));
-    fprintf(export->out, ",\"value\":{\"%s", export->open);
+    kv_records_begin_line(&export->out, kv_slice_of(export->key, export->key_size));
+    kv_json_begin_object(&export->out, NULL);
+    (export->is_mapping ? kv_json_begin_object : kv_json_begin_array)(&export->out, export->type);
     export->line_bytes = 0;
-    export->is_first = true;
 }
 
-static void end_line(struct export *export, bool more)
+static void end_line(struct export *export, bool has_more)
 {
-    if (export->close) {
-        fputc(export->close, export->out);
-    }
-    if (export->ttl_ms > 0) {
-        fprintf(export->out, ",\"$ttl_ms\":%" PRIu64, export->ttl_ms);
-    }
-    if (export->flags != 0) {
-        /* Readers of JSON refuse a number from 2^63 on. */
-        const char *quote = export->flags > INT64_MAX ? "\"" : "";
-
-        fprintf(export->out, ",\"$flags\":%s%" PRIu64 "%s", quote, export->flags, quote);
-    }
-    fputs(more ? "},\"more\":true}\n" : "}}\n", export->out);
+    (export->is_mapping ? kv_json_end_object : kv_json_end_array)(&export->out);
+    kv_records_put_attributes(&export->out, &export->attributes);
+    kv_json_end_object(&export->out);
+    kv_records_end_line(&export->out, has_more);
 }
 
 static void begin_element(struct export *export, size_t bytes)
 {
-    if (export->line_bytes >= LINE_BYTES) {
+    if (export->line_bytes >= KV_RECORDS_LINE_BYTES) {
         end_line(export, true);
         begin_line(export);
     }
-    fputs(export->is_first ? "" : ",", export->out);
-    export->is_first = false;
     export->line_bytes += bytes;
-}
-
-/* All pieces are text, or none is, as the whole value. */
-static void put_string(struct export *export, struct kv_slice value)
-{
-    const bool text = is_text(value);
-    size_t done = 0;
-
-    export->open = text ? "$string\":" : "$base64\":\"";
-    export->close = text ? '\0' : '"';
-    do {
-        size_t size = value.size - done < LINE_BYTES ? value.size - done : LINE_BYTES;
-
-        while (text && done + size < value.size && (value.data[done + size] & 0xc0) == 0x80) {
-            size--;
-        }
-        begin_line(export);
-        (text ? put_text : put_base64)(export->out, kv_slice_of(value.data + done, size));
-        done += size;
-        end_line(export, done < value.size);
-    } while (done < value.size);
 }
 
 /* ---------------------------------------------------------------- elements */
@@ -202,30 +83,19 @@ static void note_cursor(struct export *export, bool more, ProtobufCBinaryData cu
 
 static void put_field(struct export *export, const Kv__HashField *field)
 {
-    const struct kv_slice value = slice_of(field->value);
-    const bool text = is_text(value);
-
-    begin_element(export, field->name.len + value.size);
-    put_name(export->out, slice_of(field->name));
-    fputc(':', export->out);
-    if (field->ttl_ms == 0) {
-        put_value(export->out, value);
-        return;
-    }
-    fputs(text ? "{\"$string\":" : "{\"$base64\":\"", export->out);
-    (text ? put_text : put_base64)(export->out, value);
-    fprintf(export->out, "%s,\"$ttl_ms\":%" PRIu64 "}", text ? "" : "\"", field->ttl_ms);
+    begin_element(export, field->name.len + field->value.len);
+    kv_records_put_name(&export->out, kv_slice_of_proto(field->name));
+    kv_records_put_field(&export->out, kv_slice_of_proto(field->value), (int64_t)field->ttl_ms);
 }
 
 static void put_score(struct export *export, const Kv__ZSetMember *member)
 {
+    char score[32];
+
+    snprintf(score, sizeof score, "%.17g", member->score);
     begin_element(export, member->member.len);
-    put_name(export->out, slice_of(member->member));
-    if (isinf(member->score)) {
-        fputs(member->score > 0 ? ":\"inf\"" : ":\"-inf\"", export->out);
-    } else {
-        fprintf(export->out, ":%.17g", member->score);
-    }
+    kv_records_put_name(&export->out, kv_slice_of_proto(member->member));
+    kv_records_put_score(&export->out, score);
 }
 
 static void on_elements(void *arg, Kv__Reply *reply)
@@ -253,7 +123,7 @@ static void on_elements(void *arg, Kv__Reply *reply)
     }
     for (size_t i = 0; elements && i < elements->n_elements; i++) {
         begin_element(export, elements->elements[i].len);
-        put_value(export->out, slice_of(elements->elements[i]));
+        kv_records_put_bytes(&export->out, NULL, kv_slice_of_proto(elements->elements[i]));
     }
 }
 
@@ -300,13 +170,11 @@ static void read_page(struct export *export, Kv__Type type, uint64_t n)
 
 static void put_collection(struct export *export, Kv__Type type)
 {
-    const bool is_mapping = type == KV__TYPE__TYPE_HASH || type == KV__TYPE__TYPE_ZSET;
-
-    export->open = type == KV__TYPE__TYPE_HASH   ? "$hash\":{"
-                   : type == KV__TYPE__TYPE_ZSET ? "$zset\":{"
-                   : type == KV__TYPE__TYPE_SET  ? "$set\":["
-                                                 : "$list\":[";
-    export->close = is_mapping ? '}' : ']';
+    export->type = type == KV__TYPE__TYPE_HASH   ? "$hash"
+                   : type == KV__TYPE__TYPE_ZSET ? "$zset"
+                   : type == KV__TYPE__TYPE_SET  ? "$set"
+                                                 : "$list";
+    export->is_mapping = type == KV__TYPE__TYPE_HASH || type == KV__TYPE__TYPE_ZSET;
     export->cursor_size = 0;
     export->has_more = true;
     begin_line(export);
@@ -321,20 +189,22 @@ static void put_collection(struct export *export, Kv__Type type)
 /* Of a record in a stream's array, besides its names and values. */
 enum { RECORD_BYTES = 96 };
 
-static void put_id(FILE *out, const char *before, const Kv__StreamId *id)
+static void put_id(struct export *export, const char *name, const Kv__StreamId *id)
 {
-    fprintf(out, "%s\"%" PRIu64 "-%" PRIu64 "\"", before, id->ms, id->sequence);
+    kv_records_put_id(&export->out, name, id->ms, id->sequence);
 }
 
 static void put_entry(struct export *export, const Kv__StreamEntry *entry)
 {
     begin_element(export, RECORD_BYTES + kv__stream_entry__get_packed_size(entry));
-    put_id(export->out, "{\"id\":", entry->id);
+    kv_json_begin_object(&export->out, NULL);
+    put_id(export, "id", entry->id);
+    kv_json_begin_array(&export->out, "pairs");
     for (size_t i = 0; i < entry->n_pairs; i++) {
-        fputs(i == 0 ? ",\"pairs\":[" : ",", export->out);
-        put_value(export->out, slice_of(entry->pairs[i]));
+        kv_records_put_bytes(&export->out, NULL, kv_slice_of_proto(entry->pairs[i]));
     }
-    fputs("]}", export->out);
+    kv_json_end_array(&export->out);
+    kv_json_end_object(&export->out);
 }
 
 /* `consumer` may be NULL. */
@@ -343,41 +213,39 @@ static void begin_of_group(struct export *export,
                            const ProtobufCBinaryData *consumer)
 {
     begin_element(export, RECORD_BYTES + group->name.len + (consumer ? consumer->len : 0));
-    fputs("{\"group\":", export->out);
-    put_value(export->out, slice_of(group->name));
+    kv_json_begin_object(&export->out, NULL);
+    kv_records_put_bytes(&export->out, "group", kv_slice_of_proto(group->name));
     if (consumer) {
-        fputs(",\"consumer\":", export->out);
-        put_value(export->out, slice_of(*consumer));
+        kv_records_put_bytes(&export->out, "consumer", kv_slice_of_proto(*consumer));
     }
 }
 
 static void put_group(struct export *export, const Kv__StreamGroup *group, bool is_first_part)
 {
-    FILE *out = export->out;
+    struct kv_json_writer *out = &export->out;
 
     if (is_first_part) {
         begin_of_group(export, group, NULL);
-        put_id(out, ",\"last_id\":", group->last_id);
-        fprintf(out, ",\"entries_read\":%" PRId64 "}", group->entries_read);
+        put_id(export, "last_id", group->last_id);
+        kv_json_put_int(out, "entries_read", group->entries_read);
+        kv_json_end_object(out);
     }
     for (size_t i = 0; i < group->n_consumers; i++) {
         const Kv__StreamConsumer *consumer = group->consumers[i];
 
         begin_of_group(export, group, &consumer->name);
-        fprintf(out,
-                ",\"seen_ms\":%" PRId64 ",\"active_ms\":%" PRId64 "}",
-                consumer->seen_ms,
-                consumer->active_ms);
+        kv_json_put_int(out, "seen_ms", consumer->seen_ms);
+        kv_json_put_int(out, "active_ms", consumer->active_ms);
+        kv_json_end_object(out);
     }
     for (size_t i = 0; i < group->n_pending; i++) {
         const Kv__StreamPending *pending = group->pending[i];
 
         begin_of_group(export, group, &pending->consumer);
-        put_id(out, ",\"id\":", pending->id);
-        fprintf(out,
-                ",\"delivered_ms\":%" PRId64 ",\"deliveries\":%" PRIu64 "}",
-                pending->delivered_ms,
-                pending->deliveries);
+        put_id(export, "id", pending->id);
+        kv_json_put_int(out, "delivered_ms", pending->delivered_ms);
+        kv_json_put_uint(out, "deliveries", pending->deliveries);
+        kv_json_end_object(out);
     }
 }
 
@@ -401,15 +269,17 @@ static void on_stream_piece(void *arg, Kv__Reply *reply)
     content = reply->stream_dump->content;
     if (export->cursor_size == 0) {
         begin_element(export, RECORD_BYTES);
-        put_id(export->out, "{\"last_id\":", content->last_id);
-        put_id(export->out, ",\"max_deleted_id\":", content->max_deleted_id);
-        fprintf(export->out, ",\"entries_added\":%" PRIu64 "}", content->entries_added);
+        kv_json_begin_object(&export->out, NULL);
+        put_id(export, "last_id", content->last_id);
+        put_id(export, "max_deleted_id", content->max_deleted_id);
+        kv_json_put_uint(&export->out, "entries_added", content->entries_added);
+        kv_json_end_object(&export->out);
     }
     for (size_t i = 0; i < content->n_entries; i++) {
         put_entry(export, content->entries[i]);
     }
     for (size_t i = 0; i < content->n_groups; i++) {
-        const struct kv_slice name = slice_of(content->groups[i]->name);
+        const struct kv_slice name = kv_slice_of_proto(content->groups[i]->name);
 
         put_group(export,
                   content->groups[i],
@@ -433,8 +303,8 @@ static void put_stream(struct export *export)
     request.command_case = KV__REQUEST__COMMAND_STREAM_DUMP;
     request.stream_dump = &dump;
     request.identity = KV_IDENTITY_ADMINISTRATOR;
-    export->open = "$stream\":[";
-    export->close = ']';
+    export->type = "$stream";
+    export->is_mapping = false;
     export->cursor_size = 0;
     begin_line(export);
     do {
@@ -446,22 +316,14 @@ static void put_stream(struct export *export)
 
 /* ---------------------------------------------------------------- keys */
 
-/* What is kept of a limiter is when its bucket is full again, and then the key ends. */
-static void put_limiter(struct export *export)
+static void put_counter(struct export *export, struct kv_slice key, int64_t counter)
 {
-    const uint64_t full_ms = export->ttl_ms;
-
-    if (full_ms == 0) {
-        export->n_left_out++;
-        return;
-    }
-    export->n_keys++;
-    export->ttl_ms = 0;
-    export->open = "$limiter\":";
-    export->close = '\0';
-    begin_line(export);
-    fprintf(export->out, "%" PRIu64, full_ms);
-    end_line(export, false);
+    kv_records_begin_line(&export->out, key);
+    kv_json_begin_object(&export->out, NULL);
+    kv_json_put_int(&export->out, "$counter", counter);
+    kv_records_put_attributes(&export->out, &export->attributes);
+    kv_json_end_object(&export->out);
+    kv_records_end_line(&export->out, false);
 }
 
 struct found {
@@ -488,21 +350,23 @@ static void on_key(void *arg, Kv__Reply *reply)
     }
     memcpy(export->key, kv->key.data, kv->key.len);
     export->key_size = kv->key.len;
-    export->ttl_ms = kv->expires_at_ms == 0       ? 0
-                     : kv->expires_at_ms > now_ms ? (uint64_t)(kv->expires_at_ms - now_ms)
-                                                  : 1;
-    export->flags = kv->flags;
+    export->attributes.ttl_ms = kv->expires_at_ms == 0       ? 0
+                                : kv->expires_at_ms > now_ms ? kv->expires_at_ms - now_ms
+                                                             : 1;
+    export->attributes.flags = kv->flags;
     found->type = kv->type;
     if (kv->type == KV__TYPE__TYPE_STRING) {
-        put_string(export, slice_of(kv->value));
+        kv_records_put_string(&export->out,
+                              kv_slice_of_proto(kv->key),
+                              kv_slice_of_proto(kv->value),
+                              &export->attributes);
     } else if (kv->type == KV__TYPE__TYPE_COUNTER) {
-        export->open = "$counter\":";
-        export->close = '\0';
-        begin_line(export);
-        fprintf(export->out, "%" PRId64, kv->counter);
-        end_line(export, false);
+        put_counter(export, kv_slice_of_proto(kv->key), kv->counter);
+    } else if (kv->type == KV__TYPE__TYPE_LIMITER && kv->expires_at_ms == 0) {
+        export->n_left_out++;
     } else if (kv->type == KV__TYPE__TYPE_LIMITER) {
-        put_limiter(export);
+        kv_records_put_limiter(&export->out, kv_slice_of_proto(kv->key), export->attributes.ttl_ms);
+        export->n_keys++;
     }
 }
 
@@ -543,7 +407,7 @@ list_libraries(struct kv_machine *machine, struct kv_slice name, kv_machine_repl
     Kv__LibraryList list = KV__LIBRARY_LIST__INIT;
     Kv__Request request = KV__REQUEST__INIT;
 
-    list.pattern = (ProtobufCBinaryData){name.size, (uint8_t *)(uintptr_t)name.data};
+    list.pattern = kv_proto_of_slice(name);
     list.with_text = name.size > 0;
     request.command_case = KV__REQUEST__COMMAND_LIBRARY_LIST;
     request.library_list = &list;
@@ -552,6 +416,7 @@ list_libraries(struct kv_machine *machine, struct kv_slice name, kv_machine_repl
 }
 
 struct libraries {
+    struct kv_json_writer *out;
     struct kv_buf names; /* each with a null byte after it */
     const char *name;    /* that is being read */
     bool has_failed;
@@ -579,27 +444,24 @@ static void on_library(void *arg, Kv__Reply *reply)
     for (size_t i = 0; reply->code == KV__CODE__OK && i < reply->library_list->n_libraries; i++) {
         const Kv__Library *library = reply->library_list->libraries[i];
 
-        if (kv_slice_equal(slice_of(library->name), kv_slice_str(libraries->name))) {
-            fputs("{\"library\":", stdout);
-            put_value(stdout, slice_of(library->text));
-            fputs("}\n", stdout);
+        if (kv_slice_equal(kv_slice_of_proto(library->name), kv_slice_str(libraries->name))) {
+            kv_records_put_library(libraries->out, kv_slice_of_proto(library->text));
         }
     }
 }
 
 /* Writes the first line, and the libraries if they are wanted. False: one of them cannot be read.
  */
-static bool put_head(struct kv_machine *machine, bool with_libraries)
+static bool put_head(struct export *export, bool with_libraries)
 {
-    struct libraries libraries = {0};
+    struct kv_machine *machine = export->machine;
+    struct libraries libraries = {.out = &export->out};
 
     kv_buf_init(&libraries.names, KV_LUA_STORED_BYTES_MAX);
     if (with_libraries) {
         list_libraries(machine, kv_slice_str(""), on_library_names, &libraries);
     }
-    printf("{\"version\":%d,\"revision\":%" PRId64 "}\n",
-           libraries.names.size > 0 ? 2 : 1,
-           kv_machine_revision(machine));
+    kv_records_put_first(&export->out, kv_machine_revision(machine), libraries.names.size > 0);
     for (size_t at = 0; at < libraries.names.size && !libraries.has_failed;
          at += strlen(libraries.name) + 1) {
         libraries.name = (const char *)libraries.names.data + at;
@@ -620,16 +482,16 @@ static int export_all(struct kv_machine *machine, const char *prefix, struct kv_
         return kv_error_set(ret_error, KV_NO_MEMORY, "no memory");
     }
     export->machine = machine;
-    export->out = stdout;
+    export->out = (struct kv_json_writer){.file = stdout, .escapes = KV_JSON_BY_NUMBER};
     export->key_size = strlen(prefix);
     memcpy(export->key, prefix, export->key_size);
-    if (!put_head(machine, prefix[0] == '\0')) {
+    if (!put_head(export, prefix[0] == '\0')) {
         free(export);
         return kv_error_set(ret_error, KV_TOO_LARGE, "a library of functions exceeds reply-limit");
     }
     while (put_next(export, kv_slice_str(prefix)) != KV__TYPE__TYPE_NONE && !ferror(stdout)) {
     }
-    printf("{\"keys\":%" PRIu64 "}\n", export->n_keys);
+    kv_records_put_last(&export->out, export->n_keys);
     if (fflush(stdout) != 0 || ferror(stdout)) {
         status = kv_error_set(ret_error, KV_IO, "cannot write the output");
     } else if (export->n_left_out > 0) {

@@ -1,24 +1,20 @@
-/* Export and import by lines: any number of keys, a JSON object for each. The first line says the
- * version of the notation and the revision, the last one how many keys there are. So a file that
- * was cut is known. */
+/* Export and import of any number of keys, as the JSON Lines of common/text/json_records.h. */
 #include "client/kvctl/cli/progress.h"
 #include "client/kvctl/config/config.h"
 #include "client/kvctl/config/lines_libraries.h"
+#include "client/kvctl/formats/joiner.h"
 #include "client/kvctl/process/child.h"
+#include "common/text/json_records.h"
+#include "common/text/number.h"
 #include "common/text/text.h"
 
 #include <errno.h>
 #include <inttypes.h>
-#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
 enum {
-    VERSION = 1,
-    VERSION_WITH_LIBRARIES = 2, /* their lines follow the first one */
-    /* Of a value; the rest follows on lines of its own. Base64 of so many has no padding. */
-    LINE_BYTES = 3 * 349525,
     BATCH_BYTES = 1024 * 1024, /* of lines that are applied together */
     END_BYTES = 256,           /* the last line is shorter, in UTF-16 too */
 };
@@ -29,163 +25,76 @@ struct export
 {
     struct kvctl *kvctl;
     struct kvctl_progress progress;
+    struct kv_json_writer out;
     uint64_t n_keys;
     uint64_t n_left_out;           /* rate limiters of leases: nobody can tell how full they are */
     struct kv_libraries libraries; /* of an export of all keys */
     bool has_begun;
 };
 
-/* As in a document: what is no text, or begins with "$", is encoded. */
-static int write_key(FILE *out, struct kv_bytes key)
-{
-    char *text;
-
-    if (kvctl_is_text(key) && key.size > 0 && *(const char *)key.data != '$') {
-        kvctl_print_json_text(out, key.data, key.size);
-        return 0;
-    }
-    text = malloc(kvctl_base64_size(key.size) + 1);
-    if (!text) {
-        return KV_NO_MEMORY;
-    }
-    kvctl_base64_encode(key, text);
-    fprintf(out, "\"$base64:%s\"", text);
-    free(text);
-    return 0;
-}
-
-static int
-write_line(FILE *out, const struct kvctl_entry *part, bool more, struct kv_error *ret_error)
-{
-    int status;
-
-    fputs("{\"key\":", out);
-    status = write_key(out, part->key);
-    fputs(",\"value\":", out);
-    if (status == 0) {
-        status = kvctl_entry_write_json(part, out, ret_error);
-    }
-    fputs(more ? ",\"more\":true}\n" : "}\n", out);
-    return status;
-}
-
-/* The length of the front of a string that goes on one line: whole characters, if it is text. */
-static size_t cut(struct kv_bytes value, bool is_text)
-{
-    const uint8_t *p = value.data;
-    size_t size = value.size < LINE_BYTES ? value.size : LINE_BYTES;
-
-    while (is_text && size < value.size && (p[size] & 0xc0) == 0x80) {
-        size--;
-    }
-    return size;
-}
-
-/* All pieces are text, or none is, as the whole value. */
-static int write_large_string(FILE *out, const struct kvctl_entry *entry)
-{
-    const bool is_text = kvctl_is_text(entry->value);
-    struct kv_bytes rest = entry->value;
-    char *text = malloc(kvctl_base64_size(LINE_BYTES) + 1);
-    int status = text ? 0 : KV_NO_MEMORY;
-
-    while (status == 0 && rest.size > 0) {
-        const struct kv_bytes piece = kv_bytes_of(rest.data, cut(rest, is_text));
-
-        rest = kv_bytes_of((const char *)rest.data + piece.size, rest.size - piece.size);
-        fputs("{\"key\":", out);
-        status = write_key(out, entry->key);
-        if (is_text) {
-            fputs(",\"value\":{\"$string\":", out);
-            kvctl_print_json_text(out, piece.data, piece.size);
-        } else {
-            kvctl_base64_encode(piece, text);
-            fprintf(out, ",\"value\":{\"$base64\":\"%s\"", text);
-        }
-        if (entry->ttl_ms) {
-            fprintf(out, ",\"$ttl_ms\":%" PRId64, entry->ttl_ms);
-        }
-        if (entry->flags) {
-            const char *quote = entry->flags > INT64_MAX ? "\"" : "";
-
-            fprintf(out, ",\"$flags\":%s%" PRIu64 "%s", quote, entry->flags, quote);
-        }
-        fputs(rest.size > 0 ? "},\"more\":true}\n" : "}}\n", out);
-    }
-    free(text);
-    return status;
-}
-
 static size_t count_elements(const struct kvctl_entry *entry, size_t first)
 {
     size_t bytes = 0;
     size_t n = 0;
 
-    while (first + n < entry->n_elements && bytes < LINE_BYTES) {
+    while (first + n < entry->n_elements && bytes < KV_RECORDS_LINE_BYTES) {
         bytes += entry->elements[first + n].name.size + entry->elements[first + n].value.size;
         n++;
     }
     return n;
 }
 
-/* What is kept of a limiter is when its bucket is full again, and then the key ends. */
-static int write_limiter(FILE *out, const struct kvctl_entry *entry, struct kv_error *ret_error)
+static void write_entry(struct kv_json_writer *out, const struct kvctl_entry *entry)
 {
-    int status;
-
-    fputs("{\"key\":", out);
-    status = write_key(out, entry->key);
-    fprintf(out, ",\"value\":{\"$limiter\":%" PRId64 "}}\n", entry->ttl_ms);
-    return status == 0 ? 0 : kv_error_set(ret_error, status, "out of memory");
-}
-
-static int write_entry(FILE *out, const struct kvctl_entry *entry, struct kv_error *ret_error)
-{
+    const struct kv_slice key = kv_slice_of(entry->key.data, entry->key.size);
     struct kvctl_entry part = *entry;
     size_t done = 0;
-    int status;
 
     if (entry->type == KV_TYPE_LIMITER) {
-        return write_limiter(out, entry, ret_error);
+        kv_records_put_limiter(out, key, entry->ttl_ms);
+        return;
     }
-    if (entry->value.size > LINE_BYTES) {
-        status = write_large_string(out, entry);
-        return status == 0 ? 0 : kv_error_set(ret_error, status, "out of memory");
+    if (entry->value.size > KV_RECORDS_LINE_BYTES) {
+        const struct kv_key_attributes attributes = {.ttl_ms = entry->ttl_ms,
+                                                     .flags = entry->flags};
+
+        kv_records_put_string(
+            out, key, kv_slice_of(entry->value.data, entry->value.size), &attributes);
+        return;
     }
     do {
         part.elements = entry->elements + done;
         part.n_elements = count_elements(entry, done);
         done += part.n_elements;
-        status = write_line(out, &part, done < entry->n_elements, ret_error);
-    } while (status == 0 && done < entry->n_elements);
-    return status;
+        kv_records_begin_line(out, key);
+        kvctl_entry_put_json(out, &part);
+        kv_records_end_line(out, done < entry->n_elements);
+    } while (done < entry->n_elements);
 }
 
 static int write_page(void *arg, struct kvctl_document *page, struct kv_error *ret_error)
 {
     struct export *export = arg;
-    FILE *out = export->kvctl->out;
+    struct kv_json_writer *out = &export->out;
     int status = 0;
 
     if (!export->has_begun) {
-        fprintf(out,
-                "{\"version\":%d,\"revision\":%" PRId64 "}\n",
-                export->libraries.n_libraries > 0 ? VERSION_WITH_LIBRARIES : VERSION,
-                page->revision);
+        kv_records_put_first(out, page->revision, export->libraries.n_libraries > 0);
         export->has_begun = true;
-        status = kvctl_write_libraries(export->kvctl, &export->libraries, ret_error);
+        status = kvctl_write_libraries(export->kvctl, out, &export->libraries, ret_error);
     }
     for (size_t i = 0; i < page->n_entries && status == 0; i++) {
         if (page->entries[i].type == KV_TYPE_LIMITER && page->entries[i].ttl_ms == 0) {
             export->n_left_out++;
             continue;
         }
-        status = write_entry(out, &page->entries[i], ret_error);
+        write_entry(out, &page->entries[i]);
         export->n_keys++;
     }
     kvctl_progress_tell(&export->progress, export->n_keys);
-    return status == 0 && ferror(out) ? kv_error_set(ret_error, KV_IO, "cannot write the output")
-                                      : status;
+    return status == 0 && ferror(out->file)
+               ? kv_error_set(ret_error, KV_IO, "cannot write the output")
+               : status;
 }
 
 int kvctl_export_lines(struct kvctl *kvctl)
@@ -193,7 +102,8 @@ int kvctl_export_lines(struct kvctl *kvctl)
     const struct kvctl_source source = kvctl_source_of(kvctl);
     const struct kv_range_spec range =
         kvctl_prefix_spec(kvctl->args.n_arguments ? kvctl->args.arguments[0] : "");
-    struct export export = {.kvctl = kvctl};
+    struct export export = {.kvctl = kvctl,
+                            .out = {.file = kvctl->out, .escapes = KV_JSON_FOR_TERMINAL}};
     struct kvctl_pages pages = {write_page, &export};
     struct kv_error error = {0};
     int status;
@@ -221,7 +131,7 @@ int kvctl_export_lines(struct kvctl *kvctl)
         /* kvctl_main sees to what cannot be written. */
         return ferror(kvctl->out) ? KVCTL_OK : kvctl_fail(kvctl, &error);
     }
-    fprintf(kvctl->out, "{\"keys\":%" PRIu64 "}\n", export.n_keys);
+    kv_records_put_last(&export.out, export.n_keys);
     if (export.n_left_out > 0) {
         fprintf(kvctl->err,
                 "kvctl export: left out %" PRIu64 " rate limiters of leases: their state cannot be "
@@ -243,10 +153,8 @@ struct import {
     enum kv_encoding encoding;
     struct kv_buf raw, decoded; /* a line of UTF-16, and its UTF-8 */
     size_t n_lines;
-    json_t *batch; /* keys with their values */
+    struct kvctl_joiner batch;
     size_t batch_bytes;
-    json_t *open; /* the value of which more lines come; borrowed from the batch */
-    char *open_key;
     uint64_t n_keys;
     uint64_t created, changed;
     uint64_t n_libraries, n_loaded;
@@ -265,72 +173,6 @@ static int wrong(const struct import *import, const char *what)
             what,
             import->created + import->changed);
     return KVCTL_USAGE;
-}
-
-/* Joins two values of one key: texts, encoded bytes, and the elements of collections. */
-static bool join(json_t *value, json_t *rest)
-{
-    const char *name;
-    json_t *more;
-
-    json_object_foreach(rest, name, more)
-    {
-        json_t *there = json_object_get(value, name);
-
-        if (json_is_object(more) && json_is_object(there)) {
-            if (json_object_update(there, more) != 0) {
-                return false;
-            }
-        } else if (json_is_array(more) && json_is_array(there)) {
-            if (json_array_extend(there, more) != 0) {
-                return false;
-            }
-        } else if (json_is_string(more) && json_is_string(there)) {
-            json_t *whole = json_sprintf("%s%s", json_string_value(there), json_string_value(more));
-
-            if (json_object_set_new(value, name, whole) != 0) {
-                return false;
-            }
-        } else if (!json_equal(more, there)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* A text alone is {"$string": text}, so that all values are joined alike. */
-static json_t *as_object(json_t *value)
-{
-    return json_is_string(value) ? json_pack("{sO}", "$string", value) : json_incref(value);
-}
-
-static int add_key(struct import *import, const char *key, json_t *value, bool more, size_t bytes)
-{
-    json_t *object = as_object(value);
-    int code = KVCTL_OK;
-
-    import->batch_bytes += bytes;
-    if (import->open) {
-        if (strcmp(key, import->open_key) != 0 || !join(import->open, object)) {
-            code = wrong(import, "it does not continue the key of the line before");
-        }
-    } else if (!object || json_object_get(import->batch, key) ||
-               json_object_set(import->batch, key, object) != 0) {
-        code = wrong(import, "the key appears twice, or is malformed");
-    } else {
-        import->n_keys++;
-    }
-    if (code == KVCTL_OK && more && !import->open) {
-        import->open = json_object_get(import->batch, key);
-        import->open_key = strdup(key);
-        code = import->open_key ? KVCTL_OK : wrong(import, "out of memory");
-    } else if (!more) {
-        import->open = NULL;
-        free(import->open_key);
-        import->open_key = NULL;
-    }
-    json_decref(object);
-    return code;
 }
 
 /* ---------------------------------------------------------------- import: keys */
@@ -414,32 +256,23 @@ static int apply(struct import *import, struct kvctl_document *wanted, struct kv
 /* What the lines so far say, by the way of other files. */
 static int end_batch(struct import *import)
 {
-    struct kv_arena arena;
-    struct kvctl_document wanted = {.arena = &arena, .has_limiters = true};
+    struct kvctl_document *wanted = &import->batch.document;
     struct kv_error error = {0};
-    char *text = json_dumps(import->batch, JSON_COMPACT);
-    int status;
+    int status = kvctl_document_of_tree(wanted, &import->batch.root, &error);
     int code = KVCTL_OK;
 
-    if (!text) {
-        return wrong(import, "out of memory");
-    }
-    kv_arena_init(&arena, KVCTL_DOCUMENT_BYTES_MAX);
-    status = kvctl_document_parse(&wanted, import->name, kv_bytes_str(text), &error);
     if (status == 0) {
-        status = move_keys(import, &wanted);
+        status = move_keys(import, wanted);
     }
     if (status == 0) {
-        status = kvctl_document_sort(&wanted, &error);
+        status = kvctl_document_sort(wanted, &error);
     }
     if (status != 0) {
-        code = kvctl_document_fault(import->kvctl, &wanted, &error);
-    } else if (wanted.n_entries > 0) {
-        code = apply(import, &wanted, &error);
+        code = kvctl_document_fault(import->kvctl, wanted, &error);
+    } else if (wanted->n_entries > 0) {
+        code = apply(import, wanted, &error);
     }
-    kv_arena_deinit(&arena);
-    free(text);
-    json_object_clear(import->batch);
+    kvctl_joiner_clear(&import->batch);
     import->batch_bytes = 0;
     kvctl_progress_tell(&import->progress, import->n_keys);
     return code;
@@ -447,10 +280,12 @@ static int end_batch(struct import *import)
 
 /* ---------------------------------------------------------------- import: the file */
 
-static int take_library(struct import *import, const json_t *code)
+static int take_library(struct import *import, const struct kvctl_node *code)
 {
+    const struct kvctl_node *encoded = kvctl_joiner_member(&import->batch, code, "$base64");
     struct kv_error error;
-    const int n_loaded = kvctl_import_library(import->kvctl, code, &error);
+    const int n_loaded =
+        kvctl_import_library(import->kvctl, encoded ? encoded : code, encoded != NULL, &error);
 
     if (n_loaded < 0) {
         (void)wrong(import, "this library of functions was not loaded");
@@ -458,42 +293,90 @@ static int take_library(struct import *import, const json_t *code)
     }
     import->n_libraries++;
     import->n_loaded += (uint64_t)n_loaded;
+    if (import->batch_bytes == 0) {
+        kvctl_joiner_clear(&import->batch);
+    }
     return KVCTL_OK;
 }
 
-static int take_line(struct import *import, json_t *line, size_t bytes)
+static int take_key(struct import *import, const struct kvctl_node *line, size_t bytes)
 {
-    const json_t *key = json_object_get(line, "key");
-    const json_t *keys = json_object_get(line, "keys");
-    json_t *value = json_object_get(line, "value");
+    struct kvctl_joiner *batch = &import->batch;
+    const struct kvctl_node *key = kvctl_joiner_member(batch, line, "key");
+    const struct kvctl_node *more = kvctl_joiner_member(batch, line, "more");
+    struct kvctl_node *value = kvctl_joiner_member(batch, line, "value");
+    const bool has_more = more && more->kind == KVCTL_BARE_SCALAR &&
+                          kvctl_bytes_equal(more->text, kv_bytes_str("true"));
+    const bool is_new = !batch->open;
+
+    if (!key || key->kind != KVCTL_SCALAR || !value) {
+        return wrong(import, "expected {\"key\": ..., \"value\": ...}");
+    }
+    switch (kvctl_joiner_add(batch, key->text, value, has_more)) {
+    case 0:
+        import->batch_bytes += bytes;
+        import->n_keys += is_new;
+        return KVCTL_OK;
+    case KV_EXISTS:
+        return wrong(import, "the key appears twice, or is malformed");
+    case KV_INVALID:
+        return wrong(import, "it does not continue the key of the line before");
+    default:
+        return wrong(import, "out of memory");
+    }
+}
+
+static bool get_integer(const struct kvctl_node *node, int64_t *ret_value)
+{
+    return node && node->kind == KVCTL_BARE_SCALAR &&
+           kv_int64_parse(kv_slice_of(node->text.data, node->text.size), ret_value);
+}
+
+static int take_line(struct import *import, const struct kvctl_node *line, size_t bytes)
+{
+    const struct kvctl_node *library = kvctl_joiner_member(&import->batch, line, "library");
+    int64_t number;
 
     if (import->has_ended) {
         return wrong(import, "something follows the last line");
     }
     if (!import->has_begun) {
-        const json_int_t version = json_integer_value(json_object_get(line, "version"));
-
         import->has_begun = true;
-        return version == VERSION || version == VERSION_WITH_LIBRARIES ? KVCTL_OK
-               : version > VERSION
+        if (!get_integer(kvctl_joiner_member(&import->batch, line, "version"), &number) ||
+            number < KV_RECORDS_VERSION) {
+            return wrong(import,
+                         "this is not an output of export --lines: import it without --lines");
+        }
+        return number > KV_RECORDS_VERSION_WITH_LIBRARIES
                    ? wrong(import, "a newer kvctl wrote this file: import it with that version")
-                   : wrong(import,
-                           "this is not an output of export --lines: import it without --lines");
+                   : KVCTL_OK;
     }
-    if (json_is_integer(keys)) {
+    if (get_integer(kvctl_joiner_member(&import->batch, line, "keys"), &number)) {
         import->has_ended = true;
-        return json_integer_value(keys) == (json_int_t)import->n_keys && !import->open
+        return number == (int64_t)import->n_keys && !import->batch.open
                    ? end_batch(import)
                    : wrong(import, "keys are missing in the file");
     }
-    if (json_object_get(line, "library")) {
-        return take_library(import, json_object_get(line, "library"));
+    return library ? take_library(import, library) : take_key(import, line, bytes);
+}
+
+static int take_text(struct import *import, struct kv_slice text)
+{
+    struct kv_error error = {0};
+    struct kvctl_node *line;
+
+    switch (kvctl_joiner_read(&import->batch, text, &line)) {
+    case 0:
+        return take_line(import, line, text.size);
+    case KV_TOO_LARGE:
+        return kvctl_document_fault(import->kvctl, &import->batch.document, &error);
+    case KV_INVALID:
+        return kv_records_is_text(text) || memchr(text.data, '\0', text.size)
+                   ? wrong(import, "this line is not a JSON object")
+                   : wrong(import, "this line is not UTF-8: save the file as UTF-8");
+    default:
+        return wrong(import, "out of memory");
     }
-    if (!json_is_string(key) || !value) {
-        return wrong(import, "expected {\"key\": ..., \"value\": ...}");
-    }
-    return add_key(
-        import, json_string_value(key), value, json_is_true(json_object_get(line, "more")), bytes);
 }
 
 /* Completes the line that getline() has begun: in UTF-16 a byte \n is only half of a character. */
@@ -536,9 +419,7 @@ static bool is_blank(struct kv_slice text)
 /* Takes the bytes that getline() has read. */
 static int take_bytes(struct import *import, struct kv_slice text)
 {
-    json_error_t error;
     size_t mark_size = 0;
-    json_t *line;
     int code;
 
     import->progress.done_bytes += text.size;
@@ -549,16 +430,7 @@ static int take_bytes(struct import *import, struct kv_slice text)
     code = import->encoding == KV_UTF8    ? KVCTL_OK
            : import->encoding == KV_UTF32 ? wrong(import, "this is UTF-32: save the file as UTF-8")
                                           : decode_line(import, &text);
-    if (code != KVCTL_OK || is_blank(text)) {
-        return code;
-    }
-    line = json_loadb((const char *)text.data, text.size, JSON_REJECT_DUPLICATES, &error);
-    code = json_is_object(line) ? take_line(import, line, text.size)
-           : !line && json_error_code(&error) == json_error_invalid_utf8
-               ? wrong(import, "this line is not UTF-8: save the file as UTF-8")
-               : wrong(import, "this line is not a JSON object");
-    json_decref(line);
-    return code;
+    return code != KVCTL_OK || is_blank(text) ? code : take_text(import, text);
 }
 
 static int read_lines(struct import *import)
@@ -570,7 +442,7 @@ static int read_lines(struct import *import)
            (size = getline(&import->line, &import->line_capacity, import->file)) > 0 &&
            !kvctl_interrupted()) {
         code = take_bytes(import, kv_slice_of(import->line, (size_t)size));
-        if (code == KVCTL_OK && !import->open && import->batch_bytes >= BATCH_BYTES) {
+        if (code == KVCTL_OK && !import->batch.open && import->batch_bytes >= BATCH_BYTES) {
             code = end_batch(import);
         }
     }
@@ -699,9 +571,39 @@ static int check_options(struct import *import)
     return KVCTL_OK;
 }
 
+static void print_counts(const struct import *import)
+{
+    FILE *out = import->kvctl->out;
+    struct kv_json_writer json = {.file = out};
+
+    if (import->kvctl->args.format == KVCTL_JSON) {
+        kv_json_begin_object(&json, NULL);
+        kv_json_put_uint(&json, "keys", import->n_keys);
+        kv_json_put_uint(&json, "created", import->created);
+        kv_json_put_uint(&json, "changed", import->changed);
+        if (import->n_libraries > 0) {
+            kv_json_put_uint(&json, "libraries", import->n_loaded);
+        }
+        kv_json_end_object(&json);
+        kv_json_end_line(&json);
+        return;
+    }
+    fprintf(out,
+            "%" PRIu64 " keys: %" PRIu64 " created, %" PRIu64 " changed\n",
+            import->n_keys,
+            import->created,
+            import->changed);
+    if (import->n_libraries > 0) {
+        fprintf(out,
+                "%" PRIu64 " libraries: %" PRIu64 " loaded\n",
+                import->n_libraries,
+                import->n_loaded);
+    }
+}
+
 int kvctl_import_lines(struct kvctl *kvctl)
 {
-    struct import import = {.kvctl = kvctl, .batch = json_object()};
+    struct import import = {.kvctl = kvctl};
     int code = check_options(&import);
 
     kv_buf_init(&import.raw, KVCTL_FILE_BYTES_MAX);
@@ -712,40 +614,20 @@ int kvctl_import_lines(struct kvctl *kvctl)
     if (code == KVCTL_OK) {
         kvctl_progress_begin(&import.progress, kvctl, "keys imported");
         import.progress.total_bytes = size_of(import.file);
+        kvctl_joiner_init(&import.batch, import.name);
         kvctl_interrupts_begin();
         code = read_lines(&import);
         kvctl_interrupts_end();
+        kvctl_joiner_deinit(&import.batch);
         if (import.file != stdin) {
             fclose(import.file);
         }
     }
-    if (code == KVCTL_OK && kvctl->args.format == KVCTL_JSON) {
-        fprintf(kvctl->out,
-                "{\"keys\":%" PRIu64 ",\"created\":%" PRIu64 ",\"changed\":%" PRIu64,
-                import.n_keys,
-                import.created,
-                import.changed);
-        if (import.n_libraries > 0) {
-            fprintf(kvctl->out, ",\"libraries\":%" PRIu64, import.n_loaded);
-        }
-        fputs("}\n", kvctl->out);
-    } else if (code == KVCTL_OK) {
-        fprintf(kvctl->out,
-                "%" PRIu64 " keys: %" PRIu64 " created, %" PRIu64 " changed\n",
-                import.n_keys,
-                import.created,
-                import.changed);
-        if (import.n_libraries > 0) {
-            fprintf(kvctl->out,
-                    "%" PRIu64 " libraries: %" PRIu64 " loaded\n",
-                    import.n_libraries,
-                    import.n_loaded);
-        }
+    if (code == KVCTL_OK) {
+        print_counts(&import);
     }
-    json_decref(import.batch);
     kv_buf_deinit(&import.decoded);
     kv_buf_deinit(&import.raw);
     free(import.line);
-    free(import.open_key);
     return code;
 }

@@ -1,5 +1,7 @@
 #include "client/kvctl/config/lines_libraries.h"
 
+#include "common/text/json_records.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,28 +19,9 @@ int kvctl_list_libraries(struct kvctl *kvctl,
     return status == KV_UNSUPPORTED || status == KV_INVALID ? 0 : status;
 }
 
-static int write_library(FILE *out, struct kv_bytes code, struct kv_error *ret_error)
-{
-    char *encoded;
-
-    if (kvctl_is_text(code)) {
-        fputs("{\"library\":", out);
-        kvctl_print_json_text(out, code.data, code.size);
-        fputs("}\n", out);
-        return 0;
-    }
-    encoded = malloc(kvctl_base64_size(code.size) + 1);
-    if (!encoded) {
-        return kv_error_set(ret_error, KV_NO_MEMORY, "out of memory");
-    }
-    kvctl_base64_encode(code, encoded);
-    fprintf(out, "{\"library\":{\"$base64\":\"%s\"}}\n", encoded);
-    free(encoded);
-    return 0;
-}
-
 /* One request for each, since all together may exceed a reply. A name has no wildcards. */
 int kvctl_write_libraries(struct kvctl *kvctl,
+                          struct kv_json_writer *out,
                           const struct kv_libraries *listed,
                           struct kv_error *ret_error)
 {
@@ -57,13 +40,10 @@ int kvctl_write_libraries(struct kvctl *kvctl,
 
             if (library->name.size == name.size &&
                 memcmp(library->name.data, name.data, name.size) == 0) {
-                status = write_library(kvctl->out, library->text, ret_error);
+                kv_records_put_library(out, kv_slice_of(library->text.data, library->text.size));
             }
         }
         kv_libraries_free(&found);
-        if (status != 0) {
-            return status;
-        }
     }
     return 0;
 }
@@ -83,19 +63,20 @@ static int load(struct kvctl *kvctl, struct kv_bytes code, struct kv_error *ret_
     return 1;
 }
 
-int kvctl_import_library(struct kvctl *kvctl, const json_t *code, struct kv_error *ret_error)
+int kvctl_import_library(struct kvctl *kvctl,
+                         const struct kvctl_node *code,
+                         bool is_base64,
+                         struct kv_error *ret_error)
 {
-    const json_t *encoded = json_object_get(code, "$base64");
-    const json_t *string = encoded ? encoded : code;
-    const struct kv_bytes text = kv_bytes_of(json_string_value(string), json_string_length(string));
+    const struct kv_bytes text = code->text;
     uint8_t *bytes;
     size_t size;
     int status;
 
-    if (!json_is_string(string)) {
+    if (code->kind != KVCTL_SCALAR) {
         return kv_error_set(ret_error, KV_INVALID, "the code of a library must be a string");
     }
-    if (!encoded) {
+    if (!is_base64) {
         return load(kvctl, text, ret_error);
     }
     bytes = malloc(text.size + 1);

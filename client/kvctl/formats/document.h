@@ -20,6 +20,7 @@
 
 #include "client/kvctl/output/output.h"
 #include "common/arena.h"
+#include "common/text/json_write.h"
 
 /* A file is read as a whole, and a document is held three times (file, tree, request) at most:
  * memory is what ends it, since an export of any size is to be read again. */
@@ -202,6 +203,8 @@ int kvctl_read_toml(struct kvctl_document *document,
                     struct kvctl_node **ret_node) KV_MUST_CHECK;
 /* A number as JSON writes it. */
 bool kvctl_is_json_number(struct kv_bytes text);
+/* Writes a node with all that is below it. */
+void kvctl_node_put_json(struct kv_json_writer *writer, const struct kvctl_node *node);
 
 /* --- document_dump.c: the exports of other stores, which are JSON --- */
 /* What the tree is: KVCTL_CONSUL, KVCTL_ETCD or KVCTL_JSON_TEXT. */
@@ -246,6 +249,10 @@ int kvctl_document_parse(struct kvctl_document *document,
                          const char *file,
                          struct kv_bytes text,
                          struct kv_error *ret_error) KV_MUST_CHECK;
+/* The same for a tree that has been read. */
+int kvctl_document_of_tree(struct kvctl_document *document,
+                           struct kvctl_node *root,
+                           struct kv_error *ret_error) KV_MUST_CHECK;
 /* The word of an option: "env". false: it is none. */
 bool kvctl_parse_notation(const char *word, enum kvctl_notation *ret_notation);
 
@@ -259,9 +266,7 @@ int kvctl_document_write(const struct kvctl_document *document,
 int kvctl_entry_write_json(const struct kvctl_entry *entry,
                            FILE *file,
                            struct kv_error *ret_error) KV_MUST_CHECK;
-/* A node with all that is below it, likewise. `quote` writes each string. */
-void kvctl_node_write_json(const struct kvctl_node *node,
-                           void (*quote)(FILE *file, const char *text, size_t size),
-                           FILE *file);
+/* The same as the value of a member, whose name kv_json_put_name() has written. */
+void kvctl_entry_put_json(struct kv_json_writer *writer, const struct kvctl_entry *entry);
 
 #endif

@@ -1,4 +1,5 @@
-/* JSON to a tree. Numbers stay the text that was written, and each node knows its line. */
+/* JSON to a tree, and back. Numbers stay the text that was written, and each node knows its line.
+ */
 #include "client/kvctl/formats/document.h"
 #include "common/text/json_read.h"
 #include "common/text/text.h"
@@ -128,6 +129,7 @@ static int check_word(struct reader *reader, const struct kv_json_token *token)
 
 /* ---------------------------------------------------------------- values */
 
+/* A zero byte follows the copy. */
 static int copy(struct reader *reader, const struct kv_json_token *token, struct kv_bytes *ret_text)
 {
     uint8_t *text = kv_arena_alloc(reader->document->arena, token->text.size + 1);
@@ -136,6 +138,7 @@ static int copy(struct reader *reader, const struct kv_json_token *token, struct
         return KV_NO_MEMORY;
     }
     *ret_text = kv_bytes_of(text, kv_json_unescape(token, text));
+    text[ret_text->size] = '\0';
     return 0;
 }
 
@@ -228,4 +231,27 @@ int kvctl_read_json(struct kvctl_document *document,
         *ret_node = reader.root;
     }
     return status;
+}
+
+/* No deeper than KVCTL_DEPTH_MAX. NOLINTNEXTLINE(misc-no-recursion) */
+void kvctl_node_put_json(struct kv_json_writer *writer, const struct kvctl_node *node)
+{
+    const bool is_mapping = node->kind == KVCTL_MAPPING;
+
+    if (node->kind == KVCTL_SCALAR) {
+        kv_json_put_text(writer, NULL, kv_slice_of(node->text.data, node->text.size));
+    } else if (node->kind == KVCTL_BARE_SCALAR) {
+        kv_json_put_raw(writer, NULL, kv_slice_of(node->text.data, node->text.size));
+    } else if (node->kind == KVCTL_NULL) {
+        kv_json_put_null(writer, NULL);
+    } else {
+        (is_mapping ? kv_json_begin_object : kv_json_begin_array)(writer, NULL);
+        for (const struct kvctl_node *child = node->first; child; child = child->next) {
+            if (is_mapping) {
+                kv_json_put_name(writer, kv_slice_of(child->name.data, child->name.size));
+            }
+            kvctl_node_put_json(writer, child);
+        }
+        (is_mapping ? kv_json_end_object : kv_json_end_array)(writer);
+    }
 }

@@ -251,6 +251,22 @@ static int fail(struct kvctl_document *document, struct kv_error *ret_error)
     return kv_error_set(ret_error, KV_INVALID, "%.440s%s", first->text, more);
 }
 
+/* status: of reading the entries. */
+static int finish(struct kvctl_document *document, int status, struct kv_error *ret_error)
+{
+    if (status == 0 && document->n_wrong == 0) {
+        status = kvctl_document_sort(document, ret_error);
+    }
+    if (document->n_mistakes > 0) {
+        qsort(document->mistakes, document->n_mistakes, sizeof *document->mistakes, compare_lines);
+    }
+    if (document->n_wrong > 0) {
+        return fail(document, ret_error);
+    }
+    return status < 0 ? kv_error_set(ret_error, status, "%.200s: out of memory", document->file)
+                      : 0;
+}
+
 int kvctl_document_read(struct kvctl_document *document,
                         const struct kvctl_reading *reading,
                         struct kv_bytes text,
@@ -274,16 +290,7 @@ int kvctl_document_read(struct kvctl_document *document,
     }
     status = read_text(document, reading, kv_bytes_of(decoded.data, decoded.size));
     kv_buf_deinit(&scratch);
-    if (status == 0 && document->n_wrong == 0) {
-        status = kvctl_document_sort(document, ret_error);
-    }
-    if (document->n_mistakes > 0) {
-        qsort(document->mistakes, document->n_mistakes, sizeof *document->mistakes, compare_lines);
-    }
-    if (document->n_wrong > 0) {
-        return fail(document, ret_error);
-    }
-    return status < 0 ? kv_error_set(ret_error, status, "%.200s: out of memory", reading->file) : 0;
+    return finish(document, status, ret_error);
 }
 
 int kvctl_document_parse(struct kvctl_document *document,
@@ -294,4 +301,14 @@ int kvctl_document_parse(struct kvctl_document *document,
     struct kvctl_reading reading = {.file = file, .notation = KVCTL_ANY_NOTATION, .exported = true};
 
     return kvctl_document_read(document, &reading, text, ret_error);
+}
+
+int kvctl_document_of_tree(struct kvctl_document *document,
+                           struct kvctl_node *root,
+                           struct kv_error *ret_error)
+{
+    const struct kvctl_reading reading = {
+        .file = document->file, .notation = KVCTL_ANY_NOTATION, .exported = true};
+
+    return finish(document, kvctl_read_tree(document, &reading, root), ret_error);
 }

@@ -564,19 +564,17 @@ read_typed(struct reader *reader, const struct kvctl_node *node, struct kvctl_en
 
 static int write_json(struct reader *reader, const struct kvctl_node *node, struct kv_bytes *ret)
 {
-    char *text = NULL;
-    size_t size = 0;
-    FILE *file = open_memstream(&text, &size);
+    struct kv_buf text;
+    struct kv_json_writer writer = {.to = &text, .escapes = KV_JSON_MINIMAL, .is_spaced = true};
     void *memory = NULL;
 
-    if (file) {
-        kvctl_node_write_json(node, kvctl_store_json_text, file);
-        if (fclose(file) == 0) {
-            memory = kv_arena_copy(reader->document->arena, text, size);
-        }
+    kv_buf_init(&text, KVCTL_DOCUMENT_BYTES_MAX);
+    kvctl_node_put_json(&writer, node);
+    if (writer.status == 0) {
+        memory = kv_arena_copy(reader->document->arena, text.data, text.size);
     }
-    free(text);
-    *ret = kv_bytes_of(memory, size);
+    *ret = kv_bytes_of(memory, text.size);
+    kv_buf_deinit(&text);
     return memory ? 0 : KV_NO_MEMORY;
 }
 

@@ -3,6 +3,7 @@
 #include "client/kvctl/migrate/move.h"
 #include "client/kvctl/config/config.h"
 #include "common/format.h"
+#include "common/text/json_write.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -201,20 +202,27 @@ static void print_counts(struct kvctl_move *move)
                 {"refused", counts->refused},
                 {"kept", counts->kept},
                 {"libraries", counts->libraries}};
-    const bool is_json = move->kvctl->args.format == KVCTL_JSON;
+    const size_t n_rows = sizeof rows / sizeof rows[0];
     FILE *out = move->kvctl->out;
+    struct kv_json_writer json = {.file = out};
 
     kvctl_progress_end(&move->progress);
-    fprintf(
-        out, "%s%" PRIu64 "%s", is_json ? "{\"keys\":" : "", counts->keys, is_json ? "" : " keys");
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        if (is_json) {
-            fprintf(out, ",\"%s\":%" PRIu64, rows[i].name, rows[i].n);
-        } else if (i < 3 || rows[i].n > 0) {
-            fprintf(out, "%s %" PRIu64 " %s", i == 0 ? ":" : ",", rows[i].n, rows[i].name);
+    if (move->kvctl->args.format == KVCTL_JSON) {
+        kv_json_begin_object(&json, NULL);
+        kv_json_put_uint(&json, "keys", counts->keys);
+        for (size_t i = 0; i < n_rows; i++) {
+            kv_json_put_uint(&json, rows[i].name, rows[i].n);
+        }
+        kv_json_end_object(&json);
+    } else {
+        fprintf(out, "%" PRIu64 " keys", counts->keys);
+        for (size_t i = 0; i < n_rows; i++) {
+            if (i < 3 || rows[i].n > 0) {
+                fprintf(out, "%s %" PRIu64 " %s", i == 0 ? ":" : ",", rows[i].n, rows[i].name);
+            }
         }
     }
-    fputs(is_json ? "}\n" : "\n", out);
+    fputc('\n', out);
     (void)fflush(out);
 }
 
