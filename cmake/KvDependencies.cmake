@@ -40,7 +40,6 @@ find_library(KV_LUA_ARCHIVE liblua5.1.a HINTS ${LUA_LIBDIR} ${LUA_LIBRARY_DIRS} 
 
 pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(EDIT REQUIRED IMPORTED_TARGET libedit)
 pkg_check_modules(SYSTEMD REQUIRED IMPORTED_TARGET libsystemd)
 pkg_check_modules(ARGON2 REQUIRED IMPORTED_TARGET libargon2)
