@@ -192,7 +192,8 @@ join_elements(struct kvctl_joiner *joiner, struct kvctl_node *collection, struct
     return status;
 }
 
-/* Joins a later line to the open value. The pieces of a text wait as its children. */
+/* Joins a later line to the open value. The pieces of a text wait as its children. Large flags
+ * are a text too, but each line repeats them. */
 static int join(struct kvctl_joiner *joiner, const struct kvctl_node *value)
 {
     int status = 0;
@@ -208,7 +209,8 @@ static int join(struct kvctl_joiner *joiner, const struct kvctl_node *value)
             status = KV_INVALID;
         } else if (more->kind == KVCTL_MAPPING || more->kind == KVCTL_SEQUENCE) {
             status = join_elements(joiner, there, more);
-        } else if (more->kind == KVCTL_SCALAR) {
+        } else if (more->kind == KVCTL_SCALAR &&
+                   !kvctl_bytes_equal(more->name, kv_bytes_str("$flags"))) {
             kvctl_node_attach(there, more);
         } else {
             status = kvctl_bytes_equal(there->text, more->text) ? 0 : KV_INVALID;
