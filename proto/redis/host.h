@@ -6,6 +6,7 @@
 #include "common/budget.h"
 #include "common/bytes.h"
 #include "common/limits.h"
+#include "common/list.h"
 #include "common/names.h"
 #include "proto/needs.h"
 #include "proto/redis/admin/stats.h"
@@ -117,7 +118,7 @@ struct kv_redis_host {
     uint32_t process_id;
     uint64_t run; /* random: of this start of the process */
 
-    struct kv_redis_client *clients;          /* all, the newest first */
+    struct kv_dlist clients;                  /* all, the newest first */
     struct kv_redis_client *_Atomic monitors; /* those of MONITOR */
     size_t n_monitors;
     char master_names[KV_REDIS_MASTER_NAMES_MAX][KV_NAME_BYTES_MAX + 1]; /* a ring; "": free */

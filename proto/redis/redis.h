@@ -15,6 +15,7 @@
 #include "common/arena.h"
 #include "common/bytes.h"
 #include "common/limits.h"
+#include "common/list.h"
 #include "common/text/number.h"
 #include "proto/kv.pb-c.h"
 #include "proto/redis/admin/tracking.h"
@@ -137,7 +138,7 @@ enum kv_redis_topic_kind { KV_REDIS_CHANNEL, KV_REDIS_PATTERN, KV_REDIS_SHARD, K
  * host's lock the names. */
 struct kv_redis_client {
     struct kv_redis_host *host;
-    struct kv_redis_client *next, *previous; /* of the host */
+    struct kv_dlink link; /* among the host's clients */
     uint64_t id;
     _Atomic uint32_t n_topics; /* channels and patterns that it has subscribed to */
     _Atomic uint32_t n_of_kind[KV_REDIS_KINDS];

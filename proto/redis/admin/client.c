@@ -17,11 +17,7 @@ void kv_redis_client_init(struct kv_redis_client *client, struct kv_redis_host *
     client->opened_ns = host->now_ns();
     client->spoke_ns = client->opened_ns;
     host->lock(host->arg);
-    client->next = host->clients;
-    if (host->clients) {
-        host->clients->previous = client;
-    }
-    host->clients = client;
+    kv_dlist_prepend(&host->clients, &client->link);
     host->unlock(host->arg);
 }
 
@@ -32,14 +28,7 @@ void kv_redis_client_deinit(struct kv_redis_client *client)
     kv_redis_monitor_leave(client);
     kv_redis_tracking_leave(client);
     host->lock(host->arg);
-    if (client->previous) {
-        client->previous->next = client->next;
-    } else {
-        host->clients = client->next;
-    }
-    if (client->next) {
-        client->next->previous = client->previous;
-    }
+    kv_dlist_remove(&host->clients, &client->link);
     host->unlock(host->arg);
     kv_buf_deinit(&client->queued);
     kv_buf_deinit(&client->watched);
@@ -274,8 +263,10 @@ void kv_redis_translate_client_list(struct kv_redis_call *call)
     }
     kv_buf_init(&lines, KV_REPLY_FRAME_BYTES_MAX);
     call->host->lock(call->host->arg);
-    for (struct kv_redis_client *client = call->host->clients; client && status == 0;
-         client = client->next) {
+    for (struct kv_redis_client *client =
+             KV_DLIST_FIRST(&call->host->clients, struct kv_redis_client, link);
+         client && status == 0;
+         client = KV_DLIST_NEXT(client, struct kv_redis_client, link)) {
         if (is_listed(call, client)) {
             status = append_client(&lines, client, now_ns);
         }
@@ -328,7 +319,7 @@ void kv_redis_translate_client_kill(struct kv_redis_call *call)
         return;
     }
     call->host->lock(call->host->arg);
-    for (struct kv_redis_client *client = call->host->clients; client; client = client->next) {
+    KV_DLIST_FOR_EACH (client, &call->host->clients, struct kv_redis_client, link) {
         verdict = judge(call, client);
         if (verdict == KILLED && client == call->client) {
             client->closes = true;
@@ -365,7 +356,7 @@ void kv_redis_translate_client_unblock(struct kv_redis_call *call)
         return;
     }
     call->host->lock(call->host->arg);
-    for (struct kv_redis_client *client = call->host->clients; client; client = client->next) {
+    KV_DLIST_FOR_EACH (client, &call->host->clients, struct kv_redis_client, link) {
         if (client->id == (uint64_t)id && client->is_blocked) {
             client->unblock = fails ? KV_REDIS_UNBLOCK_ERROR : KV_REDIS_UNBLOCK_TIMEOUT;
             n = 1;

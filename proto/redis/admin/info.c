@@ -62,8 +62,7 @@ add_clients(struct kv_redis_call *call, const struct kv_redis_facts *facts, stru
     unsigned n = 0, n_blocked = 0, n_tracking = 0;
 
     call->host->lock(call->host->arg);
-    for (const struct kv_redis_client *client = call->host->clients; client;
-         client = client->next) {
+    KV_DLIST_FOR_EACH (client, &call->host->clients, struct kv_redis_client, link) {
         n++;
         n_blocked += client->is_blocked;
         n_tracking += client->tracking.mode != KV_REDIS_TRACKS_NOTHING;

@@ -38,10 +38,11 @@ static size_t count_prefixes(const struct kv_redis_tracking *tracking)
 /* Under the host's lock. Another user's connection is none, since it would learn names of keys. */
 static struct kv_redis_client *find_target(const struct kv_redis_client *client, int64_t id)
 {
-    struct kv_redis_client *target = client->host->clients;
+    struct kv_redis_client *target =
+        KV_DLIST_FIRST(&client->host->clients, struct kv_redis_client, link);
 
     while (target && target->id != (uint64_t)id) {
-        target = target->next;
+        target = KV_DLIST_NEXT(target, struct kv_redis_client, link);
     }
     return target && !target->tracking.has_left && strcmp(target->user_name, client->user_name) == 0
                ? target
@@ -96,8 +97,10 @@ void kv_redis_tracking_leave(struct kv_redis_client *client)
     kv_redis_tracking_end(client);
     host->lock(host->arg);
     client->tracking.has_left = true;
-    for (struct kv_redis_client *each = host->clients; each && client->tracking.n_sources > 0;
-         each = each->next) {
+    for (struct kv_redis_client *each =
+             KV_DLIST_FIRST(&host->clients, struct kv_redis_client, link);
+         each && client->tracking.n_sources > 0;
+         each = KV_DLIST_NEXT(each, struct kv_redis_client, link)) {
         if (each->tracking.target == client) {
             each->tracking.target = NULL;
             client->tracking.n_sources--;

@@ -29,39 +29,33 @@ void kv_metrics_begin(struct kv_metrics *page, const char *name, const char *typ
     kv_metrics_add(page, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
-static int write_warnings(struct kv_buf *text, const struct kv_node_status *status)
+static void write_warnings(struct kv_metrics *page, const struct kv_node_status *status)
 {
-    struct kv_metrics page = {.text = text};
-
-    kv_metrics_begin(&page, "kvd_warnings", "gauge", "Warnings in this node's status, by kind.");
+    kv_metrics_begin(page, "kvd_warnings", "gauge", "Warnings in this node's status, by kind.");
     for (size_t i = 0; i < KV_WARNING_KINDS; i++) {
         const struct kv_warning_count *each = &status->warnings[i];
 
-        kv_metrics_add(&page, "%s{kind=\"%s\"} %u\n", page.name, each->kind, each->count);
+        kv_metrics_add(page, "%s{kind=\"%s\"} %u\n", page->name, each->kind, each->count);
     }
-    return page.status;
 }
 
-static int add_memory(struct kv_buf *text, const struct kv_node_status *status)
+static void add_memory(struct kv_metrics *page, const struct kv_node_status *status)
 {
-    struct kv_metrics page = {.text = text};
-
-    kv_metrics_begin(&page, "kvd_memory_limit_bytes", "gauge", "Memory that the node may use.");
-    kv_metrics_add(&page, "%s %" PRIu64 "\n", page.name, status->memory.limit_bytes);
-    kv_metrics_begin(&page, "kvd_memory_bytes", "gauge", "Resident memory, by what holds it.");
+    kv_metrics_begin(page, "kvd_memory_limit_bytes", "gauge", "Memory that the node may use.");
+    kv_metrics_add(page, "%s %" PRIu64 "\n", page->name, status->memory.limit_bytes);
+    kv_metrics_begin(page, "kvd_memory_bytes", "gauge", "Resident memory, by what holds it.");
     for (size_t i = 0; i < KV_MEMORY_PARTS; i++) {
-        kv_metrics_add(&page,
+        kv_metrics_add(page,
                        "%s{part=\"%s\"} %" PRIu64 "\n",
-                       page.name,
+                       page->name,
                        status->memory.parts[i].name,
                        status->memory.parts[i].bytes);
     }
-    kv_metrics_begin(&page,
+    kv_metrics_begin(page,
                      "kvd_data_room_bytes",
                      "gauge",
                      "A lower data limit that the leader's memory sets; 0: none.");
-    kv_metrics_add(&page, "%s %" PRIu64 "\n", page.name, status->settings.data_room_bytes);
-    return page.status;
+    kv_metrics_add(page, "%s %" PRIu64 "\n", page->name, status->settings.data_room_bytes);
 }
 
 int kv_metrics_write(struct kv_buf *page,
@@ -71,15 +65,16 @@ int kv_metrics_write(struct kv_buf *page,
 {
     const struct kv_server_options *options = &thread->server->options;
     const struct kv_server *clients = options->logins_of ? options->logins_of : thread->server;
+    struct kv_metrics metrics = {.text = page};
     struct kv_stats_total stats;
     int rv;
 
     kv_server_stats(clients, &stats);
     stats.resident_bytes = kv_resident_memory();
-    rv = kv_page_metrics(page, status, &stats, options->version);
-    rv = rv == 0 ? write_warnings(page, status) : rv;
-    rv = rv == 0 ? add_memory(page, status) : rv;
-    rv = rv == 0 ? kv_net_tls_metrics(page, clients) : rv;
+    kv_metrics_add_node(&metrics, status, &stats, options->version);
+    write_warnings(&metrics, status);
+    add_memory(&metrics, status);
+    rv = metrics.status == 0 ? kv_net_tls_metrics(page, clients) : metrics.status;
     rv = rv == 0 ? kv_usage_metrics(page, clients, thread->login.directory, quotas) : rv;
     for (const struct kv_api_slot *slot = clients->apis; slot->api && rv == 0; slot++) {
         rv = slot->api->metrics ? slot->api->metrics(page, thread, clients, status) : 0;

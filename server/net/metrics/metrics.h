@@ -31,10 +31,10 @@ int kv_metrics_write(struct kv_buf *page,
                      const struct kv_node_status *status,
                      const struct kv_quota_rows *quotas) KV_MUST_CHECK;
 /* The part of it that needs no thread. */
-int kv_page_metrics(struct kv_buf *page,
-                    const struct kv_node_status *status,
-                    const struct kv_stats_total *stats,
-                    const char *version) KV_MUST_CHECK;
+void kv_metrics_add_node(struct kv_metrics *page,
+                         const struct kv_node_status *status,
+                         const struct kv_stats_total *stats,
+                         const char *version);
 
 /* Why linearizable reads are not served, for people; "" when they are. Static. */
 const char *kv_page_unhealthy(const struct kv_node_status *status);

@@ -7,28 +7,9 @@
 
 #include <inttypes.h>
 #include <math.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
-
-/* Appends formatted text; the first failure sticks in *status. */
-static void add(struct kv_buf *page, int *status, const char *format, ...) KV_PRINTF(3, 4);
-
-static void add(struct kv_buf *page, int *status, const char *format, ...)
-{
-    char text[1024];
-    va_list arguments;
-    int n;
-
-    va_start(arguments, format);
-    n = vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    if (*status == 0) {
-        *status =
-            n < 0 || (size_t)n >= sizeof text ? KV_TOO_LARGE : kv_buf_append(page, text, (size_t)n);
-    }
-}
 
 struct metric {
     const char *name; /* without "kvd_" */
@@ -37,26 +18,25 @@ struct metric {
     double value;
 };
 
-static void add_head(struct kv_buf *page, int *status, const struct metric *metric)
+static void add_head(struct kv_metrics *page, const struct metric *metric)
 {
-    add(page,
-        status,
-        "# HELP kvd_%s %s\n# TYPE kvd_%s %s\n",
-        metric->name,
-        metric->help,
-        metric->name,
-        metric->type);
+    kv_metrics_add(page,
+                   "# HELP kvd_%s %s\n# TYPE kvd_%s %s\n",
+                   metric->name,
+                   metric->help,
+                   metric->name,
+                   metric->type);
 }
 
-static void add_metrics(struct kv_buf *page, int *status, const struct metric *metrics, size_t n)
+static void add_metrics(struct kv_metrics *page, const struct metric *metrics, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        add_head(page, status, &metrics[i]);
-        add(page, status, "kvd_%s %.17g\n", metrics[i].name, metrics[i].value);
+        add_head(page, &metrics[i]);
+        kv_metrics_add(page, "kvd_%s %.17g\n", metrics[i].name, metrics[i].value);
     }
 }
 
-static void add_consensus(struct kv_buf *page, int *ret, const struct kv_node_status *status)
+static void add_consensus(struct kv_metrics *page, const struct kv_node_status *status)
 {
     const struct metric metrics[] = {
         {"leader", "gauge", "1 when this node leads.", strcmp(status->role, "leader") == 0},
@@ -113,10 +93,10 @@ static void add_consensus(struct kv_buf *page, int *ret, const struct kv_node_st
          (double)status->forwarded},
     };
 
-    add_metrics(page, ret, metrics, sizeof metrics / sizeof metrics[0]);
+    add_metrics(page, metrics, sizeof metrics / sizeof metrics[0]);
 }
 
-static void add_state(struct kv_buf *page, int *ret, const struct kv_node_status *status)
+static void add_state(struct kv_metrics *page, const struct kv_node_status *status)
 {
     /* As struct kv_node_status has them. */
     static const char *const states[] = {"starting",
@@ -128,17 +108,14 @@ static void add_state(struct kv_buf *page, int *ret, const struct kv_node_status
                                          "data-gone",
                                          "stopping"};
 
-    add_head(page, ret, &(struct metric){"state", "gauge", "1 for the state of this node.", 0});
+    add_head(page, &(struct metric){"state", "gauge", "1 for the state of this node.", 0});
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
-        add(page,
-            ret,
-            "kvd_state{state=\"%s\"} %d\n",
-            states[i],
-            strcmp(status->state, states[i]) == 0);
+        kv_metrics_add(
+            page, "kvd_state{state=\"%s\"} %d\n", states[i], strcmp(status->state, states[i]) == 0);
     }
 }
 
-static void add_disk(struct kv_buf *page, int *ret, const struct kv_node_status *status)
+static void add_disk(struct kv_metrics *page, const struct kv_node_status *status)
 {
     const struct metric metrics[] = {
         {"disk_reserve_bytes",
@@ -151,7 +128,7 @@ static void add_disk(struct kv_buf *page, int *ret, const struct kv_node_status 
          (double)status->disk_free_bytes},
     };
 
-    add_metrics(page, ret, metrics, status->disk_free_bytes < 0 ? 1 : 2);
+    add_metrics(page, metrics, status->disk_free_bytes < 0 ? 1 : 2);
 }
 
 /* "observer": a standby that never becomes a voter. */
@@ -181,38 +158,34 @@ static uint64_t bytes_behind(const struct kv_node_status *status, size_t i)
 }
 
 /* One line for each member; value gives what it says of the i-th. */
-static void add_of_members(struct kv_buf *page,
-                           int *ret,
+static void add_of_members(struct kv_metrics *page,
                            const struct kv_node_status *status,
                            const struct metric *metric,
                            uint64_t (*value)(const struct kv_node_status *status, size_t i))
 {
-    add_head(page, ret, metric);
+    add_head(page, metric);
     for (size_t i = 0; i < status->n_members; i++) {
-        add(page,
-            ret,
-            "kvd_%s{node_id=\"%" PRIu64 "\",role=\"%s\"} %" PRIu64 "\n",
-            metric->name,
-            status->members[i].id,
-            role_of(&status->members[i]),
-            value(status, i));
+        kv_metrics_add(page,
+                       "kvd_%s{node_id=\"%" PRIu64 "\",role=\"%s\"} %" PRIu64 "\n",
+                       metric->name,
+                       status->members[i].id,
+                       role_of(&status->members[i]),
+                       value(status, i));
     }
 }
 
-static void add_members(struct kv_buf *page, int *ret, const struct kv_node_status *status)
+static void add_members(struct kv_metrics *page, const struct kv_node_status *status)
 {
     const bool leads = strcmp(status->role, "leader") == 0;
 
     add_of_members(
         page,
-        ret,
         status,
         &(struct metric){
             "member_connected", "gauge", "1 if the member is connected with this node.", 0},
         is_connected);
     add_of_members(
         page,
-        ret,
         status,
         &(struct metric){"member_machine_version",
                          "gauge",
@@ -221,7 +194,6 @@ static void add_members(struct kv_buf *page, int *ret, const struct kv_node_stat
         version_of);
     if (leads) {
         add_of_members(page,
-                       ret,
                        status,
                        &(struct metric){"member_behind_entries",
                                         "gauge",
@@ -229,7 +201,6 @@ static void add_members(struct kv_buf *page, int *ret, const struct kv_node_stat
                                         0},
                        entries_behind);
         add_of_members(page,
-                       ret,
                        status,
                        &(struct metric){"member_behind_bytes",
                                         "gauge",
@@ -239,7 +210,7 @@ static void add_members(struct kv_buf *page, int *ret, const struct kv_node_stat
     }
 }
 
-static void add_topics(struct kv_buf *page, int *ret, const struct kv_node_status *status)
+static void add_topics(struct kv_metrics *page, const struct kv_node_status *status)
 {
     const struct metric metrics[] = {
         {"topics", "gauge", "Topics with messages.", (double)status->topics},
@@ -266,10 +237,10 @@ static void add_topics(struct kv_buf *page, int *ret, const struct kv_node_statu
          (double)status->topic_gaps},
     };
 
-    add_metrics(page, ret, metrics, sizeof metrics / sizeof metrics[0]);
+    add_metrics(page, metrics, sizeof metrics / sizeof metrics[0]);
 }
 
-static void add_store(struct kv_buf *page, int *ret, const struct kv_node_status *status)
+static void add_store(struct kv_metrics *page, const struct kv_node_status *status)
 {
     const struct metric metrics[] = {
         {"revision", "gauge", "Revision of the store.", (double)status->revision},
@@ -331,10 +302,10 @@ static void add_store(struct kv_buf *page, int *ret, const struct kv_node_status
         {"streams", "gauge", "Streams under way.", (double)status->streams},
     };
 
-    add_metrics(page, ret, metrics, sizeof metrics / sizeof metrics[0]);
+    add_metrics(page, metrics, sizeof metrics / sizeof metrics[0]);
 }
 
-static void add_core(struct kv_buf *page, int *ret, const struct kv_node_status *status)
+static void add_core(struct kv_metrics *page, const struct kv_node_status *status)
 {
     const struct metric metrics[] = {
         {"core_turn_max_seconds",
@@ -352,11 +323,11 @@ static void add_core(struct kv_buf *page, int *ret, const struct kv_node_status 
         {"uptime_seconds", "gauge", "Time since the start.", (double)status->uptime_ms / 1e3},
     };
 
-    add_metrics(page, ret, metrics, sizeof metrics / sizeof metrics[0]);
+    add_metrics(page, metrics, sizeof metrics / sizeof metrics[0]);
 }
 
 /* Of the cluster: each node tells the same. There is none until a report could be kept. */
-static void add_backup_age(struct kv_buf *page, int *ret, const struct kv_node_status *status)
+static void add_backup_age(struct kv_metrics *page, const struct kv_node_status *status)
 {
     const uint64_t made_s = status->settings.last_backup_s;
     const struct metric metric = {"backup_age_seconds",
@@ -369,14 +340,14 @@ static void add_backup_age(struct kv_buf *page, int *ret, const struct kv_node_s
         return;
     }
     if (made_s > 0) {
-        add_metrics(page, ret, &metric, 1);
+        add_metrics(page, &metric, 1);
     } else {
-        add_head(page, ret, &metric);
-        add(page, ret, "kvd_%s +Inf\n", metric.name);
+        add_head(page, &metric);
+        kv_metrics_add(page, "kvd_%s +Inf\n", metric.name);
     }
 }
 
-static void add_subscriptions(struct kv_buf *page, int *ret, const struct kv_node_status *status)
+static void add_subscriptions(struct kv_metrics *page, const struct kv_node_status *status)
 {
     const struct metric metrics[] = {
         {"watches", "gauge", "Watches of this node's clients.", (double)status->watches},
@@ -410,12 +381,11 @@ static void add_subscriptions(struct kv_buf *page, int *ret, const struct kv_nod
          (double)status->subscription_items},
     };
 
-    add_metrics(page, ret, metrics, sizeof metrics / sizeof metrics[0]);
+    add_metrics(page, metrics, sizeof metrics / sizeof metrics[0]);
 }
 
 /* counts[i]: up to bounds[i], above the one before; one more: above all. */
-static void add_histogram(struct kv_buf *page,
-                          int *ret,
+static void add_histogram(struct kv_metrics *page,
                           const struct metric *metric,
                           const double *bounds,
                           const uint64_t *counts,
@@ -423,24 +393,25 @@ static void add_histogram(struct kv_buf *page,
 {
     uint64_t sum = 0;
 
-    add_head(page, ret, metric);
+    add_head(page, metric);
     for (size_t i = 0; i < n; i++) {
         sum += counts[i];
-        add(page, ret, "kvd_%s_bucket{le=\"%g\"} %" PRIu64 "\n", metric->name, bounds[i], sum);
+        kv_metrics_add(
+            page, "kvd_%s_bucket{le=\"%g\"} %" PRIu64 "\n", metric->name, bounds[i], sum);
     }
     sum += counts[n];
-    add(page,
-        ret,
-        "kvd_%s_bucket{le=\"+Inf\"} %" PRIu64 "\nkvd_%s_sum %.9g\nkvd_%s_count %" PRIu64 "\n",
-        metric->name,
-        sum,
-        metric->name,
-        metric->value,
-        metric->name,
-        sum);
+    kv_metrics_add(page,
+                   "kvd_%s_bucket{le=\"+Inf\"} %" PRIu64 "\nkvd_%s_sum %.9g\nkvd_%s_count %" PRIu64
+                   "\n",
+                   metric->name,
+                   sum,
+                   metric->name,
+                   metric->value,
+                   metric->name,
+                   sum);
 }
 
-static void add_turns(struct kv_buf *page, int *ret, const struct kv_node_turns *turns)
+static void add_turns(struct kv_metrics *page, const struct kv_node_turns *turns)
 {
     const struct metric metric = {"core_turn_seconds",
                                   "histogram",
@@ -451,40 +422,36 @@ static void add_turns(struct kv_buf *page, int *ret, const struct kv_node_turns 
     for (size_t i = 0; i < KV_TURN_BUCKETS; i++) {
         bounds[i] = (double)kv_turn_bounds_ns[i] / 1e9;
     }
-    add_histogram(page, ret, &metric, bounds, turns->counts, KV_TURN_BUCKETS);
+    add_histogram(page, &metric, bounds, turns->counts, KV_TURN_BUCKETS);
 }
 
-static void add_slow_turns(struct kv_buf *page, int *ret, const struct kv_node_turns *turns)
+static void add_slow_turns(struct kv_metrics *page, const struct kv_node_turns *turns)
 {
     add_head(page,
-             ret,
              &(struct metric){"core_slow_turns_total",
                               "counter",
                               "Turns of the core over 20 ms, by what took the most of them.",
                               0});
     for (size_t i = 0; i < turns->n_slow; i++) {
-        add(page,
-            ret,
-            "kvd_core_slow_turns_total{cause=\"%s\"} %" PRIu64 "\n",
-            turns->slow[i].cause,
-            turns->slow[i].count);
+        kv_metrics_add(page,
+                       "kvd_core_slow_turns_total{cause=\"%s\"} %" PRIu64 "\n",
+                       turns->slow[i].cause,
+                       turns->slow[i].count);
     }
     add_head(page,
-             ret,
              &(struct metric){"core_slow_turn_seconds",
                               "gauge",
                               "The longest of them since the start, by cause.",
                               0});
     for (size_t i = 0; i < turns->n_slow; i++) {
-        add(page,
-            ret,
-            "kvd_core_slow_turn_seconds{cause=\"%s\"} %.9g\n",
-            turns->slow[i].cause,
-            (double)turns->slow[i].longest_ns / 1e9);
+        kv_metrics_add(page,
+                       "kvd_core_slow_turn_seconds{cause=\"%s\"} %.9g\n",
+                       turns->slow[i].cause,
+                       (double)turns->slow[i].longest_ns / 1e9);
     }
 }
 
-static void add_syncs(struct kv_buf *page, int *ret, const struct kv_node_status *status)
+static void add_syncs(struct kv_metrics *page, const struct kv_node_status *status)
 {
     const struct metric metric = {"wal_sync_duration_seconds",
                                   "histogram",
@@ -495,10 +462,10 @@ static void add_syncs(struct kv_buf *page, int *ret, const struct kv_node_status
     for (size_t i = 0; i < KV_WAL_SYNC_BUCKETS; i++) {
         bounds[i] = (double)kv_wal_sync_bounds_ns[i] / 1e9;
     }
-    add_histogram(page, ret, &metric, bounds, status->wal_sync_counts, KV_WAL_SYNC_BUCKETS);
+    add_histogram(page, &metric, bounds, status->wal_sync_counts, KV_WAL_SYNC_BUCKETS);
 }
 
-static void add_lateness(struct kv_buf *page, int *ret, const struct kv_lateness *lateness)
+static void add_lateness(struct kv_metrics *page, const struct kv_lateness *lateness)
 {
     const struct metric metric = {
         "expiry_lateness_seconds",
@@ -510,10 +477,10 @@ static void add_lateness(struct kv_buf *page, int *ret, const struct kv_lateness
     for (size_t i = 0; i < KV_LATENESS_BUCKETS; i++) {
         bounds[i] = (double)kv_lateness_bounds_ms[i] / 1e3;
     }
-    add_histogram(page, ret, &metric, bounds, lateness->counts, KV_LATENESS_BUCKETS);
+    add_histogram(page, &metric, bounds, lateness->counts, KV_LATENESS_BUCKETS);
 }
 
-static void add_time(struct kv_buf *page, int *ret, const struct kv_node_status *status)
+static void add_time(struct kv_metrics *page, const struct kv_node_status *status)
 {
     const struct metric metrics[] = {
         {"leases",
@@ -532,11 +499,11 @@ static void add_time(struct kv_buf *page, int *ret, const struct kv_node_status 
          (double)status->evictions},
     };
 
-    add_metrics(page, ret, metrics, sizeof metrics / sizeof metrics[0]);
-    add_lateness(page, ret, &status->lateness);
+    add_metrics(page, metrics, sizeof metrics / sizeof metrics[0]);
+    add_lateness(page, &status->lateness);
 }
 
-static void add_clients(struct kv_buf *page, int *ret, const struct kv_stats_total *stats)
+static void add_clients(struct kv_metrics *page, const struct kv_stats_total *stats)
 {
     const struct metric metrics[] = {
         {"connections", "gauge", "Clients connected.", (double)stats->connections},
@@ -566,10 +533,10 @@ static void add_clients(struct kv_buf *page, int *ret, const struct kv_stats_tot
          (double)stats->answer_bytes},
     };
 
-    add_metrics(page, ret, metrics, sizeof metrics / sizeof metrics[0]);
+    add_metrics(page, metrics, sizeof metrics / sizeof metrics[0]);
 }
 
-static void add_replies(struct kv_buf *page, int *ret, const struct kv_stats_total *stats)
+static void add_replies(struct kv_metrics *page, const struct kv_stats_total *stats)
 {
     static const unsigned codes[] = {
 #define CODE(name, value, retry, text) value,
@@ -578,26 +545,23 @@ static void add_replies(struct kv_buf *page, int *ret, const struct kv_stats_tot
     };
 
     add_head(page,
-             ret,
              &(struct metric){"replies_total", "counter", "Final answers given, by code.", 0});
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
         /* Those above are never on the wire. */
         if (codes[i] < KV_STATS_CODES) {
-            add(page,
-                ret,
-                "kvd_replies_total{code=\"%s\"} %" PRIu64 "\n",
-                kv_status_name((int)codes[i]),
-                stats->codes[codes[i]]);
+            kv_metrics_add(page,
+                           "kvd_replies_total{code=\"%s\"} %" PRIu64 "\n",
+                           kv_status_name((int)codes[i]),
+                           stats->codes[codes[i]]);
         }
     }
 }
 
-static void add_latency(struct kv_buf *page, int *ret, const struct kv_stats_total *stats)
+static void add_latency(struct kv_metrics *page, const struct kv_stats_total *stats)
 {
     static const char name[] = "kvd_request_duration_seconds";
 
     add_head(page,
-             ret,
              &(struct metric){"request_duration_seconds",
                               "histogram",
                               "From a request's arrival to its final answer, by command.",
@@ -613,62 +577,57 @@ static void add_latency(struct kv_buf *page, int *ret, const struct kv_stats_tot
         }
         for (size_t k = 0; k < KV_STATS_BUCKETS; k++) {
             sum += command->buckets[k];
-            add(page,
-                ret,
-                "%s_bucket{command=\"%s\",le=\"%g\"} %" PRIu64 "\n",
-                name,
-                label,
-                (double)kv_stats_bounds_ns[k] / 1e9,
-                sum);
+            kv_metrics_add(page,
+                           "%s_bucket{command=\"%s\",le=\"%g\"} %" PRIu64 "\n",
+                           name,
+                           label,
+                           (double)kv_stats_bounds_ns[k] / 1e9,
+                           sum);
         }
         /* Counted one by one while others count: the classes may be ahead of the total. */
         sum = sum > command->count ? sum : command->count;
-        add(page,
-            ret,
-            "%s_bucket{command=\"%s\",le=\"+Inf\"} %" PRIu64 "\n%s_sum{command=\"%s\"} %.9g\n"
-            "%s_count{command=\"%s\"} %" PRIu64 "\n",
-            name,
-            label,
-            sum,
-            name,
-            label,
-            (double)command->sum_ns / 1e9,
-            name,
-            label,
-            sum);
+        kv_metrics_add(page,
+                       "%s_bucket{command=\"%s\",le=\"+Inf\"} %" PRIu64
+                       "\n%s_sum{command=\"%s\"} %.9g\n"
+                       "%s_count{command=\"%s\"} %" PRIu64 "\n",
+                       name,
+                       label,
+                       sum,
+                       name,
+                       label,
+                       (double)command->sum_ns / 1e9,
+                       name,
+                       label,
+                       sum);
     }
 }
 
-int kv_page_metrics(struct kv_buf *page,
-                    const struct kv_node_status *status,
-                    const struct kv_stats_total *stats,
-                    const char *version)
+void kv_metrics_add_node(struct kv_metrics *page,
+                         const struct kv_node_status *status,
+                         const struct kv_stats_total *stats,
+                         const char *version)
 {
-    int ret = 0;
-
-    add_head(page, &ret, &(struct metric){"build_info", "gauge", "1, with what runs here.", 1});
-    add(page,
-        &ret,
-        "kvd_build_info{version=\"%s\",node_id=\"%" PRIu64 "\"} 1\n",
-        version,
-        status->node_id);
-    add_consensus(page, &ret, status);
-    add_state(page, &ret, status);
-    add_members(page, &ret, status);
-    add_syncs(page, &ret, status);
-    add_disk(page, &ret, status);
-    add_store(page, &ret, status);
-    add_core(page, &ret, status);
-    add_backup_age(page, &ret, status);
-    add_topics(page, &ret, status);
-    add_subscriptions(page, &ret, status);
-    add_turns(page, &ret, &status->turns);
-    add_slow_turns(page, &ret, &status->turns);
-    add_time(page, &ret, status);
-    add_clients(page, &ret, stats);
-    add_replies(page, &ret, stats);
-    add_latency(page, &ret, stats);
-    return ret;
+    add_head(page, &(struct metric){"build_info", "gauge", "1, with what runs here.", 1});
+    kv_metrics_add(page,
+                   "kvd_build_info{version=\"%s\",node_id=\"%" PRIu64 "\"} 1\n",
+                   version,
+                   status->node_id);
+    add_consensus(page, status);
+    add_state(page, status);
+    add_members(page, status);
+    add_syncs(page, status);
+    add_disk(page, status);
+    add_store(page, status);
+    add_core(page, status);
+    add_backup_age(page, status);
+    add_topics(page, status);
+    add_subscriptions(page, status);
+    add_turns(page, &status->turns);
+    add_slow_turns(page, &status->turns);
+    add_time(page, status);
+    add_clients(page, stats);
+    add_replies(page, stats);
+    add_latency(page, stats);
 }
 
 const char *kv_page_unhealthy(const struct kv_node_status *status)
