@@ -83,7 +83,7 @@ int kvctl_import_library(struct kvctl *kvctl,
     if (!bytes) {
         return kv_error_set(ret_error, KV_NO_MEMORY, "out of memory");
     }
-    status = kvctl_base64_decode(text, bytes, &size)
+    status = kv_base64_decode(kv_slice_of(text.data, text.size), KV_BASE64_STANDARD, bytes, &size)
                  ? load(kvctl, kv_bytes_of(bytes, size), ret_error)
                  : kv_error_set(ret_error, KV_INVALID, "the code of a library is not base64");
     free(bytes);

@@ -38,7 +38,7 @@ int kvctl_decode_text(struct kvctl_document *document,
             packed[n++] = from[i];
         }
     }
-    if (!kvctl_base64_decode(kv_bytes_of(packed, n), bytes, &size)) {
+    if (!kv_base64_decode(kv_slice_of(packed, n), KV_BASE64_STANDARD, bytes, &size)) {
         return kvctl_wrong(document, line, "this is not base64");
     }
     *ret_bytes = kv_bytes_of(bytes, size);
@@ -84,7 +84,7 @@ static int unknown_type(struct kvctl_document *document, const struct kvctl_node
         kv_bytes_of(node->name.data, node->name.size > 40 ? 40 : node->name.size);
     char text[64];
 
-    kvctl_base64_encode(name, text);
+    text[kv_base64_encode(kv_slice_of(name.data, name.size), KV_BASE64_STANDARD, text)] = '\0';
     return kvctl_wrong(document,
                        node->line,
                        "\"%.*s\" is not a type (types: $string $counter $hash $list $set $zset "

@@ -12,16 +12,9 @@
 
 enum kvctl_format { KVCTL_TEXT, KVCTL_JSON, KVCTL_VALUE };
 
-/* --- base64.c --- */
+/* --- print.c --- */
 /* UTF-8 without a zero byte: JSON and YAML can hold it, as a name too. */
 bool kvctl_is_text(struct kv_bytes bytes);
-size_t kvctl_base64_size(size_t size);
-/* ret_text: kvctl_base64_size() bytes and a zero. */
-void kvctl_base64_encode(struct kv_bytes bytes, char *ret_text);
-/* ret_bytes: room for three quarters of the text. */
-bool kvctl_base64_decode(struct kv_bytes text, uint8_t *ret_bytes, size_t *ret_size);
-
-/* --- print.c --- */
 /* Tells whether the bytes have a character of kv_utf8_control(). */
 bool kvctl_has_control(struct kv_bytes bytes);
 /* Prints a message as one line, with a newline. Control characters in it are escaped, because it
@@ -40,10 +33,6 @@ void kvctl_print_text_value(FILE *file, const struct kv_pair *pair);
 void kvctl_print_raw_value(FILE *file, const struct kv_pair *pair);
 
 void kvctl_print_raw(FILE *file, struct kv_bytes bytes);
-/* Well-formed UTF-8. A failure to write shows at the file's end (ferror). */
-void kvctl_print_json_text(FILE *file, const char *text, size_t size);
-/* Likewise for a value or a rendered file: escapes only what JSON requires. */
-void kvctl_store_json_text(FILE *file, const char *text, size_t size);
 
 /* The shortest decimal that reads back as the same double. */
 void kvctl_print_score(FILE *file, double score);

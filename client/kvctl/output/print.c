@@ -10,6 +10,21 @@
 
 enum { MESSAGE_BYTES = 4096 };
 
+bool kvctl_is_text(struct kv_bytes bytes)
+{
+    const uint8_t *p = bytes.data;
+
+    for (size_t i = 0; i < bytes.size;) {
+        size_t length = kv_utf8_length(p + i, bytes.size - i);
+
+        if (length == 0 || p[i] == 0) {
+            return false;
+        }
+        i += length;
+    }
+    return true;
+}
+
 bool kvctl_has_control(struct kv_bytes bytes)
 {
     for (size_t i = 0; i < bytes.size; i++) {
@@ -137,20 +152,6 @@ bool kvctl_print_quoted(FILE *file, struct kv_bytes text)
         }
     }
     return done == text.size || fwrite(p + done, 1, text.size - done, file) == text.size - done;
-}
-
-void kvctl_print_json_text(FILE *file, const char *text, size_t size)
-{
-    kv_json_put_text(&(struct kv_json_writer){.file = file, .escapes = KV_JSON_FOR_TERMINAL},
-                     NULL,
-                     kv_slice_of(text, size));
-}
-
-void kvctl_store_json_text(FILE *file, const char *text, size_t size)
-{
-    kv_json_put_text(&(struct kv_json_writer){.file = file, .escapes = KV_JSON_MINIMAL},
-                     NULL,
-                     kv_slice_of(text, size));
 }
 
 void kvctl_format_score(double score, char *ret_text, size_t size)
