@@ -551,10 +551,9 @@ static int open_node(struct app *app, struct kv_error *ret_error)
 
 static int announce_ports(const struct app *app, struct kv_error *ret_error)
 {
-    const struct kv_ports ports = {.client = kv_server_port(app->server),
+    const struct kv_ports ports = {.server = app->server,
                                    .peer = kv_transport_port(app->transport),
-                                   .http = app->http ? kv_http_port(app->http) : 0,
-                                   .redis = kv_server_api_port(app->server, "redis")};
+                                   .http = app->http ? kv_http_port(app->http) : 0};
 
     return kv_ports_announce(&app->config, &ports, ret_error);
 }

@@ -43,22 +43,36 @@ int kv_ports_open_client(const struct kv_config *config,
     return kv_server_open(&options, ret_server, ret_error);
 }
 
+/* NAME=PORT for each port. An API that can have a port is listed also while it is off, with 0. */
+static void list_ports(const struct kv_ports *ports, char *line, size_t size)
+{
+    kv_format(line,
+              size,
+              "client=%d peer=%d http=%d",
+              kv_server_port(ports->server),
+              ports->peer,
+              ports->http);
+    for (const struct kv_api *const *each = kv_apis; *each; each++) {
+        const char *name = (*each)->name;
+        const size_t at = strlen(line);
+
+        if ((*each)->listen) {
+            kv_format(
+                line + at, size - at, " %s=%d", name, kv_server_api_port(ports->server, name));
+        }
+    }
+}
+
 int kv_ports_announce(const struct kv_config *config,
                       const struct kv_ports *ports,
                       struct kv_error *ret_error)
 {
     char path[KV_CONFIG_TEXT_BYTES + 8];
-    char line[64];
+    char line[256];
     FILE *file;
     bool failed;
 
-    kv_format(line,
-              sizeof line,
-              "client=%d peer=%d http=%d redis=%d",
-              ports->client,
-              ports->peer,
-              ports->http,
-              ports->redis);
+    list_ports(ports, line, sizeof line);
     KV_LOG(INFO, "kvd", "listening", "%s", line);
     if (!config->ports_file[0]) {
         return 0;

@@ -6,17 +6,15 @@
 #include "server/net/server.h"
 #include "server/security.h"
 
-/* 0: not open. */
 struct kv_ports {
-    int client; /* of the first address */
+    const struct kv_server *server; /* has the client port, and the APIs' own ports */
     int peer;
-    int http;
-    int redis;
+    int http; /* 0: not open */
 };
 
 /* Returns the number of network threads: net-threads, or what fits the cores. */
 unsigned kv_ports_count_threads(const struct kv_config *config);
-/* Binds client-listen and redis-listen. The server borrows config and security. Errors of
+/* Binds client-listen and the APIs' own ports. The server borrows config and security. Errors of
  * kv_server_open(). */
 int kv_ports_open_client(const struct kv_config *config,
                          const struct kv_security *security,
