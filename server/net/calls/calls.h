@@ -1,9 +1,9 @@
-/* The driver of calls (call.h), for any API and transport. It
- * finds the user of a call, submits its commands, and feeds their answers back. A transport only
- * moves messages. All on the connection's thread. See docs/internals/etcd.md.
+/* The driver of calls (call.h), for any API and transport. It finds the user of a call, submits its
+ * commands, and feeds their answers back. A transport only moves messages. All on the connection's
+ * thread. See docs/internals/etcd.md.
  *
- * A protocol that uses the driver has a struct kv_calls for each connection. Its row has
- * the fields of KV_CALLS_PROTOCOL. It passes
+ * A route of HTTP needs only the functions kv_rpc_*(), with exchange->conn->calls. Another protocol
+ * has a struct kv_calls for each connection, and the members of KV_CALLS_PROTOCOL. It passes
  * `answer`, `tick`, `goodbye` and `end` on to the functions below.
  *
  * The driver changes conn->login: between calls it is the last user that has logged in. That
@@ -31,7 +31,7 @@ struct kv_rpc_ops {
     void (*end)(void *owner, unsigned code, const char *text);
 };
 
-/* The texts of an API for what the driver refuses. */
+/* The texts of an API for what the driver refuses. Both members are required. */
 struct kv_call_errors {
     /* Translates a code of kv.proto. The result may borrow the message. */
     struct kv_call_status (*status_of)(Kv__Code code, const char *message);
@@ -50,11 +50,11 @@ struct kv_method_stats {
 struct kv_rpc_options {
     const struct kv_call_method *method;
     const struct kv_call_errors *errors;
-    void *api_context; /* as in struct kv_net_call */
-    struct kv_method_stats *stats;
-    struct kv_slice token; /* copied; empty: the user is that of the certificate, or none */
-    uint64_t timeout_ms;   /* 0: none */
-    bool needs_leader;     /* the metadata `hasleader` */
+    void *api_context;             /* as in struct kv_net_call */
+    struct kv_method_stats *stats; /* of this thread; may be NULL */
+    struct kv_slice token;         /* copied; empty: the user is that of the certificate, or none */
+    uint64_t timeout_ms;           /* 0: none */
+    bool needs_leader;             /* the metadata `hasleader` */
     const struct kv_rpc_ops *ops;
     void *owner;
 };

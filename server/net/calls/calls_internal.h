@@ -20,6 +20,7 @@ struct kv_calls_shared {
     struct kv_arena ahead;   /* of `unpacked` */
     const void *unpacked;    /* the next answer, or NULL */
     struct kv_known_token tokens[KV_CALL_TOKENS_CACHED];
+    struct kv_method_stats unread_stats; /* of the calls whose API keeps none */
 };
 
 /* A request that waits for its call. */
