@@ -16,7 +16,7 @@ struct kv_server;
 
 /* Every member but the name may be zero. */
 struct kv_api {
-    const char *name; /* in the audit log */
+    const char *name; /* in the audit log, and for its own port in ports-file */
     /* Tells whether the options turn it on. NULL: it is always on. */
     bool (*is_on)(const struct kv_config *config);
     const char *off_message; /* for a client whose first bytes are for it, while it is off */
@@ -26,7 +26,8 @@ struct kv_api {
      * which begin with first_bytes, or has a port of its own. */
     const struct kv_protocol *protocol;
     enum kv_detected first_bytes;
-    /* Returns the address of its own port. *ret_is_optional: another process may have it. */
+    /* Returns the address of its own port; called only while the API is on. *ret_is_optional is
+     * false at first. True: the node starts without the port if another process has it. */
     const char *(*listen)(const struct kv_config *config, bool *ret_is_optional);
     /* Or it gets the requests of HTTP that it claims, on the main port. A route of HTTP/2 gets
      * whole streams, and is asked first. */

@@ -4,7 +4,10 @@
  * A request goes to the core as a struct kv_net_request (net_internal.h). Its answer is made in two
  * steps. On the core `reply` renders it from a struct that borrows the machine's memory. On the
  * connection's thread `answer` puts these bytes into the output: at once, or when the answers to
- * earlier requests have left, if the protocol has an order. */
+ * earlier requests have left, if the protocol has an order.
+ *
+ * A function is required unless its comment says what NULL means. A protocol without subscriptions
+ * needs neither `more` nor `stream_item`. */
 #ifndef KV_NET_PROTOCOL_H
 #define KV_NET_PROTOCOL_H
 
@@ -23,8 +26,10 @@ struct kv_protocol {
     const char *listen_option;
     const char *greeting_name;
     const char *message_name;
-    size_t message_bytes_max; /* of what comes in, with its header */
-    size_t unread_bytes_max;  /* nothing more is taken while so much of the output is left */
+    /* Of what comes in, with its header. It sizes the input buffer, and `take` must refuse a larger
+     * message: a connection with a full buffer is closed without an error. */
+    size_t message_bytes_max;
+    size_t unread_bytes_max; /* nothing more is taken while so much of the output is left */
     /* Of its struct for a connection, which begins with struct kv_conn. Each connection of the
      * client port takes the largest such size (detect.h), so large parts belong behind pointers. */
     size_t conn_bytes;
@@ -65,7 +70,7 @@ struct kv_protocol {
     /* The output is about to be written: puts more into it. NULL: nothing is to be done. */
     void (*fill)(struct kv_conn *conn);
     /* The last word to who is not served: a stranger, one that broke the protocol, one too many.
-     * The end follows. */
+     * It appends to conn->out.small, and calls kv_conn_put(). The end follows. */
     void (*refuse)(struct kv_conn *conn, const struct kv_error *error);
     /* The server leaves: says so, and where to go ("": unknown). What is asked until the client
      * has gone is still answered. */
