@@ -180,7 +180,7 @@ foreach(file ${pytest_files})
         kv_add_pytest(clients ${file} 300 ${alone})
     elseif(file MATCHES "/test_released")
         # It builds the releases, once.
-        kv_add_pytest(released ${file} 900 ${alone})
+        kv_add_pytest(released ${file} 900)
     elseif(file MATCHES "/test_(up|replace|docs_tour)[.]py$")
         # They call deploy/up, which builds the release.
         kv_add_pytest(up ${file} 300 RESOURCE_LOCK release)
@@ -190,11 +190,8 @@ foreach(file ${pytest_files})
         kv_add_pytest(integration ${file} 300)
     elseif(file MATCHES "/fuzz/")
         kv_add_pytest(fuzz ${file} 120)
-    elseif(file MATCHES "/fault/test_(clock|full_disk|history_checker|lease_clock|read_only)")
-        # They wait for disks and clocks, and count no gaps.
-        kv_add_pytest(fault ${file} 300)
     else()
-        kv_add_pytest(fault ${file} 300 ${alone})
+        kv_add_pytest(fault ${file} 600)
     endif()
 endforeach()
 

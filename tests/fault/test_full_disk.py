@@ -7,12 +7,11 @@ import subprocess
 
 import pytest
 
-from kvcluster import KVCTL, MIB, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import LONG, MIB, PATIENCE_S, Cluster, kv, wait_until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
 
 SEGMENT = 20 * MIB  # the reserve, too
-OPTIONS = ["--wal-segment-size=20MiB"]
 # What is left to a node: less than its reserve, or less than half of it.
 SHORT, FULL = 15 * MIB, 4 * MIB
 
@@ -78,7 +77,7 @@ def disks(tmp_path):
 
     def make(nodes, megabytes, options=(), kind=Disk):
         (tmp_path / "cluster").mkdir()
-        cluster = Cluster(tmp_path / "cluster", nodes=nodes, options=[*OPTIONS, *options])
+        cluster = Cluster(tmp_path / "cluster", nodes=nodes, options=options)
         for number, node in cluster.nodes.items():
             node.disk = kind(tmp_path / f"disk{number}", megabytes)
             made.append(node.disk)
@@ -119,8 +118,7 @@ def check_state(node, values):
 
 def take_snapshot(cluster):
     """By kvctl, which must not succeed; what it says."""
-    result = subprocess.run([KVCTL, f"--endpoints={cluster.endpoints()}", "snapshot", "take"], capture_output=True,
-                            text=True, timeout=20)
+    result = cluster.kvctl("snapshot", "take")
     assert result.returncode == 3
     return result.stdout + result.stderr
 
@@ -150,7 +148,7 @@ def test_a_full_disk_refuses_growth_and_clears_by_itself(disks):
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_deletes_make_room_on_a_disk_that_the_store_has_filled(disks, nodes):
     """With no command besides: the log and history, which still have what was deleted, give way."""
-    with disks(nodes, 260) as cluster:
+    with disks(nodes, 260 if LONG else 180) as cluster:
         client = cluster.nodes[1].client()
 
         def ask(**request):
@@ -246,8 +244,7 @@ def test_a_full_follower(disks):
 def test_a_follower_full_for_so_long_that_the_log_is_gone(disks):
     with disks(3, 200, ["--snapshot-log-size=1MiB"]) as cluster:
         follower = cluster.followers()[0]
-        assert subprocess.run([KVCTL, f"--endpoints={cluster.endpoints()}", "config", "set", "history-bytes", "0"],
-                              timeout=60).returncode == 0
+        assert cluster.kvctl("config", "set", "history-bytes", "0").returncode == 0
         follower.disk.fill(FULL)
         becomes(follower, "no-space")
         for _ in range(10):
@@ -314,10 +311,10 @@ def test_a_full_majority(disks):
 
 @pytest.fixture
 def laggard(disks):
-    """A cluster with a follower that is down and needs a snapshot of 30 MB."""
-    with disks(3, 260, ["--snapshot-log-size=1MiB"]) as cluster:
-        assert subprocess.run([KVCTL, f"--endpoints={cluster.endpoints()}", "config", "set", "history-bytes", "0"],
-                              timeout=60).returncode == 0
+    """A cluster with a follower that is down and needs a snapshot of 30 MB. Its fetch takes a
+    second or more."""
+    with disks(3, 260, ["--snapshot-log-size=1MiB", "--snapshot-transfer-rate=16MiB"]) as cluster:
+        assert cluster.kvctl("config", "set", "history-bytes", "0").returncode == 0
         follower = cluster.followers()[0]
         follower.kill()
         first_logs = {p for n in cluster.nodes.values() for p in (n.directory / "wal").glob("0*1-*1")}

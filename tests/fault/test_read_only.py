@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from faults import fault_chance
-from kvcluster import MIB, PATIENCE_S, Cluster, wait_until
+from kvcluster import LONG, MIB, PATIENCE_S, Cluster, wait_until
 from load import Load
 
 STORAGE_FAULT = 6
@@ -71,7 +71,7 @@ def cluster(tmp_path):
     if reason:
         pytest.skip(reason)
     (tmp_path / "cluster").mkdir()
-    made = Cluster(tmp_path / "cluster", options=["--wal-segment-size=20MiB", "--snapshot-log-size=2MiB"])
+    made = Cluster(tmp_path / "cluster", options=["--snapshot-log-size=2MiB"])
     try:
         for number, node in made.nodes.items():
             node.disk = Disk(tmp_path, f"disk{number}")
@@ -97,13 +97,13 @@ def test_a_disk_that_becomes_read_only(cluster, tmp_path):
     load = Load(cluster)
     followers = cluster.followers()
     for node in (rng.choice(followers), cluster.leader()):
-        load.goes_on(200)
+        load.goes_on(200 if LONG else 20)
         node.disk.break_down()
         assert node.process.wait(PATIENCE_S) == STORAGE_FAULT, node.last_words()
         last = node.log.read_text().splitlines()[-1]
         assert re.search(rf"the log failed: \w+ {node.directory}/wal/\S+: Read-only file system; the node stops", last), last
         # The others go on, and it cannot be started before its disk is mended.
-        load.goes_on(200)
+        load.goes_on(200 if LONG else 20)
         refuses_to_start(node)
         node.disk.unmount()
         node.disk.mount()

@@ -13,10 +13,12 @@ import grpc
 
 import capped
 import loads
-from kvcluster import HOST, MIB, kv, select_pause, wait_until
+from kvcluster import HOST, MIB, STEADY_LEADER, kv, select_pause, wait_until
 
 # The loads share the cores with the nodes, which real clients do not.
 LOAD_NICENESS = 15
+# The nodes work for so much CPU time before a member falls behind, however busy the host is.
+FIRST_CPU_S = 5
 
 
 class Flag:
@@ -41,9 +43,9 @@ class Flag:
         return self.is_set()
 
 
-def run_load(load, nodes, seed, limit_bytes, stop, rounds):
+def run_load(load, nodes, seed, limit_bytes, stop, rounds, niceness):
     """nodes: the ports of each, and the flag that says that it is stopped."""
-    os.nice(LOAD_NICENESS)
+    os.nice(niceness)
     it = loads.Round(random.Random(f"{seed} {load.__name__}"), limit_bytes, stop.wait)
     while not stop.is_set() and multiprocessing.parent_process().is_alive():
         ports = it.rng.choice([ports for ports, is_stopped in nodes if not is_stopped.is_set()])
@@ -132,24 +134,29 @@ class Soak:
 
         wait_until(has_caught_up, "the member catches up", 300)
 
-    def run(self, seconds):
+    def run(self, seconds, niceness):
         never = Flag(self.context)
         nodes = [(node.ports, self.is_stopped if node is self.laggard else never)
                  for node in self.cluster.nodes.values()]
         small = [SmallClient(node, self.stop) for node in (self.leader, self.steady)]
         others = [self.context.Process(target=run_load, args=(
-            load, nodes, self.seed, self.cluster.limit_bytes, self.stop, rounds))
+            load, nodes, self.seed, self.cluster.limit_bytes, self.stop, rounds, niceness))
             for load, rounds in self.rounds.items()]
         end = time.monotonic() + seconds
         try:
             for client in small + others:
                 client.start()
-            while time.monotonic() < end:
+            while sum(node.cpu_s() for node in self.cluster.nodes.values()) < FIRST_CPU_S:
+                self.watch(0.5)
+                assert all(process.is_alive() for process in others), "a load has failed"
+            while True:
                 self.watch(min(seconds * 2 / 3, 120, end - time.monotonic()))
                 self.fall_behind()
                 self.say(self.report(small))
                 assert all(process.is_alive() for process in others), "a load has failed"
                 assert not any(client.failures for client in small), [c.failures for c in small]
+                if time.monotonic() >= end:
+                    break
         finally:
             self.stop.set()
             for process in others:
@@ -176,12 +183,15 @@ class Soak:
                 f"  most MiB: {parts}\n  rounds: {rounds}")
 
 
-def soak(directory, limit_bytes, seconds, seed, say=print):
+def soak(directory, limit_bytes, seconds, seed, say=print, is_host_shared=False):
     """Raises AssertionError if a node dies or exceeds the limit, if the term changes, or if a
-    small client is not served. Returns the highest value of each metric."""
-    with capped.Cluster(directory, limit_bytes) as cluster:
+    small client is not served. Returns the highest value of each metric.
+
+    is_host_shared: other programs use the cores, so nice loads would starve."""
+    options = [STEADY_LEADER] if is_host_shared else []
+    with capped.Cluster(directory, limit_bytes, options=options) as cluster:
         say("each node has a cgroup" if cluster.nodes[1].group else
             "no cgroup can be made: the peak of resident memory is compared with memory-limit")
         run = Soak(cluster, seed, say)
-        run.run(seconds)
+        run.run(seconds, 0 if is_host_shared else LOAD_NICENESS)
         return run.most

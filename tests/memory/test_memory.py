@@ -14,7 +14,7 @@ import pytest
 import capped
 import kvcluster
 from ended import SANITIZE
-from kvcluster import HOST, MIB, kv, wait_until
+from kvcluster import HOST, LONG, MIB, STEADY_LEADER, kv, wait_until
 from memcached import STORED, Memcached, item, store
 from resp import ask, encode
 
@@ -50,7 +50,7 @@ def test_a_cache_lives_when_its_values_change_size(tmp_path):
     with capped.Cluster(tmp_path, 384 * MIB, nodes=1) as cluster:
         node = cluster.nodes[1]
         with Memcached(socket.create_connection((HOST, node.ports["client"]))) as client:
-            for size in 1000, 3000, 300, 100000:
+            for size in (1000, 3000, 300, 100000) if LONG else (3000, 100000):
                 value, n = b"v" * size, 2 * MIB // size
                 for batch in range(80):
                     keys = [b"%x" % hash((size, batch, i)) for i in range(n)]
@@ -214,7 +214,7 @@ def assert_has_caught_up(laggard, n):
 
 
 def test_a_snapshot_replaces_a_state_that_it_does_not_fit_beside(tmp_path):
-    with capped.Cluster(tmp_path, 512 * MIB) as cluster:
+    with capped.Cluster(tmp_path, (512 if LONG else 320) * MIB, options=[STEADY_LEADER]) as cluster:
         leader, (laggard, _) = cluster.leader(), cluster.followers()
         n = leave_behind(leader, laggard)
         wait_until(lambda: laggard.metrics()["kvd_snapshots_installed_total"], "it is installed")
@@ -224,7 +224,7 @@ def test_a_snapshot_replaces_a_state_that_it_does_not_fit_beside(tmp_path):
 
 def test_a_member_starts_again_when_it_needs_the_state_that_it_has_dropped(tmp_path):
     """Only the first leader takes snapshots, so the next one sends entries."""
-    options = ["--snapshot-log-size=1GiB", "--snapshot-transfer-rate=20MiB"]
+    options = ["--snapshot-log-size=1GiB", "--snapshot-transfer-rate=20MiB", STEADY_LEADER]
     with capped.Cluster(tmp_path, 320 * MIB, options=options) as cluster:
         leader, (laggard, successor) = cluster.leader(), cluster.followers()
         n = leave_behind(leader, laggard)

@@ -12,10 +12,10 @@ import threading
 
 import pytest
 
-from kvcluster import KVD, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import KVD, LONG, PATIENCE_S, Cluster, kv, wait_until
 
 LOG_BYTES = 1 << 20
-OPTIONS = ["--wal-segment-size=20MiB", f"--snapshot-log-size={LOG_BYTES >> 20}MiB"]
+OPTIONS = [f"--snapshot-log-size={LOG_BYTES >> 20}MiB"]
 # The log as it is kept: what the older of two snapshots needs, the segment in use, the spare.
 WAL_FILES_MAX = 5
 
@@ -47,13 +47,6 @@ def check(node, values, **fields):
         reply = client.get(key, **fields)
         assert reply.code == kv.OK and reply.get.kv.value == value, (key, reply.code, reply.message)
     client.close()
-
-
-def status(node):
-    client = node.client()
-    answer = client.call(status=kv.Status()).status
-    client.close()
-    return answer
 
 
 def metric(node, name):
@@ -151,7 +144,7 @@ class Writer(threading.Thread):
 
 
 def test_taken_on_every_endpoint(tmp_path):
-    with Cluster(tmp_path, options=["--wal-segment-size=20MiB"]) as cluster:
+    with Cluster(tmp_path) as cluster:
         write(cluster.leader(), range(30))
         for node in cluster.nodes.values():
             check(node, {})
@@ -165,7 +158,7 @@ def test_taken_on_every_endpoint(tmp_path):
             assert said and int(said[1]) == node.ports["client"]
             [path] = snapshots(node.directory)
             assert index_of(path) == int(said[2]) and path.stat().st_size == int(said[3])
-            told = status(node)
+            told = node.ask_status()
             assert (told.snapshot_index, told.snapshot_bytes) == (int(said[2]), int(said[3]))
             looked = inspect(path)
             assert looked.returncode == 0 and "\n  sound\n" in looked.stdout, looked.stderr
@@ -191,7 +184,7 @@ def test_taken_on_every_endpoint(tmp_path):
 def test_the_log_stays_bounded_under_load(tmp_path):
     with Cluster(tmp_path, options=OPTIONS) as cluster:
         keep_little_history(cluster)
-        for part in range(6):
+        for part in range(6 if LONG else 4):
             write(cluster.leader(), range(part * 300, part * 300 + 300))
             for node in cluster.nodes.values():
                 assert len(wal_files(node)) <= WAL_FILES_MAX, wal_files(node)
@@ -258,7 +251,7 @@ def test_a_laggard_fetches_installs_and_survives_kills(tmp_path):
         assert re.search(r"snapshot_fetch index=\d+ bytes=\d+ from=\d", said)
         assert re.search(r"snapshot_installed index=\d+ term=\d+ applied=\d+", said)
         assert metric(follower, "snapshots_installed_total") == 1
-        told = status(follower)
+        told = follower.ask_status()
         assert told.snapshot_index >= index_of(snapshots(follower.directory)[-1])
         assert (told.snapshot_fetch_index, told.snapshot_fetch_bytes) == (0, 0)
         follower.kill()
@@ -287,12 +280,15 @@ def test_a_laggard_catches_up_under_load(tmp_path):
 class Caught:
     """A cluster whose follower was stopped in the middle of its fetch, by stopping who sends."""
 
+    # The fetch takes two seconds.
+    OPTIONS = [*OPTIONS, "--snapshot-transfer-rate=8MiB"]
+
     def __init__(self, cluster):
         keep_little_history(cluster)
         self.follower = cluster.followers()[0]
         self.values, _ = write(cluster.leader(), range(60))
         self.follower.kill()
-        self.values.update(write_until_the_log_is_gone(cluster, self.follower, keys=400, size=150_000))
+        self.values.update(write_until_the_log_is_gone(cluster, self.follower, keys=100, size=150_000))
         self.leader = cluster.leader()
         self.follower.start()
         wait_until(lambda: list((self.follower.directory / "snap").glob("*.part")), "the fetch begins")
@@ -303,7 +299,7 @@ class Caught:
 
 
 def test_killed_in_the_middle_of_the_fetch(tmp_path):
-    with Cluster(tmp_path, options=OPTIONS) as cluster:
+    with Cluster(tmp_path, options=Caught.OPTIONS) as cluster:
         caught = Caught(cluster)
         caught.follower.kill()
         caught.leader.signal(signal.SIGCONT)
@@ -314,7 +310,7 @@ def test_killed_in_the_middle_of_the_fetch(tmp_path):
 
 
 def test_the_leader_dies_in_the_middle_of_the_fetch(tmp_path):
-    with Cluster(tmp_path, options=OPTIONS) as cluster:
+    with Cluster(tmp_path, options=Caught.OPTIONS) as cluster:
         caught = Caught(cluster)
         caught.leader.kill()
         wait_until(caught.follower.serves, "it serves with the other one")

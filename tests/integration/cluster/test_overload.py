@@ -4,21 +4,15 @@ tested in unit/server/net/net_overload_test.c."""
 import contextlib
 import json
 import os
-import re
 import subprocess
 
 import pytest
 from certs import Authority
-from kvcluster import BUILD, HOST, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import BUILD, HOST, PATIENCE_S, Cluster, kv, wait_for_count
 
 CROWD = os.environ.get("KV_CROWD_BIN", str(BUILD / "tests/kv_crowd"))
 # Above the least backlog of an overload, and below the core's limit, which also answers BUSY.
 CLIENTS, DEPTH = 48, 1024
-
-
-def refusals(node):
-    found = re.search(r'^kvd_replies_total{code="BUSY"} (\d+)', node.http("/metrics")[1], re.M)
-    return int(found[1]) if found else 0
 
 
 @contextlib.contextmanager
@@ -38,12 +32,12 @@ def test_refused_writes_are_repeated_and_done_once(tmp_path, role, tls):
         node = cluster.leader() if role == "leader" else cluster.followers()[0]
         with crowd_at(node, *[ca.cert] * tls) as crowd, contextlib.closing(node.client()) as modest:
 
-            def is_refused():
+            def refused():
                 assert crowd.poll() is None
                 assert modest.put(b"modest", b"1", deadline_ms=PATIENCE_S * 1000).code == kv.OK
-                return refusals(node) > CLIENTS * DEPTH
+                return int(node.metrics().get('kvd_replies_total{code="BUSY"}', 0))
 
-            wait_until(is_refused, "the node refuses the crowd")
+            wait_for_count(refused, CLIENTS * DEPTH + 1, "the node refuses the crowd")
             output, _ = crowd.communicate(timeout=2 * PATIENCE_S)
             assert crowd.returncode == 0
             counters = [modest.call(counter_get=kv.CounterGet(key=b"crowd/%d" % i))

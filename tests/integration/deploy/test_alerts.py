@@ -8,7 +8,7 @@ import subprocess
 import pytest
 from certs import Authority
 from joiners import Joiner
-from kvcluster import ROOT, Cluster, kv, wait_until
+from kvcluster import LONG, ROOT, Cluster, kv, wait_until
 from manual import anchors
 from monitoring import (
     DASHBOARD,
@@ -43,9 +43,23 @@ def test_promtool_takes_the_files():
         assert code == 0, said
 
 
+def split_tests(folder):
+    """Yields a file for each test, with only the alerts that it asks for. Some tests last a day,
+    and promtool evaluates each rule for each minute."""
+    head, *tests = re.split(r"^(?=  - name: )", TESTS.read_text(), flags=re.MULTILINE)
+    rules_head, *rules = re.split(r"^(?= *- alert: )", RULES.read_text(), flags=re.MULTILINE)
+    for number, test in enumerate(tests):
+        asks_for_all = re.search(r"ALERTS(?!\{alertname)", test)
+        named = [rule for rule in rules if asks_for_all or rule.split()[2] in test]
+        (folder / f"{number}.rules.yml").write_text(rules_head + "".join(named))
+        path = folder / f"{number}.yml"
+        path.write_text(head.replace(RULES.name, f"{number}.rules.yml") + test)
+        yield path
+
+
 @needs_prometheus
-def test_alerts_fire_and_are_silent_as_they_must():
-    code, said = promtool("test", "rules", str(TESTS))
+def test_alerts_fire_and_are_silent_as_they_must(tmp_path):
+    code, said = promtool("test", "rules", *([TESTS] if LONG else split_tests(tmp_path)))
     assert code == 0, said
 
 

@@ -9,15 +9,24 @@ import pytest
 from kvcluster import KVD, ROOT
 
 
-def configure(tmp_path, raft_version):
-    (tmp_path / "raft.pc").write_text(f"Name: raft\nDescription: fake\nVersion: {raft_version}\nLibs: -lraft\n")
-    return subprocess.run(["cmake", "-S", ROOT, "-B", tmp_path / "build", "-G", "Ninja"], capture_output=True, text=True,
-                          env={**os.environ, "PKG_CONFIG_PATH": str(tmp_path)})
+@pytest.fixture(scope="module")
+def configure(tmp_path_factory):
+    """All runs share one folder, so CMake tries the compiler once."""
+    folder = tmp_path_factory.mktemp("configure")
+
+    def run(raft_version):
+        (folder / "raft.pc").write_text(
+            f"Name: raft\nDescription: fake\nVersion: {raft_version}\nLibs: -lraft\n")
+        command = ["cmake", "-S", ROOT, "-B", folder / "build", "-G", "Ninja", "-U", "*RAFT*"]
+        return subprocess.run(command, capture_output=True, text=True,
+                              env={**os.environ, "PKG_CONFIG_PATH": str(folder)})
+
+    return run
 
 
 @pytest.mark.parametrize("version", ["0.15.0", "0.22.0"])
-def test_old_libraft_is_refused(tmp_path, version):
-    result = configure(tmp_path, version)
+def test_old_libraft_is_refused(configure, version):
+    result = configure(version)
     message = " ".join(result.stderr.split())
     assert result.returncode != 0
     assert f"libraft {version} is too old" in message
@@ -25,22 +34,21 @@ def test_old_libraft_is_refused(tmp_path, version):
 
 
 @pytest.mark.parametrize("version", ["0.22.2", "0.23.0", "1.0"])
-def test_newer_libraft_is_refused(tmp_path, version):
+def test_newer_libraft_is_refused(configure, version):
     """Its soname may be the same, and what it frees another's."""
-    result = configure(tmp_path, version)
+    result = configure(version)
     message = " ".join(result.stderr.split())
     assert result.returncode != 0
     assert f"libraft {version} is too new" in message and "deploy/deps" in message
 
 
 def test_libraft_is_part_of_the_program():
-    program = KVD
-    libraries = subprocess.run(["ldd", program], capture_output=True, text=True, check=True).stdout
+    libraries = subprocess.run(["ldd", KVD], capture_output=True, text=True, check=True).stdout
     assert "libuv" in libraries and "libraft" not in libraries
 
 
-def test_right_libraft_is_taken(tmp_path):
-    result = configure(tmp_path, "0.22.1")
+def test_right_libraft_is_taken(configure):
+    result = configure("0.22.1")
     assert result.returncode == 0, result.stderr
 
 

@@ -115,8 +115,8 @@ def test_ctrl_c_while_others_come_and_go(endpoints, tmp_path):
 def test_timeout_while_the_cluster_is_away(tmp_path):
     """It also bounds the requests that come before the waiting: five seconds each otherwise."""
     with Kvd(tmp_path) as server:
-        endpoints = f"{HOST}:{server.client_port}"
-        run(endpoints, "-t", "60s", "put", "first", "x")
+        server.wait_serving()
+        endpoints = server.endpoint
         server.process.kill()
         from_s = time.monotonic()
         result = subprocess.run([KVCTL, "-e", endpoints, "lock", "n", "--timeout", "200ms", "--", "true"],
@@ -144,8 +144,8 @@ def test_timeout_while_the_lease_or_the_place_is_asked_for(unclear):
 def test_ctrl_c_while_the_cluster_is_away(tmp_path):
     """Neither who holds it nor who waits stays for the five seconds of a call; both say what is left behind."""
     with Kvd(tmp_path) as server:
-        endpoints = f"{HOST}:{server.client_port}"
-        run(endpoints, "-t", "60s", "put", "first", "x")
+        server.wait_serving()
+        endpoints = server.endpoint
         with Staying(endpoints, tmp_path, "lock", "n", "--ttl", "60s") as holder:
             holder.wait_lines(1)
             with Staying(endpoints, tmp_path, "lock", "n", "--ttl", "60s") as waiter:
@@ -194,8 +194,8 @@ def test_ctrl_c_while_it_is_given_up(tmp_path):
 
 def test_ctrl_c_of_an_observer_while_the_cluster_is_away(tmp_path):
     with Kvd(tmp_path) as server:
-        endpoints = f"{HOST}:{server.client_port}"
-        run(endpoints, "-t", "60s", "put", "first", "x")
+        server.wait_serving()
+        endpoints = server.endpoint
         with Staying(endpoints, tmp_path, "elect", "n", "--observe") as observer:
             observer.wait_lines(1)
             server.process.send_signal(signal.SIGSTOP)
@@ -307,8 +307,8 @@ def test_command_of_a_paused_holder_is_ended(endpoints, tmp_path):
 
 def test_command_is_ended_when_the_cluster_is_away(tmp_path):
     with Kvd(tmp_path) as server:
-        endpoints = f"{HOST}:{server.client_port}"
-        run(endpoints, "-t", "60s", "put", "first", "x")
+        server.wait_serving()
+        endpoints = server.endpoint
         script = 'trap "echo ended; exit 5" TERM; echo up; sleep 1000 & wait'
         with Staying(endpoints, tmp_path, "lock", "away", "--ttl", "1s", "--", "sh", "-c", script) as holder:
             holder.wait_lines(1)

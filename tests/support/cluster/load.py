@@ -8,7 +8,7 @@ import time
 import recorder
 from chance import seed_of
 from history import Read, Register, Write, violations
-from kvcluster import LONG, kv, select_pause, wait_for_count, wait_until
+from kvcluster import LONG, kv, select_pause, wait_for_count
 from recorder import RecordingClient
 
 SEED = seed_of("KV_FAULT_SEED")
@@ -151,8 +151,8 @@ class Load:
 
     def goes_on(self, writes=5):
         """Waits until each writer has begun so many more writes."""
-        before = [worker.number for worker in self.workers[:KEYS]]
-        wait_until(lambda: all(w.number > n + writes for w, n in zip(self.workers, before)), "writes go on")
+        for worker, before in [(worker, worker.number) for worker in self.workers[:KEYS]]:
+            wait_for_count(lambda: worker.number, before + writes + 1, "writes go on")
 
     def end(self, path):
         """All nodes serve again: nothing acknowledged is missing, no read went back, and the history is linearizable."""
