@@ -166,6 +166,8 @@ endfunction()
 
 # More than there are: no other test runs meanwhile. tests/run finds these tests by their second label, alone.
 set(alone PROCESSORS 1000)
+# Long tests start first, so that no core is idle at the end.
+set(early COST 100)
 file(GLOB_RECURSE pytest_files CONFIGURE_DEPENDS layers/test_*.py integration/test_*.py fault/test_*.py fuzz/test_*.py memory/test_*.py)
 foreach(file ${pytest_files})
     if(file MATCHES "/layers/")
@@ -180,18 +182,20 @@ foreach(file ${pytest_files})
         kv_add_pytest(clients ${file} 300 ${alone})
     elseif(file MATCHES "/test_released")
         # It builds the releases, once.
-        kv_add_pytest(released ${file} 900)
+        kv_add_pytest(released ${file} 900 ${early})
     elseif(file MATCHES "/test_(up|replace|docs_tour)[.]py$")
         # They call deploy/up, which builds the release.
         kv_add_pytest(up ${file} 300 RESOURCE_LOCK release)
     elseif(file MATCHES "/test_docs")
         kv_add_pytest(docs ${file} 300)
+    elseif(file MATCHES "/test_(work|snapshots)[.]py$")
+        kv_add_pytest(integration ${file} 600 ${early})
     elseif(file MATCHES "/integration/")
         kv_add_pytest(integration ${file} 300)
     elseif(file MATCHES "/fuzz/")
         kv_add_pytest(fuzz ${file} 120)
     else()
-        kv_add_pytest(fault ${file} 600)
+        kv_add_pytest(fault ${file} 600 ${early})
     endif()
 endforeach()
 

@@ -342,7 +342,7 @@ def test_long_reads_take_turns_and_end_with_their_client(rig: Rig) -> None:
         return sum(map(int, text.rsplit(")", 1)[1].split()[11:13]))
 
     # Few enough that a read waits for two others well within its deadline, on a busy host too.
-    names = (b"k" * 4000 + b"%d" % i for i in range(3900 if ended.SANITIZE else 3000, 4000))
+    names = (b"k" * 4000 + b"%d" % i for i in range(3900 if ended.SANITIZE else 3600, 4000))
     rig.do(encode("mset", *(word for name in names for word in (name, 1))))
     keys = command("keys SLOW", 0)
     before = read_worker_ticks()

@@ -41,8 +41,8 @@ def test_command_runs_under_the_lock(endpoints):
 
 def test_mutual_exclusion(endpoints, tmp_path):
     """Six processes, ten times each; mkdir fails for the second of two at a time."""
-    script = (f"mkdir {tmp_path}/inside || echo overlap; kvctl -e {endpoints} incr entries > /dev/null; "
-              f"echo $KV_FENCING_TOKEN >> {tmp_path}/tokens; rmdir {tmp_path}/inside").replace("kvctl", KVCTL)
+    script = (f"mkdir {tmp_path}/inside || echo overlap; {KVCTL} -e {endpoints} incr entries > /dev/null; "
+              f"echo $KV_FENCING_TOKEN >> {tmp_path}/tokens; rmdir {tmp_path}/inside")
     loop = f"for i in 1 2 3 4 5 6 7 8 9 10; do {KVCTL} -e {endpoints} lock mutex -- sh -c '{script}' || exit 1; done"
     loops = [subprocess.Popen(["sh", "-c", loop], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True) for _ in range(6)]
