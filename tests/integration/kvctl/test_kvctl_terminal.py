@@ -172,6 +172,7 @@ WITHOUT_SHELL = {
 @pytest.mark.parametrize("line", WITHOUT_SHELL.values(), ids=WITHOUT_SHELL)
 def test_ctrl_z_without_a_shell(endpoints, tmp_path, line):
     """`ssh -t host kvctl ...`: nobody would continue what it stops."""
+    run(endpoints, "put", "first", "x")
     with Terminal(endpoints, tmp_path, *shlex.split(line)) as alone:
         alone.shows("up\n")
         alone.press("\x1a")
