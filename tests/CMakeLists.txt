@@ -6,13 +6,10 @@
 set(KV_TEST_PATIENCE 1 CACHE STRING "Factor of the tests' time limits")
 
 # Gives a test its label and time limit, and a line in index.txt. There tests/run finds the tests of a file or folder,
-# and the target that builds them. C tests have the second label c.
+# and the target that builds them.
 function(kv_describe_test name label timeout_s file target)
     math(EXPR timeout_s "${timeout_s} * ${KV_TEST_PATIENCE}")
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout_s})
-    if(NOT target STREQUAL "pytest_programs")
-        set_property(TEST ${name} APPEND PROPERTY LABELS c)
-    endif()
     file(REAL_PATH ${file} file)
     file(REAL_PATH ${CMAKE_SOURCE_DIR} root)
     file(RELATIVE_PATH file ${root} ${file})
