@@ -26,9 +26,4 @@ void kv_json_put_message(struct kv_json_writer *writer,
                          const ProtobufCMessage *message,
                          const struct kv_json_style *style);
 
-/* For JSON that is written by hand, outside of any object of the writer. */
-#define kv_json_add(writer, text) kv_json_put_raw(writer, NULL, kv_slice_str(text))
-#define kv_json_add_format(writer, ...) kv_json_put_format(writer, NULL, __VA_ARGS__)
-#define kv_json_add_string(writer, text) kv_json_put_string(writer, NULL, text)
-
 #endif

@@ -187,47 +187,39 @@ void kvctl_diff_print(const struct kvctl_diff *diff, FILE *file)
 }
 
 /* A value is spelled as in a file, with spaces. */
-static int print_side(struct kvctl_out *out,
-                      const char *name,
-                      const struct kvctl_entry *entry,
-                      struct kv_error *ret_error)
+static void print_side(struct kvctl_out *out, const char *name, const struct kvctl_entry *entry)
 {
-    struct kv_json_writer limiter = {.file = out->file, .is_spaced = true};
+    struct kv_json_writer value = {.file = out->file, .escapes = KV_JSON_FOR_TERMINAL};
 
     if (!entry) {
-        return 0;
+        return;
     }
     kv_json_put_raw(&out->json, name, kv_slice_str(""));
     if (entry->type != KV_TYPE_LIMITER) {
-        return kvctl_entry_write_json(entry, out->file, ret_error);
+        kvctl_entry_put_json(&value, entry);
+        return;
     }
-    kv_json_begin_object(&limiter, NULL);
-    kv_json_put_null(&limiter, "$limiter");
-    kv_json_end_object(&limiter);
-    return 0;
+    value.is_spaced = true;
+    kv_json_begin_object(&value, NULL);
+    kv_json_put_null(&value, "$limiter");
+    kv_json_end_object(&value);
 }
 
-int kvctl_diff_print_json(const struct kvctl_diff *diff,
-                          struct kvctl_out *out,
-                          struct kv_error *ret_error)
+void kvctl_diff_print_json(const struct kvctl_diff *diff, struct kvctl_out *out)
 {
     static const char *const names[] = {
         [KVCTL_CREATE] = "create", [KVCTL_CHANGE] = "change", [KVCTL_REMOVE] = "delete"};
-    int status = 0;
 
     kvctl_out_begin_list(out, "changes");
-    for (size_t i = 0; i < diff->n_changes && status == 0; i++) {
+    for (size_t i = 0; i < diff->n_changes; i++) {
         const struct kvctl_change *change = &diff->changes[i];
 
         kvctl_out_begin(out, NULL);
         kvctl_out_key(out, "key", (change->to ? change->to : change->from)->key);
         kvctl_out_string(out, "change", names[change->kind]);
-        status = print_side(out, "from", change->from, ret_error);
-        if (status == 0) {
-            status = print_side(out, "to", change->to, ret_error);
-        }
+        print_side(out, "from", change->from);
+        print_side(out, "to", change->to);
         kvctl_out_end(out);
     }
     kvctl_out_end_list(out);
-    return status;
 }

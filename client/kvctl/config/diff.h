@@ -32,9 +32,7 @@ int kvctl_diff_make(struct kv_arena *arena,
 void kvctl_diff_print(const struct kvctl_diff *diff, FILE *file);
 /* "changes":[{"key":...,"change":"create|change|delete","from":VALUE,"to":VALUE},...], whole
  * values. */
-int kvctl_diff_print_json(const struct kvctl_diff *diff,
-                          struct kvctl_out *out,
-                          struct kv_error *ret_error) KV_MUST_CHECK;
+void kvctl_diff_print_json(const struct kvctl_diff *diff, struct kvctl_out *out);
 
 /* --- apply.c --- */
 struct kvctl_plan {

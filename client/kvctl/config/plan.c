@@ -3,17 +3,15 @@
 
 #include <inttypes.h>
 
-static int say_json(const struct kvctl_plan *plan, int64_t revision, bool applied, size_t pieces)
+static void say_json(const struct kvctl_plan *plan, int64_t revision, bool applied, size_t pieces)
 {
     const struct kvctl_diff *diff = plan->diff;
     const bool *set = plan->kvctl->args.set;
     struct kvctl_out out = kvctl_out_of(plan->kvctl);
-    struct kv_error error;
-    int code = KVCTL_OK;
 
     kvctl_out_begin(&out, NULL);
-    if ((set[KVCTL_DIFF] || set[KVCTL_DRY_RUN]) && kvctl_diff_print_json(diff, &out, &error) < 0) {
-        code = kvctl_fail(plan->kvctl, &error);
+    if (set[KVCTL_DIFF] || set[KVCTL_DRY_RUN]) {
+        kvctl_diff_print_json(diff, &out);
     }
     kvctl_out_u64(&out, "created", diff->n[KVCTL_CREATE]);
     kvctl_out_u64(&out, "changed", diff->n[KVCTL_CHANGE]);
@@ -24,7 +22,6 @@ static int say_json(const struct kvctl_plan *plan, int64_t revision, bool applie
         kvctl_out_u64(&out, "transactions", pieces);
     }
     kvctl_out_end(&out);
-    return code;
 }
 
 static void say(const struct kvctl_plan *plan, int64_t revision, bool applied, size_t pieces)
@@ -72,8 +69,9 @@ int kvctl_plan_run(const struct kvctl_plan *plan)
         return code;
     }
     if (json) {
-        return say_json(plan, revision, applied, pieces);
+        say_json(plan, revision, applied, pieces);
+    } else {
+        say(plan, revision, applied, pieces);
     }
-    say(plan, revision, applied, pieces);
     return KVCTL_OK;
 }

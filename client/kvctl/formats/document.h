@@ -263,10 +263,6 @@ int kvctl_document_write(const struct kvctl_document *document,
                          FILE *file,
                          struct kv_error *ret_error) KV_MUST_CHECK;
 /* The value of one entry as JSON, on one line. */
-int kvctl_entry_write_json(const struct kvctl_entry *entry,
-                           FILE *file,
-                           struct kv_error *ret_error) KV_MUST_CHECK;
-/* The same as the value of a member, whose name kv_json_put_name() has written. */
 void kvctl_entry_put_json(struct kv_json_writer *writer, const struct kvctl_entry *entry);
 
 #endif

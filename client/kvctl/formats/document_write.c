@@ -121,14 +121,6 @@ void kvctl_entry_put_json(struct kv_json_writer *writer, const struct kvctl_entr
     writer->is_spaced = was_spaced;
 }
 
-int kvctl_entry_write_json(const struct kvctl_entry *entry, FILE *file, struct kv_error *ret_error)
-{
-    (void)ret_error;
-    kvctl_entry_put_json(&(struct kv_json_writer){.file = file, .escapes = KV_JSON_FOR_TERMINAL},
-                         entry);
-    return 0;
-}
-
 static void write_json(const struct kvctl_document *document, FILE *file)
 {
     struct kv_json_writer writer = {

@@ -1,6 +1,7 @@
 /* Bytes on paper: escaped text, values, scores. */
 #include "client/kvctl/output/output.h"
 #include "common/format.h"
+#include "common/text/json_records.h"
 #include "common/text/text.h"
 
 #include <inttypes.h>
@@ -12,17 +13,7 @@ enum { MESSAGE_BYTES = 4096 };
 
 bool kvctl_is_text(struct kv_bytes bytes)
 {
-    const uint8_t *p = bytes.data;
-
-    for (size_t i = 0; i < bytes.size;) {
-        size_t length = kv_utf8_length(p + i, bytes.size - i);
-
-        if (length == 0 || p[i] == 0) {
-            return false;
-        }
-        i += length;
-    }
-    return true;
+    return kv_records_is_text(kv_slice_of(bytes.data, bytes.size));
 }
 
 bool kvctl_has_control(struct kv_bytes bytes)

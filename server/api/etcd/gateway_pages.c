@@ -1,6 +1,6 @@
 /* The pages of the client port, as etcd has them. With users on, only /version and the probes need
  * no login, as on the http port. */
-#include "proto/json.h"
+#include "common/text/json_write.h"
 #include "server/api/etcd/gateway.h"
 #include "server/api/etcd/metrics.h"
 #include "server/config/config.h"
@@ -33,11 +33,11 @@ static void serve_version(struct kv_exchange *exchange)
     struct kv_json_writer writer = {.to = &page};
 
     kv_buf_init(&page, KV_HTTP_PAGE_BYTES_MAX);
-    kv_json_add_format(&writer,
-                       "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%.*s.0\"}",
-                       version,
-                       kv_etcd_cluster_version_size(version),
-                       version);
+    kv_json_begin_object(&writer, NULL);
+    kv_json_put_string(&writer, "etcdserver", version);
+    kv_json_put_format(
+        &writer, "etcdcluster", "\"%.*s.0\"", kv_etcd_cluster_version_size(version), version);
+    kv_json_end_object(&writer);
     answer_page(exchange, 200, KV_HTTP_TYPE_JSON, &page, writer.status);
 }
 
@@ -75,9 +75,10 @@ static void serve_health(struct kv_exchange *exchange)
     struct kv_json_writer writer = {.to = &page};
 
     kv_buf_init(&page, KV_HTTP_PAGE_BYTES_MAX);
-    kv_json_add_format(&writer, "{\"health\":\"%s\",\"reason\":", *why ? "false" : "true");
-    kv_json_add_string(&writer, why);
-    kv_json_add(&writer, "}");
+    kv_json_begin_object(&writer, NULL);
+    kv_json_put_string(&writer, "health", *why ? "false" : "true");
+    kv_json_put_string(&writer, "reason", why);
+    kv_json_end_object(&writer);
     answer_page(exchange, *why ? 503 : 200, KV_HTTP_TYPE_JSON, &page, writer.status);
 }
 
