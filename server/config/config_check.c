@@ -183,16 +183,20 @@ static int parse_client_listeners(struct kv_config *config, struct kv_error *ret
     return status;
 }
 
+bool kv_option_is_extra_listener(const struct kv_option *option)
+{
+    return option->type == KV_OPTION_LISTEN && strcmp(option->name, "peer-listen") != 0;
+}
+
 int kv_option_check(struct kv_config *config,
                     const struct kv_option *option,
                     struct kv_error *ret_error)
 {
     const char *text = (const char *)config + option->offset;
-    bool may_be_empty =
-        option->type == KV_OPTION_FILE || strcmp(option->name, "http-listen") == 0 ||
-        strcmp(option->name, "redis-listen") == 0 ||
-        strcmp(option->name, "etcd-member-names") == 0 || option->type == KV_OPTION_ADDRESS ||
-        option->type == KV_OPTION_ADDRESSES || option->type == KV_OPTION_MEMBERS;
+    bool may_be_empty = option->type == KV_OPTION_FILE || kv_option_is_extra_listener(option) ||
+                        strcmp(option->name, "etcd-member-names") == 0 ||
+                        option->type == KV_OPTION_ADDRESS || option->type == KV_OPTION_ADDRESSES ||
+                        option->type == KV_OPTION_MEMBERS;
 
     if (!kv_option_is_text(option) || (text[0] == '\0' && may_be_empty)) {
         return 0;
@@ -294,9 +298,9 @@ struct listener {
     const char *address; /* "": none */
 };
 
-enum { LISTENERS_MAX = KV_CLIENT_ADDRESSES_MAX + 3 };
+enum { LISTENERS_MAX = KV_CLIENT_ADDRESSES_MAX + KV_OPTIONS_MAX };
 
-/* Returns their number. redis-listen is the last one. */
+/* Returns their number. */
 static size_t list_listeners(const struct kv_config *config, struct listener *ret_listeners)
 {
     size_t n = 0;
@@ -304,9 +308,11 @@ static size_t list_listeners(const struct kv_config *config, struct listener *re
     for (size_t i = 0; i < config->n_client_listeners; i++) {
         ret_listeners[n++] = (struct listener){"client-listen", config->client_listeners[i]};
     }
-    ret_listeners[n++] = (struct listener){"peer-listen", config->listen_peer};
-    ret_listeners[n++] = (struct listener){"http-listen", config->listen_http};
-    ret_listeners[n++] = (struct listener){"redis-listen", config->listen_redis};
+    for (const struct kv_option *each = kv_options; each < kv_options + kv_n_options; each++) {
+        if (each->type == KV_OPTION_LISTEN) {
+            ret_listeners[n++] = (struct listener){each->name, (const char *)config + each->offset};
+        }
+    }
     return n;
 }
 
@@ -322,9 +328,9 @@ static int check_listeners(struct kv_config *config, struct kv_error *ret_error)
                 continue;
             }
             /* A port that an older kvd had for something else stays with that. */
-            if (i == n - 1 && kv_config_may_lack_redis(config)) {
+            if (listeners[i].address == config->listen_redis && kv_config_may_lack_redis(config)) {
                 config->listen_redis[0] = '\0';
-                return 0;
+                continue;
             }
             if (i < config->n_client_listeners) {
                 return kv_error_set(ret_error,

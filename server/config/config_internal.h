@@ -50,6 +50,8 @@ bool kv_option_is_text(const struct kv_option *option);
 int kv_config_read_file(struct kv_config *config,
                         const char *path,
                         struct kv_error *ret_error) KV_MUST_CHECK;
+/* Tells whether the option gives clients a port beside client-listen. It may be empty. */
+bool kv_option_is_extra_listener(const struct kv_option *option);
 /* config_check.c: the text of one option, and what is derived from it ... */
 int kv_option_check(struct kv_config *config,
                     const struct kv_option *option,

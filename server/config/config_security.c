@@ -175,7 +175,13 @@ bool kv_config_listens_beyond_loopback(const struct kv_config *config)
             return true;
         }
     }
-    return is_beyond_loopback(config->listen_redis) || is_beyond_loopback(config->listen_http);
+    for (const struct kv_option *each = kv_options; each < kv_options + kv_n_options; each++) {
+        if (kv_option_is_extra_listener(each) &&
+            is_beyond_loopback((const char *)config + each->offset)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void kv_config_warn_security(const struct kv_config *config,

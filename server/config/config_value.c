@@ -194,7 +194,7 @@ join_listen(struct joined *joined, const struct kv_option *option, struct kv_sli
 {
     char *start = joined->text + joined->size;
     const char *colon = strrchr(option->default_text, ':');
-    unsigned port = is_address_alone(address) ? (unsigned)strtoul(colon + 1, NULL, 10) : 0;
+    unsigned port = colon && is_address_alone(address) ? (unsigned)strtoul(colon + 1, NULL, 10) : 0;
 
     join_address(joined, address, port);
     if (strncmp(start, "*:", 2) == 0) {
