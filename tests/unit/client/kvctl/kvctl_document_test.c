@@ -1,6 +1,7 @@
 /* Documents: what is written is read back, in both notations; what is wrong is named; diffs. */
 #include "client/kvctl/config/diff.h"
 #include "common/limits.h"
+#include "tests/support/c/rnd.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -35,12 +36,9 @@ static int parse(const char *text, struct kvctl_document *document, struct kv_er
 
 /* ---------------------------------------------------------------- round trips */
 
-static unsigned seed;
-
 static unsigned chance(unsigned below)
 {
-    seed = seed * 1103515245u + 12345u;
-    return (seed >> 8) % below;
+    return (unsigned)rnd(below);
 }
 
 /* Bytes that notations find hard, texts that look like something else, and any bytes. */
@@ -173,7 +171,7 @@ static void test_round_trip(void **state)
         struct kv_error error;
 
         kv_arena_reset(&arena);
-        seed = (unsigned)round;
+        rnd_seed(round);
         for (unsigned i = 0; i < n; i++) {
             random_entry(&document);
         }

@@ -1,6 +1,7 @@
 /* Templates: what each action gives, what is wrong is named with template and line, hostile ones
  * are bounded. */
 #include "client/kvctl/service/template.h"
+#include "tests/support/c/rnd.h"
 #include "tests/support/c/seeds.h"
 
 #include <setjmp.h>
@@ -373,14 +374,13 @@ static void test_random(void **state)
     files[1][0] = "a";
     files[1][1] = "{{ .name }}{{ if exists \"n\" }}{{ else }}{{ end }}";
     for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        unsigned random = (unsigned)seed * 2654435761u;
         struct kv_error error = {0};
         struct kv_buf out;
         char text[1024] = "";
 
+        rnd_seed(seed);
         for (unsigned i = 0; i < 1 + seed % 20; i++) {
-            random = random * 1103515245u + 12345u;
-            strcat(text, words[(random >> 8) % (sizeof words / sizeof words[0])]);
+            strcat(text, words[rnd(sizeof words / sizeof words[0])]);
         }
         if (render(text, &out, &error) < 0) {
             if (error.message[0] == '\0') {

@@ -1,6 +1,7 @@
 /* Buckets against a model that counts permits, shares of lanes, and the prefixes of a request. */
 #include "server/machine/store/bounds.h"
 #include "server/net/usage/rates_prefixes.h"
+#include "tests/support/c/rnd.h"
 #include "tests/support/c/seeds.h"
 
 #include <pthread.h>
@@ -12,14 +13,6 @@
 
 #define SECOND INT64_C(1000000000)
 #define START (1000 * SECOND)
-
-static uint64_t random_state;
-
-static uint64_t below(uint64_t n)
-{
-    random_state = random_state * 6364136223846793005u + 1442695040888963407u;
-    return (random_state >> 33) % n;
-}
 
 static uint64_t take(struct kv_bucket *bucket, uint64_t per_s, uint64_t permits, uint64_t now_ns)
 {
@@ -60,23 +53,23 @@ static void run_against_model(void)
     uint64_t now_ns = START;
 
     for (size_t i = 0; i < 3; i++) {
-        models[i].per_s = rates[below(5)];
+        models[i].per_s = rates[rnd(5)];
         models[i].level = models[i].per_s * SECOND;
     }
     for (int step = 0; step < 500; step++) {
-        const int64_t pause_ns = (int64_t)below(below(8) == 0 ? 2 * SECOND : SECOND / 10);
-        const size_t n = 1 + below(3);
-        const bool books = below(10) == 0;
+        const int64_t pause_ns = (int64_t)rnd(rnd(8) == 0 ? 2 * SECOND : SECOND / 10);
+        const size_t n = 1 + rnd(3);
+        const bool books = rnd(10) == 0;
         int64_t longest_ns = 0;
         size_t slowest = 0;
 
         now_ns += pause_ns;
         for (size_t i = 0; i < 3; i++) {
-            const uint64_t most = below(10) == 0 ? 2 * models[i].per_s : models[i].per_s / 4 + 1;
+            const uint64_t most = rnd(10) == 0 ? 2 * models[i].per_s : models[i].per_s / 4 + 1;
             int64_t lacks_ns;
 
             model_wait(&models[i], pause_ns);
-            claims[i] = (struct kv_claim){&buckets[i], models[i].per_s, 1 + below(most)};
+            claims[i] = (struct kv_claim){&buckets[i], models[i].per_s, 1 + rnd(most)};
             lacks_ns = i < n ? model_lacks_ns(&models[i], (int64_t)claims[i].permits) : 0;
             longest_ns = lacks_ns > longest_ns ? lacks_ns : longest_ns;
         }
@@ -100,7 +93,7 @@ static void test_buckets_agree_with_the_model(void **state)
 
     (void)state;
     for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
-        random_state = seed;
+        rnd_seed(seed);
         run_against_model();
     }
 }
@@ -227,7 +220,7 @@ static ProtobufCBinaryData short_key(void)
     size_t i;
 
     do {
-        i = 1 + below(N_KEYS - 1);
+        i = 1 + rnd(N_KEYS - 1);
     } while (keys[i].size == LONGEST);
     return kv_proto_of_slice(key_at(i));
 }
@@ -237,7 +230,7 @@ static void draw_quotas(struct kv_directory *directory)
     for (size_t i = 0; i < N_KEYS; i++) {
         struct kv_directory_quota *quota = &directory->quotas[directory->n_quotas];
 
-        if (keys[i].size < LONGEST && below(2) == 0) {
+        if (keys[i].size < LONGEST && rnd(2) == 0) {
             *quota = (struct kv_directory_quota){.prefix = key_at(i)};
             for (struct kv_directory_quota *other = directory->quotas; other < quota; other++) {
                 quota->parent = begins_with(quota->prefix, other->prefix) ? other : quota->parent;
@@ -279,14 +272,14 @@ static void draw_request(struct drawn *drawn)
 
             kv__key_range__init(range);
             range->start = short_key();
-            range->special = (Kv__KeyRange__Special)(below(2) ? 0 : below(3));
-            if (range->special == KV__KEY_RANGE__SPECIAL__NONE && below(4) > 0) {
+            range->special = (Kv__KeyRange__Special)(rnd(2) ? 0 : rnd(3));
+            if (range->special == KV__KEY_RANGE__SPECIAL__NONE && rnd(4) > 0) {
                 range->end = short_key();
             }
         }
         kv__delete__init(&drawn->deletes[i]);
         drawn->deletes[i].ranges = drawn->range_lists[i];
-        drawn->deletes[i].n_ranges = 1 + below(RANGES);
+        drawn->deletes[i].n_ranges = 1 + rnd(RANGES);
         kv__request__init(&drawn->operations[i]);
         drawn->operations[i].command_case = KV__REQUEST__COMMAND_DELETE;
         drawn->operations[i].delete_ = &drawn->deletes[i];
@@ -315,7 +308,7 @@ static void test_an_operation_counts_once_for_each_prefix_that_it_overlaps(void 
         uint32_t counted[N_KEYS] = {0};
         struct drawn drawn;
 
-        random_state = seed;
+        rnd_seed(seed);
         draw_quotas(&directory);
         draw_request(&drawn);
         assert_int_equal(kv_rates_operations(&drawn.request), OPERATIONS);
