@@ -4,6 +4,7 @@ names, here and in child processes."""
 import os
 import pathlib
 import re
+import subprocess
 import sys
 
 import pytest
@@ -15,7 +16,7 @@ os.environ["PYTHONPATH"] = os.pathsep.join([*FOLDERS, *filter(None, [os.getenv("
 import chance  # noqa: E402
 import namespaces  # noqa: E402
 from joiners import Joiners  # noqa: E402
-from kvcluster import HOST, WITH_REDIS, Cluster  # noqa: E402
+from kvcluster import BUILD, HOST, WITH_REDIS, Cluster  # noqa: E402
 from kvd_process import Kvd  # noqa: E402
 from redis_server import redis_server  # noqa: E402
 from typecase import Types  # noqa: E402
@@ -27,9 +28,14 @@ def marked(request):
     return dict(mark.kwargs) if mark else {}
 
 
+def new_cluster(folder, kind=Cluster, **arguments):
+    return kind(folder, **arguments)
+
+
 @pytest.fixture(scope="module")
 def shared_cluster(request, tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster"), **marked(request)) as cluster:
+    """For fixtures of the whole file; tests use `cluster`."""
+    with new_cluster(tmp_path_factory.mktemp("cluster"), **marked(request)) as cluster:
         yield cluster
 
 
@@ -37,16 +43,21 @@ def shared_cluster(request, tmp_path_factory):
 def cluster(request, tmp_path):
     """Three nodes that serve. The tests of a file share them, and find each other's keys.
 
-    pytest.mark.cluster(nodes=1, options=[...]) changes the nodes. With fresh=True each test gets a
-    new cluster."""
+    pytest.mark.cluster(nodes=1, options=[...]) changes the nodes, and `kind` names a subclass of
+    Cluster. With fresh=True each test gets a new cluster."""
     arguments = marked(request)
     if arguments.pop("fresh", False):
-        with Cluster(tmp_path, **arguments) as cluster:
+        with new_cluster(tmp_path, **arguments) as cluster:
             yield cluster
     else:
         cluster = request.getfixturevalue("shared_cluster")
         cluster.heal()
         yield cluster
+
+
+@pytest.fixture
+def node(cluster):
+    return cluster.leader()
 
 
 @pytest.fixture
@@ -107,3 +118,12 @@ def r():
 def namespace():
     with namespaces.own_network():
         yield
+
+
+@pytest.fixture(scope="module")
+def prefix(tmp_path_factory):
+    """A folder in which libkv is installed."""
+    prefix = tmp_path_factory.mktemp("prefix")
+    subprocess.run(["cmake", f"-DCMAKE_INSTALL_PREFIX={prefix}", "-P",
+                    BUILD / "client" / "cmake_install.cmake"], check=True, capture_output=True)
+    return prefix

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 from fakeserver import FakeServer
-from kvcluster import HOST, KVCTL, PATIENCE_S, ROOT, Cluster, kv
+from kvcluster import HOST, KVCTL, PATIENCE_S, ROOT, Cluster, kv, run_kvctl
 from programs import LibkvLoad
 
 
@@ -138,12 +138,7 @@ def refusal_of_a_fake(members, state="serving", options=()):
     members = kv.MemberListResult(members=members)
     status = kv.StatusResult(node_id=1, leader_id=1, role="leader", state=state, commit_index=100)
     with FakeServer(lambda _: kv.Reply(member_list=members), status) as server:
-        kvctl = subprocess.run(
-            [KVCTL, "-e", f"127.0.0.1:{server.port}", "cluster", "restart", *options],
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-        )
+        kvctl = run_kvctl(f"127.0.0.1:{server.port}", "cluster", "restart", *options)
     assert (kvctl.returncode, kvctl.stdout) == (2, "")
     return kvctl.stderr
 

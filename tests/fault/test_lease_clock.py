@@ -10,16 +10,13 @@ from ended import SANITIZE
 from kvcluster import STREAM_ITEM, kv, wait_until
 from wrong_clocks import WrongCluster
 
-pytestmark = pytest.mark.skipif(bool(SANITIZE),
-                                reason="a sanitizer wants to be loaded first, as the wrong clock does")
+pytestmark = [
+    pytest.mark.cluster(kind=WrongCluster),
+    pytest.mark.skipif(bool(SANITIZE),
+                       reason="a sanitizer wants to be loaded first, as the wrong clock does"),
+]
 # How much longer than it must a machine that has much to do may take.
 LATE_S = 8
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with WrongCluster(tmp_path_factory.mktemp("clock")) as cluster:
-        yield cluster
 
 
 @pytest.fixture(autouse=True)
@@ -27,7 +24,6 @@ def right_clocks(cluster):
     yield
     for node in cluster.nodes.values():
         node.set_clock()
-    cluster.heal()
 
 
 class Lease:

@@ -31,9 +31,7 @@ def count(cluster):
 
 def numbers(cluster):
     """All that the key has ever been, from first to last."""
-    client = cluster.leader().client()
-    revision = client.get(KEY).revision
-    client.close()
+    revision = cluster.leader().get(KEY).revision
     return [int(value) for _revision, _deleted, _key, value in read_key(cluster.leader(), KEY, revision)]
 
 

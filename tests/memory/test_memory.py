@@ -18,13 +18,10 @@ from kvcluster import HOST, LONG, MIB, STEADY_LEADER, kv, wait_until
 from memcached import STORED, Memcached, item, store
 from resp import ask, encode
 
-pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
-
-
-@pytest.fixture
-def node(tmp_path):
-    with capped.Cluster(tmp_path, 256 * MIB, nodes=1) as cluster:
-        yield cluster.nodes[1]
+pytestmark = [
+    pytest.mark.cluster(kind=capped.Cluster, limit_bytes=256 * MIB, nodes=1, fresh=True),
+    pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory"),
+]
 
 
 def fill(client, make_command):

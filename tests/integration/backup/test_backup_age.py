@@ -2,11 +2,9 @@
 
 import math
 import re
-import subprocess
 
 import pytest
-from kvcluster import KVCTL, PATIENCE_S, Cluster, kv, wait_until
-
+from kvcluster import PATIENCE_S, kv, run_kvctl, wait_until
 
 AGE = re.compile(r"^kvd_backup_age_seconds (\S+)$", re.MULTILINE)
 
@@ -20,21 +18,13 @@ def ages(cluster):
 
 
 def save(cluster, path, *options):
-    result = subprocess.run(
-        [KVCTL, "-e", cluster.endpoints(), "snapshot", "save", path, *options],
-        capture_output=True,
-        text=True,
-        timeout=PATIENCE_S,
-        stdin=subprocess.DEVNULL,
-    )
+    result = run_kvctl(cluster.endpoints(), "snapshot", "save", path, *options)
     assert (result.returncode, result.stderr) == (0, "")
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("age")) as cluster:
-        assert cluster.leader().client().put(b"k", b"v").code == kv.OK
-        yield cluster
+@pytest.fixture(scope="module", autouse=True)
+def key(shared_cluster):
+    assert shared_cluster.leader().put(b"k", b"v").code == kv.OK
 
 
 def test_a_cluster_without_a_backup_says_so(cluster, tmp_path):

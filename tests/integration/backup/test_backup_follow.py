@@ -22,9 +22,7 @@ def restore(directory, backups, *options):
 
 def value_in(cluster):
     with cluster:
-        client = cluster.nodes[1].client()
-        reply = client.get(b"a")
-        client.close()
+        reply = cluster.nodes[1].get(b"a")
     return int(reply.get.kv.value)
 
 

@@ -9,7 +9,9 @@ import threading
 import pytest
 
 from backups import run, save
-from kvcluster import HOST, KVCTL, KVD, MIB, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import HOST, KVCTL, KVD, MIB, PATIENCE_S, kv, wait_until
+
+pytestmark = pytest.mark.cluster(nodes=1)
 
 
 class Relay:
@@ -60,15 +62,11 @@ class Relay:
             end.close()
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    """One node with 20 MiB that do not compress."""
-    with Cluster(tmp_path_factory.mktemp("lost"), nodes=1) as cluster:
-        client = cluster.leader().client()
-        for number in range(40):
-            assert client.put(b"key-%02d" % number, os.urandom(MIB // 2)).code == kv.OK
-        client.close()
-        yield cluster
+@pytest.fixture(scope="module", autouse=True)
+def keys(shared_cluster):
+    """20 MiB that do not compress."""
+    for number in range(40):
+        assert shared_cluster.nodes[1].put(b"key-%02d" % number, os.urandom(MIB // 2)).code == kv.OK
 
 
 def test_it_goes_on_where_it_stopped(cluster, tmp_path):

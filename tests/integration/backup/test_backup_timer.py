@@ -6,14 +6,14 @@ import socket
 import subprocess
 
 import pytest
-from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, ROOT, Cluster, kv
+from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, ROOT, kv
+
+pytestmark = pytest.mark.cluster(nodes=1)
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster"), nodes=1) as cluster:
-        assert cluster.leader().client().put(b"k", b"v").code == kv.OK
-        yield cluster
+@pytest.fixture(scope="module", autouse=True)
+def key(shared_cluster):
+    assert shared_cluster.leader().put(b"k", b"v").code == kv.OK
 
 
 class Host:

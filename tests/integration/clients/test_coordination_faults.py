@@ -1,9 +1,7 @@
 """Locks, barriers and elections against a server that refuses watches, or does what it says it did not."""
 
-import subprocess
-
 from fakeserver import FakeServer
-from kvcluster import HOST, KVCTL, PATIENCE_S, kv
+from kvcluster import HOST, kv, run_kvctl
 from player import Player
 
 LEASE = 7
@@ -62,8 +60,7 @@ def test_a_lock_is_waited_for_when_there_is_no_room_for_a_watch():
     """It looks again now and then, and neither spins nor sleeps through its turn."""
     lock = Lock()
     with FakeServer(lock.answer) as server:
-        result = subprocess.run([KVCTL, "-e", f"{HOST}:{server.port}", "lock", "n", "-t", "20s", "--", "echo", "mine"],
-                                capture_output=True, text=True, timeout=2 * PATIENCE_S)
+        result = run_kvctl(f"{HOST}:{server.port}", "lock", "n", "-t", "20s", "--", "echo", "mine")
     assert (result.returncode, result.stdout) == (0, "mine\n"), result.stderr
     # After the fourth look the holder may watch its own entry.
     assert (lock.looks, lock.watches_before[4]) == (4, 3)

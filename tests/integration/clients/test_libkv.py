@@ -13,15 +13,6 @@ from kvcluster import BUILD, ROOT
 PROGRAM = re.compile(r"^```c\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 
-@pytest.fixture(scope="module")
-def prefix(tmp_path_factory):
-    prefix = tmp_path_factory.mktemp("prefix")
-    # Only what libkv installs: the rest of the tree need not be built for this.
-    subprocess.run(["cmake", "-DCMAKE_INSTALL_PREFIX=" + str(prefix), "-P", BUILD / "client" / "cmake_install.cmake"],
-                   check=True, capture_output=True)
-    return prefix
-
-
 def compile_program(prefix, folder, source):
     (pc_file,) = prefix.rglob("libkv.pc")
     # The file names the prefix that was configured; this one is another.

@@ -27,22 +27,6 @@ OUTPUT = {
 
 
 @pytest.fixture(scope="module")
-def prefix(tmp_path_factory):
-    prefix = tmp_path_factory.mktemp("prefix")
-    subprocess.run(
-        [
-            "cmake",
-            f"-DCMAKE_INSTALL_PREFIX={prefix}",
-            "-P",
-            BUILD / "client" / "cmake_install.cmake",
-        ],
-        check=True,
-        capture_output=True,
-    )
-    return prefix
-
-
-@pytest.fixture(scope="module")
 def then(tmp_path_factory):
     return released.unpack(tmp_path_factory.mktemp("released"))
 

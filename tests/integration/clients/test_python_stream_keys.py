@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from kvcluster import KVCTL, KVD, PATIENCE_S, ROOT, wait_until
+from kvcluster import KVCTL, KVD, PATIENCE_S, ROOT, run_kvctl, wait_until
 from kvctl_process import Staying, run
 from pythoncase import PROJECT, kvd
 
@@ -215,8 +215,8 @@ def test_a_large_stream_goes_in_pages_and_pieces(client, kvctl):
     ("[{group: g, consumer: c, seen_ms: 1, active_ms: 1}]", "no record of its own"),
     ("[7]", "lacks"), ("{}", "must be a sequence")])
 def test_a_wrong_file_changes_nothing(cluster, client, records, error):
-    result = subprocess.run([KVCTL, "-e", cluster.endpoints(), "import", "-", "--format", "yaml"],
-                            input=f"a: 1\ns: !stream {records}\n", text=True, capture_output=True)
+    result = run_kvctl(cluster.endpoints(), "import", "-", "--format", "yaml",
+                       stdin=f"a: 1\ns: !stream {records}\n")
     assert result.returncode == 1 and "line 2" in result.stderr and error in result.stderr
     assert client.count(kvd.prefix("")) == 0
 

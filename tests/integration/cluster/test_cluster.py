@@ -12,17 +12,13 @@ pytestmark = pytest.mark.cluster(fresh=True)
 
 
 def put_ok(node, key, value):
-    client = node.client()
-    reply = client.put(key, value)
-    client.close()
+    reply = node.put(key, value)
     assert reply.code == OK, reply
     return reply
 
 
 def value_of(node, key):
-    client = node.client()
-    reply = client.get(key)
-    client.close()
+    reply = node.get(key)
     assert reply.code == OK, reply
     return reply.get.kv.value
 

@@ -4,7 +4,7 @@ changed."""
 import shutil
 
 import pytest
-from joiners import become, kvctl, members, put
+from joiners import become, kvctl, members, put, start_founders
 from kvcluster import HOST, free_ports, wait_until
 
 
@@ -99,14 +99,12 @@ def test_a_removed_directory_is_refused(pair):
 def test_an_id_that_is_taken_is_refused(joiner):
     """An empty directory with the id and the address of a member."""
     first = [joiner() for _ in range(3)]
-    members_text = ",".join(f"{i}={each.peer}" for i, each in enumerate(first, 1))
-    for i, each in enumerate(first, 1):
-        each.start(f"--node-id={i}", f"--members={members_text}")
+    listed_members = start_founders(first)
     put(first, "a")
     third = first[2]
     third.kill()
     third.directory = third.directory.with_name("empty")
-    third.start("--node-id=3", f"--members={members_text}")
+    third.start("--node-id=3", listed_members)
     assert third.ends_with(4) == (
         f'kvd: the data directory {third.directory} is empty, but cluster "test" has a node 3: '
         "what it acknowledged is gone with its files. Start it with --join HOST:PORT --replaces 3")

@@ -5,7 +5,7 @@ import signal
 import pytest
 from kvcluster import HOST, free_ports, wait_until
 
-from joiners import become, kvctl, members, put
+from joiners import become, kvctl, members, put, start_founders
 
 
 def test_one_becomes_three_and_a_dead_one_is_replaced(joiner):
@@ -115,9 +115,7 @@ def replace(old, new, present):
 def test_a_removed_node_that_knows_nobody_hears_it(joiner):
     """While it was away all members that it knew were replaced."""
     first = [joiner() for _ in range(3)]
-    members_text = ",".join(f"{i}={each.peer}" for i, each in enumerate(first, 1))
-    for i, each in enumerate(first, 1):
-        each.start(f"--node-id={i}", f"--members={members_text}")
+    listed_members = start_founders(first)
     put(first, "a")
     later = [joiner() for _ in range(3)]
     replace(first[0], later[0], first[1])
@@ -128,7 +126,7 @@ def test_a_removed_node_that_knows_nobody_hears_it(joiner):
     become(later[0], "4 5 6")
     # Its own place is taken; the new nodes are where the others were.
     first[0].peer = f"{HOST}:{free_ports(1)[0]}"
-    first[0].start("--node-id=1", f"--members={members_text}")
+    first[0].start("--node-id=1", listed_members)
     assert "node 1 was removed from the cluster" in first[0].ends_with(7)
     # This one knows addresses alone at which nobody is.
     for each in later[1:]:

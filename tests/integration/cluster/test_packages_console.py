@@ -25,11 +25,6 @@ def browser(chromium):
     assert chromium.errors() == []
 
 
-@pytest.fixture
-def node(cluster):
-    return cluster.leader()
-
-
 def url_of(node, path, host=HOST):
     return f"http://{host}:{node.ports['http']}{path}"
 

@@ -20,7 +20,7 @@ import pytest
 import examplecase
 from debian import own_mirror
 from ended import SANITIZE
-from kvcluster import KVCTL, ROOT
+from kvcluster import KVCTL, ROOT, run_kvctl
 from pods import Pods
 
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
@@ -250,8 +250,7 @@ def test_write_through_one_read_through_another(compose):
 
 def test_published_port_reaches_a_node(compose):
     for port in compose.ports:
-        result = subprocess.run([KVCTL, "--endpoints", f"127.0.0.1:{port}", "get", "color"], capture_output=True,
-                                text=True)
+        result = run_kvctl(f"127.0.0.1:{port}", "get", "color")
         assert result.returncode == 0 and "blue" in result.stdout, result.stderr
 
 

@@ -10,7 +10,7 @@ from typing import List, Optional, Set
 
 import pytest
 from deployed import Cluster, ended
-from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, free_ports, wait_until
+from kvcluster import HOST, KVD, PATIENCE_S, free_ports, run_kvctl, wait_until
 from programs import LibkvLoad
 
 
@@ -57,9 +57,7 @@ class Members:
 
     def list(self) -> List[dict]:
         """Empty: none answers now."""
-        answer = subprocess.run(
-            [KVCTL, "-e", self.endpoints(), "member", "list", "--json"],
-            capture_output=True, text=True)
+        answer = run_kvctl(self.endpoints(), "member", "list", "--json")
         return json.loads(answer.stdout) if answer.returncode == 0 else []
 
     def voters(self) -> Set[int]:

@@ -18,12 +18,7 @@ from users import ROOT_PASSWORD, add_user, cluster_with_users, memory_of, ok
 
 OK = 0, ""
 PUT_HEAD = head_block("Put")
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("grpc"), 1, ["--net-threads=1"]) as cluster:
-        yield cluster.leader()
+pytestmark = pytest.mark.cluster(nodes=1, options=["--net-threads=1"])
 
 
 @pytest.fixture

@@ -1,11 +1,10 @@
 """Feature flags: kvctl's words, and libkv's watched copy, also when the cluster is unavailable."""
 
 import json
-import subprocess
 
 import pytest
 
-from kvcluster import KVCTL, PATIENCE_S, Cluster, wait_until
+from kvcluster import Cluster, run_kvctl, wait_until
 from kvctl_process import run
 from player import Player
 
@@ -38,10 +37,9 @@ def test_check(endpoints):
 def test_what_is_no_flag(endpoints):
     run(endpoints, "put", "flags/odd", "maybe")
     for words in (("on", "odd"), ("check", "odd")):
-        result = subprocess.run([KVCTL, "-e", endpoints, "flag", *words], capture_output=True, text=True,
-                                timeout=PATIENCE_S)
+        result = run_kvctl(endpoints, "flag", *words)
         assert result.returncode == 4 and "is not that of a flag" in result.stderr
-    result = subprocess.run([KVCTL, "-e", endpoints, "flag", "list"], capture_output=True, text=True, timeout=PATIENCE_S)
+    result = run_kvctl(endpoints, "flag", "list")
     assert "flags/odd is off: its value is not that of a flag" in result.stderr and "odd" not in result.stdout
     run(endpoints, "flag", "set", "odd", "on")
     run(endpoints, "del", "flags/odd")
@@ -58,7 +56,7 @@ WRONG = {
 
 @pytest.mark.parametrize("words", WRONG)
 def test_wrong_words(endpoints, words):
-    result = subprocess.run([KVCTL, "-e", endpoints, *words.split()], capture_output=True, text=True, timeout=PATIENCE_S)
+    result = run_kvctl(endpoints, *words.split())
     assert result.returncode == 1 and WRONG[words] in result.stderr and result.stdout == ""
 
 

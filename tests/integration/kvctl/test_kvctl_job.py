@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, wait_until
+from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, run_kvctl, wait_until
 from kvctl_process import Staying, run
 
 
@@ -234,10 +234,10 @@ def test_value_of_each_type(endpoints):
         run(endpoints, *words)
     show = ('echo "$KV_EVENT_KIND/$KV_EVENT_TYPE/${KV_EVENT_VALUE-none}/$KV_EVENT_VALUE_ELEMENTS/'
             '$KV_EVENT_PREVIOUS"')
-    result = subprocess.run(
-        [KVCTL, "-e", endpoints, "watch", "v", "--rev", str(revision), "--prev", "--count", "13",
-         "--exec", show], env={**os.environ, "KV_EVENT_VALUE": "stale", "KV_EVENT_TYPE": "stale"},
-        capture_output=True, text=True, timeout=PATIENCE_S, check=True)
+    result = run_kvctl(endpoints, "watch", "v", "--rev", str(revision), "--prev", "--count", "13",
+                       "--exec", show,
+                       env={**os.environ, "KV_EVENT_VALUE": "stale", "KV_EVENT_TYPE": "stale"},
+                       check=True)
     assert result.stdout.split() == [
         "put/counter/41//", "put/counter/42//41", "put/string/text//42", "put/string///text",
         "delete//none//", "put/hash/none/2/", "delete//none//", "put/list/none/3/",

@@ -10,7 +10,7 @@ import time
 import pytest
 
 from fakeserver import FakeServer
-from kvcluster import HOST, KVCTL, PATIENCE_S, kv, wait_until
+from kvcluster import HOST, KVCTL, PATIENCE_S, kv, run_kvctl, wait_until
 from kvctl_process import Staying, run
 from kvd_process import Kvd
 from player import Player
@@ -119,8 +119,7 @@ def test_timeout_while_the_cluster_is_away(tmp_path):
         endpoints = server.endpoint
         server.process.kill()
         from_s = time.monotonic()
-        result = subprocess.run([KVCTL, "-e", endpoints, "lock", "n", "--timeout", "200ms", "--", "true"],
-                                capture_output=True, text=True, timeout=PATIENCE_S)
+        result = run_kvctl(endpoints, "lock", "n", "--timeout", "200ms", "--", "true")
         assert result.returncode in (2, 3) and result.stderr, result
         assert time.monotonic() - from_s < 4
 
@@ -134,8 +133,7 @@ def test_timeout_while_the_lease_or_the_place_is_asked_for(unclear):
         return kv.Reply(lease_grant=kv.LeaseResult(lease_id=7, ttl_ms=10000))
 
     with FakeServer(answer) as server:
-        result = subprocess.run([KVCTL, "-e", f"{HOST}:{server.port}", "lock", "n", "--timeout", "200ms", "--", "true"],
-                                capture_output=True, text=True, timeout=PATIENCE_S)
+        result = run_kvctl(f"{HOST}:{server.port}", "lock", "n", "--timeout", "200ms", "--", "true")
     assert result.returncode == 2 and result.stderr.startswith("kvctl lock: DEADLINE: "), result
     # The time ends between two tries, or during one.
     assert re.search("not its turn in time: .*who knows|did not answer before the deadline", result.stderr), result
@@ -253,7 +251,7 @@ WRONG = {
 
 @pytest.mark.parametrize("words", WRONG)
 def test_wrong_words(endpoints, words):
-    result = subprocess.run([KVCTL, "-e", endpoints, *words.split()], capture_output=True, text=True, timeout=PATIENCE_S)
+    result = run_kvctl(endpoints, *words.split())
     assert result.returncode == 1 and WRONG[words] in result.stderr
 
 
@@ -263,7 +261,7 @@ def test_bad_numbers(endpoints):
                            (("lock", "n", "--permits", "5000"), "1 to 4096 permits"),
                            (("lock", "n" * 4078), "1 to 4077 bytes"),
                            (("lock", "n", "--ttl", "3650d"), "OUT_OF_BOUNDS")):
-        result = subprocess.run([KVCTL, "-e", endpoints, *words], capture_output=True, text=True, timeout=PATIENCE_S)
+        result = run_kvctl(endpoints, *words)
         assert result.returncode == 4 and message in result.stderr, result.stderr
 
 

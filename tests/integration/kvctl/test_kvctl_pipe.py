@@ -11,7 +11,7 @@ import time
 import pytest
 
 from fakeserver import FakeServer
-from kvcluster import HOST, KVCTL, PATIENCE_S, kv, wait_until
+from kvcluster import HOST, KVCTL, PATIENCE_S, kv, run_kvctl, wait_until
 
 
 def as_bytes(text):
@@ -214,8 +214,7 @@ def test_lines_that_end_with_a_carriage_return_are_not_one_command(ctl, text):
 
 
 def test_pipe_stops_without_a_cluster():
-    result = subprocess.run([KVCTL, "-e", "127.0.0.1:1", "-t", "200ms", "pipe"],
-                            input=pushes(3000), capture_output=True, text=True, timeout=60)
+    result = run_kvctl("127.0.0.1:1", "-t", "200ms", "pipe", stdin=pushes(3000))
     assert (result.returncode, result.stdout) == (3, "0 done, 1 failed\n")
     assert result.stderr.endswith("the input from line 2 on was not run\n")
 

@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 
-from kvcluster import HOST, KVCTL, PATIENCE_S, ROOT, Cluster, wait_until
+from kvcluster import HOST, KVCTL, PATIENCE_S, ROOT, Cluster, run_kvctl, wait_until
 from kvctl_process import Staying, run
 from kvd_process import Kvd
 
@@ -84,8 +84,8 @@ def test_watch_exec(endpoints, tmp_path):
     run(endpoints, "put", "exec", "$(touch bad)")
     run(endpoints, "del", "exec")
     command = f'echo "$KV_EVENT_KIND $KV_EVENT_KEY $KV_EVENT_VALUE $KV_EVENT_REVISION" >> {log}; cat >> {log}; exit 3'
-    result = subprocess.run([KVCTL, "-e", endpoints, "watch", "exec", "--rev", start, "--count", "3", "--exec", command],
-                            capture_output=True, text=True, timeout=PATIENCE_S, cwd=tmp_path)
+    result = run_kvctl(endpoints, "watch", "exec", "--rev", start, "--count", "3", "--exec",
+                       command, cwd=tmp_path)
     assert result.returncode == 0 and result.stderr.count("the command ended with exit code 3") == 3
     lines = log.read_text().splitlines()
     assert lines[0] == f"put exec one two {start}" and json.loads(lines[1])["kv"]["value"] == "one two"
@@ -97,8 +97,7 @@ def test_watch_of_what_is_compacted(endpoints):
     run(endpoints, "put", "compacted", "1")
     run(endpoints, "put", "compacted", "2")
     run(endpoints, "compact", str(revision_of(endpoints)))
-    result = subprocess.run([KVCTL, "-e", endpoints, "watch", "compacted", "--rev", "2"], capture_output=True, text=True,
-                            timeout=PATIENCE_S)
+    result = run_kvctl(endpoints, "watch", "compacted", "--rev", "2")
     assert result.returncode == 4 and "COMPACTED" in result.stderr
 
 
@@ -116,13 +115,12 @@ WRONG = {
 
 @pytest.mark.parametrize("words", WRONG)
 def test_wrong_words(endpoints, words):
-    result = subprocess.run([KVCTL, "-e", endpoints, *words.split()], capture_output=True, text=True, timeout=PATIENCE_S)
+    result = run_kvctl(endpoints, *words.split())
     assert result.returncode == 1 and WRONG[words] in result.stderr and result.stdout == ""
 
 
 def test_nobody_is_there():
-    result = subprocess.run([KVCTL, "-e", f"{HOST}:1", "-t", "500ms", "watch", "k"], capture_output=True, text=True,
-                            timeout=PATIENCE_S)
+    result = run_kvctl(f"{HOST}:1", "-t", "500ms", "watch", "k")
     assert result.returncode == 3 and result.stdout == ""
 
 
@@ -238,8 +236,7 @@ def test_a_start_without_a_majority_says_so(tmp_path):
         for number in (1, 2):
             cluster.nodes[number].kill()
         for command in (["watch", "far"], ["subscribe", "far"]):
-            result = subprocess.run([KVCTL, "-e", cluster.endpoints(), "-t", "1s", *command], capture_output=True, text=True,
-                                    timeout=PATIENCE_S)
+            result = run_kvctl(cluster.endpoints(), "-t", "1s", *command)
             assert result.returncode == 3 and "within 1000 ms (--timeout)" in result.stderr, result
 
 

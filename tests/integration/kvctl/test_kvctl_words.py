@@ -2,20 +2,19 @@
 
 import json
 import os
-import subprocess
 
 import pytest
 from google.protobuf import text_format
 
 from fakeserver import FakeServer
-from kvcluster import HOST, KVCTL, kv
+from kvcluster import HOST, kv, run_kvctl
 
 
 def run(reply, *words, stdin="", code=0):
     """Request that was sent (text, one line; None: none), and what was printed."""
     with FakeServer(lambda request: kv.Reply.FromString(reply.SerializeToString())) as server:
-        result = subprocess.run([KVCTL, "-e", f"{HOST}:{server.port}", *words], input=stdin, capture_output=True,
-                                text=True, timeout=60, env={**os.environ, "KVCTL_HISTORY": ""})
+        result = run_kvctl(f"{HOST}:{server.port}", *words, stdin=stdin,
+                           env={**os.environ, "KVCTL_HISTORY": ""})
     assert result.returncode == code, (words, result)
     if not server.requests:
         return None, result.stdout, result.stderr
@@ -558,8 +557,7 @@ def test_a_range_that_outlives_the_history_goes_on_after_its_last_key():
         answers = [page(5, b"a", b"b", more=True), kv.Reply(code=kv.COMPACTED, message="5 is compacted"),
                    page(9, b"c", more=True), page(11, b"d")]
         with FakeServer(lambda request: answers[len(server.requests) - 1]) as server:
-            result = subprocess.run([KVCTL, "-e", f"{HOST}:{server.port}", *words], capture_output=True, text=True,
-                                    timeout=60)
+            result = run_kvctl(f"{HOST}:{server.port}", *words)
         return result, [(request.range.at_revision, request.range.cursor) for request in server.requests]
 
     result, asked = ask("ls")

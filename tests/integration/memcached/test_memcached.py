@@ -26,6 +26,7 @@ from users import memory_of
 BAD_FORMAT = b"CLIENT_ERROR bad command line format\r\n"
 TOO_LARGE = b"SERVER_ERROR object too large for cache\r\n"
 UNAUTHENTICATED = b"CLIENT_ERROR unauthenticated\r\n"
+pytestmark = pytest.mark.cluster(nodes=1)
 
 
 def connect(node, context=None):
@@ -34,12 +35,6 @@ def connect(node, context=None):
 
 def set_setting(node, name, value):
     done(node.admin().call(config_set=kv.ConfigSet(name=name, value=value)))
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("kvd"), nodes=1) as cluster:
-        yield cluster.leader()
 
 
 @pytest.fixture

@@ -5,12 +5,13 @@ import threading
 import pytest
 import redis
 
-from kvcluster import HOST, WITH_REDIS, Cluster, kv, wait_until
+from kvcluster import HOST, WITH_REDIS, kv, wait_until
 from resp import Resp, encode
 
 OK = b"+OK\r\n"
 EVERYTHING = kv.GrantChange(
     grant=[kv.Grant(range=kv.KeyRange(special=kv.KeyRange.ALL), read=True, write=True)])
+pytestmark = pytest.mark.cluster(options=[WITH_REDIS])
 
 
 def administer(node, **request):
@@ -18,15 +19,12 @@ def administer(node, **request):
     assert reply.code == kv.OK, reply.message
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    options = [WITH_REDIS]
-    with Cluster(tmp_path_factory.mktemp("kvd"), options=options) as cluster:
-        leader = cluster.leader()
-        administer(leader, user_set=kv.UserSet(name="root", password=b"pw", add_roles=["root"]))
-        for name in "ada", "bob":
-            administer(leader, user_set=kv.UserSet(name=name, password=b"pw", grants=EVERYTHING))
-        yield cluster
+@pytest.fixture(scope="module", autouse=True)
+def users(shared_cluster):
+    leader = shared_cluster.leader()
+    administer(leader, user_set=kv.UserSet(name="root", password=b"pw", add_roles=["root"]))
+    for name in "ada", "bob":
+        administer(leader, user_set=kv.UserSet(name=name, password=b"pw", grants=EVERYTHING))
 
 
 class Counter(threading.Thread):

@@ -9,11 +9,12 @@ import threading
 import pytest
 
 from checksums import crc32c
-from kvcluster import HOST, PATIENCE_S, Cluster, generated, kv, wait_until
+from kvcluster import HOST, PATIENCE_S, STEADY_LEADER, generated, kv, wait_until
 
 peer = generated("peer")
 ORDERED, URGENT, HELLO, HELLO_REPLY, PING, PONG = range(1, 7)
 LAST = 1
+pytestmark = pytest.mark.cluster(fresh=True)
 
 
 def frame(kind, body=b"", size=None):
@@ -84,45 +85,40 @@ def goes_on(cluster, key=b"goes"):
         client.close()
 
 
-@pytest.fixture
-def three(tmp_path):
-    with Cluster(tmp_path) as made:
-        yield made
-
-
 def test_the_checksum_of_this_file_is_right():
     assert crc32c(b"123456789") == 0xE3069283
 
 
-def test_a_frame_of_four_gigabytes_is_refused_by_its_header(three):
-    term = three.leader().client().call(status=kv.Status()).status.term
-    for node in three.nodes.values():
+@pytest.mark.cluster(fresh=True, options=[STEADY_LEADER])
+def test_a_frame_of_four_gigabytes_is_refused_by_its_header(cluster):
+    term = cluster.leader().client().call(status=kv.Status()).status.term
+    for node in cluster.nodes.values():
         for kind in (HELLO, ORDERED):
             with connect(node) as connection:
                 connection.sendall(frame(kind, size=0xFFFFFFFF))
                 wait_closed(connection)
         wait_logged(node, "peer refused", f"from={HOST}", "not a frame of kvd's peer protocol")
-    goes_on(three)
-    assert three.leader().client().call(status=kv.Status()).status.term == term
+    goes_on(cluster)
+    assert cluster.leader().client().call(status=kv.Status()).status.term == term
 
 
-def test_a_wrong_checksum_is_refused(three):
-    node = three.leader()
+def test_a_wrong_checksum_is_refused(cluster):
+    node = cluster.leader()
     with connect(node) as connection:
         connection.sendall(b"\0\0\0\0" + frame(HELLO, b"x")[4:])
         wait_closed(connection)
     wait_logged(node, "peer refused", "checksum is wrong")
-    goes_on(three)
+    goes_on(cluster)
 
 
-def test_half_a_frame_and_silence_is_closed(three):
-    node = three.leader()
+def test_half_a_frame_and_silence_is_closed(cluster):
+    node = cluster.leader()
     with connect(node) as connection:
         connection.sendall(frame(HELLO, b"x" * 1000)[:500])
-        goes_on(three)
+        goes_on(cluster)
         wait_closed(connection)
     wait_logged(node, "peer refused", f"from={HOST}", "no hello in time")
-    goes_on(three)
+    goes_on(cluster)
 
 
 class Siege(threading.Thread):
@@ -163,18 +159,18 @@ class Siege(threading.Thread):
             connection.close()
 
 
-def test_a_restarted_node_rejoins_among_a_thousand_idle_connections(three):
-    restarted = three.followers()[0]
+def test_a_restarted_node_rejoins_among_a_thousand_idle_connections(cluster):
+    restarted = cluster.followers()[0]
     restarted.kill()
-    siege = Siege([node for node in three.nodes.values() if node is not restarted])
+    siege = Siege([node for node in cluster.nodes.values() if node is not restarted])
     siege.start()
     try:
         wait_until(lambda: siege.n_made > 3000, "the siege is laid")
-        goes_on(three, b"during")
+        goes_on(cluster, b"during")
         before = siege.n_made
         restarted.start()
         wait_until(restarted.serves, f"node {restarted.number} serves\n{restarted.last_words()}")
-        goes_on(three, b"after")
+        goes_on(cluster, b"after")
         wait_until(lambda: siege.n_made > before, "it is still going on")
     finally:
         siege.end()
@@ -216,28 +212,28 @@ class Deaf(threading.Thread):
             connection.close()
 
 
-def test_a_peer_that_never_reads_holds_nobody_up(three):
-    replaced = three.followers()[0]
+def test_a_peer_that_never_reads_holds_nobody_up(cluster):
+    replaced = cluster.followers()[0]
     replaced.kill()
     deaf = Deaf(replaced)
     deaf.start()
     try:
-        leader = three.leader()
+        leader = cluster.leader()
         wait_until(lambda: deaf.n_served >= 2, "both others speak to it")
         client = leader.client()
         for i in range(60):
             assert client.put(b"big%d" % i, bytes([i]) * 1_000_000, deadline_ms=PATIENCE_S * 1000).code == kv.OK
         wait_logged(leader, "peer unreachable", f"peer={replaced.number}", "no sign of life")
-        goes_on(three)
+        goes_on(cluster)
     finally:
         deaf.end()
     replaced.start()
     wait_until(replaced.serves, f"node {replaced.number} serves\n{replaced.last_words()}")
-    goes_on(three)
+    goes_on(cluster)
 
 
-def test_a_node_of_another_cluster_is_refused_by_name(three):
-    node = three.leader()
+def test_a_node_of_another_cluster_is_refused_by_name(cluster):
+    node = cluster.leader()
     ours = cluster_id(node)
     for _ in range(5):
         reply = hello(node, cluster_id=ours ^ 1, node_id=2, to_node_id=node.number)
@@ -245,26 +241,26 @@ def test_a_node_of_another_cluster_is_refused_by_name(three):
         assert f"of cluster {ours ^ 1}" in reply.reason and f"this node of {ours}" in reply.reason
     wait_logged(node, "peer refused", f"from={HOST}", f"of cluster {ours ^ 1}")
     assert node.log.read_text().count(f"of cluster {ours ^ 1}") == 1
-    goes_on(three)
+    goes_on(cluster)
 
 
-def test_a_real_node_of_another_cluster_stays_out(three):
+def test_a_real_node_of_another_cluster_stays_out(cluster):
     """With our members' addresses, in the place of one of them."""
-    replaced = three.followers()[0]
+    replaced = cluster.followers()[0]
     replaced.kill()
-    other = three.directory / "other"
-    with open(three.directory / "other.log", "wb") as log:
+    other = cluster.directory / "other"
+    with open(cluster.directory / "other.log", "wb") as log:
         stranger = subprocess.Popen(
             [*[option for option in replaced.command() if not option.startswith(("--cluster=", "--data-dir="))],
              "--cluster=another", f"--data-dir={other}"],
             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
     try:
-        for node in three.nodes.values():
+        for node in cluster.nodes.values():
             if node.is_running():
                 wait_logged(node, "peer refused", "a cluster of another name")
-        words = three.directory / "other.log"
+        words = cluster.directory / "other.log"
         wait_until(lambda: "refuses: it wants to found a cluster of another name" in words.read_text(), "it hears why")
-        goes_on(three)
+        goes_on(cluster)
         assert stranger.poll() is None
     finally:
         stranger.kill()
@@ -273,8 +269,8 @@ def test_a_real_node_of_another_cluster_stays_out(three):
     wait_until(replaced.serves, f"node {replaced.number} serves\n{replaced.last_words()}")
 
 
-def test_an_unknown_id_and_a_wrong_address_are_refused_by_name(three):
-    node = three.leader()
+def test_an_unknown_id_and_a_wrong_address_are_refused_by_name(cluster):
+    node = cluster.leader()
     ours = cluster_id(node)
     reply = hello(node, cluster_id=ours, node_id=9, to_node_id=node.number)
     assert not reply.accepted and "node 9 is not a member" in reply.reason
@@ -282,13 +278,13 @@ def test_an_unknown_id_and_a_wrong_address_are_refused_by_name(three):
     reply = hello(node, cluster_id=ours, node_id=2, to_node_id=8)
     assert not reply.accepted and f"looks for node 8 at the address of node {node.number}" in reply.reason
     wait_logged(node, "peer refused", f"from={HOST}", "looks for node 8")
-    goes_on(three)
+    goes_on(cluster)
 
 
-def test_a_member_that_says_nonsense_is_closed_and_its_node_is_heard(three):
+def test_a_member_that_says_nonsense_is_closed_and_its_node_is_heard(cluster):
     """Somebody with a member's id takes the place of its connection; the member takes it back."""
-    leader = three.leader()
-    follower = three.followers()[0]
+    leader = cluster.leader()
+    follower = cluster.followers()[0]
     ours = cluster_id(leader)
     with connect(leader) as connection:
         reply = say_hello(connection, cluster_id=ours, node_id=follower.number, to_node_id=leader.number)
@@ -299,15 +295,15 @@ def test_a_member_that_says_nonsense_is_closed_and_its_node_is_heard(three):
         except OSError:
             pass
         wait_closed(connection)
-    goes_on(three)
+    goes_on(cluster)
 
 
-def test_an_end_is_not_held_up_by_strangers(three):
-    node = three.followers()[0]
+def test_an_end_is_not_held_up_by_strangers(cluster):
+    node = cluster.followers()[0]
     idle = [connect(node) for _ in range(50)]
     half = connect(node)
     half.sendall(frame(HELLO, b"x" * 100)[:50])
     assert node.terminate() == 0
     for connection in [*idle, half]:
         connection.close()
-    goes_on(three)
+    goes_on(cluster)

@@ -11,25 +11,18 @@ import signal
 import socket
 import ssl
 import struct
-import subprocess
 
 import pytest
 from certs import CLIENT, SERVER, Authority, client_context
 from checksums import crc32c
 from joiners import become
-from kvcluster import HOST, KVCTL, PATIENCE_S, ROOT, wait_until
+from kvcluster import HOST, PATIENCE_S, ROOT, run_kvctl, wait_until
 from peer_tls import TlsCluster, tls_options
 from released import Messages
 
 HELLO, HELLO_REPLY, LAST = 3, 4, 1
 OTHER_HOST = "127.0.0.9"
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    """Founded under TLS. Each test leaves three members that serve."""
-    with TlsCluster(tmp_path_factory.mktemp("cluster")) as running:
-        yield running
+pytestmark = pytest.mark.cluster(kind=TlsCluster)
 
 
 @pytest.fixture(scope="module")
@@ -205,8 +198,7 @@ def test_a_member_returns_among_2000_silent_connections(cluster):
 
 
 def kvctl(port, *words):
-    return subprocess.run([KVCTL, "-e", f"{HOST}:{port}", *words], capture_output=True, text=True,
-                          timeout=PATIENCE_S)
+    return run_kvctl(f"{HOST}:{port}", *words)
 
 
 def wait_for_snapshot(joiner):

@@ -81,3 +81,11 @@ def become(node, wanted):
 
 def put(nodes, key):
     wait_until(lambda: kvctl(nodes, "put", key, "1")[0] == 0, f"{key} is written")
+
+
+def start_founders(nodes):
+    """Starts them as the members of a new cluster. Returns the option that lists them."""
+    option = "--members=" + ",".join(f"{i}={node.peer}" for i, node in enumerate(nodes, 1))
+    for i, node in enumerate(nodes, 1):
+        node.start(f"--node-id={i}", option)
+    return option

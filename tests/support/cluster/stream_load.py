@@ -81,9 +81,7 @@ def done_at(cluster, **command):
     """The revision of a write that is done again until it succeeds: who leads may still change."""
 
     def done():
-        client = cluster.leader().client()
-        reply = client.call(**command)
-        client.close()
+        reply = cluster.leader().call(**command)
         return reply.revision if reply.code == kv.OK else None
 
     return wait_until(done, "a write is done")

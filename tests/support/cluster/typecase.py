@@ -2,9 +2,8 @@
 
 import json
 import os
-import subprocess
 
-from kvcluster import KVCTL, kv
+from kvcluster import kv, run_kvctl
 
 
 class Types:
@@ -20,8 +19,8 @@ class Types:
 
     def ctl(self, *words, code=0, stdin=""):
         """What kvctl prints; of a failure what it says."""
-        result = subprocess.run([KVCTL, "-e", self.cluster.endpoints(), *words], input=stdin, capture_output=True, text=True,
-                                timeout=60, env={**os.environ, "KVCTL_HISTORY": ""})
+        result = run_kvctl(self.cluster.endpoints(), *words, stdin=stdin,
+                           env={**os.environ, "KVCTL_HISTORY": ""})
         assert result.returncode == code, (words, result)
         return result.stdout if code in (0, 2) and not result.stderr else result.stdout + result.stderr
 

@@ -5,7 +5,7 @@ import signal
 import subprocess
 
 import ended
-from kvcluster import KVCTL, PATIENCE_S, wait_until
+from kvcluster import KVCTL, PATIENCE_S, run_kvctl, wait_until
 
 
 class Staying:
@@ -50,7 +50,6 @@ class Staying:
 
 def run(endpoints, *words, code=0, stdin=None):
     """What a kvctl that ends has printed."""
-    result = subprocess.run([KVCTL, "-e", endpoints, *words], input=stdin, capture_output=True, text=True,
-                            timeout=2 * PATIENCE_S)
+    result = run_kvctl(endpoints, *words, stdin=stdin)
     assert result.returncode == code, (words, result)
     return result.stdout
