@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from kvcluster import LONG, MIB, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import MIB, PATIENCE_S, Cluster, kv, wait_until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
 
@@ -148,7 +148,7 @@ def test_a_full_disk_refuses_growth_and_clears_by_itself(disks):
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_deletes_make_room_on_a_disk_that_the_store_has_filled(disks, nodes):
     """With no command besides: the log and history, which still have what was deleted, give way."""
-    with disks(nodes, 260 if LONG else 180) as cluster:
+    with disks(nodes, 260) as cluster:
         client = cluster.nodes[1].client()
 
         def ask(**request):
