@@ -88,8 +88,8 @@ def test_tls_then_users_then_a_quota(tmp_path):
         assert "[]" in rows and rows.replace("[]", "") == ""
         nameless.finish()
 
-        root = stack.enter_context(Asker(compiled("libkv_ask"), endpoints=cluster.endpoints(), ca=ca.cert,
-                                         user="root", password="sesame"))
+        root = stack.enter_context(Asker(compiled("libkv_ask"), endpoints=cluster.endpoints(),
+                                         ca=ca.cert, user="root", password="sesame"))
         assert root.do("whoami") == "root"
         leader = cluster.leader()
         root.say("auth", "on")

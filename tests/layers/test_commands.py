@@ -118,7 +118,7 @@ def test_tests_ask_for_each():
     programs = read("tests/unit/**/client_*_test.c")
     lack = missing(commands, lambda name, _: function_of(name) in programs)
     assert lack == [], "add what libkv asks and returns to a test of tests/unit/client_*"
-    machine = read(*(f"tests/{folder}/**/machine_*.c" for folder in ("unit", "property", "support")))
+    machine = read(*(f"tests/{top}/**/machine_*.c" for top in ("unit", "property", "support")))
     real = read("tests/integration/*/*.py").replace(words, "")
     lack = missing(
         commands,

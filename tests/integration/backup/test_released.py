@@ -67,9 +67,10 @@ class MixedCluster(released_build.ClusterThen):
 
     def compare(self):
         """Goes on until the members have compared their states, which they do at such entries."""
-        index = (self.leader().ask_status().applied_index // COMPARED_ENTRIES + 1) * COMPARED_ENTRIES
+        applied = self.leader().ask_status().applied_index
+        index = (applied // COMPARED_ENTRIES + 1) * COMPARED_ENTRIES
         for node in self.nodes.values():
-            wait_for_count(lambda: node.ask_status().applied_index, index + 1, "entries are applied")
+            wait_for_count(lambda: node.ask_status().applied_index, index + 1, "the node applies")
         self.is_sound()
 
     def is_sound(self):

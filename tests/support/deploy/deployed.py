@@ -14,8 +14,8 @@ KVD = ROOT / "build" / "release" / "server" / "kvd"
 
 def run(*command):
     """Without a terminal, in a session of its own, as a cron job or a pipeline would."""
-    return subprocess.run([str(part) for part in command], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                          start_new_session=True, timeout=280)
+    return subprocess.run([str(part) for part in command], stdin=subprocess.DEVNULL,
+                          capture_output=True, text=True, start_new_session=True, timeout=280)
 
 
 class Cluster:
@@ -26,13 +26,15 @@ class Cluster:
         self.endpoints = ",".join(f"127.0.0.1:{self.port + 10 * i}" for i in range(nodes))
 
     def up(self, *options):
-        return run(UP, "--no-install", "--data", self.directory, "--port", self.port, "--nodes", self.nodes, *options)
+        return run(UP, "--no-install", "--data", self.directory, "--port", self.port,
+                   "--nodes", self.nodes, *options)
 
     def down(self, *options):
         return run(DOWN, "--data", self.directory, *options)
 
     def pids(self):
-        return [int((self.directory / f"node{i + 1}" / "pid").read_text()) for i in range(self.nodes)]
+        return [int((self.directory / f"node{i + 1}" / "pid").read_text())
+                for i in range(self.nodes)]
 
     def kvctl(self, *arguments, endpoints=None):
         result = run(KVCTL, "--endpoints", endpoints or self.endpoints, *arguments)
