@@ -120,18 +120,18 @@ static void tell_loop(const char *directory, const struct kv_deaths *deaths)
                   deaths->entry,
                   deaths->command);
     }
-    KV_LOG(
-        ERROR,
-        "kvd",
-        "crash_loop",
-        "entry=%" PRIu64 " command=%" PRIu32 " deaths=%" PRIu32
-        " advice=\"this node dies while it applies this entry. First give it more memory, which "
-        "loses nothing (docs/operations/troubleshooting.md, A node dies at each start). Only if no node "
-        "can apply the entry, %s\"",
-        deaths->entry,
-        deaths->command,
-        deaths->count,
-        last_resort);
+    KV_LOG(ERROR,
+           "kvd",
+           "crash_loop",
+           "entry=%" PRIu64 " command=%" PRIu32 " deaths=%" PRIu32
+           " advice=\"this node dies while it applies this entry. First give it more memory, which "
+           "loses nothing (docs/operations/troubleshooting.md, A node dies at each start). Only if "
+           "no node "
+           "can apply the entry, %s\"",
+           deaths->entry,
+           deaths->command,
+           deaths->count,
+           last_resort);
 }
 
 void kv_deaths_watch(const char *directory, struct kv_node *node)
