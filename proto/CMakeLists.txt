@@ -28,15 +28,15 @@ add_library(kvproto_generated STATIC)
 target_link_libraries(kvproto_generated PUBLIC kvproto_messages)
 
 file(GLOB kvproto_sources CONFIGURE_DEPENDS *.c)
-list(FILTER kvproto_sources EXCLUDE REGEX "/log_copy[.]c$")
+list(FILTER kvproto_sources EXCLUDE REGEX "/(json|log_copy)[.]c$")
 add_library(kvproto STATIC ${kvproto_sources} ${generated}/gates.inc)
 set_target_properties(kvproto PROPERTIES POSITION_INDEPENDENT_CODE ON)
 target_link_libraries(kvproto PUBLIC kvcommon kvproto_generated PRIVATE PkgConfig::LZ4)
 set_target_properties(kvproto PROPERTIES KV_LIBKV_SOURCES "${kvproto_sources}")
 
 if(KV_PROGRAMS)
-    # libkv does without this file, and so without its library.
-    target_sources(kvproto PRIVATE log_copy.c)
+    # libkv does without these files, and so without what they need.
+    target_sources(kvproto PRIVATE json.c log_copy.c)
     # Commands, payloads and files of Redis; pure.
     file(GLOB_RECURSE kvredis_sources CONFIGURE_DEPENDS redis/*.c)
     add_library(kvredis STATIC ${kvredis_sources})

@@ -140,7 +140,7 @@ int kv_frames_request(struct kv_frames_conn *frames,
     struct kv_net_batch *batch = NULL;
     const int status = decode(&frames->conn, body, &batch, &decoded, ret_error);
 
-    return status ? status : kv_frames_decoded(frames, batch, &decoded, ret_error);
+    return status != 0 || !batch ? status : kv_frames_decoded(frames, batch, &decoded, ret_error);
 }
 
 /* One that has ended meanwhile needs nothing. */
