@@ -34,6 +34,7 @@ function(kv_add_seeds name)
     kv_describe_test(sim/${name} sim 600 kvsim.c kvsim)
 endfunction()
 kv_add_seeds(seeds --seeds 500)
+set_tests_properties(sim/seeds PROPERTIES COST 100) # it is long, so it starts first
 # Members that come and go.
 kv_add_seeds(members --profile members --seeds 60)
 # Users whose rights change.
