@@ -112,6 +112,7 @@ static int ask(struct resp_conn *resp, struct kv_error *ret_error)
     }
     command = kv_resp_command(dialog->batch, dialog->call);
     if (command) {
+        command->keeps_code = true;
         kv_pipeline_queue(&resp->conn, command, dialog->place);
     } else {
         dialog->status = KV_NO_MEMORY;

@@ -315,8 +315,9 @@ __attribute__((cold)) static int refuse(struct kv_conn *conn, struct kv_pipeline
     }
     kv_pipeline_leave_session(conn);
     /* PERMISSION is for a stranger from outside of open-to, and would split a group. */
-    reply.code =
-        decoded->status == KV_PERMISSION ? KV__CODE__UNAUTHENTICATED : (Kv__Code)-decoded->status;
+    reply.code = decoded->status == KV_PERMISSION && !command->keeps_code
+                     ? KV__CODE__UNAUTHENTICATED
+                     : (Kv__Code)-decoded->status;
     reply.message = decoded->error.message;
     command->request.arrived_ns = conn->thread->now_ns;
     kv_pipeline_hold_batch(command->request.batch);

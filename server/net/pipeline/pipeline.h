@@ -32,6 +32,7 @@ struct kv_pipeline_command {
     size_t sent_bytes;             /* the size of the command in the client's protocol */
     uint64_t terms;       /* not 0: until its answer, only commands with the same terms go */
     bool is_alone;        /* no command is taken until its answer */
+    bool keeps_code;      /* admission's PERMISSION does not become UNAUTHENTICATED */
     bool goes_on;         /* its answer is dropped, and its place stays open */
     struct kv_dlink link; /* private */
 };

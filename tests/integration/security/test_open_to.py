@@ -172,3 +172,15 @@ def test_tls_with_a_login_is_served_from_outside(addresses, tmp_path):
         assert resp.call("INFO").startswith(b"-NOAUTH")
         for client in admin, plain, secure, resp:
             client.close()
+
+
+def test_acl_command_whose_user_is_deleted_meanwhile_gets_noperm(addresses, tmp_path):
+    ca = Authority(tmp_path)
+    options = ["--tls=allow", f"--tls-ca={ca.cert}", *ca.node(hosts=[OUTSIDE]).options()]
+    with serving(Cluster(tmp_path, nodes=1), *EVERYWHERE, *options) as node:
+        with contextlib.closing(node.admin()) as admin:
+            add_user(admin, "ada", by_certificate=True)
+        resp = Redis(node, client_context(ca, ca.user("ada")), host=OUTSIDE)
+        assert resp.call("ACL", "DELUSER", "ada", "bob") == f"-NOPERM {REFUSAL}\r\n".encode()
+        assert resp.call("GET", "k").startswith(b"-NOAUTH")
+        resp.close()
