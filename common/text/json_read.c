@@ -216,7 +216,9 @@ static enum kv_json_kind begin_level(struct kv_json_reader *reader, bool is_arra
     }
     reader->at++;
     reader->depth++;
-    reader->arrays = reader->arrays << 1 | is_array;
+    if (kv_json_is_in_array(reader) != is_array) {
+        reader->arrays[reader->depth / 8] ^= (uint8_t)(1u << reader->depth % 8);
+    }
     reader->state = KV_JSON_AT_FIRST;
     return is_array ? KV_JSON_ARRAY : KV_JSON_OBJECT;
 }
@@ -274,7 +276,7 @@ static enum kv_json_kind read_name(struct kv_json_reader *reader, struct kv_json
 
 static enum kv_json_kind read_token(struct kv_json_reader *reader, struct kv_json_token *token)
 {
-    const bool is_in_array = reader->arrays & 1;
+    const bool is_in_array = kv_json_is_in_array(reader);
 
     if (reader->depth > 0 && reader->state != KV_JSON_AT_VALUE) {
         const int c = skip_space(reader);
@@ -283,7 +285,6 @@ static enum kv_json_kind read_token(struct kv_json_reader *reader, struct kv_jso
         if (c == (is_in_array ? ']' : '}')) {
             reader->at++;
             reader->depth--;
-            reader->arrays >>= 1;
             reader->state = KV_JSON_AT_COMMA;
             return KV_JSON_END;
         }

@@ -13,7 +13,7 @@
 
 #include "common/bytes.h"
 
-enum { KV_JSON_READER_DEPTH_MAX = 64 };
+enum { KV_JSON_READER_DEPTH_MAX = 2048 };
 
 enum kv_json_kind {
     KV_JSON_FAULT,
@@ -65,9 +65,15 @@ struct kv_json_reader {
     size_t n_values;
     size_t depth;
     enum kv_json_fault fault;
-    uint64_t arrays; /* a bit for each open level, the innermost lowest */
+    uint8_t arrays[KV_JSON_READER_DEPTH_MAX / 8 + 1]; /* a bit for each depth */
     enum { KV_JSON_AT_VALUE, KV_JSON_AT_FIRST, KV_JSON_AT_COMMA } state;
 };
+
+/* Tells whether the innermost open level is an array. */
+static inline bool kv_json_is_in_array(const struct kv_json_reader *reader)
+{
+    return reader->arrays[reader->depth / 8] >> reader->depth % 8 & 1;
+}
 
 /* Returns the next token. After KV_JSON_FAULT, `fault` says why, and the reader is of no more use.
  */

@@ -317,6 +317,8 @@ static int take_key(struct import *import, const struct kvctl_node *line, size_t
         import->batch_bytes += bytes;
         import->n_keys += is_new;
         return KVCTL_OK;
+    case KV_TOO_LARGE:
+        return kvctl_document_fault(import->kvctl, &batch->document, &(struct kv_error){0});
     case KV_EXISTS:
         return wrong(import, "the key appears twice, or is malformed");
     case KV_INVALID:
@@ -362,14 +364,11 @@ static int take_line(struct import *import, const struct kvctl_node *line, size_
 
 static int take_text(struct import *import, struct kv_slice text)
 {
-    struct kv_error error = {0};
     struct kvctl_node *line;
 
     switch (kvctl_joiner_read(&import->batch, text, &line)) {
     case 0:
         return take_line(import, line, text.size);
-    case KV_TOO_LARGE:
-        return kvctl_document_fault(import->kvctl, &import->batch.document, &error);
     case KV_INVALID:
         return kv_records_is_text(text) || memchr(text.data, '\0', text.size)
                    ? wrong(import, "this line is not a JSON object")

@@ -71,6 +71,7 @@ struct kvctl_document {
     int64_t revision;               /* of the cluster, that it was read at; 0: from a file */
     bool moved;                     /* some of it is newer: that revision was not kept */
     bool has_limiters;              /* $limiter is a type: only in lines */
+    size_t depth_max;               /* of a node that is read; 0: KVCTL_DEPTH_MAX */
     const char *file;               /* for mistakes; NULL: the cluster */
     struct kvctl_mistake *mistakes; /* in order of lines after reading */
     size_t n_mistakes;              /* with the notes */
@@ -159,12 +160,9 @@ struct kvctl_node {
 };
 /* As the last child. */
 void kvctl_node_attach(struct kvctl_node *parent, struct kvctl_node *node);
-/* A node below parent, or without one; KV_TOO_LARGE (depth), KV_NO_MEMORY. */
-int kvctl_node_add(struct kv_arena *arena,
-                   struct kvctl_node *parent,
-                   enum kvctl_node_kind kind,
-                   struct kvctl_node **ret_node) KV_MUST_CHECK;
-/* Likewise from a file: KV_INVALID, said, KV_NO_MEMORY. */
+/* Notes that a node is deeper than KVCTL_DEPTH_MAX, and returns as kvctl_wrong(). */
+int kvctl_too_deep(struct kvctl_document *document, size_t line);
+/* A node below parent, or without one. KV_INVALID, said, KV_NO_MEMORY. */
 int kvctl_read_node(struct kvctl_document *document,
                     struct kvctl_node *parent,
                     enum kvctl_node_kind kind,

@@ -21,27 +21,10 @@ void kvctl_node_attach(struct kvctl_node *parent, struct kvctl_node *node)
     parent->n_children++;
 }
 
-int kvctl_node_add(struct kv_arena *arena,
-                   struct kvctl_node *parent,
-                   enum kvctl_node_kind kind,
-                   struct kvctl_node **ret_node)
+int kvctl_too_deep(struct kvctl_document *document, size_t line)
 {
-    struct kvctl_node *node;
-
-    if (parent && parent->depth == KVCTL_DEPTH_MAX) {
-        return KV_TOO_LARGE;
-    }
-    node = kv_arena_alloc(arena, sizeof *node);
-    if (!node) {
-        return KV_NO_MEMORY;
-    }
-    *node = (struct kvctl_node){.kind = kind};
-    if (parent) {
-        node->depth = parent->depth + 1;
-        kvctl_node_attach(parent, node);
-    }
-    *ret_node = node;
-    return 0;
+    return kvctl_wrong(
+        document, line, "this is nested too deeply: the limit is %d levels", (int)KVCTL_DEPTH_MAX);
 }
 
 int kvctl_read_node(struct kvctl_document *document,
@@ -50,18 +33,22 @@ int kvctl_read_node(struct kvctl_document *document,
                     size_t line,
                     struct kvctl_node **ret_node)
 {
-    int status = kvctl_node_add(document->arena, parent, kind, ret_node);
+    const size_t depth = parent ? parent->depth + 1 : 0;
+    struct kvctl_node *node;
 
-    if (status == KV_TOO_LARGE) {
-        return kvctl_wrong(document,
-                           line,
-                           "this is nested too deeply: the limit is %d levels",
-                           (int)KVCTL_DEPTH_MAX);
+    if (depth > (document->depth_max ? document->depth_max : KVCTL_DEPTH_MAX)) {
+        return kvctl_too_deep(document, line);
     }
-    if (status == 0) {
-        (*ret_node)->line = line;
+    node = kv_arena_alloc(document->arena, sizeof *node);
+    if (!node) {
+        return KV_NO_MEMORY;
     }
-    return status;
+    *node = (struct kvctl_node){.kind = kind, .depth = depth, .line = line};
+    if (parent) {
+        kvctl_node_attach(parent, node);
+    }
+    *ret_node = node;
+    return 0;
 }
 
 /* ---------------------------------------------------------------- keys */

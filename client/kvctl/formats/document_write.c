@@ -242,7 +242,7 @@ static bool emit_members(yaml_emitter_t *emitter, struct kv_buf *json)
     bool is_good = kv_json_next(&reader).kind == KV_JSON_OBJECT;
 
     while (is_good && reader.depth > 0) {
-        const bool is_in_mapping = !(reader.arrays & 1);
+        const bool is_in_mapping = !kv_json_is_in_array(&reader);
         const struct kv_json_token token = kv_json_next(&reader);
         uint8_t *text = json->data + token.offset;
 

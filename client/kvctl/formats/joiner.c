@@ -30,8 +30,10 @@ void kvctl_joiner_clear(struct kvctl_joiner *joiner)
 {
     kv_names_deinit(&joiner->members);
     kv_arena_reset(&joiner->arena);
-    joiner->document = (struct kvctl_document){
-        .arena = &joiner->arena, .has_limiters = true, .file = joiner->document.file};
+    joiner->document = (struct kvctl_document){.arena = &joiner->arena,
+                                               .has_limiters = true,
+                                               .depth_max = KV_JSON_READER_DEPTH_MAX - 1,
+                                               .file = joiner->document.file};
     joiner->root = (struct kvctl_node){.kind = KVCTL_MAPPING, .line = 1};
     joiner->open = NULL;
 }
@@ -119,26 +121,16 @@ static int check_node(struct kvctl_joiner *joiner, struct kvctl_node *node)
     return kv_int64_parse(kv_slice_str(node->text.data), &number) ? 0 : KV_INVALID;
 }
 
-/* Returns the next node of a tree, parents before their children. NULL: there is none. */
-static struct kvctl_node *next_node(struct kvctl_node *node)
+/* Returns the next node below `top`, parents before their children. NULL: there is none. */
+static struct kvctl_node *next_node(const struct kvctl_node *top, const struct kvctl_node *node)
 {
     if (node->first) {
         return node->first;
     }
-    while (node && !node->next) {
+    while (node != top && !node->next) {
         node = node->parent;
     }
-    return node ? node->next : NULL;
-}
-
-static bool is_too_deep(struct kv_slice text)
-{
-    struct kv_json_reader reader = {
-        .text = text, .depth_max = KVCTL_DEPTH_MAX, .values_max = SIZE_MAX};
-
-    while (kv_json_next(&reader).kind != KV_JSON_FAULT && reader.depth > 0) {
-    }
-    return reader.fault == KV_JSON_TOO_DEEP;
+    return node != top ? node->next : NULL;
 }
 
 int kvctl_joiner_read(struct kvctl_joiner *joiner,
@@ -149,12 +141,12 @@ int kvctl_joiner_read(struct kvctl_joiner *joiner,
     int status = kvctl_read_json(&joiner->document, kv_bytes_of(text.data, text.size), &line);
 
     if (status != 0) {
-        return status == KV_INVALID && is_too_deep(text) ? KV_TOO_LARGE : status;
+        return status;
     }
     if (!line || line->kind != KVCTL_MAPPING) {
         return KV_INVALID;
     }
-    for (struct kvctl_node *node = line->first; node && status == 0; node = next_node(node)) {
+    for (struct kvctl_node *node = line->first; node && status == 0; node = next_node(line, node)) {
         status = check_node(joiner, node);
     }
     if (status == 0) {
@@ -271,12 +263,25 @@ static int wrap_text(struct kvctl_joiner *joiner, struct kvctl_node *value)
     return note_member(joiner, string);
 }
 
+/* Only a value has the limit of documents. The members that an import ignores may be deeper. */
+static int check_depth(struct kvctl_joiner *joiner, const struct kvctl_node *value)
+{
+    for (const struct kvctl_node *node = value; node; node = next_node(value, node)) {
+        if (node->depth > KVCTL_DEPTH_MAX) {
+            (void)kvctl_too_deep(&joiner->document, node->line);
+            return KV_TOO_LARGE;
+        }
+    }
+    return 0;
+}
+
 int kvctl_joiner_add(struct kvctl_joiner *joiner,
                      struct kv_bytes key,
                      struct kvctl_node *value,
                      bool has_more)
 {
-    int status = value->kind == KVCTL_SCALAR ? wrap_text(joiner, value) : 0;
+    int status =
+        value->kind == KVCTL_SCALAR ? wrap_text(joiner, value) : check_depth(joiner, value);
 
     if (status != 0) {
         return status;

@@ -22,7 +22,7 @@ void kvctl_joiner_clear(struct kvctl_joiner *joiner);
 
 /* Reads a line that is one JSON object. It has no name twice in an object, and no zero byte in a
  * string. Its numbers fit 64 bits or a double, and get one spelling. KV_INVALID: it is no such
- * line. KV_TOO_LARGE: it is nested too deeply, which the document says. KV_NO_MEMORY. */
+ * line. KV_NO_MEMORY. */
 int kvctl_joiner_read(struct kvctl_joiner *joiner,
                       struct kv_slice text,
                       struct kvctl_node **ret_line) KV_MUST_CHECK;
@@ -31,7 +31,8 @@ struct kvctl_node *kvctl_joiner_member(const struct kvctl_joiner *joiner,
                                        const struct kvctl_node *object,
                                        const char *name);
 /* Moves the value of a line to the root, or joins it to the open value. KV_EXISTS: the key is there
- * already. KV_INVALID: it does not continue the open value. KV_NO_MEMORY. */
+ * already. KV_INVALID: it does not continue the open value. KV_TOO_LARGE: it is nested too deeply,
+ * which the document says. KV_NO_MEMORY. */
 int kvctl_joiner_add(struct kvctl_joiner *joiner,
                      struct kv_bytes key,
                      struct kvctl_node *value,

@@ -77,15 +77,43 @@ static void test_refused(void **state)
         {"{\"$list\":[]}", "{\"$list\":{}}"},
         {"{\"$ttl_ms\":1}", "{\"$ttl_ms\":2}"},
     };
-    char deep[KVCTL_DEPTH_MAX + 2] = "";
     char json[256];
 
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         assert_int_equal(join(cases[i][0], cases[i][1], json), KV_INVALID);
     }
-    memset(deep, '[', sizeof deep - 1);
-    assert_int_equal(join(deep, NULL, json), KV_TOO_LARGE);
+}
+
+/* Reads and adds a line whose member has so many nested arrays. */
+static int add_nested(const char *member, size_t n)
+{
+    struct kvctl_joiner joiner;
+    struct kvctl_node *line;
+    char text[8192];
+    const size_t at = (size_t)snprintf(text, sizeof text, "{%s:", member);
+    int status;
+
+    memset(text + at, '[', n);
+    memset(text + at + n, ']', n);
+    text[at + 2 * n] = '}';
+    kvctl_joiner_init(&joiner, "f");
+    status = kvctl_joiner_read(&joiner, kv_slice_of(text, at + 2 * n + 1), &line);
+    if (status == 0) {
+        status = kvctl_joiner_add(
+            &joiner, kv_bytes_str("k"), kvctl_joiner_member(&joiner, line, "value"), false);
+    }
+    kvctl_joiner_deinit(&joiner);
+    return status;
+}
+
+static void test_nesting_limits_are_the_released_ones(void **state)
+{
+    (void)state;
+    assert_int_equal(add_nested("\"value\"", 32), 0);
+    assert_int_equal(add_nested("\"value\"", 33), KV_TOO_LARGE);
+    assert_int_equal(add_nested("\"value\":[1],\"ignored\"", 2047), 0);
+    assert_int_equal(add_nested("\"value\":[1],\"ignored\"", 2048), KV_INVALID);
 }
 
 int main(void)
@@ -93,6 +121,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_joined),
         cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_nesting_limits_are_the_released_ones),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
