@@ -90,14 +90,14 @@ static int grow(struct kv_names *names)
 
 int kv_names_add(struct kv_names *names, struct kv_name *name)
 {
-    const int status = names->n == names->n_buckets ? grow(names) : 0;
-
-    if (status == 0) {
-        name->hash = hash_of(names, name->scope, name->text);
-        put(names, name);
-        names->n++;
+    /* A table that cannot grow gets longer chains. */
+    if (names->n >= names->n_buckets && grow(names) != 0 && !names->buckets) {
+        return KV_NO_MEMORY;
     }
-    return status;
+    name->hash = hash_of(names, name->scope, name->text);
+    put(names, name);
+    names->n++;
+    return 0;
 }
 
 void kv_names_remove(struct kv_names *names, struct kv_name *name)

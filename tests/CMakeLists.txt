@@ -100,6 +100,7 @@ target_compile_definitions(machine_streams_test PRIVATE KV_FIXTURES_DIR="${CMAKE
 foreach(test machine_memory_test raft_files_memory_test)
     target_link_options(${test} PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc)
 endforeach()
+target_link_options(common_names_test PRIVATE -Wl,--wrap=calloc)
 
 # A raft/ whose memory the test gives, but for what queues writes for the log: without memory for that it asserts.
 file(GLOB_RECURSE scarce_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/raft/*.c)

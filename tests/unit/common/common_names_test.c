@@ -7,6 +7,16 @@
 
 #include <cmocka.h>
 
+void *__real_calloc(size_t n, size_t size);
+void *__wrap_calloc(size_t n, size_t size);
+
+static bool lacks_memory;
+
+void *__wrap_calloc(size_t n, size_t size)
+{
+    return lacks_memory ? NULL : __real_calloc(n, size);
+}
+
 static size_t count(const struct kv_names *names, uint64_t scope, struct kv_slice text)
 {
     size_t n = 0;
@@ -38,6 +48,25 @@ static void all_entries_of_a_name_are_found(void **state)
         kv_names_remove(&names, &entries[i]);
     }
     assert_null(names.buckets);
+}
+
+static void only_the_first_entry_needs_memory(void **state)
+{
+    enum { N_ENTRIES = 100 };
+    struct kv_name entries[N_ENTRIES] = {0};
+    struct kv_names names = {0};
+
+    (void)state;
+    lacks_memory = true;
+    assert_int_not_equal(kv_names_add(&names, &entries[0]), 0);
+    for (size_t i = 0; i < N_ENTRIES; i++) {
+        lacks_memory = i > 0 && i < N_ENTRIES / 2;
+        entries[i].scope = i;
+        assert_int_equal(kv_names_add(&names, &entries[i]), 0);
+        assert_ptr_equal(kv_names_find(&names, i / 2, entries[i].text), &entries[i / 2]);
+    }
+    assert_true(names.n_buckets >= N_ENTRIES);
+    kv_names_deinit(&names);
 }
 
 static uint64_t hash_of(struct kv_names *names, uint64_t scope, const uint8_t *text, size_t size)
@@ -72,6 +101,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_entries_of_a_name_are_found),
+        cmocka_unit_test(only_the_first_entry_needs_memory),
         cmocka_unit_test(the_hash_depends_on_scope_size_and_every_byte),
     };
 
