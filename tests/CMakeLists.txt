@@ -101,6 +101,7 @@ foreach(test machine_memory_test raft_files_memory_test)
     target_link_options(${test} PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc)
 endforeach()
 target_link_options(common_names_test PRIVATE -Wl,--wrap=calloc)
+target_link_options(net_http_test PRIVATE -Wl,--wrap=kv_login_of,--wrap=kv_login_begin)
 
 # A raft/ whose memory the test gives, but for what queues writes for the log: without memory for that it asserts.
 file(GLOB_RECURSE scarce_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/raft/*.c)

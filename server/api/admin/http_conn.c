@@ -32,6 +32,12 @@ static void respond_last(struct kv_http_conn *http, unsigned code, const char *t
         http->exchange, code, code == 405 ? "Allow: GET, HEAD\r\n" : NULL, text);
 }
 
+static void refuse(struct kv_http_conn *http, const struct kv_error *error)
+{
+    kv_conn_note_refusal(&http->conn, error->message);
+    respond_last(http, kv_http_refusal_code(error->status, http->conn.is_outside), error->message);
+}
+
 bool kv_http_refuses_stranger(struct kv_http_conn *conn)
 {
     struct kv_error error;
@@ -92,6 +98,19 @@ static bool needs_login(struct kv_http_conn *conn, struct kv_slice authorization
     return !kv_http_is_probe(conn) && kv_login_of(&conn->conn)->is_stranger;
 }
 
+/* Without memory for a login, the connection ends. */
+static void log_in(struct kv_http_conn *http, struct kv_slice authorization)
+{
+    struct kv_error error;
+    const int status = kv_exchange_log_in(http->exchange, authorization, false, &error);
+
+    if (status == KV_BUSY) {
+        refuse(http, &error);
+    } else if (status != 0) {
+        kv_exchange_refuse_login(http->exchange, status, error.message);
+    }
+}
+
 static void serve(struct kv_exchange *exchange)
 {
     kv_http_serve(http_of(exchange->conn));
@@ -112,12 +131,11 @@ static bool begin(struct kv_exchange *exchange, const struct kv_http_request *he
     kv_login_reset(conn);
     if ((!kv_http_is_probe(http) && kv_gate_check(conn, &error) != 0) ||
         (http->page == KV_HTTP_CONSOLE && kv_console_note(http, head, &error) != 0)) {
-        kv_conn_note_refusal(conn, error.message);
-        respond_last(http, kv_http_refusal_code(error.status, conn->is_outside), error.message);
+        refuse(http, &error);
     } else if (!is_get || head->has_body) {
         respond_last(http, is_get ? 400 : 405, "this port is read only: use GET, without a body");
     } else if (needs_login(http, head->authorization)) {
-        kv_exchange_log_in(exchange, head->authorization, false);
+        log_in(http, head->authorization);
     } else {
         kv_http_serve(http);
     }

@@ -211,6 +211,7 @@ bool kv_gateway_serve_page(struct kv_gateway *exchange, const struct kv_http_req
     };
     struct kv_conn *conn = exchange->base.conn;
     const struct page *page = NULL;
+    struct kv_error error;
 
     for (size_t i = 0; i < sizeof pages / sizeof pages[0] && !page; i++) {
         page = kv_slice_equal(head->path, kv_slice_str(pages[i].path)) ? &pages[i] : NULL;
@@ -229,8 +230,8 @@ bool kv_gateway_serve_page(struct kv_gateway *exchange, const struct kv_http_req
     } else if ((page->is_open && !conn->is_outside) || !kv_login_of(conn)->is_stranger) {
         /* Where no login is needed, the field Authorization may be meant for a proxy. */
         page->serve(&exchange->base);
-    } else {
-        kv_exchange_log_in(&exchange->base, head->authorization, true);
+    } else if (kv_exchange_log_in(&exchange->base, head->authorization, true, &error) != 0) {
+        kv_exchange_refuse_login(&exchange->base, error.status, error.message);
     }
     kv_calls_take_login(conn->calls);
     return true;

@@ -115,25 +115,24 @@ static int begin_login(struct kv_conn *conn,
     return status;
 }
 
-void kv_exchange_log_in(struct kv_exchange *exchange,
-                        struct kv_slice authorization,
-                        bool takes_bare_token)
+int kv_exchange_log_in(struct kv_exchange *exchange,
+                       struct kv_slice authorization,
+                       bool takes_bare_token,
+                       struct kv_error *ret_error)
 {
     struct kv_conn *conn = exchange->conn;
-    struct kv_error error;
     int status;
 
     if (authorization.size == 0) {
-        status = kv_http_login_check(conn, &error);
-    } else if (conn->login.attempt) {
-        status =
-            kv_error_set(&error, KV_BUSY, "busy: another login of this connection is in progress");
-    } else {
-        status = begin_login(conn, authorization, takes_bare_token, &error);
+        return kv_http_login_check(conn, ret_error);
     }
+    if (conn->login.attempt) {
+        return kv_error_set(
+            ret_error, KV_BUSY, "busy: another login of this connection is in progress");
+    }
+    status = begin_login(conn, authorization, takes_bare_token, ret_error);
     if (status == 0) {
         kv_exchanges_of(conn)->logging_in = exchange;
-    } else {
-        kv_exchange_refuse_login(exchange, status, error.message);
     }
+    return status;
 }

@@ -8,10 +8,11 @@
 struct kv_slice kv_http_token_of(struct kv_slice authorization);
 /* Logs the connection in, and then calls exchange->serve, or refuses the request. An empty value is
  * only for a stranger, who is told how to log in. takes_bare_token: a value without a scheme is a
- * token. */
-void kv_exchange_log_in(struct kv_exchange *exchange,
-                        struct kv_slice authorization,
-                        bool takes_bare_token);
+ * token. After an error no login has begun, and the caller answers the request. */
+int kv_exchange_log_in(struct kv_exchange *exchange,
+                       struct kv_slice authorization,
+                       bool takes_bare_token,
+                       struct kv_error *ret_error) KV_MUST_CHECK;
 /* As kv_login_check(), for a page. Counts and logs the refusal, whose message says how to log in.
  */
 int kv_http_login_check(struct kv_conn *conn, struct kv_error *ret_error) KV_MUST_CHECK;
