@@ -51,7 +51,8 @@ def run(cluster, options):
 @dataclasses.dataclass
 class Bench:
     kvd: Callable[[int], rig.Kvd]  # makes a cluster of so many nodes
-    span: list[str]  # the options of kvbench that say how long a point takes
+    span: list[str]  # the options of kvbench that say how long a run takes
+    runs: int = 1  # of a point
     quiet_s: float = 0.1  # before a point, which must not pay for the snapshots of the last one
 
     @contextlib.contextmanager
@@ -66,7 +67,8 @@ class Bench:
     def point(self, cluster, series, x, *options):
         if self.quiet_s:
             cluster.wait_idle(self.quiet_s)
-        figures, cpu = run(cluster, [*self.span, *options])
+        runs = [run(cluster, [*self.span, *options]) for _ in range(self.runs)]
+        figures, cpu = rig.middle(runs, lambda found: found[0]["rate"])
         rate = figures.get("events_rate", figures["rate"])
         done = figures["events"] if "events" in figures else figures["operations"]
         return {"series": series, "x": x, "rate": rate, "p50_us": figures["p50_us"],

@@ -12,16 +12,19 @@ import os
 import pathlib
 import platform
 import re
+import shlex
 import shutil
 import socket
 import subprocess
 import sys
 import time
+from typing import Callable, Iterable, TypeVar
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs" / "benchmarks.md"
 PEERS = ROOT / "build" / "peers"
 HOST = "127.0.0.1"
+Run = TypeVar("Run")
 
 
 def support(name):
@@ -60,6 +63,23 @@ def peer_version(name):
 def describe_machine():
     memory_kib = int(re.search(r"MemTotal:\s+(\d+)", pathlib.Path("/proc/meminfo").read_text())[1])
     return f"{os.cpu_count()} cores, {memory_kib / 1048576:.0f} GiB, Linux {platform.release()}"
+
+
+def describe_origin() -> str:
+    commit = version_of("git", "-C", str(ROOT), "rev-parse", "--short", "HEAD")
+    return f"on {time.strftime('%Y-%m-%d')}, commit {commit}, {describe_machine()}"
+
+
+def made_by() -> str:
+    """Returns the beginning of a section: this program's command, the day, commit and host."""
+    command = shlex.join([f"tests/bench/{pathlib.Path(sys.argv[0]).name}", *sys.argv[1:]])
+    return f"Made by `{command}` {describe_origin()}"
+
+
+def middle(runs: Iterable[Run], key: Callable[[Run], float]) -> Run:
+    """Returns the run that has the median of a figure."""
+    ordered = sorted(runs, key=key)
+    return ordered[len(ordered) // 2]
 
 
 def write_section(marker, lines):

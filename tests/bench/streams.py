@@ -20,7 +20,7 @@ class Measured:
 
     def __init__(self, lab):
         self.options, self.kvd, self.etcd = lab.options, lab.kvd, lab.etcd
-        self.rows, self.raw = [], {}
+        self.runs = {}  # by row: the figures by system of each run, and the arguments of row()
 
     @staticmethod
     def start(*makes):
@@ -29,12 +29,17 @@ class Measured:
             system.start()
         return started
 
-    def row(self, what, found, text):
-        """found: figures by system; text: how one is written."""
-        self.rows.append({"what": what,
-                          **{name: text(found[name]) if name in found else "-" for name in ("kvd", "etcd")}})
-        self.raw[what] = found
-        print(self.rows[-1], flush=True)
+    def row(self, what, found, text, key=lambda _: 0):
+        """found: figures by system; text: how one is written; key: the figure whose median counts, if the row repeats."""
+        self.runs.setdefault(what, ([], text, key))[0].append(found)
+        print(what, {name: text(figure) for name, figure in found.items()}, flush=True)
+
+    def result(self):
+        rows, raw = [], {}
+        for what, (runs, text, key) in self.runs.items():
+            raw[what] = {name: rig.middle((run[name] for run in runs), key) for name in runs[0]}
+            rows.append({"what": what, "etcd": "-", **{name: text(figure) for name, figure in raw[what].items()}})
+        return {"rows": rows, "raw": raw}
 
 
 class Background:
@@ -58,10 +63,6 @@ def milliseconds(figure):
            f"{figure['p50_us'] / 1000:.2f} / {figure['p99_us'] / 1000:.2f} ms after sending"
 
 
-def middle(runs, key):
-    return sorted(runs, key=lambda run: run[key])[len(runs) // 2]
-
-
 def fan_out(measured):
     """One key, 1000 watchers; both systems by turns."""
     systems = measured.start(measured.kvd, measured.etcd)
@@ -72,7 +73,7 @@ def fan_out(measured):
         for _ in range(runs):
             for system in systems:
                 found[system.name].append(system.load("--op=watch", *span, *WATCHERS, *options))
-        found = {name: middle(values, key) for name, values in found.items()}
+        found = {name: rig.middle(values, lambda run: run[key]) for name, values in found.items()}
         if any(figure["missing"] for figure in found.values()):
             raise SystemExit(f"events are missing: {found}")
         return found
@@ -135,10 +136,10 @@ def catch_up(measured):
         found[system.name] = {**caught, "p99_us": [before["p99_us"], during["p99_us"]]}
         system.stop()
     measured.row("one watcher 1,000,000 events behind (etcd: 50,000) catches up", found,
-                 lambda f: f"{f['rate']:,.0f}/s (kvbench: {f['cpu']:.2f} of a core)")
+                 lambda f: f"{f['rate']:,.0f}/s (kvbench: {f['cpu']:.2f} of a core)", lambda f: f["rate"])
     measured.row("2,000 puts/s of others, p99 before; meanwhile", found,
                  lambda f: f"{f['p99_us'][0] / 1000:.1f} ms; {f['p99_us'][1] / 1000:.1f} ms "
-                           f"({f['p99_us'][1] / f['p99_us'][0]:.1f}x)")
+                           f"({f['p99_us'][1] / f['p99_us'][0]:.1f}x)", lambda f: f["p99_us"][1])
 
 
 def leases(measured):
@@ -162,8 +163,9 @@ def leases(measured):
             raise SystemExit(f"not all leases were kept alive: {alive} are left, {found}")
     system.stop()
     measured.row("100,000 leases renewed every 5 s, 4,000 by one call: part of a core on the leader", {"kvd": found[4000]},
-                 lambda f: f"{f['leader_cores'] * 100:.1f} %; granted {f['granted']:,.0f}/s")
-    measured.row("the same, a call for each (20,000 calls/s)", {"kvd": found[1]}, lambda f: f"{f['leader_cores'] * 100:.1f} %")
+                 lambda f: f"{f['leader_cores'] * 100:.1f} %; granted {f['granted']:,.0f}/s", lambda f: f["leader_cores"])
+    measured.row("the same, a call for each (20,000 calls/s)", {"kvd": found[1]}, lambda f: f"{f['leader_cores'] * 100:.1f} %",
+                 lambda f: f["leader_cores"])
 
 
 def expiry(measured):
@@ -189,9 +191,10 @@ def expiry(measured):
     found = {"kvd": {"before_us": before["p99_us"], "p99_us": during["worst_second_p99_us"], "max_us": during["max_us"],
                      "lateness": late, "last_s": took}}
     measured.row("2,000 puts/s while 1,000,000 keys expire in the same second: p99 before; of the worst second", found,
-                 lambda f: f"{f['before_us'] / 1000:.1f} ms; {f['p99_us'] / 1000:.1f} ms (longest {f['max_us'] / 1000:.1f} ms)")
+                 lambda f: f"{f['before_us'] / 1000:.1f} ms; {f['p99_us'] / 1000:.1f} ms (longest {f['max_us'] / 1000:.1f} ms)",
+                 lambda f: f["p99_us"])
     measured.row("how late those expire, p99; the last is gone after", found,
-                 lambda f: f"{at_most(quantile(late, 0.99))}; {took:.1f} s")
+                 lambda f: f"{at_most(quantile(f['lateness'], 0.99))}; {f['last_s']:.1f} s", lambda f: f["last_s"])
 
 
 def steady_expiry(measured):
@@ -201,9 +204,9 @@ def steady_expiry(measured):
                        "--pipeline=64", "--seconds=8")
     late = system.metric_buckets("kvd_expiry_lateness_seconds")
     system.stop()
-    p99 = quantile(late, 0.99)
     measured.row("20,000 puts/s with a ttl of 2 s, so that as many keys expire: how late, p99; p99 of the puts",
-                 {"kvd": {**load, "lateness": late}}, lambda f: f"{at_most(p99)}; {f['p99_us'] / 1000:.1f} ms")
+                 {"kvd": {**load, "lateness": late}},
+                 lambda f: f"{at_most(quantile(f['lateness'], 0.99))}; {f['p99_us'] / 1000:.1f} ms", lambda f: f["p99_us"])
 
 
 def at_most(bound):
@@ -221,7 +224,7 @@ def topics(measured):
     runs = [system.load("--op=subscribe", "--watchers=100", "--connections=10", "--rate=20000", "--pipeline=1024",
                         "--value-size=64", *measured.options.span) for _ in range(measured.options.runs)]
     system.stop()
-    found = middle(runs, "events_rate")
+    found = rig.middle(runs, lambda run: run["p50_us"])
     if found["missing"]:
         raise SystemExit(f"messages are missing: {found}")
     measured.row("publish 20,000 messages/s to 100 subscribers on 10 connections: delivered, the last receives it (p50 / p99)",
@@ -247,6 +250,8 @@ def sessions(measured):
 GROUPS = {"fan-out": fan_out, "idle": idle, "catch-up": catch_up, "leases": leases, "expiry": expiry,
           "steady-expiry": steady_expiry, "topics": topics,
           "sessions": sessions}
+# Each of their runs needs a new cluster.
+REPEATED = (catch_up, leases, expiry, steady_expiry)
 
 
 def measure(lab, last):
@@ -255,9 +260,10 @@ def measure(lab, last):
     for name, group in GROUPS.items():
         if re.search(lab.options.rows, name):
             measured = Measured(lab)
-            group(measured)
-            lab.stack.close()
-            groups[name] = {"rows": measured.rows, "raw": measured.raw}
+            for _ in range(lab.options.runs if group in REPEATED else 1):
+                group(measured)
+                lab.stack.close()
+            groups[name] = measured.result()
     return {"groups": groups}
 
 
