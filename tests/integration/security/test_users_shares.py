@@ -69,10 +69,10 @@ def test_connections_without_a_login_make_room(node, port):
         address = (HOST, node.ports["redis"])
         strangers = [socket.create_connection(address, PATIENCE_S) for _ in range(CONNECTIONS)]
     wait_until(lambda: connections() >= CONNECTIONS, "the node is full")
-    admin = wait_until(lambda: connect(node.admin), "the administrator gets a connection")
-    ok(admin.call(status=kv.Status()))
-    assert who(root) == "root"
-    for each in filter(None, [admin, *strangers]):
+    # Not by the admin key, which max-connections does not bind.
+    late = wait_until(lambda: connect(node.user, "root", ROOT_PASSWORD), "a user gets a connection")
+    assert who(late) == who(root) == "root"
+    for each in filter(None, [late, *strangers]):
         each.close()
     wait_until(lambda: connections() < CONNECTIONS // 2, "they are closed")
 
