@@ -250,9 +250,11 @@ static void end_late(struct kv_session *session, uint64_t now_ns, struct kv_requ
         kv_session_end_error(session,
                              request,
                              KV_DEADLINE,
-                             "%s did not answer before the deadline%s",
+                             "%s did not answer before the deadline%s%s%s",
                              address,
-                             request->read ? "" : ": it may or may not have been done");
+                             request->read ? "" : ": it may or may not have been done",
+                             request->last ? "; last answer of " : "",
+                             request->last ? request->last->message : "");
         return;
     }
     if (request->last) {

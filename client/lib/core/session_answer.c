@@ -58,13 +58,15 @@ void kv_request_note(struct kv_session *session,
 }
 
 /* Another try that takes as long as the last one would not be answered in time: its outcome would
- * be unknown, where now it is known that nothing was done. */
+ * be unknown, where now it is known that nothing was done. The more tries were refused, the less
+ * one more is worth that risk. */
 static bool is_too_late(const struct kv_request *request, uint64_t now_ns, uint64_t at_ns)
 {
     const uint64_t left_ns = at_ns < request->deadline_ns ? request->deadline_ns - at_ns : 0;
+    const uint64_t margin_ns = (request->failures - 1) * KV_NS_PER_MS * KV_CLIENT_RETRY_MIN_MS;
 
     return left_ns <= KV_CLIENT_LAST_TRY_MS * KV_NS_PER_MS && !request->maybe_done &&
-           now_ns - request->sent_at_ns >= left_ns;
+           now_ns - request->sent_at_ns + margin_ns >= left_ns;
 }
 
 void kv_session_again(struct kv_session *session,

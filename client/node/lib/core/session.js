@@ -221,9 +221,10 @@ class Session {
     request.note(code, reason);
     request.retryMs = this.now + waitMs;
     // A try that cannot be answered in time would turn "nothing was done" into "unknown".
+    // The more tries were refused, the less one more is worth that risk.
     const leftMs = request.deadlineMs - request.retryMs;
-    const isTooLate =
-      leftMs <= LIMITS.lastTryMs && !request.maybeDone && this.now - request.sentMs >= leftMs;
+    const neededMs = this.now - request.sentMs + (request.failures - 1) * LIMITS.retryMs[0];
+    const isTooLate = leftMs <= Math.min(LIMITS.lastTryMs, neededMs) && !request.maybeDone;
     if (isTooLate) request.retryMs = request.deadlineMs;
     request.moveTo(this.isDue(request.retryMs) ? this.queue : this.waiting);
   }
@@ -244,10 +245,11 @@ class Session {
       endpoint.abandon(request);
       this.router.turnAway(endpoint);
       const effect = request.isRead ? '' : `: ${MAYBE}`;
+      const earlier = last ? `; last answer of ${last.message}` : '';
       this.fail(
         request,
         'DEADLINE',
-        `${endpoint.address} did not answer before the deadline${effect}`,
+        `${endpoint.address} did not answer before the deadline${effect}${earlier}`,
       );
     } else if (last) {
       this.fail(request, last.code, `not done before the deadline; last answer of ${last.message}`);

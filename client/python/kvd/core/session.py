@@ -187,8 +187,10 @@ class Session:
             pause = self.backoff(call.failures)
             at += min(pause, max(call.deadline - at, 0) // 2) if after else pause
         # A try that cannot be answered in time would make a known outcome unknown.
+        # The more tries were refused, the less one more is worth that risk.
         left = max(call.deadline - at, 0)
-        if left <= min(limits.LAST_TRY_MS, self.now - call.sent_at) and not call.maybe_done:
+        needed = self.now - call.sent_at + (call.failures - 1) * limits.RETRY_MIN_MS
+        if left <= min(limits.LAST_TRY_MS, needed) and not call.maybe_done:
             at = call.deadline
         call.retry_at = at
         self.put(call, self.queue if self.is_due(at) else self.waiting)
@@ -213,7 +215,8 @@ class Session:
         if call.wire_id and call.link:
             self.send_cancel(call)
             self.router.turn_away(call.link)
-            self.fail(call, pb.DEADLINE, f"{call.address} did not answer before the timeout")
+            last = f"; last answer of {call.last[1]}" if call.last else ""
+            self.fail(call, pb.DEADLINE, f"{call.address} did not answer before the timeout{last}")
         elif call.last:
             self.fail(call, call.last[0], f"not done before the timeout; {call.last[1]}")
         elif call.place is self.once.unstamped and no_session:

@@ -49,6 +49,37 @@ static void test_the_last_words_before_the_deadline_count(void **state)
     play_close(play);
 }
 
+/* The node refuses at once, and falls silent `silent_ms` before the deadline. */
+static int refuse_until_silent(unsigned deadline_ms, unsigned silent_ms)
+{
+    struct play *play = play_open("a");
+    struct end end = {0};
+
+    submit_with(
+        play, KV__REQUEST__COMMAND_PUT, (struct kv_call_options){.deadline_ms = deadline_ms}, &end);
+    accept_at(play, A);
+    for (unsigned left_ms = deadline_ms; left_ms > 0; left_ms--) {
+        const uint64_t id = take_put(play, A);
+
+        if (id != 0 && left_ms >= silent_ms) {
+            answer(play, A, id, KV__CODE__NO_SPACE);
+        }
+        pass(play, 1);
+    }
+    assert_non_null(strstr(end.message, "last answer of a"));
+    play_close(play);
+    return end.status;
+}
+
+static void test_a_slow_last_try_does_not_hide_many_refusals(void **state)
+{
+    (void)state;
+    for (unsigned deadline_ms = 1000; deadline_ms < 1100; deadline_ms++) {
+        assert_int_equal(refuse_until_silent(deadline_ms, KV_CLIENT_LAST_TRY_MS), KV_NO_SPACE);
+    }
+    assert_int_equal(refuse_until_silent(1000, 500), KV_DEADLINE);
+}
+
 static void test_a_refused_snapshot_is_not_asked_for_again(void **state)
 {
     struct play *play = play_open("a");
@@ -291,6 +322,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_last_words_before_the_deadline_count),
         cmocka_unit_test(test_later_codes_of_the_thirties_go_elsewhere),
+        cmocka_unit_test(test_a_slow_last_try_does_not_hide_many_refusals),
         cmocka_unit_test(test_a_refused_snapshot_is_not_asked_for_again),
         cmocka_unit_test(test_not_leader_goes_to_the_hint_at_once),
         cmocka_unit_test(test_a_node_that_is_not_to_be_trusted_is_left),
