@@ -125,6 +125,7 @@ struct kv_replica {
     uint64_t leader_heard_ms; /* guard 16 */
 
     uint64_t told_commit; /* highest commit index that a leader told, far ahead of ours maybe */
+    uint64_t first_told_commit;
     uint64_t applied_index;
     struct kv_apply_reader apply_reader;
     bool has_applied_part; /* of the entry after applied_index */

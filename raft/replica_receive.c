@@ -95,6 +95,7 @@ static int copy_batch(struct raft_entry *entries, unsigned n)
 void kv_replica_note_commit(struct kv_replica *r, uint64_t index)
 {
     r->told_commit = index > r->told_commit ? index : r->told_commit;
+    r->first_told_commit = r->first_told_commit ? r->first_told_commit : index;
 }
 
 static void receive_append(struct kv_replica *r, struct raft_message *message)

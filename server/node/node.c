@@ -535,11 +535,13 @@ static bool is_serving(const struct kv_node *node)
     const bool awaits_version = !kv_machine_has_version(node->machine) && node->known_by_all > 1;
 
     /* A follower without room learns of no new entries; one that fetches a snapshot, or is about
-     * to, lacks so many that they are not in its log. */
+     * to, lacks so many that they are not in its log. What was missed before the start may be few
+     * entries and yet many bytes. */
     return !node->stopping && !node->dead && node->unfit_index == 0 && status->leader_id != 0 &&
            (status->role == KV_ROLE_LEADER || status->room != KV_ROOM_NONE) &&
            status->applied_index + SERVING_LAG_ENTRIES >= status->cluster_commit_index &&
-           status->applied_index > 0 && status->fetch_index == 0 && !awaits_version &&
+           status->applied_index >= status->catch_up_index && status->applied_index > 0 &&
+           status->fetch_index == 0 && !awaits_version &&
            kv_machine_applied_index(node->machine) >= node->restored_index &&
            (status->role == KV_ROLE_LEADER ||
             kv_replica_is_connected(node->replica, status->leader_id));

@@ -241,6 +241,29 @@ static void who_fetches_does_not_serve(void **state)
     cluster_free(l.cluster);
 }
 
+static bool serves(struct cluster *cluster, void *arg)
+{
+    return cluster_status(cluster, *(unsigned *)arg).serving;
+}
+
+/* Few entries may hold more than a node applies within the deadline of a read. */
+static void who_starts_behind_serves_when_it_has_caught_up(void **state)
+{
+    struct cluster *cluster = new_cluster(1, KV_MIB, 64 * KV_MIB);
+    const unsigned leader = cluster_leader(cluster);
+    unsigned follower = leader % 3 + 1;
+
+    (void)state;
+    cluster_run_ms(cluster, 300);
+    cluster_crash(cluster, follower);
+    put_many(cluster, leader, 1, 500, KEYS, VALUE_BYTES);
+    cluster_start(cluster, follower);
+    assert_true(cluster_run_until(cluster, serves, &follower, 5000));
+    assert_int_equal(cluster_status(cluster, follower).revision,
+                     cluster_status(cluster, leader).revision);
+    cluster_free(cluster);
+}
+
 static void a_laggard_that_disappears_is_forgotten(void **state)
 {
     struct laggard l = new_laggard(2);
@@ -742,6 +765,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_fetches_does_not_serve),
+        cmocka_unit_test(who_starts_behind_serves_when_it_has_caught_up),
         cmocka_unit_test(a_laggard_that_disappears_is_forgotten),
         cmocka_unit_test(a_transfer_goes_on_where_it_was),
         cmocka_unit_test(a_leader_stays_while_it_needs_who_fetches),
