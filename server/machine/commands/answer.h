@@ -102,6 +102,20 @@ uint64_t kv_reply_room(const struct kv_machine *machine);
 int kv_reply_too_large(const struct kv_machine *machine,
                        struct kv_answer *answer,
                        const char *advice) KV_MUST_CHECK;
+static inline void kv_answer_count(struct kv_answer *answer, uint64_t count)
+{
+    kv__count_result__init(&answer->result.count);
+    answer->result.count.count = count;
+}
+static inline void kv_answer_done(struct kv_answer *answer, bool done)
+{
+    kv__done_result__init(&answer->result.done);
+    answer->result.done.done = done;
+}
+static inline int KV_MUST_CHECK kv_answer_not_found(struct kv_answer *answer)
+{
+    return kv_error_set(&answer->refusal.error, KV_NOT_FOUND, "the key does not exist");
+}
 /* The answer's result is this one. */
 #define KV_ANSWER(answer, RESULT, field, member)               \
     ((answer)->reply.result_case = KV__REPLY__RESULT_##RESULT, \

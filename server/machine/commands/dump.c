@@ -167,7 +167,7 @@ int kv_run_dump(struct kv_machine *machine, const Kv__Request *request, struct k
     int status = 0;
 
     if (!record) {
-        return kv_error_set(&answer->refusal.error, KV_NOT_FOUND, "the key does not exist");
+        return kv_answer_not_found(answer);
     }
     dump.content = kv_reply_alloc(machine, sizeof *dump.content);
     kv__content__init(dump.content);
@@ -424,8 +424,7 @@ int kv_run_restore(struct kv_machine *machine, const Kv__Request *request, struc
     if (status != 0) {
         return status;
     }
-    kv__done_result__init(&answer->result.done);
-    answer->result.done.done = kv_store_get(&machine->store, key) != NULL;
+    kv_answer_done(answer, kv_store_get(&machine->store, key) != NULL);
     KV_ANSWER(answer, RESTORE, restore, done);
     return 0;
 }

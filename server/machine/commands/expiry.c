@@ -65,17 +65,6 @@ int64_t kv_remaining_ms(const struct kv_machine *machine, int64_t end_ms)
     return end_ms > machine->cluster_time_ms ? end_ms - machine->cluster_time_ms : 1;
 }
 
-static int not_found(struct kv_answer *answer)
-{
-    return kv_error_set(&answer->refusal.error, KV_NOT_FOUND, "the key does not exist");
-}
-
-static void answer_done(struct kv_answer *answer, bool done)
-{
-    kv__done_result__init(&answer->result.done);
-    answer->result.done.done = done;
-}
-
 /* ---------------------------------------------------------------- expire, persist */
 
 int kv_validate_expire(const Kv__Request *request,
@@ -177,7 +166,7 @@ int kv_run_expire(struct kv_machine *machine, const Kv__Request *request, struct
     int status;
 
     if (!record) {
-        return not_found(answer);
+        return kv_answer_not_found(answer);
     }
     status = life_of_expire(machine, command, answer, &life);
     if (status != 0) {
@@ -186,9 +175,9 @@ int kv_run_expire(struct kv_machine *machine, const Kv__Request *request, struct
     if (command->return_value && !kv_record_text(machine, record, &text)) {
         return kv_wrong_type(&answer->refusal, record, KV_MACHINE_TYPE_STRING);
     }
-    answer_done(answer,
-                is_wanted(machine, command, kv_record_life(record), &life) &&
-                    change_life(machine, record, &life));
+    kv_answer_done(answer,
+                   is_wanted(machine, command, kv_record_life(record), &life) &&
+                       change_life(machine, record, &life));
     if (command->return_value && !answer->result.done.done) {
         kv_cache_note_read(&machine->store, record);
     }
@@ -209,11 +198,11 @@ int kv_run_persist(struct kv_machine *machine, const Kv__Request *request, struc
     struct kv_life life = kv_record_life(record);
 
     if (!record) {
-        return not_found(answer);
+        return kv_answer_not_found(answer);
     }
     life.expires_at_ms = 0;
     life.lease_id = 0;
-    answer_done(answer, change_life(machine, record, &life));
+    kv_answer_done(answer, change_life(machine, record, &life));
     KV_ANSWER(answer, PERSIST, persist, done);
     return 0;
 }
@@ -231,7 +220,7 @@ int kv_run_ttl(struct kv_machine *machine, const Kv__Request *request, struct kv
     const int64_t end_ms = end_of(machine, &life);
 
     if (!record) {
-        return not_found(answer);
+        return kv_answer_not_found(answer);
     }
     kv__ttl_result__init(result);
     result->lease_id = life.lease_id;

@@ -253,8 +253,7 @@ int kv_run_count(struct kv_machine *machine, const Kv__Request *request, struct 
     if (status != 0) {
         return status;
     }
-    kv__count_result__init(&answer->result.count);
-    answer->result.count.count = count;
+    kv_answer_count(answer, count);
     answer->reply.result_case = KV__REPLY__RESULT_COUNT;
     answer->reply.count = &answer->result.count;
     return 0;
@@ -270,7 +269,7 @@ int kv_run_key_size(struct kv_machine *machine,
         kv_store_get(&machine->store, kv_slice_of_proto(request->key_size->key));
 
     if (!record) {
-        return kv_error_set(&answer->refusal.error, KV_NOT_FOUND, "the key does not exist");
+        return kv_answer_not_found(answer);
     }
     kv__count_result__init(&answer->result.count);
     answer->result.count.count =

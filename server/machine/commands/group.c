@@ -89,8 +89,7 @@ int kv_run_group_set(struct kv_machine *machine,
     if (status != 0) {
         return status;
     }
-    kv__done_result__init(&answer->result.done);
-    answer->result.done.done = opened.stream.collection.changed;
+    kv_answer_done(answer, opened.stream.collection.changed);
     kv_waiters_note(&machine->waiters, kv_slice_of_proto(command->key), KV__TYPE__TYPE_STREAM);
     status = kv_commit_stream(machine, &opened.stream, answer);
     if (status == 0) {

@@ -67,19 +67,13 @@ static int find_source(const struct kv_machine *machine,
     struct kv_record *record = kv_store_get(&machine->store, key);
 
     if (!record) {
-        return kv_error_set(&answer->refusal.error, KV_NOT_FOUND, "the key does not exist");
+        return kv_answer_not_found(answer);
     }
     if (if_absent && kv_store_get(&machine->store, to)) {
         return kv_error_set(&answer->refusal.error, KV_EXISTS, "the new name exists");
     }
     *ret_record = record;
     return 0;
-}
-
-static void answer_done(struct kv_answer *answer, bool done)
-{
-    kv__done_result__init(&answer->result.done);
-    answer->result.done.done = done;
 }
 
 int kv_run_rename(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
@@ -97,7 +91,7 @@ int kv_run_rename(struct kv_machine *machine, const Kv__Request *request, struct
     if (!is_same) {
         kv_store_rename(&machine->store, record, to);
     }
-    answer_done(answer, !is_same);
+    kv_answer_done(answer, !is_same);
     KV_ANSWER(answer, RENAME, rename, done);
     return 0;
 }
@@ -195,7 +189,7 @@ int kv_run_copy(struct kv_machine *machine, const Kv__Request *request, struct k
     if (status != 0) {
         return status;
     }
-    answer_done(answer, !is_same);
+    kv_answer_done(answer, !is_same);
     KV_ANSWER(answer, COPY, copy, done);
     return 0;
 }
@@ -222,8 +216,7 @@ int kv_run_touch(struct kv_machine *machine, const Kv__Request *request, struct 
     if (status != 0) {
         return status;
     }
-    kv__count_result__init(&answer->result.count);
-    answer->result.count.count = count;
+    kv_answer_count(answer, count);
     KV_ANSWER(answer, TOUCH, touch, count);
     return 0;
 }

@@ -239,8 +239,7 @@ int kv_run_lease_revoke(struct kv_machine *machine,
     } else {
         kv_leases_revoke(&machine->leases, lease, machine->cluster_time_ms);
     }
-    kv__count_result__init(&answer->result.count);
-    answer->result.count.count = count;
+    kv_answer_count(answer, count);
     KV_ANSWER(answer, LEASE_REVOKE, lease_revoke, count);
     return 0;
 }

@@ -59,8 +59,7 @@ int kv_run_library_delete(struct kv_machine *machine,
     if (library) {
         remove_library(machine, library);
     }
-    kv__count_result__init(&answer->result.count);
-    answer->result.count.count = library ? 1 : remove_libraries(machine);
+    kv_answer_count(answer, library ? 1 : remove_libraries(machine));
     KV_ANSWER(answer, LIBRARY_DELETE, library_delete, count);
     return 0;
 }

@@ -343,8 +343,7 @@ int kv_run_bit_count(struct kv_machine *machine,
     }
     status = work_on_bytes(machine, (span.to - span.from) / 8, answer);
     if (status == 0) {
-        kv__count_result__init(&answer->result.count);
-        answer->result.count.count = count_ones(string.text, span);
+        kv_answer_count(answer, count_ones(string.text, span));
         KV_ANSWER(answer, BIT_COUNT, bit_count, count);
     }
     return status;
@@ -473,8 +472,7 @@ int kv_run_bit_combine(struct kv_machine *machine,
     } else if (kv_store_get(&machine->store, key)) {
         kv_store_delete(&machine->store, key);
     }
-    kv__count_result__init(&answer->result.count);
-    answer->result.count.count = size;
+    kv_answer_count(answer, size);
     KV_ANSWER(answer, BIT_COMBINE, bit_combine, count);
     return 0;
 }

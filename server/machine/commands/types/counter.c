@@ -218,7 +218,7 @@ int kv_run_counter_add(struct kv_machine *machine,
     const Kv__CounterAdd *command = request->counter_add;
 
     if (command->if_present && !kv_store_get(&machine->store, kv_slice_of_proto(command->key))) {
-        return kv_error_set(&answer->refusal.error, KV_NOT_FOUND, "the key does not exist");
+        return kv_answer_not_found(answer);
     }
     return command->unsigned_delta_case == KV__COUNTER_ADD__UNSIGNED_DELTA__NOT_SET
                ? add_signed(machine, command, answer)
@@ -238,7 +238,7 @@ int kv_run_counter_get(struct kv_machine *machine,
         return status;
     }
     if (!counter.record) {
-        return kv_error_set(&answer->refusal.error, KV_NOT_FOUND, "the key does not exist");
+        return kv_answer_not_found(answer);
     }
     answer_counter(answer, counter.value);
     KV_ANSWER(answer, COUNTER_GET, counter_get, counter);

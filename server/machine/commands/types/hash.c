@@ -128,12 +128,6 @@ int kv_open_hash(struct kv_machine *machine,
                               ret_hash);
 }
 
-static void answer_count(struct kv_answer *answer, uint64_t count)
-{
-    kv__count_result__init(&answer->result.count);
-    answer->result.count.count = count;
-}
-
 static int
 check_ttls(const struct kv_machine *machine, const Kv__HashSet *command, struct kv_answer *answer)
 {
@@ -189,7 +183,7 @@ int kv_run_hash_set(struct kv_machine *machine,
                                   kv_ttl_end_ms(machine, field->ttl_ms));
     }
     kv_collection_commit(&hash);
-    answer_count(answer, added);
+    kv_answer_count(answer, added);
     KV_ANSWER(answer, HASH_SET, hash_set, count);
     return 0;
 }
@@ -213,7 +207,7 @@ int kv_run_hash_delete(struct kv_machine *machine,
         removed += kv_map_remove(&hash, kv_slice_of_proto(command->fields[i]));
     }
     kv_collection_commit(&hash);
-    answer_count(answer, removed);
+    kv_answer_count(answer, removed);
     KV_ANSWER(answer, HASH_DELETE, hash_delete, count);
     return 0;
 }
@@ -336,7 +330,7 @@ int kv_run_hash_len(struct kv_machine *machine,
     if (status != 0) {
         return status;
     }
-    answer_count(answer, kv_collection_count(&hash));
+    kv_answer_count(answer, kv_collection_count(&hash));
     KV_ANSWER(answer, HASH_LEN, hash_len, count);
     return 0;
 }

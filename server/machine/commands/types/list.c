@@ -151,12 +151,6 @@ static int open_list(struct kv_machine *machine,
                               ret_list);
 }
 
-static void answer_count(struct kv_answer *answer, uint64_t count)
-{
-    kv__count_result__init(&answer->result.count);
-    answer->result.count.count = count;
-}
-
 /* The answer has room for n elements. */
 static void begin_elements(struct kv_machine *machine, struct kv_answer *answer, uint64_t n)
 {
@@ -223,7 +217,7 @@ int kv_run_list_push(struct kv_machine *machine,
         return status;
     }
     kv_collection_commit(&list);
-    answer_count(answer, kv_collection_count(&list));
+    kv_answer_count(answer, kv_collection_count(&list));
     KV_ANSWER(answer, LIST_PUSH, list_push, count);
     return 0;
 }
@@ -285,8 +279,7 @@ int kv_run_list_set(struct kv_machine *machine,
     }
     kv_machine_list_replace(&list, place, kv_slice_of_proto(command->element));
     kv_collection_commit(&list);
-    kv__done_result__init(&answer->result.done);
-    answer->result.done.done = true;
+    kv_answer_done(answer, true);
     KV_ANSWER(answer, LIST_SET, list_set, done);
     return 0;
 }
@@ -335,7 +328,7 @@ int kv_run_list_insert(struct kv_machine *machine,
         return status;
     }
     kv_collection_commit(&list);
-    answer_count(answer, kv_collection_count(&list));
+    kv_answer_count(answer, kv_collection_count(&list));
     KV_ANSWER(answer, LIST_INSERT, list_insert, count);
     return 0;
 }
@@ -363,7 +356,7 @@ int kv_run_list_remove(struct kv_machine *machine,
         return status;
     }
     kv_collection_commit(&list);
-    answer_count(answer, removed);
+    kv_answer_count(answer, removed);
     KV_ANSWER(answer, LIST_REMOVE, list_remove, count);
     return 0;
 }
@@ -449,7 +442,7 @@ int kv_run_list_trim(struct kv_machine *machine,
     if (status != 0) {
         return status;
     }
-    answer_count(answer, kept);
+    kv_answer_count(answer, kept);
     KV_ANSWER(answer, LIST_TRIM, list_trim, count);
     return 0;
 }
@@ -609,7 +602,7 @@ int kv_run_list_len(struct kv_machine *machine,
     if (status != 0) {
         return status;
     }
-    answer_count(answer, kv_collection_count(&list));
+    kv_answer_count(answer, kv_collection_count(&list));
     KV_ANSWER(answer, LIST_LEN, list_len, count);
     return 0;
 }

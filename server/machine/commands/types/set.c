@@ -74,12 +74,6 @@ static int open_set(struct kv_machine *machine,
                               ret_set);
 }
 
-static void answer_count(struct kv_answer *answer, uint64_t count)
-{
-    kv__count_result__init(&answer->result.count);
-    answer->result.count.count = count;
-}
-
 /* Members by chance as the result's elements. They stay where they are until the
  * end of the entry, also when they are taken out: as what the next version replaces. */
 static int pick(struct kv_machine *machine,
@@ -135,7 +129,7 @@ int kv_run_set_add(struct kv_machine *machine, const Kv__Request *request, struc
         }
     }
     kv_collection_commit(&set);
-    answer_count(answer, added);
+    kv_answer_count(answer, added);
     KV_ANSWER(answer, SET_ADD, set_add, count);
     return 0;
 }
@@ -159,7 +153,7 @@ int kv_run_set_remove(struct kv_machine *machine,
         removed += kv_map_remove(&set, kv_slice_of_proto(command->members[i]));
     }
     kv_collection_commit(&set);
-    answer_count(answer, removed);
+    kv_answer_count(answer, removed);
     KV_ANSWER(answer, SET_REMOVE, set_remove, count);
     return 0;
 }
@@ -227,7 +221,7 @@ int kv_run_set_len(struct kv_machine *machine, const Kv__Request *request, struc
     if (status != 0) {
         return status;
     }
-    answer_count(answer, kv_collection_count(&set));
+    kv_answer_count(answer, kv_collection_count(&set));
     KV_ANSWER(answer, SET_LEN, set_len, count);
     return 0;
 }

@@ -8,12 +8,6 @@
 /* Each new entry frees so much garbage, so that writers cannot outrun the freeing. */
 enum { FREED_BY_ADD = 4 };
 
-static void answer_count(struct kv_answer *answer, uint64_t count)
-{
-    kv__count_result__init(&answer->result.count);
-    answer->result.count.count = count;
-}
-
 /* ---------------------------------------------------------------- trimming */
 
 static int check_retention(const Kv__StreamRetention *trim, struct kv_error *ret_error)
@@ -73,7 +67,7 @@ int kv_run_stream_trim(struct kv_machine *machine,
     if (status != 0) {
         return status;
     }
-    answer_count(answer, apply_retention(machine, &stream, command->trim));
+    kv_answer_count(answer, apply_retention(machine, &stream, command->trim));
     status = kv_commit_stream(machine, &stream, answer);
     if (status == 0) {
         KV_ANSWER(answer, STREAM_TRIM, stream_trim, count);
@@ -206,7 +200,7 @@ int kv_run_stream_delete(struct kv_machine *machine,
     for (size_t i = 0; i < command->n_ids; i++) {
         count += kv_streams_delete(&stream, kv_streams_id_of(command->ids[i]));
     }
-    answer_count(answer, count);
+    kv_answer_count(answer, count);
     status = kv_commit_stream(machine, &stream, answer);
     if (status == 0) {
         KV_ANSWER(answer, STREAM_DELETE, stream_delete, count);
@@ -227,7 +221,7 @@ int kv_run_stream_len(struct kv_machine *machine,
     int status = kv_open_stream(machine, command->key, command->at_revision, answer, &stream);
 
     if (status == 0) {
-        answer_count(answer, stream.head.length);
+        kv_answer_count(answer, stream.head.length);
         KV_ANSWER(answer, STREAM_LEN, stream_len, count);
     }
     return status;
@@ -338,8 +332,7 @@ int kv_run_stream_set(struct kv_machine *machine,
         stream.head.max_deleted_id = max_deleted_id;
     }
     stream.collection.changed = true;
-    kv__done_result__init(&answer->result.done);
-    answer->result.done.done = true;
+    kv_answer_done(answer, true);
     status = kv_commit_stream(machine, &stream, answer);
     if (status == 0) {
         KV_ANSWER(answer, STREAM_SET, stream_set, done);

@@ -450,8 +450,7 @@ int kv_run_stream_load(struct kv_machine *machine,
         return status;
     }
     kv_waiters_note(&machine->waiters, key, KV__TYPE__TYPE_STREAM);
-    kv__count_result__init(&answer->result.count);
-    answer->result.count.count = stream.head.length;
+    kv_answer_count(answer, stream.head.length);
     KV_ANSWER(answer, STREAM_LOAD, stream_load, count);
     return 0;
 }

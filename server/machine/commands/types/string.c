@@ -140,11 +140,6 @@ static void fill_string(const struct kv_machine *machine,
     answer->kv.value = kv_proto_of_slice(string->text);
 }
 
-static int not_found(struct kv_answer *answer)
-{
-    return kv_error_set(&answer->refusal.error, KV_NOT_FOUND, "the key does not exist");
-}
-
 int kv_check_value_size(const struct kv_machine *machine, uint64_t size, struct kv_answer *answer)
 {
     if (size <= machine->settings.value_bytes) {
@@ -237,7 +232,7 @@ check_condition(const Kv__Put *put, const struct kv_string *before, struct kv_an
                    ? kv_error_set(&answer->refusal.error, KV_EXISTS, "the key exists")
                    : 0;
     case KV__PUT__CONDITION_IF_PRESENT:
-        return put->if_present && !record ? not_found(answer) : 0;
+        return put->if_present && !record ? kv_answer_not_found(answer) : 0;
     case KV__PUT__CONDITION_IF_MOD_REVISION:
         return mod_revision == put->if_mod_revision
                    ? 0
@@ -268,7 +263,7 @@ int kv_run_put(struct kv_machine *machine, const Kv__Request *request, struct kv
     int status = kv_check_value_size(machine, put->value.len, answer);
 
     if (put->keep_value && !record) {
-        return with_missing(machine, not_found(answer), KV__MISSING__MISSING_KEY, answer);
+        return with_missing(machine, kv_answer_not_found(answer), KV__MISSING__MISSING_KEY, answer);
     }
     if (status == 0) {
         status = life_of_put(machine, put, record, answer, &life);
@@ -329,7 +324,7 @@ int kv_run_get(struct kv_machine *machine, const Kv__Request *request, struct kv
     int status = kv_read_string(machine, get->key, get->at_revision, &string, answer);
 
     if (status != 0 || !string.record) {
-        return status ? status : not_found(answer);
+        return status ? status : kv_answer_not_found(answer);
     }
     answer_get(machine, answer, &string);
     answer->reply.result_case = KV__REPLY__RESULT_GET;
@@ -355,7 +350,7 @@ int kv_run_append(struct kv_machine *machine, const Kv__Request *request, struct
     size_t size = old_size + append->value.len;
 
     if (append->if_present && !string.record) {
-        return not_found(answer);
+        return kv_answer_not_found(answer);
     }
     if (status == 0) {
         status = kv_check_value_size(machine, size, answer);
@@ -409,7 +404,7 @@ int kv_run_getdel(struct kv_machine *machine, const Kv__Request *request, struct
     int status = kv_get_string(machine, key, 0, &string, answer);
 
     if (status != 0 || !string.record) {
-        return status ? status : not_found(answer);
+        return status ? status : kv_answer_not_found(answer);
     }
     answer_get(machine, answer, &string);
     answer->reply.result_case = KV__REPLY__RESULT_GETDEL;
@@ -561,8 +556,7 @@ int kv_run_put_many(struct kv_machine *machine,
     if (status != 0) {
         return status;
     }
-    kv__count_result__init(&answer->result.count);
-    answer->result.count.count = kv_tree_count(&machine->store.tree) - n_before;
+    kv_answer_count(answer, kv_tree_count(&machine->store.tree) - n_before);
     KV_ANSWER(answer, PUT_MANY, put_many, count);
     return 0;
 }

@@ -101,8 +101,7 @@ int kv_run_session_cancel(struct kv_machine *machine,
         return status;
     }
     waiter = kv_waiters_find(&machine->waiters, command->session_id, command->sequence);
-    kv__done_result__init(&answer->result.done);
-    answer->result.done.done = waiter != NULL;
+    kv_answer_done(answer, waiter != NULL);
     if (waiter) {
         KV_REACHED("waiter-cancelled");
         end_without(machine, waiter, KV_DEADLINE, "canceled while it waited; nothing was done");
@@ -147,8 +146,7 @@ int kv_run_session_park(struct kv_machine *machine,
             done = park(machine, waiter) || done;
         }
     }
-    kv__done_result__init(&answer->result.done);
-    answer->result.done.done = done;
+    kv_answer_done(answer, done);
     KV_ANSWER(answer, SESSION_PARK, session_park, done);
     return 0;
 }

@@ -432,8 +432,7 @@ int kv_run_zset_remove_range(struct kv_machine *machine,
         status = remove_part(machine, &part, answer);
     }
     if (status == 0) {
-        kv__count_result__init(&answer->result.count);
-        answer->result.count.count = part.to - part.from;
+        kv_answer_count(answer, part.to - part.from);
         KV_ANSWER(answer, ZSET_REMOVE_RANGE, zset_remove_range, count);
     }
     return status;
