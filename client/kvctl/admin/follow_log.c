@@ -1,6 +1,7 @@
 /* kvctl snapshot follow: a backup, and beside it the log from there on, in pieces. */
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/save.h"
+#include "client/kvctl/cli/file.h"
 #include "client/kvctl/cli/login.h"
 #include "common/limits.h"
 #include "proto/log.pb-c.h"
@@ -102,22 +103,6 @@ static int begin(struct follow *follow)
     return follow->fd >= 0 ? KVCTL_OK : fail(follow);
 }
 
-static bool write_all(int fd, const uint8_t *p, size_t size)
-{
-    while (size > 0) {
-        ssize_t written = write(fd, p, size);
-
-        if (written < 0 && errno != EINTR) {
-            return false;
-        }
-        if (written > 0) {
-            p += written;
-            size -= (size_t)written;
-        }
-    }
-    return true;
-}
-
 /* Appends a piece. The two messages, one after the other, are read as one CopyPiece. */
 static int keep(struct follow *follow, const Kv__LogReadResult *result, const Kv__CopyPiece *mark)
 {
@@ -134,8 +119,8 @@ static int keep(struct follow *follow, const Kv__LogReadResult *result, const Kv
     }
     (void)kv__copy_piece__pack(mark, body + kv__log_read_result__pack(result, body));
     crc = kv_log_piece_encode(piece, kv_slice_of(body, size), time_ms(), follow->crc);
-    is_kept =
-        write_all(follow->fd, piece, KV_LOG_PIECE_HEAD_BYTES + size) && fdatasync(follow->fd) == 0;
+    is_kept = kvctl_write_all(follow->fd, piece, KV_LOG_PIECE_HEAD_BYTES + size) &&
+              fdatasync(follow->fd) == 0;
     free(piece);
     follow->unwritten.complete_until_ms = 0;
     if (!is_kept) {

@@ -59,28 +59,12 @@ struct save {
 
 /* ---------------------------------------------------------------- bytes */
 
-static bool write_all(int fd, const uint8_t *p, size_t size)
-{
-    while (size > 0) {
-        ssize_t written = write(fd, p, size);
-
-        if (written < 0 && errno != EINTR) {
-            return false;
-        }
-        if (written > 0) {
-            p += written;
-            size -= (size_t)written;
-        }
-    }
-    return true;
-}
-
 /* Sets errno. */
 static bool write_piece(struct save *save, const uint8_t *p, size_t size)
 {
     int status;
 
-    if (!write_all(save->fd, p, size)) {
+    if (!kvctl_write_all(save->fd, p, size)) {
         return false;
     }
     if (!save->file.path[0]) {

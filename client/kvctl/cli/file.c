@@ -115,20 +115,20 @@ static int name_file(struct kvctl_new_file *file, const char *target, struct kv_
     return 0;
 }
 
-static bool write_all(int fd, struct kv_bytes content)
+bool kvctl_write_all(int fd, const void *bytes, size_t n)
 {
-    const char *p = content.data;
+    const char *p = bytes;
     size_t done = 0;
 
-    while (done < content.size) {
-        ssize_t size = write(fd, p + done, content.size - done);
+    while (done < n) {
+        ssize_t size = write(fd, p + done, n - done);
 
         if (size < 0 && errno != EINTR) {
             return false;
         }
         done += size > 0 ? (size_t)size : 0;
     }
-    return fsync(fd) == 0;
+    return true;
 }
 
 /* It can only be read by setting it. */
@@ -179,7 +179,8 @@ int kvctl_new_file_write(struct kvctl_new_file *file,
     } else if (!enforce) {
         mode &= ~present_umask();
     }
-    if (fchmod(fd, (mode_t)mode) != 0 || !write_all(fd, content)) {
+    if (fchmod(fd, (mode_t)mode) != 0 || !kvctl_write_all(fd, content.data, content.size) ||
+        fsync(fd) != 0) {
         close(fd);
         return fail(file, "write a file beside", ret_error);
     }

@@ -8,6 +8,8 @@
 /* The file's bytes, or standard input's ("-"), into an empty buffer that has the maximum. KV_IO,
  * KV_NOT_FOUND, KV_TOO_LARGE with the name. */
 int kvctl_file_read(const char *path, struct kv_buf *buf, struct kv_error *ret_error) KV_MUST_CHECK;
+/* False: errno says why. */
+bool kvctl_write_all(int fd, const void *bytes, size_t n) KV_MUST_CHECK;
 
 /* A file that is to take another's place: written beside it, synced, and either put there in one
  * step or removed. */

@@ -1,6 +1,7 @@
 /* The records of a stream key: as elements of a document, and as messages of kv.proto. */
 #include "client/kvctl/formats/document_stream.h"
 
+#include "client/kvctl/cli/request.h"
 #include "client/lib/commands/xstream.h"
 #include "common/bytes.h"
 
@@ -320,14 +321,6 @@ static ProtobufCBinaryData data_of(struct kv_bytes bytes)
     return (ProtobufCBinaryData){bytes.size, (uint8_t *)bytes.data};
 }
 
-static void *make(struct kvctl_call *call, const ProtobufCMessageDescriptor *descriptor)
-{
-    void *message = kvctl_alloc(call, descriptor->sizeof_message);
-
-    protobuf_c_message_init(descriptor, message);
-    return message;
-}
-
 static Kv__StreamId *make_id(struct kvctl_call *call, struct kv_xid id)
 {
     Kv__StreamId *message = kvctl_alloc(call, sizeof *message);
@@ -338,7 +331,7 @@ static Kv__StreamId *make_id(struct kvctl_call *call, struct kv_xid id)
 
 static Kv__StreamEntry *make_entry(struct kvctl_call *call, const struct kvctl_record *record)
 {
-    Kv__StreamEntry *entry = make(call, &kv__stream_entry__descriptor);
+    Kv__StreamEntry *entry = kvctl_new(call, &kv__stream_entry__descriptor);
     struct kv_bytes rest = record->pairs;
     struct kv_bytes one;
     size_t n = 0;
@@ -359,7 +352,7 @@ static Kv__StreamEntry *make_entry(struct kvctl_call *call, const struct kvctl_r
 static Kv__StreamGroup *
 make_group(struct kvctl_call *call, const struct kvctl_element *at, const struct kvctl_element *end)
 {
-    Kv__StreamGroup *group = make(call, &kv__stream_group__descriptor);
+    Kv__StreamGroup *group = kvctl_new(call, &kv__stream_group__descriptor);
     struct kvctl_record record;
     size_t n = 1;
 
@@ -381,14 +374,14 @@ static void
 add_to_group(struct kvctl_call *call, Kv__StreamGroup *group, const struct kvctl_record *record)
 {
     if (record->kind == KVCTL_RECORD_CONSUMER) {
-        Kv__StreamConsumer *consumer = make(call, &kv__stream_consumer__descriptor);
+        Kv__StreamConsumer *consumer = kvctl_new(call, &kv__stream_consumer__descriptor);
 
         consumer->name = data_of(record->consumer);
         consumer->seen_ms = record->numbers[0];
         consumer->active_ms = record->numbers[1];
         group->consumers[group->n_consumers++] = consumer;
     } else if (record->kind == KVCTL_RECORD_PENDING) {
-        Kv__StreamPending *pending = make(call, &kv__stream_pending__descriptor);
+        Kv__StreamPending *pending = kvctl_new(call, &kv__stream_pending__descriptor);
 
         pending->id = make_id(call, record->ids[0]);
         pending->consumer = data_of(record->consumer);
@@ -404,7 +397,7 @@ Kv__StreamContent *kvctl_stream_content(struct kvctl_call *call,
 {
     const struct kvctl_record counters = kvctl_record_of(&whole->elements[0]);
     const struct kvctl_element *end = part->elements + part->n_elements;
-    Kv__StreamContent *content = make(call, &kv__stream_content__descriptor);
+    Kv__StreamContent *content = kvctl_new(call, &kv__stream_content__descriptor);
 
     content->last_id = make_id(call, counters.ids[0]);
     content->max_deleted_id = make_id(call, counters.ids[1]);
