@@ -290,12 +290,3 @@ bool kv_tls_is_resumed(const struct kv_tls *tls)
 {
     return SSL_session_reused(tls->ssl) == 1;
 }
-
-struct kv_slice kv_tls_protocol(const struct kv_tls *tls)
-{
-    const uint8_t *name;
-    unsigned size;
-
-    SSL_get0_alpn_selected(tls->ssl, &name, &size);
-    return kv_slice_of(name, size);
-}

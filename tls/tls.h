@@ -76,8 +76,6 @@ bool kv_tls_has_client_hello(const struct kv_tls *tls);
 /* Returns the other side's certificate, borrowed. NULL: a client has sent none. */
 struct kv_tls_peer *kv_tls_peer(const struct kv_tls *tls);
 bool kv_tls_is_resumed(const struct kv_tls *tls);
-/* Returns the name that ALPN has chosen, borrowed; empty if none. */
-struct kv_slice kv_tls_protocol(const struct kv_tls *tls);
 /* Returns the client's newest ticket, owned; NULL if none has arrived since the last call. With TLS
  * 1.3 a ticket arrives after the handshake, before the server's first bytes. */
 struct kv_tls_ticket *kv_tls_take_ticket(struct kv_tls *tls);
