@@ -1,6 +1,7 @@
 #include "tests/sim/check/lives.h"
 
 #include "common/assert.h"
+#include "tests/support/c/allocate.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -66,17 +67,6 @@ struct weighing {
     struct kv_arena arena;
 };
 
-static void *grow(void *memory, size_t *capacity, size_t n, size_t size)
-{
-    if (n < *capacity) {
-        return memory;
-    }
-    *capacity = *capacity ? *capacity * 2 : 64;
-    memory = realloc(memory, *capacity * size);
-    KV_ASSERT(memory);
-    return memory;
-}
-
 /* Time is logged in whole ms, by a clock that may be ahead. */
 static uint64_t end_of(const struct weighing *weighing, uint64_t from_ns, uint64_t ttl_ms)
 {
@@ -91,10 +81,10 @@ static void promise_lease(struct weighing *weighing,
                           int64_t id,
                           uint64_t ttl_ms)
 {
-    weighing->promises = grow(weighing->promises,
-                              &weighing->promises_capacity,
-                              weighing->n_promises,
-                              sizeof *weighing->promises);
+    weighing->promises = kv_test_grow(weighing->promises,
+                                      &weighing->promises_capacity,
+                                      weighing->n_promises,
+                                      sizeof *weighing->promises);
     weighing->promises[weighing->n_promises++] =
         (struct promise){.lease_id = id,
                          .asked_ns = call->called_ns,
@@ -118,7 +108,7 @@ static void promise_key(struct weighing *weighing,
 static void
 deny(struct denial **list, size_t *n, size_t *capacity, const struct history_call *call, int64_t id)
 {
-    *list = grow(*list, capacity, *n, sizeof **list);
+    *list = kv_test_grow(*list, capacity, *n, sizeof **list);
     (*list)[(*n)++] = (struct denial){
         id,
         call->called_ns,

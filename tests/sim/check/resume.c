@@ -2,6 +2,7 @@
 
 #include "client/lib/core/follow.h"
 #include "common/assert.h"
+#include "tests/support/c/allocate.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -26,17 +27,9 @@ static struct kv_bytes plain(ProtobufCBinaryData bytes)
 
 /* ---------------------------------------------------------------- what is told */
 
-static void *allocate(struct kv_arena *arena, size_t size)
-{
-    void *memory = kv_arena_alloc(arena, size + 1);
-
-    KV_ASSERT(memory);
-    return memory;
-}
-
 static Kv__KeyValue *pair_of(struct kv_arena *arena, const struct kv_pair *pair)
 {
-    Kv__KeyValue *kv = allocate(arena, sizeof *kv);
+    Kv__KeyValue *kv = kv_test_alloc(arena, sizeof *kv);
 
     kv__key_value__init(kv);
     kv->key = proto(pair->key);
@@ -55,7 +48,7 @@ static Kv__KeyValue *pair_of(struct kv_arena *arena, const struct kv_pair *pair)
 
 static ProtobufCBinaryData *list_of(struct kv_arena *arena, const struct kv_bytes *bytes, size_t n)
 {
-    ProtobufCBinaryData *list = allocate(arena, n * sizeof *list);
+    ProtobufCBinaryData *list = kv_test_alloc(arena, n * sizeof *list);
 
     for (size_t i = 0; i < n; i++) {
         list[i] = proto(bytes[i]);
@@ -70,17 +63,17 @@ static void fill_elements(struct kv_arena *arena, Kv__Event *event, const struct
     event->n_removed = told->n_removed;
     event->removed = list_of(arena, told->removed, told->n_removed);
     event->n_fields = told->n_fields;
-    event->fields = allocate(arena, told->n_fields * sizeof(Kv__HashField *));
+    event->fields = kv_test_alloc(arena, told->n_fields * sizeof(Kv__HashField *));
     for (size_t i = 0; i < told->n_fields; i++) {
-        event->fields[i] = allocate(arena, sizeof(Kv__HashField));
+        event->fields[i] = kv_test_alloc(arena, sizeof(Kv__HashField));
         kv__hash_field__init(event->fields[i]);
         event->fields[i]->name = proto(told->fields[i].name);
         event->fields[i]->value = proto(told->fields[i].value);
     }
     event->n_members = told->n_members;
-    event->members = allocate(arena, told->n_members * sizeof(Kv__ZSetMember *));
+    event->members = kv_test_alloc(arena, told->n_members * sizeof(Kv__ZSetMember *));
     for (size_t i = 0; i < told->n_members; i++) {
-        event->members[i] = allocate(arena, sizeof(Kv__ZSetMember));
+        event->members[i] = kv_test_alloc(arena, sizeof(Kv__ZSetMember));
         kv__zset_member__init(event->members[i]);
         event->members[i]->member = proto(told->members[i].member);
         event->members[i]->score = told->members[i].score;
@@ -89,7 +82,7 @@ static void fill_elements(struct kv_arena *arena, Kv__Event *event, const struct
 
 static Kv__Event *event_of(struct kv_arena *arena, const struct kv_event *told)
 {
-    Kv__Event *event = allocate(arena, sizeof *event);
+    Kv__Event *event = kv_test_alloc(arena, sizeof *event);
 
     kv__event__init(event);
     event->kind = (Kv__EventKind)told->kind;
@@ -134,7 +127,7 @@ static void tell_events(struct resumed *resumed, const struct kv_event_batch *ba
     kv_arena_init(&arena, SIZE_MAX);
     events.revision = batch->revision;
     events.n_events = batch->n_events;
-    events.events = allocate(&arena, batch->n_events * sizeof(Kv__Event *));
+    events.events = kv_test_alloc(&arena, batch->n_events * sizeof(Kv__Event *));
     for (size_t i = 0; i < batch->n_events; i++) {
         events.events[i] = event_of(&arena, &batch->events[i]);
     }
@@ -152,9 +145,9 @@ static void tell_messages(struct resumed *resumed, const struct kv_message_batch
     messages.gap_from = batch->gap_from;
     messages.gap_to = batch->gap_to;
     messages.n_messages = batch->n_messages;
-    messages.messages = allocate(&arena, batch->n_messages * sizeof(Kv__TopicMessage *));
+    messages.messages = kv_test_alloc(&arena, batch->n_messages * sizeof(Kv__TopicMessage *));
     for (size_t i = 0; i < batch->n_messages; i++) {
-        messages.messages[i] = allocate(&arena, sizeof(Kv__TopicMessage));
+        messages.messages[i] = kv_test_alloc(&arena, sizeof(Kv__TopicMessage));
         kv__topic_message__init(messages.messages[i]);
         messages.messages[i]->topic = proto(batch->messages[i].topic);
         messages.messages[i]->payload = proto(batch->messages[i].payload);

@@ -4,6 +4,7 @@
 #include "common/limits.h"
 #include "proto/needs.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/support/c/allocate.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -32,17 +33,9 @@ void truth_deinit(struct truth *truth)
 
 /* ---------------------------------------------------------------- memory */
 
-static void *allocate(struct truth *truth, size_t size)
-{
-    void *memory = kv_arena_alloc(&truth->arena, size + 1);
-
-    KV_ASSERT(memory);
-    return memory;
-}
-
 static struct kv_slice copy(struct truth *truth, ProtobufCBinaryData bytes)
 {
-    uint8_t *data = allocate(truth, bytes.len);
+    uint8_t *data = kv_test_alloc(&truth->arena, bytes.len);
 
     if (bytes.len > 0) {
         memcpy(data, bytes.data, bytes.len);
@@ -64,17 +57,6 @@ static const Kv__KeyValue *copy_pair(struct truth *truth, const Kv__KeyValue *kv
     KV_ASSERT(result);
     free(packed);
     return result;
-}
-
-static void *grow(void *memory, size_t *capacity, size_t n, size_t size)
-{
-    if (n < *capacity) {
-        return memory;
-    }
-    *capacity = *capacity ? *capacity * 2 : 64;
-    memory = realloc(memory, *capacity * size);
-    KV_ASSERT(memory);
-    return memory;
 }
 
 /* The first key that is not below. */
@@ -117,10 +99,10 @@ static int by_name(const void *a, const void *b)
 
 static void start_content(struct reading *reading, size_t n)
 {
-    struct true_content *content = allocate(reading->truth, sizeof *content);
+    struct true_content *content = kv_test_alloc(&reading->truth->arena, sizeof *content);
 
     content->n = n;
-    content->elements = allocate(reading->truth, n * sizeof *content->elements);
+    content->elements = kv_test_alloc(&reading->truth->arena, n * sizeof *content->elements);
     memset(content->elements, 0, n * sizeof *content->elements);
     reading->content = content;
 }
@@ -248,8 +230,8 @@ void truth_lease(struct truth *truth, int64_t id, uint64_t ttl_ms)
     struct true_lease *lease = find_lease(truth, id);
 
     if (!lease) {
-        truth->leases =
-            grow(truth->leases, &truth->leases_capacity, truth->n_leases, sizeof *truth->leases);
+        truth->leases = kv_test_grow(
+            truth->leases, &truth->leases_capacity, truth->n_leases, sizeof *truth->leases);
         lease = &truth->leases[truth->n_leases++];
     }
     *lease = (struct true_lease){id, truth->time_ms + (int64_t)ttl_ms, ttl_ms};
@@ -363,7 +345,7 @@ void truth_message(struct truth *truth, int64_t revision, const Kv__Publish *pub
     if (publish->sharded) {
         return;
     }
-    truth->messages = grow(
+    truth->messages = kv_test_grow(
         truth->messages, &truth->messages_capacity, truth->n_messages, sizeof *truth->messages);
     truth->messages[truth->n_messages++] = (struct true_message){revision,
                                                                  truth->time_ms,
@@ -430,8 +412,8 @@ static struct true_event *add_event(struct look *look, const struct true_key *be
     struct truth *truth = look->truth;
     struct true_event *event;
 
-    truth->events =
-        grow(truth->events, &truth->events_capacity, truth->n_events, sizeof *truth->events);
+    truth->events = kv_test_grow(
+        truth->events, &truth->events_capacity, truth->n_events, sizeof *truth->events);
     event = &truth->events[truth->n_events++];
     *event = (struct true_event){
         .revision = look->revision, .index = truth->index, .by_time = look->by_time};
@@ -459,7 +441,8 @@ static void put_key(struct look *look, const Kv__KeyValue *pair)
     event->holds = content_of(truth, look->machine, pair, look->at_revision);
     event->key = kv_slice_of(event->after->key.data, event->after->key.len);
     if (!was_there) {
-        truth->keys = grow(truth->keys, &truth->keys_capacity, truth->n_keys, sizeof *truth->keys);
+        truth->keys =
+            kv_test_grow(truth->keys, &truth->keys_capacity, truth->n_keys, sizeof *truth->keys);
         memmove(&truth->keys[place + 1],
                 &truth->keys[place],
                 (truth->n_keys - place) * sizeof *truth->keys);
@@ -475,7 +458,7 @@ static void on_changed(void *arg, Kv__RangeResult *result, int64_t revision)
 
     (void)revision;
     for (size_t i = 0; i < result->n_kvs; i++) {
-        look->changed = grow(
+        look->changed = kv_test_grow(
             look->changed, &look->changed_capacity, look->n_changed, sizeof(const Kv__KeyValue *));
         look->changed[look->n_changed++] = copy_pair(look->truth, result->kvs[i]);
     }
@@ -554,8 +537,8 @@ static int by_key(const void *a, const void *b)
 
 void truth_note_timely(struct truth *truth)
 {
-    truth->timely =
-        grow(truth->timely, &truth->timely_capacity, truth->n_timely, sizeof *truth->timely);
+    truth->timely = kv_test_grow(
+        truth->timely, &truth->timely_capacity, truth->n_timely, sizeof *truth->timely);
     truth->timely[truth->n_timely++] = truth->revision;
 }
 

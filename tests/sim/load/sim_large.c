@@ -4,6 +4,7 @@
 #include "tests/sim/world/sim.h"
 
 #include "common/assert.h"
+#include "tests/support/c/allocate.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -21,17 +22,9 @@ static uint64_t pick(const struct making *making, uint64_t below)
     return sim_random(making->client->sim, SIM_RANDOM_RARE, below);
 }
 
-static void *allocate(const struct making *making, size_t size)
-{
-    void *memory = kv_arena_alloc(making->arena, size);
-
-    KV_ASSERT(memory);
-    return memory;
-}
-
 static void *make(const struct making *making, const ProtobufCMessageDescriptor *descriptor)
 {
-    void *message = allocate(making, descriptor->sizeof_message);
+    void *message = kv_test_alloc(making->arena, descriptor->sizeof_message);
 
     protobuf_c_message_init(descriptor, message);
     return message;
@@ -39,7 +32,7 @@ static void *make(const struct making *making, const ProtobufCMessageDescriptor 
 
 static ProtobufCBinaryData name(const struct making *making, const char *prefix, unsigned n)
 {
-    char *text = allocate(making, NAME_BYTES);
+    char *text = kv_test_alloc(making->arena, NAME_BYTES);
 
     return (ProtobufCBinaryData){
         (size_t)snprintf(text, NAME_BYTES, "%s%u", prefix, (unsigned)pick(making, n)),
@@ -50,7 +43,7 @@ static ProtobufCBinaryData name(const struct making *making, const char *prefix,
 static ProtobufCBinaryData bytes(const struct making *making)
 {
     size_t size = HEAD_BYTES + pick(making, pick(making, 20) ? BYTES_MAX : 4 * BYTES_MAX);
-    char *text = allocate(making, size);
+    char *text = kv_test_alloc(making->arena, size);
 
     memset(text, 'a' + (int)pick(making, 26), size);
     snprintf(text, HEAD_BYTES, "%u.%" PRIu64, making->client->id, making->client->n_published++);
@@ -80,7 +73,7 @@ void sim_large_draft(struct sim_client *client, struct kv_arena *arena, Kv__Requ
     Kv__Txn *txn = make(&making, &kv__txn__descriptor);
 
     txn->n_then = 1 + pick(&making, TOGETHER_MAX);
-    txn->then = allocate(&making, txn->n_then * sizeof(Kv__Request *));
+    txn->then = kv_test_alloc(making.arena, txn->n_then * sizeof(Kv__Request *));
     for (size_t i = 0; i < txn->n_then; i++) {
         txn->then[i] = make(&making, &kv__request__descriptor);
         make_operation(&making, is_message, txn->then[i]);

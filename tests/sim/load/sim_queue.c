@@ -5,6 +5,7 @@
 #include "client/lib/core/session_internal.h"
 #include "common/assert.h"
 #include "tests/sim/check/queues.h"
+#include "tests/support/c/allocate.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -16,18 +17,9 @@ static uint64_t pick(struct sim *sim, uint64_t below)
     return sim_random(sim, SIM_RANDOM_QUEUES, below);
 }
 
-static void *allocate(struct kv_arena *arena, size_t size)
-{
-    void *memory = kv_arena_alloc(arena, size);
-
-    KV_ASSERT(memory);
-    memset(memory, 0, size);
-    return memory;
-}
-
 static ProtobufCBinaryData any_queue(struct sim *sim, struct kv_arena *arena)
 {
-    char *text = allocate(arena, NAME_BYTES);
+    char *text = kv_test_alloc(arena, NAME_BYTES);
     int size =
         snprintf(text, NAME_BYTES, QUEUES_PREFIX "%u", (unsigned)pick(sim, sim->profile.queues));
 
@@ -37,15 +29,15 @@ static ProtobufCBinaryData any_queue(struct sim *sim, struct kv_arena *arena)
 static void draft_push(struct sim_client *client, struct kv_arena *arena, Kv__Request *request)
 {
     struct sim *sim = client->sim;
-    Kv__ListPush *push = allocate(arena, sizeof *push);
+    Kv__ListPush *push = kv_test_alloc(arena, sizeof *push);
 
     kv__list_push__init(push);
     push->key = any_queue(sim, arena);
     push->end = KV__LIST_END__LIST_RIGHT;
     push->n_elements = 1 + pick(sim, PUSHED_MAX);
-    push->elements = allocate(arena, push->n_elements * sizeof *push->elements);
+    push->elements = kv_test_alloc(arena, push->n_elements * sizeof *push->elements);
     for (size_t i = 0; i < push->n_elements; i++) {
-        char *text = allocate(arena, NAME_BYTES);
+        char *text = kv_test_alloc(arena, NAME_BYTES);
         int size = snprintf(text, NAME_BYTES, "%u.%" PRIu64, client->id, client->n_pushed++);
 
         push->elements[i] = (ProtobufCBinaryData){(size_t)size, (uint8_t *)text};
@@ -57,7 +49,7 @@ static void draft_push(struct sim_client *client, struct kv_arena *arena, Kv__Re
 static void draft_pop(struct sim_client *client, struct kv_arena *arena, Kv__Request *request)
 {
     struct sim *sim = client->sim;
-    Kv__ListPop *pop = allocate(arena, sizeof *pop);
+    Kv__ListPop *pop = kv_test_alloc(arena, sizeof *pop);
 
     kv__list_pop__init(pop);
     pop->key = any_queue(sim, arena);
@@ -89,7 +81,7 @@ static const struct kv_request *waiting_pop(const struct sim_client *client)
 static bool draft_cancel(struct sim_client *client, struct kv_arena *arena, Kv__Request *request)
 {
     const struct kv_request *pop = waiting_pop(client);
-    Kv__SessionCancel *cancel = allocate(arena, sizeof *cancel);
+    Kv__SessionCancel *cancel = kv_test_alloc(arena, sizeof *cancel);
 
     if (!pop) {
         return false;

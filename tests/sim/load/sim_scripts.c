@@ -5,6 +5,7 @@
 
 #include "common/assert.h"
 #include "common/math/sha1.h"
+#include "tests/support/c/allocate.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -98,14 +99,6 @@ static uint64_t pick(struct writer *writer, uint64_t below)
 
 #define ONE_OF(writer, list) (list)[pick(writer, sizeof(list) / sizeof(list)[0])]
 
-static void *allocate(struct kv_arena *arena, size_t size)
-{
-    void *memory = kv_arena_alloc(arena, size);
-
-    KV_ASSERT(memory);
-    return memory;
-}
-
 static void KV_PRINTF(2, 3) add(struct writer *writer, const char *format, ...)
 {
     va_list arguments;
@@ -189,7 +182,7 @@ draft_run(struct writer *writer, struct kv_arena *arena, bool is_write, Kv__Scri
     }
     script->read_only = pick(writer, 20) == 0;
     script->n_arguments = 2;
-    script->arguments = allocate(arena, 2 * sizeof *script->arguments);
+    script->arguments = kv_test_alloc(arena, 2 * sizeof *script->arguments);
     script->arguments[0] = numbered(writer, "", 40);
     script->arguments[1] = numbered(writer, "", writer->sim->profile.type_keys);
 }
@@ -225,8 +218,8 @@ void sim_scripts_draft(struct sim *sim, struct kv_arena *arena, Kv__Request *req
         request->command_case > KV__REQUEST__COMMAND_LIBRARY_LIST) {
         return;
     }
-    writer = (struct writer){.sim = sim, .text = allocate(arena, TEXT_BYTES)};
-    one = allocate(arena, sizeof *one);
+    writer = (struct writer){.sim = sim, .text = kv_test_alloc(arena, TEXT_BYTES)};
+    one = kv_test_alloc(arena, sizeof *one);
     switch (request->command_case) {
     case KV__REQUEST__COMMAND_SCRIPT:
     case KV__REQUEST__COMMAND_SCRIPT_READ:

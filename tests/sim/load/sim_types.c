@@ -6,6 +6,7 @@
 
 #include "client/lib/core/session_internal.h"
 #include "common/assert.h"
+#include "tests/support/c/allocate.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -167,18 +168,9 @@ static bool chance(const struct typing *typing, unsigned percent)
     return pick(typing, 100) < percent;
 }
 
-static void *allocate(const struct typing *typing, size_t size)
-{
-    void *memory = kv_arena_alloc(typing->arena, size ? size : 1);
-
-    KV_ASSERT(memory);
-    memset(memory, 0, size);
-    return memory;
-}
-
 static void *make(const struct typing *typing, const ProtobufCMessageDescriptor *descriptor)
 {
-    void *message = allocate(typing, descriptor->sizeof_message);
+    void *message = kv_test_alloc(typing->arena, descriptor->sizeof_message);
 
     protobuf_c_message_init(descriptor, message);
     return message;
@@ -187,7 +179,7 @@ static void *make(const struct typing *typing, const ProtobufCMessageDescriptor 
 static ProtobufCBinaryData KV_PRINTF(3, 4)
     text(const struct typing *typing, size_t capacity, const char *format, ...)
 {
-    char *memory = allocate(typing, capacity);
+    char *memory = kv_test_alloc(typing->arena, capacity);
     va_list arguments;
     int size;
 
@@ -457,7 +449,7 @@ static void fill_list(struct typing *typing, const ProtobufCFieldDescriptor *fie
     } else if (is_called(field, "ranges")) {
         n = chance(typing, typing->is_write ? 15 : 95);
     }
-    items = allocate(typing, n * item_size);
+    items = kv_test_alloc(typing->arena, n * item_size);
     for (size_t i = 0; i < n; i++) {
         fill_one(typing, field, items + i * item_size);
         name_element(typing, items + i * item_size, field, first + i);
@@ -691,7 +683,7 @@ static void operation(struct typing *typing, Kv__Request *request, bool is_write
 /* The first operation of a branch that writes is a write, whatever follows. */
 static Kv__Request **branch(struct typing *typing, size_t n, bool is_write)
 {
-    Kv__Request **operations = allocate(typing, n * sizeof *operations);
+    Kv__Request **operations = kv_test_alloc(typing->arena, n * sizeof *operations);
 
     for (size_t i = 0; i < n; i++) {
         operations[i] = make(typing, &kv__request__descriptor);
@@ -710,7 +702,7 @@ static void transaction(struct typing *typing, Kv__Request *request, bool is_wri
 
     typing->depth++;
     txn->n_compares = pick(typing, 3);
-    txn->compares = allocate(typing, txn->n_compares * sizeof *txn->compares);
+    txn->compares = kv_test_alloc(typing->arena, txn->n_compares * sizeof *txn->compares);
     for (size_t i = 0; i < txn->n_compares; i++) {
         typing->type = 'x';
         typing->reads_others = false;
@@ -740,13 +732,13 @@ static void crowd(struct typing *typing, Kv__Request *request)
     push->key = any_key(typing);
     push->end = KV__LIST_END__LIST_RIGHT;
     push->n_elements = PUSHED_MIN + pick(typing, PUSHED_MAX - PUSHED_MIN);
-    push->elements = allocate(typing, push->n_elements * sizeof *push->elements);
+    push->elements = kv_test_alloc(typing->arena, push->n_elements * sizeof *push->elements);
     for (size_t i = 0; i < push->n_elements; i++) {
         push->elements[i] = text(typing, NAME_BYTES, "p%zu", i);
     }
     pivot = push->elements[pick(typing, push->n_elements)];
     txn->n_then = 1 + INSERTED;
-    txn->then = allocate(typing, txn->n_then * sizeof *txn->then);
+    txn->then = kv_test_alloc(typing->arena, txn->n_then * sizeof *txn->then);
     for (size_t i = 0; i < txn->n_then; i++) {
         Kv__ListInsert *insert = make(typing, &kv__list_insert__descriptor);
 

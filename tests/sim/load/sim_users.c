@@ -7,6 +7,7 @@
 #include "server/machine/access/users.h"
 #include "server/machine/store/quotas.h"
 #include "tests/sim/check/queues.h"
+#include "tests/support/c/allocate.h"
 
 #include <string.h>
 
@@ -122,17 +123,9 @@ const char *sim_users_name(const struct sim *sim, unsigned client)
 
 /* ---------------------------------------------------------------- parts */
 
-static void *allocate(const struct drafting *drafting, size_t size)
-{
-    void *memory = kv_arena_alloc(drafting->arena, size);
-
-    KV_ASSERT(memory);
-    return memory;
-}
-
 static void *make(const struct drafting *drafting, const ProtobufCMessageDescriptor *descriptor)
 {
-    void *message = allocate(drafting, descriptor->sizeof_message);
+    void *message = kv_test_alloc(drafting->arena, descriptor->sizeof_message);
 
     protobuf_c_message_init(descriptor, message);
     return message;
@@ -161,7 +154,7 @@ static ProtobufCBinaryData bytes(const char *constant)
 
 static char **list_of(const struct drafting *drafting, const char *name)
 {
-    char **list = allocate(drafting, sizeof *list);
+    char **list = kv_test_alloc(drafting->arena, sizeof *list);
 
     list[0] = text(name);
     return list;
@@ -207,8 +200,8 @@ static Kv__GrantChange *new_change(const struct drafting *drafting)
 {
     Kv__GrantChange *change = make(drafting, &kv__grant_change__descriptor);
 
-    change->grant = allocate(drafting, GRANTS_MAX * sizeof(Kv__Grant *));
-    change->revoke = allocate(drafting, sizeof(Kv__Grant *));
+    change->grant = kv_test_alloc(drafting->arena, GRANTS_MAX * sizeof(Kv__Grant *));
+    change->revoke = kv_test_alloc(drafting->arena, sizeof(Kv__Grant *));
     return change;
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/assert.h"
 #include "server/machine/access/users.h"
+#include "tests/support/c/allocate.h"
 
 #include <string.h>
 
@@ -69,25 +70,18 @@ bool sim_login(const struct sim_node *node, const Kv__Login *login, struct sim_l
 
 /* ---------------------------------------------------------------- requests */
 
-static void *allocate(struct kv_arena *arena, size_t size)
-{
-    void *memory = kv_arena_alloc(arena, size);
-
-    KV_ASSERT(memory);
-    return memory;
-}
-
 /* Two tries of a request differ in this. */
 static void draw(struct sim *sim, struct kv_arena *arena, Kv__Request *request)
 {
     if (request->command_case == KV__REQUEST__COMMAND_AUTH_SET) {
-        uint8_t *secret = memset(allocate(arena, KV_TOKEN_SECRET_BYTES), 0, KV_TOKEN_SECRET_BYTES);
+        uint8_t *secret =
+            memset(kv_test_alloc(arena, KV_TOKEN_SECRET_BYTES), 0, KV_TOKEN_SECRET_BYTES);
 
         kv_put_u64(secret, sim_random(sim, SIM_RANDOM_USERS, UINT32_MAX));
         request->auth_set->token_secret = (ProtobufCBinaryData){KV_TOKEN_SECRET_BYTES, secret};
     } else if (kv_command_has_password(request)) {
         const ProtobufCBinaryData password = request->user_set->password;
-        char *verifier = allocate(arena, SALT_BYTES + password.len + 1);
+        char *verifier = kv_test_alloc(arena, SALT_BYTES + password.len + 1);
 
         (void)snprintf(verifier,
                        SALT_BYTES + password.len + 1,
@@ -112,7 +106,7 @@ void sim_login_stamp(struct sim_node *node,
         request->identity = identity;
     }
     draw(node->sim, arena, request);
-    bytes = allocate(arena, kv__request__get_packed_size(request));
+    bytes = kv_test_alloc(arena, kv__request__get_packed_size(request));
     op->bytes = kv_slice_of(bytes, kv__request__pack(request, bytes));
 }
 

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "tests/support/c/allocate.h"
 
 #include <stdlib.h>
 
@@ -21,14 +22,6 @@ struct linear {
     int64_t newest;
     struct kv_search *search;
 };
-
-static void *allocate(size_t n, size_t size)
-{
-    void *memory = calloc(n ? n : 1, size);
-
-    KV_ASSERT(memory);
-    return memory;
-}
 
 /* Has the touch a moment? */
 static bool takes_part(const struct kv_op_info *info, const struct kv_history_op *op)
@@ -69,8 +62,8 @@ static void add_end(struct linear *linear, const struct kv_op_info *info)
 static void deal(struct linear *linear)
 {
     const struct kv_history *history = linear->touches->history;
-    size_t *counts = allocate(linear->touches->n_keys, sizeof *counts);
-    size_t *events = allocate(history->n_events + 1, sizeof *events);
+    size_t *counts = kv_test_calloc(linear->touches->n_keys, sizeof *counts);
+    size_t *events = kv_test_calloc(history->n_events + 1, sizeof *events);
     size_t place = 0;
 
     for (size_t i = 0; i < linear->touches->n_touches; i++) {
@@ -108,7 +101,7 @@ static void deal(struct linear *linear)
 static void find_gaps(struct linear *linear)
 {
     size_t n_ops = linear->touches->history->n_ops;
-    bool *made = allocate(n_ops + 2, sizeof *made);
+    bool *made = kv_test_calloc(n_ops + 2, sizeof *made);
     int64_t gap;
 
     for (size_t i = 0; i < n_ops; i++) {
@@ -124,7 +117,7 @@ static void find_gaps(struct linear *linear)
                 info->answer_revision > linear->newest ? info->answer_revision : linear->newest;
         }
     }
-    linear->next_gap = allocate((size_t)linear->newest + 1, sizeof *linear->next_gap);
+    linear->next_gap = kv_test_calloc((size_t)linear->newest + 1, sizeof *linear->next_gap);
     gap = linear->newest + 1;
     for (int64_t r = linear->newest; r >= 0; r--) {
         linear->next_gap[r] = gap;
@@ -253,8 +246,8 @@ static size_t count_part(const struct kv_linear_key *key,
 static void explain(struct linear *linear, const struct kv_linear_key *key, bool by_revision)
 {
     struct kv_linear_window window = {0, key->n_events, NULL, by_revision};
-    enum part *parts = allocate(key->n_touches, sizeof *parts);
-    bool *skip = allocate(key->n_touches, sizeof *skip);
+    enum part *parts = kv_test_calloc(key->n_touches, sizeof *parts);
+    bool *skip = kv_test_calloc(key->n_touches, sizeof *skip);
     struct kv_key_state state;
     const struct kv_touch *stuck;
     char text[512];
@@ -339,12 +332,12 @@ void kv_linear_check(struct kv_touches *touches,
 {
     struct linear linear = {.touches = touches, .report = report, .newest = KV_REVISION_FIRST};
 
-    linear.keys = allocate(touches->n_keys, sizeof *linear.keys);
-    linear.key_touches = allocate(touches->n_touches, sizeof(struct kv_touch *));
-    linear.revisions = allocate(touches->n_touches, sizeof *linear.revisions);
-    linear.ranks = allocate(touches->n_touches, sizeof *linear.ranks);
-    linear.events = allocate(2 * touches->n_touches, sizeof *linear.events);
-    linear.numbers = allocate(touches->n_touches, sizeof *linear.numbers);
+    linear.keys = kv_test_calloc(touches->n_keys, sizeof *linear.keys);
+    linear.key_touches = kv_test_calloc(touches->n_touches, sizeof(struct kv_touch *));
+    linear.revisions = kv_test_calloc(touches->n_touches, sizeof *linear.revisions);
+    linear.ranks = kv_test_calloc(touches->n_touches, sizeof *linear.ranks);
+    linear.events = kv_test_calloc(2 * touches->n_touches, sizeof *linear.events);
+    linear.numbers = kv_test_calloc(touches->n_touches, sizeof *linear.numbers);
     deal(&linear);
     find_gaps(&linear);
     linear.search = kv_search_open(

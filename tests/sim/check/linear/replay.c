@@ -2,17 +2,10 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "tests/support/c/allocate.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-
-static void *allocate(size_t n, size_t size)
-{
-    void *memory = calloc(n ? n : 1, size);
-
-    KV_ASSERT(memory);
-    return memory;
-}
 
 static const struct kv_op_info *info_of(const struct kv_replay *replay, size_t op)
 {
@@ -234,15 +227,15 @@ static bool check_real_time(struct kv_replay *replay)
 {
     const struct kv_history *history = replay->history;
     struct clock clock = {.n_pairs = 64};
-    size_t *events = allocate(history->n_events + 1, sizeof *events);
+    size_t *events = kv_test_calloc(history->n_events + 1, sizeof *events);
     bool good = true;
 
     while (clock.n_pairs < 2 * history->n_ops) {
         clock.n_pairs *= 2;
     }
-    clock.pairs = allocate(clock.n_pairs, sizeof *clock.pairs);
-    clock.floors = allocate(history->n_ops, sizeof *clock.floors);
-    clock.tellers = allocate(history->n_ops, sizeof *clock.tellers);
+    clock.pairs = kv_test_calloc(clock.n_pairs, sizeof *clock.pairs);
+    clock.floors = kv_test_calloc(history->n_ops, sizeof *clock.floors);
+    clock.tellers = kv_test_calloc(history->n_ops, sizeof *clock.tellers);
     for (size_t i = 0; i < history->n_ops; i++) {
         events[history->ops[i].begin] = i + 1;
         if (history->ops[i].end != KV_HISTORY_NEVER) {
@@ -402,8 +395,8 @@ static bool make_revision(struct kv_replay *replay, int64_t revision)
 
 static bool replay_all(struct kv_replay *replay)
 {
-    size_t *first = allocate((size_t)replay->newest + 1, sizeof *first);
-    size_t *next = allocate(replay->history->n_ops, sizeof *next);
+    size_t *first = kv_test_calloc((size_t)replay->newest + 1, sizeof *first);
+    size_t *next = kv_test_calloc(replay->history->n_ops, sizeof *next);
     bool good = true;
 
     for (size_t i = replay->history->n_ops; i-- > 0;) {
@@ -439,16 +432,16 @@ void kv_replay_check(struct kv_touches *touches, struct kv_report *report)
     report->replayed = true;
     report->n_revisions = (uint64_t)replay.newest;
     n_revisions = (size_t)replay.newest + 2;
-    replay.states = allocate(touches->n_keys, sizeof *replay.states);
-    replay.makers = allocate(n_revisions, sizeof *replay.makers);
-    replay.may_makers = allocate(n_revisions, sizeof *replay.may_makers);
-    replay.may_foreign = allocate(n_revisions, sizeof *replay.may_foreign);
-    replay.may_next = allocate(n_ops, sizeof *replay.may_next);
-    replay.told = allocate(n_revisions, sizeof *replay.told);
-    replay.tellers = allocate(n_revisions, sizeof *replay.tellers);
-    replay.open = allocate(n_ops, sizeof *replay.open);
-    replay.used_at = allocate(n_ops, sizeof *replay.used_at);
-    replay.seen = allocate(n_revisions, sizeof(struct kv_touch *));
+    replay.states = kv_test_calloc(touches->n_keys, sizeof *replay.states);
+    replay.makers = kv_test_calloc(n_revisions, sizeof *replay.makers);
+    replay.may_makers = kv_test_calloc(n_revisions, sizeof *replay.may_makers);
+    replay.may_foreign = kv_test_calloc(n_revisions, sizeof *replay.may_foreign);
+    replay.may_next = kv_test_calloc(n_ops, sizeof *replay.may_next);
+    replay.told = kv_test_calloc(n_revisions, sizeof *replay.told);
+    replay.tellers = kv_test_calloc(n_revisions, sizeof *replay.tellers);
+    replay.open = kv_test_calloc(n_ops, sizeof *replay.open);
+    replay.used_at = kv_test_calloc(n_ops, sizeof *replay.used_at);
+    replay.seen = kv_test_calloc(n_revisions, sizeof(struct kv_touch *));
     for (size_t i = 0; i < touches->n_keys; i++) {
         kv_key_state_init(&replay.states[i]);
     }

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "tests/support/c/allocate.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -9,14 +10,6 @@
 #include <xxhash.h>
 
 enum { SLOT_EMPTY = UINT32_MAX, SLOTS_MIN = 256 };
-
-static void *allocate(size_t n, size_t size)
-{
-    void *memory = calloc(n ? n : 1, size);
-
-    KV_ASSERT(memory);
-    return memory;
-}
 
 /* --- keys --- */
 
@@ -37,7 +30,7 @@ static void grow_keys(struct kv_touches *touches)
 {
     touches->n_slots = touches->n_slots ? 2 * touches->n_slots : SLOTS_MIN;
     free(touches->slots);
-    touches->slots = allocate(touches->n_slots, sizeof *touches->slots);
+    touches->slots = kv_test_calloc(touches->n_slots, sizeof *touches->slots);
     touches->keys = realloc(touches->keys, touches->n_slots / 2 * sizeof *touches->keys);
     KV_ASSERT(touches->keys);
     for (size_t i = 0; i < touches->n_slots; i++) {
@@ -707,7 +700,7 @@ void kv_touches_init(struct kv_touches *touches,
 {
     *touches = (struct kv_touches){.history = history, .max_touches = max_touches};
     kv_values_init(&touches->values);
-    touches->infos = allocate(history->n_ops, sizeof *touches->infos);
+    touches->infos = kv_test_calloc(history->n_ops, sizeof *touches->infos);
     grow_keys(touches);
     for (size_t i = 0; i < history->n_ops; i++) {
         add_keys(touches, &history->ops[i]);

@@ -2,30 +2,23 @@
 #include "proto/bytes.h"
 
 #include "common/assert.h"
+#include "tests/support/c/allocate.h"
 
 #include <stdio.h>
 #include <string.h>
 
-static void *allocate(struct kv_arena *arena, size_t size)
-{
-    void *memory = kv_arena_alloc(arena, size);
-
-    KV_ASSERT(memory);
-    return memory;
-}
-
 /* A request and its empty command. */
-#define CALL(arena, NAME, field, Type, type)                 \
-    Kv__Request *request = allocate(arena, sizeof *request); \
-    Kv__##Type *command = allocate(arena, sizeof *command);  \
-    kv__request__init(request);                              \
-    kv__##type##__init(command);                             \
-    request->command_case = KV__REQUEST__COMMAND_##NAME;     \
+#define CALL(arena, NAME, field, Type, type)                      \
+    Kv__Request *request = kv_test_alloc(arena, sizeof *request); \
+    Kv__##Type *command = kv_test_alloc(arena, sizeof *command);  \
+    kv__request__init(request);                                   \
+    kv__##type##__init(command);                                  \
+    request->command_case = KV__REQUEST__COMMAND_##NAME;          \
     request->field = command
 
 static Kv__KeyRange *new_prefix(struct kv_arena *arena, const char *prefix)
 {
-    Kv__KeyRange *range = allocate(arena, sizeof *range);
+    Kv__KeyRange *range = kv_test_alloc(arena, sizeof *range);
 
     kv__key_range__init(range);
     range->start = kv_proto_str(prefix);
@@ -35,7 +28,7 @@ static Kv__KeyRange *new_prefix(struct kv_arena *arena, const char *prefix)
 
 static ProtobufCBinaryData *new_key(struct kv_arena *arena, const char *key)
 {
-    ProtobufCBinaryData *keys = allocate(arena, sizeof *keys);
+    ProtobufCBinaryData *keys = kv_test_alloc(arena, sizeof *keys);
 
     *keys = kv_proto_str(key);
     return keys;
@@ -108,7 +101,7 @@ Kv__Request *call_delete_prefix(struct kv_arena *arena, const char *prefix)
 {
     CALL(arena, DELETE, delete_, Delete, delete);
     command->n_ranges = 1;
-    command->ranges = allocate(arena, sizeof(Kv__KeyRange *));
+    command->ranges = kv_test_alloc(arena, sizeof(Kv__KeyRange *));
     command->ranges[0] = new_prefix(arena, prefix);
     return request;
 }
@@ -198,7 +191,7 @@ Kv__Request *call_counter_set(struct kv_arena *arena, const char *key, int64_t v
 
 static ProtobufCBinaryData field_name(struct kv_arena *arena, unsigned field)
 {
-    char *text = allocate(arena, 16);
+    char *text = kv_test_alloc(arena, 16);
 
     (void)snprintf(text, 16, "f%03u", field);
     return kv_proto_str(text);
@@ -210,9 +203,9 @@ Kv__Request *call_hash_set(
     CALL(arena, HASH_SET, hash_set, HashSet, hash_set);
     command->key = kv_proto_str(key);
     command->n_fields = n;
-    command->fields = allocate(arena, (n + 1) * sizeof(Kv__HashField *));
+    command->fields = kv_test_alloc(arena, (n + 1) * sizeof(Kv__HashField *));
     for (unsigned i = 0; i < n; i++) {
-        command->fields[i] = allocate(arena, sizeof(Kv__HashField));
+        command->fields[i] = kv_test_alloc(arena, sizeof(Kv__HashField));
         kv__hash_field__init(command->fields[i]);
         command->fields[i]->name = field_name(arena, first + i);
         command->fields[i]->value = kv_proto_str(value);
@@ -225,7 +218,7 @@ Kv__Request *call_hash_delete(struct kv_arena *arena, const char *key, unsigned 
     CALL(arena, HASH_DELETE, hash_delete, HashDelete, hash_delete);
     command->key = kv_proto_str(key);
     command->n_fields = n;
-    command->fields = allocate(arena, (n + 1) * sizeof *command->fields);
+    command->fields = kv_test_alloc(arena, (n + 1) * sizeof *command->fields);
     for (unsigned i = 0; i < n; i++) {
         command->fields[i] = field_name(arena, first + i);
     }
@@ -269,7 +262,7 @@ Kv__Request *call_acquire(struct kv_arena *arena, const char *key, const uint64_
 
 static ProtobufCBinaryData *new_names(struct kv_arena *arena, unsigned first, unsigned n)
 {
-    ProtobufCBinaryData *names = allocate(arena, (n + 1) * sizeof *names);
+    ProtobufCBinaryData *names = kv_test_alloc(arena, (n + 1) * sizeof *names);
 
     for (unsigned i = 0; i < n; i++) {
         names[i] = field_name(arena, first + i);
@@ -307,9 +300,9 @@ Kv__Request *call_zset_add(struct kv_arena *arena, const char *key, unsigned fir
     CALL(arena, ZSET_ADD, zset_add, ZSetAdd, zset_add);
     command->key = kv_proto_str(key);
     command->n_members = n;
-    command->members = allocate(arena, (n + 1) * sizeof(Kv__ZSetMember *));
+    command->members = kv_test_alloc(arena, (n + 1) * sizeof(Kv__ZSetMember *));
     for (unsigned i = 0; i < n; i++) {
-        command->members[i] = allocate(arena, sizeof(Kv__ZSetMember));
+        command->members[i] = kv_test_alloc(arena, sizeof(Kv__ZSetMember));
         kv__zset_member__init(command->members[i]);
         command->members[i]->member = field_name(arena, first + i);
         command->members[i]->score = (double)(n - i) / 4;
@@ -388,7 +381,7 @@ static void *list_grow(struct kv_arena *arena, void *list, size_t n)
     void **larger = list;
 
     if ((n & (n - 1)) == 0) {
-        larger = allocate(arena, (n ? 2 * n : 1) * sizeof(void *));
+        larger = kv_test_alloc(arena, (n ? 2 * n : 1) * sizeof(void *));
         if (n > 0) {
             memcpy(larger, list, n * sizeof(void *));
         }
@@ -419,10 +412,10 @@ Kv__Request *call_if(struct kv_arena *arena, Kv__Request *txn, Kv__Compare *comp
 
 Kv__Compare *call_compare(struct kv_arena *arena, const char *key, Kv__Comparison comparison)
 {
-    Kv__Compare *compare = allocate(arena, sizeof *compare);
+    Kv__Compare *compare = kv_test_alloc(arena, sizeof *compare);
 
     kv__compare__init(compare);
-    compare->range = allocate(arena, sizeof *compare->range);
+    compare->range = kv_test_alloc(arena, sizeof *compare->range);
     kv__key_range__init(compare->range);
     compare->range->start = kv_proto_str(key);
     compare->comparison = comparison;
@@ -520,7 +513,7 @@ Kv__Request *call_lease_keep_alive(struct kv_arena *arena, int64_t first, unsign
 {
     CALL(arena, LEASE_KEEP_ALIVE, lease_keep_alive, LeaseKeepAlive, lease_keep_alive);
     command->n_lease_ids = n;
-    command->lease_ids = allocate(arena, (n + 1) * sizeof(int64_t));
+    command->lease_ids = kv_test_alloc(arena, (n + 1) * sizeof(int64_t));
     for (unsigned i = 0; i < n; i++) {
         command->lease_ids[i] = first + i;
     }

@@ -18,15 +18,6 @@
 
 #define BYTES(text) ((ProtobufCBinaryData){sizeof(text) - 1, (uint8_t *)(uintptr_t)(text)})
 
-static inline struct cluster *new_cluster(unsigned n_nodes, uint64_t seed)
-{
-    struct cluster *cluster = cluster_new(&(struct cluster_options){
-        .seed = seed, .n_nodes = n_nodes, .delay_max_us = 300, .sync_max_us = 400});
-
-    (void)cluster_start_nodes(cluster, n_nodes);
-    return cluster;
-}
-
 static inline unsigned a_follower(struct cluster *cluster)
 {
     return cluster_await_leader(cluster, 5000) % 3 + 1;
