@@ -85,6 +85,16 @@ static int64_t constant_of(const ProtobufCFieldDescriptor *field, const char *te
     return number;
 }
 
+static enum kvctl_option_id own_option(const struct kvctl_command *command, const char *name)
+{
+    for (const enum kvctl_option_id *id = command->options;; id++) {
+        KV_ASSERT(id && *id != KVCTL_N_OPTIONS);
+        if (strcmp(kvctl_options[*id].name, name) == 0) {
+            return *id;
+        }
+    }
+}
+
 static int take_option(struct kvctl_call *call,
                        ProtobufCMessage *message,
                        const ProtobufCFieldDescriptor *field,
@@ -162,10 +172,7 @@ static int take_item(struct kvctl_call *call, ProtobufCMessage *message, char *i
                                                : KVCTL_OK;
     }
     if (strncmp(source, "--", 2) == 0) {
-        const struct kvctl_option *option = kvctl_word_option(call->args->command, source);
-
-        KV_ASSERT(option && kvctl_has_option(call->args->command, option->id));
-        return take_option(call, message, field, option->id);
+        return take_option(call, message, field, own_option(call->args->command, source + 2));
     }
     set_number(message, field, constant_of(field, source));
     return KVCTL_OK;
@@ -188,7 +195,7 @@ int kvctl_fill_fields(struct kvctl_call *call)
     for (const enum kvctl_option_id *id = command->options;
          id && *id != KVCTL_N_OPTIONS && code == KVCTL_OK;
          id++) {
-        const char *name = usual_fields[*id];
+        const char *name = call->args->set[*id] ? usual_fields[*id] : NULL;
         const ProtobufCFieldDescriptor *field =
             name ? protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name)
                  : NULL;
