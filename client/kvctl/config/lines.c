@@ -366,7 +366,7 @@ static int take_text(struct import *import, struct kv_slice text)
 {
     struct kvctl_node *line;
 
-    switch (kvctl_joiner_read(&import->batch, text, &line)) {
+    switch (kvctl_joiner_read(&import->batch, text, import->n_lines, &line)) {
     case 0:
         return take_line(import, line, text.size);
     case KV_INVALID:

@@ -135,6 +135,7 @@ static struct kvctl_node *next_node(const struct kvctl_node *top, const struct k
 
 int kvctl_joiner_read(struct kvctl_joiner *joiner,
                       struct kv_slice text,
+                      size_t line_number,
                       struct kvctl_node **ret_line)
 {
     struct kvctl_node *line = NULL;
@@ -147,6 +148,7 @@ int kvctl_joiner_read(struct kvctl_joiner *joiner,
         return KV_INVALID;
     }
     for (struct kvctl_node *node = line->first; node && status == 0; node = next_node(line, node)) {
+        node->line = line_number;
         status = check_node(joiner, node);
     }
     if (status == 0) {

@@ -25,6 +25,7 @@ void kvctl_joiner_clear(struct kvctl_joiner *joiner);
  * line. KV_NO_MEMORY. */
 int kvctl_joiner_read(struct kvctl_joiner *joiner,
                       struct kv_slice text,
+                      size_t line_number,
                       struct kvctl_node **ret_line) KV_MUST_CHECK;
 /* Returns a member of a line, or of an object in it. NULL: there is none. */
 struct kvctl_node *kvctl_joiner_member(const struct kvctl_joiner *joiner,

@@ -164,6 +164,12 @@ def test_a_wrong_character_is_named(ctl, tmp_path, encoding, why):
     assert "line 2: this" in error and why in error
 
 
+def test_a_wrong_value_is_named_by_its_line(ctl, tmp_path):
+    (tmp_path / "f").write_text('{"version":1}\n{"key":"a","value":"1"}\n\n'
+                                '{"key":"z","value":{"$zset":{"m":"n/a"}}}\n{"keys":2}\n')
+    assert "line 4: a score must be" in ctl("import", "--lines", tmp_path / "f", code=1)[1]
+
+
 def test_a_compressed_file_is_named(ctl, tmp_path):
     (tmp_path / "f").write_bytes(gzip.compress(b'{"version":1}\n{"keys":0}\n'))
     assert "is compressed: unpack it" in ctl("import", "--lines", tmp_path / "f", code=1)[1]

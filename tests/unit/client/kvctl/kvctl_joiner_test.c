@@ -21,7 +21,7 @@ static int join(const char *first, const char *second, char ret_json[256])
         char text[256];
 
         snprintf(text, sizeof text, "{\"value\":%s}\n", values[i]);
-        status = kvctl_joiner_read(&joiner, kv_slice_str(text), &line);
+        status = kvctl_joiner_read(&joiner, kv_slice_str(text), 1, &line);
         if (status == 0) {
             status = kvctl_joiner_add(&joiner,
                                       kv_bytes_str("k"),
@@ -98,7 +98,7 @@ static int add_nested(const char *member, size_t n)
     memset(text + at + n, ']', n);
     text[at + 2 * n] = '}';
     kvctl_joiner_init(&joiner, "f");
-    status = kvctl_joiner_read(&joiner, kv_slice_of(text, at + 2 * n + 1), &line);
+    status = kvctl_joiner_read(&joiner, kv_slice_of(text, at + 2 * n + 1), 1, &line);
     if (status == 0) {
         status = kvctl_joiner_add(
             &joiner, kv_bytes_str("k"), kvctl_joiner_member(&joiner, line, "value"), false);
