@@ -194,8 +194,8 @@ def test_ctrl_z_without_a_shell_or_a_command(endpoints, tmp_path, line):
 
 
 def test_background_and_foreground(terminal, endpoints):
-    terminal.type("kvctl lock job -- sh -c 'echo up; read x; echo got $x' &")
-    terminal.type("until jobs | grep -q Stopped; do sleep 0.05; done; echo waits")
+    terminal.type("kvctl lock job -- sh -c 'echo up; read x; echo got $x' & "
+                  "until jobs | grep -q Stopped; do sleep 0.05; done; echo waits")
     terminal.shows("waits\n")
     terminal.type("fg")
     terminal.shows("kvctl .*\n")

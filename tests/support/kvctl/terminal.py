@@ -22,6 +22,7 @@ class Terminal:
             command = command or ["bash", "--norc", "--noprofile", "--noediting", "-i"]
             os.execvp(command[0], command)
         self.screen = ""
+        self.has_prompted = False  # since the last command line
 
     def __enter__(self):
         return self
@@ -38,6 +39,7 @@ class Terminal:
             assert select.select([self.fd], [], [], PATIENCE_S)[0], (pattern, self.screen)
             self.screen += os.read(self.fd, 65536).decode(errors="replace").replace("\r\n", "\n")
         before, self.screen = self.screen[:found.end()], self.screen[found.end():]
+        self.has_prompted |= "READY> " in before
         return before
 
     def hang_up(self):
@@ -52,6 +54,9 @@ class Terminal:
         os.write(self.fd, keys.encode())
 
     def type(self, line):
-        """A command line, and past its echo."""
+        """A command line, and past its echo. A prompt that came later could split the echo."""
+        if not self.has_prompted:
+            self.shows("READY> ")
         self.press(f"{line}\n")
         self.shows(re.escape(line[-60:]) + "\n")
+        self.has_prompted = False
