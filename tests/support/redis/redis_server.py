@@ -1,4 +1,4 @@
-"""A redis-server of Debian, which kvd's answers are compared with."""
+"""A server of Redis or Valkey, which kvd's answers are compared with."""
 
 import re
 import shutil
@@ -19,13 +19,13 @@ def accepts(path: Path) -> bool:
 
 
 @contextmanager
-def redis_server(folder: Path) -> Iterator[str]:
-    """Gives the path of its socket."""
-    if not shutil.which("redis-server"):
+def redis_server(folder: Path, program: str | Path = "redis-server") -> Iterator[str]:
+    """Gives the path of its socket. The default program is Debian's; newest.py has others."""
+    if not shutil.which(program):
         raise AssertionError("redis-server is missing: deploy/deps --test installs it")
     path = folder / "redis.sock"
     process = subprocess.Popen(
-        ["redis-server", "--port", "0", "--unixsocket", path, "--save", "", "--appendonly", "no"],
+        [program, "--port", "0", "--unixsocket", path, "--save", "", "--appendonly", "no"],
         cwd=folder, stdout=subprocess.DEVNULL, stdin=subprocess.DEVNULL)
     try:
         deadline = time.monotonic() + 20
