@@ -7,17 +7,23 @@
 #define KV_MIB (1024ULL * 1024ULL)
 
 /* --- data model (docs/guide) --- */
-#define KV_KEY_BYTES_MAX 4096u /* fits a page; longer keys are values in disguise */
-#define KV_ELEMENT_NAME_BYTES_MAX                                                              \
-    65519u /* a field or member in the store, may be empty: with two numbers before it 16 bits \
-              tell its size */
-#define KV_VALUE_BYTES_DEFAULT                                                                  \
-    (1 * KV_MIB)                           /* setting value-limit, while the log has not set it \
-                                            */
-#define KV_VALUE_BYTES_NEW (1536 * KV_KIB) /* what a new cluster sets: as much as etcd takes */
-#define KV_VALUE_BYTES_MAX (8 * KV_MIB)    /* highest setting: two fit one request frame */
-#define KV_WORK_ELEMENTS_DEFAULT 100000u   /* setting work-limit: about 10 ms of one core */
-#define KV_WORK_ELEMENTS_MAX 1000000u      /* 100 ms: all nodes stand still, and none is elected */
+/* Of a topic, a prefix or a pattern, and the least setting key-limit: it fits a page. */
+#define KV_KEY_BYTES_MAX 4096u
+/* The highest key-limit: 32 KiB after the prefix of a Redis database. */
+#define KV_LONG_KEY_BYTES_MAX 32776u
+/* A field or member may always have so many bytes; from version 11 on as many as a value. */
+#define KV_ELEMENT_NAME_BYTES_MAX 65519u
+/* Of a field's name and value together: they fit a reply, an event and an item of a snapshot. */
+#define KV_ELEMENT_BYTES_MAX (KV_VALUE_BYTES_MAX + KV_ELEMENT_NAME_BYTES_MAX)
+/* Of a page of fields or members: a longer name is cut, and followed by its hash. */
+#define KV_ELEMENT_CURSOR_BYTES_MAX (KV_ELEMENT_NAME_BYTES_MAX + 8)
+#define KV_VALUE_BYTES_DEFAULT (1 * KV_MIB) /* setting value-limit, until the log sets it */
+#define KV_VALUE_BYTES_NEW (1536 * KV_KIB)  /* as much as etcd takes */
+#define KV_VALUE_BYTES_MAX (8 * KV_MIB)     /* highest setting: two fit one request frame */
+#define KV_WORK_ELEMENTS_DEFAULT 100000u    /* setting work-limit: about 10 ms of one core */
+#define KV_WORK_ELEMENTS_MAX 1000000u       /* its highest value before version 11, and of a page */
+/* From then on: a write walks five million elements, and removes or stores as many. */
+#define KV_LONG_WORK_ELEMENTS_MAX 16000000u
 #define KV_REPLY_BYTES_DEFAULT (16 * KV_MIB) /* setting reply-limit: one frame */
 #define KV_REVISION_FIRST 1                  /* of the empty store */
 #define KV_RESTORED_US_MAX \
@@ -42,8 +48,12 @@
 #define KV_WHOLE_ELEMENTS_MAX 4000000u
 #define KV_WHOLE_BYTES_MAX (128 * KV_MIB)
 #define KV_TXN_DEPTH_MAX 4u /* of transactions within each other: the handler calls itself */
-#define KV_TXN_OPERATIONS_MAX 4096u /* of all branches at all depths: each answer takes 2 KiB */
-#define KV_SORT_PATTERNS_MAX 64u    /* of Sort.get: each is checked against the rights */
+#define KV_TXN_OPERATIONS_MAX 4096u /* of all branches at all depths, before version 11 */
+/* From then on: the operations of a full MULTI, whose commands may be small transactions. */
+#define KV_LONG_TXN_OPERATIONS_MAX 1000000u
+#define KV_HISTORY_AGE_NEW_MS 86400000u /* a quiet watch of etcd resumes after a day */
+#define KV_HISTORY_DATA_SHARE 8u        /* of data-limit, until history-bytes is set */
+#define KV_SORT_PATTERNS_MAX 64u        /* of Sort.get: each is checked against the rights */
 #define KV_REPLY_MEMORY_BYTES_MAX (1024 * KV_MIB)  /* of one reply being built, as structs */
 #define KV_SNAPSHOT_ITEM_BYTES_MAX (9 * KV_MIB)    /* the largest record with its head */
 #define KV_WAITERS_MAX 16384u                      /* pops that wait */
@@ -210,6 +220,7 @@
 #define KV_LUA_NAME_BYTES_MAX 255u            /* of a library or a function */
 #define KV_LUA_MEMORY_BYTES (64 * KV_MIB)     /* of a run: several copies of the largest value */
 #define KV_LUA_STEPS_PER_ELEMENT 200u         /* instructions for an element of work: about 1 us */
+#define KV_LUA_STEPS_DEFAULT 20000000u        /* setting script-steps: about 100 ms */
 #define KV_LUA_LOAD_STEPS_MAX                                                                  \
     4000000u                        /* to compile a text and run a library's body: about 30 ms \
                                      */

@@ -35,7 +35,7 @@ static void name_limit(const struct kv_machine_settings *settings,
     if (request->status == KV_TOO_LARGE &&
         request->request->command_case != KV__REQUEST__COMMAND_TXN) {
         request->limit = is_value ? "value-limit" : "key-limit";
-        request->limit_value = is_value ? settings->value_bytes : KV_KEY_BYTES_MAX;
+        request->limit_value = is_value ? settings->value_bytes : settings->key_bytes;
     }
 }
 

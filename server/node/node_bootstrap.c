@@ -58,8 +58,10 @@ add_new_settings(const struct kv_node *node, uint32_t version, struct founding *
     const struct kv_setting *setting;
 
     for (size_t i = 0; (setting = kv_settings_at(i, version)); i++) {
-        if (setting->new_value != 0) {
-            (void)add_setting(founding, setting->name, setting->new_value);
+        const uint64_t value = kv_settings_new_value(setting, version);
+
+        if (value != setting->default_value) {
+            (void)add_setting(founding, setting->name, value);
         }
     }
     if (node->options.cache_prefix) {

@@ -32,13 +32,13 @@ struct export
     struct kv_json_writer out;
     uint64_t n_keys;
     uint64_t n_left_out; /* rate limiters of leases: nobody can tell how full they are */
-    uint8_t key[KV_KEY_BYTES_MAX + 1]; /* the present one; then where the next one begins */
+    uint8_t key[KV_LONG_KEY_BYTES_MAX + 1]; /* the present one; then where the next one begins */
     size_t key_size;
     struct kv_key_attributes attributes;
     const char *type; /* of a collection, such as "$hash" */
     bool is_mapping;
     size_t line_bytes; /* of elements on the present line */
-    uint8_t cursor[KV_KEY_BYTES_MAX + 64];
+    uint8_t cursor[KV_ELEMENT_CURSOR_BYTES_MAX];
     size_t cursor_size;
     bool has_more; /* elements, or keys */
 };
@@ -574,7 +574,7 @@ int kv_export_main(int argc, char *const *argv)
             path = argv[i];
         }
     }
-    if (!path || strlen(prefix) > KV_KEY_BYTES_MAX) {
+    if (!path || strlen(prefix) > KV_LONG_KEY_BYTES_MAX) {
         fputs(usage, stderr);
         return kv_offline_exit_code(KV_INVALID);
     }

@@ -205,9 +205,9 @@ static int next_row(struct kvctl *kvctl,
 
 static bool matches(const char *pattern, struct kv_bytes key)
 {
-    char text[KV_KEY_BYTES_MAX + 1];
+    char text[KV_LONG_KEY_BYTES_MAX + 1];
 
-    if (key.size > KV_KEY_BYTES_MAX) {
+    if (key.size > KV_LONG_KEY_BYTES_MAX) {
         return false;
     }
     /* A zero byte would end the text; like its stand-in it matches wildcards. */

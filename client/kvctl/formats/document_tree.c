@@ -64,8 +64,8 @@ int kvctl_join_key(struct kvctl_document *document,
     size_t size = prefix.size + slash + name.size;
     char *key;
 
-    if (size == 0 || size > KV_KEY_BYTES_MAX) {
-        return kvctl_wrong(document, line, "a key has 1 to %u bytes", KV_KEY_BYTES_MAX);
+    if (size == 0 || size > KV_LONG_KEY_BYTES_MAX) {
+        return kvctl_wrong(document, line, "a key has 1 to %u bytes", KV_LONG_KEY_BYTES_MAX);
     }
     key = kv_arena_alloc(document->arena, size);
     if (!key) {

@@ -62,7 +62,7 @@ static void send_hello_reply(struct kv_conn *conn, const struct kv_login_outcome
     Kv__Limits limits = KV__LIMITS__INIT;
     Kv__LoginResult result;
 
-    limits.key_bytes = KV_KEY_BYTES_MAX;
+    limits.key_bytes = (uint32_t)settings->key_bytes;
     limits.value_bytes = settings->value_bytes;
     limits.request_bytes = KV_REQUEST_BYTES_MAX;
     limits.reply_bytes = settings->reply_bytes;

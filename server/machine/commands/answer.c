@@ -25,6 +25,14 @@ int kv_machine_check_written(struct kv_machine *machine, uint64_t more, struct k
                         (unsigned long long)most);
 }
 
+uint64_t kv_page_elements(const struct kv_machine *machine)
+{
+    const uint64_t most = machine->settings.work_elements;
+
+    return most <= KV_WORK_ELEMENTS_MAX || machine->narrow_elements > 0 ? most
+                                                                        : KV_WORK_ELEMENTS_DEFAULT;
+}
+
 uint64_t kv_reply_room(const struct kv_machine *machine)
 {
     uint64_t bytes = machine->settings.reply_bytes;

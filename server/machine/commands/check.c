@@ -9,18 +9,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-int kv_check_key(ProtobufCBinaryData key, struct kv_error *ret_error)
+int kv_check_key(ProtobufCBinaryData key,
+                 const struct kv_machine_settings *settings,
+                 struct kv_error *ret_error)
 {
     if (key.len == 0) {
-        return kv_error_set(
-            ret_error, KV_INVALID, "the key is empty: 1 to %u bytes", KV_KEY_BYTES_MAX);
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "the key is empty: 1 to %u bytes",
+                            (unsigned)settings->key_bytes);
     }
-    if (key.len > KV_KEY_BYTES_MAX) {
+    if (key.len > settings->key_bytes) {
         return kv_error_set(ret_error,
                             KV_TOO_LARGE,
                             "the key has %zu bytes, the limit is %u",
                             key.len,
-                            KV_KEY_BYTES_MAX);
+                            (unsigned)settings->key_bytes);
     }
     return 0;
 }
@@ -40,30 +44,53 @@ int kv_check_value(ProtobufCBinaryData value,
     return 0;
 }
 
-int kv_check_bound(ProtobufCBinaryData bound, const char *what, struct kv_error *ret_error)
+int kv_check_field(ProtobufCBinaryData name,
+                   ProtobufCBinaryData value,
+                   const struct kv_machine_settings *settings,
+                   struct kv_error *ret_error)
+{
+    const size_t size = name.len + value.len;
+    const int status = kv_check_value(value, settings, ret_error);
+
+    if (status == 0 && settings->version >= 11 && size > KV_ELEMENT_BYTES_MAX) {
+        return kv_error_set(ret_error,
+                            KV_TOO_LARGE,
+                            "a field and its value have %zu bytes together, the limit is %llu",
+                            size,
+                            KV_ELEMENT_BYTES_MAX);
+    }
+    return status;
+}
+
+int kv_check_bound(ProtobufCBinaryData bound,
+                   const char *what,
+                   const struct kv_machine_settings *settings,
+                   struct kv_error *ret_error)
 {
     /* One more than a key: the least successor of the largest. */
-    if (bound.len > KV_KEY_BYTES_MAX + 1) {
+    if (bound.len > settings->key_bytes + 1) {
         return kv_error_set(ret_error,
                             KV_TOO_LARGE,
                             "%s of the range has %zu bytes, the limit is %u",
                             what,
                             bound.len,
-                            KV_KEY_BYTES_MAX);
+                            (unsigned)settings->key_bytes);
     }
     return 0;
 }
 
-int kv_check_range(const Kv__KeyRange *range, struct kv_error *ret_error)
+int kv_check_range(const Kv__KeyRange *range,
+                   const struct kv_machine_settings *settings,
+                   struct kv_error *ret_error)
 {
     int status;
 
     if (!range) {
         return kv_error_set(ret_error, KV_INVALID, "the range is missing");
     }
-    status = kv_check_bound(range->start, "the start", ret_error);
+    status = kv_check_bound(range->start, "the start", settings, ret_error);
     if (status == 0) {
-        status = kv_check_bound(range->end, "the end", ret_error);
+        status = kv_check_bound(range->end, "the end", settings, ret_error);
     }
     if (status != 0) {
         return status;
@@ -136,10 +163,10 @@ static bool has_twice(const ProtobufCBinaryData *names, size_t n)
     return is_found;
 }
 
-static int check_distinct(const ProtobufCBinaryData *names,
-                          size_t n,
-                          const char *what,
-                          struct kv_error *ret_error)
+int kv_check_distinct(const ProtobufCBinaryData *names,
+                      size_t n,
+                      const char *what,
+                      struct kv_error *ret_error)
 {
     return ascend(names, n) || !has_twice(names, n)
                ? 0
@@ -148,25 +175,31 @@ static int check_distinct(const ProtobufCBinaryData *names,
 
 static bool takes_any_name(const struct kv_machine_settings *settings)
 {
-    return settings && settings->version >= 7;
+    return settings->version >= 7;
 }
 
-int kv_check_names(const ProtobufCBinaryData *names,
-                   size_t n,
-                   const char *what,
-                   const struct kv_machine_settings *settings,
-                   struct kv_error *ret_error)
+/* Of a field or member. */
+static unsigned name_limit(const struct kv_machine_settings *settings)
 {
-    const bool is_any = takes_any_name(settings);
-    const unsigned most = is_any ? KV_ELEMENT_NAME_BYTES_MAX : KV_KEY_BYTES_MAX;
+    return settings->version >= 11 && settings->value_bytes > KV_ELEMENT_NAME_BYTES_MAX
+               ? (unsigned)settings->value_bytes
+               : KV_ELEMENT_NAME_BYTES_MAX;
+}
+
+static int check_sizes(const ProtobufCBinaryData *names,
+                       size_t n,
+                       const char *what,
+                       unsigned most,
+                       struct kv_error *ret_error)
+{
+    const bool is_key = most <= KV_LONG_KEY_BYTES_MAX;
 
     if (n == 0) {
         return kv_error_set(ret_error, KV_INVALID, "the command names no %s", what);
     }
     for (size_t i = 0; i < n; i++) {
-        if (names[i].len == 0 && !is_any) {
-            return kv_error_set(
-                ret_error, KV_INVALID, "a %s is empty: 1 to %u bytes", what, KV_KEY_BYTES_MAX);
+        if (names[i].len == 0 && is_key) {
+            return kv_error_set(ret_error, KV_INVALID, "a %s is empty: 1 to %u bytes", what, most);
         }
         if (names[i].len > most) {
             return kv_error_set(ret_error,
@@ -180,6 +213,25 @@ int kv_check_names(const ProtobufCBinaryData *names,
     return 0;
 }
 
+int kv_check_keys(const ProtobufCBinaryData *keys,
+                  size_t n,
+                  const char *what,
+                  const struct kv_machine_settings *settings,
+                  struct kv_error *ret_error)
+{
+    return check_sizes(keys, n, what, (unsigned)settings->key_bytes, ret_error);
+}
+
+int kv_check_names(const ProtobufCBinaryData *names,
+                   size_t n,
+                   const char *what,
+                   const struct kv_machine_settings *settings,
+                   struct kv_error *ret_error)
+{
+    return takes_any_name(settings) ? check_sizes(names, n, what, name_limit(settings), ret_error)
+                                    : kv_check_keys(names, n, what, settings, ret_error);
+}
+
 int kv_check_names_in_order(const ProtobufCBinaryData *names,
                             size_t n,
                             const char *what,
@@ -189,16 +241,18 @@ int kv_check_names_in_order(const ProtobufCBinaryData *names,
     int status = kv_check_names(names, n, what, settings, ret_error);
 
     return status != 0 || takes_any_name(settings) ? status
-                                                   : check_distinct(names, n, what, ret_error);
+                                                   : kv_check_distinct(names, n, what, ret_error);
 }
 
 int kv_check_cursor(ProtobufCBinaryData cursor,
                     const struct kv_machine_settings *settings,
                     struct kv_error *ret_error)
 {
-    return takes_any_name(settings) && cursor.len <= KV_ELEMENT_NAME_BYTES_MAX
+    return takes_any_name(settings) &&
+                   cursor.len <= (settings->version >= 11 ? KV_ELEMENT_CURSOR_BYTES_MAX
+                                                          : KV_ELEMENT_NAME_BYTES_MAX)
                ? 0
-               : kv_check_bound(cursor, "the cursor", ret_error);
+               : kv_check_bound(cursor, "the cursor", settings, ret_error);
 }
 
 int kv_check_members_range(const Kv__KeyRange *range,
@@ -210,15 +264,14 @@ int kv_check_members_range(const Kv__KeyRange *range,
                                                              : KV__KEY_RANGE__SPECIAL__FROM_KEY);
 
     if (!is_span || !takes_any_name(settings)) {
-        return kv_check_range(range, ret_error);
+        return kv_check_range(range, settings, ret_error);
     }
     /* One more than a name: the least successor of the longest. */
-    if (range->start.len > KV_ELEMENT_NAME_BYTES_MAX + 1 ||
-        range->end.len > KV_ELEMENT_NAME_BYTES_MAX + 1) {
+    if (range->start.len > name_limit(settings) + 1 || range->end.len > name_limit(settings) + 1) {
         return kv_error_set(ret_error,
                             KV_TOO_LARGE,
                             "a bound of the members has more than %u bytes",
-                            KV_ELEMENT_NAME_BYTES_MAX);
+                            name_limit(settings));
     }
     if (has_end &&
         kv_slice_compare(kv_slice_of_proto(range->start), kv_slice_of_proto(range->end)) > 0) {
@@ -241,7 +294,9 @@ void kv_clamp_range(
     }
 }
 
-int kv_check_sources(const struct kv_sources *sources, struct kv_error *ret_error)
+int kv_check_sources(const struct kv_sources *sources,
+                     const struct kv_machine_settings *settings,
+                     struct kv_error *ret_error)
 {
     int status = 0;
 
@@ -253,7 +308,8 @@ int kv_check_sources(const struct kv_sources *sources, struct kv_error *ret_erro
         return kv_error_set(ret_error, KV_INVALID, "the command names no key to combine");
     }
     for (size_t i = 0; i < sources->n_keys && status == 0; i++) {
-        status = kv_check_key(sources->keys[i], ret_error);
+        status = kv_check_key(sources->keys[i], settings, ret_error);
     }
-    return status == 0 && sources->store.len > 0 ? kv_check_key(sources->store, ret_error) : status;
+    return status == 0 && sources->store.len > 0 ? kv_check_key(sources->store, settings, ret_error)
+                                                 : status;
 }

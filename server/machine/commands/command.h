@@ -49,28 +49,49 @@ KV_COMMAND_MAP(KV_DECLARE_COMMAND)
                            const struct kv_machine_settings *settings, \
                            struct kv_error *ret_error)                 \
     {                                                                  \
-        (void)settings;                                                \
-        return kv_check_key(request->name->key, ret_error);            \
+        return kv_check_key(request->name->key, settings, ret_error);  \
     }
 
+/* Returns the work of one page, or of one batch of a lease's keys. It is the work limit, unless
+ * that is too high for the memory of a page. */
+uint64_t kv_page_elements(const struct kv_machine *machine);
+
 /* --- check.c: what can be told of a request without the state --- */
-int kv_check_key(ProtobufCBinaryData key, struct kv_error *ret_error) KV_MUST_CHECK;
+int kv_check_key(ProtobufCBinaryData key,
+                 const struct kv_machine_settings *settings,
+                 struct kv_error *ret_error) KV_MUST_CHECK;
 int kv_check_value(ProtobufCBinaryData value,
                    const struct kv_machine_settings *settings,
                    struct kv_error *ret_error) KV_MUST_CHECK;
-int kv_check_range(const Kv__KeyRange *range, struct kv_error *ret_error) KV_MUST_CHECK;
+/* Checks the value, and that it fits one element together with the name. */
+int kv_check_field(ProtobufCBinaryData name,
+                   ProtobufCBinaryData value,
+                   const struct kv_machine_settings *settings,
+                   struct kv_error *ret_error) KV_MUST_CHECK;
+/* Checks one or more keys. */
+int kv_check_keys(const ProtobufCBinaryData *keys,
+                  size_t n,
+                  const char *what,
+                  const struct kv_machine_settings *settings,
+                  struct kv_error *ret_error) KV_MUST_CHECK;
+int kv_check_distinct(const ProtobufCBinaryData *names,
+                      size_t n,
+                      const char *what,
+                      struct kv_error *ret_error) KV_MUST_CHECK;
+int kv_check_range(const Kv__KeyRange *range,
+                   const struct kv_machine_settings *settings,
+                   struct kv_error *ret_error) KV_MUST_CHECK;
 int kv_check_bound(ProtobufCBinaryData bound,
                    const char *what,
+                   const struct kv_machine_settings *settings,
                    struct kv_error *ret_error) KV_MUST_CHECK;
-/* At least one, each 0..65519 bytes; `what` is "field" or "member". Before version 7, and of keys
- * (settings NULL): 1..4096. */
+/* Checks one or more fields or members, as `what` says. Before version 7 they are like keys. */
 int kv_check_names(const ProtobufCBinaryData *names,
                    size_t n,
                    const char *what,
                    const struct kv_machine_settings *settings,
                    struct kv_error *ret_error) KV_MUST_CHECK;
-/* The same of names that are applied one after the other. Before version 7, and of keys: none comes
- * twice. */
+/* The same of names that are applied one after the other. Before version 7 none comes twice. */
 int kv_check_names_in_order(const ProtobufCBinaryData *names,
                             size_t n,
                             const char *what,
@@ -93,7 +114,9 @@ struct kv_sources {
     size_t n_keys;
     ProtobufCBinaryData store; /* empty: nowhere */
 };
-int kv_check_sources(const struct kv_sources *sources, struct kv_error *ret_error) KV_MUST_CHECK;
+int kv_check_sources(const struct kv_sources *sources,
+                     const struct kv_machine_settings *settings,
+                     struct kv_error *ret_error) KV_MUST_CHECK;
 
 /* --- access.c --- */
 /* Finds the user of an identity; closed by kv_caller_close(). */
@@ -135,7 +158,9 @@ struct kv_grants {
     size_t n;
 };
 /* Both take NULL as no change. */
-int kv_check_grant_change(const Kv__GrantChange *change, struct kv_error *ret_error) KV_MUST_CHECK;
+int kv_check_grant_change(const Kv__GrantChange *change,
+                          const struct kv_machine_settings *settings,
+                          struct kv_error *ret_error) KV_MUST_CHECK;
 /* Replaces *grants by a changed copy, which lives until the next command. KV_NOT_FOUND,
  * KV_TOO_LARGE. */
 int kv_change_grants(struct kv_machine *machine,
@@ -368,7 +393,9 @@ int kv_pop_choose(struct kv_machine *machine,
                   struct kv_answer *answer,
                   ProtobufCBinaryData *ret_key) KV_MUST_CHECK;
 /* What can be told of a pop's keys and its time without the state. */
-int kv_pop_check_keys(const Kv__Request *request, struct kv_error *ret_error) KV_MUST_CHECK;
+int kv_pop_check_keys(const Kv__Request *request,
+                      const struct kv_machine_settings *settings,
+                      struct kv_error *ret_error) KV_MUST_CHECK;
 int kv_pop_check_time(const Kv__Request *request,
                       const struct kv_machine_settings *settings,
                       struct kv_error *ret_error) KV_MUST_CHECK;

@@ -41,7 +41,7 @@ int kv_check_compare(const Kv__Compare *compare,
     const bool has_order = compare->operand_case != KV__COMPARE__OPERAND_TYPE &&
                            compare->operand_case != KV__COMPARE__OPERAND_EXISTS &&
                            compare->operand_case != KV__COMPARE__OPERAND_SET_MEMBER;
-    int status = kv_check_range(compare->range, ret_error);
+    int status = kv_check_range(compare->range, settings, ret_error);
 
     if (status == 0) {
         status = check_operand(compare, settings, ret_error);

@@ -6,8 +6,7 @@ int kv_validate_digest(const Kv__Request *request,
                        const struct kv_machine_settings *settings,
                        struct kv_error *ret_error)
 {
-    (void)settings;
-    return kv_check_range(request->digest->range, ret_error);
+    return kv_check_range(request->digest->range, settings, ret_error);
 }
 
 int kv_run_digest(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)

@@ -219,7 +219,10 @@ static int check_elements(const Kv__Content *content,
 
     for (size_t i = 0; i < content->n_fields && status == 0; i++) {
         status = kv_check_names(&content->fields[i]->name, 1, "field", settings, ret_error);
-        status = status ? status : kv_check_value(content->fields[i]->value, settings, ret_error);
+        status =
+            status ? status
+                   : kv_check_field(
+                         content->fields[i]->name, content->fields[i]->value, settings, ret_error);
     }
     for (size_t i = 0; i < content->n_elements && status == 0; i++) {
         status = content->type == KV__TYPE__TYPE_LIST
@@ -259,7 +262,7 @@ int kv_validate_restore(const Kv__Request *request,
     const Kv__Restore *command = request->restore;
     const Kv__Content *content = command->content;
     struct load load;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     if (status == 0 && command->expiry_case == KV__RESTORE__EXPIRY_TTL_MS) {
         status = kv_check_ttl_given(command->ttl_ms, ret_error);

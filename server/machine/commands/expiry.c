@@ -72,7 +72,7 @@ int kv_validate_expire(const Kv__Request *request,
                        struct kv_error *ret_error)
 {
     const Kv__Expire *command = request->expire;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     if (status != 0) {
         return status;
@@ -243,7 +243,7 @@ int kv_validate_hash_expire(const Kv__Request *request,
                             struct kv_error *ret_error)
 {
     const Kv__HashExpire *command = request->hash_expire;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     if (status == 0 && command->expiry_case == KV__HASH_EXPIRE__EXPIRY_TTL_MS) {
         status = kv_check_ttl_given(command->ttl_ms, ret_error);
@@ -258,7 +258,7 @@ int kv_validate_hash_ttl(const Kv__Request *request,
                          struct kv_error *ret_error)
 {
     const Kv__HashTtl *command = request->hash_ttl;
-    const int status = kv_check_key(command->key, ret_error);
+    const int status = kv_check_key(command->key, settings, ret_error);
 
     return status
                ? status

@@ -10,15 +10,14 @@ int kv_validate_delete(const Kv__Request *request,
     const Kv__Delete *command = request->delete_;
     int status = 0;
 
-    (void)settings;
     if (command->n_keys == 0 && command->n_ranges == 0) {
         return kv_error_set(ret_error, KV_INVALID, "delete names neither keys nor ranges");
     }
     for (size_t i = 0; i < command->n_keys && status == 0; i++) {
-        status = kv_check_key(command->keys[i], ret_error);
+        status = kv_check_key(command->keys[i], settings, ret_error);
     }
     for (size_t i = 0; i < command->n_ranges && status == 0; i++) {
-        status = kv_check_range(command->ranges[i], ret_error);
+        status = kv_check_range(command->ranges[i], settings, ret_error);
     }
     return status;
 }
@@ -29,12 +28,11 @@ int kv_validate_exists(const Kv__Request *request,
 {
     int status = 0;
 
-    (void)settings;
     if (request->exists->n_keys == 0) {
         return kv_error_set(ret_error, KV_INVALID, "exists names no keys");
     }
     for (size_t i = 0; i < request->exists->n_keys && status == 0; i++) {
-        status = kv_check_key(request->exists->keys[i], ret_error);
+        status = kv_check_key(request->exists->keys[i], settings, ret_error);
     }
     return status;
 }
@@ -43,8 +41,7 @@ int kv_validate_count(const Kv__Request *request,
                       const struct kv_machine_settings *settings,
                       struct kv_error *ret_error)
 {
-    (void)settings;
-    return kv_check_range(request->count->range, ret_error);
+    return kv_check_range(request->count->range, settings, ret_error);
 }
 
 /* Gathers the live records of a range into machine->records behind the first *n. */

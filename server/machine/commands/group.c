@@ -14,9 +14,8 @@ int kv_validate_group_set(const Kv__Request *request,
                           struct kv_error *ret_error)
 {
     const Kv__GroupSet *command = request->group_set;
-    int status = kv_check_group(command->key, command->group, ret_error);
+    int status = kv_check_group(command->key, command->group, settings, ret_error);
 
-    (void)settings;
     if (status == 0 && sets_entries_read(command)) {
         status = kv_check_stream_count(command->entries_read, "entries_read", ret_error);
     }
@@ -105,9 +104,8 @@ int kv_validate_group_consumer(const Kv__Request *request,
                                struct kv_error *ret_error)
 {
     const Kv__GroupConsumer *command = request->group_consumer;
-    int status = kv_check_group(command->key, command->group, ret_error);
+    int status = kv_check_group(command->key, command->group, settings, ret_error);
 
-    (void)settings;
     return status ? status : kv_check_stream_name(command->consumer, "consumer", ret_error);
 }
 
@@ -150,8 +148,7 @@ int kv_validate_group_ack(const Kv__Request *request,
                           const struct kv_machine_settings *settings,
                           struct kv_error *ret_error)
 {
-    (void)settings;
-    return kv_check_group(request->group_ack->key, request->group_ack->group, ret_error);
+    return kv_check_group(request->group_ack->key, request->group_ack->group, settings, ret_error);
 }
 
 int kv_run_group_ack(struct kv_machine *machine,
@@ -192,9 +189,8 @@ int kv_validate_group_claim(const Kv__Request *request,
                             struct kv_error *ret_error)
 {
     const Kv__GroupClaim *command = request->group_claim;
-    int status = kv_check_group(command->key, command->group, ret_error);
+    int status = kv_check_group(command->key, command->group, settings, ret_error);
 
-    (void)settings;
     if (status == 0) {
         status = kv_check_stream_name(command->consumer, "consumer", ret_error);
     }
@@ -344,9 +340,8 @@ int kv_validate_group_pending(const Kv__Request *request,
                               struct kv_error *ret_error)
 {
     const Kv__GroupPending *command = request->group_pending;
-    int status = kv_check_group(command->key, command->group, ret_error);
+    int status = kv_check_group(command->key, command->group, settings, ret_error);
 
-    (void)settings;
     return status == 0 && names_consumer(command)
                ? kv_check_stream_name(command->consumer, "consumer", ret_error)
                : status;

@@ -27,7 +27,6 @@ int kv_validate_key_history(const Kv__Request *request,
 {
     const Kv__KeyHistory *command = request->key_history;
 
-    (void)settings;
     if (command->to_revision != 0 && command->from_revision > command->to_revision) {
         return kv_error_set(ret_error,
                             KV_INVALID,
@@ -35,7 +34,7 @@ int kv_validate_key_history(const Kv__Request *request,
                             command->from_revision,
                             command->to_revision);
     }
-    return kv_check_key(command->key, ret_error);
+    return kv_check_key(command->key, settings, ret_error);
 }
 
 int kv_run_compact(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
@@ -65,7 +64,7 @@ int kv_run_compact(struct kv_machine *machine, const Kv__Request *request, struc
 
 static uint64_t cost_of(const struct kv_record *record)
 {
-    return VERSION_OVERHEAD_BYTES + record->key_size + record->value_size;
+    return VERSION_OVERHEAD_BYTES + kv_record_key_size(record) + record->value_size;
 }
 
 /* Whether the versions so far, newest first, are all that the answer can hold and one more. Of a

@@ -51,9 +51,8 @@ int kv_validate_range(const Kv__Request *request,
                       struct kv_error *ret_error)
 {
     const Kv__Range *range = request->range;
-    int status = kv_check_range(range->range, ret_error);
+    int status = kv_check_range(range->range, settings, ret_error);
 
-    (void)settings;
     if (status == 0) {
         status = check_filter(range->min_mod_revision, range->max_mod_revision, "mod", ret_error);
     }
@@ -62,7 +61,7 @@ int kv_validate_range(const Kv__Request *request,
             range->min_create_revision, range->max_create_revision, "create", ret_error);
     }
     if (status == 0) {
-        status = kv_check_bound(range->cursor, "the cursor", ret_error);
+        status = kv_check_bound(range->cursor, "the cursor", settings, ret_error);
     }
     if (status == 0 && range->cursor.len > 0 && range->count_only) {
         return kv_error_set(ret_error, KV_INVALID, "count_only takes no cursor");
@@ -77,7 +76,7 @@ int kv_validate_range(const Kv__Request *request,
 struct query {
     const Kv__Range *range;
     int64_t revision; /* 0: now */
-    struct kv_bounds bounds;
+    struct kv_bounds *bounds;
     const struct kv_spans *readable; /* other keys are left out; NULL: none is */
     bool has_position;               /* the last key given; the next is beyond it */
     struct kv_slice position;
@@ -99,7 +98,7 @@ static void seek(const struct kv_machine *machine,
                  bool goes_on,
                  struct kv_tree_cursor *ret_cursor)
 {
-    const struct kv_bounds *bounds = &query->bounds;
+    const struct kv_bounds *bounds = query->bounds;
 
     /* A cursor that no server gave may lie outside of the range. */
     if (query->range->descending) {
@@ -125,9 +124,9 @@ static void seek(const struct kv_machine *machine,
 static bool is_outside(const struct query *query, struct kv_slice key)
 {
     if (query->range->descending) {
-        return kv_slice_compare(key, query->bounds.start) < 0;
+        return kv_slice_compare(key, query->bounds->start) < 0;
     }
-    return query->bounds.has_end && kv_slice_compare(key, query->bounds.end) >= 0;
+    return query->bounds->has_end && kv_slice_compare(key, query->bounds->end) >= 0;
 }
 
 static bool passes(const Kv__Range *range, const struct kv_record *record)
@@ -142,7 +141,7 @@ static bool passes(const Kv__Range *range, const struct kv_record *record)
 
 static uint64_t wire_cost(const struct kv_record *record, bool keys_only)
 {
-    return KEY_VALUE_OVERHEAD_BYTES + record->key_size +
+    return KEY_VALUE_OVERHEAD_BYTES + kv_record_key_size(record) +
            (keys_only ? 0 : (uint64_t)record->value_size);
 }
 
@@ -239,8 +238,8 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
 
 static bool is_inside(const struct query *query, struct kv_slice key)
 {
-    return kv_slice_compare(key, query->bounds.start) >= 0 &&
-           (!query->bounds.has_end || kv_slice_compare(key, query->bounds.end) < 0) &&
+    return kv_slice_compare(key, query->bounds->start) >= 0 &&
+           (!query->bounds->has_end || kv_slice_compare(key, query->bounds->end) < 0) &&
            (!query->readable || kv_spans_have(query->readable, key));
 }
 
@@ -354,7 +353,7 @@ static int count_all(struct kv_machine *machine,
                      uint64_t *ret_count)
 {
     const struct kv_tally_query counted = {
-        .bounds = &query->bounds, .readable = query->readable, .revision = query->revision};
+        .bounds = query->bounds, .readable = query->readable, .revision = query->revision};
     struct kv_tally tally = {0};
     const int status = kv_tally_keys(&machine->store, &counted, &answer->refusal, &tally);
 
@@ -412,7 +411,9 @@ answer_range(struct kv_machine *machine, const Kv__Range *range, struct kv_answe
     /* Within a transaction that has changed something, now is the revision that it makes. */
     int64_t revision =
         range->at_revision ? range->at_revision : machine->store.revision + machine->store.changed;
+    struct kv_bounds bounds;
     struct query query = {
+        .bounds = &bounds,
         .range = range,
         .revision = kv_store_is_now(&machine->store, range->at_revision) ? 0 : range->at_revision,
         .readable = range->permitted_only ? kv_caller_readable(&machine->caller) : NULL,
@@ -421,7 +422,9 @@ answer_range(struct kv_machine *machine, const Kv__Range *range, struct kv_answe
         .max_keys = range->limit ? range->limit : UINT64_MAX,
         .max_bytes =
             machine->settings.reply_bytes - kv_min_u64(machine->settings.reply_bytes / 2, 4096),
-        .max_visits = machine->settings.work_elements,
+        .max_visits = range->count_only || range->order_by != KV__RANGE_ORDER__ORDER_KEY
+                          ? machine->settings.work_elements
+                          : kv_page_elements(machine),
     };
     struct found found = {0};
     uint64_t total = 0;
@@ -430,7 +433,7 @@ answer_range(struct kv_machine *machine, const Kv__Range *range, struct kv_answe
     if (status != 0) {
         return status;
     }
-    kv_bounds_of(range->range, &query.bounds);
+    kv_bounds_of(range->range, &bounds);
     status = find(machine, &query, answer, &found, &total);
     if (status != 0) {
         return status;
@@ -509,10 +512,12 @@ int kv_machine_range_piece(struct kv_machine *machine,
                            struct kv_error *ret_error)
 {
     struct kv_answer answer = {0};
+    struct kv_bounds bounds;
     struct query query = {.range = range,
+                          .bounds = &bounds,
                           .max_bytes = max_bytes,
-                          .max_visits = stream->max_visits ? stream->max_visits
-                                                           : machine->settings.work_elements};
+                          .max_visits =
+                              stream->max_visits ? stream->max_visits : kv_page_elements(machine)};
     Kv__RangeResult result;
     struct found found;
     int status = start_stream(machine, range, stream, &answer);
@@ -527,7 +532,7 @@ int kv_machine_range_piece(struct kv_machine *machine,
     query.has_position = stream->position_size > 0;
     query.position = kv_slice_of(stream->position, stream->position_size);
     query.max_keys = range->limit ? range->limit - stream->returned : UINT64_MAX;
-    kv_bounds_of(range->range, &query.bounds);
+    kv_bounds_of(range->range, &bounds);
     machine->store.is_read = true;
     kv_caller_open(machine, stream->identity, &machine->caller);
     query.readable = range->permitted_only ? kv_caller_readable(&machine->caller) : NULL;

@@ -7,36 +7,38 @@
 
 KV_VALIDATE_KEY(type)
 
-static int check_two(ProtobufCBinaryData key, ProtobufCBinaryData to, struct kv_error *ret_error)
+static int check_two(ProtobufCBinaryData key,
+                     ProtobufCBinaryData to,
+                     const struct kv_machine_settings *settings,
+                     struct kv_error *ret_error)
 {
-    int status = kv_check_key(key, ret_error);
+    int status = kv_check_key(key, settings, ret_error);
 
-    return status ? status : kv_check_names(&to, 1, "new name", NULL, ret_error);
+    return status ? status : kv_check_keys(&to, 1, "new name", settings, ret_error);
 }
 
 int kv_validate_rename(const Kv__Request *request,
                        const struct kv_machine_settings *settings,
                        struct kv_error *ret_error)
 {
-    (void)settings;
-    return check_two(request->rename->key, request->rename->to, ret_error);
+    return check_two(request->rename->key, request->rename->to, settings, ret_error);
 }
 
 int kv_validate_copy(const Kv__Request *request,
                      const struct kv_machine_settings *settings,
                      struct kv_error *ret_error)
 {
-    (void)settings;
-    return check_two(request->copy->key, request->copy->to, ret_error);
+    return check_two(request->copy->key, request->copy->to, settings, ret_error);
 }
 
 int kv_validate_touch(const Kv__Request *request,
                       const struct kv_machine_settings *settings,
                       struct kv_error *ret_error)
 {
-    (void)settings;
-    return kv_check_names_in_order(
-        request->touch->keys, request->touch->n_keys, "key", NULL, ret_error);
+    const Kv__Touch *command = request->touch;
+    const int status = kv_check_keys(command->keys, command->n_keys, "key", settings, ret_error);
+
+    return status ? status : kv_check_distinct(command->keys, command->n_keys, "key", ret_error);
 }
 
 int kv_run_type(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)

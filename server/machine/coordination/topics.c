@@ -14,7 +14,7 @@ enum { RING_MIN = 8 };
 
 static uint8_t *value_of(struct kv_record *name)
 {
-    return name->bytes + name->key_size;
+    return name->bytes + kv_record_key_size(name);
 }
 
 struct kv_topic *kv_topic_of(const struct kv_record *name)
@@ -147,7 +147,7 @@ static uint64_t hash_of_position(struct kv_topic_position position)
 static uint64_t hash_of_name(const struct kv_record *name)
 {
     return XXH3_64bits_withSeed(
-        name->bytes, name->key_size, hash_of_position(kv_topic_dropped(name)));
+        name->bytes, kv_record_key_size(name), hash_of_position(kv_topic_dropped(name)));
 }
 
 uint64_t kv_topics_hash(const struct kv_topics *topics)
@@ -247,7 +247,7 @@ void kv_topics_append(struct kv_topics *topics,
     record->mod_revision = position.revision;
     record->create_revision = time_ms;
     if (payload.size > 0) {
-        memcpy(record->bytes + record->key_size, payload.data, payload.size);
+        memcpy(record->bytes + kv_record_key_size(record), payload.data, payload.size);
     }
     appended = kv_tree_append(&topics->messages, record);
     KV_ASSERT(appended);

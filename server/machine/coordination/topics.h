@@ -88,7 +88,7 @@ enum { KV_MESSAGE_KEY_BYTES = 16, KV_MESSAGE_BYTES = 40 };
 /* A message counts its name, its payload and what it takes besides. */
 static inline uint64_t kv_message_cost(const struct kv_record *record)
 {
-    return KV_MESSAGE_BYTES + record->key_size - KV_MESSAGE_KEY_BYTES +
+    return KV_MESSAGE_BYTES + kv_record_key_size(record) - KV_MESSAGE_KEY_BYTES +
            (uint64_t)record->value_size;
 }
 static inline struct kv_topic_position kv_message_position(const struct kv_record *record)
@@ -99,7 +99,7 @@ static inline struct kv_topic_position kv_message_position(const struct kv_recor
 static inline struct kv_slice kv_message_topic(const struct kv_record *record)
 {
     return kv_slice_of(record->bytes + KV_MESSAGE_KEY_BYTES,
-                       record->key_size - (size_t)KV_MESSAGE_KEY_BYTES);
+                       kv_record_key_size(record) - (size_t)KV_MESSAGE_KEY_BYTES);
 }
 /* Cluster time of its publication. */
 static inline int64_t kv_message_time_ms(const struct kv_record *record)

@@ -70,7 +70,7 @@ restore_request(struct kv_waiters *waiters, const struct kv_waiter *like, uint64
                     : wait.type != KV__TYPE__TYPE_STREAM || wait.n_positions == wait.n_keys);
 
     for (size_t i = 0; i < wait.n_keys && is_sound; i++) {
-        is_sound = wait.keys[i].len > 0 && wait.keys[i].len <= KV_KEY_BYTES_MAX;
+        is_sound = wait.keys[i].len > 0 && wait.keys[i].len <= KV_LONG_KEY_BYTES_MAX;
     }
     if (is_sound) {
         (void)kv_waiters_add(waiters, like, number, &wait);
@@ -95,7 +95,7 @@ int kv_waiters_restore(struct kv_waiters *waiters,
     uint64_t number, word;
 
     if (wish.size == 0 ||
-        (wish.size > KV_KEY_BYTES_MAX && !(kv_get_u64(p + 40) & KV_WAITER_HAS_REQUEST))) {
+        (wish.size > KV_LONG_KEY_BYTES_MAX && !(kv_get_u64(p + 40) & KV_WAITER_HAS_REQUEST))) {
         return kv_error_set(ret_error, KV_CORRUPT, "a waiter of %zu bytes", body.size);
     }
     number = kv_get_u64(p);

@@ -8,6 +8,7 @@
 #define KV_MACHINE_EVENTS_H
 
 #include "common/bytes.h"
+#include "common/limits.h"
 #include "proto/kv.pb-c.h"
 
 struct kv_machine;
@@ -26,7 +27,7 @@ struct kv_event_query {
     bool no_elements;
 };
 /* Of a request that is valid; borrows its bytes, and memory for the end of a prefix. */
-enum { KV_EVENT_QUERY_MEMORY_BYTES = 4098 };
+enum { KV_EVENT_QUERY_MEMORY_BYTES = KV_LONG_KEY_BYTES_MAX + 2 };
 void kv_event_query_of(const Kv__Watch *watch,
                        uint8_t memory[KV_EVENT_QUERY_MEMORY_BYTES],
                        struct kv_event_query *ret_query);

@@ -123,8 +123,8 @@ static bool are_sound(Kv__Grant *const *grants, size_t n)
     for (size_t i = 0; i < n; i++) {
         const Kv__KeyRange *range = grants[i]->range;
 
-        if (!range || range->start.len > KV_KEY_BYTES_MAX + 1 ||
-            range->end.len > KV_KEY_BYTES_MAX + 1 ||
+        if (!range || range->start.len > KV_LONG_KEY_BYTES_MAX + 1 ||
+            range->end.len > KV_LONG_KEY_BYTES_MAX + 1 ||
             (unsigned)range->special > KV__KEY_RANGE__SPECIAL__ALL ||
             (range->start.len == 0) != (range->special == KV__KEY_RANGE__SPECIAL__ALL)) {
             return false;
@@ -198,8 +198,8 @@ static bool load_quota(struct kv_quotas *quotas, const struct kv_item *item)
     struct kv_quota *quota;
     bool is_counting;
 
-    if (item->value.size < fixed || item->value.size > fixed + KV_KEY_BYTES_MAX ||
-        item->key.size > KV_KEY_BYTES_MAX || quotas->n == KV_QUOTAS_MAX ||
+    if (item->value.size < fixed || item->value.size > fixed + KV_LONG_KEY_BYTES_MAX ||
+        item->key.size > KV_LONG_KEY_BYTES_MAX || quotas->n == KV_QUOTAS_MAX ||
         kv_quotas_place(quotas, item->key) != quotas->n) {
         return false;
     }

@@ -45,7 +45,10 @@
  *
  * The life of a record is up to four u64, as they stand behind its value (record.h), and
  * a byte that tells which: 1 an expiry, 2 a lease, 4 the earliest deadline of fields, 8 flags. An
- * element has at most the first.
+ * element has at most the first. 16 has no number: the key was written through the Redis port.
+ *
+ * An element whose key has 65,535 bytes or more (machine version 11) has that number as its key
+ * size, and the true size as a further fixed u64.
  *
  * A kind or type that is not here was made by a newer version. */
 #ifndef KV_MACHINE_SNAPSHOT_FORMAT_H
@@ -120,6 +123,7 @@ enum {
     KV_ITEM_LIFE_LEASE = 2,
     KV_ITEM_LIFE_FIELDS = 4,
     KV_ITEM_LIFE_FLAGS = 8,
+    KV_ITEM_LIFE_BY_REDIS = 16,
 };
 
 /* What the END item says about those before it. */

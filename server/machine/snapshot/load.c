@@ -178,7 +178,12 @@ static int split_item(const struct kv_machine_loader *loader,
                                 ret_item->kind,
                                 loader->kind);
     }
-    if (body_size > items.size - KV_ITEM_HEAD_BYTES || fixed_size + key_size > body_size) {
+    if (key_size == UINT16_MAX && items.size >= KV_ITEM_HEAD_BYTES + fixed_size + 8) {
+        key_size = kv_get_u64(p + KV_ITEM_HEAD_BYTES + fixed_size);
+        fixed_size += 8;
+    }
+    if (body_size > items.size - KV_ITEM_HEAD_BYTES || key_size > body_size ||
+        fixed_size + key_size > body_size) {
         return kv_loader_refuse(loader,
                                 KV_CORRUPT,
                                 ret_error,

@@ -12,9 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Versions that count on from here do not overflow in the machine's life. */
-#define LOADED_VERSION_MAX (KV_VERSION_MAX / 2)
-
 static int
 corrupt(const struct kv_machine_loader *loader, struct kv_error *ret_error, const char *what)
 {
@@ -76,7 +73,7 @@ static int check_record(const struct kv_machine_loader *loader,
                         const struct kv_item *item,
                         struct kv_error *ret_error)
 {
-    if (item->key.size == 0 || item->key.size > KV_KEY_BYTES_MAX ||
+    if (item->key.size == 0 || item->key.size > KV_LONG_KEY_BYTES_MAX ||
         item->value.size > KV_VALUE_BYTES_MAX) {
         return kv_loader_refuse(loader,
                                 KV_CORRUPT,
@@ -121,7 +118,8 @@ static int check_element(const struct kv_machine_loader *loader,
     const size_t name_size = item->key.size - KV_COLLECTION_ID_BYTES;
     bool sound = false;
 
-    if (item->key.size < KV_COLLECTION_ID_BYTES || name_size > KV_ELEMENT_NAME_BYTES_MAX ||
+    if (item->key.size < KV_COLLECTION_ID_BYTES ||
+        name_size + item->value.size > KV_ELEMENT_BYTES_MAX ||
         item->value.size > KV_VALUE_BYTES_MAX || !kv_machine_type_is_collection(item->type) ||
         item->is_large) {
         return kv_loader_refuse(loader,
@@ -162,7 +160,7 @@ static bool life_fits(const struct kv_item *item)
     case KV_ITEM_ELEMENT:
     case KV_ITEM_ELEMENT_CHANGE:
         return item->type == KV_MACHINE_TYPE_HASH && !item->drops && life->lease_id == 0 &&
-               life->fields_due_ms == 0 && life->flags == 0;
+               life->fields_due_ms == 0 && life->flags == 0 && !life->by_redis;
     default:
         return false;
     }
@@ -196,9 +194,10 @@ int kv_loader_take_life(const struct kv_machine_loader *loader,
     struct kv_life *life = &item->life;
     const uint8_t *p;
 
-    if (which == 0 || which > 15 || size < life_size) {
+    if (which == 0 || which >= 2 * KV_ITEM_LIFE_BY_REDIS || size < life_size) {
         return corrupt(loader, ret_error, "a life is cut off, or none");
     }
+    life->by_redis = which & KV_ITEM_LIFE_BY_REDIS;
     item->value.size = size - life_size;
     p = item->value.data + item->value.size;
     if (!take_number(which & KV_ITEM_LIFE_EXPIRY, &p, &life->expires_at_ms) ||
@@ -288,7 +287,7 @@ int kv_loader_base(struct kv_machine_loader *loader,
         return status;
     }
     if (mod > (uint64_t)machine->store.history.base_revision || create == 0 || create > mod ||
-        version == 0 || version > LOADED_VERSION_MAX) {
+        version == 0 || version > KV_VERSION_MAX) {
         return kv_loader_refuse(loader,
                                 KV_CORRUPT,
                                 ret_error,

@@ -388,12 +388,13 @@ static void set_value(struct item *item, const struct kv_record *record)
     const size_t size = kv_record_life_bytes(record);
 
     item->value = kv_record_value(record);
-    if (size > 0) {
+    if (size > 0 || record->by_redis) {
         memcpy(item->life, item->value.data + item->value.size, size);
         item->life[size] = (uint8_t)((record->has_expiry ? KV_ITEM_LIFE_EXPIRY : 0) |
                                      (record->has_lease ? KV_ITEM_LIFE_LEASE : 0) |
                                      (record->has_fields ? KV_ITEM_LIFE_FIELDS : 0) |
-                                     (record->has_flags ? KV_ITEM_LIFE_FLAGS : 0));
+                                     (record->has_flags ? KV_ITEM_LIFE_FLAGS : 0) |
+                                     (record->by_redis ? KV_ITEM_LIFE_BY_REDIS : 0));
         item->life_size = size + 1;
         item->type |= KV_ITEM_HAS_LIFE;
     }
@@ -685,7 +686,7 @@ static int append_item(struct kv_buf *buf, const struct item *item)
     }
     p[0] = (uint8_t)item->kind;
     p[1] = item->type;
-    kv_put_u16(p + 2, (uint16_t)item->key.size);
+    kv_put_u16(p + 2, item->key.size < UINT16_MAX ? (uint16_t)item->key.size : UINT16_MAX);
     kv_put_u32(p + 4, (uint32_t)(size - KV_ITEM_HEAD_BYTES));
     p += KV_ITEM_HEAD_BYTES;
     memcpy(p, item->fixed, item->fixed_size);
@@ -742,6 +743,9 @@ int kv_machine_view_read(struct kv_machine_view *view, struct kv_buf *buf, size_
         if (!next_item(view, &item)) {
             begin_step(view, view->step + 1);
             continue;
+        }
+        if (item.key.size >= UINT16_MAX) {
+            put_fixed(&item, item.key.size);
         }
         status = reserve_id(view);
         if (status != 0) {

@@ -1,6 +1,7 @@
 #include "server/machine/state/settings.h"
 
 #include "common/limits.h"
+#include "common/math/min_max.h"
 #include "proto/gates.h"
 #include "server/machine/state/state.h"
 
@@ -18,6 +19,13 @@ static const struct kv_gate channels_gate = {
 static const struct kv_gate events_gate = {
     .since = 10, .message = "setting", .name = "keyspace-events"};
 static const struct kv_gate room_gate = {.since = 11, .message = "setting", .name = "data-room"};
+static const struct kv_gate key_gate = {.since = 11, .message = "setting", .name = "key-limit"};
+static const struct kv_gate steps_gate = {
+    .since = 11, .message = "setting", .name = "script-steps"};
+static const struct kv_gate etcd_gate = {
+    .since = 11, .message = "setting", .name = "etcd-value-limit"};
+static const struct kv_gate share_gate = {
+    .since = 11, .message = "setting", .name = "history-share"};
 
 /* In the order of the versions that they need. */
 static const struct kv_setting settings_table[] = {
@@ -28,14 +36,16 @@ static const struct kv_setting settings_table[] = {
      KV_VALUE_BYTES_MAX,
      "bytes",
      .help = "largest value that a command may make",
-     .new_value = KV_VALUE_BYTES_NEW},
+     .since_10.value = KV_VALUE_BYTES_NEW,
+     .since_11.value = KV_VALUE_BYTES_MAX},
     {"work-limit",
      offsetof(struct kv_machine_settings, work_elements),
      KV_WORK_ELEMENTS_DEFAULT,
      100,
      KV_WORK_ELEMENTS_MAX,
      "elements",
-     .help = "most keys that one command may touch"},
+     .help = "most keys that one command may touch",
+     .since_11 = {KV_LONG_WORK_ELEMENTS_MAX, KV_LONG_WORK_ELEMENTS_MAX}},
     {"reply-limit",
      offsetof(struct kv_machine_settings, reply_bytes),
      KV_REPLY_BYTES_DEFAULT - 64 * KV_KIB,
@@ -49,7 +59,8 @@ static const struct kv_setting settings_table[] = {
      0,
      30 * 86400000ULL,
      "ms",
-     .help = "how long replaced versions can be read"},
+     .help = "how long replaced versions can be read",
+     .since_11.value = KV_HISTORY_AGE_NEW_MS},
     {"history-bytes",
      offsetof(struct kv_machine_settings, history_bytes),
      256 * KV_MIB,
@@ -113,8 +124,7 @@ static const struct kv_setting settings_table[] = {
      KV_LEASE_TTL_MAX_MS,
      "ms",
      .help = "longest time that a lease may ask for",
-     .new_value = KV_LEASE_TTL_LONGEST_MS,
-     .new_max = KV_LEASE_TTL_LONGEST_MS},
+     .since_10 = {KV_LEASE_TTL_LONGEST_MS, KV_LEASE_TTL_LONGEST_MS}},
     {"topic-limit",
      offsetof(struct kv_machine_settings, topics),
      KV_TOPICS_DEFAULT,
@@ -202,6 +212,43 @@ static const struct kv_setting settings_table[] = {
      .help = "a lower data limit, which the leader sets by its memory, 0: none",
      .gate = &room_gate,
      .is_unlisted = true},
+    {"key-limit",
+     offsetof(struct kv_machine_settings, key_bytes),
+     KV_KEY_BYTES_MAX,
+     KV_KEY_BYTES_MAX,
+     KV_LONG_KEY_BYTES_MAX,
+     "bytes",
+     .help = "longest key that a command may name",
+     .gate = &key_gate,
+     .since_11.value = KV_LONG_KEY_BYTES_MAX},
+    {"script-steps",
+     offsetof(struct kv_machine_settings, script_steps),
+     KV_LUA_STEPS_DEFAULT,
+     KV_LUA_STEPS_DEFAULT / 1000,
+     100ULL * KV_LUA_STEPS_DEFAULT,
+     "steps",
+     .help = "most instructions of Lua that one command may run",
+     .gate = &steps_gate},
+    {"etcd-value-limit",
+     offsetof(struct kv_machine_settings, etcd_value_bytes),
+     0,
+     0,
+     KV_VALUE_BYTES_MAX,
+     "bytes",
+     .help = "in place of value-limit for etcd and Memcached, until that is set, 0: none",
+     .gate = &etcd_gate,
+     .is_unlisted = true,
+     .since_11.value = KV_VALUE_BYTES_NEW},
+    {"history-share",
+     offsetof(struct kv_machine_settings, history_share),
+     0,
+     0,
+     1024,
+     "parts",
+     .help = "history-bytes is this part of data-limit, until it is set, 0: it is fixed",
+     .gate = &share_gate,
+     .is_unlisted = true,
+     .since_11.value = KV_HISTORY_DATA_SHARE},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };
 
@@ -218,8 +265,9 @@ const struct kv_machine_settings *kv_machine_settings_loosest(void)
 {
     static const struct kv_machine_settings loosest = {
         .version = KV_MACHINE_VERSION,
+        .key_bytes = KV_LONG_KEY_BYTES_MAX,
         .value_bytes = KV_VALUE_BYTES_MAX,
-        .work_elements = KV_WORK_ELEMENTS_MAX,
+        .work_elements = KV_LONG_WORK_ELEMENTS_MAX,
         .reply_bytes = KV_REPLY_BYTES_DEFAULT,
         .session_ttl_max_ms = KV_SESSION_TTL_MAX_MS,
     };
@@ -329,9 +377,44 @@ void kv_settings_set(struct kv_machine_settings *settings,
     memcpy((char *)settings + setting->offset, &value, sizeof value);
 }
 
+void kv_settings_change(struct kv_machine_settings *settings,
+                        const struct kv_setting *setting,
+                        uint64_t value,
+                        bool is_chosen)
+{
+    const struct kv_setting *history = kv_settings_find("history-bytes");
+    /* A client may have set these two before the first entries of the cluster did. */
+    const bool has_history =
+        settings->history_share == 0 && settings->history_bytes != history->default_value;
+
+    kv_settings_set(settings, setting, value);
+    if (is_chosen ? setting == kv_settings_find("value-limit")
+                  : settings->value_bytes != KV_VALUE_BYTES_MAX) {
+        settings->etcd_value_bytes = 0;
+    }
+    if (is_chosen ? setting == history : has_history) {
+        settings->history_share = 0;
+    }
+    if (settings->history_share != 0) {
+        const uint64_t share = settings->data_bytes / settings->history_share;
+
+        settings->history_bytes =
+            kv_min_u64(kv_max_u64(share, history->default_value), history->max);
+    }
+}
+
+uint64_t kv_settings_new_value(const struct kv_setting *setting, uint32_t version)
+{
+    return version >= 11 && setting->since_11.value != 0   ? setting->since_11.value
+           : version >= 10 && setting->since_10.value != 0 ? setting->since_10.value
+                                                           : setting->default_value;
+}
+
 uint64_t kv_settings_max(const struct kv_setting *setting, uint32_t version)
 {
-    return version >= 10 && setting->new_max != 0 ? setting->new_max : setting->max;
+    return version >= 11 && setting->since_11.max != 0   ? setting->since_11.max
+           : version >= 10 && setting->since_10.max != 0 ? setting->since_10.max
+                                                         : setting->max;
 }
 
 struct kv_slice kv_settings_text(const struct kv_machine_settings *settings,

@@ -15,12 +15,16 @@ struct kv_gate;
 struct kv_machine_settings {
     /* The highest that an entry was stamped with, 0: none was. It says which settings there are. */
     uint32_t version;
+    uint64_t key_bytes;
     uint64_t value_bytes;
+    uint64_t etcd_value_bytes; /* not 0 in a new cluster, until value-limit is set */
+    uint64_t script_steps;
     uint64_t work_elements;
     uint64_t reply_bytes;
     uint64_t history_age_ms;
     uint64_t history_bytes;
-    uint64_t data_bytes;      /* live data and history together; 0: no limit */
+    uint64_t history_share; /* of data-limit; not 0 in a new cluster, until history-bytes is set */
+    uint64_t data_bytes;    /* live data and history together; 0: no limit */
     uint64_t data_room_bytes; /* the leader's memory holds no more of these; 0: it holds them all */
     uint64_t sessions;
     uint64_t session_ttl_min_ms;
@@ -52,6 +56,11 @@ static inline uint64_t kv_settings_data_limit(const struct kv_machine_settings *
 
     return room != 0 && (limit == 0 || room < limit) ? room : limit;
 }
+/* Returns the size of the largest value that clients of etcd and Memcached may store. */
+static inline uint64_t kv_settings_etcd_value_limit(const struct kv_machine_settings *settings)
+{
+    return settings->etcd_value_bytes != 0 ? settings->etcd_value_bytes : settings->value_bytes;
+}
 /* The loosest settings that there can be: what they refuse is refused whatever the state's are. */
 const struct kv_machine_settings *kv_machine_settings_loosest(void);
 void kv_settings_init(struct kv_machine_settings *settings);
@@ -67,12 +76,14 @@ struct kv_setting {
         *gate; /* the version that it needs; NULL: it was there from the first on */
     bool is_odd;
     bool is_unlisted; /* the nodes keep it themselves */
-    /* From machine version 10 on; 0 each: as before. */
-    uint64_t new_value; /* that the first entries of a new cluster set */
-    uint64_t new_max;
+    /* From these machine versions on; 0 each: as before. */
+    struct {
+        uint64_t value; /* that the first entries of a new cluster set */
+        uint64_t max;
+    } since_10, since_11;
     size_t text_offset; /* not 0: the setting is a text there, and its value is the text's size */
 };
-enum { KV_SETTINGS_MAX = 32 }; /* at most so many */
+enum { KV_SETTINGS_MAX = 40 }; /* at most so many */
 
 /* The i-th; NULL: that version does not have so many. */
 const struct kv_setting *kv_settings_at(size_t i, uint32_t version);
@@ -83,6 +94,13 @@ uint64_t kv_settings_get(const struct kv_machine_settings *settings,
 void kv_settings_set(struct kv_machine_settings *settings,
                      const struct kv_setting *setting,
                      uint64_t value);
+/* Sets a number for a command, and the settings that follow it. is_chosen: by an operator. */
+void kv_settings_change(struct kv_machine_settings *settings,
+                        const struct kv_setting *setting,
+                        uint64_t value,
+                        bool is_chosen);
+/* Returns the value in a cluster that begins with the version. */
+uint64_t kv_settings_new_value(const struct kv_setting *setting, uint32_t version);
 uint64_t kv_settings_max(const struct kv_setting *setting, uint32_t version);
 /* Borrows from the settings; empty for a number. */
 struct kv_slice kv_settings_text(const struct kv_machine_settings *settings,

@@ -10,10 +10,10 @@ struct kv_bounds {
     struct kv_slice start; /* inclusive */
     struct kv_slice end;   /* exclusive */
     bool has_end;
-    uint8_t end_memory[KV_KEY_BYTES_MAX + 2]; /* a successor of the longest start */
+    uint8_t end_memory[KV_LONG_KEY_BYTES_MAX + 2]; /* a successor of the longest start */
 };
 
-/* Borrows from the range, whose start has at most KV_KEY_BYTES_MAX + 1 bytes. */
+/* Borrows from the range, whose start has at most KV_LONG_KEY_BYTES_MAX + 1 bytes. */
 void kv_bounds_of(const Kv__KeyRange *range, struct kv_bounds *ret_bounds);
 /* Gives the bounds of all names that begin with the prefix, which it borrows. */
 void kv_bounds_of_prefix(struct kv_slice prefix, struct kv_bounds *ret_bounds);

@@ -61,7 +61,7 @@ uint64_t kv_cache_last_use(const struct kv_cache *cache, const struct kv_record 
 
 static uint64_t use_hash(const struct kv_record *use)
 {
-    return XXH3_64bits_withSeed(use->bytes, use->key_size, (uint64_t)use->mod_revision);
+    return XXH3_64bits_withSeed(use->bytes, kv_record_key_size(use), (uint64_t)use->mod_revision);
 }
 
 static void retire_use(struct kv_cache *cache, struct kv_record *use)

@@ -61,7 +61,9 @@ struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
         slabs, offsetof(struct kv_record, bytes) + key.size + value_size + life_bytes);
 
     memset(record, 0, offsetof(struct kv_record, bytes));
-    record->key_size = key.size & 0xffff;
+    record->short_key_size = (key.size < UINT16_MAX ? key.size : UINT16_MAX) & UINT16_MAX;
+    record->version = (key.size < UINT16_MAX ? 0 : key.size) & KV_VERSION_MAX;
+    record->by_redis = life->by_redis;
     record->value_size = value_size & 0xffffff;
     record->has_expiry = life->expires_at_ms != 0;
     record->has_lease = life->lease_id != 0;
@@ -88,11 +90,11 @@ static int64_t next_number(const uint8_t **p, bool is_there)
 
 struct kv_life kv_record_life(const struct kv_record *record)
 {
-    struct kv_life life = {0};
+    struct kv_life life = {.by_redis = record && record->by_redis};
     const uint8_t *p;
 
     if (record && kv_record_life_bytes(record) > 0) {
-        p = record->bytes + record->key_size + record->value_size;
+        p = record->bytes + kv_record_key_size(record) + record->value_size;
         life.expires_at_ms = next_number(&p, record->has_expiry);
         life.lease_id = next_number(&p, record->has_lease);
         life.fields_due_ms = next_number(&p, record->has_fields);
@@ -111,7 +113,7 @@ int64_t kv_record_due_ms(const struct kv_record *record)
 
 static size_t content_size(const struct kv_record *record)
 {
-    return record->key_size + (size_t)record->value_size + kv_record_life_bytes(record);
+    return kv_record_key_size(record) + (size_t)record->value_size + kv_record_life_bytes(record);
 }
 
 void kv_record_free(struct kv_slabs *slabs, struct kv_record *record)
@@ -130,7 +132,8 @@ struct kv_record *kv_record_move(struct kv_slabs *slabs, struct kv_record *recor
 static uint64_t life_flags(const struct kv_record *record)
 {
     return (uint64_t)record->has_expiry << 8 | (uint64_t)record->has_lease << 9 |
-           (uint64_t)record->has_fields << 10 | (uint64_t)record->has_flags << 11;
+           (uint64_t)record->has_fields << 10 | (uint64_t)record->has_flags << 11 |
+           (uint64_t)record->by_redis << 12;
 }
 
 static uint64_t key_hash(const struct kv_record *record)
@@ -138,7 +141,7 @@ static uint64_t key_hash(const struct kv_record *record)
     const uint64_t head[5] = {(uint64_t)record->mod_revision,
                               (uint64_t)record->create_revision,
                               record->version,
-                              record->key_size,
+                              kv_record_key_size(record),
                               record->type | life_flags(record)};
 
     return kv_xxh3_seeded(record->bytes, content_size(record), XXH3_64bits(head, sizeof head));

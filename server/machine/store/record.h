@@ -23,20 +23,21 @@ enum kv_machine_type {
     KV_MACHINE_TYPE_STREAM,
 };
 
-#define KV_VERSION_MAX ((UINT64_C(1) << 42) - 1)
+#define KV_VERSION_MAX ((UINT64_C(1) << 41) - 1)
 
 struct kv_record {
     struct kv_record *older;
     int64_t mod_revision;
     int64_t create_revision;
-    uint64_t version : 42;
-    uint64_t superseded : 1; /* a later record of the same revision has replaced it */
-    uint64_t key_size : 16;
-    uint64_t tombstone : 1;  /* the key was deleted at mod_revision */
-    uint64_t is_element : 1; /* of the tree of elements, not a key's */
-    uint64_t is_large : 1;   /* a collection whose elements are in that tree: struct kv_large */
-    uint64_t drops : 1;      /* the large collection that it replaced ended with this change */
-    uint64_t has_flags : 1;  /* a number of the client's */
+    uint64_t version : 41; /* of a key; other records have the size of a long key here */
+    uint64_t by_redis : 1;
+    uint64_t superseded : 1;      /* a later record of the same revision has replaced it */
+    uint64_t short_key_size : 16; /* see kv_record_key_size() */
+    uint64_t tombstone : 1;       /* the key was deleted at mod_revision */
+    uint64_t is_element : 1;      /* of the tree of elements, not a key's */
+    uint64_t is_large : 1;  /* a collection whose elements are in that tree: struct kv_large */
+    uint64_t drops : 1;     /* the large collection that it replaced ended with this change */
+    uint64_t has_flags : 1; /* a number of the client's */
     uint32_t value_size : 24;
     uint32_t type : 4;
     uint32_t has_expiry : 1; /* it ends at a time of its own ... */
@@ -46,6 +47,7 @@ struct kv_record {
     uint8_t bytes[];         /* key, value, then 8 bytes for each has_* */
 };
 _Static_assert(KV_VALUE_BYTES_MAX < 1 << 24, "the size of a value fits its bits");
+_Static_assert(KV_LONG_KEY_BYTES_MAX < UINT16_MAX, "a key keeps its version");
 _Static_assert(offsetof(struct kv_record, bytes) == 36, "a record costs no more than it must");
 
 /* When a record ends, and what else a client gave it beside its value; 0 each: nothing. What is 0
@@ -56,11 +58,19 @@ struct kv_life {
     int64_t fields_due_ms; /* of a large hash: the least expires_at_ms of its fields; of a stream:
                               since when it has garbage */
     uint64_t flags;        /* of a string: they mean something to clients alone */
+    bool by_redis;         /* a key that was last written through the Redis port */
 };
+
+/* Only elements and their indexes have keys that do not fit 16 bits, and they have no version. */
+static inline size_t kv_record_key_size(const struct kv_record *record)
+{
+    return __builtin_expect(record->short_key_size < UINT16_MAX, 1) ? record->short_key_size
+                                                                    : (size_t)record->version;
+}
 
 static inline struct kv_slice kv_record_key(const struct kv_record *record)
 {
-    return (struct kv_slice){record->bytes, record->key_size};
+    return (struct kv_slice){record->bytes, kv_record_key_size(record)};
 }
 
 /* Marks the older one (may be NULL) if both are of one revision: it is of the entry being applied,
@@ -74,7 +84,7 @@ static inline void kv_record_supersede(struct kv_record *older, const struct kv_
 
 static inline struct kv_slice kv_record_value(const struct kv_record *record)
 {
-    return (struct kv_slice){record->bytes + record->key_size, record->value_size};
+    return (struct kv_slice){record->bytes + kv_record_key_size(record), record->value_size};
 }
 
 static inline size_t kv_record_life_bytes(const struct kv_record *record)
@@ -112,14 +122,15 @@ static inline struct kv_large kv_record_large(const struct kv_record *record)
 /* What it counts against limits: by content, never by allocator. */
 static inline uint64_t kv_record_cost(const struct kv_record *record)
 {
-    return 40 + record->key_size + (uint64_t)record->value_size + kv_record_life_bytes(record);
+    return 40 + kv_record_key_size(record) + (uint64_t)record->value_size +
+           kv_record_life_bytes(record);
 }
 
 /* Key, value, and the elements that belong to it. */
 static inline uint64_t kv_record_data_bytes(const struct kv_record *record)
 {
-    return record->key_size + (uint64_t)record->value_size + kv_record_life_bytes(record) +
-           (record->is_large ? kv_record_large(record).bytes : 0);
+    return kv_record_key_size(record) + (uint64_t)record->value_size +
+           kv_record_life_bytes(record) + (record->is_large ? kv_record_large(record).bytes : 0);
 }
 
 const char *kv_machine_type_name(enum kv_machine_type type);
@@ -143,15 +154,11 @@ static inline uint64_t kv_record_elements(const struct kv_record *record)
 
 /* The key of a large collection's element: the collection's number, 8 bytes, big endian, then the
  * element's name. */
-enum {
-    KV_COLLECTION_ID_BYTES = 8,
-    KV_ELEMENT_KEY_BYTES_MAX = KV_COLLECTION_ID_BYTES + 8 + KV_ELEMENT_NAME_BYTES_MAX,
-};
-_Static_assert(KV_ELEMENT_KEY_BYTES_MAX <= UINT16_MAX, "the size of a key fits its bits");
+enum { KV_COLLECTION_ID_BYTES = 8 };
 static inline struct kv_slice kv_element_name(const struct kv_record *record)
 {
     return kv_slice_of(record->bytes + KV_COLLECTION_ID_BYTES,
-                       record->key_size - (size_t)KV_COLLECTION_ID_BYTES);
+                       kv_record_key_size(record) - (size_t)KV_COLLECTION_ID_BYTES);
 }
 
 /* The value's bytes are not set. Never NULL: without memory the process ends, since skipping a

@@ -33,22 +33,7 @@ double kv_score_of_order(uint64_t order)
     return kv_score_of_bits(order >> 63 ? order & ~(UINT64_C(1) << 63) : ~order);
 }
 
-struct kv_slice kv_zset_index_key(uint64_t id,
-                                  uint64_t order,
-                                  struct kv_slice member,
-                                  struct kv_zset_index_key *ret_key)
-{
-    KV_ASSERT(member.size <= sizeof ret_key->bytes - KV_SCORE_PREFIX_BYTES);
-    kv_put_u64_be(ret_key->bytes, id);
-    kv_put_u64_be(ret_key->bytes + KV_COLLECTION_ID_BYTES, order);
-    if (member.size > 0) {
-        memcpy(ret_key->bytes + KV_SCORE_PREFIX_BYTES, member.data, member.size);
-    }
-    ret_key->size = KV_SCORE_PREFIX_BYTES + member.size;
-    return kv_slice_of(ret_key->bytes, ret_key->size);
-}
-
-static struct kv_slice make_key(const struct kv_record *element, struct kv_zset_index_key *key)
+static struct kv_slice make_key(const struct kv_record *element, struct kv_index_key *key)
 {
     return kv_zset_index_key(kv_get_u64_be(element->bytes),
                              kv_score_order(kv_element_score(element)),
@@ -58,10 +43,11 @@ static struct kv_slice make_key(const struct kv_record *element, struct kv_zset_
 
 void kv_zset_index_add(struct kv_store *store, uint64_t id, double score, struct kv_slice member)
 {
-    struct kv_zset_index_key key;
+    struct kv_index_key key;
     struct kv_slice bytes = kv_zset_index_key(id, kv_score_order(score), member, &key);
     struct kv_record *former = kv_tree_put(&store->scores, kv_record_new(&store->slabs, bytes, 0));
 
+    kv_index_key_deinit(&key);
     KV_ASSERT(!former);
 }
 
@@ -73,16 +59,19 @@ void kv_zset_index_put(struct kv_store *store, const struct kv_record *element)
 
 void kv_zset_index_remove(struct kv_store *store, const struct kv_record *element)
 {
-    struct kv_zset_index_key key;
+    struct kv_index_key key;
     struct kv_record *record = kv_tree_remove(&store->scores, make_key(element, &key));
 
+    kv_index_key_deinit(&key);
     KV_ASSERT(record);
     kv_tree_retire_record(&store->scores, record);
 }
 
 bool kv_zset_index_has(const struct kv_store *store, const struct kv_record *element)
 {
-    struct kv_zset_index_key key;
+    struct kv_index_key key;
+    const bool is_there = kv_tree_find(&store->scores, make_key(element, &key)) != NULL;
 
-    return kv_tree_find(&store->scores, make_key(element, &key)) != NULL;
+    kv_index_key_deinit(&key);
+    return is_there;
 }

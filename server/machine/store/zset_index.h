@@ -4,6 +4,7 @@
 #ifndef KV_MACHINE_ZSET_INDEX_H
 #define KV_MACHINE_ZSET_INDEX_H
 
+#include "server/machine/store/index_key.h"
 #include "server/machine/store/store.h"
 
 /* A number whose order as big endian bytes is that of the scores; the score must not be NaN. */
@@ -12,16 +13,12 @@ double kv_score_of_order(uint64_t order);
 uint64_t kv_score_bits(double score);
 double kv_score_of_bits(uint64_t bits);
 
-struct kv_zset_index_key {
-    size_t size;
-    uint8_t bytes[KV_ELEMENT_KEY_BYTES_MAX];
-};
-
-/* The key of a set's members of this score (kv_score_order) from this one on. */
-struct kv_slice kv_zset_index_key(uint64_t id,
-                                  uint64_t order,
-                                  struct kv_slice member,
-                                  struct kv_zset_index_key *ret_key);
+/* Makes the key of a set's members of this score (kv_score_order) from this one on. */
+static inline struct kv_slice
+kv_zset_index_key(uint64_t id, uint64_t order, struct kv_slice member, struct kv_index_key *ret_key)
+{
+    return kv_index_key_init(ret_key, (uint64_t[]){id, order}, 2, member);
+}
 /* The member is in the set `id` with this score. */
 void kv_zset_index_add(struct kv_store *store, uint64_t id, double score, struct kv_slice member);
 /* The element is a live record of a sorted set. */
@@ -45,7 +42,7 @@ static inline double kv_zset_index_score(const struct kv_record *record)
 static inline struct kv_slice kv_zset_index_member(const struct kv_record *record)
 {
     return kv_slice_of(record->bytes + KV_SCORE_PREFIX_BYTES,
-                       record->key_size - (size_t)KV_SCORE_PREFIX_BYTES);
+                       kv_record_key_size(record) - (size_t)KV_SCORE_PREFIX_BYTES);
 }
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/math/min_max.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/zset_index.h"
 
@@ -21,7 +22,7 @@ start(struct kv_collection *collection, struct kv_store *store, enum kv_machine_
     collection->expires = false;
     collection->life = (struct kv_life){0};
     collection->packed = (struct kv_packed){.type = type};
-    collection->long_key = NULL;
+    collection->long_name_bytes = 0;
 }
 
 void kv_collection_create(struct kv_store *store,
@@ -168,11 +169,14 @@ struct kv_slice kv_element_key(struct kv_collection *collection, struct kv_slice
 {
     uint8_t *key = collection->element_key;
 
-    KV_ASSERT(name.size <= KV_ELEMENT_KEY_BYTES_MAX - KV_COLLECTION_ID_BYTES);
     if (name.size > KV_KEY_BYTES_MAX) {
-        if (!collection->long_key) {
-            collection->long_key = kv_store_alloc(collection->store, KV_ELEMENT_KEY_BYTES_MAX);
-            collection->store->held.scratch_bytes += KV_ELEMENT_KEY_BYTES_MAX;
+        kv_fiber_step_by(name.size / KV_FIBER_STEP_BYTES);
+        if (name.size > collection->long_name_bytes) {
+            const size_t room = kv_max_size(name.size, 2 * collection->long_name_bytes);
+
+            collection->long_key = kv_store_alloc(collection->store, KV_COLLECTION_ID_BYTES + room);
+            collection->long_name_bytes = room;
+            collection->store->held.scratch_bytes += room;
         }
         key = collection->long_key;
     }
@@ -227,7 +231,7 @@ const struct kv_record *kv_element_commit(struct kv_collection *collection,
     collection->changed = true;
     /* The key's record follows with the commit; a command that fails before is taken back. */
     store->changed = true;
-    kv_fiber_step();
+    kv_fiber_step_by(1 + record->value_size / KV_FIBER_STEP_BYTES);
     return was_live ? older : NULL;
 }
 
@@ -266,7 +270,7 @@ const struct kv_record *kv_element_put_until(struct kv_collection *collection,
     struct kv_record *record = new_element(collection, name, value.size, expires_at_ms);
 
     if (value.size > 0) {
-        memcpy(record->bytes + record->key_size, value.data, value.size);
+        memcpy(record->bytes + kv_record_key_size(record), value.data, value.size);
     }
     return kv_element_commit(collection, record);
 }

@@ -32,7 +32,8 @@ struct kv_collection {
     struct kv_large large;   /* if it is */
     struct kv_packed packed; /* otherwise */
     uint8_t element_key[KV_COLLECTION_ID_BYTES + KV_KEY_BYTES_MAX]; /* scratch */
-    uint8_t *long_key; /* the same for longer names; NULL: none came yet */
+    uint8_t *long_key;      /* the same for longer names, in the arena */
+    size_t long_name_bytes; /* that it has room for */
 };
 
 /* Opens it as it is at a revision (0: now, the only one that can be changed). An absent key is an

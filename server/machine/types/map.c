@@ -2,6 +2,9 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/math/xxh3.h"
+
+#include <string.h>
 
 /* Where the name is, or belongs, in the inline form: [*ret_at, *ret_end) is its element. */
 static bool find_packed(const struct kv_packed *packed,
@@ -153,4 +156,46 @@ bool kv_map_next(struct kv_map_cursor *cursor, struct kv_element *ret_element)
         fill_element(record, ret_element);
     }
     return record != NULL;
+}
+
+/* ---------------------------------------------------------------- pages */
+
+static uint64_t hash_of_name(struct kv_slice name)
+{
+    kv_fiber_step_by(name.size / KV_FIBER_STEP_BYTES);
+    return kv_xxh3_seeded(name.data, name.size, 0);
+}
+
+struct kv_slice kv_map_page_end(struct kv_collection *map, struct kv_slice name)
+{
+    uint8_t *end;
+
+    if (name.size < KV_ELEMENT_CURSOR_BYTES_MAX) {
+        return name;
+    }
+    end = kv_store_alloc(map->store, KV_ELEMENT_CURSOR_BYTES_MAX);
+    map->store->held.scratch_bytes += KV_ELEMENT_CURSOR_BYTES_MAX;
+    memcpy(end, name.data, KV_ELEMENT_NAME_BYTES_MAX);
+    kv_put_u64(end + KV_ELEMENT_NAME_BYTES_MAX, hash_of_name(name));
+    return kv_slice_of(end, KV_ELEMENT_CURSOR_BYTES_MAX);
+}
+
+struct kv_slice kv_map_page_name(struct kv_collection *map, struct kv_slice end)
+{
+    const struct kv_slice stem = kv_slice_of(end.data, KV_ELEMENT_NAME_BYTES_MAX);
+    struct kv_map_cursor cursor;
+    struct kv_element element;
+
+    if (end.size != KV_ELEMENT_CURSOR_BYTES_MAX) {
+        return end;
+    }
+    kv_map_seek(map, stem, &cursor);
+    while (kv_map_next(&cursor, &element) && element.name.size >= stem.size &&
+           memcmp(element.name.data, stem.data, stem.size) == 0 &&
+           !kv_store_gives_up(map->store, map->store->work_max + 1)) {
+        if (hash_of_name(element.name) == kv_get_u64(end.data + stem.size)) {
+            return element.name;
+        }
+    }
+    return stem;
 }

@@ -166,7 +166,7 @@ static struct kv_slice name_entry(struct kv_streams_name *name, struct kv_stream
 
 struct kv_streams_id kv_streams_id_of_element(const struct kv_record *element)
 {
-    const uint8_t *p = element->bytes + element->key_size - KV_STREAMS_ID_BYTES;
+    const uint8_t *p = element->bytes + kv_record_key_size(element) - KV_STREAMS_ID_BYTES;
 
     return (struct kv_streams_id){kv_get_u64_be(p), kv_get_u64_be(p + 8)};
 }
@@ -391,7 +391,7 @@ void kv_streams_append(struct kv_machine_stream *stream,
     struct kv_streams_name name;
     struct kv_record *entry = kv_element_begin(
         &stream->collection, name_entry(&name, id), (size_t)kv_streams_entry_bytes(pairs, n));
-    uint8_t *p = entry->bytes + entry->key_size;
+    uint8_t *p = entry->bytes + kv_record_key_size(entry);
 
     kv_put_u32(p, (uint32_t)n);
     p += SIZE_BYTES;

@@ -316,7 +316,7 @@ void kv_groups_put_pending(const struct kv_machine_group *group,
     struct kv_record *element = kv_element_begin(collection,
                                                  name_pending(&name, group, NULL, pending->id),
                                                  KV_STREAMS_PENDING_FIXED_BYTES + consumer.size);
-    uint8_t *p = element->bytes + element->key_size;
+    uint8_t *p = element->bytes + kv_record_key_size(element);
     const struct kv_record *former;
 
     kv_put_u64(p, (uint64_t)pending->delivered_ms);

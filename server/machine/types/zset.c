@@ -65,12 +65,13 @@ bool kv_machine_zset_find(struct kv_collection *zset, struct kv_slice member, do
 static bool put_element(struct kv_collection *zset, struct kv_slice member, double score)
 {
     const struct kv_record *former;
-    struct kv_zset_index_key key;
+    struct kv_index_key key;
     uint8_t bits[8];
 
     /* Comes while the element is put. */
     kv_tree_prefetch(&zset->store->scores,
                      kv_zset_index_key(zset->large.id, kv_score_order(score), member, &key));
+    kv_index_key_deinit(&key);
     kv_put_u64(bits, kv_score_bits(score));
     former = kv_element_put(zset, member, kv_slice_of(bits, sizeof bits));
     if (former) {
@@ -205,16 +206,6 @@ void kv_machine_zset_sort(struct kv_machine_zset_member *members, uint64_t n, bo
 
 /* ---------------------------------------------------------------- views */
 
-/* The tree's key of what is at or behind. */
-static struct kv_slice view_key(const struct kv_machine_zset_view *view,
-                                uint64_t order,
-                                struct kv_slice member,
-                                struct kv_zset_index_key *memory)
-{
-    return view->by_member ? kv_element_key(view->zset, member)
-                           : kv_zset_index_key(view->zset->large.id, order, member, memory);
-}
-
 int kv_machine_zset_view_open(struct kv_collection *zset,
                               bool by_member,
                               struct kv_refusal *refusal,
@@ -275,28 +266,37 @@ rank_in_array(const struct kv_machine_zset_view *view, uint64_t order, struct kv
     return low;
 }
 
-uint64_t kv_machine_zset_view_rank(const struct kv_machine_zset_view *view,
-                                   uint64_t order,
-                                   struct kv_slice member)
+static uint64_t rank_in_view(const struct kv_machine_zset_view *view,
+                             uint64_t order,
+                             struct kv_slice member,
+                             bool is_there)
 {
-    struct kv_zset_index_key memory;
+    struct kv_index_key memory;
+    struct kv_slice key;
+    uint64_t rank;
 
     if (!view->tree) {
         return rank_in_array(view, order, member);
     }
-    return kv_tree_rank(view->tree, view_key(view, order, member, &memory)) - view->n_before;
+    key = kv_index_key_init(
+        &memory, (uint64_t[]){view->zset->large.id, order}, view->by_member ? 1 : 2, member);
+    rank = is_there ? kv_tree_rank_of(view->tree, key) : kv_tree_rank(view->tree, key);
+    kv_index_key_deinit(&memory);
+    return rank - view->n_before;
+}
+
+uint64_t kv_machine_zset_view_rank(const struct kv_machine_zset_view *view,
+                                   uint64_t order,
+                                   struct kv_slice member)
+{
+    return rank_in_view(view, order, member, false);
 }
 
 uint64_t kv_machine_zset_view_rank_of(const struct kv_machine_zset_view *view,
                                       uint64_t order,
                                       struct kv_slice member)
 {
-    struct kv_zset_index_key memory;
-
-    if (!view->tree) {
-        return rank_in_array(view, order, member);
-    }
-    return kv_tree_rank_of(view->tree, view_key(view, order, member, &memory)) - view->n_before;
+    return rank_in_view(view, order, member, true);
 }
 
 void kv_machine_zset_seek(const struct kv_machine_zset_view *view,

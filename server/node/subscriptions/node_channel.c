@@ -121,7 +121,7 @@ static void notify(struct kv_node *node,
 {
     const struct kv_slice key = kv_record_key(notice->record);
     struct kv_slice name = key;
-    char channel[NOTICE_HEAD_BYTES_MAX + KV_KEY_BYTES_MAX];
+    char channel[NOTICE_HEAD_BYTES_MAX + KV_LONG_KEY_BYTES_MAX];
     const size_t size = (size_t)snprintf(
         channel, NOTICE_HEAD_BYTES_MAX, "__%s@%u__:", kind, kv_keyspace_split(&name));
 

@@ -196,7 +196,7 @@ void kv_node_track(struct kv_node *node, const struct kv_op *op, int64_t reply_r
         const struct kv_slice key = tracking->keys[i];
 
         /* A key that cannot be tracked is invalidated at once. */
-        if (key.size > KV_KEY_BYTES_MAX ||
+        if (key.size > KV_LONG_KEY_BYTES_MAX ||
             !kv_machine_may_read(node->machine, op->request->identity, key) ||
             has_changed(node, key, since, skips_own ? reply_revision : 0) ||
             !add_key(node, tracker, key, since)) {

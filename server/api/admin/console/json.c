@@ -8,7 +8,7 @@ static size_t item_bytes_max(const ProtobufCMessage *message, const ProtobufCFie
     const bool is_key = message->descriptor == &kv__key_value__descriptor &&
                         field->offset == offsetof(Kv__KeyValue, key);
 
-    return is_key ? KV_KEY_BYTES_MAX : KV_CONSOLE_ELEMENT_BYTES_MAX;
+    return is_key ? KV_LONG_KEY_BYTES_MAX : KV_CONSOLE_ELEMENT_BYTES_MAX;
 }
 
 static size_t reply_bytes_max(const ProtobufCMessage *message,

@@ -12,13 +12,12 @@ int kv_validate_cache_use(const Kv__Request *request,
     const Kv__CacheUse *command = request->cache_use;
     int status = 0;
 
-    (void)settings;
     if (command->n_keys > KV_CACHE_USES_MAX) {
         return kv_error_set(
             ret_error, KV_TOO_LARGE, "a report has at most %u keys", KV_CACHE_USES_MAX);
     }
     for (size_t i = 0; i < command->n_keys && status == 0; i++) {
-        status = kv_check_key(command->keys[i], ret_error);
+        status = kv_check_key(command->keys[i], settings, ret_error);
     }
     return status;
 }

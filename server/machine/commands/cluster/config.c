@@ -9,9 +9,7 @@ static Kv__ConfigEntry *make_entry(struct kv_machine *machine, const struct kv_s
     entry->name = (char *)(uintptr_t)setting->name;
     entry->value = kv_settings_get(&machine->settings, setting);
     entry->text = kv_proto_of_slice(kv_settings_text(&machine->settings, setting));
-    entry->default_value = machine->settings.version >= 10 && setting->new_value != 0
-                               ? setting->new_value
-                               : setting->default_value;
+    entry->default_value = kv_settings_new_value(setting, machine->settings.version);
     entry->min = setting->min;
     entry->max = kv_settings_max(setting, machine->settings.version);
     entry->unit = (char *)(uintptr_t)setting->unit;
@@ -103,7 +101,7 @@ int kv_run_config_set(struct kv_machine *machine,
     if (is_done && setting->text_offset != 0) {
         kv_settings_set_text(&machine->settings, setting, kv_slice_of_proto(command->text));
     } else if (is_done) {
-        kv_settings_set(&machine->settings, setting, command->value);
+        kv_settings_change(&machine->settings, setting, command->value, !command->at_bootstrap);
     }
     KV_ANSWER(answer, CONFIG_SET, config_set, config_set);
     return 0;

@@ -64,7 +64,7 @@ int kv_validate_lease_info(const Kv__Request *request,
     int status = kv_check_lease_id(command->lease_id, settings, ret_error);
 
     if (status == 0 && command->cursor.len > 0) {
-        status = kv_check_key(command->cursor, ret_error);
+        status = kv_check_key(command->cursor, settings, ret_error);
     }
     return status;
 }
@@ -229,12 +229,12 @@ int kv_run_lease_revoke(struct kv_machine *machine,
         return status;
     }
     count = kv_lease_keys_count(&machine->store, id);
-    left = machine->settings.work_elements;
+    left = kv_page_elements(machine);
     while (left > 0 && kv_lease_keys_next(&machine->store, id, kv_slice_of(NULL, 0), &key)) {
         kv_store_delete(&machine->store, kv_record_key(kv_store_get(&machine->store, key)));
         left--;
     }
-    if (count <= machine->settings.work_elements) {
+    if (count <= kv_page_elements(machine)) {
         kv_machine_remove_lease(machine, lease);
     } else {
         kv_leases_revoke(&machine->leases, lease, machine->cluster_time_ms);
@@ -287,7 +287,7 @@ int kv_run_lease_keep_alive(struct kv_machine *machine,
 static int
 collect_keys(struct kv_machine *machine, const Kv__LeaseInfo *command, struct kv_answer *answer)
 {
-    const uint64_t most = machine->settings.work_elements / 2;
+    const uint64_t most = kv_page_elements(machine) / 2;
     const uint64_t limit = command->limit > 0 && command->limit < most ? command->limit : most;
     Kv__LeaseInfoResult *result = &answer->result.lease_info;
     struct kv_slice after = kv_slice_of_proto(command->cursor);
@@ -353,7 +353,7 @@ int kv_run_lease_list(struct kv_machine *machine,
                       struct kv_answer *answer)
 {
     const Kv__LeaseList *command = request->lease_list;
-    const uint64_t most = machine->settings.work_elements / 2;
+    const uint64_t most = kv_page_elements(machine) / 2;
     const uint64_t room = kv_reply_room(machine) / ITEM_OVERHEAD_BYTES;
     uint64_t limit = command->limit > 0 && command->limit < most ? command->limit : most;
     Kv__LeaseListResult *result = &answer->result.lease_list;

@@ -50,12 +50,11 @@ int kv_validate_quota_set(const Kv__Request *request,
 {
     const Kv__Quota *quota = request->quota_set->quota;
 
-    (void)settings;
     if (!quota) {
         return kv_error_set(ret_error, KV_INVALID, "the quota is missing");
     }
-    if (quota->prefix.len > KV_KEY_BYTES_MAX) {
-        return kv_check_key(quota->prefix, ret_error);
+    if (quota->prefix.len > settings->key_bytes) {
+        return kv_check_key(quota->prefix, settings, ret_error);
     }
     return kv_check_rate(quota->requests_per_s, ret_error);
 }

@@ -8,8 +8,11 @@ enum { ITEM_OVERHEAD_BYTES = 8 };
 
 /* ---------------------------------------------------------------- grants */
 
-static int
-check_grants(Kv__Grant *const *grants, size_t n, bool revokes, struct kv_error *ret_error)
+static int check_grants(Kv__Grant *const *grants,
+                        size_t n,
+                        bool revokes,
+                        const struct kv_machine_settings *settings,
+                        struct kv_error *ret_error)
 {
     int status = 0;
 
@@ -18,7 +21,7 @@ check_grants(Kv__Grant *const *grants, size_t n, bool revokes, struct kv_error *
             ret_error, KV_TOO_LARGE, "the command names %zu grants, at most %u", n, KV_GRANTS_MAX);
     }
     for (size_t i = 0; i < n && status == 0; i++) {
-        status = kv_check_range(grants[i]->range, ret_error);
+        status = kv_check_range(grants[i]->range, settings, ret_error);
         if (status == 0 && !revokes && !grants[i]->read && !grants[i]->write) {
             status = kv_error_set(ret_error, KV_INVALID, "a grant gives read, write or both");
         }
@@ -26,12 +29,16 @@ check_grants(Kv__Grant *const *grants, size_t n, bool revokes, struct kv_error *
     return status;
 }
 
-int kv_check_grant_change(const Kv__GrantChange *change, struct kv_error *ret_error)
+int kv_check_grant_change(const Kv__GrantChange *change,
+                          const struct kv_machine_settings *settings,
+                          struct kv_error *ret_error)
 {
-    const int status = change ? check_grants(change->revoke, change->n_revoke, true, ret_error) : 0;
+    const int status =
+        change ? check_grants(change->revoke, change->n_revoke, true, settings, ret_error) : 0;
 
-    return status == 0 && change ? check_grants(change->grant, change->n_grant, false, ret_error)
-                                 : status;
+    return status == 0 && change
+               ? check_grants(change->grant, change->n_grant, false, settings, ret_error)
+               : status;
 }
 
 /* Copies the fields that this version knows. All keys have one spelling. */
@@ -220,8 +227,8 @@ int kv_validate_role_set(const Kv__Request *request,
 {
     const int status = check_role_name(request->role_set->name, ret_error);
 
-    (void)settings;
-    return status == 0 ? kv_check_grant_change(request->role_set->grants, ret_error) : status;
+    return status == 0 ? kv_check_grant_change(request->role_set->grants, settings, ret_error)
+                       : status;
 }
 
 static int check_role_presence(const struct kv_machine *machine,

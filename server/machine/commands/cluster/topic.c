@@ -205,11 +205,11 @@ int kv_validate_topic_list(const Kv__Request *request,
                            const struct kv_machine_settings *settings,
                            struct kv_error *ret_error)
 {
-    int status = kv_check_bound(request->topic_list->prefix, "the prefix", ret_error);
+    int status = kv_check_bound(request->topic_list->prefix, "the prefix", settings, ret_error);
 
-    (void)settings;
-    return status == 0 ? kv_check_bound(request->topic_list->cursor, "the cursor", ret_error)
-                       : status;
+    return status == 0
+               ? kv_check_bound(request->topic_list->cursor, "the cursor", settings, ret_error)
+               : status;
 }
 
 static Kv__TopicInfo *new_info(struct kv_machine *machine, const struct kv_record *name)
@@ -218,7 +218,7 @@ static Kv__TopicInfo *new_info(struct kv_machine *machine, const struct kv_recor
     Kv__TopicInfo *info = kv_reply_alloc(machine, sizeof *info);
 
     kv__topic_info__init(info);
-    info->topic = kv_proto_of(name->bytes, name->key_size);
+    info->topic = kv_proto_of(name->bytes, kv_record_key_size(name));
     info->messages = topic->n;
     info->bytes = topic->bytes;
     info->newest_revision =
@@ -228,7 +228,7 @@ static Kv__TopicInfo *new_info(struct kv_machine *machine, const struct kv_recor
 
 static bool has_prefix(const struct kv_record *name, struct kv_slice prefix)
 {
-    return name->key_size >= prefix.size &&
+    return kv_record_key_size(name) >= prefix.size &&
            (prefix.size == 0 || memcmp(name->bytes, prefix.data, prefix.size) == 0);
 }
 

@@ -68,11 +68,10 @@ int kv_validate_user_set(const Kv__Request *request,
     const Kv__UserSet *set = request->user_set;
     int status = kv_users_check_name(set->name, "user", ret_error);
 
-    (void)settings;
     status = status ? status : check_secret(set, ret_error);
     status = status ? status : check_roles(set->add_roles, set->n_add_roles, ret_error);
     status = status ? status : check_roles(set->remove_roles, set->n_remove_roles, ret_error);
-    status = status ? status : kv_check_grant_change(set->grants, ret_error);
+    status = status ? status : kv_check_grant_change(set->grants, settings, ret_error);
     if (status == 0 && set->set_requests_per_s_case) {
         status = kv_check_rate(set->requests_per_s, ret_error);
     }

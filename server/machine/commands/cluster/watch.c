@@ -55,9 +55,8 @@ int kv_validate_watch(const Kv__Request *request,
                       struct kv_error *ret_error)
 {
     const Kv__Watch *watch = request->watch;
-    int status = kv_check_range(watch->range, ret_error);
+    int status = kv_check_range(watch->range, settings, ret_error);
 
-    (void)settings;
     if (status == 0 && watch->range->end.len > 0 &&
         kv_slice_equal(kv_slice_of_proto(watch->range->start),
                        kv_slice_of_proto(watch->range->end))) {

@@ -45,9 +45,8 @@ int kv_validate_bits(const Kv__Request *request,
                      struct kv_error *ret_error)
 {
     const Kv__Bits *command = request->bits;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
-    (void)settings;
     for (size_t i = 0; i < command->n_fields && status == 0; i++) {
         status = check_field(command->fields[i], i, ret_error);
     }
@@ -59,9 +58,8 @@ int kv_validate_bits_get(const Kv__Request *request,
                          struct kv_error *ret_error)
 {
     const Kv__BitsGet *command = request->bits_get;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
-    (void)settings;
     for (size_t i = 0; i < command->n_fields && status == 0; i++) {
         status = command->fields[i]->action == KV__BIT_ACTION__BIT_GET
                      ? check_field(command->fields[i], i, ret_error)
@@ -79,9 +77,8 @@ int kv_validate_bit_combine(const Kv__Request *request,
 {
     const Kv__BitCombine *command = request->bit_combine;
     const struct kv_sources sources = {.keys = command->keys, .n_keys = command->n_keys};
-    const int status = kv_check_sources(&sources, ret_error);
+    const int status = kv_check_sources(&sources, settings, ret_error);
 
-    (void)settings;
     if ((unsigned)command->operation > KV__BIT_OPERATOR__BIT_NOT) {
         return kv_error_set(ret_error, KV_INVALID, "unknown operator %d", (int)command->operation);
     }
@@ -89,7 +86,7 @@ int kv_validate_bit_combine(const Kv__Request *request,
         return kv_error_set(
             ret_error, KV_INVALID, "NOT takes one key, the command names %zu", command->n_keys);
     }
-    return status ? status : kv_check_key(command->store, ret_error);
+    return status ? status : kv_check_key(command->store, settings, ret_error);
 }
 
 /* ---------------------------------------------------------------- fields */

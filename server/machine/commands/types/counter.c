@@ -12,7 +12,6 @@ int kv_validate_counter_add(const Kv__Request *request,
 {
     const Kv__CounterAdd *command = request->counter_add;
 
-    (void)settings;
     if (command->unsigned_delta_case != KV__COUNTER_ADD__UNSIGNED_DELTA__NOT_SET &&
         (command->delta != 0 || command->min || command->max)) {
         return kv_error_set(
@@ -25,23 +24,21 @@ int kv_validate_counter_add(const Kv__Request *request,
                             command->min->value,
                             command->max->value);
     }
-    return kv_check_key(command->key, ret_error);
+    return kv_check_key(command->key, settings, ret_error);
 }
 
 int kv_validate_counter_get(const Kv__Request *request,
                             const struct kv_machine_settings *settings,
                             struct kv_error *ret_error)
 {
-    (void)settings;
-    return kv_check_key(request->counter_get->key, ret_error);
+    return kv_check_key(request->counter_get->key, settings, ret_error);
 }
 
 int kv_validate_counter_set(const Kv__Request *request,
                             const struct kv_machine_settings *settings,
                             struct kv_error *ret_error)
 {
-    (void)settings;
-    return kv_check_key(request->counter_set->key, ret_error);
+    return kv_check_key(request->counter_set->key, settings, ret_error);
 }
 
 struct counter {

@@ -8,7 +8,7 @@ int kv_validate_decimal_add(const Kv__Request *request,
                             struct kv_error *ret_error)
 {
     const Kv__DecimalAdd *command = request->decimal_add;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     if (status == 0 && command->part_case == KV__DECIMAL_ADD__PART_FIELD) {
         status = kv_check_names(&command->field, 1, "field", settings, ret_error);

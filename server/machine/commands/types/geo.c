@@ -40,7 +40,7 @@ int kv_validate_geo_add(const Kv__Request *request,
                         struct kv_error *ret_error)
 {
     const Kv__GeoAdd *command = request->geo_add;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     if (command->n_places == 0) {
         return kv_error_set(ret_error, KV_INVALID, "no places are named");
@@ -62,7 +62,7 @@ int kv_validate_geo_get(const Kv__Request *request,
                         struct kv_error *ret_error)
 {
     const Kv__GeoGet *command = request->geo_get;
-    const int status = kv_check_key(command->key, ret_error);
+    const int status = kv_check_key(command->key, settings, ret_error);
 
     return status ? status
                   : kv_check_names(
@@ -74,7 +74,7 @@ int kv_validate_geo_search(const Kv__Request *request,
                            struct kv_error *ret_error)
 {
     const Kv__GeoSearch *command = request->geo_search;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     if (!(command->radius >= 0 && command->width >= 0 && command->height >= 0)) {
         return kv_error_set(ret_error, KV_INVALID, "radius, width and height must be 0 or more");
@@ -89,7 +89,7 @@ int kv_validate_geo_search(const Kv__Request *request,
         return kv_error_set(ret_error, KV_INVALID, "`any` needs a limit");
     }
     if (status == 0 && command->store.len > 0) {
-        status = kv_check_key(command->store, ret_error);
+        status = kv_check_key(command->store, settings, ret_error);
     }
     if (status != 0) {
         return status;

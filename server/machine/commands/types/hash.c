@@ -20,7 +20,8 @@ static int check_fields(const Kv__HashSet *command,
     int status = 0;
 
     for (size_t i = 0; i < command->n_fields && status == 0; i++) {
-        status = kv_check_value(command->fields[i]->value, settings, ret_error);
+        status = kv_check_field(
+            command->fields[i]->name, command->fields[i]->value, settings, ret_error);
     }
     if (status != 0) {
         return status;
@@ -38,7 +39,7 @@ int kv_validate_hash_set(const Kv__Request *request,
                          const struct kv_machine_settings *settings,
                          struct kv_error *ret_error)
 {
-    int status = kv_check_key(request->hash_set->key, ret_error);
+    int status = kv_check_key(request->hash_set->key, settings, ret_error);
 
     return status ? status : check_fields(request->hash_set, settings, ret_error);
 }
@@ -48,7 +49,7 @@ int kv_validate_hash_get(const Kv__Request *request,
                          struct kv_error *ret_error)
 {
     const Kv__HashGet *command = request->hash_get;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     return status
                ? status
@@ -62,7 +63,7 @@ int kv_validate_hash_delete(const Kv__Request *request,
                             struct kv_error *ret_error)
 {
     const Kv__HashDelete *command = request->hash_delete;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     return status ? status
                   : kv_check_names_in_order(
@@ -74,7 +75,7 @@ int kv_validate_hash_exists(const Kv__Request *request,
                             struct kv_error *ret_error)
 {
     const Kv__HashExists *command = request->hash_exists;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     return status
                ? status
@@ -89,7 +90,7 @@ int kv_validate_hash_add(const Kv__Request *request,
                          struct kv_error *ret_error)
 {
     const Kv__HashAdd *command = request->hash_add;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     return status ? status : kv_check_names(&command->field, 1, "field", settings, ret_error);
 }
@@ -98,7 +99,7 @@ int kv_validate_hash_scan(const Kv__Request *request,
                           const struct kv_machine_settings *settings,
                           struct kv_error *ret_error)
 {
-    int status = kv_check_key(request->hash_scan->key, ret_error);
+    int status = kv_check_key(request->hash_scan->key, settings, ret_error);
 
     return status ? status : kv_check_cursor(request->hash_scan->cursor, settings, ret_error);
 }
@@ -107,7 +108,7 @@ int kv_validate_hash_names(const Kv__Request *request,
                            const struct kv_machine_settings *settings,
                            struct kv_error *ret_error)
 {
-    int status = kv_check_key(request->hash_names->key, ret_error);
+    int status = kv_check_key(request->hash_names->key, settings, ret_error);
 
     return status ? status : kv_check_cursor(request->hash_names->cursor, settings, ret_error);
 }
@@ -363,6 +364,7 @@ static int collect_fields(struct kv_machine *machine,
     int status = 0;
 
     kv__hash_fields_result__init(result);
+    after = kv_map_page_name(hash, after);
     kv_map_seek(hash, after, &cursor);
     while (kv_map_next(&cursor, &element)) {
         uint64_t cost = element.name.size + element.value.size + FIELD_OVERHEAD_BYTES;
@@ -371,7 +373,9 @@ static int collect_fields(struct kv_machine *machine,
             continue;
         }
         if (result->n_fields > 0 && (result->n_fields >= limit || cost > room)) {
-            result->cursor = result->fields[result->n_fields - 1]->name;
+            const ProtobufCBinaryData last = result->fields[result->n_fields - 1]->name;
+
+            result->cursor = kv_proto_of_slice(kv_map_page_end(hash, kv_slice_of_proto(last)));
             result->more = result->cursor.len > 0;
             if (result->more) {
                 break;
@@ -423,8 +427,8 @@ int kv_run_hash_scan(struct kv_machine *machine,
     struct kv_collection hash;
     int status = kv_open_hash(machine, command->key, command->at_revision, answer, &hash);
 
-    if (limit > machine->settings.work_elements / 2) {
-        limit = machine->settings.work_elements / 2;
+    if (limit > kv_page_elements(machine) / 2) {
+        limit = kv_page_elements(machine) / 2;
     }
     if (status == 0) {
         status = collect_fields(machine, &hash, kv_slice_of_proto(command->cursor), limit, answer);

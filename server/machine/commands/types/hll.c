@@ -13,8 +13,7 @@ int kv_validate_hll_count(const Kv__Request *request,
 {
     const Kv__HllCount *command = request->hll_count;
 
-    (void)settings;
-    return kv_check_names(command->keys, command->n_keys, "key", NULL, ret_error);
+    return kv_check_keys(command->keys, command->n_keys, "key", settings, ret_error);
 }
 
 int kv_validate_hll_merge(const Kv__Request *request,
@@ -22,11 +21,10 @@ int kv_validate_hll_merge(const Kv__Request *request,
                           struct kv_error *ret_error)
 {
     const Kv__HllMerge *command = request->hll_merge;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
-    (void)settings;
     for (size_t i = 0; i < command->n_sources && status == 0; i++) {
-        status = kv_check_key(command->sources[i], ret_error);
+        status = kv_check_key(command->sources[i], settings, ret_error);
     }
     return status;
 }

@@ -32,9 +32,8 @@ int kv_validate_limiter_acquire(const Kv__Request *request,
                                 struct kv_error *ret_error)
 {
     const Kv__LimiterAcquire *command = request->limiter_acquire;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
-    (void)settings;
     if (status == 0) {
         status = check_number(command->rate, KV_LIMITER_RATE_MAX, "rate", ret_error);
     }

@@ -25,7 +25,7 @@ int kv_validate_list_push(const Kv__Request *request,
                           struct kv_error *ret_error)
 {
     const Kv__ListPush *command = request->list_push;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     if (status == 0) {
         status = check_end(command->end, ret_error);
@@ -44,7 +44,7 @@ int kv_validate_list_pop(const Kv__Request *request,
                          struct kv_error *ret_error)
 {
     const Kv__ListPop *command = request->list_pop;
-    int status = kv_pop_check_keys(request, ret_error);
+    int status = kv_pop_check_keys(request, settings, ret_error);
 
     if (status == 0) {
         status = check_end(command->end, ret_error);
@@ -62,23 +62,21 @@ int kv_validate_list_range(const Kv__Request *request,
                            const struct kv_machine_settings *settings,
                            struct kv_error *ret_error)
 {
-    (void)settings;
-    return kv_check_key(request->list_range->key, ret_error);
+    return kv_check_key(request->list_range->key, settings, ret_error);
 }
 
 int kv_validate_list_index(const Kv__Request *request,
                            const struct kv_machine_settings *settings,
                            struct kv_error *ret_error)
 {
-    (void)settings;
-    return kv_check_key(request->list_index->key, ret_error);
+    return kv_check_key(request->list_index->key, settings, ret_error);
 }
 
 int kv_validate_list_set(const Kv__Request *request,
                          const struct kv_machine_settings *settings,
                          struct kv_error *ret_error)
 {
-    int status = kv_check_key(request->list_set->key, ret_error);
+    int status = kv_check_key(request->list_set->key, settings, ret_error);
 
     return status ? status : kv_check_value(request->list_set->element, settings, ret_error);
 }
@@ -87,15 +85,14 @@ int kv_validate_list_len(const Kv__Request *request,
                          const struct kv_machine_settings *settings,
                          struct kv_error *ret_error)
 {
-    (void)settings;
-    return kv_check_key(request->list_len->key, ret_error);
+    return kv_check_key(request->list_len->key, settings, ret_error);
 }
 
 int kv_validate_list_insert(const Kv__Request *request,
                             const struct kv_machine_settings *settings,
                             struct kv_error *ret_error)
 {
-    int status = kv_check_key(request->list_insert->key, ret_error);
+    int status = kv_check_key(request->list_insert->key, settings, ret_error);
 
     return status ? status : kv_check_value(request->list_insert->element, settings, ret_error);
 }
@@ -104,16 +101,14 @@ int kv_validate_list_remove(const Kv__Request *request,
                             const struct kv_machine_settings *settings,
                             struct kv_error *ret_error)
 {
-    (void)settings;
-    return kv_check_key(request->list_remove->key, ret_error);
+    return kv_check_key(request->list_remove->key, settings, ret_error);
 }
 
 int kv_validate_list_trim(const Kv__Request *request,
                           const struct kv_machine_settings *settings,
                           struct kv_error *ret_error)
 {
-    (void)settings;
-    return kv_check_key(request->list_trim->key, ret_error);
+    return kv_check_key(request->list_trim->key, settings, ret_error);
 }
 
 int kv_validate_list_move(const Kv__Request *request,
@@ -121,10 +116,10 @@ int kv_validate_list_move(const Kv__Request *request,
                           struct kv_error *ret_error)
 {
     const Kv__ListMove *command = request->list_move;
-    int status = kv_pop_check_keys(request, ret_error);
+    int status = kv_pop_check_keys(request, settings, ret_error);
 
     if (status == 0) {
-        status = kv_check_key(command->to, ret_error);
+        status = kv_check_key(command->to, settings, ret_error);
     }
     if (status == 0) {
         status = check_end(command->from, ret_error);

@@ -120,9 +120,8 @@ int kv_validate_key_random(const Kv__Request *request,
                      ? 0
                      : kv_error_set(ret_error, KV_INVALID, "key_random names no ranges");
 
-    (void)settings;
     for (size_t i = 0; i < command->n_ranges && status == 0; i++) {
-        status = kv_check_range(command->ranges[i], ret_error);
+        status = kv_check_range(command->ranges[i], settings, ret_error);
     }
     return status;
 }

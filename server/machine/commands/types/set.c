@@ -14,7 +14,7 @@ int kv_validate_set_add(const Kv__Request *request,
                         struct kv_error *ret_error)
 {
     const Kv__SetAdd *command = request->set_add;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     return status ? status
                   : kv_check_names_in_order(
@@ -26,7 +26,7 @@ int kv_validate_set_remove(const Kv__Request *request,
                            struct kv_error *ret_error)
 {
     const Kv__SetRemove *command = request->set_remove;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     return status ? status
                   : kv_check_names_in_order(
@@ -38,7 +38,7 @@ int kv_validate_set_has(const Kv__Request *request,
                         struct kv_error *ret_error)
 {
     const Kv__SetHas *command = request->set_has;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     return status ? status
                   : kv_check_names(
@@ -49,7 +49,7 @@ int kv_validate_set_members(const Kv__Request *request,
                             const struct kv_machine_settings *settings,
                             struct kv_error *ret_error)
 {
-    int status = kv_check_key(request->set_members->key, ret_error);
+    int status = kv_check_key(request->set_members->key, settings, ret_error);
 
     return status ? status : kv_check_cursor(request->set_members->cursor, settings, ret_error);
 }
@@ -239,10 +239,11 @@ int kv_collect_names(struct kv_machine *machine,
     size_t capacity = 0;
     int status = 0;
 
-    if (limit == 0 || limit > machine->settings.work_elements / 2) {
-        limit = machine->settings.work_elements / 2;
+    if (limit == 0 || limit > kv_page_elements(machine) / 2) {
+        limit = kv_page_elements(machine) / 2;
     }
     kv__elements_result__init(result);
+    after = kv_map_page_name(map, after);
     kv_map_seek(map, after, &cursor);
     while (status == 0 && kv_map_next(&cursor, &element)) {
         uint64_t cost = element.name.size + MEMBER_OVERHEAD_BYTES;
@@ -251,7 +252,9 @@ int kv_collect_names(struct kv_machine *machine,
             continue;
         }
         if (result->n_elements > 0 && (result->n_elements >= limit || cost > room)) {
-            result->cursor = result->elements[result->n_elements - 1];
+            const ProtobufCBinaryData last = result->elements[result->n_elements - 1];
+
+            result->cursor = kv_proto_of_slice(kv_map_page_end(map, kv_slice_of_proto(last)));
             result->more = result->cursor.len > 0;
             /* No cursor leads behind the empty name: one more goes with it. */
             if (result->more) {

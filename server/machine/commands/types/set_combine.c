@@ -25,11 +25,11 @@ int kv_validate_set_combine(const Kv__Request *request,
 {
     const Kv__SetCombine *command = request->set_combine;
 
-    (void)settings;
     return kv_check_sources(&(struct kv_sources){.combination = command->combination,
                                                  .keys = command->keys,
                                                  .n_keys = command->n_keys,
                                                  .store = command->store},
+                            settings,
                             ret_error);
 }
 

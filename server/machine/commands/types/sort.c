@@ -58,11 +58,10 @@ int kv_validate_sort(const Kv__Request *request,
                      struct kv_error *ret_error)
 {
     const Kv__Sort *command = request->sort;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
-    (void)settings;
     if (status == 0 && command->store.len > 0) {
-        status = kv_check_key(command->store, ret_error);
+        status = kv_check_key(command->store, settings, ret_error);
     }
     if (status == 0 && command->n_get > KV_SORT_PATTERNS_MAX) {
         status = kv_error_set(
@@ -106,7 +105,7 @@ static int look_up(const struct sorting *sorting,
 {
     struct kv_machine *machine = sorting->machine;
     const int64_t revision = sorting->command->at_revision;
-    uint8_t name[KV_KEY_BYTES_MAX];
+    uint8_t name[KV_LONG_KEY_BYTES_MAX];
     const struct kv_slice key = {name, pattern->prefix.size + element.size + pattern->suffix.size};
     const struct kv_record *record;
     struct kv_collection hash;

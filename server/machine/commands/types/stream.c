@@ -50,9 +50,8 @@ int kv_validate_stream_trim(const Kv__Request *request,
                             const struct kv_machine_settings *settings,
                             struct kv_error *ret_error)
 {
-    int status = kv_check_key(request->stream_trim->key, ret_error);
+    int status = kv_check_key(request->stream_trim->key, settings, ret_error);
 
-    (void)settings;
     return status ? status : check_retention(request->stream_trim->trim, ret_error);
 }
 
@@ -82,7 +81,7 @@ int kv_validate_stream_add(const Kv__Request *request,
                            struct kv_error *ret_error)
 {
     const Kv__StreamAdd *command = request->stream_add;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     if (status == 0) {
         status = kv_check_pairs(command->pairs, command->n_pairs, settings, ret_error);
@@ -268,9 +267,8 @@ int kv_validate_stream_set(const Kv__Request *request,
                            struct kv_error *ret_error)
 {
     const Kv__StreamSet *command = request->stream_set;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
-    (void)settings;
     if (status == 0 && sets_entries_added(command)) {
         status = kv_check_stream_count(command->entries_added, "entries_added", ret_error);
     }

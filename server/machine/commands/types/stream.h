@@ -13,6 +13,7 @@ int kv_check_stream_name(ProtobufCBinaryData name,
 /* Checks the key, and the name of the group. */
 int kv_check_group(ProtobufCBinaryData key,
                    ProtobufCBinaryData group,
+                   const struct kv_machine_settings *settings,
                    struct kv_error *ret_error) KV_MUST_CHECK;
 /* Checks the strings of an entry. KV_INVALID, KV_TOO_LARGE. */
 int kv_check_pairs(const ProtobufCBinaryData *pairs,

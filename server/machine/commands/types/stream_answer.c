@@ -21,9 +21,12 @@ int kv_check_stream_name(ProtobufCBinaryData name, const char *what, struct kv_e
                         KV_STREAM_NAME_BYTES_MAX);
 }
 
-int kv_check_group(ProtobufCBinaryData key, ProtobufCBinaryData group, struct kv_error *ret_error)
+int kv_check_group(ProtobufCBinaryData key,
+                   ProtobufCBinaryData group,
+                   const struct kv_machine_settings *settings,
+                   struct kv_error *ret_error)
 {
-    int status = kv_check_key(key, ret_error);
+    int status = kv_check_key(key, settings, ret_error);
 
     return status ? status : kv_check_stream_name(group, "group", ret_error);
 }
@@ -190,7 +193,7 @@ bool kv_room_take(struct kv_streams_room *room, struct kv_streams_cost cost)
 {
     const struct kv_machine *machine = room->machine;
     /* The rest is for old versions that are passed over, and for later operations. */
-    const uint64_t most = machine->settings.work_elements - machine->settings.work_elements / 8;
+    const uint64_t most = kv_page_elements(machine) - kv_page_elements(machine) / 8;
 
     if (room->is_used && (cost.bytes > room->bytes || machine->store.work + cost.work > most)) {
         room->is_full = true;

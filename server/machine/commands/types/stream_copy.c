@@ -67,11 +67,10 @@ int kv_validate_stream_dump(const Kv__Request *request,
 {
     struct place place;
 
-    (void)settings;
     if (!parse_cursor(request->stream_dump->cursor, &place)) {
         return kv_error_set(ret_error, KV_INVALID, "the cursor is not that of a stream's dump");
     }
-    return kv_check_key(request->stream_dump->key, ret_error);
+    return kv_check_key(request->stream_dump->key, settings, ret_error);
 }
 
 /* Takes the room for an element; `live` is NULL if that is not there at the revision. False: the
@@ -297,7 +296,7 @@ int kv_validate_stream_load(const Kv__Request *request,
                             struct kv_error *ret_error)
 {
     const Kv__StreamContent *content = request->stream_load->content;
-    int status = kv_check_key(request->stream_load->key, ret_error);
+    int status = kv_check_key(request->stream_load->key, settings, ret_error);
 
     if (status != 0) {
         return status;

@@ -13,12 +13,11 @@ int kv_validate_stream_info(const Kv__Request *request,
 {
     const Kv__StreamInfo *command = request->stream_info;
 
-    (void)settings;
     if (command->detail < KV__STREAM_DETAIL__INFO_STREAM ||
         command->detail > KV__STREAM_DETAIL__INFO_FULL) {
         return kv_error_set(ret_error, KV_INVALID, "unknown detail %d", (int)command->detail);
     }
-    return kv_check_group(command->key, command->group, ret_error);
+    return kv_check_group(command->key, command->group, settings, ret_error);
 }
 
 static bool is_wanted(const struct info *info, size_t n)

@@ -16,7 +16,7 @@ static int check_read(const Kv__Request *request,
 {
     const struct kv_command_wait read = kv_command_wait(request);
     const Kv__StreamFrom last = read.group ? KV__STREAM_FROM__FROM_NEW : KV__STREAM_FROM__FROM_LAST;
-    int status = kv_pop_check_keys(request, ret_error);
+    int status = kv_pop_check_keys(request, settings, ret_error);
 
     if (status != 0) {
         return status;

@@ -12,7 +12,7 @@ static int check_key_value(ProtobufCBinaryData key,
                            const struct kv_machine_settings *settings,
                            struct kv_error *ret_error)
 {
-    int status = kv_check_key(key, ret_error);
+    int status = kv_check_key(key, settings, ret_error);
 
     return status ? status : kv_check_value(value, settings, ret_error);
 }
@@ -77,12 +77,11 @@ int kv_validate_get_many(const Kv__Request *request,
     const Kv__GetMany *command = request->get_many;
     int status = 0;
 
-    (void)settings;
     if (command->n_keys == 0) {
         return kv_error_set(ret_error, KV_INVALID, "no keys are named");
     }
     for (size_t i = 0; i < command->n_keys && status == 0; i++) {
-        status = kv_check_key(command->keys[i], ret_error);
+        status = kv_check_key(command->keys[i], settings, ret_error);
     }
     return status;
 }

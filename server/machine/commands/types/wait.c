@@ -170,7 +170,9 @@ static const struct kv_record *find_free(const struct kv_machine *machine,
     return NULL;
 }
 
-int kv_pop_check_keys(const Kv__Request *request, struct kv_error *ret_error)
+int kv_pop_check_keys(const Kv__Request *request,
+                      const struct kv_machine_settings *settings,
+                      struct kv_error *ret_error)
 {
     const struct kv_command_wait wait = kv_command_wait(request);
     int status = 0;
@@ -183,7 +185,7 @@ int kv_pop_check_keys(const Kv__Request *request, struct kv_error *ret_error)
                             KV_POP_KEYS_MAX);
     }
     for (size_t i = 0; i < wait.n_keys && status == 0; i++) {
-        status = kv_check_key(wait.keys[i], ret_error);
+        status = kv_check_key(wait.keys[i], settings, ret_error);
     }
     return status;
 }
@@ -340,8 +342,7 @@ static int wait_for_streams(struct kv_machine *machine,
 {
     const struct kv_command_wait asked = kv_command_wait(request);
     /* Each position of a key is a queue: this bounds the queues of a key by the waiters. */
-    int status =
-        asked.group ? 0 : kv_check_names_in_order(asked.keys, asked.n_keys, "key", NULL, ret_error);
+    int status = asked.group ? 0 : kv_check_distinct(asked.keys, asked.n_keys, "key", ret_error);
     struct kv_command_wait wait;
     struct kv_waiter *waiter;
     Kv__Request *fixed;

@@ -34,7 +34,7 @@ int kv_validate_zset_add(const Kv__Request *request,
 {
     const Kv__ZSetAdd *command = request->zset_add;
     ProtobufCBinaryData one, *names = &one;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     if (status == 0) {
         status = check_conditions(command, ret_error);
@@ -66,7 +66,7 @@ int kv_validate_zset_remove(const Kv__Request *request,
                             struct kv_error *ret_error)
 {
     const Kv__ZSetRemove *command = request->zset_remove;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     return status ? status
                   : kv_check_names_in_order(
@@ -78,7 +78,7 @@ int kv_validate_zset_score(const Kv__Request *request,
                            struct kv_error *ret_error)
 {
     const Kv__ZSetScore *command = request->zset_score;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     return status ? status
                   : kv_check_names(
@@ -90,7 +90,7 @@ int kv_validate_zset_rank(const Kv__Request *request,
                           struct kv_error *ret_error)
 {
     const Kv__ZSetRank *command = request->zset_rank;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     return status ? status : kv_check_names(&command->member, 1, "member", settings, ret_error);
 }

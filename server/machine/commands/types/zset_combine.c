@@ -33,7 +33,6 @@ int kv_validate_zset_combine(const Kv__Request *request,
 {
     const Kv__ZSetCombine *command = request->zset_combine;
 
-    (void)settings;
     if ((unsigned)command->aggregate > KV__AGGREGATE__AGGREGATE_MAX) {
         return kv_error_set(ret_error, KV_INVALID, "unknown aggregate %d", (int)command->aggregate);
     }
@@ -53,6 +52,7 @@ int kv_validate_zset_combine(const Kv__Request *request,
                                                  .keys = command->keys,
                                                  .n_keys = command->n_keys,
                                                  .store = command->store},
+                            settings,
                             ret_error);
 }
 

@@ -48,10 +48,10 @@ int kv_validate_zset_range(const Kv__Request *request,
                            struct kv_error *ret_error)
 {
     const Kv__ZSetRange *command = request->zset_range;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     if (status == 0 && command->store.len > 0) {
-        status = kv_check_key(command->store, ret_error);
+        status = kv_check_key(command->store, settings, ret_error);
     }
     return status ? status : check_span(command->span, settings, ret_error);
 }
@@ -63,7 +63,7 @@ int kv_validate_zset_count(const Kv__Request *request,
                            struct kv_error *ret_error)
 {
     const Kv__ZSetCount *command = request->zset_count;
-    int status = kv_check_key(command->key, ret_error);
+    int status = kv_check_key(command->key, settings, ret_error);
 
     return status || !command->span ? status : check_span(command->span, settings, ret_error);
 }
@@ -72,7 +72,7 @@ int kv_validate_zset_pop(const Kv__Request *request,
                          const struct kv_machine_settings *settings,
                          struct kv_error *ret_error)
 {
-    int status = kv_pop_check_keys(request, ret_error);
+    int status = kv_pop_check_keys(request, settings, ret_error);
 
     return status ? status : kv_pop_check_time(request, settings, ret_error);
 }
@@ -81,7 +81,7 @@ int kv_validate_zset_remove_range(const Kv__Request *request,
                                   const struct kv_machine_settings *settings,
                                   struct kv_error *ret_error)
 {
-    int status = kv_check_key(request->zset_remove_range->key, ret_error);
+    int status = kv_check_key(request->zset_remove_range->key, settings, ret_error);
 
     return status ? status : check_span(request->zset_remove_range->span, settings, ret_error);
 }
@@ -317,7 +317,7 @@ int kv_run_zset_range(struct kv_machine *machine,
                       struct kv_answer *answer)
 {
     const Kv__ZSetRange *command = request->zset_range;
-    const uint64_t most = command->store.len > 0 ? UINT64_MAX : machine->settings.work_elements / 2;
+    const uint64_t most = command->store.len > 0 ? UINT64_MAX : kv_page_elements(machine) / 2;
     uint64_t limit = command->limit > 0 && command->limit < most ? command->limit : most;
     uint64_t offset, n;
     struct part part;

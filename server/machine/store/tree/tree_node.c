@@ -33,6 +33,9 @@ size_t kv_tree_common_length(struct kv_slice a, struct kv_slice b, size_t limit)
 
     limit = a.size < limit ? a.size : limit;
     limit = b.size < limit ? b.size : limit;
+    while (n + sizeof(uint64_t) <= limit && kv_get_u64(a.data + n) == kv_get_u64(b.data + n)) {
+        n += sizeof(uint64_t);
+    }
     while (n < limit && a.data[n] == b.data[n]) {
         n++;
     }
@@ -130,7 +133,7 @@ void kv_tree_admit_key(struct kv_tree_node *node, struct kv_slice key)
     size_t skip;
 
     if (!has_keys(node)) {
-        keep_common(node, key, key.size);
+        keep_common(node, key, key.size < UINT16_MAX ? key.size : UINT16_MAX);
         return;
     }
     skip = kv_tree_common_length(kv_slice_of(common_of(node), node->skip), key, node->skip);

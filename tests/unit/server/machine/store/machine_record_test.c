@@ -16,7 +16,7 @@ static struct kv_record *put(const char *key, const struct kv_life *life)
     struct kv_record *record =
         kv_store_begin(store, kv_slice_str(key), KV_MACHINE_TYPE_STRING, 5, life);
 
-    memcpy(record->bytes + record->key_size, "value", 5);
+    memcpy(record->bytes + kv_record_key_size(record), "value", 5);
     kv_store_commit(store, record);
     return record;
 }
