@@ -61,6 +61,8 @@ struct kv_replica_ops {
     size_t (*voters_max)(void *arg);
     /* Since 1970, for messages alone; NULL, or 0: nobody knows. */
     int64_t (*time_ms)(void *arg);
+    /* On the leader: the time that goes with a read index. NULL, or 0: none does. */
+    int64_t (*read_time_ms)(void *arg);
     void (*peer_connected)(void *arg, uint64_t peer_id);
     void (*peer_disconnected)(void *arg, uint64_t peer_id);
     void (*peer_info)(void *arg, uint64_t peer_id, const struct kv_peer_info *info);
@@ -129,6 +131,8 @@ uint64_t kv_env_random_u64(const struct kv_env *env);
 /* Asks for a read index, here or from the leader. Answered by read->done, never from within this
  * call. KV_NO_LEADER: none is known; KV_BUSY: too many wait. Then done() is not called. */
 int kv_replica_read(struct kv_replica *replica, struct kv_read *read) KV_MUST_CHECK;
+/* Returns the leader's read_time_ms(), within the done() of a read that has got its index. */
+int64_t kv_replica_read_time_ms(const struct kv_replica *replica);
 
 /* Leader: hands over to `to_id`, or to the most advanced connected voter (0).
  * KV_NOT_LEADER, KV_BUSY (one is under way), KV_NOT_FOUND (no such voter, or none connected). */

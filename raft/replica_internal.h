@@ -144,6 +144,7 @@ struct kv_replica {
 
     struct kv_confirm confirm;
     struct kv_rounds remote;   /* a round is a request to the leader, and its number the id */
+    int64_t remote_time_ms;    /* of the last result */
     uint64_t remote_leader_id; /* of the newest request */
     uint64_t remote_sent_ms;
     size_t n_remote_reads; /* of followers, being answered */

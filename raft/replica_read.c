@@ -207,6 +207,14 @@ int kv_replica_read(struct kv_replica *r, struct kv_read *read)
     return 0;
 }
 
+int64_t kv_replica_read_time_ms(const struct kv_replica *r)
+{
+    if (!kv_replica_is_leader(r)) {
+        return r->remote_time_ms;
+    }
+    return r->options.ops->read_time_ms ? r->options.ops->read_time_ms(r->options.arg) : 0;
+}
+
 void kv_replica_receive_confirm(struct kv_replica *r,
                                 struct kv_peer *peer,
                                 const Kv__Confirm *confirm)
@@ -247,6 +255,7 @@ static void send_read_index_result(
     result.id = id;
     result.status = -status;
     result.index = index;
+    result.time_ms = status == 0 ? kv_replica_read_time_ms(r) : 0;
     message.body_case = KV__PEER_MESSAGE__BODY_READ_INDEX_RESULT;
     message.read_index_result = &result;
     /* What it waits for next. */
@@ -293,6 +302,7 @@ void kv_replica_receive_read_index_result(struct kv_replica *r,
 {
     /* The index was asked for after the reads of earlier requests came, so it serves them, too. */
     if (from_id == r->remote_leader_id) {
+        r->remote_time_ms = result->time_ms;
         kv_rounds_finish(
             &r->remote, result->id, result->status == 0 ? 0 : KV_NO_LEADER, result->index);
     }

@@ -34,6 +34,7 @@ int kv_machine_begin(struct kv_machine *machine,
     machine->entry_sequence = kv_history_end_sequence(&machine->store.history);
     machine->operation = 0;
     machine->expired = false;
+    machine->has_backlog = false;
     machine->served_rest = false;
     machine->store.dropped_bytes = 0;
     kv_wait_expire(machine);
@@ -48,10 +49,15 @@ bool kv_machine_execute(struct kv_machine *machine,
                         kv_machine_reply_fn fn,
                         void *arg)
 {
+    struct kv_error unused;
     bool answered = true;
 
     if (request->command_case != KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE) {
         kv_machine_expire(machine, KV_EXPIRE_PIECES_BESIDE);
+    }
+    if (machine->has_backlog && !kv_store_is_halted(&machine->store) &&
+        kv_command_validate(request, &machine->settings, &unused) == 0) {
+        kv_machine_expire_named(machine, request);
     }
     if (kv_store_is_halted(&machine->store)) {
         return true;

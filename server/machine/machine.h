@@ -18,6 +18,7 @@
 #include "server/machine/commands/cluster/access.h"
 #include "server/machine/commands/cluster/cache.h"
 #include "server/machine/commands/requests.h"
+#include "server/machine/state/due.h"
 #include "server/machine/state/state.h"
 
 /* index must be the last one's successor or later. Moves the clock (never back), then ends sessions

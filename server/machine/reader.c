@@ -94,6 +94,11 @@ void kv_machine_reader_widen(struct kv_machine_reader *reader)
                   KV_REPLY_MEMORY_BYTES_MAX * (KV_WHOLE_BYTES_MAX / KV_REPLY_BYTES_DEFAULT));
 }
 
+void kv_machine_reader_set_time(struct kv_machine_reader *reader, int64_t now_ms)
+{
+    kv_machine_set_read_time(&reader->machine, now_ms);
+}
+
 void kv_machine_reader_stop(struct kv_machine_reader *reader)
 {
     reader->machine.store.work_max = 0;

@@ -16,6 +16,8 @@ int kv_machine_reader_open(struct kv_machine *machine,
                            struct kv_machine_reader **ret_reader) KV_MUST_CHECK;
 /* Raises its limits to KV_WHOLE_ELEMENTS_MAX and KV_WHOLE_BYTES_MAX, before the first read. */
 void kv_machine_reader_widen(struct kv_machine_reader *reader);
+/* As kv_machine_set_read_time(). */
+void kv_machine_reader_set_time(struct kv_machine_reader *reader, int64_t now_ms);
 /* Makes a read that has paused (common/fiber.h) fail at its next element. */
 void kv_machine_reader_stop(struct kv_machine_reader *reader);
 /* Core thread, when nobody reads any more. Takes NULL. */

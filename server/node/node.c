@@ -178,6 +178,7 @@ static int open_replica(struct kv_node *node, struct kv_error *ret_error)
         .check_change = kv_node_check_change,
         .voters_max = kv_node_voters_max,
         .time_ms = time_ms,
+        .read_time_ms = kv_node_read_time_ms,
         .changed = on_changed,
         .receive = kv_node_receive,
         .peer_connected = on_peer_connected,

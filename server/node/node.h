@@ -89,6 +89,7 @@ struct kv_op {
     uint32_t elements;  /* that a write will touch, as it was told when it came */
     uint64_t index;     /* of its entry, its read, or its forwarding */
     uint32_t slot;      /* position in its entry */
+    int64_t time_ms;    /* the leader's cluster time at the index of a read; 0: unknown */
     uint64_t forwarded_to;
     uint64_t users_revision; /* of a stream: at which its rights were checked */
     uint64_t credit;

@@ -29,6 +29,17 @@ static void rebase(struct kv_node *node)
     node->time_base_ns = kv_node_now_ns(node);
 }
 
+int64_t kv_node_read_time_ms(void *arg)
+{
+    const struct kv_node *node = arg;
+
+    /* Without room on the disks nothing expires, and reads must go on. */
+    return node->led_term != 0 && node->replica_status.can_write &&
+                   kv_machine_version(node->machine) >= 11
+               ? kv_node_cluster_time_ms(node)
+               : 0;
+}
+
 void kv_node_clock_leads(struct kv_node *node)
 {
     uint64_t term = node->replica_status.role == KV_ROLE_LEADER ? node->replica_status.term : 0;

@@ -398,6 +398,8 @@ bool kv_node_has_undecided(const struct kv_node *node);
 
 /* node_clock.c */
 int64_t kv_node_cluster_time_ms(const struct kv_node *node);
+/* For kv_replica_ops. */
+int64_t kv_node_read_time_ms(void *arg);
 /* Role or term may have changed. */
 void kv_node_clock_leads(struct kv_node *node);
 /* An entry was applied; its commands were done at began_ns. */

@@ -207,6 +207,7 @@ static bool start(struct kv_node *node, struct kv_op *op)
         return false;
     }
     read->request_size = kv_proto_pack(&op->request->base, read->request);
+    kv_machine_reader_set_time(read->reader, op->time_ms);
     if (op->render) {
         read->rendered = op;
         kv_machine_reader_widen(read->reader);

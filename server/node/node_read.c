@@ -111,12 +111,27 @@ static bool may_answer(struct kv_node *node, struct kv_op *op)
     return true;
 }
 
+/* A read that meets a due key tries again after each entry. Its time stays the same, so keys that
+ * become due later do not delay it. */
+static bool awaits_expiry(struct kv_node *node, struct kv_op *op)
+{
+    if (op->time_ms <= 0 || (op->cls != KV_COMMAND_READ && op->cls != KV_COMMAND_STREAM) ||
+        !kv_machine_meets_due(node->machine, op->request, op->time_ms)) {
+        return false;
+    }
+    op->index = kv_machine_applied_index(node->machine) + (node->applying.index == 0);
+    if (op->state != KV_OP_INDEXED) {
+        kv_node_move(node, op, KV_OP_INDEXED);
+    }
+    return true;
+}
+
 void kv_node_serve_read(struct kv_node *node, struct kv_op *op)
 {
     void *target[2] = {node, op};
     bool is_read;
 
-    if (!may_answer(node, op)) {
+    if (!may_answer(node, op) || awaits_expiry(node, op)) {
         return;
     }
     if (op->cls == KV_COMMAND_SUBSCRIBE) {
@@ -147,7 +162,9 @@ void kv_node_serve_read(struct kv_node *node, struct kv_op *op)
         return;
     }
     kv_node_begin_command(node, op->request, op->bytes.size);
+    kv_machine_set_read_time(node->machine, op->time_ms);
     is_read = kv_node_read_short(node, op, on_read_reply, target);
+    kv_machine_set_read_time(node->machine, 0);
     kv_node_end_command(node);
     if (!is_read) {
         kv_node_read_long(node, op);
@@ -160,6 +177,7 @@ static void on_index(struct kv_read *read, int status)
     struct kv_read_batch *batch = read->arg;
     struct kv_node *node = batch->node;
     struct kv_op *op = node->lists[KV_OP_ASKED].first;
+    const int64_t time_ms = status == 0 ? kv_replica_read_time_ms(node->replica) : 0;
 
     /* op->index holds the batch's number until the index is known. The numbers ascend. */
     while (op && op->index <= batch->number) {
@@ -171,6 +189,7 @@ static void on_index(struct kv_read *read, int status)
                 status == 0 || op->request->command_case == KV__REQUEST__COMMAND_LOGIN;
 
             op->index = status == 0 ? read->index : 0;
+            op->time_ms = time_ms;
             kv_node_move(node, op, goes_on ? KV_OP_INDEXED : KV_OP_READ);
             node->again = node->again || goes_on;
         }

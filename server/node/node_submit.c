@@ -97,6 +97,7 @@ void kv_node_submit(struct kv_node *node, struct kv_op *op)
     op->backup = NULL;
     op->log_read = NULL;
     op->long_read = NULL;
+    op->time_ms = 0;
     node->n_ops++;
     node->ops_bytes += op->bytes.size;
     if (op->tracking) {

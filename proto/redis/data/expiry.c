@@ -126,7 +126,7 @@ void kv_redis_render_ttl(const struct kv_redis_call *call,
     const int64_t ms = is_unix_time(call) && result->remaining_ms >= 0 ? (int64_t)result->until_ms
                                                                        : result->remaining_ms;
 
-    kv_redis_write_integer(out, in_seconds(call) && ms >= 0 ? (ms + 500) / 1000 : ms);
+    kv_redis_write_integer(out, in_seconds(call) && ms >= 0 ? ms / 1000 + (ms % 1000 >= 500) : ms);
 }
 
 /* ---------------------------------------------------------------- fields */
@@ -235,6 +235,6 @@ void kv_redis_render_numbers(const struct kv_redis_call *call,
     for (size_t i = 0; i < result->n_numbers; i++) {
         const int64_t number = persists && result->numbers[i] == 0 ? -1 : result->numbers[i];
 
-        kv_redis_write_integer(out, are_seconds && number > 0 ? (number + 999) / 1000 : number);
+        kv_redis_write_integer(out, are_seconds && number > 0 ? (number - 1) / 1000 + 1 : number);
     }
 }

@@ -300,7 +300,9 @@ bool kv_machine_answer(struct kv_machine *machine,
     start_command(machine, cls);
     kv_answer_init(&answer);
     machine->store.cache.read_prefix = kv_cache_read_prefix(machine, request);
+    machine->is_in_command = true;
     status = run(machine, request, cls, &answer);
+    machine->is_in_command = false;
     machine->store.cache.read_prefix = kv_slice_of(NULL, 0);
     if (machine->store.gave_up) {
         machine->store.is_trial = machine->store.gave_up = false;

@@ -1,5 +1,6 @@
 /* When a key or field ends: expire, persist, ttl, and what other commands need to give a key its
  * time. */
+#include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/types/map.h"
 
@@ -40,12 +41,18 @@ int kv_check_ttl(const struct kv_machine *machine, uint64_t ttl_ms, struct kv_an
 
 int64_t kv_ttl_end_ms(const struct kv_machine *machine, uint64_t ttl_ms)
 {
-    return ttl_ms > 0 && ttl_ms <= KV_TTL_MAX_MS ? machine->cluster_time_ms + (int64_t)ttl_ms : 0;
+    /* INT64_MAX stands for no deadline, and a key is due a millisecond after its deadline. */
+    const uint64_t most_ms = (uint64_t)(INT64_MAX - 2 - machine->cluster_time_ms);
+
+    if (ttl_ms == 0 || (ttl_ms > KV_TTL_MAX_MS && kv_machine_version(machine) < 11)) {
+        return 0;
+    }
+    return machine->cluster_time_ms + (int64_t)kv_min_u64(ttl_ms, most_ms);
 }
 
 static uint64_t unix_ms(const struct kv_machine *machine, int64_t cluster_time_ms)
 {
-    return machine->settings.epoch_ms + (uint64_t)cluster_time_ms;
+    return kv_min_u64(machine->settings.epoch_ms + (uint64_t)cluster_time_ms, INT64_MAX);
 }
 
 int kv_until_end_ms(const struct kv_machine *machine,
@@ -62,7 +69,11 @@ int kv_until_end_ms(const struct kv_machine *machine,
 
 int64_t kv_remaining_ms(const struct kv_machine *machine, int64_t end_ms)
 {
-    return end_ms > machine->cluster_time_ms ? end_ms - machine->cluster_time_ms : 1;
+    const int64_t now_ms = machine->read_time_ms > machine->cluster_time_ms
+                               ? machine->read_time_ms
+                               : machine->cluster_time_ms;
+
+    return end_ms > now_ms ? end_ms - now_ms : 1;
 }
 
 /* ---------------------------------------------------------------- expire, persist */

@@ -7,6 +7,7 @@
  *
  * A lease is dead when its deadline has passed, whether its keys have had their turn or not. */
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "common/reached.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/deadlines.h"
@@ -90,6 +91,18 @@ static size_t expire_key(struct kv_machine *machine, struct kv_slice key, size_t
     return 1;
 }
 
+static void expire_leased(struct kv_machine *machine,
+                          const struct kv_machine_lease *lease,
+                          const struct kv_record *record)
+{
+    if (lease->revoked) {
+        kv_store_delete(&machine->store, kv_record_key(record));
+    } else {
+        note_lateness(machine, lease->item.deadline_ms);
+        kv_store_expire(&machine->store, kv_record_key(record));
+    }
+}
+
 /* Ends the next key of a dead lease, or the lease when it has none. */
 static void expire_lease(struct kv_machine *machine, struct kv_machine_lease *lease)
 {
@@ -103,24 +116,14 @@ static void expire_lease(struct kv_machine *machine, struct kv_machine_lease *le
     }
     record = kv_store_get(&machine->store, key);
     KV_ASSERT(record);
-    if (lease->revoked) {
-        kv_store_delete(&machine->store, kv_record_key(record));
-    } else {
-        note_lateness(machine, lease->item.deadline_ms);
-        kv_store_expire(&machine->store, kv_record_key(record));
-    }
+    expire_leased(machine, lease, record);
 }
 
-void kv_machine_expire(struct kv_machine *machine, size_t max_pieces)
+/* Expires at most `left` pieces, in order. Returns whether more may be due. */
+static bool expire_next(struct kv_machine *machine, size_t left)
 {
-    const int64_t passed_ms = machine->cluster_time_ms - 1;
-    size_t left = max_pieces < machine->expire_per_entry ? max_pieces : machine->expire_per_entry;
+    const int64_t passed_ms = machine->expired_ms;
 
-    if (machine->expired) {
-        return;
-    }
-    machine->expired = true;
-    machine->expired_ms = passed_ms;
     for (size_t i = 0; left > 0; i++) {
         struct kv_machine_lease *lease = kv_leases_first(&machine->leases);
         const int64_t lease_due_ms = lease ? lease->item.deadline_ms : INT64_MAX;
@@ -140,11 +143,124 @@ void kv_machine_expire(struct kv_machine *machine, size_t max_pieces)
             break;
         }
     }
-    if (left == 0) {
-        KV_REACHED("expiry-in-pieces");
+    return left == 0;
+}
+
+static void finish_revision(struct kv_machine *machine)
+{
+    if (machine->is_in_command) {
+        kv_changes_name_rest(machine);
+        return;
     }
     kv_machine_count_revision(machine);
     kv_changes_report(machine, NULL);
+}
+
+void kv_machine_expire(struct kv_machine *machine, size_t max_pieces)
+{
+    const int64_t passed_ms = machine->cluster_time_ms - 1;
+    size_t left = max_pieces < machine->expire_per_entry ? max_pieces : machine->expire_per_entry;
+
+    if (machine->expired) {
+        return;
+    }
+    machine->expired = true;
+    machine->expired_ms = passed_ms;
+    machine->has_backlog = false;
+    if (expire_next(machine, left)) {
+        KV_REACHED("expiry-in-pieces");
+        machine->has_backlog = kv_machine_version(machine) >= 11;
+    }
+    finish_revision(machine);
+}
+
+/* ---------------------------------------------------------------- before a write */
+
+static void expire_record(struct kv_machine *machine, struct kv_record *record)
+{
+    const int64_t lease_id = kv_record_life(record).lease_id;
+    const struct kv_machine_lease *lease =
+        lease_id != 0 ? kv_leases_find(&machine->leases, lease_id) : NULL;
+
+    if (lease && lease->item.deadline_ms <= machine->expired_ms) {
+        expire_leased(machine, lease, record);
+    } else {
+        (void)expire_key(machine, kv_record_key(record), SIZE_MAX);
+    }
+}
+
+/* A script can be undone, and the removal of a lease cannot. So this leaves the leases there. */
+static void expire_all_keys(struct kv_machine *machine)
+{
+    struct kv_machine_lease *lease;
+    struct kv_tree_cursor cursor;
+    struct kv_slice key;
+    int64_t due_ms;
+
+    while (kv_deadlines_first(&machine->store, &due_ms, &key) && due_ms <= machine->expired_ms) {
+        (void)expire_key(machine, key, KV_EXPIRE_PIECES);
+        kv_fiber_step();
+    }
+    lease = kv_leases_first(&machine->leases);
+    if (!lease || lease->item.deadline_ms > machine->expired_ms) {
+        return;
+    }
+    for (kv_leases_seek(&machine->leases, 0, &cursor); (lease = kv_leases_at(&cursor));
+         kv_tree_next(&cursor)) {
+        while (lease->item.deadline_ms <= machine->expired_ms &&
+               kv_lease_keys_next(
+                   &machine->store, kv_machine_lease_id(lease), kv_slice_of(NULL, 0), &key)) {
+            expire_leased(machine, lease, kv_store_get(&machine->store, key));
+        }
+        machine->store.work++;
+        kv_fiber_step();
+    }
+}
+
+static int expire_due(struct kv_machine *machine, struct kv_record *record)
+{
+    if (record) {
+        expire_record(machine, record);
+        return 0;
+    }
+    if (machine->is_in_command) {
+        expire_all_keys(machine);
+        return 1;
+    }
+    while (machine->has_backlog && !kv_store_is_halted(&machine->store)) {
+        machine->has_backlog = expire_next(machine, KV_EXPIRE_PIECES);
+        finish_revision(machine);
+        kv_fiber_step_by(KV_EXPIRE_PIECES);
+    }
+    return 1;
+}
+
+void kv_machine_expire_named(struct kv_machine *machine, const Kv__Request *request)
+{
+    struct kv_store *store = &machine->store;
+    const uint64_t written_bytes = store->written_bytes, made_bytes = store->held.made_bytes;
+    const bool is_checked = store->cover.is_checked;
+
+    if (!machine->has_backlog || (machine->is_in_command && machine->reading)) {
+        return;
+    }
+    /* Expiry needs no right of the command. Nor its memory: a tombstone replaces an index entry. */
+    store->cover.is_checked = false;
+    (void)kv_due_visit(machine, request, machine->expired_ms, expire_due);
+    store->cover.is_checked = is_checked;
+    store->written_bytes = written_bytes;
+    store->held.made_bytes = made_bytes;
+    finish_revision(machine);
+}
+
+void kv_machine_expire_key(struct kv_machine *machine, struct kv_slice key)
+{
+    struct kv_record *record = machine->has_backlog ? kv_store_peek(&machine->store, key) : NULL;
+
+    if (kv_due_is_key(machine, record, machine->expired_ms)) {
+        expire_record(machine, record);
+        finish_revision(machine);
+    }
 }
 
 void kv_machine_remove_lease(struct kv_machine *machine, struct kv_machine_lease *lease)

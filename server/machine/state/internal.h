@@ -68,6 +68,8 @@ struct kv_machine {
     bool entry_changed;
     bool expired;            /* this entry has ended what is due */
     int64_t expired_ms;      /* the deadlines that had passed then: leases up to it are dead */
+    bool has_backlog;        /* some of these are left for later entries */
+    int64_t read_time_ms;    /* kv_machine_set_read_time() */
     size_t expire_per_entry; /* tests lower it */
     struct kv_lateness lateness;
     size_t serve_per_command; /* tests lower it */
@@ -76,10 +78,11 @@ struct kv_machine {
     bool is_founding_entry;  /* it gives a new cluster its first version, which is 10 or later */
     uint64_t entry_sequence; /* of the entry's first event */
     uint64_t evictions_left; /* for the running command, or after the entry's commands */
-    bool reading;            /* outside the log: an answer may differ from other nodes' */
-    uint64_t random_reads;   /* so that each chooses anew */
-    uint64_t trial_elements; /* that the next read may touch before it gives up; 0: all */
-    uint64_t operation;      /* number of the running operation within its entry, from 0 */
+    bool is_in_command;
+    bool reading;               /* outside the log: an answer may differ from other nodes' */
+    uint64_t random_reads;      /* so that each chooses anew */
+    uint64_t trial_elements;    /* that the next read may touch before it gives up; 0: all */
+    uint64_t operation;         /* number of the running operation within its entry, from 0 */
     size_t reclaim_per_entry;   /* tests lower it */
     XXH3_state_t *command_hash; /* scratch */
     /* Scratch for replies of several keys, in the arena. */
@@ -131,5 +134,22 @@ bool kv_machine_must_evict(const struct kv_machine *machine);
 void kv_machine_remove_lease(struct kv_machine *machine, struct kv_machine_lease *lease);
 /* Ends what is due, a bounded number of pieces, in the order of (deadline, key), once an entry. */
 void kv_machine_expire(struct kv_machine *machine, size_t max_pieces);
+/* Expires the due keys and fields that a valid request of the log names. Between commands that
+ * makes revisions; within a script the changes are the script's. From version 11 on. */
+void kv_machine_expire_named(struct kv_machine *machine, const Kv__Request *request);
+/* The same for one key, between commands. */
+void kv_machine_expire_key(struct kv_machine *machine, struct kv_slice key);
+
+/* --- due.c: a key is due if its deadline, its lease's or a field's is at most passed_ms --- */
+bool kv_due_is_key(const struct kv_machine *machine,
+                   const struct kv_record *record,
+                   int64_t passed_ms);
+/* Gets a due key, and may change it. NULL: a range too long to search. Returns 0 for the next. */
+typedef int (*kv_due_fn)(struct kv_machine *machine, struct kv_record *record);
+/* Calls fn for the due keys that a valid request names. Returns the first result that is not 0. */
+int kv_due_visit(struct kv_machine *machine,
+                 const Kv__Request *request,
+                 int64_t passed_ms,
+                 kv_due_fn fn);
 
 #endif

@@ -482,6 +482,9 @@ static void serve(struct kv_machine *machine, struct kv_waiter *waiter)
     if (waiter->request.size > 0) {
         own = unpack_request(waiter);
     }
+    if (own && own->command_case == KV__REQUEST__COMMAND_LIST_MOVE) {
+        kv_machine_expire_key(machine, kv_slice_of_proto(own->list_move->to));
+    }
     kv_caller_open(machine, own ? own->identity : 0, &machine->caller);
     machine->is_asked = false;
     kv_machine_answer(machine,
@@ -518,6 +521,9 @@ void kv_wait_serve(struct kv_machine *machine)
            (queue = kv_waiters_ready(&machine->waiters))) {
         const bool is_stream = queue->type == KV__TYPE__TYPE_STREAM;
 
+        if (machine->has_backlog && kv_wait_is_due(&machine->store, queue)) {
+            kv_machine_expire_key(machine, kv_waiters_queue_key(queue));
+        }
         if (kv_wait_is_due(&machine->store, queue)) {
             machine->store.work = 0;
             serve(machine, kv_waiters_first(queue));
