@@ -163,6 +163,22 @@ uint64_t history_identity(struct history *history, uint64_t wire_id)
     return try ? try->identity : 0;
 }
 
+void history_note_time(struct history *history, uint64_t wire_id, int64_t time_ms)
+{
+    struct history_try *try = find_try(history, wire_id);
+
+    if (try) {
+        try->time_ms = time_ms;
+    }
+}
+
+int64_t history_time_ms(struct history *history, uint64_t wire_id)
+{
+    const struct history_try *try = find_try(history, wire_id);
+
+    return try ? try->time_ms : 0;
+}
+
 bool history_is_refused_unseen(const struct history_call *call)
 {
     return call->cls == KV_COMMAND_READ && call->has_reply && call->revision == 0 &&

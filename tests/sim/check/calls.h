@@ -48,6 +48,7 @@ struct history_call {
 struct history_try {
     uint32_t call;     /* its number + 1; 0: none */
     uint64_t identity; /* of a read, as the server stamped it */
+    int64_t time_ms;   /* of a read: the leader's cluster time at its index; 0: none */
 };
 struct history_tries {
     struct history_try *all;
@@ -83,6 +84,9 @@ struct history_call *history_find(struct history *history, uint64_t wire_id);
 /* Notes the identity of a try. Ids that are not of a call are ignored. */
 void history_identify(struct history *history, uint64_t wire_id, uint64_t identity);
 uint64_t history_identity(struct history *history, uint64_t wire_id);
+/* The same for the time of a read. */
+void history_note_time(struct history *history, uint64_t wire_id, int64_t time_ms);
+int64_t history_time_ms(struct history *history, uint64_t wire_id);
 /* Was it a read that a node refused as wrong in itself, by no state? What is wrong depends on the
  * settings and the version that the node knew then: each one of the log is shown to
  * history_explain_refusals(), which sets is_due. */

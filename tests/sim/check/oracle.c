@@ -553,6 +553,20 @@ static bool is_gated(const struct oracle *oracle, const struct history_call *cal
     return gate && gate->since > kv_machine_version(oracle->machine);
 }
 
+/* M20, for Get. */
+static bool
+has_read_due_key(const struct oracle *oracle, const Kv__Request *request, int64_t time_ms)
+{
+    struct kv_life life;
+
+    if (request->command_case != KV__REQUEST__COMMAND_GET) {
+        return false;
+    }
+    life = kv_record_life(kv_store_peek(
+        &oracle->machine->store, kv_slice_of(request->get->key.data, request->get->key.len)));
+    return life.expires_at_ms != 0 && life.expires_at_ms < time_ms;
+}
+
 /* Does the state as it is now explain the answer? */
 static bool is_explained(struct oracle *oracle, struct history_call *call)
 {
@@ -570,8 +584,12 @@ static bool is_explained(struct oracle *oracle, struct history_call *call)
     } else if (call->status == KV_UNSUPPORTED) {
         result = is_gated(oracle, call);
     } else {
+        const int64_t time_ms = history_time_ms(oracle->history, call->reply_id);
+
+        kv_machine_set_read_time(oracle->machine, time_ms);
         read_whole(oracle->machine, request, &expected);
-        result = expected.is_same;
+        kv_machine_set_read_time(oracle->machine, 0);
+        result = expected.is_same && !has_read_due_key(oracle, request, time_ms);
     }
     kv__request__free_unpacked(request, NULL);
     return result;

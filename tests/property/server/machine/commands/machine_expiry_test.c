@@ -166,6 +166,19 @@ static void model_expire(void)
     }
 }
 
+/* A write expires each due key that it names. */
+static struct model_key *name_key(unsigned k)
+{
+    struct model_key *key = &keys[k];
+
+    if (key->lease_id != 0 && leases[key->lease_id].deadline_ms <= expired_ms) {
+        end_key(key, EXPIRED);
+    } else if ((key->expires_ms != 0 && key->expires_ms <= expired_ms) || next_field(key) >= 0) {
+        (void)expire_one_key(key, FIELDS);
+    }
+    return key;
+}
+
 /* ---------------------------------------------------------------- both */
 
 /* One entry on both machines. */
@@ -188,7 +201,7 @@ static void reload(struct machine_rig *which)
 
 static void put(unsigned k)
 {
-    struct model_key *key = &keys[k];
+    struct model_key *key = name_key(k);
     struct model_key next = {.is_there = true};
     const char *name = name_of(k);
     int64_t lease_id = 1 + below(LEASES);
@@ -227,6 +240,9 @@ static void put_and_fail(unsigned k)
     Kv__Request *txn = call_txn(&arena);
     const char *name = name_of(k);
 
+    for (unsigned i = 0; i < 3; i++) {
+        (void)name_key((k + i) % KEYS);
+    }
     (void)call_then(&arena, txn, call_put_ttl(&arena, name, "v", 1 + below(100)));
     (void)call_then(&arena, txn, call_expire(&arena, name, 1 + below(100)));
     (void)call_then(&arena, txn, call_rename(&arena, name, name_of((k + 1) % KEYS), false));
@@ -264,7 +280,7 @@ add_conditions(const struct model_key *now, const struct model_key *next, Kv__Ex
 
 static void change_life(unsigned k)
 {
-    struct model_key *key = &keys[k];
+    struct model_key *key = name_key(k);
     int64_t lease_id = 1 + below(LEASES);
     int64_t ttl_ms = 1 + below(400);
     Kv__Code code = key->is_there ? KV__CODE__OK : KV__CODE__NOT_FOUND;
@@ -300,7 +316,7 @@ static void change_life(unsigned k)
 
 static void set_fields(unsigned k)
 {
-    struct model_key *key = &keys[k];
+    struct model_key *key = name_key(k);
     unsigned first = below(FIELDS);
     unsigned n = 1 + below(FIELDS - first);
     int64_t ttl_ms = below(3) == 0 ? 0 : 1 + below(300);
@@ -320,7 +336,7 @@ static void set_fields(unsigned k)
 
 static void delete_fields(unsigned k)
 {
-    struct model_key *key = &keys[k];
+    struct model_key *key = name_key(k);
     unsigned first = below(FIELDS);
     unsigned n = 1 + below(FIELDS - first);
     bool was_there = key->is_there;
@@ -345,7 +361,8 @@ static void move_key(unsigned k)
     Kv__Request *request = is_copy ? call_copy(&arena, name_of(k), name_of(to), false)
                                    : call_rename(&arena, name_of(k), name_of(to), false);
 
-    if (!keys[k].is_there) {
+    (void)name_key(to);
+    if (!name_key(k)->is_there) {
         run(request, KV__CODE__NOT_FOUND);
         return;
     }
@@ -361,7 +378,7 @@ static void move_key(unsigned k)
 
 static void delete_key(unsigned k)
 {
-    if (keys[k].is_there) {
+    if (name_key(k)->is_there) {
         end_key(&keys[k], DELETED);
     }
     run(call_delete(&arena, name_of(k), false), KV__CODE__OK);
@@ -473,7 +490,11 @@ static void check_key(unsigned k)
     Kv__Request *request = call_ttl(&arena, name_of(k));
     Kv__Reply *reply = machine_rig_read(&rig, request);
     int64_t end_ms = key->lease_id != 0 ? leases[key->lease_id].deadline_ms : key->expires_ms;
+    const int64_t due_ms = least(end_ms, fields_due_ms(key));
+    const int64_t now_ms = rig.cluster_time_ms + below(50);
 
+    assert_int_equal(kv_machine_meets_due(rig.machine, request, now_ms),
+                     due_ms != 0 && due_ms < now_ms);
     assert_int_equal(reply->code, key->is_there ? KV__CODE__OK : KV__CODE__NOT_FOUND);
     if (key->is_there) {
         assert_int_equal(reply->ttl->remaining_ms, end_ms == 0 ? -1 : left_ms(end_ms));
