@@ -112,6 +112,20 @@ void kv_calls_drop_commands(struct kv_calls *calls)
 
 /* ---------------------------------------------------------------- to the core */
 
+/* Calls keep etcd's limit for values, which only a large request can exceed. */
+static void
+judge(const struct kv_machine_settings *settings, size_t size, struct kv_decoded_request *decoded)
+{
+    struct kv_machine_settings narrow;
+
+    if (size > kv_settings_etcd_value_limit(settings)) {
+        narrow = *settings;
+        narrow.value_bytes = kv_settings_etcd_value_limit(settings);
+        settings = &narrow;
+    }
+    kv_judge_request(settings, false, decoded);
+}
+
 /* Validates the request, and copies it into the thread's batch. Errors in submission->decoded. */
 static int prepare(struct submission *submission, const Kv__Request *request)
 {
@@ -126,7 +140,7 @@ static int prepare(struct submission *submission, const Kv__Request *request)
     if (size > KV_REQUEST_BYTES_MAX) {
         return kv_error_set(&decoded->error, KV_TOO_LARGE, "the request has %zu bytes", size);
     }
-    kv_judge_request(&node->settings, false, decoded);
+    judge(&node->settings, size, decoded);
     if (decoded->status != 0) {
         return decoded->status;
     }

@@ -6,9 +6,9 @@
 enum kv_etcd_error kv_etcd_keys_check(ProtobufCBinaryData key, ProtobufCBinaryData range_end)
 {
     /* A range may begin or end just after the longest key. */
-    const size_t longest = KV_KEY_BYTES_MAX + (range_end.len > 0);
+    const size_t longest = KV_LONG_KEY_BYTES_MAX + (range_end.len > 0);
 
-    _Static_assert(KV_KEY_BYTES_MAX == 4096, "the error names it");
+    _Static_assert(KV_LONG_KEY_BYTES_MAX == 32776, "the error names it");
     if (key.len == 0) {
         return KV_ETCD_EMPTY_KEY;
     }

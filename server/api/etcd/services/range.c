@@ -202,7 +202,7 @@ struct pages {
     uint64_t sorted; /* keys that have gone from there into the response */
     bool has_several;
     bool waits_for_room;
-    uint8_t cursor[KV_KEY_BYTES_MAX + 1];
+    uint8_t cursor[KV_LONG_KEY_BYTES_MAX + 1];
 };
 
 struct reading {
