@@ -61,7 +61,8 @@ struct kv_op {
     /* For a protocol without pages: makes the answer of a long read on the read worker, which may
      * exceed work-limit and reply-limit. Such an op is not cancelled. NULL: the reply is packed. */
     int (*render)(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf *to);
-    bool is_long; /* its answer takes long to render, however little it touches */
+    struct kv_view *view; /* of a long read (view.h); NULL: it sees the present state */
+    bool is_long;         /* its answer takes long to render, however little it touches */
     /* A progress request: the command, a read, is not run. The reply is OK with a revision up to
      * which every subscription of the listener has received everything, after those items. It waits
      * until all are live, at most until the deadline. BUSY: the listener has one already. */

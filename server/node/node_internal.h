@@ -196,9 +196,12 @@ struct kv_node {
     uint64_t pin_bytes;           /* that a snapshot may keep from being freed, ... */
     uint64_t pin_snapshots_taken; /* ... until one more than so many is taken */
     struct kv_node_long_read *long_reads[KV_READS_AT_ONCE]; /* of the read worker, or NULL */
-    uint64_t n_long_reads;                                  /* that have begun */
-    struct kv_retired_machine *retired;                     /* former ones, not freed yet */
-    struct kv_replica_status replica_status;                /* as of the start of the turn */
+
+    struct kv_dlist kept_views; /* between two long reads */
+    size_t n_kept_views;
+    uint64_t n_long_reads;                   /* that have begun */
+    struct kv_retired_machine *retired;      /* former ones, not freed yet */
+    struct kv_replica_status replica_status; /* as of the start of the turn */
 
     struct kv_node_memory memory;
 
@@ -620,6 +623,21 @@ void kv_node_long_reads_turn(struct kv_node *node);
 /* The op ends before its answer is there. */
 void kv_node_long_read_left(struct kv_op *op);
 void kv_node_long_read_close(struct kv_node *node);
+
+/* --- node_view.c --- */
+struct kv_machine_reader;
+/* Returns a reader of node->machine: that of the op's view, or a new one. KV_NO_MEMORY. */
+int kv_node_reader_open(struct kv_node *node,
+                        const struct kv_op *op,
+                        struct kv_machine_reader **ret_reader) KV_MUST_CHECK;
+/* Leaves the reader to the view, or closes it. view: may be NULL. */
+void kv_node_reader_close(struct kv_node *node,
+                          struct kv_view *view,
+                          struct kv_machine *machine,
+                          struct kv_machine_reader *reader);
+/* Closes the readers that are unwanted, too costly or of another machine. Precedes each open. */
+void kv_node_views_turn(struct kv_node *node);
+void kv_node_views_close(struct kv_node *node);
 
 /* node_members.c: peers come and go as the replica says */
 void kv_node_peer_added(void *arg, uint64_t peer_id);

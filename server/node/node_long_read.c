@@ -183,8 +183,7 @@ static void slice_done(struct kv_job *job)
     }
     *place_of(node, read) = NULL;
     node->again = true;
-    kv_machine_reader_close(read->machine, read->reader);
-    kv_node_view_closed(node, read->machine);
+    kv_node_reader_close(node, read->op ? read->op->view : NULL, read->machine, read->reader);
     if (read->op) {
         finish(node, read);
     }
@@ -202,7 +201,7 @@ static bool start(struct kv_node *node, struct kv_op *op)
     }
     read->request = malloc(kv_proto_size(&op->request->base));
     if (!read->request || kv_fiber_open(&fiber_ops, read, &read->fiber) != 0 ||
-        kv_machine_reader_open(node->machine, op->request->identity, &read->reader) != 0) {
+        kv_node_reader_open(node, op, &read->reader) != 0) {
         free_read(read);
         return false;
     }
@@ -218,7 +217,6 @@ static bool start(struct kv_node *node, struct kv_op *op)
     read->is_slow = op->is_slow;
     read->job.run = run_slice;
     read->job.done = slice_done;
-    node->n_views++;
     node->n_long_reads++;
     if (op->listener) {
         op->listener->last_long_read = node->n_long_reads;
@@ -297,6 +295,7 @@ void kv_node_long_reads_turn(struct kv_node *node)
 {
     struct kv_op *op;
 
+    kv_node_views_turn(node);
     while (has_place(node) && (op = choose(node))) {
         if (op->skips_turn) {
             op->skips_turn = false;
@@ -337,6 +336,7 @@ void kv_node_long_read_left(struct kv_op *op)
 
 void kv_node_long_read_close(struct kv_node *node)
 {
+    kv_node_views_close(node);
     /* The worker has stopped. */
     for (size_t i = 0; i < KV_READS_AT_ONCE; i++) {
         struct kv_node_long_read *read = node->long_reads[i];
