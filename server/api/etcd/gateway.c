@@ -1,5 +1,6 @@
 /* An exchange that is a call: its body becomes packed requests, and the responses become JSON. */
 #include "server/api/etcd/gateway.h"
+#include "proto/unpack.h"
 #include "server/api/etcd/services/json.h"
 #include "server/net/http/http_login.h"
 
@@ -18,21 +19,22 @@ static bool is_stream(const struct kv_gateway *exchange)
 static int put(struct kv_gateway *exchange, enum kv_grpc_code code, struct kv_buf *json)
 {
     const struct kv_slice object = kv_slice_of(json->data, json->size);
+    const bool has_chunks = is_stream(exchange) || exchange->parts.has_begun;
     int status = 0;
 
     if (!exchange->has_answer) {
         const struct kv_http_answer answer = {
             .code = kv_etcd_http_code(code),
             .type = KV_HTTP_TYPE_JSON,
-            .body = is_stream(exchange) ? kv_slice_of(NULL, 0) : object,
+            .body = has_chunks ? kv_slice_of(NULL, 0) : object,
             .large = exchange->large ? json : NULL,
-            .is_stream = is_stream(exchange),
+            .is_stream = has_chunks,
         };
 
         status = exchange->base.ops->answer(exchange->base.owner, &answer);
         exchange->has_answer = status == 0;
     }
-    if (status == 0 && is_stream(exchange) && object.size > 0) {
+    if (status == 0 && has_chunks && object.size > 0) {
         status = exchange->base.ops->chunk(exchange->base.owner, object);
     }
     return status;
@@ -89,13 +91,42 @@ static int64_t copy_large(struct kv_gateway *exchange, struct kv_slice response)
     return result;
 }
 
+/* Queues and frees the JSON, which was written with this status. Returns as kv_rpc_ops.send. */
+static int64_t send_json(struct kv_gateway *exchange, int status, struct kv_buf *json)
+{
+    const size_t size = json->size;
+
+    status = status == 0 ? put(exchange, KV_GRPC_OK, json) : status;
+    exchange->unsent_bytes += status == 0 ? size : 0;
+    kv_buf_deinit(json);
+    return status == 0 ? (int64_t)size : status;
+}
+
+/* Only Range sends parts. */
+static int64_t on_send_part(void *owner, struct kv_slice packed, size_t left_bytes)
+{
+    struct kv_gateway *exchange = owner;
+    const Etcd__RangeResponse *part;
+    struct kv_arena arena;
+    struct kv_buf json;
+    int status;
+
+    kv_arena_init(&arena, KV_CALL_KEPT_BYTES_MAX);
+    kv_buf_init(&json, KV_HTTP_ANSWER_BYTES_MAX);
+    part = kv_proto_unpack_in(&arena, &etcd__range_response__descriptor, packed);
+    status = part ? kv_etcd_json_write_part(&json, &exchange->parts, part, left_bytes == 0)
+                  : KV_NO_MEMORY;
+    kv_arena_deinit(&arena);
+    return send_json(exchange, status, &json);
+}
+
 static int64_t on_send(void *owner, struct kv_slice head, struct kv_slice rest)
 {
     struct kv_gateway *exchange = owner;
     const ProtobufCMessage *response;
     struct kv_arena arena;
     struct kv_buf json;
-    int64_t result;
+    int status;
 
     if (head.size > KV_NET_WRITE_BYTES && rest.size == 0 && !is_stream(exchange)) {
         return copy_large(exchange, head);
@@ -103,17 +134,9 @@ static int64_t on_send(void *owner, struct kv_slice head, struct kv_slice rest)
     kv_arena_init_small(&arena, KV_CALL_KEPT_BYTES_MAX, 4 * KV_KIB);
     kv_buf_init(&json, KV_HTTP_ANSWER_BYTES_MAX);
     response = unpack(exchange, &arena, head, rest);
-    result = response ? kv_etcd_json_write(&json, response, is_stream(exchange)) : KV_NO_MEMORY;
+    status = response ? kv_etcd_json_write(&json, response, is_stream(exchange)) : KV_NO_MEMORY;
     kv_arena_deinit(&arena);
-    if (result == 0) {
-        result = put(exchange, KV_GRPC_OK, &json);
-    }
-    if (result == 0) {
-        exchange->unsent_bytes += json.size;
-        result = (int64_t)json.size;
-    }
-    kv_buf_deinit(&json);
-    return result;
+    return send_json(exchange, status, &json);
 }
 
 static void on_end(void *owner, unsigned code, const char *text)
@@ -123,6 +146,11 @@ static void on_end(void *owner, unsigned code, const char *text)
     int status = 0;
 
     if (exchange->large) {
+        return;
+    }
+    /* After the status 200, only a broken body can show an error. */
+    if (exchange->parts.has_begun) {
+        kv_exchange_finish(&exchange->base, code == KV_GRPC_OK ? 0 : KV_BUSY);
         return;
     }
     kv_buf_init(&json, ERROR_BYTES_MAX);
@@ -265,7 +293,7 @@ static const struct kv_call_method *method_of(struct kv_slice path)
 static bool begin_call(struct kv_gateway *exchange, const struct kv_http_request *head)
 {
     static const struct kv_rpc_ops ops = {
-        .send = on_send, .send_large = on_send_large, .end = on_end};
+        .send = on_send, .send_large = on_send_large, .send_part = on_send_part, .end = on_end};
     const struct kv_call_method *method = exchange->method;
 
     exchange->base.is_endless =

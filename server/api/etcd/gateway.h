@@ -3,6 +3,7 @@
 #define KV_API_ETCD_GATEWAY_H
 
 #include "server/api/etcd/api.h"
+#include "server/api/etcd/services/json.h"
 #include "server/net/http/exchange.h"
 
 /* One exchange. */
@@ -15,6 +16,7 @@ struct kv_gateway {
     size_t unsent_bytes;         /* that the driver counts; an error is not among them */
     bool is_refused;             /* the body is malformed or too large, so no stream has begun */
     struct kv_large_json *large; /* the response that is being written; NULL: none */
+    struct kv_etcd_json_parts parts;
     /* Of a page. */
     bool is_serializable;     /* the parameter of /health */
     bool has_scraped;         /* and the core has answered */

@@ -36,6 +36,23 @@ static void write_prefix(uint8_t *to, size_t size)
     kv_put_u32_be(to + 1, (uint32_t)size);
 }
 
+static int64_t send_part(void *owner, struct kv_slice part, size_t left_bytes)
+{
+    struct kv_http2_stream *stream = owner;
+    const size_t before = stream->has_response ? 0 : PREFIX_BYTES;
+    uint8_t *to = kv_http2_put(stream, before + part.size);
+
+    if (!to) {
+        return KV_NO_MEMORY;
+    }
+    memcpy(to + before, part.data, part.size);
+    if (!stream->has_response) {
+        write_prefix(to, part.size + left_bytes);
+        kv_http2_respond(stream, response_head, 2, true);
+    }
+    return (int64_t)(before + part.size);
+}
+
 static int64_t send_message(void *owner, struct kv_slice head, struct kv_slice body)
 {
     struct kv_http2_stream *stream = owner;
@@ -114,7 +131,7 @@ static int64_t send_large(void *owner, struct kv_buf *packed)
 }
 
 static const struct kv_rpc_ops rpc_ops = {
-    .send = send_message, .send_large = send_large, .end = send_status};
+    .send = send_message, .send_large = send_large, .send_part = send_part, .end = send_status};
 
 /* ---------------------------------------------------------------- the head */
 

@@ -168,6 +168,13 @@ void kv_call_send_packed(struct kv_net_call *call, struct kv_slice head, struct 
     }
 }
 
+void kv_call_send_part(struct kv_net_call *call, struct kv_slice part, size_t left_bytes)
+{
+    if (!call->is_ended) {
+        call->host->send_part(call, part, left_bytes);
+    }
+}
+
 bool kv_call_has_room(struct kv_net_call *call)
 {
     return !call->is_ended && call->host->has_room(call);

@@ -81,6 +81,9 @@ struct kv_call_host {
     /* The same for the one response of a unary call, after KV_CALL_HEADROOM_BYTES. May take the
      * memory of `packed`. NULL: send_packed gets it. */
     void (*send_large)(struct kv_net_call *call, struct kv_buf *packed);
+    /* Queues the next part of the one response of a unary call: whole fields, packed. left_bytes
+     * follow in later parts. */
+    void (*send_part)(struct kv_net_call *call, struct kv_slice part, size_t left_bytes);
     /* Whether little is queued. After false, kv_call_room() follows when that is so again. */
     bool (*has_room)(struct kv_net_call *call);
     /* Ends the call after the queued responses. Called exactly once. The host cancels the streams
@@ -146,6 +149,7 @@ struct kv_net_call {
     bool needs_leader;        /* the driver sets it: the client has sent `hasleader` */
     bool is_tls;              /* the driver sets it: the client's URLs begin with https */
     bool is_paused;           /* a handler sets it: the driver holds messages and half-close back */
+    bool pins_view;           /* a handler sets it: later reads share a view (server/node/view.h) */
     bool has_message;
     bool is_ended;
     _Alignas(16) uint8_t state[KV_CALL_STATE_BYTES]; /* of the method; zero at first */
@@ -196,6 +200,7 @@ void kv_call_progress(struct kv_net_call *call, uint64_t tag, const Kv__Request 
 /* --- responses --- */
 void kv_call_send(struct kv_net_call *call, const ProtobufCMessage *response);
 void kv_call_send_packed(struct kv_net_call *call, struct kv_slice head, struct kv_shared *rest);
+void kv_call_send_part(struct kv_net_call *call, struct kv_slice part, size_t left_bytes);
 bool kv_call_has_room(struct kv_net_call *call);
 /* Sends the last response, and ends the call with KV_GRPC_OK. */
 void kv_call_answer(struct kv_net_call *call, const ProtobufCMessage *response);

@@ -271,6 +271,23 @@ static void count_sent(struct kv_rpc *rpc, size_t bytes)
     }
 }
 
+/* queued: what the transport has returned for `size` packed bytes. */
+static void count_queued(struct kv_rpc *rpc, size_t size, int64_t queued)
+{
+    if (queued < 0) {
+        rpc->has_lost_output = true;
+        return;
+    }
+    kv_stats_add(&rpc->stats->sent_bytes, size);
+    rpc->unsent_bytes += (size_t)queued;
+    rpc->calls->unsent_bytes += (size_t)queued;
+    if (rpc->call.method->gives_stream) {
+        rpc->room_change += queued;
+    } else if (queued >= (int64_t)KV_NET_LARGE_BYTES) {
+        count_large(rpc, (size_t)queued);
+    }
+}
+
 /* large: the memory that `head` lies in, which the transport may take; or NULL. */
 static void
 queue_response(struct kv_rpc *rpc, struct kv_slice head, struct kv_slice body, struct kv_buf *large)
@@ -287,19 +304,8 @@ queue_response(struct kv_rpc *rpc, struct kv_slice head, struct kv_slice body, s
         queued = large ? rpc->ops->send_large(rpc->owner, large)
                        : rpc->ops->send(rpc->owner, head, body);
     }
-    if (queued < 0) {
-        rpc->has_lost_output = true;
-        return;
-    }
-    kv_stats_add(&rpc->stats->sent_messages, 1);
-    kv_stats_add(&rpc->stats->sent_bytes, size);
-    rpc->unsent_bytes += (size_t)queued;
-    calls->unsent_bytes += (size_t)queued;
-    if (rpc->call.method->gives_stream) {
-        rpc->room_change += queued;
-    } else if (queued >= (int64_t)KV_NET_LARGE_BYTES) {
-        count_large(rpc, (size_t)queued);
-    }
+    kv_stats_add(&rpc->stats->sent_messages, queued >= 0);
+    count_queued(rpc, size, queued);
 }
 
 static void send_response(struct kv_net_call *call, const ProtobufCMessage *response)
@@ -326,6 +332,17 @@ static void send_packed(struct kv_net_call *call, struct kv_slice head, struct k
 static void send_large(struct kv_net_call *call, struct kv_buf *packed)
 {
     queue_response(kv_rpc_of(call), kv_call_after_headroom(packed), kv_slice_of(NULL, 0), packed);
+}
+
+static void send_part(struct kv_net_call *call, struct kv_slice part, size_t left_bytes)
+{
+    struct kv_rpc *rpc = kv_rpc_of(call);
+
+    if (rpc->ops && !rpc->has_lost_output) {
+        rpc->moved_ms = uv_now(rpc->calls->conn->thread->loop);
+        count_queued(rpc, part.size, rpc->ops->send_part(rpc->owner, part, left_bytes));
+        kv_stats_add(&rpc->stats->sent_messages, left_bytes == 0);
+    }
 }
 
 static bool has_room(struct kv_net_call *call)
@@ -389,6 +406,7 @@ static const struct kv_call_host host = {
     .send = send_response,
     .send_packed = send_packed,
     .send_large = send_large,
+    .send_part = send_part,
     .has_room = has_room,
     .end = on_end,
     .hold = hold,
@@ -428,6 +446,10 @@ static void finish_event(struct kv_rpc *rpc)
     if (rpc->has_lost_output) {
         kv_call_abort(&rpc->call, KV_GRPC_RESOURCE_EXHAUSTED, "");
     }
+    if (kv_call_is_done(&rpc->call)) {
+        kv_view_release(rpc->view);
+        rpc->view = NULL;
+    }
     update_rooms(rpc);
     if ((rpc->inbox || rpc->has_half_close) && call_takes_input(rpc)) {
         begin_waiting(rpc);
@@ -454,6 +476,7 @@ void kv_rpc_release(struct kv_rpc *rpc)
     calls->n_calls--;
     kv_call_deinit(&rpc->call);
     kv_id_table_deinit(&rpc->streams);
+    kv_view_release(rpc->view);
     kv_net_room_release(rpc->room);
     kv_crypto_digest_free(rpc->sha256);
     free(rpc);
@@ -594,7 +617,8 @@ void kv_rpc_sent(struct kv_rpc *rpc, size_t bytes)
     struct kv_calls *calls = rpc->calls;
 
     count_sent(rpc, bytes);
-    if (rpc->call.method->gives_stream) {
+    if (rpc->call.method->gives_stream || rpc->wants_room) {
+        rpc->moved_ms = uv_now(calls->conn->thread->loop);
         kv_rpc_enter(rpc);
         calls->conn->thread->now_ns = calls->conn->thread->server->options.now_ns();
         kv_rpc_leave(rpc);
@@ -647,6 +671,14 @@ static void for_each(struct kv_calls *calls, void (*fn)(struct kv_rpc *rpc))
     }
 }
 
+/* Tells whether the client has stopped reading within the one response of its call. */
+static bool is_stalled(const struct kv_rpc *rpc)
+{
+    return rpc->wants_room && !rpc->call.method->gives_stream &&
+           rpc->calls->checked_ms - rpc->moved_ms >=
+               rpc->calls->conn->thread->server->options.frame_timeout_ms;
+}
+
 static void check_time(struct kv_rpc *rpc)
 {
     const struct kv_calls *calls = rpc->calls;
@@ -655,6 +687,8 @@ static void check_time(struct kv_rpc *rpc)
         kv_call_abort(&rpc->call, KV_GRPC_DEADLINE_EXCEEDED, KV_RPC_DEADLINE_TEXT);
     } else if (rpc->call.needs_leader && is_long_lived(rpc) && has_lost_leader(rpc)) {
         kv_rpc_abort(rpc, KV_NO_LEADER, no_leader);
+    } else if (is_stalled(rpc)) {
+        kv_call_abort(&rpc->call, KV_GRPC_CANCELED, "kvd: the client does not read the response");
     } else if (kv_calls_is_full(calls) && rpc->inbox && is_unread(rpc)) {
         /* Its window cannot open while the connection is not read. */
         abort_unread(rpc);

@@ -27,6 +27,8 @@ struct kv_rpc_ops {
     int64_t (*send)(void *owner, struct kv_slice head, struct kv_slice body);
     /* The same for kv_call_answer_large(). NULL if no method calls that. */
     int64_t (*send_large)(void *owner, struct kv_buf *packed);
+    /* The same for kv_call_send_part(). The call may end with an error between two parts. */
+    int64_t (*send_part)(void *owner, struct kv_slice part, size_t left_bytes);
     /* The call has ended with this code of gRPC. Called once; no message follows. */
     void (*end)(void *owner, unsigned code, const char *text);
 };

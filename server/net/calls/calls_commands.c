@@ -233,6 +233,9 @@ static int hand_over(struct submission *submission)
     if (needs_room && !rpc->room && !(rpc->room = kv_net_room_new())) {
         return lack_memory(&decoded->error);
     }
+    if (rpc->call.pins_view && !rpc->view && !(rpc->view = kv_view_new())) {
+        return lack_memory(&decoded->error);
+    }
     status = decoded->cls == KV_COMMAND_SUBSCRIBE
                  ? kv_net_subscription_submit(
                        conn, submission->batch, decoded, submission->tag, &rpc->streams, &request)
@@ -242,6 +245,8 @@ static int hand_over(struct submission *submission)
     }
     /* The core has not seen the batch yet. */
     request->owner = rpc;
+    request->op.view = rpc->view;
+    request->op.is_long = rpc->view != NULL;
     request->op.is_progress = submission->kind == PROGRESS;
     if (needs_room) {
         request->op.listener = &rpc->room->listener;

@@ -4,6 +4,7 @@
 
 #include "server/net/auth/token.h"
 #include "server/net/calls/calls.h"
+#include "server/node/view.h"
 
 /* A token that was valid by one directory. */
 struct kv_known_token {
@@ -49,6 +50,8 @@ struct kv_rpc {
     int64_t room_change; /* bytes that the rooms have yet to count */
     size_t n_holders;    /* its transport, its commands, and a function that works on it */
     struct kv_crypto_digest *sha256;
+    struct kv_view *view; /* NULL until a read needs it */
+    uint64_t moved_ms;    /* when a part was last queued, or bytes were sent */
     bool is_admitted;     /* false while the node checks its login */
     bool has_half_close;  /* after the messages of the inbox */
     bool wants_room;      /* has_room() was false */

@@ -28,6 +28,8 @@ struct sim_rpc {
     void (*on_response)(struct sim_rpc *rpc, const ProtobufCMessage *response);
     void *arg;
 
+    uint8_t *parts; /* of a response, joined */
+    size_t parts_bytes;
     bool has_call;
     uint64_t conn; /* number; 0: none */
     struct kv_arena scratch;

@@ -153,6 +153,21 @@ static void host_send_packed(struct kv_net_call *call, struct kv_slice head, str
     kv_buf_deinit(&buf);
 }
 
+static void host_send_part(struct kv_net_call *call, struct kv_slice part, size_t left_bytes)
+{
+    struct sim_rpc *rpc = (struct sim_rpc *)call;
+
+    if (rpc->parts == NULL) {
+        rpc->parts_bytes = part.size + left_bytes;
+        rpc->parts = kv_arena_alloc(&call->kept, rpc->parts_bytes);
+    }
+    KV_ASSERT(rpc->parts != NULL);
+    memcpy(rpc->parts + rpc->parts_bytes - left_bytes - part.size, part.data, part.size);
+    if (left_bytes == 0) {
+        host_send_packed(call, kv_slice_of(rpc->parts, rpc->parts_bytes), NULL);
+    }
+}
+
 static bool host_has_room(struct kv_net_call *call)
 {
     (void)call;
@@ -242,6 +257,7 @@ bool sim_rpc_begin(struct sim_rpc *rpc, const char *path, unsigned node)
                                              .progress = host_progress,
                                              .send = host_send,
                                              .send_packed = host_send_packed,
+                                             .send_part = host_send_part,
                                              .has_room = host_has_room,
                                              .end = host_end,
                                              .hold = host_hold};
@@ -257,6 +273,7 @@ bool sim_rpc_begin(struct sim_rpc *rpc, const char *path, unsigned node)
         hello.protocol_version = KV_PROTOCOL_VERSION;
         send_frame(rpc, KV_FRAME_HELLO, &hello.base);
     }
+    rpc->parts = NULL;
     kv_call_init(&rpc->call,
                  kv_etcd_method_of_gateway(kv_slice_str(path)),
                  &host,

@@ -3,6 +3,7 @@
 #define KV_FRONT_ETCD_JSON_H
 
 #include "common/bytes.h"
+#include "proto/etcd.pb-c.h"
 #include "server/api/etcd/services/limits.h"
 
 #include <protobuf-c/protobuf-c.h>
@@ -35,6 +36,16 @@ int kv_etcd_json_read(struct kv_etcd_json *json,
 int kv_etcd_json_write(struct kv_buf *to,
                        const ProtobufCMessage *message,
                        bool is_in_stream) KV_MUST_CHECK;
+/* How much of a response in parts has been written. All false at first. */
+struct kv_etcd_json_parts {
+    bool has_begun;
+    bool has_keys;
+};
+/* Appends a part of one object. The first part has the header, and the last `more` and `count`. */
+int kv_etcd_json_write_part(struct kv_buf *to,
+                            struct kv_etcd_json_parts *parts,
+                            const Etcd__RangeResponse *part,
+                            bool is_last) KV_MUST_CHECK;
 /* code: of gRPC. */
 int kv_etcd_json_write_error(struct kv_buf *to, unsigned code, const char *text, bool is_in_stream)
     KV_MUST_CHECK;

@@ -2,6 +2,10 @@
 #include "server/api/etcd/services/errors.h"
 #include "server/api/etcd/services/json.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
 static const struct kv_json_style style = {.base64 = KV_BASE64_STANDARD, .omits_defaults = true};
 
 struct http_status {
@@ -52,6 +56,37 @@ int kv_etcd_json_write(struct kv_buf *to, const ProtobufCMessage *message, bool 
         kv_json_put_message(&writer, NULL, message, &style);
     }
     return writer.status;
+}
+
+static int write_after(struct kv_buf *to, const char *text, const ProtobufCMessage *message)
+{
+    const int status = kv_buf_append(to, text, strlen(text));
+
+    return status == 0 ? kv_etcd_json_write(to, message, false) : status;
+}
+
+int kv_etcd_json_write_part(struct kv_buf *to,
+                            struct kv_etcd_json_parts *parts,
+                            const Etcd__RangeResponse *part,
+                            bool is_last)
+{
+    int status = parts->has_begun ? 0 : write_after(to, "{\"header\":", &part->header->base);
+    char end[64] = "}";
+
+    parts->has_begun = true;
+    for (size_t i = 0; status == 0 && i < part->n_kvs; i++) {
+        status = write_after(to, parts->has_keys ? "," : ",\"kvs\":[", &part->kvs[i]->base);
+        parts->has_keys = true;
+    }
+    if (part->count > 0) {
+        (void)snprintf(end,
+                       sizeof end,
+                       "%s%s,\"count\":\"%" PRId64 "\"}",
+                       parts->has_keys ? "]" : "",
+                       part->more ? ",\"more\":true" : "",
+                       part->count);
+    }
+    return status == 0 && is_last ? kv_buf_append(to, end, strlen(end)) : status;
 }
 
 int kv_etcd_json_write_error(struct kv_buf *to, unsigned code, const char *text, bool is_in_stream)

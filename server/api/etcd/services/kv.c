@@ -213,6 +213,7 @@ static const struct kv_call_method methods[] = {
         .response = &etcd__range_response__descriptor,
         .message = kv_etcd_range_message,
         .reply = kv_etcd_range_reply,
+        .room = kv_etcd_range_room,
         .deinit = kv_etcd_range_deinit,
     },
     {

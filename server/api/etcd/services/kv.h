@@ -43,6 +43,7 @@ Etcd__KeyValue **kv_etcd_key_values(struct kv_net_call *call,
 
 void kv_etcd_range_message(struct kv_net_call *call, const ProtobufCMessage *request);
 void kv_etcd_range_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply);
+void kv_etcd_range_room(struct kv_net_call *call);
 void kv_etcd_range_deinit(struct kv_net_call *call);
 void kv_etcd_range_stream_message(struct kv_net_call *call, const ProtobufCMessage *request);
 void kv_etcd_range_stream_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply);

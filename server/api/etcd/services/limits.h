@@ -5,8 +5,9 @@
 #include "common/limits.h"
 
 #define KV_ETCD_METHODS_MAX 96u                /* rows of the table, which are counted one by one */
-#define KV_ETCD_ANSWER_BYTES_MAX (64 * KV_MIB) /* of one response that is read in pages */
-#define KV_ETCD_PIECE_KEYS 1000u               /* of one response of RangeStream */
+#define KV_ETCD_ANSWER_BYTES_MAX 2147483647u   /* of one response of Range, as in etcd */
+#define KV_ETCD_SORTED_BYTES_MAX (64 * KV_MIB) /* of keys that a call sorts in its own memory */
+#define KV_ETCD_PIECE_KEYS 1000u               /* of a part, or a response of RangeStream */
 /* Events of unfinished revisions that one Watch RPC collects, since a revision leaves as a whole.
  */
 #define KV_ETCD_JOINED_BYTES_MAX (64 * KV_MIB)

@@ -17,6 +17,7 @@ enum {
     PIECE_BYTES = 1024 * 1024,
     FIRST_PIECE_KEYS = 16,
     PIECE_GROWTH = 4,
+    PART_SIZE_BYTES = 4,
     INLINE_BYTES = 192,
     /* Keys that enter a sort in one page after the first: about 5 ms. */
     SORT_PAGE_KEYS = 16384,
@@ -200,6 +201,10 @@ struct pages {
     struct kv_buf packed; /* the response so far: packed parts of a message add up to it */
     struct kv_etcd_sorter sorter;
     uint64_t sorted; /* keys that have gone from there into the response */
+    /* Of a response in parts. `packed` then has the parts of one page, each after its size. */
+    enum { MEASURING, SENDING, SENDING_LAST } pass;
+    size_t next_part;    /* in `packed` */
+    uint64_t left_bytes; /* measured, and not yet sent */
     bool has_several;
     bool waits_for_room;
     uint8_t cursor[KV_LONG_KEY_BYTES_MAX + 1];
@@ -296,10 +301,10 @@ static uint8_t *reserve(struct pages *pages, size_t size)
 {
     const size_t needed = pages->packed.size + size;
     const bool takes_all =
-        pages->has_several && needed > KV_COPY_BYTES_MAX && needed < KV_ETCD_ANSWER_BYTES_MAX;
+        pages->has_several && needed > KV_COPY_BYTES_MAX && needed < KV_ETCD_SORTED_BYTES_MAX;
 
     return kv_buf_reserve(&pages->packed,
-                          takes_all ? KV_ETCD_ANSWER_BYTES_MAX - pages->packed.size : size);
+                          takes_all ? KV_ETCD_SORTED_BYTES_MAX - pages->packed.size : size);
 }
 
 /* False has ended the call. */
@@ -341,10 +346,10 @@ keep_page(struct kv_net_call *call, struct reading *reading, Etcd__KeyValue **kv
     for (size_t i = 0; i < n; i++) {
         pages->bytes += size_of(kvs[i]);
     }
-    if (pages->bytes > KV_ETCD_ANSWER_BYTES_MAX && pages->found > n) {
+    if (pages->bytes > KV_ETCD_SORTED_BYTES_MAX && pages->found > n) {
         kv_call_end(call,
                     KV_GRPC_RESOURCE_EXHAUSTED,
-                    "kvd: the response would exceed 64 MiB; read the range in pages, with a limit");
+                    "kvd: the keys to sort exceed 64 MiB; name a sort order, or lower the limit");
         return false;
     }
     if (plan->sort_by != BY_KEY) {
@@ -428,10 +433,7 @@ static void take_page(struct kv_net_call *call, struct reading *reading, const K
         answer_pages(call, reading);
         return;
     }
-    reading->command.range.limit = plan->limit > 0 ? keys_wanted(plan) - pages->found : 0;
-    if (plan->sort_by != BY_KEY) {
-        reading->command.range.limit = kv_min_u64(reading->command.range.limit, SORT_PAGE_KEYS);
-    }
+    reading->command.range.limit = kv_min_u64(keys_wanted(plan) - pages->found, SORT_PAGE_KEYS);
     /* This node has the revision already. */
     submit(call, reading, true);
 }
@@ -444,6 +446,147 @@ static bool is_large(const Kv__RangeResult *result)
         bytes += KEY_OVERHEAD_BYTES + result->kvs[i]->key.len + result->kvs[i]->value.len;
     }
     return bytes > PIECE_BYTES;
+}
+
+/* --- a response in parts (ADR 0036) ---
+ * gRPC sends the size of a message first. So the call reads a pinned view twice: it measures the
+ * parts, and then sends them as fast as the client takes them. */
+
+static uint64_t next_piece_keys(uint64_t asked, const Etcd__RangeResponse *piece)
+{
+    uint64_t bytes = 0;
+    uint64_t keys = kv_min_u64(asked * PIECE_GROWTH, KV_ETCD_PIECE_KEYS);
+
+    for (size_t i = 0; i < piece->n_kvs; i++) {
+        bytes += size_of(piece->kvs[i]);
+    }
+    return bytes > 0 ? kv_min_u64(keys, 1 + piece->n_kvs * PIECE_BYTES / bytes) : keys;
+}
+
+/* A page in another order than by key looks at the whole range, so it is as large as can be. */
+static void limit_piece(struct reading *reading, uint64_t keys, uint64_t found)
+{
+    Kv__Range *range = &reading->command.range;
+
+    keys = range->order_by == KV__RANGE_ORDER__ORDER_KEY ? keys : UINT32_MAX;
+    range->limit =
+        reading->plan.limit > 0 ? kv_min_u64(keys, keys_wanted(&reading->plan) - found) : keys;
+}
+
+/* Measures the part, or packs it. Ends the call if there is no memory. */
+static void add_part(struct kv_net_call *call, struct pages *pages, const Etcd__RangeResponse *part)
+{
+    const size_t size = kv_proto_size(&part->base);
+    const size_t whole = PART_SIZE_BYTES + size;
+    uint8_t *place;
+
+    if (pages->pass == MEASURING || size == 0) {
+        pages->left_bytes += size;
+        return;
+    }
+    place = kv_call_hold(call, (int64_t)whole) ? kv_buf_reserve(&pages->packed, whole) : NULL;
+    if (place == NULL) {
+        kv_call_fail_memory(call);
+        return;
+    }
+    kv_put_u32(place, (uint32_t)size);
+    kv_proto_pack_large(&part->base, size, place + PART_SIZE_BYTES);
+    pages->packed.size += whole;
+}
+
+static void add_keys(struct kv_net_call *call, struct pages *pages, Etcd__KeyValue **kvs, size_t n)
+{
+    for (size_t i = 0; i < n && !call->is_ended;) {
+        Etcd__RangeResponse part = ETCD__RANGE_RESPONSE__INIT;
+
+        part.kvs = kvs + i;
+        for (uint64_t bytes = 0;
+             i < n && part.n_kvs < KV_ETCD_PIECE_KEYS && bytes < KV_NET_WRITE_BYTES;
+             part.n_kvs++) {
+            bytes += size_of(kvs[i++]);
+        }
+        add_part(call, pages, &part);
+    }
+}
+
+static void begin_sending(struct kv_net_call *call, struct reading *reading)
+{
+    struct pages *pages = reading->pages;
+    Etcd__ResponseHeader header = kv_etcd_header(call, pages->header_revision);
+    Etcd__RangeResponse first = ETCD__RANGE_RESPONSE__INIT;
+
+    first.header = &header;
+    pages->left_bytes += kv_proto_size(&first.base);
+    pages->pass = SENDING;
+    pages->found = 0;
+    reading->command.range.cursor.len = 0;
+    limit_piece(reading, 1, 0);
+    add_part(call, pages, &first);
+}
+
+/* Sends the parts of the page while there is room. Then reads the next page, or ends the call. */
+static void send_parts(struct kv_net_call *call, struct reading *reading)
+{
+    struct pages *pages = reading->pages;
+
+    while (kv_call_has_room(call) && pages->next_part < pages->packed.size) {
+        const uint8_t *at = pages->packed.data + pages->next_part;
+        const struct kv_slice part = kv_slice_of(at + PART_SIZE_BYTES, kv_get_u32(at));
+        bool is_last;
+
+        pages->next_part += PART_SIZE_BYTES + part.size;
+        is_last = pages->pass == SENDING_LAST && pages->next_part == pages->packed.size;
+        if (part.size > pages->left_bytes || (is_last && part.size < pages->left_bytes)) {
+            kv_call_end(call, KV_GRPC_INTERNAL, "kvd: the response differs from its measured size");
+            return;
+        }
+        pages->left_bytes -= part.size;
+        kv_call_send_part(call, part, pages->left_bytes);
+    }
+    pages->waits_for_room = pages->next_part < pages->packed.size;
+    if (pages->waits_for_room || call->is_ended) {
+        return;
+    }
+    (void)kv_call_hold(call, -(int64_t)pages->packed.size);
+    kv_buf_deinit_later(&pages->packed);
+    pages->next_part = 0;
+    if (pages->pass == SENDING_LAST) {
+        kv_call_end(call, KV_GRPC_OK, "");
+    } else {
+        submit(call, reading, true);
+    }
+}
+
+static void take_parts(struct kv_net_call *call, struct reading *reading, const Kv__Reply *reply)
+{
+    const struct kv_etcd_range_plan *plan = &reading->plan;
+    Etcd__RangeResponse page = ETCD__RANGE_RESPONSE__INIT;
+    struct pages *pages;
+
+    page.n_kvs = reply->range->n_kvs;
+    page.kvs = kv_etcd_key_values(call, reply->range->kvs, page.n_kvs, !plan->keys_only);
+    if (page.kvs == NULL || (pages = turn_page(call, reply)) == NULL) {
+        return;
+    }
+    add_keys(call, pages, page.kvs, page.n_kvs - (plan->limit > 0 && pages->found > plan->limit));
+    if (kv_etcd_range_is_partial(plan, reply->range, pages->found)) {
+        limit_piece(reading, next_piece_keys(reading->command.range.limit, &page), pages->found);
+    } else {
+        finish(plan, NULL, pages->found, pages->total, &page);
+        page.n_kvs = 0;
+        add_part(call, pages, &page);
+        if (pages->pass == MEASURING) {
+            begin_sending(call, reading);
+        } else {
+            pages->pass = SENDING_LAST;
+        }
+    }
+    if (pages->left_bytes > KV_ETCD_ANSWER_BYTES_MAX) {
+        kv_call_end(call,
+                    KV_GRPC_RESOURCE_EXHAUSTED,
+                    "kvd: the response would exceed 2 GiB; read the range in pages, with a limit");
+    }
+    send_parts(call, reading);
 }
 
 /* --- Range --- */
@@ -462,6 +605,7 @@ void kv_etcd_range_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply
     struct reading *reading = KV_CALL_STATE(call, struct reading);
     Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
     Etcd__RangeResponse response;
+    bool is_partial;
 
     (void)tag;
     if (reading->pages != NULL && reading->pages->sorted > 0) {
@@ -471,12 +615,28 @@ void kv_etcd_range_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply
     if (kv_etcd_failed(call, reply)) {
         return;
     }
-    if (reading->pages != NULL || is_large(reply->range) ||
-        kv_etcd_range_is_partial(&reading->plan, reply->range, reply->range->n_kvs)) {
+    is_partial = kv_etcd_range_is_partial(&reading->plan, reply->range, reply->range->n_kvs);
+    if (call->pins_view) {
+        take_parts(call, reading, reply);
+    } else if (is_partial && reading->plan.sort_by == BY_KEY) {
+        /* The view is at least as new as this reply, so it needs no read index. */
+        call->pins_view = true;
+        limit_piece(reading, 1, 0);
+        submit(call, reading, true);
+    } else if (reading->pages != NULL || is_partial || is_large(reply->range)) {
         take_page(call, reading, reply);
     } else if (kv_etcd_range_response(call, &reading->plan, reply->range, &response)) {
         response.header = &header;
         kv_call_answer(call, &response.base);
+    }
+}
+
+void kv_etcd_range_room(struct kv_net_call *call)
+{
+    struct reading *reading = KV_CALL_STATE(call, struct reading);
+
+    if (reading->pages != NULL && reading->pages->waits_for_room) {
+        send_parts(call, reading);
     }
 }
 
@@ -491,13 +651,6 @@ void kv_etcd_range_deinit(struct kv_net_call *call)
 }
 
 /* --- RangeStream: the next piece is read when the client has taken the last one --- */
-
-static void limit_piece(struct reading *reading, uint64_t keys, uint64_t found)
-{
-    const uint64_t limit = reading->plan.limit;
-
-    reading->command.range.limit = limit > 0 ? kv_min_u64(keys, limit - found) : keys;
-}
 
 void kv_etcd_range_stream_message(struct kv_net_call *call, const ProtobufCMessage *request)
 {
@@ -523,17 +676,6 @@ void kv_etcd_range_stream_message(struct kv_net_call *call, const ProtobufCMessa
         }
         submit(call, reading, range.serializable);
     }
-}
-
-static uint64_t next_piece_keys(uint64_t asked, const Etcd__RangeResponse *piece)
-{
-    uint64_t bytes = 0;
-    uint64_t keys = kv_min_u64(asked * PIECE_GROWTH, KV_ETCD_PIECE_KEYS);
-
-    for (size_t i = 0; i < piece->n_kvs; i++) {
-        bytes += size_of(piece->kvs[i]);
-    }
-    return bytes > 0 ? kv_min_u64(keys, 1 + piece->n_kvs * PIECE_BYTES / bytes) : keys;
 }
 
 void kv_etcd_range_stream_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)

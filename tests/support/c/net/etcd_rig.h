@@ -10,6 +10,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { ETCD_RIG_QUEUE_MAX = 8192 };
 
@@ -27,6 +28,8 @@ struct etcd_rig {
     struct kv_call_context context;
     struct kv_etcd_context etcd;
     struct kv_arena scratch;
+    uint8_t *parts; /* of a response, joined */
+    size_t parts_bytes;
     bool has_call;
     bool is_full; /* the client takes no responses */
     int64_t held_bytes;
@@ -84,6 +87,22 @@ etcd_rig_send_packed(struct kv_net_call *call, struct kv_slice head, struct kv_s
     KV_ASSERT(response != NULL && rest == NULL);
     etcd_rig_send(call, response);
     protobuf_c_message_free_unpacked(response, NULL);
+}
+
+static inline void
+etcd_rig_send_part(struct kv_net_call *call, struct kv_slice part, size_t left_bytes)
+{
+    struct etcd_rig *rig = (struct etcd_rig *)call;
+
+    if (rig->parts == NULL) {
+        rig->parts_bytes = part.size + left_bytes;
+        rig->parts = kv_arena_alloc(&call->kept, rig->parts_bytes);
+    }
+    KV_ASSERT(rig->parts != NULL);
+    memcpy(rig->parts + rig->parts_bytes - left_bytes - part.size, part.data, part.size);
+    if (left_bytes == 0) {
+        etcd_rig_send_packed(call, kv_slice_of(rig->parts, rig->parts_bytes), NULL);
+    }
 }
 
 static inline bool etcd_rig_has_room(struct kv_net_call *call)
@@ -217,6 +236,7 @@ static inline void etcd_rig_begin(struct etcd_rig *rig, const struct kv_call_met
     static const struct kv_call_host host = {.submit = etcd_rig_submit,
                                              .send = etcd_rig_send,
                                              .send_packed = etcd_rig_send_packed,
+                                             .send_part = etcd_rig_send_part,
                                              .has_room = etcd_rig_has_room,
                                              .end = etcd_rig_end,
                                              .hold = etcd_rig_hold};
@@ -224,6 +244,7 @@ static inline void etcd_rig_begin(struct etcd_rig *rig, const struct kv_call_met
     etcd_rig_finish(rig);
     kv_call_init(&rig->call, method, &host, &rig->context, &rig->scratch);
     rig->call.api_context = &rig->etcd;
+    rig->parts = NULL;
     rig->has_call = true;
     rig->code = KV_GRPC_CODE_COUNT;
 }

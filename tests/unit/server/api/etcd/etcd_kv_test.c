@@ -222,6 +222,7 @@ static void pages_of_a_range_have_one_revision(void **state)
     say("key: 'k' range_end: 'l'");
     assert_false(rig->commands[0].request->serializable);
     etcd_rig_answer(rig, 0);
+    etcd_rig_answer(rig, 1);
     native(request_of("delete { keys: 'k299' }"));
     native(request_of("put { key: 'k298' }"));
     etcd_rig_run(rig);
@@ -281,12 +282,13 @@ static void a_range_ends_clearly_when_its_pages_cannot_be_had(void **state)
     begin("Range");
     say("key: 'k' range_end: 'l'");
     etcd_rig_answer(rig, 0);
+    etcd_rig_answer(rig, 1); /* the rig pins no view */
     native(request_of("put { key: 'other' }"));
     native(request_of("compact { revision: %d }", KEYS + 2));
     etcd_rig_run(rig);
     assert_end(KV_GRPC_OUT_OF_RANGE, "has been compacted");
 
-    rig->held_bytes_max = 100000;
+    rig->held_bytes_max = 50000;
     refuse("Range", "key: 'k' range_end: 'l'", KV_GRPC_RESOURCE_EXHAUSTED, "no memory");
 }
 
@@ -302,11 +304,17 @@ static void fill_mib(unsigned mib)
     kv__request__free_unpacked(put, NULL);
 }
 
-static void a_response_has_a_limit(void **state)
+static void only_a_sort_of_the_call_holds_all_keys(void **state)
 {
     (void)state;
-    fill_mib(KV_ETCD_ANSWER_BYTES_MAX / KV_MIB);
-    refuse("Range", "key: 'k' range_end: 'l'", KV_GRPC_RESOURCE_EXHAUSTED, "in pages");
+    fill_mib(KV_ETCD_SORTED_BYTES_MAX / KV_MIB);
+    refuse("Range",
+           "key: 'k' range_end: 'l' limit: 99 sort_target: 3",
+           KV_GRPC_RESOURCE_EXHAUSTED,
+           "name a sort order");
+    rig->held_bytes_max = 17 * KV_MIB;
+    assert_int_equal(
+        ((const Etcd__RangeResponse *)succeed("Range", "key: 'k' range_end: 'l'"))->n_kvs, 64);
 }
 
 /* The connection is charged for the capacity. */
@@ -326,7 +334,7 @@ static void a_response_of_several_pages_has_no_unused_room(void **state)
     host = *rig->call.host;
     host.send_large = send_without_room;
     rig->call.host = &host;
-    say("key: 'k' range_end: 'l'");
+    say("key: 'k' range_end: 'l' limit: 99 sort_target: 3");
     etcd_rig_run(rig);
     assert_int_equal(rig->code, KV_GRPC_OK);
     assert_int_equal(((Etcd__RangeResponse *)rig->responses[0])->n_kvs, 20);
@@ -613,7 +621,7 @@ int main(void)
         TEST(pages_of_a_range_have_one_revision),
         TEST(pages_keep_order_limit_and_filters),
         TEST(a_range_ends_clearly_when_its_pages_cannot_be_had),
-        TEST(a_response_has_a_limit),
+        TEST(only_a_sort_of_the_call_holds_all_keys),
         TEST(a_response_of_several_pages_has_no_unused_room),
         TEST(a_stream_reads_only_what_its_client_takes),
         TEST(keys_of_other_types_are_visible),

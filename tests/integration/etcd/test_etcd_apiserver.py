@@ -1,15 +1,11 @@
-"""A real Kubernetes API server keeps its objects in three nodes of kvd.
+"""A real Kubernetes API server keeps its objects in three nodes of kvd, over mutual TLS."""
 
-Debian has no kube-apiserver, so the test is skipped unless the program is in PATH, or
-KV_KUBE_APISERVER_BIN names it.
-"""
-
+import base64
 import contextlib
 import http.client
 import json
 import os
 import secrets
-import shutil
 import ssl
 import subprocess
 import urllib.parse
@@ -18,19 +14,21 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+import newest
 from etcdapi import Etcd
 from kvcluster import HOST, Cluster, wait_until
 from ports import free_ports
 
-APISERVER = shutil.which(os.environ.get("KV_KUBE_APISERVER_BIN", "kube-apiserver"))
 PATIENCE_S = 300
 MAPS = "/api/v1/namespaces/default/configmaps"
-
-pytestmark = pytest.mark.skipif(not APISERVER, reason="kube-apiserver is not installed")
+SECRETS = "/api/v1/namespaces/default/secrets"
+SECRETS_MB = 500 if os.environ.get("KV_LONG") else 80
 
 
 class ApiServer:
-    def __init__(self, folder, cluster):
+    def __init__(self, folder, cluster, ca):
+        self.program = newest.program("kubernetes-server", "kube-apiserver")
+        self.ca, self.leaf = ca, ca.user("kube-apiserver-etcd-client")
         self.folder = folder
         self.cluster = cluster
         [self.port] = free_ports(1)
@@ -48,13 +46,16 @@ class ApiServer:
 
     def start(self):
         folder = self.folder
-        servers = ",".join(f"http://{endpoint}" for endpoint in self.cluster.endpoints().split(","))
+        servers = ",".join(f"https://{each}" for each in self.cluster.endpoints().split(","))
         with open(folder / "apiserver.log", "a") as log:
             self.process = subprocess.Popen(
                 [
-                    APISERVER,
+                    self.program,
                     f"--etcd-servers={servers}",
-                    "--etcd-compaction-interval=10s",
+                    f"--etcd-cafile={self.ca.cert}",
+                    f"--etcd-certfile={self.leaf.cert}",
+                    f"--etcd-keyfile={self.leaf.key}",
+                    "--etcd-compaction-interval=3s",
                     f"--bind-address={HOST}",
                     f"--advertise-address={HOST}",
                     f"--secure-port={self.port}",
@@ -115,10 +116,12 @@ class ApiServer:
 
 
 @pytest.fixture(scope="module")
-def api(tmp_path_factory):
+def api(tmp_path_factory, ca):
     folder = tmp_path_factory.mktemp("apiserver")
-    with Cluster(folder) as cluster:
-        server = ApiServer(folder, cluster)
+    # The test itself asks the nodes without TLS.
+    tls = ["--tls=allow", "--tls-client-cert=require", f"--tls-ca={ca.cert}", *ca.node().options()]
+    with Cluster(folder, options=tls) as cluster:
+        server = ApiServer(folder, cluster, ca)
         try:
             server.start()
             yield server
@@ -194,6 +197,30 @@ def test_objects_and_watches_survive_the_death_of_the_leader(api):
         )
         event = json.loads(events.readline())
     assert (event["type"], event["object"]["metadata"]["name"]) == ("ADDED", "after")
-    api.stop()
-    api.start()
     assert api.succeed("GET", f"{MAPS}/before") == before
+
+
+@contextlib.contextmanager
+def busy_host():
+    spin = ["bash", "-c", f"while ((SECONDS < {PATIENCE_S})); do :; done"]
+    spinners = [subprocess.Popen(spin) for _ in os.sched_getaffinity(0)]
+    try:
+        yield
+    finally:
+        for spinner in spinners:
+            spinner.kill()
+            spinner.wait()
+
+
+def test_many_secrets_are_listed_after_a_restart_on_a_busy_host(api):
+    api.cluster.heal()
+    data = {"blob": base64.b64encode(os.urandom(1_000_000)).decode()}
+    names = [f"secret-{number:03}" for number in range(SECRETS_MB)]
+    for name in names:
+        api.succeed("POST", SECRETS, {"metadata": {"name": name}, "data": data})
+    api.stop()
+    with busy_host():
+        api.start()
+        listed = api.succeed("GET", SECRETS)
+    assert names_of(listed) == names
+    assert all(item["data"] == data for item in listed["items"])
