@@ -192,7 +192,6 @@ def test_errors_of_users_and_roles(api):
         ("RoleAdd", {}, "role name is empty"),
         ("RoleGet", {}, "role name not found"),
         ("RoleDelete", dict(role="x"), "role name not found"),
-        ("RoleDelete", dict(role="root"), "invalid auth management"),
         ("RoleGrantPermission", dict(name="x", perm=one), "role name not found"),
         ("RoleGrantPermission", dict(name="r"), "permission not given"),
         ("RoleGrantPermission", dict(name="r", perm=reverse), "invalid auth management"),
@@ -203,6 +202,17 @@ def test_errors_of_users_and_roles(api):
     assert api.error("UserAdd", name="default", options=pb.UserAddOptions(no_password=True))[0] == 3
     api.UserDelete(name="u")
     api.RoleDelete(role="r")
+
+
+def test_the_role_root_comes_and_goes(api):
+    assert "root" not in api.RoleList().roles
+    api.UserAdd(name="u", password="")
+    api.RoleAdd(name="root")
+    api.UserGrantRole(user="u", role="root")
+    assert "root" in api.RoleList().roles
+    api.RoleDelete(role="root")
+    assert "root" not in api.RoleList().roles and not api.UserGet(name="u").roles
+    api.UserDelete(name="u")
 
 
 # The tests from here on have users on.
@@ -236,6 +246,7 @@ def test_a_user_has_the_rights_of_its_roles(users, etcdctl, api):
     assert shop("user get shop") == "User: shop\nRoles: shop\n"
     assert "[shop/, shop0) (prefix shop/)" in shop("role get shop")
     assert root("user list") == root("role list") == "root\nshop\n"
+    assert root.error("role delete root") == "etcdserver: invalid auth management"
     assert root.error("user delete root") == "etcdserver: invalid auth management"
     assert api.error("Authenticate", name="shop", password="rootsecret") == (
         3,

@@ -1,7 +1,8 @@
 /* The roles of the service Auth. A permission is a grant of keys; grants of topics are not shown.
  *
  * The role root is built in. Programs create it and grant it rights, as etcd wants, so these calls
- * succeed and change nothing. Their read of the roles checks that the caller may change roles. */
+ * succeed and change nothing. Their read of the roles checks that the caller may change roles.
+ * Clients see that role while a user has it. */
 #include "proto/bytes.h"
 #include "server/api/etcd/services/auth.h"
 
@@ -180,10 +181,36 @@ void kv_etcd_role_delete_message(struct kv_net_call *call, const ProtobufCMessag
     deletion.name = ((const Etcd__AuthRoleDeleteRequest *)message)->role;
     command.command_case = KV__REQUEST__COMMAND_ROLE_DELETE;
     command.role_delete = &deletion;
-    if (deletion.name[0] == '\0' || is_root(deletion.name)) {
+    if (is_root(deletion.name) && call->context->auth_mode == KV__AUTH_MODE__AUTH_OFF) {
+        kv_etcd_auth_ask_users(call, "", "");
+    } else if (deletion.name[0] == '\0' || is_root(deletion.name)) {
         read_role(call, deletion.name);
     } else {
         kv_call_submit(call, KV_ETCD_AUTH_WRITE, &command);
+    }
+}
+
+/* Takes the role root from a page of users, and asks for the next page. */
+static void revoke_root(struct kv_net_call *call, const Kv__Reply *reply)
+{
+    char root[] = KV_ETCD_ROOT;
+    char *roles[] = {root};
+    Kv__Request command = KV__REQUEST__INIT;
+    Kv__UserSet set = KV__USER_SET__INIT;
+
+    command.command_case = KV__REQUEST__COMMAND_USER_SET;
+    command.user_set = &set;
+    set.if_present = true;
+    set.remove_roles = roles;
+    set.n_remove_roles = 1;
+    for (size_t i = 0; i < reply->user_list->n_users; i++) {
+        set.name = reply->user_list->users[i]->name;
+        if (kv_etcd_auth_has_role(reply->user_list->users[i], root)) {
+            kv_call_submit(call, KV_ETCD_AUTH_WRITE, &command);
+        }
+    }
+    if (reply->user_list->more) {
+        kv_etcd_auth_ask_users(call, "", set.name);
     }
 }
 
@@ -192,9 +219,12 @@ void kv_etcd_role_delete_reply(struct kv_net_call *call, uint64_t tag, const Kv_
     if (failed(call, reply)) {
         return;
     }
-    if (tag == KV_ETCD_AUTH_READ) {
+    if (reply->result_case == KV__REPLY__RESULT_USER_LIST) {
+        revoke_root(call, reply);
+    } else if (tag == KV_ETCD_AUTH_READ) {
         kv_etcd_fail(call, KV_ETCD_INVALID_AUTH_MANAGEMENT);
-    } else {
+    }
+    if (call->commands == 0) {
         kv_etcd_auth_done(call, reply);
     }
 }
@@ -278,13 +308,38 @@ void kv_etcd_role_list_message(struct kv_net_call *call, const ProtobufCMessage 
     ask_roles(call, "", "", 0);
 }
 
+/* Looks for the role root in a page of users. Answers when it is found, or after the last page. */
+static void
+finish_list(struct kv_net_call *call, struct kv_etcd_names *roles, const Kv__Reply *reply)
+{
+    Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
+    Etcd__AuthRoleListResponse response = ETCD__AUTH_ROLE_LIST_RESPONSE__INIT;
+    Kv__User *const *users = reply->user_list->users;
+    bool has_root = false;
+
+    for (size_t i = 0; i < reply->user_list->n_users && !has_root; i++) {
+        has_root = kv_etcd_auth_has_role(users[i], KV_ETCD_ROOT);
+    }
+    if (!has_root && reply->user_list->more) {
+        kv_etcd_auth_ask_users(call, "", users[reply->user_list->n_users - 1]->name);
+    } else if (!has_root || kv_etcd_names_add(call, roles, KV_ETCD_ROOT)) {
+        kv_etcd_names_sort(roles);
+        response.header = &header;
+        response.n_roles = roles->count;
+        response.roles = roles->names;
+        kv_call_answer(call, &response.base);
+    }
+}
+
 void kv_etcd_role_list_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
     struct kv_etcd_names *roles = KV_CALL_STATE(call, struct kv_etcd_names);
-    Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
-    Etcd__AuthRoleListResponse response = ETCD__AUTH_ROLE_LIST_RESPONSE__INIT;
 
     (void)tag;
+    if (reply->result_case == KV__REPLY__RESULT_USER_LIST) {
+        finish_list(call, roles, reply);
+        return;
+    }
     if (failed(call, reply) || !kv_etcd_names_reserve(call, roles, reply->role_list->n_roles + 1)) {
         return;
     }
@@ -295,12 +350,8 @@ void kv_etcd_role_list_reply(struct kv_net_call *call, uint64_t tag, const Kv__R
     }
     if (reply->role_list->more) {
         ask_roles(call, "", roles->names[roles->count - 1], 0);
-    } else if (kv_etcd_names_add(call, roles, KV_ETCD_ROOT)) {
-        kv_etcd_names_sort(roles);
-        response.header = &header;
-        response.n_roles = roles->count;
-        response.roles = roles->names;
-        kv_call_answer(call, &response.base);
+    } else {
+        kv_etcd_auth_ask_users(call, "", "");
     }
 }
 

@@ -60,7 +60,8 @@ static void finish(struct kv_net_call *call, const Kv__Reply *reply)
 void kv_etcd_user_add_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__AuthUserAddRequest *request = (const Etcd__AuthUserAddRequest *)message;
-    const bool has_password = !request->options || !request->options->no_password;
+    const bool has_password =
+        request->password[0] != '\0' && (!request->options || !request->options->no_password);
     Kv__UserSet set = KV__USER_SET__INIT;
 
     if (request->name[0] == '\0') {
