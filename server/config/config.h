@@ -45,6 +45,7 @@ struct kv_config {
     char protocols[KV_CONFIG_WORD_BYTES];
     char etcd_version[KV_CONFIG_WORD_BYTES];
     char etcd_member_names[4 * KV_CONFIG_TEXT_BYTES];
+    char etcd_metrics[KV_CONFIG_WORD_BYTES];
     uint64_t etcd_progress_ms;
     char memcached_prefix[KV_CONFIG_WORD_BYTES];
     char advertise_redis[KV_CONFIG_TEXT_BYTES];

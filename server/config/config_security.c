@@ -18,6 +18,7 @@ static const struct choice {
     {"peer-tls", {"off", "allow", "require"}, "off, allow or require"},
     {"tls-client-cert", {"ask", "require"}, "ask or require"},
     {"tls-min-version", {"1.2", "1.3"}, "1.2 or 1.3"},
+    {"etcd-metrics", {"off", "on", "plain"}, "off, on or plain"},
     {"open-to", {"any", "private", "loopback", "auto"}, "loopback, private, any or auto"},
 };
 

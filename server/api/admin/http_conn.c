@@ -1,7 +1,10 @@
 /* The route of the http port. A login counts for one request. The port has no barrier: the users
  * that this node knows decide. */
 #include "server/api/admin/http_internal.h"
+#include "server/config/config.h"
 #include "server/net/http/http_login.h"
+
+#include <string.h>
 
 static struct kv_http_conn *http_of(struct kv_conn *conn)
 {
@@ -116,6 +119,18 @@ static void serve(struct kv_exchange *exchange)
     kv_http_serve(http_of(exchange->conn));
 }
 
+/* etcd's port for metrics can be plain while its clients need TLS. open-to and logins still hold.
+ */
+static bool skips_gate(struct kv_http_conn *http)
+{
+    const struct kv_server *clients = http->conn.thread->server->options.logins_of;
+    const struct kv_config *config = clients ? clients->options.config : NULL;
+
+    return kv_http_is_probe(http) ||
+           ((http->page == KV_HTTP_METRICS || http->page == KV_HTTP_HEALTH) &&
+            !http->conn.is_outside && config && strcmp(config->etcd_metrics, "plain") == 0);
+}
+
 static bool begin(struct kv_exchange *exchange, const struct kv_http_request *head)
 {
     struct kv_conn *conn = exchange->conn;
@@ -129,7 +144,7 @@ static bool begin(struct kv_exchange *exchange, const struct kv_http_request *he
     exchange->fields = http->page == KV_HTTP_CONSOLE ? kv_console_fields : NULL;
     exchange->serve = serve;
     kv_login_reset(conn);
-    if ((!kv_http_is_probe(http) && kv_gate_check(conn, &error) != 0) ||
+    if ((!skips_gate(http) && kv_gate_check(conn, &error) != 0) ||
         (http->page == KV_HTTP_CONSOLE && kv_console_note(http, head, &error) != 0)) {
         refuse(http, &error);
     } else if (!is_get || head->has_body) {

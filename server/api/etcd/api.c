@@ -7,6 +7,8 @@
 #include "server/config/config.h"
 #include "server/net/http/http2.h"
 
+#include <string.h>
+
 extern const struct kv_api kv_api_etcd;
 
 struct etcd_thread {
@@ -96,13 +98,16 @@ static bool is_on(const struct kv_config *config)
     return config->speaks_etcd;
 }
 
-/* Only the client port has etcd's metrics: that is where its users scrape them. */
+/* By default only the client port has etcd's metrics: that is where its users scrape them. */
 static int add_metrics(struct kv_buf *page,
                        const struct kv_net_thread *thread,
                        const struct kv_server *server,
                        const struct kv_node_status *status)
 {
-    return thread->server == server ? kv_etcd_metrics_write(page, server, status) : 0;
+    const bool is_wanted =
+        thread->server == server || strcmp(server->options.config->etcd_metrics, "off") != 0;
+
+    return is_wanted ? kv_etcd_metrics_write(page, server, status) : 0;
 }
 
 const struct kv_api kv_api_etcd = {

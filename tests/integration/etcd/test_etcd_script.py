@@ -14,6 +14,7 @@ import ended
 from certs import Authority
 from etcdapi import Etcd
 from etcdctl import Etcdctl
+from gatewayapi import Gateway
 from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, ROOT, Client, wait_until
 from ports import free_ports
 
@@ -112,6 +113,7 @@ def test_a_cluster_is_founded_grows_and_shrinks(tmp_path):
 def test_tls_and_logins_by_certificate(tmp_path):
     ca = Authority(tmp_path / "certs")
     node = ca.node()
+    [metrics_port] = free_ports(1)
 
     with members_in(tmp_path, 1, "https") as (member,):
 
@@ -124,9 +126,13 @@ def test_tls_and_logins_by_certificate(tmp_path):
             f"--initial-advertise-peer-urls {member.peer_url} --client-cert-auth "
             f"--trusted-ca-file={ca.cert} --cert-file={node.cert} --key-file={node.key} "
             f"--peer-client-cert-auth --peer-trusted-ca-file={ca.cert} "
-            f"--peer-cert-file={node.cert} --peer-key-file={node.key}"
+            f"--peer-cert-file={node.cert} --peer-key-file={node.key} "
+            f"--listen-metrics-urls=http://{HOST}:{metrics_port}"
         )
         member.wait_ready()
+        with Gateway(metrics_port) as plain:
+            assert plain.metrics()["etcd_server_has_leader"] == 1
+            assert "wants TLS" in plain.get("/status").body
         root = client("root")
         assert root("member list").endswith(f"default, {member.peer_url}, {member.url}, false\n")
         # Not by etcdctl, which tries again until its timeout.
