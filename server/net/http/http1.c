@@ -168,6 +168,9 @@ static int64_t take_head(struct kv_http1_conn *http, struct kv_slice in, struct 
     if (size <= 0) {
         return size;
     }
+    if (!head.has_host && !head.is_version_1_0) {
+        return kv_error_set(ret_error, KV_INVALID, "a request of HTTP/1.1 needs a Host header");
+    }
     http->conn.greeted = true;
     /* A port that reads no body need not know where one ends. */
     if (http->conn.protocol->is_brief && head.has_body) {

@@ -182,6 +182,10 @@ parse_field(struct kv_slice line, struct kv_http_request *request, struct kv_err
     } else if (is(name, "authorization")) {
         request->authorization = value;
     } else if (is(name, "host")) {
+        if (request->has_host) {
+            return kv_error_set(ret_error, KV_INVALID, "the request has two Host headers");
+        }
+        request->has_host = true;
         request->host = value;
     } else if (is(name, "accept")) {
         request->is_navigation = accepts_xhtml(value);
@@ -199,6 +203,14 @@ parse_field(struct kv_slice line, struct kv_http_request *request, struct kv_err
         request->needs_leader = is(value, "true");
     }
     return 0;
+}
+
+/* A proxy may take a bare CR for the end of a line, and find other fields. */
+static int check_line(struct kv_slice line, struct kv_error *ret_error)
+{
+    return memchr(line.data, '\r', line.size)
+               ? kv_error_set(ret_error, KV_INVALID, "a line of the head has a CR without LF")
+               : 0;
 }
 
 int64_t kv_http_parse(struct kv_slice in,
@@ -222,7 +234,8 @@ int64_t kv_http_parse(struct kv_slice in,
     if (!take_line(&rest, &line)) {
         goto incomplete;
     }
-    status = parse_first(line, &request, ret_error);
+    status = check_line(line, ret_error);
+    status = status ? status : parse_first(line, &request, ret_error);
     while (status == 0) {
         if (!take_line(&rest, &line)) {
             goto incomplete;
@@ -234,7 +247,8 @@ int64_t kv_http_parse(struct kv_slice in,
             *ret_request = request;
             return (int64_t)(rest.data - in.data);
         }
-        status = parse_field(line, &request, ret_error);
+        status = check_line(line, ret_error);
+        status = status ? status : parse_field(line, &request, ret_error);
     }
     return status;
 incomplete:

@@ -1,6 +1,5 @@
 /* HTTP/1.1 requests (RFC 9112): the head, and the framing of the body. Strict, but for what clients
- * typed by hand leave out: lines may end with \n alone, and Host may be missing. Pure; any thread.
- */
+ * typed by hand leave out: lines may end with \n alone. Pure; any thread. */
 #ifndef KV_NET_HTTP_PARSE_H
 #define KV_NET_HTTP_PARSE_H
 
@@ -28,6 +27,7 @@ struct kv_http_request {
     struct kv_slice host;          /* the value of that field; empty: there is none */
     struct kv_slice authorization; /* likewise */
     struct kv_http_body body;
+    bool has_host;
     bool is_navigation;    /* by Accept: a browser opens the page */
     bool is_forwarded;     /* a proxy says so */
     bool is_from_console;  /* it has the field Kvd-Console */

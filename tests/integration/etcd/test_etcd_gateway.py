@@ -260,7 +260,10 @@ BAD_REQUESTS = {
     "chunk": (request("/v3/kv/put", b"{}\r\n", **CHUNKED), 400, "SIZE CRLF"),
     "chunk-line": (request("/v3/kv/put", b"0" * 2000, **CHUNKED), 400, "SIZE CRLF"),
     "trailers": (request("/v3/kv/put", b"0\r\n" + b"a:b\r\n" * 3000, **CHUNKED), 400, "CRLF"),
-    "head": (request("/v3/kv/put", cookie="a" * 9000), 431, "more than 8192 bytes"),
+    "no host": (request("/v3/kv/put", host=None), 400, "needs a Host"),
+    "two hosts": (request("/v3/kv/put", Host="b"), 400, "two Host"),
+    "bare CR": (request("/v3/kv/put", cookie="a\rb"), 400, "CR without LF"),
+    "head": (request("/v3/kv/put", cookie="a" * 33000), 431, "more than 32768 bytes"),
 }
 
 

@@ -8,7 +8,7 @@ import json
 import pytest
 
 from etcdapi import Etcd, pb
-from gatewayapi import b64
+from gatewayapi import Gateway, b64
 from http2 import WINDOW_UPDATE, Http2, number_frame, request
 from kvcluster import HOST, PATIENCE_S, wait_until
 
@@ -113,3 +113,8 @@ def test_values_keep_the_limit_of_etcd_until_it_is_set(node, client):
     assert client.error("Txn", success=[{"request_put": large}]) == refusal
     node.kvctl("config", "set", "value-limit", "4MiB")
     wait_until(lambda: client.begin("Put", **large).exception() is None, "the new limit")
+
+
+def test_a_head_of_20_kb_is_answered(node):
+    with node.connect(Gateway) as gateway:
+        assert gateway.get("/version", cookie="a" * 20_000).code == 200

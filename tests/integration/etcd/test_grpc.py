@@ -200,7 +200,7 @@ def test_a_bad_call_ends_alone(other, method, fields, body, code, text):
     [
         ({":method": "GET"}, "405"),
         ({":path": None}, "400"),
-        ({"a": "x" * 8100, "b": "x" * 8100}, "431"),
+        ({f"a{number}": "" for number in range(1000)}, "431"),
     ],
     ids=["method", "path", "size"],
 )

@@ -171,7 +171,7 @@ static const struct kv_api notes_api = {
 
 extern const struct kv_api kv_api_native, kv_api_etcd;
 
-#define PUT "PUT /notes HTTP/1.1\r\nConnection: close\r\n"
+#define PUT "PUT /notes HTTP/1.1\r\nHost: a\r\nConnection: close\r\n"
 
 static void expect(struct kv_node *node, const char *request, const char *status, const char *words)
 {
@@ -205,11 +205,12 @@ static void a_registered_api_serves_a_put_beside_the_others(void **state)
 
     (void)state;
     expect(node, PUT "Content-Length: 5\r\n\r\nhello", "200", "revision 2\n");
-    expect(node,
-           "POST /v3/kv/range HTTP/1.1\r\nConnection: close\r\nContent-Length: 18\r\n\r\n"
-           "{\"key\":\"bm90ZQ==\"}",
-           "200",
-           "\"value\":\"aGVsbG8=\"");
+    expect(
+        node,
+        "POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 18\r\n\r\n"
+        "{\"key\":\"bm90ZQ==\"}",
+        "200",
+        "\"value\":\"aGVsbG8=\"");
     kv_buf_init(&page, KV_HTTP_PAGE_BYTES_MAX);
     assert_int_equal(kv_metrics_write(&page,
                                       node->server->threads,
@@ -229,7 +230,7 @@ static void refused_requests_write_nothing(void **state)
     (void)state;
     expect(node, PUT "Content-Length: 17\r\n\r\n12345678901234567", "400", "too long");
     expect(node, PUT "Origin: http://a.test\r\nContent-Length: 1\r\n\r\nx", "403", "web pages");
-    expect(node, "GET /notes HTTP/1.1\r\nConnection: close\r\n\r\n", "404", "Not Found");
+    expect(node, "GET /notes HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", "404", "Not Found");
     assert_int_equal(kv_node_revision(node), KV_REVISION_FIRST);
     rig_close(node);
 }

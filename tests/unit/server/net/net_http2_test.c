@@ -213,7 +213,7 @@ static void test_streams_that_wait_for_their_client_are_reset(void **state)
 /* As when the client's certificate is revoked. */
 static void test_a_refusal_is_not_the_answer_to_a_write_of_http_1(void **state)
 {
-    static const char put[] = "POST /v3/kv/put HTTP/1.1\r\nContent-Length: 14\r\n\r\n"
+    static const char put[] = "POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 14\r\n\r\n"
                               "{\"key\":\"YQ==\"}";
     struct kv_node *node = rig_open(0);
     const int fd = rig_dial(node);

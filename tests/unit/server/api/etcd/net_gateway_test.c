@@ -1,7 +1,7 @@
 /* The time-outs of HTTP/1.1 on the client port. integration/etcd_gateway has the rest. */
 #include "tests/support/c/net/net_rig.h"
 
-static const char version[] = "GET /version HTTP/1.1\r\n\r\n";
+static const char version[] = "GET /version HTTP/1.1\r\nHost: a\r\n\r\n";
 
 static struct kv_node *start_impatient(void)
 {
@@ -44,15 +44,17 @@ static void half_a_request_ends_and_an_idle_connection_stays(void **state)
     while (byte != '}') {
         assert_int_equal(receive_some(idle, &byte, 1), 1);
     }
-    send_text(head, "POST /v3/kv/put HTTP/1.1\r\nContent-");
-    send_text(sized, "POST /v3/kv/put HTTP/1.1\r\nContent-Length: 9\r\n\r\n{");
-    send_text(chunked, "POST /v3/watch HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n");
-    send_text(answered, "POST /nothing HTTP/1.1\r\nContent-Length: 9\r\n\r\n{");
+    send_text(head, "POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-");
+    send_text(sized, "POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{");
+    send_text(
+        chunked,
+        "POST /v3/watch HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n");
+    send_text(answered, "POST /nothing HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{");
     expect_last(head, "half a request");
     expect_last(sized, "half a body");
     expect_last(chunked, "half a body");
     expect_last(answered, "404 Not Found");
-    send_text(idle, "GET /livez HTTP/1.1\r\nConnection: close\r\n\r\n");
+    send_text(idle, "GET /livez HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
     expect_last(idle, "200 OK");
     stop(node);
 }
