@@ -3,34 +3,8 @@
 #include "server/node/node_internal.h"
 #include "server/node/view.h"
 
-#include <stdlib.h>
-
 /* Each turn looks at all of them. Further views rely on the history. */
 enum { KEPT_VIEWS_MAX = 256 };
-
-struct kv_view {
-    atomic_uint n_holders; /* the submitter, and the node while it keeps a reader */
-    struct kv_machine *machine;
-    struct kv_machine_reader *reader;
-    struct kv_dlink link; /* in node->kept_views */
-};
-
-struct kv_view *kv_view_new(void)
-{
-    struct kv_view *view = calloc(1, sizeof *view);
-
-    if (view) {
-        atomic_init(&view->n_holders, 1);
-    }
-    return view;
-}
-
-void kv_view_release(struct kv_view *view)
-{
-    if (view && atomic_fetch_sub(&view->n_holders, 1) == 1) {
-        free(view);
-    }
-}
 
 static struct kv_machine_reader *take_reader(struct kv_node *node, struct kv_view *view)
 {
