@@ -51,6 +51,7 @@ struct kv_call_context {
     int64_t revision;
     uint64_t machine_version; /* the active one */
     Kv__AuthMode auth_mode;
+    uint64_t key_bytes; /* the setting key-limit */
     uint64_t lease_ttl_min_ms;
     uint64_t lease_ttl_max_ms;
 };

@@ -56,6 +56,8 @@ static void refresh_context(struct kv_net_thread *thread)
         context->term = status->term;
         context->leader_id = status->leader_id;
         context->machine_version = status->machine_version;
+        context->key_bytes =
+            status->awaits_version ? KV_LONG_KEY_BYTES_MAX : status->settings.key_bytes;
         context->lease_ttl_min_ms = status->settings.lease_ttl_min_ms;
         context->lease_ttl_max_ms = status->settings.lease_ttl_max_ms;
     }

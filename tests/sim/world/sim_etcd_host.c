@@ -232,6 +232,7 @@ void sim_rpc_init(struct sim_rpc *rpc)
     rpc->context = (struct kv_call_context){.revision = 1,
                                             .machine_version = KV_MACHINE_VERSION,
                                             .lease_ttl_min_ms = KV_LEASE_TTL_MIN_MS,
+                                            .key_bytes = KV_KEY_BYTES_MAX,
                                             .lease_ttl_max_ms = KV_DEADLINE_DEFAULT_MS};
     rpc->etcd = (struct kv_etcd_context){.progress_ms = PROGRESS_MS, .watch_cache = &rpc->cache};
 }

@@ -7,7 +7,7 @@
 /* X(name, gRPC code, text after "etcdserver: ") */
 #define KV_ETCD_ERROR_MAP(X)                                                                    \
     X(EMPTY_KEY, INVALID_ARGUMENT, "key is not provided")                                       \
-    X(KEY_TOO_LONG, INVALID_ARGUMENT, "key is too long: kvd allows 32776 bytes")                \
+    X(KEY_TOO_LONG, INVALID_ARGUMENT, "key is too long")                                        \
     X(KEY_NOT_FOUND, INVALID_ARGUMENT, "key not found")                                         \
     X(VALUE_PROVIDED, INVALID_ARGUMENT, "value is provided")                                    \
     X(LEASE_PROVIDED, INVALID_ARGUMENT, "lease is provided")                                    \

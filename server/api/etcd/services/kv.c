@@ -3,12 +3,13 @@
 
 #include "common/limits.h"
 
-enum kv_etcd_error kv_etcd_keys_check(ProtobufCBinaryData key, ProtobufCBinaryData range_end)
+enum kv_etcd_error kv_etcd_keys_check(const struct kv_net_call *call,
+                                      ProtobufCBinaryData key,
+                                      ProtobufCBinaryData range_end)
 {
     /* A range may begin or end just after the longest key. */
-    const size_t longest = KV_LONG_KEY_BYTES_MAX + (range_end.len > 0);
+    const size_t longest = call->context->key_bytes + (range_end.len > 0);
 
-    _Static_assert(KV_LONG_KEY_BYTES_MAX == 32776, "the error names it");
     if (key.len == 0) {
         return KV_ETCD_EMPTY_KEY;
     }
@@ -17,9 +18,11 @@ enum kv_etcd_error kv_etcd_keys_check(ProtobufCBinaryData key, ProtobufCBinaryDa
 
 /* --- Put --- */
 
-enum kv_etcd_error kv_etcd_put_check(const Etcd__PutRequest *request)
+enum kv_etcd_error kv_etcd_put_check(const struct kv_net_call *call,
+                                     const Etcd__PutRequest *request)
 {
-    const enum kv_etcd_error error = kv_etcd_keys_check(request->key, (ProtobufCBinaryData){0});
+    const enum kv_etcd_error error =
+        kv_etcd_keys_check(call, request->key, (ProtobufCBinaryData){0});
 
     if (error != KV_ETCD_OK) {
         return error;
@@ -81,7 +84,7 @@ bool kv_etcd_put_failed(struct kv_net_call *call, const Kv__Reply *reply, bool h
 static void put_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__PutRequest *request = (const Etcd__PutRequest *)message;
-    const enum kv_etcd_error error = kv_etcd_put_check(request);
+    const enum kv_etcd_error error = kv_etcd_put_check(call, request);
     Kv__Request command = KV__REQUEST__INIT;
     Kv__Put put;
 
@@ -144,7 +147,7 @@ bool kv_etcd_delete_response(struct kv_net_call *call,
 static void delete_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     const Etcd__DeleteRangeRequest *request = (const Etcd__DeleteRangeRequest *)message;
-    const enum kv_etcd_error error = kv_etcd_keys_check(request->key, request->range_end);
+    const enum kv_etcd_error error = kv_etcd_keys_check(call, request->key, request->range_end);
     Kv__Request command = KV__REQUEST__INIT;
     struct kv_etcd_delete_command deletion;
 

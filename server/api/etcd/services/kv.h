@@ -22,7 +22,8 @@ struct kv_etcd_range_command {
     Kv__KeyRange keys;
 };
 
-enum kv_etcd_error kv_etcd_range_check(const Etcd__RangeRequest *request);
+enum kv_etcd_error kv_etcd_range_check(const struct kv_net_call *call,
+                                       const Etcd__RangeRequest *request);
 /* Translates a request that has passed the check. */
 struct kv_etcd_range_plan kv_etcd_range_command(const Etcd__RangeRequest *request,
                                                 struct kv_etcd_range_command *ret_command);
@@ -57,8 +58,11 @@ struct kv_etcd_delete_command {
     Kv__KeyRange *ranges[1];
 };
 
-enum kv_etcd_error kv_etcd_keys_check(ProtobufCBinaryData key, ProtobufCBinaryData range_end);
-enum kv_etcd_error kv_etcd_put_check(const Etcd__PutRequest *request);
+enum kv_etcd_error kv_etcd_keys_check(const struct kv_net_call *call,
+                                      ProtobufCBinaryData key,
+                                      ProtobufCBinaryData range_end);
+enum kv_etcd_error kv_etcd_put_check(const struct kv_net_call *call,
+                                     const Etcd__PutRequest *request);
 void kv_etcd_put_command(const Etcd__PutRequest *request, Kv__Put *ret_put);
 void kv_etcd_delete_command(const Etcd__DeleteRangeRequest *request,
                             struct kv_etcd_delete_command *ret_command);

@@ -27,9 +27,10 @@ enum {
 
 /* --- the command --- */
 
-enum kv_etcd_error kv_etcd_range_check(const Etcd__RangeRequest *request)
+enum kv_etcd_error kv_etcd_range_check(const struct kv_net_call *call,
+                                       const Etcd__RangeRequest *request)
 {
-    const enum kv_etcd_error error = kv_etcd_keys_check(request->key, request->range_end);
+    const enum kv_etcd_error error = kv_etcd_keys_check(call, request->key, request->range_end);
 
     if (error != KV_ETCD_OK) {
         return error;
@@ -248,7 +249,7 @@ static void submit(struct kv_net_call *call, struct reading *reading, bool seria
 static bool begin(struct kv_net_call *call, const Etcd__RangeRequest *request)
 {
     struct reading *reading = KV_CALL_STATE(call, struct reading);
-    const enum kv_etcd_error error = kv_etcd_range_check(request);
+    const enum kv_etcd_error error = kv_etcd_range_check(call, request);
 
     if (error != KV_ETCD_OK) {
         kv_etcd_fail(call, error);
@@ -656,7 +657,7 @@ void kv_etcd_range_stream_message(struct kv_net_call *call, const ProtobufCMessa
 {
     struct reading *reading = KV_CALL_STATE(call, struct reading);
     Etcd__RangeRequest range = *(const Etcd__RangeRequest *)request;
-    const enum kv_etcd_error error = kv_etcd_range_check(&range);
+    const enum kv_etcd_error error = kv_etcd_range_check(call, &range);
 
     if (error != KV_ETCD_OK) {
         kv_etcd_fail(call, error);

@@ -23,7 +23,16 @@ Etcd__ResponseHeader kv_etcd_header(const struct kv_net_call *call, int64_t revi
 void kv_etcd_fail(struct kv_net_call *call, enum kv_etcd_error error)
 {
     struct kv_call_status status = kv_etcd_status(error);
+    char text[KV_ERROR_MESSAGE_SIZE];
 
+    if (error == KV_ETCD_KEY_TOO_LONG) {
+        (void)snprintf(text,
+                       sizeof text,
+                       "%s: kvd allows %" PRIu64 " bytes",
+                       status.text,
+                       call->context->key_bytes);
+        status.text = text;
+    }
     kv_call_end(call, status.code, status.text);
 }
 

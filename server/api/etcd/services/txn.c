@@ -31,6 +31,7 @@ struct txn {
 /* --- the first check --- */
 
 struct census {
+    const struct kv_net_call *call;
     size_t operations;
     bool is_too_deep;
     bool is_unknown; /* a compare's target or result */
@@ -44,12 +45,12 @@ check_operation(struct census *census, const Etcd__RequestOp *op, size_t budget,
 {
     switch (op->request_case) {
     case ETCD__REQUEST_OP__REQUEST_REQUEST_RANGE:
-        return kv_etcd_range_check(op->request_range);
+        return kv_etcd_range_check(census->call, op->request_range);
     case ETCD__REQUEST_OP__REQUEST_REQUEST_PUT:
-        return kv_etcd_put_check(op->request_put);
+        return kv_etcd_put_check(census->call, op->request_put);
     case ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
-        return kv_etcd_keys_check(op->request_delete_range->key,
-                                  op->request_delete_range->range_end);
+        return kv_etcd_keys_check(
+            census->call, op->request_delete_range->key, op->request_delete_range->range_end);
     case ETCD__REQUEST_OP__REQUEST_REQUEST_TXN:
         return check_txn(census, op->request_txn, budget, depth + 1);
     default:
@@ -75,7 +76,7 @@ check_txn(struct census *census, const Etcd__TxnRequest *txn, size_t budget, uns
     for (size_t i = 0; i < txn->n_compare && error == KV_ETCD_OK; i++) {
         const Etcd__Compare *compare = txn->compare[i];
 
-        error = kv_etcd_keys_check(compare->key, compare->range_end);
+        error = kv_etcd_keys_check(census->call, compare->key, compare->range_end);
         census->is_unknown |=
             (unsigned)compare->result > ETCD__COMPARE__COMPARE_RESULT__NOT_EQUAL ||
             (unsigned)compare->target > ETCD__COMPARE__COMPARE_TARGET__LEASE;
@@ -351,7 +352,7 @@ build_txn(struct builder *builder, const Etcd__TxnRequest *from, struct place pl
 /* Returns the number of operations at all depths. Negative has ended the call. */
 static int check(struct kv_net_call *call, const Etcd__TxnRequest *request)
 {
-    struct census census = {0};
+    struct census census = {.call = call};
     const enum kv_etcd_error error = check_txn(&census, request, KV_TXN_OPERATIONS_MAX, 1);
 
     _Static_assert(KV_TXN_DEPTH_MAX == 4, "the message names it");

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { TEXT_BYTES = 65536, WIRE_NUMBER = 0, WIRE_FIXED = 1, WIRE_BYTES = 2 };
+enum { TEXT_BYTES = 32768, WIRE_NUMBER = 0, WIRE_FIXED = 1, WIRE_BYTES = 2 };
 
 static void put(struct kv_buf *out, const void *data, size_t size)
 {

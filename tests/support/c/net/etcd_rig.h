@@ -137,8 +137,11 @@ static inline struct etcd_rig *etcd_rig_open(void)
     rig->cluster_time_ms = 1000;
     rig->version = KV_MACHINE_VERSION;
     rig->held_bytes_max = INT64_MAX;
-    rig->context = (struct kv_call_context){
-        .cluster_id = 7, .member_id = 8, .term = 9, .lease_ttl_min_ms = KV_LEASE_TTL_MIN_MS};
+    rig->context = (struct kv_call_context){.cluster_id = 7,
+                                            .member_id = 8,
+                                            .term = 9,
+                                            .key_bytes = KV_KEY_BYTES_MAX,
+                                            .lease_ttl_min_ms = KV_LEASE_TTL_MIN_MS};
     kv_arena_init(&rig->scratch, KV_CALL_KEPT_BYTES_MAX);
     return rig;
 }

@@ -403,12 +403,12 @@ static void keys_have_a_limit_and_a_page_can_follow_the_longest(void **state)
         const char *method, *before, *after;
         int digits; /* of the longest key that works */
     } cases[] = {
-        {"Put", "key: '", "'", KV_LONG_KEY_BYTES_MAX},
-        {"DeleteRange", "key: '", "'", KV_LONG_KEY_BYTES_MAX},
-        {"Range", "range_end: 'z' key: '", "'", KV_LONG_KEY_BYTES_MAX + 1},
-        {"Txn", "compare { key: '0' range_end: '", "' }", KV_LONG_KEY_BYTES_MAX + 1},
+        {"Put", "key: '", "'", KV_KEY_BYTES_MAX},
+        {"DeleteRange", "key: '", "'", KV_KEY_BYTES_MAX},
+        {"Range", "range_end: 'z' key: '", "'", KV_KEY_BYTES_MAX + 1},
+        {"Txn", "compare { key: '0' range_end: '", "' }", KV_KEY_BYTES_MAX + 1},
     };
-    char text[2 * KV_LONG_KEY_BYTES_MAX];
+    char text[2 * KV_KEY_BYTES_MAX];
 
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -417,7 +417,7 @@ static void keys_have_a_limit_and_a_page_can_follow_the_longest(void **state)
         succeed(cases[i].method, text);
         (void)snprintf(
             text, sizeof text, "%s0%0*d%s", cases[i].before, cases[i].digits, 0, cases[i].after);
-        refuse(cases[i].method, text, KV_GRPC_INVALID_ARGUMENT, "kvd allows 32776 bytes");
+        refuse(cases[i].method, text, KV_GRPC_INVALID_ARGUMENT, "kvd allows 4096 bytes");
     }
 }
 
