@@ -4,6 +4,7 @@ import base64
 import contextlib
 import http.client
 import json
+import os
 
 import pytest
 
@@ -118,3 +119,14 @@ def test_values_keep_the_limit_of_etcd_until_it_is_set(node, client):
 def test_a_head_of_20_kb_is_answered(node):
     with node.connect(Gateway) as gateway:
         assert gateway.get("/version", cookie="a" * 20_000).code == 200
+
+
+@pytest.mark.skipif(not os.environ.get("KV_LONG"), reason="it waits 30 s")
+def test_a_reader_that_stops_loses_its_call_and_view(node, client, stored):
+    with node.connect(Http2, window=1000) as reader:
+        stream = begin_unread(reader)
+        delete_and_compact(client)
+        wait_until(lambda: pinned_bytes(node) >= KEYS * MB, "only the view has the values")
+        wait_until(lambda: pinned_bytes(node) < MB, "the view is closed", 30 + PATIENCE_S)
+        reader.send(number_frame(WINDOW_UPDATE, stream, KEYS * MB))
+        assert reader.status(stream) == (1, "kvd: the client does not read the response")
