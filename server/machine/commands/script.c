@@ -302,6 +302,7 @@ static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_
         status ? status : kv_command_validate(request, &machine->settings, &call->refusal.error);
     status = status ? status : kv_access_check(machine, request, &call->refusal.error);
     if (status == 0) {
+        kv_machine_expire_named(machine, request);
         kv_cover_begin(&machine->store.cover, request);
         status = kv_run_alone(machine, request, call);
         kv_cover_end(&machine->store.cover);
