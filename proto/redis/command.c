@@ -82,6 +82,27 @@ bool kv_redis_has_flag(const struct kv_redis_command *command, const char *flag)
     return false;
 }
 
+uint32_t kv_redis_command_since(const struct kv_redis_command *command)
+{
+    static const char *const names[] = {KV_REDIS_ROWS_SINCE_11};
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(command->name, names[i]) == 0) {
+            return 11;
+        }
+    }
+    return 0;
+}
+
+static const struct kv_redis_command *find_known(const struct kv_redis_call *call,
+                                                 struct kv_slice name)
+{
+    const struct kv_redis_command *command = kv_redis_command_find(name);
+
+    return command && kv_redis_is_released(call) && kv_redis_command_since(command) > 0 ? NULL
+                                                                                        : command;
+}
+
 const struct kv_redis_command *kv_redis_command_at(size_t row)
 {
     return row < sizeof table / sizeof table[0] ? &table[row] : NULL;
@@ -394,7 +415,7 @@ static bool find_part(struct kv_redis_call *call)
 
     if (part.size < sizeof name - (size_t)size) {
         memcpy(name + size, part.data, part.size);
-        command = kv_redis_command_find(kv_slice_of(name, (size_t)size + part.size));
+        command = find_known(call, kv_slice_of(name, (size_t)size + part.size));
     }
     if (!command && kv_redis_word_is(part, "help")) {
         if (kv_redis_admit(call)) {
@@ -428,7 +449,7 @@ bool kv_redis_find_row(struct kv_redis_call *call)
     const struct kv_redis_command *last = atomic_load_explicit(&client->last, memory_order_relaxed);
 
     if (!last || compare(call->words[0], last->name) != 0) {
-        const struct kv_redis_command *command = kv_redis_command_find(call->words[0]);
+        const struct kv_redis_command *command = find_known(call, call->words[0]);
 
         if (!command || strchr(command->name, '|')) {
             /* Lines of HTTP: a browser that was talked into sending commands here. */
@@ -533,6 +554,7 @@ static const struct {
     const char *command; /* a part of its name */
     const char *text;
 } errors[] = {
+    {KV__CODE__WRONG_TYPE, "delex", "ERR Key should be of string type if conditions are specified"},
     {KV__CODE__WRONG_TYPE, "", "WRONGTYPE Operation against a key holding the wrong kind of value"},
     {KV__CODE__NOT_A_NUMBER, "hincrbyfloat", "ERR hash value is not a float"},
     {KV__CODE__NOT_A_NUMBER, "hincrby", "ERR hash value is not an integer"},
@@ -655,6 +677,7 @@ void kv_redis_render(const struct kv_redis_call *call,
 {
     const bool is_otherwise = tells_of_data(call, reply);
 
+    out->is_released = kv_redis_is_released(call);
     if (call->group) {
         kv_redis_render_group(call->group, reply, out);
     } else if (call->flush && call->request && !kv_redis_plan_piece(call, reply)) {

@@ -77,6 +77,16 @@ const struct kv_redis_command *kv_redis_command_find(struct kv_slice name);
 
 bool kv_redis_has_flag(const struct kv_redis_command *command, const char *flag);
 
+/* Returns the machine version from which scripts know the row; 0: all versions. */
+uint32_t kv_redis_command_since(const struct kv_redis_command *command);
+
+/* Tells whether the call must answer as release 0.10.0 does: a script makes it, and nodes of that
+ * release may run the same script. */
+static inline bool kv_redis_is_released(const struct kv_redis_call *call)
+{
+    return call->host->is_of_machine && call->version < 11;
+}
+
 /* Rows in the order of their names; NULL: there are no more. */
 const struct kv_redis_command *kv_redis_command_at(size_t row);
 size_t kv_redis_command_row(const struct kv_redis_command *command);

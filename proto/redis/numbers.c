@@ -60,3 +60,17 @@ size_t kv_redis_format_double(char text[KV_REDIS_DOUBLE_BYTES], double value)
     }
     return (size_t)size;
 }
+
+size_t kv_redis_format_score(const struct kv_redis_out *out,
+                             char text[KV_REDIS_DOUBLE_BYTES],
+                             double value)
+{
+    if (!out->is_released && value != 0 && fabs(value) <= 0x1p62 &&
+        value == (double)(int64_t)value) {
+        const size_t length = kv_int64_format((int64_t)value, text);
+
+        text[length] = '\0';
+        return length;
+    }
+    return kv_redis_format_double(text, value);
+}

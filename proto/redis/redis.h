@@ -60,6 +60,7 @@ struct kv_redis_out {
     /* Of a script's call: the memory that its command has left. A call that needs more says so. */
     uint64_t room_bytes; /* 0: no bound */
     bool lacks_room;
+    bool is_released; /* see kv_redis_is_released() */
 };
 
 /* +text; neither text nor an error's may have a line's end. */
@@ -94,6 +95,10 @@ enum { KV_REDIS_DOUBLE_BYTES = 32 };
 bool kv_redis_parse_double(struct kv_slice word, double *ret_value) KV_MUST_CHECK;
 /* The fewest digits that read back the same. */
 size_t kv_redis_format_double(char text[KV_REDIS_DOUBLE_BYTES], double value);
+/* The same for an answer, where an integer up to 2^62 has all its digits. */
+size_t kv_redis_format_score(const struct kv_redis_out *out,
+                             char text[KV_REDIS_DOUBLE_BYTES],
+                             double value);
 
 /* --- command.c --- */
 
@@ -198,6 +203,7 @@ struct kv_redis_call {
     struct kv_redis_host *host;
     uint8_t protocol; /* of the answer */
     uint8_t database;
+    uint32_t version; /* of a script's call: the active version of the machine */
     uint32_t options; /* what the command's `render` must know of the words, ... */
     void *memo;       /* ... and what does not fit there; in the arena */
     struct kv_arena *arena;

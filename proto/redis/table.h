@@ -30,6 +30,9 @@
 /* What clients ask a sentinel. */
 #define KV_REDIS_SENTINEL "admin"
 
+/* The rows that scripts know from machine version 11 on. */
+#define KV_REDIS_ROWS_SINCE_11 "delex", "delifeq", "hgetdel", "hgetex", "hsetex"
+
 /* X(name, arity, group, flags, needs, keys, translate, render, otherwise)
  *
  * arity      words with the name; negative: so many at least
@@ -164,6 +167,8 @@
     X("decr", 2, "string", "write denyoom fast", GRANTS, ONE, incr, counter, ERROR)               \
     X("decrby", 3, "string", "write denyoom fast", GRANTS, ONE, incrby, counter, ERROR)           \
     X("del", -2, "generic", "write", GRANTS, ALL, del, del, ERROR)                                \
+    X("delex", -2, "string", "write fast", GRANTS, ONE, delex, delex, ERROR)                      \
+    X("delifeq", 3, "string", "write fast", GRANTS, ONE, delifeq, delex, ERROR)                   \
     X("discard", 1, "transactions", KV_REDIS_TXN, LOGIN, NONE, discard, none, ERROR)              \
     X("dump", 2, "generic", "readonly", GRANTS, ONE, dump, dump, NIL)                             \
     X("echo", 2, "connection", "loading stale fast", LOGIN, NONE, echo, none, ERROR)              \
@@ -225,6 +230,8 @@
     X("hexpiretime", -5, "hash", "readonly fast", GRANTS, ONE, httl, numbers, ERROR)              \
     X("hget", 3, "hash", "readonly fast", GRANTS, ONE, hget, hget, ERROR)                         \
     X("hgetall", 2, "hash", "readonly", GRANTS, ONE, hgetall, hgetall, ERROR)                     \
+    X("hgetdel", -5, "hash", "write fast", GRANTS, ONE, hgetdel, hgetex, ERROR)                   \
+    X("hgetex", -5, "hash", "write fast", GRANTS, ONE, hgetex, hgetex, ERROR)                     \
     X("hincrby", 4, "hash", "write denyoom fast", GRANTS, ONE, hincrby, counter, ERROR)           \
     X("hincrbyfloat", 4, "hash", "write denyoom fast", GRANTS, ONE, incrbyfloat, element, ERROR)  \
     X("hkeys", 2, "hash", "readonly", GRANTS, ONE, hkeys, hkeys, ERROR)                           \
@@ -239,6 +246,7 @@
     X("hrandfield", -2, "hash", "readonly", GRANTS, ONE, hrandfield, hrandfield, ERROR)           \
     X("hscan", -3, "hash", "readonly", GRANTS, ONE, hscan, hscan, ERROR)                          \
     X("hset", -4, "hash", "write denyoom fast", GRANTS, ONE, hset, count, ERROR)                  \
+    X("hsetex", -6, "hash", "write denyoom fast", GRANTS, ONE, hsetex, hsetex, ZERO)              \
     X("hsetnx", 4, "hash", "write denyoom fast", GRANTS, ONE, hsetnx, one, ZERO)                  \
     X("hstrlen", 3, "hash", "readonly fast", GRANTS, ONE, hget, hstrlen, ERROR)                   \
     X("httl", -5, "hash", "readonly fast", GRANTS, ONE, httl, numbers, ERROR)                     \

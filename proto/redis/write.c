@@ -147,7 +147,7 @@ void kv_redis_write_nil_array(struct kv_redis_out *out)
 void kv_redis_write_double(struct kv_redis_out *out, double value)
 {
     char text[KV_REDIS_DOUBLE_BYTES];
-    const size_t size = kv_redis_format_double(text, value);
+    const size_t size = kv_redis_format_score(out, text, value);
 
     if (out->protocol < 3) {
         kv_redis_write_bulk(out, kv_slice_of(text, size));

@@ -31,7 +31,8 @@ Kv__Compare *kv_redis_set_compare(struct kv_redis_call *call,
 struct kv_redis_filter {
     struct kv_slice pattern; /* empty: nothing */
     struct kv_slice type;
-    uint64_t limit; /* 0: none */
+    uint64_t limit;  /* 0: none */
+    bool names_only; /* NOVALUES, NOSCORES */
     bool has_slot;
     int64_t slot;
 };

@@ -3,16 +3,15 @@
 
 /* ---------------------------------------------------------------- changes */
 
-static bool add_fields(struct kv_redis_call *call, Kv__HashSet *set)
+static bool add_fields(struct kv_redis_call *call, uint32_t first, uint32_t n, Kv__HashSet *set)
 {
-    const uint32_t n = (call->n_words - 2) / 2;
     Kv__HashField *fields = kv_redis_alloc(call, n * sizeof *fields);
 
     set->fields = fields ? kv_redis_alloc(call, n * sizeof *set->fields) : NULL;
     for (uint32_t i = 0; set->fields && i < n; i++) {
         kv__hash_field__init(&fields[i]);
-        fields[i].name = kv_redis_bytes(call, 2 * i + 2);
-        fields[i].value = kv_redis_bytes(call, 2 * i + 3);
+        fields[i].name = kv_redis_bytes(call, first + 2 * i);
+        fields[i].value = kv_redis_bytes(call, first + 2 * i + 1);
         set->fields[set->n_fields++] = &fields[i];
     }
     return set->fields != NULL;
@@ -27,7 +26,7 @@ static Kv__HashSet *ask_set(struct kv_redis_call *call)
         return NULL;
     }
     set = kv_redis_ask(call, KV__REQUEST__COMMAND_HASH_SET, &kv__hash_set__descriptor);
-    if (!set || !add_fields(call, set)) {
+    if (!set || !add_fields(call, 2, (call->n_words - 2) / 2, set)) {
         return NULL;
     }
     set->key = kv_redis_key(call, 1);
@@ -250,6 +249,7 @@ void kv_redis_render_hscan(const struct kv_redis_call *call,
                            struct kv_redis_out *out)
 {
     const Kv__HashFieldsResult *result = reply->hash_scan;
+    const struct kv_redis_filter *filter = call->memo;
     struct kv_redis_matcher matcher;
     size_t n = 0;
 
@@ -261,11 +261,269 @@ void kv_redis_render_hscan(const struct kv_redis_call *call,
     for (size_t i = 0; i < result->n_fields; i++) {
         n += kv_redis_is_wanted(&matcher, result->fields[i]->name);
     }
-    kv_redis_write_array(out, 2 * n);
+    kv_redis_write_array(out, filter->names_only ? n : 2 * n);
     for (size_t i = 0; i < result->n_fields; i++) {
         if (kv_redis_is_wanted(&matcher, result->fields[i]->name)) {
             kv_redis_write_bytes(out, result->fields[i]->name);
-            kv_redis_write_bytes(out, result->fields[i]->value);
+            if (!filter->names_only) {
+                kv_redis_write_bytes(out, result->fields[i]->value);
+            }
         }
     }
+}
+
+/* ---------------------------------------------------------------- hgetdel, hgetex, hsetex */
+
+/* The latest Unix time at which Redis lets a field expire. */
+#define FIELD_END_MS_MAX ((1LL << 46) - 1)
+
+/* The words after the key. */
+struct field_options {
+    uint32_t first; /* the word of the first field */
+    bool if_absent, if_present;
+    bool changes_expiry;
+    Kv__HashExpire expire; /* has the key and the names also without a change */
+};
+
+/* Reads the number in this word, and the names after it. False: answered. */
+static bool
+read_names(struct kv_redis_call *call, uint32_t word, uint32_t step, struct field_options *options)
+{
+    int64_t n;
+
+    if (!kv_int64_parse(call->words[word], &n) || n < 1) {
+        kv_redis_write_error(call->out, "ERR invalid number of fields");
+        return false;
+    }
+    if (n > (call->n_words - word - 1) / step) {
+        kv_redis_write_error(call->out, "ERR wrong number of arguments");
+        return false;
+    }
+    options->first = word + 1;
+    options->expire.fields = kv_redis_names(call, word + 1, step, &options->expire.n_fields);
+    options->expire.n_fields = (size_t)n;
+    return options->expire.fields != NULL;
+}
+
+static bool is_time_option(const struct kv_redis_call *call, uint32_t word)
+{
+    return kv_redis_is(call, word, "ex") || kv_redis_is(call, word, "px") ||
+           kv_redis_is(call, word, "exat") || kv_redis_is(call, word, "pxat");
+}
+
+/* Reads such an option and its number. False: answered. */
+static bool read_time(struct kv_redis_call *call, uint32_t word, Kv__HashExpire *expire)
+{
+    const bool in_seconds = kv_redis_is(call, word, "ex") || kv_redis_is(call, word, "exat");
+    const bool is_ttl = kv_redis_is(call, word, "ex") || kv_redis_is(call, word, "px");
+    const int64_t base_ms = is_ttl ? (int64_t)(call->host->unix_us() / 1000) : 0;
+    int64_t ms;
+
+    if (!kv_redis_integer(call, word + 1, &ms)) {
+        return false;
+    }
+    if (ms < 0) {
+        kv_redis_write_error(call->out, "ERR invalid expire time, must be >= 0");
+        return false;
+    }
+    if ((in_seconds && __builtin_mul_overflow(ms, 1000, &ms)) || ms > FIELD_END_MS_MAX - base_ms) {
+        kv_redis_expire_error(call);
+        return false;
+    }
+    if (is_ttl && ms > 0) {
+        expire->expiry_case = KV__HASH_EXPIRE__EXPIRY_TTL_MS;
+        expire->ttl_ms = (uint64_t)ms;
+    } else {
+        expire->expiry_case = KV__HASH_EXPIRE__EXPIRY_UNTIL_MS;
+        expire->until_ms = (uint64_t)ms;
+    }
+    return true;
+}
+
+/* Reads the option in this word. Returns the number of its words; 0: answered. */
+static uint32_t
+read_option(struct kv_redis_call *call, uint32_t word, struct field_options *options)
+{
+    const bool sets = call->command->translate == kv_redis_translate_hsetex;
+    const bool may_expire =
+        call->command->translate != kv_redis_translate_hgetdel && !options->changes_expiry;
+    const bool has_value = word + 1 < call->n_words;
+    const uint32_t step = sets ? 2 : 1;
+
+    if (has_value && options->first == 0 && kv_redis_is(call, word, "fields")) {
+        return read_names(call, word + 1, step, options)
+                   ? 2 + step * (uint32_t)options->expire.n_fields
+                   : 0;
+    }
+    if (has_value && may_expire && is_time_option(call, word)) {
+        options->changes_expiry = true;
+        return read_time(call, word, &options->expire) ? 2 : 0;
+    }
+    if (!sets && may_expire && kv_redis_is(call, word, "persist")) {
+        options->changes_expiry = true;
+    } else if (sets && !options->if_present && kv_redis_is(call, word, "fnx")) {
+        options->if_absent = true;
+    } else if (sets && !options->if_absent && kv_redis_is(call, word, "fxx")) {
+        options->if_present = true;
+    } else if (sets && kv_redis_is(call, word, "keepttl")) {
+        kv_redis_write_error(call->out,
+                             "ERR kvd has no KEEPTTL in 'hsetex': give the time with PXAT");
+        return 0;
+    } else {
+        kv_redis_syntax_error(call);
+        return 0;
+    }
+    return 1;
+}
+
+/* Reads the words, and makes an empty transaction. NULL: answered. */
+static Kv__Txn *ask_on_fields(struct kv_redis_call *call, struct field_options *ret_options)
+{
+    Kv__Txn *txn;
+
+    *ret_options = (struct field_options){.expire = KV__HASH_EXPIRE__INIT};
+    for (uint32_t i = 2; i < call->n_words;) {
+        const uint32_t n = read_option(call, i, ret_options);
+
+        if (n == 0) {
+            return NULL;
+        }
+        i += n;
+    }
+    if (ret_options->first == 0) {
+        kv_redis_syntax_error(call);
+        return NULL;
+    }
+    txn = kv_redis_ask(call, KV__REQUEST__COMMAND_TXN, &kv__txn__descriptor);
+    if (txn) {
+        ret_options->expire.key = kv_redis_key(call, 1);
+    }
+    return call->request ? txn : NULL;
+}
+
+enum { OPERATIONS_MAX = 3 };
+
+static bool add_get(struct kv_redis_call *call, Kv__Txn *txn, const Kv__HashExpire *named)
+{
+    Kv__HashGet *get = kv_redis_add_operation(
+        call, txn, OPERATIONS_MAX, KV__REQUEST__COMMAND_HASH_GET, &kv__hash_get__descriptor);
+
+    if (get) {
+        get->key = named->key;
+        get->fields = named->fields;
+        get->n_fields = named->n_fields;
+    }
+    return get != NULL;
+}
+
+static void add_expire(struct kv_redis_call *call, Kv__Txn *txn, const Kv__HashExpire *given)
+{
+    Kv__HashExpire *expire = kv_redis_add_operation(
+        call, txn, OPERATIONS_MAX, KV__REQUEST__COMMAND_HASH_EXPIRE, &kv__hash_expire__descriptor);
+
+    if (expire) {
+        *expire = *given;
+    }
+}
+
+void kv_redis_translate_hgetdel(struct kv_redis_call *call)
+{
+    struct field_options options;
+    Kv__Txn *txn = ask_on_fields(call, &options);
+    Kv__HashDelete *command;
+
+    if (!txn || !add_get(call, txn, &options.expire)) {
+        return;
+    }
+    command = kv_redis_add_operation(
+        call, txn, OPERATIONS_MAX, KV__REQUEST__COMMAND_HASH_DELETE, &kv__hash_delete__descriptor);
+    if (command) {
+        command->key = options.expire.key;
+        command->fields = options.expire.fields;
+        command->n_fields = options.expire.n_fields;
+    }
+}
+
+void kv_redis_translate_hgetex(struct kv_redis_call *call)
+{
+    struct field_options options;
+    Kv__Txn *txn = ask_on_fields(call, &options);
+
+    if (txn && add_get(call, txn, &options.expire) && options.changes_expiry) {
+        add_expire(call, txn, &options.expire);
+    }
+}
+
+void kv_redis_render_hgetex(const struct kv_redis_call *call,
+                            const Kv__Reply *reply,
+                            struct kv_redis_out *out)
+{
+    kv_redis_render_hmget(call, reply->txn->replies[0], out);
+}
+
+/* A field exists if its value is at least "". The other branch fails for a key of another type. */
+static void require_fields(struct kv_redis_call *call, Kv__Txn *txn, const Kv__HashExpire *named)
+{
+    Kv__Compare **compares = kv_redis_alloc(call, named->n_fields * sizeof *compares);
+    Kv__HashLen *len = compares ? kv_redis_add_operation(call,
+                                                         txn,
+                                                         OPERATIONS_MAX,
+                                                         KV__REQUEST__COMMAND_HASH_LEN,
+                                                         &kv__hash_len__descriptor)
+                                : NULL;
+
+    if (!len) {
+        return;
+    }
+    len->key = named->key;
+    txn->otherwise = &txn->then[--txn->n_then];
+    txn->n_otherwise = 1;
+    for (size_t i = 0; i < named->n_fields; i++) {
+        Kv__Compare__FieldValue *field = kv_redis_alloc(call, sizeof *field);
+
+        kv_redis_step(call);
+        compares[i] = field ? kv_redis_set_compare(call, txn, named->key) : NULL;
+        if (!compares[i]) {
+            return;
+        }
+        kv__compare__field_value__init(field);
+        field->field = named->fields[i];
+        compares[i]->comparison = KV__COMPARISON__COMPARE_GREATER_EQUAL;
+        compares[i]->operand_case = KV__COMPARE__OPERAND_HASH_FIELD;
+        compares[i]->hash_field = field;
+    }
+    txn->compares = compares;
+    txn->n_compares = named->n_fields;
+}
+
+void kv_redis_translate_hsetex(struct kv_redis_call *call)
+{
+    struct field_options options;
+    Kv__Txn *txn = ask_on_fields(call, &options);
+    Kv__HashSet *set = txn ? kv_redis_add_operation(call,
+                                                    txn,
+                                                    OPERATIONS_MAX,
+                                                    KV__REQUEST__COMMAND_HASH_SET,
+                                                    &kv__hash_set__descriptor)
+                           : NULL;
+
+    if (!set || !add_fields(call, options.first, (uint32_t)options.expire.n_fields, set)) {
+        return;
+    }
+    set->key = options.expire.key;
+    set->if_absent = options.if_absent;
+    if (options.changes_expiry) {
+        add_expire(call, txn, &options.expire);
+    }
+    if (call->request && options.if_present) {
+        require_fields(call, txn, &options.expire);
+    }
+}
+
+void kv_redis_render_hsetex(const struct kv_redis_call *call,
+                            const Kv__Reply *reply,
+                            struct kv_redis_out *out)
+{
+    (void)call;
+    kv_redis_write_integer(out, reply->txn->succeeded);
 }

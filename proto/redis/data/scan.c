@@ -93,7 +93,9 @@ static bool is_wanted(const struct kv_redis_call *call,
     kv_fiber_step();
     return kv_redis_matcher_accepts(matcher, kv_redis_name_of(call, kv->key)) &&
            (!filter->has_slot || kv_redis_slot(kv_redis_name_of(call, kv->key)) == filter->slot) &&
-           (filter->type.size == 0 || kv_slice_equal(filter->type, kv_slice_str(type)));
+           (filter->type.size == 0 ||
+            (kv_redis_is_released(call) ? kv_slice_equal(filter->type, kv_slice_str(type))
+                                        : kv_redis_word_is(filter->type, type)));
 }
 
 /* Keys behind `cursor`, or all. */
@@ -167,23 +169,33 @@ static const Kv__RangeResult *gather(const Kv__Reply *reply, const Kv__RangeResu
     return NULL;
 }
 
+static bool asks_names_only(const struct kv_redis_call *call, uint32_t word)
+{
+    const char type = call->command->name[0];
+
+    return !kv_redis_is_released(call) && ((type == 'h' && kv_redis_is(call, word, "novalues")) ||
+                                           (type == 'z' && kv_redis_is(call, word, "noscores")));
+}
+
 static bool
 read_scan_options(struct kv_redis_call *call, uint32_t first, struct kv_redis_filter *filter)
 {
     const bool is_of_keys = call->command->keys == KV_REDIS_KEYS_NONE;
     int64_t limit = COUNT_DEFAULT;
 
-    for (uint32_t i = first; i < call->n_words; i += 2) {
+    for (uint32_t i = first; i < call->n_words; i++) {
         const bool has_value = i + 1 < call->n_words;
 
         if (has_value && kv_redis_is(call, i, "count")) {
-            if (!kv_redis_integer(call, i + 1, &limit)) {
+            if (!kv_redis_integer(call, ++i, &limit)) {
                 return false;
             }
         } else if (has_value && kv_redis_is(call, i, "match")) {
-            filter->pattern = call->words[i + 1];
+            filter->pattern = call->words[++i];
         } else if (has_value && is_of_keys && kv_redis_is(call, i, "type")) {
-            filter->type = call->words[i + 1];
+            filter->type = call->words[++i];
+        } else if (asks_names_only(call, i)) {
+            filter->names_only = true;
         } else {
             limit = 0;
         }

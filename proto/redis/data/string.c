@@ -179,9 +179,16 @@ struct set_options {
     Kv__Put__ConditionCase condition;
     uint32_t ttl; /* the word with the number; 0: none */
     enum time_form form;
+    uint32_t compared; /* the word after IFEQ or IFNE; 0: none */
     bool keep;
     bool get;
 };
+
+static bool is_comparison(const struct kv_redis_call *call, uint32_t word)
+{
+    return !kv_redis_is_released(call) &&
+           (kv_redis_is(call, word, "ifeq") || kv_redis_is(call, word, "ifne"));
+}
 
 static bool read_set_options(const struct kv_redis_call *call, struct set_options *options)
 {
@@ -200,11 +207,34 @@ static bool read_set_options(const struct kv_redis_call *call, struct set_option
         } else if (form_of(call, i) != NO_TIME && !has_life && i + 1 < call->n_words) {
             options->form = form_of(call, i);
             options->ttl = ++i;
+        } else if (is_comparison(call, i) && !options->compared && i + 1 < call->n_words) {
+            options->compared = ++i;
         } else {
             return false;
         }
     }
-    return true;
+    return !options->compared || options->condition == KV__PUT__CONDITION__NOT_SET;
+}
+
+static Kv__Put *ask_put_if_value(struct kv_redis_call *call, uint32_t compared)
+{
+    Kv__Put *put = ask_put_or_get(call, true);
+    Kv__Txn *txn;
+
+    if (!put || !call->request) {
+        return NULL;
+    }
+    txn = call->request->txn;
+    txn->compares[0]->operand_case = KV__COMPARE__OPERAND_VALUE;
+    txn->compares[0]->value = kv_redis_bytes(call, compared);
+    /* IFNE sets an absent key, of which no compare of the value holds. */
+    if (kv_redis_is(call, compared - 1, "ifne")) {
+        Kv__Request **reads = txn->otherwise;
+
+        txn->otherwise = txn->then;
+        txn->then = reads;
+    }
+    return put;
 }
 
 void kv_redis_translate_set(struct kv_redis_call *call)
@@ -220,7 +250,9 @@ void kv_redis_translate_set(struct kv_redis_call *call)
     if (options.ttl && !read_ttl(call, options.ttl, options.form, &ttl_ms)) {
         return;
     }
-    if (options.get && options.condition != KV__PUT__CONDITION__NOT_SET) {
+    if (options.compared) {
+        put = ask_put_if_value(call, options.compared);
+    } else if (options.get && options.condition != KV__PUT__CONDITION__NOT_SET) {
         put = ask_put_or_get(call, options.condition == KV__PUT__CONDITION_IF_PRESENT);
     } else {
         put = ask_put(call, 2);
@@ -232,7 +264,8 @@ void kv_redis_translate_set(struct kv_redis_call *call)
         put->condition_case = options.condition;
         put->if_absent = options.condition != KV__PUT__CONDITION__NOT_SET;
     }
-    put->return_previous = put->only_string = options.get;
+    put->return_previous = options.get;
+    put->only_string = options.get || options.compared;
     call->options = options.get ? SET_GET : 0;
     if (options.form >= EXAT) {
         put->expiry_case = KV__PUT__EXPIRY_UNTIL_MS;
@@ -268,7 +301,9 @@ void kv_redis_render_set(const struct kv_redis_call *call,
 {
     if (call->options & SET_GET) {
         write_value(out, old_value(reply));
-    } else if (reply->code == KV__CODE__OK) {
+    } else if (reply->code == KV__CODE__OK &&
+               (reply->result_case != KV__REPLY__RESULT_TXN ||
+                reply->txn->replies[0]->result_case == KV__REPLY__RESULT_PUT)) {
         kv_redis_write_text(out, "OK");
     } else {
         kv_redis_write_nil(out);
@@ -502,4 +537,66 @@ void kv_redis_render_getex(const struct kv_redis_call *call,
     (void)call;
     write_value(
         out, reply->result_case == KV__REPLY__RESULT_EXPIRE ? reply->expire->kv : reply->get->kv);
+}
+
+/* ---------------------------------------------------------------- delex, delifeq */
+
+/* Compares the value with the last word. The other branch fails for a key of another type. */
+static void ask_delete_if(struct kv_redis_call *call, Kv__Comparison comparison)
+{
+    Kv__Txn *txn = kv_redis_ask(call, KV__REQUEST__COMMAND_TXN, &kv__txn__descriptor);
+    Kv__Compare *compare = txn ? kv_redis_set_compare(call, txn, kv_redis_key(call, 1)) : NULL;
+    Kv__Delete *command = NULL;
+    Kv__StrLen *len = NULL;
+
+    if (compare) {
+        command = kv_redis_add_operation(
+            call, txn, 2, KV__REQUEST__COMMAND_DELETE, &kv__delete__descriptor);
+    }
+    if (command) {
+        len = kv_redis_add_operation(
+            call, txn, 2, KV__REQUEST__COMMAND_STRLEN, &kv__str_len__descriptor);
+    }
+    if (!len) {
+        return;
+    }
+    compare->comparison = comparison;
+    compare->operand_case = KV__COMPARE__OPERAND_VALUE;
+    compare->value = kv_redis_bytes(call, call->n_words - 1);
+    len->key = compare->range->start;
+    command->keys = &len->key;
+    command->n_keys = 1;
+    txn->otherwise = &txn->then[--txn->n_then];
+    txn->n_otherwise = 1;
+}
+
+void kv_redis_translate_delifeq(struct kv_redis_call *call)
+{
+    ask_delete_if(call, KV__COMPARISON__COMPARE_EQUAL);
+}
+
+void kv_redis_translate_delex(struct kv_redis_call *call)
+{
+    if (call->n_words == 2) {
+        kv_redis_translate_del(call);
+    } else if (call->n_words != 4) {
+        kv_redis_arity_error(call);
+    } else if (!is_comparison(call, 2)) {
+        kv_redis_write_error(call->out, "ERR Invalid condition. Use IFEQ or IFNE");
+    } else {
+        ask_delete_if(call,
+                      kv_redis_is(call, 2, "ifeq") ? KV__COMPARISON__COMPARE_EQUAL
+                                                   : KV__COMPARISON__COMPARE_NOT_EQUAL);
+    }
+}
+
+void kv_redis_render_delex(const struct kv_redis_call *call,
+                           const Kv__Reply *reply,
+                           struct kv_redis_out *out)
+{
+    if (call->n_words == 2) {
+        kv_redis_render_del(call, reply, out);
+    } else {
+        kv_redis_write_integer(out, reply->txn->succeeded);
+    }
 }

@@ -338,6 +338,7 @@ void kv_redis_render_zscan(const struct kv_redis_call *call,
     const Kv__ZSetMembersResult *result = reply->zset_range;
     const ProtobufCBinaryData last =
         result->more ? result->members[result->n_members - 1]->member : (ProtobufCBinaryData){0};
+    const struct kv_redis_filter *filter = call->memo;
     struct kv_redis_matcher matcher;
     size_t n = 0;
 
@@ -348,15 +349,19 @@ void kv_redis_render_zscan(const struct kv_redis_call *call,
     for (size_t i = 0; i < result->n_members; i++) {
         n += kv_redis_is_wanted(&matcher, result->members[i]->member);
     }
-    kv_redis_write_array(out, 2 * n);
+    kv_redis_write_array(out, filter->names_only ? n : 2 * n);
     for (size_t i = 0; i < result->n_members; i++) {
         char text[KV_REDIS_DOUBLE_BYTES];
 
         if (kv_redis_is_wanted(&matcher, result->members[i]->member)) {
             kv_redis_write_bytes(out, result->members[i]->member);
+            if (filter->names_only) {
+                continue;
+            }
             /* A string in both protocols. */
             kv_redis_write_bulk(
-                out, kv_slice_of(text, kv_redis_format_double(text, result->members[i]->score)));
+                out,
+                kv_slice_of(text, kv_redis_format_score(out, text, result->members[i]->score)));
         }
     }
 }

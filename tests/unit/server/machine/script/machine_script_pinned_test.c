@@ -211,6 +211,10 @@ static bool is_called(const char *row)
     return false;
 }
 
+static const char calls_since_11[] =
+    "hsetex k ex 9 fields 1 f v; hgetex k persist fields 1 f; hscan k 0 novalues; "
+    "hgetdel k fields 1 f; set k a ifne b; delex k ifne a; delifeq k a";
+
 static void calls_never_change(void **state)
 {
     struct pinning *pinning = *state;
@@ -224,9 +228,14 @@ static void calls_never_change(void **state)
                 run(pinning, RUN_ALL "redis.setresp(%zu) return run('%s')", 2 + k % 2, calls[i]));
         }
     }
+    for (size_t i = 0; pinned->version >= 11 && i < sizeof fixtures / sizeof fixtures[0]; i++) {
+        assert_true(
+            run(pinning, RUN_ALL "return run('flushall; %s; %s')", fixtures[i], calls_since_11));
+    }
     callable = &pinning->rig.rig.machine->engine->callable;
     for (size_t row = 0; (command = kv_redis_command_at(row)); row++) {
-        if (kv_redis_rows_have(callable, command) && !is_called(command->name)) {
+        if (kv_redis_rows_have(callable, command) && !is_called(command->name) &&
+            !(kv_redis_command_since(command) == 11 && strstr(calls_since_11, command->name))) {
             fail_msg("scripts can call %s: this needs a new machine version, and a call here",
                      command->name);
         }
