@@ -204,7 +204,7 @@ find(const struct kv_machine *machine, enum kv_scripts_kind kind, struct kv_slic
 struct script {
     struct kv_machine *machine;
     struct kv_answer *answer;
-    uint64_t own_elements; /* of Lua itself */
+    uint64_t own_elements; /* of Lua itself; from version 11 on also one for each call */
     bool has_written;
 };
 
@@ -224,6 +224,19 @@ static int refuse_work(const struct script *script, uint64_t limit)
                         limit * KV_LUA_STEPS_PER_ELEMENT);
 }
 
+static int check_steps(const struct script *script)
+{
+    const uint64_t most = script->machine->settings.script_steps;
+
+    return script->own_elements <= most / KV_LUA_STEPS_PER_ELEMENT
+               ? 0
+               : kv_script_refuse(&script->answer->refusal,
+                                  "script-steps",
+                                  most,
+                                  "its instructions, its calls and the bytes of its strings take "
+                                  "too many steps: do it in pieces, or raise the setting");
+}
+
 /* A wider reader has more elements for the calls, and no more for Lua. */
 static int count_work(void *arg, uint64_t elements)
 {
@@ -233,6 +246,9 @@ static int count_work(void *arg, uint64_t elements)
     script->own_elements += elements;
     if (kv_store_steps(&machine->store, elements, &script->answer->refusal) != 0) {
         return refuse_work(script, machine->store.work_max);
+    }
+    if (kv_machine_version(machine) >= 11) {
+        return check_steps(script);
     }
     return machine->narrow_elements > 0 && script->own_elements > machine->narrow_elements
                ? refuse_work(script, machine->narrow_elements)
@@ -296,6 +312,7 @@ static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_
     struct kv_answer *call = kv_reply_alloc(machine, sizeof *call);
     int status;
 
+    script->own_elements += kv_machine_version(machine) >= 11 && machine->narrow_elements == 0;
     kv_answer_init(call);
     status = check_gates(machine, request, &call->refusal.error);
     status =

@@ -357,6 +357,9 @@ bool kv_script_call(lua_State *lua)
     }
     kv_lua_charge(out.steps / RENDERED_PER_STEP + engine->answer.size / KV_LUA_STEP_BYTES);
     kv_script_hold(&engine->run->held->scratch_bytes, engine->answer.size);
+    if (kv_lua_version() >= 11) {
+        lua_settop(lua, 0); /* the words may fill the stack */
+    }
     kv_script_push_answer(lua, kv_slice_of(engine->answer.data, engine->answer.size));
     is_error = engine->answer.data[0] == '-';
     kv_script_forget_call(engine, call.arena);

@@ -354,10 +354,22 @@ static void register_functions(lua_State *lua, const struct kv_script_image *ima
     }
 }
 
+/* Gives the table `redis` the name that it has in Valkey. All versions share the base state. */
+static void add_server_alias(lua_State *lua)
+{
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, KV_SCRIPT_GLOBALS);
+    lua_getfield(lua, -1, "redis");
+    lua_setfield(lua, -2, "server");
+    lua_pop(lua, 1);
+}
+
 int kv_script_load_text(lua_State *lua)
 {
     struct kv_script_image *image = &kv_script_running()->compiled->image;
 
+    if (kv_lua_version() >= 11) {
+        add_server_alias(lua);
+    }
     compile(lua, read_first_line(lua, image), image->text.is_library);
     if (image->text.is_library) {
         register_functions(lua, image);

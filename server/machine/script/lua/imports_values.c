@@ -1,6 +1,7 @@
 /* Strings, numbers, calls, errors and the collector. */
 #include "server/machine/script/lua/imports.h"
 
+#include "common/bytes.h"
 #include "common/limits.h"
 #include "common/math/decimal.h"
 #include "server/machine/script/lua/lib.h"
@@ -8,6 +9,7 @@
 #include <stdlib.h>
 
 enum {
+    LONG_STRING_BYTES = 4 * KV_KIB, /* longer than the keys of tables usually are */
     HASHED_PIECE_BYTES = 64 * KV_KIB,
     MOVED_PIECE_BUCKETS = 1024,
     MOVED_PIECE_STEPS = 16 * MOVED_PIECE_BUCKETS,
@@ -31,6 +33,21 @@ static uint32_t hash_of(const char *bytes, size_t size)
         }
     }
     return hash;
+}
+
+/* Reads eight bytes at a time. A loop that appends to a string hashes all of it in each round. */
+static uint32_t hash_of_long(const char *bytes, size_t size)
+{
+    uint64_t hash = hash_of(bytes + size - size % 8, size % 8) + (uint64_t)size;
+
+    for (size_t end = 8; end <= size; end += 8) {
+        hash = (hash ^ kv_get_u64((const uint8_t *)bytes + end - 8)) * 0x9e3779b97f4a7c15;
+        hash ^= hash >> 32;
+        if (end % HASHED_PIECE_BYTES == 0) {
+            kv_lua_may_pause(HASHED_PIECE_BYTES / KV_LUA_STEP_BYTES);
+        }
+    }
+    return (uint32_t)hash;
 }
 
 /* Allocates and orders as luaS_resize() does, but can pause. */
@@ -86,9 +103,10 @@ add_string(struct kv_lua_thread *thread, const char *bytes, size_t size, uint32_
 struct kv_lua_string *kv_lua_intern(struct kv_lua_thread *thread, const char *bytes, size_t size)
 {
     struct kv_lua_shared *shared = thread->shared;
-    uint32_t hash = hash_of(bytes, size);
+    const bool is_long = size > LONG_STRING_BYTES && kv_lua_version() >= 11;
+    uint32_t hash = is_long ? hash_of_long(bytes, size) : hash_of(bytes, size);
     struct kv_lua_string *string = shared->buckets[hash & (shared->n_buckets - 1)];
-    uint64_t steps = 1 + size / KV_LUA_SCANNED_BYTES;
+    uint64_t steps = 1 + size / (is_long ? KV_LUA_STEP_BYTES : KV_LUA_SCANNED_BYTES);
 
     bytes = size == 0 ? "" : bytes;
     for (; string != NULL; string = string->next) {
