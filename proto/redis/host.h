@@ -39,6 +39,7 @@ struct kv_redis_facts {
     uint64_t keyspace_events; /* the setting */
     uint64_t commit_index;
     uint64_t connections, accepted, refused, max_connections;
+    uint64_t system_cpu_us, user_cpu_us;
     uint64_t requests, received_bytes, sent_bytes;
     unsigned voters;
     bool is_serving;
@@ -48,6 +49,15 @@ struct kv_redis_facts {
     struct kv_redis_node self;
     struct kv_redis_node others[KV_MEMBERS_MAX]; /* whose address is known */
     size_t n_others;
+};
+
+/* The socket and the buffers of a client, when its thread last counted them. */
+struct kv_redis_usage {
+    _Atomic int fd;
+    _Atomic size_t input_bytes, input_free_bytes;
+    _Atomic size_t output_bytes; /* not sent yet */
+    _Atomic size_t queued_bytes; /* after MULTI */
+    _Atomic size_t total_bytes;
 };
 
 /* A place in a walk through keys or elements, which the client knows by a number. */
@@ -101,6 +111,8 @@ struct kv_redis_host {
     void (*facts)(void *arg, struct kv_redis_facts *ret_facts);
     void (*wake)(void *arg);                  /* makes the threads look at their clients */
     bool (*random)(void *bytes, size_t size); /* fit for a secret; false: there are none */
+    /* NULL: the clients have no sockets. */
+    const struct kv_redis_usage *(*usage)(const struct kv_redis_client *client);
     /* Finds another user than that of a client, and borrows it for as long. */
     bool (*find_user)(const struct kv_redis_user *own, const char *name, struct kv_redis_user *ret);
     /* Whether the user's grants meet a need of keys or topics. */

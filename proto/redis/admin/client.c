@@ -123,7 +123,9 @@ void kv_redis_translate_client_id(struct kv_redis_call *call)
 /* ---------------------------------------------------------------- list */
 
 enum {
-    LINE_BYTES_MAX = 3 * KV_NAME_BYTES_MAX + KV_USER_NAME_BYTES_MAX + KV_REDIS_ADDRESS_BYTES + 512
+    LINE_BYTES_MAX =
+        3 * KV_NAME_BYTES_MAX + KV_USER_NAME_BYTES_MAX + 2 * KV_REDIS_ADDRESS_BYTES + 1024,
+    LOCAL_ADDRESS_BYTES = KV_REDIS_ADDRESS_BYTES + 16,
 };
 
 /* Another thread may have read the clock later. */
@@ -151,9 +153,25 @@ static const char *flags_of(const struct kv_redis_client *client)
     return is_tracking(client) ? "t" : "N";
 }
 
-/* One line. Under the host's lock. */
+static const char *local_address(const struct kv_redis_client *client,
+                                 char text[LOCAL_ADDRESS_BYTES])
+{
+    kv_format(text,
+              LOCAL_ADDRESS_BYTES,
+              strchr(client->local_host, ':') ? "[%s]:%d" : "%s:%d",
+              client->local_host,
+              client->local_port);
+    return client->local_host[0] ? text : "";
+}
+
+/* Appends one line, under the host's lock. A connection has no buffer of its own for arguments
+ * (argv-mem), and its output is one queue (oll) without a fixed part (obl). */
 static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint64_t now_ns)
 {
+    static const struct kv_redis_usage no_usage = {.fd = -1};
+    const struct kv_redis_usage *usage =
+        client->host->usage ? client->host->usage(client) : &no_usage;
+    char local[LOCAL_ADDRESS_BYTES];
     const struct kv_redis_command *last = client->last;
     char *line = (char *)kv_buf_reserve(to, LINE_BYTES_MAX);
     int size;
@@ -163,10 +181,14 @@ static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint
     }
     size = snprintf(line,
                     LINE_BYTES_MAX,
-                    "id=%llu addr=%s name=%s age=%llu idle=%llu flags=%s db=%u sub=%u psub=%u "
-                    "ssub=%u multi=%d cmd=%s user=%s redir=%lld resp=%u lib-name=%s lib-ver=%s\n",
+                    "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u "
+                    "sub=%u psub=%u ssub=%u multi=%d qbuf=%zu qbuf-free=%zu argv-mem=0 "
+                    "multi-mem=%zu obl=0 oll=%d omem=%zu tot-mem=%zu "
+                    "cmd=%s user=%s redir=%lld resp=%u lib-name=%s lib-ver=%s\n",
                     (unsigned long long)client->id,
                     client->address,
+                    local_address(client, local),
+                    usage->fd,
                     client->name,
                     seconds_since(client->opened_ns, now_ns),
                     seconds_since(client->spoke_ns, now_ns),
@@ -176,6 +198,12 @@ static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint
                     client->n_of_kind[KV_REDIS_PATTERN],
                     client->n_of_kind[KV_REDIS_SHARD],
                     atomic_load(&client->in_multi) ? (int)client->n_queued : -1,
+                    usage->input_bytes,
+                    usage->input_free_bytes,
+                    usage->queued_bytes,
+                    usage->output_bytes > 0,
+                    usage->output_bytes,
+                    usage->total_bytes,
                     last ? last->name : "NULL",
                     client->user_name,
                     is_tracking(client) ? (long long)client->tracking.target_id : -1,
@@ -213,52 +241,219 @@ static const char *type_of(const struct kv_redis_client *client)
     return client->n_topics > 0 ? "pubsub" : "normal";
 }
 
-/* Whether the list is to have this client: [TYPE type] [ID id ...]. */
-static bool is_listed(const struct kv_redis_call *call, const struct kv_redis_client *client)
+/* The filters of CLIENT LIST and CLIENT KILL. Those before BY_MAXAGE also have a form with NOT-. */
+enum filter {
+    BY_ID,
+    BY_TYPE,
+    BY_ADDR,
+    BY_LADDR,
+    BY_IP,
+    BY_USER,
+    BY_NAME,
+    BY_LIB_NAME,
+    BY_LIB_VER,
+    BY_FLAGS,
+    BY_DB,
+    BY_MAXAGE,
+    BY_IDLE,
+    BY_SKIPME,
+    N_FILTERS
+};
+
+static const char *const filter_names[N_FILTERS][2] = {
+    {"id", "not-id"},
+    {"type", "not-type"},
+    {"addr", "not-addr"},
+    {"laddr", "not-laddr"},
+    {"ip", "not-ip"},
+    {"user", "not-user"},
+    {"name", "not-name"},
+    {"lib-name", "not-lib-name"},
+    {"lib-ver", "not-lib-ver"},
+    {"flags", "not-flags"},
+    {"db", "not-db"},
+    {"maxage"},
+    {"idle"},
+    {"skipme"},
+};
+
+struct condition {
+    enum filter filter;
+    bool is_negated;
+    uint32_t word, end; /* its values */
+};
+
+struct selection {
+    struct condition *conditions;
+    size_t n;
+    bool skips_caller;
+    uint64_t now_ns;
+};
+
+static bool has_only(struct kv_slice letters, const char *allowed)
 {
-    int64_t id;
-
-    if (call->n_words == 2) {
-        return true;
-    }
-    if (kv_redis_is(call, 2, "type")) {
-        return kv_redis_is(call, 3, type_of(client));
-    }
-    for (uint32_t i = 3; i < call->n_words; i++) {
-        if (kv_int64_parse(call->words[i], &id) && (uint64_t)id == client->id) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool check_list_options(struct kv_redis_call *call)
-{
-    int64_t id;
-
-    if (call->n_words == 2 || (call->n_words == 4 && kv_redis_is(call, 2, "type"))) {
-        return true;
-    }
-    if (call->n_words < 4 || !kv_redis_is(call, 2, "id")) {
-        kv_redis_syntax_error(call);
-        return false;
-    }
-    for (uint32_t i = 3; i < call->n_words; i++) {
-        if (!kv_int64_parse(call->words[i], &id) || id < 1) {
-            kv_redis_write_error(call->out, "ERR Invalid client ID");
+    for (size_t i = 0; i < letters.size; i++) {
+        if (letters.data[i] == '\0' || !strchr(allowed, letters.data[i])) {
             return false;
         }
     }
     return true;
 }
 
+/* False: answered. */
+static bool check_value(struct kv_redis_call *call, enum filter filter, uint32_t word)
+{
+    const struct kv_slice value = call->words[word];
+    const int shown = (int)(value.size < 128 ? value.size : 128);
+    int64_t n = 0;
+
+    if ((filter == BY_DB || filter == BY_MAXAGE || filter == BY_IDLE) &&
+        !kv_redis_integer(call, word, &n)) {
+        return false;
+    }
+    if (filter == BY_ID && kv_redis_is(call, 1, "list") && (!kv_int64_parse(value, &n) || n < 1)) {
+        kv_redis_write_error(call->out, "ERR Invalid client ID");
+    } else if (filter == BY_ID && !kv_int64_parse(value, &n)) {
+        kv_redis_syntax_error(call);
+    } else if (filter == BY_DB && (n < 0 || n >= KV_REDIS_DATABASES)) {
+        kv_redis_write_error(
+            call->out, "ERR DB number should be between 0 and %u", KV_REDIS_DATABASES - 1);
+    } else if ((filter == BY_MAXAGE || filter == BY_IDLE) && n < 1) {
+        kv_redis_write_error(call->out, "ERR %s should be greater than 0", filter_names[filter][0]);
+    } else if (filter == BY_FLAGS && !has_only(value, "ABEIMNOPRSTUbcdeirtux")) {
+        kv_redis_write_error(call->out,
+                             "ERR Unknown flags found in the provided filter: %.*s",
+                             shown,
+                             (const char *)value.data);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+/* Reads the filter whose name is this word. False: answered. */
+static bool read_condition(struct kv_redis_call *call, uint32_t word, struct condition *ret)
+{
+    for (unsigned i = 0; i < 2 * N_FILTERS && word + 1 < call->n_words; i++) {
+        const char *name = filter_names[i / 2][i % 2];
+        int64_t id;
+
+        if (!name || !kv_redis_is(call, word, name)) {
+            continue;
+        }
+        *ret = (struct condition){(enum filter)(i / 2), i % 2, word + 1, word + 1};
+        do {
+            if (!check_value(call, ret->filter, ret->end++)) {
+                return false;
+            }
+        } while (ret->filter == BY_ID && ret->end < call->n_words &&
+                 kv_int64_parse(call->words[ret->end], &id));
+        return true;
+    }
+    kv_redis_syntax_error(call);
+    return false;
+}
+
+/* False: answered. */
+static bool read_selection(struct kv_redis_call *call, struct selection *selection)
+{
+    struct condition condition;
+
+    selection->now_ns = call->host->now_ns();
+    selection->conditions = kv_redis_alloc(call, call->n_words * sizeof condition);
+    if (!selection->conditions) {
+        return false;
+    }
+    for (uint32_t word = 2; word < call->n_words; word = condition.end) {
+        if (!read_condition(call, word, &condition)) {
+            return false;
+        }
+        if (condition.filter == BY_SKIPME) {
+            selection->skips_caller = !kv_redis_is(call, condition.word, "no");
+        } else {
+            selection->conditions[selection->n++] = condition;
+        }
+    }
+    return true;
+}
+
+static struct kv_slice ip_of(const struct kv_redis_client *client)
+{
+    const char *colon = strrchr(client->address, ':');
+    const size_t bracket = client->address[0] == '[';
+
+    return kv_slice_of(client->address + bracket,
+                       colon ? (size_t)(colon - client->address) - 2 * bracket : 0);
+}
+
+static bool has_value(const struct kv_redis_call *call,
+                      enum filter filter,
+                      uint32_t word,
+                      const struct kv_redis_client *client,
+                      uint64_t now_ns)
+{
+    const struct kv_slice value = call->words[word];
+    char local[LOCAL_ADDRESS_BYTES];
+    int64_t n;
+
+    switch (filter) {
+    case BY_ID:
+        return kv_int64_parse(value, &n) && (uint64_t)n == client->id;
+    case BY_TYPE:
+        return kv_redis_is(call, word, type_of(client));
+    case BY_ADDR:
+        return value.size > 0 && kv_redis_is(call, word, client->address);
+    case BY_LADDR:
+        return value.size > 0 && kv_redis_is(call, word, local_address(client, local));
+    case BY_IP:
+        return value.size > 0 && kv_slice_equal(value, ip_of(client));
+    case BY_USER:
+        return kv_slice_equal(value, kv_slice_str(client->user_name));
+    case BY_NAME:
+        return kv_slice_equal(value, kv_slice_str(client->name));
+    case BY_LIB_NAME:
+        return kv_slice_equal(value, kv_slice_str(client->library));
+    case BY_LIB_VER:
+        return kv_slice_equal(value, kv_slice_str(client->library_version));
+    case BY_FLAGS:
+        return has_only(value, flags_of(client));
+    case BY_DB:
+        return kv_int64_parse(value, &n) && n == client->database;
+    case BY_MAXAGE:
+        return kv_int64_parse(value, &n) && seconds_since(client->opened_ns, now_ns) >= (uint64_t)n;
+    case BY_IDLE:
+        return kv_int64_parse(value, &n) && seconds_since(client->spoke_ns, now_ns) >= (uint64_t)n;
+    default:
+        return false;
+    }
+}
+
+/* Under the host's lock. */
+static bool is_selected(const struct kv_redis_call *call,
+                        const struct selection *selection,
+                        const struct kv_redis_client *client)
+{
+    for (size_t i = 0; i < selection->n; i++) {
+        const struct condition *condition = &selection->conditions[i];
+        bool matches = false;
+
+        for (uint32_t word = condition->word; word < condition->end && !matches; word++) {
+            matches = has_value(call, condition->filter, word, client, selection->now_ns);
+        }
+        if (matches == condition->is_negated) {
+            return false;
+        }
+    }
+    return !(selection->skips_caller && client == call->client);
+}
+
 void kv_redis_translate_client_list(struct kv_redis_call *call)
 {
-    const uint64_t now_ns = call->host->now_ns();
+    struct selection selection = {.skips_caller = false};
     struct kv_buf lines;
     int status = 0;
 
-    if (!check_list_options(call) || !kv_redis_check_names(call, 3)) {
+    if (!kv_redis_check_names(call, 3) || !read_selection(call, &selection)) {
         return;
     }
     kv_buf_init(&lines, KV_REPLY_FRAME_BYTES_MAX);
@@ -267,8 +462,8 @@ void kv_redis_translate_client_list(struct kv_redis_call *call)
              KV_DLIST_FIRST(&call->host->clients, struct kv_redis_client, link);
          client && status == 0;
          client = KV_DLIST_NEXT(client, struct kv_redis_client, link)) {
-        if (is_listed(call, client)) {
-            status = append_client(&lines, client, now_ns);
+        if (is_selected(call, &selection, client)) {
+            status = append_client(&lines, client, selection.now_ns);
         }
     }
     call->host->unlock(call->host->arg);
@@ -277,62 +472,32 @@ void kv_redis_translate_client_list(struct kv_redis_call *call)
 
 /* ---------------------------------------------------------------- kill */
 
-enum verdict { SPARED, KILLED, BAD_FILTER };
-
-/* By the filters of CLIENT KILL. Under the host's lock. */
-static enum verdict judge(const struct kv_redis_call *call, const struct kv_redis_client *client)
-{
-    bool skips_caller = true;
-    bool matches = true;
-    int64_t id;
-
-    if (call->n_words == 3) {
-        return kv_redis_is(call, 2, client->address) && client->address[0] ? KILLED : SPARED;
-    }
-    if (call->n_words % 2 != 0) {
-        return BAD_FILTER;
-    }
-    for (uint32_t i = 2; i < call->n_words; i += 2) {
-        if (kv_redis_is(call, i, "id") && kv_int64_parse(call->words[i + 1], &id)) {
-            matches &= (uint64_t)id == client->id;
-        } else if (kv_redis_is(call, i, "addr")) {
-            matches &= kv_redis_is(call, i + 1, client->address) && client->address[0];
-        } else if (kv_redis_is(call, i, "type")) {
-            matches &= kv_redis_is(call, i + 1, type_of(client));
-        } else if (kv_redis_is(call, i, "user")) {
-            matches &= kv_slice_equal(call->words[i + 1], kv_slice_str(client->user_name));
-        } else if (kv_redis_is(call, i, "skipme")) {
-            skips_caller = !kv_redis_is(call, i + 1, "no");
-        } else {
-            return BAD_FILTER;
-        }
-    }
-    return matches && !(skips_caller && client == call->client) ? KILLED : SPARED;
-}
-
 void kv_redis_translate_client_kill(struct kv_redis_call *call)
 {
-    enum verdict verdict = SPARED;
+    struct condition address = {.filter = BY_ADDR, .word = 2, .end = 3};
+    struct selection selection = {.skips_caller = true};
     int64_t n = 0;
 
-    if (!kv_redis_check_names(call, 2)) {
+    if (call->n_words == 3) {
+        selection = (struct selection){.conditions = &address, .n = 1};
+    } else if (!kv_redis_check_names(call, 2) || !read_selection(call, &selection)) {
         return;
     }
     call->host->lock(call->host->arg);
     KV_DLIST_FOR_EACH (client, &call->host->clients, struct kv_redis_client, link) {
-        verdict = judge(call, client);
-        if (verdict == KILLED && client == call->client) {
+        if (!is_selected(call, &selection, client)) {
+            continue;
+        }
+        if (client == call->client) {
             client->closes = true;
             n++;
-        } else if (verdict == KILLED) {
+        } else {
             n += !atomic_exchange(&client->is_killed, true);
         }
     }
     call->host->unlock(call->host->arg);
     call->host->wake(call->host->arg);
-    if (verdict == BAD_FILTER) {
-        kv_redis_syntax_error(call);
-    } else if (call->n_words > 3) {
+    if (call->n_words > 3) {
         kv_redis_write_integer(call->out, n);
     } else if (n > 0) {
         kv_redis_write_text(call->out, "OK");

@@ -59,11 +59,12 @@ add_server(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
 static void
 add_clients(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
-    unsigned n = 0, n_blocked = 0, n_tracking = 0;
+    unsigned n = 0, n_blocked = 0, n_tracking = 0, n_subscribed = 0;
 
     call->host->lock(call->host->arg);
     KV_DLIST_FOR_EACH (client, &call->host->clients, struct kv_redis_client, link) {
         n++;
+        n_subscribed += client->n_topics > 0;
         n_blocked += client->is_blocked;
         n_tracking += client->tracking.mode != KV_REDIS_TRACKS_NOTHING;
     }
@@ -74,6 +75,7 @@ add_clients(struct kv_redis_call *call, const struct kv_redis_facts *facts, stru
         (unsigned long long)facts->max_connections,
         n_blocked,
         n_tracking);
+    add(text, "pubsub_clients:%u\r\n", n_subscribed);
 }
 
 static void
@@ -120,7 +122,9 @@ add_persistence(struct kv_redis_call *call, const struct kv_redis_facts *facts, 
 static void
 add_stats(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
-    (void)call;
+    struct kv_redis_host *host = call->host;
+    unsigned long long n_errors = 0;
+
     add(text,
         "total_connections_received:%llu\r\ntotal_commands_processed:%llu\r\n"
         "total_net_input_bytes:%llu\r\ntotal_net_output_bytes:%llu\r\n"
@@ -132,6 +136,28 @@ add_stats(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct
         (unsigned long long)facts->refused,
         (unsigned long long)facts->expired_keys,
         (unsigned long long)facts->evicted_keys);
+    host->lock(host->arg);
+    for (size_t i = 0; i < KV_REDIS_ERROR_WORDS_MAX; i++) {
+        n_errors += host->stats.errors[i].count;
+    }
+    add(text,
+        "pubsub_channels:%zu\r\npubsub_patterns:%zu\r\npubsubshard_channels:%zu\r\n"
+        "total_error_replies:%llu\r\n",
+        host->topics[KV_REDIS_CHANNEL].n,
+        host->topics[KV_REDIS_PATTERN].n,
+        host->topics[KV_REDIS_SHARD].n,
+        n_errors);
+    host->unlock(host->arg);
+}
+
+static void
+add_cpu(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    (void)call;
+    add(text,
+        "used_cpu_sys:%.6f\r\nused_cpu_user:%.6f\r\n",
+        (double)facts->system_cpu_us / 1e6,
+        (double)facts->user_cpu_us / 1e6);
 }
 
 /* Each node takes writes, so each is a master; the others are no replicas of it that a client could
@@ -216,6 +242,7 @@ static const struct section {
     {"persistence", "Persistence", add_persistence},
     {"stats", "Stats", add_stats},
     {"replication", "Replication", add_replication},
+    {"cpu", "CPU", add_cpu},
     {"commandstats", "Commandstats", add_commands},
     {"errorstats", "Errorstats", add_errors},
     {"cluster", "Cluster", add_cluster},

@@ -60,6 +60,7 @@ static void tick(struct kv_conn *conn)
     struct resp_conn *resp = resp_of(conn);
 
     conn->thread->now_ns = conn->thread->server->options.now_ns();
+    kv_resp_note_usage(resp);
     kv_resp_recheck(resp);
     if (resp->client.is_killed) {
         kv_conn_close(conn);
@@ -274,6 +275,7 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
     int64_t size = 0;
     int status;
 
+    kv_resp_note_usage(resp);
     kv_resp_find_user(resp);
     status = go_on(resp);
     if (status == 0 && may_take(resp) && !conn->yields && !resp->dialog.call &&

@@ -68,6 +68,7 @@ struct resp_conn {
     struct kv_conn conn;         /* first */
     struct kv_pipeline pipeline; /* second */
     struct kv_redis_client client;
+    struct kv_redis_usage usage;
     struct kv_redis_reader reader;
     struct kv_redis_tally *tally; /* its thread's */
     struct kv_names topics;       /* channels and patterns */
@@ -130,6 +131,8 @@ void kv_resp_end_pop(struct resp_conn *resp, struct kv_net_answer *answer, struc
 /* --- resp_host.c --- */
 /* Notes the addresses of both ends, when the client speaks first. */
 void kv_resp_note_address(struct resp_conn *resp);
+/* Notes the sizes of the buffers, for CLIENT LIST on any thread. */
+void kv_resp_note_usage(struct resp_conn *resp);
 
 /* --- resp_users.c --- */
 /* Gives resp->client the user of the connection. Each function of the protocol that looks at the

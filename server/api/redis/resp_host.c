@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -80,6 +81,16 @@ static void fill_members(const struct kv_node_status *status, struct kv_redis_fa
     facts->is_cut_off = !status->serving && connected <= facts->voters / 2;
 }
 
+static void fill_cpu(struct kv_redis_facts *facts)
+{
+    struct rusage used;
+
+    if (getrusage(RUSAGE_SELF, &used) == 0) {
+        facts->system_cpu_us = (uint64_t)(used.ru_stime.tv_sec * 1000000 + used.ru_stime.tv_usec);
+        facts->user_cpu_us = (uint64_t)(used.ru_utime.tv_sec * 1000000 + used.ru_utime.tv_usec);
+    }
+}
+
 static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
 {
     struct kv_server *server = arg;
@@ -115,6 +126,7 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
     }
     uv_mutex_unlock(&server->lock);
     (void)read_address(server->options.config->advertise_redis, &ret_facts->self);
+    fill_cpu(ret_facts);
     ret_facts->connections = stats.connections;
     ret_facts->accepted = stats.accepted;
     ret_facts->refused = stats.refused;
@@ -145,8 +157,10 @@ void kv_resp_note_address(struct resp_conn *resp)
     struct sockaddr_storage address = {0};
     int size = sizeof address;
     char host[INET6_ADDRSTRLEN] = "?";
-    int port = 0;
+    int port = 0, fd = -1;
 
+    (void)uv_fileno((const uv_handle_t *)&resp->conn.tcp, &fd);
+    resp->usage.fd = fd;
     if (uv_tcp_getpeername(&resp->conn.tcp, (struct sockaddr *)&address, &size) == 0) {
         (void)read_socket_address(&address, host, sizeof host, &port);
     }
@@ -156,12 +170,38 @@ void kv_resp_note_address(struct resp_conn *resp)
              strchr(host, ':') ? "[%s]:%d" : "%s:%d",
              host,
              port);
-    client->host->unlock(client->host->arg);
     size = sizeof address;
     if (uv_tcp_getsockname(&resp->conn.tcp, (struct sockaddr *)&address, &size) == 0) {
         (void)read_socket_address(
             &address, client->local_host, sizeof client->local_host, &client->local_port);
     }
+    client->host->unlock(client->host->arg);
+}
+
+static void note(_Atomic size_t *field, size_t bytes)
+{
+    atomic_store_explicit(field, bytes, memory_order_relaxed);
+}
+
+void kv_resp_note_usage(struct resp_conn *resp)
+{
+    const struct kv_conn *conn = &resp->conn;
+    const size_t output_bytes = kv_conn_unread_bytes(conn);
+
+    note(&resp->usage.input_bytes, conn->in.size - conn->in_start);
+    note(&resp->usage.input_free_bytes, conn->in.capacity - conn->in.size);
+    note(&resp->usage.output_bytes, output_bytes);
+    note(&resp->usage.queued_bytes, resp->client.queued.size);
+    note(&resp->usage.total_bytes,
+         sizeof *resp + conn->in.capacity + output_bytes + conn->protocol_bytes);
+}
+
+static const struct kv_redis_usage *usage_of(const struct kv_redis_client *client)
+{
+    const struct resp_conn *resp =
+        (const void *)((const char *)client - offsetof(struct resp_conn, client));
+
+    return &resp->usage;
 }
 
 /* ---------------------------------------------------------------- the API */
@@ -178,6 +218,7 @@ static void open_host(struct kv_server *server)
                                    .now_ns = server->options.now_ns,
                                    .facts = fill_facts,
                                    .wake = wake,
+                                   .usage = usage_of,
                                    .cluster_name = server->options.config->cluster,
                                    .process_id = (uint32_t)getpid()};
     if (getrandom(&host->run, sizeof host->run, 0) < 0) {
