@@ -518,6 +518,7 @@ static void compiling_a_large_image_is_work(void **state)
         "a", "local s = (\"x\"):rep(%d) " FUNCTION("f", "return #s")) "' }";
     struct access_rig *rig = *state;
 
+    EXPECT(rig, ADMIN, OK, "config_set { name: 'work-limit' value: 1000 }");
     EXPECT(rig, ADMIN, OK, load, 1800000);
     EXPECT(rig, ADMIN, TOO_LARGE, load, 4200000);
     assert_string_equal(rig->reply->hint->limit, "work-limit");
