@@ -202,6 +202,7 @@ begin_call(lua_State *lua, struct kv_redis_out *out, struct kv_redis_call *ret_c
     *ret_call = (struct kv_redis_call){.words = words,
                                        .n_words = (uint32_t)n,
                                        .host = &engine->host,
+                                       .version = kv_lua_version(),
                                        .protocol = out->protocol,
                                        .database = engine->client.database,
                                        .arena = arena,
