@@ -373,10 +373,14 @@ static void needs_user_set(struct walk *walk, const Kv__Request *request)
                            .name = kv_slice_str(set->name)});
 }
 
-/* The prefix gives up keys to which a role with `operate` may have no right. */
+/* A prefix or policy gives up keys to which a role with `operate` may have no right. */
 static void needs_config_set(struct walk *walk, const Kv__Request *request)
 {
-    need_kind(walk, request->config_set->text.len > 0 ? KV_NEED_ROOT : KV_NEED_OPERATE);
+    const Kv__ConfigSet *set = request->config_set;
+    const bool evicts =
+        set->text.len > 0 || (set->value != 0 && strcmp(set->name, "maxmemory-policy") == 0);
+
+    need_kind(walk, evicts ? KV_NEED_ROOT : KV_NEED_OPERATE);
 }
 
 /* ---------------------------------------------------------------- the table */

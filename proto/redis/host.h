@@ -36,6 +36,8 @@ struct kv_redis_facts {
     uint64_t peak_bytes; /* the most of used_bytes */
     uint64_t data_bytes, used_bytes, data_limit_bytes, value_limit_bytes;
     struct kv_memory_report memory;
+    uint64_t eviction_policy; /* the setting maxmemory-policy */
+    bool lacks_policy;        /* the active version has no such setting */
     uint64_t keyspace_events; /* the setting */
     uint64_t commit_index;
     uint64_t connections, accepted, refused, max_connections;

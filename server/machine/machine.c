@@ -224,9 +224,10 @@ int64_t kv_machine_next_lease_due_ms(const struct kv_machine *machine)
 
 void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats *ret_stats)
 {
-    const struct kv_slice cache = kv_settings_cache_prefix(&machine->settings);
-    uint64_t first;
+    const struct kv_cache_scope scope = kv_machine_cache_scope(machine);
+    struct kv_cache_pools pools;
 
+    kv_cache_find_pools(&machine->store, &scope, &pools);
     *ret_stats = (struct kv_machine_stats){
         .keys = kv_tree_count(&machine->store.tree),
         .data_bytes = machine->store.data_bytes,
@@ -243,7 +244,7 @@ void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats 
         .lateness = machine->lateness,
         .key_writes = machine->store.history.key_writes,
         .key_deletions = machine->store.history.key_deletions,
-        .cache_keys = cache.size > 0 ? kv_cache_count(&machine->store, cache, &first) : 0,
+        .cache_keys = pools.n_cached,
         .evictions = machine->store.cache.evictions,
         .topics = kv_tree_count(&machine->topics.names),
         .topic_messages = kv_tree_count(&machine->topics.messages),

@@ -99,7 +99,7 @@ struct kv_machine_stats {
     uint64_t leased;             /* keys that belong to a lease */
     struct kv_lateness lateness; /* not of the state */
     uint64_t key_writes, key_deletions; /* likewise: since this machine was opened or loaded */
-    uint64_t cache_keys;                /* below the setting cache-prefix */
+    uint64_t cache_keys;                /* of cache-prefix, plus those of maxmemory-policy */
     uint64_t evictions;
     uint64_t topics;
     uint64_t topic_messages; /* retained, of all topics */

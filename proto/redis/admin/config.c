@@ -1,4 +1,5 @@
 /* CONFIG: kvd's settings under redis's names, and what redis has that makes no difference here. */
+#include "proto/eviction.h"
 #include "proto/keyspace.h"
 #include "proto/redis/command.h"
 #include "proto/redis/glob.h"
@@ -15,9 +16,10 @@ enum kind {
     TRUTH,
     NUMBER,
     TEXT,
-    /* The cluster's settings data-limit, value-limit and keyspace-events. */
+    /* The cluster's settings. */
     DATA_LIMIT,
     VALUE_LIMIT,
+    POLICY,
     EVENTS,
     /* The node's. */
     SLOWER_THAN,
@@ -65,7 +67,7 @@ static const struct setting settings[] = {
     {"loglevel", "notice", TEXT},
     {"maxclients", "", CONNECTIONS},
     {"maxmemory", "", DATA_LIMIT},
-    {"maxmemory-policy", "noeviction", FIXED},
+    {"maxmemory-policy", "", POLICY},
     {"maxmemory-samples", "5", NUMBER},
     {"min-replicas-max-lag", "10", NUMBER},
     {"min-replicas-to-write", "0", NUMBER},
@@ -137,18 +139,57 @@ static void write_events(struct kv_redis_out *out, uint64_t bits)
     kv_redis_write_bulk(out, kv_slice_of(letters, n));
 }
 
-/* The node's facts may be older than a CONFIG SET, so this setting is read if it is asked alone. */
-static bool ask_events(struct kv_redis_call *call)
+/* ---------------------------------------------------------------- config get */
+
+static bool find_row(const struct kv_redis_call *call, uint32_t word, size_t *ret_row)
 {
-    if (call->n_words != 3 || !kv_redis_is(call, 2, "notify-keyspace-events") ||
-        call->client->lacks_channels || call->client->runs_exec) {
+    for (size_t i = 0; i < SETTINGS; i++) {
+        if (kv_redis_is(call, word, settings[i].name)) {
+            *ret_row = i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the name of the cluster's setting; NULL: it is none. */
+static char *cluster_name(enum kind kind)
+{
+    static const char *const names[PORT + 1] = {[DATA_LIMIT] = "data-limit",
+                                                [VALUE_LIMIT] = "value-limit",
+                                                [POLICY] = "maxmemory-policy",
+                                                [EVENTS] = "keyspace-events"};
+
+    return (char *)(uintptr_t)names[kind];
+}
+
+/* Tells whether the active version of the machine is too old for the setting. */
+static bool is_lacking(const struct kv_redis_call *call, enum kind kind)
+{
+    struct kv_redis_facts facts = {0};
+
+    if (kind != POLICY) {
+        return kind == EVENTS && call->client->lacks_channels;
+    }
+    call->host->facts(call->host->arg, &facts);
+    return facts.lacks_policy;
+}
+
+/* The node's facts may be older than a CONFIG SET, so these are read if they are asked alone. */
+static bool ask_alone(struct kv_redis_call *call)
+{
+    Kv__ConfigGet *get;
+    size_t row;
+
+    if (call->n_words != 3 || !find_row(call, 2, &row) || call->client->runs_exec ||
+        (settings[row].kind != EVENTS && settings[row].kind != POLICY) ||
+        is_lacking(call, settings[row].kind)) {
         return false;
     }
-    Kv__ConfigGet *get =
-        kv_redis_ask(call, KV__REQUEST__COMMAND_CONFIG_GET, &kv__config_get__descriptor);
-
+    get = kv_redis_ask(call, KV__REQUEST__COMMAND_CONFIG_GET, &kv__config_get__descriptor);
     if (get) {
-        get->name = (char *)(uintptr_t) "keyspace-events";
+        get->name = cluster_name(settings[row].kind);
+        call->options = (uint32_t)row;
     }
     return true;
 }
@@ -157,13 +198,16 @@ void kv_redis_render_config_get(const struct kv_redis_call *call,
                                 const Kv__Reply *reply,
                                 struct kv_redis_out *out)
 {
-    (void)call;
-    kv_redis_write_map(out, 1);
-    kv_redis_write_string(out, "notify-keyspace-events");
-    write_events(out, reply->config_get->entry->value);
-}
+    const uint64_t value = reply->config_get->entry->value;
 
-/* ---------------------------------------------------------------- config get */
+    kv_redis_write_map(out, 1);
+    kv_redis_write_string(out, settings[call->options].name);
+    if (settings[call->options].kind == POLICY) {
+        kv_redis_write_string(out, kv_eviction_policy_name(value));
+    } else {
+        write_events(out, value);
+    }
+}
 
 static void write_value(struct kv_redis_call *call, size_t row, const struct kv_redis_facts *facts)
 {
@@ -178,6 +222,9 @@ static void write_value(struct kv_redis_call *call, size_t row, const struct kv_
         return;
     case EVENTS:
         write_events(call->out, facts->keyspace_events);
+        return;
+    case POLICY:
+        kv_redis_write_string(call->out, kv_eviction_policy_name(facts->eviction_policy));
         return;
     case SLOWER_THAN:
         kv_redis_write_digits(call->out, host->slower_than_us);
@@ -229,7 +276,7 @@ void kv_redis_translate_config_get(struct kv_redis_call *call)
     bool is_asked[SETTINGS] = {false};
     size_t n = 0;
 
-    if (ask_events(call) || !kv_redis_check_names(call, 2) || !find_asked(call, is_asked)) {
+    if (ask_alone(call) || !kv_redis_check_names(call, 2) || !find_asked(call, is_asked)) {
         return;
     }
     call->host->facts(call->host->arg, &facts);
@@ -280,6 +327,17 @@ static bool parse_bytes(struct kv_slice word, uint64_t *ret_bytes)
     return false;
 }
 
+static bool parse_policy(struct kv_slice word, uint64_t *ret_policy)
+{
+    for (uint64_t policy = 0; policy < KV_EVICTION_POLICIES; policy++) {
+        if (kv_redis_word_is(word, kv_eviction_policy_name(policy))) {
+            *ret_policy = policy;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Why the value cannot be; NULL: it can. */
 static const char *find_fault(const struct kv_redis_call *call, uint32_t word, size_t row)
 {
@@ -301,10 +359,17 @@ static const char *find_fault(const struct kv_redis_call *call, uint32_t word, s
         return value.size <= KV_REDIS_SETTING_BYTES_MAX ? NULL : "argument is too long";
     case DATA_LIMIT:
     case VALUE_LIMIT:
-        if (call->n_words > 4) {
-            return "it is a setting of the cluster: set it in a command of its own";
-        }
         return parse_bytes(value, &bytes) ? NULL : "argument must be a memory value";
+    case POLICY:
+        if (!parse_policy(value, &bytes)) {
+            return "argument(s) must be one of the following: volatile-lru, volatile-lfu, "
+                   "volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, "
+                   "noeviction";
+        }
+        return bytes != KV_EVICTION_NONE && is_lacking(call, POLICY)
+                   ? "it works when all members run kvd 0.11.0 or newer, after kvctl cluster "
+                     "upgrade"
+                   : NULL;
     case EVENTS:
         if (call->client->lacks_channels && value.size > 0) {
             return "it works when all members run kvd 0.10.0 or newer, after kvctl cluster upgrade";
@@ -325,17 +390,6 @@ static const char *find_fault(const struct kv_redis_call *call, uint32_t word, s
         break;
     }
     return "can't set immutable config";
-}
-
-static bool find_row(const struct kv_redis_call *call, uint32_t word, size_t *ret_row)
-{
-    for (size_t i = 0; i < SETTINGS; i++) {
-        if (kv_redis_is(call, word, settings[i].name)) {
-            *ret_row = i;
-            return true;
-        }
-    }
-    return false;
 }
 
 static bool check_settings(struct kv_redis_call *call)
@@ -380,18 +434,44 @@ static void remember(struct kv_redis_host *host, size_t row, struct kv_slice val
     }
 }
 
-/* One of the cluster's. */
-static void ask_setting(struct kv_redis_call *call, enum kind kind, struct kv_slice value)
-{
-    Kv__ConfigSet *set =
-        kv_redis_ask(call, KV__REQUEST__COMMAND_CONFIG_SET, &kv__config_set__descriptor);
+static void on_set(struct kv_redis_call *call, const Kv__Reply *reply);
 
-    if (set && kind == EVENTS) {
-        set->name = (char *)(uintptr_t) "keyspace-events";
-        (void)!parse_events(value, &set->value);
-    } else if (set) {
-        set->name = (char *)(uintptr_t)(kind == DATA_LIMIT ? "data-limit" : "value-limit");
-        (void)!parse_bytes(value, &set->value);
+/* Sets the next setting of the cluster, or answers. Several make a dialog, and are not atomic.
+ * call->options has a bit for each kind that is left; the last value of a kind counts. */
+static void set_next(struct kv_redis_call *call)
+{
+    enum kind kind;
+    Kv__ConfigSet *set;
+    size_t row = 0;
+
+    if (call->options == 0) {
+        kv_redis_write_text(call->out, "OK");
+        return;
+    }
+    kind = (enum kind)__builtin_ctz(call->options);
+    call->options &= call->options - 1;
+    set = kv_redis_ask_step(call,
+                            KV__REQUEST__COMMAND_CONFIG_SET,
+                            &kv__config_set__descriptor,
+                            call->options != 0 ? on_set : call->step);
+    for (uint32_t i = 2; set && i < call->n_words && find_row(call, i, &row); i += 2) {
+        const struct kv_slice value = call->words[i + 1];
+
+        if (settings[row].kind == kind) {
+            set->name = cluster_name(kind);
+            (void)!(kind == EVENTS   ? parse_events(value, &set->value)
+                    : kind == POLICY ? parse_policy(value, &set->value)
+                                     : parse_bytes(value, &set->value));
+        }
+    }
+}
+
+static void on_set(struct kv_redis_call *call, const Kv__Reply *reply)
+{
+    if (reply->code == KV__CODE__OK) {
+        set_next(call);
+    } else {
+        kv_redis_refuse(call, -(int)reply->code, reply->message, "");
     }
 }
 
@@ -405,14 +485,8 @@ void kv_redis_translate_config_set(struct kv_redis_call *call)
     for (uint32_t i = 2; i < call->n_words && find_row(call, i, &row); i += 2) {
         int64_t number = 0;
 
-        if (settings[row].kind == EVENTS && call->client->lacks_channels) {
-            continue;
-        }
-        if (settings[row].kind >= DATA_LIMIT && settings[row].kind <= EVENTS) {
-            ask_setting(call, settings[row].kind, call->words[i + 1]);
-            if (!call->request) {
-                return;
-            }
+        if (cluster_name(settings[row].kind)) {
+            call->options |= (uint32_t)!is_lacking(call, settings[row].kind) << settings[row].kind;
         } else if (settings[row].kind == SLOWER_THAN &&
                    kv_int64_parse(call->words[i + 1], &number)) {
             call->host->slower_than_us = number;
@@ -422,7 +496,5 @@ void kv_redis_translate_config_set(struct kv_redis_call *call)
             remember(call->host, row, call->words[i + 1]);
         }
     }
-    if (!call->request) {
-        kv_redis_write_text(call->out, "OK");
-    }
+    set_next(call);
 }

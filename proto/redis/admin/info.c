@@ -1,4 +1,5 @@
 /* INFO, and what else clients and tools ask a node about itself. */
+#include "proto/eviction.h"
 #include "proto/redis/access.h"
 
 #include "common/format.h"
@@ -97,7 +98,7 @@ add_memory(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
     add_human(text, "used_memory_scripts_human", facts->script_bytes);
     add(text, "maxmemory:%llu\r\n", (unsigned long long)facts->data_limit_bytes);
     add_human(text, "maxmemory_human", facts->data_limit_bytes);
-    add(text, "maxmemory_policy:noeviction\r\n");
+    add(text, "maxmemory_policy:%s\r\n", kv_eviction_policy_name(facts->eviction_policy));
     add(text, "used_memory_rss:%llu\r\n", (unsigned long long)facts->memory.resident_bytes);
     add_human(text, "used_memory_rss_human", facts->memory.resident_bytes);
     add(text, "kvd_memory_limit:%llu\r\n", (unsigned long long)facts->memory.limit_bytes);

@@ -201,6 +201,7 @@ const struct kv_pipeline_ops kv_resp_pipeline_ops = {
     .is_paused = kv_resp_is_paused,
     .counted_bytes = counted_bytes,
     .pack = pack,
+    .writes_by_redis = true,
     .blocked = kv_resp_begin_pop,
     .may_group = may_group,
     .look_ahead = look_ahead,

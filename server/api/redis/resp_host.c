@@ -111,6 +111,8 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
         .used_bytes = server->status.used_bytes,
         .data_limit_bytes = server->status.settings.data_bytes,
         .value_limit_bytes = server->status.settings.value_bytes,
+        .eviction_policy = server->status.settings.eviction_policy,
+        .lacks_policy = server->status.machine_version < 11 && !server->status.awaits_version,
         .keyspace_events = server->status.settings.keyspace_events,
         .commit_index = server->status.commit_index,
         .peak_bytes = server->peak_bytes,

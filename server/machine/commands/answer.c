@@ -299,11 +299,14 @@ bool kv_machine_answer(struct kv_machine *machine,
 
     start_command(machine, cls);
     kv_answer_init(&answer);
-    machine->store.cache.read_prefix = kv_cache_read_prefix(machine, request);
+    machine->store.cache.read_scope = kv_cache_read_scope(machine, request);
+    machine->store.writer =
+        request->by_redis && kv_machine_version(machine) >= 11 ? KV_WRITER_REDIS : KV_WRITER_OTHER;
     machine->is_in_command = true;
     status = run(machine, request, cls, &answer);
     machine->is_in_command = false;
-    machine->store.cache.read_prefix = kv_slice_of(NULL, 0);
+    machine->store.cache.read_scope = (struct kv_cache_scope){0};
+    machine->store.writer = KV_WRITER_NONE;
     if (machine->store.gave_up) {
         machine->store.is_trial = machine->store.gave_up = false;
         return false;

@@ -200,8 +200,9 @@ int kv_check_quotas(struct kv_machine *machine,
                     struct kv_refusal *refusal) KV_MUST_CHECK;
 
 /* --- cache.c --- */
-/* Returns the prefix below which the reads of a request count as uses; empty: none do. */
-struct kv_slice kv_cache_read_prefix(const struct kv_machine *machine, const Kv__Request *request);
+/* Returns the keys whose reads by a request count as uses. */
+struct kv_cache_scope kv_cache_read_scope(const struct kv_machine *machine,
+                                          const Kv__Request *request);
 /* Notes a range of one key as a read of it. A longer range uses none of its keys. */
 void kv_cache_note_range(struct kv_machine *machine, const Kv__Range *range);
 

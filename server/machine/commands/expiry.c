@@ -186,9 +186,11 @@ int kv_run_expire(struct kv_machine *machine, const Kv__Request *request, struct
     if (command->return_value && !kv_record_text(machine, record, &text)) {
         return kv_wrong_type(&answer->refusal, record, KV_MACHINE_TYPE_STRING);
     }
+    /* For Redis a condition that holds is a success, also if the key has this deadline already. */
     kv_answer_done(answer,
                    is_wanted(machine, command, kv_record_life(record), &life) &&
-                       change_life(machine, record, &life));
+                       (change_life(machine, record, &life) ||
+                        (command->if_ending && machine->store.writer == KV_WRITER_REDIS)));
     if (command->return_value && !answer->result.done.done) {
         kv_cache_note_read(&machine->store, record);
     }

@@ -1,23 +1,38 @@
-/* Eviction: keys below the setting cache-prefix make room, the least recently used first
+/* Eviction: the keys of the cache make room, the least recently used first
  * (docs/internals/eviction.md). Each choice depends on the state alone.
  *
  * The order is approximate. The oldest eighth of a sample is evicted, so the keys need no index
  * by their last use. */
+#include "common/fiber.h"
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/state/internal.h"
 
 #include <stdlib.h>
 
+/* For a cache whose keys lie among others. These change only with a version of the machine. */
+enum {
+    DRAWS_MAX = 8192,         /* from one pool for one sample: a few milliseconds */
+    MISSES_PER_EVICTION = 64, /* so many drawn keys outside the cache cost as much as an eviction */
+};
+
 /* What to evict. */
 struct demand {
-    struct kv_slice prefix; /* the cache's, or a longer one */
-    bool counts_keys;       /* the amount is a number of keys, not of bytes */
+    struct kv_cache_scope scope; /* the cache, or its part below a quota */
+    bool counts_keys;            /* the amount is a number of keys, not of bytes */
     uint64_t amount;
 };
 
 struct candidate {
     const struct kv_record *record;
+    int64_t deadline_ms; /* 0 unless the policy is volatile-ttl */
     uint64_t last_use;
+};
+
+struct sample {
+    struct candidate candidates[2 * KV_EVICT_SAMPLES_MAX]; /* chance may give more than wanted */
+    size_t n;
+    uint64_t n_misses;
 };
 
 /* ---------------------------------------------------------------- the choice */
@@ -26,38 +41,77 @@ static int compare_candidates(const void *a, const void *b)
 {
     const struct candidate *x = a, *y = b;
 
+    if (x->deadline_ms != y->deadline_ms) {
+        return x->deadline_ms < y->deadline_ms ? -1 : 1;
+    }
     if (x->last_use != y->last_use) {
         return x->last_use < y->last_use ? -1 : 1;
     }
     return kv_slice_compare(kv_record_key(x->record), kv_record_key(y->record));
 }
 
-/* Takes a key from each of n equal parts of the prefix, the least recently used first. Returns how
- * many of them may be evicted: all, if the prefix has no other keys. */
-static size_t
-sample(const struct kv_store *store, struct kv_slice prefix, size_t n, struct candidate *candidates)
+/* Draws a key from each of n equal parts of the pool, and keeps those of the cache. */
+static void draw(const struct kv_machine *machine,
+                 const struct kv_cache_scope *scope,
+                 const struct kv_cache_pool *pool,
+                 uint64_t n,
+                 struct sample *sample)
 {
-    uint64_t first;
-    const uint64_t count = kv_cache_count(store, prefix, &first);
+    const struct kv_store *store = &machine->store;
+    /* After a sample without a hit, the next one must draw other keys. */
+    const uint64_t salt =
+        pool->kind == KV_POOL_PREFIX ? 0 : (machine->applied_index << 32) + sample->n_misses;
 
-    n = count < n ? (size_t)count : n;
-    for (size_t i = 0; i < n; i++) {
-        const uint64_t from = count * i / n, to = count * (i + 1) / n;
-        const uint64_t seed[] = {(uint64_t)store->revision, store->cache.evictions, i};
+    for (uint64_t i = 0; i < n && sample->n < 2 * (size_t)KV_EVICT_SAMPLES_MAX; i++) {
+        const uint64_t from = pool->count * i / n, to = pool->count * (i + 1) / n;
+        const uint64_t seed[] = {(uint64_t)store->revision, store->cache.evictions, i + salt};
         const struct kv_record *record =
-            kv_tree_nth(&store->tree, first + from + XXH3_64bits(seed, sizeof seed) % (to - from));
+            kv_cache_nth(store, scope, pool, from + XXH3_64bits(seed, sizeof seed) % (to - from));
+        int64_t deadline_ms = 0;
 
-        candidates[i] = (struct candidate){record, kv_cache_last_use(&store->cache, record)};
+        if (!record) {
+            sample->n_misses++;
+            kv_fiber_step();
+            continue;
+        }
+        if (scope->policy == KV_EVICTION_VOLATILE_TTL) {
+            deadline_ms = record->has_expiry && record->mod_revision <= store->revision
+                              ? kv_record_life(record).expires_at_ms
+                              : INT64_MAX;
+        }
+        sample->candidates[sample->n++] =
+            (struct candidate){record, deadline_ms, kv_cache_last_use(&store->cache, record)};
     }
-    qsort(candidates, n, sizeof *candidates, compare_candidates);
-    return n == count ? n : n / KV_EVICT_SAMPLES_PER_KEY;
+}
+
+/* Takes about n keys of the cache, in the order of eviction. Returns how many of them may be
+ * evicted: all, if the cache has no other keys. */
+static size_t take_sample(const struct kv_machine *machine,
+                          const struct kv_cache_scope *scope,
+                          size_t n,
+                          struct sample *sample)
+{
+    struct kv_cache_pools pools;
+    bool is_whole = true;
+
+    kv_cache_find_pools(&machine->store, scope, &pools);
+    sample->n = 0;
+    for (const struct kv_cache_pool *pool = pools.all; pool < pools.all + pools.n; pool++) {
+        const uint64_t wanted = (n * pool->count + pools.n_cached - 1) / pools.n_cached;
+        const uint64_t n_draws = kv_min_u64(wanted, kv_min_u64(pool->count, DRAWS_MAX));
+
+        draw(machine, scope, pool, n_draws, sample);
+        is_whole = is_whole && n_draws == pool->count;
+    }
+    qsort(sample->candidates, sample->n, sizeof *sample->candidates, compare_candidates);
+    return is_whole ? sample->n
+                    : (sample->n + KV_EVICT_SAMPLES_PER_KEY - 1) / KV_EVICT_SAMPLES_PER_KEY;
 }
 
 static void evict_key(struct kv_store *store, const struct candidate *victim, struct demand *demand)
 {
     const struct kv_record *record = victim->record;
-    const uint64_t bytes =
-        kv_record_cost(record) + (record->is_large ? kv_record_large(record).bytes : 0);
+    const uint64_t bytes = kv_cache_key_bytes(record);
     const uint64_t freed = demand->counts_keys ? 1 : bytes;
     const bool is_checked = store->cover.is_checked;
 
@@ -75,11 +129,14 @@ static void evict_key(struct kv_store *store, const struct candidate *victim, st
 static bool evict(struct kv_machine *machine, struct demand demand)
 {
     struct kv_store *store = &machine->store;
-    struct candidate candidates[KV_EVICT_SAMPLES_MAX];
+    struct sample sample;
+    const struct candidate *candidates = sample.candidates;
     size_t n_samples = KV_EVICT_SAMPLES_MIN;
 
+    sample.n_misses = 0;
     while (demand.amount > 0 && machine->evictions_left > 0) {
-        const size_t n = sample(store, demand.prefix, n_samples, candidates);
+        const uint64_t n_misses = sample.n_misses;
+        const size_t n = take_sample(machine, &demand.scope, n_samples, &sample);
         size_t i = 0;
 
         for (; i < n && demand.amount > 0 && machine->evictions_left > 0 &&
@@ -90,6 +147,8 @@ static bool evict(struct kv_machine *machine, struct demand demand)
             kv_changes_name_removal(machine, 'e', "evicted");
             machine->evictions_left--;
         }
+        machine->evictions_left -=
+            kv_min_u64(machine->evictions_left, (sample.n_misses - n_misses) / MISSES_PER_EVICTION);
         if (n_samples < KV_EVICT_SAMPLES_MAX) {
             n_samples *= 2;
         } else if (i == 0) {
@@ -111,18 +170,19 @@ static bool demand_of_quota(const struct kv_machine *machine,
     const struct kv_slice own = kv_quota_prefix(quota);
     const bool is_inside = kv_slice_has_prefix(own, cache);
 
-    *ret_demand = (struct demand){.prefix = is_inside ? own : cache,
+    *ret_demand = (struct demand){.scope.prefix = is_inside ? own : cache,
                                   .counts_keys = amount == KV_QUOTA_KEYS,
                                   .amount = quota->used[amount] - quota->limit[amount]};
-    return amount != KV_QUOTA_LEASED_KEYS && !quota->cursor &&
+    return cache.size > 0 && amount != KV_QUOTA_LEASED_KEYS && !quota->cursor &&
            (is_inside || kv_slice_has_prefix(cache, own));
 }
 
 static bool has_keys(const struct kv_machine *machine, const struct demand *demand)
 {
-    uint64_t first;
+    struct kv_cache_pools pools;
 
-    return kv_cache_count(&machine->store, demand->prefix, &first) > 0;
+    kv_cache_find_pools(&machine->store, &demand->scope, &pools);
+    return pools.n > 0;
 }
 
 /* The rest of the data limit is for history, and for writes that then need not evict. */
@@ -152,16 +212,22 @@ static bool next_demand(const struct kv_machine *machine, struct demand *ret_dem
             }
         }
     }
-    *ret_demand = (struct demand){.prefix = kv_settings_cache_prefix(&machine->settings),
-                                  .amount = held - limit};
+    *ret_demand = (struct demand){.scope = kv_machine_cache_scope(machine), .amount = held - limit};
     return limit != 0 && held > limit && has_keys(machine, ret_demand);
+}
+
+static bool has_cache(const struct kv_machine *machine)
+{
+    const struct kv_cache_scope scope = kv_machine_cache_scope(machine);
+
+    return kv_cache_exists(&scope);
 }
 
 bool kv_machine_must_evict(const struct kv_machine *machine)
 {
     struct demand demand;
 
-    return machine->settings.cache_prefix_size > 0 && next_demand(machine, &demand);
+    return has_cache(machine) && next_demand(machine, &demand);
 }
 
 void kv_machine_evict(struct kv_machine *machine)
@@ -170,13 +236,17 @@ void kv_machine_evict(struct kv_machine *machine)
         kv_history_end_sequence(&machine->store.history) - machine->entry_sequence;
     struct demand demand;
 
-    if (machine->settings.cache_prefix_size == 0) {
+    if (!has_cache(machine)) {
         return;
     }
     machine->evictions_left = KV_EVICT_KEYS + 2 * n_changes;
     while (machine->evictions_left > 0 && next_demand(machine, &demand)) {
+        const uint64_t evictions = machine->store.cache.evictions;
+
         KV_REACHED("evicted-after-entry");
-        (void)evict(machine, demand);
+        if (!evict(machine, demand) && machine->store.cache.evictions == evictions) {
+            break;
+        }
     }
     kv_machine_count_revision(machine);
     kv_changes_report(machine, NULL);
@@ -186,10 +256,10 @@ void kv_machine_evict_for_bytes(struct kv_machine *machine, uint64_t more, uint6
 {
     const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t held = kv_machine_held_bytes(machine) + more;
-    const struct demand demand = {.prefix = kv_settings_cache_prefix(&machine->settings),
+    const struct demand demand = {.scope = kv_machine_cache_scope(machine),
                                   .amount = held - limit < most ? held - limit : most};
 
-    if (demand.prefix.size > 0 && limit != 0 && held > limit && evict(machine, demand)) {
+    if (has_cache(machine) && limit != 0 && held > limit && evict(machine, demand)) {
         KV_REACHED("evicted-in-command");
     }
 }
@@ -222,7 +292,7 @@ void kv_machine_evict_for_changes(struct kv_machine *machine,
                                   const struct kv_store_point *since,
                                   uint64_t live_before)
 {
-    if (machine->settings.cache_prefix_size > 0 && evict_for_quotas(machine, since) &&
+    if (has_cache(machine) && evict_for_quotas(machine, since) &&
         kv_machine_live_bytes(machine) > live_before) {
         kv_machine_evict_for_bytes(machine, 0, kv_machine_live_bytes(machine) - live_before);
     }

@@ -239,6 +239,7 @@ void kv_machine_expire_named(struct kv_machine *machine, const Kv__Request *requ
 {
     struct kv_store *store = &machine->store;
     const uint64_t written_bytes = store->written_bytes, made_bytes = store->held.made_bytes;
+    const enum kv_writer writer = store->writer;
     const bool is_checked = store->cover.is_checked;
 
     if (!machine->has_backlog || (machine->is_in_command && machine->reading)) {
@@ -246,8 +247,10 @@ void kv_machine_expire_named(struct kv_machine *machine, const Kv__Request *requ
     }
     /* Expiry needs no right of the command. Nor its memory: a tombstone replaces an index entry. */
     store->cover.is_checked = false;
+    store->writer = KV_WRITER_NONE;
     (void)kv_due_visit(machine, request, machine->expired_ms, expire_due);
     store->cover.is_checked = is_checked;
+    store->writer = writer;
     store->written_bytes = written_bytes;
     store->held.made_bytes = made_bytes;
     finish_revision(machine);

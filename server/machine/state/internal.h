@@ -116,7 +116,14 @@ int kv_machine_check_room(const struct kv_machine *machine,
                           uint64_t bytes,
                           struct kv_refusal *refusal) KV_MUST_CHECK;
 
-/* --- evict.c: these do nothing without the setting cache-prefix --- */
+/* --- evict.c: these do nothing without a cache --- */
+static inline struct kv_cache_scope kv_machine_cache_scope(const struct kv_machine *machine)
+{
+    const struct kv_machine_settings *settings = &machine->settings;
+
+    return (struct kv_cache_scope){
+        kv_settings_cache_prefix(settings), true, settings->eviction_policy};
+}
 /* Evicts for the running command, so that its changes since the point pass the data limit and the
  * quotas. The caller checks these afterwards, and takes the evictions back with the command. */
 void kv_machine_evict_for_changes(struct kv_machine *machine,

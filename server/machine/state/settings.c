@@ -2,6 +2,7 @@
 
 #include "common/limits.h"
 #include "common/math/min_max.h"
+#include "proto/eviction.h"
 #include "proto/gates.h"
 #include "server/machine/state/state.h"
 
@@ -26,6 +27,8 @@ static const struct kv_gate etcd_gate = {
     .since = 11, .message = "setting", .name = "etcd-value-limit"};
 static const struct kv_gate share_gate = {
     .since = 11, .message = "setting", .name = "history-share"};
+static const struct kv_gate policy_gate = {
+    .since = 11, .message = "setting", .name = "maxmemory-policy"};
 
 /* In the order of the versions that they need. */
 static const struct kv_setting settings_table[] = {
@@ -102,7 +105,8 @@ static const struct kv_setting settings_table[] = {
      1000,
      KV_TTL_MAX_MS,
      "ms",
-     .help = "longest time that a key or field may be given to live"},
+     .help = "longest time that a key or field may be given to live",
+     .since_11 = {INT64_MAX, INT64_MAX}},
     {"lease-limit",
      offsetof(struct kv_machine_settings, leases),
      KV_LEASES_DEFAULT,
@@ -249,6 +253,14 @@ static const struct kv_setting settings_table[] = {
      .gate = &share_gate,
      .is_unlisted = true,
      .since_11.value = KV_HISTORY_DATA_SHARE},
+    {"maxmemory-policy",
+     offsetof(struct kv_machine_settings, eviction_policy),
+     0,
+     0,
+     KV_EVICTION_POLICIES - 1,
+     "policy",
+     .help = "which keys of Redis clients are evicted; CONFIG SET sets it by name, 0: none",
+     .gate = &policy_gate},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };
 

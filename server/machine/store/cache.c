@@ -1,7 +1,9 @@
 #include "server/machine/store/cache.h"
 
 #include "common/assert.h"
+#include "proto/keyspace.h"
 #include "server/machine/store/bounds.h"
+#include "server/machine/store/deadlines.h"
 #include "server/machine/store/store.h"
 
 #include <stdlib.h>
@@ -48,6 +50,109 @@ uint64_t kv_cache_count(const struct kv_store *store, struct kv_slice prefix, ui
     kv_bounds_of_prefix(prefix, &bounds);
     *ret_first = kv_tree_rank(tree, prefix);
     return (bounds.has_end ? kv_tree_rank(tree, bounds.end) : kv_tree_count(tree)) - *ret_first;
+}
+
+static bool is_below_prefix(const struct kv_cache_scope *scope, const struct kv_record *record)
+{
+    struct kv_slice key = kv_record_key(record);
+
+    return scope->prefix.size > 0 &&
+           (kv_slice_has_prefix(key, scope->prefix) ||
+            (scope->has_databases && record->by_redis && kv_keyspace_split(&key) > 0 &&
+             kv_slice_has_prefix(key, scope->prefix)));
+}
+
+static bool is_of_policy(const struct kv_cache_scope *scope, const struct kv_record *record)
+{
+    return scope->policy != KV_EVICTION_NONE && record->by_redis &&
+           (scope->policy < KV_EVICTION_VOLATILE_LRU || record->has_expiry);
+}
+
+bool kv_cache_has(const struct kv_cache_scope *scope, const struct kv_record *record)
+{
+    return is_of_policy(scope, record) || is_below_prefix(scope, record);
+}
+
+const struct kv_record *kv_cache_nth(const struct kv_store *store,
+                                     const struct kv_cache_scope *scope,
+                                     const struct kv_cache_pool *pool,
+                                     uint64_t n)
+{
+    const struct kv_record *record = pool->kind == KV_POOL_DEADLINES
+                                         ? kv_store_peek(store, kv_deadlines_nth(store, n))
+                                         : kv_tree_nth(&store->tree, pool->first + n);
+
+    if (pool->kind == KV_POOL_PREFIX) {
+        return record;
+    }
+    if (kv_slice_has_prefix(kv_record_key(record), scope->prefix) && scope->prefix.size > 0) {
+        return NULL;
+    }
+    if (pool->kind == KV_POOL_DATABASE) {
+        return record->by_redis && !is_of_policy(scope, record) ? record : NULL;
+    }
+    return is_of_policy(scope, record) ? record : NULL;
+}
+
+static void add_pool(struct kv_cache_pools *pools, struct kv_cache_pool pool)
+{
+    if (pool.n_cached > 0) {
+        pools->all[pools->n++] = pool;
+        pools->n_cached += pool.n_cached;
+    }
+}
+
+/* A database may hold only keys from before version 11, so a few probes must find one of the cache.
+ */
+static void add_databases(const struct kv_store *store,
+                          const struct kv_cache_scope *scope,
+                          struct kv_cache_pools *pools)
+{
+    uint8_t prefix[KV_DATABASE_BYTES + KV_CACHE_PREFIX_BYTES_MAX] = KV_DATABASE_PREFIX;
+    struct kv_cache_pool pool = {.kind = KV_POOL_DATABASE};
+
+    if (kv_cache_count(store, kv_slice_of(prefix, KV_DATABASE_BYTES - 1), &pool.first) == 0) {
+        return;
+    }
+    memcpy(prefix + KV_DATABASE_BYTES, scope->prefix.data, scope->prefix.size);
+    for (size_t database = 1; database < sizeof pools->all / sizeof pool - 1; database++) {
+        prefix[KV_DATABASE_BYTES - 1] = (uint8_t)database;
+        pool.count = pool.n_cached = kv_cache_count(
+            store, kv_slice_of(prefix, KV_DATABASE_BYTES + scope->prefix.size), &pool.first);
+        for (uint64_t i = 0; i < KV_EVICT_SAMPLES_MIN && pool.count > 0; i++) {
+            if (kv_cache_nth(store, scope, &pool, pool.count * i / KV_EVICT_SAMPLES_MIN)) {
+                add_pool(pools, pool);
+                break;
+            }
+        }
+    }
+}
+
+void kv_cache_find_pools(const struct kv_store *store,
+                         const struct kv_cache_scope *scope,
+                         struct kv_cache_pools *ret_pools)
+{
+    const struct kv_cache *cache = &store->cache;
+
+    ret_pools->n = ret_pools->n_cached = 0;
+    if (scope->prefix.size > 0) {
+        struct kv_cache_pool pool = {.kind = KV_POOL_PREFIX};
+
+        pool.count = pool.n_cached = kv_cache_count(store, scope->prefix, &pool.first);
+        add_pool(ret_pools, pool);
+    }
+    if (scope->prefix.size > 0 && scope->has_databases && cache->n_by_redis > 0) {
+        add_databases(store, scope, ret_pools);
+    }
+    if (scope->policy >= KV_EVICTION_VOLATILE_LRU) {
+        add_pool(ret_pools,
+                 (struct kv_cache_pool){
+                     KV_POOL_DEADLINES, 0, kv_tree_count(&store->deadlines), cache->n_volatile});
+    } else if (scope->policy != KV_EVICTION_NONE) {
+        add_pool(ret_pools,
+                 (struct kv_cache_pool){
+                     KV_POOL_KEYS, 0, kv_tree_count(&store->tree), cache->n_by_redis});
+    }
 }
 
 uint64_t kv_cache_last_use(const struct kv_cache *cache, const struct kv_record *record)
@@ -106,8 +211,15 @@ uint64_t kv_cache_hash(const struct kv_cache *cache)
 void kv_cache_check_invariants(const struct kv_store *store)
 {
     struct kv_tree_cursor cursor;
+    struct kv_cache counted = {0};
     uint64_t hash = 0;
 
+    kv_tree_seek_first(&store->tree, &cursor);
+    for (const struct kv_record *key; (key = kv_tree_cursor_get(&cursor)); kv_tree_next(&cursor)) {
+        kv_cache_note_live(&counted, key, !key->tombstone);
+    }
+    KV_ASSERT(counted.n_by_redis == store->cache.n_by_redis);
+    KV_ASSERT(counted.n_volatile == store->cache.n_volatile);
     kv_tree_check_invariants(&store->cache.uses);
     kv_tree_seek(&store->cache.uses, kv_slice_of(NULL, 0), &cursor);
     for (const struct kv_record *use; (use = kv_tree_cursor_get(&cursor)); kv_tree_next(&cursor)) {
@@ -124,15 +236,17 @@ void kv_cache_check_invariants(const struct kv_store *store)
 
 /* A key that was used within the newest eighth of the cache's span is far from eviction. The span
  * is a revision for each key, or less if the evicted keys show that revisions write many keys. */
-int64_t kv_cache_stale_age(struct kv_store *store, struct kv_slice prefix)
+int64_t kv_cache_stale_age(struct kv_store *store, const struct kv_cache_scope *scope)
 {
     struct kv_cache *cache = &store->cache;
 
     if (cache->stale_age_revision != store->revision) {
-        uint64_t first;
-        const int64_t keys = (int64_t)kv_cache_count(store, prefix, &first);
+        struct kv_cache_pools pools;
+        int64_t keys;
         const int64_t survived = store->revision - cache->evicted_use;
 
+        kv_cache_find_pools(store, scope, &pools);
+        keys = (int64_t)pools.n_cached;
         cache->stale_age = 1 + (survived < keys ? survived : keys) / KV_EVICT_SAMPLES_PER_KEY;
         cache->stale_age_revision = store->revision;
     }
@@ -179,12 +293,12 @@ void kv_cache_note_read(struct kv_store *store, const struct kv_record *record)
     int64_t stale_age;
     uintptr_t *seen;
 
-    if (cache->read_prefix.size == 0 || !kv_slice_has_prefix(key, cache->read_prefix) ||
+    if (!kv_cache_has(&cache->read_scope, record) ||
         (reads &&
          (reads->n == KV_CACHE_USES_MAX || key.size > KV_CACHE_USES_BYTES_MAX - reads->bytes))) {
         return;
     }
-    stale_age = kv_cache_stale_age(store, cache->read_prefix);
+    stale_age = kv_cache_stale_age(store, &cache->read_scope);
     if (store->revision - record->mod_revision < stale_age) {
         return;
     }

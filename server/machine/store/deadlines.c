@@ -56,6 +56,7 @@ static bool act_on_all(struct kv_store *store, const struct kv_record *record, e
 
 void kv_deadlines_add(struct kv_store *store, const struct kv_record *record)
 {
+    kv_cache_note_live(&store->cache, record, 1);
     if (kv_has_life(record)) {
         (void)act_on_all(store, record, ADD);
     }
@@ -63,6 +64,7 @@ void kv_deadlines_add(struct kv_store *store, const struct kv_record *record)
 
 void kv_deadlines_remove(struct kv_store *store, const struct kv_record *record)
 {
+    kv_cache_note_live(&store->cache, record, -1);
     if (kv_has_life(record)) {
         (void)act_on_all(store, record, REMOVE);
     }
@@ -112,6 +114,11 @@ bool kv_deadlines_first(const struct kv_store *store, int64_t *ret_due_ms, struc
     *ret_due_ms = (int64_t)kv_get_u64_be(record->bytes);
     *ret_key = name_of(record, 1);
     return true;
+}
+
+struct kv_slice kv_deadlines_nth(const struct kv_store *store, uint64_t n)
+{
+    return name_of(kv_tree_nth(&store->deadlines, n), 1);
 }
 
 void kv_deadlines_prefetch(struct kv_store *store, int64_t due_ms)

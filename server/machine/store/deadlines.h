@@ -14,7 +14,8 @@
 
 #include "server/machine/store/store.h"
 
-/* A live record of a key or an element is there from now on, or no longer. */
+/* A live record of a key or an element is there from now on, or no longer. These also keep the
+ * counts of the cache. */
 void kv_deadlines_add(struct kv_store *store, const struct kv_record *record);
 void kv_deadlines_remove(struct kv_store *store, const struct kv_record *record);
 /* Does the record have anything to do with them? */
@@ -27,6 +28,8 @@ static inline bool kv_has_life(const struct kv_record *record)
 bool kv_deadlines_first(const struct kv_store *store,
                         int64_t *ret_due_ms,
                         struct kv_slice *ret_key);
+/* Returns the n-th key in that order; there are so many. */
+struct kv_slice kv_deadlines_nth(const struct kv_store *store, uint64_t n);
 /* Prefetches the first KV_TREE_PREFETCH_KEYS keys whose deadline is at or before due_ms. */
 void kv_deadlines_prefetch(struct kv_store *store, int64_t due_ms);
 /* The least deadline of the large hash's fields, and whose it is; false: none has any. */

@@ -156,7 +156,7 @@ kv_store_get_at(struct kv_store *store, struct kv_slice key, int64_t revision)
     if (revision == 0) {
         const struct kv_record *record = kv_store_get(store, key);
 
-        if (record && store->cache.read_prefix.size > 0) {
+        if (record && kv_cache_exists(&store->cache.read_scope)) {
             kv_cache_note_read(store, record);
         }
         return record;
@@ -258,6 +258,9 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
     record->older = older;
     kv_record_supersede(older, record);
     if (!record->tombstone) {
+        if (store->writer != KV_WRITER_NONE) {
+            record->by_redis = store->writer == KV_WRITER_REDIS;
+        }
         /* Not by "?": gcc 14.2 reads older's bit-field in "(c ? p->field + 1 : 1) & mask" whatever
          * c is. */
         if (was_live) {

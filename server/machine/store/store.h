@@ -41,6 +41,9 @@ enum {
     KV_HELD_KEY_BYTES = 64,      /* more for a key: its notices, or its place in a reply */
 };
 
+/* The origin of a change. Expiry and loading have none, and leave by_redis as it is. */
+enum kv_writer { KV_WRITER_NONE, KV_WRITER_REDIS, KV_WRITER_OTHER };
+
 struct kv_elements_index;
 
 struct kv_store {
@@ -70,6 +73,7 @@ struct kv_store {
     void *on_queue_arg;
 
     /* Of the running command. */
+    enum kv_writer writer;
     bool changed;
     uint64_t work;          /* elements that it has touched */
     uint64_t work_max;      /* that it may touch */

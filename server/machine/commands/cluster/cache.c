@@ -28,14 +28,15 @@ int kv_run_cache_use(struct kv_machine *machine,
                      struct kv_answer *answer)
 {
     const Kv__CacheUse *command = request->cache_use;
-    const struct kv_slice prefix = kv_settings_cache_prefix(&machine->settings);
+    const struct kv_cache_scope scope = kv_machine_cache_scope(machine);
     struct kv_store *store = &machine->store;
 
     (void)answer;
-    for (size_t i = 0; i < command->n_keys && prefix.size > 0; i++) {
+    for (size_t i = 0; i < command->n_keys && kv_cache_exists(&scope); i++) {
         const struct kv_slice key = kv_slice_of_proto(command->keys[i]);
+        const struct kv_record *record = kv_store_peek(store, key);
 
-        if (kv_slice_has_prefix(key, prefix) && kv_store_peek(store, key)) {
+        if (record && kv_cache_has(&scope, record)) {
             KV_REACHED("cache-key-used");
             kv_cache_use(&store->cache, key, store->revision);
         }
@@ -45,7 +46,8 @@ int kv_run_cache_use(struct kv_machine *machine,
     return 0;
 }
 
-struct kv_slice kv_cache_read_prefix(const struct kv_machine *machine, const Kv__Request *request)
+struct kv_cache_scope kv_cache_read_scope(const struct kv_machine *machine,
+                                          const Kv__Request *request)
 {
     const bool has_limit =
         kv_settings_data_limit(&machine->settings) != 0 || machine->store.quotas.n > 0;
@@ -54,20 +56,20 @@ struct kv_slice kv_cache_read_prefix(const struct kv_machine *machine, const Kv_
                        request->command_case == KV__REQUEST__COMMAND_SCRIPT ||
                        request->command_case == KV__REQUEST__COMMAND_EXPIRE;
 
-    return machine->is_asked && has_limit && reads ? kv_settings_cache_prefix(&machine->settings)
-                                                   : kv_slice_of(NULL, 0);
+    return machine->is_asked && has_limit && reads ? kv_machine_cache_scope(machine)
+                                                   : (struct kv_cache_scope){0};
 }
 
 void kv_cache_note_range(struct kv_machine *machine, const Kv__Range *range)
 {
     const struct kv_slice key = kv_slice_of_proto(range->range->start);
-    const struct kv_slice prefix = machine->store.cache.read_prefix;
+    const struct kv_cache_scope *scope = &machine->store.cache.read_scope;
     const struct kv_record *record;
 
     /* With permitted_only the user may lack the right to the key. */
-    if (prefix.size == 0 || range->at_revision != 0 || range->permitted_only ||
+    if (!kv_cache_exists(scope) || range->at_revision != 0 || range->permitted_only ||
         range->range->special != KV__KEY_RANGE__SPECIAL__NONE || range->range->end.len > 0 ||
-        !kv_slice_has_prefix(key, prefix)) {
+        (scope->policy == KV_EVICTION_NONE && !kv_slice_has_prefix(key, scope->prefix))) {
         return;
     }
     record = kv_store_peek(&machine->store, key);
@@ -84,12 +86,12 @@ bool kv_machine_has_cache_reads(const struct kv_machine *machine)
 bool kv_machine_cache_reads_are_urgent(struct kv_machine *machine, int64_t reported_revision)
 {
     const struct kv_machine_settings *settings = &machine->settings;
+    const struct kv_cache_scope scope = kv_machine_cache_scope(machine);
     struct kv_store *store = &machine->store;
 
     return (store->quotas.n > 0 ||
             kv_machine_held_bytes(machine) > kv_settings_data_limit(settings) / 2) &&
-           store->revision - reported_revision >=
-               kv_cache_stale_age(store, kv_settings_cache_prefix(settings));
+           store->revision - reported_revision >= kv_cache_stale_age(store, &scope);
 }
 
 void kv_machine_take_cache_reads(struct kv_machine *machine, Kv__CacheUse *ret_report)
@@ -109,12 +111,12 @@ static uint64_t weigh(const struct kv_tree *tree, uint64_t first, uint64_t count
     for (uint64_t i = 0; i < n; i++) {
         const struct kv_record *record = kv_tree_nth(tree, first + count * i / n);
 
-        bytes += kv_record_cost(record) + (record->is_large ? kv_record_large(record).bytes : 0);
+        bytes += kv_cache_key_bytes(record);
     }
     return n == count ? bytes : bytes / n * count;
 }
 
-uint64_t kv_machine_estimate_cache_bytes(const struct kv_machine *machine)
+static uint64_t weigh_prefix(const struct kv_machine *machine)
 {
     const struct kv_slice prefix = kv_settings_cache_prefix(&machine->settings);
     const struct kv_tree *tree = &machine->store.tree;
@@ -137,4 +139,23 @@ uint64_t kv_machine_estimate_cache_bytes(const struct kv_machine *machine)
         return live - others;
     }
     return cache < live ? cache : live;
+}
+
+uint64_t kv_machine_estimate_cache_bytes(const struct kv_machine *machine)
+{
+    const struct kv_cache_scope scope = kv_machine_cache_scope(machine);
+    const uint64_t live = kv_machine_live_bytes(machine);
+    uint64_t bytes = weigh_prefix(machine);
+    struct kv_cache_pools pools;
+
+    kv_cache_find_pools(&machine->store, &scope, &pools);
+    for (const struct kv_cache_pool *pool = pools.all; pool < pools.all + pools.n; pool++) {
+        for (uint64_t i = 0; i < WEIGHED_KEYS && pool->kind != KV_POOL_PREFIX; i++) {
+            const struct kv_record *record =
+                kv_cache_nth(&machine->store, &scope, pool, pool->count * i / WEIGHED_KEYS);
+
+            bytes += record ? kv_cache_key_bytes(record) * pool->count / WEIGHED_KEYS : 0;
+        }
+    }
+    return bytes < live ? bytes : live;
 }

@@ -283,11 +283,11 @@ resume(struct kv_machine *machine, struct kv_waiter *waiter, const struct kv_com
     return false;
 }
 
-/* One element of one list needs no request, unless that has an identity. */
+/* One element of one list needs no request, unless that has an identity or an origin. */
 static bool is_plain(const Kv__Request *request)
 {
     return request->command_case == KV__REQUEST__COMMAND_LIST_POP && request->identity == 0 &&
-           request->list_pop->n_keys == 0 && request->list_pop->count <= 1;
+           !request->by_redis && request->list_pop->n_keys == 0 && request->list_pop->count <= 1;
 }
 
 /* The command alone, packed in the machine's memory. KV_TOO_LARGE. */
