@@ -336,8 +336,8 @@
 #define KV_HTTP2_STREAMS_MAX 16384u /* of a connection: jetcd opens one for each watch */
 #define KV_HTTP2_STREAM_WINDOW_BYTES (1 * KV_MIB) /* most requests need no round trip for more */
 #define KV_HTTP2_WINDOW_BYTES (16 * KV_MIB)       /* of a connection: one largest request */
-#define KV_HTTP2_HEAD_BYTES_MAX (16 * KV_KIB)     /* the fields of one request, inflated */
-#define KV_HTTP2_CONTINUATIONS_MAX 8u             /* of one head: it fits a single frame */
+#define KV_HTTP2_HEAD_BYTES_MAX (32 * KV_KIB)     /* the fields of one request, inflated */
+#define KV_HTTP2_CONTINUATIONS_MAX 8u             /* of one head: it fits two frames */
 #define KV_HTTP2_RESETS_BURST 100000u     /* a client may cancel all its streams several times */
 #define KV_HTTP2_RESETS_PER_S 10000u      /* a busy client whose calls all time out */
 #define KV_HTTP2_FRAMES_QUEUED_MAX 65536u /* unsent: head, trailer and reset of every stream */
@@ -383,7 +383,7 @@
 /* --- http --- */
 #define KV_HTTP_CONNECTIONS_MAX 1024u /* at once: idle ones have gone before a probe gives up */
 #define KV_HTTP_TIMEOUT_S 2           /* silence, or a client that does not read */
-#define KV_HTTP_CONNECTION_BYTES (8 * KV_KIB)   /* of a request's header; 8 MiB for all */
+#define KV_HTTP_CONNECTION_BYTES (32 * KV_KIB)  /* of a request's header; 32 MiB for all */
 #define KV_HTTP_CHUNK_LINE_BYTES_MAX 1024u      /* the size of a chunk with extensions; a trailer */
 #define KV_HTTP_BODY_BYTES_MAX (24 * KV_MIB)    /* the largest request, with base64 */
 #define KV_HTTP_SKIPPED_BYTES_MAX (64 * KV_KIB) /* of a refused body; more ends its connection */
