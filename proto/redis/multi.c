@@ -47,7 +47,7 @@ static int queue_words(struct kv_redis_client *client, const struct kv_redis_cal
 {
     const size_t before = client->queued.size;
     uint8_t *p = kv_buf_reserve(&client->queued, 4);
-    int status = p && client->n_queued < KV_TXN_OPERATIONS_MAX ? 0 : KV_TOO_LARGE;
+    int status = p && client->n_queued < KV_REDIS_QUEUED_MAX ? 0 : KV_TOO_LARGE;
 
     if (status == 0) {
         kv_put_u32(p, call->n_words);
@@ -98,7 +98,7 @@ bool kv_redis_queue(struct kv_redis_call *call)
         client->aborted = true;
         kv_redis_write_error(call->out,
                              "ERR a transaction has at most %u commands and %llu bytes",
-                             KV_TXN_OPERATIONS_MAX,
+                             KV_REDIS_QUEUED_MAX,
                              KV_REDIS_QUEUED_BYTES_MAX);
         return true;
     }

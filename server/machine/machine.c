@@ -22,6 +22,10 @@ int kv_machine_begin(struct kv_machine *machine,
     }
     /* The version of an older cluster rises by one at a time. */
     machine->is_founding_entry = kv_machine_version(machine) == 1 && machine_version >= 10;
+    /* An upgrade leaves scripts the steps that work-limit gave them. */
+    if (machine_version >= 11 && machine->settings.version < 11) {
+        machine->settings.script_steps = machine->settings.work_elements * KV_LUA_STEPS_PER_ELEMENT;
+    }
     if (machine_version > machine->settings.version) {
         machine->settings.version = machine_version;
     }

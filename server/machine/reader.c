@@ -66,7 +66,7 @@ int kv_machine_reader_open(struct kv_machine *machine,
     reader->machine.cluster_time_ms = machine->cluster_time_ms;
     /* As many as a request can use: the next reader chooses anew. */
     reader->machine.random_reads = machine->random_reads;
-    machine->random_reads += KV_TXN_OPERATIONS_MAX;
+    machine->random_reads += KV_LONG_TXN_OPERATIONS_MAX;
     reader->machine.operation = machine->operation;
     reader->machine.store = (struct kv_store){
         .tree = reader->tree.view,

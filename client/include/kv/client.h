@@ -12,8 +12,8 @@
  * Memory: what is passed in is borrowed for the call. Results own their memory until their free
  * function is called; free functions take NULL and zeroed structs.
  *
- * Limits: a key has 1..4096 bytes; a value at most what the cluster's setting value-limit says
- * (1 MiB unless changed); a request and a reply at most 16 MiB. Sizes are in bytes, times in
+ * Limits: a key has 1..key-limit bytes, and a value at most value-limit (cluster settings: at
+ * first 32 KiB and 8 MiB); a request and a reply at most 16 MiB. Sizes are in bytes, times in
  * milliseconds.
  *
  * Retries (docs/guide/errors.md): until its deadline a request is sent again, maybe elsewhere.

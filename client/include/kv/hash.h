@@ -1,4 +1,4 @@
-/* Hashes: fields with values under one key. A field's name has 0..65519 bytes; a value at most the
+/* Hashes: fields with values under one key. A field's name and its value each have at most the
  * cluster's value-limit. Conventions (status, threads, memory, retries): kv/client.h. Every call:
  * KV_WRONG_TYPE when the key holds something else. A hash without fields does not exist. */
 #ifndef KV_HASH_H

@@ -1,6 +1,6 @@
 /* Transactions: compares, and what to do when all of them are true, and when not. All of it at one
  * revision, or nothing; operations see what earlier ones of the same transaction wrote. At most
- * 4096 operations, nested four deep, 16 MiB. Conventions (status, threads, memory, retries):
+ * 1000000 operations, nested four deep, 16 MiB. Conventions (status, threads, memory, retries):
  * kv/client.h.
  *
  *     struct kv_txn *txn;

@@ -114,7 +114,7 @@ int kv_watch_started(struct kv_watch *watch,
  * Negative, and final unless said: KV_COMPACTED: what comes next is not kept any more, ret_error
  * names the oldest revision that is (kv_watch_oldest): read the state anew and watch from there.
  * KV_NO_LEADER (require_leader_ms): the watch goes on, call again. KV_CLOSED: kv_watch_stop was
- * called. KV_INVALID (an empty range, a key over 4096 bytes), KV_PERMISSION: the server refuses it.
+ * called. KV_INVALID (an empty range, a key over key-limit), KV_PERMISSION: the server refuses it.
  * KV_INTERNAL: the server's stream had a gap or a duplicate. KV_NO_MEMORY. */
 int kv_watch_next(struct kv_watch *watch,
                   unsigned timeout_ms,

@@ -425,11 +425,11 @@ read_element(struct reader *reader, const struct kvctl_node *node, struct kvctl_
         status = read_score(reader, node, &element->score);
     }
     if (status == 0 && entry->type != KV_TYPE_LIST &&
-        element->name.size > KV_ELEMENT_NAME_BYTES_MAX) {
+        element->name.size > (unsigned)KV_VALUE_BYTES_MAX) {
         return kvctl_wrong(reader->document,
                            node->line,
                            "a field name or member has at most %u bytes",
-                           KV_ELEMENT_NAME_BYTES_MAX);
+                           (unsigned)KV_VALUE_BYTES_MAX);
     }
     return status;
 }

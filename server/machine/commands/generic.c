@@ -1,4 +1,5 @@
 /* Commands on keys of any type: delete, exists, count, size. */
+#include "common/fiber.h"
 #include "server/machine/commands/command.h"
 
 #include <inttypes.h>
@@ -127,6 +128,21 @@ static int check_reply_size(const struct kv_machine *machine, size_t n, struct k
                         machine->settings.reply_bytes);
 }
 
+/* Tombstones take memory, too. A page of keys can always be deleted. */
+static int check_tombstones(struct kv_machine *machine, size_t n, struct kv_answer *answer)
+{
+    uint64_t bytes = 0;
+
+    if (n <= kv_page_elements(machine)) {
+        return 0;
+    }
+    for (size_t i = 0; i < n && bytes <= machine->store.written_max; i++) {
+        kv_fiber_step();
+        bytes += kv_record_cost(machine->records[i]) - machine->records[i]->value_size;
+    }
+    return kv_machine_check_written(machine, bytes, answer);
+}
+
 int kv_run_delete(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__Delete *command = request->delete_;
@@ -134,6 +150,7 @@ int kv_run_delete(struct kv_machine *machine, const Kv__Request *request, struct
     size_t deleted = 0;
     int status = gather_victims(machine, command, &n, answer);
 
+    status = status ? status : check_tombstones(machine, n, answer);
     if (status == 0 && command->return_previous) {
         status = check_reply_size(machine, n, answer);
     }

@@ -422,9 +422,8 @@ answer_range(struct kv_machine *machine, const Kv__Range *range, struct kv_answe
         .max_keys = range->limit ? range->limit : UINT64_MAX,
         .max_bytes =
             machine->settings.reply_bytes - kv_min_u64(machine->settings.reply_bytes / 2, 4096),
-        .max_visits = range->count_only || range->order_by != KV__RANGE_ORDER__ORDER_KEY
-                          ? machine->settings.work_elements
-                          : kv_page_elements(machine),
+        .max_visits =
+            range->count_only ? machine->settings.work_elements : kv_page_elements(machine),
     };
     struct found found = {0};
     uint64_t total = 0;

@@ -14,6 +14,9 @@
 
 /* Of one reply within the list of them. */
 enum { REPLY_OVERHEAD_BYTES = 8 };
+/* What the answer of an operation counts against the allowance. */
+enum { ANSWER_BYTES = 1024 };
+_Static_assert(sizeof(struct kv_answer) <= ANSWER_BYTES + KV_HELD_ELEMENT_BYTES, "it is counted");
 
 /* ---------------------------------------------------------------- without the state */
 
@@ -71,14 +74,14 @@ static int check_operation(struct check *check, const Kv__Request *operation, un
 static int check_branch(
     struct check *check, Kv__Request *const *operations, size_t n, unsigned depth, const char *what)
 {
+    const unsigned most =
+        check->settings->version >= 11 ? KV_LONG_TXN_OPERATIONS_MAX : KV_TXN_OPERATIONS_MAX;
     int status = 0;
 
     check->n_operations += n;
-    if (check->n_operations > KV_TXN_OPERATIONS_MAX) {
-        return kv_error_set(check->ret_error,
-                            KV_TOO_LARGE,
-                            "the transaction has more than %u operations",
-                            KV_TXN_OPERATIONS_MAX);
+    if (check->n_operations > most) {
+        return kv_error_set(
+            check->ret_error, KV_TOO_LARGE, "the transaction has more than %u operations", most);
     }
     for (size_t i = 0; i < n && status == 0; i++) {
         status = check_operation(check, operations[i], depth);
@@ -342,6 +345,11 @@ static int run_branch(struct kv_machine *machine,
     kv__txn_result__init(result);
     result->succeeded = plan->succeeded;
     result->n_replies = plan->succeeded ? txn->n_then : txn->n_otherwise;
+    machine->store.held.scratch_bytes += result->n_replies * ANSWER_BYTES;
+    if (kv_store_gives_up(&machine->store, result->n_replies) ||
+        kv_held_check(&machine->store.held, 0, &answer->refusal) != 0) {
+        return KV_TOO_LARGE;
+    }
     result->replies = kv_reply_alloc(machine, result->n_replies * sizeof(Kv__Reply *));
     for (size_t i = 0; i < result->n_replies; i++) {
         const bool is_planned =

@@ -10,6 +10,8 @@
 
 /* Of an element on the wire besides its bytes, at most. */
 enum { ELEMENT_OVERHEAD_BYTES = 24 };
+/* Of a list's old and new element; the rest of a frame is for the key and earlier elements. */
+#define PAIR_BYTES_MAX (KV_REPLY_FRAME_BYTES_MAX - 256 * KV_KIB)
 
 static void add_field(struct kv_event_builder *builder, const struct kv_element *element)
 {
@@ -212,7 +214,11 @@ static void add_change(struct kv_event_builder *builder, const struct kv_record 
         if (!record->tombstone && kv_slice_equal(kv_record_value(was), value)) {
             return;
         }
-        add_removed(builder, kv_record_value(was));
+        /* No frame holds two of the largest elements. The old one is then empty, as the previous
+         * value of such a string is. */
+        add_removed(builder,
+                    was->value_size + value.size > PAIR_BYTES_MAX ? kv_slice_of(NULL, 0)
+                                                                  : kv_record_value(was));
     } else if (record->tombstone && was) {
         add_removed(builder, element.name);
     }

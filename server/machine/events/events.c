@@ -162,8 +162,7 @@ bool kv_event_pack(struct kv_machine *machine,
         is_whole = kv_event_add_elements(&builder, event, room);
     }
     if (builder.event.previous &&
-        builder.kv.value.len + builder.previous.value.len > EVENT_BYTES_MAX) {
-        /* unreached: no test has two values of this size in an event */
+        2 * event->key.size + builder.kv.value.len + builder.previous.value.len > EVENT_BYTES_MAX) {
         builder.previous.value = (ProtobufCBinaryData){0, NULL};
     }
     append(&builder.event, buf);

@@ -57,7 +57,7 @@ static inline uint64_t kv_settings_data_limit(const struct kv_machine_settings *
 
     return room != 0 && (limit == 0 || room < limit) ? room : limit;
 }
-/* Returns the size of the largest value that clients of etcd and Memcached may store. */
+/* Returns the size of the largest value that clients of etcd may store. */
 static inline uint64_t kv_settings_etcd_value_limit(const struct kv_machine_settings *settings)
 {
     return settings->etcd_value_bytes != 0 ? settings->etcd_value_bytes : settings->value_bytes;

@@ -322,13 +322,14 @@ static int remove_large(struct kv_collection *list,
         kv_element_seek_before(list, kv_slice_of(NULL, 0), false, &cursor);
     }
     while (n < limit && (record = kv_element_next(&cursor, &visited))) {
-        int status = kv_store_work(store, visited, refusal);
+        const bool is_equal = kv_slice_equal(kv_record_value(record), element);
+        const int status = (is_equal ? kv_store_work : kv_store_steps)(store, visited, refusal);
 
         if (status != 0) {
             return status;
         }
         visited = 0;
-        if (kv_slice_equal(kv_record_value(record), element)) {
+        if (is_equal) {
             positions = kv_store_grow(store, positions, n, &capacity, sizeof *positions);
             positions[n++] = position_of(record);
         }

@@ -162,6 +162,10 @@ int kv_machine_zset_collect(struct kv_collection *zset,
     if (zset->is_large && n > store->work_max) {
         return kv_store_work(store, n, refusal);
     }
+    status = kv_held_check(&store->held, n * KV_HELD_ELEMENT_BYTES, refusal);
+    if (status != 0) {
+        return status;
+    }
     members = *ret_members = kv_store_alloc(store, n * sizeof *members);
     if (!zset->is_large) {
         collect_packed(&zset->packed, members);

@@ -9,7 +9,7 @@ from django.utils.module_loading import import_string
 from kvcluster import HOST
 
 pytestmark = pytest.mark.cluster(
-    nodes=1, options=[f"--redis-listen={HOST}:0", "--memory-limit=1GiB"]
+    nodes=1, options=[f"--redis-listen={HOST}:0", "--memory-limit=2GiB"]
 )
 
 

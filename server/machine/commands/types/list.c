@@ -1,5 +1,6 @@
 /* Lists: elements by place. */
 #include "server/machine/types/list.h"
+#include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 
 #include <inttypes.h>
@@ -294,7 +295,7 @@ static int find_pivot(struct kv_collection *list,
             *ret_place = i;
             return 0;
         }
-        status = kv_store_work(list->store, cursor.n_visited, &answer->refusal);
+        status = kv_store_steps(list->store, cursor.n_visited, &answer->refusal);
         cursor.n_visited = 0;
     }
     return status
@@ -536,7 +537,7 @@ int kv_run_list_range(struct kv_machine *machine,
     if (to - from > machine->settings.work_elements) {
         return kv_machine_work(machine, to - from, answer);
     }
-    begin_elements(machine, answer, to - from);
+    begin_elements(machine, answer, kv_min_u64(to - from, room / ELEMENT_OVERHEAD_BYTES));
     if (to > from) {
         status = kv_machine_list_seek(&list, from, &answer->refusal, &cursor);
     }

@@ -68,6 +68,7 @@ static const uint64_t *choose_different(struct kv_machine *machine, uint64_t n, 
     for (uint64_t i = 0; i < n; i++) {
         uint64_t greatest = count - n + i;
 
+        kv_fiber_step();
         chosen[i] = next_random(&state) % (greatest + 1);
         if (!note(table, capacity, chosen[i])) {
             chosen[i] = greatest;

@@ -213,6 +213,10 @@ static int collect(struct sorting *sorting)
         return kv_store_work(store, kv_collection_count(&source), refusal);
     }
     sorting->n = kv_collection_count(&source);
+    status = kv_held_check(&store->held, sorting->n * KV_HELD_ELEMENT_BYTES, refusal);
+    if (status != 0) {
+        return status;
+    }
     sorting->items = kv_reply_alloc(sorting->machine, sorting->n * sizeof *sorting->items);
     memset(sorting->items, 0, sorting->n * sizeof *sorting->items);
     return record->type == KV_MACHINE_TYPE_LIST  ? collect_list(sorting, &source)

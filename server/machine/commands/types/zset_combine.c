@@ -124,6 +124,8 @@ static void add_item(struct combination *all, struct found item)
     all->items =
         kv_reply_grow(all->machine, all->items, all->n, &all->capacity, sizeof *all->items);
     all->items[all->n++] = item;
+    /* The array and its earlier copies take more than an element of work counts. */
+    all->machine->store.held.scratch_bytes += KV_HELD_ELEMENT_BYTES / 2;
 }
 
 static int append_set(struct combination *all, struct kv_collection *set, size_t source)
@@ -159,6 +161,8 @@ static int append(struct combination *all, size_t source)
     }
     for (uint64_t i = 0; status == 0 && i < kv_collection_count(&zset); i++) {
         add_item(all, (struct found){members[i], source});
+        kv_fiber_step();
+        status = kv_held_check(&all->machine->store.held, 0, &all->answer->refusal);
     }
     return status;
 }

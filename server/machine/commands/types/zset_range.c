@@ -299,6 +299,10 @@ static int store_part(struct kv_machine *machine,
     if (n > machine->settings.work_elements) {
         return kv_machine_work(machine, n, answer);
     }
+    status = kv_held_check(&machine->store.held, n * KV_HELD_ELEMENT_BYTES, &answer->refusal);
+    if (status != 0) {
+        return status;
+    }
     members = kv_reply_alloc(machine, n * sizeof *members);
     if (n > 0) {
         seek_part(part, &cursor);

@@ -268,6 +268,8 @@ static void wrong_compares(void **state)
 
 static void the_number_of_operations_is_bounded(void **state)
 {
+    struct kv_machine_settings settings = *kv_machine_settings_loosest();
+    struct kv_error error;
     Kv__Request *txn = call_txn(&arena);
     Kv__Reply *reply;
 
@@ -282,10 +284,10 @@ static void the_number_of_operations_is_bounded(void **state)
     assert_int_equal(reply->revision, 2);
     kv__reply__free_unpacked(reply, NULL);
     call_otherwise(&arena, txn, call_counter_add(&arena, "n", 1));
-    reply = ask(txn);
-    assert_int_equal(reply->code, KV__CODE__TOO_LARGE);
-    assert_non_null(strstr(reply->message, "4096 operations"));
-    kv__reply__free_unpacked(reply, NULL);
+    assert_int_equal(kv_command_validate(txn, &settings, &error), 0);
+    settings.version = 10;
+    assert_int_equal(kv_command_validate(txn, &settings, &error), KV_TOO_LARGE);
+    assert_non_null(strstr(error.message, "4096 operations"));
     expect(call_config_set(&arena, "work-limit", 100), KV__CODE__OK);
     txn->txn->n_otherwise = 0;
     reply = ask(txn);

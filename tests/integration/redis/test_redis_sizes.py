@@ -1,0 +1,107 @@
+"""The sizes that Redis programs bring, on a new cluster with default settings."""
+
+import pytest
+import redis
+
+from kvcluster import HOST, WITH_REDIS, kv, wait_until
+
+pytestmark = pytest.mark.cluster(options=[WITH_REDIS, "--memory-limit=2GiB"])
+
+KEY = b"k" * 32768
+# Around the sizes at which the record, the index of scores and the cursor change their form.
+NAMES = [b"x" * size for size in (65518, 65519, 65520, 65526, 65527, 65528, 70000, 8 << 20)]
+
+
+def connect(node, database=0):
+    return redis.Redis(HOST, node.ports["redis"], database, socket_timeout=60)
+
+
+def setting(node, name):
+    return node.call(config_get=kv.ConfigGet(name=name)).config_get.entry.value
+
+
+@pytest.fixture
+def client(cluster):
+    node = cluster.followers()[0]
+    wait_until(lambda: setting(node, "key-limit") > len(KEY), "the cluster has its settings")
+    with connect(node) as client:
+        client.flushall()
+        yield client
+
+
+def test_long_names_are_scanned_and_survive_a_snapshot(cluster, client):
+    for name in NAMES:
+        assert client.zadd(KEY, {name: 1}) == client.sadd("s", name) == 1
+        assert client.hset("h", name, "v") == 1
+        assert client.execute_command("HEXPIRE", "h", 1000, "FIELDS", 1, name) == [1]
+    node = cluster.followers()[0]
+    with connect(node) as other:
+        assert other.hlen("h") == len(NAMES) and other.save()
+    node.terminate()
+    node.start()
+    cluster.wait_serving()
+    with connect(node) as other:
+        for found in (
+            other.zrange(KEY, 0, -1),
+            [name for name, _ in other.zscan_iter(KEY, count=1)],
+            other.sscan_iter("s", count=1),
+            [name for name, _ in other.hscan_iter("h", count=1)],
+        ):
+            assert list(map(len, found)) == list(map(len, NAMES))
+        assert other.zrem(KEY, NAMES[-1]) == other.hdel("h", NAMES[-1]) == 1
+
+
+def test_pages_of_the_longest_members_fit_a_reply(client, node):
+    for last in b"a", b"b":
+        client.sadd("s", NAMES[-1][1:] + last)
+    first = node.call(set_members=kv.SetMembers(key=b"s")).set_members
+    second = node.call(set_members=kv.SetMembers(key=b"s", cursor=first.cursor)).set_members
+    assert [name[-1:] for name in [*first.elements, *second.elements]] == [b"a", b"b"]
+    assert first.more and not second.more
+
+
+def test_long_keys_and_names_are_exported_and_imported(cluster, client, tmp_path):
+    client.zadd(KEY, {NAMES[-2]: 1})
+    client.hset("h", NAMES[-2], "v")
+    (tmp_path / "all").write_text(cluster.kvctl("export", "--lines").stdout)
+    client.flushall()
+    done = cluster.kvctl("import", "--lines", str(tmp_path / "all"))
+    assert done.returncode == 0, done.stderr
+    assert (client.zscore(KEY, NAMES[-2]), client.hget("h", NAMES[-2])) == (1, b"v")
+
+
+def test_the_longest_key_and_value_fit_each_database(client, node):
+    with connect(node, 15) as other:
+        assert other.set(KEY, NAMES[-1], ex=100) and other.keys() == [KEY]
+        with pytest.raises(redis.ResponseError, match="the limit is 32776"):
+            other.set(KEY + b"k", "v")
+
+
+def test_a_transaction_watches_and_sets_100000_keys(client):
+    keys = [f"page:{number}" for number in range(100_000)]
+    with client.pipeline() as pipeline:
+        pipeline.watch(*keys)
+        pipeline.multi()
+        for key in keys:
+            pipeline.set(key, 1)
+        assert pipeline.execute() == [True] * len(keys)
+        pipeline.watch(*keys)
+        client.incr(keys[-1])
+        pipeline.multi()
+        with pytest.raises(redis.WatchError):
+            pipeline.set("late", 1).execute()
+
+
+def test_a_write_walks_a_long_list(client):
+    client.rpush("l", *range(300_000))
+    assert client.linsert("l", "before", 299_999, "x") == 300_001
+    assert client.lrem("l", 0, "x") == 1
+
+
+def test_history_follows_the_data_limit_until_it_is_set(cluster, client, node):
+    assert setting(node, "history-age") == 24 * 3600 * 1000
+    cluster.kvctl("config", "set", "data-limit", "8GiB")
+    assert setting(node, "history-bytes") == 1 << 30
+    cluster.kvctl("config", "set", "history-bytes", "1MiB")
+    cluster.kvctl("config", "set", "data-limit", "4GiB")
+    assert setting(node, "history-bytes") == 1 << 20
