@@ -393,9 +393,10 @@ static struct remote_op *decode_remote(struct remote_batch *batch, struct kv_sli
     struct kv_error error;
     bool unknown;
 
+    /* A full MULTI with its watched keys has more structs than a native request may have. */
     if (!fits_memory(bytes.size) ||
-        kv_proto_scan(&kv__request__descriptor, bytes, KV_DECODED_BYTES_MAX, &unknown, &error) !=
-            0) {
+        kv_proto_scan(
+            &kv__request__descriptor, bytes, 2 * KV_DECODED_BYTES_MAX, &unknown, &error) != 0) {
         return NULL;
     }
     remote = kv_arena_alloc(&batch->arena, sizeof *remote);

@@ -15,7 +15,7 @@ void kv_memcached_conn_refresh(struct memcached_conn *client)
 
     host->value_bytes = settings->value_bytes;
     host->work_elements = settings->work_elements;
-    host->ttl_max_ms = settings->ttl_max_ms;
+    host->ttl_max_ms = settings->ttl_max_ms < KV_TTL_MAX_MS ? settings->ttl_max_ms : KV_TTL_MAX_MS;
     host->unix_ms = settings->epoch_ms ? settings->epoch_ms + (uint64_t)status->cluster_time_ms : 0;
     host->is_stranger = kv_login_of(&client->conn)->is_stranger;
 }

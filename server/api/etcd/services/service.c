@@ -47,7 +47,9 @@ void kv_etcd_fail_code(struct kv_net_call *call, Kv__Code code, const char *mess
 static bool is_own_limit(const Kv__Hint *hint)
 {
     return hint != NULL &&
-           (strcmp(hint->limit, "work-limit") == 0 || strcmp(hint->limit, "reply-limit") == 0);
+           (strcmp(hint->limit, "work-limit") == 0 || strcmp(hint->limit, "reply-limit") == 0 ||
+            strcmp(hint->limit, "written-bytes") == 0 ||
+            strcmp(hint->limit, "command-memory") == 0);
 }
 
 bool kv_etcd_failed(struct kv_net_call *call, const Kv__Reply *reply)
