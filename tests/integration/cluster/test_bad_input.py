@@ -255,8 +255,8 @@ def test_requests_that_are_wrong_say_how(one):
     client = one.nodes[1].client()
     for command, code, words in [
         ({"put": kv.Put(key=b"", value=b"x")}, kv.INVALID, ["key is empty"]),
-        ({"put": kv.Put(key=b"k" * 4097, value=b"x")}, kv.TOO_LARGE, ["4097", "4096"]),
-        ({"put": kv.Put(key=b"k", value=b"x" * (3 << 19) + b"x")}, kv.TOO_LARGE, ["1572865", "value-limit"]),
+        ({"put": kv.Put(key=b"k" * 32777, value=b"x")}, kv.TOO_LARGE, ["32777", "32776"]),
+        ({"put": kv.Put(key=b"k", value=b"x" * (8 << 20) + b"x")}, kv.TOO_LARGE, ["8388609", "value-limit"]),
         ({"put": kv.Put(key=b"k", ttl_ms=0)}, kv.INVALID, ["ttl", "1 or more"]),
         ({"get": kv.Get(key=b"k", at_revision=99)}, kv.FUTURE_REVISION, ["99"]),
         ({"get": kv.Get(key=b"k", at_revision=-1)}, kv.INVALID, ["negative"]),
@@ -283,7 +283,7 @@ def test_leases_and_times_that_are_wrong_say_how(one):
     # Asking keeps nothing alive.
     wait_until(lambda: client.call(lease_info=kv.LeaseInfo(lease_id=8)).code == kv.NOT_FOUND, "the lease ends")
     wait_until(lambda: client.get(b"k").code == kv.NOT_FOUND, "its key ends")
-    too_long = 1 << 62
+    too_long = 1 << 63
     for command, code, words in [
         ({"lease_keep_alive": kv.LeaseKeepAlive(lease_ids=[8])}, kv.NOT_FOUND, ["lease 8"]),
         ({"lease_keep_alive": kv.LeaseKeepAlive()}, kv.INVALID, ["no lease"]),
@@ -408,7 +408,7 @@ def test_settings_are_replicated_and_survive_a_restart(tmp_path):
     with Cluster(tmp_path) as cluster:
         client = cluster.nodes[1].client()
         reply = client.call(config_set=kv.ConfigSet(name="value-limit", value=2000))
-        assert reply.code == kv.OK and reply.config_set.previous == 3 << 19
+        assert reply.code == kv.OK and reply.config_set.previous == 8 << 20
         for node in cluster.nodes.values():
             node.terminate()
         for node in cluster.nodes.values():

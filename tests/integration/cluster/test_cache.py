@@ -18,7 +18,7 @@ def kvctl(cluster, *words, **options):
 
 def test_kvctl_sets_the_prefix(cluster):
     assert kvctl(cluster, "config", "get", "cache-prefix") == "memcached/\n"
-    assert kvctl(cluster, "config", "get", "value-limit") == "1572864\n"
+    assert kvctl(cluster, "config", "get", "value-limit") == "8388608\n"
     assert kvctl(cluster, "-o", "value", "config", "set", "cache-prefix", "") == "memcached/\n"
     assert kvctl(cluster, "-o", "json", "config", "get", "cache-prefix") == '{"value":""}\n'
     kvctl(cluster, "config", "set", "cache-prefix", "x" * 64, code=4)

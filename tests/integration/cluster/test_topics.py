@@ -289,7 +289,7 @@ def test_bad_subscriptions_are_refused(alone, fields, code, words):
 def test_bad_publications_are_refused(alone):
     client = alone.nodes[1].client()
     for topic, payload, code in ((b"", b"x", kv.INVALID), (b"x" * 4097, b"", kv.TOO_LARGE),
-                                 (b"a", b"x" * ((3 << 19) + 1), kv.TOO_LARGE)):
+                                 (b"a", b"x" * ((8 << 20) + 1), kv.TOO_LARGE)):
         reply = client.call(publish=kv.Publish(topic=topic, payload=payload))
         assert reply.code == code and reply.message
     assert client.call(config_set=kv.ConfigSet(name="topic-limit", value=1)).code == kv.OK

@@ -123,7 +123,7 @@ def test_hash_by_protobuf(types):
     assert types.call(hash_set=kv.HashSet(key=key, fields=twice)).count == 1
     assert list(types.call(hash_get=kv.HashGet(key=key, fields=[b""])).values) == [b"2"]
     assert types.call(hash_delete=kv.HashDelete(key=key, fields=[b"", b""])).count == 1
-    types.refused(kv.TOO_LARGE, hash_set=kv.HashSet(key=key, fields=[kv.HashField(name=b"x" * 65520)]))
+    types.refused(kv.TOO_LARGE, hash_set=kv.HashSet(key=key, fields=[kv.HashField(name=b"x" * ((8 << 20) + 1))]))
     types.refused(kv.INVALID, hash_set=kv.HashSet(key=key))
     result = types.call(hash_names=kv.HashNames(key=key, limit=1))
     assert (list(result.elements), result.more, result.cursor) == ([b"\x00f"], True, b"\x00f")

@@ -248,7 +248,7 @@ def test_progress_notify_and_bad_requests(client):
     with client.stream("Watch") as stream:
         for fields, reason in [({"key": b"k", "start_revision": -1}, "has been compacted"),
                                ({"key": b"k", "watch_id": -1}, "choose another"),
-                               ({"key": bytes(5000)}, "5000")]:
+                               ({"key": bytes(50000)}, "50000")]:
             refusal = create(stream, **fields)
             assert (refusal.watch_id, refusal.created, refusal.canceled) == (-1, True, True)
             assert reason in refusal.cancel_reason

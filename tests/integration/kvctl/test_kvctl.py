@@ -118,8 +118,9 @@ def test_large_ranges_and_deletion_in_pieces(kvctl, server):
 
 
 def test_settings_take_units_and_say_what_is_in_force(kvctl):
+    kvctl("config", "set", "history-bytes", "256MiB")
     try:
-        assert kvctl("config", "set", "history-age", "600") == b"OK, was 600000\nhistory-age: 600ms\n"
+        assert kvctl("config", "set", "history-age", "600") == b"OK, was 86400000\nhistory-age: 600ms\n"
         assert kvctl("config", "set", "history-age", "1.5h") == b"OK, was 600\nhistory-age: 90m\n"
         assert kvctl("config", "set", "history-bytes", "64MB") == b"OK, was 268435456\nhistory-bytes: 64MiB\n"
         assert kvctl("config", "get", "history-bytes") == b"67108864\n"
@@ -151,7 +152,8 @@ def test_del(kvctl):
 
 
 def test_errors_name_the_limit(kvctl):
-    assert b"4096" in kvctl("put", "k" * 4097, "v", code=4)
+    assert b"32776" in kvctl("put", "k" * 32777, "v", code=4)
+    kvctl("config", "set", "value-limit", "1536KiB")
     assert b"1572864" in kvctl("put", "k", "-", stdin=b"x" * 1572865, code=4)
     assert b"NOT_FOUND" in kvctl("get", "nothing", code=2)
     assert b"INVALID" in kvctl("get", "", code=4)

@@ -297,6 +297,7 @@ def test_a_deletion_that_is_interrupted_counts(types):
     """It prints how many keys are gone, and the same command applies the rest."""
     prefix = types.key("gone/")
     there = 150000
+    types.ctl("config", "set", "work-limit", "100000")
     for start in range(0, there, 1000):
         keys = [f"{prefix}{i:06}".encode() for i in range(start, start + 1000)]
         types.call(txn=kv.Txn(then=[kv.Request(put=kv.Put(key=key, value=b"v")) for key in keys]))

@@ -144,7 +144,7 @@ def test_tables_of_the_cluster(kvctl, endpoints):
         ("status", "ENDPOINT NODE ROLE", f"{endpoints} 1 leader"),
         ("health", "ENDPOINT HEALTH", f"{endpoints} healthy"),
         ("member list", "NODE ROLE STATE", "1 voter leader"),
-        ("config list", "NAME VALUE UNIT", "value-limit 1572864 bytes"),
+        ("config list", "NAME VALUE UNIT", "value-limit 8388608 bytes"),
         ("quota list", "PREFIX KEYS", "q/ 0 of 9"),
         ("topics t", "TOPIC MESSAGES", "t 1"),
         ("user list", "USER LOGIN", "u certificate r"),

@@ -66,7 +66,7 @@ def test_a_follower_forwards_a_thousand_writes_of_one_turn(cluster):
 # ---------------------------------------------------------------- the shell
 
 REVISION = re.compile("revision [0-9]+")
-SCRIPT = ["put a 1", "put a 2", "put a 3 --if-absent", "hset a f v", f"put {'k' * 5000} v",
+SCRIPT = ["put a 1", "put a 2", "put a 3 --if-absent", "hset a f v", f"put {'k' * 50000} v",
           "incr n", "incr n", "get a", "get none", "exists n none", "get n", "incrby n many",
           "rpush l x y", "lpop l", "getset a 4", "nonsense", "ls", "del a", "get a", "llen l"]
 
@@ -110,7 +110,7 @@ def test_reads_whose_replies_exceed_a_batch_are_all_answered(ctl):
 
 def test_writes_stay_in_order_around_those_that_a_node_refuses(ctl):
     """Such a write never reaches the session, so those after it are sent again."""
-    lines = [f"put {'k' * 5000} v" if i % 50 == 7 else f"rpush list {i}" for i in range(300)]
+    lines = [f"put {'k' * 50000} v" if i % 50 == 7 else f"rpush list {i}" for i in range(300)]
     code, output, errors = ctl("pipe", stdin="\n".join(lines))
     assert (code, output) == (4, "294 done, 6 failed\n")
     named = re.findall("^line ([0-9]+): kvctl put: TOO_LARGE", errors, re.M)

@@ -51,6 +51,13 @@ def kvd(cluster):
         yield kvd
 
 
+@pytest.fixture
+def small_values(cluster):
+    assert cluster.kvctl("config", "set", "value-limit", "1536KiB").returncode == 0
+    yield
+    cluster.kvctl("config", "set", "value-limit", "8MiB")
+
+
 class Importer:
     """kvctl import, with journals of the test's own."""
 
@@ -182,13 +189,13 @@ def test_restore_answers_as_redis_does(redis, kvd):
         assert found == expected or command[0] == "HELLO", command
 
 
-def test_a_payload_that_kvd_cannot_hold_changes_nothing(kvd):
+def test_a_payload_that_kvd_cannot_hold_changes_nothing(small_values, kvd):
     megabyte = rdb.repeated(b"x", 4000)
     kvd.call("SET", "k", "before")
     for value, error in (
         (b"\7" + rdb.MODULE_DATA, b"ReJSON-RL"),
         (b"\x63", b"type 99"),
-        (b"\2\2\1a" + rdb.repeated(b"x", 300), b"a member has 79201 bytes"),
+        (b"\2\2\1a" + rdb.repeated(b"x", 8000), b"a member has 2112001 bytes"),
         (b"\x12\1\2" + rdb.repeated(b"x", 1), b"Bad data format"),
     ):
         assert error in kvd.call("RESTORE", "k", 0, rdb.payload(value), "REPLACE")
@@ -211,7 +218,7 @@ def test_the_decoding_of_payloads_counts_against_limits(kvd):
     kvd.send(encode("CLIENT", "REPLY", "OFF") + five + encode("CLIENT", "REPLY", "ON") + five)
     assert [kvd.read() for _ in range(6)] == [OK] + [b"-ERR Bad data format\r\n"] * 5
     script = "for i = 1, 100 do redis.pcall('RESTORE', 'k', 0, ARGV[1], 'REPLACE') end"
-    assert b"work-limit" in kvd.call("EVAL", script, 0, payload)
+    assert b"script-steps" in kvd.call("EVAL", script, 0, payload)
 
 
 def test_a_restore_that_fails_changes_nothing(cluster, kvd):
@@ -225,7 +232,7 @@ def test_a_restore_that_fails_changes_nothing(cluster, kvd):
     before = content(kvd)
     assert before[b"k"][1] > 0 and before[b"k"][2] == [b"a", b"a"]
     assert restore({"type": kv.TYPE_HASH, "fields": fields}, continues=True) == kv.WRONG_TYPE
-    fields.append(kv.FieldContent(until_ms=2**63))
+    fields.append(kv.FieldContent(until_ms=2**64 - 1))
     assert restore({"type": kv.TYPE_HASH, "fields": fields}) == kv.OUT_OF_BOUNDS
     for kind in kv.TYPE_NONE, kv.TYPE_STRING, kv.TYPE_HASH, kv.TYPE_STREAM, kv.TYPE_LIMITER:
         assert restore({**elements, "type": kind}) == kv.INVALID
@@ -278,7 +285,7 @@ def test_a_corrupt_file_is_named_and_changes_nothing(redis, kvd, move, folder, t
     )
 
 
-def test_what_kvd_cannot_hold_is_named_and_the_rest_is_imported(kvd, move):
+def test_what_kvd_cannot_hold_is_named_and_the_rest_is_imported(small_values, kvd, move):
     late_member = (
         b"\2" + rdb.length(LARGE + 1) + b"".join(rdb.string(b"%d" % i) for i in range(LARGE))
     )
@@ -288,7 +295,7 @@ def test_what_kvd_cannot_hold_is_named_and_the_rest_is_imported(kvd, move):
         b"json": b"\7" + rdb.MODULE_DATA,
         b"huge": b"\0" + rdb.repeated(b"x", 40_000),
         b"over the limit": b"\0" + rdb.repeated(b"x", 8000),
-        b"half": late_member + rdb.repeated(b"x", 300),
+        b"half": late_member + rdb.repeated(b"x", 8000),
         b"good": b"\0\1v",
     }
     data = rdb.file(

@@ -77,6 +77,7 @@ def test_command_tells_what_redis_tells(redis: str, kvd: tuple[str, int]) -> Non
         # A redis that is no sentinel does not have them.
         later |= {name for name in rows if name.startswith(b"sentinel")}
         later |= {name for name in rows if re.match(rb"hp?(expire|ttl)|hpersist", name)}
+        later |= {b"delex", b"delifeq", b"hgetdel", b"hgetex", b"hsetex"}
         later.add(b"migrate")  # kvd refuses it, so it has no keys
         assert len(rows) == len(set(rows)) > 100
         if version_of(theirs) >= (7, 2):

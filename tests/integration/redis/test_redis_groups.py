@@ -59,7 +59,7 @@ def test_other_commands_keep_their_place(cluster: Cluster) -> None:
         wait_for_groups(node, client)
         pair = ["INCR n", "GET n"]
         answers = ask(client, *pair * 2, "SELECT 1", *pair * 2, "INCRBY n x", *pair,
-                      "GET " + "k" * 5000, *pair, "MULTI", *pair, "EXEC")
+                      "GET " + "k" * 50000, *pair, "MULTI", *pair, "EXEC")
         assert answers[:9] == [1, b"1", 2, b"2", b"OK", 1, b"1", 2, b"2"]
         assert answers[9].startswith(b"ERR value") and answers[12].startswith(b"ERR")
         assert answers[10:12] + answers[13:15] == [3, b"3", 4, b"4"]

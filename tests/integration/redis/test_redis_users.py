@@ -63,6 +63,7 @@ WORDS = {
     **dict.fromkeys(["georadiusbymember", "georadiusbymember_ro"], "a b 1 m"),
     **dict.fromkeys(["hexpire", "hexpireat", "hpexpire", "hpexpireat"], "a 9 fields 1 f"),
     **dict.fromkeys(["hexpiretime", "hpexpiretime", "httl", "hpttl", "hpersist"], "a fields 1 f"),
+    "hgetdel": "a fields 1 f", "hgetex": "a fields 1 f", "hsetex": "a fields 1 f v",
 }
 names = (f"user{i}" for i in itertools.count())
 

@@ -120,7 +120,7 @@ def test_a_hello_tells_a_stranger_nothing(rig):
     assert fields(rig.node.client().hello) == {"protocol_version", "limits"}
     known = rig.node.user("root", ROOT_PASSWORD).hello
     assert {"cluster_id", "node_id", "leader_address", "server_version", "login"} <= fields(known)
-    assert rig.node.client().hello.limits.value_bytes > known.limits.value_bytes
+    assert rig.node.client().hello.limits.reply_bytes > known.limits.reply_bytes
 
 
 def test_every_command_needs_a_login(rig):

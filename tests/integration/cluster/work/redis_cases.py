@@ -157,10 +157,15 @@ geosearchstore new @geo frommember m0 bybox 900 900 km asc
 get @string
 getbit @string 1
 getdel @string
+delex @string ifeq BIG
+delifeq @string BIG
 getex @string ex 1000
 getrange @string 0 -1
 getset @string BIG
 hdel @hash <m#>
+hgetdel @hash fields COUNT <m#>
+hgetex @hash ex 1000 fields COUNT <m#>
+hsetex new ex 1000 fields 1 m BIG
 hello 3 <setname,n>
 hexists @hash BIG
 hexpire @hash 1000 fields COUNT <m#>

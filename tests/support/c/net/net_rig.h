@@ -238,6 +238,7 @@ static inline struct kv_node *start_with(struct kv_server_options options)
     struct kv_error error;
 
     snprintf(status.leader_address, sizeof status.leader_address, "leader.test:4700");
+    status.settings.key_bytes = KV_KEY_BYTES_MAX;
     status.settings.value_bytes = KV_VALUE_BYTES_DEFAULT;
     status.settings.reply_bytes = KV_REPLY_BYTES_DEFAULT;
     status.settings.work_elements = KV_WORK_ELEMENTS_DEFAULT;

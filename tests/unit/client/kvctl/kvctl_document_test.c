@@ -255,20 +255,20 @@ static void test_by_hand(void **state)
 
 static void test_length_of_names(void **state)
 {
-    static char name[KV_ELEMENT_NAME_BYTES_MAX + 2];
+    static char name[KV_VALUE_BYTES_MAX + 2];
     static char text[sizeof name + 16];
     struct kvctl_document document;
     struct kv_error error = {0};
 
     (void)state;
     assert_int_equal(parse("a: {$set: ['']}\n", &document, &error), 0);
-    memset(name, 'x', KV_ELEMENT_NAME_BYTES_MAX);
+    memset(name, 'x', KV_VALUE_BYTES_MAX);
     snprintf(text, sizeof text, "a: {$set: [%s]}\n", name);
     assert_int_equal(parse(text, &document, &error), 0);
-    name[KV_ELEMENT_NAME_BYTES_MAX] = 'x';
+    name[KV_VALUE_BYTES_MAX] = 'x';
     snprintf(text, sizeof text, "a: {$set: [%s]}\n", name);
     assert_int_equal(parse(text, &document, &error), KV_INVALID);
-    assert_non_null(strstr(error.message, "a field name or member has at most 65519 bytes"));
+    assert_non_null(strstr(error.message, "a field name or member has at most 8388608 bytes"));
 }
 
 static void test_wrong(void **state)
@@ -288,7 +288,7 @@ static void test_wrong(void **state)
         {"$hash: {a: b}\n", "f line 1: expected a mapping of keys"},
         {"a: ~\n", "null is not a value"},
         {"{\"a\": {\"b\": null}}", "f line 1: null is not a value"},
-        {"'': x\n", "a key has 1 to 4096 bytes"},
+        {"'': x\n", "a key has 1 to 32776 bytes"},
         {"a: {$conter: 5}\n", "\"$conter\" is not a type (types: $string $counter "},
         {"a: {x: {$sets: y}}\n", "write a key of this name as $base64:JHNldHM="},
         {"a: b\n\x1b[31mred: x\n", "f line 2: this line has a control character: write it"},

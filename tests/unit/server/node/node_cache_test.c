@@ -136,9 +136,10 @@ static void a_new_cluster_has_the_new_settings(void **state)
 
     (void)state;
     assert_string_equal(settings_of(leader)->cache_prefix, "c/");
-    assert_int_equal(settings_of(leader)->value_bytes, 1536 * KV_KIB);
+    assert_int_equal(settings_of(leader)->value_bytes, 8 * KV_MIB);
+    assert_int_equal(kv_settings_etcd_value_limit(settings_of(leader)), 1536 * KV_KIB);
     assert_int_equal(settings_of(leader)->lease_ttl_max_ms, 9000000000000);
-    assert_int_equal(settings_of(leader)->history_age_ms, 600000);
+    assert_int_equal(settings_of(leader)->history_age_ms, 86400000);
 }
 
 static void an_upgraded_cluster_has_no_cache(void **state)
@@ -154,7 +155,9 @@ static void an_upgraded_cluster_has_no_cache(void **state)
     }
     cluster_run_ms(cluster, 3000);
     leader = cluster_await_leader(cluster, 5000);
+    assert_int_equal(ASK(leader, "config_set { name: 'work-limit' value: 500000 }"), 0);
     assert_int_equal(ASK(leader, "cluster_upgrade { }"), 0);
+    assert_int_equal(settings_of(leader)->script_steps, 100000000);
     assert_int_equal(settings_of(leader)->version, KV_MACHINE_VERSION);
     assert_int_equal(settings_of(leader)->value_bytes, KV_MIB);
     assert_int_equal(ASK(leader, "config_set { name: 'data-limit' value: 50 }"), 0);

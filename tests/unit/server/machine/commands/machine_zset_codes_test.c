@@ -156,7 +156,7 @@ static void other_types_stay_as_they_are(void **state)
 
 static void names_are_checked(void **state)
 {
-    static uint8_t long_name[KV_ELEMENT_NAME_BYTES_MAX + 1];
+    static uint8_t long_name[KV_VALUE_BYTES_DEFAULT + 1];
 
     (void)state;
     add.n_members = removal.n_members = score.n_members = 0;

@@ -12,7 +12,7 @@ static const struct digests {
     uint64_t libraries, calls, bounds;
 } versions[] = {
     {10, 0xf2e9ed51e69a1604, 0x298e40629cd07a1f, 0xe78af2157d442644},
-    {11, 0xf2e9ed51e69a1604, 0x298e40629cd07a1f, 0x04c0bdab18ce9ebc},
+    {11, 0xcb91e76d95abf223, 0xf73e827297dce943, 0xfca222590378f9ad},
 };
 static const struct digests *pinned;
 
