@@ -122,7 +122,7 @@ kv_count_keys(const struct kv_machine *machine, const Kv__KeyRange *range, uint6
 
 void kv_machine_reserve_kvs(struct kv_machine *machine, size_t n)
 {
-    size_t capacity = machine->kvs_capacity ? machine->kvs_capacity : 16;
+    size_t capacity = machine->kvs_capacity ? machine->kvs_capacity : 1;
     Kv__KeyValue *kvs = machine->kvs;
 
     if (n <= machine->kvs_capacity) {

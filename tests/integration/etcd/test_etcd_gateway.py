@@ -259,7 +259,7 @@ BAD_REQUESTS = {
     "two-ends": (request("/v3/kv/put", transfer_encoding="chunked"), 400, "is unclear"),
     "chunk": (request("/v3/kv/put", b"{}\r\n", **CHUNKED), 400, "SIZE CRLF"),
     "chunk-line": (request("/v3/kv/put", b"0" * 2000, **CHUNKED), 400, "SIZE CRLF"),
-    "trailers": (request("/v3/kv/put", b"0\r\n" + b"a:b\r\n" * 7000, **CHUNKED), 400, "CRLF"),
+    "trailers": (request("/v3/kv/put", b"0\r\n" + b"a:b\r\n" * 12000, **CHUNKED), 400, "CRLF"),
     "no host": (request("/v3/kv/put", host=None), 400, "needs a Host"),
     "two hosts": (request("/v3/kv/put", Host="b"), 400, "two Host"),
     "bare CR": (request("/v3/kv/put", cookie="a\rb"), 400, "CR without LF"),

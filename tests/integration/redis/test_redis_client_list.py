@@ -41,7 +41,8 @@ def test_filters_select_clients(kvd):
                 "FLAGS N": b"ba", "FLAGS P": b"", f"NOT-ID {ids[1]}": b"a",
                 f"IP {kvd[0]}": b"ba", f"LADDR {kvd[0]}:{kvd[1]}": b"ba"}.items():
             listed = a.call("CLIENT", "LIST", "ID", *ids, *words.split())
-            assert listed[:1] == b"$" and b"".join(re.findall(rb" name=(.)", listed)) == names, words
+            assert listed[:1] == b"$", words
+            assert b"".join(re.findall(rb" name=(.)", listed)) == names, words
         for words in ("NAME b DB", "NAME b DB 99", "NOT-IDLE 1", "MAXAGE 0", "FLAGS ?", "ID x"):
             assert a.call("CLIENT", "KILL", *words.split()).startswith(b"-ERR"), words
         assert a.call("CLIENT", "KILL", "ID", *ids) == b":1\r\n"

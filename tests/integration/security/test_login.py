@@ -426,7 +426,8 @@ def test_pages_need_a_login_and_probes_do_not(rig):
 def test_an_http_login_counts_for_one_request(rig):
     with Http(rig.node).socket as connection:
         connection.sendall(
-            f"GET /health HTTP/1.1\r\nHost: a\r\nAuthorization: {basic('root', ROOT_PASSWORD)}\r\n\r\n"
+            "GET /health HTTP/1.1\r\nHost: a\r\n"
+            f"Authorization: {basic('root', ROOT_PASSWORD)}\r\n\r\n"
             "GET /health HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n".encode()
         )
         _, first, second = connection.makefile("rb").read().split(b"HTTP/1.1 ")
