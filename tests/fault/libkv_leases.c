@@ -102,16 +102,20 @@ static bool is_there(const struct held *held, struct kv_error *ret_error)
     return kv_exists(client, &key, 1, NULL, NULL, &count, ret_error) < 0 || count == 1;
 }
 
+/* The last pass begins after the order to stop, so it sees all that the test has seen. */
 static void *look(void *arg)
 {
     struct kv_error error;
 
     (void)arg;
-    for (unsigned i = 0; !atomic_load(&stopping); i = (i + 1) % n_leases) {
-        if (!is_there(&leases[i], &error)) {
-            key_has_gone(&leases[i]);
+    for (bool last = false; !last;) {
+        last = atomic_load(&stopping);
+        for (unsigned i = 0; i < n_leases; i++) {
+            if (!is_there(&leases[i], &error)) {
+                key_has_gone(&leases[i]);
+            }
+            atomic_fetch_add(&n_looks, 1);
         }
-        atomic_fetch_add(&n_looks, 1);
     }
     return NULL;
 }

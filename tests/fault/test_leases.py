@@ -165,7 +165,7 @@ def play(cluster, held, rng, kinds, fault):
         judge_left(cluster, leaver, stream, swarm)
     wait_until(lambda: time.monotonic() > held.since + TTL_MS / 1000, "renewals have been needed")
     result = held.result()
-    assert result["torn"] == 0 and result["twice"] == 0 and result["looks"] > 100, result
+    assert result["torn"] == 0 and result["twice"] == 0 and result["looks"] > LEASES, result
     return result
 
 
