@@ -11,7 +11,15 @@
 #define KV_DATABASE_PREFIX "\xff\xffkvd\0d"
 enum { KV_DATABASE_BYTES = sizeof KV_DATABASE_PREFIX };
 
-/* Takes the prefix of a database from a key, and returns the database. */
+/* The store has no empty key. This one stands for that of database 0. */
+#define KV_EMPTY_KEY "\xff\xffkvd\1"
+
+static inline bool kv_keyspace_is_empty_key(struct kv_slice key)
+{
+    return key.size == sizeof KV_EMPTY_KEY - 1 && memcmp(key.data, KV_EMPTY_KEY, key.size) == 0;
+}
+
+/* Turns a key into the name that a client of Redis knows, and returns its database. */
 static inline uint8_t kv_keyspace_split(struct kv_slice *key)
 {
     const bool has_prefix = key->size >= KV_DATABASE_BYTES &&
@@ -20,6 +28,8 @@ static inline uint8_t kv_keyspace_split(struct kv_slice *key)
 
     if (database > 0) {
         *key = kv_slice_of(key->data + KV_DATABASE_BYTES, key->size - KV_DATABASE_BYTES);
+    } else if (kv_keyspace_is_empty_key(*key)) {
+        key->size = 0;
     }
     return database;
 }

@@ -238,10 +238,21 @@ kv_redis_key_in(struct kv_redis_call *call, uint8_t database, struct kv_slice na
     return (ProtobufCBinaryData){KV_DATABASE_BYTES + name.size, key};
 }
 
+ProtobufCBinaryData kv_redis_key_at(struct kv_redis_call *call, uint8_t database, uint32_t word)
+{
+    const struct kv_slice name = call->words[word];
+    const bool is_empty = name.size == 0 && database == 0 && !kv_redis_is_released(call);
+
+    return kv_redis_key_in(call, database, is_empty ? kv_slice_str(KV_EMPTY_KEY) : name);
+}
+
 struct kv_slice kv_redis_name_of(const struct kv_redis_call *call, ProtobufCBinaryData key)
 {
     const size_t before = call->database == 0 ? 0 : KV_DATABASE_BYTES;
 
+    if (kv_keyspace_is_empty_key(kv_slice_of_proto(key)) && !kv_redis_is_released(call)) {
+        return kv_slice_of(key.data, 0);
+    }
     return kv_slice_of(key.data + before, key.len - before);
 }
 

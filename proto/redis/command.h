@@ -167,13 +167,15 @@ void *kv_redis_ask_step(struct kv_redis_call *call,
 void *kv_redis_alloc(struct kv_redis_call *call, size_t size) KV_MUST_CHECK;
 /* The same, with a word as a string; "": it has a null byte. */
 char *kv_redis_string(struct kv_redis_call *call, uint32_t word) KV_MUST_CHECK;
-/* The key that has this name in a database. data NULL: no memory, which is answered. */
+/* Puts the prefix of a database before a name. data NULL: no memory, which is answered. */
 ProtobufCBinaryData
 kv_redis_key_in(struct kv_redis_call *call, uint8_t database, struct kv_slice name);
-/* The key that this word names in the client's database. */
+/* Returns the key that this word names in a database, ... */
+ProtobufCBinaryData kv_redis_key_at(struct kv_redis_call *call, uint8_t database, uint32_t word);
+/* ... and in the client's. */
 static inline ProtobufCBinaryData kv_redis_key(struct kv_redis_call *call, uint32_t word)
 {
-    return kv_redis_key_in(call, call->database, call->words[word]);
+    return kv_redis_key_at(call, call->database, word);
 }
 /* Takes the prefix of a database from a key, and returns the database. */
 uint8_t kv_redis_split_key(struct kv_slice *key);

@@ -132,7 +132,7 @@ void kv_redis_translate_copy(struct kv_redis_call *call)
     copy = kv_redis_ask(call, KV__REQUEST__COMMAND_COPY, &kv__copy__descriptor);
     if (copy) {
         copy->key = kv_redis_key(call, 1);
-        copy->to = kv_redis_key_in(call, (uint8_t)database, call->words[2]);
+        copy->to = kv_redis_key_at(call, (uint8_t)database, 2);
         copy->if_absent = !replaces;
         copy->keep_life = true;
     }
@@ -153,7 +153,7 @@ void kv_redis_translate_move(struct kv_redis_call *call)
     command = kv_redis_ask(call, KV__REQUEST__COMMAND_RENAME, &kv__rename__descriptor);
     if (command) {
         command->key = kv_redis_key(call, 1);
-        command->to = kv_redis_key_in(call, (uint8_t)database, call->words[1]);
+        command->to = kv_redis_key_at(call, (uint8_t)database, 1);
         command->if_absent = true;
     }
 }
