@@ -76,15 +76,21 @@ static enum kv_detected choose_upper_case(struct kv_slice line)
                                                               : KV_DETECTED_FRAMES;
 }
 
-/* memcached's binary protocol is told only to be refused in its own form. Its header has the size
- * of the key and of the extras where a frame has zeros and its kind. */
+/* A header of memcached's binary protocol has the size of the key and of the extras where a frame
+ * has zeros and its kind. Only a flush has extras without a key. The size of its body begins with a
+ * zero, and no protobuf message does. */
 static enum kv_detected choose_binary(struct kv_slice header)
 {
     if (header.size < 5) {
         return KV_DETECTED_MORE;
     }
-    return header.data[2] == 0 && header.data[3] == 0 && header.data[4] != 0 ? KV_DETECTED_FRAMES
-                                                                             : KV_DETECTED_TEXT;
+    if (header.data[2] != 0 || header.data[3] != 0 || header.data[4] == 0) {
+        return KV_DETECTED_TEXT;
+    }
+    if (header.size <= KV_FRAME_HEADER_BYTES) {
+        return KV_DETECTED_MORE;
+    }
+    return header.data[KV_FRAME_HEADER_BYTES] == 0 ? KV_DETECTED_TEXT : KV_DETECTED_FRAMES;
 }
 
 enum kv_detected kv_detect(struct kv_slice first)

@@ -120,16 +120,59 @@ follow_up(struct kv_conn *conn, struct kv_pipeline_command *former, struct kv_sl
     return 0;
 }
 
+static void send_last_answer_if_due(struct kv_conn *conn)
+{
+    const struct memcached_conn *client = client_of(conn);
+    const struct kv_buf *answer = &client->last_answer;
+
+    if (answer->size > 0 && kv_conn_is_open(conn) && !conn->last_word &&
+        (client->last_place == 0 || kv_pipeline_has_left(conn, client->last_place - 1))) {
+        kv_conn_put(conn, kv_buf_append(&conn->out.small, answer->data, answer->size));
+        kv_conn_end(conn);
+    }
+}
+
+/* Ends the connection with the error of a quiet get. Dalli takes that error for the end of its
+ * multi-get, and would take the values after it for those of its next keys. */
+static int
+end_with(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_slice error)
+{
+    struct memcached_conn *client = client_of(conn);
+    int status;
+
+    command->goes_on = true; /* its open place holds the later answers back */
+    client->last_place = command->request.id;
+    kv_buf_clear(&client->last_answer);
+    status = kv_buf_append(&client->last_answer, error.data, error.size);
+    kv_pipeline_close(conn);
+    send_last_answer_if_due(conn);
+    return status;
+}
+
+static void on_done(struct kv_conn *conn, struct kv_net_request *request)
+{
+    kv_pipeline_done(conn, request);
+    send_last_answer_if_due(conn);
+}
+
 static int
 conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_slice *answer)
 {
     const struct kv_memcached_call *call = command->request.owner;
 
+    if (client_of(conn)->last_answer.size > 0 &&
+        command->request.id > client_of(conn)->last_place) {
+        answer->size = 0;
+        return 0;
+    }
     if (call->outcome == KV_MEMCACHED_GOES_ON) {
         return follow_up(conn, command, *answer);
     }
     if (call->outcome == KV_MEMCACHED_SPLIT) {
         return split(conn, command);
+    }
+    if (call->outcome == KV_MEMCACHED_FAILED && call->form.hides_miss) {
+        return end_with(conn, command, *answer);
     }
     if (call->outcome == KV_MEMCACHED_FAILED && call->is_partial) {
         kv_memcached_abandon(&client_of(conn)->reader);
@@ -147,8 +190,16 @@ static void on_open(struct kv_conn *conn)
     struct memcached_conn *client = client_of(conn);
 
     client->host.prefix = kv_slice_str(conn->thread->server->options.config->memcached_prefix);
+    client->host.is_binary = kv_memcached_is_binary(kv_buf_slice(&conn->in));
+    kv_buf_init(&client->last_answer, KV_CONTROL_FRAME_BYTES_MAX);
     client->tally = kv_api_thread_state(conn->thread, &kv_api_memcached);
     kv_pipeline_open(conn, &client->pipeline, &ops);
+}
+
+static void deinit(struct kv_conn *conn)
+{
+    kv_buf_deinit(&client_of(conn)->last_answer);
+    kv_pipeline_deinit(conn);
 }
 
 static int ask(struct kv_conn *conn,
@@ -198,7 +249,7 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
         size = kv_pipeline_send_queued(conn);
     }
     if (size == 0 && in.size > 0 && kv_pipeline_may_take(conn) &&
-        !(client->host.is_stranger && kv_memcached_conn_holds_stranger(client))) {
+        !(client->host.is_stranger && kv_memcached_conn_holds_stranger(client, in))) {
         size = take_command(client, in);
     }
     return kv_pipeline_end_take(conn, size, ret_error);
@@ -207,15 +258,18 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
 /* While a command is in progress, the client would take an error for the answer to it. */
 static void refuse(struct kv_conn *conn, const struct kv_error *error)
 {
+    const struct kv_memcached_form form =
+        kv_memcached_form_of(&client_of(conn)->host, kv_slice_of(NULL, 0));
+
     if (kv_conn_is_open(conn) && kv_pipeline_is_idle(conn)) {
-        kv_conn_put(conn, kv_memcached_write_error(error->message, &conn->out.small));
+        kv_conn_put(conn, kv_memcached_write_error(form, error->message, &conn->out.small));
     }
 }
 
 static const struct kv_protocol protocol = {
     .users = "clients of memcached",
     .listen_option = "client-listen",
-    .message_bytes_max = KV_VALUE_BYTES_MAX + KV_MEMCACHED_GET_LINE_BYTES_MAX,
+    .message_bytes_max = KV_MEMCACHED_GET_LINE_BYTES_MAX,
     .conn_bytes = sizeof(struct memcached_conn),
     KV_PIPELINE_PROTOCOL,
     .open = on_open,
@@ -224,10 +278,10 @@ static const struct kv_protocol protocol = {
     .refuse = refuse,
     .half_close = kv_pipeline_close,
     .end = kv_pipeline_end,
-    .done = kv_pipeline_done,
+    .done = on_done,
     .tick = kv_pipeline_tick,
     .trim = kv_pipeline_trim,
-    .deinit = kv_pipeline_deinit,
+    .deinit = deinit,
     .reply_size = kv_memcached_reply_size,
     .reply = render,
 };

@@ -15,6 +15,9 @@ struct memcached_conn {
     struct kv_memcached_host host;
     struct kv_memcached_tally *tally; /* its thread's */
     uint64_t login_place;
+    struct kv_memcached_form login_form;
+    struct kv_buf last_answer; /* not empty: the connection ends with it, at last_place */
+    uint64_t last_place;
 };
 
 /* --- local.c: what the connection's thread answers without the core --- */
@@ -22,7 +25,7 @@ struct memcached_conn {
 void kv_memcached_conn_refresh(struct memcached_conn *client);
 /* Tells whether a stranger's next command is not to be taken: it waits for the node's users, or the
  * connection ends. */
-bool kv_memcached_conn_holds_stranger(struct memcached_conn *client);
+bool kv_memcached_conn_holds_stranger(struct memcached_conn *client, struct kv_slice in);
 /* Runs a call without a request. sent: its bytes in the input. KV_TOO_LARGE, KV_NO_MEMORY. */
 int kv_memcached_conn_run(struct memcached_conn *client,
                           const struct kv_memcached_call *call,

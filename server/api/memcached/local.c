@@ -1,6 +1,8 @@
 /* What a connection's thread does without the core: logins, strangers, and statistics. */
 #include "server/api/memcached/conn.h"
 
+#include "common/math/min_max.h"
+
 #include <string.h>
 #include <unistd.h>
 
@@ -15,9 +17,10 @@ void kv_memcached_conn_refresh(struct memcached_conn *client)
 
     host->value_bytes = settings->value_bytes;
     host->work_elements = settings->work_elements;
-    host->ttl_max_ms = settings->ttl_max_ms < KV_TTL_MAX_MS ? settings->ttl_max_ms : KV_TTL_MAX_MS;
+    host->ttl_max_ms = kv_min_u64(settings->ttl_max_ms, KV_MEMCACHED_TTL_MAX_MS);
     host->unix_ms = settings->epoch_ms ? settings->epoch_ms + (uint64_t)status->cluster_time_ms : 0;
     host->is_stranger = kv_login_of(&client->conn)->is_stranger;
+    host->has_users = client->conn.thread->login.directory->n_users > 0;
 }
 
 /* Takes the buffer. status: of writing it. */
@@ -30,10 +33,11 @@ static int answer_with(struct memcached_conn *client, struct kv_buf *answer, int
 
 /* ---------------------------------------------------------------- strangers */
 
-bool kv_memcached_conn_holds_stranger(struct memcached_conn *client)
+bool kv_memcached_conn_holds_stranger(struct memcached_conn *client, struct kv_slice in)
 {
     struct kv_conn *conn = &client->conn;
     const bool is_closed = conn->thread->login.directory->is_closed;
+    const struct kv_memcached_form form = kv_memcached_form_of(&client->host, in);
     struct kv_error error;
     struct kv_buf answer;
 
@@ -49,8 +53,8 @@ bool kv_memcached_conn_holds_stranger(struct memcached_conn *client)
     error.status = kv_login_check(conn, &error);
     kv_usage_refuse(conn, "connection", NULL, &error);
     kv_buf_init(&answer, ANSWER_BYTES_MAX);
-    kv_conn_put(conn,
-                answer_with(client, &answer, kv_memcached_write_error(error.message, &answer)));
+    kv_conn_put(
+        conn, answer_with(client, &answer, kv_memcached_write_error(form, error.message, &answer)));
     kv_pipeline_close(conn);
     return true;
 }
@@ -62,7 +66,8 @@ static void on_login(struct kv_conn *conn, const struct kv_login_outcome *outcom
     int status;
 
     kv_buf_init(&answer, ANSWER_BYTES_MAX);
-    status = kv_memcached_write_login(outcome->status, outcome->message, &answer);
+    status =
+        kv_memcached_write_login(client->login_form, outcome->status, outcome->message, &answer);
     status =
         status ? status : kv_pipeline_end_place(conn, client->login_place, kv_buf_slice(&answer));
     kv_buf_deinit(&answer);
@@ -170,13 +175,17 @@ static int reset_stats(struct memcached_conn *client, const struct kv_memcached_
     struct kv_server *server = conn->thread->server;
     const struct kv_directory_user *user = kv_login_of(conn)->user;
     struct kv_error error;
+    struct kv_buf answer;
 
     if (conn->thread->login.directory->mode == KV__AUTH_MODE__AUTH_ON && user && !user->is_root &&
         !user->operates) {
         error.status = kv_error_set(&error, KV_PERMISSION, "the user may not run this command");
         kv_usage_refuse(conn, call->name, NULL, &error);
-        return kv_pipeline_answer(
-            conn, kv_slice_str("CLIENT_ERROR access denied: stats reset needs operate\r\n"));
+        kv_buf_init(&answer, ANSWER_BYTES_MAX);
+        return answer_with(
+            client,
+            &answer,
+            kv_memcached_write_denial(call->form, "stats reset needs operate", &answer));
     }
     kv_usage_privileged(conn, call->name);
     for (size_t kind = 0; kind < KV_MEMCACHED_KINDS; kind++) {
@@ -193,6 +202,7 @@ static int run(struct memcached_conn *client, const struct kv_memcached_call *ca
 {
     switch (call->action) {
     case KV_MEMCACHED_LOG_IN:
+        client->login_form = call->form;
         return log_in(client, call->login);
     case KV_MEMCACHED_STATS:
     case KV_MEMCACHED_SETTINGS:

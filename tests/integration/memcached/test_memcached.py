@@ -6,7 +6,6 @@ import os
 import random
 import re
 import socket
-import struct
 import subprocess
 import time
 
@@ -18,6 +17,7 @@ from chance import seeds
 from ended import SANITIZE
 from kvcluster import HOST, MIB, Cluster, kv, wait_until
 from memcached import END, STORED, Memcached, item, memcached_server, store
+from memcached_binary import DENIED, NO_MEMORY, OK, TEMPORARY, Binary, Op, packet, put, sasl
 from memcached_commands import Pipeline
 from tls_clients import dial, read_to_end
 from usagecase import PASSWORD, done, grants, set_quota, set_user, switch_on
@@ -91,11 +91,11 @@ def test_wrong_commands_get_the_errors_of_memcached(client, reference):
         (text, reference.talk(text)) for text in WRONG]
 
 
-def test_memccapable_accepts_the_text_protocol(node):
+def test_memccapable_accepts_both_protocols(node):
     port = str(node.ports["client"])
-    run = subprocess.run(["memccapable", "-a", "-t", "60", "-h", HOST, "-p", port],
+    run = subprocess.run(["memccapable", "-t", "60", "-h", HOST, "-p", port],
                          capture_output=True, text=True)
-    assert run.returncode == 0 and "All tests passed" in run.stdout, run.stdout + run.stderr
+    assert run.returncode == 0 and run.stdout.count("[pass]") == 54, run.stdout + run.stderr
 
 
 def test_pymemcache(node, client):
@@ -136,7 +136,7 @@ def test_the_cas_id_of_an_answer_is_the_items(client):
 
 def test_times_are_relative_absolute_or_cut_to_the_limit(client):
     now = int(time.time())
-    for ttl, left in (100, 100), (now + 5000, 5000), (2**40, 10 * 365 * 86400):
+    for ttl, left in (100, 100), (now + 5000, 5000), (2**31, 2**31 - now), (2**62, 2**32 - 1):
         answer = client.talk(store(b"k", b"v", ttl=ttl) + b"mg k t\r\n")
         assert left - 90 < int(answer.removeprefix(STORED + b"HD t")) <= left + 1
     assert client.talk(store(b"k", b"v", ttl=now - 100) + b"get k\r\n") == STORED + END
@@ -171,7 +171,7 @@ def test_a_value_above_the_limit_is_skipped_and_the_old_one_deleted(client):
         STORED + b"NOT_STORED\r\nHD s%d\r\n" % limit)
 
 
-@pytest.mark.parametrize("line", [b"set " + b"k" * 20000, b"get " + b"k " * 3 * MIB],
+@pytest.mark.parametrize("line", [b"set " + b"k" * 20000, b"get " + b"k " * 7 * MIB],
                          ids=["set", "get"])
 def test_a_line_without_an_end_ends_the_connection(node, line):
     with connect(node) as client:
@@ -213,13 +213,12 @@ def test_a_client_that_never_reads_is_not_read(node, client):
         assert node.memory_bytes() - before < 200 * MIB
 
 
-def test_the_binary_protocol_is_refused_in_its_own_form(node):
-    with dial(node.ports["client"]) as connection:
-        connection.sendall(struct.pack(">BBHBBHIIQ", 0x80, 0, 1, 0, 0, 0, 1, 77, 0) + b"k")
-        answer = connection.makefile("rb").read()
-    assert struct.unpack(">BBHBBHIIQ", answer[:24]) == (
-        0x81, 0, 0, 0, 0, 0x83, len(answer) - 24, 77, 0)
-    assert b"text or meta protocol" in answer
+def test_a_get_of_very_many_keys_or_large_values(client):
+    keys = b" ".join(b"%0100d" % i for i in range(100000))
+    value = b"v" * MIB
+    client.talk(store(b"large", value))
+    assert client.talk(b"get %s large\r\n" % keys) == item(b"large", value) + END
+    assert client.talk(b"get%s\r\n" % (b" large" * 100)).count(b"VALUE") == 100
 
 
 NEIGHBOURS = [b"config", b"memcached", b"memcached.", b"memcached0", b"zone"]
@@ -364,3 +363,68 @@ def test_a_rate_delays_and_a_quota_refuses(guarded):
         assert client.talk(b"mg app:r499\r\n") == b"EN\r\n"
         assert client.talk(store(b"app:q", b"") + store(b"app:q", b"v" * 1000)) == (
             STORED + b"SERVER_ERROR out of memory storing object\r\n")
+
+
+# ---------------------------------------------------------------- users of the binary protocol
+
+
+def log_in_by_sasl(node, name, password=PASSWORD, context=None):
+    client = Binary(dial(node.ports["client"], context))
+    assert client.call(sasl(name, password)).value == b"Authenticated"
+    return client
+
+
+def test_a_binary_stranger_may_only_log_in(guarded):
+    wrong = [sasl(b"app", b"wrong"), sasl(b"app", PASSWORD, acts_as=b"root"),
+             packet(Op.SASL_AUTH, b"PLAIN"), packet(Op.SASL_AUTH, b"CRAM-MD5")]
+    with Binary(dial(guarded.ports["client"])) as client:
+        assert client.call(packet(Op.VERSION)).value == b"1.6.18"
+        assert client.call(packet(Op.SASL_LIST)).value == b"PLAIN"
+        assert [client.call(command).status for command in wrong] == [DENIED] * len(wrong)
+        assert client.statuses(sasl(b"app", PASSWORD) + put(b"app:b", b"")) == [OK, OK]
+    # The node does not wait for the large bodies.
+    for command in (packet(Op.GETQ, b"secret"), packet(Op.STAT), packet(0xff),
+                    put(b"k", bytes(MIB), Op.REPLACE), sasl(b"app", bytes(MIB))):
+        with Binary(dial(guarded.ports["client"])) as client:
+            assert client.statuses(command[:100]) == [DENIED, None]
+    audited(guarded, "protocol=memcached code=UNAUTHENTICATED command=replace")
+
+
+def test_binary_commands_meet_rights_rates_and_quotas(guarded):
+    admin = guarded.admin()
+    set_user(admin, "paced", password=PASSWORD, grants=grants(b"c/"), requests_per_s=1)
+    set_quota(admin, b"c/app:full", bytes=1000)
+    denied = [packet(Op.GET, b"secret"), put(b"secret", b"", Op.SETQ), packet(Op.FLUSHQ),
+              packet(Op.TOUCH, b"secret", extras=bytes(4)), packet(Op.STAT, b"reset")]
+    with log_in_by_sasl(guarded, b"paced") as slow, log_in_by_sasl(guarded, b"app") as client:
+        assert client.statuses(put(b"app:b", b"").join(denied)) == [DENIED, OK] * 4 + [DENIED]
+        assert client.statuses(put(b"app:full", bytes(1000), Op.SETQ)) == [NO_MEMORY]
+        slow.send(b"".join(put(b"app:p%d" % i, b"v") for i in range(500)))
+        assert slow.read().status == OK
+        assert client.talk(packet(Op.GETQ, b"app:p499")) == []
+
+
+@pytest.mark.parametrize("before", [0, 50])
+def test_no_value_follows_the_error_of_a_quiet_get(guarded, before):
+    """Dalli would return it for the key of its next get."""
+    hit, denied = packet(Op.GETKQ, b"app:b"), packet(Op.GETKQ, b"secret")
+    with log_in_by_sasl(guarded, b"app") as client:
+        commands = put(b"app:b", bytes(MIB), Op.SETQ) + hit * before + (denied + hit) * 20
+        assert client.statuses(commands) == [OK] * before + [DENIED, None]
+
+
+def test_binary_logins_within_tls(guarded, ca):
+    admin = guarded.admin()
+    password = os.urandom(12).hex().encode()
+    set_user(admin, "sealed", password=password, grants=grants(b"c/"))
+    context = client_context(ca, ca.user("app"))
+    with Binary(dial(guarded.ports["client"], context)) as client:
+        assert client.statuses(put(b"app:b", b"") + packet(Op.GET, b"secret")) == [OK, DENIED]
+    with log_in_by_sasl(guarded, b"sealed", password, context) as client:
+        assert client.call(packet(Op.GET, b"secret")).value == b"hidden"
+        if not SANITIZE:
+            assert not any(password in part for part in memory_of(guarded.process))
+        set_user(admin, "sealed", logout=True)
+        ended = client.call(packet(Op.GETK, b"secret", opaque=5))
+        assert ended[:3] == (Op.GETK, TEMPORARY, 5) and b"login has ended" in ended.value
+        read_to_end(client.socket)

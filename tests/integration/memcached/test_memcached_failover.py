@@ -2,10 +2,12 @@
 of a follower sees only a pause."""
 
 import socket
+import struct
 import threading
 
 from kvcluster import wait_until
 from memcached import END, STORED, Memcached, item, store
+from memcached_binary import Binary, Op, packet
 from tls_clients import dial
 
 
@@ -45,6 +47,18 @@ def test_a_claim_goes_on_after_its_client_has_sent_all(cluster):
         client.send(b"mg unclaimed N30\r\nmn\r\n")
         client.socket.shutdown(socket.SHUT_WR)
         assert client.file.read() == b"HD W\r\nMN\r\n"
+
+
+def test_binary_increments_count_once_through_a_failover(cluster):
+    leader = cluster.leader()
+    increments = packet(Op.INCR, b"binary", extras=struct.pack(">QQI", 1, 0, 0)) * 2000
+    with Binary(dial(cluster.followers()[0].ports["client"])) as client:
+        first = client.call(increments)
+        leader.kill()
+        sums = [response.value for response in (first, *client.talk(increments))]
+    leader.start()
+    wait_until(leader.serves, "the node is back")
+    assert sums == [struct.pack(">Q", i) for i in range(4000)]
 
 
 def test_acknowledged_sets_survive_the_leader(cluster):

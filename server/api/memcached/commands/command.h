@@ -22,6 +22,29 @@ enum kv_memcached_mode {
     KV_MEMCACHED_MODE_PREPEND,
 };
 
+/* The status of a binary response. */
+enum kv_memcached_status {
+    KV_MEMCACHED_STATUS_OK = 0x00,
+    KV_MEMCACHED_STATUS_NOT_FOUND = 0x01,
+    KV_MEMCACHED_STATUS_EXISTS = 0x02,
+    KV_MEMCACHED_STATUS_TOO_LARGE = 0x03,
+    KV_MEMCACHED_STATUS_INVALID = 0x04,
+    KV_MEMCACHED_STATUS_NOT_STORED = 0x05,
+    KV_MEMCACHED_STATUS_NO_NUMBER = 0x06,
+    KV_MEMCACHED_STATUS_DENIED = 0x20,
+    KV_MEMCACHED_STATUS_UNKNOWN_COMMAND = 0x81,
+    KV_MEMCACHED_STATUS_NO_MEMORY = 0x82,
+    KV_MEMCACHED_STATUS_INTERNAL = 0x84,  /* the write may have been done, or a part of it */
+    KV_MEMCACHED_STATUS_TEMPORARY = 0x86, /* nothing was done */
+};
+
+/* A request or response of the binary protocol, without its form. */
+struct kv_memcached_packet {
+    enum kv_memcached_status status;
+    uint64_t cas;
+    struct kv_slice extras, key, value;
+};
+
 /* When an item expires. At most one of the times is not 0. */
 struct kv_memcached_life {
     uint64_t ttl_ms;
@@ -115,6 +138,10 @@ bool kv_memcached_take_value(struct kv_memcached_step *step,
                              uint64_t size,
                              struct kv_slice *ret_value);
 void kv_memcached_skip_value(struct kv_memcached_step *step, uint64_t size);
+/* Makes the call a login. Borrows user and password. */
+void kv_memcached_log_in(struct kv_memcached_step *step,
+                         struct kv_slice user,
+                         struct kv_slice password);
 
 /* --- request.c: each operation uses one part --- */
 void kv_memcached_step_init(struct kv_memcached_step *step,
@@ -144,6 +171,12 @@ Kv__Request *kv_memcached_delete(struct kv_memcached_step *step, struct kv_slice
 Kv__Request *kv_memcached_expire(struct kv_memcached_step *step,
                                  struct kv_slice key,
                                  const struct kv_memcached_life *life);
+/* Reads an item, and gives it the exptime if the kind of the call is KV_MEMCACHED_TOUCH. */
+Kv__Request *
+kv_memcached_fetch(struct kv_memcached_step *step, struct kv_slice key, int64_t exptime);
+/* Returns the item in the reply to kv_memcached_fetch(), or NULL. Counts the hit or miss. */
+const Kv__KeyValue *
+kv_memcached_fetched(struct kv_memcached_call *call, const Kv__Reply *reply, uint64_t *ret_cas);
 /* The next ones are of call->key. life NULL: the item keeps its expiry. */
 Kv__Request *kv_memcached_put(struct kv_memcached_step *step,
                               struct kv_slice value,
@@ -184,6 +217,7 @@ enum kv_memcached_find kv_memcached_find_of(const Kv__Reply *reply);
 /* --- write.c --- */
 struct kv_memcached_out {
     struct kv_buf *to;
+    struct kv_memcached_form form;
     int status; /* of the first write that failed */
 };
 enum { KV_MEMCACHED_DIGITS_MAX = 20 };
@@ -192,10 +226,28 @@ uint8_t *kv_memcached_format(uint8_t *p, uint64_t number);
 void kv_memcached_write(struct kv_memcached_out *out, struct kv_slice bytes);
 void kv_memcached_write_text(struct kv_memcached_out *out, const char *text);
 void kv_memcached_write_number(struct kv_memcached_out *out, uint64_t number);
+/* Writes an error whose text is `start` and the message. */
+void kv_memcached_write_problem(struct kv_memcached_out *out,
+                                enum kv_memcached_status status,
+                                const char *start,
+                                const char *message);
 /* Writes the answer of a call, or its error. */
 void kv_memcached_write_reply(struct kv_memcached_call *call,
                               const Kv__Reply *reply,
                               struct kv_memcached_out *out);
+
+/* --- binary.c --- */
+void kv_memcached_take_packet(struct kv_memcached_step *step);
+/* Writes a response, unless out->form hides it. */
+void kv_memcached_write_packet(struct kv_memcached_out *out,
+                               const struct kv_memcached_packet *packet);
+/* These give a binary client the status, and a text client the line, which is static. */
+void kv_memcached_write_either(struct kv_memcached_out *out,
+                               enum kv_memcached_status status,
+                               const char *line);
+void kv_memcached_answer_either(struct kv_memcached_step *step,
+                                enum kv_memcached_status status,
+                                const char *line);
 
 /* --- the commands --- */
 void kv_memcached_translate_get(struct kv_memcached_step *step);
@@ -208,6 +260,7 @@ void kv_memcached_translate_touch(struct kv_memcached_step *step);
 /* Skips a value above value-limit. A plain set also deletes the item, which is out of date. */
 void kv_memcached_refuse_value(struct kv_memcached_step *step, uint64_t size, bool deletes);
 void kv_memcached_translate_flush(struct kv_memcached_step *step);
+void kv_memcached_ask_flush(struct kv_memcached_step *step, int64_t delay);
 void kv_memcached_continue_flush(struct kv_memcached_step *step,
                                  const struct kv_memcached_call *former,
                                  struct kv_slice bytes);
@@ -224,6 +277,8 @@ void kv_memcached_translate_ms(struct kv_memcached_step *step);
 void kv_memcached_translate_md(struct kv_memcached_step *step);
 void kv_memcached_translate_ma(struct kv_memcached_step *step);
 void kv_memcached_translate_stats(struct kv_memcached_step *step);
+/* list: the word after stats; may be empty. */
+void kv_memcached_choose_stats(struct kv_memcached_step *step, struct kv_slice list);
 void kv_memcached_write_group(struct kv_memcached_call *group,
                               const Kv__Reply *reply,
                               struct kv_memcached_out *out);

@@ -12,11 +12,11 @@ static void finish(struct kv_memcached_call *call, bool goes_on, struct kv_memca
     if (goes_on && call->flush->n_pieces < KV_MEMCACHED_FLUSH_PIECES_MAX) {
         call->outcome = KV_MEMCACHED_GOES_ON;
     } else if (goes_on) {
-        kv_memcached_write_text(out,
-                                "SERVER_ERROR items are added as fast as they are flushed\r\n");
+        kv_memcached_write_problem(
+            out, KV_MEMCACHED_STATUS_INTERNAL, "", "items are added as fast as they are flushed");
     } else {
         call->finds[KV_MEMCACHED_HIT]++;
-        kv_memcached_write_text(out, "OK\r\n");
+        kv_memcached_write_either(out, KV_MEMCACHED_STATUS_OK, "OK\r\n");
     }
 }
 
@@ -175,10 +175,19 @@ static void ask_for_piece(struct kv_memcached_step *step,
     }
 }
 
-void kv_memcached_translate_flush(struct kv_memcached_step *step)
+void kv_memcached_ask_flush(struct kv_memcached_step *step, int64_t delay)
 {
     const uint64_t work = step->host->work_elements / 4 + 1;
-    struct kv_memcached_flush flush = {0};
+    struct kv_memcached_flush flush = {.life = kv_memcached_life_of(step->host, delay)};
+
+    flush.limit =
+        flush.life.seconds > 0 ? KV_MEMCACHED_GET_KEYS_MAX : KV_MEMCACHED_FLUSH_PIECE_KEYS;
+    flush.limit = kv_min_u64(flush.limit, work);
+    ask_for_piece(step, &flush, kv_slice_of(NULL, 0));
+}
+
+void kv_memcached_translate_flush(struct kv_memcached_step *step)
+{
     int64_t delay = 0;
 
     kv_memcached_note_noreply(step);
@@ -187,11 +196,7 @@ void kv_memcached_translate_flush(struct kv_memcached_step *step)
         kv_memcached_answer(step, "CLIENT_ERROR invalid exptime argument\r\n");
         return;
     }
-    flush.life = kv_memcached_life_of(step->host, delay);
-    flush.limit =
-        flush.life.seconds > 0 ? KV_MEMCACHED_GET_KEYS_MAX : KV_MEMCACHED_FLUSH_PIECE_KEYS;
-    flush.limit = kv_min_u64(flush.limit, work);
-    ask_for_piece(step, &flush, kv_slice_of(NULL, 0));
+    kv_memcached_ask_flush(step, delay);
 }
 
 void kv_memcached_continue_flush(struct kv_memcached_step *step,

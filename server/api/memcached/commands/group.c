@@ -6,10 +6,11 @@
 /* So that a full group stays within KV_TXN_OPERATIONS_MAX. */
 enum { MEMBER_OPERATIONS_MAX = KV_TXN_OPERATIONS_MAX / KV_PIPELINE_GROUP_MAX - 1 };
 
+/* No answer may follow the error of a quiet get, so that command stays outside. */
 bool kv_memcached_may_group(const struct kv_memcached_call *call)
 {
     return call->action == KV_MEMCACHED_ASK && !call->is_alone && !kv_memcached_needs_read(call) &&
-           call->sent_bytes <= KV_PIPELINE_GROUP_BYTES &&
+           !call->form.hides_miss && call->sent_bytes <= KV_PIPELINE_GROUP_BYTES &&
            call->n_operations <= MEMBER_OPERATIONS_MAX;
 }
 

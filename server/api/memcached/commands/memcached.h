@@ -1,4 +1,4 @@
-/* The text protocol of memcached, with its meta commands (docs/internals/memcached.md).
+/* The text, meta and binary protocols of memcached (docs/internals/memcached.md).
  *
  * kv_memcached_take() turns a command into a call, which has a request of kv.proto or the answer
  * itself. kv_memcached_render() turns the reply into what the client reads. Pure: no clock, file,
@@ -25,11 +25,20 @@ struct kv_memcached_host {
     uint64_t ttl_max_ms;
     uint64_t unix_ms; /* may be a little behind; 0: not known */
     bool is_stranger; /* it must log in first */
+    bool has_users;   /* the cluster has some */
+    bool is_binary;   /* as of kv_memcached_is_binary() */
+};
+
+/* The form of the answer to a command. Zero for text. */
+struct kv_memcached_form {
+    bool is_binary;
+    bool hides_success, hides_miss; /* a quiet write; a quiet get */
+    uint8_t opcode;
+    uint32_t opaque;
 };
 
 /* Where a connection is in its input. Zero at first. */
 struct kv_memcached_reader {
-    bool is_text;         /* a line has come, so the client does not speak the binary protocol */
     size_t scanned_bytes; /* at the front of the input, without the end of a line */
     uint64_t skip_bytes;  /* of a value that is refused */
     /* A get with more keys than one request takes: the rest of its line, and its first words. */
@@ -88,6 +97,7 @@ typedef void (*kv_memcached_render_fn)(struct kv_memcached_call *call,
 struct kv_memcached_call {
     enum kv_memcached_action action;
     enum kv_memcached_kind kind;
+    struct kv_memcached_form form;
     Kv__Request *request;
     struct kv_slice answer;
     size_t sent_bytes;     /* of the command, with its value */
@@ -129,6 +139,11 @@ struct kv_memcached_login {
     struct kv_slice user, password;
 };
 
+/* Tells whether a connection that begins with these bytes speaks the binary protocol. */
+bool kv_memcached_is_binary(struct kv_slice first);
+/* Returns the form of an error for the command at the front of `in`, which may be empty. */
+struct kv_memcached_form kv_memcached_form_of(const struct kv_memcached_host *host,
+                                              struct kv_slice in);
 /* Takes the command at the front of `in`. Returns its size, or 0 if it is not all there. Bad input
  * becomes a call with an error as its answer. KV_NO_MEMORY. Of a stranger only a login is taken,
  * and at most KV_MEMCACHED_LINE_BYTES_MAX and a password are awaited. */
@@ -153,9 +168,18 @@ struct kv_memcached_call *kv_memcached_continue(const struct kv_memcached_call *
                                                 struct kv_slice bytes,
                                                 struct kv_arena *arena);
 /* Appends the answer to a login. status: of the check. */
-int kv_memcached_write_login(int status, const char *message, struct kv_buf *to) KV_MUST_CHECK;
-/* Appends a line SERVER_ERROR. */
-int kv_memcached_write_error(const char *message, struct kv_buf *to) KV_MUST_CHECK;
+int kv_memcached_write_login(struct kv_memcached_form form,
+                             int status,
+                             const char *message,
+                             struct kv_buf *to) KV_MUST_CHECK;
+/* Appends the error that ends a connection. */
+int kv_memcached_write_error(struct kv_memcached_form form,
+                             const char *message,
+                             struct kv_buf *to) KV_MUST_CHECK;
+/* Appends the error for a user who lacks a permission. */
+int kv_memcached_write_denial(struct kv_memcached_form form,
+                              const char *message,
+                              struct kv_buf *to) KV_MUST_CHECK;
 
 /* --- group.c: reads and writes of a pipeline as one request (proto/group.h) --- */
 bool kv_memcached_may_group(const struct kv_memcached_call *call);

@@ -31,9 +31,14 @@ struct kv_memcached_item {
     bool is_created;
 };
 
+static inline uint64_t kv_memcached_letter(char letter)
+{
+    return UINT64_C(1) << (letter - 'A');
+}
+
 static inline bool kv_memcached_has(const struct kv_memcached_meta *meta, char letter)
 {
-    return meta->letters >> (letter - 'A') & 1;
+    return meta->letters & kv_memcached_letter(letter);
 }
 
 /* Reads the key, and the flags from word `first` on, into *ret_meta. Returns NULL or the error. */
@@ -50,5 +55,15 @@ void kv_memcached_write_flags(const struct kv_memcached_meta *meta,
                               struct kv_memcached_out *out);
 /* Returns the seconds that remain by the reply to a Ttl. -1: it never expires. */
 int64_t kv_memcached_seconds_of(const Kv__Reply *reply);
+
+/* --- meta_write.c: the requests for call->key and call->meta, also for the binary protocol --- */
+void kv_memcached_ask_ms(struct kv_memcached_step *step,
+                         enum kv_memcached_mode mode,
+                         struct kv_slice value,
+                         kv_memcached_render_fn render);
+void kv_memcached_ask_md(struct kv_memcached_step *step, kv_memcached_render_fn render);
+void kv_memcached_ask_ma(struct kv_memcached_step *step, kv_memcached_render_fn render);
+/* Returns the number of the item that an ma has changed or created. Counts the hit or miss. */
+uint64_t kv_memcached_sum(struct kv_memcached_call *call, const Kv__Reply *reply);
 
 #endif

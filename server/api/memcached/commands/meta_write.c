@@ -63,8 +63,10 @@ static void accept_older(struct kv_memcached_step *step, Kv__Request *guard, str
     guard->txn->otherwise[0] = txn;
 }
 
-static void
-ask_to_store(struct kv_memcached_step *step, enum kv_memcached_mode mode, struct kv_slice value)
+void kv_memcached_ask_ms(struct kv_memcached_step *step,
+                         enum kv_memcached_mode mode,
+                         struct kv_slice value,
+                         kv_memcached_render_fn render)
 {
     enum { OLDER_PARTS = 3 };
     struct kv_memcached_call *call = step->call;
@@ -86,7 +88,7 @@ ask_to_store(struct kv_memcached_step *step, enum kv_memcached_mode mode, struct
     }
     call->kind = swaps ? KV_MEMCACHED_CAS : KV_MEMCACHED_SET;
     call->expects_too_large = appends;
-    kv_memcached_ask(step, request, render_ms);
+    kv_memcached_ask(step, request, render);
 }
 
 void kv_memcached_translate_ms(struct kv_memcached_step *step)
@@ -118,7 +120,7 @@ void kv_memcached_translate_ms(struct kv_memcached_step *step)
         }
     } else if (kv_memcached_take_value(step, size, &value) && kv_memcached_copy(step, &value) &&
                kv_memcached_keep_meta(step, &meta)) {
-        ask_to_store(step, mode, value);
+        kv_memcached_ask_ms(step, mode, value, render_ms);
     }
 }
 
@@ -150,15 +152,14 @@ render_md(struct kv_memcached_call *call, const Kv__Reply *reply, struct kv_memc
     write_status(call, kv_memcached_find_of(reply), "NF", NULL, out);
 }
 
-void kv_memcached_translate_md(struct kv_memcached_step *step)
+void kv_memcached_ask_md(struct kv_memcached_step *step, kv_memcached_render_fn render)
 {
-    const struct kv_memcached_meta *meta;
+    const struct kv_memcached_meta *meta = step->call->meta;
     Kv__Request *request;
 
-    if (!read_command(step) || !kv_memcached_reserve(step, 1 + KV_MEMCACHED_GUARD_PARTS)) {
+    if (!kv_memcached_reserve(step, 1 + KV_MEMCACHED_GUARD_PARTS)) {
         return;
     }
-    meta = step->call->meta;
     request = kv_memcached_has(meta, 'I')
                   ? kv_memcached_mark(step,
                                       KV_MEMCACHED_CLIENT_FLAGS,
@@ -168,13 +169,27 @@ void kv_memcached_translate_md(struct kv_memcached_step *step)
     if (kv_memcached_has(meta, 'C')) {
         request = kv_memcached_guard(step, request, meta->cas);
     }
-    kv_memcached_ask(step, request, render_md);
+    kv_memcached_ask(step, request, render);
+}
+
+void kv_memcached_translate_md(struct kv_memcached_step *step)
+{
+    if (read_command(step)) {
+        kv_memcached_ask_md(step, render_md);
+    }
 }
 
 /* ---------------------------------------------------------------- ma */
 
 /* The operations of its transaction. */
 enum { TTL, ADD };
+
+uint64_t kv_memcached_sum(struct kv_memcached_call *call, const Kv__Reply *reply)
+{
+    call->finds[reply->txn->succeeded ? KV_MEMCACHED_HIT : KV_MEMCACHED_MISS]++;
+    return reply->txn->succeeded ? (uint64_t)reply->txn->replies[ADD]->counter_add->value
+                                 : call->meta->initial;
+}
 
 static void write_sum(const struct kv_memcached_meta *meta,
                       const struct kv_memcached_item *item,
@@ -212,14 +227,14 @@ render_ma(struct kv_memcached_call *call, const Kv__Reply *reply, struct kv_memc
     if (find != KV_MEMCACHED_HIT) {
         write_status(call, find, "NF", NULL, out);
     } else if (!reply->txn->succeeded) {
-        call->finds[KV_MEMCACHED_MISS]++;
         item.is_created = true;
-        write_sum(meta, &item, meta->initial, out);
+        write_sum(meta, &item, kv_memcached_sum(call, reply), out);
     } else {
-        call->finds[KV_MEMCACHED_HIT]++;
+        const uint64_t sum = kv_memcached_sum(call, reply);
+
         item.ttl_s = kv_memcached_seconds_of(reply->txn->replies[TTL]);
         if (!kv_memcached_has(meta, 'q')) {
-            write_sum(meta, &item, (uint64_t)reply->txn->replies[ADD]->counter_add->value, out);
+            write_sum(meta, &item, sum, out);
         }
     }
 }
@@ -249,21 +264,14 @@ static Kv__Request *create_number(struct kv_memcached_step *step)
     return txn;
 }
 
-void kv_memcached_translate_ma(struct kv_memcached_step *step)
+void kv_memcached_ask_ma(struct kv_memcached_step *step, kv_memcached_render_fn render)
 {
     enum { PARTS = 10 };
     struct kv_memcached_call *call = step->call;
-    const struct kv_memcached_meta *meta;
+    const struct kv_memcached_meta *meta = call->meta;
     Kv__Request *txn;
 
-    if (!read_command(step) || !kv_memcached_reserve(step, PARTS)) {
-        return;
-    }
-    meta = call->meta;
-    if (meta->mode == 'D' || meta->mode == '-') {
-        call->kind = KV_MEMCACHED_DECR;
-    } else if (meta->mode != 0 && meta->mode != 'I' && meta->mode != '+') {
-        kv_memcached_answer(step, "CLIENT_ERROR invalid mode for ma M token\r\n");
+    if (!kv_memcached_reserve(step, PARTS)) {
         return;
     }
     txn = kv_memcached_txn(step);
@@ -277,5 +285,22 @@ void kv_memcached_translate_ma(struct kv_memcached_step *step)
         kv_memcached_then(txn, kv_memcached_expire(step, call->key, &meta->life));
     }
     kv_memcached_otherwise(txn, create_number(step));
-    kv_memcached_ask(step, txn, render_ma);
+    kv_memcached_ask(step, txn, render);
+}
+
+void kv_memcached_translate_ma(struct kv_memcached_step *step)
+{
+    uint8_t mode;
+
+    if (!read_command(step)) {
+        return;
+    }
+    mode = step->call->meta->mode;
+    if (mode == 'D' || mode == '-') {
+        step->call->kind = KV_MEMCACHED_DECR;
+    } else if (mode != 0 && mode != 'I' && mode != '+') {
+        kv_memcached_answer(step, "CLIENT_ERROR invalid mode for ma M token\r\n");
+        return;
+    }
+    kv_memcached_ask_ma(step, render_ma);
 }

@@ -102,7 +102,7 @@ bool kv_memcached_take_value(struct kv_memcached_step *step,
 
 void kv_memcached_skip_value(struct kv_memcached_step *step, uint64_t size)
 {
-    step->reader->skip_bytes = size + 2;
+    step->reader->skip_bytes = step->host->is_binary ? size : size + 2;
 }
 
 void kv_memcached_abandon(struct kv_memcached_reader *reader)
@@ -194,10 +194,22 @@ static const struct kv_memcached_command *find_command(struct kv_slice name)
 
 /* ---------------------------------------------------------------- strangers */
 
+void kv_memcached_log_in(struct kv_memcached_step *step,
+                         struct kv_slice user,
+                         struct kv_slice password)
+{
+    struct kv_memcached_login *login = kv_memcached_alloc(step, sizeof *login);
+
+    if (login) {
+        *login = (struct kv_memcached_login){user, password};
+        step->call->login = login;
+        step->call->action = KV_MEMCACHED_LOG_IN;
+    }
+}
+
 /* The value of the set is the name, a space, and the password. */
 static void translate_login(struct kv_memcached_step *step, uint64_t size)
 {
-    struct kv_memcached_login *login;
     struct kv_slice value;
     struct kv_slice user;
 
@@ -210,12 +222,7 @@ static void translate_login(struct kv_memcached_step *step, uint64_t size)
         kv_memcached_answer(step, "CLIENT_ERROR bad authentication token format\r\n");
         return;
     }
-    login = kv_memcached_alloc(step, sizeof *login);
-    if (login) {
-        *login = (struct kv_memcached_login){user, kv_slice_of(value.data + 1, value.size - 1)};
-        step->call->login = login;
-        step->call->action = KV_MEMCACHED_LOG_IN;
-    }
+    kv_memcached_log_in(step, user, kv_slice_after(value, 1));
 }
 
 static void translate_for_stranger(struct kv_memcached_step *step)
@@ -237,36 +244,6 @@ static void translate_for_stranger(struct kv_memcached_step *step)
     }
     kv_memcached_answer(step, KV_MEMCACHED_UNAUTHENTICATED);
     step->call->is_denied = true;
-}
-
-/* ---------------------------------------------------------------- the binary protocol */
-
-enum { BINARY_REQUEST = 0x80, BINARY_RESPONSE = 0x81, BINARY_HEADER_BYTES = 24 };
-
-/* Such a client reads only responses of its own protocol. */
-static void refuse_binary(struct kv_memcached_step *step)
-{
-    enum { OPCODE = 1, STATUS = 7, BODY_SIZE = 11, OPAQUE = 12, NOT_SUPPORTED = 0x83 };
-    static const char text[] = "kvd does not speak memcached's binary protocol: "
-                               "configure the client for the text or meta protocol";
-    const size_t size = BINARY_HEADER_BYTES + sizeof text - 1;
-    uint8_t *response = kv_memcached_alloc(step, size);
-
-    if (!response) {
-        return;
-    }
-    memset(response, 0, BINARY_HEADER_BYTES);
-    response[0] = BINARY_RESPONSE;
-    response[OPCODE] = step->rest.data[OPCODE];
-    response[STATUS] = NOT_SUPPORTED;
-    response[BODY_SIZE] = sizeof text - 1;
-    memcpy(response + OPAQUE, step->rest.data + OPAQUE, 4);
-    memcpy(response + BINARY_HEADER_BYTES, text, sizeof text - 1);
-    step->call->action = KV_MEMCACHED_ANSWER;
-    step->call->answer = kv_slice_of(response, size);
-    step->call->fault = text;
-    step->call->closes = true;
-    step->rest = kv_slice_of(step->rest.data + step->rest.size, 0);
 }
 
 /* ---------------------------------------------------------------- lines */
@@ -363,15 +340,11 @@ static void take_command(struct kv_memcached_step *step)
     } else if (reader->line_bytes > 0) {
         take_line(step, reader->line_bytes);
         kv_memcached_translate_more_keys(step);
-    } else if (!reader->is_text && step->rest.data[0] == BINARY_REQUEST) {
-        step->is_incomplete = step->rest.size < BINARY_HEADER_BYTES;
-        if (!step->is_incomplete) {
-            refuse_binary(step);
-        }
+    } else if (step->host->is_binary) {
+        kv_memcached_take_packet(step);
     } else if ((size = measure_line(step)) == SIZE_MAX) {
         refuse_line(step);
     } else if (size > 0) {
-        reader->is_text = true;
         take_line(step, size);
         translate_line(step);
     } else {

@@ -200,6 +200,36 @@ Kv__Request *kv_memcached_expire(struct kv_memcached_step *step,
     return &part->request;
 }
 
+Kv__Request *
+kv_memcached_fetch(struct kv_memcached_step *step, struct kv_slice key, int64_t exptime)
+{
+    struct kv_memcached_life life;
+    Kv__Request *request;
+
+    if (step->call->kind != KV_MEMCACHED_TOUCH) {
+        return kv_memcached_get(step, key);
+    }
+    life = kv_memcached_life_of(step->host, exptime);
+    request = kv_memcached_expire(step, key, &life);
+    request->expire->return_value = true;
+    return request;
+}
+
+const Kv__KeyValue *
+kv_memcached_fetched(struct kv_memcached_call *call, const Kv__Reply *reply, uint64_t *ret_cas)
+{
+    const bool is_touch = reply->result_case == KV__REPLY__RESULT_EXPIRE;
+    const Kv__KeyValue *kv;
+
+    call->finds[reply->code == KV__CODE__OK ? KV_MEMCACHED_HIT : KV_MEMCACHED_MISS]++;
+    if (reply->code != KV__CODE__OK) {
+        return NULL;
+    }
+    kv = is_touch ? reply->expire->kv : reply->get->kv;
+    *ret_cas = (uint64_t)(is_touch && reply->expire->done ? reply->revision : kv->mod_revision);
+    return kv;
+}
+
 Kv__Request *kv_memcached_put(struct kv_memcached_step *step,
                               struct kv_slice value,
                               uint64_t flags,

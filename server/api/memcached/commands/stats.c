@@ -4,31 +4,36 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-void kv_memcached_translate_stats(struct kv_memcached_step *step)
+void kv_memcached_choose_stats(struct kv_memcached_step *step, struct kv_slice list)
 {
     static const char *const of_slabs[] = {"items", "slabs", "sizes", "conns"};
 
-    if (step->n_words == 1) {
+    if (list.size == 0) {
         step->call->action = KV_MEMCACHED_STATS;
         return;
     }
-    if (kv_memcached_word_is(step->words[1], "settings")) {
+    if (kv_memcached_word_is(list, "settings")) {
         step->call->action = KV_MEMCACHED_SETTINGS;
         return;
     }
-    if (kv_memcached_word_is(step->words[1], "reset")) {
-        kv_memcached_answer(step, "RESET\r\n");
+    if (kv_memcached_word_is(list, "reset")) {
+        kv_memcached_answer_either(step, KV_MEMCACHED_STATUS_OK, "RESET\r\n");
         step->call->action = KV_MEMCACHED_RESET;
         return;
     }
     /* Monitoring tools ask for these lists, and take empty ones. */
     for (size_t i = 0; i < sizeof of_slabs / sizeof of_slabs[0]; i++) {
-        if (kv_memcached_word_is(step->words[1], of_slabs[i])) {
-            kv_memcached_answer(step, "END\r\n");
+        if (kv_memcached_word_is(list, of_slabs[i])) {
+            kv_memcached_answer_either(step, KV_MEMCACHED_STATUS_OK, "END\r\n");
             return;
         }
     }
-    kv_memcached_answer(step, "ERROR\r\n");
+    kv_memcached_answer_either(step, KV_MEMCACHED_STATUS_NOT_FOUND, "ERROR\r\n");
+}
+
+void kv_memcached_translate_stats(struct kv_memcached_step *step)
+{
+    kv_memcached_choose_stats(step, step->n_words > 1 ? step->words[1] : kv_slice_of(NULL, 0));
 }
 
 /* ---------------------------------------------------------------- counts */
@@ -56,6 +61,12 @@ void kv_memcached_tally_add(struct kv_memcached_tally *tally, const struct kv_me
 
 static void write_text(struct kv_memcached_out *out, const char *name, const char *value)
 {
+    if (out->form.is_binary) {
+        kv_memcached_write_packet(
+            out,
+            &(struct kv_memcached_packet){.key = kv_slice_str(name), .value = kv_slice_str(value)});
+        return;
+    }
     kv_memcached_write_text(out, "STAT ");
     kv_memcached_write_text(out, name);
     kv_memcached_write_text(out, " ");
@@ -151,7 +162,7 @@ static void write_settings(const struct kv_memcached_host *host,
     write_text(out, "evictions", stats->evicts ? "on" : "off");
     write_number(out, "num_threads", stats->threads);
     write_text(out, "cas_enabled", "yes");
-    write_text(out, "binding_protocol", "ascii");
+    write_text(out, "binding_protocol", "auto-negotiate");
     write_number(out, "item_size_max", host->value_bytes);
     write_text(out, "flush_enabled", "yes");
 }
@@ -161,13 +172,13 @@ int kv_memcached_write_stats(const struct kv_memcached_call *call,
                              const struct kv_memcached_stats *stats,
                              struct kv_buf *to)
 {
-    struct kv_memcached_out out = {.to = to};
+    struct kv_memcached_out out = {.to = to, .form = call->form};
 
     if (call->action == KV_MEMCACHED_SETTINGS) {
         write_settings(host, stats, &out);
     } else {
         write_general(host, stats, &out);
     }
-    kv_memcached_write_text(&out, "END\r\n");
+    kv_memcached_write_either(&out, KV_MEMCACHED_STATUS_OK, "END\r\n");
     return out.status;
 }

@@ -21,15 +21,13 @@ static void write_item(struct kv_memcached_call *call,
                        struct kv_memcached_out *out)
 {
     enum { FRAME_BYTES = sizeof "VALUE    \r\n\r\n" + 3 * (size_t)KV_MEMCACHED_DIGITS_MAX };
-    const bool is_touch = reply->result_case == KV__REPLY__RESULT_EXPIRE;
-    const Kv__KeyValue *kv;
+    uint64_t cas = 0;
+    const Kv__KeyValue *kv = kv_memcached_fetched(call, reply, &cas);
     uint8_t *p;
 
-    call->finds[reply->code == KV__CODE__OK ? KV_MEMCACHED_HIT : KV_MEMCACHED_MISS]++;
-    if (reply->code != KV__CODE__OK) {
+    if (!kv) {
         return;
     }
-    kv = is_touch ? reply->expire->kv : reply->get->kv;
     p = kv_buf_reserve(out->to, FRAME_BYTES + key.size + kv->value.len);
     if (!p) {
         out->status = KV_NO_MEMORY;
@@ -42,10 +40,8 @@ static void write_item(struct kv_memcached_call *call,
     *p++ = ' ';
     p = kv_memcached_format(p, kv->value.len);
     if (call->shows_cas) {
-        const int64_t cas = is_touch && reply->expire->done ? reply->revision : kv->mod_revision;
-
         *p++ = ' ';
-        p = kv_memcached_format(p, (uint64_t)cas);
+        p = kv_memcached_format(p, cas);
     }
     p = put_bytes(put_bytes(put_bytes(p, "\r\n", 2), kv->value.data, kv->value.len), "\r\n", 2);
     out->to->size = (size_t)(p - out->to->data);
@@ -77,20 +73,6 @@ static uint32_t count_keys(struct kv_slice keys, uint32_t max)
     return n;
 }
 
-static Kv__Request *fetch(struct kv_memcached_step *step, struct kv_slice key)
-{
-    struct kv_memcached_life life;
-    Kv__Request *request;
-
-    if (step->call->kind != KV_MEMCACHED_TOUCH) {
-        return kv_memcached_get(step, key);
-    }
-    life = kv_memcached_life_of(step->host, step->reader->exptime);
-    request = kv_memcached_expire(step, key, &life);
-    request->expire->return_value = true;
-    return request;
-}
-
 /* Asks for the first of the n keys of `keys`. The others stay in the input. */
 static void ask_for_keys(struct kv_memcached_step *step, struct kv_slice keys, uint32_t n)
 {
@@ -112,7 +94,7 @@ static void ask_for_keys(struct kv_memcached_step *step, struct kv_slice keys, u
         if (!kv_memcached_name(step, kv_memcached_next_word(&keys), &call->keys[i])) {
             return;
         }
-        operations[i] = fetch(step, call->keys[i]);
+        operations[i] = kv_memcached_fetch(step, call->keys[i], step->reader->exptime);
     }
     if (n > 1) {
         request = kv_memcached_txn(step);
@@ -197,14 +179,14 @@ static void render_too_large(struct kv_memcached_call *call,
 {
     (void)call;
     (void)reply;
-    kv_memcached_write_text(out, KV_MEMCACHED_TOO_LARGE);
+    kv_memcached_write_either(out, KV_MEMCACHED_STATUS_TOO_LARGE, KV_MEMCACHED_TOO_LARGE);
 }
 
 void kv_memcached_refuse_value(struct kv_memcached_step *step, uint64_t size, bool deletes)
 {
     kv_memcached_skip_value(step, size);
     if (!deletes) {
-        kv_memcached_answer(step, KV_MEMCACHED_TOO_LARGE);
+        kv_memcached_answer_either(step, KV_MEMCACHED_STATUS_TOO_LARGE, KV_MEMCACHED_TOO_LARGE);
     } else if (kv_memcached_reserve(step, 1)) {
         kv_memcached_ask(step, kv_memcached_delete(step, step->call->key), render_too_large);
     }

@@ -1,9 +1,12 @@
 /* From a reply to the bytes of an answer: what all commands share, and the errors. */
+#include "common/format.h"
 #include "proto/commands.h"
 #include "proto/pack.h"
 #include "server/api/memcached/commands/command.h"
 
 #include <string.h>
+
+#define ACCESS_DENIED "access denied: "
 
 /* ---------------------------------------------------------------- bytes */
 
@@ -56,23 +59,58 @@ static void write_line(struct kv_memcached_out *out, const char *start, const ch
     kv_memcached_write_text(out, "\r\n");
 }
 
-int kv_memcached_write_error(const char *message, struct kv_buf *to)
+void kv_memcached_write_problem(struct kv_memcached_out *out,
+                                enum kv_memcached_status status,
+                                const char *start,
+                                const char *message)
 {
-    struct kv_memcached_out out = {.to = to};
+    char text[2 * sizeof(struct kv_error)];
 
-    write_line(&out, "SERVER_ERROR ", message);
+    if (out->form.is_binary) {
+        kv_format(text, sizeof text, "%s%s", start, message);
+        kv_memcached_write_packet(
+            out, &(struct kv_memcached_packet){.status = status, .value = kv_slice_str(text)});
+    } else {
+        kv_memcached_write_text(
+            out, status == KV_MEMCACHED_STATUS_DENIED ? "CLIENT_ERROR " : "SERVER_ERROR ");
+        write_line(out, start, message);
+    }
+}
+
+int kv_memcached_write_error(struct kv_memcached_form form, const char *message, struct kv_buf *to)
+{
+    struct kv_memcached_out out = {.to = to, .form = form};
+
+    kv_memcached_write_problem(&out, KV_MEMCACHED_STATUS_TEMPORARY, "", message);
     return out.status;
 }
 
-int kv_memcached_write_login(int status, const char *message, struct kv_buf *to)
+int kv_memcached_write_denial(struct kv_memcached_form form, const char *message, struct kv_buf *to)
 {
-    struct kv_memcached_out out = {.to = to};
+    struct kv_memcached_out out = {.to = to, .form = form};
 
-    if (status != 0 && status != KV_UNAUTHENTICATED) {
-        return kv_memcached_write_error(message, to);
+    kv_memcached_write_problem(&out, KV_MEMCACHED_STATUS_DENIED, ACCESS_DENIED, message);
+    return out.status;
+}
+
+int kv_memcached_write_login(struct kv_memcached_form form,
+                             int status,
+                             const char *message,
+                             struct kv_buf *to)
+{
+    struct kv_memcached_out out = {.to = to, .form = form};
+
+    if (status == KV_UNAUTHENTICATED) {
+        kv_memcached_write_either(
+            &out, KV_MEMCACHED_STATUS_DENIED, "CLIENT_ERROR authentication failure\r\n");
+    } else if (status != 0) {
+        kv_memcached_write_problem(&out, KV_MEMCACHED_STATUS_TEMPORARY, "", message);
+    } else if (form.is_binary) {
+        kv_memcached_write_packet(
+            &out, &(struct kv_memcached_packet){.value = kv_slice_str("Authenticated")});
+    } else {
+        kv_memcached_write_text(&out, "STORED\r\n");
     }
-    kv_memcached_write_text(&out,
-                            status == 0 ? "STORED\r\n" : "CLIENT_ERROR authentication failure\r\n");
     return out.status;
 }
 
@@ -93,18 +131,23 @@ static void write_failure(struct kv_memcached_call *call,
 
     call->outcome = KV_MEMCACHED_FAILED;
     if (may_be_done(call, code)) {
-        write_line(out, "SERVER_ERROR the write may or may not have been done: ", text);
+        kv_memcached_write_problem(
+            out, KV_MEMCACHED_STATUS_INTERNAL, "the write may or may not have been done: ", text);
     } else if (call->kind == KV_MEMCACHED_FLUSH && call->flush->has_changed) {
-        write_line(out, "SERVER_ERROR the flush has stopped after a part of the items: ", text);
+        kv_memcached_write_problem(out,
+                                   KV_MEMCACHED_STATUS_INTERNAL,
+                                   "the flush has stopped after a part of the items: ",
+                                   text);
     } else if (code == KV__CODE__NO_SPACE || code == KV__CODE__QUOTA) {
         /* Clients match this text. */
-        kv_memcached_write_text(out, "SERVER_ERROR out of memory storing object\r\n");
+        kv_memcached_write_either(
+            out, KV_MEMCACHED_STATUS_NO_MEMORY, "SERVER_ERROR out of memory storing object\r\n");
     } else if (code == KV__CODE__UNAUTHENTICATED) {
-        kv_memcached_write_text(out, KV_MEMCACHED_UNAUTHENTICATED);
+        kv_memcached_write_either(out, KV_MEMCACHED_STATUS_DENIED, KV_MEMCACHED_UNAUTHENTICATED);
     } else if (code == KV__CODE__PERMISSION) {
-        write_line(out, "CLIENT_ERROR access denied: ", text);
+        kv_memcached_write_problem(out, KV_MEMCACHED_STATUS_DENIED, ACCESS_DENIED, text);
     } else {
-        write_line(out, "SERVER_ERROR ", text);
+        kv_memcached_write_problem(out, KV_MEMCACHED_STATUS_TEMPORARY, "", text);
     }
 }
 
@@ -139,6 +182,7 @@ void kv_memcached_write_reply(struct kv_memcached_call *call,
     const Kv__Reply *error = find_error(call, reply);
     const size_t before = out->to->size;
 
+    out->form = call->form;
     call->outcome = KV_MEMCACHED_ANSWERED;
     memset(call->finds, 0, sizeof call->finds);
     if (error) {
@@ -198,6 +242,7 @@ struct kv_memcached_call *kv_memcached_continue(const struct kv_memcached_call *
         return NULL;
     }
     step.call->name = call->name;
+    step.call->form = call->form;
     step.call->kind = call->kind;
     step.call->sent_bytes = call->sent_bytes;
     step.call->is_silent = call->is_silent;

@@ -146,6 +146,7 @@ static inline void memcached_rig_feed(struct memcached_rig *rig, struct kv_slice
     bool is_over = false;
 
     kv_buf_clear(&rig->out);
+    rig->host.is_binary = kv_memcached_is_binary(in);
     while (!is_over) {
         struct kv_memcached_call *call = NULL;
         const int64_t size = kv_memcached_take(&rig->reader,

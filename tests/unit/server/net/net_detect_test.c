@@ -32,7 +32,8 @@ static void expect_text(const char *text, enum kv_detected want)
 
 static void test_a_hello_of_any_size_is_a_frame(void **state)
 {
-    uint8_t header[KV_FRAME_HEADER_BYTES];
+    /* With the tag of the first field. */
+    uint8_t header[KV_FRAME_HEADER_BYTES + 1] = {[KV_FRAME_HEADER_BYTES] = 0x08};
 
     (void)state;
     for (size_t size = 0; size <= 65536; size++) {
@@ -56,6 +57,7 @@ static void test_each_client_gets_its_protocol(void **state)
     expect_text("set /a 0 0 1\r\n", KV_DETECTED_TEXT);
     expect("\x80\x00\x00\x01\x00", 5, KV_DETECTED_TEXT);
     expect("\x80\x0b\x00\x00\x00", 5, KV_DETECTED_TEXT);
+    expect("\x80\x08\x00\x00\x04\x00\x00\x00\x00", 9, KV_DETECTED_TEXT);
     expect_text("*1\r\n$4\r\nPING\r\n", KV_DETECTED_FRAMES);
     expect_text("PING\r\n", KV_DETECTED_FRAMES);
     expect_text("SSH-2.0-x\r\n", KV_DETECTED_FRAMES);

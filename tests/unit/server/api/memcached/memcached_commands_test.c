@@ -73,6 +73,19 @@ static void an_unknown_outcome_is_called_so(void **state)
     assert_string_equal(say(rig, writes[0]), "SERVER_ERROR two  lines\r\n");
 }
 
+static void a_binary_status_tells_an_unknown_outcome(void **state)
+{
+    static const uint8_t quiet_delete[25] = {0x80, 0x14, [3] = 1, [11] = 1, [24] = 'k'};
+    struct memcached_rig *rig = *state;
+
+    for (int is_unknown = 0; is_unknown < 2; is_unknown++) {
+        rig->refusal = is_unknown ? KV__CODE__OUTCOME_UNKNOWN : KV__CODE__NO_LEADER;
+        memcached_rig_feed(rig, kv_slice_of(quiet_delete, sizeof quiet_delete), 1);
+        assert_true(rig->out.size > 24);
+        assert_int_equal(kv_get_u16_be(rig->out.data + 6), is_unknown ? 0x84 : 0x86);
+    }
+}
+
 static void a_lost_result_is_no_success(void **state)
 {
     struct memcached_rig *rig = *state;
@@ -154,6 +167,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(an_unknown_outcome_is_called_so, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_binary_status_tells_an_unknown_outcome, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_lost_result_is_no_success, set_up, tear_down),
         cmocka_unit_test_setup_teardown(items_expire, set_up, tear_down),
         cmocka_unit_test_setup_teardown(
