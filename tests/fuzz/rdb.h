@@ -96,7 +96,8 @@ static int rdb_library(void *arg, struct kv_slice code, struct kv_error *ret_err
 
 static int rdb_run_file(struct rdb_run *run, struct kv_slice in, size_t block_bytes)
 {
-    const struct kv_rdb_visitor visitor = {rdb_read, rdb_key, rdb_note, rdb_library, rdb_note, run};
+    const struct kv_rdb_visitor visitor = {
+        rdb_read, NULL, rdb_key, rdb_note, rdb_library, rdb_note, run};
     struct kv_error error;
 
     *run = (struct rdb_run){.rest = in, .block_bytes = block_bytes};
@@ -123,7 +124,7 @@ static bool fuzz_rdb(struct kv_slice in)
     KV_ASSERT(kv_slice_equal(kv_slice_of(runs[0].written.data, runs[0].written.size),
                              kv_slice_of(runs[1].written.data, runs[1].written.size)));
     in = kv_slice_of(in.data + MAGIC_BYTES, in.size - MAGIC_BYTES);
-    status = kv_rdb_read_value(in, KV_RDB_REDIS_7_4, KV_MIB, &runs[0].sink, NULL, &error);
+    status = kv_rdb_read_value(in, KV_RDB_REDIS_8_8, KV_MIB, &runs[0].sink, NULL, &error);
     KV_ASSERT(status == 0 || error.message[0] != '\0');
     for (size_t i = 0; i < 2; i++) {
         kv_arena_deinit(&runs[i].arena);

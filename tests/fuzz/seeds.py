@@ -604,6 +604,7 @@ def rdb_seeds():
     return {"rdb_old": file(small), "rdb_others": file(others), "rdb_payload": b"REDIS0012" + rdb.STREAM_1,
             "rdb_expiring": file(value for value, _ in hashes[:-1]),
             "rdb_valkey": file([hashes[-1][0]], b"VALKEY080"),
+            "rdb_newest": file([rdb.STREAM_4, rdb.STREAM_5, rdb.ARRAY], b"REDIS0014" + rdb.KEY_METADATA),
             "rdb_records": rdb.file(records, rdb.record(b"k", b"\0\1v"))}
 
 

@@ -140,22 +140,13 @@ static int read_origin(struct kvctl *kvctl, struct kvctl_origin *origin)
 /* ---------------------------------------------------------------- the journal */
 
 /* An import is its cluster, its source and its selection of keys. */
-static uint64_t identity_of(struct kvctl_move *move)
+static uint64_t identity_of(const struct kvctl_move *move)
 {
     const char *const *strings = move->kvctl->args.strings;
     const char *selection = strings[KVCTL_MATCH] ? strings[KVCTL_MATCH] : strings[KVCTL_PREFIX];
-    Kv__Request request = KV__REQUEST__INIT;
-    Kv__Status command = KV__STATUS__INIT;
-    Kv__Reply *reply = NULL;
-    uint64_t identity = 0;
+    const uint64_t identity =
+        XXH3_64bits_withSeed(move->origin.address, strlen(move->origin.address), move->cluster_id);
 
-    request.command_case = KV__REQUEST__COMMAND_STATUS;
-    request.status = &command;
-    if (kvctl_move_ask(move, &request, &reply, &move->error) == 0) {
-        identity = XXH3_64bits_withSeed(
-            move->origin.address, strlen(move->origin.address), reply->status->cluster_id);
-    }
-    kv_reply_free(reply);
     return selection ? XXH3_64bits_withSeed(selection, strlen(selection), identity) : identity;
 }
 
@@ -168,9 +159,6 @@ static void open_journal(struct kvctl_move *move)
     const uint64_t identity = identity_of(move);
     char usual[PATH_MAX];
 
-    if (!kvctl_move_goes_on(move)) {
-        return;
-    }
     if (!path && (!folder || folder[0] != '/')) {
         kv_error_set(&move->error, KV_IO, "HOME is not set: name the journal with --journal FILE");
         return;
@@ -259,6 +247,17 @@ void kvctl_move_warn_of_writers(struct kvctl_move *move)
     }
 }
 
+void kvctl_move_warn_of_version(struct kvctl_move *move, unsigned version)
+{
+    if (!kv_rdb_is_known_version(version) && !move->has_warned_of_version) {
+        move->has_warned_of_version = true;
+        kvctl_move_warn(move,
+                        "the source has RDB version %u, which is newer than those of Redis 8.8 and "
+                        "Valkey 9.1: keys of new types cannot be imported",
+                        version);
+    }
+}
+
 void kvctl_move_adapt_page(struct kvctl_move *move, size_t n_keys, uint64_t size_bytes)
 {
     const uint64_t fitting = n_keys > 0 ? PAGE_BYTES / (size_bytes / n_keys + 1) + 1 : UINT64_MAX;
@@ -304,6 +303,7 @@ void kvctl_move_mirror(struct kvctl_move *move, const struct kvctl_move_source *
     const bool follows = move->kvctl->args.set[KVCTL_KEEP_FOLLOWING];
     bool was_complete = false;
 
+    move->source = source;
     for (unsigned n_failures = 0; kvctl_move_goes_on(move); n_failures++) {
         const bool is_complete = make_pass(move, source);
 
@@ -316,13 +316,13 @@ void kvctl_move_mirror(struct kvctl_move *move, const struct kvctl_move_source *
         kvctl_progress_end(&move->progress);
         if ((is_complete && !follows) || kvctl_interrupted() ||
             (move->error.status != 0 && !(move->is_source_lost && was_complete))) {
-            return;
+            break;
         }
         if (n_failures == KV_MOVE_RECONNECTS_MAX) {
             if (move->error.status == 0) {
                 kv_error_set(&move->error, KV_BUSY, "the source changes too fast for a whole pass");
             }
-            return;
+            break;
         }
         kvctl_move_warn(move,
                         "%s; another pass follows",
@@ -331,6 +331,7 @@ void kvctl_move_mirror(struct kvctl_move *move, const struct kvctl_move_source *
         move->error.status = 0;
         move->is_source_lost = false;
     }
+    move->source = NULL;
 }
 
 /* ---------------------------------------------------------------- the command */

@@ -23,7 +23,7 @@ struct kvctl_move_counts {
 
 /* The key whose value is being decoded. */
 struct kvctl_move_key {
-    uint8_t bytes[KV_KEY_BYTES_MAX];
+    uint8_t bytes[KV_LONG_KEY_BYTES_MAX];
     size_t size;
     uint64_t digest;
     uint64_t until_ms; /* Unix time; 0: it does not expire */
@@ -34,13 +34,15 @@ struct kvctl_move_key {
     bool is_refused;
 };
 
+struct kvctl_move_source;
 struct kvctl_move_write;
 
 struct kvctl_move {
     struct kvctl *kvctl;
     struct kvctl_origin origin;
-    struct kv_range_spec range;    /* in which all keys of the import lie */
-    struct kvctl_journal *journal; /* NULL: the source is a file */
+    const struct kvctl_move_source *source; /* NULL: a file */
+    struct kv_range_spec range;             /* in which all keys of the import lie */
+    struct kvctl_journal *journal;          /* NULL: the source is a file */
     struct kvctl_progress progress;
     struct kvctl_move_counts counts;
     uint64_t n_to_name; /* differences that may still be printed */
@@ -49,7 +51,10 @@ struct kvctl_move {
     bool needs_pass;     /* changes were missed, or the pass has to begin again */
     size_t page_keys;    /* to read at a time */
     size_t page_keys_max;
+    bool has_warned_of_version;
 
+    uint64_t cluster_id;
+    uint64_t machine_version; /* of the cluster, when the import began */
     struct kvctl_batch *batch;
     struct kv_arena arena; /* of the round */
     struct kvctl_move_write *first, *last;
@@ -73,6 +78,8 @@ struct kvctl_move_source {
     void (*copy)(void *arg);
     /* Waits a moment for changes, and gives them to the target. */
     void (*follow)(void *arg);
+    /* Shows the server that the connection is in use, while the target works. May be NULL. */
+    void (*keep_alive)(void *arg);
     void (*disconnect)(void *arg);
     void *arg;
 };
@@ -84,6 +91,8 @@ bool kvctl_move_check(struct kvctl_move *move, int status, const struct kv_error
 void kvctl_move_warn(struct kvctl_move *move, const char *format, ...) KV_PRINTF(2, 3);
 /* Reports that the source was written during the pass, unless the import follows it. */
 void kvctl_move_warn_of_writers(struct kvctl_move *move);
+/* Reports, once, that an RDB version is newer than the known ones. */
+void kvctl_move_warn_of_version(struct kvctl_move *move, unsigned version);
 /* Adapts page_keys to the size of the last page. */
 void kvctl_move_adapt_page(struct kvctl_move *move, size_t n_keys, uint64_t size_bytes);
 

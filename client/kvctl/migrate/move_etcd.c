@@ -537,7 +537,8 @@ static bool make_range(struct etcd *etcd, struct kv_bytes prefix)
 void kvctl_move_from_etcd(struct kvctl_move *move)
 {
     struct etcd etcd = {.move = move};
-    const struct kvctl_move_source source = {connect_etcd, copy, follow, disconnect_etcd, &etcd};
+    const struct kvctl_move_source source = {
+        connect_etcd, copy, follow, NULL, disconnect_etcd, &etcd};
 
     /* For each page etcd counts all keys that follow it, so a pass is quadratic in its pages. */
     move->page_keys_max = 16 * (size_t)KV_MOVE_PAGE_KEYS;

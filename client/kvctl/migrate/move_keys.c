@@ -17,15 +17,19 @@ bool kvctl_move_selects(const struct kvctl_move *move, struct kv_slice name)
 }
 
 /* False: the cluster has no such name. */
-static bool
-name_of(const struct kv_rdb_key *key, uint8_t bytes[KV_KEY_BYTES_MAX], struct kv_slice *ret_name)
+static bool name_of(const struct kvctl_move *move,
+                    const struct kv_rdb_key *key,
+                    uint8_t bytes[KV_LONG_KEY_BYTES_MAX],
+                    struct kv_slice *ret_name)
 {
     if (key->database == 0) {
-        *ret_name = key->name;
+        const bool is_empty = key->name.size == 0 && move->machine_version >= 11;
+
+        *ret_name = is_empty ? kv_slice_str(KV_EMPTY_KEY) : key->name;
         return true;
     }
     if (key->database >= KV_REDIS_DATABASES ||
-        key->name.size > KV_KEY_BYTES_MAX - KV_DATABASE_BYTES) {
+        key->name.size > KV_LONG_KEY_BYTES_MAX - KV_DATABASE_BYTES) {
         return false;
     }
     memcpy(bytes, KV_DATABASE_PREFIX, KV_DATABASE_BYTES);
@@ -41,11 +45,11 @@ bool kvctl_move_begin_redis_key(struct kvctl_move *move,
                                 const struct kv_rdb_key *key,
                                 uint64_t digest)
 {
-    uint8_t bytes[KV_KEY_BYTES_MAX];
+    uint8_t bytes[KV_LONG_KEY_BYTES_MAX];
     struct kv_slice name;
     char why[KV_ERROR_MESSAGE_SIZE];
 
-    if (name_of(key, bytes, &name)) {
+    if (name_of(move, key, bytes, &name)) {
         return kvctl_move_begin_key(move, name, digest, key->expires ? (uint64_t)key->until_ms : 0);
     }
     kv_format(why,
@@ -53,7 +57,7 @@ bool kvctl_move_begin_redis_key(struct kvctl_move *move,
               "it is in database %" PRIu64 ", %s",
               key->database,
               key->database >= KV_REDIS_DATABASES ? "and kvd has the databases 0 to 15"
-                                                  : "where a key has at most 4088 bytes");
+                                                  : "where a key has at most 32 KiB");
     move->counts.keys++;
     kvctl_move_refuse(move, "key", key->name, why);
     return false;
@@ -61,10 +65,10 @@ bool kvctl_move_begin_redis_key(struct kvctl_move *move,
 
 void kvctl_move_delete_redis_key(struct kvctl_move *move, const struct kv_rdb_key *key)
 {
-    uint8_t bytes[KV_KEY_BYTES_MAX];
+    uint8_t bytes[KV_LONG_KEY_BYTES_MAX];
     struct kv_slice name;
 
-    if (name_of(key, bytes, &name)) {
+    if (name_of(move, key, bytes, &name)) {
         kvctl_move_delete(move, name);
     }
 }

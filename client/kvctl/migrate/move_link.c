@@ -128,7 +128,10 @@ write_all(struct kvctl_link *link, struct kv_slice bytes, short also, struct kv_
     return status;
 }
 
-int kvctl_link_send(struct kvctl_link *link, struct kv_slice bytes, struct kv_error *ret_error)
+static int seal_and_write(struct kvctl_link *link,
+                          struct kv_slice bytes,
+                          short also,
+                          struct kv_error *ret_error)
 {
     if (link->tls && bytes.size > 0) {
         const int status = kv_tls_seal(link->tls, bytes, &link->records);
@@ -139,7 +142,21 @@ int kvctl_link_send(struct kvctl_link *link, struct kv_slice bytes, struct kv_er
         bytes = kv_slice_of(link->records.data, link->records.size);
         kv_buf_clear(&link->records);
     }
-    return write_all(link, bytes, POLLIN, ret_error);
+    return write_all(link, bytes, also, ret_error);
+}
+
+int kvctl_link_send(struct kvctl_link *link, struct kv_slice bytes, struct kv_error *ret_error)
+{
+    return seal_and_write(link, bytes, POLLIN, ret_error);
+}
+
+void kvctl_link_post(struct kvctl_link *link, struct kv_slice bytes)
+{
+    struct kv_error error;
+
+    if (seal_and_write(link, bytes, 0, &error) != 0) {
+        (void)shutdown(link->fd, SHUT_RDWR);
+    }
 }
 
 /* ---------------------------------------------------------------- opening */

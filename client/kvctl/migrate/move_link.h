@@ -39,6 +39,8 @@ void kvctl_link_close(struct kvctl_link *link);
 int kvctl_link_send(struct kvctl_link *link,
                     struct kv_slice bytes,
                     struct kv_error *ret_error) KV_MUST_CHECK;
+/* Sends a few bytes, and leaves the unread ones in place. A failure shows at the next use. */
+void kvctl_link_post(struct kvctl_link *link, struct kv_slice bytes);
 /* Waits for the socket, and adds what has arrived to the unread bytes, which may move. */
 int kvctl_link_receive(struct kvctl_link *link, struct kv_error *ret_error) KV_MUST_CHECK;
 /* Tells whether bytes are unread, or arrive within this time. */

@@ -50,6 +50,13 @@ static int on_read(void *arg, struct kv_slice *ret_block, struct kv_error *ret_e
     return stop_if_failed(rdb, ret_error);
 }
 
+static void on_version(void *arg, unsigned version)
+{
+    struct rdb *rdb = arg;
+
+    kvctl_move_warn_of_version(rdb->move, version);
+}
+
 static int on_key(void *arg,
                   const struct kv_rdb_key *key,
                   const struct kv_rdb_sink **ret_sink,
@@ -107,7 +114,8 @@ static int on_module(void *arg, const char *name, struct kv_error *ret_error)
 
 static void read_file(struct rdb *rdb, const char *name, uint64_t size_bytes)
 {
-    const struct kv_rdb_visitor visitor = {on_read, on_key, on_refused, on_library, on_module, rdb};
+    const struct kv_rdb_visitor visitor = {
+        on_read, on_version, on_key, on_refused, on_library, on_module, rdb};
     struct kvctl_move *move = rdb->move;
     struct kv_error error;
     int status;

@@ -187,12 +187,18 @@ static void copy_key(struct redis *redis, const struct kv_rdb_key *key, struct k
     struct kv_error error;
     struct kv_slice body;
     unsigned version;
+    int status;
 
-    if (kvctl_move_begin_redis_key(
-            move, key, XXH3_64bits_withSeed(payload.data, payload.size, seed)) &&
-        (kv_rdb_open_payload(payload, &body, &version, &error) != 0 ||
-         kv_rdb_read_value(body, version, UINT64_MAX, &move->sink, NULL, &error) != 0) &&
-        kvctl_move_goes_on(move)) {
+    if (!kvctl_move_begin_redis_key(
+            move, key, XXH3_64bits_withSeed(payload.data, payload.size, seed))) {
+        return;
+    }
+    status = kv_rdb_split_payload(payload, &body, &version, &error);
+    if (status == 0) {
+        kvctl_move_warn_of_version(move, version);
+        status = kv_rdb_read_value(body, version, UINT64_MAX, &move->sink, NULL, &error);
+    }
+    if (status != 0 && kvctl_move_goes_on(move)) {
         kvctl_move_refuse_key(move, error.message);
     }
 }
@@ -310,6 +316,7 @@ static void follow(void *arg)
     struct kv_dlist changes;
 
     (void)poll(NULL, 0, KV_MOVE_FOLLOW_MS);
+    kvctl_resp_skip_pongs(&redis->keys);
     take_notifications(redis);
     redis->move->needs_pass = redis->changed_bytes > KV_MOVE_CHANGED_BYTES_MAX;
     changes = take_changes(redis);
@@ -573,9 +580,12 @@ static void connect_redis(void *arg)
     redis->selected = 0;
     kvctl_resp_open(&redis->keys, move);
     kvctl_resp_add(&redis->keys, "PING", NULL);
+    /* DUMP then leaves the LRU order of a cache alone. Before redis 7.2 this is an error. */
+    kvctl_resp_add(&redis->keys, "CLIENT NO-TOUCH ON", NULL);
     /* Without a key it is an error in any case, which tells whether the command exists. */
     kvctl_resp_add(&redis->keys, "PEXPIRETIME", NULL);
     (void)kvctl_resp_expect(&redis->keys, KVCTL_RESP_STRING, "PING");
+    kvctl_resp_skip(&redis->keys, 1);
     redis->has_expiretime =
         kv_slice_has_prefix(kvctl_resp_next(&redis->keys).text, kv_slice_str("ERR wrong number"));
     if (kvctl_move_goes_on(move) && move->kvctl->args.set[KVCTL_KEEP_FOLLOWING]) {
@@ -584,6 +594,13 @@ static void connect_redis(void *arg)
         kvctl_resp_add(&redis->notifications, "PSUBSCRIBE __key*@*__:*", NULL);
         take_notification(redis);
     }
+}
+
+static void keep_alive(void *arg)
+{
+    struct redis *redis = arg;
+
+    kvctl_resp_ping_if_idle(&redis->keys);
 }
 
 static void disconnect_redis(void *arg)
@@ -601,7 +618,8 @@ static void disconnect_redis(void *arg)
 void kvctl_move_from_redis(struct kvctl_move *move)
 {
     struct redis redis = {.move = move};
-    const struct kvctl_move_source source = {connect_redis, copy, follow, disconnect_redis, &redis};
+    const struct kvctl_move_source source = {
+        connect_redis, copy, follow, keep_alive, disconnect_redis, &redis};
 
     kv_buf_init(&redis.page, KV_MOVE_REPLY_BYTES_MAX);
     kv_buf_init(&redis.name, KV_MOVE_REPLY_BYTES_MAX);

@@ -7,6 +7,8 @@
 
 #define UNKNOWN_COMMAND "ERR unknown command"
 
+enum { IDLE_MS = 500 }; /* half of the least `timeout` of redis */
+
 static void fail(struct kvctl_resp *resp, int status, const char *what)
 {
     struct kv_error error;
@@ -100,20 +102,13 @@ static int64_t parse(struct kv_slice in, struct kvctl_resp_item *ret_item)
     return (int64_t)size;
 }
 
-struct kvctl_resp_item kvctl_resp_next(struct kvctl_resp *resp)
+static struct kvctl_resp_item read_item(struct kvctl_resp *resp)
 {
     struct kvctl_move *move = resp->move;
     struct kvctl_resp_item item = {0};
     struct kv_error error;
     int64_t size = INCOMPLETE;
 
-    if (move->error.status == 0 && resp->out.size > 0) {
-        const struct kv_slice bytes = kv_slice_of(resp->out.data, resp->out.size);
-
-        (void)kvctl_move_check(move, kvctl_link_send(&resp->link, bytes, &error), &error);
-        kv_crypto_cleanse(resp->out.data, resp->out.size); /* of a password */
-        kv_buf_clear(&resp->out);
-    }
     while (move->error.status == 0 &&
            (size = parse(kvctl_link_unread(&resp->link), &item)) == INCOMPLETE) {
         (void)kvctl_move_check(move, kvctl_link_receive(&resp->link, &error), &error);
@@ -123,6 +118,39 @@ struct kvctl_resp_item kvctl_resp_next(struct kvctl_resp *resp)
     }
     resp->link.at += size > 0 ? (size_t)size : 0;
     return item;
+}
+
+void kvctl_resp_skip_pongs(struct kvctl_resp *resp)
+{
+    for (; resp->n_pongs > 0; resp->n_pongs--) {
+        (void)read_item(resp);
+    }
+}
+
+struct kvctl_resp_item kvctl_resp_next(struct kvctl_resp *resp)
+{
+    struct kvctl_move *move = resp->move;
+    struct kv_error error;
+
+    if (move->error.status == 0 && resp->out.size > 0) {
+        const struct kv_slice bytes = kv_slice_of(resp->out.data, resp->out.size);
+
+        (void)kvctl_move_check(move, kvctl_link_send(&resp->link, bytes, &error), &error);
+        kv_crypto_cleanse(resp->out.data, resp->out.size); /* of a password */
+        kv_buf_clear(&resp->out);
+        resp->sent_ms = kvctl_now_ms();
+        kvctl_resp_skip_pongs(resp);
+    }
+    return read_item(resp);
+}
+
+void kvctl_resp_ping_if_idle(struct kvctl_resp *resp)
+{
+    if (kvctl_move_goes_on(resp->move) && kvctl_now_ms() - resp->sent_ms >= IDLE_MS) {
+        kvctl_link_post(&resp->link, kv_slice_str("*1\r\n$4\r\nPING\r\n"));
+        resp->sent_ms = kvctl_now_ms();
+        resp->n_pongs++;
+    }
 }
 
 static bool begins_with(struct kvctl_resp_item item, const char *word)

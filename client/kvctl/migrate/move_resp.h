@@ -9,6 +9,8 @@ struct kvctl_resp {
     struct kvctl_move *move;
     struct kvctl_link link;
     struct kv_buf out;
+    int64_t sent_ms;  /* of the last command */
+    uint64_t n_pongs; /* unread; they follow the replies of all other commands that were sent */
 };
 
 enum kvctl_resp_kind {
@@ -31,7 +33,8 @@ void kvctl_resp_open(struct kvctl_resp *resp, struct kvctl_move *move);
 void kvctl_resp_close(struct kvctl_resp *resp);
 /* Adds a command: the words, which are separated by spaces, and then `last` unless that is NULL. */
 void kvctl_resp_add(struct kvctl_resp *resp, const char *words, const struct kv_slice *last);
-/* Sends the commands that were added, and returns the next item. */
+/* Sends the commands that were added, and returns the next item. Commands may be added only after
+ * all earlier replies are read. */
 struct kvctl_resp_item kvctl_resp_next(struct kvctl_resp *resp);
 /* Fails the import unless the item is of this kind. `command` is for the message. */
 bool kvctl_resp_check(struct kvctl_resp *resp,
@@ -43,5 +46,10 @@ struct kvctl_resp_item
 kvctl_resp_expect(struct kvctl_resp *resp, enum kvctl_resp_kind kind, const char *command);
 /* Reads so many items, with the elements of those that are arrays. */
 void kvctl_resp_skip(struct kvctl_resp *resp, int64_t n);
+/* Sends a PING after a silence, so that the server's `timeout` does not close the connection. It
+ * reads nothing, so it may be called between the items of a pipeline. */
+void kvctl_resp_ping_if_idle(struct kvctl_resp *resp);
+/* Reads the replies of these PINGs, as the next command does. No other reply may be unread. */
+void kvctl_resp_skip_pongs(struct kvctl_resp *resp);
 
 #endif

@@ -261,6 +261,13 @@ static void write_journal(struct kvctl_move *move, bool syncs)
     }
 }
 
+static void keep_source_alive(const struct kvctl_move *move)
+{
+    if (move->source && move->source->keep_alive) {
+        move->source->keep_alive(move->source->arg);
+    }
+}
+
 void kvctl_move_flush(struct kvctl_move *move)
 {
     /* Outcomes may add deletions, and these add nothing. */
@@ -276,12 +283,14 @@ void kvctl_move_flush(struct kvctl_move *move)
 
             if (kvctl_batch_add(move->batch, &entry, kv_proto_size(&write->request.base))) {
                 kvctl_batch_run(move->batch);
+                keep_source_alive(move);
             }
         }
         kvctl_batch_run(move->batch);
         note_deletions(move, first);
     }
     write_journal(move, false);
+    keep_source_alive(move);
     move->n_writes = 0;
     /* A reset may keep a chunk that is as large as a round. */
     kv_arena_deinit(&move->arena);
@@ -316,8 +325,12 @@ bool kvctl_move_begin_key(struct kvctl_move *move,
     struct kvctl_move_key *next = &move->key;
 
     kvctl_progress_tell(&move->progress, ++move->counts.keys);
-    if (key.size == 0 || key.size > KV_KEY_BYTES_MAX) {
-        kvctl_move_refuse(move, "key", key, "a key has 1 to 4096 bytes");
+    if (key.size == 0 || key.size > sizeof next->bytes) {
+        kvctl_move_refuse(move,
+                          "key",
+                          key,
+                          key.size > 0 ? "a key has at most 32 KiB"
+                                       : "an empty key needs a cluster of kvd 0.11.0 or newer");
         return false;
     }
     digest |= 1;
@@ -395,6 +408,8 @@ static void add_piece(struct kvctl_move *move, Kv__Content *piece, bool is_last)
         restore->expiry_case = KV__RESTORE__EXPIRY_UNTIL_MS;
         restore->until_ms = key->until_ms;
     }
+    /* So would a key that maxmemory-policy evicted. */
+    write->request.by_redis = is_last && move->machine_version >= 11;
     write->request.command_case = KV__REQUEST__COMMAND_RESTORE;
     write->request.restore = restore;
 }
@@ -504,6 +519,7 @@ walk(struct kvctl_move *move,
         range.cursor = has_more ? reply->range->cursor : range.cursor;
         kv_reply_free(before);
         before = reply;
+        keep_source_alive(move);
     }
     kv_reply_free(before);
 }
@@ -573,6 +589,21 @@ void kvctl_move_end_pass(struct kvctl_move *move)
 
 /* ---------------------------------------------------------------- opening */
 
+static void read_status(struct kvctl_move *move)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Status command = KV__STATUS__INIT;
+    Kv__Reply *reply = NULL;
+
+    request.command_case = KV__REQUEST__COMMAND_STATUS;
+    request.status = &command;
+    if (kvctl_move_goes_on(move) && kvctl_move_ask(move, &request, &reply, &move->error) == 0) {
+        move->cluster_id = reply->status->cluster_id;
+        move->machine_version = reply->status->active_machine_version;
+    }
+    kv_reply_free(reply);
+}
+
 void kvctl_move_open_target(struct kvctl_move *move)
 {
     Kv__Request request = KV__REQUEST__INIT;
@@ -596,6 +627,7 @@ void kvctl_move_open_target(struct kvctl_move *move)
         move->sink.piece_elements = (size_t)reply->config_get->entry->value / 8 + 1;
     }
     kv_reply_free(reply);
+    read_status(move);
 }
 
 void kvctl_move_close_target(struct kvctl_move *move)

@@ -108,6 +108,24 @@ static size_t fitting(const struct kv_redis_out *out, uint64_t most, uint64_t by
     return out->room_bytes > 0 && n < most ? n : most;
 }
 
+/* False: the version or the checksum is wrong. */
+static bool open_payload(const struct kv_redis_call *call, struct kv_slice *body, unsigned *version)
+{
+    struct kv_error why;
+
+    if (kv_rdb_open_payload(call->words[3], body, version, &why) != 0) {
+        return false;
+    }
+    if (!kv_redis_is_released(call)) {
+        return true;
+    }
+    /* The release takes the version of redis 8.6, but only the types of 7.4. */
+    if (*version == KV_RDB_REDIS_8_6) {
+        *version = KV_RDB_REDIS_7_4;
+    }
+    return *version <= KV_RDB_REDIS_7_4 || *version == KV_RDB_VALKEY_9;
+}
+
 /* Returns the content of the payload, or NULL and the answer in ret_error. */
 static Kv__Content *read_payload(struct kv_redis_call *call, struct kv_error *ret_error)
 {
@@ -122,7 +140,7 @@ static Kv__Content *read_payload(struct kv_redis_call *call, struct kv_error *re
     uint64_t steps;
     int status;
 
-    if (kv_rdb_open_payload(call->words[3], &body, &version, &why) != 0) {
+    if (!open_payload(call, &body, &version)) {
         kv_error_set(ret_error, KV_INVALID, "DUMP payload version or checksum are wrong");
         return NULL;
     }

@@ -5,6 +5,7 @@
 
 /* The first byte of a record that is no key. */
 enum opcode {
+    SLOT_IMPORT = 243, /* of valkey */
     SLOT_SIZES = 244,
     MODULE_DATA = 247,
     IDLE_TIME = 248,
@@ -17,28 +18,48 @@ enum opcode {
     END = 255,
 };
 
-enum { MAGIC_BYTES = 9, FIRST_VERSION_WITH_CHECKSUM = 5 };
+enum {
+    MAGIC_BYTES = 9,
+    FIRST_VERSION_WITH_CHECKSUM = 5,
+    TYPE_MAX = 127,       /* new types count up from 0, and new opcodes down from 255 */
+    NAMED_BYTES_MAX = 60, /* of a key in an error */
+};
 
 /* ---------------------------------------------------------------- payloads */
+
+int kv_rdb_split_payload(struct kv_slice payload,
+                         struct kv_slice *ret_body,
+                         unsigned *ret_version,
+                         struct kv_error *ret_error)
+{
+    const size_t size = payload.size;
+
+    if (size < KV_RDB_FOOTER_BYTES ||
+        kv_rdb_crc(0, kv_slice_of(payload.data, size - 8)) != kv_get_u64(payload.data + size - 8)) {
+        return kv_error_set(ret_error, KV_CORRUPT, "the checksum of the payload is wrong");
+    }
+    *ret_body = kv_slice_of(payload.data, size - KV_RDB_FOOTER_BYTES);
+    *ret_version = kv_get_u16(payload.data + size - KV_RDB_FOOTER_BYTES);
+    return 0;
+}
 
 int kv_rdb_open_payload(struct kv_slice payload,
                         struct kv_slice *ret_body,
                         unsigned *ret_version,
                         struct kv_error *ret_error)
 {
-    const size_t size = payload.size;
-    unsigned version;
+    struct kv_slice body = {0};
+    unsigned version = 0;
+    const int status = kv_rdb_split_payload(payload, &body, &version, ret_error);
 
-    if (size < KV_RDB_FOOTER_BYTES ||
-        kv_rdb_crc(0, kv_slice_of(payload.data, size - 8)) != kv_get_u64(payload.data + size - 8)) {
-        return kv_error_set(ret_error, KV_CORRUPT, "the checksum of the payload is wrong");
+    if (status != 0) {
+        return status;
     }
-    version = kv_get_u16(payload.data + size - KV_RDB_FOOTER_BYTES);
     if (!kv_rdb_is_known_version(version)) {
         return kv_error_set(
             ret_error, KV_UNSUPPORTED, "the payload has the unknown version %u", version);
     }
-    *ret_body = kv_slice_of(payload.data, size - KV_RDB_FOOTER_BYTES);
+    *ret_body = body;
     *ret_version = version;
     return 0;
 }
@@ -55,7 +76,7 @@ int kv_rdb_read_value(struct kv_slice body,
     kv_rdb_reader_init(&reader, body);
     reader.version = version;
     reader.expansion_left_bytes = expanded_bytes_max;
-    kv_rdb_get_value(&reader, (unsigned)kv_rdb_get_fixed(&reader, 1), sink);
+    kv_rdb_get_value(&reader, kv_rdb_get_type(&reader), sink);
     if (ret_steps) {
         *ret_steps = reader.steps;
     }
@@ -104,8 +125,8 @@ static void get_magic(struct kv_rdb_reader *reader)
     }
     if (at < sizeof magic) {
         kv_rdb_fail(reader, KV_CORRUPT, "this is no RDB file: it does not begin with REDIS");
-    } else if (!kv_rdb_is_known_version(reader->version)) {
-        kv_rdb_fail(reader, KV_UNSUPPORTED, "the file has the unknown version %u", reader->version);
+    } else if (reader->file->version) {
+        reader->file->version(reader->file->arg, reader->version);
     }
 }
 
@@ -195,10 +216,26 @@ static void get_module_data(struct kv_rdb_reader *reader)
     }
 }
 
-static void skip_lengths(struct kv_rdb_reader *reader, int n)
+/* A record does not state its size, so nothing after an unknown one can be found. */
+static void fail_at_unknown(struct kv_rdb_reader *reader, unsigned first)
 {
-    for (int i = 0; i < n; i++) {
-        (void)kv_rdb_get_length(reader);
+    const char *advice = "load the file into its server, and import from there";
+
+    if (first == SLOT_IMPORT && reader->version >= KV_RDB_VALKEY_9) {
+        kv_rdb_fail(reader, KV_UNSUPPORTED, "a slot was migrating: SAVE again after the migration");
+    } else if (first > TYPE_MAX) {
+        kv_rdb_fail(
+            reader, KV_UNSUPPORTED, "the type %u of a record is unknown: %s", first, advice);
+    } else {
+        const struct kv_slice name = get_whole_string(reader);
+
+        kv_rdb_fail(reader,
+                    KV_UNSUPPORTED,
+                    "the type %u of the key \"%.*s\" is unknown: %s",
+                    first,
+                    name.size < NAMED_BYTES_MAX ? (int)name.size : NAMED_BYTES_MAX,
+                    name.size > 0 ? (const char *)name.data : "",
+                    advice);
     }
 }
 
@@ -208,13 +245,13 @@ static void get_record(struct file *file, unsigned first)
 
     switch (first) {
     case SLOT_SIZES:
-        skip_lengths(reader, 3);
+        kv_rdb_skip_lengths(reader, 3);
         break;
     case DATABASE_SIZES:
-        skip_lengths(reader, 2);
+        kv_rdb_skip_lengths(reader, 2);
         break;
     case IDLE_TIME:
-        skip_lengths(reader, 1);
+        kv_rdb_skip_lengths(reader, 1);
         break;
     case FREQUENCY:
         kv_rdb_get_bytes(reader, NULL, 1);
@@ -239,10 +276,10 @@ static void get_record(struct file *file, unsigned first)
         get_module_data(reader);
         break;
     default:
-        if (first > KV_RDB_HASH_LISTPACK_EXPIRING) {
-            kv_rdb_fail(reader, KV_UNSUPPORTED, "the type %u of a record is unknown", first);
-        } else {
+        if (kv_rdb_is_known_type(reader->version, first)) {
             get_key(file, first);
+        } else {
+            fail_at_unknown(reader, first);
         }
     }
 }
@@ -257,7 +294,7 @@ int kv_rdb_read_file(const struct kv_rdb_visitor *visitor, struct kv_error *ret_
     reader->file = visitor;
     kv_buf_init(&file.name, KV_RDB_PACK_BYTES_MAX);
     get_magic(reader);
-    while ((first = (unsigned)kv_rdb_get_fixed(reader, 1)) != END && kv_rdb_is_ok(reader)) {
+    while ((first = kv_rdb_get_type(reader)) != END && kv_rdb_is_ok(reader)) {
         get_record(&file, first);
     }
     get_checksum(reader);

@@ -32,6 +32,10 @@ enum kv_rdb_type {
     KV_RDB_HASH_LISTPACK_EXPIRING_EARLY = 23,
     KV_RDB_HASH_EXPIRING = 24,
     KV_RDB_HASH_LISTPACK_EXPIRING = 25,
+    KV_RDB_STREAM_4 = 26, /* with the ids of idempotent producers */
+    KV_RDB_STREAM_5 = 27, /* with the pending entries that XNACK has released */
+    KV_RDB_ARRAY = 28,
+    KV_RDB_KEY_METADATA = 243, /* of modules; the type follows it */
     KV_RDB_LIBRARY = 245,
 };
 
@@ -68,7 +72,6 @@ struct kv_rdb_reader {
 
 /* CRC-64/Jones, as redis continues it. */
 uint64_t kv_rdb_crc(uint64_t crc, struct kv_slice bytes);
-bool kv_rdb_is_known_version(unsigned version);
 
 void kv_rdb_reader_init(struct kv_rdb_reader *reader, struct kv_slice block);
 /* Frees the buffers, and returns the first error. */
@@ -87,12 +90,15 @@ void kv_rdb_get_bytes(struct kv_rdb_reader *reader, uint8_t *ret_bytes, uint64_t
 /* Reads an unsigned number of 1 to 8 bytes, little endian. */
 uint64_t kv_rdb_get_fixed(struct kv_rdb_reader *reader, size_t size);
 uint64_t kv_rdb_get_length(struct kv_rdb_reader *reader);
+void kv_rdb_skip_lengths(struct kv_rdb_reader *reader, int n);
 /* Returns a string, which stays until the next read. A longer one than size_max is skipped and
  * refused, and the result is empty. */
 struct kv_slice kv_rdb_get_string(struct kv_rdb_reader *reader, uint64_t size_max);
 void kv_rdb_skip_string(struct kv_rdb_reader *reader);
 /* Skips the data of a module, and gives the name of its type. */
 void kv_rdb_skip_module(struct kv_rdb_reader *reader, char ret_name[KV_RDB_MODULE_NAME_BYTES]);
+/* Reads the first byte of a value or record, after any metadata that modules keep with a key. */
+unsigned kv_rdb_get_type(struct kv_rdb_reader *reader);
 /* Reads a number of 1 to 8 bytes with a sign, little endian. */
 int64_t kv_rdb_signed(const uint8_t *bytes, size_t size);
 
@@ -131,6 +137,8 @@ struct kv_rdb_builder {
     size_t size_bytes;
 };
 
+/* Tells whether a value of this type can be read or skipped. */
+bool kv_rdb_is_known_type(unsigned version, unsigned type);
 /* Reads a value of this type. reader->refusal tells whether the sink has got all of it. */
 void kv_rdb_get_value(struct kv_rdb_reader *reader, unsigned type, const struct kv_rdb_sink *sink);
 /* Counts one more element, and returns the piece for it: a new one if the last was full. NULL:

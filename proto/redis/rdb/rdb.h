@@ -6,7 +6,7 @@
  *
  * Errors of reading, with the offset in the message:
  *   KV_CORRUPT      the input is truncated or malformed, or its checksum is wrong
- *   KV_UNSUPPORTED  a version or type that is unknown, or the type of a module
+ *   KV_UNSUPPORTED  a version or type that is unknown, an array, or the type of a module
  *   KV_TOO_LARGE    a string that no key can hold
  *   KV_NO_MEMORY */
 #ifndef KV_PROTO_RDB_RDB_H
@@ -21,9 +21,13 @@ enum {
     KV_RDB_REDIS_5 = 9,
     KV_RDB_REDIS_7_0 = 10,
     KV_RDB_REDIS_7_4 = 12,
-    KV_RDB_REDIS_NEWEST = 13,
+    KV_RDB_REDIS_8_6 = 13,
+    KV_RDB_REDIS_8_8 = 14,
     KV_RDB_VALKEY_9 = 80,
 };
+
+/* Tells whether all types of a version are known. A newer one is read as far as its types are. */
+bool kv_rdb_is_known_version(unsigned version);
 
 /* --- values --- */
 
@@ -37,8 +41,12 @@ struct kv_rdb_sink {
     void *arg;
 };
 
-/* Checks version and checksum of a payload, and returns what is before them. KV_CORRUPT,
- * KV_UNSUPPORTED. */
+/* Checks the checksum of a payload, and returns its version and what is before it. KV_CORRUPT. */
+int kv_rdb_split_payload(struct kv_slice payload,
+                         struct kv_slice *ret_body,
+                         unsigned *ret_version,
+                         struct kv_error *ret_error) KV_MUST_CHECK;
+/* Does the same for a known version. KV_CORRUPT, KV_UNSUPPORTED. */
 int kv_rdb_open_payload(struct kv_slice payload,
                         struct kv_slice *ret_body,
                         unsigned *ret_version,
@@ -81,6 +89,8 @@ struct kv_rdb_key {
 struct kv_rdb_visitor {
     /* Gives the next bytes, which stay until the next call; empty: the end of the file. */
     int (*read)(void *arg, struct kv_slice *ret_block, struct kv_error *ret_error);
+    /* Gets the version of the file, before its content. May be NULL. */
+    void (*version)(void *arg, unsigned version);
     /* Sets where the value goes; NULL: it is only checked. The key stays until the next one. */
     int (*key)(void *arg,
                const struct kv_rdb_key *key,

@@ -22,7 +22,7 @@ uint64_t kv_rdb_crc(uint64_t crc, struct kv_slice bytes)
 
 bool kv_rdb_is_known_version(unsigned version)
 {
-    return version <= KV_RDB_REDIS_NEWEST || version == KV_RDB_VALKEY_9;
+    return version <= KV_RDB_REDIS_8_8 || version == KV_RDB_VALKEY_9;
 }
 
 void kv_rdb_reader_init(struct kv_rdb_reader *reader, struct kv_slice block)
@@ -148,6 +148,13 @@ static uint64_t get_length_after(struct kv_rdb_reader *reader, uint64_t first)
 uint64_t kv_rdb_get_length(struct kv_rdb_reader *reader)
 {
     return get_length_after(reader, kv_rdb_get_fixed(reader, 1));
+}
+
+void kv_rdb_skip_lengths(struct kv_rdb_reader *reader, int n)
+{
+    for (int i = 0; i < n; i++) {
+        (void)kv_rdb_get_length(reader);
+    }
 }
 
 /* ---------------------------------------------------------------- strings */
@@ -306,19 +313,12 @@ void kv_rdb_skip_string(struct kv_rdb_reader *reader)
 
 /* ---------------------------------------------------------------- modules */
 
-void kv_rdb_skip_module(struct kv_rdb_reader *reader, char ret_name[KV_RDB_MODULE_NAME_BYTES])
+/* Skips tagged numbers and strings up to their end. False: a tag is unknown. */
+static bool skip_tagged(struct kv_rdb_reader *reader)
 {
     enum tag { END, SIGNED, UNSIGNED, FLOAT, DOUBLE, STRING };
-    static const char letters[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    /* Nine letters of six bits, then ten bits of version. */
-    const uint64_t id = kv_rdb_get_length(reader);
     uint64_t tag;
 
-    for (int i = 0; i < KV_RDB_MODULE_NAME_BYTES - 1; i++) {
-        ret_name[i] = letters[id >> (58 - 6 * i) & 0x3f];
-    }
-    ret_name[KV_RDB_MODULE_NAME_BYTES - 1] = '\0';
     while ((tag = kv_rdb_get_length(reader)) != END) {
         if (tag == SIGNED || tag == UNSIGNED) {
             (void)kv_rdb_get_length(reader);
@@ -327,8 +327,42 @@ void kv_rdb_skip_module(struct kv_rdb_reader *reader, char ret_name[KV_RDB_MODUL
         } else if (tag == STRING) {
             kv_rdb_skip_string(reader);
         } else {
-            kv_rdb_fail(
-                reader, KV_CORRUPT, "the data of the module type %s is malformed", ret_name);
+            return false;
         }
     }
+    return true;
+}
+
+void kv_rdb_skip_module(struct kv_rdb_reader *reader, char ret_name[KV_RDB_MODULE_NAME_BYTES])
+{
+    static const char letters[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+    /* Nine letters of six bits, then ten bits of version. */
+    const uint64_t id = kv_rdb_get_length(reader);
+
+    for (int i = 0; i < KV_RDB_MODULE_NAME_BYTES - 1; i++) {
+        ret_name[i] = letters[id >> (58 - 6 * i) & 0x3f];
+    }
+    ret_name[KV_RDB_MODULE_NAME_BYTES - 1] = '\0';
+    if (!skip_tagged(reader)) {
+        kv_rdb_fail(reader, KV_CORRUPT, "the data of the module type %s is malformed", ret_name);
+    }
+}
+
+unsigned kv_rdb_get_type(struct kv_rdb_reader *reader)
+{
+    enum { CLASS_BYTES = 4 };
+    const unsigned first = (unsigned)kv_rdb_get_fixed(reader, 1);
+
+    if (first != KV_RDB_KEY_METADATA || reader->version < KV_RDB_REDIS_8_6 ||
+        reader->version >= KV_RDB_VALKEY_9) {
+        return first;
+    }
+    for (uint64_t n = kv_rdb_get_length(reader); n > 0 && kv_rdb_is_ok(reader); n--) {
+        kv_rdb_get_bytes(reader, NULL, CLASS_BYTES);
+        if (!skip_tagged(reader)) {
+            kv_rdb_fail(reader, KV_CORRUPT, "the metadata of a key is malformed");
+        }
+    }
+    return (unsigned)kv_rdb_get_fixed(reader, 1);
 }

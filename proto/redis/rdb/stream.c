@@ -1,6 +1,7 @@
 /* Streams. The entries lie in listpacks, with ids that count from the listpack's key. The counters
  * follow them, then each group with its pending entries, and last the group's consumers, each with
- * the ids of its share. */
+ * the ids of its share. Newer forms add the released entries to each group, and the idempotent
+ * producers to the end. */
 #include "proto/redis/rdb/internal.h"
 
 #include <stdlib.h>
@@ -34,6 +35,7 @@ struct stream {
     struct id group_id;
     int64_t entries_read;
     struct kv_buf pending; /* struct pending, by id */
+    bool has_nameless_consumer;
     bool is_in_piece;
 };
 
@@ -276,13 +278,13 @@ static void get_pending(struct stream *stream)
     }
 }
 
-static void get_share(struct stream *stream, size_t name_at, size_t name_size)
+static void get_share(struct stream *stream, uint64_t n, size_t name_at, size_t name_size)
 {
     struct kv_rdb_reader *reader = stream->reader;
     size_t n_all;
     struct pending *all = pending_of(stream, &n_all);
 
-    for (uint64_t n = kv_rdb_get_length(reader); n > 0 && kv_rdb_is_ok(reader); n--) {
+    for (; n > 0 && kv_rdb_is_ok(reader); n--) {
         const struct id id = get_raw_id(reader);
         struct pending *found =
             n_all > 0 ? bsearch(&id, all, n_all, sizeof *all, compare_ids) : NULL;
@@ -297,30 +299,49 @@ static void get_share(struct stream *stream, size_t name_at, size_t name_size)
     }
 }
 
+static Kv__StreamConsumer *add_consumer(struct stream *stream)
+{
+    Kv__StreamGroup *group = add_to_group(stream);
+
+    return group ? kv_rdb_append(stream->builder,
+                                 &kv__stream_consumer__descriptor,
+                                 &group->consumers,
+                                 &group->n_consumers)
+                 : NULL;
+}
+
 static void get_consumer(struct stream *stream)
 {
     struct kv_rdb_reader *reader = stream->reader;
     const struct kv_slice name = kv_rdb_get_string(reader, KV_VALUE_BYTES_MAX);
     const size_t name_at = stream->names.size;
     Kv__StreamConsumer *consumer;
-    Kv__StreamGroup *group;
     int64_t seen_ms, active_ms;
 
     hold(stream, &stream->names, name.data, name.size);
     seen_ms = (int64_t)kv_rdb_get_fixed(reader, 8);
-    active_ms = stream->type == KV_RDB_STREAM_3 ? (int64_t)kv_rdb_get_fixed(reader, 8) : seen_ms;
-    group = add_to_group(stream);
-    consumer = group ? kv_rdb_append(stream->builder,
-                                     &kv__stream_consumer__descriptor,
-                                     &group->consumers,
-                                     &group->n_consumers)
-                     : NULL;
+    active_ms = stream->type >= KV_RDB_STREAM_3 ? (int64_t)kv_rdb_get_fixed(reader, 8) : seen_ms;
+    consumer = add_consumer(stream);
     if (consumer) {
         consumer->name = keep_name(stream, name_at, name.size);
         consumer->seen_ms = seen_ms;
         consumer->active_ms = active_ms;
     }
-    get_share(stream, name_at, name.size);
+    stream->has_nameless_consumer |= name.size == 0;
+    get_share(stream, kv_rdb_get_length(reader), name_at, name.size);
+}
+
+/* Reads the entries that XNACK has released. In kvd each pending entry has a consumer, so they get
+ * the empty name, which redis shows for them too. Their delivery time is 0: any claim takes them.
+ */
+static void get_released(struct stream *stream)
+{
+    const uint64_t n = kv_rdb_get_length(stream->reader);
+
+    if (n > 0 && !stream->has_nameless_consumer) {
+        (void)add_consumer(stream);
+    }
+    get_share(stream, n, 0, 0);
 }
 
 static void add_pending(struct stream *stream, const struct pending *held)
@@ -368,16 +389,33 @@ static void get_group(struct stream *stream)
     stream->group_id = get_id(reader);
     stream->entries_read = stream->type == KV_RDB_STREAM_1 ? guess_entries_read(stream)
                                                            : (int64_t)kv_rdb_get_length(reader);
-    stream->is_in_piece = false;
+    stream->is_in_piece = stream->has_nameless_consumer = false;
     (void)add_to_group(stream);
     get_pending(stream);
     for (uint64_t n = kv_rdb_get_length(reader); n > 0 && kv_rdb_is_ok(reader); n--) {
         get_consumer(stream);
     }
+    if (stream->type >= KV_RDB_STREAM_5) {
+        get_released(stream);
+    }
     pending = pending_of(stream, &n_pending);
     for (size_t i = 0; i < n_pending && kv_rdb_is_ok(reader); i++) {
         add_pending(stream, &pending[i]);
     }
+}
+
+/* Skips what XADD IDMP remembers to find duplicates. */
+static void skip_producers(struct kv_rdb_reader *reader)
+{
+    kv_rdb_skip_lengths(reader, 2); /* for how long ids are kept, and how many */
+    for (uint64_t n = kv_rdb_get_length(reader); n > 0 && kv_rdb_is_ok(reader); n--) {
+        kv_rdb_skip_string(reader);
+        for (uint64_t k = kv_rdb_get_length(reader); k > 0 && kv_rdb_is_ok(reader); k--) {
+            kv_rdb_skip_string(reader);
+            (void)get_id(reader);
+        }
+    }
+    kv_rdb_skip_lengths(reader, 2); /* the counts of ids and of duplicates */
 }
 
 void kv_rdb_get_stream(struct kv_rdb_builder *builder, unsigned type)
@@ -393,6 +431,9 @@ void kv_rdb_get_stream(struct kv_rdb_builder *builder, unsigned type)
     get_counters(&stream);
     for (uint64_t n = kv_rdb_get_length(reader); n > 0 && kv_rdb_is_ok(reader); n--) {
         get_group(&stream);
+    }
+    if (type >= KV_RDB_STREAM_4) {
+        skip_producers(reader);
     }
     kv_buf_deinit(&stream.names);
     kv_buf_deinit(&stream.pending);

@@ -190,7 +190,7 @@ static void get_member(const struct source *source, Kv__Content *piece)
 
 static bool is_of_valkey(const struct source *source)
 {
-    return source->builder->reader->version == KV_RDB_VALKEY_9;
+    return source->builder->reader->version >= KV_RDB_VALKEY_9;
 }
 
 /* Both return the Unix time at which a field expires; 0: there is none in this place. */
@@ -265,7 +265,7 @@ static void get_element(const struct source *source)
 
 /* ---------------------------------------------------------------- layouts */
 
-enum layout { UNKNOWN, SINGLE, COUNTED, ZIPLIST, LISTPACK, INTSET, NODES, STREAM };
+enum layout { UNKNOWN, SINGLE, COUNTED, ZIPLIST, LISTPACK, INTSET, NODES, STREAM, SKIPPED };
 
 static const struct {
     enum layout layout;
@@ -277,6 +277,7 @@ static const struct {
     [KV_RDB_ZSET_TEXT] = {COUNTED, KV__TYPE__TYPE_ZSET},
     [KV_RDB_HASH] = {COUNTED, KV__TYPE__TYPE_HASH},
     [KV_RDB_ZSET] = {COUNTED, KV__TYPE__TYPE_ZSET},
+    [KV_RDB_MODULE] = {SKIPPED, KV__TYPE__TYPE_NONE},
     [KV_RDB_LIST_ZIPLIST] = {ZIPLIST, KV__TYPE__TYPE_LIST},
     [KV_RDB_SET_INTSET] = {INTSET, KV__TYPE__TYPE_SET},
     [KV_RDB_ZSET_ZIPLIST] = {ZIPLIST, KV__TYPE__TYPE_ZSET},
@@ -293,7 +294,22 @@ static const struct {
     [KV_RDB_HASH_LISTPACK_EXPIRING_EARLY] = {LISTPACK, KV__TYPE__TYPE_HASH},
     [KV_RDB_HASH_EXPIRING] = {COUNTED, KV__TYPE__TYPE_HASH},
     [KV_RDB_HASH_LISTPACK_EXPIRING] = {LISTPACK, KV__TYPE__TYPE_HASH},
+    [KV_RDB_STREAM_4] = {STREAM, KV__TYPE__TYPE_STREAM},
+    [KV_RDB_STREAM_5] = {STREAM, KV__TYPE__TYPE_STREAM},
+    [KV_RDB_ARRAY] = {SKIPPED, KV__TYPE__TYPE_NONE},
 };
+
+bool kv_rdb_is_known_type(unsigned version, unsigned type)
+{
+    unsigned last = KV_RDB_HASH_LISTPACK_EXPIRING;
+
+    if (version > KV_RDB_VALKEY_9) {
+        last = KV_RDB_HASH_EXPIRING_EARLY; /* valkey gives the next numbers to types of its own */
+    } else if (version >= KV_RDB_REDIS_8_6 && version < KV_RDB_VALKEY_9) {
+        last = KV_RDB_ARRAY;
+    }
+    return type <= last && types[type].layout != UNKNOWN;
+}
 
 static void get_packed(const struct source *source, enum kv_rdb_pack_kind kind)
 {
@@ -358,6 +374,28 @@ static void get_known(struct kv_rdb_builder *builder, unsigned type)
     }
 }
 
+/* An array has a count and an optional cursor. Each element has its index and a tag. */
+static void skip_array(struct kv_rdb_reader *reader)
+{
+    enum tag { STRING, INTEGER, DOUBLE, SHORT_STRING };
+    uint64_t n = kv_rdb_get_length(reader);
+
+    kv_rdb_skip_lengths(reader, kv_rdb_get_length(reader) != 0);
+    for (; n > 0 && kv_rdb_is_ok(reader); n--) {
+        uint64_t tag;
+
+        kv_rdb_skip_lengths(reader, 1);
+        tag = kv_rdb_get_length(reader);
+        if (tag == STRING || tag == SHORT_STRING) {
+            kv_rdb_skip_string(reader);
+        } else if (tag == INTEGER || tag == DOUBLE) {
+            kv_rdb_get_bytes(reader, NULL, 8);
+        } else {
+            kv_rdb_fail(reader, KV_CORRUPT, "an element of an array has an unknown form");
+        }
+    }
+}
+
 void kv_rdb_get_value(struct kv_rdb_reader *reader, unsigned type, const struct kv_rdb_sink *sink)
 {
     struct kv_rdb_builder builder = {.reader = reader, .sink = sink};
@@ -367,8 +405,11 @@ void kv_rdb_get_value(struct kv_rdb_reader *reader, unsigned type, const struct 
         kv_rdb_skip_module(reader, module);
         kv_rdb_refuse(
             reader, KV_UNSUPPORTED, "it has the type %s of a module; kvd has no modules", module);
-    } else if (type >= sizeof types / sizeof types[0] || types[type].layout == UNKNOWN) {
+    } else if (!kv_rdb_is_known_type(reader->version, type)) {
         kv_rdb_fail(reader, KV_UNSUPPORTED, "the type %u of a value is unknown", type);
+    } else if (type == KV_RDB_ARRAY) {
+        kv_rdb_refuse(reader, KV_UNSUPPORTED, "it is an array; kvd has no arrays");
+        skip_array(reader);
     } else {
         get_known(&builder, type);
     }

@@ -4,7 +4,6 @@ import itertools
 import json
 import signal
 import struct
-import subprocess
 import threading
 from contextlib import contextmanager
 
@@ -13,10 +12,12 @@ import pytest
 import rdb
 from certs import Authority
 from etcdapi import Etcd, etcd_server
-from kvcluster import HOST, KVCTL, PATIENCE_S, WITH_REDIS, Cluster, kv, wait_until
+from importer import Importer
+from kvcluster import HOST, PATIENCE_S, WITH_REDIS, Cluster, kv, wait_until
 from kvctl_process import Staying
 from ports import free_ports
-from redis_content import LATER_S, LIBRARY, assert_equal, content, fill, redis_on_port, run
+from redis_content import (LATER_S, LIBRARY, assert_equal, content, copy_keys, fill, redis_on_port,
+                           run)
 from resp import Resp, decode, encode
 
 OK = b"+OK\r\n"
@@ -58,51 +59,9 @@ def small_values(cluster):
     cluster.kvctl("config", "set", "value-limit", "8MiB")
 
 
-class Importer:
-    """kvctl import, with journals of the test's own."""
-
-    def __init__(self, cluster, folder):
-        self.endpoints, self.folder = cluster.endpoints(), folder
-        self.env = {"XDG_STATE_HOME": str(folder / "state")}
-        self.words = ["import", "--timeout", f"{PATIENCE_S}s"]
-
-    def __call__(self, *words, code=0, stdin=b""):
-        """Returns the output and the errors."""
-        done = subprocess.run(
-            [KVCTL, "-e", self.endpoints, *self.words, *words],
-            input=stdin,
-            env=self.env,
-            capture_output=True,
-            timeout=3 * PATIENCE_S,
-        )
-        assert done.returncode in (code if isinstance(code, tuple) else (code,)), done
-        return done.stdout.decode(), done.stderr.decode()
-
-    @contextmanager
-    def following(self, *words):
-        with Staying(
-            self.endpoints, self.folder, *self.words, "--follow", *words, env=self.env
-        ) as process:
-            yield process
-
-
 @pytest.fixture
 def move(cluster, tmp_path):
     return Importer(cluster, tmp_path)
-
-
-def copy_keys(source, target):
-    keys = decode(source.call("KEYS", "*"))
-    ends, dumps = (
-        run(source, [(command, key) for key in keys]) for command in ("PEXPIRETIME", "DUMP")
-    )
-    run(
-        target,
-        [
-            ("RESTORE", key, max(end, 0), dump, "ABSTTL")
-            for key, end, dump in zip(keys, ends, dumps)
-        ],
-    )
 
 
 # ---------------------------------------------------------------- DUMP and RESTORE
@@ -272,7 +231,10 @@ def test_a_corrupt_file_is_named_and_changes_nothing(redis, kvd, move, folder, t
         (whole.replace(b"first", b"worst"), f"offset {len(whole)}: the checksum"),
         (b"*1\r\n$4\r\nPING\r\n", "no RDB file"),
         (whole + encode("DEL", "a"), "append-only file"),
-        (b"REDIS0050", "unknown version 50"),
+        (b"REDIS0050\x63\2k\x1b", 'type 99 of the key "k\\x1b" is unknown'),
+        (b"REDIS0050\xf0", "type 240 of a record is unknown"),
+        (b"VALKEY081\x17\1k", "type 23 of the key"),
+        (b"VALKEY080\xf3", "a slot was migrating"),
     ):
         path.write_bytes(data)
         errors = move("--from-rdb", path, code=6)[1]
@@ -290,7 +252,7 @@ def test_what_kvd_cannot_hold_is_named_and_the_rest_is_imported(small_values, kv
         b"\2" + rdb.length(LARGE + 1) + b"".join(rdb.string(b"%d" % i) for i in range(LARGE))
     )
     values = {
-        b"k" * 4097: b"\0\0",
+        b"k" * 32777: b"\0\0",
         b"": b"\0\0",
         b"json": b"\7" + rdb.MODULE_DATA,
         b"huge": b"\0" + rdb.repeated(b"x", 40_000),
@@ -309,10 +271,9 @@ def test_what_kvd_cannot_hold_is_named_and_the_rest_is_imported(small_values, kv
     )
     kvd.call("SET", "over the limit", "of another client")
     output, errors = move("--from-rdb", "-", stdin=data, code=4)
-    assert output == "9 keys: 1 created, 0 changed, 0 deleted, 1 expired, 8 refused\n"
+    assert output == "9 keys: 2 created, 0 changed, 0 deleted, 1 expired, 7 refused\n"
     for name in (
         'kkk"...',
-        'key ""',
         '"json"',
         '"ReJSON-RL"',
         '"huge"',
@@ -321,7 +282,7 @@ def test_what_kvd_cannot_hold_is_named_and_the_rest_is_imported(small_values, kv
         "database 16",
     ):
         assert name in errors
-    assert sorted(decode(kvd.call("KEYS", "*"))) == [b"good", b"over the limit"]
+    assert sorted(decode(kvd.call("KEYS", "*"))) == [b"", b"good", b"over the limit"]
 
 
 # ---------------------------------------------------------------- a running redis
@@ -538,7 +499,7 @@ def test_keys_and_leases_of_etcd_are_copied_and_followed(cluster, kvd, move, tmp
             process.end(signal.SIGKILL)
         assert [new.LeaseTimeToLive(ID=lease).grantedTTL for lease in (7, 2**62)] == [1000, 1000]
         old.LeaseRevoke(ID=7)
-        old.Compact(revision=old.Put(key=b"k" * 5000).header.revision)
+        old.Compact(revision=old.Put(key=b"k" * 40_000).header.revision)
         old.UserAdd(name="root", password="secret")
         old.RoleAdd(name="root")
         old.UserGrantRole(user="root", role="root")

@@ -131,6 +131,16 @@ OLD_VALUES = {
 MODULE_DATA = (
     length(0x45E25238DF912C03) + b"\5" + string(b"{}") + b"\2\7" + b"\4" + bytes(8) + b"\0"
 )
+# What a module keeps with a key: one class, with a number.
+KEY_METADATA = b"\xf3\1" + b"\1abc" + b"\2\7\0"
+# Without entries. The first has an idempotent producer, the second a released pending entry too.
+_PRODUCERS = b"\5\5\1\1p\1\1i\5\1\1\0"
+_EMPTIED = b"\0" + b"\0\5\1\0\0\5\1\1"
+STREAM_4 = b"\x1a" + _EMPTIED + b"\0" + _PRODUCERS
+STREAM_5 = (
+    b"\x1b" + _EMPTIED + b"\1\1g\5\1\1\1" + _id(5, 1) + bytes(9) + b"\0\1" + _id(5, 1) + _PRODUCERS
+)
+ARRAY = b"\x1c\2\1\1" + b"\0\3\1x" + b"\1\1" + bytes(8)
 
 
 def expiring_hashes(until_ms: int) -> list[tuple[bytes, int]]:

@@ -9,7 +9,6 @@ from pathlib import Path
 
 from kvcluster import HOST, wait_until
 from ports import free_ports
-from redis_server import version_of
 from resp import Resp, Value, decode, encode
 
 LATER_S = int(time.time()) + 100_000
@@ -33,7 +32,9 @@ LIBRARY = "#!lua name=moved\nredis.register_function('moved', function() return 
 
 
 @contextmanager
-def redis_on_port(folder: Path, *options: str, file: str = "") -> Iterator[int]:
+def redis_on_port(
+    folder: Path, *options: str, file: str = "", program: str | Path = "redis-server"
+) -> Iterator[int]:
     """In the options {port} stands for the port. `file` names a configuration file."""
     (port,) = free_ports(1)
     words = [
@@ -49,7 +50,7 @@ def redis_on_port(folder: Path, *options: str, file: str = "") -> Iterator[int]:
         *options,
     ]
     process = subprocess.Popen(
-        ["redis-server", *(word.format(port=port) for word in words)],
+        [program, *(word.format(port=port) for word in words)],
         cwd=folder,
         stdout=subprocess.DEVNULL,
         stdin=subprocess.DEVNULL,
@@ -86,7 +87,8 @@ def run(server: Resp, commands: list[tuple]) -> list:
         part = commands[first : first + 500]
         server.send(b"".join(encode(*command) for command in part))
         answers += [server.read() for _ in part]
-    assert not [(c[:2], a) for c, a in zip(commands, answers) if a.startswith(b"-")]
+    errors = [(a, c[:2]) for c, a in zip(commands, answers) if a.startswith(b"-")]
+    assert not errors, errors
     return [parse(io.BytesIO(answer)) for answer in answers]
 
 
@@ -112,6 +114,10 @@ def stream(key: str, n: int) -> list[tuple]:
         ("XGROUP", "CREATECONSUMER", key, "idle", "nobody"),
         ("XDEL", key, "1-2"),
     ]
+
+
+def has_field_expiry(server: Resp) -> bool:
+    return b"wrong number" in server.call("HEXPIREAT")
 
 
 def fill(server: Resp, large: int) -> None:
@@ -147,13 +153,27 @@ def fill(server: Resp, large: int) -> None:
         *(("XADD", "stream edges", "*", "f", "y" * n) for n in (125, 126, 16377, 16378, 16379)),
         ("XADD", "empty stream", "MAXLEN", 0, "5-5", "a", 1),
     ]
-    if version_of(server) >= (7, 4):
+    if has_field_expiry(server):
         commands += [
             ("HEXPIREAT", "hash", LATER_S, "FIELDS", 1, "a"),
             ("HEXPIREAT", "large hash", LATER_S + 1, "FIELDS", 1, "name5"),
             ("HEXPIREAT", "large hash", LATER_S + 2, "FIELDS", 1, "name9"),
         ]
     run(server, commands)
+
+
+def copy_keys(source: Resp, target: Resp) -> None:
+    keys = decode(source.call("KEYS", "*"))
+    ends, dumps = (
+        run(source, [(command, key) for key in keys]) for command in ("PEXPIRETIME", "DUMP")
+    )
+    run(
+        target,
+        [
+            ("RESTORE", key, max(end, 0), dump, "ABSTTL")
+            for key, end, dump in zip(keys, ends, dumps)
+        ],
+    )
 
 
 def pairs(flat: list) -> dict:
@@ -215,7 +235,7 @@ def content(server: Resp, with_fields: bool = False) -> dict:
 
 
 def assert_equal(redis: Resp, kvd: Resp, databases: tuple = (0,)) -> None:
-    with_fields = version_of(redis) >= (7, 4)
+    with_fields = has_field_expiry(redis)
     for database in sorted(databases, reverse=True):
         for server in redis, kvd:
             server.call("SELECT", database)
