@@ -23,6 +23,10 @@ def kvd_of(release):
     return FOLDER / release.commit / "bin" / "kvd"
 
 
+def kvctl_of(release):
+    return kvd_of(release).with_name("kvctl")
+
+
 class NodeThen(Node):
     """Runs the program of then."""
 
@@ -59,13 +63,13 @@ def take_source(commit, directory):
 
 
 def build(release):
-    """Server and library, as if they were installed."""
+    """Server, kvctl and library, as if they were installed."""
     folder = FOLDER / release.commit
     source = folder / "source"
     take_source(release.commit, source)
     for command in (
         ["cmake", "--preset", "release", *QUICKLY],
-        ["cmake", "--build", "build/release", "--", "--quiet", "kvd", "kv_shared"],
+        ["cmake", "--build", "build/release", "--", "--quiet", "kvd", "kvctl", "kv_shared"],
     ):
         done = subprocess.run(command, cwd=source, capture_output=True, text=True, errors="replace")
         if done.returncode != 0:
@@ -78,6 +82,7 @@ def build(release):
     library = source / "build/release/client/libkv.so"
     shutil.copy(library, folder / "lib" / library.readlink())
     shutil.copy(source / "build/release/server/kvd", kvd_of(release))
+    shutil.copy(source / "build/release/client/kvctl", kvctl_of(release))
     shutil.rmtree(source)
 
 
@@ -93,14 +98,20 @@ def check(release, directory):
             cannot(release, "its kvd ends at the first write")
 
 
-def programs(release, directory):
-    """Path of the load, linked with the libkv of then; there is a server of then, too."""
+def build_once(release):
+    """Returns the folder of the release's programs."""
     folder = FOLDER / release.commit
     folder.mkdir(parents=True, exist_ok=True)
     with open(folder / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not kvd_of(release).exists():
+        if not kvctl_of(release).exists():
             build(release)
+    return folder
+
+
+def programs(release, directory):
+    """Path of the load, linked with the libkv of then; there is a server of then, too."""
+    folder = build_once(release)
     check(release, directory)
     load = directory / "load"
     flags = ["-std=c11", "-O2", "-Wall", "-Wextra", "-D_POSIX_C_SOURCE=200809L"]

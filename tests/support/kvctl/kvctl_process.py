@@ -13,12 +13,12 @@ class Staying:
 
     number = 0
 
-    def __init__(self, endpoints, folder, *words, env=None):
+    def __init__(self, endpoints, folder, *words, env=None, program=KVCTL):
         Staying.number += 1
         self.out = folder / f"kvctl{Staying.number}.out"
         self.err = folder / f"kvctl{Staying.number}.err"
         with open(self.out, "w") as out, open(self.err, "w") as err:
-            self.process = subprocess.Popen([KVCTL, "-e", endpoints, *words], stdin=subprocess.DEVNULL, stdout=out,
+            self.process = subprocess.Popen([program, "-e", endpoints, *words], stdin=subprocess.DEVNULL, stdout=out,
                                             stderr=err, env={**os.environ, **(env or {})})
 
     def __enter__(self):
