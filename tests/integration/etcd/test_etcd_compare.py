@@ -13,6 +13,7 @@ import pytest
 from google.protobuf import text_format
 
 from etcdapi import Etcd, error_of, etcd_server, pb, types_of
+from etcdctl import Etcdctl
 from kvcluster import Cluster
 
 # At most 12: etcd's sort leaves equal keys in their order only in such short lists.
@@ -448,3 +449,28 @@ def test_random_calls(pair, seed):
         pair.call(method, request, has_one_fault=False)
     pair.run('Put key: "last"')
     assert history(pair.kvd, first, pair.revision) == history(pair.etcd, first, pair.revision)
+
+
+ROOT_SCRIPT = """role list
+role add root
+user add root:secret-of-root
+user grant-role root root
+role list
+auth enable
+role list --user=root:secret-of-root
+role delete root --user=root:secret-of-root
+auth disable --user=root:secret-of-root
+role delete root
+role list
+user get root
+user add empty:
+user list""".splitlines()
+
+
+def test_etcdctl_sets_up_and_removes_the_role_root(tmp_path):
+    def run_script(port):
+        runs = [(words, Etcdctl([port]).run(words)) for words in ROOT_SCRIPT]
+        return [(words, run.stdout, run.stderr.splitlines()[-1:]) for words, run in runs]
+
+    with etcd_server(tmp_path) as port, Cluster(tmp_path, nodes=1) as cluster:
+        assert run_script(cluster.leader().ports["client"]) == run_script(port)

@@ -11,7 +11,7 @@ import pytest
 import kvctl_process
 from etcdapi import Etcd, error_of, etcd_server, pb, prefix_end
 from etcdctl import ETCDCTL
-from kvcluster import HOST, PATIENCE_S, kv, wait_until
+from kvcluster import HOST, PATIENCE_S, Cluster, kv, wait_until
 from users import ROOT_PASSWORD, add_user, cluster_with_users, ok
 
 NOPUT, NODELETE = pb.WatchCreateRequest.NOPUT, pb.WatchCreateRequest.NODELETE
@@ -413,6 +413,30 @@ def test_etcdctl_watch_sees_each_event_once_through_failures(cluster, client, tm
         kvctl_process.run(cluster.endpoints(), "put", "through/last", "v")
         keys = [f"through/{number:03d}" for number in range(written)] + ["through/last"]
         assert watch.lines(3 * len(keys)) == [line for key in keys for line in ("PUT", key, "v")]
+
+
+def test_a_watch_of_an_idle_store_outlives_the_history_and_its_node(tmp_path):
+    with Cluster(tmp_path, nodes=1) as cluster:
+        node = cluster.leader()
+        own = node.client()
+        last = ok(own.put(b"other", b"")).revision
+        with Staying([node], tmp_path / "watch", "watch cfg") as watch:
+            node_with_watch([node])
+
+            def set_age(ms):
+                ok(own.call(config_set=kv.ConfigSet(name="history-age", value=ms)))
+
+            def is_compacted():
+                set_age(1)  # each entry of the log trims the history
+                return own.call(get=kv.Get(key=b"other", at_revision=last - 1)).code == kv.COMPACTED
+
+            wait_until(is_compacted, "the history has expired")
+            set_age(3600_000)
+            node.kill()
+            node.start()
+            cluster.wait_serving()
+            ok(node.client().put(b"cfg", b"new"))
+            assert watch.lines(3) == ["PUT", "cfg", "new"]
 
 
 def node_with_watch(nodes):
