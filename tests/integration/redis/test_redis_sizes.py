@@ -111,7 +111,8 @@ def test_history_follows_the_data_limit_until_it_is_set(cluster, client, node):
 def test_the_empty_key_is_a_key(client, node, database):
     with connect(node, database) as other:
         assert other.rpush("", 2, 1) == other.sort("", store="") == 2
-        assert (other.keys(), other.randomkey(), other.dbsize()) == ([b""], b"", 1)
+        assert (other.keys(), other.dbsize()) == ([b""], 1)
+        assert other.eval("return redis.call('randomkey')", 0) == b""
         assert other.blpop([""], 1) == (b"", b"1")
         assert other.eval("return redis.call('llen', KEYS[1])", 1, "") == 1
         assert other.flushdb() and not other.exists("")
