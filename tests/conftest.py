@@ -15,6 +15,7 @@ os.environ["PYTHONPATH"] = os.pathsep.join([*FOLDERS, *filter(None, [os.getenv("
 
 import chance  # noqa: E402
 import namespaces  # noqa: E402
+import newest  # noqa: E402
 from joiners import Joiners  # noqa: E402
 from kvcluster import BUILD, HOST, WITH_REDIS, Cluster  # noqa: E402
 from kvd_process import Kvd  # noqa: E402
@@ -99,6 +100,14 @@ def kvd(server):
 def redis(tmp_path_factory):
     """The address of a redis-server."""
     with redis_server(tmp_path_factory.mktemp("redis")) as path:
+        yield path
+
+
+@pytest.fixture(scope="module", params=["debian", "redis-server", "valkey-server"])
+def any_redis(tmp_path_factory, request):
+    """The address of Debian's redis-server, then of the newest Redis and of the newest Valkey."""
+    program = "redis-server" if request.param == "debian" else newest.program(request.param)
+    with redis_server(tmp_path_factory.mktemp("redis"), program) as path:
         yield path
 
 

@@ -559,14 +559,17 @@ void kv_redis_translate_more(struct kv_redis_call *call, struct kv_redis_out *ou
 
 /* ---------------------------------------------------------------- from a reply to bytes */
 
+#define WRONG_TYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
+
 /* What redis says to a code. Clients tell errors apart by the first word. */
 static const struct {
     Kv__Code code;
     const char *command; /* a part of its name */
     const char *text;
 } errors[] = {
+    {KV__CODE__WRONG_TYPE, "xdelex", WRONG_TYPE},
     {KV__CODE__WRONG_TYPE, "delex", "ERR Key should be of string type if conditions are specified"},
-    {KV__CODE__WRONG_TYPE, "", "WRONGTYPE Operation against a key holding the wrong kind of value"},
+    {KV__CODE__WRONG_TYPE, "", WRONG_TYPE},
     {KV__CODE__NOT_A_NUMBER, "hincrbyfloat", "ERR hash value is not a float"},
     {KV__CODE__NOT_A_NUMBER, "hincrby", "ERR hash value is not an integer"},
     {KV__CODE__NOT_A_NUMBER, "sort", "ERR One or more scores can't be converted into double"},

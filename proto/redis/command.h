@@ -125,6 +125,12 @@ bool kv_redis_queue(struct kv_redis_call *call) KV_MUST_CHECK;
 /* Forgets what WATCH and MULTI have kept. */
 void kv_redis_forget(struct kv_redis_client *client);
 
+/* --- numbers.c --- */
+/* As kv_redis_parse_double(), also of a word with all the digits that a double has. */
+bool kv_redis_parse_score(const struct kv_redis_call *call,
+                          struct kv_slice word,
+                          double *ret_value) KV_MUST_CHECK;
+
 /* --- slices.c --- */
 /* Runs the command's `translate`, or the next slice of it. Sets call->is_partial. */
 void kv_redis_translate_slice(struct kv_redis_call *call);

@@ -1,5 +1,5 @@
 /* Numbers as redis reads and prints them. */
-#include "proto/redis/redis.h"
+#include "proto/redis/command.h"
 
 #include "common/math/decimal.h"
 
@@ -8,14 +8,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-bool kv_redis_parse_double(struct kv_slice word, double *ret_value)
+/* Clients in Go write scores without an exponent: the greatest has 309 digits. */
+enum { NUMBER_BYTES_MAX = 255, SCORE_BYTES_MAX = 1100 };
+
+static bool parse(struct kv_slice word, size_t bytes_max, double *ret_value)
 {
-    char text[256];
+    char text[SCORE_BYTES_MAX + 1];
     char *end;
     double value;
 
-    /* No number needs more; one that does is none to redis either. */
-    if (word.size == 0 || word.size >= sizeof text || word.data[0] == ' ' ||
+    if (word.size == 0 || word.size > bytes_max || word.data[0] == ' ' ||
         (word.data[0] >= '\t' && word.data[0] <= '\r')) {
         return false;
     }
@@ -31,6 +33,16 @@ bool kv_redis_parse_double(struct kv_slice word, double *ret_value)
     }
     *ret_value = value;
     return true;
+}
+
+bool kv_redis_parse_double(struct kv_slice word, double *ret_value)
+{
+    return parse(word, NUMBER_BYTES_MAX, ret_value);
+}
+
+bool kv_redis_parse_score(const struct kv_redis_call *call, struct kv_slice word, double *ret_value)
+{
+    return parse(word, kv_redis_is_released(call) ? NUMBER_BYTES_MAX : SCORE_BYTES_MAX, ret_value);
 }
 
 size_t kv_redis_format_double(char text[KV_REDIS_DOUBLE_BYTES], double value)

@@ -31,7 +31,9 @@
 #define KV_REDIS_SENTINEL "admin"
 
 /* The rows that scripts know from machine version 11 on. */
-#define KV_REDIS_ROWS_SINCE_11 "delex", "delifeq", "hgetdel", "hgetex", "hsetex"
+#define KV_REDIS_ROWS_SINCE_11                                                            \
+    "cl.throttle", "delex", "delifeq", "digest", "hgetdel", "hgetex", "hsetex", "msetex", \
+        "xackdel", "xdelex"
 
 /* X(name, arity, group, flags, needs, keys, translate, render, otherwise)
  *
@@ -83,6 +85,7 @@
       GRANTS, BEFORE_LAST, bpop, bpop, NIL_ARRAY)                                                 \
     X("bzpopmin", -3, "sorted-set", KV_REDIS_WAIT_FAST,                                           \
       GRANTS, BEFORE_LAST, bpop, bpop, NIL_ARRAY)                                                 \
+    X("cl.throttle", -5, "string", "write denyoom fast", GRANTS, ONE, throttle, throttle, ERROR)  \
     X("client", -2, "connection", "", LOGIN, NONE, container, none, ERROR)                        \
     X("client|caching", 3, "connection", KV_REDIS_SMALL,                                          \
       LOGIN, NONE, client_caching, none, ERROR)                                                   \
@@ -169,6 +172,7 @@
     X("del", -2, "generic", "write", GRANTS, ALL, del, del, ERROR)                                \
     X("delex", -2, "string", "write fast", GRANTS, ONE, delex, delex, ERROR)                      \
     X("delifeq", 3, "string", "write fast", GRANTS, ONE, delifeq, delex, ERROR)                   \
+    X("digest", 2, "string", "readonly fast", GRANTS, ONE, digest, digest, NIL)                   \
     X("discard", 1, "transactions", KV_REDIS_TXN, LOGIN, NONE, discard, none, ERROR)              \
     X("dump", 2, "generic", "readonly", GRANTS, ONE, dump, dump, NIL)                             \
     X("echo", 2, "connection", "loading stale fast", LOGIN, NONE, echo, none, ERROR)              \
@@ -246,7 +250,7 @@
     X("hrandfield", -2, "hash", "readonly", GRANTS, ONE, hrandfield, hrandfield, ERROR)           \
     X("hscan", -3, "hash", "readonly", GRANTS, ONE, hscan, hscan, ERROR)                          \
     X("hset", -4, "hash", "write denyoom fast", GRANTS, ONE, hset, count, ERROR)                  \
-    X("hsetex", -6, "hash", "write denyoom fast", GRANTS, ONE, hsetex, hsetex, ZERO)              \
+    X("hsetex", -6, "hash", "write denyoom fast", GRANTS, ONE, hsetex, succeeded, ZERO)           \
     X("hsetnx", 4, "hash", "write denyoom fast", GRANTS, ONE, hsetnx, one, ZERO)                  \
     X("hstrlen", 3, "hash", "readonly fast", GRANTS, ONE, hget, hstrlen, ERROR)                   \
     X("httl", -5, "hash", "readonly fast", GRANTS, ONE, httl, numbers, ERROR)                     \
@@ -293,6 +297,7 @@
     X("monitor", 1, "server", KV_REDIS_ADMIN, ROOT, NONE, monitor, none, ERROR)                   \
     X("move", 3, "generic", "write fast", GRANTS, ONE, move, renamenx, ZERO)                      \
     X("mset", -3, "string", "write denyoom", GRANTS, PAIRS, mset, ok, ERROR)                      \
+    X("msetex", -4, "string", KV_REDIS_STORE, GRANTS, COUNTED, msetex, succeeded, ERROR)          \
     X("msetnx", -3, "string", "write denyoom", GRANTS, PAIRS, mset, one, ZERO)                    \
     X("multi", 1, "transactions", KV_REDIS_TXN, LOGIN, NONE, multi, none, ERROR)                  \
     X("object", -2, "generic", "", LOGIN, NONE, container, none, ERROR)                           \
@@ -427,10 +432,12 @@
     X("waitaof", 4, "generic", "noscript", LOGIN, NONE, wait, none, ERROR)                        \
     X("watch", -2, "transactions", KV_REDIS_TXN, GRANTS, ALL, watch, watch, ERROR)                \
     X("xack", -4, "stream", "write fast", GRANTS, ONE, xack, count, ERROR)                        \
+    X("xackdel", -6, "stream", "write fast", GRANTS, ONE, xdelex, xdelex, ERROR)                  \
     X("xadd", -5, "stream", "write denyoom fast", GRANTS, ONE, xadd, xadd, ERROR)                 \
     X("xautoclaim", -6, "stream", "write fast", GRANTS, ONE, xautoclaim, xclaim, RENDER)          \
     X("xclaim", -6, "stream", "write fast", GRANTS, ONE, xclaim, xclaim, RENDER)                  \
     X("xdel", -3, "stream", "write fast", GRANTS, ONE, xdel, count, ERROR)                        \
+    X("xdelex", -5, "stream", "write fast", GRANTS, ONE, xdelex, xdelex, ERROR)                   \
     X("xgroup", -2, "stream", "", LOGIN, NONE, container, none, ERROR)                            \
     X("xgroup|create", -5, "stream", "write denyoom", GRANTS, ONE, xgroup, xgroup, RENDER)        \
     X("xgroup|createconsumer", 5, "stream", "write denyoom",                                      \

@@ -13,9 +13,13 @@ AUTH_ON: AuthMode
 AUTH_TRIAL: AuthMode
 BIT_ADD: BitAction
 BIT_AND: BitOperator
+BIT_ANDOR: BitOperator
+BIT_DIFF: BitOperator
+BIT_DIFF1: BitOperator
 BIT_FAIL: BitOverflow
 BIT_GET: BitAction
 BIT_NOT: BitOperator
+BIT_ONE: BitOperator
 BIT_OR: BitOperator
 BIT_SATURATE: BitOverflow
 BIT_SET: BitAction
@@ -82,6 +86,9 @@ OUT_OF_BOUNDS: Code
 OVERFLOW: Code
 PERMISSION: Code
 QUOTA: Code
+REFERENCES_ACKED: StreamReferences
+REFERENCES_DELETE: StreamReferences
+REFERENCES_KEEP: StreamReferences
 SCRIPT_ARRAY: ScriptKind
 SCRIPT_BIG_NUMBER: ScriptKind
 SCRIPT_BOOLEAN: ScriptKind
@@ -321,7 +328,7 @@ class CompactResult(_message.Message):
     def __init__(self, oldest_revision: _Optional[int] = ..., previous: _Optional[int] = ...) -> None: ...
 
 class Compare(_message.Message):
-    __slots__ = ["comparison", "counter", "create_revision", "exists", "flags", "hash_field", "lease_id", "mod_revision", "not_empty", "range", "set_member", "type", "value", "version", "zset_score"]
+    __slots__ = ["comparison", "counter", "create_revision", "digest", "exists", "flags", "hash_field", "lease_id", "mod_revision", "not_empty", "range", "set_member", "type", "value", "version", "zset_score"]
     class FieldValue(_message.Message):
         __slots__ = ["field", "value"]
         FIELD_FIELD_NUMBER: _ClassVar[int]
@@ -339,6 +346,7 @@ class Compare(_message.Message):
     COMPARISON_FIELD_NUMBER: _ClassVar[int]
     COUNTER_FIELD_NUMBER: _ClassVar[int]
     CREATE_REVISION_FIELD_NUMBER: _ClassVar[int]
+    DIGEST_FIELD_NUMBER: _ClassVar[int]
     EXISTS_FIELD_NUMBER: _ClassVar[int]
     FLAGS_FIELD_NUMBER: _ClassVar[int]
     HASH_FIELD_FIELD_NUMBER: _ClassVar[int]
@@ -354,6 +362,7 @@ class Compare(_message.Message):
     comparison: Comparison
     counter: int
     create_revision: int
+    digest: int
     exists: bool
     flags: int
     hash_field: Compare.FieldValue
@@ -366,7 +375,7 @@ class Compare(_message.Message):
     value: bytes
     version: int
     zset_score: Compare.MemberScore
-    def __init__(self, range: _Optional[_Union[KeyRange, _Mapping]] = ..., comparison: _Optional[_Union[Comparison, str]] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., create_revision: _Optional[int] = ..., mod_revision: _Optional[int] = ..., lease_id: _Optional[int] = ..., type: _Optional[_Union[Type, str]] = ..., exists: _Optional[bool] = ..., counter: _Optional[int] = ..., hash_field: _Optional[_Union[Compare.FieldValue, _Mapping]] = ..., set_member: _Optional[bytes] = ..., zset_score: _Optional[_Union[Compare.MemberScore, _Mapping]] = ..., flags: _Optional[int] = ..., not_empty: _Optional[bool] = ...) -> None: ...
+    def __init__(self, range: _Optional[_Union[KeyRange, _Mapping]] = ..., comparison: _Optional[_Union[Comparison, str]] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., create_revision: _Optional[int] = ..., mod_revision: _Optional[int] = ..., lease_id: _Optional[int] = ..., type: _Optional[_Union[Type, str]] = ..., exists: _Optional[bool] = ..., counter: _Optional[int] = ..., hash_field: _Optional[_Union[Compare.FieldValue, _Mapping]] = ..., set_member: _Optional[bytes] = ..., zset_score: _Optional[_Union[Compare.MemberScore, _Mapping]] = ..., flags: _Optional[int] = ..., digest: _Optional[int] = ..., not_empty: _Optional[bool] = ...) -> None: ...
 
 class ConfigEntry(_message.Message):
     __slots__ = ["default_value", "help", "max", "min", "name", "text", "unit", "value"]
@@ -469,10 +478,12 @@ class Count(_message.Message):
     def __init__(self, range: _Optional[_Union[KeyRange, _Mapping]] = ..., at_revision: _Optional[int] = ..., permitted_only: _Optional[bool] = ...) -> None: ...
 
 class CountResult(_message.Message):
-    __slots__ = ["count"]
+    __slots__ = ["count", "outcomes"]
     COUNT_FIELD_NUMBER: _ClassVar[int]
+    OUTCOMES_FIELD_NUMBER: _ClassVar[int]
     count: int
-    def __init__(self, count: _Optional[int] = ...) -> None: ...
+    outcomes: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, count: _Optional[int] = ..., outcomes: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class CounterAdd(_message.Message):
     __slots__ = ["decrement", "delta", "if_present", "increment", "initial", "key", "max", "min", "ttl_ms"]
@@ -991,12 +1002,14 @@ class HashAdd(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., field: _Optional[bytes] = ..., delta: _Optional[int] = ...) -> None: ...
 
 class HashDelete(_message.Message):
-    __slots__ = ["fields", "key"]
+    __slots__ = ["each", "fields", "key"]
+    EACH_FIELD_NUMBER: _ClassVar[int]
     FIELDS_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    each: bool
     fields: _containers.RepeatedScalarFieldContainer[bytes]
     key: bytes
-    def __init__(self, key: _Optional[bytes] = ..., fields: _Optional[_Iterable[bytes]] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., fields: _Optional[_Iterable[bytes]] = ..., each: _Optional[bool] = ...) -> None: ...
 
 class HashExists(_message.Message):
     __slots__ = ["at_revision", "fields", "key"]
@@ -1117,14 +1130,18 @@ class HashScan(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., cursor: _Optional[bytes] = ..., limit: _Optional[int] = ..., at_revision: _Optional[int] = ...) -> None: ...
 
 class HashSet(_message.Message):
-    __slots__ = ["fields", "if_absent", "key"]
+    __slots__ = ["fields", "if_absent", "if_present", "keep_ttl", "key"]
     FIELDS_FIELD_NUMBER: _ClassVar[int]
     IF_ABSENT_FIELD_NUMBER: _ClassVar[int]
+    IF_PRESENT_FIELD_NUMBER: _ClassVar[int]
+    KEEP_TTL_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     fields: _containers.RepeatedCompositeFieldContainer[HashField]
     if_absent: bool
+    if_present: bool
+    keep_ttl: bool
     key: bytes
-    def __init__(self, key: _Optional[bytes] = ..., fields: _Optional[_Iterable[_Union[HashField, _Mapping]]] = ..., if_absent: _Optional[bool] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., fields: _Optional[_Iterable[_Union[HashField, _Mapping]]] = ..., if_absent: _Optional[bool] = ..., if_present: _Optional[bool] = ..., keep_ttl: _Optional[bool] = ...) -> None: ...
 
 class HashTtl(_message.Message):
     __slots__ = ["fields", "key", "until"]
@@ -1469,28 +1486,34 @@ class LibraryLoad(_message.Message):
     def __init__(self, texts: _Optional[_Iterable[bytes]] = ..., replace: _Optional[bool] = ..., flush: _Optional[bool] = ...) -> None: ...
 
 class LimiterAcquire(_message.Message):
-    __slots__ = ["burst", "key", "n", "period_ms", "rate"]
+    __slots__ = ["burst", "key", "n", "peek", "period_ms", "rate", "tell_full"]
     BURST_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     N_FIELD_NUMBER: _ClassVar[int]
+    PEEK_FIELD_NUMBER: _ClassVar[int]
     PERIOD_MS_FIELD_NUMBER: _ClassVar[int]
     RATE_FIELD_NUMBER: _ClassVar[int]
+    TELL_FULL_FIELD_NUMBER: _ClassVar[int]
     burst: int
     key: bytes
     n: int
+    peek: bool
     period_ms: int
     rate: int
-    def __init__(self, key: _Optional[bytes] = ..., rate: _Optional[int] = ..., period_ms: _Optional[int] = ..., burst: _Optional[int] = ..., n: _Optional[int] = ...) -> None: ...
+    tell_full: bool
+    def __init__(self, key: _Optional[bytes] = ..., rate: _Optional[int] = ..., period_ms: _Optional[int] = ..., burst: _Optional[int] = ..., n: _Optional[int] = ..., peek: _Optional[bool] = ..., tell_full: _Optional[bool] = ...) -> None: ...
 
 class LimiterResult(_message.Message):
-    __slots__ = ["allowed", "remaining", "retry_after_ms"]
+    __slots__ = ["allowed", "full_after_ms", "remaining", "retry_after_ms"]
     ALLOWED_FIELD_NUMBER: _ClassVar[int]
+    FULL_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
     REMAINING_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
     allowed: bool
+    full_after_ms: int
     remaining: int
     retry_after_ms: int
-    def __init__(self, allowed: _Optional[bool] = ..., remaining: _Optional[int] = ..., retry_after_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, allowed: _Optional[bool] = ..., remaining: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., full_after_ms: _Optional[int] = ...) -> None: ...
 
 class Limits(_message.Message):
     __slots__ = ["connection_requests", "key_bytes", "reply_bytes", "request_bytes", "value_bytes", "work_elements"]
@@ -3018,18 +3041,22 @@ class StatusResult(_message.Message):
     def __init__(self, cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., version: _Optional[str] = ..., role: _Optional[str] = ..., leader_id: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., last_index: _Optional[int] = ..., revision: _Optional[int] = ..., keys: _Optional[int] = ..., data_bytes: _Optional[int] = ..., cluster_time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., uptime_ms: _Optional[int] = ..., oldest_revision: _Optional[int] = ..., connections: _Optional[int] = ..., wal_bytes: _Optional[int] = ..., state: _Optional[str] = ..., snapshot_index: _Optional[int] = ..., snapshot_bytes: _Optional[int] = ..., snapshot_fetch_index: _Optional[int] = ..., snapshot_fetch_bytes: _Optional[int] = ..., history_bytes: _Optional[int] = ..., data_limit_bytes: _Optional[int] = ..., used_bytes: _Optional[int] = ..., sessions: _Optional[int] = ..., session_bytes: _Optional[int] = ..., leases: _Optional[int] = ..., leased_keys: _Optional[int] = ..., expiring_keys: _Optional[int] = ..., topics: _Optional[int] = ..., topic_messages: _Optional[int] = ..., topic_bytes: _Optional[int] = ..., topic_subscriptions: _Optional[int] = ..., watches: _Optional[int] = ..., watches_behind: _Optional[int] = ..., subscription_bytes: _Optional[int] = ..., requests: _Optional[int] = ..., latency_counts: _Optional[_Iterable[int]] = ..., latency_bounds_us: _Optional[_Iterable[int]] = ..., active_machine_version: _Optional[int] = ..., upgrade_waits: _Optional[str] = ..., slow_turns: _Optional[int] = ..., slowest_turn_us: _Optional[int] = ..., slowest_turn_cause: _Optional[str] = ..., auth_mode: _Optional[_Union[AuthMode, str]] = ..., tls_expires_at_ms: _Optional[int] = ..., tls_lifetime_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., cache_keys: _Optional[int] = ..., evictions: _Optional[int] = ..., memory_limit_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., memory: _Optional[_Iterable[_Union[MemoryPart, _Mapping]]] = ..., data_room_bytes: _Optional[int] = ...) -> None: ...
 
 class StrLen(_message.Message):
-    __slots__ = ["at_revision", "key"]
+    __slots__ = ["at_revision", "digest", "key"]
     AT_REVISION_FIELD_NUMBER: _ClassVar[int]
+    DIGEST_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     at_revision: int
+    digest: bool
     key: bytes
-    def __init__(self, key: _Optional[bytes] = ..., at_revision: _Optional[int] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., at_revision: _Optional[int] = ..., digest: _Optional[bool] = ...) -> None: ...
 
 class StrLenResult(_message.Message):
-    __slots__ = ["length"]
+    __slots__ = ["digest", "length"]
+    DIGEST_FIELD_NUMBER: _ClassVar[int]
     LENGTH_FIELD_NUMBER: _ClassVar[int]
+    digest: int
     length: int
-    def __init__(self, length: _Optional[int] = ...) -> None: ...
+    def __init__(self, length: _Optional[int] = ..., digest: _Optional[int] = ...) -> None: ...
 
 class StreamAdd(_message.Message):
     __slots__ = ["id", "if_present", "key", "next_sequence", "pairs", "trim"]
@@ -3086,12 +3113,20 @@ class StreamContent(_message.Message):
     def __init__(self, last_id: _Optional[_Union[StreamId, _Mapping]] = ..., max_deleted_id: _Optional[_Union[StreamId, _Mapping]] = ..., entries_added: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[StreamEntry, _Mapping]]] = ..., groups: _Optional[_Iterable[_Union[StreamGroup, _Mapping]]] = ...) -> None: ...
 
 class StreamDelete(_message.Message):
-    __slots__ = ["ids", "key"]
+    __slots__ = ["ack", "each", "group", "ids", "key", "references"]
+    ACK_FIELD_NUMBER: _ClassVar[int]
+    EACH_FIELD_NUMBER: _ClassVar[int]
+    GROUP_FIELD_NUMBER: _ClassVar[int]
     IDS_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    REFERENCES_FIELD_NUMBER: _ClassVar[int]
+    ack: bool
+    each: bool
+    group: bytes
     ids: _containers.RepeatedCompositeFieldContainer[StreamId]
     key: bytes
-    def __init__(self, key: _Optional[bytes] = ..., ids: _Optional[_Iterable[_Union[StreamId, _Mapping]]] = ...) -> None: ...
+    references: StreamReferences
+    def __init__(self, key: _Optional[bytes] = ..., ids: _Optional[_Iterable[_Union[StreamId, _Mapping]]] = ..., references: _Optional[_Union[StreamReferences, str]] = ..., each: _Optional[bool] = ..., ack: _Optional[bool] = ..., group: _Optional[bytes] = ...) -> None: ...
 
 class StreamDump(_message.Message):
     __slots__ = ["at_revision", "cursor", "key", "limit"]
@@ -3299,16 +3334,18 @@ class StreamReadResult(_message.Message):
     def __init__(self, streams: _Optional[_Iterable[_Union[StreamEntries, _Mapping]]] = ...) -> None: ...
 
 class StreamRetention(_message.Message):
-    __slots__ = ["approximate", "limit", "max_length", "min_id"]
+    __slots__ = ["approximate", "limit", "max_length", "min_id", "references"]
     APPROXIMATE_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     MAX_LENGTH_FIELD_NUMBER: _ClassVar[int]
     MIN_ID_FIELD_NUMBER: _ClassVar[int]
+    REFERENCES_FIELD_NUMBER: _ClassVar[int]
     approximate: bool
     limit: int
     max_length: int
     min_id: StreamId
-    def __init__(self, max_length: _Optional[int] = ..., min_id: _Optional[_Union[StreamId, _Mapping]] = ..., approximate: _Optional[bool] = ..., limit: _Optional[int] = ...) -> None: ...
+    references: StreamReferences
+    def __init__(self, max_length: _Optional[int] = ..., min_id: _Optional[_Union[StreamId, _Mapping]] = ..., approximate: _Optional[bool] = ..., limit: _Optional[int] = ..., references: _Optional[_Union[StreamReferences, str]] = ...) -> None: ...
 
 class StreamSet(_message.Message):
     __slots__ = ["entries_added", "key", "last_id", "max_deleted_id"]
@@ -3872,6 +3909,9 @@ class Combination(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class Aggregate(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class StreamReferences(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class StreamFrom(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):

@@ -212,12 +212,13 @@ void kv_redis_translate_bitcount(struct kv_redis_call *call)
     bool in_bits = false;
     Kv__BitCount *count;
 
-    if (call->n_words == 3 || call->n_words > 5) {
+    if ((call->n_words == 3 && kv_redis_is_released(call)) || call->n_words > 5) {
         kv_redis_syntax_error(call);
         return;
     }
-    if (call->n_words > 2 && (!kv_redis_integer(call, 2, &first) ||
-                              !kv_redis_integer(call, 3, &last) || !read_unit(call, 4, &in_bits))) {
+    if ((call->n_words > 2 && !kv_redis_integer(call, 2, &first)) ||
+        (call->n_words > 3 &&
+         (!kv_redis_integer(call, 3, &last) || !read_unit(call, 4, &in_bits)))) {
         return;
     }
     count = kv_redis_ask(call, KV__REQUEST__COMMAND_BIT_COUNT, &kv__bit_count__descriptor);
@@ -263,12 +264,22 @@ void kv_redis_translate_bitpos(struct kv_redis_call *call)
 
 void kv_redis_translate_bitop(struct kv_redis_call *call)
 {
-    static const char *const operators[] = {"or", "and", "xor", "not", NULL};
+    static const char *const operators[] = {
+        "or", "and", "xor", "not", "diff", "diff1", "andor", "one", NULL};
     const int operation = find_word(call, 1, operators);
     Kv__BitCombine *combine;
 
-    if (operation < 0) {
+    if (operation < 0 || (operation > KV__BIT_OPERATOR__BIT_NOT && kv_redis_is_released(call))) {
         kv_redis_syntax_error(call);
+        return;
+    }
+    if (operation >= KV__BIT_OPERATOR__BIT_DIFF && operation <= KV__BIT_OPERATOR__BIT_ANDOR &&
+        call->n_words == 4) {
+        static const char *const names[] = {"DIFF", "DIFF1", "ANDOR"};
+
+        kv_redis_write_error(call->out,
+                             "ERR BITOP %s must be called with at least two source keys.",
+                             names[operation - KV__BIT_OPERATOR__BIT_DIFF]);
         return;
     }
     if (operation == KV__BIT_OPERATOR__BIT_NOT && call->n_words != 4) {

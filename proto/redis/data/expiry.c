@@ -170,10 +170,22 @@ static Kv__HashExpire *ask_hash_expire(struct kv_redis_call *call, uint32_t word
     return expire;
 }
 
+/* Returns the word where FIELDS is, or should be. Valkey takes two conditions before it. */
+static uint32_t find_fields(const struct kv_redis_call *call)
+{
+    if (kv_redis_is(call, 4, "fields")) {
+        return 4;
+    }
+    return !kv_redis_is_released(call) && call->n_words > 6 && !kv_redis_is(call, 3, "fields") &&
+                   kv_redis_is(call, 5, "fields")
+               ? 5
+               : 3;
+}
+
 /* hexpire, hpexpire, hexpireat, hpexpireat */
 void kv_redis_translate_hexpire(struct kv_redis_call *call)
 {
-    const uint32_t fields = kv_redis_is(call, 4, "fields") ? 4 : 3;
+    const uint32_t fields = find_fields(call);
     Kv__Expire given = KV__EXPIRE__INIT;
     Kv__HashExpire *expire;
 

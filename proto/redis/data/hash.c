@@ -279,11 +279,19 @@ void kv_redis_render_hscan(const struct kv_redis_call *call,
 
 /* The words after the key. */
 struct field_options {
-    uint32_t first; /* the word of the first field */
-    bool if_absent, if_present;
-    bool changes_expiry;
+    uint32_t first;                     /* the word of the first field */
+    bool if_absent, if_present;         /* of the fields */
+    bool if_key_absent, if_key_present; /* as in Valkey */
+    bool changes_expiry, keeps_expiry;
     Kv__HashExpire expire; /* has the key and the names also without a change */
 };
+
+static void count_error(struct kv_redis_call *call)
+{
+    kv_redis_write_error(
+        call->out,
+        "ERR numfields should be greater than 0 and match the provided number of fields");
+}
 
 /* Reads the number in this word, and the names after it. False: answered. */
 static bool
@@ -291,12 +299,11 @@ read_names(struct kv_redis_call *call, uint32_t word, uint32_t step, struct fiel
 {
     int64_t n;
 
-    if (!kv_int64_parse(call->words[word], &n) || n < 1) {
-        kv_redis_write_error(call->out, "ERR invalid number of fields");
+    if (!kv_redis_integer(call, word, &n)) {
         return false;
     }
-    if (n > (call->n_words - word - 1) / step) {
-        kv_redis_write_error(call->out, "ERR wrong number of arguments");
+    if (n < 1 || n > (call->n_words - word - 1) / step) {
+        count_error(call);
         return false;
     }
     options->first = word + 1;
@@ -322,11 +329,8 @@ static bool read_time(struct kv_redis_call *call, uint32_t word, Kv__HashExpire 
     if (!kv_redis_integer(call, word + 1, &ms)) {
         return false;
     }
-    if (ms < 0) {
-        kv_redis_write_error(call->out, "ERR invalid expire time, must be >= 0");
-        return false;
-    }
-    if ((in_seconds && __builtin_mul_overflow(ms, 1000, &ms)) || ms > FIELD_END_MS_MAX - base_ms) {
+    if (ms < 0 || (in_seconds && __builtin_mul_overflow(ms, 1000, &ms)) ||
+        ms > FIELD_END_MS_MAX - base_ms) {
         kv_redis_expire_error(call);
         return false;
     }
@@ -345,8 +349,8 @@ static uint32_t
 read_option(struct kv_redis_call *call, uint32_t word, struct field_options *options)
 {
     const bool sets = call->command->translate == kv_redis_translate_hsetex;
-    const bool may_expire =
-        call->command->translate != kv_redis_translate_hgetdel && !options->changes_expiry;
+    const bool may_expire = call->command->translate != kv_redis_translate_hgetdel &&
+                            !options->changes_expiry && !options->keeps_expiry;
     const bool has_value = word + 1 < call->n_words;
     const uint32_t step = sets ? 2 : 1;
 
@@ -365,9 +369,14 @@ read_option(struct kv_redis_call *call, uint32_t word, struct field_options *opt
         options->if_absent = true;
     } else if (sets && !options->if_absent && kv_redis_is(call, word, "fxx")) {
         options->if_present = true;
-    } else if (sets && kv_redis_is(call, word, "keepttl")) {
-        kv_redis_write_error(call->out,
-                             "ERR kvd has no KEEPTTL in 'hsetex': give the time with PXAT");
+    } else if (sets && !options->if_key_present && kv_redis_is(call, word, "nx")) {
+        options->if_key_absent = true;
+    } else if (sets && !options->if_key_absent && kv_redis_is(call, word, "xx")) {
+        options->if_key_present = true;
+    } else if (sets && may_expire && kv_redis_is(call, word, "keepttl")) {
+        options->keeps_expiry = true;
+    } else if (options->first > 0) {
+        count_error(call);
         return 0;
     } else {
         kv_redis_syntax_error(call);
@@ -401,7 +410,7 @@ static Kv__Txn *ask_on_fields(struct kv_redis_call *call, struct field_options *
     return call->request ? txn : NULL;
 }
 
-enum { OPERATIONS_MAX = 3 };
+enum { OPERATIONS_MAX = 2 };
 
 static bool add_get(struct kv_redis_call *call, Kv__Txn *txn, const Kv__HashExpire *named)
 {
@@ -441,6 +450,7 @@ void kv_redis_translate_hgetdel(struct kv_redis_call *call)
         command->key = options.expire.key;
         command->fields = options.expire.fields;
         command->n_fields = options.expire.n_fields;
+        command->each = true;
     }
 }
 
@@ -458,42 +468,37 @@ void kv_redis_render_hgetex(const struct kv_redis_call *call,
                             const Kv__Reply *reply,
                             struct kv_redis_out *out)
 {
-    kv_redis_render_hmget(call, reply->txn->replies[0], out);
+    const Kv__HashGetResult *read = reply->txn->replies[0]->hash_get;
+    const Kv__Reply *last = reply->txn->replies[reply->txn->n_replies - 1];
+    /* Negative for an absent field. A field that is named twice may be gone the second time. */
+    const int64_t *outcomes = NULL;
+
+    (void)call;
+    if (last->result_case == KV__REPLY__RESULT_HASH_DELETE) {
+        outcomes = last->hash_delete->outcomes;
+    } else if (last->result_case == KV__REPLY__RESULT_HASH_EXPIRE) {
+        outcomes = last->hash_expire->numbers;
+    }
+    kv_redis_write_array(out, read->n_present);
+    for (size_t i = 0; i < read->n_present; i++) {
+        if (outcomes && outcomes[i] < 0) {
+            kv_redis_write_nil(out);
+        } else {
+            write_field(read, i, out);
+        }
+    }
 }
 
-/* A field exists if its value is at least "". The other branch fails for a key of another type. */
-static void require_fields(struct kv_redis_call *call, Kv__Txn *txn, const Kv__HashExpire *named)
+/* A key of another type passes, and fails the write. */
+static void refuse_type(struct kv_redis_call *call, Kv__Txn *txn, Kv__Type type)
 {
-    Kv__Compare **compares = kv_redis_alloc(call, named->n_fields * sizeof *compares);
-    Kv__HashLen *len = compares ? kv_redis_add_operation(call,
-                                                         txn,
-                                                         OPERATIONS_MAX,
-                                                         KV__REQUEST__COMMAND_HASH_LEN,
-                                                         &kv__hash_len__descriptor)
-                                : NULL;
+    Kv__Compare *compare = kv_redis_set_compare(call, txn, txn->then[0]->hash_set->key);
 
-    if (!len) {
-        return;
+    if (compare) {
+        compare->comparison = KV__COMPARISON__COMPARE_NOT_EQUAL;
+        compare->operand_case = KV__COMPARE__OPERAND_TYPE;
+        compare->type = type;
     }
-    len->key = named->key;
-    txn->otherwise = &txn->then[--txn->n_then];
-    txn->n_otherwise = 1;
-    for (size_t i = 0; i < named->n_fields; i++) {
-        Kv__Compare__FieldValue *field = kv_redis_alloc(call, sizeof *field);
-
-        kv_redis_step(call);
-        compares[i] = field ? kv_redis_set_compare(call, txn, named->key) : NULL;
-        if (!compares[i]) {
-            return;
-        }
-        kv__compare__field_value__init(field);
-        field->field = named->fields[i];
-        compares[i]->comparison = KV__COMPARISON__COMPARE_GREATER_EQUAL;
-        compares[i]->operand_case = KV__COMPARE__OPERAND_HASH_FIELD;
-        compares[i]->hash_field = field;
-    }
-    txn->compares = compares;
-    txn->n_compares = named->n_fields;
 }
 
 void kv_redis_translate_hsetex(struct kv_redis_call *call)
@@ -512,18 +517,12 @@ void kv_redis_translate_hsetex(struct kv_redis_call *call)
     }
     set->key = options.expire.key;
     set->if_absent = options.if_absent;
+    set->if_present = options.if_present;
+    set->keep_ttl = options.keeps_expiry;
     if (options.changes_expiry) {
         add_expire(call, txn, &options.expire);
     }
-    if (call->request && options.if_present) {
-        require_fields(call, txn, &options.expire);
+    if (call->request && (options.if_key_absent || options.if_key_present)) {
+        refuse_type(call, txn, options.if_key_absent ? KV__TYPE__TYPE_HASH : KV__TYPE__TYPE_NONE);
     }
-}
-
-void kv_redis_render_hsetex(const struct kv_redis_call *call,
-                            const Kv__Reply *reply,
-                            struct kv_redis_out *out)
-{
-    (void)call;
-    kv_redis_write_integer(out, reply->txn->succeeded);
 }

@@ -338,6 +338,10 @@ static bool read_rank(struct kv_redis_call *call, uint32_t word, int64_t *ret_ra
     if (!kv_redis_integer(call, word, ret_rank)) {
         return false;
     }
+    if (*ret_rank == INT64_MIN && !kv_redis_is_released(call)) {
+        kv_redis_write_error(call->out, "ERR value is out of range");
+        return false;
+    }
     if (*ret_rank == 0) {
         kv_redis_write_error(call->out,
                              "ERR RANK can't be zero: use 1 to start from the first match, 2 from "

@@ -22,6 +22,10 @@ static bool read_draw(struct kv_redis_call *call, const char *with, struct draw 
         kv_redis_syntax_error(call);
         return false;
     }
+    if (count < -INT64_MAX / (has_with ? 2 : 1) && !kv_redis_is_released(call)) {
+        kv_redis_write_error(call->out, "ERR value is out of range");
+        return false;
+    }
     call->options = (count == 0 ? WANTS_NONE : 0) | (has_with ? WITH_VALUES : 0);
     ret_draw->repeats = count < 0;
     ret_draw->count = count < 0 ? 0 - (uint64_t)count : (uint64_t)count;

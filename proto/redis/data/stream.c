@@ -239,6 +239,7 @@ void kv_redis_write_idle(struct kv_redis_out *out, int64_t now_ms, int64_t then_
 struct trim_options {
     Kv__StreamRetention trim;
     bool has_limit;
+    bool has_references;
     bool if_present;
 };
 
@@ -298,6 +299,8 @@ static uint32_t read_trim_options(struct kv_redis_call *call, bool adds, struct 
             is_right = read_size(call, ++i, "LIMIT", &ret->trim.limit);
         } else if (adds && kv_redis_is(call, i, "nomkstream")) {
             ret->if_present = true;
+        } else if (!ret->has_references && kv_redis_references(call, i, &ret->trim.references)) {
+            ret->has_references = true;
         } else {
             break;
         }

@@ -22,6 +22,10 @@ kv_redis_id(struct kv_redis_call *call, uint32_t word, enum kv_redis_id_form for
 Kv__StreamId **kv_redis_ids(struct kv_redis_call *call, uint32_t first, size_t n) KV_MUST_CHECK;
 /* Tells whether the word is a plain id. */
 bool kv_redis_is_id(const struct kv_redis_call *call, uint32_t word);
+/* Reads KEEPREF, DELREF or ACKED. False: the word is none of them. */
+bool kv_redis_references(const struct kv_redis_call *call,
+                         uint32_t word,
+                         Kv__StreamReferences *ret_references);
 /* As kv_redis_key(). False: no memory, which is answered. */
 static inline bool
 kv_redis_stream_key(struct kv_redis_call *call, uint32_t word, ProtobufCBinaryData *ret_key)

@@ -369,3 +369,79 @@ void kv_redis_render_xpending(const struct kv_redis_call *call,
         write_pending(reply->group_pending, out);
     }
 }
+
+/* ---------------------------------------------------------------- xdelex, xackdel */
+
+bool kv_redis_references(const struct kv_redis_call *call,
+                         uint32_t word,
+                         Kv__StreamReferences *ret_references)
+{
+    static const char *const names[] = {"keepref", "delref", "acked"};
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0] && !kv_redis_is_released(call); i++) {
+        if (kv_redis_is(call, word, names[i])) {
+            *ret_references = (Kv__StreamReferences)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reads the number in this word, and the ids after it. False: answered. */
+static bool read_counted_ids(struct kv_redis_call *call, uint32_t word, Kv__StreamDelete *command)
+{
+    int64_t n;
+
+    if (!kv_int64_parse(call->words[word], &n) || n < 1) {
+        kv_redis_write_error(call->out, "ERR Number of IDs must be a positive integer");
+        return false;
+    }
+    if (n > call->n_words - word - 1) {
+        kv_redis_write_error(call->out,
+                             "ERR The `numids` parameter must match the number of arguments");
+        return false;
+    }
+    command->n_ids = (size_t)n;
+    command->ids = kv_redis_ids(call, word + 1, command->n_ids);
+    return command->ids;
+}
+
+/* key [group] [KEEPREF | DELREF | ACKED] IDS n id ... */
+void kv_redis_translate_xdelex(struct kv_redis_call *call)
+{
+    Kv__StreamDelete command = KV__STREAM_DELETE__INIT;
+    bool has_references = false;
+    uint32_t i = 2;
+
+    command.each = true;
+    if (kv_redis_is(call, 0, "xackdel")) {
+        command.ack = true;
+        command.group = kv_redis_bytes(call, i++);
+    }
+    for (; i < call->n_words; i++) {
+        if (!has_references && kv_redis_references(call, i, &command.references)) {
+            has_references = true;
+        } else if (i + 1 == call->n_words || !kv_redis_is(call, i, "ids")) {
+            kv_redis_syntax_error(call);
+            return;
+        } else if (read_counted_ids(call, i + 1, &command)) {
+            i += 1 + (uint32_t)command.n_ids;
+        } else {
+            return;
+        }
+    }
+    if (kv_redis_stream_key(call, 1, &command.key)) {
+        kv_redis_ask_with(call, KV__REQUEST__COMMAND_STREAM_DELETE, &command.base);
+    }
+}
+
+void kv_redis_render_xdelex(const struct kv_redis_call *call,
+                            const Kv__Reply *reply,
+                            struct kv_redis_out *out)
+{
+    (void)call;
+    kv_redis_write_array(out, reply->stream_delete->n_outcomes);
+    for (size_t i = 0; i < reply->stream_delete->n_outcomes; i++) {
+        kv_redis_write_integer(out, reply->stream_delete->outcomes[i]);
+    }
+}

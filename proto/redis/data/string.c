@@ -4,6 +4,12 @@
 
 #include "common/math/decimal.h"
 
+#include <inttypes.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
 /* ---------------------------------------------------------------- get and its kin */
 
 void kv_redis_translate_get(struct kv_redis_call *call)
@@ -67,6 +73,27 @@ void kv_redis_render_strlen(const struct kv_redis_call *call,
 {
     (void)call;
     kv_redis_write_integer(out, (int64_t)reply->strlen->length);
+}
+
+enum { DIGEST_DIGITS = 16 };
+
+void kv_redis_translate_digest(struct kv_redis_call *call)
+{
+    kv_redis_translate_strlen(call);
+    if (call->request) {
+        call->request->strlen->digest = true;
+    }
+}
+
+void kv_redis_render_digest(const struct kv_redis_call *call,
+                            const Kv__Reply *reply,
+                            struct kv_redis_out *out)
+{
+    char digits[DIGEST_DIGITS + 1];
+
+    (void)call;
+    (void)snprintf(digits, sizeof digits, "%016" PRIx64, reply->strlen->digest);
+    kv_redis_write_string(out, digits);
 }
 
 void kv_redis_translate_getrange(struct kv_redis_call *call)
@@ -179,20 +206,55 @@ struct set_options {
     Kv__Put__ConditionCase condition;
     uint32_t ttl; /* the word with the number; 0: none */
     enum time_form form;
-    uint32_t compared; /* the word after IFEQ or IFNE; 0: none */
+    uint32_t compared; /* the word after IFEQ or its kin; 0: none */
     bool keep;
     bool get;
 };
 
+static bool is_of_digest(const struct kv_redis_call *call, uint32_t word)
+{
+    return kv_redis_is(call, word, "ifdeq") || kv_redis_is(call, word, "ifdne");
+}
+
+static bool is_negation(const struct kv_redis_call *call, uint32_t word)
+{
+    return kv_redis_is(call, word, "ifne") || kv_redis_is(call, word, "ifdne");
+}
+
 static bool is_comparison(const struct kv_redis_call *call, uint32_t word)
 {
     return !kv_redis_is_released(call) &&
-           (kv_redis_is(call, word, "ifeq") || kv_redis_is(call, word, "ifne"));
+           (kv_redis_is(call, word, "ifeq") || is_negation(call, word) || is_of_digest(call, word));
 }
 
-static bool read_set_options(const struct kv_redis_call *call, struct set_options *options)
+/* Makes the word the operand: a value, or a digest. False: answered. */
+static bool
+read_operand(struct kv_redis_call *call, uint32_t word, bool is_digest, Kv__Compare *compare)
 {
-    for (uint32_t i = 3; i < call->n_words; i++) {
+    char digits[DIGEST_DIGITS + 1] = "";
+
+    if (!is_digest) {
+        compare->operand_case = KV__COMPARE__OPERAND_VALUE;
+        compare->value = kv_redis_bytes(call, word);
+        return true;
+    }
+    if (call->words[word].size == DIGEST_DIGITS) {
+        memcpy(digits, call->words[word].data, DIGEST_DIGITS);
+    }
+    if (strspn(digits, "0123456789abcdefABCDEF") != DIGEST_DIGITS) {
+        call->request = NULL;
+        kv_redis_write_error(call->out, "ERR must be exactly 16 hexadecimal characters");
+        return false;
+    }
+    compare->operand_case = KV__COMPARE__OPERAND_DIGEST;
+    compare->digest = strtoull(digits, NULL, 16);
+    return true;
+}
+
+static bool
+read_set_options(const struct kv_redis_call *call, uint32_t first, struct set_options *options)
+{
+    for (uint32_t i = first; i < call->n_words; i++) {
         const bool has_life = options->ttl || options->keep;
 
         if (kv_redis_is(call, i, "nx") && options->condition != KV__PUT__CONDITION_IF_PRESENT) {
@@ -225,10 +287,11 @@ static Kv__Put *ask_put_if_value(struct kv_redis_call *call, uint32_t compared)
         return NULL;
     }
     txn = call->request->txn;
-    txn->compares[0]->operand_case = KV__COMPARE__OPERAND_VALUE;
-    txn->compares[0]->value = kv_redis_bytes(call, compared);
+    if (!read_operand(call, compared, is_of_digest(call, compared - 1), txn->compares[0])) {
+        return NULL;
+    }
     /* IFNE sets an absent key, of which no compare of the value holds. */
-    if (kv_redis_is(call, compared - 1, "ifne")) {
+    if (is_negation(call, compared - 1)) {
         Kv__Request **reads = txn->otherwise;
 
         txn->otherwise = txn->then;
@@ -237,13 +300,27 @@ static Kv__Put *ask_put_if_value(struct kv_redis_call *call, uint32_t compared)
     return put;
 }
 
+static void set_expiry(Kv__Put *put, const struct set_options *options, uint64_t ttl_ms)
+{
+    if (options->form >= EXAT) {
+        put->expiry_case = KV__PUT__EXPIRY_UNTIL_MS;
+        put->until_ms = ttl_ms;
+    } else if (options->ttl) {
+        put->expiry_case = KV__PUT__EXPIRY_TTL_MS;
+        put->ttl_ms = ttl_ms;
+    } else if (options->keep) {
+        put->expiry_case = KV__PUT__EXPIRY_KEEP;
+        put->keep = true;
+    }
+}
+
 void kv_redis_translate_set(struct kv_redis_call *call)
 {
     struct set_options options = {0};
     uint64_t ttl_ms = 0;
     Kv__Put *put;
 
-    if (!read_set_options(call, &options)) {
+    if (!read_set_options(call, 3, &options)) {
         kv_redis_syntax_error(call);
         return;
     }
@@ -267,16 +344,7 @@ void kv_redis_translate_set(struct kv_redis_call *call)
     put->return_previous = options.get;
     put->only_string = options.get || options.compared;
     call->options = options.get ? SET_GET : 0;
-    if (options.form >= EXAT) {
-        put->expiry_case = KV__PUT__EXPIRY_UNTIL_MS;
-        put->until_ms = ttl_ms;
-    } else if (options.ttl) {
-        put->expiry_case = KV__PUT__EXPIRY_TTL_MS;
-        put->ttl_ms = ttl_ms;
-    } else if (options.keep) {
-        put->expiry_case = KV__PUT__EXPIRY_KEEP;
-        put->keep = true;
-    }
+    set_expiry(put, &options, ttl_ms);
 }
 
 /* NULL: there was none. */
@@ -420,9 +488,17 @@ void kv_redis_translate_incrbyfloat(struct kv_redis_call *call)
 {
     const uint32_t delta = call->n_words - 1;
     Kv__DecimalAdd *add;
+    double number;
 
     if (!kv_decimal_is_valid(call->words[delta])) {
-        kv_redis_write_error(call->out, "ERR value is not a valid float");
+        const bool is_infinite = !kv_redis_is_released(call) &&
+                                 kv_redis_parse_double(call->words[delta], &number) &&
+                                 isinf(number);
+
+        kv_redis_write_error(call->out,
+                             !is_infinite ? "ERR value is not a valid float"
+                             : delta == 3 ? "ERR value is NaN or Infinity"
+                                          : "ERR increment would produce NaN or Infinity");
         return;
     }
     add = kv_redis_ask(call, KV__REQUEST__COMMAND_DECIMAL_ADD, &kv__decimal_add__descriptor);
@@ -492,6 +568,67 @@ void kv_redis_translate_mset(struct kv_redis_call *call)
     }
 }
 
+/* Makes the puts of a transaction depend on whether each of their keys exists. */
+static void require_keys(struct kv_redis_call *call, Kv__Txn *txn, bool exist)
+{
+    Kv__Compare **compares = kv_redis_alloc(call, txn->n_then * sizeof *compares);
+
+    for (size_t i = 0; call->request && i < txn->n_then; i++) {
+        kv_redis_step(call);
+        compares[i] = kv_redis_set_compare(call, txn, txn->then[i]->put->key);
+        if (compares[i]) {
+            compares[i]->operand_case = KV__COMPARE__OPERAND_EXISTS;
+            compares[i]->exists = exist;
+        }
+    }
+    txn->compares = compares;
+    txn->n_compares = txn->n_then;
+}
+
+/* msetex n key value ... [NX | XX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL] */
+void kv_redis_translate_msetex(struct kv_redis_call *call)
+{
+    struct set_options options = {0};
+    uint64_t ttl_ms = 0;
+    Kv__Txn *txn;
+    int64_t n;
+
+    if (!kv_int64_parse(call->words[1], &n) || n < 1 || n > INT32_MAX) {
+        kv_redis_write_error(call->out, "ERR invalid numkeys value or out of range");
+        return;
+    }
+    if (2 + 2 * n > call->n_words || !read_set_options(call, 2 + 2 * (uint32_t)n, &options) ||
+        options.get || options.compared) {
+        kv_redis_syntax_error(call);
+        return;
+    }
+    if (options.ttl && !read_ttl(call, options.ttl, options.form, &ttl_ms)) {
+        return;
+    }
+    txn = kv_redis_ask(call, KV__REQUEST__COMMAND_TXN, &kv__txn__descriptor);
+    for (uint32_t i = 0; call->request && i < n; i++) {
+        Kv__Put *put = kv_redis_add_operation(
+            call, txn, (size_t)n, KV__REQUEST__COMMAND_PUT, &kv__put__descriptor);
+
+        if (put) {
+            put->key = kv_redis_key(call, 2 * i + 2);
+            put->value = kv_redis_bytes(call, 2 * i + 3);
+            set_expiry(put, &options, ttl_ms);
+        }
+    }
+    if (call->request && options.condition != KV__PUT__CONDITION__NOT_SET) {
+        require_keys(call, txn, options.condition == KV__PUT__CONDITION_IF_PRESENT);
+    }
+}
+
+void kv_redis_render_succeeded(const struct kv_redis_call *call,
+                               const Kv__Reply *reply,
+                               struct kv_redis_out *out)
+{
+    (void)call;
+    kv_redis_write_integer(out, reply->txn->succeeded);
+}
+
 /* ---------------------------------------------------------------- getex */
 
 /* getex key [EX s | PX ms | EXAT s | PXAT ms | PERSIST] */
@@ -542,7 +679,7 @@ void kv_redis_render_getex(const struct kv_redis_call *call,
 /* ---------------------------------------------------------------- delex, delifeq */
 
 /* Compares the value with the last word. The other branch fails for a key of another type. */
-static void ask_delete_if(struct kv_redis_call *call, Kv__Comparison comparison)
+static void ask_delete_if(struct kv_redis_call *call, bool is_digest, bool negates)
 {
     Kv__Txn *txn = kv_redis_ask(call, KV__REQUEST__COMMAND_TXN, &kv__txn__descriptor);
     Kv__Compare *compare = txn ? kv_redis_set_compare(call, txn, kv_redis_key(call, 1)) : NULL;
@@ -557,12 +694,11 @@ static void ask_delete_if(struct kv_redis_call *call, Kv__Comparison comparison)
         len = kv_redis_add_operation(
             call, txn, 2, KV__REQUEST__COMMAND_STRLEN, &kv__str_len__descriptor);
     }
-    if (!len) {
+    if (!len || !read_operand(call, call->n_words - 1, is_digest, compare)) {
         return;
     }
-    compare->comparison = comparison;
-    compare->operand_case = KV__COMPARE__OPERAND_VALUE;
-    compare->value = kv_redis_bytes(call, call->n_words - 1);
+    compare->comparison =
+        negates ? KV__COMPARISON__COMPARE_NOT_EQUAL : KV__COMPARISON__COMPARE_EQUAL;
     len->key = compare->range->start;
     command->keys = &len->key;
     command->n_keys = 1;
@@ -572,7 +708,7 @@ static void ask_delete_if(struct kv_redis_call *call, Kv__Comparison comparison)
 
 void kv_redis_translate_delifeq(struct kv_redis_call *call)
 {
-    ask_delete_if(call, KV__COMPARISON__COMPARE_EQUAL);
+    ask_delete_if(call, false, false);
 }
 
 void kv_redis_translate_delex(struct kv_redis_call *call)
@@ -582,11 +718,9 @@ void kv_redis_translate_delex(struct kv_redis_call *call)
     } else if (call->n_words != 4) {
         kv_redis_arity_error(call);
     } else if (!is_comparison(call, 2)) {
-        kv_redis_write_error(call->out, "ERR Invalid condition. Use IFEQ or IFNE");
+        kv_redis_write_error(call->out, "ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
     } else {
-        ask_delete_if(call,
-                      kv_redis_is(call, 2, "ifeq") ? KV__COMPARISON__COMPARE_EQUAL
-                                                   : KV__COMPARISON__COMPARE_NOT_EQUAL);
+        ask_delete_if(call, is_of_digest(call, 2), is_negation(call, 2));
     }
 }
 

@@ -60,7 +60,7 @@ static bool check_add_options(struct kv_redis_call *call, uint32_t n_rest)
 
 bool kv_redis_score(struct kv_redis_call *call, uint32_t word, double *ret_score)
 {
-    if (kv_redis_parse_double(call->words[word], ret_score)) {
+    if (kv_redis_parse_score(call, call->words[word], ret_score)) {
         return true;
     }
     kv_redis_write_error(call->out, "ERR value is not a valid float");

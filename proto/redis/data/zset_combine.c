@@ -114,7 +114,7 @@ static double *read_weights(struct kv_redis_call *call, const struct combine_opt
 
     for (uint32_t i = 0; weights && i < options->n_keys; i++) {
         kv_redis_step(call);
-        if (!kv_redis_parse_double(call->words[options->weights + i], &weights[i])) {
+        if (!kv_redis_parse_score(call, call->words[options->weights + i], &weights[i])) {
             kv_redis_write_error(call->out, "ERR weight value is not a float");
             return NULL;
         }

@@ -20,14 +20,15 @@ static void make_empty(Kv__ZSetSpan *span)
 }
 
 /* A number, exclusive behind a parenthesis. */
-static bool read_score_bound(struct kv_slice word, Kv__ScoreBound *ret_bound)
+static bool
+read_score_bound(const struct kv_redis_call *call, struct kv_slice word, Kv__ScoreBound *ret_bound)
 {
     const size_t before = word.size > 0 && word.data[0] == '(';
 
     kv__score_bound__init(ret_bound);
     ret_bound->exclusive = before > 0;
-    return kv_redis_parse_double(kv_slice_of(word.data + before, word.size - before),
-                                 &ret_bound->score);
+    return kv_redis_parse_score(
+        call, kv_slice_of(word.data + before, word.size - before), &ret_bound->score);
 }
 
 static bool read_scores(struct kv_redis_call *call, uint32_t min, uint32_t max, Kv__ZSetSpan *span)
@@ -40,8 +41,8 @@ static bool read_scores(struct kv_redis_call *call, uint32_t min, uint32_t max, 
     if (!part) {
         return false;
     }
-    if (!read_score_bound(call->words[min], &part->min) ||
-        !read_score_bound(call->words[max], &part->max)) {
+    if (!read_score_bound(call, call->words[min], &part->min) ||
+        !read_score_bound(call, call->words[max], &part->max)) {
         kv_redis_write_error(call->out, "ERR min or max is not a float");
         return false;
     }

@@ -54,6 +54,28 @@ int kv_reply_too_large(const struct kv_machine *machine,
                         advice);
 }
 
+int kv_begin_outcomes(struct kv_machine *machine, size_t n, struct kv_answer *answer)
+{
+    enum { WIRE_BYTES_MAX = 10 };
+
+    if (n * WIRE_BYTES_MAX > kv_reply_room(machine)) {
+        return kv_reply_too_large(machine, answer, "delete fewer at once");
+    }
+    kv_answer_count(answer, 0);
+    answer->result.count.outcomes = n > 0 ? kv_reply_alloc(machine, n * sizeof(int64_t)) : NULL;
+    return 0;
+}
+
+void kv_add_outcome(struct kv_answer *answer, enum kv_outcome outcome)
+{
+    Kv__CountResult *result = &answer->result.count;
+
+    result->count += outcome == KV_OUTCOME_DELETED;
+    if (result->outcomes) {
+        result->outcomes[result->n_outcomes++] = outcome;
+    }
+}
+
 void kv_key_value_fill(Kv__KeyValue *kv, const struct kv_record *record, bool keys_only)
 {
     struct kv_slice key = kv_record_key(record);

@@ -231,6 +231,12 @@ int kv_until_end_ms(const struct kv_machine *machine,
                     uint64_t until_ms,
                     struct kv_answer *answer,
                     int64_t *ret_end_ms) KV_MUST_CHECK;
+/* Returns the cluster time of the entry; for a read, that of the leader when it was confirmed. */
+static inline int64_t kv_present_ms(const struct kv_machine *machine)
+{
+    return machine->read_time_ms > machine->cluster_time_ms ? machine->read_time_ms
+                                                            : machine->cluster_time_ms;
+}
 /* Until then; 1 at least. */
 int64_t kv_remaining_ms(const struct kv_machine *machine, int64_t end_ms);
 
@@ -263,6 +269,8 @@ int kv_read_string(struct kv_machine *machine,
                    int64_t revision,
                    struct kv_string *ret_string,
                    struct kv_answer *answer) KV_MUST_CHECK;
+/* Returns the digest of a value, and counts its work. The caller checks the work limit. */
+uint64_t kv_digest_value(struct kv_machine *machine, struct kv_slice value);
 /* KV_TOO_LARGE: above the setting value-limit. */
 int kv_check_value_size(const struct kv_machine *machine,
                         uint64_t size,
@@ -345,6 +353,11 @@ int kv_run_alone(struct kv_machine *machine,
                  struct kv_answer *answer) KV_MUST_CHECK;
 
 /* --- answer.c --- */
+/* CountResult.outcomes. */
+enum kv_outcome { KV_OUTCOME_ABSENT = -1, KV_OUTCOME_DELETED = 1, KV_OUTCOME_KEPT };
+/* Begins the result of a deletion, with room for n outcomes; 0: it lists none. KV_TOO_LARGE. */
+int kv_begin_outcomes(struct kv_machine *machine, size_t n, struct kv_answer *answer) KV_MUST_CHECK;
+void kv_add_outcome(struct kv_answer *answer, enum kv_outcome outcome);
 /* Runs a command for machine->caller and gives its reply, whatever becomes of it. False: it was a
  * read on trial, which has given up. */
 bool kv_machine_answer(struct kv_machine *machine,

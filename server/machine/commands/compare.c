@@ -89,6 +89,11 @@ static int order_of(int64_t a, int64_t b)
     return (a > b) - (a < b);
 }
 
+static int unsigned_order_of(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
 static bool find_score(struct kv_collection *set, struct kv_slice member, double *ret_score)
 {
     const struct kv_record *record;
@@ -182,8 +187,11 @@ compare_key(struct kv_machine *machine, const Kv__Compare *compare, const struct
     case KV__COMPARE__OPERAND_LEASE_ID:
         return holds(comparison, order_of(kv.lease_id, compare->lease_id));
     case KV__COMPARE__OPERAND_FLAGS:
-        return record &&
-               holds(comparison, (kv.flags > compare->flags) - (kv.flags < compare->flags));
+        return record && holds(comparison, unsigned_order_of(kv.flags, compare->flags));
+    case KV__COMPARE__OPERAND_DIGEST:
+        return record && kv_record_text(machine, record, &text) &&
+               holds(comparison,
+                     unsigned_order_of(kv_digest_value(machine, text), compare->digest));
     case KV__COMPARE__OPERAND_TYPE:
         return holds(comparison, order_of(kv.type, compare->type));
     case KV__COMPARE__OPERAND_EXISTS:

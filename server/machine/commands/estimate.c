@@ -122,6 +122,10 @@ static uint64_t estimate_streams(const struct kv_machine *machine, const Kv__Req
     switch (request->command_case) {
     case KV__REQUEST__COMMAND_STREAM_DELETE:
         return request->stream_delete->n_ids;
+    case KV__REQUEST__COMMAND_STREAM_TRIM:
+        return request->stream_trim->trim && request->stream_trim->trim->references
+                   ? elements_of(machine, request->stream_trim->key)
+                   : 0;
     case KV__REQUEST__COMMAND_STREAM_LOAD:
         return estimate_load(request->stream_load->content);
     case KV__REQUEST__COMMAND_GROUP_CONSUMER:

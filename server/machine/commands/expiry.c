@@ -69,9 +69,7 @@ int kv_until_end_ms(const struct kv_machine *machine,
 
 int64_t kv_remaining_ms(const struct kv_machine *machine, int64_t end_ms)
 {
-    const int64_t now_ms = machine->read_time_ms > machine->cluster_time_ms
-                               ? machine->read_time_ms
-                               : machine->cluster_time_ms;
+    const int64_t now_ms = kv_present_ms(machine);
 
     return end_ms > now_ms ? end_ms - now_ms : 1;
 }

@@ -1,4 +1,5 @@
 /* The commands for one consumer group, except its read. */
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/commands/types/stream.h"
 
@@ -26,12 +27,18 @@ int kv_validate_group_set(const Kv__Request *request,
     return status;
 }
 
-static void move_group(const Kv__GroupSet *command, struct kv_machine_group *group)
+static void move_group(const struct kv_machine *machine,
+                       const Kv__GroupSet *command,
+                       struct kv_machine_group *group)
 {
+    const uint64_t most =
+        kv_machine_version(machine) >= 11 ? group->stream->head.entries_added : INT64_MAX;
+
     group->last_id =
         command->at_end ? group->stream->head.last_id : kv_streams_id_of(command->last_id);
-    group->entries_read =
-        sets_entries_read(command) ? (int64_t)command->entries_read : KV_GROUPS_UNKNOWN;
+    group->entries_read = sets_entries_read(command)
+                              ? (int64_t)kv_min_u64(command->entries_read, most)
+                              : KV_GROUPS_UNKNOWN;
     kv_groups_put(group);
 }
 
@@ -61,7 +68,7 @@ static int create_or_destroy(struct kv_machine *machine,
     }
     if (creates) {
         group = kv_groups_new(ret_stream, name);
-        move_group(command, &group);
+        move_group(machine, command, &group);
     } else if (is_there) {
         kv_groups_destroy(&group);
         kv_free_garbage(machine, ret_stream, KV_STREAM_FREED_MAX);
@@ -80,7 +87,7 @@ int kv_run_group_set(struct kv_machine *machine,
     if (command->action == KV__GROUP_ACTION__GROUP_MOVE) {
         status = kv_open_group(machine, command->key, command->group, answer, &opened);
         if (status == 0) {
-            move_group(command, &opened.group);
+            move_group(machine, command, &opened.group);
         }
     } else {
         status = create_or_destroy(machine, command, answer, &opened.stream);

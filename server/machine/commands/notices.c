@@ -205,7 +205,7 @@ find_stream_event(const Kv__Request *request, const Kv__Reply *reply, struct eve
     switch (request->command_case) {
         EVENT(STREAM_ADD, 't', "xadd", reply->stream_add->trimmed > 0 ? TRIMS : 0);
         EVENT(STREAM_TRIM, 't', "xtrim");
-        EVENT(STREAM_DELETE, 't', "xdel");
+        EVENT(STREAM_DELETE, reply->stream_delete->count > 0 ? 't' : 0, "xdel");
         EVENT(STREAM_SET, 't', "xsetid", 0, &request->stream_set->key);
         EVENT(STREAM_LOAD, 'g', "restore");
         EVENT(GROUP_SET,

@@ -107,17 +107,25 @@ void kv_groups_walk(struct kv_machine_stream *stream,
     kv_streams_walk(stream, &first, &end, ret_walk);
 }
 
-/* ---------------------------------------------------------------- the lag, as redis 7.2 has it */
+/* ---------------------------------------------------------------- the lag
+ *
+ * Before machine version 11 it is that of Redis 7.2, which overlooks entries that were deleted
+ * before their delivery. From then on it is that of Redis 8. */
 
 /* Returns whether an entry from this id on may have been deleted from the middle of the stream. */
-static bool has_gaps_from(const struct kv_streams_head *head, struct kv_streams_id id)
+static bool
+has_gaps_from(const struct kv_streams_head *head, struct kv_streams_id id, uint32_t version)
 {
-    return head->length > 0 && kv_streams_id_compare(head->max_deleted_id, head->first_id) >= 0 &&
-           kv_streams_id_compare(head->max_deleted_id, id) >= 0;
+    const bool has_gaps = version >= 11
+                              ? !kv_streams_id_is_zero(head->max_deleted_id)
+                              : kv_streams_id_compare(head->max_deleted_id, head->first_id) >= 0;
+
+    return head->length > 0 && has_gaps && kv_streams_id_compare(head->max_deleted_id, id) >= 0;
 }
 
 /* Returns how many entries were ever added up to the id. That is known only at the ends. */
-static int64_t added_through(const struct kv_streams_head *head, struct kv_streams_id id)
+static int64_t
+added_through(const struct kv_streams_head *head, struct kv_streams_id id, uint32_t version)
 {
     const int to_last = kv_streams_id_compare(id, head->last_id);
     const int to_first = kv_streams_id_compare(id, head->first_id);
@@ -125,30 +133,39 @@ static int64_t added_through(const struct kv_streams_head *head, struct kv_strea
     if (head->entries_added == 0 || to_last == 0 || (to_last < 0 && head->length == 0)) {
         return (int64_t)head->entries_added;
     }
-    if (to_last > 0 || to_first > 0 || has_gaps_from(head, KV_STREAMS_ID_MIN)) {
+    if (to_last > 0 || to_first > 0 || has_gaps_from(head, head->first_id, version)) {
         return KV_GROUPS_UNKNOWN;
     }
     return (int64_t)(head->entries_added - head->length + (to_first == 0));
 }
 
-void kv_groups_advance(struct kv_machine_group *group, struct kv_streams_id id)
+/* Returns whether the group has skipped no entry since entries_read was right. */
+static bool
+has_counted_all(const struct kv_machine_group *group, struct kv_streams_id from, uint32_t version)
 {
     const struct kv_streams_head *head = &group->stream->head;
 
-    group->entries_read = group->entries_read == KV_GROUPS_UNKNOWN || has_gaps_from(head, id)
-                              ? added_through(head, id)
-                              : (int64_t)kv_streams_count_up((uint64_t)group->entries_read);
+    return group->entries_read != KV_GROUPS_UNKNOWN && !has_gaps_from(head, from, version) &&
+           (version < 11 || kv_streams_id_compare(group->last_id, head->first_id) >= 0);
+}
+
+void kv_groups_advance(struct kv_machine_group *group, struct kv_streams_id id, uint32_t version)
+{
+    group->entries_read = has_counted_all(group, version >= 11 ? group->last_id : id, version)
+                              ? (int64_t)kv_streams_count_up((uint64_t)group->entries_read)
+                              : added_through(&group->stream->head, id, version);
     group->last_id = id;
 }
 
-int64_t kv_groups_lag(const struct kv_machine_group *group)
+int64_t kv_groups_lag(const struct kv_machine_group *group, uint32_t version)
 {
     const struct kv_streams_head *head = &group->stream->head;
-    int64_t read = group->entries_read;
+    const int64_t read = head->entries_added > 0 && has_counted_all(group, group->last_id, version)
+                             ? group->entries_read
+                             : added_through(head, group->last_id, version);
 
-    if (head->entries_added == 0 || read == KV_GROUPS_UNKNOWN ||
-        has_gaps_from(head, group->last_id)) {
-        read = added_through(head, group->last_id);
+    if (version >= 11 && (head->length == 0 || read > (int64_t)head->entries_added)) {
+        return 0;
     }
     return read == KV_GROUPS_UNKNOWN ? KV_GROUPS_UNKNOWN
                                      : (int64_t)(head->entries_added - (uint64_t)read);

@@ -46,9 +46,9 @@ void kv_groups_walk(struct kv_machine_stream *stream,
                     struct kv_slice from,
                     struct kv_streams_walk *ret_walk);
 /* Moves the group's last id to the next entry, which has this id. The caller puts the group. */
-void kv_groups_advance(struct kv_machine_group *group, struct kv_streams_id id);
+void kv_groups_advance(struct kv_machine_group *group, struct kv_streams_id id, uint32_t version);
 /* Returns how many entries are not delivered yet, or KV_GROUPS_UNKNOWN. */
-int64_t kv_groups_lag(const struct kv_machine_group *group);
+int64_t kv_groups_lag(const struct kv_machine_group *group, uint32_t version);
 /* Begins the name of a consumer or pending entry of the group. */
 void kv_groups_name_begin(const struct kv_machine_group *group,
                           enum kv_streams_kind kind,

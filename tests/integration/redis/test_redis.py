@@ -24,15 +24,17 @@ def is_same(words: redis_commands.Words, theirs: bytes, ours: bytes) -> bool:
     if words[0] == "TTL" and b"-" not in theirs + ours:
         # The two servers read their clocks at different moments.
         return abs(int(theirs[1:]) - int(ours[1:])) <= 2
+    if theirs.startswith(b"-ERR unknown command") and len(words) == 1:
+        return ours.startswith(theirs[:-2])  # Redis 8.8 says nothing of absent arguments
     return theirs == ours
 
 
 @pytest.mark.parametrize("protocol", [2, 3])
-def test_answers_are_those_of_redis(redis: str, tmp_path: Path, protocol: int) -> None:
+def test_answers_are_those_of_redis(any_redis: str, tmp_path: Path, protocol: int) -> None:
     r = seeded()
     with Kvd(tmp_path, WITH_REDIS) as node:
         node.wait_serving()
-        with Resp(redis) as theirs, Resp((HOST, node.redis_port)) as ours:
+        with Resp(any_redis) as theirs, Resp((HOST, node.redis_port)) as ours:
             theirs.call("FLUSHALL")
             for side in (theirs, ours):
                 side.call("HELLO", protocol)
@@ -77,7 +79,8 @@ def test_command_tells_what_redis_tells(redis: str, kvd: tuple[str, int]) -> Non
         # A redis that is no sentinel does not have them.
         later |= {name for name in rows if name.startswith(b"sentinel")}
         later |= {name for name in rows if re.match(rb"hp?(expire|ttl)|hpersist", name)}
-        later |= {b"delex", b"delifeq", b"hgetdel", b"hgetex", b"hsetex"}
+        later |= {b"delex", b"delifeq", b"hgetdel", b"hgetex", b"hsetex", b"cl.throttle",
+                  b"digest", b"msetex", b"xackdel", b"xdelex"}
         later.add(b"migrate")  # kvd refuses it, so it has no keys
         assert len(rows) == len(set(rows)) > 100
         if version_of(theirs) >= (7, 2):

@@ -69,7 +69,6 @@ def test_scripts_get_the_same_answers(both: Both, r: random.Random) -> None:
 def test_wrong_words_get_the_errors_of_redis(both: Both) -> None:
     compare(both, [["SET", "s", "text"], ["GEOADD", "g", 1, 2, "a"]])
     answers = compare(both, lines("""
-        BITCOUNT s 1
         BITCOUNT s 0 x
         BITCOUNT s 0 1 WORD
         BITCOUNT s 0 1 BIT BIT

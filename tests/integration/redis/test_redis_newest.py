@@ -1,43 +1,45 @@
 """Commands of Redis 8 and Valkey 9 answer as the newest servers do, byte by byte."""
 
 import random
-import subprocess
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
-from tempfile import TemporaryDirectory
 
 import pytest
+import xxhash
 
 import newest
-from resp import Resp, ask
+from redis_server import redis_server
+from resp import Resp, ask, decode, say
 
 
-@contextmanager
-def server(package: str) -> Iterator[Resp]:
-    with TemporaryDirectory() as folder, subprocess.Popen(
-            [newest.program(package), "--port", "0", "--unixsocket", f"{folder}/s", "--save", ""],
-            cwd=folder, stdout=subprocess.PIPE) as process:
-        try:
-            assert any(b"ready to accept" in line.lower() for line in process.stdout)
-            with Resp(f"{folder}/s") as client:
-                yield client
-        finally:
-            process.kill()
+def compare(theirs, ours, r, draw_one, rounds):
+    for _ in range(rounds):
+        commands = [draw_one() for _ in range(r.choice([1, 16]))]
+        commands = [["MULTI"], *commands, ["EXEC"]] if r.random() < 0.2 else commands
+        for words, a, b in zip(commands, ask(theirs, commands), ask(ours, commands)):
+            assert a == b, (words, commands)
 
 
 def draw(r: random.Random, package: str) -> list[str]:
     k, a, b = r.choice("kl"), r.choice("ab1"), r.choice("ab1")
-    f, g = r.sample("fgh", 2)
+    f, g = r.choices("fgh", k=2)
     end = r.choice(["", "PX 900000", f"EXAT {int(time.time()) + 900}"])
+    digest = r.choice(["IFDEQ ", "IFDNE "]) + xxhash.xxh3_64_hexdigest(b)
+    keep, exists = r.choice([end, "KEEPTTL"]), r.choice(["", "NX", "XX"])
     get = r.choice(["", "GET"])
     own = {
         "redis-server": [f"SET {k} {a} IFNE {b} {get}", f"DELEX {k}", f"DELEX {k} IFEQ {a}",
-                         f"DELEX {k} IFNE {a}", f"HGETEX {k} FIELDS 1 {f} EX 0"],
-        "valkey-server": [f"DELIFEQ {k} {a}", "ZSCAN z 0 NOSCORES"]}
+                         f"DELEX {k} IFNE {a}", f"HGETEX {k} FIELDS 2 {f} {g} EX 0",
+                         f"DIGEST {k}", f"SET {k} {a} {digest} {get}", f"DELEX {k} {digest}",
+                         f"SET {r.choice('xy')} {r.randbytes(r.randrange(1, 20)).hex()}", "GET w",
+                         f"BITOP {r.choice(['DIFF', 'DIFF1', 'ANDOR', 'ONE'])} w "
+                         + " ".join(r.choices("kwxy", k=r.randrange(1, 5)))],
+        "valkey-server": [f"DELIFEQ {k} {a}", "ZSCAN z 0 NOSCORES", f"BITCOUNT {k} 0",
+                          f"HSETEX {k} {exists} FIELDS 1 {f} {a}"]}
     return r.choice([
         *own[package], f"DEL {k}", f"SET {k} {a} NX", f"GET {k}", f"SET {k} {a} IFEQ {b} {get}",
-        f"HSETEX {k} {r.choice(['', 'FNX', 'FXX'])} {end} FIELDS 2 {f} {a} {g} {b}",
+        f"HSETEX {k} {r.choice(['', 'FNX', 'FXX'])} {keep} FIELDS 2 {f} {a} {g} {b}",
+        f"MSETEX 2 {k} {a} m {b} {exists} {keep}", "PERSIST m", "DEL m", "INCRBYFLOAT n inf",
+        f"ZADD z {1e308:f} m", "ZADD z inf m", "ZUNION 2 z z WEIGHTS 1 -1 WITHSCORES",
         f"HGETEX {k} {end or 'PERSIST'} FIELDS 2 {f} {g}", f"HGETDEL {k} FIELDS 2 {f} {g}",
         f"HPERSIST {k} FIELDS 1 {f}", f"HSCAN {k} 0 NOVALUES MATCH {f}",
         f"SCAN 0 TYPE STRING MATCH {k} COUNT 100", f"ZADD z {r.randrange(-2**61, 2**61)} m",
@@ -46,13 +48,59 @@ def draw(r: random.Random, package: str) -> list[str]:
 
 @pytest.mark.parametrize("protocol, database", [(2, 0), (3, 5)])
 @pytest.mark.parametrize("package", ["redis-server", "valkey-server"])
-def test_answers_are_those_of_the_newest(
-        kvd: tuple[str, int], r: random.Random, package: str, protocol: int, database: int) -> None:
-    with server(package) as theirs, Resp(kvd) as ours:
-        for side in (theirs, ours):
-            ask(side, [["HELLO", protocol], ["SELECT", database], ["FLUSHALL"]])
-        for _ in range(100):
-            commands = [draw(r, package) for _ in range(r.choice([1, 16]))]
-            commands = [["MULTI"], *commands, ["EXEC"]] if r.random() < 0.2 else commands
-            for words, a, b in zip(commands, ask(theirs, commands), ask(ours, commands)):
-                assert a == b, (words, commands)
+def test_answers_are_those_of_the_newest(kvd, r, tmp_path, package, protocol, database):
+    with redis_server(tmp_path, newest.program(package)) as path:
+        with Resp(path) as theirs, Resp(kvd) as ours:
+            for side in (theirs, ours):
+                ask(side, [["HELLO", protocol], ["SELECT", database], ["FLUSHALL"]])
+            compare(theirs, ours, r, lambda: draw(r, package), 300)
+
+
+def draw_for_groups(r, last):
+    """last: the id that was added last, in a list."""
+    group, references = r.choice("gh"), r.choice(["", "KEEPREF", "DELREF", "ACKED", "ACKED"])
+    a, b = (max(1, last[0] - r.randrange(8)) for _ in range(2))
+    trim = f"{r.choice([f'MAXLEN {r.randrange(9)}', f'MINID {a}'])} {references}"
+    if r.random() < 0.25:
+        last[0] += 1
+        return f"XADD s {r.choice(['', '', trim])} {last[0]} f v".split()
+    return r.choice([
+        *[f"XREADGROUP GROUP {group} c COUNT 2 STREAMS s >"] * 3, f"XACK s {group} {a} {b}",
+        f"XDELEX s {references} IDS 2 {a} {b}", f"XACKDEL s {group} {references} IDS 2 {a} {b}",
+        f"XTRIM s {trim}", "XRANGE s - +", f"XPENDING s {group}"]).split()
+
+
+def test_deletions_treat_groups_as_the_newest_redis_does(kvd, r, tmp_path):
+    with redis_server(tmp_path, newest.program("redis-server")) as path:
+        with Resp(path) as theirs, Resp(kvd) as ours:
+            for side in (theirs, ours):
+                for line in "FLUSHALL", "XGROUP CREATE s g 0 MKSTREAM", "XGROUP CREATE s h 0":
+                    say(side, line)
+            last = [0]
+            compare(theirs, ours, r, lambda: draw_for_groups(r, last), 400)
+
+
+def test_a_known_lag_is_the_number_of_undelivered_entries(kvd, r):
+    with Resp(kvd) as ours:
+        for line in "FLUSHALL", "XGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 1000":
+            say(ours, line)
+        last, known = [0], 0
+        for _ in range(1500):
+            ours.call(*draw_for_groups(r, last))
+            (group,) = decode(say(ours, "XINFO GROUPS s"))
+            group = dict(zip(group[::2], group[1::2]))
+            left = decode(ours.call("XRANGE", "s", b"(" + group[b"last-delivered-id"], "+"))
+            assert group[b"lag"] in (None, len(left))
+            known += group[b"lag"] is not None
+        assert known > 500
+
+
+def test_throttle_answers_as_redis_cell_documents(kvd):
+    """A bucket of 3, which gets a permit every 1,000 seconds."""
+    with Resp(kvd) as ours:
+        lines = [f"CL.THROTTLE api 2 1 1000 {n}".split() for n in (0, "", 4, 2, 1, 0)]
+        assert decode(ask(ours, [["MULTI"], *lines, ["EXEC"]])[-1]) == [
+            [0, 3, 3, -1, 0], [0, 3, 2, -1, 1000], [1, 3, 2, -1, 1000], [0, 3, 0, -1, 3000],
+            [1, 3, 0, 1000, 3000], [0, 3, 0, -1, 3000]]
+        assert b"rate is 0" in say(ours, "CL.THROTTLE api 2 0 1")
+        assert b"at most" in say(ours, f"CL.THROTTLE api 2 1 {2**63 - 1}")

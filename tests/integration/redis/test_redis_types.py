@@ -23,9 +23,9 @@ Draw = Callable[[random.Random], Words]
 
 
 @pytest.fixture(params=[2, 3])
-def both(redis: str, kvd: tuple[str, int], request: pytest.FixtureRequest) -> Iterator[Both]:
+def both(any_redis: str, kvd: tuple[str, int], request: pytest.FixtureRequest) -> Iterator[Both]:
     """Redis and kvd, which have the same keys."""
-    with Resp(redis) as theirs, Resp(kvd) as ours:
+    with Resp(any_redis) as theirs, Resp(kvd) as ours:
         for side in (theirs, ours):
             side.call("HELLO", request.param)
             side.call("FLUSHALL")
@@ -47,9 +47,12 @@ def check(pipeline: list[Words], theirs: list[bytes], ours: list[bytes], where: 
 @pytest.mark.parametrize("kind", redis_types.ALL[:4], ids=lambda kind: kind.__name__)
 def test_answers_are_those_of_redis(both: Both, kind: Draw) -> None:
     r = seeded()
+    is_valkey = b"valkey_version" in both[0].call("INFO", "server")
     for number in range(STEPS):
         pipeline = [r.choice([kind, kind, kind, r.choice(redis_types.ALL)])(r)
                     for _ in range(r.choice([1, 1, 3, 16]))]
+        if is_valkey:  # 9.1 can stall when much input follows a pop that times out
+            pipeline.sort(key=lambda words: words[0].startswith("B"))
         theirs, ours = (ask(side, pipeline) for side in both)
         check(pipeline, theirs, ours, f"step {number}")
 

@@ -64,6 +64,7 @@ WORDS = {
     **dict.fromkeys(["hexpire", "hexpireat", "hpexpire", "hpexpireat"], "a 9 fields 1 f"),
     **dict.fromkeys(["hexpiretime", "hpexpiretime", "httl", "hpttl", "hpersist"], "a fields 1 f"),
     "hgetdel": "a fields 1 f", "hgetex": "a fields 1 f", "hsetex": "a fields 1 f v",
+    "cl.throttle": "a 1 1 1", "msetex": "1 a v", "xackdel": "a g ids 1 1", "xdelex": "a ids 1 1",
 }
 names = (f"user{i}" for i in itertools.count())
 

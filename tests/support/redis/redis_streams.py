@@ -146,7 +146,7 @@ class Streams:
 NOT_COMPARED = {b"idle", b"inactive", b"seen-time", b"active-time", b"radix-tree-keys",
                 b"radix-tree-nodes"}
 SINCE_7_2 = {b"inactive", b"active-time"}
-# After deletions kvd computes them as 7.0 does. Later versions have other rules.
+# After deletions each version has its own rules. test_redis_newest.py tests those of kvd.
 ESTIMATES = {b"lag", b"entries-read"}
 
 
@@ -166,10 +166,7 @@ def of_info(answer: bytes, version: tuple[int, int]) -> object:
             continue
         if name in NOT_COMPARED:
             pairs.append((name, value[:1]))
-        elif name in ESTIMATES and version > (7, 0):
-            pairs.append((name, None))
-        elif name == b"lag" and value[:2] in (b":-", b"$-", b"_\r"):
-            # Redis computes a negative lag from a wrong ENTRIESREAD. To kvd -1 is unknown.
+        elif name in ESTIMATES:
             pairs.append((name, None))
         elif name == b"pending" and value[:1] == b"*":
             pairs.append((name, [without_time(one) for one in parts(value)[1]]))

@@ -1,8 +1,10 @@
 /* Bitmaps: strings as arrays of bits. Bit 0 is the highest bit of the first byte. */
 #include "common/reached.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/store/memory.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* Bytes of a field's result on the wire, at most. */
@@ -79,7 +81,8 @@ int kv_validate_bit_combine(const Kv__Request *request,
     const struct kv_sources sources = {.keys = command->keys, .n_keys = command->n_keys};
     const int status = kv_check_sources(&sources, settings, ret_error);
 
-    if ((unsigned)command->operation > KV__BIT_OPERATOR__BIT_NOT) {
+    if ((unsigned)command->operation >
+        (settings->version >= 11 ? KV__BIT_OPERATOR__BIT_ONE : KV__BIT_OPERATOR__BIT_NOT)) {
         return kv_error_set(ret_error, KV_INVALID, "unknown operator %d", (int)command->operation);
     }
     if (command->operation == KV__BIT_OPERATOR__BIT_NOT && command->n_keys > 1) {
@@ -391,9 +394,19 @@ int kv_run_bit_find(struct kv_machine *machine,
 
 static uint64_t combine_words(Kv__BitOperator operation, uint64_t a, uint64_t b)
 {
-    return operation == KV__BIT_OPERATOR__BIT_AND  ? a & b
-           : operation == KV__BIT_OPERATOR__BIT_OR ? a | b
-                                                   : a ^ b;
+    switch (operation) {
+    case KV__BIT_OPERATOR__BIT_AND:
+    case KV__BIT_OPERATOR__BIT_ANDOR:
+        return a & b;
+    case KV__BIT_OPERATOR__BIT_OR:
+        return a | b;
+    case KV__BIT_OPERATOR__BIT_DIFF:
+        return ~a & b;
+    case KV__BIT_OPERATOR__BIT_DIFF1:
+        return a & ~b;
+    default:
+        return a ^ b;
+    }
 }
 
 /* Combines the source with as many bytes of the result. NOT is XOR with a result of ones. */
@@ -410,6 +423,39 @@ static void combine(Kv__BitOperator operation, uint8_t *result, struct kv_slice 
     for (; i < source.size; i++) {
         result[i] = (uint8_t)combine_words(operation, result[i], source.data[i]);
     }
+}
+
+/* DIFF, DIFF1 and ANDOR combine the first source with the OR of the others. */
+static void combine_with_first(const Kv__BitCombine *command,
+                               const struct kv_string *sources,
+                               uint8_t *result,
+                               size_t size)
+{
+    const struct kv_slice first = sources[0].text;
+
+    for (size_t i = 1; i < command->n_keys; i++) {
+        combine(KV__BIT_OPERATOR__BIT_OR, result, sources[i].text);
+    }
+    combine(command->operation, result, first);
+    if (command->operation != KV__BIT_OPERATOR__BIT_DIFF1) {
+        memset(result + first.size, 0, size - first.size);
+    }
+}
+
+/* The temporary copy is no larger than the result, which the allowance leaves room for twice. */
+static void keep_single(const struct kv_string *sources, size_t n, uint8_t *result, size_t size)
+{
+    uint8_t *seen = memset(kv_machine_alloc(size), 0, size);
+
+    for (size_t i = 0; i < n; i++) {
+        const struct kv_slice source = sources[i].text;
+
+        for (size_t at = 0; at < source.size; at++) {
+            result[at] = (uint8_t)((result[at] & ~source.data[at]) | (source.data[at] & ~seen[at]));
+            seen[at] |= source.data[at];
+        }
+    }
+    free(seen);
 }
 
 static void store_combination(struct kv_machine *machine,
@@ -431,8 +477,14 @@ static void store_combination(struct kv_machine *machine,
     }
     memset(result, 0xff, n_ones);
     memset(result + n_ones, 0, size - n_ones);
-    for (size_t i = 0; i < command->n_keys; i++) {
-        combine(command->operation, result, sources[i].text);
+    if (command->operation == KV__BIT_OPERATOR__BIT_ONE) {
+        keep_single(sources, command->n_keys, result, size);
+    } else if (command->operation >= KV__BIT_OPERATOR__BIT_DIFF) {
+        combine_with_first(command, sources, result, size);
+    } else {
+        for (size_t i = 0; i < command->n_keys; i++) {
+            combine(command->operation, result, sources[i].text);
+        }
     }
     kv_store_commit(&machine->store, record);
 }

@@ -141,14 +141,18 @@ check_ttls(const struct kv_machine *machine, const Kv__HashSet *command, struct 
 }
 
 static int
-check_absent(struct kv_collection *hash, const Kv__HashSet *command, struct kv_answer *answer)
+check_presence(struct kv_collection *hash, const Kv__HashSet *command, struct kv_answer *answer)
 {
-    struct kv_slice value;
+    for (size_t i = 0; (command->if_absent || command->if_present) && i < command->n_fields; i++) {
+        struct kv_slice value;
+        const bool exists = kv_map_find(hash, kv_slice_of_proto(command->fields[i]->name), &value);
 
-    for (size_t i = 0; command->if_absent && i < command->n_fields; i++) {
-        if (kv_map_find(hash, kv_slice_of_proto(command->fields[i]->name), &value)) {
-            return kv_error_set(
-                &answer->refusal.error, KV_EXISTS, "field %zu of the command exists", i);
+        if (exists ? command->if_absent : command->if_present) {
+            return kv_error_set(&answer->refusal.error,
+                                exists ? KV_EXISTS : KV_NOT_FOUND,
+                                "field %zu of the command %s",
+                                i,
+                                exists ? "exists" : "is absent");
         }
     }
     return 0;
@@ -170,18 +174,19 @@ int kv_run_hash_set(struct kv_machine *machine,
         status = check_ttls(machine, command, answer);
     }
     if (status == 0) {
-        status = check_absent(&hash, command, answer);
+        status = check_presence(&hash, command, answer);
     }
     if (status != 0) {
         return status;
     }
     for (size_t i = 0; i < command->n_fields; i++) {
         const Kv__HashField *field = command->fields[i];
+        const struct kv_slice name = kv_slice_of_proto(field->name);
+        const int64_t end_ms = command->keep_ttl && field->ttl_ms == 0
+                                   ? kv_map_expires_at_ms(&hash, name)
+                                   : kv_ttl_end_ms(machine, field->ttl_ms);
 
-        added += kv_map_put_until(&hash,
-                                  kv_slice_of_proto(field->name),
-                                  kv_slice_of_proto(field->value),
-                                  kv_ttl_end_ms(machine, field->ttl_ms));
+        added += kv_map_put_until(&hash, name, kv_slice_of_proto(field->value), end_ms);
     }
     kv_collection_commit(&hash);
     kv_answer_count(answer, added);
@@ -195,20 +200,23 @@ int kv_run_hash_delete(struct kv_machine *machine,
 {
     const Kv__HashDelete *command = request->hash_delete;
     struct kv_collection hash;
-    uint64_t removed = 0;
     int status = kv_open_hash(machine, command->key, 0, answer, &hash);
 
     if (status == 0) {
         status = kv_machine_work(machine, command->n_fields, answer);
     }
+    if (status == 0) {
+        status = kv_begin_outcomes(machine, command->each ? command->n_fields : 0, answer);
+    }
     if (status != 0) {
         return status;
     }
     for (size_t i = 0; i < command->n_fields; i++) {
-        removed += kv_map_remove(&hash, kv_slice_of_proto(command->fields[i]));
+        const bool was_there = kv_map_remove(&hash, kv_slice_of_proto(command->fields[i]));
+
+        kv_add_outcome(answer, was_there ? KV_OUTCOME_DELETED : KV_OUTCOME_ABSENT);
     }
     kv_collection_commit(&hash);
-    kv_answer_count(answer, removed);
     KV_ANSWER(answer, HASH_DELETE, hash_delete, count);
     return 0;
 }

@@ -140,15 +140,18 @@ int kv_run_limiter_acquire(struct kv_machine *machine,
     after = before + wanted;
     kv__limiter_result__init(result);
     result->allowed = after <= room;
-    if (result->allowed) {
-        result->remaining = (room - after) / command->period_ms;
+    if (!result->allowed) {
+        result->retry_after_ms = (after - room + command->rate - 1) / command->rate;
+    }
+    if (result->allowed && !command->peek) {
         limiter = (struct kv_limiter){
             now_ms + after / command->rate, after % command->rate, command->rate};
         store(machine, key, record, &limiter);
     } else {
-        result->remaining = before < room ? (room - before) / command->period_ms : 0;
-        result->retry_after_ms = (after - room + command->rate - 1) / command->rate;
+        after = before;
     }
+    result->remaining = after < room ? (room - after) / command->period_ms : 0;
+    result->full_after_ms = command->tell_full ? (after + command->rate - 1) / command->rate : 0;
     KV_ANSWER(answer, LIMITER_ACQUIRE, limiter_acquire, limiter);
     return 0;
 }

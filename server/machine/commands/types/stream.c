@@ -1,78 +1,10 @@
-/* The commands for the entries of one stream. */
+/* The commands that add and read the entries of one stream, and set its counters. */
 #include "server/machine/commands/types/stream.h"
-
-#include "common/reached.h"
 
 #include <inttypes.h>
 
 /* Each new entry frees so much garbage, so that writers cannot outrun the freeing. */
 enum { FREED_BY_ADD = 4 };
-
-/* ---------------------------------------------------------------- trimming */
-
-static int check_retention(const Kv__StreamRetention *trim, struct kv_error *ret_error)
-{
-    return trim && trim->keep_case != KV__STREAM_RETENTION__KEEP__NOT_SET
-               ? 0
-               : kv_error_set(ret_error, KV_INVALID, "a trim needs max_length or min_id");
-}
-
-static uint64_t count_excess(struct kv_machine_stream *stream, const Kv__StreamRetention *trim)
-{
-    const uint64_t length = stream->head.length;
-    uint64_t n;
-
-    if (trim->keep_case == KV__STREAM_RETENTION__KEEP_MIN_ID) {
-        n = kv_streams_rank(stream, kv_streams_id_of(trim->min_id));
-    } else {
-        n = length > trim->max_length ? length - trim->max_length : 0;
-    }
-    n = trim->limit > 0 && n > trim->limit ? trim->limit : n;
-    return trim->approximate && n < length ? n - n % KV_STREAM_TRIM_STEP : n;
-}
-
-/* Returns how many entries it has trimmed. */
-static uint64_t apply_retention(struct kv_machine *machine,
-                                struct kv_machine_stream *stream,
-                                const Kv__StreamRetention *trim)
-{
-    const uint64_t n = count_excess(stream, trim);
-
-    if (n > 0) {
-        KV_REACHED("stream-trimmed");
-        kv_streams_trim(stream, n);
-        kv_free_garbage(machine, stream, n < KV_STREAM_FREED_MAX ? n : KV_STREAM_FREED_MAX);
-    }
-    return n;
-}
-
-int kv_validate_stream_trim(const Kv__Request *request,
-                            const struct kv_machine_settings *settings,
-                            struct kv_error *ret_error)
-{
-    int status = kv_check_key(request->stream_trim->key, settings, ret_error);
-
-    return status ? status : check_retention(request->stream_trim->trim, ret_error);
-}
-
-int kv_run_stream_trim(struct kv_machine *machine,
-                       const Kv__Request *request,
-                       struct kv_answer *answer)
-{
-    const Kv__StreamTrim *command = request->stream_trim;
-    struct kv_machine_stream stream;
-    int status = kv_open_stream(machine, command->key, 0, answer, &stream);
-
-    if (status != 0) {
-        return status;
-    }
-    kv_answer_count(answer, apply_retention(machine, &stream, command->trim));
-    status = kv_commit_stream(machine, &stream, answer);
-    if (status == 0) {
-        KV_ANSWER(answer, STREAM_TRIM, stream_trim, count);
-    }
-    return status;
-}
 
 /* ---------------------------------------------------------------- adding */
 
@@ -87,7 +19,7 @@ int kv_validate_stream_add(const Kv__Request *request,
         status = kv_check_pairs(command->pairs, command->n_pairs, settings, ret_error);
     }
     if (status == 0 && command->trim) {
-        status = check_retention(command->trim, ret_error);
+        status = kv_check_retention(command->trim, ret_error);
     }
     if (status == 0 && command->id && !command->next_sequence &&
         kv_streams_id_is_zero(kv_streams_id_of(command->id))) {
@@ -153,10 +85,12 @@ static int add_entry(struct kv_machine *machine,
     stream->head.last_id = id;
     stream->head.entries_added = kv_streams_count_up(stream->head.entries_added);
     result->id = kv_reply_id(machine, id);
-    result->trimmed = command->trim ? apply_retention(machine, stream, command->trim) : 0;
+    if (command->trim) {
+        status = kv_apply_retention(machine, stream, command->trim, answer, &result->trimmed);
+    }
     result->length = stream->head.length;
     kv_waiters_note_entry(&machine->waiters, key, id.ms, id.sequence);
-    return kv_commit_stream(machine, stream, answer);
+    return status ? status : kv_commit_stream(machine, stream, answer);
 }
 
 int kv_run_stream_add(struct kv_machine *machine,
@@ -173,36 +107,6 @@ int kv_run_stream_add(struct kv_machine *machine,
     }
     if (status == 0) {
         KV_ANSWER(answer, STREAM_ADD, stream_add, stream_add);
-    }
-    return status;
-}
-
-/* ---------------------------------------------------------------- deleting */
-
-KV_VALIDATE_KEY(stream_delete)
-
-int kv_run_stream_delete(struct kv_machine *machine,
-                         const Kv__Request *request,
-                         struct kv_answer *answer)
-{
-    const Kv__StreamDelete *command = request->stream_delete;
-    struct kv_machine_stream stream;
-    uint64_t count = 0;
-    int status = kv_open_stream(machine, command->key, 0, answer, &stream);
-
-    if (status == 0) {
-        status = kv_machine_work(machine, command->n_ids, answer);
-    }
-    if (status != 0) {
-        return status;
-    }
-    for (size_t i = 0; i < command->n_ids; i++) {
-        count += kv_streams_delete(&stream, kv_streams_id_of(command->ids[i]));
-    }
-    kv_answer_count(answer, count);
-    status = kv_commit_stream(machine, &stream, answer);
-    if (status == 0) {
-        KV_ANSWER(answer, STREAM_DELETE, stream_delete, count);
     }
     return status;
 }

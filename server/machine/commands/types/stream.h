@@ -25,10 +25,10 @@ int kv_check_stream_count(uint64_t count,
                           const char *what,
                           struct kv_error *ret_error) KV_MUST_CHECK;
 
-/* Returns the Unix time of the log entry. */
+/* Returns kv_present_ms() as a Unix time. */
 static inline int64_t kv_streams_now_ms(const struct kv_machine *machine)
 {
-    return (int64_t)(machine->settings.epoch_ms + (uint64_t)machine->cluster_time_ms);
+    return (int64_t)(machine->settings.epoch_ms + (uint64_t)kv_present_ms(machine));
 }
 
 /* Returns whether the last delivery is at least so long ago. */
@@ -126,6 +126,16 @@ void kv_collect_entries(struct kv_streams_room *room,
                         uint64_t limit,
                         struct kv_streams_cost extra,
                         Kv__StreamEntries *result);
+
+/* --- stream_delete.c --- */
+/* Takes NULL, which is KV_INVALID. */
+int kv_check_retention(const Kv__StreamRetention *trim, struct kv_error *ret_error) KV_MUST_CHECK;
+/* Trims the stream, and counts the deleted entries. KV_TOO_LARGE. */
+int kv_apply_retention(struct kv_machine *machine,
+                       struct kv_machine_stream *stream,
+                       const Kv__StreamRetention *trim,
+                       struct kv_answer *answer,
+                       uint64_t *ret_n) KV_MUST_CHECK;
 
 /* --- stream_read.c --- */
 /* Returns whether a valid StreamRead or GroupRead finds neither an entry nor an error. */

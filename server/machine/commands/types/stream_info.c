@@ -100,7 +100,7 @@ static void add_group(struct info *info, const struct kv_machine_group *group)
         return;
     }
     message = kv_reply_group(info->room.machine, group);
-    message->lag = kv_groups_lag(group);
+    message->lag = kv_groups_lag(group, kv_machine_version(info->room.machine));
     message->pending_count = kv_groups_count_pending(group, NULL);
     message->consumer_count = kv_groups_count_consumers(group);
     if (detail == KV__STREAM_DETAIL__INFO_FULL) {

@@ -177,7 +177,7 @@ static void deliver_new(struct kv_streams_room *room,
     KV_REACHED("group-delivered");
     for (size_t i = 0; i < result->n_entries; i++) {
         pending.id = kv_streams_id_of(result->entries[i]->id);
-        kv_groups_advance(group, pending.id);
+        kv_groups_advance(group, pending.id, kv_machine_version(room->machine));
         if (!command->no_ack) {
             kv_groups_put_pending(group, &pending);
         }

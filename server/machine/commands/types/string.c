@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <xxhash.h>
 
 /* Bytes of a value on the wire besides itself, at most. */
 enum { VALUE_OVERHEAD_BYTES = 24 };
@@ -412,6 +413,12 @@ int kv_run_getdel(struct kv_machine *machine, const Kv__Request *request, struct
     return 0;
 }
 
+uint64_t kv_digest_value(struct kv_machine *machine, struct kv_slice value)
+{
+    machine->store.work += value.size / KV_BITMAP_ELEMENT_BYTES;
+    return XXH3_64bits(value.data, value.size);
+}
+
 int kv_run_strlen(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__StrLen *command = request->strlen;
@@ -422,6 +429,13 @@ int kv_run_strlen(struct kv_machine *machine, const Kv__Request *request, struct
         return status;
     }
     kv__str_len_result__init(&answer->result.strlen);
+    if (command->digest) {
+        answer->result.strlen.digest = kv_digest_value(machine, string.text);
+        status = string.record ? kv_machine_work(machine, 1, answer) : kv_answer_not_found(answer);
+        if (status != 0) {
+            return status;
+        }
+    }
     answer->result.strlen.length = string.text.size;
     answer->reply.result_case = KV__REPLY__RESULT_STRLEN;
     answer->reply.strlen = &answer->result.strlen;

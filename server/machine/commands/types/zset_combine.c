@@ -88,10 +88,16 @@ static int refuse_nan(const struct combination *all)
                         "added, or one times 0");
 }
 
+/* Redis takes NaN as 0. */
+static double mend(const struct combination *all, double score)
+{
+    return isnan(score) && all->machine->store.writer == KV_WRITER_REDIS ? 0 : score;
+}
+
 /* By the source's weight; NaN is judged once it is known who is in the result. */
 static double weigh(const struct combination *all, size_t source, double score)
 {
-    return score * (all->command->n_weights > 0 ? all->command->weights[source] : 1);
+    return mend(all, score * (all->command->n_weights > 0 ? all->command->weights[source] : 1));
 }
 
 static double aggregate(const struct combination *all, double total, double score)
@@ -105,7 +111,7 @@ static double aggregate(const struct combination *all, double total, double scor
     case KV__AGGREGATE__AGGREGATE_MAX:
         return score > total ? score : total;
     default:
-        return total + score;
+        return mend(all, total + score);
     }
 }
 

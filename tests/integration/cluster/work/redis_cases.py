@@ -36,6 +36,7 @@ bitcount @string
 bitfield @string <incrby,u8,#,1>
 bitfield_ro @string <get,u8,#>
 bitop xor new <@string>
+bitop one new <@string>
 bitpos @zeros 1
 blmove @list new left right 1
 blmpop 1 1 @list left count 99000
@@ -157,7 +158,9 @@ geosearchstore new @geo frommember m0 bybox 900 900 km asc
 get @string
 getbit @string 1
 getdel @string
+cl.throttle KEY 1 1 1
 delex @string ifeq BIG
+digest @string
 delifeq @string BIG
 getex @string ex 1000
 getrange @string 0 -1
@@ -235,6 +238,7 @@ module list
 monitor
 move @zset 2
 mset <n#,#>
+msetex COUNT <n#,#> nx ex 100
 msetnx <x#,#>
 multi
 !object x
@@ -355,6 +359,8 @@ xadd @stream maxlen 1 * f v
 xautoclaim @stream g other 0 0 count 9000
 xclaim @stream g other 0 <1-#>
 xdel @stream <1-#>
+xdelex @stream delref ids COUNT <1-#>
+xackdel @stream g acked ids COUNT <1-#>
 !xgroup x
 xgroup create @stream other 0
 xgroup createconsumer @stream g other
@@ -373,6 +379,7 @@ xreadgroup group g c streams @stream 0
 xrevrange @stream + -
 xsetid @stream 9-0
 xtrim @stream maxlen 1
+xtrim @stream maxlen 1 delref
 zadd new <0.#e-300,m#>
 zcard @zset
 zcount @zset -inf inf

@@ -213,7 +213,9 @@ static bool is_called(const char *row)
 
 static const char calls_since_11[] =
     "hsetex k ex 9 fields 1 f v; hgetex k persist fields 1 f; hscan k 0 novalues; "
-    "hgetdel k fields 1 f; set k a ifne b; delex k ifne a; delifeq k a";
+    "hgetdel k fields 1 f; digest k; xackdel k g acked ids 1 1; xdelex k delref ids 1 1; "
+    "cl.throttle t 1 1 1; bitop one t k k; msetex 1 t v ex 9; "
+    "set k a ifne b; delex k ifne a; delifeq k a";
 
 static void calls_never_change(void **state)
 {
