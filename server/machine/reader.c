@@ -88,7 +88,9 @@ int kv_machine_reader_open(struct kv_machine *machine,
 void kv_machine_reader_widen(struct kv_machine_reader *reader)
 {
     reader->machine.narrow_elements = reader->machine.settings.work_elements;
-    reader->machine.settings.work_elements = KV_WHOLE_ELEMENTS_MAX;
+    if (reader->machine.narrow_elements < KV_WHOLE_ELEMENTS_MAX) {
+        reader->machine.settings.work_elements = KV_WHOLE_ELEMENTS_MAX;
+    }
     reader->machine.settings.reply_bytes = KV_WHOLE_BYTES_MAX;
     kv_arena_init(&reader->machine.store.arena,
                   KV_REPLY_MEMORY_BYTES_MAX * (KV_WHOLE_BYTES_MAX / KV_REPLY_BYTES_DEFAULT));

@@ -1,5 +1,6 @@
 /* What a command answers with: memory, limits of a reply, and records as the protocol has them. */
 #include "common/assert.h"
+#include "common/math/min_max.h"
 #include "common/text/number.h"
 #include "proto/bytes.h"
 #include "server/machine/commands/command.h"
@@ -29,8 +30,12 @@ uint64_t kv_page_elements(const struct kv_machine *machine)
 {
     const uint64_t most = machine->settings.work_elements;
 
-    return most <= KV_WORK_ELEMENTS_MAX || machine->narrow_elements > 0 ? most
-                                                                        : KV_WORK_ELEMENTS_DEFAULT;
+    /* A client of Redis cannot ask for the next page, and a write cannot be widened. */
+    if (machine->narrow_elements > 0 ||
+        (machine->store.writer == KV_WRITER_REDIS && !machine->reading)) {
+        return kv_min_u64(most, KV_WHOLE_ELEMENTS_MAX);
+    }
+    return most <= KV_WORK_ELEMENTS_MAX ? most : KV_WORK_ELEMENTS_DEFAULT;
 }
 
 uint64_t kv_reply_room(const struct kv_machine *machine)

@@ -41,8 +41,11 @@ part_of(const struct kv_machine_settings *settings, enum kv_allowance_part part)
         [KV_ALLOWANCE_WAITERS] = {4, KV_WAITERS_BYTES_MAX},
         [KV_ALLOWANCE_ANSWERS] = {4, KV_SESSIONS_REPLY_BYTES_MAX},
     };
+    const uint64_t share = kv_allowance_bytes(settings) / parts[part].divisor;
 
-    return kv_min_u64(kv_allowance_bytes(settings) / parts[part].divisor, parts[part].most);
+    return part == KV_ALLOWANCE_WRITTEN && settings->version >= 11
+               ? share
+               : kv_min_u64(share, parts[part].most);
 }
 
 uint64_t kv_allowance_part(const struct kv_machine_settings *settings, enum kv_allowance_part part)
