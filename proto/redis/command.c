@@ -541,7 +541,15 @@ struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
         client->replies = KV_REDIS_REPLIES_ON;
     }
     out->protocol = client->protocol;
-    if (!may_run(call)) {
+    if (words->is_skipped) {
+        kv_redis_write_error(out,
+                             "ERR the command exceeds %llu bytes or %u words, and was not done: "
+                             "send it in parts; one value may have as many bytes as the setting "
+                             "value-limit (proto-max-bulk-len)",
+                             KV_REQUEST_BYTES_MAX,
+                             KV_REDIS_WORDS_MAX);
+    }
+    if (words->is_skipped || !may_run(call)) {
         client->aborted = client->in_multi;
     } else if (!client->in_multi || !kv_redis_queue(call)) {
         call->has_run = true;

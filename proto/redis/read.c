@@ -52,12 +52,13 @@ read_head(struct kv_slice in, size_t at, int64_t *ret_number, bool *ret_too_long
 }
 
 /* The head of the array, once. Returns as read_head(). */
-static int64_t read_count(struct kv_slice in, int64_t *ret_n, struct kv_error *ret_error)
+static int64_t
+read_count(struct kv_slice in, int64_t most, int64_t *ret_n, struct kv_error *ret_error)
 {
     bool too_long = false;
     int64_t size = read_head(in, 0, ret_n, &too_long);
 
-    if (size > 0 && *ret_n > KV_REDIS_WORDS_MAX) {
+    if (size > 0 && *ret_n > most) {
         size = KV_INVALID;
     }
     if (size < 0) {
@@ -84,7 +85,7 @@ read_length(struct kv_slice in, size_t at, int64_t *ret_length, struct kv_error 
             ret_error, KV_INVALID, "Protocol error: expected '$', got '%c'", in.data[at]);
     }
     size = read_head(in, at, ret_length, &too_long);
-    if (size > 0 && (*ret_length < 0 || (uint64_t)*ret_length + at > KV_REQUEST_BYTES_MAX)) {
+    if (size > 0 && (uint64_t)*ret_length > KV_REDIS_SKIPPED_WORD_BYTES_MAX) {
         size = KV_INVALID;
     }
     if (size < 0) {
@@ -110,7 +111,7 @@ measure_array(struct kv_redis_reader *reader, struct kv_slice in, struct kv_erro
     int64_t size;
 
     if (reader->at == 0) {
-        size = read_count(in, &number, ret_error);
+        size = read_count(in, reader->borrows ? INT32_MAX : KV_REDIS_WORDS_MAX, &number, ret_error);
         if (size <= 0) {
             return size;
         }
@@ -128,12 +129,43 @@ measure_array(struct kv_redis_reader *reader, struct kv_slice in, struct kv_erro
         if (reader->is_stranger && (uint64_t)number > KV_REDIS_STRANGER_WORD_BYTES_MAX) {
             return refuse_stranger("bulk", ret_error);
         }
+        if ((size_t)number + reader->at > KV_REQUEST_BYTES_MAX ||
+            reader->n_words > KV_REDIS_WORDS_MAX) {
+            reader->skips = reader->borrows;
+            return reader->skips
+                       ? 0
+                       : kv_error_set(ret_error, KV_INVALID, "Protocol error: invalid bulk length");
+        }
         if ((size_t)size + (size_t)number + CRLF_BYTES > in.size - reader->at) {
             return 0;
         }
         reader->at += (size_t)size + (size_t)number + CRLF_BYTES;
     }
     return (int64_t)reader->at;
+}
+
+/* Takes what has come of a command that is too large. Returns as kv_redis_read(). */
+static int64_t skip_array(struct kv_redis_reader *reader,
+                          struct kv_slice in,
+                          struct kv_redis_words *ret_words,
+                          struct kv_error *ret_error)
+{
+    static struct kv_slice nothing = {(const uint8_t *)"", 0};
+    int64_t length = 0;
+    int64_t size = 0;
+
+    while (reader->n_left > 0 && (size = read_length(in, reader->at, &length, ret_error)) > 0) {
+        reader->at += (size_t)(size + length + CRLF_BYTES);
+        reader->n_left--;
+    }
+    if (size < 0) {
+        return size;
+    }
+    size = (int64_t)(reader->at < in.size ? reader->at : in.size);
+    reader->at -= (size_t)size;
+    reader->skips = reader->at > 0 || reader->n_left > 0;
+    *ret_words = (struct kv_redis_words){&nothing, !reader->skips, nothing, true};
+    return size;
 }
 
 /* The words of a whole command that was measured. */
@@ -265,20 +297,25 @@ int64_t kv_redis_read(struct kv_redis_reader *reader,
                       struct kv_error *ret_error)
 {
     const bool is_line = in.size > 0 && in.data[0] != '*';
-    int64_t size;
+    int64_t size = 0;
     size_t room;
     uint8_t *bytes;
 
     if (in.size == 0) {
         return 0;
     }
-    size = is_line ? measure_line(reader, in, ret_error) : measure_array(reader, in, ret_error);
+    if (!reader->skips) {
+        size = is_line ? measure_line(reader, in, ret_error) : measure_array(reader, in, ret_error);
+    }
+    if (reader->skips) {
+        return skip_array(reader, in, ret_words, ret_error);
+    }
     if (size <= 0) {
         return size;
     }
     /* In a line a blank stands between two words. */
     room = is_line ? (size_t)size / 2 + 1 : reader->n_words;
-    ret_words->n = reader->n_words;
+    *ret_words = (struct kv_redis_words){.n = reader->n_words};
     bytes = reader->borrows && (size_t)size > KV_COPY_BYTES_MAX
                 ? (uint8_t *)(uintptr_t)in.data
                 : kv_arena_copy(arena, in.data, (size_t)size);

@@ -31,18 +31,23 @@ struct kv_redis_reader {
     uint32_t n_words; /* of its head */
     uint32_t n_left;  /* words that are not there yet */
     bool is_stranger; /* set before a read: only a small command is taken */
-    bool borrows;     /* set before a read: a command above KV_COPY_BYTES_MAX is not copied */
+    /* Set before a read of a connection's input. A command above KV_COPY_BYTES_MAX is not copied,
+     * and one that is too large for a request is skipped. */
+    bool borrows;
+    bool skips; /* such a command: `at` counts its known bytes that are not taken yet */
 };
 
 struct kv_redis_words {
     struct kv_slice *words; /* the first is the command's name; in the arena */
     uint32_t n;             /* 0: an empty line or array, which asks nothing */
     struct kv_slice bytes;  /* the command, or its copy, in which the words lie */
+    bool is_skipped;        /* it was too large: one empty word stands for it */
 };
 
 /* Takes the command at the front of `in`, whose front stays the same until a command is taken.
  * Returns its size, 0 when it is not all there, or KV_INVALID or KV_BUSY (no memory) with what
- * redis says then; nothing after it can be read. */
+ * redis says then; nothing after it can be read. A command that is skipped is taken in parts, of
+ * which all but the last have no words. */
 int64_t kv_redis_read(struct kv_redis_reader *reader,
                       struct kv_slice in,
                       struct kv_arena *arena,

@@ -24,7 +24,7 @@ struct kv_redis_call *kv_resp_translate_pop(struct resp_conn *resp,
                                             struct kv_net_batch **batch)
 {
     struct kv_net_batch *former = *batch;
-    struct kv_redis_words own;
+    struct kv_redis_words own = {0};
     struct kv_redis_call *call = NULL;
 
     resp->client.pause_ns = 0;

@@ -4,6 +4,7 @@ import pytest
 import redis
 
 from kvcluster import HOST, WITH_REDIS, kv, wait_until
+from resp import Resp, ask
 
 pytestmark = pytest.mark.cluster(options=[WITH_REDIS, "--memory-limit=2GiB"])
 
@@ -116,3 +117,20 @@ def test_the_empty_key_is_a_key(client, node, database):
         assert other.blpop([""], 1) == (b"", b"1")
         assert other.eval("return redis.call('llen', KEYS[1])", 1, "") == 1
         assert other.flushdb() and not other.exists("")
+
+
+@pytest.mark.parametrize("n, size", [(1, 20_000_000), (30, 1_000_000), (1_100_000, 1)])
+def test_a_command_that_is_too_large_fails_alone(client, node, n, size):
+    large = ["RPUSH", "l", *[b"*" * size] * n]
+    with Resp((HOST, node.ports["redis"])) as raw:
+        answers = ask(raw, [["INCR", "n"], large, ["MULTI"], large, ["EXEC"], ["INCR", "n"]])
+    assert b"the setting value-limit" in answers[1] and answers[4].startswith(b"-EXECABORT")
+    assert (answers[0], answers[5], client.exists("l")) == (b":1\r\n", b":2\r\n", 0)
+
+
+def test_a_write_reads_a_large_collection_whole(client):
+    n = 150_000
+    client.sadd("s", *range(n))
+    assert client.eval("return #redis.call('smembers', KEYS[1])", 1, "s") == n
+    members, deleted = client.pipeline().smembers("s").delete("s").execute()
+    assert (len(members), deleted) == (n, 1)
