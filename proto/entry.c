@@ -7,8 +7,9 @@ enum {
     TAG_MACHINE_VERSION = KV_WIRE_TAG(1, KV_WIRE_VARINT),
     TAG_CLUSTER_TIME = KV_WIRE_TAG(2, KV_WIRE_VARINT),
     TAG_REQUEST = KV_WIRE_TAG(3, KV_WIRE_BYTES),
+    TAG_SUBSCRIBED = KV_WIRE_TAG(4, KV_WIRE_VARINT),
 };
-enum { HEAD_BYTES_MAX = 2 + 2 * KV_VARINT_BYTES_MAX, REQUEST_HEAD_BYTES_MAX = 1 + 5 };
+enum { HEAD_BYTES_MAX = 3 + 3 * KV_VARINT_BYTES_MAX, REQUEST_HEAD_BYTES_MAX = 1 + 5 };
 
 size_t kv_entry_size_max(size_t requests_bytes, size_t n_requests)
 {
@@ -27,6 +28,11 @@ size_t kv_entry_write_head(uint8_t *p, uint32_t machine_version, int64_t cluster
         end = kv_wire_put(end, TAG_CLUSTER_TIME, (uint64_t)cluster_time_ms);
     }
     return (size_t)(end - p);
+}
+
+size_t kv_entry_write_subscribed(uint8_t *p, uint64_t subscribed)
+{
+    return subscribed != 0 ? (size_t)(kv_wire_put(p, TAG_SUBSCRIBED, subscribed) - p) : 0;
 }
 
 size_t kv_entry_write_request(uint8_t *p, struct kv_slice request)
@@ -50,6 +56,8 @@ int kv_entry_read_head(struct kv_slice entry, struct kv_entry_reader *ret_reader
             reader.machine_version = (uint32_t)value;
         } else if (tag == TAG_CLUSTER_TIME) {
             reader.cluster_time_ms = (int64_t)value;
+        } else if (tag == TAG_SUBSCRIBED) {
+            reader.subscribed = value;
         } else {
             return KV_INVALID;
         }

@@ -9,12 +9,15 @@
 size_t kv_entry_size_max(size_t requests_bytes, size_t n_requests);
 /* Writes the head; returns its size (at most 32). */
 size_t kv_entry_write_head(uint8_t *p, uint32_t machine_version, int64_t cluster_time_ms);
+/* Writes Entry.subscribed after the head; returns the size written. */
+size_t kv_entry_write_subscribed(uint8_t *p, uint64_t subscribed);
 /* Writes one request behind; returns the size written (at most 8 + request.size). */
 size_t kv_entry_write_request(uint8_t *p, struct kv_slice request);
 
 struct kv_entry_reader {
     uint32_t machine_version;
     int64_t cluster_time_ms;
+    uint64_t subscribed;
     struct kv_slice rest;
 };
 /* KV_INVALID when malformed. */

@@ -226,6 +226,11 @@ int64_t kv_machine_next_lease_due_ms(const struct kv_machine *machine)
     return lease ? lease->item.deadline_ms + 1 : INT64_MAX;
 }
 
+void kv_machine_set_subscribed(struct kv_machine *machine, uint64_t subscribed)
+{
+    machine->subscribed = subscribed;
+}
+
 void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats *ret_stats)
 {
     const struct kv_cache_scope scope = kv_machine_cache_scope(machine);

@@ -29,6 +29,8 @@ int kv_machine_begin(struct kv_machine *machine,
                      uint64_t index,
                      uint32_t machine_version,
                      int64_t cluster_time_ms) KV_MUST_CHECK;
+/* Gives the entry that has just begun its Entry.subscribed. */
+void kv_machine_set_subscribed(struct kv_machine *machine, uint64_t subscribed);
 /* Runs one write. fn may be NULL (a follower does not need the reply) and may free the request;
  * reply->id is request->id. A request that is no valid write gives an error reply and changes
  * nothing. Out of memory aborts the process (skipping would diverge). False: it is a pop that waits

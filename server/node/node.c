@@ -114,6 +114,7 @@ static void on_peer_disconnected(void *arg, uint64_t peer_id)
     KV_LOG(INFO, "node", "peer_disconnected", "peer=%" PRIu64, peer_id);
     kv_node_forward_lost(node, peer_id);
     kv_node_waits_of_peer_left(node, peer_id);
+    kv_channels_peer_left(node, peer_id);
 }
 
 static void on_peer_info(void *arg, uint64_t peer_id, const struct kv_peer_info *info)
@@ -495,6 +496,7 @@ void kv_node_turn(struct kv_node *node)
         kv_buf_deinit(&node->large_entry);
         node->large_entry_bytes = 0;
     }
+    kv_channels_send_subscribed(node);
     kv_node_start_reads(node);
     kv_node_spent(node, "propose");
     if (kv_replica_turn(node->replica)) {

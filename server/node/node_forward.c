@@ -497,5 +497,7 @@ void kv_node_receive(void *arg,
         kv_node_receive_hash(node, from_id, message->state_hash);
     } else if (message->body_case == KV__PEER_MESSAGE__BODY_STATE_VERDICT) {
         kv_node_receive_verdict(node, message->state_verdict);
+    } else if (message->body_case == KV__PEER_MESSAGE__BODY_SUBSCRIBED) {
+        kv_channels_receive_subscribed(node, from_id, message->subscribed->filter);
     }
 }

@@ -146,6 +146,7 @@ struct kv_node_peer {
     char client_address[280];
     char redis_address[KV_PEER_ADDRESS_BYTES];
     uint64_t machine_version; /* the newest that it knows, as it has said; 0: nothing yet */
+    uint64_t subscribed, sent_subscribed; /* its filter of channels, and ours as it has it */
     /* Replies to what it forwarded, gathered during a turn. */
     struct kv_buf replies;
     uint64_t *reply_ids;

@@ -26,6 +26,7 @@ void kv_node_peer_added(void *arg, uint64_t peer_id)
     peer = &node->peers[i];
     peer->id = peer_id;
     peer->machine_version = 0;
+    peer->subscribed = peer->sent_subscribed = 0;
     peer->client_address[0] = '\0';
     peer->n_replies = 0;
     kv_buf_deinit(&peer->replies);

@@ -111,6 +111,7 @@ static uint8_t *encode_batch(struct kv_node *node, const struct batch *batch, si
         return NULL;
     }
     size = kv_entry_write_head(data, kv_node_stamp(node), batch->time_ms);
+    size += kv_entry_write_subscribed(data + size, kv_channels_subscribed(node));
     size += write_requests(data + size, node->lists[KV_OP_RENEWAL].first, batch->n_renewals);
     size += write_requests(data + size, node->lists[batch->from].first, batch->n_queued);
     *ret_size = size;
@@ -591,6 +592,7 @@ static bool begin_entry(struct kv_node *node,
     status =
         kv_machine_begin(node->machine, index, reader->machine_version, reader->cluster_time_ms);
     KV_ASSERT(status == 0);
+    kv_machine_set_subscribed(node->machine, reader->subscribed);
     node->applying = (struct kv_applying){.index = index};
     return true;
 }

@@ -126,6 +126,7 @@ static int apply(struct kv_machine *machine,
     if (kv_machine_begin(machine, index, reader.machine_version, reader.cluster_time_ms) != 0) {
         return KV_UNSUPPORTED;
     }
+    kv_machine_set_subscribed(machine, reader.subscribed);
     for (uint32_t n = 1; !is_reached && kv_entry_read_request(&reader, &bytes) == 1; n++) {
         Kv__Request *request;
 

@@ -129,6 +129,7 @@ static void check_rewritten(const Kv__Entry *entry, const struct kv_slice *reque
     for (size_t i = 0; i < n; i++) {
         at += kv_entry_write_request(ours + at, requests[i]);
     }
+    at += kv_entry_write_subscribed(ours + at, entry->subscribed); /* in the order of numbers */
     kv__entry__pack(entry, theirs);
     KV_ASSERT(at == size && memcmp(ours, theirs, size) == 0);
     free(ours);
@@ -155,7 +156,8 @@ static void check_entry_bytes(struct kv_slice bytes)
     }
     if (status == 0 && entry) {
         KV_ASSERT(reader.machine_version == entry->machine_version &&
-                  reader.cluster_time_ms == entry->cluster_time_ms && n == entry->n_requests);
+                  reader.cluster_time_ms == entry->cluster_time_ms &&
+                  reader.subscribed == entry->subscribed && n == entry->n_requests);
         for (size_t i = 0; i < n; i++) {
             KV_ASSERT(kv_slice_equal(requests[i],
                                      kv_slice_of(entry->requests[i].data, entry->requests[i].len)));

@@ -107,7 +107,7 @@ void kv_redis_translate_publish(struct kv_redis_call *call)
     }
 }
 
-/* Counts the subscribers of this node. A script has a host without any. */
+/* Counts the subscribers of this node. */
 void kv_redis_render_publish(const struct kv_redis_call *call,
                              const Kv__Reply *reply,
                              struct kv_redis_out *out)

@@ -464,6 +464,7 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
         .is_read_only = is_read || request->script->read_only,
         .unix_ms = machine->settings.epoch_ms + (uint64_t)machine->cluster_time_ms,
         .seed = kv_random_seed(machine) + (uint64_t)machine->cluster_time_ms,
+        .subscribed = machine->subscribed,
         .reply_bytes = kv_reply_room(machine),
         .user_id = caller->user_id,
         .rights = caller->mode == KV__AUTH_MODE__AUTH_ON ? caller->rights : NULL,

@@ -7,6 +7,7 @@
 #include "common/format.h"
 #include "proto/commands.h"
 #include "proto/pack.h"
+#include "server/machine/script/subscribed.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -319,6 +320,11 @@ static void execute(struct kv_script_engine *engine, struct kv_redis_call *call)
     }
     if (reply->code != KV__CODE__OK) {
         render_failure(call, reply);
+        return;
+    }
+    if (reply->result_case == KV__REPLY__RESULT_PUBLISH) {
+        kv_redis_write_integer(call->out,
+                               kv_subscribed_has(engine->run->subscribed, call->words[1]));
         return;
     }
     charge_matching(call, reply);

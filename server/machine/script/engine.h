@@ -77,6 +77,7 @@ struct kv_script_run {
     bool is_read_only;
     uint64_t unix_ms;
     uint64_t seed;
+    uint64_t subscribed;            /* subscribed.h */
     uint64_t reply_bytes;           /* for the result */
     uint64_t user_id;               /* owns the cursors */
     const struct kv_rights *rights; /* NULL: users are not on, or the caller is the administrator */

@@ -8,6 +8,7 @@
 #include "common/list.h"
 #include "common/names.h"
 #include "server/machine/events/messages.h"
+#include "server/machine/script/subscribed.h"
 #include "server/machine/state/changes.h"
 #include "server/node/subscriptions/subscription.h"
 
@@ -54,6 +55,8 @@ struct kv_channels {
     uint64_t messages;      /* sent, ever */
     bool is_current;        /* the node has applied a message that it proposed itself */
     bool has_gap;           /* such a message is a gap for all subscriptions that have ended */
+    uint64_t subscribed;    /* the filter of this node's subscribers */
+    uint32_t n_subscribed[KV_SUBSCRIBED_BITS]; /* how many of them set each bit */
     /* Tracking. */
     size_t n_trackers;
     struct kv_dlist keys; /* of all trackers, the oldest first */
@@ -111,6 +114,18 @@ size_t kv_channels_count(const struct kv_node *node, struct kv_slice channel, ui
 void kv_channels_attach(struct kv_node *node);
 /* Tells the machine whether a receiver needs its changes. */
 void kv_channels_ask_machine(struct kv_node *node);
+
+/* --- node_subscribed.c --- */
+/* Counts a subscriber that joins the audience (1), or leaves it (-1). */
+void kv_channels_count_subscriber(struct kv_channels *channels,
+                                  const struct kv_audience *audience,
+                                  int by);
+/* Returns Entry.subscribed for the next entry. */
+uint64_t kv_channels_subscribed(const struct kv_node *node);
+/* Sends this node's filter to the peers that lack it. T15: precedes the read index of a turn. */
+void kv_channels_send_subscribed(struct kv_node *node);
+void kv_channels_receive_subscribed(struct kv_node *node, uint64_t peer_id, uint64_t filter);
+void kv_channels_peer_left(struct kv_node *node, uint64_t peer_id);
 
 /* --- node_tracking.c --- */
 /* Of an op that listens to read keys or to prefixes. NULL: no memory. */

@@ -339,6 +339,7 @@ static void free_subscriber(struct kv_node *node, struct kv_subscription *sub)
     if (audience->n == 1 && audience->glob) {
         remove_pattern(channels, audience);
     }
+    kv_channels_count_subscriber(channels, audience, -1);
     kv_audience_leave(node, &subscriber->seat);
     kv_receiver_deinit(node, &subscriber->receiver);
     free(subscriber);
@@ -375,6 +376,7 @@ struct kv_subscription *kv_channel_new(struct kv_node *node, struct kv_op *op)
         return NULL;
     }
     node->channels.bytes += subscriber->seat.audience->n == 1 ? name.len : 0;
+    kv_channels_count_subscriber(&node->channels, subscriber->seat.audience, 1);
     kv_receiver_init(node, &subscriber->receiver, &channel_kind, op);
     return &subscriber->receiver.common;
 }

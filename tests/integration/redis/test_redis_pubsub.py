@@ -175,3 +175,30 @@ def test_a_subscriber_that_does_not_read_is_closed(tmp_path: Path) -> None:
             heard = slow.file.read()
             sent = (encode("message", "c", b"%04d" % i * 250000) for i in range(n))
             assert heard and b"".join(sent).startswith(heard)
+
+
+def test_a_script_learns_of_subscribers_at_other_nodes(tmp_path):
+    def publish(node, channel):
+        with Resp((HOST, node.ports["redis"])) as client:
+            text = "local n = redis.call('publish', ARGV[1], '') redis.call('append', 'all', n)"
+            results.append(decode(client.call("EVAL", text + " return n", 0, channel)))
+        return results[-1]
+
+    results = []
+    with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
+        leader, (home, other) = cluster.leader(), cluster.followers()
+        with Resp((HOST, home.ports["redis"])) as listener:
+            for verb, name, channel in ("SUBSCRIBE", "a", "a"), ("PSUBSCRIBE", "news.*", "news.1"):
+                assert publish(leader, channel) == 0
+                listener.send(encode(verb, name))
+                while decode(listener.read())[0] == b"message":
+                    pass
+                assert [publish(node, channel) for node in (leader, home, other)] == [1, 1, 1]
+            leader.kill()
+            assert (publish(other, "a"), publish(other, "b")) == (1, 0)
+        wait_until(lambda: publish(other, "a") == 0, "the subscriber has gone")
+        leader.start()
+        cluster.wait_serving()
+        for node in leader, home, other:
+            with Resp((HOST, node.ports["redis"])) as client:
+                assert decode(client.call("GET", "all")).decode() == "".join(map(str, results))

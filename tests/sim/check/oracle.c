@@ -453,6 +453,7 @@ static void run_entry(struct oracle *oracle)
         checkers_fail(oracle->checkers, "entry %" PRIu64 " is malformed", oracle->index);
         return;
     }
+    kv_machine_set_subscribed(oracle->machine, reader.subscribed);
     oracle->time_has_passed = false;
     if (oracle->truth) {
         oracle->truth->index = oracle->index;

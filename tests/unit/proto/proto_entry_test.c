@@ -98,7 +98,7 @@ static void test_malformed(void **state)
         const char *bytes;
         size_t size;
     } heads[] = {
-        {"\x20\x01", 2},                                          /* unknown field */
+        {"\x28\x01", 2},                                          /* unknown field */
         {"\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", 12}, /* endless varint */
         {"\x08\xff\xff\xff\xff\x7f", 6},                          /* version over 32 bits */
         {"\x08", 1},
