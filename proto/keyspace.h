@@ -4,6 +4,7 @@
 #define KV_PROTO_KEYSPACE_H
 
 #include "common/bytes.h"
+#include "common/limits.h"
 
 #include <string.h>
 
@@ -33,6 +34,15 @@ static inline uint8_t kv_keyspace_split(struct kv_slice *key)
     }
     return database;
 }
+
+/* What INFO shows of the keys. */
+struct kv_keyspace_counts {
+    uint64_t keys[KV_REDIS_DATABASES];
+    uint64_t expiring[KV_REDIS_DATABASES]; /* with a TTL of their own */
+    /* Not of the state: since the machine was opened or loaded. */
+    uint64_t hits, misses; /* of the reads that this node has answered */
+    uint64_t expired_fields;
+};
 
 /* The letters of notify-keyspace-events. The first one is the lowest bit of the setting. */
 #define KV_KEYSPACE_LETTERS "g$lshzxetdnKEm"

@@ -400,7 +400,8 @@ static void on_check(uv_check_t *check)
     kv_transport_flush(app->transport);
     kv_users_host_turn(&app->users, app->node);
     /* What changes without a notice, as a setting by another node's client, is soon told too. */
-    if (app->publish_due || uv_now(&app->loop) - app->published_ms >= PUBLISH_INTERVAL_MS) {
+    if (kv_server_wants_status(app->server) || app->publish_due ||
+        uv_now(&app->loop) - app->published_ms >= PUBLISH_INTERVAL_MS) {
         publish(app);
     }
     kv_server_flush(app->server);

@@ -167,9 +167,11 @@ struct kv_redis_client {
     _Atomic bool is_killed;                /* by CLIENT KILL: its thread closes it */
     _Atomic bool is_blocked;               /* a pop waits */
     _Atomic enum kv_redis_unblock unblock; /* of that pop */
-    bool is_readonly;      /* reads are answered from what this node has, without the others */
-    _Atomic bool in_multi; /* between MULTI and EXEC */
-    bool aborted;          /* one of the commands there was wrong */
+    _Atomic bool is_paused;                /* CLIENT PAUSE holds a command */
+    _Atomic bool takes_redirects;          /* as CLIENT CAPA has said */
+    _Atomic bool is_readonly;              /* reads are answered by this node alone */
+    _Atomic bool in_multi;                 /* between MULTI and EXEC */
+    bool aborted;                          /* one of the commands there was wrong */
     _Atomic uint32_t n_queued;
     bool is_monitor;
     struct kv_redis_client *_Atomic next_monitor; /* of the host */
@@ -185,6 +187,7 @@ struct kv_redis_client {
     char user_name[KV_USER_NAME_BYTES_MAX + 1];
     /* Clients repeat themselves: looked at first. */
     const struct kv_redis_command *_Atomic last;
+    const struct kv_redis_command *_Atomic shown; /* the same with its part, for CLIENT LIST */
     char name[KV_NAME_BYTES_MAX + 1];
     char library[KV_NAME_BYTES_MAX + 1]; /* what CLIENT SETINFO has said */
     char library_version[KV_NAME_BYTES_MAX + 1];

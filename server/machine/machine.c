@@ -231,6 +231,23 @@ void kv_machine_set_subscribed(struct kv_machine *machine, uint64_t subscribed)
     machine->subscribed = subscribed;
 }
 
+static struct kv_keyspace_counts count_keyspace(const struct kv_store *store)
+{
+    struct kv_keyspace_counts counts = store->counts;
+    uint8_t prefix[KV_DATABASE_BYTES] = KV_DATABASE_PREFIX;
+    uint64_t first;
+    uint64_t left = kv_cache_count(store, kv_slice_of(prefix, sizeof prefix - 1), &first);
+
+    counts.keys[0] = kv_tree_count(&store->tree);
+    for (uint8_t database = 1; database < KV_REDIS_DATABASES && left > 0; database++) {
+        prefix[sizeof prefix - 1] = database;
+        counts.keys[database] = kv_cache_count(store, kv_slice_of(prefix, sizeof prefix), &first);
+        counts.keys[0] -= counts.keys[database];
+        left -= counts.keys[database];
+    }
+    return counts;
+}
+
 void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats *ret_stats)
 {
     const struct kv_cache_scope scope = kv_machine_cache_scope(machine);
@@ -254,6 +271,7 @@ void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats 
         .key_writes = machine->store.history.key_writes,
         .key_deletions = machine->store.history.key_deletions,
         .cache_keys = pools.n_cached,
+        .keyspace = count_keyspace(&machine->store),
         .evictions = machine->store.cache.evictions,
         .topics = kv_tree_count(&machine->topics.names),
         .topic_messages = kv_tree_count(&machine->topics.messages),

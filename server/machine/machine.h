@@ -15,6 +15,7 @@
 
 #include "common/bytes.h"
 #include "common/status.h"
+#include "proto/keyspace.h"
 #include "server/machine/commands/cluster/access.h"
 #include "server/machine/commands/cluster/cache.h"
 #include "server/machine/commands/requests.h"
@@ -103,6 +104,7 @@ struct kv_machine_stats {
     uint64_t key_writes, key_deletions; /* likewise: since this machine was opened or loaded */
     uint64_t cache_keys;                /* of cache-prefix, plus those of maxmemory-policy */
     uint64_t evictions;
+    struct kv_keyspace_counts keyspace;
     uint64_t topics;
     uint64_t topic_messages; /* retained, of all topics */
     uint64_t topic_bytes;

@@ -286,7 +286,8 @@ struct kv_server {
     _Atomic uint64_t leader_changes; /* such terms */
     bool (*get_status)(void *arg, bool scrape, struct kv_node_status *ret_status); /* may be NULL */
     void *status_arg;
-    atomic_bool is_tick_due; /* threads -> core: for all threads */
+    atomic_bool is_tick_due;  /* threads -> core: for all threads */
+    atomic_bool wants_status; /* threads -> core: a command waits for the next one */
     char goodbye_address[280];
     bool stopping;
     bool stopped;

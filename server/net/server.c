@@ -452,6 +452,11 @@ void kv_server_set_status_source(struct kv_server *server,
     server->status_arg = arg;
 }
 
+bool kv_server_wants_status(struct kv_server *server)
+{
+    return server->wants_status && atomic_exchange(&server->wants_status, false);
+}
+
 void kv_server_publish(struct kv_server *server, const struct kv_node_status *status)
 {
     uv_mutex_lock(&server->lock);

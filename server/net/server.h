@@ -78,6 +78,8 @@ enum kv_reply_room kv_server_reply_room(void *server, struct kv_op *op);
 void kv_server_gather(struct kv_server *server);
 /* Core: hands a changed directory, then the answers of this turn, to the threads. */
 void kv_server_flush(struct kv_server *server);
+/* Core: tells whether a thread has asked for kv_server_publish() since the last call. */
+bool kv_server_wants_status(struct kv_server *server);
 /* Core: what hellos and admission tell from now on. */
 void kv_server_publish(struct kv_server *server, const struct kv_node_status *status);
 /* Before the start: says how the core gets its state for /metrics, as in struct kv_http_options. */

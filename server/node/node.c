@@ -610,6 +610,17 @@ int64_t kv_node_revision(const struct kv_node *node)
     return kv_machine_revision(node->machine);
 }
 
+static void fill_channel_status(const struct kv_node *node, struct kv_node_status *ret_status)
+{
+    ret_status->topic_subscriptions = node->topics.n_subscriptions + node->channels.n_subscribers;
+    ret_status->topic_patterns = node->topics.n_patterns + node->channels.n_patterns;
+    ret_status->topic_deliveries = node->topics.messages + node->channels.messages;
+    ret_status->topic_gaps = node->topics.gaps;
+    ret_status->tracked_keys = node->channels.n_keys;
+    ret_status->tracked_items = node->channels.n_items;
+    ret_status->tracked_prefixes = node->channels.n_prefixes;
+}
+
 void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
 {
     struct kv_machine_stats stats;
@@ -640,6 +651,7 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->leased = stats.leased;
     ret_status->cache_keys = stats.cache_keys;
     ret_status->evictions = stats.evictions;
+    ret_status->keyspace = stats.keyspace;
     ret_status->scripts = stats.scripts;
     ret_status->libraries = stats.libraries;
     ret_status->functions = stats.functions;
@@ -650,10 +662,7 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->topics = stats.topics;
     ret_status->topic_messages = stats.topic_messages;
     ret_status->topic_bytes = stats.topic_bytes;
-    ret_status->topic_subscriptions = node->topics.n_subscriptions + node->channels.n_subscribers;
-    ret_status->topic_patterns = node->topics.n_patterns + node->channels.n_patterns;
-    ret_status->topic_deliveries = node->topics.messages + node->channels.messages;
-    ret_status->topic_gaps = node->topics.gaps;
+    fill_channel_status(node, ret_status);
     ret_status->unreclaimed_bytes = stats.unreclaimed_bytes;
     kv_node_memory_report(node, &ret_status->memory);
     ret_status->entries_proposed = node->entries_proposed;

@@ -293,7 +293,9 @@ struct kv_node_status {
     uint64_t leases;                  /* also those that ended and still have keys */
     uint64_t expiring, leased; /* keys with a time of their own, or fields that have; of leases */
     uint64_t cache_keys, evictions;
-    uint64_t scripts, libraries, functions, script_bytes; /* that are stored */
+    struct kv_keyspace_counts keyspace;
+    uint64_t tracked_keys, tracked_items, tracked_prefixes; /* of CLIENT TRACKING */
+    uint64_t scripts, libraries, functions, script_bytes;   /* that are stored */
     struct kv_lateness lateness;
     uint64_t key_writes, key_deletions; /* applied here; from 0 after a snapshot is loaded */
     uint64_t topics, topic_messages, topic_bytes; /* retained */

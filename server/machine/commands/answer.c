@@ -329,9 +329,10 @@ bool kv_machine_answer(struct kv_machine *machine,
     machine->store.cache.read_scope = kv_cache_read_scope(machine, request);
     machine->store.writer =
         request->by_redis && kv_machine_version(machine) >= 11 ? KV_WRITER_REDIS : KV_WRITER_OTHER;
+    machine->store.counts_lookups = machine->reading;
     machine->is_in_command = true;
     status = run(machine, request, cls, &answer);
-    machine->is_in_command = false;
+    machine->is_in_command = machine->store.counts_lookups = false;
     machine->store.cache.read_scope = (struct kv_cache_scope){0};
     machine->store.writer = KV_WRITER_NONE;
     if (machine->store.gave_up) {

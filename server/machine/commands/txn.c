@@ -253,8 +253,11 @@ static int run_operation(struct kv_machine *machine,
         return kv_machine_work(machine, 0, answer);
     }
     kv_machine_reset_scratch(machine);
+    machine->store.counts_lookups =
+        machine->is_asked && !step->plan && !kv_command_writes(operation);
     status = step->plan ? run_branch(machine, operation->txn, step->plan, answer)
                         : kv_command_find(operation)->run(machine, operation, answer);
+    machine->store.counts_lookups = false;
     /* A read may come between two writes of an entry, on one node alone. */
     machine->operation += !machine->reading;
     if (status == 0) {

@@ -46,6 +46,7 @@ static size_t expire_fields(struct kv_machine *machine, struct kv_record *record
 
         KV_ASSERT(former);
         note_lateness(machine, due_ms);
+        machine->store.counts.expired_fields++;
         done++;
     }
     hash.expires = true;

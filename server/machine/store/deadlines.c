@@ -54,11 +54,22 @@ static bool act_on_all(struct kv_store *store, const struct kv_record *record, e
     return had_all;
 }
 
+static void count_expiring(struct kv_store *store, const struct kv_record *record, int by)
+{
+    if (record->has_expiry && !record->is_element) {
+        struct kv_slice key = kv_record_key(record);
+        const uint8_t database = kv_keyspace_split(&key);
+
+        store->counts.expiring[database < KV_REDIS_DATABASES ? database : 0] += (uint64_t)by;
+    }
+}
+
 void kv_deadlines_add(struct kv_store *store, const struct kv_record *record)
 {
     kv_cache_note_live(&store->cache, record, 1);
     if (kv_has_life(record)) {
         (void)act_on_all(store, record, ADD);
+        count_expiring(store, record, 1);
     }
 }
 
@@ -67,6 +78,7 @@ void kv_deadlines_remove(struct kv_store *store, const struct kv_record *record)
     kv_cache_note_live(&store->cache, record, -1);
     if (kv_has_life(record)) {
         (void)act_on_all(store, record, REMOVE);
+        count_expiring(store, record, -1);
     }
 }
 

@@ -156,6 +156,7 @@ kv_store_get_at(struct kv_store *store, struct kv_slice key, int64_t revision)
     if (revision == 0) {
         const struct kv_record *record = kv_store_get(store, key);
 
+        *(record ? &store->counts.hits : &store->counts.misses) += store->counts_lookups;
         if (record && kv_cache_exists(&store->cache.read_scope)) {
             kv_cache_note_read(store, record);
         }

@@ -9,6 +9,7 @@
 
 #include "common/arena.h"
 #include "common/status.h"
+#include "proto/keyspace.h"
 #include "proto/kv.pb-c.h"
 #include "server/machine/store/cache.h"
 #include "server/machine/store/cover.h"
@@ -59,6 +60,8 @@ struct kv_store {
     struct kv_dropped dropped;
     struct kv_quotas quotas;
     struct kv_cache cache;
+    struct kv_keyspace_counts counts; /* without `keys` */
+    bool counts_lookups;   /* the running operation is a read, and this node answers it */
     int64_t revision;      /* the newest */
     int64_t halt_revision; /* of kv_machine_halt_at() */
     uint64_t last_collection_id;

@@ -61,6 +61,7 @@ struct kv_channels {
     size_t n_trackers;
     struct kv_dlist keys; /* of all trackers, the oldest first */
     uint64_t key_bytes;
+    size_t n_items, n_keys; /* in that list; the different ones among them */
     size_t n_prefixes;
     uint32_t n_prefixes_of_size[KV_TRACKING_PREFIX_BYTES_MAX + 1];
 };

@@ -62,6 +62,8 @@ static void forget_key(struct kv_node *node, struct kv_tracked_key *key)
     kv_dlist_remove(&tracker->keys, &key->in_tracker);
     kv_dlist_remove(&channels->keys, &key->in_node);
     tracker->n_keys--;
+    channels->n_items--;
+    channels->n_keys -= key->seat.audience->n == 1;
     channels->key_bytes -= cost_of(key->name.text);
     kv_names_remove(&channels->names, &key->name);
     kv_audience_leave(node, &key->seat);
@@ -90,6 +92,8 @@ static void append_key(struct kv_channels *channels, struct kv_tracked_key *key)
     kv_dlist_append(&tracker->keys, &key->in_tracker);
     kv_dlist_append(&channels->keys, &key->in_node);
     tracker->n_keys++;
+    channels->n_items++;
+    channels->n_keys += key->seat.audience->n == 1;
     channels->key_bytes += cost_of(key->name.text);
 }
 
