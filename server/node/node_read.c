@@ -50,12 +50,29 @@ static bool is_over_limit(const Kv__Reply *reply)
     return reply->code == KV__CODE__TOO_LARGE;
 }
 
+/* Whether a page of elements ends before its collection. */
+static bool is_partial(const Kv__Reply *reply)
+{
+    switch (reply->result_case) {
+    case KV__REPLY__RESULT_HASH_GET_ALL:
+        return reply->hash_get_all->more;
+    case KV__REPLY__RESULT_HASH_NAMES:
+        return reply->hash_names->more;
+    case KV__REPLY__RESULT_SET_MEMBERS:
+        return reply->set_members->more;
+    case KV__REPLY__RESULT_ZSET_RANGE:
+        return reply->zset_range->more;
+    default:
+        return false;
+    }
+}
+
 /* Several values that take long to pack, or more than the core may read. */
 static bool is_large(const struct kv_node *node, const struct kv_op *op, const Kv__Reply *reply)
 {
     return node->env.read_worker.ops &&
            ((op->render && is_over_limit(reply)) ||
-            (kv_machine_effort(node->machine) > 1 &&
+            ((kv_machine_effort(node->machine) > 1 || (op->render && is_partial(reply))) &&
              kv_proto_size(&reply->base) > KV_READ_BYTES)) &&
            kv_machine_reader_can(op->request);
 }

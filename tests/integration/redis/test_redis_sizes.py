@@ -61,6 +61,14 @@ def test_pages_of_the_longest_members_fit_a_reply(client, node):
     assert first.more and not second.more
 
 
+def test_two_of_the_longest_names_are_read_whole(client):
+    for last in b"a", b"b":
+        name = NAMES[-1][1:] + last
+        assert client.sadd("s", name) == client.zadd("z", {name: 1}) == client.hset("h", name, 1)
+    assert len(client.smembers("s")) == len(client.zrange("z", 0, -1)) == 2
+    assert len(client.hgetall("h")) == len(client.hkeys("h")) == 2
+
+
 def test_long_keys_and_names_are_exported_and_imported(cluster, client, tmp_path):
     client.zadd(KEY, {NAMES[-2]: 1})
     client.hset("h", NAMES[-2], "v")
