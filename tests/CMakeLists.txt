@@ -177,7 +177,7 @@ foreach(file ${pytest_files})
         kv_add_pytest(roots ${file} 3000 ${alone})
     elseif(file MATCHES "/test_packages_")
         kv_add_pytest(packages ${file} 3000 ${alone})
-    elseif(file MATCHES "/test_(redis_clients|node_core|etcd_apiserver|django_batches|sidekiq)")
+    elseif(file MATCHES "/test_(redis_clients|memcached_clients|node_core|etcd_apiserver|django_batches|sidekiq)")
         kv_add_pytest(clients ${file} 300 ${alone})
     elseif(file MATCHES "/test_released")
         # It builds the releases, once.

@@ -15,6 +15,7 @@ import kvcluster
 from ended import SANITIZE
 from gatewayapi import b64
 from kvcluster import HOST, LONG, MIB, frame, kv
+from memcached_binary import put
 from resp import encode
 
 pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
@@ -69,7 +70,8 @@ SLOW_FLOODS = {
     "common subsequences": lambda: encode("LCS", "text", "text") * 2,
     "long scripts": lambda: encode("EVAL", b"return 1 --" + b"x" * 1000000, 0) * 4,
     "many operations": lambda: native(txn=kv.Txn(then=[kv.Request(get=kv.Get(key=b"a"))] * 300000)),
-    "long gets of memcached": lambda: b"get" + b" a" * 2000000 + b"\r\n",
+    "long gets of memcached": lambda: b"get" + b" a" * 6000000 + b"\r\n",
+    "binary sets of memcached": lambda: put(b"huge", bytes(8 * MIB)) * 2,
 }
 
 
