@@ -150,9 +150,9 @@ check_presence(struct kv_collection *hash, const Kv__HashSet *command, struct kv
         if (exists ? command->if_absent : command->if_present) {
             return kv_error_set(&answer->refusal.error,
                                 exists ? KV_EXISTS : KV_NOT_FOUND,
-                                "field %zu of the command %s",
-                                i,
-                                exists ? "exists" : "is absent");
+                                exists ? "field %zu of the command exists"
+                                       : "field %zu of the command is absent",
+                                i);
         }
     }
     return 0;
