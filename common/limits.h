@@ -155,6 +155,9 @@
 #define KV_SESSION_SEQUENCE_MAX INT64_MAX /* so that none overflows */
 #define KV_SESSION_REPLY_BYTES_MAX \
     (1 * KV_MIB) /* answers kept of one; beyond it only that it was done */
+/* From version 11 on, with popped elements: nothing else has them. It fits an item of a snapshot.
+ */
+#define KV_SESSION_POPPED_BYTES_MAX (KV_VALUE_BYTES_MAX + 896 * KV_KIB)
 #define KV_SESSIONS_REPLY_BYTES_MAX \
     (64 * KV_MIB) /* and of all: a snapshot begins with a copy of them, about 10 ms */
 #define KV_SESSIONS_DEFAULT 65536u /* setting session-limit: 10 MiB of idle ones */

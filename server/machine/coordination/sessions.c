@@ -276,7 +276,7 @@ bool kv_sessions_has_room(const struct kv_sessions *sessions,
                           const struct kv_sessions_one *one,
                           size_t size)
 {
-    return size <= KV_SESSION_REPLY_BYTES_MAX - one->reply_bytes &&
+    return size <= KV_SESSION_POPPED_BYTES_MAX - one->reply_bytes &&
            size <= KV_SESSIONS_REPLY_BYTES_MAX - sessions->reply_bytes;
 }
 
@@ -352,7 +352,7 @@ static void check_one(const struct kv_sessions_one *one)
         }
     }
     KV_ASSERT(n == one->n_replies && bytes == one->reply_bytes && hash == one->replies_hash);
-    KV_ASSERT(bytes <= KV_SESSION_REPLY_BYTES_MAX && one->hash == hash_of(one));
+    KV_ASSERT(bytes <= KV_SESSION_POPPED_BYTES_MAX && one->hash == hash_of(one));
 }
 
 void kv_sessions_check_invariants(const struct kv_sessions *sessions)

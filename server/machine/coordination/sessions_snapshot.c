@@ -9,7 +9,8 @@
 
 enum { BODY_FIXED = 40, REPLY_FIXED = 32, LENGTH_BYTES = 4 };
 
-_Static_assert(BODY_FIXED + (uint64_t)KV_SESSION_WINDOW * REPLY_FIXED + KV_SESSION_REPLY_BYTES_MAX <
+_Static_assert(BODY_FIXED + (uint64_t)KV_SESSION_WINDOW * REPLY_FIXED +
+                       KV_SESSION_POPPED_BYTES_MAX <
                    KV_SNAPSHOT_ITEM_BYTES_MAX - 8,
                "the largest session is an item");
 

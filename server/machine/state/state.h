@@ -30,7 +30,10 @@ void kv_machine_close(struct kv_machine *machine);
  *      negative lease ids, and leases of more than 31 days
  *  11  the same of "since 11"; the allowance of memory (allowance.h); a share of the stored scripts
  *      for each user; rehashes and the collector of Lua count more; numbers are read without libc;
- *      a transaction runs no operation beyond twice the work limit; the setting data-room */
+ *      a transaction runs no operation beyond twice the work limit; the setting data-room;
+ *      long keys and names, any ttl, and larger transactions, with their settings; a write expires
+ *      its due keys first; maxmemory-policy; a group's lag as in Redis 8; sessions keep large pops;
+ *      scripts know the commands and answers of this version (kv_redis_is_released()) */
 #define KV_MACHINE_VERSION 11u
 /* The first release that knows a version. */
 const char *kv_machine_release(uint32_t version);

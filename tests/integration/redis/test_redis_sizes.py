@@ -142,3 +142,16 @@ def test_a_write_reads_a_large_collection_whole(client):
     assert client.eval("return #redis.call('smembers', KEYS[1])", 1, "s") == n
     members, deleted = client.pipeline().smembers("s").delete("s").execute()
     assert (len(members), deleted) == (n, 1)
+
+
+def test_a_retry_of_a_pop_gets_the_largest_element_after_a_restart(cluster, client):
+    node = cluster.followers()[0]
+    client.rpush("l", NAMES[-1], "next")
+    session = node.call(session_open=kv.SessionOpen()).session_open.session_id
+    pop = {"list_pop": kv.ListPop(keys=[b"l"]),
+           "session": kv.SessionStamp(session_id=session, sequence=1)}
+    assert node.call(**pop).code == kv.OK and client.llen("l") == 1 and client.save()
+    node.terminate()
+    node.start()
+    cluster.wait_serving()
+    assert list(map(len, node.call(**pop).list_pop.elements)) == [len(NAMES[-1])]

@@ -296,21 +296,42 @@ static void reply_recorded(const Kv__Request *request,
 
 /* ---------------------------------------------------------------- recording */
 
+static bool has_popped(const Kv__Reply *reply)
+{
+    return reply->result_case == KV__REPLY__RESULT_LIST_POP ||
+           reply->result_case == KV__REPLY__RESULT_SET_POP ||
+           reply->result_case == KV__REPLY__RESULT_ZSET_POP;
+}
+
+/* A session may exceed its share for a pop, and for the answers after it. Half of the room stays
+ * for those within their share. */
+static bool has_room(const struct kv_machine *machine,
+                     const struct kv_sessions_one *one,
+                     const Kv__Reply *reply,
+                     size_t size)
+{
+    uint64_t most = kv_allowance_part(&machine->settings, KV_ALLOWANCE_ANSWERS);
+
+    if (one->reply_bytes + size > KV_SESSION_REPLY_BYTES_MAX) {
+        const bool may_exceed = has_popped(reply) || one->reply_bytes > KV_SESSION_REPLY_BYTES_MAX;
+
+        most = may_exceed && kv_machine_version(machine) >= 11 ? most / 2 : 0;
+    }
+    return kv_sessions_has_room(&machine->sessions, one, size) &&
+           machine->sessions.reply_bytes + size <= most;
+}
+
 /* Packs the reply without id. */
 static struct kv_sessions_reply *
 keep(const struct kv_machine *machine, const struct kv_sessions_one *one, Kv__Reply *reply)
 {
-    const struct kv_sessions *sessions = &machine->sessions;
-    const uint64_t most = kv_allowance_part(&machine->settings, KV_ALLOWANCE_ANSWERS);
     const uint64_t id = reply->id;
     struct kv_sessions_reply *kept;
     size_t size;
 
     reply->id = 0;
     size = kv_proto_size(&reply->base);
-    kept = kv_sessions_reply_new(
-        kv_sessions_has_room(sessions, one, size) && sessions->reply_bytes + size <= most ? size
-                                                                                          : 0);
+    kept = kv_sessions_reply_new(has_room(machine, one, reply, size) ? size : 0);
     if (kept->size > 0) {
         (void)kv_proto_pack(&reply->base, kept->bytes);
     }
