@@ -1,5 +1,6 @@
 /* The route of the http port. A login counts for one request. The port has no barrier: the users
  * that this node knows decide. */
+#include "server/api/admin/console/limits.h"
 #include "server/api/admin/http_internal.h"
 #include "server/config/config.h"
 #include "server/net/http/http_login.h"
@@ -178,6 +179,7 @@ const struct kv_http_route kv_http_port_route = {
 const struct kv_protocol kv_protocol_http = {
     .users = "http",
     .listen_option = "http-listen",
+    .message_bytes_max = KV_CONSOLE_HEAD_BYTES_MAX,
     .conn_bytes = sizeof(struct kv_http_conn),
     .is_brief = true,
     .checks_gate = true,

@@ -162,7 +162,8 @@ static int64_t take_head(struct kv_http1_conn *http, struct kv_slice in, struct 
 {
     static const struct kv_exchange_ops ops = {on_answer, on_chunk, on_finish};
     struct kv_http_request head;
-    const int64_t size = kv_http_parse(in, KV_HTTP_CONNECTION_BYTES, &head, ret_error);
+    const int64_t size =
+        kv_http_parse(in, http->conn.protocol->message_bytes_max, &head, ret_error);
     struct kv_slice none;
 
     if (size <= 0) {
@@ -277,6 +278,7 @@ static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv
 const struct kv_protocol kv_protocol_http1 = {
     .users = "clients",
     .listen_option = "client-listen",
+    .message_bytes_max = KV_HTTP_CONNECTION_BYTES,
     .conn_bytes = sizeof(struct kv_http1_conn),
     .answer = answer,
     .more = more,

@@ -24,11 +24,12 @@ struct kv_http1_conn {
 /* As the client port speaks it. */
 extern const struct kv_protocol kv_protocol_http1;
 
-/* For a port with other rules, whose protocol has these fields. */
-#define KV_HTTP1_PROTOCOL                                                                        \
-    .greeting_name = "request", .message_name = "request",                                       \
-    .message_bytes_max = KV_HTTP_CONNECTION_BYTES, .unread_bytes_max = 1, .open = kv_http1_open, \
-    .take = kv_http1_take, .fill = kv_http1_fill, .refuse = kv_http1_refuse, .end = kv_http1_end
+/* For a port with other rules, whose protocol has these fields. Its message_bytes_max bounds a
+ * head. */
+#define KV_HTTP1_PROTOCOL                                                         \
+    .greeting_name = "request", .message_name = "request", .unread_bytes_max = 1, \
+    .open = kv_http1_open, .take = kv_http1_take, .fill = kv_http1_fill,          \
+    .refuse = kv_http1_refuse, .end = kv_http1_end
 void kv_http1_open(struct kv_conn *conn);
 int64_t kv_http1_take(struct kv_conn *conn, struct kv_slice in, struct kv_error *ret_error);
 void kv_http1_fill(struct kv_conn *conn);

@@ -16,6 +16,7 @@ from users import ROOT_PASSWORD, add_user, cluster_with_users, ok
 FROM_PAGE = {"Kvd-Console": "1"}
 ROOT = {"Authorization": basic("root", ROOT_PASSWORD)}
 REQUESTS_MAX = 32
+KEY_BYTES_MAX = 32776
 
 
 def wire(data):
@@ -168,12 +169,42 @@ def test_beyond_loopback_only_a_user_gets_the_console(private_address, tmp_path)
         assert [get(node, "/console/login", login).code for login in ((), ROOT)] == [401, 302]
 
 
+def test_the_longest_keys_and_members_are_listed_and_watched(tmp_path):
+    keys = [(b"%03d" % i).rjust(KEY_BYTES_MAX, b"k") for i in range(120)]
+    names = [letter * (8 << 20) for letter in (b"a", b"b", b"c")]
+    first = {"start": wire(names[0][:256]), "size": len(names[0])}
+    with Cluster(tmp_path, nodes=1, options=["--memory-limit=2GiB"]) as cluster:
+        node = cluster.leader()
+        client = node.client()
+        start = min(ok(client.put(key, b"v")).revision for key in keys)
+        pages = [api(node, "keys", prefix=b"k", **{"from": rest}) for rest in (b"", keys[100][1:])]
+        assert keys_of(pages[0]) + keys_of(pages[1]) == list(map(wire, keys))
+        assert keys_of(api(node, "key", key=keys[7])) == [wire(keys[7])]
+
+        def first_event(prefix):
+            return api(node, "watch", prefix=prefix, revision=start).json["watch"]["events"][0]
+
+        assert first_event(keys[7])["kv"]["key"] == wire(keys[7])
+        for name in names:
+            ok(client.call(set_add=kv.SetAdd(key=b"s", members=[name])))
+            ok(client.call(zset_add=kv.ZSetAdd(key=b"z", members=[kv.ZSetMember(member=name)])))
+            ok(client.call(hash_set=kv.HashSet(key=b"h", fields=[kv.HashField(name=name)])))
+        assert api(node, "set", key=b"s").json["set_members"]["elements"][0] == first
+        assert api(node, "zset", key=b"z").json["zset_range"]["members"][0]["member"] == first
+        assert api(node, "hash", key=b"h").json["hash_scan"]["fields"][0]["name"] == first
+        assert first_event(b"z")["kv"]["key"] == wire(b"z")
+
+        # The page after a key of key-limit begins with one more byte.
+        ok(client.call(config_set=kv.ConfigSet(name="key-limit", value=4096)))
+        assert keys_of(api(node, "keys", **{"from": b"y" * 4096 + b"\0"})) == [wire(b"z")]
+
+
 @pytest.mark.parametrize("name, parameters, code, words", [
     ("put", {}, 404, "no such endpoint"),
     ("key", {}, 400, "key is missing"),
     ("hash", {"key": "a%20"}, 400, "key is not base64url"),
-    ("key", {"key": b"k" * 4097}, 400, "key is too long"),
-    ("keys", {"prefix": b"k" * 4096, "from": b"k"}, 400, "from is too long"),
+    ("key", {"key": b"k" * (KEY_BYTES_MAX + 1)}, 400, "key is too long"),
+    ("keys", {"prefix": b"k" * KEY_BYTES_MAX, "from": b"k"}, 400, "from is too long"),
     ("watch", {"revision": -1}, 400, "no revision"),
     ("watch", {"revision": 2**63}, 400, "no revision"),
 ])

@@ -78,6 +78,15 @@ def test_the_tree_has_each_key_once(browser, node):
     wait_until(lambda: browser.texts("#tree .data") == ["\\xfe:"], "a prefix of bytes")
 
 
+def test_the_tree_pages_through_the_longest_keys(browser, node):
+    names = [f"{i:03}" for i in range(102)]
+    names[99] = names[99].ljust(32776 - len("long/"), "k")
+    put_all(node, [b"long/" + name.encode() for name in names])
+    show_keys(browser, node, "long/")
+    browser.click("Show more")
+    wait_until(lambda: browser.texts("#tree .data") == names, "the whole level")
+
+
 def test_each_type_shows_its_value(browser, node):
     client = node.client()
     ok(client.put(b"v/text", "größe".encode(), ttl_ms=10 * 3600_000))

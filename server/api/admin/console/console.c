@@ -44,7 +44,7 @@ int kv_console_note(struct kv_http_conn *conn,
 {
     struct kv_console_conn *console = &conn->console;
 
-    kv_buf_init(&console->target, KV_HTTP_CONNECTION_BYTES);
+    kv_buf_init(&console->target, conn->conn.protocol->message_bytes_max);
     console->path_size = request->path.size;
     console->names_loopback = kv_http_names_loopback(request->host);
     console->is_forwarded = request->is_forwarded;

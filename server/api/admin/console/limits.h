@@ -15,5 +15,7 @@
 #define KV_CONSOLE_CREDIT_BYTES (256 * KV_KIB)   /* of a watch: about 2 ms of the http thread */
 #define KV_CONSOLE_POLL_MS 3000u   /* a poll without events: then a closed page frees its place */
 #define KV_CONSOLE_SAMPLE_MS 1000u /* of counting changes by prefix, as in kvctl top */
+/* Of a request to the http port: the longest key as base64, and the fields of a browser. */
+#define KV_CONSOLE_HEAD_BYTES_MAX (KV_LONG_KEY_BYTES_MAX / 3 * 4 + 8 * KV_KIB)
 
 #endif

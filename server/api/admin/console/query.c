@@ -23,12 +23,12 @@ static int take_bytes(struct making *making, const char *name)
     const struct kv_slice text = kv_http_parameter(making->parameters, name);
     size_t size;
 
-    if (making->start_size + text.size * 6 / 8 > KV_KEY_BYTES_MAX) {
+    if (making->start_size + text.size * 6 / 8 > KV_LONG_KEY_BYTES_MAX) {
         return kv_error_set(making->error,
                             KV_INVALID,
                             "the parameter %s is too long: a key has at most %u bytes",
                             name,
-                            KV_KEY_BYTES_MAX);
+                            KV_LONG_KEY_BYTES_MAX);
     }
     if (!kv_base64_decode(text, KV_BASE64_URL, making->query->start + making->start_size, &size)) {
         return kv_error_set(

@@ -26,8 +26,8 @@ struct kv_console_query {
     Kv__KeyRange keys;
     Kv__ZSetSpan span;
     Kv__ZSetSpan__Ranks ranks;
-    uint8_t start[KV_KEY_BYTES_MAX];
-    uint8_t end[KV_KEY_BYTES_MAX];
+    uint8_t start[KV_LONG_KEY_BYTES_MAX];
+    uint8_t end[KV_LONG_KEY_BYTES_MAX];
 };
 
 /* name: the path after /console/api/. has_users: listings leave out what the user may not read.

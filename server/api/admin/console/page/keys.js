@@ -7,7 +7,7 @@ import {
 } from "./show.js";
 
 const SEPARATOR = /[/:]/;
-const KEY_BYTES_MAX = 4096;
+const KEY_BYTES_MAX = 32776;
 // One step of a level ends after this many rows or requests. A large folder costs one request.
 const ROWS_MAX = 100;
 const REQUESTS_MAX = 25;
