@@ -68,7 +68,7 @@ struct kv_net_request {
     uint64_t id;
     struct kv_net_request *next_by_id; /* in its struct kv_id_table */
     uint64_t arrived_ns;
-    uint32_t held_bytes; /* in its connection's request_bytes */
+    uint32_t held_bytes; /* in its connection's request_bytes; 0: it is not counted there */
     uint16_t command;
     bool is_stream;
     bool is_subscription;

@@ -51,6 +51,11 @@ bool kv_relief_holds_requests(const struct kv_conn *conn)
 {
     const size_t unread = kv_conn_unread_bytes(conn);
 
+    /* Thousands of connections below the bound in bytes would fill a small node. */
+    if (conn->memory.n_requests >= KV_OVERLOAD_SHARE_MIN &&
+        kv_budget_pressure() >= KV_BUDGET_EXCEEDED) {
+        return true;
+    }
     return (conn->memory.request_bytes > KV_CONNECTION_SHORT_BYTES ||
             (unread > KV_CONNECTION_SHORT_BYTES && unread > kv_budget_few_bytes())) &&
            kv_budget_pressure() >= KV_BUDGET_SHORT;

@@ -14,6 +14,7 @@ struct kv_conn_memory {
     size_t buffer_bytes; /* of its buffers, as charged */
     size_t held_bytes;   /* the same with the large replies and shared events that it has to send */
     size_t request_bytes; /* of its requests that end by themselves soon */
+    uint32_t n_requests;  /* that hold these */
     bool is_slowed;       /* it is not read, and no answer of its own will end that */
 };
 

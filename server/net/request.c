@@ -115,9 +115,10 @@ static void charge(struct kv_net_request *request, const struct kv_decoded_reque
 {
     const size_t bytes = kv_net_batch_charge(request->batch);
 
-    if (bytes > 0 && !request->is_stream && !kv_command_waits(decoded->request)) {
-        request->held_bytes = (uint32_t)bytes;
-        request->conn->memory.request_bytes += bytes;
+    if (!request->is_stream && !kv_command_waits(decoded->request)) {
+        request->held_bytes = bytes > 0 ? (uint32_t)bytes : 1;
+        request->conn->memory.request_bytes += request->held_bytes;
+        request->conn->memory.n_requests++;
     }
 }
 

@@ -43,6 +43,7 @@ def multi(*commands):
 # Each is sent on 900 connections.
 FLOODS = {
     "one value many times": lambda: encode("MGET", *LARGE * 12),
+    "pipelined gets": lambda: encode("GET", LARGE[0]) * 1000,
     "local answers": lambda: multi(encode("COMMAND", "DOCS") * 300),
     "answers of writes": lambda: multi(*(encode("GETEX", key, "PERSIST") for key in LARGE)),
     "pops that wait": lambda: encode("BLPOP", *(b"%20d" % i for i in range(9000)), 0),
@@ -56,6 +57,7 @@ FLOODS = {
         "key": b64("l"), "range_end": b64("m"), "start_revision": 1}}),
     "transactions as JSON": lambda: post(b"kv/txn", {
         "success": [{"request_range": {"key": b64("large:0")}}] * 100}),
+    "pipelined gets of memcached": lambda: b"get large\r\n" * 1000,
     "gets of memcached": lambda: b"get" + b" large" * 1000 + b"\r\n",
 }
 # These take much time, so each is sent on 100 connections, and only with KV_LONG.
