@@ -101,9 +101,13 @@ def test_a_transaction_watches_and_sets_100000_keys(client):
             pipeline.set("late", 1).execute()
 
 
-def test_a_write_walks_a_long_list(client):
-    client.rpush("l", *range(300_000))
-    assert client.linsert("l", "before", 299_999, "x") == 300_001
+def test_a_write_walks_five_million_elements(client):
+    n = 5_000_000
+    for _ in range(n // 100_000):
+        client.eval("local t = {} for i = 1, 1000 do t[i] = 'job' end "
+                    "for i = 1, 100 do redis.call('rpush', KEYS[1], unpack(t)) end", 1, "l")
+    client.rpush("l", "last")
+    assert client.linsert("l", "before", "last", "x") == n + 2
     assert client.lrem("l", 0, "x") == 1
 
 

@@ -81,7 +81,7 @@ filter(struct members *members, ProtobufCBinaryData key, bool is_in, struct kv_a
     int status = open_set(members, key, answer, &set);
 
     if (status == 0) {
-        status = kv_machine_work(members->machine, members->n, answer);
+        status = kv_store_steps(&members->machine->store, members->n, &answer->refusal);
     }
     if (status != 0) {
         return status;

@@ -239,7 +239,7 @@ static int filter(struct combination *all, size_t source, bool has)
     int status = open_source(all, source, &zset);
 
     if (status == 0) {
-        status = kv_machine_work(all->machine, all->n, all->answer);
+        status = kv_store_steps(&all->machine->store, all->n, &all->answer->refusal);
     }
     for (size_t i = 0; i < all->n && status == 0; i++) {
         struct found *item = &all->items[i];
