@@ -245,6 +245,7 @@ static void a_stored_set_is_bounded(void **state)
 
     (void)state;
     rig.checks = false;
+    machine_rig_set(&rig, "data-limit", 16 * KV_COMMAND_WRITTEN_BYTES_MAX);
     add_members("source", KV_COMMAND_WRITTEN_BYTES_MAX / KV_KEY_BYTES_MAX, false);
     command.n_keys = 1;
     command.keys = &key;
@@ -264,6 +265,7 @@ static void a_stored_sorted_set_is_bounded(void **state)
 
     (void)state;
     rig.checks = false;
+    machine_rig_set(&rig, "data-limit", 16 * KV_COMMAND_WRITTEN_BYTES_MAX);
     add_members("source", KV_COMMAND_WRITTEN_BYTES_MAX / KV_KEY_BYTES_MAX + 1, true);
     command.n_keys = 1;
     command.keys = &key;

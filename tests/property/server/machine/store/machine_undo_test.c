@@ -259,6 +259,7 @@ static struct picture take_picture(void)
     memset(&picture, 0, sizeof picture);
     kv_machine_stats(machine, &picture.stats);
     picture.stats.unreclaimed_bytes = 0;
+    picture.stats.keyspace.hits = picture.stats.keyspace.misses = 0;
     picture.state_hash = kv_machine_state_hash(machine);
     picture.scores = kv_tree_count(&machine->store.scores);
     picture.elements = kv_tree_count(&machine->store.elements);

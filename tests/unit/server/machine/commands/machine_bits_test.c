@@ -49,7 +49,7 @@ static void wrong_requests_change_nothing(void **state)
         "bit_combine { store: 'b' }",
         "bit_combine { keys: 'b' }",
         "bit_combine { operation: 3 keys: 'a' keys: 'b' store: 'b' }",
-        "bit_combine { operation: 4 keys: 'a' store: 'b' }",
+        "bit_combine { operation: 8 keys: 'a' store: 'b' }",
         "hll_add { elements: 'a' }",
         "hll_count { }",
         "hll_merge { key: 'h' sources: '' }",

@@ -215,6 +215,7 @@ static void copies_are_bounded(void **state)
     (void)state;
     memset(value, 'v', KV_MIB - 1);
     rig.checks = false;
+    machine_rig_set(&rig, "data-limit", 16 * KV_COMMAND_WRITTEN_BYTES_MAX);
     for (unsigned i = 0; i < 64; i++) {
         expect(call_hash_set(&arena, "large", i, 1, value), KV__CODE__OK);
     }

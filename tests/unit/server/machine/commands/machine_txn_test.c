@@ -320,6 +320,7 @@ static void a_reply_is_bounded(void **state)
     assert_int_equal(reply->hint->operation, 16);
     kv__reply__free_unpacked(reply, NULL);
     /* Also what is written, which the reply does not show. */
+    machine_rig_set(&rig, "data-limit", 16 * KV_COMMAND_WRITTEN_BYTES_MAX);
     txn = call_txn(&arena);
     for (unsigned i = 0; i < 70; i++) {
         then(txn, call_set_range(&arena, "a", i, "x"));

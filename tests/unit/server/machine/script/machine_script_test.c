@@ -154,8 +154,9 @@ static void an_error_keeps_the_writes_before_it(void **state)
     assert_returns(rig,
                    "local function f() coroutine.wrap(f)() end return select(2, pcall(f)):sub(-16)",
                    "$C stack overflow");
-    assert_returns(
-        rig, "return redis.pcall('get', '')", "-ERR a key is empty, or an argument is not valid");
+    assert_returns(rig,
+                   "return redis.pcall('cl.throttle', 'k', 1, 0, 1)",
+                   "-ERR a key is empty, or an argument is not valid");
     assert_raises(rig, ADMIN, "redis.call('multi')", "not allowed from script");
     assert_raises(rig, ADMIN, "redis.call('lolwut')", "not allowed from script");
     assert_raises(rig, ADMIN, "redis.call('eval', 'return 1', 0)", "not allowed from script");
@@ -244,7 +245,7 @@ static void refused_writes_count_against_the_written_bytes(void **state)
     assert_returns(rig, "return redis.call('setrange', 'q/1', 2^19, 'x')", ":524289");
     EXPECT(rig, ADMIN, OK, "quota_set { quota { prefix: 'q/' bytes: 1000 } }");
     assert_stopped(rig,
-                   "for i = 1, 200 do redis.pcall('append', 'q/1', 'x') end",
+                   "for i = 1, 800 do redis.pcall('append', 'q/1', 'x') end",
                    KV__CODE__TOO_LARGE,
                    "written-bytes");
 }
