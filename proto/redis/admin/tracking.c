@@ -440,7 +440,8 @@ static void add_script_keys(const struct kv_redis_call *call, struct keys *keys)
             memcpy(key, KV_DATABASE_PREFIX, KV_DATABASE_BYTES - 1);
             key[KV_DATABASE_BYTES - 1] = call->database;
             memcpy(key + before, name.data, name.size);
-            keys->all[keys->n] = kv_slice_of(key, before + name.size);
+            keys->all[keys->n] = before + name.size > 0 ? kv_slice_of(key, before + name.size)
+                                                        : kv_slice_str(KV_EMPTY_KEY);
         } else if (keys->all) {
             keys->status = KV_NO_MEMORY;
         }

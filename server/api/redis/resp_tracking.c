@@ -90,6 +90,20 @@ int kv_resp_track(struct resp_conn *resp,
 
 /* ---------------------------------------------------------------- invalidations */
 
+static void write_names(struct kv_redis_out *out, struct kv_slice list)
+{
+    struct kv_slice name;
+    size_t n = 0;
+
+    for (struct kv_slice rest = list; kv_slice_take_sized(&rest, &name);) {
+        n++;
+    }
+    kv_redis_write_array(out, n);
+    while (kv_slice_take_sized(&list, &name)) {
+        kv_redis_write_bulk(out, name);
+    }
+}
+
 /* A client of protocol 2 gets them only as a subscriber, from another connection. */
 static void write_invalidation(struct resp_conn *resp, struct kv_slice item, bool is_redirected)
 {
@@ -110,6 +124,8 @@ static void write_invalidation(struct resp_conn *resp, struct kv_slice item, boo
     if (invalid.kind == KV_PUSH_INVALID_KEY) {
         kv_redis_write_array(&push.out, 1);
         kv_redis_write_bulk(&push.out, invalid.name);
+    } else if (invalid.kind == KV_PUSH_INVALID_KEYS) {
+        write_names(&push.out, invalid.payload);
     } else {
         kv_redis_write_nil(&push.out);
     }

@@ -27,6 +27,9 @@ struct kv_audience {
     bool is_lost;         /* all its receivers are */
     struct kv_glob *glob; /* of a pattern */
     struct kv_audience *next_pattern;
+    /* Of a prefix, while changes are announced: a bit for each that it covers. */
+    uint64_t changed;
+    struct kv_audience *next_changed;
     uint8_t text[];
 };
 

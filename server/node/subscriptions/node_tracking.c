@@ -10,6 +10,10 @@
 #include "server/node/node_internal.h"
 
 #include <stdlib.h>
+#include <string.h>
+
+/* Of one invalidation for a prefix. Its last key may exceed the bytes. */
+enum { RUN_CHANGES_MAX = 64, RUN_BYTES = 4096 };
 
 /* Writes of a session that are not to be reported. */
 struct stamps {
@@ -268,25 +272,90 @@ static void notify_readers(struct kv_node *node, struct change *change)
     }
 }
 
-static void notify_prefix(struct kv_node *node, const struct kv_seat *seat, struct change *change)
+/* Consecutive changes of a revision. A prefix gets one push for all of them that it covers. */
+struct run {
+    struct change changes[RUN_CHANGES_MAX];
+    size_t n, bytes;
+    struct kv_audience *audiences;
+};
+
+/* Returns those bits of the audience's `changed` that are for this seat. */
+static uint64_t
+select_changes(struct kv_node *node, const struct kv_seat *seat, const struct run *run)
 {
     const uint64_t users_revision = kv_machine_users(node->machine)->revision;
     struct kv_tracker *tracker = tracker_of(seat);
+    uint64_t selected = 0;
 
-    if (is_own(node, seat, change->request)) {
-        return;
+    for (uint64_t bits = seat->audience->changed; bits != 0; bits &= bits - 1) {
+        const struct change *change = &run->changes[__builtin_ctzll(bits)];
+
+        if (is_own(node, seat, change->request)) {
+            continue;
+        }
+        if (kv_machine_may_read(
+                node->machine, seat->receiver->common.identity, kv_record_key(change->record))) {
+            selected |= bits & -bits;
+        } else if (tracker->users_revision != users_revision) {
+            /* The client may have cached the key while its user had the right. */
+            tracker->users_revision = users_revision;
+            kv_receiver_send_one(
+                node, seat->receiver, &(struct kv_push){.kind = KV_PUSH_INVALID_ALL});
+        }
     }
-    if (kv_machine_may_read(
-            node->machine, seat->receiver->common.identity, kv_record_key(change->record))) {
-        kv_receiver_send(node, seat->receiver, &change->push, &change->item);
-    } else if (tracker->users_revision != users_revision) {
-        /* The client may have cached the key while its user had the right. */
-        tracker->users_revision = users_revision;
-        kv_receiver_send_one(node, seat->receiver, &(struct kv_push){.kind = KV_PUSH_INVALID_ALL});
-    }
+    return selected;
 }
 
-static void notify_prefixes(struct kv_node *node, struct change *change)
+static struct kv_slice list_names(const struct run *run, uint64_t bits, uint8_t *list)
+{
+    size_t size = 0;
+
+    for (; bits != 0; bits &= bits - 1) {
+        const struct kv_slice name = run->changes[__builtin_ctzll(bits)].push.name;
+
+        kv_put_u32(list + size, (uint32_t)name.size);
+        memcpy(list + size + 4, name.data, name.size);
+        size += 4 + name.size;
+    }
+    return kv_slice_of(list, size);
+}
+
+/* Neighbouring seats that get the same keys share one item. */
+static void
+notify_prefix(struct kv_node *node, const struct kv_audience *audience, const struct run *run)
+{
+    uint8_t list[RUN_BYTES + 4 + KV_LONG_KEY_BYTES_MAX];
+    struct kv_push push = {.kind = KV_PUSH_INVALID_KEYS};
+    struct kv_shared *item = NULL;
+    uint64_t listed = 0;
+
+    KV_DLIST_FOR_EACH (seat, &audience->seats, const struct kv_seat, link) {
+        const uint64_t selected = select_changes(node, seat, run);
+
+        if (selected == 0) {
+            continue;
+        }
+        if (selected != listed) {
+            kv_shared_release(item);
+            item = NULL;
+            push.payload = list_names(run, selected, list);
+            listed = selected;
+        }
+        kv_receiver_send(node, seat->receiver, &push, &item);
+    }
+    kv_shared_release(item);
+}
+
+static void end_run(struct kv_node *node, struct run *run)
+{
+    for (; run->audiences; run->audiences = run->audiences->next_changed) {
+        notify_prefix(node, run->audiences, run);
+        run->audiences->changed = 0;
+    }
+    run->n = run->bytes = 0;
+}
+
+static void add_to_run(struct kv_node *node, struct run *run, const struct change *change)
 {
     const struct kv_slice name = change->push.name;
 
@@ -295,11 +364,20 @@ static void notify_prefixes(struct kv_node *node, struct change *change)
             node->channels.n_prefixes_of_size[size] > 0
                 ? kv_audience_find(node, KV_LISTENS_TO_PREFIXES, kv_slice_of(name.data, size))
                 : NULL;
-        const struct kv_dlist seats = kv_audience_visit(node, audience);
 
-        KV_DLIST_FOR_EACH (seat, &seats, const struct kv_seat, link) {
-            notify_prefix(node, seat, change);
+        if (!audience || !kv_audience_visit(node, audience).first) {
+            continue;
         }
+        if (audience->changed == 0) {
+            audience->next_changed = run->audiences;
+            run->audiences = audience;
+        }
+        audience->changed |= UINT64_C(1) << run->n;
+    }
+    run->changes[run->n++] = *change;
+    run->bytes += 4 + name.size;
+    if (run->n == RUN_CHANGES_MAX || run->bytes >= RUN_BYTES) {
+        end_run(node, run);
     }
 }
 
@@ -316,6 +394,7 @@ void kv_tracking_flush(struct kv_node *node)
 void kv_tracking_changed(struct kv_node *node, struct kv_changes *changes)
 {
     const struct kv_record *record;
+    struct run run = {0};
 
     if (changes->has_flushed) {
         kv_tracking_flush(node);
@@ -330,10 +409,11 @@ void kv_tracking_changed(struct kv_node *node, struct kv_changes *changes)
 
         notify_readers(node, &change);
         if (node->channels.n_prefixes > 0) {
-            notify_prefixes(node, &change);
+            add_to_run(node, &run, &change);
         }
         kv_shared_release(change.item);
     }
+    end_run(node, &run);
 }
 
 /* ---------------------------------------------------------------- life */

@@ -31,6 +31,7 @@ enum kv_push_kind {
     KV_PUSH_MESSAGE,
     KV_PUSH_INVALID_KEY, /* name: without the prefix of its database */
     KV_PUSH_INVALID_ALL,
+    KV_PUSH_INVALID_KEYS, /* payload: names of keys, each after its size (u32) */
 };
 
 /* An item of kv_node_ops.stream_shared: kind (u8), size of the name (u32), name, payload. */

@@ -303,3 +303,34 @@ def test_no_change_is_missed_while_the_leader_dies(cluster, connect):
             assert cached[i] in (None, b"%d" % n), ways[i]
     assert {decode(listener.read())[2] for _ in range(160)} == {b"incrby"}
     assert decode(say(listener, "PING"))[0] == b"pong"
+
+
+@pytest.mark.parametrize("database", [0, 5])
+@pytest.mark.parametrize("size", [0, 32768])
+def test_the_shortest_and_longest_keys_are_announced(cluster, connect, database, size):
+    key, home, select = b"k" * size, cluster.followers()[0], f"SELECT {database}"
+    writer = connect(cluster.leader(), select, "CONFIG SET notify-keyspace-events KEA")
+    trackers = [connect(home, "HELLO 3", select, "CLIENT TRACKING on" + mode)
+                for mode in ("", "", " BCAST")]
+    trackers[0].call("EVAL", "return redis.call('get', KEYS[1])", 1, key)
+    for tracker in trackers[1:]:
+        tracker.call("GET", key)
+    channel = b"__keyspace@%d__:" % database + key
+    by_name, by_pattern = connect(home), connect(home, "PSUBSCRIBE __key*")
+    by_name.call("SUBSCRIBE", channel)
+    assert writer.call("SET", key, 1) == OK
+    assert [decode(each.read()) for each in trackers] == [[b"invalidate", [key]]] * 3
+    assert decode(by_name.read())[1:] == decode(by_pattern.read())[2:] == [channel, b"set"]
+    assert decode(by_pattern.read())[3] == key
+
+
+def test_a_prefix_gets_the_keys_of_a_write_in_few_messages(cluster, connect):
+    keys = [b"%c%d" % (b"ab"[i % 2], i) + b"x" * (30000 if i < 3 else 0) for i in range(1000)]
+    trackers = {prefix: connect(cluster.leader(), "HELLO 3", f"CLIENT TRACKING on BCAST{option}",
+                                "GET k") for prefix, option in ((b"", ""), (b"a", " PREFIX a"))}
+    connect(cluster.leader()).call("MSET", *[word for key in keys for word in (key, 1)])
+    for prefix, tracker in trackers.items():
+        expected, messages = [key for key in keys if key.startswith(prefix)], []
+        while sum(map(len, messages)) < len(expected):
+            messages.append(decode(tracker.read())[1])
+        assert sum(messages, []) == expected and len(messages) < 20
