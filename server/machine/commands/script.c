@@ -5,6 +5,7 @@
 #include "server/machine/commands/script.h"
 
 #include "common/assert.h"
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "proto/frame.h"
 #include "proto/gates.h"
@@ -17,6 +18,8 @@
 enum {
     COPIED_PER_ELEMENT = 64, /* items of the table */
     PRESENT_BYTES = 2,       /* of one boolean in a reply */
+    LONG_ELEMENT_BYTES = 1024,
+    COMPARED_STEP_BYTES = 256,
     FREE_IMAGE_BYTES = KV_LUA_MEMORY_BYTES / KV_LUA_FREE_TEXTS_MAX / 2,
 };
 
@@ -255,6 +258,13 @@ static int count_work(void *arg, uint64_t elements)
                : 0;
 }
 
+static uint64_t count_steps(void *arg)
+{
+    const struct script *script = arg;
+
+    return script->own_elements * KV_LUA_STEPS_PER_ELEMENT;
+}
+
 /* Programs rely on Redis to finish a script that has begun to write. So a limit that kvd meets in
  * the middle is no error for the script to handle: all of it is taken back. */
 static int check_limits(const struct script *script, const struct kv_answer *call)
@@ -304,11 +314,45 @@ check_gates(struct kv_machine *machine, const Kv__Request *request, struct kv_er
     return kv_error_set(ret_error, KV_UNSUPPORTED, "%s is not active yet", gate->name);
 }
 
+struct weighing {
+    const struct kv_store *store;
+    uint64_t n_elements; /* that the call has touched */
+    uint64_t bytes;
+};
+
+static int weigh_key(void *arg, const struct kv_need *need)
+{
+    struct weighing *weighing = arg;
+    const struct kv_record *record =
+        need->kind == KV_NEED_KEY ? kv_store_peek(weighing->store, need->name) : NULL;
+    const struct kv_large large =
+        record && record->is_large ? kv_record_large(record) : (struct kv_large){0};
+
+    if (large.count > 0 && large.bytes / large.count >= LONG_ELEMENT_BYTES) {
+        weighing->bytes +=
+            large.bytes / large.count * kv_min_u64(large.count, weighing->n_elements);
+    }
+    return 0;
+}
+
+/* An element is one unit of work, whatever its size. So a loop of calls that compare long elements
+ * could run for hours. They cost steps by the mean size in their collection. */
+static void charge_long_elements(struct script *script, const Kv__Request *request, uint64_t work)
+{
+    struct weighing weighing = {.store = &script->machine->store, .n_elements = work - 1};
+
+    if (work > 1 && kv_machine_version(script->machine) >= 11) {
+        (void)kv_command_needs(request, weigh_key, &weighing);
+        script->own_elements += weighing.bytes / COMPARED_STEP_BYTES / KV_LUA_STEPS_PER_ELEMENT;
+    }
+}
+
 static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_reply)
 {
     struct script *script = arg;
     struct kv_machine *machine = script->machine;
     const uint64_t written_bytes = machine->store.written_bytes;
+    const uint64_t work = machine->store.work;
     struct kv_answer *call = kv_reply_alloc(machine, sizeof *call);
     int status;
 
@@ -323,6 +367,7 @@ static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_
         kv_cover_begin(&machine->store.cover, request);
         status = kv_run_alone(machine, request, call);
         kv_cover_end(&machine->store.cover);
+        charge_long_elements(script, request, machine->store.work - work);
     }
     if (status != 0) {
         kv_answer_refuse(call, status);
@@ -455,7 +500,7 @@ static int perform(struct kv_machine *machine,
 
 int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
-    static const struct kv_script_ops ops = {count_work, execute};
+    static const struct kv_script_ops ops = {count_work, count_steps, execute};
     const bool is_read = request->command_case == KV__REQUEST__COMMAND_SCRIPT_READ;
     const struct kv_caller *caller = &machine->caller;
     struct script script = {.machine = machine, .answer = answer};

@@ -20,6 +20,9 @@ enum {
     MATCHED_PER_STEP = 64, /* bytes of a pattern times bytes of names, at worst */
 };
 
+#define INFO(version)                    \
+    "# Server\r\nredis_version:" version \
+    "\r\nredis_mode:standalone\r\n\r\n# Replication\r\nrole:master\r\n"
 #define NO_WORDS "ERR Please specify at least one argument for this redis lib call"
 #define BAD_WORD "ERR Lua redis lib command arguments must be strings or integers"
 
@@ -247,9 +250,9 @@ static void translate(struct kv_redis_call *call)
 {
     if (call->command->translate == kv_redis_translate_info) {
         kv_redis_write_verbatim(call->out,
-                                kv_slice_str("# Server\r\nredis_version:" KV_SCRIPT_REDIS_VERSION
-                                             "\r\nredis_mode:standalone\r\n\r\n"
-                                             "# Replication\r\nrole:master\r\n"));
+                                kv_slice_str(kv_redis_is_released(call)
+                                                 ? INFO(KV_SCRIPT_REDIS_VERSION)
+                                                 : INFO(KV_SCRIPT_REDIS_VERSION_11)));
     } else {
         call->command->translate(call);
     }

@@ -66,6 +66,8 @@ int kv_script_compile(struct kv_script_engine *engine,
 struct kv_script_ops {
     /* Counts the work of Lua itself. */
     int (*work)(void *arg, uint64_t elements);
+    /* Returns the steps that count against the setting script-steps so far. */
+    uint64_t (*steps)(void *arg);
     /* Runs a request that may be in a transaction. The reply lies in store->arena. */
     int (*execute)(void *arg, const Kv__Request *request, const Kv__Reply **ret_reply);
 };

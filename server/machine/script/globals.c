@@ -134,3 +134,35 @@ int kv_script_open_globals(lua_State *lua)
     (void)lua_gc(lua, LUA_GCCOLLECT, 0);
     return 0;
 }
+
+/* ---------------------------------------------------------------- version 11 */
+
+/* The time of a processor differs between nodes, so this clock counts steps. A script that gives
+ * itself a second uses half of the default of script-steps. */
+static int os_clock(lua_State *lua)
+{
+    enum { STEPS_PER_S = 10000000 };
+    const struct kv_script_run *run = kv_script_running()->run;
+
+    lua_pushnumber(lua, run ? (double)run->ops->steps(run->arg) / STEPS_PER_S : 0);
+    return 1;
+}
+
+void kv_script_add_globals_of_11(lua_State *lua)
+{
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, KV_SCRIPT_GLOBALS);
+    lua_getfield(lua, -1, "redis");
+    (void)luaL_getmetafield(lua, -1, "__index");
+    lua_pushliteral(lua, KV_SCRIPT_REDIS_VERSION_11);
+    lua_setfield(lua, -2, "REDIS_VERSION");
+    lua_pushinteger(lua, KV_SCRIPT_REDIS_VERSION_NUMBER_11);
+    lua_setfield(lua, -2, "REDIS_VERSION_NUM");
+    lua_pop(lua, 1);
+    lua_setfield(lua, -2, "server"); /* its name in Valkey */
+    lua_createtable(lua, 0, 1);
+    lua_pushcfunction(lua, os_clock);
+    lua_setfield(lua, -2, "clock");
+    make_proxy(lua);
+    lua_setfield(lua, -2, "os");
+    lua_pop(lua, 1);
+}

@@ -12,6 +12,8 @@
 /* What scripts are told. Unlike KV_REDIS_VERSION it changes only with the machine's version. */
 #define KV_SCRIPT_REDIS_VERSION "7.2.4"
 #define KV_SCRIPT_REDIS_VERSION_NUMBER 0x070204
+#define KV_SCRIPT_REDIS_VERSION_11 "8.0.0"
+#define KV_SCRIPT_REDIS_VERSION_NUMBER_11 0x080000
 
 /* Places in the registry of every image. */
 enum {
@@ -102,6 +104,8 @@ void kv_script_forget_call(struct kv_script_engine *engine, struct kv_arena *are
 /* --- globals.c --- */
 /* The body of the task that makes the base state. */
 int kv_script_open_globals(lua_State *lua);
+/* Adds what machine version 11 has beyond the base state, which all versions share. */
+void kv_script_add_globals_of_11(lua_State *lua);
 
 /* --- text.c --- */
 /* The body of the task that compiles engine->compiled. Its errors are those of Redis. */

@@ -131,6 +131,14 @@ static void read_script_line(lua_State *lua, struct kv_slice line, struct kv_scr
     }
 }
 
+static struct kv_slice unquote(struct kv_slice word)
+{
+    const bool is_quoted = word.size >= 2 && (word.data[0] == '"' || word.data[0] == '\'') &&
+                           word.data[word.size - 1] == word.data[0];
+
+    return is_quoted ? kv_slice_of(word.data + 1, word.size - 2) : word;
+}
+
 static void read_library_line(lua_State *lua, struct kv_slice line, struct kv_script_image *image)
 {
     struct kv_slice engine = take_option(&line);
@@ -143,7 +151,7 @@ static void read_library_line(lua_State *lua, struct kv_slice line, struct kv_sc
         if (image->name.data) {
             fail(lua, "Invalid metadata value, name argument was given multiple times");
         }
-        image->name = word;
+        image->name = kv_lua_version() >= 11 ? unquote(word) : word;
     }
     if (!image->name.data) {
         fail(lua, "Library name was not given");
@@ -354,21 +362,12 @@ static void register_functions(lua_State *lua, const struct kv_script_image *ima
     }
 }
 
-/* Gives the table `redis` the name that it has in Valkey. All versions share the base state. */
-static void add_server_alias(lua_State *lua)
-{
-    lua_rawgeti(lua, LUA_REGISTRYINDEX, KV_SCRIPT_GLOBALS);
-    lua_getfield(lua, -1, "redis");
-    lua_setfield(lua, -2, "server");
-    lua_pop(lua, 1);
-}
-
 int kv_script_load_text(lua_State *lua)
 {
     struct kv_script_image *image = &kv_script_running()->compiled->image;
 
     if (kv_lua_version() >= 11) {
-        add_server_alias(lua);
+        kv_script_add_globals_of_11(lua);
     }
     compile(lua, read_first_line(lua, image), image->text.is_library);
     if (image->text.is_library) {

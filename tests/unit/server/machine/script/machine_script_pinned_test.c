@@ -12,7 +12,7 @@ static const struct digests {
     uint64_t libraries, calls, bounds;
 } versions[] = {
     {10, 0xf2e9ed51e69a1604, 0x298e40629cd07a1f, 0xe78af2157d442644},
-    {11, 0xcb91e76d95abf223, 0xf73e827297dce943, 0xfca222590378f9ad},
+    {11, 0x0db2be651d33172a, 0xf9e6da53fc53c5a6, 0xf5365e913c6e8fa7},
 };
 static const struct digests *pinned;
 
