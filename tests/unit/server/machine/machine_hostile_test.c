@@ -282,7 +282,7 @@ static void a_stored_sorted_set_is_bounded(void **state)
     ranks.last = -1;
     request.command_case = KV__REQUEST__COMMAND_ZSET_REMOVE_RANGE;
     request.zset_remove_range = &removal;
-    refuse(&request, "written-bytes");
+    refuse(&request, "command-memory");
     ranks.first = 0;
     expect(&request, KV__CODE__OK);
     kv_machine_check_invariants(rig.machine);
