@@ -39,6 +39,7 @@ static inline uint8_t kv_keyspace_split(struct kv_slice *key)
 struct kv_keyspace_counts {
     uint64_t keys[KV_REDIS_DATABASES];
     uint64_t expiring[KV_REDIS_DATABASES]; /* with a TTL of their own */
+    uint64_t with_expiring_fields[KV_REDIS_DATABASES];
     /* Not of the state: since the machine was opened or loaded. */
     uint64_t hits, misses; /* of the reads that this node has answered */
     uint64_t expired_fields;

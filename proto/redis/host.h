@@ -8,7 +8,9 @@
 #include "common/limits.h"
 #include "common/list.h"
 #include "common/names.h"
+#include "proto/keyspace.h"
 #include "proto/needs.h"
+#include "proto/redis/admin/commandlog.h"
 #include "proto/redis/admin/stats.h"
 #include "proto/redis/limits.h"
 #include "proto/redis/redis.h"
@@ -30,8 +32,12 @@ struct kv_redis_node {
 /* What INFO and its kin tell of the node; the rest is told by the clients themselves. */
 struct kv_redis_facts {
     uint64_t uptime_ms;
-    uint64_t keys, expiring_keys, expired_keys;
-    uint64_t evicted_keys;
+    uint64_t keys;
+    struct kv_keyspace_counts keyspace;
+    uint64_t totals[KV_REDIS_TOTALS];
+    uint64_t tracked_keys, tracked_items, tracked_prefixes;
+    uint64_t log_bytes, snapshot_bytes, snapshots;
+    uint64_t system_bytes; /* the memory of the host */
     uint64_t scripts, libraries, functions, script_bytes;
     uint64_t peak_bytes; /* the most of used_bytes */
     uint64_t data_bytes, used_bytes, data_limit_bytes, value_limit_bytes;
@@ -40,9 +46,8 @@ struct kv_redis_facts {
     bool lacks_policy;        /* the active version has no such setting */
     uint64_t keyspace_events; /* the setting */
     uint64_t commit_index;
-    uint64_t connections, accepted, refused, max_connections;
+    uint64_t max_connections;
     uint64_t system_cpu_us, user_cpu_us;
-    uint64_t requests, received_bytes, sent_bytes;
     unsigned voters;
     bool is_serving;
     bool is_cut_off; /* from a majority of the voters */
@@ -58,6 +63,7 @@ struct kv_redis_usage {
     _Atomic int fd;
     _Atomic size_t input_bytes, input_free_bytes;
     _Atomic size_t output_bytes; /* not sent yet */
+    _Atomic size_t output_room_bytes, output_peak_bytes;
     _Atomic size_t queued_bytes; /* after MULTI */
     _Atomic size_t total_bytes;
 };
@@ -77,15 +83,6 @@ struct kv_redis_topic {
     uint8_t text[];
 };
 
-/* A command that took long, as SLOWLOG tells it. */
-struct kv_redis_slow {
-    uint64_t id, at_s, duration_us;
-    uint8_t *words; /* each with its size (u32) before it; NULL: the slot is free */
-    uint32_t n_words;
-    char address[KV_REDIS_ADDRESS_BYTES];
-    char name[KV_NAME_BYTES_MAX + 1];
-};
-
 /* An entry of ACL LOG. */
 struct kv_redis_denial {
     uint64_t id, count;
@@ -101,7 +98,7 @@ struct kv_redis_denial {
     char client_name[KV_NAME_BYTES_MAX + 1];
 };
 
-enum { KV_REDIS_SETTINGS_MAX = 64 };
+enum { KV_REDIS_SETTINGS_MAX = 80 };
 
 struct kv_redis_host {
     /* Given by who opens the port. */
@@ -113,6 +110,9 @@ struct kv_redis_host {
     void (*facts)(void *arg, struct kv_redis_facts *ret_facts);
     void (*wake)(void *arg);                  /* makes the threads look at their clients */
     bool (*random)(void *bytes, size_t size); /* fit for a secret; false: there are none */
+    /* Asks for facts that are newer than the call. True: the call is partial, and asks again in its
+     * next turn. NULL: the facts are always current. */
+    bool (*awaits_facts)(struct kv_redis_call *call);
     /* NULL: the clients have no sockets. */
     const struct kv_redis_usage *(*usage)(const struct kv_redis_client *client);
     /* Finds another user than that of a client, and borrows it for as long. */
@@ -141,12 +141,10 @@ struct kv_redis_host {
     struct kv_redis_place *places; /* a ring */
     uint64_t first_place, next_place;
     size_t place_bytes;
-    struct kv_redis_slow slow[KV_REDIS_SLOW_MAX]; /* a ring */
-    uint64_t first_slow, next_slow;
+    struct kv_redis_log logs[KV_REDIS_LOGS];
     struct kv_redis_denial denials[KV_REDIS_DENIALS_MAX]; /* a ring */
     uint64_t first_denial, next_denial;
     uint32_t categories[KV_REDIS_COMMANDS_MAX]; /* of each row, a bit each; constant */
-    _Atomic int64_t slower_than_us;             /* below 0: none is kept */
     _Atomic uint64_t reads_pause_ns;            /* CLIENT PAUSE holds them until then */
     _Atomic uint64_t writes_pause_ns;
     struct kv_redis_stats stats;
@@ -171,12 +169,5 @@ bool kv_redis_find_place(struct kv_redis_host *host,
 struct kv_redis_topic *
 kv_redis_topic_add(struct kv_redis_host *host, enum kv_redis_topic_kind kind, struct kv_slice name);
 void kv_redis_topic_remove(struct kv_redis_host *host, struct kv_redis_topic *topic);
-
-/* Keeps the command if it took long. On the thread of its client. */
-void kv_redis_note_time(struct kv_redis_host *host,
-                        const struct kv_redis_client *client,
-                        const struct kv_redis_call *call,
-                        uint64_t duration_ns);
-void kv_redis_forget_slow(struct kv_redis_host *host);
 
 #endif

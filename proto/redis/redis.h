@@ -108,7 +108,8 @@ size_t kv_redis_format_score(const struct kv_redis_out *out,
 /* --- command.c --- */
 
 /* What kvd says that it is: clients and tools look for commands by it. */
-#define KV_REDIS_VERSION "7.2.4"
+#define KV_REDIS_VERSION "8.0.0"
+#define KV_REDIS_VERSION_BEFORE_11 "7.2.4" /* while the machine lacks the newer commands */
 
 struct kv_redis_command;
 struct kv_redis_host;
@@ -154,6 +155,7 @@ struct kv_redis_client {
     _Atomic uint32_t n_of_kind[KV_REDIS_KINDS];
     struct kv_redis_tracking tracking;
     bool lacks_channels; /* of an older cluster: PUBLISH makes a topic, and no event is notified */
+    const char *version; /* of Redis, that it is told; static */
     bool runs_exec;      /* the commands of a transaction are being translated */
     uint64_t exec_steps; /* that their payloads have taken */
     uint64_t pause_ns;   /* translation pauses when the host's clock reaches it; 0: never */

@@ -31,8 +31,9 @@
 #define KV_REDIS_SENTINEL "admin"
 
 /* The rows that scripts know from machine version 11 on. */
-#define KV_REDIS_ROWS_SINCE_11                                                            \
-    "cl.throttle", "delex", "delifeq", "digest", "hgetdel", "hgetex", "hsetex", "msetex", \
+#define KV_REDIS_ROWS_SINCE_11                                                                     \
+    "cl.throttle", "client|capa", "commandlog", "commandlog|get", "commandlog|len",                \
+        "commandlog|reset", "delex", "delifeq", "digest", "hgetdel", "hgetex", "hsetex", "msetex", \
         "xackdel", "xdelex"
 
 /* X(name, arity, group, flags, needs, keys, translate, render, otherwise)
@@ -89,6 +90,7 @@
     X("client", -2, "connection", "", LOGIN, NONE, container, none, ERROR)                        \
     X("client|caching", 3, "connection", KV_REDIS_SMALL,                                          \
       LOGIN, NONE, client_caching, none, ERROR)                                                   \
+    X("client|capa", -3, "connection", KV_REDIS_SMALL, LOGIN, NONE, client_capa, none, ERROR)     \
     X("client|getname", 2, "connection", KV_REDIS_SMALL,                                          \
       LOGIN, NONE, client_getname, none, ERROR)                                                   \
     X("client|getredir", 2, "connection", KV_REDIS_SMALL,                                         \
@@ -151,6 +153,12 @@
     X("cluster|slaves", 3, "cluster", "admin stale", LOGIN, NONE, cluster_replicas, none, ERROR)  \
     X("cluster|slots", 2, "cluster", "stale", LOGIN, NONE, cluster_slots, none, ERROR)            \
     X("command", -1, "server", "loading stale", LOGIN, NONE, container, none, ERROR)              \
+    X("commandlog", -2, "server", "", LOGIN, NONE, container, none, ERROR)                        \
+    X("commandlog|get", 4, "server", "admin loading stale", ROOT, NONE, slowlog_get, none, ERROR) \
+    X("commandlog|len", 3, "server", "admin loading stale",                                       \
+      OPERATE, NONE, slowlog_len, none, ERROR)                                                    \
+    X("commandlog|reset", 3, "server", "admin loading stale",                                     \
+      OPERATE, NONE, slowlog_reset, none, ERROR)                                                  \
     X("command|count", 2, "server", "loading stale", LOGIN, NONE, command_count, none, ERROR)     \
     X("command|docs", -2, "server", "loading stale", LOGIN, NONE, command_docs, none, ERROR)      \
     X("command|getkeys", -4, "server", "loading stale",                                           \

@@ -8,7 +8,8 @@
 
 void kv_redis_client_init(struct kv_redis_client *client, struct kv_redis_host *host, uint64_t id)
 {
-    *client = (struct kv_redis_client){.id = id, .host = host, .protocol = 2};
+    *client = (struct kv_redis_client){
+        .id = id, .host = host, .protocol = 2, .version = KV_REDIS_VERSION};
     kv_buf_init(&client->queued, KV_REDIS_QUEUED_BYTES_MAX);
     kv_buf_init(&client->watched, KV_REDIS_WATCHED_BYTES_MAX);
     kv_buf_init(&client->monitored, KV_REDIS_MONITOR_BYTES_MAX);
@@ -97,6 +98,17 @@ void kv_redis_translate_client_setinfo(struct kv_redis_call *call)
     }
 }
 
+/* Each node serves all commands, so only the filter CAPA looks at this. */
+void kv_redis_translate_client_capa(struct kv_redis_call *call)
+{
+    for (uint32_t i = 2; i < call->n_words; i++) {
+        if (kv_redis_is(call, i, "redirect")) {
+            call->client->takes_redirects = true;
+        }
+    }
+    kv_redis_write_text(call->out, "OK");
+}
+
 void kv_redis_translate_client_reply(struct kv_redis_call *call)
 {
     enum kv_redis_replies *replies = &call->client->replies;
@@ -122,6 +134,8 @@ void kv_redis_translate_client_id(struct kv_redis_call *call)
 
 /* ---------------------------------------------------------------- list */
 
+#define FLAGS "OPxbtBr"
+
 enum {
     LINE_BYTES_MAX =
         3 * KV_NAME_BYTES_MAX + KV_USER_NAME_BYTES_MAX + 2 * KV_REDIS_ADDRESS_BYTES + 1024,
@@ -139,18 +153,26 @@ static bool is_tracking(const struct kv_redis_client *client)
     return client->tracking.mode != KV_REDIS_TRACKS_NOTHING;
 }
 
-static const char *flags_of(const struct kv_redis_client *client)
+static const char *flags_of(const struct kv_redis_client *client, char text[sizeof FLAGS])
 {
-    if (client->is_monitor) {
-        return "O";
+    const bool has[sizeof FLAGS - 1] = {
+        client->is_monitor,
+        client->n_topics > 0,
+        client->in_multi,
+        client->is_blocked || client->is_paused,
+        is_tracking(client),
+        client->tracking.mode == KV_REDIS_TRACKS_PREFIXES,
+        client->is_readonly,
+    };
+    size_t n = 0;
+
+    for (size_t i = 0; i < sizeof FLAGS - 1; i++) {
+        if (has[i]) {
+            text[n++] = FLAGS[i];
+        }
     }
-    if (client->is_blocked) {
-        return is_tracking(client) ? "bt" : "b";
-    }
-    if (client->n_topics > 0) {
-        return is_tracking(client) ? "Pt" : "P";
-    }
-    return is_tracking(client) ? "t" : "N";
+    text[n] = '\0';
+    return n > 0 ? text : "N";
 }
 
 static const char *local_address(const struct kv_redis_client *client,
@@ -171,8 +193,8 @@ static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint
     static const struct kv_redis_usage no_usage = {.fd = -1};
     const struct kv_redis_usage *usage =
         client->host->usage ? client->host->usage(client) : &no_usage;
-    char local[LOCAL_ADDRESS_BYTES];
-    const struct kv_redis_command *last = client->last;
+    char local[LOCAL_ADDRESS_BYTES], flags[sizeof FLAGS];
+    const struct kv_redis_command *last = client->shown;
     char *line = (char *)kv_buf_reserve(to, LINE_BYTES_MAX);
     int size;
 
@@ -183,7 +205,7 @@ static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint
                     LINE_BYTES_MAX,
                     "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u "
                     "sub=%u psub=%u ssub=%u multi=%d qbuf=%zu qbuf-free=%zu argv-mem=0 "
-                    "multi-mem=%zu obl=0 oll=%d omem=%zu tot-mem=%zu "
+                    "multi-mem=%zu rbs=%zu rbp=%zu obl=0 oll=%d omem=%zu tot-mem=%zu events=%s "
                     "cmd=%s user=%s redir=%lld resp=%u lib-name=%s lib-ver=%s\n",
                     (unsigned long long)client->id,
                     client->address,
@@ -192,7 +214,7 @@ static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint
                     client->name,
                     seconds_since(client->opened_ns, now_ns),
                     seconds_since(client->spoke_ns, now_ns),
-                    flags_of(client),
+                    flags_of(client, flags),
                     client->database,
                     client->n_of_kind[KV_REDIS_CHANNEL],
                     client->n_of_kind[KV_REDIS_PATTERN],
@@ -201,9 +223,12 @@ static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint
                     usage->input_bytes,
                     usage->input_free_bytes,
                     usage->queued_bytes,
+                    usage->output_room_bytes,
+                    usage->output_peak_bytes,
                     usage->output_bytes > 0,
                     usage->output_bytes,
                     usage->total_bytes,
+                    usage->output_bytes > 0 ? "rw" : "r",
                     last ? last->name : "NULL",
                     client->user_name,
                     is_tracking(client) ? (long long)client->tracking.target_id : -1,
@@ -229,6 +254,7 @@ void kv_redis_translate_client_info(struct kv_redis_call *call)
     struct kv_buf lines;
     int status;
 
+    call->client->shown = call->command;
     kv_buf_init(&lines, LINE_BYTES_MAX);
     call->host->lock(call->host->arg);
     status = append_client(&lines, call->client, call->host->now_ns());
@@ -253,6 +279,7 @@ enum filter {
     BY_LIB_NAME,
     BY_LIB_VER,
     BY_FLAGS,
+    BY_CAPA,
     BY_DB,
     BY_MAXAGE,
     BY_IDLE,
@@ -271,21 +298,21 @@ static const char *const filter_names[N_FILTERS][2] = {
     {"lib-name", "not-lib-name"},
     {"lib-ver", "not-lib-ver"},
     {"flags", "not-flags"},
+    {"capa", "not-capa"},
     {"db", "not-db"},
     {"maxage"},
     {"idle"},
     {"skipme"},
 };
 
+/* Of a repeated filter the last value counts, but all ids do. */
 struct condition {
-    enum filter filter;
-    bool is_negated;
-    uint32_t word, end; /* its values */
+    uint32_t *words; /* its values */
+    size_t n;
 };
 
 struct selection {
-    struct condition *conditions;
-    size_t n;
+    struct condition conditions[N_FILTERS][2]; /* as in filter_names */
     bool skips_caller;
     uint64_t now_ns;
 };
@@ -300,81 +327,140 @@ static bool has_only(struct kv_slice letters, const char *allowed)
     return true;
 }
 
-/* False: answered. */
-static bool check_value(struct kv_redis_call *call, enum filter filter, uint32_t word)
+static bool is_type(const struct kv_redis_call *call, uint32_t word)
 {
-    const struct kv_slice value = call->words[word];
-    const int shown = (int)(value.size < 128 ? value.size : 128);
+    static const char *const types[] = {
+        "normal", "pubsub", "master", "primary", "slave", "replica"};
+
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        if (kv_redis_is(call, word, types[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* KILL USER takes any name, because the connections of a deleted user stay open. */
+static bool is_user(const struct kv_redis_call *call, uint32_t word)
+{
+    const struct kv_slice given = call->words[word];
+    char name[KV_USER_NAME_BYTES_MAX + 1] = "";
+    struct kv_redis_user user;
+
+    if (given.size < sizeof name) {
+        memcpy(name, given.data, given.size);
+    }
+    return (kv_redis_is(call, 1, "kill") && kv_redis_is(call, word - 1, "user")) ||
+           strcmp(name, KV_REDIS_DEFAULT) == 0 ||
+           (call->client->users.exist && call->host->find_user(&call->client->user, name, &user));
+}
+
+/* False: answered. */
+static bool check_number(struct kv_redis_call *call, enum filter filter, uint32_t word)
+{
     int64_t n = 0;
 
-    if ((filter == BY_DB || filter == BY_MAXAGE || filter == BY_IDLE) &&
-        !kv_redis_integer(call, word, &n)) {
+    if (filter != BY_ID && !kv_redis_integer(call, word, &n)) {
         return false;
     }
-    if (filter == BY_ID && kv_redis_is(call, 1, "list") && (!kv_int64_parse(value, &n) || n < 1)) {
-        kv_redis_write_error(call->out, "ERR Invalid client ID");
-    } else if (filter == BY_ID && !kv_int64_parse(value, &n)) {
-        kv_redis_syntax_error(call);
+    if (filter == BY_ID && (!kv_int64_parse(call->words[word], &n) || n < 1)) {
+        kv_redis_write_error(call->out,
+                             kv_redis_is(call, 1, "list")
+                                 ? "ERR Invalid client ID"
+                                 : "ERR client-id should be greater than 0");
     } else if (filter == BY_DB && (n < 0 || n >= KV_REDIS_DATABASES)) {
         kv_redis_write_error(
             call->out, "ERR DB number should be between 0 and %u", KV_REDIS_DATABASES - 1);
-    } else if ((filter == BY_MAXAGE || filter == BY_IDLE) && n < 1) {
+    } else if (filter != BY_DB && n < 1) {
         kv_redis_write_error(call->out, "ERR %s should be greater than 0", filter_names[filter][0]);
-    } else if (filter == BY_FLAGS && !has_only(value, "ABEIMNOPRSTUbcdeirtux")) {
-        kv_redis_write_error(call->out,
-                             "ERR Unknown flags found in the provided filter: %.*s",
-                             shown,
-                             (const char *)value.data);
     } else {
         return true;
     }
     return false;
 }
 
-/* Reads the filter whose name is this word. False: answered. */
-static bool read_condition(struct kv_redis_call *call, uint32_t word, struct condition *ret)
+/* False: answered. */
+static bool check_value(struct kv_redis_call *call, enum filter filter, uint32_t word)
+{
+    const struct kv_slice value = call->words[word];
+    const int size = (int)(value.size < 128 ? value.size : 128);
+    const char *text = (const char *)value.data;
+
+    if (filter == BY_ID || filter == BY_DB || filter == BY_MAXAGE || filter == BY_IDLE) {
+        return check_number(call, filter, word);
+    }
+    if (filter == BY_TYPE && !is_type(call, word)) {
+        kv_redis_write_error(call->out, "ERR Unknown client type '%.*s'", size, text);
+    } else if (filter == BY_USER && !is_user(call, word)) {
+        kv_redis_write_error(call->out, "ERR No such user '%.*s'", size, text);
+    } else if (filter == BY_SKIPME && !kv_redis_is(call, word, "yes") &&
+               !kv_redis_is(call, word, "no")) {
+        kv_redis_syntax_error(call);
+    } else if ((filter == BY_FLAGS && !has_only(value, "ABEIMNOPRSTUbcdeirtux")) ||
+               (filter == BY_CAPA && !has_only(value, "r"))) {
+        kv_redis_write_error(call->out,
+                             "ERR Unknown %s found in the provided filter: %.*s",
+                             filter_names[filter][0],
+                             size,
+                             text);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+/* Reads the values from this word on. Returns the word after them; 0: answered. */
+static uint32_t read_values(struct kv_redis_call *call,
+                            enum filter filter,
+                            uint32_t word,
+                            struct condition *condition)
+{
+    int64_t id;
+
+    if (!condition->words) {
+        condition->words = kv_redis_alloc(call, call->n_words * sizeof *condition->words);
+    }
+    if (filter != BY_ID) {
+        condition->n = 0;
+    }
+    do {
+        if (!condition->words || !check_value(call, filter, word)) {
+            return 0;
+        }
+        condition->words[condition->n++] = word++;
+    } while (filter == BY_ID && word < call->n_words && kv_int64_parse(call->words[word], &id));
+    return word;
+}
+
+/* Reads the filter whose name is this word. Returns as read_values(). */
+static uint32_t read_filter(struct kv_redis_call *call, uint32_t word, struct selection *selection)
 {
     for (unsigned i = 0; i < 2 * N_FILTERS && word + 1 < call->n_words; i++) {
         const char *name = filter_names[i / 2][i % 2];
-        int64_t id;
 
-        if (!name || !kv_redis_is(call, word, name)) {
-            continue;
+        if (name && kv_redis_is(call, word, name)) {
+            return read_values(
+                call, (enum filter)(i / 2), word + 1, &selection->conditions[i / 2][i % 2]);
         }
-        *ret = (struct condition){(enum filter)(i / 2), i % 2, word + 1, word + 1};
-        do {
-            if (!check_value(call, ret->filter, ret->end++)) {
-                return false;
-            }
-        } while (ret->filter == BY_ID && ret->end < call->n_words &&
-                 kv_int64_parse(call->words[ret->end], &id));
-        return true;
     }
     kv_redis_syntax_error(call);
-    return false;
+    return 0;
 }
 
 /* False: answered. */
 static bool read_selection(struct kv_redis_call *call, struct selection *selection)
 {
-    struct condition condition;
+    const struct condition *skipme = &selection->conditions[BY_SKIPME][0];
+    uint32_t word = 2;
 
+    while (word > 0 && word < call->n_words) {
+        word = read_filter(call, word, selection);
+    }
+    if (skipme->n > 0) {
+        selection->skips_caller = kv_redis_is(call, skipme->words[0], "yes");
+    }
     selection->now_ns = call->host->now_ns();
-    selection->conditions = kv_redis_alloc(call, call->n_words * sizeof condition);
-    if (!selection->conditions) {
-        return false;
-    }
-    for (uint32_t word = 2; word < call->n_words; word = condition.end) {
-        if (!read_condition(call, word, &condition)) {
-            return false;
-        }
-        if (condition.filter == BY_SKIPME) {
-            selection->skips_caller = !kv_redis_is(call, condition.word, "no");
-        } else {
-            selection->conditions[selection->n++] = condition;
-        }
-    }
-    return true;
+    return word > 0;
 }
 
 static struct kv_slice ip_of(const struct kv_redis_client *client)
@@ -393,7 +479,7 @@ static bool has_value(const struct kv_redis_call *call,
                       uint64_t now_ns)
 {
     const struct kv_slice value = call->words[word];
-    char local[LOCAL_ADDRESS_BYTES];
+    char local[LOCAL_ADDRESS_BYTES], flags[sizeof FLAGS];
     int64_t n;
 
     switch (filter) {
@@ -416,7 +502,9 @@ static bool has_value(const struct kv_redis_call *call,
     case BY_LIB_VER:
         return kv_slice_equal(value, kv_slice_str(client->library_version));
     case BY_FLAGS:
-        return has_only(value, flags_of(client));
+        return has_only(value, flags_of(client, flags));
+    case BY_CAPA:
+        return has_only(value, client->takes_redirects ? "r" : "");
     case BY_DB:
         return kv_int64_parse(value, &n) && n == client->database;
     case BY_MAXAGE:
@@ -433,18 +521,20 @@ static bool is_selected(const struct kv_redis_call *call,
                         const struct selection *selection,
                         const struct kv_redis_client *client)
 {
-    for (size_t i = 0; i < selection->n; i++) {
-        const struct condition *condition = &selection->conditions[i];
+    for (unsigned i = 0; i < 2 * BY_SKIPME; i++) {
+        const struct condition *condition = &selection->conditions[i / 2][i % 2];
+        const bool is_negated = i % 2;
         bool matches = false;
 
-        for (uint32_t word = condition->word; word < condition->end && !matches; word++) {
-            matches = has_value(call, condition->filter, word, client, selection->now_ns);
+        for (size_t k = 0; k < condition->n && !matches; k++) {
+            matches = has_value(
+                call, (enum filter)(i / 2), condition->words[k], client, selection->now_ns);
         }
-        if (matches == condition->is_negated) {
+        if (condition->n > 0 && matches == is_negated) {
             return false;
         }
     }
-    return !(selection->skips_caller && client == call->client);
+    return !client->is_killed && !(selection->skips_caller && client == call->client);
 }
 
 void kv_redis_translate_client_list(struct kv_redis_call *call)
@@ -456,6 +546,7 @@ void kv_redis_translate_client_list(struct kv_redis_call *call)
     if (!kv_redis_check_names(call, 3) || !read_selection(call, &selection)) {
         return;
     }
+    call->client->shown = call->command;
     kv_buf_init(&lines, KV_REPLY_FRAME_BYTES_MAX);
     call->host->lock(call->host->arg);
     for (struct kv_redis_client *client =
@@ -474,12 +565,12 @@ void kv_redis_translate_client_list(struct kv_redis_call *call)
 
 void kv_redis_translate_client_kill(struct kv_redis_call *call)
 {
-    struct condition address = {.filter = BY_ADDR, .word = 2, .end = 3};
+    uint32_t address = 2;
     struct selection selection = {.skips_caller = true};
     int64_t n = 0;
 
     if (call->n_words == 3) {
-        selection = (struct selection){.conditions = &address, .n = 1};
+        selection = (struct selection){.conditions[BY_ADDR][0] = {&address, 1}};
     } else if (!kv_redis_check_names(call, 2) || !read_selection(call, &selection)) {
         return;
     }

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define IMMUTABLE "can't set immutable config"
+
 /* Where a value is, and what it may be. */
 enum kind {
     FIXED,    /* kvd knows no other */
@@ -23,7 +25,12 @@ enum kind {
     EVENTS,
     /* The node's. */
     SLOWER_THAN,
+    REQUEST_ABOVE,
+    REPLY_ABOVE,
     SPIKE,
+    SLOW_LENGTH,
+    REQUESTS_LENGTH,
+    REPLIES_LENGTH,
     CONNECTIONS,
     PORT,
 };
@@ -42,11 +49,19 @@ static const struct setting settings[] = {
     {"auto-aof-rewrite-min-size", "67108864", NUMBER},
     {"auto-aof-rewrite-percentage", "100", NUMBER},
     {"bind", "", FIXED},
+    {"busy-reply-threshold", "5000", NUMBER},
     {"client-output-buffer-limit",
      "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60",
      TEXT},
     {"client-query-buffer-limit", "1073741824", NUMBER},
     {"cluster-enabled", "no", FIXED},
+    {"commandlog-execution-slower-than", "", SLOWER_THAN},
+    {"commandlog-large-reply-max-len", "", REPLIES_LENGTH},
+    {"commandlog-large-request-max-len", "", REQUESTS_LENGTH},
+    {"commandlog-reply-larger-than", "", REPLY_ABOVE},
+    {"commandlog-request-larger-than", "", REQUEST_ABOVE},
+    {"commandlog-slow-execution-max-len", "", SLOW_LENGTH},
+    {"daemonize", "no", FIXED},
     {"databases", "16", FIXED},
     {"dbfilename", "dump.rdb", TEXT},
     {"dir", "", TEXT},
@@ -57,37 +72,47 @@ static const struct setting settings[] = {
     {"hash-max-ziplist-value", "64", NUMBER},
     {"hz", "10", NUMBER},
     {"latency-monitor-threshold", "", SPIKE},
+    {"latency-tracking", "yes", FIXED},
     {"lazyfree-lazy-eviction", "no", TRUTH},
     {"lazyfree-lazy-expire", "no", TRUTH},
     {"lazyfree-lazy-server-del", "no", TRUTH},
     {"lazyfree-lazy-user-del", "no", TRUTH},
+    {"lazyfree-lazy-user-flush", "no", TRUTH},
     {"list-compress-depth", "0", NUMBER},
     {"list-max-listpack-size", "-2", NUMBER},
     {"list-max-ziplist-size", "-2", NUMBER},
     {"loglevel", "notice", TEXT},
+    {"lua-time-limit", "5000", NUMBER},
     {"maxclients", "", CONNECTIONS},
     {"maxmemory", "", DATA_LIMIT},
+    {"maxmemory-clients", "0", TEXT},
     {"maxmemory-policy", "", POLICY},
     {"maxmemory-samples", "5", NUMBER},
     {"min-replicas-max-lag", "10", NUMBER},
     {"min-replicas-to-write", "0", NUMBER},
     {"notify-keyspace-events", "", EVENTS},
     {"port", "", PORT},
-    {"proto-max-bulk-len", "", VALUE_LIMIT},
     {"protected-mode", "no", TRUTH},
+    {"proto-max-bulk-len", "", VALUE_LIMIT},
     {"rdbcompression", "yes", TRUTH},
     {"repl-backlog-size", "1048576", NUMBER},
+    {"repl-ping-replica-period", "10", NUMBER},
     {"repl-timeout", "60", NUMBER},
+    {"replicaof", "", FIXED},
     {"requirepass", "", PASSWORD},
     {"save", "", TEXT},
     {"set-max-intset-entries", "512", NUMBER},
+    {"set-max-listpack-entries", "128", NUMBER},
+    {"set-max-listpack-value", "64", NUMBER},
+    {"slaveof", "", FIXED},
     {"slowlog-log-slower-than", "", SLOWER_THAN},
-    {"slowlog-max-len", "128", FIXED},
+    {"slowlog-max-len", "", SLOW_LENGTH},
     {"stop-writes-on-bgsave-error", "yes", TRUTH},
     {"stream-node-max-bytes", "4096", NUMBER},
     {"stream-node-max-entries", "100", NUMBER},
     {"tcp-keepalive", "60", FIXED},
     {"timeout", "0", FIXED},
+    {"tracking-table-max-keys", "1000000", NUMBER},
     {"zset-max-listpack-entries", "128", NUMBER},
     {"zset-max-listpack-value", "64", NUMBER},
     {"zset-max-ziplist-entries", "128", NUMBER},
@@ -163,6 +188,22 @@ static char *cluster_name(enum kind kind)
     return (char *)(uintptr_t)names[kind];
 }
 
+/* Returns where the node keeps a number that has an effect; NULL: the setting is none. */
+static _Atomic int64_t *live_number(struct kv_redis_host *host, enum kind kind)
+{
+    _Atomic int64_t *const numbers[PORT + 1] = {
+        [SLOWER_THAN] = &host->logs[KV_REDIS_LOG_SLOW].threshold,
+        [REQUEST_ABOVE] = &host->logs[KV_REDIS_LOG_REQUESTS].threshold,
+        [REPLY_ABOVE] = &host->logs[KV_REDIS_LOG_REPLIES].threshold,
+        [SPIKE] = &host->stats.spike_ms,
+        [SLOW_LENGTH] = &host->logs[KV_REDIS_LOG_SLOW].n_max,
+        [REQUESTS_LENGTH] = &host->logs[KV_REDIS_LOG_REQUESTS].n_max,
+        [REPLIES_LENGTH] = &host->logs[KV_REDIS_LOG_REPLIES].n_max,
+    };
+
+    return numbers[kind];
+}
+
 /* Tells whether the active version of the machine is too old for the setting. */
 static bool is_lacking(const struct kv_redis_call *call, enum kind kind)
 {
@@ -212,7 +253,12 @@ void kv_redis_render_config_get(const struct kv_redis_call *call,
 static void write_value(struct kv_redis_call *call, size_t row, const struct kv_redis_facts *facts)
 {
     struct kv_redis_host *host = call->host;
+    const _Atomic int64_t *live = live_number(host, settings[row].kind);
 
+    if (live) {
+        kv_redis_write_digits(call->out, *live);
+        return;
+    }
     switch (settings[row].kind) {
     case DATA_LIMIT:
         kv_redis_write_digits(call->out, (int64_t)facts->data_limit_bytes);
@@ -226,23 +272,13 @@ static void write_value(struct kv_redis_call *call, size_t row, const struct kv_
     case POLICY:
         kv_redis_write_string(call->out, kv_eviction_policy_name(facts->eviction_policy));
         return;
-    case SLOWER_THAN:
-        kv_redis_write_digits(call->out, host->slower_than_us);
-        return;
-    case SPIKE:
-        kv_redis_write_digits(call->out, host->stats.spike_ms);
-        return;
     case CONNECTIONS:
         kv_redis_write_digits(call->out, (int64_t)facts->max_connections);
         return;
     case PORT:
         kv_redis_write_digits(call->out, host->port);
         return;
-    case FIXED:
-    case PASSWORD:
-    case TRUTH:
-    case NUMBER:
-    case TEXT:
+    default:
         break;
     }
     host->lock(host->arg);
@@ -338,11 +374,38 @@ static bool parse_policy(struct kv_slice word, uint64_t *ret_policy)
     return false;
 }
 
+static bool parse_number(struct kv_slice word, int64_t *ret_number)
+{
+    uint64_t bytes;
+
+    if (parse_bytes(word, &bytes) && bytes <= INT64_MAX) {
+        *ret_number = (int64_t)bytes;
+        return true;
+    }
+    return kv_int64_parse(word, ret_number);
+}
+
+static const char *
+find_number_fault(const struct kv_redis_host *host, enum kind kind, struct kv_slice value)
+{
+    struct kv_redis_facts facts = {0};
+    int64_t number;
+
+    if (!parse_number(value, &number)) {
+        return "argument couldn't be parsed into an integer";
+    }
+    if (kind == CONNECTIONS || kind == PORT) {
+        host->facts(host->arg, &facts);
+        return number == (kind == PORT ? host->port : (int64_t)facts.max_connections) ? NULL
+                                                                                      : IMMUTABLE;
+    }
+    return kind >= SLOW_LENGTH && number < 0 ? "argument must not be negative" : NULL;
+}
+
 /* Why the value cannot be; NULL: it can. */
 static const char *find_fault(const struct kv_redis_call *call, uint32_t word, size_t row)
 {
     const struct kv_slice value = call->words[word + 1];
-    int64_t number;
     uint64_t bytes;
 
     switch (settings[row].kind) {
@@ -350,11 +413,6 @@ static const char *find_fault(const struct kv_redis_call *call, uint32_t word, s
         return kv_redis_is(call, word + 1, "yes") || kv_redis_is(call, word + 1, "no")
                    ? NULL
                    : "argument must be 'yes' or 'no'";
-    case NUMBER:
-    case SLOWER_THAN:
-    case SPIKE:
-        return kv_int64_parse(value, &number) ? NULL
-                                              : "argument couldn't be parsed into an integer";
     case TEXT:
         return value.size <= KV_REDIS_SETTING_BYTES_MAX ? NULL : "argument is too long";
     case DATA_LIMIT:
@@ -379,17 +437,16 @@ static const char *find_fault(const struct kv_redis_call *call, uint32_t word, s
                    : "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
     case FIXED:
         return kv_redis_is(call, word + 1, settings[row].first) ? NULL
-                                                                : "kvd has no other value for it";
+                                                                : IMMUTABLE
+                   ": kvd has no other value for it";
     case PASSWORD:
         return value.size == 0 && !call->client->users.exist
                    ? NULL
                    : "kvd has users instead: give the user default a password (ACL SETUSER or "
                      "kvctl user), and run kvctl auth on";
-    case CONNECTIONS:
-    case PORT:
-        break;
+    default:
+        return find_number_fault(call->host, settings[row].kind, value);
     }
-    return "can't set immutable config";
 }
 
 static bool check_settings(struct kv_redis_call *call)
@@ -483,15 +540,13 @@ void kv_redis_translate_config_set(struct kv_redis_call *call)
         return;
     }
     for (uint32_t i = 2; i < call->n_words && find_row(call, i, &row); i += 2) {
+        _Atomic int64_t *live = live_number(call->host, settings[row].kind);
         int64_t number = 0;
 
         if (cluster_name(settings[row].kind)) {
             call->options |= (uint32_t)!is_lacking(call, settings[row].kind) << settings[row].kind;
-        } else if (settings[row].kind == SLOWER_THAN &&
-                   kv_int64_parse(call->words[i + 1], &number)) {
-            call->host->slower_than_us = number;
-        } else if (settings[row].kind == SPIKE && kv_int64_parse(call->words[i + 1], &number)) {
-            call->host->stats.spike_ms = number;
+        } else if (live && parse_number(call->words[i + 1], &number)) {
+            *live = number;
         } else if (settings[row].kind != FIXED) {
             remember(call->host, row, call->words[i + 1]);
         }

@@ -71,7 +71,7 @@ static void write_hello(struct kv_redis_call *call)
     kv_redis_write_string(out, "server");
     kv_redis_write_string(out, "redis");
     kv_redis_write_string(out, "version");
-    kv_redis_write_string(out, KV_REDIS_VERSION);
+    kv_redis_write_string(out, call->client->version);
     kv_redis_write_string(out, "proto");
     kv_redis_write_integer(out, call->client->protocol);
     kv_redis_write_string(out, "id");

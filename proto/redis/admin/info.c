@@ -3,13 +3,14 @@
 #include "proto/redis/access.h"
 
 #include "common/format.h"
+#include "common/math/min_max.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 struct text {
-    char bytes[8192 + 128 * KV_REDIS_COMMANDS_MAX];
+    char bytes[8192 + 224 * KV_REDIS_COMMANDS_MAX];
     size_t size;
 };
 
@@ -23,6 +24,11 @@ KV_PRINTF(2, 3) static void add(struct text *text, const char *format, ...)
     size = vsnprintf(text->bytes + text->size, room, format, arguments);
     va_end(arguments);
     text->size += size > 0 && (size_t)size < room ? (size_t)size : 0;
+}
+
+static void add_number(struct text *text, const char *name, uint64_t value)
+{
+    add(text, "%s:%llu\r\n", name, (unsigned long long)value);
 }
 
 /* A size as redis prints it for people. */
@@ -39,6 +45,11 @@ static void add_human(struct text *text, const char *name, uint64_t bytes)
     add(text, unit == 0 ? "%s:%.0f%c\r\n" : "%s:%.2f%c\r\n", name, value, units[unit]);
 }
 
+static uint64_t increase(uint64_t from, uint64_t to)
+{
+    return to > from ? to - from : 0;
+}
+
 static void
 add_server(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
@@ -48,7 +59,7 @@ add_server(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
         "redis_version:%s\r\nredis_mode:standalone\r\nos:Linux\r\narch_bits:64\r\n"
         "process_id:%u\r\nrun_id:%040llx\r\ntcp_port:%d\r\nserver_time_usec:%llu\r\n"
         "uptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
-        KV_REDIS_VERSION,
+        call->client->version,
         host->process_id,
         (unsigned long long)host->run,
         host->port,
@@ -57,32 +68,66 @@ add_server(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
         (unsigned long long)(facts->uptime_ms / 86400000));
 }
 
+static void add_pause(const struct kv_redis_host *host, struct text *text)
+{
+    const uint64_t now_ns = host->now_ns();
+    const bool is_all = host->reads_pause_ns > now_ns;
+    const uint64_t end_ns = is_all ? host->reads_pause_ns : host->writes_pause_ns;
+    const bool is_paused = end_ns > now_ns;
+
+    add(text, "paused_reason:%s\r\n", is_paused ? "client_pause" : "none");
+    add(text, "paused_actions:%s\r\n", is_all ? "all" : (is_paused ? "write" : "none"));
+    add_number(text, "paused_timeout_milliseconds", is_paused ? (end_ns - now_ns) / 1000000 : 0);
+}
+
+struct census {
+    uint64_t n, n_blocked, n_tracking, n_subscribed;
+    uint64_t bytes, most_input_bytes, most_output_bytes;
+};
+
+static struct census count_clients(struct kv_redis_host *host)
+{
+    struct census all = {0};
+
+    host->lock(host->arg);
+    KV_DLIST_FOR_EACH (client, &host->clients, struct kv_redis_client, link) {
+        const struct kv_redis_usage *usage = host->usage ? host->usage(client) : NULL;
+
+        if (client->is_killed) {
+            continue;
+        }
+        all.n++;
+        all.n_subscribed += client->n_topics > 0;
+        all.n_blocked += client->is_blocked || client->is_paused;
+        all.n_tracking += client->tracking.mode != KV_REDIS_TRACKS_NOTHING;
+        if (usage) {
+            all.bytes += usage->total_bytes;
+            all.most_input_bytes = kv_max_u64(all.most_input_bytes, usage->input_bytes);
+            all.most_output_bytes = kv_max_u64(all.most_output_bytes, usage->output_bytes);
+        }
+    }
+    host->unlock(host->arg);
+    return all;
+}
+
 static void
 add_clients(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
-    unsigned n = 0, n_blocked = 0, n_tracking = 0, n_subscribed = 0;
+    const struct census all = count_clients(call->host);
 
-    call->host->lock(call->host->arg);
-    KV_DLIST_FOR_EACH (client, &call->host->clients, struct kv_redis_client, link) {
-        n++;
-        n_subscribed += client->n_topics > 0;
-        n_blocked += client->is_blocked;
-        n_tracking += client->tracking.mode != KV_REDIS_TRACKS_NOTHING;
-    }
-    call->host->unlock(call->host->arg);
-    add(text,
-        "connected_clients:%u\r\nmaxclients:%llu\r\nblocked_clients:%u\r\ntracking_clients:%u\r\n",
-        n,
-        (unsigned long long)facts->max_connections,
-        n_blocked,
-        n_tracking);
-    add(text, "pubsub_clients:%u\r\n", n_subscribed);
+    add_number(text, "connected_clients", all.n);
+    add_number(text, "maxclients", facts->max_connections);
+    add_number(text, "blocked_clients", all.n_blocked);
+    add_number(text, "tracking_clients", all.n_tracking);
+    add_number(text, "pubsub_clients", all.n_subscribed);
+    add_number(text, "client_recent_max_input_buffer", all.most_input_bytes);
+    add_number(text, "client_recent_max_output_buffer", all.most_output_bytes);
+    add_pause(call->host, text);
 }
 
 static void
 add_memory(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
-    (void)call;
     add(text, "used_memory:%llu\r\n", (unsigned long long)facts->used_bytes);
     add_human(text, "used_memory_human", facts->used_bytes);
     add(text, "used_memory_peak:%llu\r\n", (unsigned long long)facts->peak_bytes);
@@ -101,6 +146,16 @@ add_memory(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
     add(text, "maxmemory_policy:%s\r\n", kv_eviction_policy_name(facts->eviction_policy));
     add(text, "used_memory_rss:%llu\r\n", (unsigned long long)facts->memory.resident_bytes);
     add_human(text, "used_memory_rss_human", facts->memory.resident_bytes);
+    add_number(text, "total_system_memory", facts->system_bytes);
+    add_human(text, "total_system_memory_human", facts->system_bytes);
+    add_number(text, "used_memory_overhead", increase(facts->data_bytes, facts->used_bytes));
+    add_number(text, "mem_clients_normal", count_clients(call->host).bytes);
+    add_number(
+        text, "mem_fragmentation_bytes", increase(facts->used_bytes, facts->memory.resident_bytes));
+    add(text,
+        "mem_fragmentation_ratio:%.2f\r\n",
+        facts->used_bytes > 0 ? (double)facts->memory.resident_bytes / (double)facts->used_bytes
+                              : 0);
     add(text, "kvd_memory_limit:%llu\r\n", (unsigned long long)facts->memory.limit_bytes);
     for (size_t i = 0; i < KV_MEMORY_PARTS && facts->memory.parts[i].name; i++) {
         add(text,
@@ -113,11 +168,60 @@ add_memory(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
 static void
 add_persistence(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
-    (void)call;
     add(text,
         "loading:%d\r\nasync_loading:0\r\nrdb_bgsave_in_progress:0\r\nrdb_last_bgsave_status:ok\r\n"
         "aof_enabled:1\r\naof_rewrite_in_progress:0\r\naof_last_write_status:ok\r\n",
         !facts->is_serving);
+    /* As of LASTSAVE: each write is on disk before it is answered. */
+    add_number(text, "rdb_changes_since_last_save", 0);
+    add_number(text, "rdb_last_save_time", call->host->unix_us() / 1000000);
+    add_number(text, "rdb_saves", facts->snapshots);
+    add_number(text, "aof_base_size", facts->snapshot_bytes);
+    add_number(text, "aof_current_size", facts->snapshot_bytes + facts->log_bytes);
+}
+
+/* Under the host's lock, as is the next one. */
+static void
+add_totals(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    static const char *const names[KV_REDIS_TOTALS] = {
+        [KV_REDIS_ACCEPTED] = "total_connections_received",
+        [KV_REDIS_REQUESTS] = "total_commands_processed",
+        [KV_REDIS_RECEIVED_BYTES] = "total_net_input_bytes",
+        [KV_REDIS_SENT_BYTES] = "total_net_output_bytes",
+        [KV_REDIS_REFUSED] = "rejected_connections",
+        [KV_REDIS_EXPIRED_KEYS] = "expired_keys",
+        [KV_REDIS_EXPIRED_FIELDS] = "expired_subkeys",
+        [KV_REDIS_EVICTED_KEYS] = "evicted_keys",
+        [KV_REDIS_HITS] = "keyspace_hits",
+        [KV_REDIS_MISSES] = "keyspace_misses",
+    };
+
+    for (size_t i = 0; i < KV_REDIS_TOTALS; i++) {
+        const uint64_t total = facts->totals[i], reset = call->host->stats.reset_totals[i];
+
+        /* Some begin at 0 again when the node installs a snapshot. */
+        add_number(text, names[i], total >= reset ? total - reset : total);
+    }
+}
+
+static void
+add_rates(struct kv_redis_stats *stats, const struct kv_redis_facts *facts, struct text *text)
+{
+    double per_s[KV_REDIS_TOTALS];
+
+    if (facts->uptime_ms >= stats->newer.uptime_ms + 1000) {
+        stats->older = stats->newer;
+        stats->newer.uptime_ms = facts->uptime_ms;
+        memcpy(stats->newer.totals, facts->totals, sizeof facts->totals);
+    }
+    for (size_t i = 0; i < KV_REDIS_TOTALS; i++) {
+        per_s[i] = 1000 * (double)increase(stats->older.totals[i], facts->totals[i]) /
+                   (double)kv_max_u64(1, increase(stats->older.uptime_ms, facts->uptime_ms));
+    }
+    add(text, "instantaneous_ops_per_sec:%.0f\r\n", per_s[KV_REDIS_REQUESTS]);
+    add(text, "instantaneous_input_kbps:%.2f\r\n", per_s[KV_REDIS_RECEIVED_BYTES] / KV_KIB);
+    add(text, "instantaneous_output_kbps:%.2f\r\n", per_s[KV_REDIS_SENT_BYTES] / KV_KIB);
 }
 
 static void
@@ -126,18 +230,12 @@ add_stats(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct
     struct kv_redis_host *host = call->host;
     unsigned long long n_errors = 0;
 
-    add(text,
-        "total_connections_received:%llu\r\ntotal_commands_processed:%llu\r\n"
-        "total_net_input_bytes:%llu\r\ntotal_net_output_bytes:%llu\r\n"
-        "rejected_connections:%llu\r\nexpired_keys:%llu\r\nevicted_keys:%llu\r\n",
-        (unsigned long long)facts->accepted,
-        (unsigned long long)facts->requests,
-        (unsigned long long)facts->received_bytes,
-        (unsigned long long)facts->sent_bytes,
-        (unsigned long long)facts->refused,
-        (unsigned long long)facts->expired_keys,
-        (unsigned long long)facts->evicted_keys);
+    add_number(text, "tracking_total_keys", facts->tracked_keys);
+    add_number(text, "tracking_total_items", facts->tracked_items);
+    add_number(text, "tracking_total_prefixes", facts->tracked_prefixes);
     host->lock(host->arg);
+    add_totals(call, facts, text);
+    add_rates(&host->stats, facts, text);
     for (size_t i = 0; i < KV_REDIS_ERROR_WORDS_MAX; i++) {
         n_errors += host->stats.errors[i].count;
     }
@@ -185,11 +283,15 @@ static void
 add_keyspace(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
     (void)call;
-    if (facts->keys > 0) {
-        add(text,
-            "db0:keys=%llu,expires=%llu,avg_ttl=0\r\n",
-            (unsigned long long)facts->keys,
-            (unsigned long long)facts->expiring_keys);
+    for (unsigned i = 0; i < KV_REDIS_DATABASES; i++) {
+        if (facts->keyspace.keys[i] > 0) {
+            add(text,
+                "db%u:keys=%llu,expires=%llu,avg_ttl=0,subexpiry=%llu\r\n",
+                i,
+                (unsigned long long)facts->keyspace.keys[i],
+                (unsigned long long)facts->keyspace.expiring[i],
+                (unsigned long long)facts->keyspace.with_expiring_fields[i]);
+        }
     }
 }
 
@@ -212,6 +314,22 @@ add_commands(struct kv_redis_call *call, const struct kv_redis_facts *facts, str
                 calls > 0 ? (double)us / (double)calls : 0,
                 rejected,
                 (unsigned long long)kv_redis_total(call->host, row, KV_REDIS_FAILED));
+        }
+    }
+}
+
+static void
+add_latencies(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    (void)facts;
+    for (size_t row = 0; kv_redis_command_at(row); row++) {
+        if (kv_redis_total(call->host, row, KV_REDIS_CALLS) > 0) {
+            add(text,
+                "latency_percentiles_usec_%s:p50=%.3f,p99=%.3f,p99.9=%.3f\r\n",
+                kv_redis_command_at(row)->name,
+                (double)kv_redis_percentile_us(call->host, row, 50),
+                (double)kv_redis_percentile_us(call->host, row, 99),
+                (double)kv_redis_percentile_us(call->host, row, 99.9));
         }
     }
 }
@@ -246,13 +364,15 @@ static const struct section {
     {"cpu", "CPU", add_cpu},
     {"commandstats", "Commandstats", add_commands},
     {"errorstats", "Errorstats", add_errors},
+    {"latencystats", "Latencystats", add_latencies},
     {"cluster", "Cluster", add_cluster},
     {"keyspace", "Keyspace", add_keyspace},
 };
 
 static bool is_asked(const struct kv_redis_call *call, const char *section)
 {
-    const bool is_default = strcmp(section, "commandstats") != 0;
+    const bool is_default =
+        strcmp(section, "commandstats") != 0 && strcmp(section, "latencystats") != 0;
 
     for (uint32_t i = 1; i < call->n_words; i++) {
         if (kv_redis_is(call, i, section) || (is_default && kv_redis_is(call, i, "default")) ||
@@ -263,16 +383,25 @@ static bool is_asked(const struct kv_redis_call *call, const char *section)
     return is_default && call->n_words == 1;
 }
 
+static void hide_keys(struct kv_redis_facts *facts)
+{
+    facts->keys = 0;
+    facts->keyspace = (struct kv_keyspace_counts){0};
+    for (size_t i = KV_REDIS_EXPIRED_KEYS; i < KV_REDIS_TOTALS; i++) {
+        facts->totals[i] = 0;
+    }
+}
+
 /* Counts of all keys are for users that may read all keys. */
 static void find_visible_facts(struct kv_redis_call *call, struct kv_redis_facts *facts)
 {
     call->host->facts(call->host->arg, facts);
     if (!kv_redis_reads_all(call->client)) {
-        facts->keys = facts->expiring_keys = facts->expired_keys = facts->evicted_keys = 0;
+        hide_keys(facts);
     }
 }
 
-void kv_redis_translate_info(struct kv_redis_call *call)
+static void write_info(struct kv_redis_call *call)
 {
     struct kv_redis_facts facts = {0};
     struct text text = {.size = 0};
@@ -285,6 +414,13 @@ void kv_redis_translate_info(struct kv_redis_call *call)
         }
     }
     kv_redis_write_verbatim(call->out, kv_slice_of(text.bytes, text.size));
+}
+
+void kv_redis_translate_info(struct kv_redis_call *call)
+{
+    if (!call->host->awaits_facts || !call->host->awaits_facts(call)) {
+        write_info(call);
+    }
 }
 
 /* ---------------------------------------------------------------- short ones */
@@ -416,67 +552,4 @@ void kv_redis_translate_latency_doctor(struct kv_redis_call *call)
     kv_redis_write_verbatim(
         call->out,
         kv_slice_str("kvd keeps latencies as metrics: see /metrics on its http port.\n"));
-}
-
-/* ---------------------------------------------------------------- slowlog */
-
-static void write_slow(const struct kv_redis_slow *slow, struct kv_redis_out *out)
-{
-    const uint8_t *p = slow->words;
-
-    kv_redis_write_array(out, 6);
-    kv_redis_write_integer(out, (int64_t)slow->id);
-    kv_redis_write_integer(out, (int64_t)slow->at_s);
-    kv_redis_write_integer(out, (int64_t)slow->duration_us);
-    kv_redis_write_array(out, slow->n_words);
-    for (uint32_t i = 0; i < slow->n_words; i++) {
-        const uint32_t size = kv_get_u32(p);
-
-        kv_redis_write_bulk(out, kv_slice_of(p + 4, size));
-        p += 4 + size;
-    }
-    kv_redis_write_string(out, slow->address);
-    kv_redis_write_string(out, slow->name);
-}
-
-void kv_redis_translate_slowlog_get(struct kv_redis_call *call)
-{
-    struct kv_redis_host *host = call->host;
-    int64_t limit = 10;
-    uint64_t n;
-
-    if (call->n_words > 3 || (call->n_words == 3 && !kv_redis_integer(call, 2, &limit))) {
-        if (call->n_words > 3) {
-            kv_redis_write_error(call->out,
-                                 "ERR wrong number of arguments for 'slowlog|get' command");
-        }
-        return;
-    }
-    if (limit < -1) {
-        kv_redis_write_error(call->out, "ERR count should be greater than or equal to -1");
-        return;
-    }
-    host->lock(host->arg);
-    n = host->next_slow - host->first_slow;
-    n = limit >= 0 && (uint64_t)limit < n ? (uint64_t)limit : n;
-    kv_redis_write_array(call->out, n);
-    for (uint64_t i = 1; i <= n; i++) {
-        write_slow(&host->slow[(host->next_slow - i) % KV_REDIS_SLOW_MAX], call->out);
-    }
-    host->unlock(host->arg);
-}
-
-void kv_redis_translate_slowlog_len(struct kv_redis_call *call)
-{
-    struct kv_redis_host *host = call->host;
-
-    host->lock(host->arg);
-    kv_redis_write_integer(call->out, (int64_t)(host->next_slow - host->first_slow));
-    host->unlock(host->arg);
-}
-
-void kv_redis_translate_slowlog_reset(struct kv_redis_call *call)
-{
-    kv_redis_forget_slow(call->host);
-    kv_redis_write_text(call->out, "OK");
 }

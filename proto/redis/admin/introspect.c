@@ -3,6 +3,8 @@
 #include "proto/redis/data/stream.h"
 #include "proto/redis/glob.h"
 
+#include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 
 /* Whether the row is a part of another one, as client|id is. */
@@ -260,8 +262,8 @@ static void write_row(const struct kv_redis_command *command, struct kv_redis_ou
     kv_redis_write_integer(out, keys.last);
     kv_redis_write_integer(out, keys.step);
     write_categories(command, out);
-    kv_redis_write_array(out, 0); /* tips for clients of a cluster */
-    kv_redis_write_array(out, 0); /* specifications of keys, which the positions say */
+    kv_redis_write_set(out, 0); /* tips for clients of a cluster */
+    kv_redis_write_set(out, 0); /* specifications of keys, which the positions say */
 }
 
 static void write_command(const struct kv_redis_command *command, struct kv_redis_out *out)
@@ -418,9 +420,15 @@ void kv_redis_translate_command_list(struct kv_redis_call *call)
 void kv_redis_write_help(const struct kv_redis_command *command, struct kv_redis_out *out)
 {
     const size_t size = strlen(command->name) + 1;
+    char title[96];
 
+    (void)snprintf(
+        title, sizeof title, "%s <subcommand> [<arg> ...]. The subcommands are:", command->name);
     kv_redis_write_array(out, count_parts(command) + 1);
-    kv_redis_write_text(out, "The subcommands are:");
+    for (size_t i = 0; i + 1 < size; i++) {
+        title[i] = (char)toupper((unsigned char)title[i]);
+    }
+    kv_redis_write_text(out, title);
     for (size_t i = 0; kv_redis_command_at(i); i++) {
         if (kv_redis_is_part_of(kv_redis_command_at(i), command)) {
             kv_redis_write_text(out, kv_redis_command_at(i)->name + size);

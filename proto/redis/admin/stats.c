@@ -107,6 +107,7 @@ void kv_redis_tally_add(struct kv_redis_tally *tally,
     add(&counts[call->has_run ? KV_REDIS_FAILED : KV_REDIS_REJECTED], is_error);
     if (call->has_run) {
         count_call(counts, duration_ns / 1000);
+        kv_redis_logs_note(call, duration_ns / 1000, answer.size);
     }
     /* The time of a transaction is that of its EXEC. */
     for (uint32_t i = 0; i < call->n_parts; i++) {
@@ -129,12 +130,33 @@ uint64_t kv_redis_total(const struct kv_redis_host *host, size_t row, unsigned c
     return sum;
 }
 
+uint64_t kv_redis_percentile_us(const struct kv_redis_host *host, size_t row, double percent)
+{
+    const double wanted = (double)kv_redis_total(host, row, KV_REDIS_CALLS) * percent / 100;
+    unsigned found = 0;
+    uint64_t sum = 0;
+
+    for (unsigned i = KV_REDIS_FIRST_BUCKET; i < KV_REDIS_COUNTERS && (double)sum < wanted; i++) {
+        const uint64_t n = kv_redis_total(host, row, i);
+
+        sum += n;
+        found = n > 0 ? i - KV_REDIS_FIRST_BUCKET : found;
+    }
+    return UINT64_C(1) << found;
+}
+
 void kv_redis_translate_resetstat(struct kv_redis_call *call)
 {
     struct kv_redis_host *host = call->host;
+    struct kv_redis_facts facts = {0};
 
+    if (host->awaits_facts && host->awaits_facts(call)) {
+        return;
+    }
+    host->facts(host->arg, &facts);
     host->lock(host->arg);
     host->stats.resets++;
+    memcpy(host->stats.reset_totals, facts.totals, sizeof facts.totals);
     memset(host->stats.errors, 0, sizeof host->stats.errors);
     host->unlock(host->arg);
     kv_redis_write_text(call->out, "OK");

@@ -20,6 +20,27 @@ enum kv_redis_counter {
     KV_REDIS_COUNTERS = KV_REDIS_FIRST_BUCKET + 24,
 };
 
+/* Counts of the node since its start. */
+enum kv_redis_total {
+    KV_REDIS_ACCEPTED,
+    KV_REDIS_REQUESTS,
+    KV_REDIS_RECEIVED_BYTES,
+    KV_REDIS_SENT_BYTES,
+    KV_REDIS_REFUSED,
+    KV_REDIS_EXPIRED_KEYS, /* from here on they tell of all keys */
+    KV_REDIS_EXPIRED_FIELDS,
+    KV_REDIS_EVICTED_KEYS,
+    KV_REDIS_HITS,
+    KV_REDIS_MISSES,
+    KV_REDIS_TOTALS,
+};
+
+/* The totals at some time. */
+struct kv_redis_sample {
+    uint64_t uptime_ms;
+    uint64_t totals[KV_REDIS_TOTALS];
+};
+
 struct kv_redis_tally {
     struct kv_redis_tally *next;
     _Atomic uint64_t resets; /* fewer than the host's: the counts are void */
@@ -35,6 +56,8 @@ struct kv_redis_spike {
 struct kv_redis_stats {
     struct kv_redis_tally *tallies;
     _Atomic uint64_t resets;
+    uint64_t reset_totals[KV_REDIS_TOTALS]; /* at the last CONFIG RESETSTAT */
+    struct kv_redis_sample older, newer;    /* of two INFO that were at least a second apart */
     struct kv_redis_error_count {
         char word[16];
         uint64_t count; /* 0: this and the later ones are free */
@@ -54,5 +77,7 @@ void kv_redis_tally_add(struct kv_redis_tally *tally,
                         uint64_t duration_ns);
 /* Adds up a counter of a row of the table. Any thread. */
 uint64_t kv_redis_total(const struct kv_redis_host *host, size_t row, unsigned counter);
+/* Returns the bound of the bucket in which a percentile of a row's times lies. Any thread. */
+uint64_t kv_redis_percentile_us(const struct kv_redis_host *host, size_t row, double percent);
 
 #endif

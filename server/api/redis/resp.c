@@ -119,6 +119,9 @@ static struct kv_redis_call *translate(struct resp_conn *resp,
 
     resp->client.lacks_channels =
         status->machine_version < CHANNELS_VERSION && !status->awaits_version;
+    resp->client.version = status->machine_version < 11 && !status->awaits_version
+                               ? KV_REDIS_VERSION_BEFORE_11
+                               : KV_REDIS_VERSION;
     resp->client.pause_ns = resp->conn.thread->now_ns + KV_NET_SLICE_NS;
     if (call) {
         kv_redis_translate_more(call, out);
@@ -166,6 +169,18 @@ static bool is_slice_over(const struct resp_conn *resp)
     return resp->conn.thread->server->options.now_ns() >= resp->client.pause_ns;
 }
 
+static bool has_client_pause(const struct kv_redis_call *call)
+{
+    for (uint32_t i = 0; call->request && i < call->n_parts; i++) {
+        const struct kv_redis_call *part = call->parts[i];
+
+        if (part->has_run && strcmp(kv_redis_name_of_command(part), "client|pause") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* One command, and those of *rest that go with it. What it answers at once goes out, or is held
  * until its turn. */
 static int run(struct resp_conn *resp,
@@ -176,6 +191,7 @@ static int run(struct resp_conn *resp,
     struct kv_buf *to = kv_pipeline_begin_answer(&resp->conn);
     const size_t before = to->size;
     struct kv_redis_out out = {.to = to};
+    const bool was_paused = kv_resp_is_paused(&resp->conn, KV_COMMAND_WRITE);
     struct kv_redis_call *call = translate(resp, &batch, words, &out);
 
     resp->paused.call = NULL;
@@ -190,6 +206,8 @@ static int run(struct resp_conn *resp,
         kv_conn_yield(&resp->conn);
     }
     atomic_store_explicit(&resp->client.spoke_ns, resp->conn.thread->now_ns, memory_order_relaxed);
+    atomic_store_explicit(&resp->client.shown, call->command, memory_order_relaxed);
+    resp->began_pause = !was_paused && has_client_pause(call);
     kv_stats_add(&resp->conn.thread->stats.requests, 1);
     kv_redis_monitor(call);
     /* A larger command has no copy, and is gone from the input. */
@@ -358,7 +376,6 @@ static void end_subscription(struct resp_conn *resp, const struct kv_net_request
 static void done(struct kv_conn *conn, struct kv_net_request *request)
 {
     struct resp_conn *resp = resp_of(conn);
-    const struct kv_redis_call *call = request->owner;
 
     if (request->is_subscription) {
         end_subscription(resp, request);
@@ -366,10 +383,6 @@ static void done(struct kv_conn *conn, struct kv_net_request *request)
     }
     if (kv_resp_is_blocked(conn, request)) {
         resp->client.is_blocked = false;
-    } else if (!((struct kv_pipeline_command *)request)->goes_on && !call->step &&
-               !(call->group && call->group->is_refused)) {
-        kv_redis_note_time(
-            resp->client.host, &resp->client, call, conn->thread->now_ns - request->arrived_ns);
     }
     kv_pipeline_done(conn, request);
 }

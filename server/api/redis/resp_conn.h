@@ -81,6 +81,8 @@ struct resp_conn {
     uint64_t leader_id, leader_term;
     struct resp_dialog dialog;
     struct resp_paused paused;
+    uint64_t stale_status, stale_since_ns; /* of a command that waits for a newer status */
+    bool began_pause; /* the last command is an EXEC that has begun a CLIENT PAUSE */
     /* What client.user was found by. */
     uint64_t directory_number, identity;
     /* Of the pop that waits: the directory by which the user may do it; 0: by none. */

@@ -91,6 +91,25 @@ static void fill_cpu(struct kv_redis_facts *facts)
     }
 }
 
+static void fill_totals(const struct kv_node_status *status,
+                        const struct kv_stats_total *stats,
+                        uint64_t totals[KV_REDIS_TOTALS])
+{
+    totals[KV_REDIS_ACCEPTED] = stats->accepted;
+    totals[KV_REDIS_REQUESTS] = stats->requests;
+    totals[KV_REDIS_RECEIVED_BYTES] = stats->received_bytes;
+    totals[KV_REDIS_SENT_BYTES] = stats->sent_bytes;
+    totals[KV_REDIS_REFUSED] = stats->refused;
+    for (size_t i = 0; i <= KV_LATENESS_BUCKETS; i++) {
+        totals[KV_REDIS_EXPIRED_KEYS] += status->lateness.counts[i];
+    }
+    totals[KV_REDIS_EXPIRED_KEYS] -= status->keyspace.expired_fields;
+    totals[KV_REDIS_EXPIRED_FIELDS] = status->keyspace.expired_fields;
+    totals[KV_REDIS_EVICTED_KEYS] = status->evictions;
+    totals[KV_REDIS_HITS] = status->keyspace.hits;
+    totals[KV_REDIS_MISSES] = status->keyspace.misses;
+}
+
 static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
 {
     struct kv_server *server = arg;
@@ -101,8 +120,13 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
     *ret_facts = (struct kv_redis_facts){
         .uptime_ms = server->status.uptime_ms,
         .keys = server->status.keys,
-        .expiring_keys = server->status.expiring,
-        .evicted_keys = server->status.evictions,
+        .keyspace = server->status.keyspace,
+        .tracked_keys = server->status.tracked_keys,
+        .tracked_items = server->status.tracked_items,
+        .tracked_prefixes = server->status.tracked_prefixes,
+        .log_bytes = server->status.wal_bytes,
+        .snapshot_bytes = server->status.snapshot_bytes,
+        .snapshots = server->status.snapshots_taken,
         .scripts = server->status.scripts,
         .libraries = server->status.libraries,
         .functions = server->status.functions,
@@ -123,19 +147,33 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
         .is_serving = server->status.serving,
     };
     fill_members(&server->status, ret_facts);
-    for (size_t i = 0; i <= KV_LATENESS_BUCKETS; i++) {
-        ret_facts->expired_keys += server->status.lateness.counts[i];
-    }
+    fill_totals(&server->status, &stats, ret_facts->totals);
     uv_mutex_unlock(&server->lock);
     (void)read_address(server->options.config->advertise_redis, &ret_facts->self);
     fill_cpu(ret_facts);
-    ret_facts->connections = stats.connections;
-    ret_facts->accepted = stats.accepted;
-    ret_facts->refused = stats.refused;
-    ret_facts->requests = stats.requests;
-    ret_facts->received_bytes = stats.received_bytes;
-    ret_facts->sent_bytes = stats.sent_bytes;
+    ret_facts->system_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
     ret_facts->max_connections = server->options.max_connections;
+}
+
+/* Any status that the core publishes from now on has all writes that the client has seen. */
+static bool awaits_facts(struct kv_redis_call *call)
+{
+    struct resp_conn *resp = KV_CONTAINER_OF(call->client, struct resp_conn, client);
+    struct kv_server *server = call->host->arg;
+
+    if (call->client->runs_exec || call->client->slices || !server->get_status) {
+        return false;
+    }
+    if (!call->is_partial) {
+        resp->stale_status = server->status_version;
+        resp->stale_since_ns = server->options.now_ns();
+        server->wants_status = true;
+        kv_wakeup_send(&server->wake);
+    }
+    call->is_partial =
+        server->status_version == resp->stale_status &&
+        (server->options.now_ns() - resp->stale_since_ns) / 1000000 < KV_REDIS_FACTS_WAIT_MS;
+    return call->is_partial;
 }
 
 /* Host and port of one end; false: it is not known any more. */
@@ -193,6 +231,10 @@ void kv_resp_note_usage(struct resp_conn *resp)
     note(&resp->usage.input_bytes, conn->in.size - conn->in_start);
     note(&resp->usage.input_free_bytes, conn->in.capacity - conn->in.size);
     note(&resp->usage.output_bytes, output_bytes);
+    note(&resp->usage.output_room_bytes, conn->out.small.capacity);
+    if (output_bytes > resp->usage.output_peak_bytes) {
+        note(&resp->usage.output_peak_bytes, output_bytes);
+    }
     note(&resp->usage.queued_bytes, resp->client.queued.size);
     note(&resp->usage.total_bytes,
          sizeof *resp + conn->in.capacity + output_bytes + conn->protocol_bytes);
@@ -219,6 +261,7 @@ static void open_host(struct kv_server *server)
                                    .unix_us = unix_us,
                                    .now_ns = server->options.now_ns,
                                    .facts = fill_facts,
+                                   .awaits_facts = awaits_facts,
                                    .wake = wake,
                                    .usage = usage_of,
                                    .cluster_name = server->options.config->cluster,

@@ -56,11 +56,15 @@ static bool act_on_all(struct kv_store *store, const struct kv_record *record, e
 
 static void count_expiring(struct kv_store *store, const struct kv_record *record, int by)
 {
-    if (record->has_expiry && !record->is_element) {
-        struct kv_slice key = kv_record_key(record);
-        const uint8_t database = kv_keyspace_split(&key);
+    struct kv_slice key = kv_record_key(record);
+    const uint8_t number = kv_keyspace_split(&key);
+    const uint8_t database = number < KV_REDIS_DATABASES ? number : 0;
 
-        store->counts.expiring[database < KV_REDIS_DATABASES ? database : 0] += (uint64_t)by;
+    if (record->has_expiry && !record->is_element) {
+        store->counts.expiring[database] += (uint64_t)by;
+    }
+    if (record->has_fields && record->type == KV_MACHINE_TYPE_HASH) {
+        store->counts.with_expiring_fields[database] += (uint64_t)by;
     }
 }
 

@@ -1,13 +1,18 @@
 """What operators and their tools ask a node through the port of redis."""
 
 import re
+import shutil
+import socket
+import subprocess
 import time
+from contextlib import suppress
+from urllib.request import urlopen
 
 import pytest
 import redis
 
 from kvcluster import HOST, WITH_REDIS, Cluster, wait_until
-from resp import Resp, decode, encode
+from resp import Resp, decode, encode, say
 
 
 @pytest.fixture(params=[0, 2], ids=["core", "threads"])
@@ -51,6 +56,96 @@ def test_a_pause_holds_commands_until_its_end(node):
         admin.client_pause(100)
         assert admin.get("k") == b"1"
         assert time.monotonic() - began >= 0.1
+
+
+def test_a_pause_begins_after_its_transaction(node):
+    with raw(node) as writer, tool(node) as admin:
+        for line in "MULTI", "INCR n", "CLIENT PAUSE 600000 WRITE", "INCR n":
+            say(writer, line)
+        assert decode(writer.call("EXEC")) == [1, b"OK", 2]
+        writer.send(encode("INCR", "n"))
+        wait_until(lambda: admin.info()["blocked_clients"] == 1, "the write is held")
+        assert admin.info()["paused_actions"] == "write"
+        admin.client_unpause()
+        assert decode(writer.read()) == 3
+        assert (admin.info()["blocked_clients"], admin.info()["paused_actions"]) == (0, "none")
+
+
+def test_hits_and_databases_are_counted_as_in_redis(node, request):
+    def counts(client):
+        return re.findall(rb"keyspace_\w+:\d+|db\d+:keys=\d+,expires=\d+", client.call("INFO"))
+
+    with raw(node) as ours, Resp(request.getfixturevalue("redis")) as theirs:
+        for lines in ("FLUSHALL,GET x,CONFIG RESETSTAT", "SET s v EX 99,HSET h f v,RPUSH l a",
+                      "GET s", "GET x", "MGET s x y", "HGET h x", "HGETALL x", "EXISTS s x",
+                      "LRANGE l 0 -1", "SISMEMBER x a", "ZSCORE x a", "STRLEN s", "INCR n",
+                      "MULTI,HSET h g v,GET s,GET x,EXEC", "EVAL redis.call('get','x') 0",
+                      "MOVE s 3", "SELECT 3,SET t v,EXPIRE t 99", "PERSIST s", "FLUSHDB"):
+            for line in re.split(",(?=[A-Z])", lines):
+                assert say(ours, line) == say(theirs, line)
+            assert counts(ours) == counts(theirs), lines
+
+
+def test_expiring_fields_are_counted_apart_from_keys(node):
+    with raw(node) as client, tool(node) as admin:
+        say(client, "HSET h a 1 b 2")
+        say(client, "HEXPIRE h 999 FIELDS 1 a")
+        assert [admin.info()["db0"][name] for name in ("expires", "subexpiry")] == [0, 1]
+        say(client, "HPEXPIRE h 1 FIELDS 1 a")
+        wait_until(lambda: admin.info()["expired_subkeys"] == 1, "the field expires")
+        assert admin.info()["expired_keys"] == admin.info()["db0"]["subexpiry"] == 0
+
+
+def test_the_dashboard_of_redis_exporter_has_data(node):
+    program = shutil.which("prometheus-redis-exporter") or pytest.skip("it is not installed")
+    with tool(node) as client, socket.create_server((HOST, 0)) as spare:
+        port = spare.getsockname()[1]
+        client.set("k", 1, ex=999)
+        client.mget("k", "x", "y")
+
+    def scrape():
+        with suppress(OSError), urlopen(f"http://{HOST}:{port}/metrics") as page:
+            return dict(re.findall(r"^redis_(\S+) (\S+)$", page.read().decode(), re.M))
+
+    with subprocess.Popen([program, f"-redis.addr={HOST}:{node.ports['redis']}",
+                           f"-web.listen-address={HOST}:{port}"]) as exporter:
+        try:
+            series = wait_until(scrape, "the exporter answers")
+        finally:
+            exporter.kill()
+    exact = {"up": 1, "keyspace_hits_total": 1, "keyspace_misses_total": 2, "blocked_clients": 0,
+             'db_keys{db="db0"}': 1, 'db_keys_expiring{db="db0"}': 1, "evicted_keys_total": 0,
+             "expired_keys_total": 0, 'commands_total{cmd="mget"}': 1}
+    assert {name: float(series[name]) for name in exact} == exact
+    for name in ("connected_clients", "memory_used_bytes", "memory_used_rss_bytes",
+                 "mem_fragmentation_ratio", "net_input_bytes_total", "net_output_bytes_total",
+                 'commands_duration_seconds_total{cmd="set"}',
+                 'latency_percentiles_usec{cmd="set",quantile="99"}'):
+        assert float(series[name]) > 0
+
+
+def test_the_slow_log_shortens_commands_and_has_a_length(node):
+    with raw(node) as client:
+        say(client, "CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 2")
+        client.call("ECHO", "x" * 200)
+        client.call("DEL", *"w" * 39)
+        client.call("AUTH", "default", "secret")
+        assert [entry[3] for entry in decode(say(client, "SLOWLOG GET"))] == [
+            [b"DEL", *[b"w"] * 30, b"... (9 more arguments)"],
+            [b"ECHO", b"x" * 128 + b"... (72 more bytes)"]]
+        assert b"negative" in say(client, "CONFIG SET slowlog-max-len -1")
+
+
+def test_large_commands_are_logged(node):
+    with raw(node) as client:
+        client.call("SET", "k", "v" * 2000000)
+        size = len(client.call("GET", "k"))
+        for log, expected in ("large-request", (2000004, b"SET")), ("large-reply", (size, b"GET")):
+            [entry] = decode(client.call("COMMANDLOG", "GET", -1, log))
+            assert (entry[2], entry[3][0]) == expected
+            client.call("COMMANDLOG", "RESET", log)
+            assert decode(client.call("COMMANDLOG", "LEN", log)) == 0
+        assert b"large-reply" in say(client, "COMMANDLOG LEN other")
 
 
 def test_commands_and_errors_are_counted(node):

@@ -32,7 +32,7 @@ OF_EVERY_USER = OPEN | set("""
     acl|cat acl|genpass acl|whoami asking client|getname client|getredir client|id client|info
     client|no-evict client|no-touch client|reply client|setinfo client|setname client|tracking
     client|caching pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels
-    pubsub|shardnumsub sunsubscribe migrate
+    pubsub|shardnumsub sunsubscribe migrate client|capa
     client|trackinginfo cluster|count-failure-reports cluster|countkeysinslot cluster|getkeysinslot
     cluster|info cluster|keyslot cluster|links cluster|myid cluster|myshardid cluster|nodes
     cluster|replicas cluster|shards cluster|slaves cluster|slots command|count command|docs
@@ -49,7 +49,7 @@ OF_OPERATORS = set("""
     bgrewriteaof bgsave client|kill client|list client|pause client|unblock client|unpause
     config|resetstat config|rewrite config|set failover latency|reset memory|purge replicaof save
     script|flush shutdown slaveof sync psync replconf
-    slowlog|len slowlog|reset""".split())
+    slowlog|len slowlog|reset commandlog|len commandlog|reset""".split())
 # Valid words, where a "1" in each place is not.
 WORDS = {
     "blmove": "a b left left 1", "blmpop": "1 1 a left", "bzmpop": "1 1 a min", "copy": "a b",
@@ -330,7 +330,7 @@ def test_names_and_counts_are_those_that_the_user_may_read(root, user):
         assert decode(say(client, "KEYS *")) == decode(say(client, "SCAN 0"))[1] == [b"m1", b"m2"]
         assert say(client, "DBSIZE") == b":2\r\n"
         assert {decode(say(client, "RANDOMKEY")) for _ in range(20)} <= {b"m1", b"m2"}
-    wait_until(lambda: b"keys=8" in say(root, "INFO keyspace"), "root sees the count")
+    assert say(root, "INFO keyspace").count(b":keys=4,") == 2
     assert b"keys=" not in say(client, "INFO keyspace")
     assert decode(say(client, "MEMORY STATS"))[3] == 0
 

@@ -78,38 +78,27 @@ static void test_places_have_a_size(void **state)
 static void test_slow_commands(void **state)
 {
     struct kv_redis_host *host = *state;
-    struct kv_slice words[40];
+    struct kv_redis_log *log = &host->logs[KV_REDIS_LOG_SLOW];
+    const struct kv_slice word = kv_slice_str("ping");
     struct kv_redis_client client = {.address = "1.2.3.4:5"};
-    struct kv_redis_call call = {.words = words, .n_words = 2};
-    char text[200];
+    const struct kv_redis_call call = {
+        .words = &word, .n_words = 1, .host = host, .client = &client};
 
-    memset(text, 'x', sizeof text);
-    words[0] = kv_slice_str("get");
-    words[1] = kv_slice_of(text, sizeof text);
-    kv_redis_note_time(host, &client, &call, 1000);
-    assert_int_equal(host->next_slow, 0);
-    kv_redis_note_time(host, &client, &call, KV_REDIS_SLOW_US * 1000);
-    assert_int_equal(host->next_slow, 1);
-    assert_int_equal(host->slow[0].duration_us, KV_REDIS_SLOW_US);
-    assert_string_equal(host->slow[0].address, "1.2.3.4:5");
-    assert_memory_equal(host->slow[0].words + 4, "get", 3);
-    assert_int_equal(kv_get_u32(host->slow[0].words + 7), 128 + strlen("... (72 more bytes)"));
-    /* Of many words the last one says how many more there were, as in redis. */
-    for (unsigned i = 0; i < 40; i++) {
-        words[i] = kv_slice_str("w");
-    }
-    call.n_words = 40;
-    kv_redis_note_time(host, &client, &call, KV_REDIS_SLOW_US * 1000);
-    assert_int_equal(host->slow[1].n_words, 32);
-    assert_memory_equal(host->slow[1].words + 31 * 5 + 4, "... (9 more arguments)", 22);
+    kv_redis_logs_note(&call, KV_REDIS_SLOW_US - 1, 0);
+    assert_int_equal(log->n, 0);
     for (unsigned i = 0; i < 2 * KV_REDIS_SLOW_MAX; i++) {
-        kv_redis_note_time(host, &client, &call, KV_REDIS_SLOW_US * 1000);
+        kv_redis_logs_note(&call, KV_REDIS_SLOW_US, 0);
     }
-    assert_int_equal(host->next_slow - host->first_slow, KV_REDIS_SLOW_MAX);
-    host->slower_than_us = -1;
-    kv_redis_forget_slow(host);
-    kv_redis_note_time(host, &client, &call, UINT64_MAX);
-    assert_int_equal(host->next_slow, host->first_slow);
+    assert_int_equal(log->n, KV_REDIS_SLOW_MAX);
+    log->threshold = -1;
+    kv_redis_logs_note(&call, UINT64_MAX, 0);
+    assert_int_equal(log->next_id, 2 * KV_REDIS_SLOW_MAX);
+    log->threshold = 0;
+    log->n_max = INT64_MAX;
+    for (unsigned i = 0; i < 100000; i++) {
+        kv_redis_logs_note(&call, 0, 0);
+    }
+    assert_in_range(log->bytes, KV_REDIS_LOG_BYTES_MAX - KV_KIB, KV_REDIS_LOG_BYTES_MAX);
 }
 
 static bool matches(const char *pattern, const char *text)
