@@ -91,9 +91,10 @@ static void write_counted_keys(struct kv_redis_call *call, const struct kv_redis
     const struct kv_slice *words = call->words + 2;
     const int64_t at = count_position(command);
     const bool has_other = command->keys == KV_REDIS_KEYS_ONE_AND_COUNTED;
+    const int64_t step = strcmp(command->name, "msetex") == 0 ? 2 : 1;
     int64_t n;
 
-    if (!kv_int64_parse(words[at], &n) || n < 1 || n > (int64_t)call->n_words - 3 - at) {
+    if (!kv_int64_parse(words[at], &n) || n < 1 || n > ((int64_t)call->n_words - 3 - at) / step) {
         if (kv_redis_has_flag(command, "no_mandatory_keys")) {
             kv_redis_write_array(call->out, 0);
             return;
@@ -105,8 +106,8 @@ static void write_counted_keys(struct kv_redis_call *call, const struct kv_redis
     if (has_other) {
         write_key(call, command, words[1]);
     }
-    for (int64_t i = 1; i <= n; i++) {
-        write_key(call, command, words[at + i]);
+    for (int64_t i = 0; i < n; i++) {
+        write_key(call, command, words[at + 1 + i * step]);
     }
 }
 

@@ -262,6 +262,8 @@ def test_commands_tell_their_keys_and_categories(node):
             [[key, [b"RO", b"access"]] for key in (b"a", b"b")]
         assert decode(client.call("COMMAND", "GETKEYSANDFLAGS", "INCR", "a")) == \
             [[b"a", [b"RW", b"access", b"update"]]]
+        assert decode(say(client, "COMMAND GETKEYS MSETEX 2 a 1 b 2 EX 9")) == [b"a", b"b"]
+        assert b"Invalid arguments" in say(client, "COMMAND GETKEYS MSETEX 2 a 1")
         assert decode(client.call("COMMAND", "LIST", "FILTERBY", "ACLCAT", "transaction")) == \
             [b"discard", b"exec", b"multi", b"unwatch", b"watch"]
         assert decode(client.call("COMMAND", "LIST", "FILTERBY", "MODULE", "any")) == []
