@@ -199,9 +199,13 @@ add_totals(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
 
     for (size_t i = 0; i < KV_REDIS_TOTALS; i++) {
         const uint64_t total = facts->totals[i], reset = call->host->stats.reset_totals[i];
-
         /* Some begin at 0 again when the node installs a snapshot. */
-        add_number(text, names[i], total >= reset ? total - reset : total);
+        const uint64_t n = total >= reset ? total - reset : total;
+
+        add_number(text, names[i], n);
+        if (i == KV_REDIS_EXPIRED_FIELDS) {
+            add_number(text, "expired_fields", n); /* its name in Valkey */
+        }
     }
 }
 
@@ -286,7 +290,7 @@ add_keyspace(struct kv_redis_call *call, const struct kv_redis_facts *facts, str
     for (unsigned i = 0; i < KV_REDIS_DATABASES; i++) {
         if (facts->keyspace.keys[i] > 0) {
             add(text,
-                "db%u:keys=%llu,expires=%llu,avg_ttl=0,subexpiry=%llu\r\n",
+                "db%u:keys=%llu,expires=%llu,avg_ttl=0,keys_with_volatile_items=%llu\r\n",
                 i,
                 (unsigned long long)facts->keyspace.keys[i],
                 (unsigned long long)facts->keyspace.expiring[i],

@@ -331,12 +331,16 @@ static int weigh_key(void *arg, const struct kv_need *need)
     if (large.count > 0 && large.bytes / large.count >= LONG_ELEMENT_BYTES) {
         weighing->bytes +=
             large.bytes / large.count * kv_min_u64(large.count, weighing->n_elements);
+    } else if (record && record->type == KV_MACHINE_TYPE_STRING) {
+        weighing->bytes +=
+            kv_min_u64(record->value_size, weighing->n_elements * KV_BITMAP_ELEMENT_BYTES);
     }
     return 0;
 }
 
 /* An element is one unit of work, whatever its size. So a loop of calls that compare long elements
- * could run for hours. They cost steps by the mean size in their collection. */
+ * could run for hours. They cost steps by the mean size in their collection. A bitmap costs
+ * steps by its bytes. */
 static void charge_long_elements(struct script *script, const Kv__Request *request, uint64_t work)
 {
     struct weighing weighing = {.store = &script->machine->store, .n_elements = work - 1};

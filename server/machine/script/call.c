@@ -79,6 +79,11 @@ static bool is_callable(const struct kv_redis_command *command)
            (!kv_redis_has_flag(command, "noscript") || kv_redis_has_flag(command, "blocking"));
 }
 
+static bool awaits_replicas(const struct kv_redis_call *call)
+{
+    return call->command->translate == kv_redis_translate_wait && !kv_redis_is_released(call);
+}
+
 void kv_script_init_calls(struct kv_script_engine *engine)
 {
     struct kv_redis_host *host = &engine->host;
@@ -231,7 +236,7 @@ static const char *admit(lua_State *lua, struct kv_redis_call *call)
         return is_known(call) ? "ERR Wrong number of args calling Redis command from script"
                               : "ERR Unknown Redis command called from script";
     }
-    if (!kv_redis_rows_have(&engine->callable, call->command)) {
+    if (!kv_redis_rows_have(&engine->callable, call->command) && !awaits_replicas(call)) {
         return "ERR This Redis command is not allowed from script";
     }
     if (is_denied(engine, call->command)) {
@@ -245,7 +250,8 @@ static const char *admit(lua_State *lua, struct kv_redis_call *call)
     return NULL;
 }
 
-/* INFO tells of a node. Scripts ask it for the version. */
+/* INFO tells of a node. Scripts ask it for the version. WAIT cannot wait here, and counts no
+ * replica: the nodes know of different ones. */
 static void translate(struct kv_redis_call *call)
 {
     if (call->command->translate == kv_redis_translate_info) {
@@ -253,6 +259,10 @@ static void translate(struct kv_redis_call *call)
                                 kv_slice_str(kv_redis_is_released(call)
                                                  ? INFO(KV_SCRIPT_REDIS_VERSION)
                                                  : INFO(KV_SCRIPT_REDIS_VERSION_11)));
+    } else if (awaits_replicas(call)) {
+        kv_redis_write_raw(
+            call->out,
+            kv_slice_str(is_named(call->command, "wait") ? ":0\r\n" : "*2\r\n:0\r\n:0\r\n"));
     } else {
         call->command->translate(call);
     }

@@ -1,4 +1,5 @@
 /* From a text to its image: the first line, the compiler, and the functions of a library. */
+#define _GNU_SOURCE /* memmem */
 #include "server/machine/script/internal.h"
 
 #include "common/format.h"
@@ -209,10 +210,26 @@ static const struct {
                "flags"},
 };
 
+/* Tells whether the library that is being loaded calls the function by Valkey's name. */
+static bool says_server(void)
+{
+    static const char name[] = "server.register_function";
+    const struct kv_script_kept *kept = kv_script_running()->compiled;
+
+    if (!kept || kv_lua_version() < 11) {
+        return false;
+    }
+    kv_lua_charge(kept->image.text.bytes.size);
+    return memmem(kept->image.text.bytes.data, kept->image.text.bytes.size, name, sizeof name - 1);
+}
+
 static void require(lua_State *lua, bool holds, const char *error)
 {
     if (!holds) {
-        (void)kv_script_raise(lua, lua_pushfstring(lua, "ERR %s", error));
+        const char *text = lua_pushfstring(lua, "ERR %s", error);
+
+        (void)kv_script_raise(lua,
+                              says_server() ? luaL_gsub(lua, text, "redis.", "server.") : text);
         __builtin_unreachable();
     }
 }

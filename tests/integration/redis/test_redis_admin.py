@@ -90,10 +90,11 @@ def test_expiring_fields_are_counted_apart_from_keys(node):
     with raw(node) as client, tool(node) as admin:
         say(client, "HSET h a 1 b 2")
         say(client, "HEXPIRE h 999 FIELDS 1 a")
-        assert [admin.info()["db0"][name] for name in ("expires", "subexpiry")] == [0, 1]
+        volatile = "keys_with_volatile_items"
+        assert [admin.info()["db0"][name] for name in ("expires", volatile)] == [0, 1]
         say(client, "HPEXPIRE h 1 FIELDS 1 a")
         wait_until(lambda: admin.info()["expired_subkeys"] == 1, "the field expires")
-        assert admin.info()["expired_keys"] == admin.info()["db0"]["subexpiry"] == 0
+        assert admin.info()["expired_keys"] == admin.info()["db0"][volatile] == 0
 
 
 def test_the_dashboard_of_redis_exporter_has_data(node):

@@ -7,6 +7,7 @@ import pytest
 import xxhash
 
 import newest
+from kvcluster import wait_until
 from redis_server import redis_server
 from resp import Resp, ask, decode, say
 
@@ -104,3 +105,28 @@ def test_throttle_answers_as_redis_cell_documents(kvd):
             [1, 3, 0, 1000, 3000], [0, 3, 0, -1, 3000]]
         assert b"rate is 0" in say(ours, "CL.THROTTLE api 2 0 1")
         assert b"at most" in say(ours, f"CL.THROTTLE api 2 1 {2**63 - 1}")
+
+
+def test_scripts_and_help_answer_as_in_the_newest_valkey(kvd, tmp_path):
+    commands = [["EVAL", "return server.call('wait', 1, 0)", 0], ["XINFO", "HELP", "x"],
+                ["EVAL", "return server.call('waitaof', 0, 1, 0)", 0],
+                ["FUNCTION", "LOAD", "#!lua name=l\nserver.register_function('f', 1)"],
+                ["HINCRBYFLOAT", "h", "f", "inf"], ["HEXPIRE", *"none 9 XX GT FIELDS 1 f".split()]]
+    with redis_server(tmp_path, newest.program("valkey-server")) as path:
+        with Resp(path) as theirs, Resp(kvd) as ours:
+            assert ask(ours, commands) == ask(theirs, commands)
+
+
+def test_a_pending_entry_grows_idle_while_nothing_is_written(kvd):
+    with Resp(kvd) as ours:
+        for line in ("FLUSHALL", "XADD s 1 f v", "XGROUP CREATE s g 0",
+                     "XREADGROUP GROUP g c STREAMS s >"):
+            say(ours, line)
+        seen = set()
+
+        def has_grown_often():
+            """The log alone has a new time once a second."""
+            seen.add(decode(say(ours, "XPENDING s g - + 1"))[0][2])
+            return len(seen) > 60
+
+        wait_until(has_grown_often, "the idle time follows the clock")

@@ -12,7 +12,7 @@ static const struct digests {
     uint64_t libraries, calls, bounds;
 } versions[] = {
     {10, 0xf2e9ed51e69a1604, 0x298e40629cd07a1f, 0xe78af2157d442644},
-    {11, 0x0db2be651d33172a, 0xf9e6da53fc53c5a6, 0xf5365e913c6e8fa7},
+    {11, 0x0db2be651d33172a, 0x0a721ce3a10c1884, 0xf5365e913c6e8fa7},
 };
 static const struct digests *pinned;
 
@@ -214,7 +214,7 @@ static bool is_called(const char *row)
 static const char calls_since_11[] =
     "hsetex k ex 9 fields 1 f v; hgetex k persist fields 1 f; hscan k 0 novalues; "
     "hgetdel k fields 1 f; digest k; xackdel k g acked ids 1 1; xdelex k delref ids 1 1; "
-    "cl.throttle t 1 1 1; bitop one t k k; msetex 1 t v ex 9; "
+    "cl.throttle t 1 1 1; bitop one t k k; msetex 1 t v ex 9; wait 1 0; "
     "set k a ifne b; delex k ifne a; delifeq k a";
 
 static void calls_never_change(void **state)
