@@ -1,6 +1,7 @@
 /* Reads: all of a turn share one request for a read index and are answered when it is applied.
  * Streams give their pieces within their credit, a bounded amount in each turn. */
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/reached.h"
 #include "proto/pack.h"
 #include "server/machine/prefetch.h"
@@ -15,14 +16,27 @@ enum { STREAM_PIECES_PER_TURN = 4 };
 /* Between two requests for an index when nobody could tell it. */
 enum { READ_RETRY_MS = 20 };
 
+/* Each has room for the longest key, so a small node takes fewer. False: the op has failed. */
+static bool open_stream(struct kv_node *node, struct kv_op *op)
+{
+    const size_t size = sizeof *op->stream;
+    const unsigned most =
+        (unsigned)(kv_budget_bound(KV_NODE_STREAMS_MAX * size, KV_BUDGET_SUBSCRIPTIONS_SHARE) /
+                   size);
+
+    op->stream = node->lists[KV_OP_STREAM].count < most ? calloc(1, size) : NULL;
+    if (!op->stream) {
+        kv_node_fail(node, op, KV_BUSY, "too many streams (limit %u)", most);
+        return false;
+    }
+    return true;
+}
+
 /* Keys of the past, or that pass a filter, have to be looked at one by one: of many in pieces, each
  * in a turn of its own. */
 static void count_in_pieces(struct kv_node *node, struct kv_op *op)
 {
-    op->stream = calloc(1, sizeof *op->stream);
-    if (!op->stream || node->lists[KV_OP_STREAM].count >= KV_NODE_STREAMS_MAX) {
-        /* no memory, or a thousand other streams */
-        kv_node_fail(node, op, KV_BUSY, "too many streams (limit %u)", KV_NODE_STREAMS_MAX);
+    if (!open_stream(node, op)) {
         return;
     }
     op->stream->max_visits = KV_COUNT_PIECE_KEYS;
@@ -169,9 +183,7 @@ void kv_node_serve_read(struct kv_node *node, struct kv_op *op)
         return;
     }
     if (op->cls == KV_COMMAND_STREAM) {
-        op->stream = calloc(1, sizeof *op->stream);
-        if (!op->stream || node->lists[KV_OP_STREAM].count >= KV_NODE_STREAMS_MAX) {
-            kv_node_fail(node, op, KV_BUSY, "too many streams (limit %u)", KV_NODE_STREAMS_MAX);
+        if (!open_stream(node, op)) {
             return;
         }
         kv_node_credit(node, op, op->request->range->credit);

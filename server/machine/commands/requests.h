@@ -31,7 +31,7 @@ struct kv_range_stream {
     uint64_t returned;   /* keys so far */
     uint64_t max_visits; /* looked at for one piece; 0: as many as the work limit says */
     size_t position_size;
-    uint8_t position[4097]; /* next key (or last key returned when descending) */
+    uint8_t position[KV_LONG_KEY_BYTES_MAX + 1]; /* the cursor, then the last key of a piece */
 };
 /* Gives the next piece of at most max_bytes (at least one key). Returns 1 when more follow, 0 after
  * the last, or a negative status (KV_COMPACTED, KV_INVALID ...): then fn is not called and
