@@ -60,6 +60,13 @@ uint64_t kv_page_elements(const struct kv_machine *machine);
 int kv_check_key(ProtobufCBinaryData key,
                  const struct kv_machine_settings *settings,
                  struct kv_error *ret_error) KV_MUST_CHECK;
+/* Returns the settings for a grant or a quota, whose prefixes do not follow key-limit: all grants
+ * of a user must fit one item of a snapshot. */
+static inline struct kv_machine_settings kv_with_short_keys(struct kv_machine_settings settings)
+{
+    settings.key_bytes = KV_KEY_BYTES_MAX;
+    return settings;
+}
 int kv_check_value(ProtobufCBinaryData value,
                    const struct kv_machine_settings *settings,
                    struct kv_error *ret_error) KV_MUST_CHECK;

@@ -49,12 +49,13 @@ int kv_validate_quota_set(const Kv__Request *request,
                           struct kv_error *ret_error)
 {
     const Kv__Quota *quota = request->quota_set->quota;
+    const struct kv_machine_settings limits = kv_with_short_keys(*settings);
 
     if (!quota) {
         return kv_error_set(ret_error, KV_INVALID, "the quota is missing");
     }
-    if (quota->prefix.len > settings->key_bytes) {
-        return kv_check_key(quota->prefix, settings, ret_error);
+    if (quota->prefix.len > limits.key_bytes) {
+        return kv_check_key(quota->prefix, &limits, ret_error);
     }
     return kv_check_rate(quota->requests_per_s, ret_error);
 }

@@ -14,6 +14,7 @@ static int check_grants(Kv__Grant *const *grants,
                         const struct kv_machine_settings *settings,
                         struct kv_error *ret_error)
 {
+    const struct kv_machine_settings limits = kv_with_short_keys(*settings);
     int status = 0;
 
     if (n > KV_GRANTS_MAX) {
@@ -21,7 +22,7 @@ static int check_grants(Kv__Grant *const *grants,
             ret_error, KV_TOO_LARGE, "the command names %zu grants, at most %u", n, KV_GRANTS_MAX);
     }
     for (size_t i = 0; i < n && status == 0; i++) {
-        status = kv_check_range(grants[i]->range, settings, ret_error);
+        status = kv_check_range(grants[i]->range, &limits, ret_error);
         if (status == 0 && !revokes && !grants[i]->read && !grants[i]->write) {
             status = kv_error_set(ret_error, KV_INVALID, "a grant gives read, write or both");
         }
