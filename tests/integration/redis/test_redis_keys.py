@@ -99,9 +99,7 @@ def test_a_readonly_client_has_transactions(client: Resp) -> None:
 
 def test_bad_words_are_refused(client: Resp) -> None:
     client.call("SADD", "s", "a")
-    for words in (["SUNIONSTORE", "", "s"], ["ZUNIONSTORE", "", 1, "s"],
-                  ["ZRANGESTORE", "", "z", 0, -1], ["SRANDMEMBER", "s", -2**63]):
-        assert client.call(*words).startswith(b"-ERR"), words
+    assert client.call("SRANDMEMBER", "s", -2**63).startswith(b"-ERR")
 
 
 def test_answers_can_be_turned_off(client: Resp) -> None:

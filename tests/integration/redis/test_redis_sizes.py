@@ -1,9 +1,11 @@
 """The sizes that Redis programs bring, on a new cluster with default settings."""
 
+from contextlib import closing
+
 import pytest
 import redis
 
-from kvcluster import HOST, WITH_REDIS, kv, wait_until
+from kvcluster import HOST, STREAM_ITEM, WITH_REDIS, kv, wait_until
 from resp import Resp, ask
 
 pytestmark = pytest.mark.cluster(options=[WITH_REDIS, "--memory-limit=2GiB"])
@@ -84,6 +86,25 @@ def test_the_longest_key_and_value_fit_each_database(client, node):
         assert other.set(KEY, NAMES[-1], ex=100) and other.keys() == [KEY]
         with pytest.raises(redis.ResponseError, match="the limit is 32776"):
             other.set(KEY + b"k", "v")
+
+
+def test_a_streamed_range_goes_on_after_the_longest_keys(client, node):
+    keys = [KEY + b"%08d" % number for number in range(9)]
+    client.mset(dict.fromkeys(keys, 1))
+    everything = kv.KeyRange(special=kv.KeyRange.ALL)
+    with closing(node.client()) as native:
+        native.send_request(
+            range=kv.Range(range=everything, cursor=keys[0], stream=True, credit=1 << 30))
+        items = [native.receive(STREAM_ITEM)]
+        while not items[-1].end:
+            items.append(native.receive(STREAM_ITEM))
+    assert len(items) > 1 and [one.key for item in items for one in item.range.kvs] == keys[1:]
+
+
+def test_grants_and_quotas_keep_short_prefixes(client, node):
+    grants = kv.GrantChange(grant=[kv.Grant(range=kv.KeyRange(start=KEY), read=True)])
+    assert node.call(role_set=kv.RoleSet(name="r", grants=grants)).code == kv.TOO_LARGE
+    assert node.call(quota_set=kv.QuotaSet(quota=kv.Quota(prefix=KEY))).code == kv.TOO_LARGE
 
 
 def test_a_transaction_watches_and_sets_100000_keys(client):

@@ -3,6 +3,7 @@ alone, in pipelines and in transactions, in both versions of RESP. Commands are 
 (support/redis/redis_types.py). KV_SEED=n replays one run."""
 
 import random
+import re
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -55,6 +56,19 @@ def test_answers_are_those_of_redis(both: Both, kind: Draw) -> None:
             pipeline.sort(key=lambda words: words[0].startswith("B"))
         theirs, ours = (ask(side, pipeline) for side in both)
         check(pipeline, theirs, ours, f"step {number}")
+
+
+def test_the_longest_and_the_empty_key_work_in_each_command(redis, kvd, r):
+    def rename(word):
+        is_key = isinstance(word, str) and re.fullmatch(r"(hash|list|z?set):\d", word)
+        return word if not is_key else "" if word == "zset:1" else word.rjust(32768, "k")
+
+    with Resp(redis) as theirs, Resp(kvd) as ours:
+        for side in theirs, ours:
+            ask(side, [["FLUSHALL"], *redis_types.FIXED.values()])
+        for number in range(3 * STEPS):
+            pipeline = [list(map(rename, r.choice(redis_types.ALL)(r)))]
+            check(pipeline, ask(theirs, pipeline), ask(ours, pipeline), f"step {number}")
 
 
 def test_transactions_answer_as_in_redis(both: Both) -> None:

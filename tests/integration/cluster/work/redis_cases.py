@@ -48,6 +48,7 @@ bzpopmax <k#> @zset 1
 bzpopmin <k#> @zset 1
 !client x
 !client caching yes
+client capa <c#>
 client getname
 client getredir
 client id
@@ -158,7 +159,7 @@ geosearchstore new @geo frommember m0 bybox 900 900 km asc
 get @string
 getbit @string 1
 getdel @string
-cl.throttle KEY 1 1 1
+cl.throttle limiter 1 1 1
 delex @string ifeq BIG
 digest @string
 delifeq @string BIG
@@ -319,6 +320,10 @@ sintercard 2 @set @set
 sinterstore new @set @set
 sismember @set BIG
 !slaveof h 1
+!commandlog x
+commandlog get -1 large-request
+commandlog len slow
+commandlog reset slow
 !slowlog x
 slowlog get -1
 slowlog len
