@@ -8,6 +8,7 @@ import os
 
 import pytest
 
+from ended import SANITIZE
 from etcdapi import Etcd, pb
 from gatewayapi import Gateway, b64
 from http2 import WINDOW_UPDATE, Http2, number_frame, request
@@ -15,7 +16,8 @@ from kvcluster import HOST, PATIENCE_S, wait_until
 
 MB, KEYS = 1_000_000, 100
 BIG = {"key": b"big/", "range_end": b"big0"}
-pytestmark = pytest.mark.cluster(nodes=1, fresh=True, options=["--memory-limit=512MiB"])
+MEMORY = "4GiB" if SANITIZE else "512MiB"  # a sanitizer has its own memory
+pytestmark = pytest.mark.cluster(nodes=1, fresh=True, options=[f"--memory-limit={MEMORY}"])
 
 
 @pytest.fixture
