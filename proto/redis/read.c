@@ -71,7 +71,7 @@ read_count(struct kv_slice in, int64_t most, int64_t *ret_n, struct kv_error *re
 }
 
 /* The head of a word at `at`. Returns as read_head(). */
-static int64_t
+__attribute__((always_inline)) static inline int64_t
 read_length(struct kv_slice in, size_t at, int64_t *ret_length, struct kv_error *ret_error)
 {
     bool too_long = false;

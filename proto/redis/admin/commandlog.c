@@ -1,5 +1,6 @@
 #include "proto/redis/admin/commandlog.h"
 
+#include "common/math/min_max.h"
 #include "proto/redis/command.h"
 
 #include <stdio.h>
@@ -11,6 +12,7 @@ enum {
     WORDS_MAX = 32,
     WORD_BYTES_MAX = 128,
     REMARK_BYTES_MAX = 48,
+    SIZE_BYTES = 4,
     DEFAULT_COUNT = 10,
 };
 
@@ -18,7 +20,8 @@ struct entry {
     struct kv_dlink link;
     int64_t id, at_s, value;
     size_t size;
-    uint8_t rest[]; /* the words, the client's address and its name, as RESP */
+    uint32_t n_words; /* of the whole command */
+    uint8_t rest[];   /* each word's size and beginning; the client's address and name as strings */
 };
 
 /* ---------------------------------------------------------------- keeping */
@@ -51,56 +54,49 @@ void kv_redis_logs_deinit(struct kv_redis_log logs[KV_REDIS_LOGS])
     }
 }
 
-static void write_words(const struct kv_redis_call *call, struct kv_redis_out *out)
+static uint32_t count_kept(uint32_t n_words)
 {
-    const uint32_t n = call->n_words < WORDS_MAX ? call->n_words : WORDS_MAX;
-
-    kv_redis_write_array(out, n);
-    for (uint32_t i = 0; i < n; i++) {
-        struct kv_slice word = call->words[i];
-        char text[WORD_BYTES_MAX + REMARK_BYTES_MAX];
-        char *remark = text + WORD_BYTES_MAX;
-
-        if (i + 1 == n && n < call->n_words) {
-            (void)snprintf(text, sizeof text, "... (%u more arguments)", call->n_words - i);
-            word = kv_slice_str(text);
-        } else if (word.size > WORD_BYTES_MAX) {
-            memcpy(text, word.data, WORD_BYTES_MAX);
-            (void)snprintf(
-                remark, REMARK_BYTES_MAX, "... (%zu more bytes)", word.size - WORD_BYTES_MAX);
-            word = kv_slice_of(text, WORD_BYTES_MAX + strlen(remark));
-        }
-        kv_redis_write_bulk(out, word);
-    }
+    return n_words > WORDS_MAX ? WORDS_MAX - 1 : n_words;
 }
 
-/* Without memory the command is not logged. */
+/* Only copies: on a busy node every command is slow. Without memory it is not logged. */
 static void add(struct kv_redis_log *log, const struct kv_redis_call *call, uint64_t value)
 {
     struct kv_redis_host *host = call->host;
-    struct kv_buf rest;
-    struct kv_redis_out out = {.to = &rest, .protocol = 2};
+    const size_t address_size = strlen(call->client->address) + 1;
+    const size_t name_size = strlen(call->client->name) + 1;
+    size_t size = address_size + name_size;
     struct entry *entry;
+    uint8_t *p;
 
-    kv_buf_init(&rest, KV_REDIS_LOG_BYTES_MAX);
-    write_words(call, &out);
-    kv_redis_write_string(&out, call->client->address);
-    kv_redis_write_string(&out, call->client->name);
-    entry = out.status == 0 ? malloc(sizeof *entry + rest.size) : NULL;
-    if (entry) {
-        *entry = (struct entry){.at_s = (int64_t)(host->unix_us() / 1000000),
-                                .value = (int64_t)value,
-                                .size = rest.size};
-        memcpy(entry->rest, rest.data, rest.size);
-        host->lock(host->arg);
-        entry->id = log->next_id++;
-        kv_dlist_append(&log->entries, &entry->link);
-        log->n++;
-        log->bytes += sizeof *entry + entry->size;
-        trim(log, log->n_max);
-        host->unlock(host->arg);
+    for (uint32_t i = 0; i < count_kept(call->n_words); i++) {
+        size += SIZE_BYTES + kv_min_u64(call->words[i].size, WORD_BYTES_MAX);
     }
-    kv_buf_deinit(&rest);
+    entry = malloc(sizeof *entry + size);
+    if (!entry) {
+        return;
+    }
+    *entry = (struct entry){.at_s = (int64_t)(host->unix_us() / 1000000),
+                            .value = (int64_t)value,
+                            .size = size,
+                            .n_words = call->n_words};
+    p = entry->rest;
+    for (uint32_t i = 0; i < count_kept(call->n_words); i++) {
+        const size_t kept = kv_min_u64(call->words[i].size, WORD_BYTES_MAX);
+
+        kv_put_u32(p, (uint32_t)call->words[i].size);
+        memcpy(p + SIZE_BYTES, call->words[i].data, kept);
+        p += SIZE_BYTES + kept;
+    }
+    memcpy(p, call->client->address, address_size);
+    memcpy(p + address_size, call->client->name, name_size);
+    host->lock(host->arg);
+    entry->id = log->next_id++;
+    kv_dlist_append(&log->entries, &entry->link);
+    log->n++;
+    log->bytes += sizeof *entry + size;
+    trim(log, log->n_max);
+    host->unlock(host->arg);
 }
 
 void kv_redis_logs_note(const struct kv_redis_call *call, uint64_t duration_us, size_t reply_bytes)
@@ -144,6 +140,33 @@ static struct kv_redis_log *find_log(struct kv_redis_call *call)
     return NULL;
 }
 
+static void write_rest(const struct entry *entry, struct kv_redis_out *out)
+{
+    const uint32_t n = count_kept(entry->n_words);
+    const uint8_t *p = entry->rest;
+    char text[WORD_BYTES_MAX + REMARK_BYTES_MAX];
+
+    kv_redis_write_array(out, n + (n < entry->n_words));
+    for (uint32_t i = 0; i < n; i++) {
+        const size_t whole = kv_get_u32(p);
+        size_t size = kv_min_u64(whole, WORD_BYTES_MAX);
+
+        memcpy(text, p + SIZE_BYTES, size);
+        p += SIZE_BYTES + size;
+        if (size < whole) {
+            size += (size_t)snprintf(
+                text + size, REMARK_BYTES_MAX, "... (%zu more bytes)", whole - size);
+        }
+        kv_redis_write_bulk(out, kv_slice_of(text, size));
+    }
+    if (n < entry->n_words) {
+        (void)snprintf(text, sizeof text, "... (%u more arguments)", entry->n_words - n);
+        kv_redis_write_string(out, text);
+    }
+    kv_redis_write_string(out, (const char *)p);
+    kv_redis_write_string(out, (const char *)p + strlen((const char *)p) + 1);
+}
+
 static void write_newest(const struct kv_redis_log *log, int64_t n, struct kv_redis_out *out)
 {
     kv_redis_write_array(out, (size_t)n);
@@ -155,7 +178,7 @@ static void write_newest(const struct kv_redis_log *log, int64_t n, struct kv_re
         kv_redis_write_integer(out, entry->id);
         kv_redis_write_integer(out, entry->at_s);
         kv_redis_write_integer(out, entry->value);
-        kv_redis_write_raw(out, kv_slice_of(entry->rest, entry->size));
+        write_rest(entry, out);
     }
 }
 
