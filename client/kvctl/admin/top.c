@@ -64,7 +64,7 @@ static int rounds(struct kvctl *kvctl,
         kv_busy_sort(&busy->counts);
         show(kvctl, screen, sample, busy, (double)(kvctl_now_ms() - from_ms) / 1000);
         if (fflush(kvctl->out) != 0) {
-            return KVCTL_LOCAL;
+            return kvctl_failed_write_code();
         }
     }
     return KVCTL_OK;

@@ -245,6 +245,8 @@ bool kvctl_interrupted(void);
 bool kvctl_stop(void *arg);
 /* 128 + the signal. */
 int kvctl_interrupt_code(void);
+/* The exit code after a failed write of the output. A noted signal is what made it fail. */
+int kvctl_failed_write_code(void);
 /* Was this process stopped and continued (ctrl-Z, fg) since this was asked? */
 bool kvctl_interrupt_continued(void);
 /* As if it had come now. */

@@ -106,6 +106,11 @@ int kvctl_interrupt_code(void)
     return 128 + noted;
 }
 
+int kvctl_failed_write_code(void)
+{
+    return kvctl_interrupted() ? kvctl_interrupt_code() : KVCTL_LOCAL;
+}
+
 void kvctl_interrupt_pass(int code)
 {
     if (code == KVCTL_SIGNALED + SIGINT && typed && getpgid(getppid()) == getpgrp()) {

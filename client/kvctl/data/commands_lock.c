@@ -123,7 +123,7 @@ static int observe(struct kvctl *kvctl)
             kv_leader_free(&leader);
             left--;
             if (fflush(kvctl->out) != 0) {
-                code = KVCTL_LOCAL;
+                code = kvctl_failed_write_code();
             }
         }
     }

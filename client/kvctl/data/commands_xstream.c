@@ -392,7 +392,9 @@ static int follow_once(struct kvctl_call *call, int64_t *n_left, bool *is_away)
         }
         kv_reply_free(reply);
         *is_away = false;
-        return fflush(call->kvctl->out) == 0 && !ferror(call->kvctl->out) ? KVCTL_OK : KVCTL_LOCAL;
+        return fflush(call->kvctl->out) == 0 && !ferror(call->kvctl->out)
+                   ? KVCTL_OK
+                   : kvctl_failed_write_code();
     }
     if (kvctl_interrupted() || status == KV_DEADLINE) {
         return KVCTL_OK;

@@ -70,7 +70,7 @@ static int follow(struct kvctl *kvctl, struct kv_subscription *subscription)
             kv_message_batch_free(batch);
             if (fflush(kvctl->out) != 0 || ferror(kvctl->out)) {
                 /* Whoever read has gone. */
-                return KVCTL_LOCAL;
+                return kvctl_failed_write_code();
             }
         }
         if (kvctl_interrupted()) {

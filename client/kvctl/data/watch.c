@@ -141,7 +141,7 @@ static int tell(struct kvctl *kvctl, const struct kv_event_batch *batch, int64_t
     }
     if (fflush(kvctl->out) != 0 || ferror(kvctl->out)) {
         /* Whoever read has gone. */
-        return KVCTL_LOCAL;
+        return kvctl_failed_write_code();
     }
     return code;
 }

@@ -306,6 +306,8 @@ int kvctl_shell_edit(struct kvctl_shell *shell)
         make_prompt(editor);
         idle_interrupt = 0;
         line = el_gets(editor->el, &size);
+        /* A write that ctrl-C interrupted does not concern later commands. */
+        clearerr(shell->kvctl->out);
         if (!line && (editor->cancelled || idle_interrupt != 0)) {
             /* Not the end of the input: ctrl-c on an empty line, or before libedit reads. */
             editor->cancelled = false;

@@ -1,6 +1,7 @@
 """kvctl shell on a terminal: a pty, and a server that the test plays."""
 
 import os
+import pathlib
 import pty
 import re
 import select
@@ -23,6 +24,8 @@ def answer(request):
         start = request.range.range.start
         kvs = [kv.KeyValue(key=key) for key in KEYS if key.startswith(start)]
         return kv.Reply(range=kv.RangeResult(kvs=kvs, revision=7), revision=7)
+    if command == "hash_get_all" and request.hash_get_all.key == b"large":
+        return kv.Reply(hash_get_all=kv.HashFieldsResult(fields=[kv.HashField(name=b"name", value=b"Ada")] * 30000), revision=7)
     if command == "hash_get_all":
         return kv.Reply(hash_get_all=kv.HashFieldsResult(fields=[kv.HashField(name=b"name", value=b"Ada")]), revision=7)
     if command == "counter_add":
@@ -285,6 +288,21 @@ def test_interrupts_around_commands(shell):
     terminal.wait_for("> ")
     terminal.type("exit\n")
     assert terminal.end() in (0, 3, 5)
+
+
+def test_interrupt_of_output_is_no_failure_of_the_terminal(shell):
+    terminal = shell()
+    terminal.wait_for("> ")
+    terminal.type("hgetall large\n")
+    terminal.wait_for("Ada\n")
+    status = pathlib.Path(f"/proc/{terminal.process}/status")
+    # The first signal may only shorten a write. The second makes its rest fail.
+    for _ in range(2):
+        wait_until(lambda: "State:\tS" in status.read_text(), "a write to the full terminal")
+        os.kill(terminal.process, signal.SIGINT)
+    terminal.wait_for("> ")
+    assert terminal.end("exit\n") == 0
+    assert "cannot write" not in terminal.output
 
 
 def test_terminated_while_a_command_runs(server, shell):
