@@ -353,7 +353,7 @@ static int submit(struct kv_conn *conn, struct kv_pipeline_command *command)
     command->request.op.render = render_long;
     command->asked->identity = KV_IDENTITY_NOBODY; /* admission sets it, each time it goes */
     command->asked->by_redis =
-        pipeline->ops->writes_by_redis && kv_net_thread_status(conn->thread)->machine_version >= 11;
+        pipeline->ops->sets_by_redis && kv_net_thread_status(conn->thread)->machine_version >= 11;
     status = stamp(conn, command);
     status = status ? status : make_bytes(conn, command);
     if (status != 0) {
