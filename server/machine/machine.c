@@ -69,7 +69,9 @@ bool kv_machine_execute(struct kv_machine *machine,
     kv_caller_open(machine, request->identity, &machine->caller);
     machine->is_asked = fn != NULL;
     if (request->session) {
+        machine->answering = request->session;
         answered = kv_execute_stamped(machine, request, fn, arg);
+        machine->answering = NULL;
     } else {
         (void)kv_machine_answer(machine, request, KV_COMMAND_WRITE, fn, arg);
     }

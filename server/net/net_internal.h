@@ -101,7 +101,8 @@ struct kv_net_answer {
     struct kv_net_large *large; /* ... it has memory of its own, or it stands at offset */
     size_t offset;
     size_t size;
-    int64_t revision; /* 0: not known */
+    int64_t revision;                   /* 0: not known */
+    const struct kv_net_request *cause; /* of a push: the write whose answer it follows, or NULL */
     uint8_t code;
     bool final;
     bool is_counted; /* in the connection's room */

@@ -381,9 +381,11 @@ size_t kv_server_on_stream_shared(void *arg, struct kv_op *op, struct kv_shared 
     struct kv_net_request *request = (struct kv_net_request *)op;
     uint8_t id[KV_STREAM_ID_BYTES_MAX];
     const size_t size = kv_stream_id_pack(request->id, id) + item->size;
+    struct kv_net_answer *answer = add_answer(request, size);
 
     (void)arg;
-    add_answer(request, size)->shared = kv_shared_hold(item);
+    answer->shared = kv_shared_hold(item);
+    answer->cause = (const struct kv_net_request *)op->listener->cause;
     return size;
 }
 

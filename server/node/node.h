@@ -38,7 +38,9 @@ struct kv_listener {
     size_t n_not_live;      /* its subscriptions that have not received everything */
     struct kv_op *progress; /* its progress request; NULL: none */
 
-    size_t n_writes;            /* without an answer */
+    size_t n_writes;                  /* without an answer */
+    const struct kv_op *last_stamped; /* the newest of these with a stamp, or NULL */
+    const struct kv_op *cause; /* within stream_shared: the item is to follow this write's answer */
     struct kv_tracker *tracker; /* its newest one; NULL: none */
 
     uint64_t last_long_read; /* its number among those of the node */

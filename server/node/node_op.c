@@ -154,6 +154,9 @@ void kv_node_forget_places(struct kv_node *node, struct kv_op *op)
 void kv_node_release(struct kv_node *node, struct kv_op *op)
 {
     KV_ASSERT(op != node->slice.op);
+    if (op->listener && op->listener->last_stamped == op) {
+        op->listener->last_stamped = NULL;
+    }
     kv_node_forget_places(node, op);
     if (op->state == KV_OP_WAITING) {
         kv_node_wait_left(node, op->request->session);

@@ -100,6 +100,9 @@ void kv_node_submit(struct kv_node *node, struct kv_op *op)
     op->time_ms = 0;
     node->n_ops++;
     node->ops_bytes += op->bytes.size;
+    if (op->listener && op->cls == KV_COMMAND_WRITE && op->request->session) {
+        op->listener->last_stamped = op;
+    }
     if (op->tracking) {
         kv_tracking_submit(node, op);
     }

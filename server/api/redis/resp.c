@@ -44,6 +44,7 @@ static void on_deinit(struct kv_conn *conn)
 /* What the connection gets without a command. */
 static void push_news(struct resp_conn *resp)
 {
+    kv_resp_push_early(resp);
     if (resp->follows_leader) {
         kv_resp_tell_leader(resp);
     }
@@ -325,6 +326,9 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
 
 static void take_item(struct resp_conn *resp, struct kv_net_answer *answer, struct kv_slice bytes)
 {
+    if (answer->cause) {
+        kv_resp_push_after(resp, answer->cause->id);
+    }
     if (answer->request->op.listens < KV_LISTENS_TO_READ_KEYS) {
         kv_resp_topic_item(resp, answer, bytes);
     } else {
@@ -385,6 +389,9 @@ static void done(struct kv_conn *conn, struct kv_net_request *request)
         resp->client.is_blocked = false;
     }
     kv_pipeline_done(conn, request);
+    if (resp->early.size > 0) {
+        kv_resp_push_early(resp);
+    }
 }
 
 static void more(struct kv_conn *conn, size_t stream_bytes)

@@ -72,7 +72,9 @@ struct resp_conn {
     struct kv_redis_reader reader;
     struct kv_redis_tally *tally; /* its thread's */
     struct kv_names topics;       /* channels and patterns */
-    struct kv_buf early;          /* pushes that must not wait for the command that waits */
+    struct kv_buf early;          /* pushes that wait for an answer without a place of their own */
+    uint64_t cause_place;         /* of the write that has caused one of them */
+    uint64_t cause_due_ns;        /* they wait for it until then; 0: they do not */
     struct kv_net_request *tracker, *former_tracker;
     uint64_t tracker_identity;
     struct resp_mail mail;
@@ -186,6 +188,8 @@ struct resp_push {
 };
 struct resp_push kv_resp_push_begin(struct resp_conn *resp);
 void kv_resp_push_end(struct resp_conn *resp, const struct resp_push *push);
+/* T16: the next pushes follow the answer in this place. */
+void kv_resp_push_after(struct resp_conn *resp, uint64_t place);
 /* Writes the pushes in resp->early, unless an answer still holds them. */
 void kv_resp_push_early(struct resp_conn *resp);
 void kv_resp_topic_item(struct resp_conn *resp,

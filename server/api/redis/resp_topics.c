@@ -11,6 +11,8 @@
 
 /* As much as there is: what the client does not take is bounded by the connection's room. */
 #define TOPIC_CREDIT (1ULL << 62)
+/* The answer to a write may be lost with its leader. Its pushes wait no longer than this. */
+#define CAUSE_WAIT_NS UINT64_C(1000000000)
 
 struct resp_topic {
     struct kv_name name;           /* first; in resp->topics until UNSUBSCRIBE; scope: its kind */
@@ -35,10 +37,25 @@ static const struct {
 
 /* ---------------------------------------------------------------- pushes */
 
-/* Tells whether the place of a push would be after that of a command that has not gone. */
+static bool awaits_cause(const struct resp_conn *resp)
+{
+    return resp->conn.thread->now_ns < resp->cause_due_ns &&
+           !kv_pipeline_has_left(&resp->conn, resp->cause_place);
+}
+
+void kv_resp_push_after(struct resp_conn *resp, uint64_t place)
+{
+    if (resp->early.size == 0 || kv_pipeline_has_left(&resp->conn, resp->cause_place)) {
+        resp->cause_due_ns = resp->conn.thread->now_ns + CAUSE_WAIT_NS;
+    }
+    resp->cause_place = place;
+}
+
+/* Tells whether a push would precede its cause, or follow a command that has not gone. */
 static bool would_wait(const struct resp_conn *resp)
 {
-    return kv_pipeline_holds_answers(&resp->conn) && kv_pipeline_has_queued(&resp->conn);
+    return awaits_cause(resp) ||
+           (kv_pipeline_holds_answers(&resp->conn) && kv_pipeline_has_queued(&resp->conn));
 }
 
 /* T11: a push never passes an answer that the connection has received before it. */
@@ -74,7 +91,7 @@ void kv_resp_push_early(struct resp_conn *resp)
     struct kv_buf early = resp->early;
     struct resp_push push;
 
-    if (would_wait(resp)) {
+    if (early.size == 0 || would_wait(resp) || !kv_conn_is_open(&resp->conn)) {
         return;
     }
     kv_buf_init(&resp->early, early.max_size);

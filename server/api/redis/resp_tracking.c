@@ -241,6 +241,8 @@ void kv_resp_tracker_done(struct resp_conn *resp, const struct kv_net_request *r
     }
     /* The node has ended it. The client must drop its cache, whichever connection it watches. */
     resp->tracker = NULL;
+    resp->cause_due_ns = 0;
+    kv_resp_push_early(resp);
     invalidate(resp, kv_slice_of(all, sizeof all));
     kv_conn_end(&resp->conn);
 }

@@ -29,6 +29,11 @@ void kv_machine_on_changes(struct kv_machine *machine, kv_changes_fn fn, void *a
     begin_revision(machine);
 }
 
+const Kv__SessionStamp *kv_machine_answering(const struct kv_machine *machine)
+{
+    return machine->answering;
+}
+
 void kv_machine_want_changes(struct kv_machine *machine, bool is_wanted)
 {
     machine->store.notices.is_wanted = is_wanted;

@@ -31,6 +31,9 @@ const struct kv_notice *kv_machine_next_notice(struct kv_machine *machine, uint6
  * while a command has paused. */
 const struct kv_record *kv_machine_newest_record(const struct kv_machine *machine,
                                                  struct kv_slice key);
+/* Returns the stamp of the running write, whose reply comes next. NULL: no write runs, it has no
+ * stamp, or it begins to wait. */
+const Kv__SessionStamp *kv_machine_answering(const struct kv_machine *machine);
 
 /* --- within the machine --- */
 void kv_changes_add_notice(struct kv_machine *machine,

@@ -63,6 +63,7 @@ struct kv_machine {
     void *wake_arg;
     kv_changes_fn on_changes; /* may be NULL */
     void *on_changes_arg;
+    const Kv__SessionStamp *answering; /* kv_machine_answering() */
     struct kv_machine_settings settings;
     int64_t cluster_time_ms;
     uint64_t applied_index;

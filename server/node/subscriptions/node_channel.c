@@ -235,11 +235,13 @@ bool kv_channels_publish_direct(struct kv_node *node, struct kv_op *op)
         return false;
     }
     node->channels.match_work = 0;
+    node->slice.op = op;
     deliver(node,
             &(struct kv_topic_message){.topic = kv_slice_of_proto(command->topic),
                                        .payload = kv_slice_of_proto(command->payload),
                                        .is_sharded = command->sharded},
             NULL);
+    node->slice.op = NULL;
     /* The log bounds a turn by time, so long matches send the following messages there. */
     node->channels.direct_work += node->channels.match_work < KV_CHANNEL_MATCH_WORK_MAX
                                       ? node->channels.match_work

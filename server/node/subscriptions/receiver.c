@@ -71,6 +71,29 @@ static struct kv_shared *pack(const struct kv_push *push)
     return item;
 }
 
+/* T16: returns the listener's write whose answer precedes a push of this moment; NULL: none. A
+ * follower and a served pop know the running write only by its stamp. The listener's last write
+ * then stands for it. */
+static const struct kv_op *find_cause(const struct kv_node *node,
+                                      const struct kv_listener *listener)
+{
+    const struct kv_op *running = node->slice.op;
+    const Kv__SessionStamp *stamp, *last;
+
+    if (running && running->listener == listener && !kv_node_may_wait(running)) {
+        return running;
+    }
+    stamp = listener->last_stamped ? kv_machine_answering(node->machine) : NULL;
+    if (!stamp) {
+        return NULL;
+    }
+    last = listener->last_stamped->request->session;
+    return stamp->session_id == last->session_id &&
+                   last->sequence - stamp->sequence < listener->n_writes
+               ? listener->last_stamped
+               : NULL;
+}
+
 void kv_receiver_send(struct kv_node *node,
                       struct kv_receiver *receiver,
                       const struct kv_push *push,
@@ -90,7 +113,9 @@ void kv_receiver_send(struct kv_node *node,
         kv_receiver_lose(node, receiver, TOO_MANY);
         return;
     }
+    sub->op->listener->cause = find_cause(node, sub->op->listener);
     (void)node->options.ops->stream_shared(node->options.arg, sub->op, *item);
+    sub->op->listener->cause = NULL;
     node->channels.n_pushes++;
     node->subscriptions.items++;
     /* So the turn ends in time when a command causes many pushes. */

@@ -9,8 +9,8 @@ import pytest
 import redis_commands
 import redis_types
 from chance import seeded
-from kvcluster import HOST, WITH_REDIS, kv
-from resp import Resp, decode, encode, parts, say
+from kvcluster import HOST, WITH_REDIS, kv, wait_until
+from resp import Resp, ask, decode, encode, parts, say
 
 OK = b"+OK\r\n"
 pytestmark = pytest.mark.cluster(options=[WITH_REDIS, "--net-threads=2"])
@@ -219,6 +219,35 @@ def test_noloop_leaves_no_stale_value(cluster, connect, setup, lines):
             assert answer.endswith(b"\r\n%d\r\n" % n)
             say(writer, "SET own other")
             assert is_invalidated()
+
+
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_an_own_push_follows_the_reply(cluster, connect, role):
+    node = cluster.leader() if role == "leader" else cluster.followers()[0]
+    other = connect(node, "FLUSHALL")
+    client = connect(node, "HELLO 3", "SUBSCRIBE me", "CLIENT TRACKING ON")
+    for n in range(1, 20):
+        say(client, "EXISTS a b done")
+        assert [say(client, "INCR a"), client.read()] == [b":%d\r\n" % n, invalid("a")]
+        answers = ask(client, [["MULTI"], ["INCR", "b"], ["PUBLISH", "me", "hi"], ["EXEC"]])
+        assert decode(answers[-1]) == [n, 1]
+        assert [decode(client.read())[-1] for _ in range(2)] == [b"hi", [b"b"]]
+        client.send(encode("BLMOVE", "jobs", "done", "LEFT", "LEFT", 0))
+        wait_until(lambda: b"blocked_clients:1" in say(other, "INFO clients"), "the pop waits")
+        say(other, "RPUSH jobs job")
+        assert [decode(client.read()), client.read()] == [b"job", invalid("done")]
+
+
+def test_a_foreign_invalidation_precedes_the_reply_to_a_later_write(cluster, connect):
+    other = connect(cluster.leader(), "FLUSHALL")
+    client = connect(cluster.leader(), "HELLO 3", "CLIENT TRACKING ON")
+    for _ in range(100):
+        answer_and_pushes(client, "GET", "data")
+        other.send(encode("MSET", "data", 1, "ready", 1))
+        answer, pushes = answer_and_pushes(client, "DEL", "ready")
+        assert other.read() == OK
+        assert pushes == [invalid("data")] * decode(answer)
+        say(other, "DEL ready")
 
 
 def test_the_words_of_tracking_are_those_of_redis(redis, cluster, connect):

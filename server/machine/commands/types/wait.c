@@ -359,6 +359,7 @@ static int wait_for_streams(struct kv_machine *machine,
     /* The read finds nothing, but its consumer is created and seen. If that is refused, the caller
      * runs it again for the error. */
     if (asked.group) {
+        machine->answering = NULL;
         (void)kv_machine_answer(machine, request, KV_COMMAND_WRITE, note_code, &code);
     }
     if (code != KV__CODE__OK) {
@@ -463,6 +464,7 @@ static Kv__Request *unpack_request(const struct kv_waiter *waiter)
 static void serve(struct kv_machine *machine, struct kv_waiter *waiter)
 {
     struct serving serving = {.machine = machine, .waiter = waiter};
+    const Kv__SessionStamp stamp = {.session_id = waiter->session_id, .sequence = waiter->sequence};
     struct kv_slice key = kv_waiters_queue_key(waiter->turns[0].queue);
     Kv__Request *own = NULL;
     Kv__ListPop pop = KV__LIST_POP__INIT;
@@ -487,11 +489,13 @@ static void serve(struct kv_machine *machine, struct kv_waiter *waiter)
     }
     kv_caller_open(machine, own ? own->identity : 0, &machine->caller);
     machine->is_asked = false;
+    machine->answering = &stamp;
     kv_machine_answer(machine,
                       own ? own : &request,
                       own ? kv_command_classify(own) : KV_COMMAND_WRITE,
                       on_served,
                       &serving);
+    machine->answering = NULL;
     kv_caller_close(&machine->caller);
     kv_waiters_remove(&machine->waiters, waiter);
     if (own) {
