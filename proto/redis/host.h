@@ -130,7 +130,8 @@ struct kv_redis_host {
     const char *cluster_name; /* may be NULL */
     int port;
     uint32_t process_id;
-    uint64_t run; /* random: of this start of the process */
+    uint64_t run;                     /* random: of this start of the process */
+    _Atomic int64_t tracked_keys_max; /* tracking-table-max-keys; 0: no limit */
 
     struct kv_dlist clients;                  /* all, the newest first */
     struct kv_redis_client *_Atomic monitors; /* those of MONITOR */

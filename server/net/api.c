@@ -52,6 +52,15 @@ void kv_apis_open(struct kv_server *server)
     server->has_open_apis = true;
 }
 
+void kv_apis_core_turn(struct kv_server *server)
+{
+    for (const struct kv_api_slot *slot = server->apis; slot->api; slot++) {
+        if (slot->api->core_turn) {
+            slot->api->core_turn(server);
+        }
+    }
+}
+
 void kv_apis_deinit(struct kv_server *server)
 {
     for (unsigned n = 0; server->apis[n].api; n++) {

@@ -41,6 +41,8 @@ struct kv_api {
      * left. */
     void (*open)(struct kv_server *server);
     void (*close)(struct kv_server *server);
+    /* On the core, at the end of each turn of the node, before its answers leave. */
+    void (*core_turn)(struct kv_server *server);
     /* On each thread, at the end of each of its turns. */
     void (*turn)(struct kv_net_thread *thread);
 
@@ -73,6 +75,7 @@ static inline void *kv_api_state(const struct kv_api_slot *slot, const struct kv
 /* Fills the slots of the server and its threads. KV_NO_MEMORY. */
 int kv_apis_init(struct kv_server *server) KV_MUST_CHECK;
 void kv_apis_open(struct kv_server *server);
+void kv_apis_core_turn(struct kv_server *server);
 /* Also after a failure of kv_apis_init(), and without kv_apis_open(). */
 void kv_apis_deinit(struct kv_server *server);
 

@@ -436,6 +436,7 @@ void kv_server_flush(struct kv_server *server)
     if (server->node) {
         note_revision(server, kv_node_revision(server->node));
         kv_logins_publish(server->logins, kv_node_machine(server->node));
+        kv_apis_core_turn(server);
     }
     kv_render_turn(server);
     send_answers(server);

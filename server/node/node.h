@@ -230,6 +230,9 @@ void kv_node_credit(struct kv_node *node, struct kv_op *op, uint64_t bytes);
 /* Tracks the keys of an op with `tracking`. Called when its answer is queued, so an invalidation
  * follows the answer. reply_revision 0: it is not known. */
 void kv_node_track(struct kv_node *node, const struct kv_op *op, int64_t reply_revision);
+/* Invalidates the oldest tracked keys until n_max different ones are left. False: call it again in
+ * the next turn. */
+bool kv_node_limit_tracking(struct kv_node *node, uint64_t n_max);
 
 /* Returns the state as it is here, for kv_machine_users() and kv_machine_quotas(). Borrowed until
  * the next call of the node. A Login that is submitted is answered OK, without a result, when this

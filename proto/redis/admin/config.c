@@ -29,6 +29,7 @@ enum kind {
     REPLY_ABOVE,
     SPIKE,
     SLOW_LENGTH,
+    TRACKED_KEYS,
     REQUESTS_LENGTH,
     REPLIES_LENGTH,
     CONNECTIONS,
@@ -112,7 +113,7 @@ static const struct setting settings[] = {
     {"stream-node-max-entries", "100", NUMBER},
     {"tcp-keepalive", "60", FIXED},
     {"timeout", "0", FIXED},
-    {"tracking-table-max-keys", "1000000", NUMBER},
+    {"tracking-table-max-keys", "", TRACKED_KEYS},
     {"zset-max-listpack-entries", "128", NUMBER},
     {"zset-max-listpack-value", "64", NUMBER},
     {"zset-max-ziplist-entries", "128", NUMBER},
@@ -196,6 +197,7 @@ static _Atomic int64_t *live_number(struct kv_redis_host *host, enum kind kind)
         [REQUEST_ABOVE] = &host->logs[KV_REDIS_LOG_REQUESTS].threshold,
         [REPLY_ABOVE] = &host->logs[KV_REDIS_LOG_REPLIES].threshold,
         [SPIKE] = &host->stats.spike_ms,
+        [TRACKED_KEYS] = &host->tracked_keys_max,
         [SLOW_LENGTH] = &host->logs[KV_REDIS_LOG_SLOW].n_max,
         [REQUESTS_LENGTH] = &host->logs[KV_REDIS_LOG_REQUESTS].n_max,
         [REPLIES_LENGTH] = &host->logs[KV_REDIS_LOG_REPLIES].n_max,
@@ -547,6 +549,7 @@ void kv_redis_translate_config_set(struct kv_redis_call *call)
             call->options |= (uint32_t)!is_lacking(call, settings[row].kind) << settings[row].kind;
         } else if (live && parse_number(call->words[i + 1], &number)) {
             *live = number;
+            call->host->wake(call->host->arg); /* the core applies TRACKED_KEYS */
         } else if (settings[row].kind != FIXED) {
             remember(call->host, row, call->words[i + 1]);
         }

@@ -13,6 +13,8 @@
 #include <time.h>
 #include <unistd.h>
 
+enum { TRACKED_KEYS_DEFAULT = 1000000 }; /* as in Redis */
+
 /* A fiber must not pause while it has the lock. */
 static _Thread_local unsigned steps_before_lock;
 
@@ -264,6 +266,7 @@ static void open_host(struct kv_server *server)
                                    .awaits_facts = awaits_facts,
                                    .wake = wake,
                                    .usage = usage_of,
+                                   .tracked_keys_max = TRACKED_KEYS_DEFAULT,
                                    .cluster_name = server->options.config->cluster,
                                    .process_id = (uint32_t)getpid()};
     if (getrandom(&host->run, sizeof host->run, 0) < 0) {
@@ -274,6 +277,16 @@ static void open_host(struct kv_server *server)
     host->port = kv_server_api_port(server, kv_api_redis.name);
     for (unsigned i = 0; i < server->n_threads; i++) {
         kv_redis_tally_join(host, &kv_resp_thread_of(&server->threads[i])->tally);
+    }
+}
+
+static void core_turn(struct kv_server *server)
+{
+    struct kv_redis_host *host = &kv_resp_server_of(server)->host;
+    const int64_t keys_max = host->tracked_keys_max;
+
+    if (keys_max > 0 && !kv_node_limit_tracking(server->node, (uint64_t)keys_max)) {
+        kv_wakeup_send(&server->wake);
     }
 }
 
@@ -306,5 +319,6 @@ const struct kv_api kv_api_redis = {
     .thread_bytes = sizeof(struct kv_resp_thread),
     .open = open_host,
     .close = close_host,
+    .core_turn = core_turn,
     .turn = kv_resp_take_mail,
 };

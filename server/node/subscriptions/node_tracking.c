@@ -14,6 +14,8 @@
 
 /* Of one invalidation for a prefix. Its last key may exceed the bytes. */
 enum { RUN_CHANGES_MAX = 64, RUN_BYTES = 4096 };
+/* A lowered limit takes several turns, so that the clients can read meanwhile. */
+enum { TURN_EVICTIONS = 4096 };
 
 /* Writes of a session that are not to be reported. */
 struct stamps {
@@ -87,6 +89,22 @@ static void evict_key(struct kv_node *node, struct kv_tracked_key *key)
 
     kv_receiver_send_one(node, key->seat.receiver, &push);
     forget_key(node, key);
+}
+
+bool kv_node_limit_tracking(struct kv_node *node, uint64_t n_max)
+{
+    const struct kv_channels *channels = &node->channels;
+
+    for (size_t n = 0; channels->n_keys > n_max && n < TURN_EVICTIONS;) {
+        const struct kv_audience *oldest =
+            KV_DLIST_FIRST(&channels->keys, struct kv_tracked_key, in_node)->seat.audience;
+
+        n += oldest->n;
+        KV_DLIST_FOR_EACH_SAFE (key, &oldest->seats, struct kv_tracked_key, seat.link) {
+            evict_key(node, key);
+        }
+    }
+    return channels->n_keys <= n_max;
 }
 
 static void append_key(struct kv_channels *channels, struct kv_tracked_key *key)

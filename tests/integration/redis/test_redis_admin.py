@@ -12,7 +12,7 @@ import pytest
 import redis
 
 from kvcluster import HOST, WITH_REDIS, Cluster, wait_until
-from resp import Resp, decode, encode, say
+from resp import Resp, ask, decode, encode, say
 
 
 @pytest.fixture(params=[0, 2], ids=["core", "threads"])
@@ -69,6 +69,19 @@ def test_a_pause_begins_after_its_transaction(node):
         admin.client_unpause()
         assert decode(writer.read()) == 3
         assert (admin.info()["blocked_clients"], admin.info()["paused_actions"]) == (0, "none")
+
+
+def test_the_tracking_table_keeps_its_newest_keys(node):
+    keys = [b"%d" % i for i in range(16000)]
+    with raw(node) as first, raw(node) as second, tool(node) as admin:
+        for reader in first, second:
+            ask(reader, [["HELLO", 3], ["CLIENT", "TRACKING", "ON"], ["EXISTS", *keys]])
+        admin.config_set("tracking-table-max-keys", 2)
+        for reader in first, second:
+            assert [decode(reader.read())[1][0] for _ in keys[:-2]] == keys[:-2]
+        assert say(first, "EXISTS new") == b":0\r\n"
+        assert decode(first.read()) == decode(second.read()) == [b"invalidate", [keys[-2]]]
+        assert admin.info()["tracking_total_keys"] == 2
 
 
 def test_hits_and_databases_are_counted_as_in_redis(node, request):

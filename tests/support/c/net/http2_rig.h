@@ -7,6 +7,7 @@
 #include "common/assert.h"
 #include "common/budget.h"
 #include "common/log.h"
+#include "redis_node.h"
 #include "server/api/etcd/api.h"
 #include "server/apis.h"
 #include "server/config/config.h"
@@ -46,13 +47,6 @@ void kv_node_cancel(struct kv_node *node, struct kv_op *op)
 {
     (void)node;
     op->state = 1;
-}
-
-void kv_node_track(struct kv_node *node, const struct kv_op *op, int64_t reply_revision)
-{
-    (void)node;
-    (void)op;
-    (void)reply_revision;
 }
 
 void kv_node_credit(struct kv_node *node, struct kv_op *op, uint64_t bytes)

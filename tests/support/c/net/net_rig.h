@@ -5,6 +5,7 @@
 
 #include "common/limits.h"
 #include "common/log.h"
+#include "redis_node.h"
 #include "server/apis.h"
 #include "server/config/config.h"
 #include "server/net/net_internal.h"
@@ -128,13 +129,6 @@ void kv_node_cancel(struct kv_node *node, struct kv_op *op)
             return;
         }
     }
-}
-
-void kv_node_track(struct kv_node *node, const struct kv_op *op, int64_t reply_revision)
-{
-    (void)node;
-    (void)op;
-    (void)reply_revision;
 }
 
 void kv_node_credit(struct kv_node *node, struct kv_op *op, uint64_t bytes)

@@ -1,0 +1,22 @@
+/* For the rigs that replace the node: what the Redis port asks of one that tracks and stores
+ * nothing. */
+#ifndef KV_TESTS_REDIS_NODE_H
+#define KV_TESTS_REDIS_NODE_H
+
+#include "server/node/node.h"
+
+void kv_node_track(struct kv_node *node, const struct kv_op *op, int64_t reply_revision)
+{
+    (void)node;
+    (void)op;
+    (void)reply_revision;
+}
+
+bool kv_node_limit_tracking(struct kv_node *node, uint64_t n_max)
+{
+    (void)node;
+    (void)n_max;
+    return true;
+}
+
+#endif
