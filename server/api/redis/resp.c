@@ -69,7 +69,7 @@ static void tick(struct kv_conn *conn)
     if (!kv_conn_is_open(conn)) {
         return;
     }
-    if (!kv_pipeline_blocked(conn) && kv_resp_is_paused(conn, KV_COMMAND_WRITE)) {
+    if (!kv_pipeline_blocked(conn) && kv_resp_is_paused(resp)) {
         kv_net_thread_tick_fast(conn->thread);
     } else if (kv_pipeline_blocked(conn) && resp->client.unblock != KV_REDIS_STAYS_BLOCKED) {
         kv_pipeline_unblock(conn);
@@ -192,7 +192,7 @@ static int run(struct resp_conn *resp,
     struct kv_buf *to = kv_pipeline_begin_answer(&resp->conn);
     const size_t before = to->size;
     struct kv_redis_out out = {.to = to};
-    const bool was_paused = kv_resp_is_paused(&resp->conn, KV_COMMAND_WRITE);
+    const bool was_paused = kv_resp_is_paused(resp);
     struct kv_redis_call *call = translate(resp, &batch, words, &out);
 
     resp->paused.call = NULL;

@@ -27,23 +27,6 @@ struct kv_pipeline_command *kv_resp_command(struct kv_net_batch *batch, struct k
     return command;
 }
 
-bool kv_resp_is_paused(struct kv_conn *conn, enum kv_command_class cls)
-{
-    struct kv_redis_host *host = ((struct resp_conn *)conn)->client.host;
-
-    return conn->thread->now_ns <
-           atomic_load(cls == KV_COMMAND_WRITE ? &host->writes_pause_ns : &host->reads_pause_ns);
-}
-
-static bool holds_command(struct kv_conn *conn, enum kv_command_class cls)
-{
-    struct resp_conn *resp = (struct resp_conn *)conn;
-    const bool is_held = kv_resp_is_paused(conn, cls) && !resp->began_pause;
-
-    atomic_store_explicit(&resp->client.is_paused, is_held, memory_order_relaxed);
-    return is_held;
-}
-
 /* A transaction has more than the words of its EXEC. */
 static size_t counted_bytes(const struct kv_pipeline_command *command)
 {
@@ -207,7 +190,7 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
 
 const struct kv_pipeline_ops kv_resp_pipeline_ops = {
     .conclude = conclude,
-    .is_paused = holds_command,
+    .is_paused = kv_resp_pause_holds,
     .counted_bytes = counted_bytes,
     .pack = pack,
     .sets_by_redis = true,

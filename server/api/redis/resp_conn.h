@@ -14,6 +14,7 @@ struct kv_resp_server {
     struct kv_redis_host host;
     uv_mutex_t lock;
     _Atomic uint64_t n_clients; /* ever: their ids */
+    struct kv_scripts *scripts; /* the stored ones, during a CLIENT PAUSE; under the lock */
 };
 
 /* What its connections on one thread share. */
@@ -100,8 +101,17 @@ void kv_resp_pause(struct resp_conn *resp, const struct resp_paused *paused);
 extern const struct kv_pipeline_ops kv_resp_pipeline_ops;
 /* Returns the command for a call with a request, in the call's batch. NULL: no memory. */
 struct kv_pipeline_command *kv_resp_command(struct kv_net_batch *batch, struct kv_redis_call *call);
-/* Tells whether CLIENT PAUSE holds commands of this class. */
-bool kv_resp_is_paused(struct kv_conn *conn, enum kv_command_class cls);
+
+/* --- resp_client_pause.c --- */
+/* Tells whether a CLIENT PAUSE of either mode is in progress. */
+static inline bool kv_resp_is_paused(const struct resp_conn *resp)
+{
+    return resp->conn.thread->now_ns < resp->client.host->writes_pause_ns;
+}
+/* Tells whether it holds the command. */
+bool kv_resp_pause_holds(struct kv_conn *conn, const struct kv_pipeline_command *command);
+/* On the core: updates kv_resp_server.scripts. */
+void kv_resp_share_scripts(struct kv_server *server);
 
 /* --- resp_dialog.c --- */
 /* Takes a call that has a `step`, and the bytes of its words. KV_NO_MEMORY. */

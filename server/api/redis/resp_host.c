@@ -4,6 +4,7 @@
 #include "common/fiber.h"
 #include "common/text/number.h"
 #include "server/config/config.h"
+#include "server/machine/script/stored.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -285,6 +286,7 @@ static void core_turn(struct kv_server *server)
     struct kv_redis_host *host = &kv_resp_server_of(server)->host;
     const int64_t keys_max = host->tracked_keys_max;
 
+    kv_resp_share_scripts(server);
     if (keys_max > 0 && !kv_node_limit_tracking(server->node, (uint64_t)keys_max)) {
         kv_wakeup_send(&server->wake);
     }
@@ -295,6 +297,7 @@ static void close_host(struct kv_server *server)
     for (unsigned i = 0; i < server->n_threads; i++) {
         kv_resp_thread_deinit(kv_resp_thread_of(&server->threads[i]));
     }
+    kv_scripts_release(kv_resp_server_of(server)->scripts);
     kv_redis_host_deinit(&kv_resp_server_of(server)->host);
     uv_mutex_destroy(&kv_resp_server_of(server)->lock);
 }

@@ -22,6 +22,9 @@ struct kv_script_engine *kv_script_engine_open(void);
 /* Takes NULL. */
 void kv_script_engine_close(struct kv_script_engine *engine);
 
+/* Tells, without compiling, whether a script or function has the flag no-writes. Any thread. */
+bool kv_script_declares_no_writes(const struct kv_scripts *stored, const Kv__Script *command);
+
 struct kv_script_text {
     struct kv_slice bytes;
     uint64_t hash; /* kv_scripts_hash_body() */

@@ -3,6 +3,7 @@
 #include "server/machine/script/internal.h"
 
 #include "common/format.h"
+#include "common/math/min_max.h"
 
 #include <stdarg.h>
 #include <string.h>
@@ -130,6 +131,39 @@ static void read_script_line(lua_State *lua, struct kv_slice line, struct kv_scr
             image->flags |= flag_of(flag);
         }
     }
+}
+
+/* Finds no flag that read_script_line() would not find in a valid line. */
+static uint8_t peek_flags(struct kv_slice text)
+{
+    enum { LINE_BYTES_MAX = 256 };
+    const uint8_t *end = kv_slice_has_prefix(text, kv_slice_str("#!"))
+                             ? memchr(text.data, '\n', kv_min_size(text.size, LINE_BYTES_MAX))
+                             : NULL;
+    struct kv_slice line = kv_slice_of(text.data, end ? (size_t)(end - text.data) : 0);
+    uint8_t flags = 0;
+
+    while (line.size > 0) {
+        flags |= flag_of(take_word(&line, " \t\r=,"));
+    }
+    return flags;
+}
+
+bool kv_script_declares_no_writes(const struct kv_scripts *stored, const Kv__Script *command)
+{
+    const bool is_function = command->source_case == KV__SCRIPT__SOURCE_FUNCTION;
+    const struct kv_slice source = kv_slice_of_proto(command->text); /* all are at this place */
+    const struct kv_scripts_item *item;
+    uint8_t small[KV_LUA_NAME_BYTES_MAX];
+
+    if (command->source_case == KV__SCRIPT__SOURCE_TEXT) {
+        return peek_flags(source) & KV_SCRIPT_NO_WRITES;
+    }
+    item = kv_scripts_find(stored,
+                           is_function ? KV_SCRIPTS_FUNCTION : KV_SCRIPTS_SCRIPT,
+                           kv_script_small_name(source, small));
+    return item && ((is_function ? kv_scripts_function_of(item).flags : peek_flags(item->body)) &
+                    KV_SCRIPT_NO_WRITES);
 }
 
 static struct kv_slice unquote(struct kv_slice word)

@@ -123,6 +123,11 @@ uint64_t kv_machine_applied_index(const struct kv_machine *machine)
     return machine->applied_index;
 }
 
+struct kv_scripts *kv_machine_scripts(const struct kv_machine *machine)
+{
+    return machine->scripts;
+}
+
 const struct kv_machine_settings *kv_machine_settings_of(const struct kv_machine *machine)
 {
     return &machine->settings;

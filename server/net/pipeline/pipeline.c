@@ -223,7 +223,7 @@ is_ready(struct kv_conn *conn, const struct kv_pipeline_command *command, int *r
     }
     if (!is_in_order(pipeline, command) ||
         (cls == KV_COMMAND_WRITE && !kv_pipeline_session_fits(conn)) ||
-        (pipeline->ops->is_paused && pipeline->ops->is_paused(conn, cls)) ||
+        (pipeline->ops->is_paused && pipeline->ops->is_paused(conn, command)) ||
         !take_permits(conn, command)) {
         return false;
     }

@@ -44,8 +44,8 @@ struct kv_pipeline_ops {
     int (*conclude)(struct kv_conn *conn,
                     struct kv_pipeline_command *command,
                     struct kv_slice *answer);
-    /* Tells whether commands of this class must wait. A tick asks again. */
-    bool (*is_paused)(struct kv_conn *conn, enum kv_command_class cls);
+    /* Tells whether the command must wait. A tick asks again. */
+    bool (*is_paused)(struct kv_conn *conn, const struct kv_pipeline_command *command);
     /* Returns the size that rates count. NULL: sent_bytes. */
     size_t (*counted_bytes)(const struct kv_pipeline_command *command);
     /* Sets decoded->bytes as kv_proto_pack_in() would, and maybe decoded->identity_room. */

@@ -5,7 +5,7 @@ import shutil
 import socket
 import subprocess
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from urllib.request import urlopen
 
 import pytest
@@ -56,6 +56,36 @@ def test_a_pause_holds_commands_until_its_end(node):
         admin.client_pause(100)
         assert admin.get("k") == b"1"
         assert time.monotonic() - began >= 0.1
+
+
+@pytest.mark.parametrize("server", ["kvd", "redis"])
+def test_a_pause_of_writes_holds_what_redis_holds(node, server, request):
+    address = request.getfixturevalue("redis") if server == "redis" else (HOST, node.ports["redis"])
+    reading, writing = "#!lua flags=allow-stale,no-writes\nreturn 1", "#!lua\nreturn 1 -- no-writes"
+    library = """#!lua name=pause
+        local function one() return 1 end
+        redis.register_function{function_name='reading', callback=one, flags={'no-writes'}}
+        redis.register_function('writing', one)"""
+    with Resp(address) as admin, ExitStack() as stack:
+        def runs(text, function):
+            sha = decode(admin.call("SCRIPT", "LOAD", text))
+            return [["EVAL", text, 0], ["EVALSHA", sha, 0], ["FCALL", function, 0]]
+
+        admin.call("FUNCTION", "LOAD", "REPLACE", library)
+        say(admin, "CLIENT PAUSE 600000 WRITE")
+        reads = [*runs(reading, "READING"), ["EVAL_RO", "return 1", 0]]
+        assert ask(admin, reads) == [b":1\r\n"] * 4
+        assert decode(ask(admin, [["MULTI"], *reads, ["EXEC"]])[-1]) == [1] * 4
+        assert decode(say(admin, "XREAD BLOCK 1 STREAMS none $")) is None
+        held = [[words] for words in (*runs(writing, "writing"), ["PUBLISH", 1, 1], ["PFCOUNT", 1])]
+        held += [[["MULTI"], *reads, ["DEL", 1], ["EXEC"]], [reads[0], ["GET", 1], ["DEL", 1]]]
+        clients = [stack.enter_context(Resp(address)) for _ in held]
+        for client, commands in zip(clients, held):
+            client.send(b"".join(encode(*words) for words in commands))
+        wait_until(lambda: b"blocked_clients:7" in say(admin, "INFO clients"), "all are held")
+        say(admin, "CLIENT UNPAUSE")
+        for client, commands in zip(clients, held):
+            assert all(client.read()[:1] != b"-" for _ in commands)
 
 
 def test_a_pause_begins_after_its_transaction(node):
