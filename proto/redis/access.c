@@ -7,7 +7,6 @@
 #define NO_KEY "NOPERM this user has no permissions to access one of the keys used as arguments"
 #define NO_CHANNEL \
     "NOPERM this user has no permissions to access one of the channels used as arguments"
-#define EXEC_ABORT "EXECABORT Transaction discarded because of: "
 
 static bool is_on(const struct kv_redis_client *client)
 {
@@ -88,7 +87,8 @@ static const char *role_hint(const struct kv_redis_host *host,
 static void write_denied(const struct kv_redis_call *call, struct kv_redis_out *out)
 {
     const struct kv_redis_client *client = call->client;
-    const char *prefix = call->command->translate == kv_redis_translate_exec ? EXEC_ABORT : "";
+    const char *prefix =
+        call->command->translate == kv_redis_translate_exec ? KV_REDIS_EXEC_ABORT : "";
 
     if (client->is_stranger) {
         kv_redis_write_error(out, "%s" KV_REDIS_NOAUTH, prefix);
@@ -241,7 +241,7 @@ void kv_redis_write_refusal(const struct kv_redis_call *call,
                             struct kv_redis_out *out)
 {
     if (call->command->translate == kv_redis_translate_exec) {
-        kv_redis_write_error(out, EXEC_ABORT "NOPERM %s", message);
+        kv_redis_write_error(out, KV_REDIS_EXEC_ABORT "NOPERM %s", message);
     } else if (call->command->translate == kv_redis_translate_publish) {
         kv_redis_write_error(out, NO_CHANNEL);
     } else if (call->command->keys != KV_REDIS_KEYS_NONE) {

@@ -601,7 +601,7 @@ static const struct {
     {KV__CODE__NOT_LEADER, "failover", "ERR FAILOVER is not valid when server is a replica."},
     {KV__CODE__NOT_FOUND, "failover", "ERR FAILOVER requires connected replicas."},
     {KV__CODE__NOT_FOUND, "", "ERR no such key"},
-    {KV__CODE__NO_SPACE, "", "OOM command not allowed when used memory > 'maxmemory'."},
+    {KV__CODE__NO_SPACE, "", KV_REDIS_OOM},
     {KV__CODE__UNAUTHENTICATED, "", KV_REDIS_NOAUTH},
 };
 

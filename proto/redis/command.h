@@ -13,6 +13,9 @@
 #include "proto/redis/redis.h"
 #include "proto/redis/table.h"
 
+#define KV_REDIS_OOM "OOM command not allowed when used memory > 'maxmemory'."
+#define KV_REDIS_EXEC_ABORT "EXECABORT Transaction discarded because of: "
+
 /* Which words are keys. */
 enum kv_redis_keys {
     KV_REDIS_KEYS_NONE,

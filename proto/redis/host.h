@@ -113,6 +113,8 @@ struct kv_redis_host {
     /* Asks for facts that are newer than the call. True: the call is partial, and asks again in its
      * next turn. NULL: the facts are always current. */
     bool (*awaits_facts)(struct kv_redis_call *call);
+    /* Tells whether the call would meet a store above its limit. NULL: that is not known. */
+    bool (*is_overfull)(const struct kv_redis_call *call);
     /* NULL: the clients have no sockets. */
     const struct kv_redis_usage *(*usage)(const struct kv_redis_client *client);
     /* Finds another user than that of a client, and borrows it for as long. */

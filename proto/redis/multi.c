@@ -81,6 +81,11 @@ static bool has_password(const struct kv_redis_call *call)
            (call->client->users.exist && kv_redis_logs_in(call));
 }
 
+static bool lacks_space(const struct kv_redis_call *call)
+{
+    return call->client->adds_data && call->host->is_overfull && call->host->is_overfull(call);
+}
+
 bool kv_redis_queue(struct kv_redis_call *call)
 {
     struct kv_redis_client *client = call->client;
@@ -92,6 +97,12 @@ bool kv_redis_queue(struct kv_redis_call *call)
         strstr(call->command->flags, "pubsub noscript")) {
         client->aborted = true;
         kv_redis_write_error(call->out, "ERR Command not allowed inside a transaction");
+        return true;
+    }
+    client->adds_data = client->adds_data || kv_redis_has_flag(call->command, "denyoom");
+    if (lacks_space(call)) {
+        client->aborted = true;
+        kv_redis_write_error(call->out, KV_REDIS_OOM);
         return true;
     }
     if (queue_words(client, call) != 0) {
@@ -130,7 +141,7 @@ static void empty(struct kv_buf *buf)
 
 static void leave_multi(struct kv_redis_client *client)
 {
-    client->in_multi = client->aborted = false;
+    client->in_multi = client->aborted = client->adds_data = false;
     client->n_queued = 0;
     empty(&client->queued);
 }
@@ -336,6 +347,11 @@ static bool may_exec(struct kv_redis_call *call)
         kv_redis_forget(call->client);
         kv_redis_write_error(call->out,
                              "EXECABORT Transaction discarded because of previous errors.");
+        return false;
+    }
+    if (lacks_space(call)) {
+        kv_redis_forget(call->client);
+        kv_redis_write_error(call->out, KV_REDIS_EXEC_ABORT KV_REDIS_OOM);
         return false;
     }
     return true;

@@ -174,6 +174,7 @@ struct kv_redis_client {
     _Atomic bool is_readonly;              /* reads are answered by this node alone */
     _Atomic bool in_multi;                 /* between MULTI and EXEC */
     bool aborted;                          /* one of the commands there was wrong */
+    bool adds_data;                        /* one of them has the flag denyoom */
     _Atomic uint32_t n_queued;
     bool is_monitor;
     struct kv_redis_client *_Atomic next_monitor; /* of the host */

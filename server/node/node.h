@@ -238,6 +238,8 @@ bool kv_node_limit_tracking(struct kv_node *node, uint64_t n_max);
  * the next call of the node. A Login that is submitted is answered OK, without a result, when this
  * state has all users that were acknowledged before; without a leader, at once. */
 const struct kv_machine *kv_node_machine(const struct kv_node *node);
+/* As kv_machine_is_overfull(). False on a follower, whose state may be stale. */
+bool kv_node_is_overfull(const struct kv_node *node);
 /* Of the store, as it is here. */
 int64_t kv_node_revision(const struct kv_node *node);
 

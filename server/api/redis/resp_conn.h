@@ -14,6 +14,7 @@ struct kv_resp_server {
     struct kv_redis_host host;
     uv_mutex_t lock;
     _Atomic uint64_t n_clients; /* ever: their ids */
+    atomic_bool is_overfull;    /* kv_node_is_overfull(), before the last answers left the core */
     struct kv_scripts *scripts; /* the stored ones, during a CLIENT PAUSE; under the lock */
 };
 

@@ -179,6 +179,13 @@ static bool awaits_facts(struct kv_redis_call *call)
     return call->is_partial;
 }
 
+/* A command in progress may make room. */
+static bool is_overfull(const struct kv_redis_call *call)
+{
+    return kv_resp_server_of(call->host->arg)->is_overfull &&
+           kv_pipeline_is_idle(&KV_CONTAINER_OF(call->client, struct resp_conn, client)->conn);
+}
+
 /* Host and port of one end; false: it is not known any more. */
 static bool
 read_socket_address(const struct sockaddr_storage *address, char *host, size_t size, int *port)
@@ -267,6 +274,7 @@ static void open_host(struct kv_server *server)
                                    .awaits_facts = awaits_facts,
                                    .wake = wake,
                                    .usage = usage_of,
+                                   .is_overfull = is_overfull,
                                    .tracked_keys_max = TRACKED_KEYS_DEFAULT,
                                    .cluster_name = server->options.config->cluster,
                                    .process_id = (uint32_t)getpid()};
@@ -283,9 +291,11 @@ static void open_host(struct kv_server *server)
 
 static void core_turn(struct kv_server *server)
 {
-    struct kv_redis_host *host = &kv_resp_server_of(server)->host;
-    const int64_t keys_max = host->tracked_keys_max;
+    struct kv_resp_server *shared = kv_resp_server_of(server);
+    const int64_t keys_max = shared->host.tracked_keys_max;
 
+    atomic_store_explicit(
+        &shared->is_overfull, kv_node_is_overfull(server->node), memory_order_relaxed);
     kv_resp_share_scripts(server);
     if (keys_max > 0 && !kv_node_limit_tracking(server->node, (uint64_t)keys_max)) {
         kv_wakeup_send(&server->wake);

@@ -270,8 +270,18 @@ static int run_operation(struct kv_machine *machine,
     return status ? status : take_room(machine, answer, room);
 }
 
+/* Tells whether an operation's error ends a transaction with each_alone. Redis never does a part of
+ * a MULTI for lack of memory. A group of a pipeline is no MULTI: it has a reply limit. */
+static bool aborts_all(const struct kv_machine *machine, const Kv__Txn *txn, int status)
+{
+    if (txn->reply_limit > 0) {
+        return status == KV_TOO_LARGE;
+    }
+    return status == KV_NO_SPACE && txn->each_alone && machine->store.writer == KV_WRITER_REDIS;
+}
+
 /* The same; what it has changed is taken back when it fails, and its error is a reply. Fails itself
- * when not even that fits, or when it is too large for a transaction with a reply limit. */
+ * when not even that fits, or by aborts_all(). */
 static int run_alone(struct kv_machine *machine,
                      const Kv__Txn *txn,
                      const struct step *step,
@@ -296,7 +306,7 @@ static int run_alone(struct kv_machine *machine,
         status = status ? status : kv_check_quotas(machine, &point, &answer->refusal);
     }
     kv_scripts_settle(&machine->scripts, scripts, machine->reading || status == 0);
-    if (status == 0 || machine->store.gave_up || (status == KV_TOO_LARGE && txn->reply_limit > 0)) {
+    if (status == 0 || machine->store.gave_up || aborts_all(machine, txn, status)) {
         return status;
     }
     if (!machine->reading) {

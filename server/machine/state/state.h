@@ -59,6 +59,8 @@ bool kv_machine_keeps_oldest_events(const struct kv_machine *machine);
 int64_t kv_machine_cluster_time_ms(const struct kv_machine *machine);
 uint64_t kv_machine_applied_index(const struct kv_machine *machine);
 const struct kv_machine_settings *kv_machine_settings_of(const struct kv_machine *machine);
+/* Tells whether the live data alone exceeds the data limit, with nothing to evict. */
+bool kv_machine_is_overfull(const struct kv_machine *machine);
 /* Borrows the table of script/stored.h. */
 struct kv_scripts *kv_machine_scripts(const struct kv_machine *machine);
 /* Sum of the hashes of all live records and sessions: equal on all nodes at the same index. */

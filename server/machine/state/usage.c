@@ -33,6 +33,13 @@ uint64_t kv_machine_used_bytes(const struct kv_machine *machine)
     return kv_machine_live_bytes(machine) + other_bytes(machine) + machine->store.history.bytes;
 }
 
+bool kv_machine_is_overfull(const struct kv_machine *machine)
+{
+    const uint64_t limit = kv_settings_data_limit(&machine->settings);
+
+    return limit != 0 && kv_machine_live_bytes(machine) > limit && !kv_machine_must_evict(machine);
+}
+
 uint64_t kv_machine_history_room(const struct kv_machine *machine)
 {
     const uint64_t limit = kv_settings_data_limit(&machine->settings);

@@ -114,6 +114,24 @@ def test_the_tracking_table_keeps_its_newest_keys(node):
         assert admin.info()["tracking_total_keys"] == 2
 
 
+def test_a_full_store_applies_no_part_of_a_transaction(node):
+    def codes(*lines):
+        return b" ".join(each.split()[0] for each in ask(client, [line.split() for line in lines]))
+
+    with raw(node) as client, tool(node) as admin:
+        admin.mset({"a": 1, "b": 1, "large": "x" * 500_000})
+        admin.config_set("maxmemory", "1mb")
+        grow = "SETRANGE new 900000 x"
+        assert codes("MULTI", "DEL a", grow, "EXEC") == b"+OK +QUEUED +QUEUED -OOM"
+        assert codes("EXISTS a", "INCR b", grow, "EXISTS new") == b":1 :2 -OOM :0"
+        assert codes("MULTI", "DEL a", "SET c 1") == b"+OK +QUEUED +QUEUED"
+        admin.config_set("maxmemory", "100kb")
+        assert say(client, "EXEC").startswith(b"-EXECABORT Transaction discarded because of: OOM")
+        assert codes("MULTI", "DEL a", "SET c 1", "EXEC") == b"+OK +QUEUED -OOM -EXECABORT"
+        assert codes("MULTI", "DEL b", "EXEC", "EXISTS a b c") == b"+OK +QUEUED *1 :1"
+        assert codes("DEL large", "MULTI", "SET c 1", "EXEC") == b":1 +OK +QUEUED *1"
+
+
 def test_hits_and_databases_are_counted_as_in_redis(node, request):
     def counts(client):
         return re.findall(rb"keyspace_\w+:\d+|db\d+:keys=\d+,expires=\d+", client.call("INFO"))

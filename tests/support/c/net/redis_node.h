@@ -19,4 +19,10 @@ bool kv_node_limit_tracking(struct kv_node *node, uint64_t n_max)
     return true;
 }
 
+bool kv_node_is_overfull(const struct kv_node *node)
+{
+    (void)node;
+    return false;
+}
+
 #endif
