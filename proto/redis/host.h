@@ -115,6 +115,11 @@ struct kv_redis_host {
     bool (*awaits_facts)(struct kv_redis_call *call);
     /* Tells whether the call would meet a store above its limit. NULL: that is not known. */
     bool (*is_overfull)(const struct kv_redis_call *call);
+    /* Checks the range of a setting of the cluster, as its request would. May be NULL. */
+    int (*check_setting)(const struct kv_redis_call *call,
+                         const char *name,
+                         uint64_t value,
+                         struct kv_error *ret_error);
     /* NULL: the clients have no sockets. */
     const struct kv_redis_usage *(*usage)(const struct kv_redis_client *client);
     /* Finds another user than that of a client, and borrows it for as long. */

@@ -17,6 +17,7 @@ enum kind {
     /* Remembered by the node, without effect. */
     TRUTH,
     NUMBER,
+    SHARE, /* bytes, or a percentage */
     TEXT,
     /* The cluster's settings. */
     DATA_LIMIT,
@@ -86,7 +87,7 @@ static const struct setting settings[] = {
     {"lua-time-limit", "5000", NUMBER},
     {"maxclients", "", CONNECTIONS},
     {"maxmemory", "", DATA_LIMIT},
-    {"maxmemory-clients", "0", TEXT},
+    {"maxmemory-clients", "0", SHARE},
     {"maxmemory-policy", "", POLICY},
     {"maxmemory-samples", "5", NUMBER},
     {"min-replicas-max-lag", "10", NUMBER},
@@ -404,6 +405,18 @@ find_number_fault(const struct kv_redis_host *host, enum kind kind, struct kv_sl
     return kind >= SLOW_LENGTH && number < 0 ? "argument must not be negative" : NULL;
 }
 
+static const char *find_share_fault(struct kv_slice value)
+{
+    uint64_t bytes;
+    int64_t percent;
+
+    if (value.size > 0 && value.data[value.size - 1] == '%' &&
+        kv_int64_parse(kv_slice_of(value.data, value.size - 1), &percent) && percent >= 0) {
+        return percent <= 100 ? NULL : "percentage argument must be less or equal to 100";
+    }
+    return parse_bytes(value, &bytes) ? NULL : "argument must be a memory or percent value";
+}
+
 /* Why the value cannot be; NULL: it can. */
 static const char *find_fault(const struct kv_redis_call *call, uint32_t word, size_t row)
 {
@@ -415,6 +428,8 @@ static const char *find_fault(const struct kv_redis_call *call, uint32_t word, s
         return kv_redis_is(call, word + 1, "yes") || kv_redis_is(call, word + 1, "no")
                    ? NULL
                    : "argument must be 'yes' or 'no'";
+    case SHARE:
+        return find_share_fault(value);
     case TEXT:
         return value.size <= KV_REDIS_SETTING_BYTES_MAX ? NULL : "argument is too long";
     case DATA_LIMIT:
@@ -451,6 +466,31 @@ static const char *find_fault(const struct kv_redis_call *call, uint32_t word, s
     }
 }
 
+/* Returns the value of a setting of the cluster, from a word without a fault. */
+static uint64_t cluster_value(enum kind kind, struct kv_slice word)
+{
+    uint64_t value = 0;
+
+    (void)!(kind == EVENTS   ? parse_events(word, &value)
+            : kind == POLICY ? parse_policy(word, &value)
+                             : parse_bytes(word, &value));
+    return value;
+}
+
+/* False: answered. */
+static bool check_range(struct kv_redis_call *call, enum kind kind, struct kv_slice word)
+{
+    struct kv_error error;
+
+    if ((kind != DATA_LIMIT && kind != VALUE_LIMIT) || !call->host->check_setting ||
+        call->host->check_setting(call, cluster_name(kind), cluster_value(kind, word), &error) ==
+            0) {
+        return true;
+    }
+    kv_redis_refuse(call, error.status, error.message, "");
+    return false;
+}
+
 static bool check_settings(struct kv_redis_call *call)
 {
     size_t row;
@@ -475,6 +515,9 @@ static bool check_settings(struct kv_redis_call *call)
                                  size,
                                  (const char *)name.data,
                                  fault);
+            return false;
+        }
+        if (!check_range(call, settings[row].kind, call->words[i + 1])) {
             return false;
         }
     }
@@ -514,13 +557,9 @@ static void set_next(struct kv_redis_call *call)
                             &kv__config_set__descriptor,
                             call->options != 0 ? on_set : call->step);
     for (uint32_t i = 2; set && i < call->n_words && find_row(call, i, &row); i += 2) {
-        const struct kv_slice value = call->words[i + 1];
-
         if (settings[row].kind == kind) {
             set->name = cluster_name(kind);
-            (void)!(kind == EVENTS   ? parse_events(value, &set->value)
-                    : kind == POLICY ? parse_policy(value, &set->value)
-                                     : parse_bytes(value, &set->value));
+            set->value = cluster_value(kind, call->words[i + 1]);
         }
     }
 }

@@ -186,6 +186,17 @@ static bool is_overfull(const struct kv_redis_call *call)
            kv_pipeline_is_idle(&KV_CONTAINER_OF(call->client, struct resp_conn, client)->conn);
 }
 
+static int check_setting(const struct kv_redis_call *call,
+                         const char *name,
+                         uint64_t value,
+                         struct kv_error *ret_error)
+{
+    const struct resp_conn *resp = KV_CONTAINER_OF(call->client, struct resp_conn, client);
+
+    return kv_settings_check(
+        name, value, kv_net_thread_status(resp->conn.thread)->settings.version, ret_error);
+}
+
 /* Host and port of one end; false: it is not known any more. */
 static bool
 read_socket_address(const struct sockaddr_storage *address, char *host, size_t size, int *port)
@@ -274,6 +285,7 @@ static void open_host(struct kv_server *server)
                                    .awaits_facts = awaits_facts,
                                    .wake = wake,
                                    .usage = usage_of,
+                                   .check_setting = check_setting,
                                    .is_overfull = is_overfull,
                                    .tracked_keys_max = TRACKED_KEYS_DEFAULT,
                                    .cluster_name = server->options.config->cluster,

@@ -132,6 +132,17 @@ def test_a_full_store_applies_no_part_of_a_transaction(node):
         assert codes("DEL large", "MULTI", "SET c 1", "EXEC") == b":1 +OK +QUEUED *1"
 
 
+def test_one_wrong_value_changes_no_setting(node):
+    with raw(node) as client:
+        before = say(client, "CONFIG GET *")
+        for wrong, error in (("proto-max-bulk-len 100gb", b"value-limit"),
+                             ("maxmemory-clients 101%", b"percentage"),
+                             ("tracking-table-max-keys -1", b"negative")):
+            assert error in say(client, f"CONFIG SET slowlog-max-len 5 maxmemory 9mb {wrong}")
+            assert say(client, "CONFIG GET *") == before
+        assert say(client, "CONFIG SET maxmemory-clients 100% hz 5 hz 5") == b"+OK\r\n"
+
+
 def test_hits_and_databases_are_counted_as_in_redis(node, request):
     def counts(client):
         return re.findall(rb"keyspace_\w+:\d+|db\d+:keys=\d+,expires=\d+", client.call("INFO"))
