@@ -429,11 +429,7 @@ static bool find_part(struct kv_redis_call *call)
         command = find_known(call, kv_slice_of(name, (size_t)size + part.size));
     }
     if (!command && kv_redis_word_is(part, "help")) {
-        if (call->n_words > 2 && !kv_redis_is_released(call)) {
-            kv_redis_write_error(call->out,
-                                 "ERR wrong number of arguments for '%s|help' command",
-                                 call->command->name);
-        } else if (kv_redis_admit(call)) {
+        if (kv_redis_admit(call)) {
             kv_redis_write_help(call->command, call->out);
         }
         return false;

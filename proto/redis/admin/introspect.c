@@ -1,4 +1,5 @@
 /* COMMAND: what clients and tools learn from the table of commands. */
+#include "common/math/min_max.h"
 #include "proto/redis/access.h"
 #include "proto/redis/data/stream.h"
 #include "proto/redis/glob.h"
@@ -11,6 +12,39 @@
 static bool is_part(const struct kv_redis_command *command)
 {
     return strchr(command->name, '|') != NULL;
+}
+
+static bool has_parts(const struct kv_redis_command *command)
+{
+    return command->translate == kv_redis_translate_container;
+}
+
+/* The table has no rows for HELP: the row of a container stands for it. */
+struct help {
+    struct kv_redis_command row;
+    char name[32];
+};
+
+static const struct kv_redis_command *help_of(const struct kv_redis_command *container,
+                                              struct help *room)
+{
+    (void)snprintf(room->name, sizeof room->name, "%s|help", container->name);
+    room->row = (struct kv_redis_command){
+        .name = room->name, .group = container->group, .flags = "loading stale", .arity = -2};
+    return &room->row;
+}
+
+/* Finds each name of COMMAND LIST. NULL: it is none. */
+static const struct kv_redis_command *find_listed(struct kv_slice name, struct help *room)
+{
+    const size_t size = name.size - kv_min_size(name.size, strlen("|help"));
+    const struct kv_redis_command *container;
+
+    if (!kv_redis_word_is(kv_slice_after(name, size), "|help")) {
+        return kv_redis_command_find(name);
+    }
+    container = kv_redis_command_find(kv_slice_of(name.data, size));
+    return container && has_parts(container) ? help_of(container, room) : NULL;
 }
 
 /* ---------------------------------------------------------------- keys */
@@ -235,11 +269,6 @@ static void write_categories(const struct kv_redis_command *command, struct kv_r
     }
 }
 
-static bool has_parts(const struct kv_redis_command *command)
-{
-    return command->translate == kv_redis_translate_container;
-}
-
 static size_t count_parts(const struct kv_redis_command *command)
 {
     size_t n = 0;
@@ -297,6 +326,8 @@ void kv_redis_translate_command_count(struct kv_redis_call *call)
 /* Also "command" alone: all. */
 void kv_redis_translate_command_info(struct kv_redis_call *call)
 {
+    struct help help;
+
     if (call->n_words <= 2) {
         kv_redis_write_array(call->out, count_commands());
         for (size_t i = 0; kv_redis_command_at(i); i++) {
@@ -311,7 +342,7 @@ void kv_redis_translate_command_info(struct kv_redis_call *call)
     }
     kv_redis_write_array(call->out, call->n_words - 2);
     for (uint32_t i = 2; i < call->n_words; i++) {
-        const struct kv_redis_command *command = kv_redis_command_find(call->words[i]);
+        const struct kv_redis_command *command = find_listed(call->words[i], &help);
 
         if (command) {
             write_command(command, call->out);
@@ -355,12 +386,13 @@ static void write_docs(const struct kv_redis_command *command, struct kv_redis_o
 void kv_redis_translate_command_docs(struct kv_redis_call *call)
 {
     size_t n = call->n_words == 2 ? count_commands() : 0;
+    struct help help;
 
     if (!kv_redis_check_names(call, 2)) {
         return;
     }
     for (uint32_t i = 2; i < call->n_words; i++) {
-        n += kv_redis_command_find(call->words[i]) != NULL;
+        n += find_listed(call->words[i], &help) != NULL;
     }
     kv_redis_write_map(call->out, n);
     for (size_t i = 0; call->n_words == 2 && kv_redis_command_at(i); i++) {
@@ -369,7 +401,7 @@ void kv_redis_translate_command_docs(struct kv_redis_call *call)
         }
     }
     for (uint32_t i = 2; i < call->n_words; i++) {
-        const struct kv_redis_command *command = kv_redis_command_find(call->words[i]);
+        const struct kv_redis_command *command = find_listed(call->words[i], &help);
 
         if (command) {
             write_docs(command, call->out);
@@ -389,13 +421,32 @@ static bool passes_filter(const struct kv_redis_call *call, const struct kv_redi
            (kv_redis_categories_of(command) & kv_redis_category_find(call->words[4]));
 }
 
+/* Returns how many names pass the filter. Writes them unless `out` is NULL. */
+static size_t list_names(const struct kv_redis_call *call, struct kv_redis_out *out)
+{
+    struct help help;
+    size_t n = 0;
+
+    for (size_t i = 0; kv_redis_command_at(i); i++) {
+        for (const struct kv_redis_command *row = kv_redis_command_at(i); row;
+             row = has_parts(row) ? help_of(row, &help) : NULL) {
+            const bool passes = passes_filter(call, row);
+
+            n += passes;
+            if (passes && out) {
+                kv_redis_write_string(out, row->name);
+            }
+        }
+    }
+    return n;
+}
+
 /* [FILTERBY PATTERN pattern | ACLCAT category | MODULE name] */
 void kv_redis_translate_command_list(struct kv_redis_call *call)
 {
     const bool has_filter = call->n_words == 5 && kv_redis_is(call, 2, "filterby") &&
                             (kv_redis_is(call, 3, "pattern") || kv_redis_is(call, 3, "aclcat") ||
                              kv_redis_is(call, 3, "module"));
-    size_t n = 0;
 
     if (call->n_words != 2 && !has_filter) {
         kv_redis_syntax_error(call);
@@ -404,15 +455,8 @@ void kv_redis_translate_command_list(struct kv_redis_call *call)
     if (has_filter && !kv_redis_check_pattern(call, call->words[4])) {
         return;
     }
-    for (size_t i = 0; kv_redis_command_at(i); i++) {
-        n += passes_filter(call, kv_redis_command_at(i));
-    }
-    kv_redis_write_array(call->out, n);
-    for (size_t i = 0; kv_redis_command_at(i); i++) {
-        if (passes_filter(call, kv_redis_command_at(i))) {
-            kv_redis_write_string(call->out, kv_redis_command_at(i)->name);
-        }
-    }
+    kv_redis_write_array(call->out, list_names(call, NULL));
+    (void)list_names(call, call->out);
 }
 
 /* ---------------------------------------------------------------- help */

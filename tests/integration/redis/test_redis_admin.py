@@ -143,6 +143,15 @@ def test_one_wrong_value_changes_no_setting(node):
         assert say(client, "CONFIG SET maxmemory-clients 100% hz 5 hz 5") == b"+OK\r\n"
 
 
+def test_help_is_a_listed_subcommand(node):
+    with raw(node) as client:
+        names = decode(say(client, "COMMAND LIST FILTERBY PATTERN x*help"))
+        assert names == [b"xgroup|help", b"xinfo|help"]
+        assert [row[0] for row in decode(client.call("COMMAND", "INFO", *names))] == names
+        assert decode(say(client, "COMMAND INFO get|help |help")) == [None, None]
+        assert b"groups" in decode(say(client, "XINFO HELP ignored"))
+
+
 def test_hits_and_databases_are_counted_as_in_redis(node, request):
     def counts(client):
         return re.findall(rb"keyspace_\w+:\d+|db\d+:keys=\d+,expires=\d+", client.call("INFO"))
