@@ -27,6 +27,7 @@ enum kv_redis_keys {
     KV_REDIS_KEYS_BEFORE_LAST,     /* all but the last */
     KV_REDIS_KEYS_ONE_AND_STORE,   /* the first, and the one after the last STORE or STOREDIST */
     KV_REDIS_KEYS_COUNTED,         /* the first is their number */
+    KV_REDIS_KEYS_COUNTED_PAIRS,   /* the same, and a value follows each key */
     KV_REDIS_KEYS_COUNTED_SECOND,  /* the second is their number */
     KV_REDIS_KEYS_ONE_AND_COUNTED, /* the first, and those behind their number, the second */
     KV_REDIS_KEYS_STREAMS,         /* the first half of the words after STREAMS */
@@ -118,6 +119,13 @@ unsigned kv_redis_slot(struct kv_slice key);
 void kv_redis_render_group(struct kv_redis_group *group,
                            const Kv__Reply *reply,
                            struct kv_redis_out *out);
+
+/* --- key_flags.c --- */
+/* Returns what a command does to its first key, or to the others, in the words of COMMAND
+ * GETKEYSANDFLAGS. The command is at word 2 of the call. */
+const char *kv_redis_key_flags(const struct kv_redis_call *call,
+                               const struct kv_redis_command *command,
+                               bool is_first);
 
 /* --- monitor.c --- */
 void kv_redis_monitor_leave(struct kv_redis_client *client);

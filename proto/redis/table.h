@@ -305,7 +305,7 @@
     X("monitor", 1, "server", KV_REDIS_ADMIN, ROOT, NONE, monitor, none, ERROR)                   \
     X("move", 3, "generic", "write fast", GRANTS, ONE, move, renamenx, ZERO)                      \
     X("mset", -3, "string", "write denyoom", GRANTS, PAIRS, mset, ok, ERROR)                      \
-    X("msetex", -4, "string", KV_REDIS_STORE, GRANTS, COUNTED, msetex, succeeded, ERROR)          \
+    X("msetex", -4, "string", KV_REDIS_STORE, GRANTS, COUNTED_PAIRS, msetex, succeeded, ERROR)    \
     X("msetnx", -3, "string", "write denyoom", GRANTS, PAIRS, mset, one, ZERO)                    \
     X("multi", 1, "transactions", KV_REDIS_TXN, LOGIN, NONE, multi, none, ERROR)                  \
     X("object", -2, "generic", "", LOGIN, NONE, container, none, ERROR)                           \

@@ -75,6 +75,7 @@ static struct positions positions_of(const struct kv_redis_command *command)
     case KV_REDIS_KEYS_ONE_AND_COUNTED:
         return (struct positions){first, first, 1};
     case KV_REDIS_KEYS_COUNTED:
+    case KV_REDIS_KEYS_COUNTED_PAIRS:
     case KV_REDIS_KEYS_COUNTED_SECOND:
     case KV_REDIS_KEYS_STREAMS:
     case KV_REDIS_KEYS_NONE:
@@ -88,6 +89,7 @@ static int count_position(const struct kv_redis_command *command)
 {
     switch (command->keys) {
     case KV_REDIS_KEYS_COUNTED:
+    case KV_REDIS_KEYS_COUNTED_PAIRS:
         return 1;
     case KV_REDIS_KEYS_COUNTED_SECOND:
     case KV_REDIS_KEYS_ONE_AND_COUNTED:
@@ -97,26 +99,55 @@ static int count_position(const struct kv_redis_command *command)
     }
 }
 
-/* For GETKEYSANDFLAGS: a command that writes is said to read and change each of its keys. */
-static void
-write_key(struct kv_redis_call *call, const struct kv_redis_command *command, struct kv_slice key)
+static void write_flags(const char *flags, struct kv_redis_out *out)
 {
-    const bool writes =
-        kv_redis_has_flag(command, "write") ||
-        (command->render == kv_redis_render_eval && !kv_redis_has_flag(command, "readonly"));
+    size_t n = flags[0] != '\0';
 
-    if (!kv_redis_is(call, 1, "getkeysandflags")) {
-        kv_redis_write_bulk(call->out, key);
+    for (const char *p = flags; *p; p++) {
+        n += *p == ' ';
+    }
+    kv_redis_write_set(out, n);
+    for (const char *p = flags; n > 0; n--) {
+        const size_t size = strcspn(p, " ");
+        char flag[32];
+
+        memcpy(flag, p, size);
+        flag[size] = '\0';
+        kv_redis_write_text(out, flag);
+        p += size + 1;
+    }
+}
+
+/* The answer of GETKEYS or GETKEYSANDFLAGS. */
+struct key_list {
+    const struct kv_redis_call *call;
+    const char *flags, *later_flags; /* of the next key, and of those after it; NULL: not asked */
+};
+
+static struct key_list
+begin_keys(const struct kv_redis_call *call, const struct kv_redis_command *command, size_t n)
+{
+    struct key_list list = {.call = call};
+
+    if (kv_redis_is(call, 1, "getkeysandflags")) {
+        list.flags = kv_redis_key_flags(call, command, true);
+        list.later_flags = kv_redis_key_flags(call, command, false);
+    }
+    kv_redis_write_array(call->out, n);
+    return list;
+}
+
+static void write_key(struct key_list *list, struct kv_slice key)
+{
+    kv_redis_step(list->call);
+    if (!list->flags) {
+        kv_redis_write_bulk(list->call->out, key);
         return;
     }
-    kv_redis_write_array(call->out, 2);
-    kv_redis_write_bulk(call->out, key);
-    kv_redis_write_set(call->out, writes ? 3 : 2);
-    kv_redis_write_text(call->out, writes ? "RW" : "RO");
-    kv_redis_write_text(call->out, "access");
-    if (writes) {
-        kv_redis_write_text(call->out, "update");
-    }
+    kv_redis_write_array(list->call->out, 2);
+    kv_redis_write_bulk(list->call->out, key);
+    write_flags(list->flags, list->call->out);
+    list->flags = list->later_flags;
 }
 
 /* Of a command whose words say how many keys they have. */
@@ -125,8 +156,9 @@ static void write_counted_keys(struct kv_redis_call *call, const struct kv_redis
     const struct kv_slice *words = call->words + 2;
     const int64_t at = count_position(command);
     const bool has_other = command->keys == KV_REDIS_KEYS_ONE_AND_COUNTED;
-    const int64_t step = strcmp(command->name, "msetex") == 0 ? 2 : 1;
+    const int64_t step = command->keys == KV_REDIS_KEYS_COUNTED_PAIRS ? 2 : 1;
     int64_t n;
+    struct key_list list;
 
     if (!kv_int64_parse(words[at], &n) || n < 1 || n > ((int64_t)call->n_words - 3 - at) / step) {
         if (kv_redis_has_flag(command, "no_mandatory_keys")) {
@@ -136,18 +168,19 @@ static void write_counted_keys(struct kv_redis_call *call, const struct kv_redis
         kv_redis_write_error(call->out, "ERR Invalid arguments specified for command");
         return;
     }
-    kv_redis_write_array(call->out, (size_t)n + has_other);
+    list = begin_keys(call, command, (size_t)n + has_other);
     if (has_other) {
-        write_key(call, command, words[1]);
+        write_key(&list, words[1]);
     }
     for (int64_t i = 0; i < n; i++) {
-        write_key(call, command, words[at + 1 + i * step]);
+        write_key(&list, words[at + 1 + i * step]);
     }
 }
 
 static void write_store_keys(struct kv_redis_call *call, const struct kv_redis_command *command)
 {
     uint32_t store = 0;
+    struct key_list list;
 
     /* The options follow the words that the command must have. */
     for (uint32_t i = 2 + (uint32_t)-command->arity; i + 1 < call->n_words; i++) {
@@ -157,10 +190,10 @@ static void write_store_keys(struct kv_redis_call *call, const struct kv_redis_c
             i++;
         }
     }
-    kv_redis_write_array(call->out, store > 0 ? 2 : 1);
-    write_key(call, command, call->words[3]);
+    list = begin_keys(call, command, store > 0 ? 2 : 1);
+    write_key(&list, call->words[3]);
     if (store > 0) {
-        write_key(call, command, call->words[store]);
+        write_key(&list, call->words[store]);
     }
 }
 
@@ -168,14 +201,15 @@ static void write_stream_keys(struct kv_redis_call *call, const struct kv_redis_
 {
     const uint32_t first = kv_redis_first_stream(call->words + 2, call->n_words - 2);
     const uint32_t n = (call->n_words - 2 - first) / 2;
+    struct key_list list;
 
     if (first == 0) {
         kv_redis_write_error(call->out, "ERR Invalid arguments specified for command");
         return;
     }
-    kv_redis_write_array(call->out, n);
+    list = begin_keys(call, command, n);
     for (uint32_t i = 0; i < n; i++) {
-        write_key(call, command, call->words[2 + first + i]);
+        write_key(&list, call->words[2 + first + i]);
     }
 }
 
@@ -203,6 +237,7 @@ void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
     const uint32_t n = call->n_words - 2;
     struct positions keys;
     uint32_t last;
+    struct key_list list;
 
     if (!command) {
         kv_redis_write_error(call->out, "ERR Invalid command specified");
@@ -230,32 +265,13 @@ void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
         return;
     }
     last = keys.last < 0 ? n - (uint32_t)-keys.last : (uint32_t)keys.last;
-    kv_redis_write_array(call->out, (last - (uint32_t)keys.first) / (uint32_t)keys.step + 1);
+    list = begin_keys(call, command, (last - (uint32_t)keys.first) / (uint32_t)keys.step + 1);
     for (uint32_t i = (uint32_t)keys.first; i <= last; i += (uint32_t)keys.step) {
-        write_key(call, command, call->words[2 + i]);
+        write_key(&list, call->words[2 + i]);
     }
 }
 
 /* ---------------------------------------------------------------- command, command info */
-
-static void write_flags(const struct kv_redis_command *command, struct kv_redis_out *out)
-{
-    size_t n = command->flags[0] != '\0';
-
-    for (const char *p = command->flags; *p; p++) {
-        n += *p == ' ';
-    }
-    kv_redis_write_set(out, n);
-    for (const char *p = command->flags; n > 0; n--) {
-        const size_t size = strcspn(p, " ");
-        char flag[32];
-
-        memcpy(flag, p, size);
-        flag[size] = '\0';
-        kv_redis_write_text(out, flag);
-        p += size + 1;
-    }
-}
 
 static void write_categories(const struct kv_redis_command *command, struct kv_redis_out *out)
 {
@@ -287,7 +303,7 @@ static void write_row(const struct kv_redis_command *command, struct kv_redis_ou
     kv_redis_write_array(out, 10);
     kv_redis_write_string(out, command->name);
     kv_redis_write_integer(out, command->arity);
-    write_flags(command, out);
+    write_flags(command->flags, out);
     kv_redis_write_integer(out, keys.first);
     kv_redis_write_integer(out, keys.last);
     kv_redis_write_integer(out, keys.step);

@@ -89,6 +89,24 @@ def test_command_tells_what_redis_tells(redis: str, kvd: tuple[str, int]) -> Non
             {name: row for name, row in rows.items() if name not in later}
 
 
+def test_the_flags_of_keys_are_those_of_redis(any_redis: str, kvd: tuple[str, int]) -> None:
+    lines = ["set k v get", "set k get", "bitfield k get u8 0", "bitfield k incrby u8 0 1",
+             "sort a store b", "georadius a 0 0 1 m store b", "xread streams a b 0 0",
+             "xreadgroup group g c streams a >", "delex k", "delex k ifeq v"]
+    disputed = "hgetex", "hsetex", "sinterstore"  # among these servers
+    with Resp(any_redis) as theirs, Resp(kvd) as ours:
+        for name, (_, arity, *_) in rows_of(ours).items():
+            words = name.decode().split("|")
+            if words[0] not in ("bitfield", "delex", "migrate", *disputed):
+                n_words = arity if arity > 0 else 2 - arity
+                lines.append(" ".join(words + ["2"] * (n_words - len(words))))
+        expected, got = ({line: decode(side.call("COMMAND", "GETKEYSANDFLAGS", *line.split()))
+                          for line in lines} for side in (theirs, ours))
+    known = [line for line in lines if isinstance(expected[line], list)]
+    assert len(known) > 150
+    assert {line: got[line] for line in known} == {line: expected[line] for line in known}
+
+
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_lcs_is_that_of_redis(redis: str, kvd: tuple[str, int], protocol: int) -> None:
     r = random.Random(protocol)
