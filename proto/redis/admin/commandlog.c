@@ -1,5 +1,6 @@
 #include "proto/redis/admin/commandlog.h"
 
+#include "common/budget.h"
 #include "common/math/min_max.h"
 #include "proto/redis/command.h"
 
@@ -14,6 +15,7 @@ enum {
     REMARK_BYTES_MAX = 48,
     SIZE_BYTES = 4,
     DEFAULT_COUNT = 10,
+    FEW_SHARE = 8,
 };
 
 struct entry {
@@ -26,10 +28,15 @@ struct entry {
 
 /* ---------------------------------------------------------------- keeping */
 
-static void trim(struct kv_redis_log *log, int64_t n_max)
+/* Returns the freed bytes. Closing a connection frees no entry, so the logs together stay well
+ * below what the budget regards as few bytes. */
+static int64_t trim(struct kv_redis_log *log, int64_t n_max)
 {
+    const size_t most = kv_min_u64(KV_REDIS_LOG_BYTES_MAX, kv_budget_few_bytes() / FEW_SHARE);
+    const size_t before = log->bytes;
+
     KV_DLIST_FOR_EACH_SAFE (oldest, &log->entries, struct entry, link) {
-        if (log->n <= n_max && log->bytes <= KV_REDIS_LOG_BYTES_MAX) {
+        if (log->n <= n_max && log->bytes <= most) {
             break;
         }
         kv_dlist_remove(&log->entries, &oldest->link);
@@ -37,6 +44,12 @@ static void trim(struct kv_redis_log *log, int64_t n_max)
         log->bytes -= sizeof *oldest + oldest->size;
         free(oldest);
     }
+    return (int64_t)(before - log->bytes);
+}
+
+static void clear(struct kv_redis_log *log)
+{
+    kv_budget_charge(KV_BUDGET_CONNECTIONS, -trim(log, 0));
 }
 
 void kv_redis_logs_init(struct kv_redis_log logs[KV_REDIS_LOGS])
@@ -50,7 +63,7 @@ void kv_redis_logs_init(struct kv_redis_log logs[KV_REDIS_LOGS])
 void kv_redis_logs_deinit(struct kv_redis_log logs[KV_REDIS_LOGS])
 {
     for (size_t i = 0; i < KV_REDIS_LOGS; i++) {
-        trim(&logs[i], 0);
+        clear(&logs[i]);
     }
 }
 
@@ -95,7 +108,8 @@ static void add(struct kv_redis_log *log, const struct kv_redis_call *call, uint
     kv_dlist_append(&log->entries, &entry->link);
     log->n++;
     log->bytes += sizeof *entry + size;
-    trim(log, log->n_max);
+    kv_budget_charge(KV_BUDGET_CONNECTIONS,
+                     (int64_t)(sizeof *entry + size) - trim(log, log->n_max));
     host->unlock(host->arg);
 }
 
@@ -220,7 +234,7 @@ void kv_redis_translate_slowlog_reset(struct kv_redis_call *call)
 
     if (log) {
         call->host->lock(call->host->arg);
-        trim(log, 0);
+        clear(log);
         call->host->unlock(call->host->arg);
         kv_redis_write_text(call->out, "OK");
     }

@@ -22,7 +22,7 @@ struct kv_redis_log {
     /* Under the host's lock. */
     struct kv_dlist entries; /* the oldest first */
     int64_t n, next_id;
-    size_t bytes; /* at most KV_REDIS_LOG_BYTES_MAX */
+    size_t bytes; /* at most KV_REDIS_LOG_BYTES_MAX; charged to the connections */
 };
 
 void kv_redis_logs_init(struct kv_redis_log logs[KV_REDIS_LOGS]);
