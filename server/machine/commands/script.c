@@ -454,17 +454,23 @@ static int find_text(const struct kv_machine *machine,
     return 0;
 }
 
-/* The flags of a function, or of a script's first line, say whether it writes. */
-static int
-apply_flags(struct kv_script_run *run, uint8_t function_flags, struct kv_error *ret_error)
+/* Applies the flags of a function, or of a script's first line. The data limit is checked again at
+ * the end of the command, so allow-oom lasts until then. */
+static int apply_flags(struct kv_machine *machine,
+                       struct kv_script_run *run,
+                       uint8_t function_flags,
+                       struct kv_error *ret_error)
 {
-    const bool writes = !((run->image->flags | function_flags) & KV_SCRIPT_NO_WRITES);
+    const uint8_t flags = run->image->flags | function_flags;
+    const bool writes = !(flags & KV_SCRIPT_NO_WRITES);
 
     if (run->is_read_only && writes && run->image->has_shebang) {
         return kv_error_set(
             ret_error, KV_INVALID, "Can not execute a script with write flag using *_ro command.");
     }
     run->is_read_only |= !writes;
+    machine->may_overdraw |=
+        writes && (flags & KV_SCRIPT_ALLOW_OOM) && kv_machine_version(machine) >= 11;
     return 0;
 }
 
@@ -530,7 +536,7 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
 
     run.function = function.name;
     status = status ? status : kv_compile(machine, &text, answer, &run.image);
-    status = status ? status : apply_flags(&run, function.flags, &answer->refusal.error);
+    status = status ? status : apply_flags(machine, &run, function.flags, &answer->refusal.error);
     status = status ? status : perform(machine, &run, answer, &outcome);
     if (status != 0) {
         return status;

@@ -11,8 +11,8 @@
 #include "server/machine/store/store.h"
 
 /* The values are in snapshots. */
-enum kv_script_flag { KV_SCRIPT_NO_WRITES = 1 };
-/* The name of each bit of the flags. Only the first has an effect. */
+enum kv_script_flag { KV_SCRIPT_NO_WRITES = 1, KV_SCRIPT_ALLOW_OOM = 2 };
+/* The name of each bit of the flags. Only the first two have an effect. */
 enum { KV_SCRIPT_FLAGS = 5 };
 extern const char *const kv_script_flag_names[KV_SCRIPT_FLAGS];
 

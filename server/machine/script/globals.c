@@ -5,6 +5,8 @@
 
 #include "common/assert.h"
 
+#include <string.h>
+
 #define READ_ONLY "Attempt to modify a readonly table"
 
 static int refuse_write(lua_State *lua)
@@ -17,8 +19,7 @@ static int refuse_unknown(lua_State *lua)
     if (!lua_isstring(lua, 2)) {
         return luaL_error(lua, "the name of a global variable must be a string or number");
     }
-    return luaL_error(
-        lua, "Script attempted to access nonexistent global variable '%s'", lua_tostring(lua, 2));
+    return luaL_error(lua, KV_SCRIPT_NO_GLOBAL " '%s'", lua_tostring(lua, 2));
 }
 
 /* Replaces the table on top of the stack by a proxy for it. */
@@ -157,6 +158,8 @@ void kv_script_add_globals_of_11(lua_State *lua)
     lua_setfield(lua, -2, "REDIS_VERSION");
     lua_pushinteger(lua, KV_SCRIPT_REDIS_VERSION_NUMBER_11);
     lua_setfield(lua, -2, "REDIS_VERSION_NUM");
+    lua_pushnil(lua);
+    lua_setfield(lua, -2, "register_function");
     lua_pop(lua, 1);
     lua_setfield(lua, -2, "server"); /* its name in Valkey */
     lua_createtable(lua, 0, 1);
@@ -165,4 +168,73 @@ void kv_script_add_globals_of_11(lua_State *lua)
     make_proxy(lua);
     lua_setfield(lua, -2, "os");
     lua_pop(lua, 1);
+}
+
+/* ---------------------------------------------------------------- the body of a library */
+
+static const char *const api_names[] = {"redis", "server"};
+enum { API_NAMES = sizeof api_names / sizeof api_names[0] };
+
+/* Pushes a copy of the proxy at `api` that also has register_function. */
+static void push_loading_api(lua_State *lua, int api, const char *name)
+{
+    lua_newtable(lua);
+    (void)luaL_getmetafield(lua, api, "__index");
+    for (lua_pushnil(lua); lua_next(lua, -2);) {
+        lua_setfield(lua, -4, lua_tostring(lua, -2));
+    }
+    if (lua_getmetatable(lua, -1)) {
+        lua_setmetatable(lua, -3);
+    }
+    lua_pop(lua, 1);
+    lua_pushstring(lua, name);
+    lua_pushcclosure(lua, kv_script_register_function, 1);
+    lua_setfield(lua, -2, "register_function");
+    make_proxy(lua);
+}
+
+int kv_script_call_body(lua_State *lua)
+{
+    const int body = lua_gettop(lua), globals = body + 1, api = body + 2;
+    int status;
+
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, KV_SCRIPT_GLOBALS);
+    lua_getfield(lua, globals, "redis");
+    for (size_t i = 0; i < API_NAMES; i++) {
+        push_loading_api(lua, api, api_names[i]);
+        lua_setfield(lua, globals, api_names[i]);
+    }
+    lua_pushvalue(lua, body);
+    status = lua_pcall(lua, 0, 0, 0);
+    for (size_t i = 0; i < API_NAMES; i++) {
+        lua_pushvalue(lua, api);
+        lua_setfield(lua, globals, api_names[i]);
+    }
+    return status;
+}
+
+/* Removes the names that Redis hides from a body from the table on top of the stack. */
+static void narrow(lua_State *lua)
+{
+    for (lua_pushnil(lua); lua_next(lua, -2); lua_pop(lua, 1)) {
+        const char *name = lua_tostring(lua, -2);
+
+        if (strcmp(name, "redis") != 0 && strcmp(name, "log") != 0 && !strstr(name, "LOG_") &&
+            !strstr(name, "REDIS_VERSION")) {
+            lua_pushnil(lua);
+            lua_setfield(lua, -4, name);
+        }
+    }
+}
+
+void kv_script_narrow_globals(lua_State *lua)
+{
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, KV_SCRIPT_GLOBALS);
+    narrow(lua);
+    lua_getfield(lua, -1, "redis");
+    (void)luaL_getmetafield(lua, -1, "__index");
+    narrow(lua);
+    (void)lua_getmetatable(lua, -3);
+    lua_setmetatable(lua, -2);
+    lua_pop(lua, 3);
 }

@@ -1,5 +1,4 @@
 /* From a text to its image: the first line, the compiler, and the functions of a library. */
-#define _GNU_SOURCE /* memmem */
 #include "server/machine/script/internal.h"
 
 #include "common/format.h"
@@ -244,26 +243,14 @@ static const struct {
                "flags"},
 };
 
-/* Tells whether the library that is being loaded calls the function by Valkey's name. */
-static bool says_server(void)
-{
-    static const char name[] = "server.register_function";
-    const struct kv_script_kept *kept = kv_script_running()->compiled;
-
-    if (!kept || kv_lua_version() < 11) {
-        return false;
-    }
-    kv_lua_charge(kept->image.text.bytes.size);
-    return memmem(kept->image.text.bytes.data, kept->image.text.bytes.size, name, sizeof name - 1);
-}
-
+/* From version 11 on, the running function has an upvalue: the name of its table. */
 static void require(lua_State *lua, bool holds, const char *error)
 {
     if (!holds) {
+        const char *name = lua_tostring(lua, lua_upvalueindex(1));
         const char *text = lua_pushfstring(lua, "ERR %s", error);
 
-        (void)kv_script_raise(lua,
-                              says_server() ? luaL_gsub(lua, text, "redis.", "server.") : text);
+        (void)kv_script_raise(lua, name ? luaL_gsub(lua, text, "redis", name) : text);
         __builtin_unreachable();
     }
 }
@@ -404,7 +391,7 @@ static void register_functions(lua_State *lua, const struct kv_script_image *ima
 {
     lua_newtable(lua);
     lua_rawseti(lua, LUA_REGISTRYINDEX, KV_SCRIPT_CODE);
-    if (lua_pcall(lua, 0, 0, 0) != 0) {
+    if ((kv_lua_version() >= 11 ? kv_script_call_body(lua) : lua_pcall(lua, 0, 0, 0)) != 0) {
         kv_script_push_error_text(lua, kv_slice_of(NULL, 0));
         fail(lua, "Error registering functions: %s", lua_tostring(lua, -1));
     }
@@ -431,5 +418,16 @@ int kv_script_load_text(lua_State *lua)
         lua, LUA_GCSETPAUSE, PAUSE_PERCENT + 100 * GARBAGE_KIB / lua_gc(lua, LUA_GCCOUNT, 0));
     (void)lua_gc(lua, LUA_GCCOLLECT, 0);
     (void)lua_gc(lua, LUA_GCSETPAUSE, PAUSE_PERCENT);
+    return 0;
+}
+
+int kv_script_explain_library(lua_State *lua)
+{
+    struct kv_script_image *image = &kv_script_running()->compiled->image;
+
+    kv_script_add_globals_of_11(lua);
+    compile(lua, read_first_line(lua, image), true);
+    kv_script_narrow_globals(lua);
+    register_functions(lua, image);
     return 0;
 }

@@ -276,11 +276,32 @@ static int64_t portable_integer(double number)
     return number >= -0x1p63 && number < 0x1p63 ? (int64_t)number : INT64_MIN;
 }
 
+/* Tells whether the table on top of the stack contains itself. Enclosing tables lie below it. */
+static bool is_recursive(lua_State *lua)
+{
+    const int top = lua_gettop(lua);
+
+    kv_lua_charge((uint64_t)top);
+    /* Directly below it may be its own pair of a map. */
+    for (int i = 1; i < top - 2; i++) {
+        if (lua_rawequal(lua, i, top)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void add_table(struct writer *writer, unsigned depth)
 {
     lua_State *lua = writer->lua;
 
     if (depth > KV_LUA_REPLY_DEPTH_MAX) {
+        /* Redis cuts an endless result too, but would return a finite one whole. */
+        if (kv_lua_version() >= 11 && is_recursive(lua)) {
+            (void)add_text(
+                writer, KV__SCRIPT_KIND__SCRIPT_ERROR, kv_slice_str("ERR reached lua stack limit"));
+            return;
+        }
         kv_script_exceed(
             "script-depth", KV_LUA_REPLY_DEPTH_MAX, "it returns tables that are nested too deeply");
     }

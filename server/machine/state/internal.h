@@ -50,6 +50,7 @@ struct kv_machine {
     struct kv_script_engine *readers_engine;    /* lent to one reader at a time */
     uint64_t free_texts[KV_LUA_FREE_TEXTS_MAX]; /* of the running command: their hashes */
     size_t n_free_texts;
+    bool may_overdraw;        /* the running command has begun a script with the flag allow-oom */
     uint64_t subscribed;      /* of the running entry */
     uint64_t narrow_elements; /* of a reader that is widened: the setting work-limit; else 0 */
     struct kv_caller caller;  /* of the running command; of a reader, for its life */

@@ -8,6 +8,9 @@
 
 /* Of a key besides key, value and elements, as kv_record_cost() has it. */
 enum { KEY_BYTES = 40 };
+/* Above the limit, for scripts with the flag allow-oom. It is little beside the memory that the
+ * smallest node keeps free for a command. */
+enum { OVERDRAFT_BYTES = 4 * KV_MIB };
 
 uint64_t kv_machine_live_bytes(const struct kv_machine *machine)
 {
@@ -90,7 +93,8 @@ int kv_machine_check_space(const struct kv_machine *machine,
     const uint64_t other = other_bytes(machine);
 
     /* Sessions count, but none is refused: who deletes may need one. */
-    if (limit == 0 || live + other <= limit || live <= live_before) {
+    if (limit == 0 || live + other <= limit || live <= live_before ||
+        (machine->may_overdraw && live + other <= limit + OVERDRAFT_BYTES)) {
         return 0;
     }
     return no_space(machine, live_before + other, live + other, refusal);

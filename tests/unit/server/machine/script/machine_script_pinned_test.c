@@ -12,7 +12,7 @@ static const struct digests {
     uint64_t libraries, calls, bounds;
 } versions[] = {
     {10, 0xf2e9ed51e69a1604, 0x298e40629cd07a1f, 0xe78af2157d442644},
-    {11, 0x0db2be651d33172a, 0x0a721ce3a10c1884, 0xf5365e913c6e8fa7},
+    {11, 0x98a0bae6f0f48215, 0xd9bee7d151903e82, 0x6af9ffbc3f5225c0},
 };
 static const struct digests *pinned;
 

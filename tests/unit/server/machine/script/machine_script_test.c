@@ -205,8 +205,10 @@ static void a_stopped_script_has_changed_nothing(void **state)
     for (size_t i = 0; i < sizeof endless / sizeof endless[0]; i++) {
         assert_stopped(rig, endless[i], KV__CODE__TOO_LARGE, "work-limit");
     }
-    assert_stopped(
-        rig, SET_A "local t = {} t[1] = t return t", KV__CODE__TOO_LARGE, "script-depth");
+    assert_stopped(rig,
+                   SET_A "local t = {} for i = 1, 128 do t = {t} end return t",
+                   KV__CODE__TOO_LARGE,
+                   "script-depth");
     EXPECT(rig, ADMIN, OK, "config_set { name: 'work-limit' value: 100000 }");
     assert_stopped(rig,
                    SET_A "pcall(function() local s = 'x' while true do s = s .. s end end)",
@@ -294,7 +296,8 @@ static void a_transaction_takes_scripts_back(void **state)
            ADMIN,
            OK,
            "txn { each_alone: 1 then { script { text: 'return redis.call(\"incr\", \"n\")' } } "
-           "then { script { text: 'redis.call(\"incr\", \"n\") local t = {} t[1] = t return t' } } "
+           "then { script { text: 'redis.call(\"incr\", \"n\") "
+           "local t = {} for i = 1, 128 do t = {t} end return t' } } "
            "then { script_flush { } } then { get { key: 'n' } } }");
     assert_string_equal(words_of(rig->reply->txn->replies[0]), ":1");
     assert_int_equal(rig->reply->txn->replies[1]->code, KV__CODE__TOO_LARGE);
