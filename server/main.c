@@ -538,6 +538,7 @@ static int open_node(struct app *app, struct kv_error *ret_error)
         .cache_prefix = app->config.speaks_memcached ? app->config.memcached_prefix : NULL,
         .root_verifier = app->users.root_verifier[0] ? app->users.root_verifier : NULL,
         .backup_bytes_per_s = app->config.snapshot_bytes_per_s,
+        .script_observer = kv_server_script_observer(app->server),
         .ops = &node_ops,
         .arg = app,
     };

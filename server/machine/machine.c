@@ -228,6 +228,14 @@ int64_t kv_machine_next_lease_due_ms(const struct kv_machine *machine)
     return lease ? lease->item.deadline_ms + 1 : INT64_MAX;
 }
 
+void kv_machine_observe_scripts(struct kv_machine *machine,
+                                struct kv_redis_host *host,
+                                uint64_t after_index)
+{
+    machine->script_observer = host;
+    machine->unobserved_index = after_index;
+}
+
 void kv_machine_set_subscribed(struct kv_machine *machine, uint64_t subscribed)
 {
     machine->subscribed = subscribed;

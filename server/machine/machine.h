@@ -41,6 +41,12 @@ bool kv_machine_execute(struct kv_machine *machine,
                         const Kv__Request *request,
                         kv_machine_reply_fn fn,
                         void *arg);
+/* Reports the calls of scripts to MONITOR and INFO of a host: those of reads, and of the entries
+ * after an index. No result depends on it. The host may be NULL, and outlives the machine. */
+struct kv_redis_host;
+void kv_machine_observe_scripts(struct kv_machine *machine,
+                                struct kv_redis_host *host,
+                                uint64_t after_index);
 /* What the last request has cost, in elements that it touched; bytes that it wrote count, too. */
 uint64_t kv_machine_effort(const struct kv_machine *machine);
 /* Gets the replies of what waited and has a tag, during begin and execute. reply->id is 0.

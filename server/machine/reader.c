@@ -62,6 +62,7 @@ int kv_machine_reader_open(struct kv_machine *machine,
     reader->machine.scripts = kv_scripts_hold(machine->scripts);
     reader->machine.engine = machine->readers_engine;
     machine->readers_engine = NULL;
+    reader->machine.script_observer = machine->script_observer;
     reader->machine.settings = machine->settings;
     reader->machine.cluster_time_ms = machine->cluster_time_ms;
     /* As many as a request can use: the next reader chooses anew. */

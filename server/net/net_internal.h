@@ -269,6 +269,7 @@ struct kv_server {
     struct kv_server_options options;
     struct kv_api_slot apis[KV_APIS_MAX + 1];
     bool has_open_apis;
+    struct kv_redis_host *script_observer; /* set by the API that has one */
     struct kv_node *node;
     /* Core: the server whose options.logins_of is this one. It gets the same node, and its answers
      * leave with those of this server. May be NULL. */

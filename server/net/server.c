@@ -711,6 +711,11 @@ struct kv_logins *kv_server_logins(const struct kv_server *server)
     return server->logins;
 }
 
+struct kv_redis_host *kv_server_script_observer(const struct kv_server *server)
+{
+    return server->script_observer;
+}
+
 int kv_server_port(const struct kv_server *server)
 {
     return server->ports[0];

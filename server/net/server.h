@@ -91,6 +91,8 @@ void kv_server_set_status_source(struct kv_server *server,
 
 /* Any thread. */
 struct kv_logins *kv_server_logins(const struct kv_server *server);
+/* Returns kv_node_options.script_observer; NULL without a Redis port. */
+struct kv_redis_host *kv_server_script_observer(const struct kv_server *server);
 void kv_server_stats(const struct kv_server *server, struct kv_stats_total *ret_stats);
 /* The part of a status that is about clients; the arrays are the server's, until the next call. */
 void kv_server_fill_status(struct kv_server *server, Kv__StatusResult *status);

@@ -283,6 +283,8 @@ int kv_node_open(const struct kv_node_options *options,
         return status;
     }
     kv_replica_status(node->replica, &node->replica_status);
+    kv_machine_observe_scripts(
+        node->machine, options->script_observer, node->replica_status.last_index);
     *ret_node = node;
     return 0;
 }

@@ -178,7 +178,8 @@ struct kv_node_options {
      * not. Borrowed for the node's life. */
     const char *root_verifier;
     uint8_t token_secret[KV_TOKEN_SECRET_BYTES]; /* of such a cluster */
-    uint64_t backup_bytes_per_s; /* of each that is streamed; 0: as fast as it goes */
+    uint64_t backup_bytes_per_s;           /* of each that is streamed; 0: as fast as it goes */
+    struct kv_redis_host *script_observer; /* kv_machine_observe_scripts(); may be NULL */
     /* For tests: small ones; 0: default. */
     size_t snapshot_slice_bytes;
     uint64_t snapshot_pin_bytes; /* of what is replaced while one is taken */

@@ -295,6 +295,7 @@ void kv_node_replace_machine(struct kv_node *node, struct kv_machine *machine)
     kv_machine_on_wake(node->machine, kv_node_woken, node);
     kv_machine_on_trial(node->machine, kv_node_note_trial, node);
     kv_machine_on_publish(node->machine, kv_topic_published, node);
+    kv_machine_observe_scripts(node->machine, node->options.script_observer, 0);
     kv_topic_restarted(node);
     kv_channels_attach(node);
     retire(node, former);

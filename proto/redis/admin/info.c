@@ -327,7 +327,7 @@ add_latencies(struct kv_redis_call *call, const struct kv_redis_facts *facts, st
 {
     (void)facts;
     for (size_t row = 0; kv_redis_command_at(row); row++) {
-        if (kv_redis_total(call->host, row, KV_REDIS_CALLS) > 0) {
+        if (kv_redis_percentile_us(call->host, row, 100) > 0) {
             add(text,
                 "latency_percentiles_usec_%s:p50=%.3f,p99=%.3f,p99.9=%.3f\r\n",
                 kv_redis_command_at(row)->name,

@@ -1,14 +1,12 @@
 /* MONITOR: a line for each command that the clients of this node send. */
-#include "proto/redis/access.h"
+#include "proto/redis/admin/monitor.h"
 
 #include "common/budget.h"
+#include "proto/redis/access.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-
-/* After the last byte of a line that is cut: an escape, the mark of the cut, the end. */
-enum { LINE_END_BYTES = 16 };
 
 void kv_redis_translate_monitor(struct kv_redis_call *call)
 {
@@ -73,17 +71,18 @@ static char *put_byte(char *p, uint8_t byte)
     return p + 1;
 }
 
-/* Returns the size. */
-static size_t format_line(const struct kv_redis_call *call, char *line)
+size_t kv_redis_monitor_format(const struct kv_redis_call *call,
+                               uint64_t now_us,
+                               const char *origin,
+                               char line[KV_REDIS_MONITOR_LINE_SIZE])
 {
     const char *const end = line + KV_REDIS_MONITOR_LINE_BYTES;
-    const uint64_t now_us = call->host->unix_us();
     char *p = line + sprintf(line,
                              "+%" PRIu64 ".%06" PRIu64 " [%u %s]",
                              now_us / 1000000,
                              now_us % 1000000,
                              call->database,
-                             call->client->address);
+                             origin);
 
     for (uint32_t i = 0; i < call->n_words && p < end; i++) {
         const struct kv_slice word =
@@ -106,28 +105,20 @@ static bool may_have(const struct kv_redis_host *host, size_t bytes)
     return host->n_monitors <= 2 || bytes <= KV_REDIS_MONITOR_BYTES_MAX / host->n_monitors;
 }
 
-void kv_redis_monitor(const struct kv_redis_call *call)
+void kv_redis_monitor_send(struct kv_redis_host *host, struct kv_slice lines)
 {
-    struct kv_redis_host *host = call->host;
-    char line[KV_REDIS_MONITOR_LINE_BYTES + LINE_END_BYTES];
     bool wakes = false;
-    size_t size;
 
-    if (!atomic_load_explicit(&host->monitors, memory_order_relaxed) || !call->command ||
-        call->is_denied || kv_redis_has_flag(call->command, "admin")) {
-        return;
-    }
-    size = format_line(call, line);
     host->lock(host->arg);
     for (struct kv_redis_client *client = host->monitors; client; client = client->next_monitor) {
         uint8_t *place = client->is_killed || !may_have(host, client->monitored.size)
                              ? NULL
-                             : kv_budget_reserve(&client->monitored, size);
+                             : kv_budget_reserve(&client->monitored, lines.size);
 
         wakes = wakes || client->monitored.size == 0;
         if (place) {
-            memcpy(place, line, size);
-            client->monitored.size += size;
+            memcpy(place, lines.data, lines.size);
+            client->monitored.size += lines.size;
         } else {
             client->is_killed = true;
             kv_budget_release(&client->monitored);
@@ -137,6 +128,20 @@ void kv_redis_monitor(const struct kv_redis_call *call)
     if (wakes) {
         host->wake(host->arg);
     }
+}
+
+void kv_redis_monitor(const struct kv_redis_call *call)
+{
+    struct kv_redis_host *host = call->host;
+    char line[KV_REDIS_MONITOR_LINE_SIZE];
+    size_t size;
+
+    if (!atomic_load_explicit(&host->monitors, memory_order_relaxed) || !call->command ||
+        call->is_denied || kv_redis_has_flag(call->command, "admin")) {
+        return;
+    }
+    size = kv_redis_monitor_format(call, host->unix_us(), call->client->address, line);
+    kv_redis_monitor_send(host, kv_slice_of(line, size));
 }
 
 int kv_redis_monitor_take(struct kv_redis_client *client, size_t unread_bytes, struct kv_buf *to)

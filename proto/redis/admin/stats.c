@@ -33,23 +33,29 @@ static void follow_resets(struct kv_redis_tally *tally, uint64_t resets)
     tally->resets = resets;
 }
 
-static void count_error(struct kv_redis_host *host, struct kv_slice answer)
+struct kv_redis_error_count *kv_redis_count_error(
+    struct kv_redis_error_count errors[KV_REDIS_ERROR_WORDS_MAX], struct kv_slice error, uint64_t n)
 {
-    char word[sizeof host->stats.errors[0].word] = "";
+    char word[sizeof errors[0].word] = "";
 
-    for (size_t i = 1; i < answer.size && i < sizeof word && answer.data[i] > ' '; i++) {
-        word[i - 1] = (char)answer.data[i];
+    for (size_t i = 0; i < error.size && i + 1 < sizeof word && error.data[i] > ' '; i++) {
+        word[i] = (char)error.data[i];
     }
-    host->lock(host->arg);
     for (size_t i = 0; i < KV_REDIS_ERROR_WORDS_MAX; i++) {
-        struct kv_redis_error_count *error = &host->stats.errors[i];
-
-        if (error->count == 0 || strcmp(error->word, word) == 0) {
-            memcpy(error->word, word, sizeof word);
-            error->count++;
-            break;
+        if (errors[i].count == 0 || strcmp(errors[i].word, word) == 0) {
+            memcpy(errors[i].word, word, sizeof word);
+            errors[i].count += n;
+            return &errors[i];
         }
     }
+    return NULL;
+}
+
+static void count_error(struct kv_redis_host *host, struct kv_slice answer)
+{
+    host->lock(host->arg);
+    (void)kv_redis_count_error(
+        host->stats.errors, kv_slice_of(answer.data + 1, answer.size - 1), 1);
     host->unlock(host->arg);
 }
 
@@ -118,7 +124,7 @@ void kv_redis_tally_add(struct kv_redis_tally *tally,
     }
 }
 
-uint64_t kv_redis_total(const struct kv_redis_host *host, size_t row, unsigned counter)
+static uint64_t total_of_clients(const struct kv_redis_host *host, size_t row, unsigned counter)
 {
     uint64_t sum = 0;
 
@@ -130,9 +136,15 @@ uint64_t kv_redis_total(const struct kv_redis_host *host, size_t row, unsigned c
     return sum;
 }
 
+uint64_t kv_redis_total(const struct kv_redis_host *host, size_t row, unsigned counter)
+{
+    return total_of_clients(host, row, counter) +
+           (counter < KV_REDIS_FIRST_BUCKET ? host->stats.scripted[row][counter] : 0);
+}
+
 uint64_t kv_redis_percentile_us(const struct kv_redis_host *host, size_t row, double percent)
 {
-    const double wanted = (double)kv_redis_total(host, row, KV_REDIS_CALLS) * percent / 100;
+    const double wanted = (double)total_of_clients(host, row, KV_REDIS_CALLS) * percent / 100;
     unsigned found = 0;
     uint64_t sum = 0;
 
@@ -142,7 +154,7 @@ uint64_t kv_redis_percentile_us(const struct kv_redis_host *host, size_t row, do
         sum += n;
         found = n > 0 ? i - KV_REDIS_FIRST_BUCKET : found;
     }
-    return UINT64_C(1) << found;
+    return sum > 0 ? UINT64_C(1) << found : 0;
 }
 
 void kv_redis_translate_resetstat(struct kv_redis_call *call)
@@ -156,6 +168,11 @@ void kv_redis_translate_resetstat(struct kv_redis_call *call)
     host->facts(host->arg, &facts);
     host->lock(host->arg);
     host->stats.resets++;
+    for (size_t row = 0; row < KV_REDIS_COMMANDS_MAX; row++) {
+        for (size_t i = 0; i < KV_REDIS_FIRST_BUCKET; i++) {
+            atomic_store_explicit(&host->stats.scripted[row][i], 0, memory_order_relaxed);
+        }
+    }
     memcpy(host->stats.reset_totals, facts.totals, sizeof facts.totals);
     memset(host->stats.errors, 0, sizeof host->stats.errors);
     host->unlock(host->arg);
@@ -213,7 +230,7 @@ void kv_redis_translate_latency_histogram(struct kv_redis_call *call)
         return;
     }
     for (size_t row = 0; kv_redis_command_at(row); row++) {
-        if (kv_redis_total(call->host, row, KV_REDIS_CALLS) > 0 &&
+        if (total_of_clients(call->host, row, KV_REDIS_CALLS) > 0 &&
             is_named(call, kv_redis_command_at(row)->name)) {
             rows[n++] = row;
         }

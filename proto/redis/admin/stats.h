@@ -56,6 +56,8 @@ struct kv_redis_spike {
 struct kv_redis_stats {
     struct kv_redis_tally *tallies;
     _Atomic uint64_t resets;
+    /* Calls of scripts, from any thread. They have no time of their own. */
+    _Atomic uint64_t scripted[KV_REDIS_COMMANDS_MAX][KV_REDIS_FIRST_BUCKET];
     uint64_t reset_totals[KV_REDIS_TOTALS]; /* at the last CONFIG RESETSTAT */
     struct kv_redis_sample older, newer;    /* of two INFO that were at least a second apart */
     struct kv_redis_error_count {
@@ -75,9 +77,15 @@ void kv_redis_tally_add(struct kv_redis_tally *tally,
                         const struct kv_redis_call *call,
                         struct kv_slice answer,
                         uint64_t duration_ns);
+/* Adds n to the count of an error's first word, and returns that count. NULL: the table is full. */
+struct kv_redis_error_count *
+kv_redis_count_error(struct kv_redis_error_count errors[KV_REDIS_ERROR_WORDS_MAX],
+                     struct kv_slice error,
+                     uint64_t n);
 /* Adds up a counter of a row of the table. Any thread. */
 uint64_t kv_redis_total(const struct kv_redis_host *host, size_t row, unsigned counter);
-/* Returns the bound of the bucket in which a percentile of a row's times lies. Any thread. */
+/* Returns the bound of the bucket in which a percentile of a row's times lies, or 0 if no call was
+ * timed. Any thread. */
 uint64_t kv_redis_percentile_us(const struct kv_redis_host *host, size_t row, double percent);
 
 #endif

@@ -295,6 +295,7 @@ static void open_host(struct kv_server *server)
     }
     kv_resp_offer_users(host);
     kv_redis_host_init(host);
+    server->script_observer = host;
     host->port = kv_server_api_port(server, kv_api_redis.name);
     for (unsigned i = 0; i < server->n_threads; i++) {
         kv_redis_tally_join(host, &kv_resp_thread_of(&server->threads[i])->tally);

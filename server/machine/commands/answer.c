@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/notices.h"
+#include "server/machine/script/engine.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -336,6 +337,11 @@ bool kv_machine_answer(struct kv_machine *machine,
     machine->is_in_command = machine->store.counts_lookups = false;
     machine->store.cache.read_scope = (struct kv_cache_scope){0};
     machine->store.writer = KV_WRITER_NONE;
+    if (machine->engine) {
+        /* A reader that was stopped has no work left. */
+        kv_script_end_command(machine->engine,
+                              machine->store.gave_up || machine->store.work_max == 0);
+    }
     if (machine->store.gave_up) {
         machine->store.is_trial = machine->store.gave_up = false;
         return false;

@@ -513,6 +513,8 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
     static const struct kv_script_ops ops = {count_work, count_steps, execute};
     const bool is_read = request->command_case == KV__REQUEST__COMMAND_SCRIPT_READ;
     const struct kv_caller *caller = &machine->caller;
+    const bool is_replayed =
+        !machine->reading && machine->applied_index <= machine->unobserved_index;
     struct script script = {.machine = machine, .answer = answer};
     struct kv_script_run run = {
         .command = request->script,
@@ -526,6 +528,7 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
         .stored = machine->scripts,
         .arena = &machine->store.arena,
         .held = &machine->store.held,
+        .observer = is_replayed ? NULL : machine->script_observer,
         .ops = &ops,
         .arg = &script,
     };

@@ -333,6 +333,7 @@ static void execute(struct kv_script_engine *engine, struct kv_redis_call *call)
     }
     if (reply->code != KV__CODE__OK) {
         render_failure(call, reply);
+        call->has_run = reply->code != KV__CODE__NO_SPACE && reply->code != KV__CODE__PERMISSION;
         return;
     }
     if (reply->result_case == KV__REPLY__RESULT_PUBLISH) {
@@ -344,6 +345,14 @@ static void execute(struct kv_script_engine *engine, struct kv_redis_call *call)
     kv_redis_render(call, reply, call->out);
 }
 
+static void
+trace(struct kv_script_engine *engine, const struct kv_redis_call *call, struct kv_slice error)
+{
+    if (engine->run->observer) {
+        kv_redis_trace_add(&engine->trace, engine->run->observer, call, error);
+    }
+}
+
 bool kv_script_call(lua_State *lua)
 {
     struct kv_script_engine *engine = kv_script_running();
@@ -352,13 +361,20 @@ bool kv_script_call(lua_State *lua)
     const char *error = begin_call(lua, &out, &call);
     bool is_error;
 
-    if (!error && !(error = admit(lua, &call))) {
+    if (error) {
+        kv_script_push_error(lua, error);
+        return false;
+    }
+    error = admit(lua, &call);
+    if (!error) {
+        call.has_run = true;
         translate(&call);
         /* On the port such a walk begins again. A script that calls itself so would never end. */
         error = engine->lacks_cursor ? "ERR invalid cursor: no recent script has got it" : NULL;
     }
     kv_lua_vm_resume(engine->vm);
     if (error) {
+        trace(engine, &call, kv_slice_str(error));
         kv_script_push_error(lua, error);
         return false;
     }
@@ -375,13 +391,16 @@ bool kv_script_call(lua_State *lua)
     if (out.status != 0) {
         kv_script_exceed("script-memory", KV_LUA_MEMORY_BYTES, "an answer has too many bytes");
     }
+    is_error = engine->answer.data[0] == '-';
+    trace(engine,
+          &call,
+          kv_slice_of(engine->answer.data + 1, is_error ? engine->answer.size - 1 : 0));
     kv_lua_charge(out.steps / RENDERED_PER_STEP + engine->answer.size / KV_LUA_STEP_BYTES);
     kv_script_hold(&engine->run->held->scratch_bytes, engine->answer.size);
     if (kv_lua_version() >= 11) {
         lua_settop(lua, 0); /* the words may fill the stack */
     }
     kv_script_push_answer(lua, kv_slice_of(engine->answer.data, engine->answer.size));
-    is_error = engine->answer.data[0] == '-';
     kv_script_forget_call(engine, call.arena);
     return !is_error;
 }

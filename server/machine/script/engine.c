@@ -142,6 +142,7 @@ struct kv_script_engine *kv_script_engine_open(void)
     kv_arena_init(&engine->arena, KV_REPLY_MEMORY_BYTES_MAX);
     kv_buf_init(&engine->answer, KV_LUA_MEMORY_BYTES);
     kv_buf_init(&engine->base, KV_LUA_MEMORY_BYTES);
+    kv_redis_trace_init(&engine->trace);
     kv_script_init_calls(engine);
     KV_ASSERT(kv_lua_vm_run(engine->vm, &task, &text) == KV_LUA_RETURNED);
     base = kv_lua_vm_save(engine->vm);
@@ -165,6 +166,7 @@ void kv_script_engine_close(struct kv_script_engine *engine)
     for (size_t i = 0; i < engine->n_images; i++) {
         free_kept(engine->images[i].kept);
     }
+    kv_redis_trace_clear(&engine->trace);
     kv_redis_host_deinit(&engine->host);
     kv_buf_deinit(&engine->base);
     kv_buf_deinit(&engine->answer);
@@ -445,6 +447,9 @@ int kv_script_run(struct kv_script_engine *engine,
                                 KV_PERMISSION,
                                 "user %s may not run scripts: its rules for commands forbid them",
                                 run->rights->name);
+    kv_redis_trace_end_script(&engine->trace,
+                              status == 0 && ret_outcome->result.values[0]->kind ==
+                                                 KV__SCRIPT_KIND__SCRIPT_ERROR);
     kv_script_end_cursors(engine);
     swap_arenas(run->arena, &engine->arena);
     kv_script_forget_call(engine, &engine->arena);
@@ -453,4 +458,15 @@ int kv_script_run(struct kv_script_engine *engine,
     engine->run = NULL;
     kv_lua_vm_trim(engine->vm);
     return status;
+}
+
+void kv_script_end_command(struct kv_script_engine *engine, bool runs_again)
+{
+    if (!engine->trace.host) {
+        return;
+    }
+    if (!runs_again) {
+        kv_redis_trace_report(&engine->trace);
+    }
+    kv_redis_trace_clear(&engine->trace);
 }

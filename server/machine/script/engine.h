@@ -16,6 +16,7 @@ enum kv_script_flag { KV_SCRIPT_NO_WRITES = 1, KV_SCRIPT_ALLOW_OOM = 2 };
 enum { KV_SCRIPT_FLAGS = 5 };
 extern const char *const kv_script_flag_names[KV_SCRIPT_FLAGS];
 
+struct kv_redis_host;
 struct kv_script_engine;
 
 struct kv_script_engine *kv_script_engine_open(void);
@@ -89,7 +90,8 @@ struct kv_script_run {
     const struct kv_scripts *stored; /* has the cursors of earlier runs */
     /* Each call has a fresh arena in its place. The result lies in the one that was there. */
     struct kv_arena *arena;
-    struct kv_held *held; /* of the command; the result stays in its scratch_bytes */
+    struct kv_held *held;           /* of the command; the result stays in its scratch_bytes */
+    struct kv_redis_host *observer; /* gets the calls, and decides nothing; may be NULL */
     const struct kv_script_ops *ops;
     void *arg;
 };
@@ -107,6 +109,9 @@ int kv_script_run(struct kv_script_engine *engine,
                   const struct kv_script_run *run,
                   struct kv_script_outcome *ret_outcome,
                   struct kv_refusal *refusal) KV_MUST_CHECK;
+
+/* Reports the calls of a command's scripts to their observer, unless the command will run again. */
+void kv_script_end_command(struct kv_script_engine *engine, bool runs_again);
 
 /* Fills the refusal for a limit, and returns KV_TOO_LARGE. */
 int kv_script_refuse(struct kv_refusal *refusal,

@@ -4,6 +4,7 @@
 #define KV_MACHINE_SCRIPT_INTERNAL_H
 
 #include "proto/redis/access.h"
+#include "proto/redis/admin/trace.h"
 #include "server/machine/script/engine.h"
 #include "server/machine/script/lua/vm.h"
 
@@ -60,6 +61,7 @@ struct kv_script_engine {
     char rules[KV_REDIS_RULES_BYTES_MAX + 1];
     struct kv_arena arena; /* of one call, while no script runs; else that of the result */
     struct kv_buf answer;  /* of one call */
+    struct kv_redis_trace trace;
 
     /* Of the running task. */
     struct kv_script_kept *compiled; /* NULL: a script runs */

@@ -15,6 +15,7 @@
 
 #include <xxhash.h>
 
+struct kv_redis_host;
 struct kv_script_engine;
 struct kv_trial_refusal;
 
@@ -64,7 +65,9 @@ struct kv_machine {
     void *wake_arg;
     kv_changes_fn on_changes; /* may be NULL */
     void *on_changes_arg;
-    const Kv__SessionStamp *answering; /* kv_machine_answering() */
+    const Kv__SessionStamp *answering;     /* kv_machine_answering() */
+    struct kv_redis_host *script_observer; /* kv_machine_observe_scripts(); may be NULL */
+    uint64_t unobserved_index;
     struct kv_machine_settings settings;
     int64_t cluster_time_ms;
     uint64_t applied_index;

@@ -2,16 +2,18 @@
 Most commands are random (support/redis/redis_scripts.py). KV_SEED=n replays one run."""
 
 import hashlib
+import itertools
 import random
 import re
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 import redis_commands
 import redis_scripts
 import redis_types
-from kvcluster import wait_until
+from kvcluster import WITH_REDIS, Cluster, wait_until
 from redis_server import version_of
 from redis_types import Words, comparable
 from resp import Resp, ask, decode, parts
@@ -144,3 +146,120 @@ def test_categories(redis: str, kvd: tuple[str, int]) -> None:
         for name in "eval eval_ro fcall_ro script|load function|load function|list sort".split():
             rows = [decode(side.call("COMMAND", "INFO", name)) for side in (theirs, ours)]
             assert rows[0][0][6] == rows[1][0][6], name
+
+
+def load(side: Resp, body: str) -> bytes:
+    return side.call("FUNCTION", "LOAD", "REPLACE", "#!lua name=body\n" + body)
+
+
+def test_a_failed_library_names_the_global_that_redis_lacks(both: Both) -> None:
+    for body in "math.random()", "redis.call('ping')", "redis.log(redis.LOG_DEBUG, redis.x.y)", "x()":
+        theirs, ours = (re.findall(rb"Script attempted .*?'\w+'", load(side, body)) for side in both)
+        assert ours == theirs != []
+    assert b"FUNCTION LOAD timeout" in load(both[1], "while true do end")
+
+
+def test_a_body_keeps_the_globals_that_redis_lacks(kvd: tuple[str, int]) -> None:
+    body = "local r = redis r.register_function(string.lower('F'), function() return r.call('ping') end)"
+    with Resp(kvd) as client:
+        assert decode(load(client, body)) == b"body"
+        assert client.call("FCALL", "f", 0) == b"+PONG\r\n"
+        assert b"user_function:2: own reason" in load(client, body + " error('own reason')")
+
+
+def test_only_a_body_has_register_function(both: Both) -> None:
+    text = "return type(redis.register_function)"
+    for side in both:
+        load(side, f"redis.register_function('f', function() {text} end)")
+        assert ask(side, [["FCALL", "f", 0], ["EVAL", text, 0]]) == [b"$3\r\nnil\r\n"] * 2
+    for name in "redis", "server":
+        answer = load(both[1], f"local api = {name} api.register_function('f', 1)")
+        assert f"argument to {name}.register_function".encode() in answer
+
+
+def test_a_recursive_result_is_cut(kvd: tuple[str, int]) -> None:
+    with Resp(kvd) as client:
+        answer = client.call("EVAL", "redis.call('set', 'k', 7) local t = {} t[1] = {t} return t", 0)
+        assert answer == b"*1\r\n" * 128 + b"-ERR reached lua stack limit\r\n"
+        assert decode(client.call("GET", "k")) == b"7"
+        assert b"is stopped" in client.call("EVAL", "local t = {} t[1], t[2] = t, t return t", 0)
+
+
+def test_allow_oom_has_a_bounded_room_above_the_limit(tmp_path: Path) -> None:
+    text = "#!lua flags=%s\nreturn redis.call('set', KEYS[1], ('x'):rep(1000000))"
+    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as alone, alone.leader().redis() as client:
+        client.call("CONFIG", "SET", "maxmemory", 1)
+        assert client.call("EVAL", text % "", 1, "k").startswith(b"-OOM")
+        answers = [client.call("EVAL", text % "allow-oom", 1, i)[:3] for i in range(6)]
+        assert answers == [b"+OK"] * 4 + [b"-OO"] * 2
+        assert client.call("SET", "k", 1).startswith(b"-OOM")
+
+
+def counts_of(side: Resp) -> set[bytes]:
+    info = re.sub(rb"usec\w*=[\d.]+,", b"", side.call("INFO", "commandstats", "errorstats"))
+    return set(re.findall(rb"(?:cmd|error)stat_(?!config|info|monitor)\S+", info))
+
+
+def monitored(monitor: Resp, client: Resp) -> list[bytes]:
+    """Returns the calls of scripts that the monitor has got since the last time."""
+    client.call("ECHO", "end")
+    lines = itertools.takewhile(lambda line: b'"ECHO" "end"' not in line, iter(monitor.read, b""))
+    return [line.split(b" ", 1)[1].strip() for line in lines if b" lua] " in line]
+
+
+def test_calls_are_monitored_and_counted(redis: str, kvd: tuple[str, int]) -> None:
+    def observe(address: str | tuple[str, int]) -> tuple[list[bytes], set[bytes]]:
+        with Resp(address) as client, Resp(address) as monitor:
+            monitor.call("MONITOR")
+            ask(client, [["SELECT", 2], ["CONFIG", "RESETSTAT"]])
+            for text in ("redis.call('set', 'k', 'a\\r\\n\\27') redis.call('expire', 'k', 99)",
+                         "redis.pcall('lpop', 'k') redis.call('lpop', 'k')",
+                         "return redis.pcall('incr', 'k')",
+                         "redis.pcall('auth', 'secret') redis.pcall('get') redis.pcall('nosuch')"):
+                client.call("EVAL", text, 0)
+            return monitored(monitor, client), counts_of(client)
+
+    lines, counts = observe(kvd)
+    assert (lines, counts) == observe(redis) and len(lines) == 5
+
+
+def test_a_long_read_is_counted_once_and_shown_in_part(kvd: tuple[str, int]) -> None:
+    with Resp(kvd) as client, Resp(kvd) as monitor:
+        sha1 = decode(client.call("SCRIPT", "LOAD", "for i = 1, 50000 do redis.call('get', i) end"))
+        monitor.call("MONITOR")
+        client.call("CONFIG", "RESETSTAT")
+        assert client.call("EVALSHA_RO", sha1, 0) == b"$-1\r\n"
+        *lines, last = monitored(monitor, client)
+        assert lines == [b'[0 lua] "get" "%d"' % (i + 1) for i in range(len(lines))]
+        assert last == b'[0 lua] "(omitted calls)" "%d"' % (50000 - len(lines)) and len(lines) > 20000
+        assert b"cmdstat_get:calls=50000," in client.call("INFO", "commandstats")
+        assert b"usec_get:" not in client.call("INFO", "latencystats")
+
+
+def test_a_follower_shows_calls_but_not_those_of_a_replay(tmp_path: Path) -> None:
+    with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
+        node = cluster.followers()[0]
+        for n in b"1", b"2":
+            with node.redis() as client, node.redis() as monitor:
+                monitor.call("MONITOR")
+                client.call("EVAL", "redis.call('incr', 'n')", 0)
+                assert decode(client.call("GET", "n")) == n
+                assert monitored(monitor, client) == [b'[0 lua] "incr" "n"']
+                assert b"cmdstat_incr:calls=1," in client.call("INFO", "commandstats")
+            node.terminate()
+            node.start()
+            cluster.wait_serving()
+
+
+def test_logged_scripts_count_as_memory_of_connections(tmp_path: Path) -> None:
+    def charged() -> float:
+        return alone.leader().metrics()['kvd_memory_bytes{part="connections"}']
+
+    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as alone:
+        with alone.leader().redis() as client:
+            client.call("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 9999)
+            for _ in range(300):
+                client.call("EVALSHA", "none", 0, *["x" * 128] * 29)
+            wait_until(lambda: charged() > 250000, "the log is charged")
+            client.call("SLOWLOG", "RESET")
+        wait_until(lambda: charged() < 150000, "the charge is given back")
