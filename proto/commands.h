@@ -68,6 +68,7 @@ enum kv_command_flags {
     X(ttl, TTL, READ, KV_IN_TXN, READS)                                              \
     X(key_size, KEY_SIZE, READ, KV_IN_TXN, READS)                                    \
     X(key_random, KEY_RANDOM, READ, KV_IN_TXN, OWN)                                  \
+    X(database_swap, DATABASE_SWAP, WRITE, KV_IN_TXN | KV_GROWS, OWN)                \
     X(cache_use, CACHE_USE, WRITE, KV_GROWS, NOTHING)                                \
     /* settings and cluster */                                                       \
     X(config_list, CONFIG_LIST, READ, 0, LOGIN)                                      \

@@ -11,6 +11,8 @@
 /* The keys of databases 1 to 15 begin with this, and then have a byte with the number. */
 #define KV_DATABASE_PREFIX "\xff\xffkvd\0d"
 enum { KV_DATABASE_BYTES = sizeof KV_DATABASE_PREFIX };
+/* No key of database 0 begins with so many bytes of that prefix. */
+enum { KV_RESERVED_BYTES = KV_DATABASE_BYTES - 2 };
 
 /* The store has no empty key. This one stands for that of database 0. */
 #define KV_EMPTY_KEY "\xff\xffkvd\1"

@@ -2,6 +2,7 @@
 
 #include "proto/bytes.h"
 #include "proto/commands.h"
+#include "proto/keyspace.h"
 
 #include <string.h>
 
@@ -70,6 +71,36 @@ static void need_store(struct walk *walk, ProtobufCBinaryData store)
     }
 }
 
+/* ---------------------------------------------------------------- databases */
+
+#define OF(number) KV_DATABASE_PREFIX number
+/* clang-format off */
+static const char prefixes[][KV_DATABASE_BYTES + 1] = {
+    OF("\x1"), OF("\x2"), OF("\x3"), OF("\x4"), OF("\x5"), OF("\x6"), OF("\x7"), OF("\x8"),
+    OF("\x9"), OF("\xa"), OF("\xb"), OF("\xc"), OF("\xd"), OF("\xe"), OF("\xf"),
+};
+/* clang-format on */
+_Static_assert(sizeof prefixes / sizeof prefixes[0] == KV_REDIS_DATABASES - 1, "all but 0");
+
+size_t kv_database_ranges(uint32_t database, Kv__KeyRange ret_ranges[KV_DATABASE_RANGES_MAX])
+{
+    if (database >= KV_REDIS_DATABASES) {
+        return 0;
+    }
+    kv__key_range__init(&ret_ranges[0]);
+    if (database > 0) {
+        ret_ranges[0].start = kv_proto_of(prefixes[database - 1], KV_DATABASE_BYTES);
+        ret_ranges[0].special = KV__KEY_RANGE__SPECIAL__PREFIX;
+        return 1;
+    }
+    ret_ranges[0].start = kv_proto_of("\0", 1);
+    ret_ranges[0].end = kv_proto_of(KV_DATABASE_PREFIX, KV_RESERVED_BYTES);
+    kv__key_range__init(&ret_ranges[1]);
+    ret_ranges[1].start = kv_proto_of_slice(kv_slice_str(KV_EMPTY_KEY));
+    ret_ranges[1].special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
+    return 2;
+}
+
 /* ---------------------------------------------------------------- the rules OWN */
 
 static void needs_put(struct walk *walk, const Kv__Request *request)
@@ -124,6 +155,17 @@ static void needs_rename(struct walk *walk, const Kv__Request *request)
 {
     need_key(walk, request->rename->key, BOTH);
     need_key(walk, request->rename->to, WRITE);
+}
+
+static void needs_database_swap(struct walk *walk, const Kv__Request *request)
+{
+    Kv__KeyRange ranges[2 * KV_DATABASE_RANGES_MAX];
+    size_t n = kv_database_ranges(request->database_swap->first, ranges);
+
+    n += kv_database_ranges(request->database_swap->second, ranges + n);
+    for (size_t i = 0; i < n; i++) {
+        need_range(walk, &ranges[i], BOTH);
+    }
 }
 
 static void needs_copy(struct walk *walk, const Kv__Request *request)

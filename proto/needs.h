@@ -43,4 +43,11 @@ bool kv_command_needs_login(const Kv__Request *request);
 /* The need of a subscription. A pattern needs all topics with its literal prefix. */
 struct kv_need kv_need_of_topic(struct kv_slice topic, bool is_pattern);
 
+/* Redis's databases 1 to 15 have a prefix each. Database 0 lies before and after these. */
+enum { KV_DATABASE_RANGES_MAX = 2 };
+
+/* Gives the ranges of a database; their bytes are static. Returns their number, which is 0 if
+ * there is no such database. */
+size_t kv_database_ranges(uint32_t database, Kv__KeyRange ret_ranges[KV_DATABASE_RANGES_MAX]);
+
 #endif

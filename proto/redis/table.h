@@ -426,7 +426,7 @@
     X("sunionstore", -3, "set", "write denyoom",                                                  \
       GRANTS, ALL, scombinestore, scombinestore, ERROR)                                           \
     X("sunsubscribe", -1, "pubsub", KV_REDIS_TOPICS, LOGIN, ALL, subscribe, none, ERROR)          \
-    X("swapdb", 3, "server", "write fast", LOGIN, NONE, missing, none, ERROR)                     \
+    X("swapdb", 3, "server", "write fast", GRANTS, NONE, swapdb, ok, ERROR)                       \
     X("sync", 1, "server", "admin noscript no_async_loading no_multi",                            \
       OPERATE, NONE, replicaof, none, ERROR)                                                      \
     X("time", 1, "server", "loading stale fast", LOGIN, NONE, time, none, ERROR)                  \

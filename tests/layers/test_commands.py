@@ -20,6 +20,8 @@ OF_LIBKV = {
     "cache_use",
     "restored",
 }
+# Only clients of Redis know databases.
+OF_REDIS = {"database_swap"}
 # kvctl makes more than one request for them.
 SETTINGS = {"config_list", "config_get", "config_set"}
 # export and import send them: test_python_stream_keys.py has their tests.
@@ -47,7 +49,7 @@ COMMANDS = [
     for name, tag, effect in TABLE
     if effect not in ("NODE", "SUBSCRIPTION", "NODE_STREAM")
 ]
-OF_CLIENTS = [(name, tag) for name, tag in COMMANDS if name not in OF_LIBKV]
+OF_CLIENTS = [(name, tag) for name, tag in COMMANDS if name not in OF_LIBKV | OF_REDIS]
 
 
 def missing(commands, is_there):

@@ -175,8 +175,15 @@ static const char *rule_of(const Kv__AuthRefusal *row)
 /* Says whether the example is one whole name. Otherwise it may be cut, or the start of a range. */
 static bool is_one_name(const Kv__AuthRefusal *row)
 {
-    static const char *const with_ranges[] = {
-        "count", "delete", "key_random", "range", "subscribe", "topic_list", "txn", "watch"};
+    static const char *const with_ranges[] = {"count",
+                                              "database_swap",
+                                              "delete",
+                                              "key_random",
+                                              "range",
+                                              "subscribe",
+                                              "topic_list",
+                                              "txn",
+                                              "watch"};
 
     for (size_t i = 0; i < sizeof with_ranges / sizeof with_ranges[0]; i++) {
         if (strcmp(with_ranges[i], row->command) == 0) {

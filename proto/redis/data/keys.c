@@ -158,6 +158,25 @@ void kv_redis_translate_move(struct kv_redis_call *call)
     }
 }
 
+void kv_redis_translate_swapdb(struct kv_redis_call *call)
+{
+    Kv__DatabaseSwap *command;
+    int64_t first, second;
+
+    if (!kv_int64_parse(call->words[1], &first)) {
+        kv_redis_write_error(call->out, "ERR invalid first DB index");
+    } else if (!kv_int64_parse(call->words[2], &second)) {
+        kv_redis_write_error(call->out, "ERR invalid second DB index");
+    } else if (read_database(call, 1, &first) && read_database(call, 2, &second)) {
+        command =
+            kv_redis_ask(call, KV__REQUEST__COMMAND_DATABASE_SWAP, &kv__database_swap__descriptor);
+        if (command) {
+            command->first = (uint32_t)first;
+            command->second = (uint32_t)second;
+        }
+    }
+}
+
 /* ---------------------------------------------------------------- object */
 
 /* What is there under the key, with its value. */

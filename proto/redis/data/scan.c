@@ -1,9 +1,7 @@
-/* The keys of a database: walks through them, how many there are, and all of them deleted.
- *
- * Databases 1 to 15 have a prefix each. Database 0 has every other key, so it lies before and
- * behind the range of the prefixes. */
+/* The keys of a database: walks through them, how many there are, and all of them deleted. */
 #include "common/fiber.h"
 #include "proto/bytes.h"
+#include "proto/needs.h"
 #include "proto/redis/access.h"
 #include "proto/redis/data/elements.h"
 #include "proto/redis/glob.h"
@@ -11,13 +9,7 @@
 
 #include <string.h>
 
-enum { SPANS_MAX = 2, COUNT_DEFAULT = 10 };
-
-/* All databases but 0 are between these two. */
-static const uint8_t reserved_start[] = {0xff, 0xff, 'k', 'v', 'd', 0};
-static const uint8_t reserved_end[] = {0xff, 0xff, 'k', 'v', 'd', 1};
-/* No key is before it. */
-static const uint8_t least[] = {0};
+enum { SPANS_MAX = KV_DATABASE_RANGES_MAX, COUNT_DEFAULT = 10 };
 
 /* The ranges with all keys of the client's database that begin so. 0: no memory, answered. */
 static size_t find_spans(struct kv_redis_call *call, struct kv_slice prefix, Kv__KeyRange **spans)
@@ -36,11 +28,7 @@ static size_t find_spans(struct kv_redis_call *call, struct kv_slice prefix, Kv_
         ranges[0].start = kv_redis_key_in(call, call->database, prefix);
         return ranges[0].start.data ? 1 : 0;
     }
-    ranges[0].start = kv_proto_of(least, sizeof least);
-    ranges[0].end = kv_proto_of(reserved_start, sizeof reserved_start);
-    ranges[1].start = kv_proto_of(reserved_end, sizeof reserved_end);
-    ranges[1].special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
-    return 2;
+    return kv_database_ranges(0, ranges);
 }
 
 /* Makes the request of one command for each span: itself, or a transaction. */

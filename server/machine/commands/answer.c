@@ -23,7 +23,10 @@ int kv_machine_check_written(struct kv_machine *machine, uint64_t more, struct k
     answer->refusal.hint.limit_value = most;
     return kv_error_set(&answer->refusal.error,
                         KV_TOO_LARGE,
-                        "the command would write more than %llu bytes: do it in pieces",
+                        kv_machine_version(machine) < 11
+                            ? "the command would write more than %llu bytes: do it in pieces"
+                            : "the command would write more than %llu bytes: do it in pieces, or "
+                              "raise the setting data-limit",
                         (unsigned long long)most);
 }
 

@@ -213,6 +213,15 @@ struct kv_cache_scope kv_cache_read_scope(const struct kv_machine *machine,
 /* Notes a range of one key as a read of it. A longer range uses none of its keys. */
 void kv_cache_note_range(struct kv_machine *machine, const Kv__Range *range);
 
+/* --- generic.c --- */
+/* Gathers the live records of a range into machine->records after the first *n, until there are
+ * `limit` (0: all). KV_TOO_LARGE. */
+int kv_gather_range(struct kv_machine *machine,
+                    const Kv__KeyRange *range,
+                    uint64_t limit,
+                    size_t *n,
+                    struct kv_answer *answer) KV_MUST_CHECK;
+
 /* --- range.c --- */
 /* Counts as Range does with count_only and permitted_only. */
 int kv_count_permitted(struct kv_machine *machine,

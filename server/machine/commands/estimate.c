@@ -142,7 +142,7 @@ static uint64_t estimate_streams(const struct kv_machine *machine, const Kv__Req
     }
 }
 
-/* Of strings that are changed in part, and of places. */
+/* Of strings that are changed in part, of places, and of databases. */
 static uint64_t estimate_other(const struct kv_machine *machine, const Kv__Request *request)
 {
     switch (request->command_case) {
@@ -164,6 +164,8 @@ static uint64_t estimate_other(const struct kv_machine *machine, const Kv__Reque
     case KV__REQUEST__COMMAND_GEO_SEARCH:
         return request->geo_search->store.len > 0 ? elements_of(machine, request->geo_search->key)
                                                   : 0;
+    case KV__REQUEST__COMMAND_DATABASE_SWAP:
+        return kv_tree_count(&machine->store.tree);
     default:
         return estimate_streams(machine, request);
     }

@@ -45,12 +45,11 @@ int kv_validate_count(const Kv__Request *request,
     return kv_check_range(request->count->range, settings, ret_error);
 }
 
-/* Gathers the live records of a range into machine->records behind the first *n. */
-static int gather_range(struct kv_machine *machine,
-                        const Kv__KeyRange *range,
-                        uint64_t limit,
-                        size_t *n,
-                        struct kv_answer *answer)
+int kv_gather_range(struct kv_machine *machine,
+                    const Kv__KeyRange *range,
+                    uint64_t limit,
+                    size_t *n,
+                    struct kv_answer *answer)
 {
     const bool costs_itself = kv_machine_version(machine) < 2;
     const size_t before = *n;
@@ -102,7 +101,7 @@ static int gather_victims(struct kv_machine *machine,
         }
     }
     for (size_t i = 0; i < command->n_ranges && status == 0; i++) {
-        status = gather_range(machine, command->ranges[i], command->limit, &n, answer);
+        status = kv_gather_range(machine, command->ranges[i], command->limit, &n, answer);
     }
     *ret_n = n;
     return status;

@@ -43,7 +43,7 @@ static bool is_flush(const Kv__Delete *command)
     return range->special == KV__KEY_RANGE__SPECIAL__ALL ||
            (kv_slice_compare(kv_slice_of_proto(range->start), kv_slice_of("", 1)) <= 0 &&
             kv_slice_has_prefix(kv_slice_of_proto(range->end),
-                                kv_slice_of(KV_DATABASE_PREFIX, KV_DATABASE_BYTES - 2)));
+                                kv_slice_of(KV_DATABASE_PREFIX, KV_RESERVED_BYTES)));
 }
 
 /* ---------------------------------------------------------------- the events of commands */
@@ -356,7 +356,9 @@ void kv_notices_name(struct kv_machine *machine, const Kv__Request *request, con
     } else if (request->command_case == KV__REQUEST__COMMAND_GROUP_READ ||
                request->command_case == KV__REQUEST__COMMAND_GROUP_CLAIM) {
         name_new_consumers(machine);
-    } else if (request->command_case == KV__REQUEST__COMMAND_DELETE && is_flush(request->delete_)) {
+    } else if (request->command_case == KV__REQUEST__COMMAND_DATABASE_SWAP ||
+               (request->command_case == KV__REQUEST__COMMAND_DELETE &&
+                is_flush(request->delete_))) {
         machine->store.notices.named_until = kv_history_end_sequence(&machine->store.history);
         kv_changes_add_notice(machine, NULL, 0, NULL);
     } else {

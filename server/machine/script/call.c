@@ -106,6 +106,13 @@ void kv_script_init_calls(struct kv_script_engine *engine)
     }
 }
 
+/* Released versions know the row of SWAPDB, but do not run it. */
+static bool may_call(const struct kv_script_engine *engine, const struct kv_redis_call *call)
+{
+    return kv_redis_rows_have(&engine->callable, call->command) &&
+           !(kv_redis_is_released(call) && is_named(call->command, "swapdb"));
+}
+
 /* ---------------------------------------------------------------- the user */
 
 static bool is_denied(const struct kv_script_engine *engine, const struct kv_redis_command *command)
@@ -236,7 +243,7 @@ static const char *admit(lua_State *lua, struct kv_redis_call *call)
         return is_known(call) ? "ERR Wrong number of args calling Redis command from script"
                               : "ERR Unknown Redis command called from script";
     }
-    if (!kv_redis_rows_have(&engine->callable, call->command) && !awaits_replicas(call)) {
+    if (!may_call(engine, call) && !awaits_replicas(call)) {
         return "ERR This Redis command is not allowed from script";
     }
     if (is_denied(engine, call->command)) {
@@ -433,8 +440,7 @@ int kv_script_acl_check_cmd(lua_State *lua)
     if (may && user->name && !user->is_root) {
         const enum kv_redis_needs needs = call.command->needs;
 
-        if (has_words && needs == KV_REDIS_NEEDS_GRANTS &&
-            kv_redis_rows_have(&engine->callable, call.command)) {
+        if (has_words && needs == KV_REDIS_NEEDS_GRANTS && may_call(engine, &call)) {
             translate(&call);
             kv_lua_vm_resume(engine->vm);
             kv_lua_charge(out.steps / RENDERED_PER_STEP);

@@ -331,6 +331,14 @@ void kv_store_rename(struct kv_store *store, const struct kv_record *record, str
     commit(store, renamed, false);
 }
 
+void kv_store_exchange(struct kv_store *store, const struct kv_record *a, const struct kv_record *b)
+{
+    const struct kv_life life_of_a = kv_record_life(a), life_of_b = kv_record_life(b);
+
+    commit(store, kv_store_begin_copy(store, a, kv_record_key(b), &life_of_a), true);
+    commit(store, kv_store_begin_copy(store, b, kv_record_key(a), &life_of_b), true);
+}
+
 void kv_store_reload(struct kv_store *store, struct kv_record *record, bool drops)
 {
     commit(store, record, !drops);

@@ -190,6 +190,10 @@ void kv_store_expire(struct kv_store *store, struct kv_slice key);
 void kv_store_reload(struct kv_store *store, struct kv_record *record, bool drops);
 /* Gives the record's key another name. A large collection keeps its elements. */
 void kv_store_rename(struct kv_store *store, const struct kv_record *record, struct kv_slice to);
+/* Gives each of two live keys the value and the life of the other. */
+void kv_store_exchange(struct kv_store *store,
+                       const struct kv_record *a,
+                       const struct kv_record *b);
 
 /* --- savepoint.c --- */
 struct kv_store_point {

@@ -235,6 +235,8 @@ def send_redis(rig: Rig, line: str, sent: bytes) -> None:
 def mend_redis(rig: Rig, line: str, writes: bool) -> bool:
     if line.startswith("flush"):
         rig.fill()
+    elif line.startswith("swapdb"):
+        rig.do(encode("swapdb", 0, 1))
     elif line.startswith(("del <", "unlink <")):
         rig.fill_keys()
     elif line.startswith(("script flush", "function flush")):
@@ -370,6 +372,8 @@ def test_long_reads_take_turns_and_end_with_their_client(rig: Rig) -> None:
 def mend_after(rig: Rig, name: str, fields: dict[str, object]) -> bool:
     if name in ("delete", "DeleteRange"):
         rig.fill_keys()
+    elif name == "database_swap":
+        rig.do(encode("swapdb", 0, 1))
     changed = b"list" if name == "list_pop" else fields.get("key")
     return rig.mend(key for key in (*Rig.FILL, "stream") if key.encode() == changed)
 

@@ -43,7 +43,7 @@ OF_EVERY_USER = OPEN | set("""
     latency|latest lolwut memory|doctor memory|malloc-stats memory|stats module|list multi ping
     punsubscribe randomkey readonly readwrite role scan select sentinel|ckquorum
     sentinel|get-master-addr-by-name sentinel|info-cache sentinel|master sentinel|masters
-    sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves swapdb time unsubscribe
+    sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves time unsubscribe
     unwatch wait waitaof""".split())
 OF_OPERATORS = set("""
     bgrewriteaof bgsave client|kill client|list client|pause client|unblock client|unpause

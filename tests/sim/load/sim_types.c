@@ -110,6 +110,8 @@ static const struct {
     {KV__REQUEST__COMMAND_HASH_RANDOM, 0},
     {KV__REQUEST__COMMAND_ZSET_RANDOM, 0},
     {KV__REQUEST__COMMAND_SET_RANDOM, 0},
+    /* It would move the keys that the judges follow: machine_swap_test.c. */
+    {KV__REQUEST__COMMAND_DATABASE_SWAP, 0},
     /* sim_lives.c */
     {KV__REQUEST__COMMAND_EXPIRE, 0},
     {KV__REQUEST__COMMAND_PERSIST, 0},

@@ -71,6 +71,7 @@ def kvd(n: int) -> list[Case]:
         ("range", {"range": some, "order_by": "ORDER_VALUE"}),
         ("range", {"range": some, "stream": True, "credit": 1 << 40}),
         ("rename", {"key": b"zset", "to": b"new"}),
+        ("database_swap", {"second": 1}),
         ("copy", {"key": b"zset", "to": b"new"}),
         ("expire", {"key": b"zset", "until_ms": 1}),
         ("key_random", {"ranges": ranges}),

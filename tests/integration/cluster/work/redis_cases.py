@@ -346,7 +346,7 @@ substr @string 0 -1
 sunion <@set>
 sunionstore new @set none
 sunsubscribe <c#>
-!swapdb 0 1
+swapdb 0 1
 !sync
 time
 touch <k#>

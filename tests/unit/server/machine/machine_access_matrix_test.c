@@ -3,7 +3,7 @@
  * both; the topics 'R' and 'W' likewise. */
 #include "tests/support/c/machine/access_rig.h"
 
-enum level { KEYS, LOGIN, OPERATE, ROOT, NOTHING };
+enum level { KEYS, DATABASES, LOGIN, OPERATE, ROOT, NOTHING };
 enum { SAMPLES_MAX = 7, TEXT_BYTES = 1024 };
 
 struct row {
@@ -223,6 +223,7 @@ static struct row row_of(unsigned command)
         LEVEL(QUOTA_SET, OPERATE, "quota { prefix: 'v' }");
         LEVEL(QUOTA_LIST, OPERATE, "");
         LEVEL(USAGE_REPORT, OPERATE, "");
+        LEVEL(DATABASE_SWAP, DATABASES, "first: 1 second: 2");
         LEVEL(BACKUP, ROOT, "");
         LEVEL(BACKUP_RESUME, ROOT, "");
         LEVEL(LOG_READ, ROOT, "");
@@ -379,7 +380,7 @@ static void expect_row(struct users *users, const struct sample *sample, enum le
            sample,
            users->writer,
            code_if(is_open || (level == KEYS && !reads && !is_beside_get)));
-    expect(rig, sample, users->both, code_if(is_open || level == KEYS));
+    expect(rig, sample, users->both, code_if(is_open || level == KEYS || level == DATABASES));
     expect(rig, sample, users->exact, code_if(is_open || level == KEYS));
     expect(rig, sample, users->operator, code_if(is_open || level == OPERATE));
     expect(rig, sample, users->root, KV__CODE__OK);

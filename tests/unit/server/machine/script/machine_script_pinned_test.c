@@ -237,12 +237,16 @@ static void calls_never_change(void **state)
     callable = &pinning->rig.rig.machine->engine->callable;
     for (size_t row = 0; (command = kv_redis_command_at(row)); row++) {
         if (kv_redis_rows_have(callable, command) && !is_called(command->name) &&
+            strcmp(command->name, "swapdb") != 0 &&
             !(kv_redis_command_since(command) == 11 && strstr(calls_since_11, command->name))) {
             fail_msg("scripts can call %s: this needs a new machine version, and a call here",
                      command->name);
         }
     }
     expect_digest(pinning, pinned->calls);
+    assert_true(run(pinning,
+                    "local r = redis.pcall('swapdb', 1, 2) assert((r.ok or r.err):find('%s'))",
+                    pinned->version >= 11 ? "OK" : "not allowed from script"));
 }
 
 static bool is_stopped_by(struct pinning *pinning, const char *script, const char *limit, int n)
