@@ -15,6 +15,7 @@ enum {
 void kv_redis_host_init(struct kv_redis_host *host)
 {
     host->first_place = host->next_place = 1;
+    host->trim_step = KV_STREAM_TRIM_STEP;
     kv_redis_logs_init(host->logs);
     for (size_t row = 0; kv_redis_command_at(row); row++) {
         host->categories[row] = kv_redis_categories_of(kv_redis_command_at(row));

@@ -155,6 +155,7 @@ struct kv_redis_host {
     uint32_t categories[KV_REDIS_COMMANDS_MAX]; /* of each row, a bit each; constant */
     _Atomic uint64_t reads_pause_ns;            /* CLIENT PAUSE holds them until then */
     _Atomic uint64_t writes_pause_ns;
+    _Atomic int64_t trim_step; /* stream-node-max-entries */
     struct kv_redis_stats stats;
     char *settings[KV_REDIS_SETTINGS_MAX]; /* by their row in config.c; NULL: as it is at first */
 };

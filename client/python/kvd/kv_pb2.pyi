@@ -3346,18 +3346,20 @@ class StreamReadResult(_message.Message):
     def __init__(self, streams: _Optional[_Iterable[_Union[StreamEntries, _Mapping]]] = ...) -> None: ...
 
 class StreamRetention(_message.Message):
-    __slots__ = ["approximate", "limit", "max_length", "min_id", "references"]
+    __slots__ = ["approximate", "limit", "max_length", "min_id", "references", "step"]
     APPROXIMATE_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     MAX_LENGTH_FIELD_NUMBER: _ClassVar[int]
     MIN_ID_FIELD_NUMBER: _ClassVar[int]
     REFERENCES_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
     approximate: bool
     limit: int
     max_length: int
     min_id: StreamId
     references: StreamReferences
-    def __init__(self, max_length: _Optional[int] = ..., min_id: _Optional[_Union[StreamId, _Mapping]] = ..., approximate: _Optional[bool] = ..., limit: _Optional[int] = ..., references: _Optional[_Union[StreamReferences, str]] = ...) -> None: ...
+    step: int
+    def __init__(self, max_length: _Optional[int] = ..., min_id: _Optional[_Union[StreamId, _Mapping]] = ..., approximate: _Optional[bool] = ..., limit: _Optional[int] = ..., references: _Optional[_Union[StreamReferences, str]] = ..., step: _Optional[int] = ...) -> None: ...
 
 class StreamSet(_message.Message):
     __slots__ = ["entries_added", "key", "last_id", "max_deleted_id"]

@@ -5,8 +5,8 @@
 
 enum {
     ID_BYTES_MAX = 127,
-    /* An approximate trim without LIMIT deletes at most so many entries, as in redis. */
-    TRIM_LIMIT_DEFAULT = 100 * KV_STREAM_TRIM_STEP,
+    /* An approximate trim without LIMIT deletes at most so many steps, as in redis. */
+    TRIM_STEPS_DEFAULT = 100,
     /* Of a key or group in an error. */
     SHOWN_BYTES_MAX = 200,
 };
@@ -243,6 +243,22 @@ struct trim_options {
     bool if_present;
 };
 
+/* The node's setting only lowers the step: Redis also ends a block at 4 KiB. Scripts run on all
+ * nodes, so they do not follow it. */
+static void set_steps(const struct kv_redis_call *call, struct trim_options *options)
+{
+    const int64_t wanted = call->host->is_of_machine ? 0 : call->host->trim_step;
+    uint64_t step = KV_STREAM_TRIM_STEP;
+
+    if (wanted > 0 && wanted < KV_STREAM_TRIM_STEP &&
+        strcmp(call->client->version, KV_REDIS_VERSION_BEFORE_11) != 0) {
+        options->trim.step = step = (uint64_t)wanted;
+    }
+    if (!options->has_limit) {
+        options->trim.limit = TRIM_STEPS_DEFAULT * step;
+    }
+}
+
 /* False: the word is no number from 0 on, which is answered. */
 static bool read_size(struct kv_redis_call *call, uint32_t word, const char *name, uint64_t *ret)
 {
@@ -331,8 +347,8 @@ static bool finish_trim(struct kv_redis_call *call,
     if (!trims) {
         return true;
     }
-    if (options->trim.approximate && !options->has_limit) {
-        options->trim.limit = TRIM_LIMIT_DEFAULT;
+    if (options->trim.approximate) {
+        set_steps(call, options);
     }
     *ret_trim = kv_redis_alloc(call, sizeof **ret_trim);
     if (*ret_trim) {

@@ -97,6 +97,7 @@ int kv_check_retention(const Kv__StreamRetention *trim, struct kv_error *ret_err
 static uint64_t count_excess(struct kv_machine_stream *stream, const Kv__StreamRetention *trim)
 {
     const uint64_t length = stream->head.length;
+    const uint64_t step = trim->step > 0 ? trim->step : KV_STREAM_TRIM_STEP;
     uint64_t n;
 
     if (trim->keep_case == KV__STREAM_RETENTION__KEEP_MIN_ID) {
@@ -105,7 +106,7 @@ static uint64_t count_excess(struct kv_machine_stream *stream, const Kv__StreamR
         n = length > trim->max_length ? length - trim->max_length : 0;
     }
     n = trim->limit > 0 && n > trim->limit ? trim->limit : n;
-    return trim->approximate && n < length ? n - n % KV_STREAM_TRIM_STEP : n;
+    return trim->approximate && n < length ? n - n % step : n;
 }
 
 /* Moves the id to the first entry from there on. False: the trim may take no such entry. */
