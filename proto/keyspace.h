@@ -42,9 +42,13 @@ struct kv_keyspace_counts {
     uint64_t keys[KV_REDIS_DATABASES];
     uint64_t expiring[KV_REDIS_DATABASES]; /* with a TTL of their own */
     uint64_t with_expiring_fields[KV_REDIS_DATABASES];
+    /* Of this node. */
+    uint64_t unsaved_revisions;   /* after its newest snapshot */
+    uint64_t freeing_collections; /* have left the history; their elements are freed in steps */
     /* Not of the state: since the machine was opened or loaded. */
     uint64_t hits, misses; /* of the reads that this node has answered */
     uint64_t expired_fields;
+    uint64_t freed_collections;
 };
 
 /* The letters of notify-keyspace-events. The first one is the lowest bit of the setting. */

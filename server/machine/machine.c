@@ -248,6 +248,7 @@ static struct kv_keyspace_counts count_keyspace(const struct kv_store *store)
     uint64_t first;
     uint64_t left = kv_cache_count(store, kv_slice_of(prefix, sizeof prefix - 1), &first);
 
+    counts.freeing_collections = store->dropped.n;
     counts.keys[0] = kv_tree_count(&store->tree);
     for (uint8_t database = 1; database < KV_REDIS_DATABASES && left > 0; database++) {
         prefix[sizeof prefix - 1] = database;

@@ -188,7 +188,7 @@ static int open_replica(struct kv_node *node, struct kv_error *ret_error)
         .state =
             {
                 .bytes = kv_node_state_bytes,
-                .snapshot_open = kv_node_snapshot_open,
+                .snapshot_open = kv_node_snapshot_begin,
                 .snapshot_read = kv_node_snapshot_read,
                 .snapshot_close = kv_node_snapshot_close,
                 .restore_open = kv_node_restore_open,
@@ -660,6 +660,9 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->cache_keys = stats.cache_keys;
     ret_status->evictions = stats.evictions;
     ret_status->keyspace = stats.keyspace;
+    ret_status->keyspace.unsaved_revisions =
+        (uint64_t)(ret_status->revision -
+                   kv_node_saved_revision(node, ret_status->snapshots_taken));
     ret_status->scripts = stats.scripts;
     ret_status->libraries = stats.libraries;
     ret_status->functions = stats.functions;

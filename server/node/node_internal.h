@@ -196,6 +196,9 @@ struct kv_node {
     size_t n_views;               /* of it that are open, the long reads' too */
     uint64_t pin_bytes;           /* that a snapshot may keep from being freed, ... */
     uint64_t pin_snapshots_taken; /* ... until one more than so many is taken */
+    int64_t saved_revision;       /* of the newest snapshot (0: none), ... */
+    int64_t saving_revision;      /* ... which is this one ... */
+    uint64_t saving_number;       /* ... once so many are taken */
     struct kv_node_long_read *long_reads[KV_READS_AT_ONCE]; /* of the read worker, or NULL */
 
     struct kv_dlist kept_views; /* between two long reads */
@@ -575,6 +578,9 @@ void kv_node_room_turn(struct kv_node *node);
  * much, so that steady writes do not prevent all snapshots. */
 void kv_node_bound_snapshot(struct kv_node *node);
 void *kv_node_snapshot_open(void *arg);
+/* Opens the view of a snapshot that the node keeps, unlike a backup. */
+void *kv_node_snapshot_begin(void *arg);
+int64_t kv_node_saved_revision(const struct kv_node *node, uint64_t snapshots_taken);
 int kv_node_snapshot_read(void *snapshot, struct kv_buf *buf, size_t max_bytes);
 void kv_node_snapshot_close(void *arg, void *snapshot);
 /* One of node->n_views, which counts those of the present machine, has ended. */

@@ -129,6 +129,26 @@ void *kv_node_snapshot_open(void *arg)
     return view;
 }
 
+int64_t kv_node_saved_revision(const struct kv_node *node, uint64_t snapshots_taken)
+{
+    const int64_t revision =
+        snapshots_taken == node->saving_number ? node->saving_revision : node->saved_revision;
+
+    return revision > 0 ? revision : KV_REVISION_FIRST;
+}
+
+void *kv_node_snapshot_begin(void *arg)
+{
+    struct kv_node *node = arg;
+    struct kv_replica_status status;
+
+    kv_replica_status(node->replica, &status);
+    node->saved_revision = kv_node_saved_revision(node, status.snapshots_taken);
+    node->saving_revision = kv_machine_revision(node->machine);
+    node->saving_number = status.snapshots_taken + 1;
+    return kv_node_snapshot_open(node);
+}
+
 int kv_node_snapshot_read(void *snapshot, struct kv_buf *buf, size_t max_bytes)
 {
     struct node_view *view = snapshot;
@@ -291,6 +311,7 @@ void kv_node_replace_machine(struct kv_node *node, struct kv_machine *machine)
     kv_topic_flush(node);
     kv_subscriptions_restart(node);
     node->machine = machine;
+    node->saving_revision = node->saved_revision = kv_machine_revision(machine);
     node->applying.index = 0;
     kv_machine_on_wake(node->machine, kv_node_woken, node);
     kv_machine_on_trial(node->machine, kv_node_note_trial, node);

@@ -156,6 +156,7 @@ add_memory(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
         "mem_fragmentation_ratio:%.2f\r\n",
         facts->used_bytes > 0 ? (double)facts->memory.resident_bytes / (double)facts->used_bytes
                               : 0);
+    add_number(text, "lazyfree_pending_objects", facts->keyspace.freeing_collections);
     add(text, "kvd_memory_limit:%llu\r\n", (unsigned long long)facts->memory.limit_bytes);
     for (size_t i = 0; i < KV_MEMORY_PARTS && facts->memory.parts[i].name; i++) {
         add(text,
@@ -172,8 +173,8 @@ add_persistence(struct kv_redis_call *call, const struct kv_redis_facts *facts, 
         "loading:%d\r\nasync_loading:0\r\nrdb_bgsave_in_progress:0\r\nrdb_last_bgsave_status:ok\r\n"
         "aof_enabled:1\r\naof_rewrite_in_progress:0\r\naof_last_write_status:ok\r\n",
         !facts->is_serving);
+    add_number(text, "rdb_changes_since_last_save", facts->keyspace.unsaved_revisions);
     /* As of LASTSAVE: each write is on disk before it is answered. */
-    add_number(text, "rdb_changes_since_last_save", 0);
     add_number(text, "rdb_last_save_time", call->host->unix_us() / 1000000);
     add_number(text, "rdb_saves", facts->snapshots);
     add_number(text, "aof_base_size", facts->snapshot_bytes);
@@ -195,6 +196,7 @@ add_totals(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
         [KV_REDIS_EVICTED_KEYS] = "evicted_keys",
         [KV_REDIS_HITS] = "keyspace_hits",
         [KV_REDIS_MISSES] = "keyspace_misses",
+        [KV_REDIS_LAZY_FREES] = "lazyfreed_objects",
     };
 
     for (size_t i = 0; i < KV_REDIS_TOTALS; i++) {

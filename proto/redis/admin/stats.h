@@ -32,6 +32,7 @@ enum kv_redis_total {
     KV_REDIS_EVICTED_KEYS,
     KV_REDIS_HITS,
     KV_REDIS_MISSES,
+    KV_REDIS_LAZY_FREES,
     KV_REDIS_TOTALS,
 };
 

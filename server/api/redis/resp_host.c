@@ -111,6 +111,7 @@ static void fill_totals(const struct kv_node_status *status,
     totals[KV_REDIS_EVICTED_KEYS] = status->evictions;
     totals[KV_REDIS_HITS] = status->keyspace.hits;
     totals[KV_REDIS_MISSES] = status->keyspace.misses;
+    totals[KV_REDIS_LAZY_FREES] = status->keyspace.freed_collections;
 }
 
 static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)

@@ -140,6 +140,7 @@ static bool reclaim_elements(struct kv_store *store, size_t n)
         if (!reclaim_element(store, dropped->ids[dropped->first])) {
             dropped->first = (dropped->first + 1) % dropped->capacity;
             dropped->n--;
+            store->counts.freed_collections++;
         }
     }
     return dropped->n > 0;
