@@ -358,19 +358,47 @@ static struct kv_waiters_place place_of(const struct kv_command_wait *wait, size
                                      .after_sequence = id ? id->sequence : 0};
 }
 
+/* A key of a request, and the place at which it waits. */
+struct wanted {
+    struct kv_slice key;
+    struct kv_waiters_place place;
+};
+
+static int compare_wanted(const void *left, const void *right)
+{
+    const struct wanted *a = left, *b = right;
+    const int order = kv_slice_compare(a->key, b->key);
+    const bool by_ms = a->place.after_ms != b->place.after_ms;
+    const uint64_t of_a = by_ms ? a->place.after_ms : a->place.after_sequence;
+    const uint64_t of_b = by_ms ? b->place.after_ms : b->place.after_sequence;
+
+    return order != 0 ? order : (of_a > of_b) - (of_a < of_b);
+}
+
+/* A stream that is named twice waits at its lowest place only. So a key has no more queues than
+ * waiters. */
 static void join_queues(struct kv_waiters *waiters,
                         struct kv_waiter *waiter,
                         const struct kv_command_wait *wait)
 {
-    for (size_t i = 0; i < wait->n_keys; i++) {
-        const struct kv_slice key = kv_slice_of_proto(wait->keys[i]);
-        const struct kv_waiters_place place = place_of(wait, i);
-        struct kv_waiters_queue *queue = find_queue(waiters, key, wait->type, &place);
+    struct wanted *all = kv_machine_alloc(wait->n_keys * sizeof *all);
+    struct kv_waiters_queue *queue = NULL;
 
-        queue = queue ? queue : add_queue(waiters, key, wait->type, &place);
+    for (size_t i = 0; i < wait->n_keys; i++) {
+        all[i] = (struct wanted){kv_slice_of_proto(wait->keys[i]), place_of(wait, i)};
+    }
+    if (wait->type == KV__TYPE__TYPE_STREAM && !wait->group) {
+        qsort(all, wait->n_keys, sizeof *all, compare_wanted);
+    }
+    for (size_t i = 0; i < wait->n_keys; i++) {
+        if (!queue || !is_of(queue, all[i].key, wait->type)) {
+            queue = find_queue(waiters, all[i].key, wait->type, &all[i].place);
+            queue = queue ? queue : add_queue(waiters, all[i].key, wait->type, &all[i].place);
+        }
         queue->n++;
         waiter->turns[i] = (struct kv_waiter_turn){.waiter = waiter, .queue = queue};
     }
+    free(all);
 }
 
 struct kv_waiter *kv_waiters_add(struct kv_waiters *waiters,

@@ -341,8 +341,8 @@ static int wait_for_streams(struct kv_machine *machine,
                             struct kv_error *ret_error)
 {
     const struct kv_command_wait asked = kv_command_wait(request);
-    /* Each position of a key is a queue: this bounds the queues of a key by the waiters. */
-    int status = asked.group ? 0 : kv_check_distinct(asked.keys, asked.n_keys, "key", ret_error);
+    const bool may_repeat = asked.group || kv_machine_version(machine) >= 11;
+    int status = may_repeat ? 0 : kv_check_distinct(asked.keys, asked.n_keys, "key", ret_error);
     struct kv_command_wait wait;
     struct kv_waiter *waiter;
     Kv__Request *fixed;
