@@ -1,10 +1,8 @@
 /* Bitmaps: strings as arrays of bits. Bit 0 is the highest bit of the first byte. */
 #include "common/reached.h"
 #include "server/machine/commands/command.h"
-#include "server/machine/store/memory.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* Bytes of a field's result on the wire, at most. */
@@ -442,25 +440,35 @@ static void combine_with_first(const Kv__BitCombine *command,
     }
 }
 
-/* The temporary copy is no larger than the result, which the allowance leaves room for twice. */
-static void keep_single(const struct kv_string *sources, size_t n, uint8_t *result, size_t size)
+/* Works in blocks, so that the bits seen so far fit the stack. Drops the sources that have ended.
+ */
+static void keep_single(struct kv_string *sources, size_t n, uint8_t *result)
 {
-    uint8_t *seen = memset(kv_machine_alloc(size), 0, size);
+    enum { BLOCK_BYTES = 4096 };
 
-    for (size_t i = 0; i < n; i++) {
-        const struct kv_slice source = sources[i].text;
+    for (size_t from = 0; n > 0; from += BLOCK_BYTES) {
+        uint8_t seen[BLOCK_BYTES] = {0};
+        uint8_t *block = result + from;
 
-        for (size_t at = 0; at < source.size; at++) {
-            result[at] = (uint8_t)((result[at] & ~source.data[at]) | (source.data[at] & ~seen[at]));
-            seen[at] |= source.data[at];
+        for (size_t i = n; i-- > 0;) {
+            const struct kv_slice source = sources[i].text;
+
+            for (size_t at = 0; at < BLOCK_BYTES && from + at < source.size; at++) {
+                const uint8_t bits = source.data[from + at];
+
+                block[at] = (uint8_t)((block[at] & ~bits) | (bits & ~seen[at]));
+                seen[at] |= bits;
+            }
+            if (source.size <= from + BLOCK_BYTES) {
+                sources[i] = sources[--n];
+            }
         }
     }
-    free(seen);
 }
 
 static void store_combination(struct kv_machine *machine,
                               const Kv__BitCombine *command,
-                              const struct kv_string *sources,
+                              struct kv_string *sources,
                               size_t size)
 {
     const struct kv_slice key = kv_slice_of_proto(command->store);
@@ -478,7 +486,7 @@ static void store_combination(struct kv_machine *machine,
     memset(result, 0xff, n_ones);
     memset(result + n_ones, 0, size - n_ones);
     if (command->operation == KV__BIT_OPERATOR__BIT_ONE) {
-        keep_single(sources, command->n_keys, result, size);
+        keep_single(sources, command->n_keys, result);
     } else if (command->operation >= KV__BIT_OPERATOR__BIT_DIFF) {
         combine_with_first(command, sources, result, size);
     } else {
