@@ -180,22 +180,29 @@ struct kv_slice kv_map_page_end(struct kv_collection *map, struct kv_slice name)
     return kv_slice_of(end, KV_ELEMENT_CURSOR_BYTES_MAX);
 }
 
-struct kv_slice kv_map_page_name(struct kv_collection *map, struct kv_slice end)
+int kv_map_page_name(struct kv_collection *map, struct kv_slice *end, struct kv_refusal *refusal)
 {
-    const struct kv_slice stem = kv_slice_of(end.data, KV_ELEMENT_NAME_BYTES_MAX);
+    const struct kv_slice stem = kv_slice_of(end->data, KV_ELEMENT_NAME_BYTES_MAX);
     struct kv_map_cursor cursor;
     struct kv_element element;
 
-    if (end.size != KV_ELEMENT_CURSOR_BYTES_MAX) {
-        return end;
+    if (end->size != KV_ELEMENT_CURSOR_BYTES_MAX) {
+        return 0;
     }
     kv_map_seek(map, stem, &cursor);
-    while (kv_map_next(&cursor, &element) && element.name.size >= stem.size &&
-           memcmp(element.name.data, stem.data, stem.size) == 0 &&
-           !kv_store_gives_up(map->store, map->store->work_max + 1)) {
-        if (hash_of_name(element.name) == kv_get_u64(end.data + stem.size)) {
-            return element.name;
+    while (kv_map_next(&cursor, &element) && kv_slice_has_prefix(element.name, stem)) {
+        const uint64_t work = cursor.n_visited + element.name.size / KV_BITMAP_ELEMENT_BYTES;
+        const int status = kv_store_steps(map->store, work, refusal);
+
+        if (status != 0) {
+            return status;
         }
+        if (hash_of_name(element.name) == kv_get_u64(stem.data + stem.size)) {
+            *end = element.name;
+            return 0;
+        }
+        cursor.n_visited = 0;
     }
-    return stem;
+    *end = stem;
+    return 0;
 }

@@ -36,8 +36,10 @@ bool kv_map_next(struct kv_map_cursor *cursor, struct kv_element *ret_element);
 /* Returns the cursor of a page that ends with the name. That is the name, unless it is long: a
  * reply has no room for it twice. Then it is the name's beginning and its hash. */
 struct kv_slice kv_map_page_end(struct kv_collection *map, struct kv_slice name);
-/* Returns the name that such a cursor stands for. Of a long name that is gone it returns the
- * beginning, so the next page may repeat names, but skips none. */
-struct kv_slice kv_map_page_name(struct kv_collection *map, struct kv_slice end);
+/* Replaces such a cursor by the name that it stands for. Of a long name that is gone it gives the
+ * beginning, so the next page may repeat names, but skips none. KV_TOO_LARGE: the work limit. */
+int kv_map_page_name(struct kv_collection *map,
+                     struct kv_slice *end,
+                     struct kv_refusal *refusal) KV_MUST_CHECK;
 
 #endif

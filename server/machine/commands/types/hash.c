@@ -369,12 +369,11 @@ static int collect_fields(struct kv_machine *machine,
     struct kv_map_cursor cursor;
     struct kv_element element;
     size_t capacity = 0;
-    int status = 0;
+    int status = kv_map_page_name(hash, &after, &answer->refusal);
 
     kv__hash_fields_result__init(result);
-    after = kv_map_page_name(hash, after);
     kv_map_seek(hash, after, &cursor);
-    while (kv_map_next(&cursor, &element)) {
+    while (status == 0 && kv_map_next(&cursor, &element)) {
         uint64_t cost = element.name.size + element.value.size + FIELD_OVERHEAD_BYTES;
 
         if (after.size > 0 && kv_slice_equal(element.name, after)) {

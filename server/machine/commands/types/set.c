@@ -243,7 +243,7 @@ int kv_collect_names(struct kv_machine *machine,
         limit = kv_page_elements(machine) / 2;
     }
     kv__elements_result__init(result);
-    after = kv_map_page_name(map, after);
+    status = kv_map_page_name(map, &after, &answer->refusal);
     kv_map_seek(map, after, &cursor);
     while (status == 0 && kv_map_next(&cursor, &element)) {
         uint64_t cost = element.name.size + MEMBER_OVERHEAD_BYTES;
