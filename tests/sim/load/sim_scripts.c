@@ -60,6 +60,9 @@ static const char *const writing[] = {
     "redis.call('ZADD', key('z'), x / 7, 'e' .. n)",
     "redis.call('DEL', key('l'), key('h'))",
     "redis.pcall('RENAME', key('t'), key('c'))",
+    "see(redis.pcall('HSETEX', key('h'), 'FNX', 'KEEPTTL', 'FIELDS', 1, 'e' .. n, x))",
+    "see(redis.pcall('HGETDEL', key('h'), 'FIELDS', 2, 'e' .. n, 'e' .. x % 9))",
+    "see(redis.pcall('MSETEX', 2, key('t'), x, key('c'), n, 'XX', 'KEEPTTL'))",
 };
 
 static const char *const failing[] = {

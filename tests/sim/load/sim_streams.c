@@ -170,6 +170,7 @@ void sim_streams_settle(struct sim *sim, struct kv_arena *arena, Kv__Request *re
         break;
     case KV__REQUEST__COMMAND_STREAM_DELETE:
         settle_ids(&draft, request->stream_delete->ids, request->stream_delete->n_ids);
+        request->stream_delete->group = any_group(&draft);
         break;
     case KV__REQUEST__COMMAND_STREAM_READ:
         settle_positions(&draft, read->positions, &read->n_positions, read->n_keys);
