@@ -130,3 +130,14 @@ def test_a_pending_entry_grows_idle_while_nothing_is_written(kvd):
             return len(seen) > 60
 
         wait_until(has_grown_often, "the idle time follows the clock")
+
+
+def test_bitop_one_of_long_strings(kvd, r):
+    values = [r.randbytes(size) for size in (4096, 0, 20000, 4097, 1, 8192)]
+    once = seen = 0
+    for bits in (int.from_bytes(value, "little") for value in values):
+        once, seen = once & ~bits | bits & ~seen, seen | bits
+    with Resp(kvd) as client:
+        ask(client, [["SET", i, value] for i, value in enumerate(values)])
+        assert client.call("BITOP", "ONE", "once", *range(len(values))) == b":20000\r\n"
+        assert decode(client.call("GET", "once")) == once.to_bytes(20000, "little")

@@ -180,3 +180,12 @@ def test_a_retry_of_a_pop_gets_the_largest_element_after_a_restart(cluster, clie
     node.start()
     cluster.wait_serving()
     assert list(map(len, node.call(**pop).list_pop.elements)) == [len(NAMES[-1])]
+
+
+def test_the_search_for_a_long_cursor_is_work(client, node):
+    client.sadd("s", *(b"m" * 100000 + b"%d" % i for i in range(10)))
+    cursor = node.call(set_members=kv.SetMembers(key=b"s", limit=9)).set_members.cursor
+    former = node.call(config_get=kv.ConfigGet(name="work-limit")).config_get.entry.value
+    for limit, code in (500, kv.TOO_LARGE), (1000, kv.OK), (former, kv.OK):
+        node.call(config_set=kv.ConfigSet(name="work-limit", value=limit))
+        assert node.call(set_members=kv.SetMembers(key=b"s", cursor=cursor)).code == code

@@ -221,3 +221,22 @@ def test_a_script_does_not_wait(boss: Resp) -> None:
         return {none,
                 redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'BLOCK', 0, 'STREAMS', KEYS[1], '>')}"""
     assert decode(boss.call("EVAL", script, 1, "s")) == [None, [[b"s", [[b"7-0", [b"a", b"b"]]]]]]
+
+
+def test_a_read_that_names_a_stream_twice_waits_at_its_lowest_id(kvd):
+    with Resp(kvd) as client, Resp(kvd) as reader:
+        reader.send(encode(*"XREAD BLOCK 0 STREAMS twice other twice twice 9-0 $ 5-7 5-1".split()))
+        wait_until(lambda: b"blocked_clients:1" in client.call("INFO"), "the read waits")
+        ask(client, [["XADD", "twice", at, "f", "v"] for at in ("5-1", "5-2")])
+        assert decode(reader.read()) == [[b"twice", [[b"5-2", [b"f", b"v"]]]]]
+
+
+def test_trims_follow_the_size_of_blocks(kvd, any_redis):
+    lines = [
+        "CONFIG SET stream-node-max-entries 3", "DEL blocks",
+        *(f"XADD blocks {i} f v" for i in range(1, 400)),
+        *(f"XTRIM blocks MAXLEN ~ 10 {limit}" for limit in ("LIMIT 2", "LIMIT 8", "", "")),
+        "CONFIG GET stream-node-max-entries", "CONFIG SET stream-node-max-entries 100"]
+    commands = [line.split() for line in lines]
+    with Resp(any_redis) as theirs, Resp(kvd) as ours:
+        assert ask(ours, commands)[2:] == ask(theirs, commands)[2:]
