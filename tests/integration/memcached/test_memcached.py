@@ -62,6 +62,13 @@ def test_random_pipelines_are_answered_as_by_memcached(client, reference, seed):
             command[:80] for command in pipeline.commands])
 
 
+def test_the_settings_name_the_features_as_memcached_does(client, reference):
+    found, expected = client.stats(b"settings"), reference.stats(b"settings")
+    assert found.keys() <= expected.keys()
+    for name in "binding_protocol", "cas_enabled", "flush_enabled":
+        assert found[name] == expected[name]
+
+
 LONG = b"k" * 251
 WRONG = [
     b"\r\n", b" \r\n", b"GET a\r\n", b"get\r\n", b"gets \r\n", b"gat\r\n", b"gat 1\r\n",
