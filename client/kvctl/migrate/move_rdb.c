@@ -1,5 +1,5 @@
 /* Import from an RDB file. The checksum is at its end, so a regular file is read twice: a corrupt
- * one then changes nothing. */
+ * one then changes nothing. A newer file is imported up to its first unknown record. */
 #include "client/kvctl/migrate/move.h"
 
 #include <errno.h>
@@ -124,7 +124,7 @@ static void read_file(struct rdb *rdb, const char *name, uint64_t size_bytes)
         &move->progress, move->kvctl, rdb->writes ? "keys imported" : "keys checked");
     move->progress.total_bytes = size_bytes;
     status = kv_rdb_read_file(&visitor, &error);
-    if (status == 0) {
+    if (status == 0 || status == KV_UNSUPPORTED) {
         kvctl_move_flush(move);
     } else if (kvctl_move_goes_on(move)) {
         kv_error_set(&move->error,
@@ -135,6 +135,14 @@ static void read_file(struct rdb *rdb, const char *name, uint64_t size_bytes)
                      move->counts.keys + move->counts.libraries > 0
                          ? "keys before this place may be imported"
                          : "nothing was changed");
+    }
+    if (status == KV_UNSUPPORTED && rdb->writes && kvctl_move_goes_on(move)) {
+        kv_error_set(&move->error,
+                     KV_IO,
+                     "%.150s: %.230s. The keys before this place are imported. For the rest, load "
+                     "the file into its server and use --from-redis",
+                     name,
+                     error.message);
     }
     kvctl_progress_end(&move->progress);
 }

@@ -1,6 +1,9 @@
 /* What surrounds the values: the footer of a payload, and the records of a file. */
 #include "proto/redis/rdb/internal.h"
 
+#include "common/format.h"
+
+#include <inttypes.h>
 #include <string.h>
 
 /* The first byte of a record that is no key. */
@@ -20,6 +23,8 @@ enum opcode {
 
 enum {
     MAGIC_BYTES = 9,
+    ENDING_BYTES = 9, /* END and the checksum */
+    MARK_BYTES = 40,  /* that redis-cli leaves after them */
     FIRST_VERSION_WITH_CHECKSUM = 5,
     TYPE_MAX = 127,       /* new types count up from 0, and new opcodes down from 255 */
     NAMED_BYTES_MAX = 60, /* of a key in an error */
@@ -110,6 +115,7 @@ struct file {
     struct kv_rdb_reader reader;
     struct kv_rdb_key key; /* what the records so far say of the next key */
     struct kv_buf name;
+    uint64_t n_keys_left; /* of this database, if the file states its size */
 };
 
 /* "REDIS0012" or "VALKEY080". */
@@ -157,7 +163,7 @@ static void check_rest(struct kv_rdb_reader *reader)
     }
     if (rest.size > 0 && (rest.data[0] == '*' || rest.data[0] == '#')) {
         kv_rdb_fail(reader,
-                    KV_UNSUPPORTED,
+                    KV_INVALID,
                     "commands follow, so this is an append-only file: let redis load and SAVE it");
     }
 }
@@ -195,6 +201,7 @@ static void get_key(struct file *file, unsigned type)
     }
     reader->refusal.status = 0;
     file->key.expires = false;
+    file->n_keys_left -= file->n_keys_left > 0;
 }
 
 static void get_library(struct kv_rdb_reader *reader)
@@ -216,26 +223,75 @@ static void get_module_data(struct kv_rdb_reader *reader)
     }
 }
 
-/* A record does not state its size, so nothing after an unknown one can be found. */
-static void fail_at_unknown(struct kv_rdb_reader *reader, unsigned first)
+/* Tells whether the last bytes of a file are its ending and a mark. `crc` is that of the whole
+ * file. A right checksum sets the CRC back to 0, so only that of the mark remains. */
+static bool has_ending(struct kv_slice last, size_t mark_bytes, uint64_t crc)
 {
-    const char *advice = "load the file into its server, and import from there";
+    const uint8_t *mark = last.data + last.size - mark_bytes;
+    const uint8_t *ending = mark - ENDING_BYTES;
 
-    if (first == SLOT_IMPORT && reader->version >= KV_RDB_VALKEY_9) {
-        kv_rdb_fail(reader, KV_UNSUPPORTED, "a slot was migrating: SAVE again after the migration");
-    } else if (first > TYPE_MAX) {
-        kv_rdb_fail(
-            reader, KV_UNSUPPORTED, "the type %u of a record is unknown: %s", first, advice);
+    return ending[0] == END &&
+           (kv_get_u64(ending + 1) == 0 || crc == kv_rdb_crc(0, kv_slice_of(mark, mark_bytes)));
+}
+
+/* Reads the rest of the file without parsing it, and tells whether the checksum is right. The
+ * reader keeps its offset, but its block is no longer valid. */
+static bool skip_to_checksum(struct kv_rdb_reader *reader)
+{
+    uint8_t tail[ENDING_BYTES + MARK_BYTES] = {0};
+    const struct kv_slice last = kv_slice_of(tail, sizeof tail);
+    struct kv_slice block = reader->block;
+    size_t at = reader->at;
+    uint64_t crc = reader->crc;
+
+    for (; kv_rdb_is_ok(reader) && block.size > 0; at = 0) {
+        const size_t n = block.size - at < sizeof tail ? block.size - at : sizeof tail;
+
+        memmove(tail, tail + n, sizeof tail - n);
+        memcpy(tail + sizeof tail - n, block.data + block.size - n, n);
+        crc = kv_rdb_crc(crc, block);
+        reader->error.status = reader->file->read(reader->file->arg, &block, &reader->error);
+    }
+    return has_ending(last, 0, crc) || has_ending(last, MARK_BYTES, crc);
+}
+
+/* A record does not state its size, so nothing after an unknown one can be found. A search for the
+ * next record is unsafe, because a value may hold bytes that look like records. */
+static void fail_at_unknown(struct file *file, unsigned first)
+{
+    struct kv_rdb_reader *reader = &file->reader;
+    char what[KV_ERROR_MESSAGE_SIZE];
+
+    if (first > TYPE_MAX) {
+        kv_format(what, sizeof what, "the type %u of a record is unknown", first);
     } else {
         const struct kv_slice name = get_whole_string(reader);
 
+        kv_format(what,
+                  sizeof what,
+                  "the type %u of the key \"%.*s\" is unknown",
+                  first,
+                  name.size < NAMED_BYTES_MAX ? (int)name.size : NAMED_BYTES_MAX,
+                  name.size > 0 ? (const char *)name.data : "");
+    }
+    if (!skip_to_checksum(reader)) {
+        kv_rdb_fail(reader, KV_CORRUPT, "%s, and the file does not end with its checksum", what);
+    } else if (kv_rdb_is_known_version(reader->version)) {
+        kv_rdb_fail(reader,
+                    KV_CORRUPT,
+                    "%s in version %u: load the file into its server, and import from there",
+                    what,
+                    reader->version);
+    } else if (file->n_keys_left > 0) {
         kv_rdb_fail(reader,
                     KV_UNSUPPORTED,
-                    "the type %u of the key \"%.*s\" is unknown: %s",
-                    first,
-                    name.size < NAMED_BYTES_MAX ? (int)name.size : NAMED_BYTES_MAX,
-                    name.size > 0 ? (const char *)name.data : "",
-                    advice);
+                    "%s, so %" PRIu64 " keys of database %" PRIu64
+                    " and any later databases are missing",
+                    what,
+                    file->n_keys_left,
+                    file->key.database);
+    } else {
+        kv_rdb_fail(reader, KV_UNSUPPORTED, "%s, so all keys from here on are missing", what);
     }
 }
 
@@ -248,7 +304,8 @@ static void get_record(struct file *file, unsigned first)
         kv_rdb_skip_lengths(reader, 3);
         break;
     case DATABASE_SIZES:
-        kv_rdb_skip_lengths(reader, 2);
+        file->n_keys_left = kv_rdb_get_length(reader);
+        kv_rdb_skip_lengths(reader, 1);
         break;
     case IDLE_TIME:
         kv_rdb_skip_lengths(reader, 1);
@@ -278,8 +335,11 @@ static void get_record(struct file *file, unsigned first)
     default:
         if (kv_rdb_is_known_type(reader->version, first)) {
             get_key(file, first);
+        } else if (first == SLOT_IMPORT && reader->version >= KV_RDB_VALKEY_9) {
+            /* The file has unfinished copies of another node's keys. */
+            kv_rdb_fail(reader, KV_INVALID, "a slot was migrating: SAVE again after the migration");
         } else {
-            fail_at_unknown(reader, first);
+            fail_at_unknown(file, first);
         }
     }
 }
@@ -297,7 +357,9 @@ int kv_rdb_read_file(const struct kv_rdb_visitor *visitor, struct kv_error *ret_
     while ((first = kv_rdb_get_type(reader)) != END && kv_rdb_is_ok(reader)) {
         get_record(&file, first);
     }
-    get_checksum(reader);
+    if (kv_rdb_is_ok(reader)) {
+        get_checksum(reader);
+    }
     check_rest(reader);
     kv_buf_deinit(&file.name);
     return kv_rdb_reader_end(reader, ret_error);

@@ -104,7 +104,10 @@ struct kv_rdb_visitor {
     void *arg;
 };
 
-/* Reads a file from its first byte to its checksum, with memory for one string at a time. */
+/* Reads a file from its first byte to its checksum, with memory for one string at a time.
+ *   KV_UNSUPPORTED  the file is intact, but newer and with an unknown record. The visitor has got
+ *                   all records before it, and the message says which keys are missing
+ *   KV_INVALID      the file is append-only, or was saved while a slot migrated */
 int kv_rdb_read_file(const struct kv_rdb_visitor *visitor,
                      struct kv_error *ret_error) KV_MUST_CHECK;
 

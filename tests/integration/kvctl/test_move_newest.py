@@ -132,6 +132,58 @@ def test_a_newer_file_gets_a_warning(kvd, move, tmp_path, magic, form):
     assert run(kvd, [("HPEXPIRETIME", "h", "FIELDS", 2, "a", "b")]) == [[until_ms, -1]]
 
 
+def with_unknown(record, magic=b"REDIS0015", **options):
+    """Gives a file in whose database 2 the record follows 3,000 of 3,002 keys."""
+    return rdb.file(
+        rdb.record(b"first", b"\0\1v"),
+        b"\xfe\2\xfb" + rdb.length(3002) + b"\0",
+        *(rdb.record(b"%d" % i, b"\0\1v") for i in range(3000)),
+        record,
+        rdb.record(b"after", b"\0\1v"),
+        magic=magic,
+        **options,
+    )
+
+
+# The value looks like a record.
+NEW_KEY = rdb.record(b"new", b"\x63" + rdb.record(b"first", b"\0\5wrong"))
+
+
+@pytest.mark.parametrize("way", ["file", "pipe"])
+def test_the_keys_before_an_unknown_type_arrive(kvd, move, tmp_path, way):
+    path = tmp_path / "newer"
+    # The checksum then lies in two of the blocks that kvctl reads.
+    padding = bytes(128 * 1024 + 4 - len(with_unknown(NEW_KEY)))
+    for data, what in (
+        (with_unknown(NEW_KEY + padding), 'type 99 of the key "new"'),
+        (with_unknown(NEW_KEY, b"VALKEY081", has_checksum=False), 'type 99 of the key "new"'),
+        (with_unknown(b"\xf0" + NEW_KEY) + b"5e" * 20, "type 240 of a record"),
+    ):
+        path.write_bytes(data)
+        output, errors = move("--from-rdb", path if way == "file" else "-", stdin=data, code=6)
+        assert output == "3001 keys: 3001 created, 0 changed, 0 deleted\n"
+        assert f"{what} is unknown, so 2 keys of database 2 and any later" in errors
+        assert "--from-redis" in errors
+        assert run(kvd, [("SELECT", 0), ("GET", "first")])[1] == b"v"
+        assert run(kvd, [("SELECT", 2), ("DBSIZE",), ("FLUSHALL",)])[1] == 3000
+
+
+def test_damage_is_not_taken_for_a_new_type(kvd, move, tmp_path):
+    whole = with_unknown(NEW_KEY)
+    for data, error in (
+        (whole.replace(b"2999", b"9999"), "checksum"),
+        (whole.replace(b"after", b"later"), "checksum"),
+        (whole[:-1], "checksum"),
+        (whole + b"*2\r\n$3\r\nDEL\r\n$5\r\nfirst\r\n", "checksum"),
+        (with_unknown(NEW_KEY, has_checksum=False)[:-1], "checksum"),
+        (with_unknown(NEW_KEY, b"REDIS0014", has_checksum=False), "unknown in version 14"),
+    ):
+        (tmp_path / "bad").write_bytes(data)
+        output, errors = move("--from-rdb", tmp_path / "bad", code=6)
+        assert output == "" and error in errors and "nothing was changed" in errors
+    assert kvd.call("DBSIZE") == b":0\r\n"
+
+
 @contextmanager
 def as_newer_version(source):
     """Gives the port of a proxy in whose payloads the version is 15, and arrays are of type 99."""
