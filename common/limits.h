@@ -448,6 +448,7 @@
 #define KV_READ_SLICES_MAX 8u        /* a read that needs more is slow */
 #define KV_PROGRESS_MIN_MS 100u      /* of a subscription: ten items a second say enough */
 #define KV_PROGRESS_MAX_MS 86400000u /* a day */
+#define KV_GAP_RECORDS_MAX 20000u    /* that a watch looks at to resume before the history */
 #define KV_CATCH_UP_BYTES (64 * KV_KIB)   /* one item of the past */
 #define KV_CATCH_UP_RECORDS 4096u         /* looked at for it: about 0.2 ms */
 #define KV_CATCH_UP_TURN_NS 100000u       /* of a turn for all that are behind */

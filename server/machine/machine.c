@@ -29,6 +29,11 @@ int kv_machine_begin(struct kv_machine *machine,
     if (machine_version > machine->settings.version) {
         machine->settings.version = machine_version;
     }
+    if (machine->settings.version >= 11 && machine->store.deletions.first_revision == 0) {
+        /* The first revision has no events. */
+        machine->store.deletions.first_revision =
+            machine->store.revision + (machine->store.revision > KV_REVISION_FIRST);
+    }
     machine->is_first_entry = machine->applied_index == 0;
     machine->applied_index = index;
     if (cluster_time_ms > machine->cluster_time_ms) {

@@ -3658,7 +3658,7 @@ class UserSet(_message.Message):
     def __init__(self, name: _Optional[str] = ..., if_absent: _Optional[bool] = ..., if_present: _Optional[bool] = ..., no_password: _Optional[bool] = ..., password: _Optional[bytes] = ..., password_sha256: _Optional[bytes] = ..., verifier: _Optional[str] = ..., enabled: _Optional[bool] = ..., by_certificate: _Optional[bool] = ..., clear_roles: _Optional[bool] = ..., remove_roles: _Optional[_Iterable[str]] = ..., add_roles: _Optional[_Iterable[str]] = ..., grants: _Optional[_Union[GrantChange, _Mapping]] = ..., requests_per_s: _Optional[int] = ..., bytes_per_s: _Optional[int] = ..., leases: _Optional[int] = ..., watches: _Optional[int] = ..., redis_rules: _Optional[str] = ..., logout: _Optional[bool] = ..., at_bootstrap: _Optional[bool] = ...) -> None: ...
 
 class Watch(_message.Message):
-    __slots__ = ["credit", "keys_only", "kinds", "no_elements", "progress_ms", "range", "require_leader_ms", "start_revision", "types", "with_previous"]
+    __slots__ = ["credit", "keys_only", "kinds", "no_elements", "progress_ms", "range", "require_leader_ms", "skip_idle", "start_revision", "types", "with_previous"]
     CREDIT_FIELD_NUMBER: _ClassVar[int]
     KEYS_ONLY_FIELD_NUMBER: _ClassVar[int]
     KINDS_FIELD_NUMBER: _ClassVar[int]
@@ -3666,6 +3666,7 @@ class Watch(_message.Message):
     PROGRESS_MS_FIELD_NUMBER: _ClassVar[int]
     RANGE_FIELD_NUMBER: _ClassVar[int]
     REQUIRE_LEADER_MS_FIELD_NUMBER: _ClassVar[int]
+    SKIP_IDLE_FIELD_NUMBER: _ClassVar[int]
     START_REVISION_FIELD_NUMBER: _ClassVar[int]
     TYPES_FIELD_NUMBER: _ClassVar[int]
     WITH_PREVIOUS_FIELD_NUMBER: _ClassVar[int]
@@ -3676,10 +3677,11 @@ class Watch(_message.Message):
     progress_ms: int
     range: KeyRange
     require_leader_ms: int
+    skip_idle: bool
     start_revision: int
     types: _containers.RepeatedScalarFieldContainer[Type]
     with_previous: bool
-    def __init__(self, range: _Optional[_Union[KeyRange, _Mapping]] = ..., start_revision: _Optional[int] = ..., kinds: _Optional[_Iterable[_Union[EventKind, str]]] = ..., types: _Optional[_Iterable[_Union[Type, str]]] = ..., with_previous: _Optional[bool] = ..., progress_ms: _Optional[int] = ..., require_leader_ms: _Optional[int] = ..., credit: _Optional[int] = ..., keys_only: _Optional[bool] = ..., no_elements: _Optional[bool] = ...) -> None: ...
+    def __init__(self, range: _Optional[_Union[KeyRange, _Mapping]] = ..., start_revision: _Optional[int] = ..., kinds: _Optional[_Iterable[_Union[EventKind, str]]] = ..., types: _Optional[_Iterable[_Union[Type, str]]] = ..., with_previous: _Optional[bool] = ..., progress_ms: _Optional[int] = ..., require_leader_ms: _Optional[int] = ..., credit: _Optional[int] = ..., keys_only: _Optional[bool] = ..., no_elements: _Optional[bool] = ..., skip_idle: _Optional[bool] = ...) -> None: ...
 
 class WatchEvents(_message.Message):
     __slots__ = ["events", "revision"]

@@ -53,6 +53,8 @@ int kv_run_compact(struct kv_machine *machine, const Kv__Request *request, struc
     kv_history_compact(&machine->store.history,
                        revision,
                        kv_machine_keeps_oldest_events(machine) && !request->compact->with_events);
+    kv_deletions_forget_before(&machine->store.deletions,
+                               revision + (request->compact->with_events != 0));
     kv__compact_result__init(&answer->result.compact);
     answer->result.compact.oldest_revision = machine->store.history.oldest_revision;
     if (kv_machine_version(machine) >= 10 && previous > KV_REVISION_FIRST) {

@@ -258,3 +258,111 @@ void kv_machine_read_events(struct kv_machine *machine,
     piece->revision = position->revision - 1;
     piece->more_fragments = position->in_fragment;
 }
+
+/* ---------------------------------------------------------------- before the history */
+
+/* Returns a prefix of all keys in the range. */
+static struct kv_slice common_prefix(const struct kv_event_query *query)
+{
+    const struct kv_slice start = query->start;
+    const struct kv_slice end = query->has_end ? query->end : kv_slice_of(NULL, 0);
+    size_t n = 0;
+
+    if (query->is_key) {
+        return start;
+    }
+    while (n < start.size && n < end.size && start.data[n] == end.data[n]) {
+        n++;
+    }
+    /* The end of a prefix is that prefix with its last byte raised. */
+    n += n < start.size && n + 1 == end.size && start.data[n] + 1 == end.data[n];
+    return kv_slice_of(start.data, n);
+}
+
+/* The keys of a range at the end of a gap. */
+struct gap {
+    bool has_keys;
+    const struct kv_record *put; /* of the gap's first revision */
+};
+
+/* False: there are other changes, or more records than one turn may look at. */
+static bool walk_gap(const struct kv_store *store,
+                     const struct kv_event_query *query,
+                     int64_t revision,
+                     struct gap *gap)
+{
+    const struct kv_record *record;
+    struct kv_tree_cursor cursor;
+    uint64_t looked = 0;
+
+    kv_tree_seek(&store->tree, query->start, &cursor);
+    for (; (record = kv_tree_cursor_get(&cursor)) && is_inside(kv_record_key(record), query);
+         kv_tree_next(&cursor)) {
+        while (++looked <= KV_GAP_RECORDS_MAX && record &&
+               record->mod_revision > store->history.base_revision) {
+            record = record->older;
+        }
+        if (looked > KV_GAP_RECORDS_MAX) {
+            return false;
+        }
+        if (!record || record->tombstone) {
+            continue;
+        }
+        gap->has_keys = true;
+        if (record->mod_revision == revision && !gap->put) {
+            gap->put = record;
+        } else if (record->mod_revision >= revision) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool add_put(struct kv_machine *machine,
+                    const struct kv_event_query *query,
+                    const struct kv_record *record,
+                    struct kv_buf *buf)
+{
+    const struct kv_machine_event event = {.revision = record->mod_revision,
+                                           .key = kv_record_key(record),
+                                           .kind = KV__EVENT_KIND__EVENT_PUT,
+                                           .type = record->type,
+                                           .record = record};
+
+    if (!kv_event_passes(&event, query)) {
+        return true;
+    }
+    /* What it replaced is gone, and so are the changes of its elements. */
+    if (query->with_previous || (!query->no_elements && kv_machine_type_is_collection(
+                                                            (enum kv_machine_type)record->type))) {
+        return false;
+    }
+    return kv_event_pack(machine, &event, query, &(struct kv_event_room){0}, buf);
+}
+
+bool kv_machine_may_read_gap(const struct kv_machine *machine, int64_t revision)
+{
+    const int64_t first = machine->store.deletions.first_revision;
+
+    return first != 0 && revision >= first;
+}
+
+bool kv_machine_read_gap(struct kv_machine *machine,
+                         const struct kv_event_query *query,
+                         int64_t revision,
+                         struct kv_buf *buf)
+{
+    const struct kv_deletions *deletions = &machine->store.deletions;
+    struct gap gap = {0};
+
+    if (!kv_machine_may_read_gap(machine, revision) ||
+        !walk_gap(&machine->store, query, revision, &gap)) {
+        return false;
+    }
+    /* A single key that has outlived the gap needs no other proof. */
+    if (!(query->is_key && gap.has_keys) &&
+        !kv_deletions_none_since(deletions, common_prefix(query), revision)) {
+        return false;
+    }
+    return !gap.put || add_put(machine, query, gap.put, buf);
+}

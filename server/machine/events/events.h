@@ -87,4 +87,15 @@ void kv_machine_read_events(struct kv_machine *machine,
                             struct kv_event_piece *piece,
                             struct kv_buf *buf);
 
+/* False if a client has compacted the revision, or it is from before a restore or version 11. */
+bool kv_machine_may_read_gap(const struct kv_machine *machine, int64_t revision);
+/* Reads the gap from a revision that history has dropped by its limits, to the oldest start. False:
+ * the query's events in the gap are not known. They are known if the range did not change, except
+ * for one put at the revision itself: clientv3 resumes at the revision where it began. That event
+ * is appended to buf. */
+bool kv_machine_read_gap(struct kv_machine *machine,
+                         const struct kv_event_query *query,
+                         int64_t revision,
+                         struct kv_buf *buf);
+
 #endif

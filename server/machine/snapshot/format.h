@@ -9,6 +9,8 @@
  *            before the oldest (machine version 10); without a value the base is the oldest
  *   SETTING  one for each: u64 value; the key is its name; of a text u64 size, and the value
  *   MARKS    history can end at these: n times u64 revision, u64 time, ascending
+ *   DELETIONS one (machine version 11): u64 first revision; the value has the cells of
+ *            store/deletions.h
  *   SESSIONS one when a session was ever opened: u64 last id given, number of sessions, their bytes
  *   SESSION  one for each, by ascending id: sessions_snapshot.c
  *   WAITERS  one when a pop ever waited: u64 last number given, number of those that wait
@@ -73,6 +75,7 @@ enum kv_item_kind {
     KV_ITEM_HEAD = 1,
     KV_ITEM_SETTING = 2,
     KV_ITEM_MARKS = 3,
+    KV_ITEM_DELETIONS = 4,
     KV_ITEM_SESSIONS = 16,
     KV_ITEM_SESSION = 17,
     KV_ITEM_WAITERS = 18,
@@ -106,6 +109,7 @@ enum {
 
 enum { KV_ITEM_HEAD_FIXED = 48, KV_ITEM_BASE_FIXED = 24, KV_ITEM_CHANGE_FIXED = 8 };
 enum {
+    KV_ITEM_DELETIONS_FIXED = 8,
     KV_ITEM_SESSIONS_FIXED = 24,
     KV_ITEM_WAITERS_FIXED = 16,
     KV_ITEM_SCRIPT_FIXED = 16,

@@ -83,6 +83,8 @@ static size_t fixed_size_of(enum kv_item_kind kind)
         return KV_ITEM_CHANGE_FIXED;
     case KV_ITEM_END:
         return KV_ITEM_END_FIXED;
+    case KV_ITEM_DELETIONS:
+        return KV_ITEM_DELETIONS_FIXED;
     case KV_ITEM_SESSIONS:
         return KV_ITEM_SESSIONS_FIXED;
     case KV_ITEM_WAITERS:
@@ -113,12 +115,12 @@ static size_t fixed_size_of(enum kv_item_kind kind)
 
 static bool is_known(unsigned kind)
 {
-    return kind == KV_ITEM_HEAD || kind == KV_ITEM_SETTING || kind == KV_ITEM_MARKS ||
-           kind == KV_ITEM_SESSIONS || kind == KV_ITEM_SESSION || kind == KV_ITEM_WAITERS ||
-           kind == KV_ITEM_WAITER || kind == KV_ITEM_LEASES || kind == KV_ITEM_TOPICS ||
-           kind == KV_ITEM_TOPIC || kind == KV_ITEM_MESSAGE || kind == KV_ITEM_BASE ||
-           kind == KV_ITEM_ELEMENT || kind == KV_ITEM_CHANGE || kind == KV_ITEM_ELEMENT_CHANGE ||
-           kind == KV_ITEM_EVICTED || kind == KV_ITEM_USE || kind == KV_ITEM_END ||
+    return (kind >= KV_ITEM_HEAD && kind <= KV_ITEM_DELETIONS) || kind == KV_ITEM_SESSIONS ||
+           kind == KV_ITEM_SESSION || kind == KV_ITEM_WAITERS || kind == KV_ITEM_WAITER ||
+           kind == KV_ITEM_LEASES || kind == KV_ITEM_TOPICS || kind == KV_ITEM_TOPIC ||
+           kind == KV_ITEM_MESSAGE || kind == KV_ITEM_BASE || kind == KV_ITEM_ELEMENT ||
+           kind == KV_ITEM_CHANGE || kind == KV_ITEM_ELEMENT_CHANGE || kind == KV_ITEM_EVICTED ||
+           kind == KV_ITEM_USE || kind == KV_ITEM_END ||
            (kind >= KV_ITEM_USERS && kind <= KV_ITEM_SCRIPT);
 }
 
@@ -492,6 +494,23 @@ static int finish_waiters(struct kv_machine_loader *loader, struct kv_error *ret
     return 0;
 }
 
+static int load_deletions(struct kv_machine_loader *loader,
+                          const struct kv_item *item,
+                          struct kv_error *ret_error)
+{
+    struct kv_store *store = &loader->machine->store;
+    const uint64_t first = kv_item_number(item, 0);
+
+    if (store->deletions.first_revision != 0 || first == 0 ||
+        first > (uint64_t)store->revision + 1 || item->key.size > 0 ||
+        !kv_deletions_unpack(&store->deletions, item->value)) {
+        return kv_loader_refuse(
+            loader, KV_CORRUPT, ret_error, "the summary of deletions is malformed");
+    }
+    store->deletions.first_revision = (int64_t)first;
+    return 0;
+}
+
 static int
 load_end(struct kv_machine_loader *loader, const struct kv_item *item, struct kv_error *ret_error)
 {
@@ -524,6 +543,8 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
         return load_setting(loader, item, ret_error);
     case KV_ITEM_MARKS:
         return load_marks(loader, item, ret_error);
+    case KV_ITEM_DELETIONS:
+        return load_deletions(loader, item, ret_error);
     case KV_ITEM_SESSIONS:
         return load_sessions(loader, item, ret_error);
     case KV_ITEM_SESSION:

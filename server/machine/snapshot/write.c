@@ -18,6 +18,7 @@ enum step {
     STEP_HEAD,
     STEP_SETTINGS,
     STEP_MARKS,
+    STEP_DELETIONS,
     STEP_SESSIONS,
     STEP_SESSION,
     STEP_WAITERS,
@@ -56,6 +57,7 @@ struct kv_machine_view {
     uint64_t last_collection_id;
     struct kv_history_mark *marks;
     size_t n_marks;
+    struct kv_deletions deletions;
     struct kv_sessions_copy sessions;
     struct kv_waiters_copy waiters;
     struct kv_tree_pin leases;
@@ -88,6 +90,7 @@ struct item {
     uint8_t fixed[KV_ITEM_FIXED_BYTES_MAX];
     union {
         uint8_t marks[KV_ITEM_MARKS_MAX * KV_ITEM_MARK_BYTES];
+        uint8_t deletions[KV_DELETIONS_BYTES_MAX];
         uint8_t leases[KV_ITEM_LEASES_MAX * KV_LEASE_BODY_BYTES];
     };
 };
@@ -129,6 +132,7 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
         .version = kv_machine_version(machine),
         .last_collection_id = machine->store.last_collection_id,
         .n_marks = machine->store.history.n_marks,
+        .deletions = machine->store.deletions,
         .topics_floor = machine->topics.floor,
         .topics_bytes = machine->topics.bytes,
         .evictions = machine->store.cache.evictions,
@@ -234,6 +238,18 @@ static bool marks_item(const struct kv_machine_view *view, struct item *item)
     item->kind = KV_ITEM_MARKS;
     item->value = kv_slice_of(item->marks, n * KV_ITEM_MARK_BYTES);
     return n > 0;
+}
+
+static bool deletions_item(const struct kv_machine_view *view, struct item *item)
+{
+    if (view->at > 0 || view->deletions.first_revision == 0) {
+        return false;
+    }
+    item->kind = KV_ITEM_DELETIONS;
+    put_fixed(item, (uint64_t)view->deletions.first_revision);
+    item->value =
+        kv_slice_of(item->deletions, kv_deletions_pack(&view->deletions, item->deletions));
+    return true;
 }
 
 static bool sessions_item(const struct kv_machine_view *view, struct item *item)
@@ -589,6 +605,8 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
         return setting_item(view, item);
     case STEP_MARKS:
         return marks_item(view, item);
+    case STEP_DELETIONS:
+        return deletions_item(view, item);
     case STEP_SESSIONS:
         return sessions_item(view, item);
     case STEP_SESSION:

@@ -286,6 +286,8 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
     if (!record->tombstone) {
         kv_deadlines_add(store, record);
         kv_quotas_note(&store->quotas, record, 1);
+    } else {
+        kv_deletions_note(&store->deletions, kv_record_key(record), record->mod_revision);
     }
     kv_history_note(&store->history, record);
     kv_store_count_version(store, record);

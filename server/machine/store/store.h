@@ -13,6 +13,7 @@
 #include "proto/kv.pb-c.h"
 #include "server/machine/store/cache.h"
 #include "server/machine/store/cover.h"
+#include "server/machine/store/deletions.h"
 #include "server/machine/store/history.h"
 #include "server/machine/store/notices.h"
 #include "server/machine/store/quotas.h"
@@ -57,6 +58,7 @@ struct kv_store {
     struct kv_tree fields;
     struct kv_tree lease_keys;
     struct kv_machine_history history;
+    struct kv_deletions deletions;
     struct kv_dropped dropped;
     struct kv_quotas quotas;
     struct kv_cache cache;

@@ -482,7 +482,8 @@ static void step(struct kv_node *node, struct kv_subscription *sub)
     if (may_begin_later(sub)) {
         sub->next_revision = revision + 1;
     }
-    if (sub->kind->needs_history && is_lost(node, sub->next_revision)) {
+    if (sub->kind->needs_history && is_lost(node, sub->next_revision) &&
+        !(sub->skips_idle && kv_machine_may_read_gap(node->machine, sub->next_revision))) {
         fail_lost(node, sub);
         return;
     }
@@ -499,7 +500,9 @@ static void step(struct kv_node *node, struct kv_subscription *sub)
     } else {
         more = sub->kind->catch_up(node, sub);
     }
-    if (more == 0) {
+    if (more == KV_COMPACTED) {
+        fail_lost(node, sub);
+    } else if (more == 0) {
         KV_REACHED("stream-joins");
         kv_node_move(node, sub->op, KV_OP_LIVE);
         sub->kind->join(node, sub);

@@ -129,6 +129,34 @@ static const struct kv_watch_piece *read_piece(struct kv_node *node, const struc
     return piece;
 }
 
+/* Takes a watch whose next revision is gone to the beginning of the history. Returns the number of
+ * items that it has sent, or KV_COMPACTED. */
+static int skip_gap(struct kv_node *node, struct kv_watch *watch)
+{
+    const int64_t start = kv_machine_oldest_start_revision(node->machine);
+    struct kv_subscription *sub = &watch->sub;
+    struct kv_buf *events = &node->watches.piece;
+    struct kv_shared *item = NULL;
+
+    kv_buf_clear(events);
+    if (watch->position.in_fragment ||
+        !kv_machine_read_gap(node->machine, &watch->group->query, sub->next_revision, events)) {
+        return KV_COMPACTED;
+    }
+    sub->next_revision = start;
+    watch->position = (struct kv_event_position){.revision = start};
+    if (events->size > 0) {
+        item = kv_subscription_item(
+            node, sub->kind, start - 1, false, kv_slice_of(events->data, events->size));
+    }
+    if (item) {
+        kv_subscription_send(node, sub, item, start);
+        kv_shared_release(item);
+        node->watches.events++;
+    }
+    return item != NULL;
+}
+
 static int catch_up(struct kv_node *node, struct kv_subscription *sub)
 {
     struct kv_watch *watch = (struct kv_watch *)sub;
@@ -136,6 +164,13 @@ static int catch_up(struct kv_node *node, struct kv_subscription *sub)
 
     if (watch->position.revision != sub->next_revision) {
         watch->position = (struct kv_event_position){.revision = sub->next_revision};
+    }
+    if (sub->next_revision < kv_machine_oldest_start_revision(node->machine)) {
+        const int sent = skip_gap(node, watch);
+
+        if (sent != 0) {
+            return sent;
+        }
     }
     piece = read_piece(node, watch);
     watch->position = piece->to;
@@ -233,6 +268,7 @@ struct kv_subscription *kv_watch_new(struct kv_node *node, struct kv_op *op)
     node->watches.n++;
     kv_subscription_init(&watch->sub, &watch_kind, op, request->progress_ms);
     watch->sub.next_revision = request->start_revision;
+    watch->sub.skips_idle = request->skip_idle;
     return &watch->sub;
 }
 

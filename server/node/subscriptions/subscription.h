@@ -31,7 +31,8 @@ struct kv_subscription_kind {
     /* It begins: sets next_revision. 0, or a negative status with an error. */
     int (*begin)(struct kv_node *node, struct kv_subscription *sub, struct kv_error *ret_error);
     /* Gives at most one item of what lies between next_revision and the node's revision. 1: there
-     * may be more; 0: there is none, next_revision is behind the node's. */
+     * may be more; 0: there is none, next_revision is behind the node's; KV_COMPACTED: it
+     * skips_idle, and would miss something. */
     int (*catch_up)(struct kv_node *node, struct kv_subscription *sub);
     /* It is live from the revision behind the node's on; it is so no longer. */
     void (*join)(struct kv_node *node, struct kv_subscription *sub);
@@ -67,6 +68,7 @@ struct kv_subscription {
     bool begun;
     bool first_told; /* the item that says where it begins */
     bool begins_now; /* so until that item is given, it may begin later as well */
+    bool skips_idle; /* Watch.skip_idle */
 };
 
 struct kv_heap_entry {

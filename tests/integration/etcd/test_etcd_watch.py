@@ -415,28 +415,63 @@ def test_etcdctl_watch_sees_each_event_once_through_failures(cluster, client, tm
         assert watch.lines(3 * len(keys)) == [line for key in keys for line in ("PUT", key, "v")]
 
 
-def test_a_watch_of_an_idle_store_outlives_the_history_and_its_node(tmp_path):
+def outlive_history(node):
+    """Other keys come and go, and all of that gets older than history-age."""
+    own = node.client()
+    for n in range(50):
+        ok(own.put(b"/app/sessions/%d" % n, b""))
+        last = ok(own.call(delete=kv.Delete(keys=[b"/app/sessions/%d" % n]))).revision
+
+    def set_age(ms):
+        ok(own.call(config_set=kv.ConfigSet(name="history-age", value=ms)))
+
+    def is_compacted():
+        set_age(1)  # each entry of the log trims the history
+        return own.call(get=kv.Get(key=b"any", at_revision=last - 1)).code == kv.COMPACTED
+
+    wait_until(is_compacted, "the history has expired")
+    set_age(3600_000)
+
+
+@pytest.mark.parametrize("words", ["watch /app/cfg/new", "watch --prefix /app/cfg/"])
+def test_an_idle_watch_outlives_the_history_and_its_node(tmp_path, words):
     with Cluster(tmp_path, nodes=1) as cluster:
         node = cluster.leader()
-        own = node.client()
-        last = ok(own.put(b"other", b"")).revision
-        with Staying([node], tmp_path / "watch", "watch cfg") as watch:
+        for key in (b"/app/cfg/old", b"other"):
+            ok(node.client().put(key, b""))
+        with Staying([node], tmp_path / "watch", words) as watch:
             node_with_watch([node])
-
-            def set_age(ms):
-                ok(own.call(config_set=kv.ConfigSet(name="history-age", value=ms)))
-
-            def is_compacted():
-                set_age(1)  # each entry of the log trims the history
-                return own.call(get=kv.Get(key=b"other", at_revision=last - 1)).code == kv.COMPACTED
-
-            wait_until(is_compacted, "the history has expired")
-            set_age(3600_000)
+            outlive_history(node)
             node.kill()
             node.start()
             cluster.wait_serving()
-            ok(node.client().put(b"cfg", b"new"))
-            assert watch.lines(3) == ["PUT", "cfg", "new"]
+            ok(node.client().put(b"/app/cfg/new", b"v"))
+            assert watch.lines(3) == ["PUT", "/app/cfg/new", "v"]
+
+
+def test_a_watch_before_the_history_misses_nothing_or_is_compacted(tmp_path):
+    with Cluster(tmp_path, nodes=1) as cluster, Etcd(cluster.leader().ports["client"]) as client:
+        def first_response(**fields):
+            with client.stream("Watch") as stream:
+                assert create(stream, start_revision=start, **fields).created
+                return stream.receive()
+
+        for prefix, count in ((b"large/", 19_000), (b"too-large/", 21_000)):
+            for n in range(0, count, 1000):
+                client.Txn(success=[put_of(prefix + b"%d" % i) for i in range(n, n + 1000)])
+        client.Put(key=b"deleted/a")
+        start = client.Put(key=b"first/a").header.revision
+        client.Put(key=b"changed/a")
+        client.DeleteRange(key=b"deleted/a")
+        outlive_history(cluster.leader())
+        last = client.Put(key=b"large/1").header.revision
+
+        assert first_response(**below(b"first/")).events[0].kv.mod_revision == start
+        assert first_response(**below(b"large/")).events[0].kv.mod_revision == last
+        for prefix in (b"changed/", b"deleted/", b"/app/", b"too-large/"):
+            assert first_response(**below(prefix)).compact_revision > start, prefix
+        client.Compact(revision=last)
+        assert first_response(**below(b"large/")).compact_revision == last
 
 
 def node_with_watch(nodes):

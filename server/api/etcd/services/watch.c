@@ -498,6 +498,7 @@ static void submit(struct kv_net_call *call,
     body.progress_ms = create->progress_notify ? kv_etcd_context_of(call)->progress_ms : 0;
     body.credit = UINT64_MAX;
     body.no_elements = true;
+    body.skip_idle = true;
     request.command_case = KV__REQUEST__COMMAND_WATCH;
     request.watch = &body;
     kv_call_submit(call, (uint64_t)watch->id, &request);

@@ -274,13 +274,18 @@ static void cut_history(void)
     }
 }
 
+static void name_keys(void)
+{
+    for (unsigned key = 0; key < KEYS; key++) {
+        (void)snprintf(names[key], TEXT_BYTES, "%c%u", 'a' + key / (KEYS / 3), key % (KEYS / 3));
+    }
+}
+
 static void ranges_and_events_match_the_table(void **state)
 {
     const struct kv_test_seeds seeds = kv_test_seeds(4);
 
-    for (unsigned key = 0; key < KEYS; key++) {
-        (void)snprintf(names[key], TEXT_BYTES, "%c%u", 'a' + key / (KEYS / 3), key % (KEYS / 3));
-    }
+    name_keys();
     for (uint64_t seed = seeds.first; seed <= seeds.last; seed++) {
         printf("KV_SEED=%llu\n", (unsigned long long)seed);
         (void)open_machine(state);
@@ -567,6 +572,58 @@ static void an_empty_range_is_one_absent_key(void **state)
     assert_false(succeed(txn)->txn->succeeded);
 }
 
+/* Returns whether the gap of one key, or of its prefix, was read. Then it matches the table. */
+static bool check_gap(unsigned key, bool is_key, int64_t from)
+{
+    const uint8_t end = (uint8_t)(names[key][0] + 1);
+    const struct kv_event_query query = {.start = kv_slice_of(names[key], is_key ? 2 : 1),
+                                         .end = kv_slice_of(&end, 1),
+                                         .has_end = true,
+                                         .is_key = is_key,
+                                         .kinds = UINT8_MAX,
+                                         .types = UINT16_MAX};
+    size_t changes = 0;
+    struct kv_buf buf;
+    bool was_read;
+
+    for (int64_t at = from; at < kv_machine_oldest_start_revision(rig.machine); at++) {
+        for (unsigned each = 0; each < KEYS; each++) {
+            changes += memcmp(names[each], names[key], query.start.size) == 0 &&
+                       table[at][each].mod != table[at - 1][each].mod;
+        }
+    }
+    kv_buf_init(&buf, KV_MIB);
+    was_read = kv_machine_read_gap(rig.machine, &query, from, &buf);
+    if (was_read) {
+        assert_int_equal(buf.size > 0, changes);
+    } else if (is_key && table[from][key].version > 0) {
+        assert_int_not_equal(changes, 0);
+    }
+    kv_buf_deinit(&buf);
+    return was_read;
+}
+
+static void a_gap_that_is_read_hides_no_event(void **state)
+{
+    unsigned n_read[2] = {0};
+
+    (void)state;
+    name_keys();
+    machine_rig_set(&rig, "history-age", HISTORY_AGE_MS);
+    for (unsigned step = 0; step < STEPS; step++) {
+        change_keys();
+        machine_rig_pass_time(&rig, rnd(2 * HISTORY_AGE_MS));
+        if (rnd(10) == 0) {
+            machine_rig_reload(&rig);
+        }
+        for (int64_t from = oldest() - 1; from >= 1 && from > oldest() - 20; from--) {
+            n_read[0] += check_gap(rnd(KEYS), false, from);
+            n_read[1] += check_gap(rnd(KEYS), true, from);
+        }
+    }
+    assert_true(n_read[0] > STEPS / 2 && n_read[1] > STEPS);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, open_machine, close_machine)
 
 int main(void)
@@ -574,6 +631,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ranges_and_events_match_the_table),
         WITH(an_idle_revision_can_be_watched_after_the_next_write),
+        WITH(a_gap_that_is_read_hides_no_event),
         WITH(version_9_keeps_no_events_of_the_oldest_revision),
         WITH(a_stored_base_revision_is_loaded),
         WITH(large_oldest_events_go_with_the_next_revision),
