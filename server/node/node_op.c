@@ -174,8 +174,11 @@ void kv_node_release(struct kv_node *node, struct kv_op *op)
         kv_node_long_read_left(op);
     }
     kv_node_move(node, op, KV_OP_NONE);
-    free(op->stream);
-    op->stream = NULL;
+    if (op->stream) {
+        kv_budget_charge(KV_BUDGET_CONNECTIONS, -(int64_t)sizeof *op->stream);
+        free(op->stream);
+        op->stream = NULL;
+    }
     KV_ASSERT(node->n_ops > 0 && node->ops_bytes >= op->bytes.size);
     node->n_ops--;
     node->ops_bytes -= op->bytes.size;

@@ -29,6 +29,7 @@ static bool open_stream(struct kv_node *node, struct kv_op *op)
         kv_node_fail(node, op, KV_BUSY, "too many streams (limit %u)", most);
         return false;
     }
+    kv_budget_charge(KV_BUDGET_CONNECTIONS, (int64_t)size);
     return true;
 }
 
