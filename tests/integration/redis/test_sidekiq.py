@@ -89,6 +89,11 @@ def test_batches_as_large_as_a_request_are_enqueued(cluster, tmp_path):
     assert ask(cluster, "LLEN", "queue:default") == ask(cluster, "ZCARD", "schedule") == 70_000
 
 
+def test_a_bulk_above_a_request_is_enqueued_in_slices(cluster, tmp_path):
+    Sidekiq(tmp_path, cluster.leader()).enqueue("sliced", 100_000, 10)
+    assert ask(cluster, "LLEN", "queue:default") == 100_000
+
+
 def fail_over(cluster, sidekiq, end_leader):
     """Ends the leader while jobs run, and waits until the queue is empty."""
     sidekiq.wait_done(50)

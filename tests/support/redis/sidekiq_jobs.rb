@@ -56,5 +56,5 @@ unless Sidekiq.server?
   end
   batch = {"class" => kind == "retried" ? FailsOnce : Job, "args" => arguments}
   batch["at"] = Time.now.to_f + 0.5 if kind == "scheduled"
-  Sidekiq::Client.push_bulk(batch)
+  kind == "sliced" ? Job.perform_bulk(arguments) : Sidekiq::Client.push_bulk(batch)
 end
