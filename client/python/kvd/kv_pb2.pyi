@@ -2650,28 +2650,32 @@ class RoleList(_message.Message):
     def __init__(self, name: _Optional[str] = ..., cursor: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
 
 class RoleListResult(_message.Message):
-    __slots__ = ["more", "roles"]
+    __slots__ = ["more", "roles", "root_added"]
     MORE_FIELD_NUMBER: _ClassVar[int]
     ROLES_FIELD_NUMBER: _ClassVar[int]
+    ROOT_ADDED_FIELD_NUMBER: _ClassVar[int]
     more: bool
     roles: _containers.RepeatedCompositeFieldContainer[Role]
-    def __init__(self, roles: _Optional[_Iterable[_Union[Role, _Mapping]]] = ..., more: _Optional[bool] = ...) -> None: ...
+    root_added: bool
+    def __init__(self, roles: _Optional[_Iterable[_Union[Role, _Mapping]]] = ..., more: _Optional[bool] = ..., root_added: _Optional[bool] = ...) -> None: ...
 
 class RoleSet(_message.Message):
-    __slots__ = ["audit", "grants", "if_absent", "if_present", "name", "operate"]
+    __slots__ = ["audit", "grants", "if_absent", "if_present", "name", "operate", "root_added"]
     AUDIT_FIELD_NUMBER: _ClassVar[int]
     GRANTS_FIELD_NUMBER: _ClassVar[int]
     IF_ABSENT_FIELD_NUMBER: _ClassVar[int]
     IF_PRESENT_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     OPERATE_FIELD_NUMBER: _ClassVar[int]
+    ROOT_ADDED_FIELD_NUMBER: _ClassVar[int]
     audit: bool
     grants: GrantChange
     if_absent: bool
     if_present: bool
     name: str
     operate: bool
-    def __init__(self, name: _Optional[str] = ..., if_absent: _Optional[bool] = ..., if_present: _Optional[bool] = ..., grants: _Optional[_Union[GrantChange, _Mapping]] = ..., operate: _Optional[bool] = ..., audit: _Optional[bool] = ...) -> None: ...
+    root_added: bool
+    def __init__(self, name: _Optional[str] = ..., if_absent: _Optional[bool] = ..., if_present: _Optional[bool] = ..., grants: _Optional[_Union[GrantChange, _Mapping]] = ..., operate: _Optional[bool] = ..., audit: _Optional[bool] = ..., root_added: _Optional[bool] = ...) -> None: ...
 
 class ScoreBound(_message.Message):
     __slots__ = ["exclusive", "score"]

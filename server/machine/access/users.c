@@ -372,7 +372,8 @@ int kv_users_check_name(const char *name, const char *what, struct kv_error *ret
 
 uint64_t kv_users_hash(const struct kv_users *users)
 {
-    const uint64_t content[] = {users->mode, users->revision, users->last_number, users->hash};
+    const uint64_t content[] = {
+        kv_users_switches(users), users->revision, users->last_number, users->hash};
 
     if (users->revision == 0) {
         return 0;

@@ -37,6 +37,7 @@ struct kv_users {
     Kv__AuthMode mode;
     uint64_t revision;    /* rises with each change of this table, or of a quota's limits */
     uint64_t last_number; /* given as an id or identity; 0: none */
+    bool root_added;      /* RoleSet.root_added */
     bool has_secret;
     uint8_t secret[KV_TOKEN_SECRET_BYTES];
     /* Three orders of the same users; NULL until there is one. */
@@ -88,6 +89,12 @@ int kv_users_check_name(const char *name,
                         const char *what,
                         struct kv_error *ret_error) KV_MUST_CHECK;
 
+/* The mode and root_added as one number, for snapshots and the state hash. */
+enum { KV_USERS_ROOT_ADDED = 256 };
+static inline uint64_t kv_users_switches(const struct kv_users *users)
+{
+    return (uint64_t)users->mode | (users->root_added ? KV_USERS_ROOT_ADDED : 0);
+}
 /* Returns the part of the state hash; 0 until the first change. */
 uint64_t kv_users_hash(const struct kv_users *users);
 /* Asserts A1. */

@@ -66,7 +66,8 @@ int kv_access_items(const struct kv_machine *machine, struct kv_buf *ret_items)
 {
     const struct kv_users *users = &machine->users;
     const struct kv_quotas *quotas = &machine->store.quotas;
-    const uint64_t numbers[USERS_NUMBERS] = {users->revision, users->last_number, users->mode};
+    const uint64_t numbers[USERS_NUMBERS] = {
+        users->revision, users->last_number, kv_users_switches(users)};
     int status;
 
     kv_buf_init(ret_items, 4 * KV_USERS_BYTES_MAX);
@@ -107,12 +108,14 @@ static bool load_users(struct kv_users *users, const struct kv_item *item)
     if (users->revision != 0 || item->key.size > 0 ||
         (item->value.size != fixed && item->value.size != fixed + sizeof users->secret) ||
         number_of(item, 0) == 0 || number_of(item, 0) > KV_LOADER_NUMBER_MAX ||
-        number_of(item, 1) > KV_LOADER_NUMBER_MAX || number_of(item, 2) > KV__AUTH_MODE__AUTH_ON) {
+        number_of(item, 1) > KV_LOADER_NUMBER_MAX ||
+        (number_of(item, 2) & ~(uint64_t)KV_USERS_ROOT_ADDED) > KV__AUTH_MODE__AUTH_ON) {
         return false;
     }
     users->revision = number_of(item, 0);
     users->last_number = number_of(item, 1);
-    users->mode = (Kv__AuthMode)number_of(item, 2);
+    users->mode = (Kv__AuthMode)(number_of(item, 2) % KV_USERS_ROOT_ADDED);
+    users->root_added = number_of(item, 2) >= KV_USERS_ROOT_ADDED;
     users->has_secret = item->value.size > fixed;
     memcpy(users->secret, item->value.data + fixed, item->value.size - fixed);
     return true;

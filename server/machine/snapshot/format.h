@@ -18,7 +18,8 @@
  *   LEASES   n times u64 id, ttl, deadline, twice the owner plus 1 when it was revoked; by
  *            ascending id: leases.c
  *   USERS    one when a user, role, quota or mode was ever set (machine version 9); the value is
- *            u64 revision of the users, last number given, mode, then the secret of tokens, if any
+ *            u64 revision of the users, last number given, kv_users_switches(), then the
+ *            secret of tokens, if any
  *   ROLE     one for each, by ascending name; the value is a packed Role
  *   USER     one for each, by ascending name; the key is the verifier, the value a packed User
  *   QUOTA    one for each, by ascending prefix, which is the key; the value is u64 limit of keys,

@@ -453,6 +453,10 @@ def test_random_calls(pair, seed):
 
 ROOT_SCRIPT = """role list
 role add root
+role list
+role delete root
+role list
+role add root
 user add root:secret-of-root
 user grant-role root root
 role list

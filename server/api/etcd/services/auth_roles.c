@@ -1,8 +1,8 @@
 /* The roles of the service Auth. A permission is a grant of keys; grants of topics are not shown.
  *
  * The role root is built in. Programs create it and grant it rights, as etcd wants, so these calls
- * succeed and change nothing. Their read of the roles checks that the caller may change roles.
- * Clients see that role while a user has it. */
+ * succeed and change no right. Their read of the roles checks that the caller may change roles.
+ * Clients see that role after they have added it, and while a user has it. */
 #include "proto/bytes.h"
 #include "server/api/etcd/services/auth.h"
 
@@ -150,6 +150,22 @@ range_of(struct kv_net_call *call, const Etcd__Permission *permission, Kv__KeyRa
 
 /* --- RoleAdd, RoleDelete --- */
 
+/* False: the cluster is too old to remember it. */
+static bool note_root_added(struct kv_net_call *call, bool is_added)
+{
+    char root[] = KV_ETCD_ROOT;
+    Kv__RoleSet set = KV__ROLE_SET__INIT;
+
+    if (call->context->machine_version < 11) {
+        return false;
+    }
+    set.name = root;
+    set.set_root_added_case = KV__ROLE_SET__SET_ROOT_ADDED_ROOT_ADDED;
+    set.root_added = is_added;
+    submit_set(call, &set);
+    return true;
+}
+
 void kv_etcd_role_add_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     Kv__RoleSet set = KV__ROLE_SET__INIT;
@@ -158,10 +174,10 @@ void kv_etcd_role_add_message(struct kv_net_call *call, const ProtobufCMessage *
     set.if_absent = true;
     if (set.name[0] == '\0') {
         kv_etcd_fail(call, KV_ETCD_ROLE_EMPTY);
-    } else if (is_root(set.name)) {
-        read_role(call, set.name);
-    } else {
+    } else if (!is_root(set.name)) {
         submit_set(call, &set);
+    } else if (!note_root_added(call, true)) {
+        read_role(call, set.name);
     }
 }
 
@@ -211,6 +227,8 @@ static void revoke_root(struct kv_net_call *call, const Kv__Reply *reply)
     }
     if (reply->user_list->more) {
         kv_etcd_auth_ask_users(call, "", set.name);
+    } else {
+        (void)note_root_added(call, false);
     }
 }
 
@@ -308,12 +326,24 @@ void kv_etcd_role_list_message(struct kv_net_call *call, const ProtobufCMessage 
     ask_roles(call, "", "", 0);
 }
 
-/* Looks for the role root in a page of users. Answers when it is found, or after the last page. */
-static void
-finish_list(struct kv_net_call *call, struct kv_etcd_names *roles, const Kv__Reply *reply)
+static void answer_list(struct kv_net_call *call, bool has_root, int64_t revision)
 {
-    Etcd__ResponseHeader header = kv_etcd_header(call, reply->revision);
+    struct kv_etcd_names *roles = KV_CALL_STATE(call, struct kv_etcd_names);
+    Etcd__ResponseHeader header = kv_etcd_header(call, revision);
     Etcd__AuthRoleListResponse response = ETCD__AUTH_ROLE_LIST_RESPONSE__INIT;
+
+    if (!has_root || kv_etcd_names_add(call, roles, KV_ETCD_ROOT)) {
+        kv_etcd_names_sort(roles);
+        response.header = &header;
+        response.n_roles = roles->count;
+        response.roles = roles->names;
+        kv_call_answer(call, &response.base);
+    }
+}
+
+/* Looks for the role root in a page of users. Answers when it is found, or after the last page. */
+static void look_for_root(struct kv_net_call *call, const Kv__Reply *reply)
+{
     Kv__User *const *users = reply->user_list->users;
     bool has_root = false;
 
@@ -322,12 +352,8 @@ finish_list(struct kv_net_call *call, struct kv_etcd_names *roles, const Kv__Rep
     }
     if (!has_root && reply->user_list->more) {
         kv_etcd_auth_ask_users(call, "", users[reply->user_list->n_users - 1]->name);
-    } else if (!has_root || kv_etcd_names_add(call, roles, KV_ETCD_ROOT)) {
-        kv_etcd_names_sort(roles);
-        response.header = &header;
-        response.n_roles = roles->count;
-        response.roles = roles->names;
-        kv_call_answer(call, &response.base);
+    } else {
+        answer_list(call, has_root, reply->revision);
     }
 }
 
@@ -337,7 +363,7 @@ void kv_etcd_role_list_reply(struct kv_net_call *call, uint64_t tag, const Kv__R
 
     (void)tag;
     if (reply->result_case == KV__REPLY__RESULT_USER_LIST) {
-        finish_list(call, roles, reply);
+        look_for_root(call, reply);
         return;
     }
     if (failed(call, reply) || !kv_etcd_names_reserve(call, roles, reply->role_list->n_roles + 1)) {
@@ -350,6 +376,8 @@ void kv_etcd_role_list_reply(struct kv_net_call *call, uint64_t tag, const Kv__R
     }
     if (reply->role_list->more) {
         ask_roles(call, "", roles->names[roles->count - 1], 0);
+    } else if (reply->role_list->root_added) {
+        answer_list(call, true, reply->revision);
     } else {
         kv_etcd_auth_ask_users(call, "", "");
     }

@@ -226,10 +226,19 @@ int kv_validate_role_set(const Kv__Request *request,
                          const struct kv_machine_settings *settings,
                          struct kv_error *ret_error)
 {
-    const int status = check_role_name(request->role_set->name, ret_error);
+    const Kv__RoleSet *set = request->role_set;
+    int status;
 
-    return status == 0 ? kv_check_grant_change(request->role_set->grants, settings, ret_error)
-                       : status;
+    if (set->set_root_added_case) {
+        return strcmp(set->name, KV_ROLE_ROOT) == 0 && !set->grants && !set->set_operate_case &&
+                       !set->set_audit_case
+                   ? 0
+                   : kv_error_set(ret_error,
+                                  KV_INVALID,
+                                  "root_added takes the name root, and no other change");
+    }
+    status = check_role_name(set->name, ret_error);
+    return status == 0 ? kv_check_grant_change(set->grants, settings, ret_error) : status;
 }
 
 static int check_role_presence(const struct kv_machine *machine,
@@ -258,8 +267,14 @@ int kv_run_role_set(struct kv_machine *machine,
     struct kv_error *error = &answer->refusal.error;
     Kv__Role role = KV__ROLE__INIT;
     struct kv_grants grants;
-    int status = check_role_presence(machine, set->name, set->if_absent, set->if_present, error);
+    int status;
 
+    if (set->set_root_added_case) {
+        machine->users.root_added = set->root_added != 0;
+        machine->users.revision++;
+        return 0;
+    }
+    status = check_role_presence(machine, set->name, set->if_absent, set->if_present, error);
     if (former) {
         role = *former->record;
     }
@@ -336,6 +351,7 @@ int kv_run_role_list(struct kv_machine *machine,
         result->roles[result->n_roles++] = (Kv__Role *)(void *)users->roles[at]->stored.message;
     }
     result->more = at < end;
+    result->root_added = users->root_added;
     KV_ANSWER(answer, ROLE_LIST, role_list, role_list);
     return 0;
 }

@@ -1,4 +1,4 @@
-/* What machine version 10 adds for the clients of etcd. The events of the oldest revision, totals,
+/* What the machine has for the clients of etcd. The events of the oldest revision, totals,
  * orders and digests are compared with a table of what each revision left. */
 #include "common/limits.h"
 #include "server/machine/commands/command.h"
@@ -624,6 +624,24 @@ static void a_gap_that_is_read_hides_no_event(void **state)
     assert_true(n_read[0] > STEPS / 2 && n_read[1] > STEPS);
 }
 
+static void a_snapshot_keeps_the_added_role_root(void **state)
+{
+    char root[] = "root";
+    Kv__RoleSet set = KV__ROLE_SET__INIT;
+    Kv__RoleList list = KV__ROLE_LIST__INIT;
+    Kv__Request change = request_for(&set);
+    Kv__Request read = request_for(&list);
+
+    (void)state;
+    set.name = root;
+    set.set_root_added_case = KV__ROLE_SET__SET_ROOT_ADDED_ROOT_ADDED;
+    for (set.root_added = 1; set.root_added >= 0; set.root_added--) {
+        (void)succeed(&change);
+        machine_rig_reload(&rig);
+        assert_int_equal(succeed(&read)->role_list->root_added, set.root_added);
+    }
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, open_machine, close_machine)
 
 int main(void)
@@ -632,6 +650,7 @@ int main(void)
         cmocka_unit_test(ranges_and_events_match_the_table),
         WITH(an_idle_revision_can_be_watched_after_the_next_write),
         WITH(a_gap_that_is_read_hides_no_event),
+        WITH(a_snapshot_keeps_the_added_role_root),
         WITH(version_9_keeps_no_events_of_the_oldest_revision),
         WITH(a_stored_base_revision_is_loaded),
         WITH(large_oldest_events_go_with_the_next_revision),
