@@ -127,6 +127,7 @@ static struct kv_redis_call *translate(struct resp_conn *resp,
     if (call) {
         kv_redis_translate_more(call, out);
     } else {
+        resp->was_paused = kv_resp_is_paused(resp);
         call = kv_redis_translate(&resp->client, &(*batch)->arena, words, out);
     }
     if (call && call->is_partial) {
@@ -192,7 +193,6 @@ static int run(struct resp_conn *resp,
     struct kv_buf *to = kv_pipeline_begin_answer(&resp->conn);
     const size_t before = to->size;
     struct kv_redis_out out = {.to = to};
-    const bool was_paused = kv_resp_is_paused(resp);
     struct kv_redis_call *call = translate(resp, &batch, words, &out);
 
     resp->paused.call = NULL;
@@ -208,7 +208,7 @@ static int run(struct resp_conn *resp,
     }
     atomic_store_explicit(&resp->client.spoke_ns, resp->conn.thread->now_ns, memory_order_relaxed);
     atomic_store_explicit(&resp->client.shown, call->command, memory_order_relaxed);
-    resp->began_pause = !was_paused && has_client_pause(call);
+    resp->began_pause = !resp->was_paused && has_client_pause(call);
     kv_stats_add(&resp->conn.thread->stats.requests, 1);
     kv_redis_monitor(call);
     /* A larger command has no copy, and is gone from the input. */

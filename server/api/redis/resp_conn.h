@@ -86,6 +86,7 @@ struct resp_conn {
     struct resp_dialog dialog;
     struct resp_paused paused;
     uint64_t stale_status, stale_since_ns; /* of a command that waits for a newer status */
+    bool was_paused;                       /* before the first slice of the last command */
     bool began_pause; /* the last command is an EXEC that has begun a CLIENT PAUSE */
     /* What client.user was found by. */
     uint64_t directory_number, identity;

@@ -101,6 +101,13 @@ def test_a_pause_begins_after_its_transaction(node):
         assert (admin.info()["blocked_clients"], admin.info()["paused_actions"]) == (0, "none")
 
 
+def test_a_pause_does_not_hold_its_own_transaction_of_many_slices(node):
+    with raw(node) as writer, tool(node) as admin:
+        ask(writer, [["MULTI"], ["CLIENT", "PAUSE", 600000, "WRITE"], *[["INCR", "n"]] * 20000])
+        assert decode(writer.call("EXEC"))[-1] == 20000
+        admin.client_unpause()
+
+
 def test_the_tracking_table_keeps_its_newest_keys(node):
     keys = [b"%d" % i for i in range(16000)]
     with raw(node) as first, raw(node) as second, tool(node) as admin:
