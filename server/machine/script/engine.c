@@ -4,7 +4,6 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
-#include "common/format.h"
 #include "common/reached.h"
 #include "server/machine/store/memory.h"
 
@@ -267,31 +266,6 @@ static bool count_compiling(void *arg, uint64_t elements)
     return false;
 }
 
-/* Redis hides most globals from the body of a library. kvd cannot, because stored libraries may use
- * them. So only a library that has failed runs without them, and its error gets Redis's reason too.
- * Both runs share one limit of steps. */
-static void add_reason_of_redis(struct kv_script_engine *engine, struct kv_lua_task task)
-{
-    const struct kv_refusal first = *engine->refusal;
-    struct kv_script_kept *kept = engine->compiled;
-    const char *text, *reason = NULL;
-
-    kept->image = (struct kv_script_image){.text = kept->image.text};
-    kept->functions_capacity = kept->heap_bytes = 0;
-    task.body = kv_script_explain_library;
-    if (kv_lua_vm_run(engine->vm, &task, &text) == KV_LUA_RAISED) {
-        reason = strstr(text, KV_SCRIPT_NO_GLOBAL);
-    }
-    *engine->refusal = first;
-    if (reason && !strstr(first.error.message, reason)) {
-        kv_format(engine->refusal->error.message,
-                  sizeof first.error.message,
-                  "%s (in Redis: %s)",
-                  first.error.message,
-                  reason);
-    }
-}
-
 /* Only the text and engine->limits go into an image: it has no seed, and its own steps. */
 static int build(struct kv_script_engine *engine,
                  const struct kv_script_text *text,
@@ -311,9 +285,6 @@ static int build(struct kv_script_engine *engine,
     image->text.bytes.data = kv_script_alloc(&ret_kept->arena, text->bytes.data, text->bytes.size);
     engine->compiled = ret_kept;
     status = perform(engine, &task);
-    if (status == KV_INVALID && loads_library_of_11(engine)) {
-        add_reason_of_redis(engine, task);
-    }
     engine->compiled = NULL;
     if (status == 0) {
         image->state = kv_lua_vm_save(engine->vm);

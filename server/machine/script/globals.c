@@ -5,8 +5,6 @@
 
 #include "common/assert.h"
 
-#include <string.h>
-
 #define READ_ONLY "Attempt to modify a readonly table"
 
 static int refuse_write(lua_State *lua)
@@ -19,7 +17,8 @@ static int refuse_unknown(lua_State *lua)
     if (!lua_isstring(lua, 2)) {
         return luaL_error(lua, "the name of a global variable must be a string or number");
     }
-    return luaL_error(lua, KV_SCRIPT_NO_GLOBAL " '%s'", lua_tostring(lua, 2));
+    return luaL_error(
+        lua, "Script attempted to access nonexistent global variable '%s'", lua_tostring(lua, 2));
 }
 
 /* Replaces the table on top of the stack by a proxy for it. */
@@ -183,9 +182,6 @@ static void push_loading_api(lua_State *lua, int api, const char *name)
     for (lua_pushnil(lua); lua_next(lua, -2);) {
         lua_setfield(lua, -4, lua_tostring(lua, -2));
     }
-    if (lua_getmetatable(lua, -1)) {
-        lua_setmetatable(lua, -3);
-    }
     lua_pop(lua, 1);
     lua_pushstring(lua, name);
     lua_pushcclosure(lua, kv_script_register_function, 1);
@@ -211,30 +207,4 @@ int kv_script_call_body(lua_State *lua)
         lua_setfield(lua, globals, api_names[i]);
     }
     return status;
-}
-
-/* Removes the names that Redis hides from a body from the table on top of the stack. */
-static void narrow(lua_State *lua)
-{
-    for (lua_pushnil(lua); lua_next(lua, -2); lua_pop(lua, 1)) {
-        const char *name = lua_tostring(lua, -2);
-
-        if (strcmp(name, "redis") != 0 && strcmp(name, "log") != 0 && !strstr(name, "LOG_") &&
-            !strstr(name, "REDIS_VERSION")) {
-            lua_pushnil(lua);
-            lua_setfield(lua, -4, name);
-        }
-    }
-}
-
-void kv_script_narrow_globals(lua_State *lua)
-{
-    lua_rawgeti(lua, LUA_REGISTRYINDEX, KV_SCRIPT_GLOBALS);
-    narrow(lua);
-    lua_getfield(lua, -1, "redis");
-    (void)luaL_getmetafield(lua, -1, "__index");
-    narrow(lua);
-    (void)lua_getmetatable(lua, -3);
-    lua_setmetatable(lua, -2);
-    lua_pop(lua, 3);
 }

@@ -16,8 +16,6 @@
 #define KV_SCRIPT_REDIS_VERSION_11 "8.0.0"
 #define KV_SCRIPT_REDIS_VERSION_NUMBER_11 0x080000
 
-#define KV_SCRIPT_NO_GLOBAL "Script attempted to access nonexistent global variable"
-
 /* Places in the registry of every image. */
 enum {
     KV_SCRIPT_GLOBALS = 1, /* the table behind the read-only one */
@@ -113,14 +111,10 @@ void kv_script_add_globals_of_11(lua_State *lua);
 /* Calls the library on top of the stack, as lua_pcall() does. Only meanwhile, `redis` and `server`
  * have register_function. */
 int kv_script_call_body(lua_State *lua);
-/* Leaves only the globals that the body of a library has in Redis. */
-void kv_script_narrow_globals(lua_State *lua);
 
 /* --- text.c --- */
 /* The body of the task that compiles engine->compiled. Its errors are those of Redis. */
 int kv_script_load_text(lua_State *lua);
-/* The body of a task that loads a library with narrowed globals, only for its error. */
-int kv_script_explain_library(lua_State *lua);
 int kv_script_register_function(lua_State *lua);
 
 /* --- redis.c --- */

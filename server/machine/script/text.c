@@ -420,14 +420,3 @@ int kv_script_load_text(lua_State *lua)
     (void)lua_gc(lua, LUA_GCSETPAUSE, PAUSE_PERCENT);
     return 0;
 }
-
-int kv_script_explain_library(lua_State *lua)
-{
-    struct kv_script_image *image = &kv_script_running()->compiled->image;
-
-    kv_script_add_globals_of_11(lua);
-    compile(lua, read_first_line(lua, image), true);
-    kv_script_narrow_globals(lua);
-    register_functions(lua, image);
-    return 0;
-}

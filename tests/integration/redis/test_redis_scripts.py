@@ -152,10 +152,7 @@ def load(side: Resp, body: str) -> bytes:
     return side.call("FUNCTION", "LOAD", "REPLACE", "#!lua name=body\n" + body)
 
 
-def test_a_failed_library_names_the_global_that_redis_lacks(both: Both) -> None:
-    for body in "math.random()", "redis.call('ping')", "redis.log(redis.LOG_DEBUG, redis.x.y)", "x()":
-        theirs, ours = (re.findall(rb"Script attempted .*?'\w+'", load(side, body)) for side in both)
-        assert ours == theirs != []
+def test_an_endless_body_is_stopped(both: Both) -> None:
     assert b"FUNCTION LOAD timeout" in load(both[1], "while true do end")
 
 
