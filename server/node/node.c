@@ -606,13 +606,13 @@ static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret
     ret_status->disk_reserve_bytes = status->disk_reserve_bytes;
 }
 
-/* unreached: the threads of the network ask for it, see test_answers */
 bool kv_node_is_overfull(const struct kv_node *node)
 {
     return node->replica_status.role == KV_ROLE_LEADER && !kv_node_is_paused(node) &&
            kv_machine_is_overfull(node->machine);
 }
 
+/* unreached: the threads of the network ask for it, see test_answers */
 int64_t kv_node_revision(const struct kv_node *node)
 {
     return kv_machine_revision(node->machine);
