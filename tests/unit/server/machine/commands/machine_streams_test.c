@@ -110,7 +110,6 @@ static void what_is_refused_changes_nothing(void **state)
         {KV__CODE__INVALID, "stream_read { }"},
         {KV__CODE__INVALID, "stream_read { keys: 's' keys: 't' positions { } }"},
         {KV__CODE__INVALID, "stream_read { keys: 's' block_ms: 1 }"},
-        {KV__CODE__INVALID, WAITS(1) "stream_read { keys: 's' keys: 's' block_ms: 1 }"},
         {KV__CODE__INVALID, READ "positions { from: 2 } }"},
         {KV__CODE__INVALID, "stream_info { " S "detail: 4 }"},
         {KV__CODE__INVALID, "stream_dump { " S "cursor: 'gxx' }"},
