@@ -342,9 +342,7 @@ static bool add_put(struct kv_machine *machine,
 
 bool kv_machine_may_read_gap(const struct kv_machine *machine, int64_t revision)
 {
-    const int64_t first = machine->store.deletions.first_revision;
-
-    return first != 0 && revision >= first;
+    return kv_deletions_cover(&machine->store.deletions, revision);
 }
 
 bool kv_machine_read_gap(struct kv_machine *machine,

@@ -23,7 +23,8 @@ static size_t find_cells(struct kv_slice key, size_t ret_cells[KV_DELETIONS_ROWS
 void kv_deletions_note(struct kv_deletions *deletions, struct kv_slice key, int64_t revision)
 {
     size_t cells[KV_DELETIONS_ROWS];
-    const size_t n = deletions->first_revision != 0 ? find_cells(key, cells) : 0;
+    /* A loaded history may have deletions from before the summary. */
+    const size_t n = kv_deletions_cover(deletions, revision) ? find_cells(key, cells) : 0;
 
     for (size_t i = 0; i < n; i++) {
         if (deletions->cells[cells[i]] < revision) {
@@ -34,7 +35,7 @@ void kv_deletions_note(struct kv_deletions *deletions, struct kv_slice key, int6
 
 void kv_deletions_forget_before(struct kv_deletions *deletions, int64_t revision)
 {
-    if (deletions->first_revision != 0 && deletions->first_revision < revision) {
+    if (kv_deletions_cover(deletions, revision)) {
         deletions->first_revision = revision;
     }
 }

@@ -23,6 +23,10 @@ struct kv_deletions {
     int64_t cells[KV_DELETIONS_CELLS];
 };
 
+static inline bool kv_deletions_cover(const struct kv_deletions *deletions, int64_t revision)
+{
+    return deletions->first_revision != 0 && revision >= deletions->first_revision;
+}
 void kv_deletions_note(struct kv_deletions *deletions, struct kv_slice key, int64_t revision);
 /* Raises first_revision, if the summary is kept. */
 void kv_deletions_forget_before(struct kv_deletions *deletions, int64_t revision);
