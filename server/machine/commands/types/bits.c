@@ -440,28 +440,37 @@ static void combine_with_first(const Kv__BitCombine *command,
     }
 }
 
-/* Works in blocks, so that the bits seen so far fit the stack. Drops the sources that have ended.
- */
+/* Leaves in the result the bits that were seen exactly once. */
+static void add_single(uint8_t *restrict result, uint8_t *restrict seen, struct kv_slice source)
+{
+    size_t i = 0;
+
+    for (; i + 8 <= source.size; i += 8) {
+        const uint64_t bits = word_at(source.data + i);
+        const uint64_t word = (word_at(result + i) & ~bits) | (bits & ~word_at(seen + i));
+
+        memcpy(result + i, &word, sizeof word);
+    }
+    for (; i < source.size; i++) {
+        result[i] = (uint8_t)((result[i] & ~source.data[i]) | (source.data[i] & ~seen[i]));
+    }
+    combine(KV__BIT_OPERATOR__BIT_OR, seen, source);
+}
+
+/* Works in blocks, so that the bits seen so far fit the stack. Consumes the sources. */
 static void keep_single(struct kv_string *sources, size_t n, uint8_t *result)
 {
     enum { BLOCK_BYTES = 4096 };
 
     for (size_t from = 0; n > 0; from += BLOCK_BYTES) {
         uint8_t seen[BLOCK_BYTES] = {0};
-        uint8_t *block = result + from;
 
         for (size_t i = n; i-- > 0;) {
-            const struct kv_slice source = sources[i].text;
+            const struct kv_slice rest = sources[i].text;
+            const bool ends = rest.size <= BLOCK_BYTES;
 
-            for (size_t at = 0; at < BLOCK_BYTES && from + at < source.size; at++) {
-                const uint8_t bits = source.data[from + at];
-
-                block[at] = (uint8_t)((block[at] & ~bits) | (bits & ~seen[at]));
-                seen[at] |= bits;
-            }
-            if (source.size <= from + BLOCK_BYTES) {
-                sources[i] = sources[--n];
-            }
+            add_single(result + from, seen, ends ? rest : kv_slice_of(rest.data, BLOCK_BYTES));
+            sources[i].text = ends ? sources[--n].text : kv_slice_after(rest, BLOCK_BYTES);
         }
     }
 }
