@@ -28,7 +28,8 @@ static size_t find_spans(struct kv_redis_call *call, struct kv_slice prefix, Kv_
         ranges[0].start = kv_redis_key_in(call, call->database, prefix);
         return ranges[0].start.data ? 1 : 0;
     }
-    return kv_database_ranges(0, ranges);
+    (void)kv_database_ranges(0, ranges);
+    return SPANS_MAX;
 }
 
 /* Makes the request of one command for each span: itself, or a transaction. */
