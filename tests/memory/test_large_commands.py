@@ -44,15 +44,17 @@ def with_long(n):
     yield [("ZADD", "z", 1, text), *(("ZUNIONSTORE", i, 1, "z") for i in range(n))]
 
 
-@pytest.mark.parametrize("batches, fits, most", [(with_many, 2000, 100000), (with_long, 1, 40)])
-def test_done_or_refused(tmp_path, batches, fits, most):
+# A write may wait 5 s for its turn, so the pipelines of long values are short.
+@pytest.mark.parametrize("batches, fits, most, depth",
+                         [(with_many, 2000, 100000, 1000), (with_long, 1, 40, 2)])
+def test_done_or_refused(tmp_path, batches, fits, most, depth):
     with capped.Cluster(tmp_path, 384 * MIB, nodes=1) as cluster:
         with cluster.nodes[1].redis() as client:
             for n in fits, most:
                 errors = []
                 for batch in batches(n):
-                    for first in range(0, len(batch), 1000):
-                        commands = batch[first:first + 1000]
+                    for first in range(0, len(batch), depth):
+                        commands = batch[first:first + depth]
                         client.send(b"".join(encode(*words) for words in commands))
                         answers = [(words[0], client.read()[:300]) for words in commands]
                         errors += [pair for pair in answers if pair[1].startswith(b"-")]

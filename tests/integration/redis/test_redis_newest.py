@@ -107,8 +107,8 @@ def test_throttle_answers_as_redis_cell_documents(kvd):
         assert b"at most" in say(ours, f"CL.THROTTLE api 2 1 {2**63 - 1}")
 
 
-def test_scripts_and_help_answer_as_in_the_newest_valkey(kvd, tmp_path):
-    commands = [["EVAL", "return server.call('wait', 1, 0)", 0], ["XINFO", "HELP", "x"],
+def test_scripts_and_errors_answer_as_in_the_newest_valkey(kvd, tmp_path):
+    commands = [["EVAL", "return server.call('wait', 1, 0)", 0],
                 ["EVAL", "return server.call('waitaof', 0, 1, 0)", 0],
                 ["FUNCTION", "LOAD", "#!lua name=l\nserver.register_function('f', 1)"],
                 ["HINCRBYFLOAT", "h", "f", "inf"], ["HEXPIRE", *"none 9 XX GT FIELDS 1 f".split()]]

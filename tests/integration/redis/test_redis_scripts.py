@@ -157,7 +157,8 @@ def test_an_endless_body_is_stopped(both: Both) -> None:
 
 
 def test_a_body_keeps_the_globals_that_redis_lacks(kvd: tuple[str, int]) -> None:
-    body = "local r = redis r.register_function(string.lower('F'), function() return r.call('ping') end)"
+    body = ("local r = redis "
+            "r.register_function(string.lower('F'), function() return r.call('ping') end)")
     with Resp(kvd) as client:
         assert decode(load(client, body)) == b"body"
         assert client.call("FCALL", "f", 0) == b"+PONG\r\n"
@@ -176,7 +177,8 @@ def test_only_a_body_has_register_function(both: Both) -> None:
 
 def test_a_recursive_result_is_cut(kvd: tuple[str, int]) -> None:
     with Resp(kvd) as client:
-        answer = client.call("EVAL", "redis.call('set', 'k', 7) local t = {} t[1] = {t} return t", 0)
+        text = "redis.call('set', 'k', 7) local t = {} t[1] = {t} return t"
+        answer = client.call("EVAL", text, 0)
         assert answer == b"*1\r\n" * 128 + b"-ERR reached lua stack limit\r\n"
         assert decode(client.call("GET", "k")) == b"7"
         assert b"is stopped" in client.call("EVAL", "local t = {} t[1], t[2] = t, t return t", 0)
@@ -184,7 +186,7 @@ def test_a_recursive_result_is_cut(kvd: tuple[str, int]) -> None:
 
 def test_allow_oom_has_a_bounded_room_above_the_limit(tmp_path: Path) -> None:
     text = "#!lua flags=%s\nreturn redis.call('set', KEYS[1], ('x'):rep(1000000))"
-    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as alone, alone.leader().redis() as client:
+    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as one, one.leader().redis() as client:
         client.call("CONFIG", "SET", "maxmemory", 1)
         assert client.call("EVAL", text % "", 1, "k").startswith(b"-OOM")
         answers = [client.call("EVAL", text % "allow-oom", 1, i)[:3] for i in range(6)]
@@ -228,7 +230,8 @@ def test_a_long_read_is_counted_once_and_shown_in_part(kvd: tuple[str, int]) -> 
         assert client.call("EVALSHA_RO", sha1, 0) == b"$-1\r\n"
         *lines, last = monitored(monitor, client)
         assert lines == [b'[0 lua] "get" "%d"' % (i + 1) for i in range(len(lines))]
-        assert last == b'[0 lua] "(omitted calls)" "%d"' % (50000 - len(lines)) and len(lines) > 20000
+        assert last == b'[0 lua] "(omitted calls)" "%d"' % (50000 - len(lines))
+        assert len(lines) > 20000
         assert b"cmdstat_get:calls=50000," in client.call("INFO", "commandstats")
         assert b"usec_get:" not in client.call("INFO", "latencystats")
 
