@@ -164,7 +164,8 @@ static void gather(struct weighing *weighing,
         }
         break;
     case KV__REQUEST__COMMAND_EXPIRE:
-        if (call->status == 0 && request->expire->expiry_case == KV__EXPIRE__EXPIRY_TTL_MS) {
+        if (call->status == 0 && request->expire->expiry_case == KV__EXPIRE__EXPIRY_TTL_MS &&
+            reply->result_case == KV__REPLY__RESULT_EXPIRE && reply->expire->done) {
             promise_key(weighing, call, request->expire->key, request->expire->ttl_ms);
         }
         break;

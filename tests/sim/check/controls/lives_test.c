@@ -184,6 +184,28 @@ static void a_key_goes_in_time(void **state)
     weigh(NULL);
 }
 
+static void only_an_expire_that_is_done_promises_its_time(void **state)
+{
+    Kv__Expire command = KV__EXPIRE__INIT;
+    Kv__DoneResult result = KV__DONE_RESULT__INIT;
+    Kv__Request request = request_for(&command);
+    Kv__Reply reply = KV__REPLY__INIT;
+
+    (void)state;
+    command.key = kv_proto_str("k");
+    command.expiry_case = KV__EXPIRE__EXPIRY_TTL_MS;
+    command.ttl_ms = 200;
+    reply.revision = 2;
+    reply.result_case = KV__REPLY__RESULT_EXPIRE;
+    reply.expire = &result;
+    taken(0, 100 * MS);
+    promised(&request, 1 * MS, 2 * MS, &reply);
+    weigh(NULL);
+    result.done = true;
+    promised(&request, 3 * MS, 4 * MS, &reply);
+    weigh("before its time, at entry 3");
+}
+
 /* ---------------------------------------------------------------- locks */
 
 static void judge_locks(struct lock_fact first, struct lock_fact second, struct lock_fact third)
@@ -244,6 +266,7 @@ int main(void)
         WITH(a_clock_that_is_ahead_shortens_it_by_its_lead),
         WITH(a_key_goes_early),
         WITH(a_key_goes_in_time),
+        WITH(only_an_expire_that_is_done_promises_its_time),
         WITH(a_lock_goes_from_one_to_another),
         WITH(two_hold_a_lock),
         WITH(a_former_holder_writes),
