@@ -138,7 +138,7 @@ static int read_leader(struct kv_client *client,
         return status;
     }
     while ((status = kv_range_next(iterator, &pair, ret_error)) == 1) {
-        if (kv_entry_is(pair.key, prefix.size, "x") &&
+        if (kv_entry_is_queued(&pair, prefix.size, "x") &&
             (!leader.present || pair.create_revision < leader.token) &&
             (status = set_leader(&pair, &leader, ret_error)) < 0) {
             break;

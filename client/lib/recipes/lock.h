@@ -74,5 +74,7 @@ struct kv_bytes kv_entry_key(const struct kv_entry *entry);
 struct kv_range_spec kv_entry_range(const struct kv_entry *entry);
 /* Is it an entry of this name, of one of these kinds? */
 bool kv_entry_is(struct kv_bytes key, size_t prefix_size, const char *kinds);
+/* As kv_entry_is for the queue of a lock, where an entry of an etcd client has the kind x. */
+bool kv_entry_is_queued(const struct kv_pair *pair, size_t prefix_size, const char *kinds);
 
 #endif

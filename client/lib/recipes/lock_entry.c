@@ -222,3 +222,22 @@ bool kv_entry_is(struct kv_bytes key, size_t prefix_size, const char *kinds)
     }
     return true;
 }
+
+/* etcd names an entry by the id of its lease, as Go prints it. The lease tells it from a user's key
+ * such as NAME/42. */
+static bool is_of_etcd(const struct kv_pair *pair, size_t prefix_size)
+{
+    const int64_t id = pair->lease_id;
+    char text[sizeof "-8000000000000000"];
+    const size_t size = (size_t)snprintf(
+        text, sizeof text, "%s%" PRIx64, id < 0 ? "-" : "", id < 0 ? -(uint64_t)id : (uint64_t)id);
+
+    return id != 0 && pair->key.size == prefix_size + size &&
+           memcmp((const char *)pair->key.data + prefix_size, text, size) == 0;
+}
+
+bool kv_entry_is_queued(const struct kv_pair *pair, size_t prefix_size, const char *kinds)
+{
+    return kv_entry_is(pair->key, prefix_size, kinds) ||
+           (strchr(kinds, 'x') && is_of_etcd(pair, prefix_size));
+}

@@ -42,7 +42,7 @@ note_entry(const struct kv_lock *lock, const struct kv_pair *pair, struct outloo
                            memcmp(pair->key.data, lock->entry.key, pair->key.size) == 0;
         return;
     }
-    if (!kv_entry_is(pair->key, lock->entry.prefix_size, awaited[lock->mode])) {
+    if (!kv_entry_is_queued(pair, lock->entry.prefix_size, awaited[lock->mode])) {
         return;
     }
     outlook->n_before++;

@@ -23,14 +23,18 @@ function prefixOf(name) {
   return Buffer.concat([bytes, Buffer.from('/')]);
 }
 
+/** Tells whether the key is an entry with one of the letters. That of an etcd client has an x. */
+function hasLetter({ key, leaseId }, prefix, letters) {
+  const name = key.toString('latin1', prefix.length);
+  if (leaseId && name === leaseId.toString(16)) return letters.includes('x');
+  return /^.-[0-9a-f]{16}$/.test(name) && letters.includes(name[0]);
+}
+
 /** Returns the entries with one of the letters, oldest first, and the revision of the read. */
 async function readQueue(client, prefix, letters, options) {
-  const form = new RegExp(`^[${letters}]-[0-9a-f]{16}$`);
   const queue = { entries: [] };
   for await (const { kvs, revision } of client.pages({ prefix }, options)) {
-    queue.entries.push(
-      ...kvs.filter(({ key }) => form.test(key.toString('latin1', prefix.length))),
-    );
+    queue.entries.push(...kvs.filter((entry) => hasLetter(entry, prefix, letters)));
     queue.revision = revision;
   }
   queue.entries.sort((a, b) => Number(a.createRevision - b.createRevision));
@@ -103,9 +107,7 @@ class Lock {
         const { entries, revision } = await readQueue(client, prefix, letter + awaited, options);
         const isOwn = (entry) => entry.createRevision === this.token && entry.key.equals(this.key);
         if (!entries.some(isOwn)) throw this.#deleted();
-        const before = entries.filter(
-          (e) => !isOwn(e) && awaited.includes(String.fromCharCode(e.key[prefix.length])),
-        );
+        const before = entries.filter((e) => !isOwn(e) && hasLetter(e, prefix, awaited));
         if (before.length < (permits ?? 1)) {
           if (this.state === 'held') return true;
           await sleep(LIMITS.retryMs[1], signal);

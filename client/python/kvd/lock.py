@@ -24,7 +24,17 @@ from .errors import (
 )
 from .lease import AsyncLease, LeaseState
 from .txn import Condition, Transaction, when
-from .values import Bytes, Duration, EventKind, KeyRange, Leader, prefix, to_bytes, to_seconds
+from .values import (
+    Bytes,
+    Duration,
+    Entry,
+    EventKind,
+    KeyRange,
+    Leader,
+    prefix,
+    to_bytes,
+    to_seconds,
+)
 
 if TYPE_CHECKING:
     from .client import AsyncClient
@@ -49,13 +59,15 @@ def _folder_of(name: Bytes) -> bytes:
     return packed + b"/"
 
 
-def _kind_of(key: bytes, folder: bytes) -> bytes | None:
-    match = _ENTRY.fullmatch(key, len(folder))
+def _kind_of(entry: Entry, folder: bytes) -> bytes | None:
+    if entry.lease_id and entry.key == b"%s%x" % (folder, entry.lease_id):
+        return EXCLUSIVE  # of an etcd client
+    match = _ENTRY.fullmatch(entry.key, len(folder))
     return match[1] if match else None
 
 
 class AsyncLock:
-    """A place in the queue of a lock, shared with libkv and kvctl. Each holder needs its own.
+    """A place in the queue of a lock, shared with all other clients. Each holder needs its own.
 
     `async with` raises LockTimeout if the lock is not acquired in time, and at its end LockLost
     if the lock was lost meanwhile.
@@ -156,10 +168,11 @@ class AsyncLock:
         while True:
             try:
                 scan = self._client.range(queue, keys_only=True, max_create_revision=token)
-                entries = {entry.key: entry.create_revision async for entry in scan}
-                if entries.pop(key, 0) != token or lease.state is LeaseState.LOST:
+                entries = {entry.key: entry async for entry in scan}
+                own = entries.pop(key, None)
+                if not own or own.create_revision != token or lease.state is LeaseState.LOST:
                     return None
-                ahead = [other for other in entries if _kind_of(other, self._folder) in awaited]
+                ahead = [e for e in entries.values() if _kind_of(e, self._folder) in awaited]
                 if len(ahead) < self._permits:
                     if lease.state is LeaseState.HELD:
                         return True
@@ -167,7 +180,7 @@ class AsyncLock:
                 elif not waits:
                     return False
                 else:
-                    last = max(ahead, key=entries.__getitem__)
+                    last = max(ahead, key=lambda entry: entry.create_revision).key
                     watched: bytes | KeyRange = queue if self._kind == PERMIT else last
                     await self._await_end(lease, watched, scan.revision)
             except _PASSING:
@@ -268,7 +281,7 @@ class AsyncElection(AsyncLock):
         candidates = [
             Leader(entry.key, entry.value, entry.create_revision)
             async for entry in scan
-            if _kind_of(entry.key, self._folder) == EXCLUSIVE
+            if _kind_of(entry, self._folder) == EXCLUSIVE
         ]
         candidates.sort(key=lambda leader: leader.token)
         return next(iter(candidates), None), scan.revision
