@@ -85,3 +85,7 @@ write(
     kv.nestedArray.map(declareType).join('') +
     declareCommands(kv, table),
 );
+
+// npm always packs the README of the root, whose links lead to files that the package lacks. It
+// sets this variable only in the temporary clone of an install from git.
+if (process.env._PACOTE_NO_PREPARE_) write('../../README.md', source('client/node/README.md'));
