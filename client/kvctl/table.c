@@ -102,6 +102,17 @@ static const struct kvctl_command cluster_commands[] = {
      .details = "A node that starts with another --peer-address does this by itself.",
      .example = "kvctl member update 3 node3.example:4701",
      .run = kvctl_run_member_update},
+    {.name = "member wait",
+     .arguments = "",
+     .options = KVCTL_OPTIONS(KVCTL_VOTERS, KVCTL_REMOVED),
+     .waits = true,
+     .summary = "wait until a change of the members is complete",
+     .details =
+         "Without options it waits until every member is a reachable voter. It also waits for "
+         "nodes to start, and for a\nleader. After 5 minutes, or --timeout, the exit code is 2; "
+         "it is 3 if no majority answers then.",
+     .example = "kvctl member wait --removed 3",
+     .run = kvctl_run_member_wait},
     {.name = "top",
      .arguments = "",
      .options = KVCTL_OPTIONS(KVCTL_COUNT, KVCTL_INTERVAL),

@@ -31,6 +31,9 @@ int kvctl_run_cluster_upgrade(struct kvctl *kvctl);
 /* --- follow_log.c --- */
 int kvctl_run_snapshot_follow(struct kvctl *kvctl);
 
+/* --- member_wait.c --- */
+int kvctl_run_member_wait(struct kvctl *kvctl);
+
 /* --- restart.c --- */
 int kvctl_run_cluster_restart(struct kvctl *kvctl);
 

@@ -1,6 +1,6 @@
 /* The cluster's machine version, after an upgrade of all its nodes. */
 #include "client/kvctl/admin/admin.h"
-#include "common/limits.h"
+#include "client/kvctl/admin/members.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -100,40 +100,13 @@ static int upgrade_all(struct kvctl *kvctl)
     return upgrade(kvctl, &request);
 }
 
-/* Reads "3" or "3,4"; 0: it is no such list. */
-static size_t read_nodes(const char *text, uint64_t ret_ids[KV_MEMBERS_MAX])
-{
-    size_t n = 0;
-
-    while (n < KV_MEMBERS_MAX) {
-        const size_t size = strcspn(text, ",");
-        char word[24];
-        int64_t id;
-
-        if (size >= sizeof word) {
-            return 0;
-        }
-        memcpy(word, text, size);
-        word[size] = '\0';
-        if (!kvctl_parse_number(word, 1, INT64_MAX, &id)) {
-            return 0;
-        }
-        ret_ids[n++] = (uint64_t)id;
-        if (text[size] == '\0') {
-            return n;
-        }
-        text += size + 1;
-    }
-    return 0;
-}
-
 static int upgrade_without(struct kvctl *kvctl, const char *nodes)
 {
     Kv__Request request = KV__REQUEST__INIT;
     Kv__UpgradeWithout command = KV__UPGRADE_WITHOUT__INIT;
     uint64_t ids[KV_MEMBERS_MAX];
 
-    command.n_node_ids = read_nodes(nodes, ids);
+    command.n_node_ids = kvctl_parse_nodes(nodes, ids);
     command.node_ids = ids;
     if (command.n_node_ids == 0) {
         return kvctl_usage(kvctl,

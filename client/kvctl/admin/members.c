@@ -80,3 +80,29 @@ int kvctl_find_members(struct kvctl *kvctl, struct kvctl_members *ret_members)
     }
     return code;
 }
+
+size_t kvctl_parse_nodes(const char *text, uint64_t ret_ids[KV_MEMBERS_MAX])
+{
+    size_t n = 0;
+
+    while (n < KV_MEMBERS_MAX) {
+        const size_t size = strcspn(text, ",");
+        char word[24];
+        int64_t id;
+
+        if (size >= sizeof word) {
+            return 0;
+        }
+        memcpy(word, text, size);
+        word[size] = '\0';
+        if (!kvctl_parse_number(word, 1, INT64_MAX, &id)) {
+            return 0;
+        }
+        ret_ids[n++] = (uint64_t)id;
+        if (text[size] == '\0') {
+            return n;
+        }
+        text += size + 1;
+    }
+    return 0;
+}

@@ -27,4 +27,7 @@ struct kvctl_members {
  * the member announces: in front of containers, that address may lead nowhere. */
 int kvctl_find_members(struct kvctl *kvctl, struct kvctl_members *ret_members);
 
+/* Reads "3" or "3,4", and returns the number of ids; 0: it is no such list. */
+size_t kvctl_parse_nodes(const char *text, uint64_t ret_ids[KV_MEMBERS_MAX]);
+
 #endif

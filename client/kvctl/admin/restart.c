@@ -7,14 +7,12 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 
 enum {
     LOOK_DEADLINE_MS = 1000, /* for an answer of one node */
-    LOOK_PAUSE_MS = 100,
-    START_MS = 2000,      /* at the start, for what a loaded cluster catches up with by itself */
-    PATIENCE_MS = 300000, /* after a command, for the node to be back; loading takes a while */
-    SAFE_VOTERS = 3,      /* with fewer, none may be away */
+    START_MS = 2000,         /* at the start, for what a loaded cluster catches up with by itself */
+    PATIENCE_MS = 300000,    /* after a command, for the node to be back; loading takes a while */
+    SAFE_VOTERS = 3,         /* with fewer, none may be away */
 };
 
 struct node {
@@ -149,11 +147,6 @@ static const struct node *look(struct restart *restart)
     return find_laggard(restart, leader);
 }
 
-static void wait_a_little(void)
-{
-    nanosleep(&(struct timespec){.tv_nsec = LOOK_PAUSE_MS * 1000000L}, NULL);
-}
-
 /* The same at the start: one that is away is told at once, others have a moment. */
 static const struct node *look_first(struct restart *restart)
 {
@@ -162,7 +155,7 @@ static const struct node *look_first(struct restart *restart)
 
     while ((trouble ? trouble->client != NULL : !restart->is_judged) && kvctl_now_ms() < end_ms &&
            !kvctl_interrupted()) {
-        wait_a_little();
+        kvctl_pause();
         trouble = look(restart);
     }
     if (!trouble && !restart->is_judged) {
@@ -312,7 +305,7 @@ static int wait_for(struct restart *restart, const struct node *node)
         if (trouble || restart->is_judged) {
             say_what_to_wait_for(restart, node, trouble);
         }
-        wait_a_little();
+        kvctl_pause();
     }
     snprintf(text, sizeof text, "is back with kvd %s", node->version);
     say(restart, node, "restarted", text);

@@ -3,7 +3,6 @@
 #include "client/kvctl/admin/admin.h"
 
 #include <stdlib.h>
-#include <time.h>
 
 enum { INTERVAL_DEFAULT_MS = 1000 };
 
@@ -25,9 +24,7 @@ static void show(struct kvctl *kvctl,
 static void wait_until(int64_t until_ms)
 {
     while (kvctl_now_ms() < until_ms && !kvctl_interrupted() && !kvctl_top_screen_quit()) {
-        struct timespec pause = {.tv_nsec = KVCTL_LOOK_MS * 1000000L};
-
-        nanosleep(&pause, NULL);
+        kvctl_pause();
     }
 }
 

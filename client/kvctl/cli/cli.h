@@ -175,6 +175,8 @@ void kvctl_help_command(FILE *file, const struct kvctl_command *command);
 /* Monotonic. */
 int64_t kvctl_now_us(void);
 int64_t kvctl_now_ms(void);
+/* Sleeps for KVCTL_LOOK_MS, or until a signal. */
+void kvctl_pause(void);
 
 /* --- value.c --- */
 /* A value as given on the command line: "-" reads standard input, "@file" a file, "@@x" is "@x".

@@ -14,3 +14,8 @@ int64_t kvctl_now_ms(void)
 {
     return kvctl_now_us() / 1000;
 }
+
+void kvctl_pause(void)
+{
+    nanosleep(&(struct timespec){.tv_nsec = KVCTL_LOOK_MS * 1000000L}, NULL);
+}

@@ -370,6 +370,8 @@ const struct kvctl_option kvctl_options[] = {
      KVCTL_STRING,
      "ID,...",
      "do not wait for these nodes, which are lost for good"},
+    {KVCTL_VOTERS, "voters", NULL, 0, KVCTL_NUMBER, "N", "until there are N voters, all reachable"},
+    {KVCTL_REMOVED, "removed", NULL, 0, KVCTL_STRING, "ID,...", "until these nodes are no members"},
     {KVCTL_KEEP_SETS,
      "keep",
      NULL,

@@ -95,6 +95,8 @@ enum kvctl_option_id {
     KVCTL_HOLD,
     KVCTL_RESUME,
     KVCTL_WITHOUT,
+    KVCTL_VOTERS,
+    KVCTL_REMOVED,
     /* backups */
     KVCTL_KEEP_SETS,
     KVCTL_AS_LINES,

@@ -102,8 +102,7 @@ def test_from_one_to_three_to_five(hosts):
     hosts.type_in(block("member update"))
     hosts.kill("node3")
     hosts.start("node6", replace)
-    wait_until(lambda: "node 6:" in hosts.type_in("kvctl member list"), "node6 is added")
-    hosts.type_in(block("while kvctl member list"))
+    hosts.type_in(block("member wait"))
     hosts.become(1, 2, 4, 5, 6)
     # It is gone already.
     hosts.type_in(block("member remove"))
