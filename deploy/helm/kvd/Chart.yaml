@@ -1,0 +1,8 @@
+apiVersion: v2
+name: kvd
+description: A replicated, consistent key-value store for clients of Redis, etcd and Memcached
+type: application
+# Both are the version of project() in CMakeLists.txt.
+version: 0.11.0
+appVersion: 0.11.0
+keywords: [key-value, raft, redis, etcd, memcached]

@@ -1,0 +1,1 @@
+../../../prometheus/kvd.rules.yml

@@ -1,0 +1,42 @@
+#!/bin/sh
+# Runs before Helm changes any object. A failure stops the upgrade or the rollback.
+# OLD_* describe the running release, and NEW_* the wanted one.
+#
+# Most upgrades need no answer from the cluster, so they can repair one that is down.
+set -eu
+
+fail() {
+    echo "$*" >&2
+    exit 1
+}
+
+[ -n "${OLD_REPLICAS:-}" ] || exit 0
+[ "$NEW_REPLICAS" -gt 0 ] || fail "that revision only restores, and would stop the running cluster"
+case $OLD_TLS-$NEW_TLS in
+off-require | require-off) fail "the nodes would refuse each other: set tls.mode=allow first" ;;
+esac
+if [ "$OLD_TLS" = off ]; then
+    unset KVCTL_CA
+fi
+if [ "$OLD_USERS-$NEW_USERS" = false-true ] && [ "$(kvctl auth status)" != on ]; then
+    fail "rootPasswordSecret protects only a new cluster: add the user root with that password," \
+        "and run kvctl auth on first"
+fi
+[ "$NEW_REPLICAS" -lt "$OLD_REPLICAS" ] || exit 0
+
+# Members leave one at a time while their pods still run, so each step has a quorum.
+stays=": peer $NAME-[0-$((NEW_REPLICAS - 1))][.]$NAME-peers:"
+leaves=": peer $NAME-[$NEW_REPLICAS-9][.]$NAME-peers:"
+while true; do
+    members=$(kvctl member list --timeout 30s)
+    id=$(echo "$members" | sed -n "s/^node \([0-9]*\)$leaves.*/\1/p" | tail -n 1)
+    [ -n "$id" ] || break
+    voters=$(echo "$members" | grep -cE "$stays.*, voter(, leader)?\$") || true
+    if [ "$voters" != "$NEW_REPLICAS" ] || ! kvctl health --timeout 30s; then
+        echo "$members"
+        fail "each of the $NEW_REPLICAS pods that stay must be a healthy voter: repair them first"
+    fi
+    echo "removing node $id"
+    kvctl member remove "$id" --yes
+done
+echo "$members"

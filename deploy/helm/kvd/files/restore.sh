@@ -1,0 +1,16 @@
+#!/bin/sh
+# Restores the backup $1 into the volume of the first pod. start.sh reads the two files beside it.
+set -eu
+cd /var/lib/kvd
+if [ -e data/meta ] && [ ! -e data/restoring ]; then
+    echo "the volume of the first pod has data: delete its claim to restore" >&2
+    exit 1
+fi
+# After a failure the pods must not begin an empty cluster.
+touch restoring
+echo 1 >founders
+sync restoring founders .
+# Its output explains a start without the chart.
+kvd restore "$1" --data-dir data >/dev/null
+rm restoring
+echo "restored $1: upgrade the release without restore.claim to start the nodes"

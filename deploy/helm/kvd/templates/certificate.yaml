@@ -1,0 +1,62 @@
+{{- if .Values.tls.certManager.enabled }}
+{{- $name := include "kvd.name" . }}
+{{- $labels := include "kvd.labels" . }}
+{{- $namespace := .Release.Namespace -}}
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $name }}
+  labels: {{ $labels }}
+spec:
+  secretName: {{ include "kvd.tlsSecret" . }}
+  issuerRef: {{ .Values.tls.certManager.issuerRef | default (dict "name" (print $name "-ca")) | toJson }}
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
+  usages: [digital signature, server auth, client auth]
+  dnsNames:
+    - {{ $name }}
+    - {{ $name }}.{{ $namespace }}
+    - {{ $name }}.{{ $namespace }}.svc
+    - {{ $name }}.{{ $namespace }}.svc.cluster.local
+    # For kubectl port-forward.
+    - localhost
+    # All five pods, so that a resize needs no new certificate.
+    {{- range until 5 }}
+    - {{ $name }}-{{ . }}.{{ $name }}-peers
+    - {{ $name }}-{{ . }}.{{ $name }}-peers.{{ $namespace }}.svc
+    {{- end }}
+    {{- range .Values.tls.certManager.dnsNames }}
+    - {{ quote . }}
+    {{- end }}
+{{- if not .Values.tls.certManager.issuerRef }}
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: {{ $name }}-ca
+  labels: {{ $labels }}
+spec:
+  ca: {secretName: {{ $name }}-ca}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $name }}-ca
+  labels: {{ $labels }}
+spec:
+  isCA: true
+  commonName: {{ $name }}-ca
+  secretName: {{ $name }}-ca
+  issuerRef: {name: {{ $name }}-self-signed}
+  duration: 87600h
+  # The key stays, so that nodes trust each other across a renewal.
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: {{ $name }}-self-signed
+  labels: {{ $labels }}
+spec:
+  selfSigned: {}
+{{- end }}
+{{- end }}

@@ -1,0 +1,30 @@
+{{- if .Values.networkPolicy.enabled }}
+{{- $labels := include "kvd.labels" . -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "kvd.name" . }}
+  labels: {{ $labels }}
+spec:
+  podSelector:
+    matchLabels: {{ $labels }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 4700}, {port: 4701}, {port: 4702}]
+      from:
+        - podSelector:
+            matchLabels: {{ $labels }}
+    - ports: [{port: 4700}]
+      from:
+        - podSelector:
+            matchLabels: {{ include "kvd.jobLabels" . }}
+    {{- /* A rule with an empty list would admit all sources. */}}
+    {{- with .Values.networkPolicy.clients }}
+    - ports: [{port: 4700}, {port: 4703}]
+      from: {{ toJson . }}
+    {{- end }}
+    {{- with .Values.networkPolicy.monitoring }}
+    - ports: [{port: 4702}]
+      from: {{ toJson . }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,170 @@
+{{- if not .Values.restore.claim }}
+{{- $name := include "kvd.name" . }}
+{{- $labels := include "kvd.labels" . }}
+{{- $tls := include "kvd.tlsSecret" . }}
+{{- $hasSecrets := or $tls .Values.rootPasswordSecret -}}
+# The size is not in the pod template, so that a resize restarts no node. The hook of the next
+# upgrade compares its values with these.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-cluster
+  labels: {{ $labels }}
+data:
+  REPLICAS: {{ quote .Values.replicas }}
+  TLS: {{ include "kvd.tlsMode" . | quote }}
+  USERS: {{ empty .Values.rootPasswordSecret | not | quote }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{ $labels }}
+spec:
+  serviceName: {{ $name }}-peers
+  replicas: {{ .Values.replicas }}
+  # No pod becomes ready alone.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{ $labels }}
+  template:
+    metadata:
+      labels: {{ $labels }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      {{- include "kvd.pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: 30
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.spread.hosts "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{ $labels }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{ $labels }}
+          {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          {{- if eq .Values.spread.zones "required" }}
+          # One of two zones would hold a majority.
+          minDomains: 3
+          whenUnsatisfiable: DoNotSchedule
+          {{- else }}
+          whenUnsatisfiable: ScheduleAnyway
+          {{- end }}
+          labelSelector:
+            matchLabels: {{ $labels }}
+      containers:
+        - name: kvd
+          {{- include "kvd.container" . | nindent 10 }}
+          {{- include "kvd.resources" . | nindent 10 }}
+          {{- include "kvd.script" (.Files.Get "files/start.sh") | nindent 10 }}
+          {{- with .Values.options }}
+          args:
+            {{- range $option, $value := . }}
+            - {{ print "--" $option "=" (kindIs "string" $value | ternary $value (toJson $value)) | quote }}
+            {{- end }}
+          {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - name: KVD_CLUSTER
+              value: $(POD_NAMESPACE){{ if ne $name "kvd" }}.{{ $name }}{{ end }}
+            - name: KVD_MEMBERS
+              value: ""
+            - name: KVD_REJOIN
+              value: "true"
+            - name: KVD_CLIENT_ADDRESS
+              value: $(POD_NAME).{{ $name }}-peers.$(POD_NAMESPACE).svc:4700
+            # The volume's own directory belongs to root.
+            - name: KVD_DATA_DIR
+              value: /var/lib/kvd/data
+            # Where pods have public addresses, use TLS and users, or "any" and a NetworkPolicy.
+            - name: KVD_OPEN_TO
+              value: private
+            - name: POD_UID
+              valueFrom:
+                fieldRef: {fieldPath: metadata.uid}
+            - name: REPLICAS
+              valueFrom:
+                configMapKeyRef: {name: {{ $name }}-cluster, key: REPLICAS}
+            {{- if $tls }}
+            - {name: KVD_TLS, value: {{ .Values.tls.mode }}}
+            - {name: KVD_PEER_TLS, value: {{ .Values.tls.mode }}}
+            - {name: KVD_TLS_CERT, value: /run/kvd/tls.crt}
+            - {name: KVD_TLS_KEY, value: /run/kvd/tls.key}
+            - {name: KVD_TLS_CA, value: /run/kvd/ca.crt}
+            - {name: KVCTL_ENDPOINTS, value: $(KVD_CLIENT_ADDRESS)}
+            {{- end }}
+            {{- if .Values.rootPasswordSecret }}
+            - {name: KVD_ROOT_PASSWORD_FILE, value: /run/kvd/password}
+            {{- end }}
+            {{- with include "kvd.login" . }}{{ trim . | nindent 12 }}{{ end }}
+          ports:
+            - {name: client, containerPort: 4700}
+            - {name: peer, containerPort: 4701}
+            - {name: http, containerPort: 4702}
+            - {name: redis, containerPort: 4703}
+          # Half an hour to load the data, or to wait for a join.
+          startupProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 900
+          # It needs no majority: a restart would not bring the other pods back.
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # The node has the data and reaches a majority. This also works with TLS and users.
+          readinessProbe:
+            exec:
+              command: [kvctl, --local, /var/lib/kvd/data, health]
+            periodSeconds: 3
+            timeoutSeconds: 3
+            # Gives a node that has rejoined the time to become a voter.
+            successThreshold: 3
+            # An election does not take the pods out of the Service.
+            failureThreshold: 3
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/kvd}
+      {{- if $hasSecrets }}
+            - {name: secrets, mountPath: /run/kvd, readOnly: true}
+      volumes:
+        - name: secrets
+          projected:
+            defaultMode: 0440
+            sources:
+              {{- with $tls }}
+              - secret:
+                  name: {{ quote . }}
+                  items:
+                    - {key: tls.crt, path: tls.crt}
+                    - {key: tls.key, path: tls.key}
+                    - {key: ca.crt, path: ca.crt}
+              {{- end }}
+              {{- with .Values.rootPasswordSecret }}
+              - secret: {name: {{ quote . }}, items: [{key: password, path: password}]}
+              {{- end }}
+      {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+        labels: {{ $labels }}
+      spec:
+        {{- include "kvd.claim" . | nindent 8 }}
+{{- end }}

@@ -1,0 +1,38 @@
+{{- $name := include "kvd.name" . -}}
+# A rollback runs the hook that was rendered with its revision, so the script decides what to do.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-prepare
+  labels: {{ include "kvd.labels" . }}
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  # Below Helm's default timeout: no member leaves after Helm has given up.
+  activeDeadlineSeconds: 240
+  ttlSecondsAfterFinished: 86400
+  template:
+    {{- include "kvd.jobPod" . | nindent 4 }}
+      containers:
+        - name: prepare
+          {{- include "kvd.container" . | nindent 10 }}
+          {{- include "kvd.script" (.Files.Get "files/prepare.sh") | nindent 10 }}
+          envFrom:
+            - prefix: OLD_
+              configMapRef: {name: {{ $name }}-cluster, optional: true}
+          env:
+            - {name: NAME, value: {{ $name }}}
+            - {name: NEW_REPLICAS, value: {{ empty .Values.restore.claim | ternary .Values.replicas 0 | quote }}}
+            - {name: NEW_TLS, value: {{ include "kvd.tlsMode" . | quote }}}
+            - {name: NEW_USERS, value: {{ empty .Values.rootPasswordSecret | not | quote }}}
+            {{- include "kvd.jobEnv" . | nindent 12 }}
+          resources:
+            requests: {cpu: 10m, memory: 64Mi}
+            limits: {memory: 64Mi}
+          volumeMounts:
+            - {name: secrets, mountPath: /run/kvd, readOnly: true}
+      volumes:
+        {{- include "kvd.jobSecrets" . | nindent 8 }}

@@ -1,0 +1,37 @@
+{{- $name := include "kvd.name" . -}}
+# Gives each pod a name in DNS. Pods must find each other before they are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-peers
+  labels: {{ include "kvd.labels" . }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{ include "kvd.labels" . }}
+  ports:
+    - {name: client, port: 4700, targetPort: client}
+    - {name: peer, port: 4701, targetPort: peer}
+    - {name: http, port: 4702, targetPort: http}
+---
+# For clients: the pods that serve.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{ include "kvd.labels" . }}
+spec:
+  selector: {{ include "kvd.labels" . }}
+  ports:
+    - {name: client, port: 4700, targetPort: client}
+    - {name: redis, port: 4703, targetPort: redis}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+  labels: {{ include "kvd.labels" . }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{ include "kvd.labels" . }}

@@ -1,0 +1,87 @@
+# docs/operations/kubernetes.md has the procedures.
+
+# 1, 3 or 5 nodes. Change the number with helm upgrade, and never with kubectl scale.
+replicas: 3
+
+image:
+  # Required: no image is published. Build deploy/Dockerfile, and push it to your registry.
+  repository: ""
+  # Empty: the version of the chart.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+# Each node requests both, and is limited to the memory. The first start derives the data limit
+# from the memory. The Jobs that back up and restore get the same, because they load all data.
+cpu: 500m
+memory: 1Gi
+
+# The volume of each node. Kubernetes allows no later change of these values.
+storage:
+  size: 10Gi
+  # Empty: the default StorageClass.
+  className: ""
+
+# Further options of kvd, for example {log-level: debug}.
+options: {}
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt turns on TLS for clients and between the nodes.
+  secret: ""
+  # Or cert-manager issues the Secret NAME-tls.
+  certManager:
+    enabled: false
+    # For example {kind: ClusterIssuer, name: internal}. Empty: a CA for this cluster alone.
+    issuerRef: {}
+    # Further names for the certificate.
+    dnsNames: []
+  # "allow" also serves plain connections. It is the step between no TLS and "require".
+  mode: require
+
+# A Secret with the key "password". A new cluster begins with users on, and with this password for
+# root. More than one node then need TLS.
+rootPasswordSecret: ""
+
+backup:
+  # An existing PersistentVolumeClaim turns on the CronJob.
+  claim: ""
+  schedule: "0 * * * *"
+  keep: 48
+
+restore:
+  # The PersistentVolumeClaim with the backups. While it is set, the release only restores.
+  claim: ""
+  # A file or directory in that volume. Of a directory, the newest backup is restored.
+  path: .
+
+# For the Prometheus Operator.
+monitoring:
+  podMonitor: false
+  # The alerts cover all clusters that a Prometheus scrapes: enable them in one release.
+  prometheusRule: false
+  # The labels by which your Prometheus selects these objects.
+  labels: {}
+  # With users on: a Secret with the "username" and "password" of any user.
+  loginSecret: ""
+
+networkPolicy:
+  enabled: false
+  # The sources that reach the ports for clients, as in "from" of a NetworkPolicy.
+  clients:
+    - podSelector: {}
+  # The sources that reach the HTTP port, such as Prometheus.
+  monitoring: []
+
+# "preferred" or "required". Pods stay pending if a requirement cannot be met.
+spread:
+  # A host of its own for each node.
+  hosts: preferred
+  # Evenly over three or more zones.
+  zones: preferred
+
+# For the nodes and the Jobs.
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
