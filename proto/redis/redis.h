@@ -160,6 +160,7 @@ struct kv_redis_client {
     uint64_t exec_steps; /* that their payloads have taken */
     uint64_t pause_ns;   /* translation pauses when the host's clock reaches it; 0: never */
     struct kv_redis_slices *slices; /* of a large command that has paused; else NULL */
+    uint64_t named_master_id;       /* the node that SENTINEL last named to it; 0: none */
     uint64_t opened_ns;
     _Atomic uint64_t spoke_ns; /* the last command came */
     _Atomic uint8_t protocol;  /* 2 or 3 */

@@ -155,6 +155,7 @@ void kv_redis_translate_sentinel_address(struct kv_redis_call *call)
         kv_redis_write_nil_array(call->out);
         return;
     }
+    call->client->named_master_id = master_of(&facts)->id;
     kv_redis_write_array(call->out, 2);
     kv_redis_write_string(call->out, master_of(&facts)->host);
     kv_redis_write_digits(call->out, master_of(&facts)->port);

@@ -391,6 +391,10 @@ static int subscribe(struct resp_conn *resp, enum kv_redis_topic_kind kind, stru
     topic->place = place;
     if (kind == KV_REDIS_CHANNEL && kv_slice_equal(name, kv_slice_str(KV_REDIS_SWITCH_CHANNEL))) {
         note_leader(resp);
+        /* Jedis asks once before it subscribes, and that answer may be outdated by now. */
+        if (resp->client.named_master_id != 0) {
+            resp->leader_id = resp->client.named_master_id;
+        }
     }
     if (submit(resp, batch, topic, &error) == 0) {
         return 0;

@@ -327,6 +327,26 @@ def test_the_leader_is_the_master_and_a_change_is_published(tmp_path):
                                 for name in ("mymaster", "test", "shop")]
 
 
+def test_a_change_between_the_question_and_the_subscription_is_published(tmp_path):
+    """Jedis asks for the master once, and then relies on the channel."""
+    with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
+        leader, home = cluster.leader(), cluster.followers()[0]
+        former = leader.ports["redis"]
+
+        def master(client):
+            reply = decode(client.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"))
+            return reply and int(reply[1])
+
+        with raw(home) as client, raw(home) as other:
+            wait_until(lambda: master(client) == former, "the leader is named")
+            leader.kill()
+            port = cluster.leader().ports["redis"]
+            wait_until(lambda: master(other) == port, "another is named")
+            client.call("SUBSCRIBE", "+switch-master")
+            change = decode(client.read())[2].decode()
+            assert change == f"mymaster {HOST} {former} {HOST} {port}"
+
+
 def test_a_monitor_sees_each_command_once(node):
     def seen():
         line = monitor.read()
