@@ -17,9 +17,7 @@ set(CPACK_COMPONENTS_ALL kvd libkv libkv-dev)
 install(FILES ${debian}/kvd.yaml DESTINATION /etc/kvd)
 install(FILES ${debian}/needrestart.conf DESTINATION /etc/needrestart/conf.d RENAME kvd.conf)
 # The units name this directory as their documentation.
-install(DIRECTORY docs/guide docs/operations docs/reference DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/kvd
-        FILES_MATCHING PATTERN *.md PATTERN examples EXCLUDE)
-install(FILES docs/protocol.md docs/why-kvd.md DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/kvd)
+install(CODE [[set(DESTINATION "$ENV{DESTDIR}/usr/share/doc/kvd")]] SCRIPT ${debian}/docs.cmake)
 
 string(TIMESTAMP date "%a, %d %b %Y %H:%M:%S +0000" UTC)
 configure_file(${debian}/changelog.in debian/changelog.Debian @ONLY)

@@ -2,6 +2,7 @@
 Source files that are named without a link are there, too."""
 
 import re
+import subprocess
 
 from kvcluster import ROOT
 from manual import anchors
@@ -42,6 +43,15 @@ def missing_sources(root):
 def test_links_lead_somewhere():
     assert (ROOT / "README.md").exists()
     assert broken_links(ROOT) == []
+
+
+def test_links_lead_somewhere_in_the_debian_package(tmp_path):
+    manual = tmp_path / "docs"
+    subprocess.run(["cmake", f"-DDESTINATION={manual}", "-P", ROOT / "deploy/debian/docs.cmake"],
+                   check=True)
+    assert broken_links(tmp_path) == []
+    assert "](../source/proto/kv.proto)" in (manual / "guide/commands.md").read_text()
+    assert (manual / "guide/tour.md").read_text() == (ROOT / "docs/guide/tour.md").read_text()
 
 
 def test_broken_link_is_found(tmp_path):

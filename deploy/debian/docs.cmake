@@ -1,0 +1,33 @@
+# Copies the manual to DESTINATION so that its links work there. A file that a page links to outside
+# of docs goes to source/. Such a link to a folder, or to a page with links of its own, becomes text.
+cmake_minimum_required(VERSION 3.25)
+cmake_path(SET tree NORMALIZE "${CMAKE_CURRENT_LIST_DIR}/../..")
+
+file(COPY "${tree}docs/" DESTINATION "${DESTINATION}" NO_SOURCE_PERMISSIONS
+     PATTERN man EXCLUDE PATTERN __pycache__ EXCLUDE PATTERN ".*" EXCLUDE)
+file(READ "${tree}CHANGELOG.md" text)
+string(REPLACE "](docs/" "](" text "${text}")
+file(WRITE "${DESTINATION}/CHANGELOG.md" "${text}")
+
+file(GLOB_RECURSE pages RELATIVE "${tree}docs" "${tree}docs/*.md")
+foreach(page IN LISTS pages)
+    string(REGEX REPLACE "[^/]+$" "" up "${page}")
+    string(REGEX REPLACE "[^/]+" ".." up "${up}")
+    string(REPLACE "." "[.]" outside "${up}../")
+    file(READ "${tree}docs/${page}" text)
+    while(text MATCHES "\\[([^][]*)\\]\\(${outside}([^)#]*)([^)]*)\\)")
+        set(link "${CMAKE_MATCH_0}")
+        set(label "${CMAKE_MATCH_1}")
+        set(path "${CMAKE_MATCH_2}")
+        if(path STREQUAL "CHANGELOG.md")
+            set(new "[${label}](${up}${path}${CMAKE_MATCH_3})")
+        elseif(path MATCHES "[.]md$" OR IS_DIRECTORY "${tree}${path}" OR NOT EXISTS "${tree}${path}")
+            set(new "${label} (`${path}` in kvd's source)")
+        else()
+            configure_file("${tree}${path}" "${DESTINATION}/source/${path}" COPYONLY NO_SOURCE_PERMISSIONS)
+            set(new "[${label}](${up}source/${path})")
+        endif()
+        string(REPLACE "${link}" "${new}" text "${text}")
+    endwhile()
+    file(WRITE "${DESTINATION}/${page}" "${text}")
+endforeach()
