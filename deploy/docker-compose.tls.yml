@@ -39,6 +39,10 @@ services:
   node3:
     <<: *node
     volumes: ["tls3:/etc/kvd/tls:ro"]
+  kvctl:
+    environment:
+      KVCTL_CA: /etc/kvd/tls/ca.pem
+    volumes: ["tls1:/etc/kvd/tls:ro"]
 
 volumes:
   ca:

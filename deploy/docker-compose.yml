@@ -65,6 +65,16 @@ services:
       - "${KVD_PUBLISH:-127.0.0.1}:${KVD_REDIS_PORT_3:-4723}:4703"
     volumes: ["node3:/var/lib/kvd"]
 
+  # For a host without kvctl: docker compose run --rm kvctl status
+  kvctl:
+    profiles: [kvctl]
+    image: kvd
+    entrypoint: [kvctl]
+    init: true
+    healthcheck: {disable: true}
+    environment:
+      KVCTL_ENDPOINTS: node1:4700,node2:4700,node3:4700
+
   prometheus:
     profiles: [monitoring]
     image: prom/prometheus:v2.53.3

@@ -20,6 +20,7 @@ import pytest
 import examplecase
 from debian import own_mirror
 from ended import SANITIZE
+from etcdctl import Etcdctl
 from kvcluster import KVCTL, ROOT, run_kvctl
 from pods import Pods
 
@@ -252,6 +253,13 @@ def test_published_port_reaches_a_node(compose):
     for port in compose.ports:
         result = run_kvctl(f"127.0.0.1:{port}", "get", "color")
         assert result.returncode == 0 and "blue" in result.stdout, result.stderr
+
+
+def test_the_first_commands_of_the_readme(compose):
+    redis = ["redis-cli", "-p", compose.environment["KVD_REDIS_PORT_1"]]
+    assert subprocess.check_output([*redis, "set", "greeting", "hello"]) == b"OK\n"
+    assert Etcdctl(compose.ports[:1])("get greeting") == "greeting\nhello\n"
+    assert compose("run", "--rm", "-T", "kvctl", "get", "greeting").stdout == "hello\n"
 
 
 def test_metrics_are_published(compose):
