@@ -82,11 +82,11 @@ def middle(runs: Iterable[Run], key: Callable[[Run], float]) -> Run:
     return ordered[len(ordered) // 2]
 
 
-def write_section(marker, lines):
+def write_section(marker, lines, page=PAGE):
     """Replaces the text between the two comments of the page that have this name."""
-    PAGE.write_text(re.sub(rf"(<!-- {marker} -->\n).*?(<!-- end {marker} -->)",
+    page.write_text(re.sub(rf"(<!-- {marker} -->\n).*?(<!-- end {marker} -->)",
                            lambda found: found[1] + "\n".join(lines) + "\n" + found[2],
-                           PAGE.read_text(), flags=re.S))
+                           page.read_text(), flags=re.S))
 
 
 def free_ports(count):
@@ -142,8 +142,8 @@ def build_program(build, directory, source):
 
 
 def fill(system, keys, operation="put", prefix="m", *options):
-    system.load("--sequential", f"--op={operation}", f"--keys={keys}", f"--count={keys}",
-                "--connections=16", "--pipeline=64", f"--prefix={prefix}", *options)
+    return system.load("--sequential", f"--op={operation}", f"--keys={keys}", f"--count={keys}",
+                       "--connections=16", "--pipeline=64", f"--prefix={prefix}", *options)
 
 
 class System:
