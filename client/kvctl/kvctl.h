@@ -5,9 +5,6 @@
 
 #include "client/kvctl/cli/cli.h"
 
-/* --- table.c --- */
-int kvctl_run_help(struct kvctl *kvctl);
-
 /* --- run.c --- */
 /* Returns the titles of the table that these arguments ask for; NULL: the output is no table. */
 const char *kvctl_columns_titles(const struct kvctl_args *args);

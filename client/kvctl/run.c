@@ -1,16 +1,13 @@
 /* The program but its process: how a command is run. */
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/cli/request.h"
+#include "client/kvctl/cli/screen.h"
 #include "client/kvctl/kvctl.h"
 #include "client/kvctl/output/columns.h"
 #include "client/kvctl/shell/complete.h"
 
 #include <poll.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
-
-enum { WIDTH_MAX = 10000 }; /* of the variable COLUMNS */
 
 const char *kvctl_columns_titles(const struct kvctl_args *args)
 {
@@ -22,24 +19,11 @@ const char *kvctl_columns_titles(const struct kvctl_args *args)
     return args->command->columns;
 }
 
-/* COLUMNS beats the terminal, as in POSIX. Other readers get whole cells. */
-static size_t width_of(FILE *out)
-{
-    const char *text = getenv("COLUMNS");
-    struct winsize size;
-    int64_t width;
-
-    if (text && kvctl_parse_number(text, 1, WIDTH_MAX, &width)) {
-        return (size_t)width;
-    }
-    return ioctl(fileno(out), TIOCGWINSZ, &size) == 0 ? size.ws_col : 0;
-}
-
 /* Calls `run` with kvctl->in_table set, and with a kvctl->out that aligns the cells. */
 static int run_in_table(struct kvctl *kvctl, const char *titles, int (*run)(struct kvctl *kvctl))
 {
     FILE *out = kvctl->out;
-    FILE *table = kvctl_columns_open(out, titles, width_of(out));
+    FILE *table = kvctl_columns_open(out, titles, kvctl_table_width(out));
     bool failed = !table;
     int code = KVCTL_OK;
 
@@ -116,6 +100,10 @@ int kvctl_main(int argc, const char *const *argv, FILE *out, FILE *err)
 
     if (argc > 1 && strcmp(argv[1], "__complete") == 0) {
         return kvctl_complete_line(argc - 2, argv + 2, out);
+    }
+    if (argc == 1 && kvctl_screen_width(out) > 0) {
+        kvctl_help(out);
+        return KVCTL_USAGE;
     }
     code = kvctl_args_parse(argc, argv, &kvctl.args, &error);
     if (code != KVCTL_OK) {

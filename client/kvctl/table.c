@@ -16,25 +16,6 @@ static int run_version(struct kvctl *kvctl)
     return KVCTL_OK;
 }
 
-int kvctl_run_help(struct kvctl *kvctl)
-{
-    const struct kvctl_command *command;
-    struct kv_error error;
-    size_t used;
-
-    if (kvctl->args.n_arguments == 0) {
-        kvctl_help(kvctl->out);
-        return KVCTL_OK;
-    }
-    command = kvctl_words_command(kvctl->args.arguments, kvctl->args.n_arguments, &used);
-    if (!command) {
-        kvctl_unknown_command(kvctl->args.arguments, kvctl->args.n_arguments, &error);
-        return kvctl_usage(kvctl, "%s", error.message);
-    }
-    kvctl_help_command(kvctl->out, command);
-    return KVCTL_OK;
-}
-
 static const struct kvctl_command cluster_commands[] = {
     {.name = "config list",
      .arguments = "",
@@ -195,11 +176,14 @@ static const struct kvctl_command cluster_commands[] = {
      .example = "kvctl cluster restart --exec 'ssh ${KV_ENDPOINT%:*} sudo systemctl restart kvd'",
      .run = kvctl_run_cluster_restart},
     {.name = "help",
-     .arguments = "[COMMAND]",
+     .arguments = "[COMMAND|GROUP|options]",
+     .options = KVCTL_OPTIONS(KVCTL_SEARCH, KVCTL_ALL_COMMANDS),
      .min_arguments = 0,
      .max_arguments = 2,
      .offline = true,
      .summary = "print this help, or the help of a command",
+     .details = "On a terminal the help is one screen, which names the groups. Elsewhere it lists "
+                "all commands.",
      .example = "kvctl help put",
      .run = kvctl_run_help},
     {.name = "version",
@@ -238,7 +222,7 @@ static const struct kvctl_command cluster_commands[] = {
      .run = kvctl_run_pipe},
 };
 static const struct kvctl_group cluster_group =
-    KVCTL_GROUP("the cluster, and kvctl itself", cluster_commands);
+    KVCTL_GROUP("cluster", "the cluster, and kvctl itself", cluster_commands);
 
 const struct kvctl_group *const kvctl_groups[] = {
     &kvctl_string_group, &kvctl_counter_group,       &kvctl_hash_group,    &kvctl_list_group,

@@ -40,6 +40,9 @@ int kvctl_run_cluster_restart(struct kvctl *kvctl);
 /* --- save.c --- */
 int kvctl_run_snapshot_save(struct kvctl *kvctl);
 
+/* --- status_screen.c --- */
+void kvctl_show_status(FILE *out, const char *endpoint, const Kv__StatusResult *status);
+
 /* --- top.c --- */
 int kvctl_run_top(struct kvctl *kvctl);
 

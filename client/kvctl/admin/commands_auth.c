@@ -175,4 +175,4 @@ static const struct kvctl_command commands[] = {
      .example = "kvctl --user root auth off",
      .run = run_off},
 };
-const struct kvctl_group kvctl_auth_group = KVCTL_GROUP("logins and rights", commands);
+const struct kvctl_group kvctl_auth_group = KVCTL_GROUP("auth", "logins and rights", commands);

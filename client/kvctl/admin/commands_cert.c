@@ -403,4 +403,5 @@ static const struct kvctl_command cert_commands[] = {
      .run = run_revoke},
 };
 
-const struct kvctl_group kvctl_cert_group = KVCTL_GROUP("certificates", cert_commands);
+const struct kvctl_group kvctl_cert_group =
+    KVCTL_GROUP("certificates", "certificates", cert_commands);

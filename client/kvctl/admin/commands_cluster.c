@@ -3,13 +3,13 @@
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/members.h"
 #include "client/kvctl/cli/login.h"
+#include "client/kvctl/cli/screen.h"
 #include "client/kvctl/config/config.h"
 #include "common/text/spelling.h"
 
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 /* ---------------------------------------------------------------- settings */
 
@@ -418,31 +418,6 @@ static void write_memory(struct kvctl_out *out, const Kv__StatusResult *status)
     kvctl_out_end(out);
 }
 
-/* Only for people: scripts read one line for each endpoint. Parts below 1 MiB are left out. */
-static void print_memory(struct kvctl *kvctl, const Kv__StatusResult *status)
-{
-    const char *separator = ": ";
-
-    if (status->memory_limit_bytes == 0 || !isatty(fileno(kvctl->out))) {
-        return;
-    }
-    fprintf(kvctl->out,
-            "  memory %llu of %llu MiB",
-            status->resident_bytes / KV_MIB,
-            status->memory_limit_bytes / KV_MIB);
-    for (size_t i = 0; i < status->n_memory; i++) {
-        if (status->memory[i]->bytes >= KV_MIB) {
-            fprintf(kvctl->out,
-                    "%s%s %llu",
-                    separator,
-                    status->memory[i]->name,
-                    status->memory[i]->bytes / KV_MIB);
-            separator = ", ";
-        }
-    }
-    fputc('\n', kvctl->out);
-}
-
 static void write_info(struct kvctl_out *out, const struct kv_node_info *info)
 {
     const Kv__StatusResult *status = ((const Kv__Reply *)info->memory)->status;
@@ -557,7 +532,6 @@ static void print_info(struct kvctl *kvctl, const char *endpoint, const struct k
                 status->upgrade_waits);
     }
     print_security(kvctl, endpoint, status);
-    print_memory(kvctl, status);
 }
 
 static int status_of(struct kvctl *kvctl,
@@ -574,6 +548,11 @@ static int status_of(struct kvctl *kvctl,
     }
     if (out->format == KVCTL_JSON) {
         write_info(out, &info);
+    } else if (!kvctl->args.set[KVCTL_OUTPUT] && kvctl_screen_width(kvctl->out) > 0) {
+        const Kv__StatusResult *status = ((const Kv__Reply *)info.memory)->status;
+
+        kvctl_show_status(kvctl->out, endpoint, status);
+        print_warnings(kvctl, endpoint, status);
     } else {
         print_info(kvctl, endpoint, &info);
     }

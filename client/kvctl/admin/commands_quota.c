@@ -249,4 +249,4 @@ static const struct kvctl_command commands[] = {
      .example = "kvctl quota delete ci/",
      .run = run_delete},
 };
-const struct kvctl_group kvctl_quota_group = KVCTL_GROUP("quotas", commands);
+const struct kvctl_group kvctl_quota_group = KVCTL_GROUP("quotas", "quotas", commands);

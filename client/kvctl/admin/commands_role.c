@@ -168,4 +168,4 @@ static const struct kvctl_command commands[] = {
      .example = "kvctl role delete shop",
      .run = run_delete},
 };
-const struct kvctl_group kvctl_role_group = KVCTL_GROUP("roles", commands);
+const struct kvctl_group kvctl_role_group = KVCTL_GROUP("roles", "roles", commands);

@@ -344,4 +344,4 @@ static const struct kvctl_command commands[] = {
      .example = "kvctl user delete shop",
      .run = run_delete},
 };
-const struct kvctl_group kvctl_user_group = KVCTL_GROUP("users", commands);
+const struct kvctl_group kvctl_user_group = KVCTL_GROUP("users", "users", commands);

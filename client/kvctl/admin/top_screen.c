@@ -18,6 +18,9 @@ enum {
     COLUMNS_DEFAULT = 80,
     PREFIXES_IN_LINE = 5,
     USAGE_ROWS_MIN = 3, /* of a table on the screen; a higher screen gives each a sixth */
+    NAME_WIDTH_MIN = 8,
+    NAME_WIDTH_MAX = 48,
+    NUMBER_WIDTH = 11, /* with the space before it */
     TEXT_BYTES = 32,
     SLOWEST_BYTES = 200
 };
@@ -77,6 +80,12 @@ bool kvctl_top_screen_quit(void)
 }
 
 /* ---------------------------------------------------------------- numbers */
+
+static const char *count_text(uint64_t count, char text[TEXT_BYTES])
+{
+    snprintf(text, TEXT_BYTES, "%" PRIu64, count);
+    return text;
+}
 
 static const char *rate_text(double rate, char text[TEXT_BYTES])
 {
@@ -193,53 +202,99 @@ static void show_cluster(struct screen *screen, const struct kvctl_top_sample *s
     }
     line(screen,
          true,
-         "cluster %016" PRIx64 "  leader %" PRIu64 " (%s)  term %" PRIu64,
+         "cluster %016" PRIx64 "  term %" PRIu64 "  leader %" PRIu64 " (%s)",
          newest->cluster_id,
+         newest->term,
          newest->leader_id,
-         newest->leader_address[0] ? newest->leader_address : "unknown",
-         newest->term);
+         newest->leader_address[0] ? newest->leader_address : "unknown");
     line(screen,
          false,
-         "revision %" PRId64 " (%s/s)  log index %" PRIu64 " (%s/s)  keys %" PRIu64
-         "  data %s  history %s  sessions %" PRIu64,
+         "revision %" PRId64 " (%s/s)  log index %" PRIu64 " (%s/s)",
          newest->revision,
          rate_text(sample->changes_per_s, numbers[0]),
          newest->commit_index,
-         rate_text(sample->entries_per_s, numbers[1]),
+         rate_text(sample->entries_per_s, numbers[1]));
+    line(screen,
+         false,
+         "keys %" PRIu64 "  data %s  history %s  sessions %" PRIu64,
          newest->keys,
          bytes_text(newest->data_bytes, numbers[2]),
          bytes_text(newest->history_bytes, numbers[3]),
          newest->sessions);
 }
 
+/* A narrow screen leaves out whole columns, and keeps the rates. */
+enum { N_NODE_COLUMNS = 11, STATE_SCREEN_MIN = 100 };
+static const struct {
+    const char *title;
+    int width;      /* negative: a text, which is aligned left and cut */
+    int screen_min; /* the least width of a screen that has the column */
+} node_columns[N_NODE_COLUMNS] = {
+    {"node", -22, 73},
+    {"id", 4, 0},
+    {"role", -10, 0},
+    {"state", -10, STATE_SCREEN_MIN},
+    {"applied", 10, 111},
+    {"conns", 6, 80},
+    {"watchers", 8, 89},
+    {"req/s", 7, 0},
+    {"median", 8, 42},
+    {"p99", 8, 0},
+    {"lag", 7, 50},
+};
+
+/* cells NULL: the titles. */
+static void show_node_cells(struct screen *screen, const char *const *cells)
+{
+    char text[N_NODE_COLUMNS * (TEXT_BYTES + 1)] = "";
+    size_t used = 0;
+
+    for (size_t i = 0; i < N_NODE_COLUMNS; i++) {
+        const int width = node_columns[i].width;
+
+        if (screen->columns >= node_columns[i].screen_min) {
+            used += (size_t)snprintf(text + used,
+                                     sizeof text - used,
+                                     "%s%*.*s",
+                                     used ? " " : "",
+                                     width,
+                                     width < 0 ? -width : TEXT_BYTES,
+                                     cells ? cells[i] : node_columns[i].title);
+        }
+    }
+    line(screen, !cells, "%s", text);
+}
+
 static void show_node(struct screen *screen, const struct kvctl_top_node *node)
 {
     const struct kv_node_info *info = &node->info;
-    char numbers[3][TEXT_BYTES];
-    char lag[TEXT_BYTES] = "-";
+    const bool hides_trouble =
+        screen->columns < STATE_SCREEN_MIN && strcmp(info->state, "serving") != 0;
+    char numbers[8][TEXT_BYTES];
+    const char *const cells[N_NODE_COLUMNS] = {
+        node->address,
+        count_text(info->node_id, numbers[0]),
+        hides_trouble ? info->state : info->role,
+        info->state,
+        count_text(info->applied_index, numbers[1]),
+        count_text(info->connections, numbers[2]),
+        count_text(info->watches + info->subscriptions, numbers[3]),
+        rate_text(node->requests_per_s, numbers[4]),
+        latency_text(node->latency.median_us, node->latency.count, numbers[5]),
+        latency_text(node->latency.p99_us, node->latency.count, numbers[6]),
+        node->has_lag ? count_text(node->lag, numbers[7]) : "-",
+    };
 
-    if (node->has_lag) {
-        snprintf(lag, sizeof lag, "%" PRIu64, node->lag);
-    }
-    if (!node->answers) {
-        line(screen, false, "%-22.22s does not answer: %s", node->address, node->error);
-        return;
-    }
-    line(screen,
-         false,
-         "%-22.22s %4" PRIu64 " %-10.10s %-10.10s %10" PRIu64 " %6" PRIu64 " %8" PRIu64
-         " %9s %9s %9s %7s",
-         node->address,
-         info->node_id,
-         info->role,
-         info->state,
-         info->applied_index,
-         info->connections,
-         info->watches + info->subscriptions,
-         rate_text(node->requests_per_s, numbers[0]),
-         latency_text(node->latency.median_us, node->latency.count, numbers[1]),
-         latency_text(node->latency.p99_us, node->latency.count, numbers[2]),
-         lag);
+    show_node_cells(screen, cells);
+}
+
+/* Returns the room for a name before so many numbers. The last column of the screen stays empty:
+ * CLEAR_LINE would erase it. */
+static int name_width(const struct screen *screen, int n_numbers)
+{
+    const int room = screen->columns - 1 - n_numbers * NUMBER_WIDTH;
+
+    return room < NAME_WIDTH_MIN ? NAME_WIDTH_MIN : room > NAME_WIDTH_MAX ? NAME_WIDTH_MAX : room;
 }
 
 static void show_usage(struct screen *screen,
@@ -247,6 +302,7 @@ static void show_usage(struct screen *screen,
                        bool of_users,
                        double seconds)
 {
+    const int width = name_width(screen, 4);
     const size_t most =
         screen->rows / 6 > USAGE_ROWS_MIN ? (size_t)screen->rows / 6 : USAGE_ROWS_MIN;
 
@@ -256,7 +312,9 @@ static void show_usage(struct screen *screen,
     line(screen, false, "%s", "");
     line(screen,
          true,
-         "%-36s %10s %10s %10s %10s",
+         "%-*.*s %10s %10s %10s %10s",
+         width,
+         width,
          of_users ? "users" : "prefixes with a quota",
          "req/s",
          "limited/s",
@@ -269,7 +327,9 @@ static void show_usage(struct screen *screen,
 
         line(screen,
              false,
-             "%-36.36s %10s %10s %10s %10s",
+             "%-*.*s %10s %10s %10s %10s",
+             width,
+             width,
              name_text(row, of_users ? "(no login)" : "(all keys)", name),
              rate_text((double)row->requests / seconds, numbers[0]),
              rate_text((double)row->rate_limited / seconds, numbers[1]),
@@ -280,8 +340,10 @@ static void show_usage(struct screen *screen,
 
 static void show_busy(struct screen *screen, const struct kvctl_top_busy *busy, double seconds)
 {
+    const int width = name_width(screen, 1);
+
     line(screen, false, "%s", "");
-    line(screen, true, "%-48s %10s", "busiest prefixes", "changes/s");
+    line(screen, true, "%-*.*s %10s", width, width, "busiest prefixes", "changes/s");
     if (!busy->watch) {
         line(screen, false, "not known: %s", busy->error);
     }
@@ -290,7 +352,9 @@ static void show_busy(struct screen *screen, const struct kvctl_top_busy *busy, 
 
         line(screen,
              false,
-             "%-48s %10s",
+             "%-*.*s %10s",
+             width,
+             width,
              busy->counts.prefixes[i].text,
              rate_text((double)busy->counts.prefixes[i].changes / seconds, number));
     }
@@ -311,22 +375,15 @@ void kvctl_top_show_screen(FILE *out,
     }
     show_cluster(&screen, sample);
     line(&screen, false, "%s", "");
-    line(&screen,
-         true,
-         "%-22s %4s %-10s %-10s %10s %6s %8s %9s %9s %9s %7s",
-         "node",
-         "id",
-         "role",
-         "state",
-         "applied",
-         "conns",
-         "watchers",
-         "req/s",
-         "median",
-         "p99",
-         "lag");
+    show_node_cells(&screen, NULL);
     for (size_t i = 0; i < sample->n_nodes; i++) {
-        show_node(&screen, &sample->nodes[i]);
+        const struct kvctl_top_node *node = &sample->nodes[i];
+
+        if (node->answers) {
+            show_node(&screen, node);
+        } else {
+            line(&screen, false, "%-22.22s does not answer: %s", node->address, node->error);
+        }
     }
     if (slowest_text(sample, slowest)) {
         line(&screen, false, "%s", slowest);

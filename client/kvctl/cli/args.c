@@ -8,77 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { NAME_BYTES_MAX = 64, DISTANCE_MAX = 3 };
-
-/* ---------------------------------------------------------------- nearest name */
-
-/* Edits that make one of the other (Levenshtein); names are short. */
-static size_t distance(const char *a, const char *b)
-{
-    size_t row[NAME_BYTES_MAX + 1];
-    size_t n = strlen(b);
-
-    if (n > NAME_BYTES_MAX || strlen(a) > NAME_BYTES_MAX) {
-        return SIZE_MAX;
-    }
-    for (size_t j = 0; j <= n; j++) {
-        row[j] = j;
-    }
-    for (size_t i = 1; a[i - 1]; i++) {
-        size_t diagonal = row[0];
-
-        row[0] = i;
-        for (size_t j = 1; j <= n; j++) {
-            size_t best = diagonal + (a[i - 1] != b[j - 1]);
-
-            diagonal = row[j];
-            best = row[j] + 1 < best ? row[j] + 1 : best;
-            row[j] = row[j - 1] + 1 < best ? row[j - 1] + 1 : best;
-        }
-    }
-    return row[n];
-}
-
-/* The best of the names that it is given, one after the other. */
-struct nearest {
-    const char *text;
-    const char *name;
-    size_t edits;
-};
-
-static void look_at(struct nearest *nearest, const char *name)
-{
-    size_t edits = distance(nearest->text, name);
-
-    /* Nothing in common is not near. */
-    if (edits < nearest->edits && edits < strlen(nearest->text)) {
-        nearest->edits = edits;
-        nearest->name = name;
-    }
-}
-
-const char *kvctl_nearest(const char *text, const char *(*name_of)(size_t i), size_t n_names)
-{
-    struct nearest nearest = {.text = text, .edits = DISTANCE_MAX + 1};
-
-    for (size_t i = 0; i < n_names; i++) {
-        look_at(&nearest, name_of(i));
-    }
-    return nearest.name;
-}
-
-/* Of the options that the command has, or of all when it is NULL. */
-static const char *nearest_option(const struct kvctl_command *command, const char *text)
-{
-    struct nearest nearest = {.text = text, .edits = DISTANCE_MAX + 1};
-
-    for (size_t i = 0; i < kvctl_n_options; i++) {
-        if (!command || kvctl_is_global_option(i) || kvctl_has_option(command, i)) {
-            look_at(&nearest, kvctl_options[i].name);
-        }
-    }
-    return nearest.name;
-}
+enum { NAME_BYTES_MAX = 64 };
 
 const struct kvctl_command *kvctl_command_at(size_t i)
 {
@@ -99,11 +29,6 @@ size_t kvctl_n_commands(void)
         n += kvctl_groups[g]->n_commands;
     }
     return n;
-}
-
-static const char *command_name(size_t i)
-{
-    return kvctl_command_at(i)->name;
 }
 
 /* ---------------------------------------------------------------- parsing */
@@ -379,6 +304,18 @@ kvctl_words_command(const char *const *words, size_t n_words, size_t *ret_used)
     return find_words(words, n_words, name, ret_used);
 }
 
+/* Guesses the command of a line whose options come first; NULL: no later word names one. */
+static const struct kvctl_command *command_ahead(const struct parser *parser)
+{
+    const struct kvctl_command *command = NULL;
+    size_t used;
+
+    for (int i = parser->next; i < parser->argc && !command; i++) {
+        command = kvctl_words_command(parser->argv + i, (size_t)(parser->argc - i), &used);
+    }
+    return command;
+}
+
 /* --name, --name=value, --name value, -l value. */
 static int take_option(struct parser *parser, const char *text)
 {
@@ -396,7 +333,8 @@ static int take_option(struct parser *parser, const char *text)
         option = find_option(command, text + 2, size);
         if (!option) {
             snprintf(name, sizeof name, "%.*s", size > 60 ? 60 : (int)size, text + 2);
-            return unknown_option(parser, text, nearest_option(command, name));
+            command = command ? command : command_ahead(parser);
+            return unknown_option(parser, text, kvctl_suggest_option(command, name));
         }
         value = equals ? equals + 1 : NULL;
     } else {
@@ -445,56 +383,6 @@ const struct kvctl_command *kvctl_find_command(const char *name)
         }
     }
     return NULL;
-}
-
-/* "config list, config get and config set" for config; "": no command has two words of which it is
- * the first. */
-static void list_commands(const char *first, char *ret_text, size_t size)
-{
-    size_t length = strlen(first);
-    size_t used = 0;
-
-    ret_text[0] = '\0';
-    for (size_t i = 0; i < kvctl_n_commands() && used < size; i++) {
-        const char *name = command_name(i);
-
-        if (strncasecmp(name, first, length) == 0 && name[length] == ' ') {
-            used += (size_t)snprintf(ret_text + used, size - used, "%s%s", used ? ", " : "", name);
-        }
-    }
-}
-
-void kvctl_unknown_command(const char *const *words, size_t n_words, struct kv_error *ret_error)
-{
-    const char *nearest = kvctl_nearest(words[0], command_name, kvctl_n_commands());
-    /* Redis has AUTH PASSWORD. */
-    const bool has_second = n_words > 1 && strcasecmp(words[0], "auth") != 0;
-    const char *name;
-    const char *hint = kvctl_command_hint(words, n_words, &name);
-    char commands[256];
-
-    if (hint) {
-        kv_error_set(ret_error, KV_INVALID, "unknown command \"%s\": %s", name, hint);
-        return;
-    }
-    list_commands(words[0], commands, sizeof commands);
-    if (commands[0]) {
-        kv_error_set(ret_error,
-                     KV_INVALID,
-                     "unknown command \"%.60s%s%.60s\", there are: %s",
-                     words[0],
-                     has_second ? " " : "",
-                     has_second ? words[1] : "",
-                     commands);
-        return;
-    }
-    kv_error_set(ret_error,
-                 KV_INVALID,
-                 "unknown command \"%.100s\"%s%s%s",
-                 words[0],
-                 nearest ? ", did you mean \"" : "; see kvctl help",
-                 nearest ? nearest : "",
-                 nearest ? "\"?" : "");
 }
 
 /* One word or two; takes them off the arguments. */
@@ -585,6 +473,30 @@ static int resolve_get(struct parser *parser)
     return KVCTL_OK;
 }
 
+static int refuse_option(struct parser *parser, const struct kvctl_option *option)
+{
+    const char *command = parser->args.command->name;
+    const char *meant = kvctl_option_synonym(parser->args.command, option->name);
+
+    if (meant) {
+        kv_error_set(parser->error,
+                     KV_INVALID,
+                     "%s has no option --%s, did you mean --%s?",
+                     command,
+                     option->name,
+                     meant);
+    } else {
+        kv_error_set(parser->error,
+                     KV_INVALID,
+                     "%s has no option --%s; see kvctl help %s (write -- before a key or value "
+                     "that begins with a dash)",
+                     command,
+                     option->name,
+                     command);
+    }
+    return KVCTL_USAGE;
+}
+
 static int check(struct parser *parser)
 {
     const struct kvctl_args *args = &parser->args;
@@ -597,14 +509,7 @@ static int check(struct parser *parser)
         const struct kvctl_option *option = &kvctl_options[i];
 
         if (args->set[i] && !kvctl_is_global_option(i) && !kvctl_has_option(command, i)) {
-            kv_error_set(parser->error,
-                         KV_INVALID,
-                         "%s has no option --%s; see kvctl help %s (write -- before a key or value "
-                         "that begins with a dash)",
-                         command->name,
-                         option->name,
-                         command->name);
-            return KVCTL_USAGE;
+            return refuse_option(parser, option);
         }
     }
     if (args->numbers[KVCTL_TIMEOUT] > KV_DEADLINE_MAX_MS && !command->waits) {
@@ -706,6 +611,7 @@ static int parse(struct parser *parser)
             args->arguments[args->n_arguments++] = text;
         } else if (strcmp(text, "--") == 0) {
             options_end = true;
+            args->after_dashes = parser->next < parser->argc ? parser->argv[parser->next] : NULL;
         } else {
             result = take_option(parser, text);
         }

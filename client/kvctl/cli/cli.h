@@ -66,14 +66,15 @@ static inline bool kvctl_has_option(const struct kvctl_command *command, size_t 
     return kvctl_options_have(command->options, id);
 }
 struct kvctl_group {
+    const char *name; /* for `kvctl help GROUP`: one word that is no command */
     const char *title;
     const struct kvctl_command *commands;
     size_t n_commands;
 };
 
-#define KVCTL_GROUP(title, rows)                    \
-    {                                               \
-        title, rows, sizeof(rows) / sizeof(rows)[0] \
+#define KVCTL_GROUP(name, title, rows)                    \
+    {                                                     \
+        name, title, rows, sizeof(rows) / sizeof(rows)[0] \
     }
 
 /* All commands, in the order of the help (table.c). */
@@ -106,6 +107,7 @@ struct kvctl_args {
     size_t n_names;
     const char **arguments; /* owned array of borrowed strings, NULL at the end */
     size_t n_arguments;
+    const char *after_dashes; /* the one of them that follows --; NULL: none */
 };
 
 struct kvctl {
@@ -143,14 +145,23 @@ void kvctl_args_free(struct kvctl_args *args);
 /* The command that the words begin with, and how many of them are its name (1 or 2); NULL: none. */
 const struct kvctl_command *
 kvctl_words_command(const char *const *words, size_t n_words, size_t *ret_used);
-/* Sets KV_INVALID with what may have been meant by these words, of which there is one at least. */
-void kvctl_unknown_command(const char *const *words, size_t n_words, struct kv_error *ret_error);
-/* The name of the list that is nearest to text, or NULL when none is near. */
-const char *kvctl_nearest(const char *text, const char *(*name_of)(size_t i), size_t n_names);
 /* The option that a word of a command line names; NULL. command may be NULL. */
 const struct kvctl_option *kvctl_word_option(const struct kvctl_command *command, const char *word);
 /* The row with this name or alias; NULL. */
 const struct kvctl_command *kvctl_find_command(const char *name);
+
+/* --- suggest.c --- */
+/* Sets KV_INVALID with what may have been meant by these words, of which there is one at least. */
+void kvctl_unknown_command(const char *const *words, size_t n_words, struct kv_error *ret_error);
+/* The name of the list that is nearest to text, or NULL when none is near. */
+const char *kvctl_nearest(const char *text, const char *(*name_of)(size_t i), size_t n_names);
+/* Returns the name of the command's option for which `name` is another word; NULL: none. */
+const char *kvctl_option_synonym(const struct kvctl_command *command, const char *name);
+/* The same, but also for abbreviations and typing errors. command NULL: among all options. */
+const char *kvctl_suggest_option(const struct kvctl_command *command, const char *name);
+/* Tells whether the text begins a word of the command's names, synonyms or summary, in any case.
+ * `deeply` adds the details and the options. */
+bool kvctl_command_mentions(const struct kvctl_command *command, const char *text, bool deeply);
 
 /* --- numbers.c --- */
 /* A whole decimal number within bounds. */
@@ -168,6 +179,8 @@ struct kvctl_arity {
 /* Returns how many arguments the command takes. Unless the row has max_arguments (-1: any number),
  * its `arguments` say so, up to their first option or " | ". */
 struct kvctl_arity kvctl_arity_of(const struct kvctl_command *command);
+int kvctl_run_help(struct kvctl *kvctl);
+/* Prints one screen on a terminal, and all commands elsewhere. */
 void kvctl_help(FILE *file);
 void kvctl_help_command(FILE *file, const struct kvctl_command *command);
 

@@ -163,6 +163,8 @@ struct hint {
 #define LOGIN "--user NAME logs in; the terminal asks for the password"
 #define PREFIXES "kvd has one space of keys; use prefixes such as app/"
 #define ENDPOINT "write --endpoints HOST:PORT"
+#define JOIN "start the new node with kvd --join HOST:PORT"
+#define LARGEST "usage shows the largest keys and prefixes"
 #define RAW "write --output value"
 
 static const struct hint command_hints[] = {
@@ -195,14 +197,22 @@ static const struct hint command_hints[] = {
     {"monitor", "watch --all prints each change; top shows the load"},
     {"psubscribe", "write subscribe --pattern GLOB"},
     {"pubsub", "topics lists the topics"},
-    {"memory", "size KEY prints the bytes of a key, status those of a node"},
+    {"memory",
+     "size KEY prints the bytes of a key, usage the largest keys, status a node's memory"},
     {"save", BACKUP},
     {"bgsave", BACKUP},
     {"acl", "see the commands user, role, auth and whoami"},
     {"login", LOGIN},
     {"defrag", "kvd needs no defragmentation"},
     {"alarm", "status prints the warnings of the nodes; NO_SPACE ends when there is space again"},
-    {"member add", "start the new node with kvd --join HOST:PORT"},
+    {"member add", JOIN},
+    {"join", JOIN},
+    {"start", "the program kvd runs a node; see kvd --help"},
+    {"cluster status", "write status"},
+    {"cluster info", "write status"},
+    {"cluster health", "write health"},
+    {"cluster nodes", "write member list"},
+    {"unlock", "a lock is released when its kvctl lock ends"},
     {"snapshot restore", "kvd restore FILE --data-dir DIR makes a cluster of a backup"},
     {"snapshot status", "kvd inspect snapshot FILE checks a backup"},
     {"lease keep-alive", "lease keepalive ID renews a lease once"},
@@ -228,6 +238,8 @@ static const struct hint option_hints[] = {
     {"--print-value-only", RAW},
     {"--scan", "write keys PATTERN"},
     {"--pipe", "write pipe, without dashes"},
+    {"--bigkeys", LARGEST},
+    {"--memkeys", LARGEST},
     {"--stat", "top shows the activity of the cluster"},
     {"--from-key", "write --from KEY"},
     {"--consistency", "reads are linearizable, unless --serializable is given"},

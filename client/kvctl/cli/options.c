@@ -420,6 +420,8 @@ const struct kvctl_option kvctl_options[] = {
     {KVCTL_STORE, "store", NULL, 0, KVCTL_STRING, "TOKEY", "store the result, and print its size"},
     {KVCTL_WITH_SETS, "with-sets", NULL, 0, KVCTL_FLAG, NULL, "take sets too, with the score 1"},
     {KVCTL_VERSION, "version", NULL, 0, KVCTL_FLAG, NULL, "kvctl --version is kvctl version"},
+    {KVCTL_SEARCH, "search", NULL, 0, KVCTL_STRING, "WORD", "list the commands about WORD"},
+    {KVCTL_ALL_COMMANDS, "all", NULL, 0, KVCTL_FLAG, NULL, "list all commands"},
     /* certificates */
     {KVCTL_DIR, "dir", NULL, 0, KVCTL_STRING, "DIR", "directory of the CA (default .)"},
     {KVCTL_DAYS, "days", NULL, 0, KVCTL_NUMBER, "N", "lifetime of the certificate"},

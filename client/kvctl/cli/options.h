@@ -112,6 +112,8 @@ enum kvctl_option_id {
     KVCTL_STORE,
     KVCTL_WITH_SETS,
     KVCTL_VERSION,
+    KVCTL_SEARCH,
+    KVCTL_ALL_COMMANDS,
     /* certificates */
     KVCTL_DIR,
     KVCTL_DAYS,

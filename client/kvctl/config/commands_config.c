@@ -145,4 +145,5 @@ static const struct kvctl_command commands[] = {
      .example = "kvctl run --prefix app/ --cache /var/lib/app/config.json -- app --serve",
      .run = kvctl_run_service},
 };
-const struct kvctl_group kvctl_configuration_group = KVCTL_GROUP("configuration", commands);
+const struct kvctl_group kvctl_configuration_group =
+    KVCTL_GROUP("configuration", "configuration", commands);

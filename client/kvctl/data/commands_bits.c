@@ -296,4 +296,5 @@ static const struct kvctl_command bit_commands[] = {
      .fields = "key sources",
      .print = kvctl_show_done},
 };
-const struct kvctl_group kvctl_bit_group = KVCTL_GROUP("bitmaps and HyperLogLogs", bit_commands);
+const struct kvctl_group kvctl_bit_group =
+    KVCTL_GROUP("bitmaps", "bitmaps and HyperLogLogs", bit_commands);

@@ -198,4 +198,4 @@ static const struct kvctl_command counter_commands[] = {
      .print = print_limit},
 };
 const struct kvctl_group kvctl_counter_group =
-    KVCTL_GROUP("counters and rate limiters", counter_commands);
+    KVCTL_GROUP("counters", "counters and rate limiters", counter_commands);

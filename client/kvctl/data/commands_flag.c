@@ -302,4 +302,4 @@ static const struct kvctl_command flag_commands[] = {
      .example = "kvctl flag check new-checkout --for user-42",
      .run = run_check},
 };
-const struct kvctl_group kvctl_flag_group = KVCTL_GROUP("feature flags", flag_commands);
+const struct kvctl_group kvctl_flag_group = KVCTL_GROUP("flags", "feature flags", flag_commands);

@@ -230,4 +230,4 @@ static const struct kvctl_command geo_commands[] = {
      .fill = fill_geosearch,
      .print = print_geosearch},
 };
-const struct kvctl_group kvctl_geo_group = KVCTL_GROUP("places", geo_commands);
+const struct kvctl_group kvctl_geo_group = KVCTL_GROUP("places", "places", geo_commands);

@@ -219,4 +219,4 @@ static const struct kvctl_command hash_commands[] = {
      .fields = "key field delta",
      .print = kvctl_show_counter},
 };
-const struct kvctl_group kvctl_hash_group = KVCTL_GROUP("hashes", hash_commands);
+const struct kvctl_group kvctl_hash_group = KVCTL_GROUP("hashes", "hashes", hash_commands);

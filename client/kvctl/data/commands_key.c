@@ -283,6 +283,16 @@ static const struct kvctl_command key_commands[] = {
      .request = KV__REQUEST__COMMAND_KEY_SIZE,
      .fields = "key",
      .print = kvctl_show_count},
+    {.name = "usage",
+     .arguments = "[PREFIX]",
+     .options = KVCTL_OPTIONS(KVCTL_IS_PREFIX, KVCTL_LIMIT),
+     .summary = "show the largest keys and prefixes",
+     .details =
+         "Sums the sizes of all keys, or of those that begin with PREFIX, and fetches no value. "
+         "A listed prefix ends at\nthe next / : . or |; give it as PREFIX to look into it. "
+         "Each list has 10 rows, or --limit. Keys that the user\nmay not read are left out.",
+     .example = "kvctl usage session: --limit 20",
+     .run = kvctl_run_usage},
     {.name = "randomkey",
      .arguments = "",
      .options = KVCTL_OPTIONS(KVCTL_PREFIX, KVCTL_FROM, KVCTL_TO),
@@ -350,4 +360,4 @@ static const struct kvctl_command key_commands[] = {
      .example = "kvctl txn transfer.txn",
      .run = kvctl_run_txn},
 };
-const struct kvctl_group kvctl_key_group = KVCTL_GROUP("keys", key_commands);
+const struct kvctl_group kvctl_key_group = KVCTL_GROUP("keyspace", "keys", key_commands);

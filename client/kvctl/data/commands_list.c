@@ -226,4 +226,4 @@ static const struct kvctl_command list_commands[] = {
      .fill = fill_lmove,
      .print = kvctl_show_element},
 };
-const struct kvctl_group kvctl_list_group = KVCTL_GROUP("lists", list_commands);
+const struct kvctl_group kvctl_list_group = KVCTL_GROUP("lists", "lists", list_commands);

@@ -99,7 +99,7 @@ static void show_leader(struct kvctl *kvctl, const struct kv_leader *leader)
 
 static int observe(struct kvctl *kvctl)
 {
-    int64_t left = kvctl->args.set[KVCTL_COUNT] ? kvctl->args.numbers[KVCTL_COUNT] : INT64_MAX;
+    struct kvctl_stream_goal goal = kvctl_stream_goal_of(kvctl);
     struct kv_election_observer *observer;
     struct kv_leader leader;
     struct kv_error error;
@@ -111,7 +111,7 @@ static int observe(struct kvctl *kvctl)
     if (status < 0) {
         return kvctl_fail(kvctl, &error);
     }
-    while (code == KVCTL_OK && left > 0) {
+    while (code == KVCTL_OK && goal.n_left > 0) {
         status = kv_election_observe_next(observer, KVCTL_LOOK_MS, &leader, &error);
         if (kvctl_interrupted()) {
             code = kvctl_interrupt_code();
@@ -121,11 +121,12 @@ static int observe(struct kvctl *kvctl)
         if (status == 1) {
             show_leader(kvctl, &leader);
             kv_leader_free(&leader);
-            left--;
+            goal.n_left--;
             if (fflush(kvctl->out) != 0) {
                 code = kvctl_failed_write_code();
             }
         }
+        code = code ? code : kvctl_stream_check(kvctl, &goal);
     }
     kv_election_observe_close(observer);
     return code;
@@ -225,4 +226,4 @@ static const struct kvctl_command lock_commands[] = {
      .example = "kvctl elect scheduler host-a -- run-scheduler",
      .run = run_elect},
 };
-const struct kvctl_group kvctl_lock_group = KVCTL_GROUP("coordination", lock_commands);
+const struct kvctl_group kvctl_lock_group = KVCTL_GROUP("locks", "coordination", lock_commands);

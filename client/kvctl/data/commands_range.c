@@ -40,12 +40,15 @@ static bool narrow(struct listing *listing, int status, const struct kv_error *e
 }
 
 /* An empty result would pass for an empty range, so a range that was named stays refused. */
-static int end_listing(struct kvctl *kvctl, const struct listing *listing, uint64_t count)
+int kvctl_tell_partial(struct kvctl *kvctl,
+                       const struct kv_range_spec *spec,
+                       const struct kv_error *refusal,
+                       uint64_t count)
 {
-    if (is_partial(listing) && count == 0 && listing->spec->kind != KV_RANGE_ALL) {
-        return kvctl_fail(kvctl, &listing->refusal);
+    if (refusal->status != 0 && count == 0 && spec->kind != KV_RANGE_ALL) {
+        return kvctl_fail(kvctl, refusal);
     }
-    if (is_partial(listing)) {
+    if (refusal->status != 0) {
         fflush(kvctl->out);
         fprintf(kvctl->err,
                 "kvctl %s: only the keys that the user may read (kvctl whoami)\n",
@@ -70,7 +73,7 @@ static void end_object(struct kvctl_out *out, const struct listing *listing, int
 static int
 show_count(struct kvctl *kvctl, const struct listing *listing, uint64_t count, int64_t revision)
 {
-    const int code = end_listing(kvctl, listing, count);
+    const int code = kvctl_tell_partial(kvctl, listing->spec, &listing->refusal, count);
     struct kvctl_out out = kvctl_out_of(kvctl);
 
     if (code == KVCTL_OK) {
@@ -323,7 +326,7 @@ static int list_range(struct kvctl *kvctl,
     if (status != 0) {
         return status < 0 ? kvctl_fail(kvctl, &error) : KVCTL_OK;
     }
-    code = end_listing(kvctl, &listing, count);
+    code = kvctl_tell_partial(kvctl, spec, &listing.refusal, count);
     if (code == KVCTL_OK && kvctl->args.format == KVCTL_JSON) {
         begin_rows(&listing.out);
         kvctl_out_end_list(&listing.out);

@@ -417,4 +417,4 @@ static const struct kvctl_command script_commands[] = {
      .fields = "all=true",
      .print = kvctl_show_count},
 };
-const struct kvctl_group kvctl_script_group = KVCTL_GROUP("scripts", script_commands);
+const struct kvctl_group kvctl_script_group = KVCTL_GROUP("scripts", "scripts", script_commands);

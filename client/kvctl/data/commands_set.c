@@ -137,4 +137,4 @@ static const struct kvctl_command set_commands[] = {
      .fill = check_store,
      .print = kvctl_show_stored},
 };
-const struct kvctl_group kvctl_set_group = KVCTL_GROUP("sets", set_commands);
+const struct kvctl_group kvctl_set_group = KVCTL_GROUP("sets", "sets", set_commands);

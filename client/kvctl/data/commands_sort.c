@@ -69,4 +69,4 @@ static const struct kvctl_command sort_commands[] = {
      .fill = fill_sort,
      .print = print_sort},
 };
-const struct kvctl_group kvctl_sort_group = KVCTL_GROUP("sorting", sort_commands);
+const struct kvctl_group kvctl_sort_group = KVCTL_GROUP("sorting", "sorting", sort_commands);

@@ -68,7 +68,8 @@ static const struct kvctl_command stream_commands[] = {
          "COMPACTED. --exec runs a command for each event, one after the other.\nThe command gets "
          "the event as JSON on standard input, and in the variables KV_EVENT_KIND, _KEY, "
          "_VALUE,\n_REVISION, _TYPE, _VERSION and, with --prev, _PREVIOUS, if the values fit. The "
-         "watch ends with ctrl-C (exit\ncode 130), or after --count events (exit code 0).",
+         "watch ends with ctrl-C (exit\ncode 130), or after --count events (exit code 0). With "
+         "--count, --timeout ends the wait (exit code 2).",
      .example = "kvctl watch config/ --prefix",
      .run = kvctl_run_watch},
     {.name = "publish",
@@ -88,7 +89,8 @@ static const struct kvctl_command stream_commands[] = {
      .details = "Text: revision, topic, payload. --last starts with messages that are kept, --rev "
                 "with those of a revision. A\ngap, where messages are no longer kept, is reported "
                 "on standard error, and in JSON as\n{\"gap_from\":..,\"gap_to\":..}. The command "
-                "ends with ctrl-C (exit code 130), or after --count messages (exit\ncode 0).",
+                "ends with ctrl-C (exit code 130), or after --count messages (exit\ncode 0). With "
+                "--count, --timeout ends the wait (exit code 2).",
      .example = "kvctl subscribe --pattern \"chat/*\" --last 10",
      .run = kvctl_run_subscribe},
     {.name = "topics",
@@ -102,4 +104,5 @@ static const struct kvctl_command stream_commands[] = {
      .fields = "prefix",
      .print = print_topics},
 };
-const struct kvctl_group kvctl_stream_group = KVCTL_GROUP("watches and topics", stream_commands);
+const struct kvctl_group kvctl_stream_group =
+    KVCTL_GROUP("watches", "watches and topics", stream_commands);

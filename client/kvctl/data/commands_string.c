@@ -237,4 +237,4 @@ static const struct kvctl_command string_commands[] = {
      .fill = fill_setrange,
      .print = print_length},
 };
-const struct kvctl_group kvctl_string_group = KVCTL_GROUP("strings", string_commands);
+const struct kvctl_group kvctl_string_group = KVCTL_GROUP("strings", "strings", string_commands);

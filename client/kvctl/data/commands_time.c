@@ -386,4 +386,5 @@ static const struct kvctl_command time_commands[] = {
      .fill = fill_list,
      .print = print_list},
 };
-const struct kvctl_group kvctl_time_group = KVCTL_GROUP("time: expiry and leases", time_commands);
+const struct kvctl_group kvctl_time_group =
+    KVCTL_GROUP("expiry", "time: expiry and leases", time_commands);

@@ -306,4 +306,4 @@ static const struct kvctl_command xgroup_commands[] = {
      .print = print_consumers},
 };
 const struct kvctl_group kvctl_xgroup_group =
-    KVCTL_GROUP("consumer groups of stream keys", xgroup_commands);
+    KVCTL_GROUP("consumers", "consumer groups of stream keys", xgroup_commands);

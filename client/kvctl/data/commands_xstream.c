@@ -384,7 +384,7 @@ static int follow_once(struct kvctl_call *call, int64_t *n_left, bool *is_away)
     Kv__Reply *reply;
     int status;
 
-    options.deadline_ms = FOLLOW_WAIT_MS + KV_DEADLINE_DEFAULT_MS;
+    options.deadline_ms = (unsigned)call->request.stream_read->block_ms + KV_DEADLINE_DEFAULT_MS;
     status = kvctl_ask(call->kvctl->client, &call->request, &options, &reply, &error);
     if (status == 0) {
         for (size_t i = 0; i < reply->stream_read->n_streams; i++) {
@@ -412,18 +412,19 @@ static int follow_once(struct kvctl_call *call, int64_t *n_left, bool *is_away)
 
 static int follow(struct kvctl_call *call)
 {
-    const struct kvctl_args *args = call->args;
-    int64_t n_left = args->set[KVCTL_COUNT] ? args->numbers[KVCTL_COUNT] : INT64_MAX;
+    struct kvctl_stream_goal goal = kvctl_stream_goal_of(call->kvctl);
     bool is_away = false;
     int code = call->request.stream_read->n_positions == 0 ? fix_positions(call) : KVCTL_OK;
 
-    call->request.stream_read->block_ms = FOLLOW_WAIT_MS;
     kvctl_interrupts_begin();
-    while (code == KVCTL_OK && n_left > 0) {
-        code = follow_once(call, &n_left, &is_away);
-        if (code == KVCTL_OK && kvctl_interrupted()) {
-            code = kvctl_interrupt_code();
-        }
+    while (code == KVCTL_OK && goal.n_left > 0) {
+        const int64_t left_ms = goal.end_ms - kvctl_now_ms();
+
+        call->request.stream_read->block_ms = left_ms > FOLLOW_WAIT_MS ? FOLLOW_WAIT_MS
+                                              : left_ms > 0            ? (uint32_t)left_ms
+                                                                       : 1;
+        code = follow_once(call, &goal.n_left, &is_away);
+        code = code ? code : kvctl_stream_check(call->kvctl, &goal);
     }
     kvctl_interrupts_end();
     return code;
@@ -513,4 +514,5 @@ static const struct kvctl_command xstream_commands[] = {
      .fields = "key last_id",
      .print = kvctl_show_done},
 };
-const struct kvctl_group kvctl_xstream_group = KVCTL_GROUP("stream keys", xstream_commands);
+const struct kvctl_group kvctl_xstream_group =
+    KVCTL_GROUP("streams", "stream keys", xstream_commands);

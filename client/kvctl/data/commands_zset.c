@@ -479,4 +479,5 @@ static const struct kvctl_command zset_commands[] = {
      .fill = fill_store,
      .print = kvctl_show_stored},
 };
-const struct kvctl_group kvctl_zset_group = KVCTL_GROUP("sorted sets", zset_commands);
+const struct kvctl_group kvctl_zset_group =
+    KVCTL_GROUP("sorted-sets", "sorted sets", zset_commands);

@@ -35,12 +35,21 @@ int kvctl_run_keys(struct kvctl *kvctl);
 int kvctl_run_scan(struct kvctl *kvctl);
 int kvctl_fill_del(struct kvctl_call *call);
 int kvctl_print_deleted(struct kvctl_call *call, const Kv__Reply *reply);
+/* Warns that the `count` keys of a result are only the readable ones, if the whole range was
+ * refused (the status of `refusal` is not 0). Returns an exit code. */
+int kvctl_tell_partial(struct kvctl *kvctl,
+                       const struct kv_range_spec *spec,
+                       const struct kv_error *refusal,
+                       uint64_t count);
 
 /* --- subscribe.c --- */
 int kvctl_run_subscribe(struct kvctl *kvctl);
 
 /* --- txn.c --- */
 int kvctl_run_txn(struct kvctl *kvctl);
+
+/* --- usage.c --- */
+int kvctl_run_usage(struct kvctl *kvctl);
 
 /* --- watch.c --- */
 int kvctl_run_watch(struct kvctl *kvctl);
@@ -89,6 +98,15 @@ int kvctl_show_pair(struct kvctl_call *call, const Kv__KeyValue *kv);
 int kvctl_span(struct kvctl_call *call, bool ranked, Kv__ZSetSpan **ret_span);
 
 /* --- stream.c --- */
+/* When a stream ends by itself. */
+struct kvctl_stream_goal {
+    int64_t n_left; /* of --count */
+    int64_t end_ms; /* of --timeout; INT64_MAX: never */
+};
+/* Starts the time. Without --count a stream has no end, and --timeout limits only its start. */
+struct kvctl_stream_goal kvctl_stream_goal_of(const struct kvctl *kvctl);
+/* Returns the exit code after a signal or after the time; else KVCTL_OK. */
+int kvctl_stream_check(const struct kvctl *kvctl, const struct kvctl_stream_goal *goal);
 /* A stream's error, said. KVCTL_OK: there is no leader, and the stream goes on; else an exit code.
  */
 int kvctl_stream_trouble(struct kvctl *kvctl, const struct kv_error *error);

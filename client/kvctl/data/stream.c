@@ -1,5 +1,45 @@
-/* What watch, subscribe and elect --observe share. */
+/* What watch, subscribe, xread --follow and elect --observe share. */
 #include "client/kvctl/data/data.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+struct kvctl_stream_goal kvctl_stream_goal_of(const struct kvctl *kvctl)
+{
+    const struct kvctl_args *args = &kvctl->args;
+    struct kvctl_stream_goal goal = {
+        .n_left = args->set[KVCTL_COUNT] ? args->numbers[KVCTL_COUNT] : INT64_MAX,
+        .end_ms = INT64_MAX,
+    };
+
+    if (args->set[KVCTL_TIMEOUT] && args->set[KVCTL_COUNT]) {
+        goal.end_ms = kvctl_now_ms() + args->numbers[KVCTL_TIMEOUT];
+    } else if (args->set[KVCTL_TIMEOUT] && isatty(fileno(kvctl->err))) {
+        fprintf(kvctl->err,
+                "kvctl %s: runs until ctrl-C; --timeout ends it only with --count\n",
+                args->command->name);
+    }
+    return goal;
+}
+
+int kvctl_stream_check(const struct kvctl *kvctl, const struct kvctl_stream_goal *goal)
+{
+    const struct kvctl_args *args = &kvctl->args;
+
+    if (kvctl_interrupted()) {
+        return kvctl_interrupt_code();
+    }
+    if (goal->n_left == 0 || kvctl_now_ms() < goal->end_ms) {
+        return KVCTL_OK;
+    }
+    kvctl_print_line(kvctl->err,
+                     "kvctl %s: %" PRId64 " of %" PRId64 " arrived within %s (--timeout)",
+                     args->command->name,
+                     args->numbers[KVCTL_COUNT] - goal->n_left,
+                     args->numbers[KVCTL_COUNT],
+                     args->strings[KVCTL_TIMEOUT]);
+    return KVCTL_NOT_MET;
+}
 
 int kvctl_stream_trouble(struct kvctl *kvctl, const struct kv_error *error)
 {

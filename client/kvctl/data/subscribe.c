@@ -48,10 +48,10 @@ static void tell_gap(struct kvctl *kvctl, const struct kv_message_batch *batch)
 
 static int follow(struct kvctl *kvctl, struct kv_subscription *subscription)
 {
-    int64_t left = kvctl->args.set[KVCTL_COUNT] ? kvctl->args.numbers[KVCTL_COUNT] : INT64_MAX;
+    struct kvctl_stream_goal goal = kvctl_stream_goal_of(kvctl);
     struct kvctl_out out = kvctl_out_of(kvctl);
 
-    while (left > 0) {
+    while (goal.n_left > 0) {
         struct kv_message_batch *batch;
         struct kv_error error;
         int status = kv_subscription_next(subscription, KVCTL_LOOK_MS, &batch, &error);
@@ -63,9 +63,9 @@ static int follow(struct kvctl *kvctl, struct kv_subscription *subscription)
         }
         if (status == 1) {
             tell_gap(kvctl, batch);
-            for (size_t i = 0; i < batch->n_messages && left > 0; i++) {
+            for (size_t i = 0; i < batch->n_messages && goal.n_left > 0; i++) {
                 kvctl_print_message(&out, &batch->messages[i]);
-                left--;
+                goal.n_left--;
             }
             kv_message_batch_free(batch);
             if (fflush(kvctl->out) != 0 || ferror(kvctl->out)) {
@@ -73,8 +73,9 @@ static int follow(struct kvctl *kvctl, struct kv_subscription *subscription)
                 return kvctl_failed_write_code();
             }
         }
-        if (kvctl_interrupted()) {
-            return kvctl_interrupt_code();
+        code = kvctl_stream_check(kvctl, &goal);
+        if (code != KVCTL_OK) {
+            return code;
         }
     }
     return KVCTL_OK;

@@ -148,10 +148,10 @@ static int tell(struct kvctl *kvctl, const struct kv_event_batch *batch, int64_t
 
 static int follow(struct kvctl *kvctl, struct kv_watch *watch)
 {
-    int64_t left = kvctl->args.set[KVCTL_COUNT] ? kvctl->args.numbers[KVCTL_COUNT] : INT64_MAX;
+    struct kvctl_stream_goal goal = kvctl_stream_goal_of(kvctl);
     int code = KVCTL_OK;
 
-    while (code == KVCTL_OK && left > 0) {
+    while (code == KVCTL_OK && goal.n_left > 0) {
         struct kv_event_batch *batch;
         struct kv_error error;
         int status = kv_watch_next(watch, KVCTL_LOOK_MS, &batch, &error);
@@ -159,12 +159,10 @@ static int follow(struct kvctl *kvctl, struct kv_watch *watch)
         if (status < 0) {
             code = kvctl_stream_trouble(kvctl, &error);
         } else if (status == 1) {
-            code = tell(kvctl, batch, &left);
+            code = tell(kvctl, batch, &goal.n_left);
             kv_event_batch_free(batch);
         }
-        if (code == KVCTL_OK && kvctl_interrupted()) {
-            code = kvctl_interrupt_code();
-        }
+        code = code ? code : kvctl_stream_check(kvctl, &goal);
     }
     return code;
 }

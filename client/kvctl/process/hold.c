@@ -266,6 +266,30 @@ static int wait_for_signal(struct holding *holding)
     return kvctl_interrupt_code();
 }
 
+/* In `elect E -- sleep 8` the word sleep is the VALUE, and in `lock -- sleep 8` the NAME. */
+static void tell_taken(const struct kvctl *kvctl, size_t first_word)
+{
+    const char *name = kvctl->args.command->name;
+
+    kvctl_print_line(
+        kvctl->err,
+        "kvctl %s: \"%.100s\" was taken as %s; to run it, write kvctl %s %s -- COMMAND",
+        name,
+        kvctl->args.arguments[first_word - 1],
+        first_word > 1 ? "VALUE" : "NAME",
+        name,
+        first_word > 1 ? "NAME VALUE" : "NAME");
+}
+
+/* Careful scripts write `lock -- "$name" COMMAND`, and a word with a dash needs the --. */
+static bool has_early_dashes(const struct kvctl_args *args, size_t first_word)
+{
+    const char *taken = args->arguments[first_word - 1];
+
+    return taken == args->after_dashes && taken[0] != '-' &&
+           (first_word > 1 || args->n_arguments == 1);
+}
+
 int kvctl_hold(struct kvctl *kvctl, struct kv_lock *lock, size_t first_word)
 {
     const struct kvctl_args *args = &kvctl->args;
@@ -281,6 +305,9 @@ int kvctl_hold(struct kvctl *kvctl, struct kv_lock *lock, size_t first_word)
 
     holding.job.rest_ms = holding.job.grace_ms;
     holding.job.arg = &holding;
+    if (has_early_dashes(args, first_word)) {
+        tell_taken(kvctl, first_word);
+    }
     if (args->n_arguments <= first_word) {
         return wait_for_signal(&holding);
     }
@@ -291,6 +318,10 @@ int kvctl_hold(struct kvctl *kvctl, struct kv_lock *lock, size_t first_word)
     code = start(&holding, first_word);
     if (code == KVCTL_OK) {
         code = supervise(&holding);
+    } else if ((code == KVCTL_NO_COMMAND || code == KVCTL_CANNOT_RUN) &&
+               args->arguments[first_word] != args->after_dashes &&
+               !has_early_dashes(args, first_word)) {
+        tell_taken(kvctl, first_word);
     }
     kvctl_job_close(&holding.job);
     return code;

@@ -13,6 +13,7 @@ struct place {
     size_t n_name_words;
     const struct kvctl_option *option; /* that waits for its value */
     bool options_ended;
+    const struct kvctl_command *help; /* if the words began with that command */
 };
 
 static struct place find_place(const struct kvctl_line *before)
@@ -35,7 +36,7 @@ static struct place find_place(const struct kvctl_line *before)
             place.command = kvctl_words_command(place.names, place.n_words, &place.n_name_words);
             if (place.command && place.command->run == kvctl_run_help) {
                 /* Its arguments are the name of a command. */
-                place = (struct place){.command = NULL};
+                place = (struct place){.help = place.command};
             }
         } else {
             place.n_words++;
@@ -67,6 +68,22 @@ static void offer_first_words(struct kvctl_offers *offers)
         /* The commands with the same first word follow each other. */
         if (i == 0 || strncmp(kvctl_command_at(i - 1)->name, command->name, size + 1) != 0) {
             offer(offers, command->name, size, command->name[size] ? "" : command->summary);
+        }
+    }
+}
+
+static void offer_groups(struct kvctl_offers *offers)
+{
+    for (size_t g = 0; g < kvctl_n_groups; g++) {
+        const struct kvctl_group *group = kvctl_groups[g];
+        const size_t size = strlen(group->name);
+        bool is_first_word = false;
+
+        for (size_t i = 0; i < group->n_commands; i++) {
+            is_first_word |= strncmp(group->commands[i].name, group->name, size) == 0;
+        }
+        if (!is_first_word) {
+            offer(offers, group->name, size, group->title);
         }
     }
 }
@@ -199,7 +216,7 @@ enum kvctl_wanted kvctl_offer(const struct kvctl_line *before, struct kvctl_offe
         place.option = equals ? kvctl_word_option(place.command, offers->word) : NULL;
         if (!place.option ||
             (place.option->type == KVCTL_FLAG && place.option->id != KVCTL_IS_PREFIX)) {
-            offer_options(offers, place.command);
+            offer_options(offers, place.command ? place.command : place.help);
             return KVCTL_WANTS_NO_MORE;
         }
         offers->lead = (size_t)(equals + 1 - offers->word);
@@ -212,6 +229,9 @@ enum kvctl_wanted kvctl_offer(const struct kvctl_line *before, struct kvctl_offe
     }
     if (place.n_words == 0) {
         offer_first_words(offers);
+        if (place.help) {
+            offer_groups(offers);
+        }
     } else if (place.n_words == 1) {
         offer_second_words(offers, place.names[0]);
     }

@@ -35,7 +35,10 @@ def offers(line, **variables):
 
 def test_all_commands_and_options_are_offered():
     commands = re.findall(r"^  ([a-z]\w*)", run("", "help"), re.MULTILINE)
-    assert sorted(offers("")) == sorted(offers("help ")) == sorted(set(commands))
+    assert sorted(offers("")) == sorted(set(commands))
+    topics = offers("help ")
+    assert set(topics) > {*commands, "hashes"} and len(topics) == len(set(topics))
+    assert offers("help --sea") == ["--search"]
     for command in ("put", "import", "lock", "ls"):
         options = re.findall(r"^  (?:-.,|   ) (--\S+)", run("", "help", command), re.MULTILINE)
         assert sorted(offers(f"{command} --")) == sorted(options)

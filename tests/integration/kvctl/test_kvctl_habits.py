@@ -208,3 +208,15 @@ def test_del_all_asks_on_a_terminal(kvctl, endpoints, tmp_path):
             terminal.type(f"kvctl del {words}; echo code $?")
             terminal.shows("code 0\nREADY> ")
             assert kvctl("count") == "0\n"
+
+
+def test_a_program_that_is_taken_as_an_argument(endpoints):
+    for line, code, taken in (("elect e -- sleep 8", 127, '"sleep" was taken as VALUE'),
+                              ("elect e sleep 8", 127, '"sleep" was taken as VALUE'),
+                              ("elect e -- env true", 0, '"env" was taken as VALUE'),
+                              ("lock -- sleep 8", 127, '"sleep" was taken as NAME'),
+                              ("elect e me -- 8", 127, ""), ("lock -- name true", 0, "")):
+        result = subprocess.run([KVCTL, "-e", endpoints, *line.split()], capture_output=True,
+                                text=True, timeout=PATIENCE_S)
+        assert (result.returncode, result.stdout) == (code, "")
+        assert taken in result.stderr and result.stderr.count("taken") == bool(taken)

@@ -46,7 +46,7 @@ def test_a_replacement_and_a_lost_majority(tmp_path):
             assert (kvctl(founders, "member", "wait", "--removed", "3")[0], wait.wait()) == (0, 0)
         second.kill()
         fourth.kill()
-        assert kvctl([first], "member", "wait", "--removed", "3", "--serializable", "-t", "1s")[0] == 3
+        assert kvctl([first], "member", "wait", "--removed=3", "--serializable", "-t", "1s")[0] == 3
         for option, value in ("--voters", "0"), ("--voters", "99"), ("--removed", "3,x"):
             code, text = kvctl([first], "member", "wait", option, value)
             assert code == 1 and option in text

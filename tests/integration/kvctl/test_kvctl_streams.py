@@ -264,3 +264,13 @@ def test_the_loss_of_the_majority_is_said(tmp_path):
             assert len(watch.wait_lines(2)) == 2
             subscribe.wait_lines(1)
             assert observe.end() == 130
+
+
+@pytest.mark.parametrize("line, n_lines", [("watch idle", 0), ("subscribe idle", 0),
+                                           ("xread idle --follow", 0), ("elect idle --observe", 1)])
+def test_timeout_ends_the_wait_for_a_count(endpoints, tmp_path, line, n_lines):
+    with Staying(endpoints, tmp_path, *line.split(), "-t", "1s") as endless:
+        result = run_kvctl(endpoints, *line.split(), "--count", "2", "-t", "1500ms")
+        assert (result.returncode, result.stdout.count("\n")) == (2, n_lines)
+        assert f"{n_lines} of 2 arrived within 1500ms" in result.stderr
+        assert (endless.end(), endless.errors()) == (130, "")

@@ -252,3 +252,22 @@ def test_the_shell_keeps_no_password(site):
         terminal.shows("OK")
         enter("get a\t", r"\n1\n")
     assert (site.folder / "history").read_text() == "get ada/notes \n"
+
+
+def test_usage_shows_only_readable_keys(site):
+    site.add_user("sized", "read --prefix sized/own/", "write --prefix sized/other/")
+    site.script("root", "put sized/own/a 1", "put sized/other/b 2")
+    for prefix, is_partial in ("", True), ("sized/", True), ("sized/own/", False):
+        output, errors = site.run("sized", f"usage {prefix} --json")
+        usage = json.loads(output)
+        assert [row["key"] for row in usage["largest_keys"]] == ["sized/own/a"]
+        assert usage["keys"] == 1 and "other" not in output
+        assert usage.get("partial", False) == ("may read" in errors) == is_partial
+    assert site.run("sized", "usage sized/other/", code=4)[0] == ""
+    assert "log in first" in site.run("", "usage", code=4)[1]
+
+
+def test_member_wait_needs_only_a_login(site):
+    site.add_user("waiter")
+    assert site.run("waiter", "member wait")[0] == "OK\n"
+    assert "waiting" not in site.run("", "member wait", code=4)[1]
