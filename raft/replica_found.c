@@ -157,6 +157,17 @@ void kv_replica_found_on_met(struct kv_replica *r,
     }
 }
 
+/* A node that has joined may have the very id that the first members give to its address. */
+static void
+on_refused_answer(struct kv_replica *r, uint64_t peer_id, const struct kv_net_identity *theirs)
+{
+    for (size_t i = 0; i < r->identity.n_founders; i++) {
+        if (r->identity.founders[i].id == peer_id) {
+            kv_replica_found_on_met(r, r->identity.founders[i].address, theirs);
+        }
+    }
+}
+
 enum kv_net_verdict kv_replica_judge_hello(void *arg,
                                            uint64_t peer_id,
                                            const struct kv_net_identity *theirs,
@@ -182,6 +193,9 @@ enum kv_net_verdict kv_replica_judge_hello(void *arg,
         r->is_announcement_due = r->is_announcement_due || has_changed;
         return KV_NET_WAIT;
     case KV_HEARD_REFUSED:
+        if (is_answer && r->identity.cluster_id == 0 && theirs->cluster_id != 0) {
+            on_refused_answer(r, peer_id, theirs);
+        }
         return KV_NET_REFUSE;
     case KV_HEARD_LOST:
         /* Whoever dials us may be of another cluster: only the members that we dial count. */

@@ -5,6 +5,7 @@ import contextlib
 import pathlib
 import shutil
 
+import joiners
 import pytest
 from kvcluster import HOST, free_ports, kv, wait_until
 from peer_tls import TlsCluster, TlsNode
@@ -119,3 +120,16 @@ def test_the_same_node_is_lost_again_during_its_replacement(cluster):
     become(first, "1 4 6")
     first.kill()
     cluster.wait_replicated(second)
+
+
+def test_members_may_name_the_nodes_that_joined(tmp_path):
+    with joiners.Joiners(tmp_path) as nodes:
+        first = nodes.new().start()
+        second = nodes.new().join(first)
+        joiners.become(first, "1 2s")
+        third = nodes.new().join(first)
+        for node in second, third:
+            joiners.become(node, "1 2 3")
+        lose(first)
+        first.start("--rejoin", f"--members=1={first.peer},2={second.peer},3={third.peer}")
+        joiners.become(second, "2 3 4")
