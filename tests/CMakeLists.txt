@@ -179,6 +179,8 @@ foreach(file ${pytest_files})
         kv_add_pytest(packages ${file} 3000 ${alone})
     elseif(file MATCHES "/test_(redis_clients|memcached_clients|node_core|etcd_apiserver|django_batches|sidekiq)")
         kv_add_pytest(clients ${file} 300 ${alone})
+    elseif(file MATCHES "/test_chart")
+        kv_add_pytest(clients ${file} 1200 ${early})
     elseif(file MATCHES "/test_released")
         # It builds the releases, once.
         kv_add_pytest(released ${file} 900 ${early})
