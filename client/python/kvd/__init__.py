@@ -4,11 +4,12 @@
         client.put("greeting", "hello")
         print(client.get("greeting"))
 
-AsyncClient has the same methods for asyncio. docs/guide/python.md is the manual.
+AsyncClient has the same methods for asyncio. TextClient and AsyncTextClient return str instead of
+bytes. kvd.testing starts a node for tests. docs/guide/python.md is the manual.
 """
 
-from .blocking import Client, Election, Lease, Lock, Scan, Stream
-from .client import AsyncClient
+from .blocking import Client, Election, Lease, Lock, Scan, Stream, TextClient
+from .client import AsyncClient, AsyncTextClient
 from .commands.admin import right
 from .commands.bits import bit_field
 from .commands.geo import Place
@@ -50,7 +51,7 @@ from .lease import AsyncLease, LeaseState
 from .lock import AsyncElection, AsyncLock
 from .scan import AsyncScan
 from .stream import AsyncStream
-from .txn import Branch, Committed, Condition, Pending, Transaction, when
+from .txn import Branch, Committed, Condition, Pending, TextTransaction, Transaction, when
 from .values import (
     Batch,
     Bytes,
@@ -79,6 +80,7 @@ __all__ = [
     "AsyncLock",
     "AsyncScan",
     "AsyncStream",
+    "AsyncTextClient",
     "Batch",
     "Branch",
     "Busy",
@@ -128,6 +130,8 @@ __all__ = [
     "Scored",
     "ScriptError",
     "Stream",
+    "TextClient",
+    "TextTransaction",
     "Timeout",
     "TooLarge",
     "Transaction",

@@ -13,8 +13,9 @@ import weakref
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from typing import Any, Generic, Self, TypeVar
 
-from .client import ENDPOINT_DEFAULT, TIMEOUT_DEFAULT, AsyncClient, Commands
+from .client import ENDPOINT_DEFAULT, TIMEOUT_DEFAULT, BaseAsyncClient, Commands
 from .commands.base import Feed, Op, Pages
+from .decoding import S, as_text
 from .errors import ClientClosed, client_closed
 from .lease import AsyncLease, LeaseState
 from .lock import TTL_DEFAULT, AsyncElection, AsyncLock
@@ -26,7 +27,7 @@ from .values import Batch, Bytes, Duration, Leader
 T = TypeVar("T")
 
 
-def _serve(loop: asyncio.AbstractEventLoop, client: AsyncClient) -> None:
+def _serve(loop: asyncio.AbstractEventLoop, client: BaseAsyncClient[Any]) -> None:
     """Runs the loop until it is stopped, and then until all calls have ended."""
     with asyncio.Runner(loop_factory=lambda: loop) as runner:
         runner.get_loop().run_forever()
@@ -38,7 +39,7 @@ def _serve(loop: asyncio.AbstractEventLoop, client: AsyncClient) -> None:
 class _Worker:
     """The thread. It ends with `close`, or when no object uses it any more."""
 
-    def __init__(self, client: AsyncClient) -> None:
+    def __init__(self, client: BaseAsyncClient[Any]) -> None:
         self._pid = os.getpid()
         self._mutex = threading.Lock()
         self._loop = loop = asyncio.new_event_loop()
@@ -179,15 +180,15 @@ class Lease:
         self.revoke()
 
 
-class Lock:
+class Lock(Generic[S]):
     """A place in the queue of a lock. Each holder needs its own. See AsyncLock."""
 
-    def __init__(self, worker: _Worker, inner: AsyncLock) -> None:
+    def __init__(self, worker: _Worker, inner: AsyncLock[S]) -> None:
         self._worker = worker
         self._inner = inner
 
     @property
-    def key(self) -> bytes:
+    def key(self) -> S:
         """The entry in the queue."""
         return self._inner.key
 
@@ -227,32 +228,32 @@ class Lock:
         self._worker.run(self._inner.__aexit__(kind))
 
 
-class Election(Lock):
+class Election(Lock[S]):
     """An exclusive lock whose holder leads, and tells others a value. `acquire` campaigns."""
 
-    _inner: AsyncElection
+    _inner: AsyncElection[S]
 
     def proclaim(self, value: Bytes) -> None:
         """Changes the leader's value. Raises LockLost if this candidate does not lead."""
         self._worker.run(self._inner.proclaim(value))
 
-    def leader(self) -> Leader | None:
+    def leader(self) -> Leader[S] | None:
         """Returns the candidate that leads now, or None."""
         return self._worker.run(self._inner.leader())
 
-    def observe(self) -> Iterator[Leader | None]:
+    def observe(self) -> Iterator[Leader[S] | None]:
         """Yields the leader, or None, now and after each change. It may skip short terms."""
         leaders = self._inner.observe()
 
-        async def step() -> Leader | None:
+        async def step() -> Leader[S] | None:
             return await anext(leaders)
 
         while True:
             yield self._worker.run(step())
 
 
-class Client(Commands):
-    """A client of a cluster, for any number of threads. The options are those of AsyncClient."""
+class BaseClient(Commands[S]):
+    """The base of Client and TextClient."""
 
     def __init__(
         self,
@@ -268,7 +269,7 @@ class Client(Commands):
         session_ttl: Duration | None = None,
         stay: bool = False,
     ) -> None:
-        self._inner = AsyncClient(
+        self._inner: BaseAsyncClient[S] = BaseAsyncClient(
             endpoints,
             timeout=timeout,
             tls=tls,
@@ -280,6 +281,7 @@ class Client(Commands):
             session_ttl=session_ttl,
             stay=stay,
         )
+        self._inner._decode = self._decode
         self._worker = _Worker(self._inner)
 
     def with_options(
@@ -308,7 +310,7 @@ class Client(Commands):
         value: Bytes = b"",
         ttl: Duration = TTL_DEFAULT,
         timeout: Duration | None = None,
-    ) -> Lock:
+    ) -> Lock[S]:
         """Makes a lock: exclusive, `shared` with other readers, or one of so many `permits`.
 
         Others wait `ttl` for a holder that has crashed. `timeout` is that of a `with` statement.
@@ -325,7 +327,7 @@ class Client(Commands):
         *,
         ttl: Duration = TTL_DEFAULT,
         timeout: Duration | None = None,
-    ) -> Election:
+    ) -> Election[S]:
         """Makes a candidate with this value, or an observer."""
         return Election(self._worker, self._inner.election(name, value, ttl=ttl, timeout=timeout))
 
@@ -347,3 +349,16 @@ class Client(Commands):
 
     def _follow(self, feed: Feed[T]) -> Stream[T]:
         return Stream(self._worker, self._inner._follow(feed))
+
+
+class Client(BaseClient[bytes]):
+    """A client of a cluster, for any number of threads. The options are those of AsyncClient."""
+
+
+class TextClient(BaseClient[str]):
+    """A Client that returns keys and values as str. Dumps and messages of kv.proto keep bytes.
+
+    A byte that is not UTF-8 becomes a surrogate, as in os.fsdecode, and is sent as that byte again.
+    """
+
+    _decode = staticmethod(as_text)

@@ -6,7 +6,7 @@ import copy
 import ssl
 import time
 from collections.abc import Iterable
-from typing import Self, TypeVar
+from typing import Self, TypeVar, cast
 
 from . import kv_pb2 as pb
 from .commands import AdminCommands, DataCommands, StreamCommands
@@ -14,6 +14,7 @@ from .commands.base import Feed, Op, Pages
 from .core import limits
 from .core.link import parse_endpoints
 from .core.session import Options
+from .decoding import S, as_bytes, as_text
 from .driver import Driver
 from .errors import Error, OutcomeUnknown
 from .lease import AsyncLease
@@ -44,23 +45,12 @@ def _check_login(user: str | None, password: Bytes | None) -> None:
         raise ValueError(f"a password has 1 to {limits.PASSWORD_BYTES_MAX} bytes")
 
 
-class Commands(DataCommands, TransactionCommands, StreamCommands, AdminCommands):
+class Commands(DataCommands[S], TransactionCommands, StreamCommands[S], AdminCommands[S]):
     """All commands of a client."""
 
 
-class AsyncClient(Commands):
-    """A client of a cluster, for the tasks of one event loop. It connects with its first call.
-
-    endpoints: "host:port,host:port", or a list. The client learns the other members.
-    timeout: of each call, with all its retries.
-    tls: a context, such as kvd.tls_context(...) makes.
-    user, password: the login. Later connections use a token, which the client renews.
-    token: the `token` of another client, instead of a password. It is not renewed.
-    name: for the logs of the nodes.
-    exactly_once: False saves the session; a write whose answer is lost raises OutcomeUnknown.
-    session_ttl: for how long the client can be disconnected and still repeat its writes.
-    stay: uses the named endpoints, even if another node leads.
-    """
+class BaseAsyncClient(Commands[S]):
+    """The base of AsyncClient and AsyncTextClient."""
 
     def __init__(
         self,
@@ -130,7 +120,7 @@ class AsyncClient(Commands):
         value: Bytes = b"",
         ttl: Duration = TTL_DEFAULT,
         timeout: Duration | None = None,
-    ) -> AsyncLock:
+    ) -> AsyncLock[S]:
         """Makes a lock: exclusive, `shared` with other readers, or one of so many `permits`.
 
         Others wait `ttl` for a holder that has crashed. `timeout` is that of a `with` statement.
@@ -144,7 +134,7 @@ class AsyncClient(Commands):
         *,
         ttl: Duration = TTL_DEFAULT,
         timeout: Duration | None = None,
-    ) -> AsyncElection:
+    ) -> AsyncElection[S]:
         """Makes a candidate with this value, or an observer."""
         return AsyncElection(self, name, value, ttl, timeout)
 
@@ -157,6 +147,11 @@ class AsyncClient(Commands):
 
     async def __aexit__(self, *exception: object) -> None:
         await self.close()
+
+    def _with_bytes(self) -> BaseAsyncClient[bytes]:
+        view = cast("BaseAsyncClient[bytes]", copy.copy(self))
+        view._decode = as_bytes
+        return view
 
     async def _run(self, op: Op[T]) -> T:
         if op.block:
@@ -184,3 +179,24 @@ class AsyncClient(Commands):
 
     def _follow(self, feed: Feed[T]) -> AsyncStream[T]:
         return AsyncStream(self._driver, feed, self._timeout)
+
+
+class AsyncClient(BaseAsyncClient[bytes]):
+    """A client of a cluster, for the tasks of one event loop. It connects with its first call.
+
+    endpoints: "host:port,host:port", or a list. The client learns the other members.
+    timeout: of each call, with all its retries.
+    tls: a context, such as kvd.tls_context(...) makes.
+    user, password: the login. Later connections use a token, which the client renews.
+    token: the `token` of another client, instead of a password. It is not renewed.
+    name: for the logs of the nodes.
+    exactly_once: False saves the session; a write whose answer is lost raises OutcomeUnknown.
+    session_ttl: for how long the client can be disconnected and still repeat its writes.
+    stay: uses the named endpoints, even if another node leads.
+    """
+
+
+class AsyncTextClient(BaseAsyncClient[str]):
+    """An AsyncClient that returns keys and values as str. See TextClient."""
+
+    _decode = staticmethod(as_text)

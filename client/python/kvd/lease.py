@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import enum
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Self
+from typing import TYPE_CHECKING, Any, Self
 
 from . import kv_pb2 as pb
 from .core.keeper import Kept
@@ -15,7 +15,7 @@ from .stream import Signal
 from .values import Duration, to_ms
 
 if TYPE_CHECKING:
-    from .client import AsyncClient
+    from .client import BaseAsyncClient
 
 
 class LeaseState(enum.Enum):
@@ -30,7 +30,7 @@ class AsyncLease:
     Use it with `async with`, or call `grant` and `revoke`.
     """
 
-    def __init__(self, client: AsyncClient, ttl: Duration) -> None:
+    def __init__(self, client: BaseAsyncClient[Any], ttl: Duration) -> None:
         self._client = client
         self._ttl = to_ms(ttl)
         self._kept: Kept | None = None

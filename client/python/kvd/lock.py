@@ -8,10 +8,11 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import AsyncGenerator
-from typing import TYPE_CHECKING, Self
+from typing import TYPE_CHECKING, Generic, Self
 
 from . import kv_pb2 as pb
 from .core import limits
+from .decoding import S
 from .errors import (
     Compacted,
     Error,
@@ -37,7 +38,7 @@ from .values import (
 )
 
 if TYPE_CHECKING:
-    from .client import AsyncClient
+    from .client import BaseAsyncClient
 
 NAME_BYTES_MAX = 4077  # a key has 4096, of which an entry takes 19
 PERMITS_MAX = 4096
@@ -59,14 +60,14 @@ def _folder_of(name: Bytes) -> bytes:
     return packed + b"/"
 
 
-def _kind_of(entry: Entry, folder: bytes) -> bytes | None:
+def _kind_of(entry: Entry[bytes], folder: bytes) -> bytes | None:
     if entry.lease_id and entry.key == b"%s%x" % (folder, entry.lease_id):
         return EXCLUSIVE  # of an etcd client
     match = _ENTRY.fullmatch(entry.key, len(folder))
     return match[1] if match else None
 
 
-class AsyncLock:
+class AsyncLock(Generic[S]):
     """A place in the queue of a lock, shared with all other clients. Each holder needs its own.
 
     `async with` raises LockTimeout if the lock is not acquired in time, and at its end LockLost
@@ -75,7 +76,7 @@ class AsyncLock:
 
     def __init__(
         self,
-        client: AsyncClient,
+        client: BaseAsyncClient[S],
         name: Bytes,
         value: Bytes,
         ttl: Duration,
@@ -86,7 +87,8 @@ class AsyncLock:
         if permits is not None and (shared or not 0 < permits <= PERMITS_MAX):
             raise ValueError(f"a semaphore has 1 to {PERMITS_MAX} permits, and is not shared")
         # A stale read could show an empty queue.
-        self._client = client.with_options(serializable=False)
+        self._client = client._with_bytes().with_options(serializable=False)
+        self._decode = client._decode
         self._folder = _folder_of(name)
         self._value = to_bytes(value)
         self._ttl = ttl
@@ -96,10 +98,14 @@ class AsyncLock:
         self._lease = AsyncLease(self._client, ttl)
         self._is_busy = False
         self._guardian: asyncio.Task[None] | None = None
-        self.key = b""
-        """The entry in the queue."""
+        self._key = b""
         self.token = 0
         """The fencing token: greater than those of all earlier holders."""
+
+    @property
+    def key(self) -> S:
+        """The entry in the queue."""
+        return self._decode(self._key)
 
     @property
     def state(self) -> LeaseState:
@@ -118,7 +124,7 @@ class AsyncLock:
         """The condition of a transaction that this holder still has the lock."""
         if not self.token:
             raise RuntimeError("the lock was never acquired")
-        return when(self.key).create_revision == self.token
+        return when(self._key).create_revision == self.token
 
     async def acquire(self, timeout: Duration | None = None) -> bool:
         """Waits for the lock, by default without an end. With the timeout 0 it tries once."""
@@ -156,7 +162,7 @@ class AsyncLock:
             if not is_ours and lease._kept:
                 revoked = lease._end()
         if is_ours:
-            self._lease, self.key, self.token = lease, key, token
+            self._lease, self._key, self.token = lease, key, token
         elif is_ours is False:
             await revoked
         return is_ours
@@ -205,7 +211,7 @@ class AsyncLock:
         """Loses the lock when its entry is deleted, or cannot be read any more."""
         await asyncio.sleep(WATCH_AFTER)
         revision, failures = self.token, 0
-        why = error_of(pb.NOT_FOUND, f"the entry {self.key!r} was deleted")
+        why = error_of(pb.NOT_FOUND, f"the entry {self._key!r} was deleted")
         while True:
             try:
                 if failures:
@@ -225,20 +231,20 @@ class AsyncLock:
 
     async def _read_entry(self) -> int:
         """Returns a revision at which the entry exists, or 0."""
-        scan = self._client.range(prefix(self.key), keys_only=True)
+        scan = self._client.range(prefix(self._key), keys_only=True)
         tokens = {entry.key: entry.create_revision async for entry in scan}
-        return scan.revision if tokens.get(self.key) == self.token else 0
+        return scan.revision if tokens.get(self._key) == self.token else 0
 
     async def _watch_entry(self, lease: AsyncLease, revision: int) -> None:
         """Returns when the entry is gone."""
         client = self._client
-        async with client.watch(self.key, start_revision=revision + 1, keys_only=True) as watch:
+        async with client.watch(self._key, start_revision=revision + 1, keys_only=True) as watch:
             async for event in watch:
                 if event.kind is not EventKind.PUT or event.entry.create_revision != self.token:
                     return
                 if event.entry.lease_id != lease.id:
                     # An entry without its lease would outlive a holder that crashes.
-                    attach = pb.Expire(key=self.key, lease_id=lease.id)
+                    attach = pb.Expire(key=self._key, lease_id=lease.id)
                     client._driver.send_aside(pb.Request(expire=attach), client._timeout)
 
     async def release(self) -> bool:
@@ -266,33 +272,33 @@ class AsyncLock:
             raise LockLost(pb.NOT_FOUND, f"{self._folder[:-1]!r} may have had another holder")
 
 
-class AsyncElection(AsyncLock):
+class AsyncElection(AsyncLock[S]):
     """An exclusive lock whose holder leads, and tells others a value. `acquire` campaigns."""
 
     async def proclaim(self, value: Bytes) -> None:
         """Changes the leader's value. Raises LockLost if this candidate does not lead."""
         txn = Transaction(self.guard)
-        txn.then.put(self.key, value, keep_expiry=True)
+        txn.then.put(self._key, value, keep_expiry=True)
         if not await self._client.commit(txn):
             raise LockLost(pb.CONDITION_FAILED, "this candidate does not lead any more")
 
-    async def _read_leader(self) -> tuple[Leader | None, int]:
+    async def _read_leader(self) -> tuple[Leader[S] | None, int]:
         scan = self._client.range(prefix(self._folder))
         candidates = [
-            Leader(entry.key, entry.value, entry.create_revision)
+            Leader(self._decode(entry.key), self._decode(entry.value), entry.create_revision)
             async for entry in scan
             if _kind_of(entry, self._folder) == EXCLUSIVE
         ]
         candidates.sort(key=lambda leader: leader.token)
         return next(iter(candidates), None), scan.revision
 
-    async def leader(self) -> Leader | None:
+    async def leader(self) -> Leader[S] | None:
         """Returns the candidate that leads now, or None."""
         return (await self._read_leader())[0]
 
-    async def observe(self) -> AsyncGenerator[Leader | None, None]:
+    async def observe(self) -> AsyncGenerator[Leader[S] | None, None]:
         """Yields the leader, or None, now and after each change. It may skip short terms."""
-        told: list[Leader | None] = []
+        told: list[Leader[S] | None] = []
         while True:
             try:
                 leader, revision = await self._read_leader()

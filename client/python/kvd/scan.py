@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from .commands.base import Op, Pages
 
 if TYPE_CHECKING:
-    from .client import AsyncClient
+    from .client import BaseAsyncClient
 
 T = TypeVar("T")
 PAGE_ITEMS = 1000  # bounds the work of a loop that ends early
@@ -21,7 +21,7 @@ class AsyncScan(Generic[T]):
     its revision is compacted meanwhile.
     """
 
-    def __init__(self, client: AsyncClient, pages: Pages[T]) -> None:
+    def __init__(self, client: BaseAsyncClient[Any], pages: Pages[T]) -> None:
         if pages.limit is not None and pages.limit < 0:
             raise ValueError(f"a limit of {pages.limit}: it must not be negative")
         self._client = client

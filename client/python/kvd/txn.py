@@ -9,6 +9,7 @@ from typing import Any, Generic, TypeVar
 from . import kv_pb2 as pb
 from .commands import DataCommands
 from .commands.base import Op, Pages, command
+from .decoding import Decode, Returns, S, as_bytes, as_text
 from .errors import Error, error_of, text_of
 from .values import Bytes, KeyRange, Type, to_bytes, to_range
 
@@ -131,25 +132,35 @@ class Committed:
         return self.succeeded
 
 
-class Transaction:
-    """Runs the commands of `then` if all conditions are true, and else those of `otherwise`.
-
-    A command that fails aborts the whole, also a `get` of an absent key. With `each_alone` only
-    that command is taken back.
-    """
+class BaseTransaction(Returns[S]):
+    """The base of Transaction and TextTransaction."""
 
     def __init__(self, *conditions: Condition, each_alone: bool = False) -> None:
         if not all(isinstance(condition, Condition) for condition in conditions):
             raise TypeError("a transaction takes conditions such as kvd.when(key).exists()")
         self._compares = [condition.compare for condition in conditions]
         self._each_alone = each_alone
-        self.then = Branch()
-        self.otherwise = Branch()
+        self.then = Branch(self._decode)
+        self.otherwise = Branch(self._decode)
+
+
+class Transaction(BaseTransaction[bytes]):
+    """Runs the commands of `then` if all conditions are true, and else those of `otherwise`.
+
+    A command that fails aborts the whole, also a `get` of an absent key. With `each_alone` only
+    that command is taken back.
+    """
+
+
+class TextTransaction(BaseTransaction[str]):
+    """A Transaction whose commands return keys and values as str."""
+
+    _decode = staticmethod(as_text)
 
 
 class TransactionCommands:
     @command
-    def commit(self, txn: Transaction) -> Op[Committed]:
+    def commit(self, txn: BaseTransaction[Any]) -> Op[Committed]:
         """Runs a transaction. In a branch of another one it nests."""
         then, otherwise = list(txn.then._pending), list(txn.otherwise._pending)
 
@@ -171,10 +182,11 @@ class TransactionCommands:
         return Op(pb.Request(txn=packed), decode)
 
 
-class Branch(DataCommands, TransactionCommands):
+class Branch(DataCommands[S], TransactionCommands):
     """Collects commands. Each returns a Pending instead of its result."""
 
-    def __init__(self) -> None:
+    def __init__(self, decode: Decode[S] = as_bytes) -> None:
+        self._decode = decode
         self._pending: list[Pending[Any]] = []
 
     def _run(self, op: Op[T]) -> Pending[T]:

@@ -7,9 +7,10 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Generic, NamedTuple, Self, TypeVar
+from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
 
 from . import kv_pb2 as pb
+from .decoding import ERRORS, Decode, S, as_bytes
 from .xvalues import XEntry, XId
 
 T = TypeVar("T")
@@ -23,7 +24,7 @@ Duration = float | timedelta
 
 def to_bytes(value: Bytes) -> bytes:
     if isinstance(value, str):
-        return value.encode()
+        return value.encode(errors=ERRORS)
     if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value)
     raise TypeError(f"keys and values are str or bytes, not {type(value).__name__}")
@@ -97,11 +98,11 @@ class EventKind(enum.IntEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class Entry(Generic[S]):
     """A key with its value and metadata. The value of a collection is empty."""
 
-    key: bytes
-    value: bytes
+    key: S
+    value: S
     type: Type
     create_revision: int
     mod_revision: int
@@ -112,10 +113,10 @@ class Entry:
     elements: int
 
     @classmethod
-    def of(cls, kv: pb.KeyValue) -> Self:
+    def of(cls, kv: pb.KeyValue, decode: Decode[S] = as_bytes) -> Entry[S]:
         return cls(
-            kv.key,
-            kv.value,
+            decode(kv.key),
+            decode(kv.value),
             Type(kv.type),
             kv.create_revision,
             kv.mod_revision,
@@ -127,28 +128,34 @@ class Entry:
         )
 
 
-class Version(NamedTuple):
+class Version(NamedTuple, Generic[S]):
     """A change of a key. After a deletion `entry` is None."""
 
     revision: int
-    entry: Entry | None
+    entry: Entry[S] | None
 
 
-class Scored(NamedTuple):
-    member: bytes
+class Scored(NamedTuple, Generic[S]):
+    member: S
     score: float
 
 
-def to_scored(result: pb.ZSetMembersResult | pb.Event) -> list[Scored]:
-    return [Scored(member.member, member.score) for member in result.members]
+def to_scored(result: pb.ZSetMembersResult | pb.Event, decode: Decode[S]) -> list[Scored[S]]:
+    return [Scored(decode(member.member), member.score) for member in result.members]
 
 
 @dataclass(frozen=True)
-class Popped(Generic[T]):
+class Popped(Generic[T, S]):
     """What a pop has taken, and from which key."""
 
-    key: bytes
+    key: S
     items: list[T]
+
+    if not TYPE_CHECKING:
+
+        def __class_getitem__(cls, types):
+            """Accepts Popped[T] also before Python 3.13, where S has no default."""
+            return super().__class_getitem__(types if isinstance(types, tuple) else (types, bytes))
 
 
 @dataclass(frozen=True)
@@ -164,26 +171,26 @@ class Permit:
 
 
 @dataclass(frozen=True, slots=True)
-class Event:
+class Event(Generic[S]):
     """What one revision did to one key. Of a deleted key `entry` has only key and mod_revision."""
 
     kind: EventKind
-    entry: Entry
-    previous: Entry | None
-    fields: dict[bytes, bytes]  # of a hash, that were set
-    elements: list[bytes]  # of a list or set, that were added
-    members: list[Scored]  # of a sorted set, that are new or have a new score
-    removed: list[bytes]
+    entry: Entry[S]
+    previous: Entry[S] | None
+    fields: dict[S, S]  # of a hash, that were set
+    elements: list[S]  # of a list or set, that were added
+    members: list[Scored[S]]  # of a sorted set, that are new or have a new score
+    removed: list[S]
     replaced: bool  # no elements are named: read the collection at this revision
-    added: Sequence[XEntry] = ()  # to a stream key
+    added: Sequence[XEntry[S]] = ()  # to a stream key
     removed_ids: Sequence[XId] = ()  # of its entries that were deleted or trimmed
 
     @property
-    def key(self) -> bytes:
+    def key(self) -> S:
         return self.entry.key
 
     @property
-    def value(self) -> bytes:
+    def value(self) -> S:
         return self.entry.value
 
     @property
@@ -191,25 +198,25 @@ class Event:
         return self.entry.mod_revision
 
     @classmethod
-    def of(cls, event: pb.Event) -> Self:
+    def of(cls, event: pb.Event, decode: Decode[S] = as_bytes) -> Event[S]:
         return cls(
             EventKind(event.kind),
-            Entry.of(event.kv),
-            Entry.of(event.previous) if event.HasField("previous") else None,
-            {field.name: field.value for field in event.fields},
-            list(event.elements),
-            to_scored(event),
-            list(event.removed),
+            Entry.of(event.kv, decode),
+            Entry.of(event.previous, decode) if event.HasField("previous") else None,
+            {decode(field.name): decode(field.value) for field in event.fields},
+            list(map(decode, event.elements)),
+            to_scored(event, decode),
+            list(map(decode, event.removed)),
             event.replaced,
-            tuple(XEntry.of(entry, event.kv.key) for entry in event.entries),
+            tuple(XEntry.of(entry, event.kv.key, decode) for entry in event.entries),
             tuple(map(XId.of, event.removed_ids)),
         )
 
 
 @dataclass(frozen=True, slots=True)
-class Message:
-    topic: bytes
-    payload: bytes
+class Message(Generic[S]):
+    topic: S
+    payload: S
     revision: int
 
 
@@ -224,9 +231,9 @@ class Batch(Generic[T]):
 
 
 @dataclass(frozen=True)
-class Leader:
+class Leader(Generic[S]):
     """The candidate that leads an election."""
 
-    key: bytes
-    value: bytes
+    key: S
+    value: S
     token: int

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Generic, NamedTuple
 
 from . import kv_pb2 as pb
+from .decoding import Decode, S, as_bytes
 
 ID_PART_MAX = 2**64 - 1
 
@@ -41,43 +42,46 @@ def to_id(value: IdLike, sequence: int = 0) -> pb.StreamId:
 
 
 @dataclass(frozen=True, slots=True)
-class XEntry:
+class XEntry(Generic[S]):
     """An entry of a stream key."""
 
-    key: bytes
+    key: S
     id: XId
-    pairs: list[tuple[bytes, bytes]]  # in the order given; a name may repeat
+    pairs: list[tuple[S, S]]  # in the order given; a name may repeat
     deleted: bool  # it is pending, but not in the stream any more: no pairs
 
     @property
-    def fields(self) -> dict[bytes, bytes]:
+    def fields(self) -> dict[S, S]:
         return dict(self.pairs)
 
     @classmethod
-    def of(cls, entry: pb.StreamEntry, key: bytes) -> XEntry:
-        pairs = list(zip(entry.pairs[::2], entry.pairs[1::2]))
-        return cls(key, XId.of(entry.id), pairs, entry.deleted)
+    def of(cls, entry: pb.StreamEntry, key: bytes, decode: Decode[S] = as_bytes) -> XEntry[S]:
+        words = list(map(decode, entry.pairs))
+        pairs = list(zip(words[::2], words[1::2]))
+        return cls(decode(key), XId.of(entry.id), pairs, entry.deleted)
 
 
 @dataclass(frozen=True, slots=True)
-class Delivery:
+class Delivery(Generic[S]):
     """An entry that was delivered to a consumer, and is not acknowledged."""
 
     id: XId
-    consumer: bytes
+    consumer: S
     idle: float  # seconds since the last delivery
     deliveries: int
 
     @classmethod
-    def of(cls, pending: pb.StreamPending, now_ms: int) -> Delivery:
+    def of(
+        cls, pending: pb.StreamPending, now_ms: int, decode: Decode[S] = as_bytes
+    ) -> Delivery[S]:
         idle = max(now_ms - pending.delivered_ms, 0) / 1000
-        return cls(XId.of(pending.id), pending.consumer, idle, pending.deliveries)
+        return cls(XId.of(pending.id), decode(pending.consumer), idle, pending.deliveries)
 
 
 @dataclass(frozen=True)
-class Claimed:
+class Claimed(Generic[S]):
     """What a claim has given to its consumer."""
 
-    entries: list[XEntry]
+    entries: list[XEntry[S]]
     deleted: list[XId]  # were pending, but not in the stream any more
     next: XId | None  # `start` of the next xautoclaim; None: it has reached the end

@@ -4,15 +4,17 @@ import re
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
 import examplecase
 from examplecase import EXAMPLES, Program
-from kvcluster import HOST, Cluster
+from kvcluster import HOST, KVD, Cluster
 from pythoncase import PROJECT, ROOT, kvd
 
 OFFLINE = ["--no-build-isolation", "--no-index", "--no-cache-dir", "--disable-pip-version-check"]
+PATH = f"{Path(KVD).parent}:/usr/bin:/bin"
 
 MAIN_JOB = """
 import sys
@@ -33,18 +35,26 @@ async def main(blocking: kvd.Client, other: kvd.AsyncClient, txn: kvd.Transactio
     reveal_type(blocking.get("k"))  # "Union[builtins.bytes, None]"
     reveal_type(await other.counter_add("k"))  # "builtins.int"
     reveal_type(txn.then.ttl("k").value)  # "Union[builtins.float, None]"
-    reveal_type(next(iter(blocking.range(kvd.prefix("k")))))  # "kvd.values.Entry"
-    reveal_type(await other.watch("k").next())  # "Union[kvd.values.Event, None]"
+    reveal_type(next(iter(blocking.range(kvd.prefix("k")))))  # "kvd.values.Entry[builtins.bytes]"
+    reveal_type(await other.watch("k").next())  # "Union[kvd.values.Event[builtins.bytes], None]"
     reveal_type(blocking.status().role)  # "builtins.str"
     blocking.put("k", 1)  # incompatible type "int"
     blocking.put("k", "v", tll=1)  # Unexpected keyword argument "tll"
     txn.then.status()  # has no attribute "status"
+
+async def text(blocking: kvd.TextClient, other: kvd.AsyncTextClient) -> None:
+    reveal_type(blocking.with_options(timeout=1).get("k"))  # "Union[builtins.str, None]"
+    reveal_type(await other.hash_get_all("k"))  # "builtins.dict[builtins.str, builtins.str]"
+    reveal_type(next(blocking.watch("k")).members[0].member)  # "builtins.str"
+    reveal_type(blocking.election("e").leader())  # "Union[kvd.values.Leader[builtins.str], None]"
+    reveal_type(kvd.TextTransaction().then.list_index("k", 0).value)  # "builtins.str"
+    reveal_type(blocking.dump("k"))  # "builtins.bytes"
 """
 
 
 def run(*command, cwd):
     result = subprocess.run(
-        command, cwd=cwd, env={"PATH": "/usr/bin:/bin"}, capture_output=True, text=True, timeout=600
+        command, cwd=cwd, env={"PATH": PATH}, capture_output=True, text=True, timeout=600
     )
     assert result.returncode == 0, result.stdout + result.stderr
     return result.stdout
@@ -99,8 +109,10 @@ def test_the_programs_of_the_guide(from_wheel, tmp_path):
     program = "".join(block for block in blocks if "tls_context" not in block)
     with Cluster(tmp_path, nodes=1) as cluster:
         program, count = re.subn('"127.0.0.1:4700[^"]*"', repr(cluster.endpoints()), program)
-        assert count == program.count("Client(")
+        assert count == program.count("Client(") - program.count("Client(node.")
         assert "hello" in run(from_wheel, "-c", program, cwd=tmp_path)
+    (tmp_path / "test_guide.py").write_text(next(block for block in blocks if "pytest" in block))
+    assert "1 passed" in run(from_wheel, "-m", "pytest", "test_guide.py", cwd=tmp_path)
 
 
 def test_mypy_knows_the_installed_package(from_wheel, tmp_path):

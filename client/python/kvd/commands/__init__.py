@@ -3,6 +3,7 @@
 The decorators of base.py make a method of it for Client, AsyncClient and transactions.
 """
 
+from ..decoding import S
 from .admin import AdminCommands
 from .bits import BitCommands, HllCommands
 from .collections import HashCommands, ListCommands, SetCommands
@@ -16,20 +17,20 @@ from .zsets import ZSetCommands
 
 
 class DataCommands(
-    StringCommands,
-    KeyCommands,
+    StringCommands[S],
+    KeyCommands[S],
     NumberCommands,
-    HashCommands,
-    ListCommands,
-    SetCommands,
-    ZSetCommands,
+    HashCommands[S],
+    ListCommands[S],
+    SetCommands[S],
+    ZSetCommands[S],
     BitCommands,
     HllCommands,
-    GeoCommands,
-    XStreamCommands,
-    XGroupCommands,
-    SortCommands,
-    ScriptCommands,
+    GeoCommands[S],
+    XStreamCommands[S],
+    XGroupCommands[S],
+    SortCommands[S],
+    ScriptCommands[S],
 ):
     """The commands that a transaction may contain."""
 

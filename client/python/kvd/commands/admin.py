@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Literal
 
 from .. import kv_pb2 as pb
+from ..decoding import Returns, S
 from ..values import Bytes, Duration, KeyRange, to_bytes, to_ms, to_range
 from .base import LeaseId, Op, Pages, at_most_one, command, counted, done, paged, to_lease_id
 
@@ -25,7 +26,7 @@ def _names(names: str | Iterable[str]) -> list[str]:
     return [names] if isinstance(names, str) else list(names)
 
 
-class LeaseCommands:
+class LeaseCommands(Returns[S]):
     """Leases by hand. The method `lease` of a client also keeps one alive."""
 
     @command
@@ -51,14 +52,14 @@ class LeaseCommands:
         return Op(request, lambda reply: reply.lease_info, {pb.NOT_FOUND: None})
 
     @paged
-    def lease_keys(self, lease: LeaseId, *, limit: int | None = None) -> Pages[bytes]:
+    def lease_keys(self, lease: LeaseId, *, limit: int | None = None) -> Pages[S]:
         """Iterates over the keys of a lease."""
 
         def advance(read: pb.LeaseInfo, result: pb.LeaseInfoResult) -> None:
             read.cursor = result.keys[-1]
 
         request = pb.Request(lease_info=pb.LeaseInfo(lease_id=to_lease_id(lease), with_keys=True))
-        return Pages(request, lambda result: result.keys, advance, limit)
+        return Pages(request, lambda result: self._all(result.keys), advance, limit)
 
     @paged
     def lease_list(self, *, limit: int | None = None) -> Pages[int]:
@@ -310,5 +311,5 @@ class UserCommands:
         return Pages(pb.Request(quota_list=pb.QuotaList()), lambda r: r.quotas, advance)
 
 
-class AdminCommands(LeaseCommands, ClusterCommands, UserCommands):
+class AdminCommands(LeaseCommands[S], ClusterCommands, UserCommands):
     """The commands that no transaction may contain."""

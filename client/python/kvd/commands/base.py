@@ -16,8 +16,8 @@ from ..errors import Error
 from ..values import Bytes, to_bytes
 
 if TYPE_CHECKING:
-    from ..blocking import Client, Scan, Stream
-    from ..client import AsyncClient
+    from ..blocking import BaseClient, Scan, Stream
+    from ..client import BaseAsyncClient
     from ..scan import AsyncScan
     from ..stream import AsyncStream
     from ..txn import Branch, Pending
@@ -127,7 +127,7 @@ class _Method:
         def method(owner: Any, /, *args: Any, **kwargs: Any) -> Any:
             return getattr(owner, runner)(describe(owner, *args, **kwargs))
 
-        self._method = method
+        self._method: Any = method
 
     def _bind(self, owner: object) -> Any:
         return self._method if owner is None else self._method.__get__(owner)
@@ -142,15 +142,17 @@ class command(_Method, Generic[P, T]):
         super().__init__(describe)
 
     @overload
-    def __get__(self, owner: Client, kind: Any) -> Callable[P, T]:
+    def __get__(self, owner: BaseClient[Any], kind: Any) -> Callable[P, T]:
         ...
 
     @overload
-    def __get__(self, owner: AsyncClient, kind: Any) -> Callable[P, Coroutine[Any, Any, T]]:
+    def __get__(
+        self, owner: BaseAsyncClient[Any], kind: Any
+    ) -> Callable[P, Coroutine[Any, Any, T]]:
         ...
 
     @overload
-    def __get__(self, owner: Branch, kind: Any) -> Callable[P, Pending[T]]:
+    def __get__(self, owner: Branch[Any], kind: Any) -> Callable[P, Pending[T]]:
         ...
 
     def __get__(self, owner: object, kind: Any = None) -> Any:
@@ -166,15 +168,15 @@ class paged(_Method, Generic[P, T]):
         super().__init__(describe)
 
     @overload
-    def __get__(self, owner: Client, kind: Any) -> Callable[P, Scan[T]]:
+    def __get__(self, owner: BaseClient[Any], kind: Any) -> Callable[P, Scan[T]]:
         ...
 
     @overload
-    def __get__(self, owner: AsyncClient, kind: Any) -> Callable[P, AsyncScan[T]]:
+    def __get__(self, owner: BaseAsyncClient[Any], kind: Any) -> Callable[P, AsyncScan[T]]:
         ...
 
     @overload
-    def __get__(self, owner: Branch, kind: Any) -> Callable[P, Pending[list[T]]]:
+    def __get__(self, owner: Branch[Any], kind: Any) -> Callable[P, Pending[list[T]]]:
         ...
 
     def __get__(self, owner: object, kind: Any = None) -> Any:
@@ -190,11 +192,11 @@ class streamed(_Method, Generic[P, T]):
         super().__init__(describe)
 
     @overload
-    def __get__(self, owner: Client, kind: Any) -> Callable[P, Stream[T]]:
+    def __get__(self, owner: BaseClient[Any], kind: Any) -> Callable[P, Stream[T]]:
         ...
 
     @overload
-    def __get__(self, owner: AsyncClient, kind: Any) -> Callable[P, AsyncStream[T]]:
+    def __get__(self, owner: BaseAsyncClient[Any], kind: Any) -> Callable[P, AsyncStream[T]]:
         ...
 
     def __get__(self, owner: object, kind: Any = None) -> Any:

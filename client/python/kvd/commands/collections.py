@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Literal, TypeVar
 
 from .. import kv_pb2 as pb
+from ..decoding import Returns, S
 from ..values import Bytes, Duration, Popped, to_bytes, to_ms, to_seconds
 from .base import (
     Op,
@@ -20,7 +21,7 @@ from .base import (
     paged,
     positive,
 )
-from .keys import to_optional, to_until_ms
+from .keys import to_until_ms
 
 T = TypeVar("T")
 End = Literal["left", "right"]
@@ -50,10 +51,6 @@ def pop_op(
     return Op(request, decode, {pb.DEADLINE: None, pb.NOT_FOUND: None}, to_seconds(block), undo)
 
 
-def _pairs(result: pb.HashFieldsResult) -> list[tuple[bytes, bytes]]:
-    return [(field.name, field.value) for field in result.fields]
-
-
 def _push_back(pop: pb.ListPop) -> Callable[[pb.Reply], pb.Request]:
     return lambda reply: pb.Request(
         list_push=pb.ListPush(
@@ -64,7 +61,10 @@ def _push_back(pop: pb.ListPop) -> Callable[[pb.Reply], pb.Request]:
     )
 
 
-class HashCommands:
+class HashCommands(Returns[S]):
+    def _pairs(self, result: pb.HashFieldsResult) -> list[tuple[S, S]]:
+        return [(self._decode(field.name), self._decode(field.value)) for field in result.fields]
+
     @command
     def hash_set(
         self,
@@ -83,24 +83,24 @@ class HashCommands:
         return counted(pb.Request(hash_set=change))
 
     @command
-    def hash_get(self, key: Bytes, field: Bytes, *, revision: int = 0) -> Op[bytes | None]:
+    def hash_get(self, key: Bytes, field: Bytes, *, revision: int = 0) -> Op[S | None]:
         """Returns the value of a field, or None."""
         get = pb.HashGet(key=to_bytes(key), fields=[to_bytes(field)], at_revision=revision)
-        return Op(pb.Request(hash_get=get), lambda reply: to_optional(reply.hash_get)[0])
+        return Op(pb.Request(hash_get=get), lambda reply: self._optional(reply.hash_get)[0])
 
     @command
     def hash_get_many(
         self, key: Bytes, *fields: Bytes, revision: int = 0
-    ) -> Op[list[bytes | None]]:
+    ) -> Op[list[S | None]]:
         """Returns the value, or None, of each field."""
         get = pb.HashGet(key=to_bytes(key), fields=all_bytes(fields), at_revision=revision)
-        return Op(pb.Request(hash_get=get), lambda reply: to_optional(reply.hash_get))
+        return Op(pb.Request(hash_get=get), lambda reply: self._optional(reply.hash_get))
 
     @command
-    def hash_get_all(self, key: Bytes, *, revision: int = 0) -> Op[dict[bytes, bytes]]:
+    def hash_get_all(self, key: Bytes, *, revision: int = 0) -> Op[dict[S, S]]:
         """Returns a hash that fits one reply. hash_scan reads larger ones."""
         request = pb.Request(hash_get_all=pb.HashGetAll(key=to_bytes(key), at_revision=revision))
-        return Op(request, lambda reply: dict(_pairs(reply.hash_get_all)))
+        return Op(request, lambda reply: dict(self._pairs(reply.hash_get_all)))
 
     @command
     def hash_delete(self, key: Bytes, *fields: Bytes) -> Op[int]:
@@ -128,26 +128,26 @@ class HashCommands:
     @paged
     def hash_scan(
         self, key: Bytes, *, limit: int | None = None, revision: int = 0
-    ) -> Pages[tuple[bytes, bytes]]:
+    ) -> Pages[tuple[S, S]]:
         """Iterates over names and values in the order of the names."""
         request = pb.Request(hash_scan=pb.HashScan(key=to_bytes(key), at_revision=revision))
-        return Pages(request, _pairs, after_cursor, limit)
+        return Pages(request, self._pairs, after_cursor, limit)
 
     @paged
     def hash_names(
         self, key: Bytes, *, limit: int | None = None, revision: int = 0
-    ) -> Pages[bytes]:
+    ) -> Pages[S]:
         """Iterates over the names in order."""
         request = pb.Request(hash_names=pb.HashNames(key=to_bytes(key), at_revision=revision))
-        return Pages(request, lambda result: result.elements, after_cursor, limit)
+        return Pages(request, lambda result: self._all(result.elements), after_cursor, limit)
 
     @command
     def hash_random(
         self, key: Bytes, count: int = 1, *, repeats: bool = False
-    ) -> Op[list[tuple[bytes, bytes]]]:
+    ) -> Op[list[tuple[S, S]]]:
         """Returns random fields with their values."""
         draw = pb.HashRandom(key=to_bytes(key), count=positive(count), repeats=repeats)
-        return Op(pb.Request(hash_random=draw), lambda reply: _pairs(reply.hash_random))
+        return Op(pb.Request(hash_random=draw), lambda reply: self._pairs(reply.hash_random))
 
     @command
     def hash_expire(
@@ -176,18 +176,18 @@ class HashCommands:
         return Op(pb.Request(hash_expire=expire), lambda r: [n > 0 for n in r.hash_expire.numbers])
 
     @command
-    def hash_ttl(self, key: Bytes, *fields: Bytes) -> Op[dict[bytes, float | None]]:
+    def hash_ttl(self, key: Bytes, *fields: Bytes) -> Op[dict[S, float | None]]:
         """Returns the seconds that each existing field has left; None if it does not expire."""
         names = all_bytes(fields)
 
-        def seconds(reply: pb.Reply) -> dict[bytes, float | None]:
-            pairs = zip(names, reply.hash_ttl.numbers)
+        def seconds(reply: pb.Reply) -> dict[S, float | None]:
+            pairs = zip(self._all(names), reply.hash_ttl.numbers)
             return {name: ms / 1000 if ms >= 0 else None for name, ms in pairs if ms != -2}
 
         return Op(pb.Request(hash_ttl=pb.HashTtl(key=to_bytes(key), fields=names)), seconds)
 
 
-class ListCommands:
+class ListCommands(Returns[S]):
     @command
     def list_push(
         self, key: Bytes, *elements: Bytes, end: End = "right", if_present: bool = False
@@ -199,23 +199,23 @@ class ListCommands:
         return counted(pb.Request(list_push=push))
 
     @command
-    def list_pop(self, key: Bytes, *, end: End = "left", block: Duration = 0) -> Op[bytes | None]:
+    def list_pop(self, key: Bytes, *, end: End = "left", block: Duration = 0) -> Op[S | None]:
         """Takes an element, or returns None. It waits `block` seconds; math.inf has no end."""
         pop = pb.ListPop(key=to_bytes(key), end=_end(end))
         request = pb.Request(list_pop=pop)
         return pop_op(
-            request, lambda r: next(iter(r.list_pop.elements), None), block, _push_back(pop)
+            request, lambda r: self._first(r.list_pop.elements), block, _push_back(pop)
         )
 
     @command
     def list_pop_many(
         self, *keys: Bytes, count: int = 1, end: End = "left", block: Duration = 0
-    ) -> Op[Popped[bytes] | None]:
+    ) -> Op[Popped[S, S] | None]:
         """Takes up to `count` elements of the first list that has any, or returns None."""
 
-        def popped(reply: pb.Reply) -> Popped[bytes] | None:
-            result = reply.list_pop
-            return Popped(result.key, list(result.elements)) if result.elements else None
+        def popped(reply: pb.Reply) -> Popped[S, S] | None:
+            items = self._all(reply.list_pop.elements)
+            return Popped(self._decode(reply.list_pop.key), items) if items else None
 
         pop = pb.ListPop(keys=all_bytes(keys), end=_end(end), count=positive(count))
         return pop_op(pb.Request(list_pop=pop), popped, block, _push_back(pop))
@@ -229,26 +229,26 @@ class ListCommands:
         end: End = "left",
         to_end: End = "right",
         block: Duration = 0,
-    ) -> Op[bytes | None]:
+    ) -> Op[S | None]:
         """Moves an element to another list in one change, and returns it, or None."""
         move = pb.ListMove(key=to_bytes(key), to=to_bytes(to), to_end=_end(to_end))
         setattr(move, "from", pb.ListEnd.Value(_end(end)))
         request = pb.Request(list_move=move)
-        return pop_op(request, lambda r: next(iter(r.list_move.elements), None), block, None)
+        return pop_op(request, lambda r: self._first(r.list_move.elements), block, None)
 
     @command
     def list_range(
         self, key: Bytes, first: int = 0, last: int = -1, *, revision: int = 0
-    ) -> Op[list[bytes]]:
+    ) -> Op[list[S]]:
         """Returns the elements from `first` to `last`, both included. -1 is the last element."""
         read = pb.ListRange(key=to_bytes(key), first=first, last=last, at_revision=revision)
-        return Op(pb.Request(list_range=read), lambda reply: list(reply.list_range.elements))
+        return Op(pb.Request(list_range=read), lambda reply: self._all(reply.list_range.elements))
 
     @command
-    def list_index(self, key: Bytes, index: int, *, revision: int = 0) -> Op[bytes]:
+    def list_index(self, key: Bytes, index: int, *, revision: int = 0) -> Op[S]:
         """Returns an element. Raises OutOfBounds."""
         read = pb.ListIndex(key=to_bytes(key), index=index, at_revision=revision)
-        return Op(pb.Request(list_index=read), lambda reply: reply.list_index.elements[0])
+        return Op(pb.Request(list_index=read), lambda r: self._decode(r.list_index.elements[0]))
 
     @command
     def list_set(self, key: Bytes, index: int, element: Bytes) -> Op[None]:
@@ -283,7 +283,7 @@ class ListCommands:
         return counted(pb.Request(list_trim=pb.ListTrim(key=to_bytes(key), first=first, last=last)))
 
 
-class SetCommands:
+class SetCommands(Returns[S]):
     @command
     def set_add(self, key: Bytes, *members: Bytes) -> Op[int]:
         """Adds members, and counts the new ones."""
@@ -304,10 +304,10 @@ class SetCommands:
     @paged
     def set_members(
         self, key: Bytes, *, limit: int | None = None, revision: int = 0
-    ) -> Pages[bytes]:
+    ) -> Pages[S]:
         """Iterates over the members in order."""
         request = pb.Request(set_members=pb.SetMembers(key=to_bytes(key), at_revision=revision))
-        return Pages(request, lambda result: result.elements, after_cursor, limit)
+        return Pages(request, lambda result: self._all(result.elements), after_cursor, limit)
 
     @command
     def set_len(self, key: Bytes, *, revision: int = 0) -> Op[int]:
@@ -315,24 +315,24 @@ class SetCommands:
         return counted(pb.Request(set_len=pb.SetLen(key=to_bytes(key), at_revision=revision)))
 
     @command
-    def set_pop(self, key: Bytes, count: int = 1) -> Op[list[bytes]]:
+    def set_pop(self, key: Bytes, count: int = 1) -> Op[list[S]]:
         """Takes up to `count` random members."""
         request = pb.Request(set_pop=pb.SetPop(key=to_bytes(key), count=positive(count)))
-        return Op(request, lambda reply: list(reply.set_pop.elements))
+        return Op(request, lambda reply: self._all(reply.set_pop.elements))
 
     @command
-    def set_random(self, key: Bytes, count: int = 1, *, repeats: bool = False) -> Op[list[bytes]]:
+    def set_random(self, key: Bytes, count: int = 1, *, repeats: bool = False) -> Op[list[S]]:
         """Returns up to `count` random members."""
         draw = pb.SetRandom(key=to_bytes(key), count=positive(count), repeats=repeats)
-        return Op(pb.Request(set_random=draw), lambda reply: list(reply.set_random.elements))
+        return Op(pb.Request(set_random=draw), lambda reply: self._all(reply.set_random.elements))
 
     @command
-    def set_combine(self, how: Combination, *keys: Bytes, revision: int = 0) -> Op[list[bytes]]:
+    def set_combine(self, how: Combination, *keys: Bytes, revision: int = 0) -> Op[list[S]]:
         """Returns the union, intersection or difference of sets, in order."""
         combine = pb.SetCombine(
             combination=to_combination(how), keys=all_bytes(keys), at_revision=revision
         )
-        return Op(pb.Request(set_combine=combine), lambda reply: list(reply.set_combine.elements))
+        return Op(pb.Request(set_combine=combine), lambda r: self._all(r.set_combine.elements))
 
     @command
     def set_combine_store(self, store: Bytes, how: Combination, *keys: Bytes) -> Op[int]:

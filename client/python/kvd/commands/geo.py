@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import NamedTuple
+from typing import Generic, NamedTuple
 
 from .. import kv_pb2 as pb
+from ..decoding import Returns, S
 from ..values import Bytes, to_bytes
 from .base import Op, all_bytes, command, positive
 from .collections import to_store
@@ -17,15 +18,11 @@ Area = float | tuple[float, float]
 """The radius of a circle, or the width and height of a box, in meters."""
 
 
-class Place(NamedTuple):
-    member: bytes
+class Place(NamedTuple, Generic[S]):
+    member: S
     longitude: float
     latitude: float
     distance: float  # in meters
-
-
-def _places(result: pb.GeoResult) -> list[Place]:
-    return [Place(one.member, one.longitude, one.latitude, one.distance) for one in result.places]
 
 
 def _search(
@@ -48,7 +45,13 @@ def _search(
     return search
 
 
-class GeoCommands:
+class GeoCommands(Returns[S]):
+    def _places(self, result: pb.GeoResult) -> list[Place[S]]:
+        return [
+            Place(self._decode(one.member), one.longitude, one.latitude, one.distance)
+            for one in result.places
+        ]
+
     @command
     def geo_add(
         self,
@@ -65,10 +68,10 @@ class GeoCommands:
         return Op(pb.Request(geo_add=add), lambda reply: reply.geo_add.added)
 
     @command
-    def geo_get(self, key: Bytes, *members: Bytes, revision: int = 0) -> Op[list[Place]]:
+    def geo_get(self, key: Bytes, *members: Bytes, revision: int = 0) -> Op[list[Place[S]]]:
         """Returns the members that are there, with their distances from the first of them."""
         get = pb.GeoGet(key=to_bytes(key), members=all_bytes(members), at_revision=revision)
-        return Op(pb.Request(geo_get=get), lambda reply: _places(reply.geo_get))
+        return Op(pb.Request(geo_get=get), lambda reply: self._places(reply.geo_get))
 
     @command
     def geo_search(
@@ -80,14 +83,14 @@ class GeoCommands:
         limit: int | None = None,
         descending: bool = False,
         any: bool = False,
-    ) -> Op[list[Place]]:
+    ) -> Op[list[Place[S]]]:
         """Returns the places in an area around a position or a member, nearest first.
 
         With `any` the search stops at `limit` places. Raises NotFound for a missing member.
         """
         search = _search(key, center, area, limit, descending)
         search.any = any
-        return Op(pb.Request(geo_search=search), lambda reply: _places(reply.geo_search))
+        return Op(pb.Request(geo_search=search), lambda reply: self._places(reply.geo_search))
 
     @command
     def geo_search_store(

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import datetime
 from decimal import Decimal
 
 from google.protobuf.message import DecodeError  # type: ignore
 
 from .. import kv_pb2 as pb
+from ..decoding import Decode, Returns, S
 from ..values import (
     Bytes,
     Duration,
@@ -41,8 +42,8 @@ def to_until_ms(until: datetime | None) -> int | None:
     return None if until is None else round(until.timestamp() * 1000)
 
 
-def to_optional(result: pb.HashGetResult) -> list[bytes | None]:
-    return [value if present else None for present, value in zip(result.present, result.values)]
+def _entries(result: pb.RangeResult, decode: Decode[S]) -> Iterator[Entry[S]]:
+    return (Entry.of(kv, decode) for kv in result.kvs)
 
 
 def _several(keys: KeyRange) -> pb.KeyRange:
@@ -51,7 +52,7 @@ def _several(keys: KeyRange) -> pb.KeyRange:
     return to_range(keys)
 
 
-class StringCommands:
+class StringCommands(Returns[S]):
     @command
     def put(
         self,
@@ -90,22 +91,22 @@ class StringCommands:
         return Op(pb.Request(put=put), lambda reply: reply.revision)
 
     @command
-    def get(self, key: Bytes, *, revision: int = 0) -> Op[bytes | None]:
+    def get(self, key: Bytes, *, revision: int = 0) -> Op[S | None]:
         """Returns the value, or None."""
         request = pb.Request(get=pb.Get(key=to_bytes(key), at_revision=revision))
-        return Op(request, lambda reply: reply.get.kv.value, {pb.NOT_FOUND: None})
+        return Op(request, lambda reply: self._decode(reply.get.kv.value), {pb.NOT_FOUND: None})
 
     @command
-    def entry(self, key: Bytes, *, revision: int = 0) -> Op[Entry | None]:
+    def entry(self, key: Bytes, *, revision: int = 0) -> Op[Entry[S] | None]:
         """Returns a key of any type with its metadata, or None."""
         request = pb.Request(range=pb.Range(range=to_range(to_bytes(key)), at_revision=revision))
-        return Op(request, lambda reply: next(map(Entry.of, reply.range.kvs), None))
+        return Op(request, lambda r: next(_entries(r.range, self._decode), None))
 
     @command
-    def get_many(self, *keys: Bytes, revision: int = 0) -> Op[list[bytes | None]]:
+    def get_many(self, *keys: Bytes, revision: int = 0) -> Op[list[S | None]]:
         """Returns the value, or None, of each key."""
         request = pb.Request(get_many=pb.GetMany(keys=all_bytes(keys), at_revision=revision))
-        return Op(request, lambda reply: to_optional(reply.get_many))
+        return Op(request, lambda reply: self._optional(reply.get_many))
 
     @command
     def put_many(
@@ -122,16 +123,18 @@ class StringCommands:
         return Op(request, lambda reply: reply.append.length)
 
     @command
-    def getset(self, key: Bytes, value: Bytes) -> Op[bytes | None]:
+    def getset(self, key: Bytes, value: Bytes) -> Op[S | None]:
         """Sets a key, and returns its previous value or None."""
         request = pb.Request(getset=pb.GetSet(key=to_bytes(key), value=to_bytes(value)))
-        return Op(request, lambda r: r.getset.kv.value if r.getset.HasField("kv") else None)
+        return Op(
+            request, lambda r: self._decode(r.getset.kv.value) if r.getset.HasField("kv") else None
+        )
 
     @command
-    def getdel(self, key: Bytes) -> Op[bytes | None]:
+    def getdel(self, key: Bytes) -> Op[S | None]:
         """Deletes a key, and returns its value or None."""
         request = pb.Request(getdel=pb.GetDel(key=to_bytes(key)))
-        return Op(request, lambda reply: reply.getdel.kv.value, {pb.NOT_FOUND: None})
+        return Op(request, lambda reply: self._decode(reply.getdel.kv.value), {pb.NOT_FOUND: None})
 
     @command
     def strlen(self, key: Bytes, *, revision: int = 0) -> Op[int]:
@@ -140,10 +143,10 @@ class StringCommands:
         return Op(request, lambda reply: reply.strlen.length)
 
     @command
-    def get_range(self, key: Bytes, first: int, last: int, *, revision: int = 0) -> Op[bytes]:
+    def get_range(self, key: Bytes, first: int, last: int, *, revision: int = 0) -> Op[S]:
         """Returns the bytes from `first` to `last`, both included. -1 is the last byte."""
         get = pb.GetRange(key=to_bytes(key), first=first, last=last, at_revision=revision)
-        return Op(pb.Request(get_range=get), lambda reply: reply.get_range.value)
+        return Op(pb.Request(get_range=get), lambda reply: self._decode(reply.get_range.value))
 
     @command
     def set_range(self, key: Bytes, offset: int, value: Bytes) -> Op[int]:
@@ -152,7 +155,7 @@ class StringCommands:
         return Op(pb.Request(set_range=change), lambda reply: reply.set_range.length)
 
 
-class KeyCommands:
+class KeyCommands(Returns[S]):
     @command
     def delete(self, *keys: Bytes | KeyRange) -> Op[int]:
         """Deletes keys and ranges at one revision, and counts the keys."""
@@ -193,7 +196,7 @@ class KeyCommands:
         min_create_revision: int = 0,
         max_create_revision: int = 0,
         permitted_only: bool = False,
-    ) -> Pages[Entry]:
+    ) -> Pages[Entry[S]]:
         """Iterates over the keys of a range in order, all at one revision."""
         read = pb.Range(
             range=_several(keys),
@@ -206,7 +209,8 @@ class KeyCommands:
             max_create_revision=max_create_revision,
             permitted_only=permitted_only,
         )
-        return Pages(pb.Request(range=read), lambda r: map(Entry.of, r.kvs), after_cursor, limit)
+        request = pb.Request(range=read)
+        return Pages(request, lambda result: _entries(result, self._decode), after_cursor, limit)
 
     @command
     def type_of(self, key: Bytes, *, revision: int = 0) -> Op[Type]:
@@ -300,10 +304,10 @@ class KeyCommands:
         return counted(pb.Request(key_size=pb.KeySize(key=to_bytes(key))))
 
     @command
-    def key_random(self, *ranges: KeyRange) -> Op[bytes | None]:
+    def key_random(self, *ranges: KeyRange) -> Op[S | None]:
         """Returns a random key of the ranges, or None."""
         request = pb.Request(key_random=pb.KeyRandom(ranges=map(_several, ranges)))
-        return Op(request, lambda reply: next(iter(reply.key_random.elements), None))
+        return Op(request, lambda reply: self._first(reply.key_random.elements))
 
     @paged
     def key_history(
@@ -314,13 +318,13 @@ class KeyCommands:
         to_revision: int = 0,
         descending: bool = False,
         limit: int | None = None,
-    ) -> Pages[Version]:
+    ) -> Pages[Version[S]]:
         """Iterates over the versions of a key that are still kept."""
 
-        def versions(result: pb.KeyHistoryResult) -> list[Version]:
+        def versions(result: pb.KeyHistoryResult) -> list[Version[S]]:
             return [
-                Version(version.kv.mod_revision, None if version.deleted else Entry.of(version.kv))
-                for version in result.versions
+                Version(v.kv.mod_revision, None if v.deleted else Entry.of(v.kv, self._decode))
+                for v in result.versions
             ]
 
         def advance(read: pb.KeyHistory, result: pb.KeyHistoryResult) -> None:

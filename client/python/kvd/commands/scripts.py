@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from .. import kv_pb2 as pb
+from ..decoding import Decode, Returns, S
 from ..errors import ScriptError
 from ..values import Bytes, to_bytes
 from .base import Op, all_bytes, command, counted
@@ -14,7 +15,7 @@ Argument = Bytes | int | float
 """An element of ARGV. A number is sent as its digits."""
 
 
-def _scalar(value: pb.ScriptValue) -> Any:
+def _scalar(value: pb.ScriptValue, decode: Decode[S]) -> Any:
     match value.kind:
         case pb.SCRIPT_NIL:
             return None
@@ -29,8 +30,8 @@ def _scalar(value: pb.ScriptValue) -> Any:
         case pb.SCRIPT_ERROR:
             return ScriptError(pb.OK, value.text.decode(errors="replace"))
         case pb.SCRIPT_VERBATIM:
-            return value.text[len("txt:"):]
-    return value.text
+            return decode(value.text[len("txt:"):])
+    return decode(value.text)
 
 
 def _map(elements: list[Any]) -> Any:
@@ -38,7 +39,7 @@ def _map(elements: list[Any]) -> Any:
     return pairs if any(isinstance(key, (list, dict)) for key, _ in pairs) else dict(pairs)
 
 
-def _result(values: Sequence[pb.ScriptValue]) -> Any:
+def _result(values: Sequence[pb.ScriptValue], decode: Decode[S]) -> Any:
     """Read from the end, the elements of each value are on top of a stack."""
     stack: list[Any] = []
     for value in reversed(values):
@@ -47,14 +48,18 @@ def _result(values: Sequence[pb.ScriptValue]) -> Any:
         elif value.kind in (pb.SCRIPT_ARRAY, pb.SCRIPT_SET):
             stack.append([stack.pop() for _ in range(value.integer)])
         else:
-            stack.append(_scalar(value))
+            stack.append(_scalar(value, decode))
     if isinstance(stack[0], ScriptError):
         raise stack[0]
     return stack[0]
 
 
 def _run(
-    script: pb.Script, keys: Iterable[Bytes], args: Iterable[Argument], read_only: bool
+    script: pb.Script,
+    keys: Iterable[Bytes],
+    args: Iterable[Argument],
+    read_only: bool,
+    decode: Decode[S],
 ) -> Op[Any]:
     if isinstance(keys, (str, bytes)) or isinstance(args, (str, bytes)):
         raise TypeError("keys and args are lists, also of one element")
@@ -63,11 +68,11 @@ def _run(
         to_bytes(str(arg) if isinstance(arg, (int, float)) else arg) for arg in args
     )
     if read_only:
-        return Op(pb.Request(script_read=script), lambda reply: _result(reply.script_read.values))
-    return Op(pb.Request(script=script), lambda reply: _result(reply.script.values))
+        return Op(pb.Request(script_read=script), lambda r: _result(r.script_read.values, decode))
+    return Op(pb.Request(script=script), lambda r: _result(r.script.values, decode))
 
 
-class ScriptCommands:
+class ScriptCommands(Returns[S]):
     @command
     def script(
         self,
@@ -79,11 +84,11 @@ class ScriptCommands:
     ) -> Op[Any]:
         """Runs a Lua script as one command, and returns its result.
 
-        A string is bytes, a status such as "OK" a str, an array or set a list, and a map a dict.
+        A string is like a value, a status such as "OK" a str, an array or set a list, a map a dict.
         Raises ScriptError for an error of the script, whose earlier writes stay. After Invalid (no
         Lua) and TooLarge (stopped at a limit) nothing has changed. With `read_only` it is a read.
         """
-        return _run(pb.Script(text=to_bytes(text)), keys, args, read_only)
+        return _run(pb.Script(text=to_bytes(text)), keys, args, read_only, self._decode)
 
     @command
     def script_by_sha1(
@@ -95,7 +100,7 @@ class ScriptCommands:
         read_only: bool = False,
     ) -> Op[Any]:
         """As script, of a stored one. Raises NotFound."""
-        return _run(pb.Script(sha1=to_bytes(sha1)), keys, args, read_only)
+        return _run(pb.Script(sha1=to_bytes(sha1)), keys, args, read_only, self._decode)
 
     @command
     def function(
@@ -107,7 +112,7 @@ class ScriptCommands:
         read_only: bool = False,
     ) -> Op[Any]:
         """As script, of a library's function. Raises NotFound."""
-        return _run(pb.Script(function=to_bytes(name)), keys, args, read_only)
+        return _run(pb.Script(function=to_bytes(name)), keys, args, read_only, self._decode)
 
     @command
     def script_load(self, text: Bytes) -> Op[str]:
@@ -129,13 +134,13 @@ class ScriptCommands:
     @command
     def library_load(
         self, *texts: Bytes, replace: bool = False, flush: bool = False
-    ) -> Op[list[bytes]]:
+    ) -> Op[list[S]]:
         """Stores libraries, all or none, and returns their names. Raises Invalid and Exists.
 
         With `flush` all other libraries are deleted.
         """
         load = pb.LibraryLoad(texts=all_bytes(texts), replace=replace, flush=flush)
-        return Op(pb.Request(library_load=load), lambda reply: list(reply.library_load.elements))
+        return Op(pb.Request(library_load=load), lambda r: self._all(r.library_load.elements))
 
     @command
     def library_delete(self, name: Bytes) -> Op[bool]:

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Literal
 
 from .. import kv_pb2 as pb
+from ..decoding import Returns, S
 from ..values import Bytes, to_bytes
 from .base import Op, all_bytes, command, positive
 from .collections import to_store
@@ -29,12 +30,7 @@ def _sort(
     )
 
 
-def _values(reply: pb.Reply) -> list[bytes | None]:
-    pairs = zip(reply.sort.values, reply.sort.present)
-    return [value if present else None for value, present in pairs]
-
-
-class SortCommands:
+class SortCommands(Returns[S]):
     @command
     def sort(
         self,
@@ -46,7 +42,7 @@ class SortCommands:
         offset: int = 0,
         limit: int | None = None,
         revision: int = 0,
-    ) -> Op[list[bytes | None]]:
+    ) -> Op[list[S | None]]:
         """Returns the elements in order, or for each of them the values of the patterns `get`.
 
         The element replaces the `*` of a pattern: "name:*" is a string, "user:*->age" a field of a
@@ -54,7 +50,7 @@ class SortCommands:
         """
         sort = _sort(key, get, by, order, offset, limit)
         sort.descending, sort.at_revision = descending, revision
-        return Op(pb.Request(sort=sort), _values)
+        return Op(pb.Request(sort=sort), lambda reply: self._optional(reply.sort))
 
     @command
     def sort_store(

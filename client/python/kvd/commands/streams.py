@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from .. import kv_pb2 as pb
 from ..core import limits
+from ..decoding import Returns, S
 from ..values import (
     Bytes,
     Duration,
@@ -30,7 +31,7 @@ def _check(start_revision: int, queue_bytes: int, *times: Duration | None) -> No
         raise ValueError(f"progress and require_leader are at least {limits.PROGRESS_MIN_MS} ms")
 
 
-class StreamCommands:
+class StreamCommands(Returns[S]):
     @streamed
     def watch(
         self,
@@ -44,7 +45,7 @@ class StreamCommands:
         progress: Duration | None = None,
         require_leader: Duration | None = None,
         queue_bytes: int = limits.QUEUE_BYTES,
-    ) -> Feed[Event]:
+    ) -> Feed[Event[S]]:
         """Follows the changes of a key or range, from `start_revision` or from now on.
 
         With `progress` an empty batch comes when nothing else came for that time. With
@@ -61,7 +62,7 @@ class StreamCommands:
             progress_ms=to_ms(progress),
             require_leader_ms=to_ms(require_leader),
         )
-        return Feed(pb.Request(watch=watch), Event.of, queue_bytes)
+        return Feed(pb.Request(watch=watch), lambda one: Event.of(one, self._decode), queue_bytes)
 
     @streamed
     def subscribe(
@@ -74,7 +75,7 @@ class StreamCommands:
         progress: Duration | None = None,
         require_leader: Duration | None = None,
         queue_bytes: int = limits.QUEUE_BYTES,
-    ) -> Feed[Message]:
+    ) -> Feed[Message[S]]:
         """Follows a topic, or all topics that match a glob. Other options are those of `watch`.
 
         It begins at `start_revision`, with the `last` so many messages, or now.
@@ -91,7 +92,7 @@ class StreamCommands:
         )
         return Feed(
             pb.Request(subscribe=subscribe),
-            lambda message: Message(message.topic, message.payload, message.revision),
+            lambda one: Message(self._decode(one.topic), self._decode(one.payload), one.revision),
             queue_bytes,
         )
 

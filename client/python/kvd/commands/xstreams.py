@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from .. import kv_pb2 as pb
+from ..decoding import Decode, Returns, S
 from ..values import Bytes, Duration, to_bytes, to_ms, to_seconds
 from ..xvalues import ID_PART_MAX, Claimed, Delivery, IdLike, XEntry, XId, to_id
 from .base import Op, Pages, after_cursor, at_most_one, command, counted, done, paged, positive
@@ -45,26 +46,26 @@ def _is_full(
     return descending or XId.of(page[-1].id) != XId(ID_PART_MAX, ID_PART_MAX)
 
 
-def _read(request: pb.Request, block: Duration) -> Op[list[XEntry]]:
-    def decode(reply: pb.Reply) -> list[XEntry]:
+def _read(request: pb.Request, block: Duration, decode: Decode[S]) -> Op[list[XEntry[S]]]:
+    def entries(reply: pb.Reply) -> list[XEntry[S]]:
         streams = getattr(reply, request.WhichOneof("command")).streams
-        return [XEntry.of(entry, stream.key) for stream in streams for entry in stream.entries]
+        return [XEntry.of(entry, one.key, decode) for one in streams for entry in one.entries]
 
-    return Op(request, decode, {pb.DEADLINE: []}, to_seconds(block))
+    return Op(request, entries, {pb.DEADLINE: []}, to_seconds(block))
 
 
-def _claim(claim: pb.GroupClaim, min_idle: Duration) -> Op[Claimed]:
-    def decode(reply: pb.Reply) -> Claimed:
+def _claim(claim: pb.GroupClaim, min_idle: Duration, decode: Decode[S]) -> Op[Claimed[S]]:
+    def claimed(reply: pb.Reply) -> Claimed[S]:
         result = reply.group_claim
         after = XId.of(result.next)
         return Claimed(
-            [XEntry.of(entry, claim.key) for entry in result.entries],
+            [XEntry.of(entry, claim.key, decode) for entry in result.entries],
             [XId.of(one) for one in result.deleted],
             after if after != XId(0, 0) else None,
         )
 
     claim.min_idle_ms = to_ms(min_idle) if to_seconds(min_idle) else 0
-    return Op(pb.Request(group_claim=claim), decode)
+    return Op(pb.Request(group_claim=claim), claimed)
 
 
 def _set_group(key: Bytes, group: Bytes, action: str, after: IdLike | None) -> pb.GroupSet:
@@ -78,7 +79,7 @@ def _set_group(key: Bytes, group: Bytes, action: str, after: IdLike | None) -> p
     )
 
 
-class XStreamCommands:
+class XStreamCommands(Returns[S]):
     """An id is an XId, its text, or a number of milliseconds."""
 
     @command
@@ -144,7 +145,7 @@ class XStreamCommands:
         descending: bool = False,
         limit: int | None = None,
         revision: int = 0,
-    ) -> Pages[XEntry]:
+    ) -> Pages[XEntry[S]]:
         """Yields the entries from `min` to `max`, both included."""
         read = pb.StreamRange(
             key=to_bytes(key),
@@ -163,7 +164,7 @@ class XStreamCommands:
 
         return Pages(
             pb.Request(stream_range=read),
-            lambda page: (XEntry.of(entry, read.key) for entry in page.entries),
+            lambda page: (XEntry.of(entry, read.key, self._decode) for entry in page.entries),
             advance,
             limit,
             has_more,
@@ -172,7 +173,7 @@ class XStreamCommands:
     @command
     def xread(
         self, after: Positions, *, limit: int | None = None, block: Duration = 0
-    ) -> Op[list[XEntry]]:
+    ) -> Op[list[XEntry[S]]]:
         """Returns the entries of each key after its id; None stands for the key's last id.
 
         It waits `block` seconds for one; math.inf has no end. A reader misses nothing if it
@@ -183,7 +184,7 @@ class XStreamCommands:
             positions=map(_position, after.values()),
             limit=_limit(limit),
         )
-        return _read(pb.Request(stream_read=read), block)
+        return _read(pb.Request(stream_read=read), block, self._decode)
 
     @command
     def xinfo(self, key: Bytes, group: Bytes | None = None) -> Op[pb.StreamInfoResult]:
@@ -208,7 +209,7 @@ class XStreamCommands:
         return counted(pb.Request(stream_load=load))
 
 
-class XGroupCommands:
+class XGroupCommands(Returns[S]):
     """Commands raise NotFound if the key or the group does not exist."""
 
     @command
@@ -252,7 +253,7 @@ class XGroupCommands:
         limit: int | None = None,
         no_ack: bool = False,
         block: Duration = 0,
-    ) -> Op[list[XEntry]]:
+    ) -> Op[list[XEntry[S]]]:
         """Takes entries that no consumer of the group has got. They are pending until xack.
 
         It waits `block` seconds for one; math.inf has no end. With `pending_after` it returns
@@ -266,7 +267,8 @@ class XGroupCommands:
             limit=_limit(limit),
             no_ack=no_ack,
         )
-        return _read(pb.Request(group_read=read), block if pending_after is None else 0)
+        request = pb.Request(group_read=read)
+        return _read(request, block if pending_after is None else 0, self._decode)
 
     @command
     def xack(self, key: Bytes, group: Bytes, *ids: IdLike) -> Op[int]:
@@ -277,7 +279,7 @@ class XGroupCommands:
     @command
     def xclaim(
         self, key: Bytes, group: Bytes, consumer: Bytes, *ids: IdLike, min_idle: Duration = 0
-    ) -> Op[Claimed]:
+    ) -> Op[Claimed[S]]:
         """Gives the consumer those of these pending entries that are idle for `min_idle`."""
         claim = pb.GroupClaim(
             key=to_bytes(key),
@@ -285,7 +287,7 @@ class XGroupCommands:
             consumer=to_bytes(consumer),
             ids=map(to_id, ids),
         )
-        return _claim(claim, min_idle)
+        return _claim(claim, min_idle, self._decode)
 
     @command
     def xautoclaim(
@@ -297,7 +299,7 @@ class XGroupCommands:
         min_idle: Duration,
         start: IdLike = 0,
         limit: int = 100,
-    ) -> Op[Claimed]:
+    ) -> Op[Claimed[S]]:
         """Gives the consumer the first pending entries that are idle for `min_idle`."""
         claim = pb.GroupClaim(
             key=to_bytes(key),
@@ -306,7 +308,7 @@ class XGroupCommands:
             start=to_id(start),
             scan=positive(limit),
         )
-        return _claim(claim, min_idle)
+        return _claim(claim, min_idle, self._decode)
 
     @paged
     def xpending(
@@ -317,7 +319,7 @@ class XGroupCommands:
         consumer: Bytes | None = None,
         min_idle: Duration = 0,
         limit: int | None = None,
-    ) -> Pages[Delivery]:
+    ) -> Pages[Delivery[S]]:
         """Yields the entries that are delivered and not acknowledged, by id."""
         read = pb.GroupPending(
             key=to_bytes(key),
@@ -337,7 +339,7 @@ class XGroupCommands:
 
         return Pages(
             pb.Request(group_pending=read),
-            lambda page: (Delivery.of(one, page.now_ms) for one in page.pending),
+            lambda page: (Delivery.of(one, page.now_ms, self._decode) for one in page.pending),
             advance,
             limit,
             has_more,

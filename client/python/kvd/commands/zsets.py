@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Literal
 
 from .. import kv_pb2 as pb
+from ..decoding import Returns, S
 from ..values import Bytes, Duration, KeyRange, Popped, Scored, to_bytes, to_range, to_scored
 from .base import Op, Pages, all_bytes, command, counted, paged, positive
 from .collections import Combination, pop_op, to_combination, to_store
@@ -49,8 +50,11 @@ def _combine(
     )
 
 
-class ZSetCommands:
+class ZSetCommands(Returns[S]):
     """A `span` is kvd.ranks(...), kvd.scores(...), or a range of members' names. None is all."""
+
+    def _scored(self, result: pb.ZSetMembersResult) -> list[Scored[S]]:
+        return to_scored(result, self._decode)
 
     @command
     def zset_add(
@@ -116,7 +120,7 @@ class ZSetCommands:
         offset: int = 0,
         limit: int | None = None,
         revision: int = 0,
-    ) -> Pages[Scored]:
+    ) -> Pages[Scored[S]]:
         """Iterates over the members of a span with their scores."""
 
         def advance(read: pb.ZSetRange, result: pb.ZSetMembersResult) -> None:
@@ -129,7 +133,7 @@ class ZSetCommands:
             offset=offset,
             at_revision=revision,
         )
-        return Pages(pb.Request(zset_range=first), to_scored, advance, limit)
+        return Pages(pb.Request(zset_range=first), self._scored, advance, limit)
 
     @command
     def zset_range_store(
@@ -164,12 +168,12 @@ class ZSetCommands:
     @command
     def zset_pop(
         self, *keys: Bytes, count: int = 1, greatest: bool = False, block: Duration = 0
-    ) -> Op[Popped[Scored] | None]:
+    ) -> Op[Popped[Scored[S], S] | None]:
         """Takes up to `count` members of the first sorted set that has any, or returns None."""
 
-        def popped(reply: pb.Reply) -> Popped[Scored] | None:
-            result = reply.zset_pop
-            return Popped(result.key, to_scored(result)) if result.members else None
+        def popped(reply: pb.Reply) -> Popped[Scored[S], S] | None:
+            items = self._scored(reply.zset_pop)
+            return Popped(self._decode(reply.zset_pop.key), items) if items else None
 
         def add_back(reply: pb.Reply) -> pb.Request:
             result = reply.zset_pop
@@ -186,10 +190,12 @@ class ZSetCommands:
         return counted(pb.Request(zset_remove_range=remove))
 
     @command
-    def zset_random(self, key: Bytes, count: int = 1, *, repeats: bool = False) -> Op[list[Scored]]:
+    def zset_random(
+        self, key: Bytes, count: int = 1, *, repeats: bool = False
+    ) -> Op[list[Scored[S]]]:
         """Returns up to `count` random members with their scores."""
         draw = pb.ZSetRandom(key=to_bytes(key), count=positive(count), repeats=repeats)
-        return Op(pb.Request(zset_random=draw), lambda reply: to_scored(reply.zset_random))
+        return Op(pb.Request(zset_random=draw), lambda reply: self._scored(reply.zset_random))
 
     @command
     def zset_combine(
@@ -199,11 +205,11 @@ class ZSetCommands:
         weights: Sequence[float] = (),
         aggregate: Aggregate = "sum",
         revision: int = 0,
-    ) -> Op[list[Scored]]:
+    ) -> Op[list[Scored[S]]]:
         """Returns the union, intersection or difference of sorted sets."""
         combine = _combine(how, keys, weights, aggregate)
         combine.at_revision = revision
-        return Op(pb.Request(zset_combine=combine), lambda reply: to_scored(reply.zset_combine))
+        return Op(pb.Request(zset_combine=combine), lambda reply: self._scored(reply.zset_combine))
 
     @command
     def zset_combine_store(
