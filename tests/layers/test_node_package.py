@@ -15,7 +15,8 @@ def test_version() -> None:
 
 def test_the_manifest_for_installs_from_git_describes_the_same_package() -> None:
     package = json.loads((ROOT / "client/node/package.json").read_text())
-    wanted = {key: package[key] for key in ("name", "version", "license", "engines", "dependencies")}
+    equal = "name", "version", "license", "engines", "dependencies"
+    wanted = {key: package[key] for key in equal}
     wanted |= {key: f"client/node/{package[key]}" for key in ("main", "types")}
     wanted["files"] = [f"client/node/{folder}" for folder in package["files"]]
     root = json.loads((ROOT / "package.json").read_text())

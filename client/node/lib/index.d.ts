@@ -2,6 +2,22 @@
 import type { EventEmitter } from 'node:events';
 import type { ConnectionOptions } from 'node:tls';
 import type * as pb from '../generated/messages';
+import { DataCommands } from './commands';
+import type { Revised, Span, With } from './commands';
+
+export type {
+  Area,
+  BitChange,
+  BitField,
+  Claimed,
+  Delivery,
+  Field,
+  LimiterOptions,
+  Permit,
+  Popped,
+  Position,
+  Span,
+} from './commands';
 
 /** The messages of kv.proto. A program passes `PutInput`, and gets `PutResult`. */
 export type { pb };
@@ -38,9 +54,6 @@ export interface CallOptions extends Abortable {
   repeatable?: boolean;
 }
 
-/** The options of a call, and the other fields of its command. */
-type With<Command, Given extends keyof Command> = CallOptions & Omit<Command, Given>;
-type Revised<Result> = Result & { revision: bigint };
 export type RangeOptions = With<
   pb.RangeInput,
   'range' | 'limit' | 'cursor' | 'stream' | 'credit' | 'countOnly'
@@ -64,6 +77,15 @@ export function compare<Operand extends keyof Operands>(
   comparison: '==' | '!=' | '<' | '<=' | '>' | '>=',
   value: Operands[Operand],
 ): pb.CompareInput;
+
+/** Names the members of a sorted set from rank first to last, both included. -1 is the last. */
+export function ranks(first: Int64, last: Int64): Span;
+/** Names the members with a score from min to max, which may be infinite. */
+export function scores(
+  min: number,
+  max: number,
+  options?: { excludeMin?: boolean; excludeMax?: boolean },
+): Span;
 
 export interface StreamOptions extends Abortable {
   /** Default: from now on. */
@@ -202,7 +224,7 @@ export interface ScriptOptions extends CallOptions {
   readOnly?: boolean;
 }
 
-export class Client {
+export class Client extends DataCommands {
   /** Takes "host:port,host:port" or an array. The first request connects. */
   constructor(endpoints: string | readonly string[], options?: ClientOptions);
 
@@ -213,110 +235,8 @@ export class Client {
   /** Sends a request, and resolves to the whole reply. */
   call(request: pb.RequestInput, options?: CallOptions): Promise<pb.Reply>;
 
-  /** Resolves to the value, or to null if the key is absent. */
-  get(key: Bytes, options?: With<pb.GetInput, 'key'>): Promise<Buffer | null>;
-  /** As get, with revisions, version and lease. */
-  getEntry(key: Bytes, options?: With<pb.GetInput, 'key'>): Promise<pb.KeyValue | null>;
-  put(
-    key: Bytes,
-    value: Bytes,
-    options?: With<pb.PutInput, 'key' | 'value'>,
-  ): Promise<Revised<pb.PutResult>>;
-  /** Resolves to the number of deleted keys. */
-  delete(keys: Keys | readonly Bytes[], options?: CallOptions): Promise<number>;
-  count(keys: Keys, options?: With<pb.CountInput, 'range'>): Promise<number>;
-  /** Resolves to the new value. The default delta is 1. */
-  counterAdd(
-    key: Bytes,
-    delta?: Int64,
-    options?: With<pb.CounterAddInput, 'key' | 'delta'>,
-  ): Promise<bigint>;
-  counterGet(key: Bytes, options?: With<pb.CounterGetInput, 'key'>): Promise<bigint | null>;
-  /** Resolves to the number of new fields. */
-  hashSet(
-    key: Bytes,
-    values: Record<string, Bytes> | Iterable<readonly [Bytes, Bytes]>,
-    options?: With<pb.HashSetInput, 'key' | 'fields'>,
-  ): Promise<number>;
-  hashGet(
-    key: Bytes,
-    field: Bytes,
-    options?: With<pb.HashGetInput, 'key' | 'fields'>,
-  ): Promise<Buffer | null>;
-  /** Pushes at the right end by default, and resolves to the new length. */
-  listPush(
-    key: Bytes,
-    elements: Bytes | readonly Bytes[],
-    options?: With<pb.ListPushInput, 'key' | 'elements'>,
-  ): Promise<number>;
-  /** Pops at the left end by default. null: the list is empty, also after blockMs. */
-  listPop(
-    key: Bytes,
-    options?: With<pb.ListPopInput, 'key' | 'keys' | 'count'>,
-  ): Promise<Buffer | null>;
-  /** Appends an entry to a stream key, then trims. Resolves to its id; null: with ifPresent. */
-  xadd(
-    key: Bytes,
-    fields: Record<string, Bytes> | Iterable<readonly [Bytes, Bytes]>,
-    options?: CallOptions & {
-      id?: XId;
-      ifPresent?: boolean;
-      maxLength?: Int64;
-      minId?: XId;
-      approximate?: boolean;
-    },
-  ): Promise<string | null>;
-  /** Yields the entries from min to max, both included, as of one revision. */
-  xrange(
-    key: Bytes,
-    options?: With<pb.StreamRangeInput, 'key' | 'min' | 'max' | 'limit'> & {
-      min?: XId;
-      max?: XId;
-      limit?: number;
-    },
-  ): AsyncGenerator<XEntry, void>;
-  /** Reads each key after its id; '$' is its last one. No entries: none came within blockMs. */
-  xread(
-    after: Record<string, XId> | Iterable<readonly [Bytes, XId]>,
-    options?: With<pb.StreamReadInput, 'keys' | 'positions'>,
-  ): Promise<XEntry[]>;
-  /** The group gets the entries after `after`: by default all. false: it exists. */
-  xgroupCreate(
-    key: Bytes,
-    group: Bytes,
-    options?: CallOptions & { after?: XId; createStream?: boolean },
-  ): Promise<boolean>;
-  /** Takes new entries, which are pending until xack; or the consumer's after pendingAfter. */
-  xreadgroup(
-    group: Bytes,
-    consumer: Bytes,
-    keys: Bytes | readonly Bytes[],
-    options?: With<pb.GroupReadInput, 'keys' | 'positions' | 'group' | 'consumer'> & {
-      pendingAfter?: XId;
-    },
-  ): Promise<XEntry[]>;
-  /** Resolves to the number of entries that were pending. */
-  xack(key: Bytes, group: Bytes, ids: XId | readonly XId[], options?: CallOptions): Promise<number>;
-  /** Gives the consumer the first pending entries that are idle. `next` is the next `start`. */
-  xautoclaim(
-    key: Bytes,
-    group: Bytes,
-    consumer: Bytes,
-    options?: CallOptions & { minIdleMs?: Int64; start?: XId; limit?: number },
-  ): Promise<{ entries: XEntry[]; deleted: string[]; next: string | null }>;
-  /** Resolves to the revision of the message. */
-  publish(topic: Bytes, payload: Bytes, options?: CallOptions): Promise<bigint>;
   txn(txn: pb.TxnInput, options?: CallOptions): Promise<Revised<pb.TxnResult>>;
-  /** Runs a Lua text, a stored script or a function. Its error rejects as a ScriptError. */
-  script(
-    source: Bytes | { sha1: Bytes } | { function: Bytes },
-    options?: ScriptOptions,
-  ): Promise<ScriptValue>;
 
-  /** Yields keys in order, all at one revision. The deadline applies to each page. */
-  range(keys: Keys, options?: RangeOptions): AsyncGenerator<pb.KeyValue, void>;
-  /** As range, in pages that name the revision. There is at least one page. */
-  pages(keys: Keys, options?: RangeOptions): AsyncGenerator<pb.RangeResult, void>;
   /** Resolves when the watch has begun. */
   watch(keys: Keys, options?: WatchOptions): Promise<Stream<pb.Event>>;
   /** Resolves when the subscription has begun. */
@@ -340,5 +260,25 @@ export class Client {
   /** Ends requests, streams and connections. Leases that were not revoked expire. */
   close(): Promise<void>;
 }
+
+/** A cluster of one node, on free ports of 127.0.0.1 and in a temporary folder. */
+export interface TestNode {
+  /** "host:port" for Client, and for clients of Memcached. */
+  readonly endpoint: string;
+  readonly redisUrl: string;
+  readonly etcdUrl: string;
+  /** Of the console and the metrics. */
+  readonly httpUrl: string;
+  /** Has the node's data, and its log in the file `log`. */
+  readonly folder: string;
+  /** Ends the node and deletes its folder. The end of this process does so too. */
+  stop(): Promise<void>;
+}
+
+/** Resolves when the node serves. `program` is by default the kvd on PATH; `args` are its flags. */
+export function startTestNode(options?: {
+  program?: string;
+  args?: readonly string[];
+}): Promise<TestNode>;
 
 export {};

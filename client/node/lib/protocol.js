@@ -141,4 +141,4 @@ function isRepeatable(request) {
   return !['WRITE', 'NODE'].includes(effect) || flags.includes('REPEATABLE');
 }
 
-module.exports = { FrameReader, commandOf, encode, frame, isRepeatable, toBytes };
+module.exports = { FrameReader, commandOf, decode, encode, frame, isRepeatable, toBytes };

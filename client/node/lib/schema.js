@@ -5,7 +5,14 @@ const fs = require('node:fs');
 const path = require('node:path');
 const protobuf = require('protobufjs');
 
-const text = fs.readFileSync(path.join(__dirname, '../generated/kv.proto'), 'utf8');
+const file = path.join(__dirname, '../generated/kv.proto');
+if (!fs.existsSync(file)) {
+  throw new Error(
+    `${file} is missing: install kvd again and let its script "prepare" run ` +
+      '(no --ignore-scripts), or install the file that npm pack makes',
+  );
+}
+const text = fs.readFileSync(file, 'utf8');
 
 module.exports = {
   kv: protobuf.parse(text).root.resolveAll().lookup('kv'),

@@ -1,5 +1,6 @@
 """The client for Node.js, installed from the tarball of `npm pack`, against clusters."""
 
+import os
 import re
 import shutil
 import subprocess
@@ -9,12 +10,11 @@ from threading import Event
 
 import pytest
 from certs import Authority
-from kvcluster import KVCTL, ROOT, Cluster, kv, wait_until
-from node_package import NPM_INSTALL, checkout, run
+from kvcluster import KVCTL, KVD, ROOT, Cluster, kv, wait_until
+from node_package import NPM_INSTALL, TSC, TYPESCRIPT, checkout, run
 from tls_clients import serving
 from users import ROOT_PASSWORD, cluster_with_users
 
-TYPESCRIPT = ["typescript@5.6.3", "@types/node@18.19.50"]
 KILLS = 3
 GUIDE = "".join(re.findall(r"```js\n(.*?)```", (ROOT / "docs/guide/node.md").read_text(), re.S))
 
@@ -40,7 +40,8 @@ def test_the_package_has_the_protocol_of_the_tree(project: Path) -> None:
 def test_the_guide_prints_what_it_says(project: Path, tmp_path: Path) -> None:
     (project / "app.mjs").write_text(GUIDE)
     with Cluster(tmp_path) as cluster:
-        printed = run(["node", "app.mjs"], project, KVD_ENDPOINTS=cluster.endpoints())
+        printed = run(["node", "app.mjs"], project, KVD_ENDPOINTS=cluster.endpoints(),
+                      PATH=f"{Path(KVD).parent}:{os.environ['PATH']}")
     assert printed.splitlines() == re.findall(r"; // (.*)", GUIDE)
 
 
@@ -49,8 +50,7 @@ def test_the_declarations_accept_the_guide_and_refuse_mistakes(project: Path) ->
                 "(await client.counterAdd('n')) + 1", "compare('k', 'exists', '==', 'yes')"]
     (project / "app.mts").write_text(
         GUIDE + "".join(f"// @ts-expect-error\n{mistake};\n" for mistake in mistakes))
-    run(["node_modules/.bin/tsc", "--strict", "--noEmit", "--module", "node16", "--target",
-         "es2022", "--lib", "es2022", "app.mts"], project)
+    run([*TSC, "app.mts"], project)
 
 
 def test_a_cluster_with_tls_and_users(project: Path, tmp_path: Path) -> None:

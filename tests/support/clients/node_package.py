@@ -8,6 +8,8 @@ from pathlib import Path
 from kvcluster import ROOT
 
 NPM_INSTALL = ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline"]
+TYPESCRIPT = ["typescript@5.6.3", "@types/node@18.19.50"]
+TSC = "node_modules/.bin/tsc --strict --noEmit --module node16 --target es2022 --lib es2022".split()
 
 
 def run(command: list, folder: Path, **environment: str) -> str:
@@ -17,11 +19,16 @@ def run(command: list, folder: Path, **environment: str) -> str:
     return result.stdout
 
 
-def checkout(tree: Path) -> Path:
-    """Returns a copy of client/node after `npm install`."""
+def copy_sources(tree: Path) -> None:
     for folder in ("client/node", "proto", "tests/scenarios"):
         shutil.copytree(ROOT / folder, tree / folder,
                         ignore=shutil.ignore_patterns("node_modules", "generated", "*.tgz"))
-    shutil.copy(ROOT / "LICENSE", tree)
+    for name in "LICENSE", "README.md", "package.json", ".gitignore":
+        shutil.copy(ROOT / name, tree)
+
+
+def checkout(tree: Path) -> Path:
+    """Returns a copy of client/node after `npm install`."""
+    copy_sources(tree)
     run(NPM_INSTALL, tree / "client/node")
     return tree / "client/node"
