@@ -1,6 +1,31 @@
 # Three nodes in the current namespace: kubectl apply -k deploy/kubernetes
-# See docs/operations/kubernetes.md.
-
+# Generated from deploy/helm/kvd by ./generate. See docs/operations/kubernetes.md.
+---
+# Source: kvd/templates/services.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: kvd
+  labels: {app.kubernetes.io/name: kvd}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: kvd}
+---
+# Source: kvd/templates/nodes.yaml
+# The size is not in the pod template, so that a resize restarts no node. The hook of the next
+# upgrade compares its values with these.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: kvd-cluster
+  labels: {app.kubernetes.io/name: kvd}
+data:
+  REPLICAS: "3"
+  TLS: "off"
+  USERS: "false"
+---
+# Source: kvd/templates/services.yaml
 # Gives each pod a name in DNS. Pods must find each other before they are ready.
 apiVersion: v1
 kind: Service
@@ -16,6 +41,7 @@ spec:
     - {name: peer, port: 4701, targetPort: peer}
     - {name: http, port: 4702, targetPort: http}
 ---
+# Source: kvd/templates/services.yaml
 # For clients: the pods that serve.
 apiVersion: v1
 kind: Service
@@ -28,16 +54,7 @@ spec:
     - {name: client, port: 4700, targetPort: client}
     - {name: redis, port: 4703, targetPort: redis}
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: kvd
-  labels: {app.kubernetes.io/name: kvd}
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app.kubernetes.io/name: kvd}
----
+# Source: kvd/templates/nodes.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -45,7 +62,6 @@ metadata:
   labels: {app.kubernetes.io/name: kvd}
 spec:
   serviceName: kvd-peers
-  # As many as KVD_MEMBERS names.
   replicas: 3
   # No pod becomes ready alone.
   podManagementPolicy: Parallel
@@ -58,7 +74,6 @@ spec:
       # The Services would set variables that begin with KVD_, like the options.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -67,6 +82,7 @@ spec:
         # Otherwise each start would make the files writable for the group.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
+      terminationGracePeriodSeconds: 30
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -75,12 +91,86 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {app.kubernetes.io/name: kvd}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: kvd}
       containers:
         - name: kvd
-          image: kvd
+          image: "kvd:latest"
           imagePullPolicy: IfNotPresent
-          # Pod kvd-0 is the first member 1.
-          command: [sh, -c, 'exec kvd --node-id "$((${POD_NAME##*-} + 1))"']
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          resources:
+            requests: {cpu: 500m, memory: 1Gi}
+            limits: {memory: 1Gi}
+          command:
+            - sh
+            - -c
+            - |
+              #!/bin/sh
+              # Starts the node of this pod. The arguments are further options of kvd.
+              #
+              # A pod with an empty volume names all pods as first members. So a new cluster begins only if all
+              # volumes are empty. If another pod has a cluster, the option rejoin makes this one join it.
+              set -eu
+              name=${POD_NAME%-*}
+              id=$((${POD_NAME##*-} + 1))
+              data=$KVD_DATA_DIR
+              volume=${data%/*}
+              # An overlay of the plain manifests may name the members itself.
+              [ -z "${KVD_MEMBERS:-}" ] || exec kvd --node-id "$id" "$@"
+              fail() {
+                  echo "$POD_NAME: $*" >&2
+                  exit 1
+              }
+              address() {
+                  echo "$name-$(($1 - 1)).$name-peers:4701"
+              }
+              if [ -e "$data/removed" ]; then
+                  # The container restarts between the removal and the end of its pod. Only a later pod may join.
+                  if [ "$(cat "$volume/pod")" = "$POD_UID" ] || [ "$id" -gt "$REPLICAS" ]; then
+                      fail "this node was removed from the cluster. To add it again, delete the pod"
+                  fi
+                  [ "$REPLICAS" -gt 1 ] || fail "this node was removed, and no other pod is left: raise replicas"
+                  echo "$POD_NAME: this node was removed earlier; its files move to $volume/removed" >&2
+                  rm -rf "$volume/removed"
+                  mv "$data" "$volume/removed"
+              fi
+              # A node must also start on a full volume.
+              echo "$POD_UID" >"$volume/pod" || true
+              if [ ! -e "$data/meta" ]; then
+                  [ ! -e "$volume/restoring" ] || fail "the restore has not finished: uninstall, and repeat it"
+                  [ "$id" -le "$REPLICAS" ] ||
+                      fail "the cluster has $REPLICAS nodes: change replicas with helm, not with kubectl scale"
+                  rm -f "$volume/founders"
+              fi
+              if [ -e "$data/joining" ]; then
+                  others=
+                  for each in $(seq "$REPLICAS"); do
+                      [ "$each" = "$id" ] || others=$others${others:+,}$(address "$each")
+                  done
+                  exec kvd --join "${others:-$(address "$id")}" --peer-address "$(address "$id")" "$@"
+              fi
+              # A first member keeps the list with which it began, whatever size the cluster has now.
+              founders=$REPLICAS
+              if [ -s "$volume/founders" ]; then
+                  read -r founders <"$volume/founders"
+              else
+                  echo "$founders" >"$volume/founders" || true
+              fi
+              members=
+              for each in $(seq "$founders"); do
+                  members=$members${members:+,}$each=$(address "$each")
+              done
+              exec kvd --node-id "$id" --members "$members" "$@"
+            - sh
           env:
             - name: POD_NAME
               valueFrom:
@@ -91,7 +181,7 @@ spec:
             - name: KVD_CLUSTER
               value: $(POD_NAMESPACE)
             - name: KVD_MEMBERS
-              value: 1=kvd-0.kvd-peers:4701,2=kvd-1.kvd-peers:4701,3=kvd-2.kvd-peers:4701
+              value: ""
             - name: KVD_REJOIN
               value: "true"
             - name: KVD_CLIENT_ADDRESS
@@ -102,6 +192,12 @@ spec:
             # Where pods have public addresses, use TLS and users, or "any" and a NetworkPolicy.
             - name: KVD_OPEN_TO
               value: private
+            - name: POD_UID
+              valueFrom:
+                fieldRef: {fieldPath: metadata.uid}
+            - name: REPLICAS
+              valueFrom:
+                configMapKeyRef: {name: kvd-cluster, key: REPLICAS}
           ports:
             - {name: client, containerPort: 4700}
             - {name: peer, containerPort: 4701}
@@ -129,15 +225,6 @@ spec:
             successThreshold: 3
             # An election does not take the pods out of the Service.
             failureThreshold: 3
-          resources:
-            requests: {cpu: 500m, memory: 1Gi}
-            # The first start derives max-data-bytes from this limit.
-            limits: {memory: 1Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvd}
   volumeClaimTemplates:

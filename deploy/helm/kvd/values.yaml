@@ -52,8 +52,8 @@ backup:
 restore:
   # The PersistentVolumeClaim with the backups. While it is set, the release only restores.
   claim: ""
-  # A file or directory in that volume. Of a directory, the newest backup is restored.
-  path: .
+  # A file in that volume. Empty: the newest backup.
+  path: ""
 
 # For the Prometheus Operator.
 monitoring:

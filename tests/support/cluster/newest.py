@@ -9,7 +9,8 @@ import pytest
 
 from kvcluster import ROOT
 
-VERSIONS = {"redis-server": "8.8", "valkey-server": "9.1", "kubernetes-server": "1.34"}
+VERSIONS = {"redis-server": "8.8", "valkey-server": "9.1", "kubernetes-server": "1.34",
+            "kubernetes-client": "1.34", "kubernetes-helm": "4.2"}
 
 
 def program(package: str, name: str = "", version: str = "") -> Path:

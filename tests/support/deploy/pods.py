@@ -4,6 +4,7 @@ import json
 import os
 import re
 import urllib.request
+import uuid
 
 from kvcluster import ROOT
 
@@ -17,11 +18,28 @@ def expand(text, variables):
                   lambda each: "$" if each[0] == "$$" else variables.get(each[1], each[0]), text)
 
 
+def environment(container, metadata, config_map):
+    """The variables of a container. config_map(name) returns the data, or {} if there is none."""
+    variables = {each["prefix"] + key: value for each in container.get("envFrom", [])
+                 for key, value in config_map(each["configMapRef"]["name"]).items()}
+    for each in container.get("env", []):
+        source = each.get("valueFrom", {})
+        if field := source.get("fieldRef"):
+            value = metadata[field["fieldPath"].removeprefix("metadata.")]
+        elif entry := source.get("configMapKeyRef"):
+            value = config_map(entry["name"])[entry["key"]]
+        else:
+            value = expand(each.get("value", ""), variables)
+        variables[each["name"]] = value
+    return variables
+
+
 class Pods:
     def __init__(self, docker, folder):
         import yaml  # docker-compose brings it, and tests without containers do not need it
 
-        objects = yaml.safe_load_all((ROOT / "deploy/kubernetes/kvd.yaml").read_text())
+        objects = list(yaml.safe_load_all((ROOT / "deploy/kubernetes/kvd.yaml").read_text()))
+        self.maps = {each["metadata"]["name"]: each["data"] for each in objects if "data" in each}
         self.set = next(each for each in objects if each["kind"] == "StatefulSet")
         self.pod = self.set["spec"]["template"]["spec"]
         (self.container,) = self.pod["containers"]
@@ -42,14 +60,6 @@ class Pods:
     def name(self, ordinal):
         return f"{self.set['metadata']['name']}-{ordinal}"
 
-    def environment(self, ordinal):
-        fields = {"metadata.name": self.name(ordinal), "metadata.namespace": NAMESPACE}
-        variables = {}
-        for each in self.container["env"]:
-            variables[each["name"]] = (expand(each["value"], variables) if "value" in each
-                                       else fields[each["valueFrom"]["fieldRef"]["fieldPath"]])
-        return variables
-
     def volume(self, ordinal):
         """A new volume belongs to root, and to the group fsGroup."""
         if ordinal not in self.volumes:
@@ -61,7 +71,8 @@ class Pods:
         return self.volumes[ordinal]
 
     def start(self, ordinal):
-        variables = self.environment(ordinal)
+        metadata = {"name": self.name(ordinal), "namespace": NAMESPACE, "uid": str(uuid.uuid4())}
+        variables = environment(self.container, metadata, self.maps.get)
         user, limits = self.pod["securityContext"], self.container["securityContext"]
         host = f"{self.name(ordinal)}.{self.set['spec']['serviceName']}"
         program, *arguments = (expand(word, variables) for word in self.container["command"])

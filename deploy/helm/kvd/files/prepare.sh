@@ -27,9 +27,17 @@ fi
 # Members leave one at a time while their pods still run, so each step has a quorum.
 stays=": peer $NAME-[0-$((NEW_REPLICAS - 1))][.]$NAME-peers:"
 leaves=": peer $NAME-[$NEW_REPLICAS-9][.]$NAME-peers:"
+
+# Prints the id of one member that must leave, and whose line has the word $1.
+leaving() {
+    echo "$members" | sed -n "s/^node \([0-9]*\)$leaves.*$1.*/\1/p" | tail -n 1
+}
+
 while true; do
     members=$(kvctl member list --timeout 30s)
-    id=$(echo "$members" | sed -n "s/^node \([0-9]*\)$leaves.*/\1/p" | tail -n 1)
+    # The quorum may need the members that answer, so they leave last.
+    id=$(leaving unreachable)
+    id=${id:-$(leaving "")}
     [ -n "$id" ] || break
     voters=$(echo "$members" | grep -cE "$stays.*, voter(, leader)?\$") || true
     if [ "$voters" != "$NEW_REPLICAS" ] || ! kvctl health --timeout 30s; then

@@ -11,6 +11,7 @@ spec:
   secretName: {{ include "kvd.tlsSecret" . }}
   issuerRef: {{ .Values.tls.certManager.issuerRef | default (dict "name" (print $name "-ca")) | toJson }}
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
+  commonName: {{ $name }}
   usages: [digital signature, server auth, client auth]
   dnsNames:
     - {{ $name }}

@@ -28,8 +28,8 @@
 {{- if and .monitoring.podMonitor .networkPolicy.enabled (not .networkPolicy.monitoring) }}
 {{- fail "the NetworkPolicy would block Prometheus: name its pods in networkPolicy.monitoring" }}
 {{- end }}
-{{- if and $.Release.IsInstall (ne .restore.path ".") (not .restore.claim) }}
-{{- fail "restore.path needs restore.claim, the volume with the backups" }}
+{{- if and .restore.path (not .restore.claim) }}
+{{- fail "restore.path needs restore.claim: set both to restore, and clear both afterwards" }}
 {{- end }}
 {{- range $option, $_ := .options }}
 {{- if regexMatch "^(node-id|cluster(-id)?|members|(re)?join|replaces|stay|data-dir|.*-listen|(peer|client)-address|(peer-)?tls(-cert|-key|-ca|-client-cert)?|root-password-file)$" $option }}
@@ -68,7 +68,7 @@
 {{- end }}
 {{- $claim := printf "data-%s-%d" $name (int .replicas) }}
 {{- if lookup "v1" "PersistentVolumeClaim" $namespace $claim }}
-{{- fail (printf "the claim %s is of a larger cluster: install with its number of replicas, then upgrade" $claim) }}
+{{- fail (printf "the claim %s is of a larger cluster: install with its number of replicas, or delete the claim if its node was removed" $claim) }}
 {{- end }}
 {{- end }}
 {{- end }}
