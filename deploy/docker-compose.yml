@@ -1,6 +1,7 @@
 # Three nodes: docker-compose -f deploy/docker-compose.yml up -d --build
 # From this machine: kvctl --endpoints 127.0.0.1:4700,127.0.0.1:4710,127.0.0.1:4720 health
 # Metrics and health: http://127.0.0.1:4702/metrics, and on 4712 and 4722.
+# The console: http://127.0.0.1:4702/console/. KVD_CONSOLE_EDIT=true lets it edit strings.
 # Ports are published on 127.0.0.1 alone, since a new cluster has no users: KVD_PUBLISH=ADDRESS publishes them elsewhere.
 # Each node has 1 GiB of memory: KVD_MEMORY=8g gives it more.
 # docker-compose.tls.yml adds TLS. "--profile monitoring" adds Prometheus, and Grafana at http://127.0.0.1:3000.
@@ -19,6 +20,9 @@ x-node: &node
     KVD_MEMBERS: 1=node1:4701,2=node2:4701,3=node3:4701
     # A container with an empty volume takes the place of its lost member.
     KVD_REJOIN: "true"
+    # The console needs no login only while the ports are published on loopback.
+    KVD_HTTP_PUBLISHED_ON: ${KVD_PUBLISH:-127.0.0.1}
+    KVD_CONSOLE_EDIT: ${KVD_CONSOLE_EDIT:-false}
 
 services:
   node1:

@@ -8,6 +8,7 @@
 #include "raft/transport/transport.h"
 #include "server/addresses.h"
 #include "server/api/admin/http.h"
+#include "server/api/admin/vitals.h"
 #include "server/config/config.h"
 #include "server/member.h"
 #include "server/memory.h"
@@ -90,6 +91,7 @@ struct app {
     struct kv_notify notify;
     struct kv_turn_cpu turn_cpu;
     struct kv_memory memory;
+    struct kv_vitals vitals;
 };
 
 /* ---------------------------------------------------------------- clock, timer, randomness */
@@ -285,6 +287,7 @@ static void publish(struct app *app)
     app->publish_due = false;
     app->published_ms = uv_now(&app->loop);
     kv_server_publish(app->server, &status);
+    kv_vitals_turn(&app->vitals, app->node, app->server, &status);
     note_serving(app, &status);
     if (!app->stopping) {
         kv_notify_status(&app->notify, &status, app->config.members_text, now_ns() / 1000000);
@@ -339,6 +342,11 @@ static void on_usage(void *arg, Kv__UsageReportResult *usage)
     kv_usage_fill_report(((struct app *)arg)->server, usage);
 }
 
+static void on_vitals(void *arg, uint64_t from_id, const struct Kv__Vitals *report, uint64_t now_ms)
+{
+    kv_vitals_receive(&((struct app *)arg)->vitals, from_id, report, now_ms);
+}
+
 static const struct kv_node_ops node_ops = {
     .reply = on_reply,
     .reply_packed = on_reply_packed,
@@ -353,6 +361,7 @@ static const struct kv_node_ops node_ops = {
     .time_ms = on_time_ms,
     .clients = on_status,
     .usage = on_usage,
+    .vitals = on_vitals,
 };
 
 /* ---------------------------------------------------------------- the loop */
@@ -465,6 +474,7 @@ static int open_ports(struct app *app, struct kv_error *ret_error)
                                                         .version = KVD_VERSION,
                                                         .server = app->server,
                                                         .security = app->security.net,
+                                                        .vitals = &app->vitals,
                                                         .get_status = get_http_status,
                                                         .arg = app,
                                                         .max_connections = app->descriptors.http},

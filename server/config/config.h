@@ -46,6 +46,8 @@ struct kv_config {
     char etcd_version[KV_CONFIG_WORD_BYTES];
     char etcd_member_names[4 * KV_CONFIG_TEXT_BYTES];
     char etcd_metrics[KV_CONFIG_WORD_BYTES];
+    char http_published_on[KV_CONFIG_TEXT_BYTES];
+    bool console_edit;
     uint64_t etcd_progress_ms;
     char memcached_prefix[KV_CONFIG_WORD_BYTES];
     char advertise_redis[KV_CONFIG_TEXT_BYTES];

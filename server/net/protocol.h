@@ -35,7 +35,7 @@ struct kv_protocol {
     size_t conn_bytes;
 
     /* Who says and takes nothing for frame_timeout_ms, and waits for no answer, is closed; and
-     * those over max-connections wait until others have gone. HTTP reads no body there. */
+     * those over max-connections wait until others have gone. */
     bool is_brief;
     bool is_patient;     /* as of struct kv_op, for all requests */
     bool follows_leader; /* likewise */

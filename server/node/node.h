@@ -23,6 +23,7 @@
 
 #include <stdatomic.h>
 
+struct Kv__Vitals;
 struct kv_node;
 
 struct kv_subscription;
@@ -145,6 +146,11 @@ struct kv_node_ops {
     void (*clients)(void *arg, Kv__StatusResult *status);
     /* Fills the answer to a UsageReport, likewise. NULL: it is empty. */
     void (*usage)(void *arg, Kv__UsageReportResult *usage);
+    /* A peer has called kv_node_send_vitals(). uptime_ms: of this node. May be NULL. */
+    void (*vitals)(void *arg,
+                   uint64_t from_id,
+                   const struct Kv__Vitals *report,
+                   uint64_t uptime_ms);
 };
 
 struct kv_node_member {
@@ -243,6 +249,10 @@ const struct kv_machine *kv_node_machine(const struct kv_node *node);
 bool kv_node_is_overfull(const struct kv_node *node);
 /* Of the store, as it is here. */
 int64_t kv_node_revision(const struct kv_node *node);
+
+/* Sends the report to each connected peer that knows this machine version. It may be lost. */
+enum { KV_VITALS_VERSION = 11 };
+void kv_node_send_vitals(struct kv_node *node, struct Kv__Vitals *report);
 
 /* The listener, which had no room, may have some. */
 void kv_node_stream_room(struct kv_node *node, struct kv_listener *listener);

@@ -499,5 +499,28 @@ void kv_node_receive(void *arg,
         kv_node_receive_verdict(node, message->state_verdict);
     } else if (message->body_case == KV__PEER_MESSAGE__BODY_SUBSCRIBED) {
         kv_channels_receive_subscribed(node, from_id, message->subscribed->filter);
+    } else if (message->body_case == KV__PEER_MESSAGE__BODY_VITALS && node->options.ops->vitals) {
+        /* unreached: only kvd reports, see test_console */
+        node->options.ops->vitals(node->options.arg,
+                                  from_id,
+                                  message->vitals,
+                                  (kv_node_now_ns(node) - node->started_ns) / 1000000);
+    }
+}
+
+/* unreached: only kvd reports, see test_console */
+void kv_node_send_vitals(struct kv_node *node, Kv__Vitals *report)
+{
+    Kv__PeerMessage message = KV__PEER_MESSAGE__INIT;
+
+    message.body_case = KV__PEER_MESSAGE__BODY_VITALS;
+    message.vitals = report;
+    for (size_t i = 0; i < node->n_peers && !node->dead; i++) {
+        const struct kv_node_peer *peer = &node->peers[i];
+
+        if (peer->id != 0 && peer->machine_version >= KV_VITALS_VERSION &&
+            kv_replica_is_connected(node->replica, peer->id)) {
+            (void)!kv_replica_send(node->replica, peer->id, KV_NET_URGENT, &message, NULL, 0);
+        }
     }
 }

@@ -30,7 +30,8 @@ static void check(struct kv_slice in, int64_t size, const struct kv_http_request
 
 static void check_console(const struct kv_http_request *request)
 {
-    static const char *const names[] = {"keys", "key", "watch"};
+    static const char *const names[] = {
+        "keys", "key", "watch", "search", "versions", "edit", "delete"};
     static struct kv_console_query query;
     struct kv_error error;
 

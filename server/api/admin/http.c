@@ -158,6 +158,11 @@ static struct kv_http *http_of(const struct kv_net_thread *thread)
     return thread->server->options.api_arg;
 }
 
+const struct kv_http_options *kv_http_options_of(const struct kv_http_conn *conn)
+{
+    return &http_of(conn->conn.thread)->options;
+}
+
 void kv_http_serve(struct kv_http_conn *conn)
 {
     struct kv_http *http = http_of(conn->conn.thread);

@@ -1,11 +1,12 @@
 /* The http port: /metrics (Prometheus text), /health, /ready, /livez, /status (JSON), and
- * /console/. Read only, on a thread of its own. */
+ * /console/. On a thread of its own. Only the console writes, with the option console-edit. */
 #ifndef KV_NET_HTTP_H
 #define KV_NET_HTTP_H
 
 #include "server/net/server.h"
 
 struct kv_http;
+struct kv_vitals;
 
 struct kv_http_options {
     struct uv_loop_s *loop; /* the core's */
@@ -13,6 +14,7 @@ struct kv_http_options {
     const char *version;
     struct kv_server *server; /* for its counters, its users and its node; not started yet */
     struct kv_net_security security;
+    const struct kv_vitals *vitals; /* borrowed; read on the core */
     /* Called on the core for each request. scrape: it is for /metrics. False: there is no node yet,
      * or any more. */
     bool (*get_status)(void *arg, bool scrape, struct kv_node_status *ret_status);

@@ -148,7 +148,7 @@ static bool begin(struct kv_exchange *exchange, const struct kv_http_request *he
     if ((!skips_gate(http) && kv_gate_check(conn, &error) != 0) ||
         (http->page == KV_HTTP_CONSOLE && kv_console_note(http, head, &error) != 0)) {
         refuse(http, &error);
-    } else if (!is_get || head->has_body) {
+    } else if ((!is_get || head->has_body) && !kv_console_is_write(head)) {
         respond_last(http, is_get ? 400 : 405, "this port is read only: use GET, without a body");
     } else if (needs_login(http, head->authorization)) {
         log_in(http, head->authorization);
@@ -168,11 +168,26 @@ static void close_exchange(struct kv_exchange *exchange)
     http->exchange = NULL;
 }
 
-/* No page writes, and the console has its own guards against other sites. */
+/* A connection is not read while its login is checked, so the guards have seen the head. */
+static void take_data(struct kv_exchange *exchange, struct kv_slice data)
+{
+    kv_console_take_body(http_of(exchange->conn), data);
+}
+
+static void end_data(struct kv_exchange *exchange)
+{
+    if (http_of(exchange->conn)->console.awaits_body) {
+        kv_console_serve(http_of(exchange->conn));
+    }
+}
+
+/* Only the console writes, and it has its own guards against other sites. */
 const struct kv_http_route kv_http_port_route = {
     .checks_origin = true,
     .exchange_bytes = sizeof(struct kv_exchange),
     .begin = begin,
+    .data = take_data,
+    .data_end = end_data,
     .close = close_exchange,
 };
 

@@ -48,6 +48,7 @@ void kv_http_respond(struct kv_http_conn *http,
 bool kv_http_refuses_stranger(struct kv_http_conn *conn);
 
 /* --- http.c --- */
+const struct kv_http_options *kv_http_options_of(const struct kv_http_conn *conn);
 /* Answers the request, now or when the core has said how it is. */
 void kv_http_serve(struct kv_http_conn *conn);
 /* It waits no longer. */

@@ -173,8 +173,8 @@ static int64_t take_head(struct kv_http1_conn *http, struct kv_slice in, struct 
         return kv_error_set(ret_error, KV_INVALID, "a request of HTTP/1.1 needs a Host header");
     }
     http->conn.greeted = true;
-    /* A port that reads no body need not know where one ends. */
-    if (http->conn.protocol->is_brief && head.has_body) {
+    /* A brief port reads only the console's bodies, and need not know where another ends. */
+    if (http->conn.protocol->is_brief && head.has_body && !head.is_from_console) {
         head.body.state = KV_HTTP_BODY_DONE;
         head.closes = true;
     }

@@ -193,6 +193,8 @@ parse_field(struct kv_slice line, struct kv_http_request *request, struct kv_err
         request->is_forwarded = true;
     } else if (is(name, "kvd-console")) {
         request->is_from_console = true;
+    } else if (is(name, "sec-fetch-site")) {
+        request->is_cross_origin = !is(value, "same-origin");
     } else if (is(name, "transfer-encoding") || is(name, "content-length")) {
         note_body(value, is(name, "content-length"), request);
     } else if (is(name, "origin")) {

@@ -31,6 +31,7 @@ struct kv_http_request {
     bool is_navigation;    /* by Accept: a browser opens the page */
     bool is_forwarded;     /* a proxy says so */
     bool is_from_console;  /* it has the field Kvd-Console */
+    bool is_cross_origin;  /* by Sec-Fetch-Site: no page of this origin has caused it */
     bool has_body;         /* or may have: the head says so */
     bool has_origin;       /* a browser sends it for a web page */
     bool expects_continue; /* the client sends the body after an answer 100 */

@@ -10,6 +10,7 @@ import pytest
 
 import released
 import released_build
+from console_api import api
 from ended import SANITIZE
 from kvcluster import (HOST, KVD, PATIENCE_S, WITH_REDIS, Node, free_ports, kv, wait_for_count,
                        wait_until)
@@ -134,6 +135,22 @@ def test_up_and_back_and_up(load_program, cluster):
                     cluster.compare()
             cluster.is_sound()
         load.finish()
+
+
+def test_the_console_counts_beside_nodes_of_then(cluster):
+    node = cluster.followers()[0]
+    cluster.replace(node, is_then=False)
+    client = cluster.leader().client()
+
+    def counts_revisions():
+        assert client.put(b"k", b"v").code == kv.OK
+        return any(step[1] > 0 and not step[4] for step in api(node, "history").json["steps"])
+
+    wait_until(counts_revisions, "a step with revisions that is marked as incomplete")
+    for member in api(node, "members").json["nodes"]:
+        is_new = int(member["node_id"]) == node.number
+        assert member["can_report"] == ("report" in member) == is_new and not member["is_silent"]
+    assert not any("message_refused" in it.log.read_text() for it in cluster.nodes.values())
 
 
 def write_until_the_log_begins_behind(cluster, index):

@@ -268,6 +268,18 @@ def test_metrics_are_published(compose):
             assert b"\nkvd_serving 1\n" in answer.read()
 
 
+def test_the_console_opens_but_not_under_the_name_of_another_site(compose):
+    def keys(host):
+        url = f"http://127.0.0.1:{compose.http_ports[0]}/console/api/keys"
+        request = urllib.request.Request(url, headers={"Kvd-Console": "1", "Host": host})
+        with urllib.request.urlopen(request, timeout=30) as answer:
+            return json.load(answer)
+
+    assert keys("localhost")["code"] == "OK"
+    with pytest.raises(OSError, match="403"):
+        keys("site.test")
+
+
 def test_the_profile_monitoring_scrapes_the_nodes(compose, tmp_path):
     """Debian's Prometheus takes the place of the published image, with the same user and entry point."""
     if not shutil.which("prometheus", path=PATH):

@@ -14,6 +14,14 @@
 /* The first room for a reply; it grows. */
 enum { REPLY_BYTES = 1024 };
 
+/* A request that is no watch, with what its answer is made of. */
+struct call {
+    struct kv_net_request request;
+    const struct kv_console_query *query;
+    const struct kv_vitals *vitals;
+};
+_Static_assert(offsetof(struct call, request.op) == 0, "render() finds the call by its op");
+
 static struct kv_console_thread *console_of(const struct kv_net_thread *thread)
 {
     return kv_api_thread_state(thread, &kv_api_admin);
@@ -38,9 +46,20 @@ static unsigned code_of(int status)
         return 409;
     case KV_COMPACTED:
         return 410;
+    case KV_CONDITION_FAILED:
+        return 412;
+    case KV_TOO_LARGE:
+        return 413;
     default:
         return 503;
     }
+}
+
+static void set_awaits_body(struct kv_http_conn *conn, bool awaits_body)
+{
+    console_of(conn->conn.thread)->n_requests -= conn->console.awaits_body;
+    console_of(conn->conn.thread)->n_requests += awaits_body;
+    conn->console.awaits_body = awaits_body;
 }
 
 void kv_console_forget(struct kv_http_conn *conn)
@@ -53,6 +72,7 @@ void kv_console_forget(struct kv_http_conn *conn)
         (void)!kv_net_request_tell(console->request, KV_ITEM_CANCEL, 0, &error);
     }
     console->request = NULL;
+    set_awaits_body(conn, false);
     free(console->busy);
     console->busy = NULL;
     conn->conn.is_busy = false;
@@ -183,14 +203,32 @@ size_t kv_console_reply_size(const Kv__Reply *reply)
     return REPLY_BYTES;
 }
 
+/* Also on the read worker, for a read that is too long for the core. */
+static int render(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf *to)
+{
+    const struct call *call = (const struct call *)op;
+
+    switch (reply->code == KV__CODE__OK && !call->request.is_subscription ? call->query->form
+                                                                          : KV_CONSOLE_REPLY) {
+    case KV_CONSOLE_MATCHES:
+        return kv_console_json_matches(
+            to, reply->range, kv_slice_of(call->query->pattern, call->query->pattern_size));
+    case KV_CONSOLE_VITALS:
+        return kv_console_json_members(to, reply->member_list, call->vitals);
+    case KV_CONSOLE_HISTORY:
+        return kv_console_json_history(to, call->vitals);
+    default:
+        return kv_console_json_reply(to, reply);
+    }
+}
+
 int kv_console_reply(const struct kv_net_request *request,
                      const Kv__Reply *reply,
                      size_t size,
                      struct kv_buf *to)
 {
-    (void)request;
     (void)size;
-    return kv_console_json_reply(to, reply);
+    return render(&request->op, reply, to);
 }
 
 int kv_console_reply_packed(const struct kv_net_request *request,
@@ -198,18 +236,10 @@ int kv_console_reply_packed(const struct kv_net_request *request,
                             struct kv_buf *to)
 {
     Kv__Reply *unpacked = kv__reply__unpack(NULL, reply.size, reply.data);
-    const int status = unpacked ? kv_console_json_reply(to, unpacked) : KV_NO_MEMORY;
+    const int status = unpacked ? render(&request->op, unpacked, to) : KV_NO_MEMORY;
 
-    (void)request;
     kv__reply__free_unpacked(unpacked, NULL);
     return status;
-}
-
-/* On the read worker, for a read that is too long for the core. */
-static int render(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf *to)
-{
-    (void)op;
-    return kv_console_json_reply(to, reply);
 }
 
 /* ---------------------------------------------------------------- requests */
@@ -237,17 +267,21 @@ static int check_room(const struct kv_net_thread *thread, struct kv_error *ret_e
     return 0;
 }
 
-static int submit_read(struct kv_http_conn *conn,
+static int submit_call(struct kv_http_conn *conn,
                        struct kv_net_batch *batch,
+                       const struct kv_console_query *query,
                        struct kv_decoded_request *decoded)
 {
-    struct kv_net_request *request = kv_arena_alloc(&batch->arena, sizeof *request);
+    struct call *call = kv_arena_alloc(&batch->arena, sizeof *call);
+    struct kv_net_request *request;
     int status;
 
-    if (!request) {
+    if (!call) {
         return lack_memory(&decoded->error);
     }
-    memset(request, 0, sizeof *request);
+    *call = (struct call){.query = query, .vitals = kv_http_options_of(conn)->vitals};
+    request = &call->request;
+    request->op.is_long = query->form == KV_CONSOLE_MATCHES;
     request->op.render = render;
     status = kv_net_request_submit(request, &conn->conn, batch, decoded);
     conn->console.request = status == 0 ? request : NULL;
@@ -264,11 +298,24 @@ static int submit_watch(struct kv_http_conn *conn,
     console->is_from_now = query->watch.start_revision == 0;
     console->has_begun = false;
     console->item_bytes = 0;
-    console->busy = query->counts_prefixes ? calloc(1, sizeof *console->busy) : NULL;
-    if (query->counts_prefixes && !console->busy) {
+    console->busy = query->form == KV_CONSOLE_PREFIXES ? calloc(1, sizeof *console->busy) : NULL;
+    if (query->form == KV_CONSOLE_PREFIXES && !console->busy) {
         return lack_memory(&decoded->error);
     }
     return kv_net_subscription_submit(&conn->conn, batch, decoded, 0, NULL, &console->request);
+}
+
+/* The request may outlive its connection, and the body with it. False: no memory. */
+static bool copy_value(const struct kv_buf *body, struct kv_arena *arena, Kv__Put *put)
+{
+    if (body->size == 0) {
+        return true;
+    }
+    put->value = (ProtobufCBinaryData){body->size, kv_arena_alloc(arena, body->size)};
+    if (put->value.data) {
+        memcpy(put->value.data, body->data, body->size);
+    }
+    return put->value.data != NULL;
 }
 
 /* Errors are in decoded->error. */
@@ -291,18 +338,20 @@ static int submit(struct kv_http_conn *conn,
         return status;
     }
     decoded->request = &query->request;
-    if (kv_decoded_pack(&batch->arena, decoded) != 0) {
+    if ((query->request.command_case == KV__REQUEST__COMMAND_PUT &&
+         !copy_value(&conn->exchange->body, &batch->arena, &query->put)) ||
+        kv_decoded_pack(&batch->arena, decoded) != 0) {
         return lack_memory(&decoded->error);
     }
     kv_judge_request(kv_machine_settings_loosest(), false, decoded);
-    KV_ASSERT(decoded->cls != KV_COMMAND_WRITE);
+    KV_ASSERT(decoded->cls != KV_COMMAND_WRITE || conn->console.is_write);
     if (decoded->status != 0) {
         return decoded->status;
     }
     /* The hash of a password may have taken long. */
     thread->now_ns = thread->server->options.now_ns();
     return decoded->cls == KV_COMMAND_SUBSCRIBE ? submit_watch(conn, batch, query, decoded)
-                                                : submit_read(conn, batch, decoded);
+                                                : submit_call(conn, batch, query, decoded);
 }
 
 static void respond_user(struct kv_http_conn *conn)
@@ -311,7 +360,7 @@ static void respond_user(struct kv_http_conn *conn)
     const char *name = login->state == KV_LOGIN_USER ? login->user->name : "";
     struct kv_buf page = new_page();
 
-    respond_page(conn, 0, &page, kv_console_json_user(&page, name));
+    respond_page(conn, 0, &page, kv_console_json_user(&page, name, kv_console_may_edit(conn)));
 }
 
 void kv_console_ask(struct kv_http_conn *conn, struct kv_slice name, struct kv_slice parameters)
@@ -324,7 +373,12 @@ void kv_console_ask(struct kv_http_conn *conn, struct kv_slice name, struct kv_s
         return;
     }
     kv_decoded_request_init(&decoded, NULL);
+    set_awaits_body(conn, false);
     status = check_room(conn->conn.thread, &decoded.error);
+    if (status == 0 && conn->http1.body.state != KV_HTTP_BODY_DONE) {
+        set_awaits_body(conn, true);
+        return;
+    }
     status = status ? status : submit(conn, name, parameters, &decoded);
     if (status != 0) {
         respond_error(conn, status, decoded.error.message);
@@ -332,4 +386,20 @@ void kv_console_ask(struct kv_http_conn *conn, struct kv_slice name, struct kv_s
     }
     console_of(conn->conn.thread)->n_requests++;
     conn->conn.is_busy = true;
+}
+
+void kv_console_take_body(struct kv_http_conn *conn, struct kv_slice data)
+{
+    const int status = kv_exchange_gather(conn->exchange, data, KV_CONSOLE_WHOLE_BYTES_MAX);
+    struct kv_error error;
+
+    if (status == KV_TOO_LARGE) {
+        error.status = kv_error_set(&error,
+                                    status,
+                                    "the console writes values of up to %u KiB: use kvctl put",
+                                    (unsigned)(KV_CONSOLE_WHOLE_BYTES_MAX / KV_KIB));
+        respond_error(conn, error.status, error.message);
+    } else if (status != 0) {
+        respond_error(conn, lack_memory(&error), error.message);
+    }
 }

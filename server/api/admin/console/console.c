@@ -1,6 +1,7 @@
 /* Which clients get the console, and the files of its page. */
 #include "server/api/admin/console/files.h"
 #include "server/api/admin/http_internal.h"
+#include "server/config/config.h"
 #include "server/net/http/http_login.h"
 
 #include <string.h>
@@ -15,6 +16,7 @@ const char kv_console_fields[] =
     "img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; "
     "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'\r\n"
     "Cross-Origin-Resource-Policy: same-origin\r\n"
+    "X-Frame-Options: DENY\r\n"
     "X-Content-Type-Options: nosniff\r\n"
     "Referrer-Policy: no-referrer\r\n"
     "Cache-Control: no-store\r\n";
@@ -38,11 +40,24 @@ bool kv_console_owns(const struct kv_http_request *request)
            (is(request->path, "/") && request->is_navigation);
 }
 
+static bool writes(struct kv_slice path)
+{
+    return is(path, "/console/api/edit") || is(path, "/console/api/delete");
+}
+
+bool kv_console_is_write(const struct kv_http_request *request)
+{
+    return is(request->method, "POST") && writes(request->path);
+}
+
 int kv_console_note(struct kv_http_conn *conn,
                     const struct kv_http_request *request,
                     struct kv_error *ret_error)
 {
     struct kv_console_conn *console = &conn->console;
+
+    console->is_write = kv_console_is_write(request);
+    console->is_cross_origin = request->is_cross_origin;
 
     kv_buf_init(&console->target, conn->conn.protocol->message_bytes_max);
     console->path_size = request->path.size;
@@ -58,14 +73,29 @@ int kv_console_note(struct kv_http_conn *conn,
 
 /* ---------------------------------------------------------------- guards */
 
+static const struct kv_config *config_of(const struct kv_http_conn *conn)
+{
+    return kv_http_options_of(conn)->server->options.config;
+}
+
+bool kv_console_may_edit(const struct kv_http_conn *conn)
+{
+    return config_of(conn) && config_of(conn)->console_edit;
+}
+
+/* In a container, a client on the host's loopback has the private address of a gateway. */
 static bool comes_from_loopback(const struct kv_http_conn *conn)
 {
+    const struct kv_config *config = config_of(conn);
+    const bool is_published =
+        config && kv_http_names_loopback(kv_slice_str(config->http_published_on));
     struct sockaddr_storage address = {0};
     int size = sizeof address;
 
     return !conn->console.is_forwarded &&
            uv_tcp_getpeername(&conn->conn.tcp, (struct sockaddr *)&address, &size) == 0 &&
-           kv_open_to_admits(KV_OPEN_TO_LOOPBACK, (const struct sockaddr *)&address);
+           kv_open_to_admits(is_published ? KV_OPEN_TO_PRIVATE : KV_OPEN_TO_LOOPBACK,
+                             (const struct sockaddr *)&address);
 }
 
 /* KV_UNAUTHENTICATED: a login would help. KV_PERMISSION: it would not. */
@@ -81,12 +111,14 @@ static int check_client(struct kv_http_conn *conn, struct kv_slice path, struct 
         return kv_error_set(ret_error, refusal, "log in with the name and password of a user");
     }
     if (!comes_from_loopback(conn)) {
-        return kv_error_set(ret_error,
-                            refusal,
-                            has_users ? "log in first: the console shows keys and values"
-                                      : "the console is off beyond loopback, because it shows keys "
-                                        "and values and users are off: switch users on (kvctl auth "
-                                        "on), or come through an SSH tunnel");
+        return kv_error_set(
+            ret_error,
+            refusal,
+            has_users ? "log in first: the console shows keys and values"
+                      : "the console is off beyond loopback, because it shows keys "
+                        "and values and users are off: switch users on (kvctl auth "
+                        "on), or come through an SSH tunnel. For a container that publishes this "
+                        "port on 127.0.0.1, set http-published-on to that");
     }
     /* Another site can point its own name to 127.0.0.1. Its scripts then send that name. */
     if (!conn->console.names_loopback) {
@@ -108,6 +140,27 @@ check_origin(const struct kv_http_conn *conn, struct kv_slice path, struct kv_er
                             KV_PERMISSION,
                             "this endpoint is for the console's page: it needs the header field "
                             "Kvd-Console");
+    }
+    /* A proxy in front of this port may allow every preflight. */
+    if (begins_with(path, api) && conn->console.is_cross_origin) {
+        return kv_error_set(ret_error,
+                            KV_PERMISSION,
+                            "this endpoint is for the console's page, not for other sites");
+    }
+    return 0;
+}
+
+/* Off by default: clients that may not write can reach this port wherever it serves metrics. */
+static int
+check_write(const struct kv_http_conn *conn, struct kv_slice path, struct kv_error *ret_error)
+{
+    if (writes(path) && !kv_console_may_edit(conn)) {
+        return kv_error_set(ret_error,
+                            KV_PERMISSION,
+                            "this console is read only: start the node with --console-edit");
+    }
+    if (writes(path) && !conn->console.is_write) {
+        return kv_error_set(ret_error, KV_PERMISSION, "this endpoint writes: use POST");
     }
     return 0;
 }
@@ -131,7 +184,8 @@ void kv_console_serve(struct kv_http_conn *conn)
     const struct kv_slice path = kv_slice_of(target->data, conn->console.path_size);
     struct kv_error error;
 
-    if (check_origin(conn, path, &error) != 0 || check_client(conn, path, &error) != 0) {
+    if (check_origin(conn, path, &error) != 0 || check_client(conn, path, &error) != 0 ||
+        check_write(conn, path, &error) != 0) {
         kv_usage_refuse(&conn->conn, "page", NULL, &error);
         kv_exchange_refuse_login(conn->exchange, error.status, error.message);
     } else if (begins_with(path, api)) {

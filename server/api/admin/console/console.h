@@ -21,6 +21,9 @@ struct kv_console_conn {
     bool names_loopback; /* by Host */
     bool is_forwarded;
     bool is_from_page;
+    bool is_cross_origin;
+    bool is_write;
+    bool awaits_body;               /* and counts as a request in progress */
     struct kv_net_request *request; /* whose answer the client waits for; NULL: none */
     /* Of a watch. */
     bool is_from_now;
@@ -36,16 +39,22 @@ extern const char kv_console_fields[];
 /* --- console.c: the guards, and the files --- */
 /* Tells whether the request is for the console. */
 bool kv_console_owns(const struct kv_http_request *request);
+/* Tells whether it is a POST to an endpoint that writes. */
+bool kv_console_is_write(const struct kv_http_request *request);
 /* Keeps what kv_console_serve() needs of a head. KV_BUSY. */
 int kv_console_note(struct kv_http_conn *conn,
                     const struct kv_http_request *request,
                     struct kv_error *ret_error) KV_MUST_CHECK;
-/* Answers the request that was noted, now or when the core has answered. The login is done. */
+/* Answers the request that was noted, now or when the core has answered. The login is done.
+ * If that sets awaits_body, call it again at the end of the body. */
 void kv_console_serve(struct kv_http_conn *conn);
+/* Tells whether the option console-edit is on. */
+bool kv_console_may_edit(const struct kv_http_conn *conn);
 
 /* --- api.c: requests to the core --- */
 /* name: the path after /console/api/. */
 void kv_console_ask(struct kv_http_conn *conn, struct kv_slice name, struct kv_slice parameters);
+void kv_console_take_body(struct kv_http_conn *conn, struct kv_slice data);
 /* The client waits no longer. */
 void kv_console_forget(struct kv_http_conn *conn);
 /* As in struct kv_protocol. */

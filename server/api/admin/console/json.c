@@ -1,7 +1,12 @@
 #include "server/api/admin/console/json.h"
 
+#include "proto/bytes.h"
 #include "proto/json.h"
+#include "proto/redis/glob.h"
 #include "server/api/admin/console/limits.h"
+#include "server/api/admin/vitals.h"
+
+#include <stdlib.h>
 
 static size_t item_bytes_max(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
 {
@@ -17,7 +22,12 @@ static size_t reply_bytes_max(const ProtobufCMessage *message,
     const bool is_value = message->descriptor == &kv__key_value__descriptor &&
                           field->offset != offsetof(Kv__KeyValue, key);
 
-    return is_value ? KV_CONSOLE_VALUE_BYTES_MAX : item_bytes_max(message, field);
+    if (!is_value) {
+        return item_bytes_max(message, field);
+    }
+    return ((const Kv__KeyValue *)message)->value.len <= KV_CONSOLE_WHOLE_BYTES_MAX
+               ? KV_CONSOLE_WHOLE_BYTES_MAX
+               : KV_CONSOLE_VALUE_BYTES_MAX;
 }
 
 static size_t list_max(const ProtobufCMessage *message)
@@ -47,6 +57,62 @@ int kv_console_json_item(struct kv_buf *to, const Kv__StreamItem *item)
     return writer.status;
 }
 
+int kv_console_json_matches(struct kv_buf *to,
+                            const Kv__RangeResult *range,
+                            struct kv_slice pattern)
+{
+    struct kv_redis_matcher *matcher = malloc(sizeof *matcher);
+    struct kv_json_writer writer = {.to = to};
+    size_t n_examined = 0;
+
+    if (!matcher) {
+        return KV_NO_MEMORY;
+    }
+    kv_redis_matcher_init(matcher, pattern);
+    kv_json_begin_object(&writer, NULL);
+    kv_json_begin_array(&writer, "kvs");
+    for (size_t n_found = 0; n_examined < range->n_kvs && n_found < KV_CONSOLE_ROWS_MAX;) {
+        const Kv__KeyValue *pair = range->kvs[n_examined++];
+
+        if (kv_redis_matcher_accepts(matcher, kv_slice_of_proto(pair->key))) {
+            kv_json_put_message(&writer, NULL, &pair->base, &reply_style);
+            n_found++;
+        }
+    }
+    kv_json_end_array(&writer);
+    kv_json_put_uint(&writer, "examined", n_examined);
+    if (n_examined > 0 && (range->more || n_examined < range->n_kvs)) {
+        kv_json_put_base64(
+            &writer, "last", "", kv_slice_of_proto(range->kvs[n_examined - 1]->key), KV_BASE64_URL);
+    }
+    kv_json_end_object(&writer);
+    free(matcher);
+    return writer.status;
+}
+
+int kv_console_json_members(struct kv_buf *to,
+                            const Kv__MemberListResult *members,
+                            const struct kv_vitals *vitals)
+{
+    struct kv_json_writer writer = {.to = to};
+
+    kv_json_begin_object(&writer, NULL);
+    kv_json_put_message(&writer, "member_list", &members->base, &reply_style);
+    kv_vitals_write(vitals, &writer);
+    kv_json_end_object(&writer);
+    return writer.status;
+}
+
+int kv_console_json_history(struct kv_buf *to, const struct kv_vitals *vitals)
+{
+    struct kv_json_writer writer = {.to = to};
+
+    kv_json_begin_object(&writer, NULL);
+    kv_history_write(&vitals->history, &writer);
+    kv_json_end_object(&writer);
+    return writer.status;
+}
+
 int kv_console_json_busy(struct kv_buf *to,
                          const struct kv_busy *busy,
                          double seconds,
@@ -70,12 +136,15 @@ int kv_console_json_busy(struct kv_buf *to,
     return writer.status;
 }
 
-int kv_console_json_user(struct kv_buf *to, const char *name)
+int kv_console_json_user(struct kv_buf *to, const char *name, bool may_edit)
 {
     struct kv_json_writer writer = {.to = to};
 
     kv_json_begin_object(&writer, NULL);
     kv_json_put_string(&writer, "user", name);
+    if (may_edit) {
+        kv_json_put_bool(&writer, "may_edit", true);
+    }
     kv_json_end_object(&writer);
     return writer.status;
 }

@@ -6,14 +6,26 @@
 #include "common/text/busy.h"
 #include "proto/kv.pb-c.h"
 
+struct kv_vitals;
+
 /* Each appends one object. KV_TOO_LARGE, KV_NO_MEMORY: of `to`. */
 int kv_console_json_reply(struct kv_buf *to, const Kv__Reply *reply) KV_MUST_CHECK;
 int kv_console_json_item(struct kv_buf *to, const Kv__StreamItem *item) KV_MUST_CHECK;
+/* Has the first keys of the range that match. If it did not examine all, `last` is the last key
+ * that it did. A fiber may pause in it. */
+int kv_console_json_matches(struct kv_buf *to,
+                            const Kv__RangeResult *range,
+                            struct kv_slice pattern) KV_MUST_CHECK;
+/* These two run on the core, which owns the vitals. */
+int kv_console_json_members(struct kv_buf *to,
+                            const Kv__MemberListResult *members,
+                            const struct kv_vitals *vitals) KV_MUST_CHECK;
+int kv_console_json_history(struct kv_buf *to, const struct kv_vitals *vitals) KV_MUST_CHECK;
 /* busy: sorted. is_complete: it has every change of these seconds. */
 int kv_console_json_busy(struct kv_buf *to,
                          const struct kv_busy *busy,
                          double seconds,
                          bool is_complete) KV_MUST_CHECK;
-int kv_console_json_user(struct kv_buf *to, const char *name) KV_MUST_CHECK;
+int kv_console_json_user(struct kv_buf *to, const char *name, bool may_edit) KV_MUST_CHECK;
 
 #endif

@@ -9,10 +9,13 @@
 #define KV_CONSOLE_ROWS_MAX                                               \
     100u /* keys, elements or events of an answer: under 1 ms of the core \
           */
-#define KV_CONSOLE_EVENT_ELEMENTS_MAX 5u         /* of each list within an event: one line */
-#define KV_CONSOLE_VALUE_BYTES_MAX (16 * KV_KIB) /* shown of a string: several screens */
-#define KV_CONSOLE_ELEMENT_BYTES_MAX 256u        /* shown of an element, or of an event's value */
-#define KV_CONSOLE_CREDIT_BYTES (256 * KV_KIB)   /* of a watch: about 2 ms of the http thread */
+#define KV_CONSOLE_EVENT_ELEMENTS_MAX 5u          /* of each list within an event: one line */
+#define KV_CONSOLE_WHOLE_BYTES_MAX (128 * KV_KIB) /* of a string that is shown whole, or edited */
+#define KV_CONSOLE_VALUE_BYTES_MAX (16 * KV_KIB)  /* shown of a longer one: several screens */
+#define KV_CONSOLE_VERSIONS_MAX 6u                /* of an answer: five differences, up to 1 MiB */
+#define KV_CONSOLE_SEARCH_KEYS_MAX 10000u         /* examined for an answer: a few ms of a worker */
+#define KV_CONSOLE_ELEMENT_BYTES_MAX 256u         /* shown of an element, or of an event's value */
+#define KV_CONSOLE_CREDIT_BYTES (256 * KV_KIB)    /* of a watch: about 2 ms of the http thread */
 #define KV_CONSOLE_POLL_MS 3000u   /* a poll without events: then a closed page frees its place */
 #define KV_CONSOLE_SAMPLE_MS 1000u /* of counting changes by prefix, as in kvctl top */
 /* Of a request to the http port: the longest key as base64, and the fields of a browser. */

@@ -63,19 +63,52 @@ static int take_prefix(struct making *making)
     return status;
 }
 
-static int take_revision(struct making *making, int64_t *ret_revision)
+/* An absent parameter is 0. */
+static int take_number(struct making *making, const char *name, int64_t *ret_number)
 {
-    const struct kv_slice text = kv_http_parameter(making->parameters, "revision");
-    int64_t revision = 0;
+    const struct kv_slice text = kv_http_parameter(making->parameters, name);
+    int64_t number = 0;
 
     for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9' || revision >= INT64_MAX / 10) {
-            return kv_error_set(
-                making->error, KV_INVALID, "the parameter revision is no revision: use 0 for now");
+        if (text.data[i] < '0' || text.data[i] > '9' || number >= INT64_MAX / 10) {
+            return kv_error_set(making->error,
+                                KV_INVALID,
+                                "the parameter %s is no %s: use at most 18 digits",
+                                name,
+                                name);
         }
-        revision = revision * 10 + (text.data[i] - '0');
+        number = number * 10 + (text.data[i] - '0');
     }
-    *ret_revision = revision;
+    *ret_number = number;
+    return 0;
+}
+
+/* Takes the key of a write, and the revision at which the page has shown it. */
+static int take_version(struct making *making, ProtobufCBinaryData *ret_key, int64_t *ret_revision)
+{
+    const int status = take_number(making, "revision", ret_revision);
+
+    if (status == 0 && *ret_revision == 0) {
+        return kv_error_set(making->error, KV_INVALID, "the parameter revision is missing");
+    }
+    return status ? status : take_key(making, ret_key);
+}
+
+static int take_pattern(struct making *making)
+{
+    const struct kv_slice text = kv_http_parameter(making->parameters, "pattern");
+    struct kv_console_query *query = making->query;
+
+    if (text.size * 6 / 8 > sizeof query->pattern) {
+        return kv_error_set(making->error,
+                            KV_INVALID,
+                            "the pattern is too long: it has at most %zu bytes",
+                            sizeof query->pattern);
+    }
+    if (!kv_base64_decode(text, KV_BASE64_URL, query->pattern, &query->pattern_size)) {
+        return kv_error_set(
+            making->error, KV_INVALID, "the parameter pattern is not base64url without padding");
+    }
     return 0;
 }
 
@@ -88,8 +121,15 @@ static int make_status(struct making *making)
     return 0;
 }
 
+static int make_history(struct making *making)
+{
+    making->query->form = KV_CONSOLE_HISTORY;
+    return make_status(making);
+}
+
 static int make_members(struct making *making)
 {
+    making->query->form = KV_CONSOLE_VITALS;
     kv__member_list__init(&making->query->member_list);
     making->query->request.member_list = &making->query->member_list;
     return 0;
@@ -137,9 +177,83 @@ static int make_keys(struct making *making)
     return status;
 }
 
+static int make_search(struct making *making)
+{
+    int64_t limit = 0;
+    int status = make_keys(making);
+
+    status = status ? status : take_number(making, "limit", &limit);
+    making->query->range.limit = limit > 0 && limit < KV_CONSOLE_SEARCH_KEYS_MAX
+                                     ? (uint64_t)limit
+                                     : KV_CONSOLE_SEARCH_KEYS_MAX;
+    making->query->form = KV_CONSOLE_MATCHES;
+    return status ? status : take_pattern(making);
+}
+
 static int make_key(struct making *making)
 {
     return take_key(making, &begin_range(making->query)->range->start);
+}
+
+static int make_versions(struct making *making)
+{
+    Kv__KeyHistory *history = &making->query->key_history;
+    int status;
+
+    kv__key_history__init(history);
+    history->descending = true;
+    history->limit = KV_CONSOLE_VERSIONS_MAX;
+    making->query->request.key_history = history;
+    status = take_key(making, &history->key);
+    return status ? status : take_number(making, "revision", &history->to_revision);
+}
+
+/* Only the value changes: the expiry, the lease and the flags of memcached stay. */
+static int make_edit(struct making *making)
+{
+    Kv__Put *put = &making->query->put;
+
+    kv__put__init(put);
+    put->expiry_case = KV__PUT__EXPIRY_KEEP;
+    put->keep = true;
+    put->keep_flags = UINT64_MAX;
+    put->only_string = true;
+    put->condition_case = KV__PUT__CONDITION_IF_MOD_REVISION;
+    making->query->request.put = put;
+    return take_version(making, &put->key, &put->if_mod_revision);
+}
+
+/* Delete has no condition of its own. */
+static int make_delete(struct making *making)
+{
+    struct kv_console_query *query = making->query;
+    struct kv_console_deletion *deletion = &query->deletion;
+
+    kv__compare__init(&deletion->revision);
+    deletion->revision.range = &query->keys;
+    deletion->revision.comparison = KV__COMPARISON__COMPARE_EQUAL;
+    deletion->type = deletion->revision;
+    deletion->revision.operand_case = KV__COMPARE__OPERAND_MOD_REVISION;
+    deletion->type.operand_case = KV__COMPARE__OPERAND_TYPE;
+    deletion->type.type = KV__TYPE__TYPE_STRING;
+    deletion->compares[0] = &deletion->revision;
+    deletion->compares[1] = &deletion->type;
+
+    kv__delete__init(&deletion->command);
+    deletion->command.n_keys = 1;
+    deletion->command.keys = &query->keys.start;
+    kv__request__init(&deletion->operation);
+    deletion->operation.command_case = KV__REQUEST__COMMAND_DELETE;
+    deletion->operation.delete_ = &deletion->command;
+    deletion->then = &deletion->operation;
+
+    kv__txn__init(&deletion->txn);
+    deletion->txn.n_compares = 2;
+    deletion->txn.compares = deletion->compares;
+    deletion->txn.n_then = 1;
+    deletion->txn.then = &deletion->then;
+    query->request.txn = &deletion->txn;
+    return take_version(making, &query->keys.start, &deletion->revision.mod_revision);
 }
 
 static int make_hash(struct making *making)
@@ -225,7 +339,7 @@ static int make_watch(struct making *making)
 
     watch->progress_ms = watch->require_leader_ms = KV_CONSOLE_POLL_MS;
     making->query->request.deadline_ms = KV_CONSOLE_POLL_MS + KV_DEADLINE_DEFAULT_MS;
-    return status ? status : take_revision(making, &watch->start_revision);
+    return status ? status : take_number(making, "revision", &watch->start_revision);
 }
 
 static int make_prefixes(struct making *making)
@@ -233,7 +347,7 @@ static int make_prefixes(struct making *making)
     begin_watch(making->query)->keys_only = true;
     making->query->keys.special = KV__KEY_RANGE__SPECIAL__ALL;
     making->query->request.deadline_ms = KV_CONSOLE_SAMPLE_MS;
-    making->query->counts_prefixes = true;
+    making->query->form = KV_CONSOLE_PREFIXES;
     return 0;
 }
 
@@ -249,9 +363,14 @@ int kv_console_query_make(struct kv_slice name,
         int (*make)(struct making *making);
     } rows[] = {
         {"status", KV__REQUEST__COMMAND_STATUS, make_status},
+        {"history", KV__REQUEST__COMMAND_STATUS, make_history},
         {"members", KV__REQUEST__COMMAND_MEMBER_LIST, make_members},
         {"keys", KV__REQUEST__COMMAND_RANGE, make_keys},
         {"key", KV__REQUEST__COMMAND_RANGE, make_key},
+        {"search", KV__REQUEST__COMMAND_RANGE, make_search},
+        {"versions", KV__REQUEST__COMMAND_KEY_HISTORY, make_versions},
+        {"edit", KV__REQUEST__COMMAND_PUT, make_edit},
+        {"delete", KV__REQUEST__COMMAND_TXN, make_delete},
         {"hash", KV__REQUEST__COMMAND_HASH_SCAN, make_hash},
         {"list", KV__REQUEST__COMMAND_LIST_RANGE, make_list},
         {"set", KV__REQUEST__COMMAND_SET_MEMBERS, make_set},
@@ -268,7 +387,7 @@ int kv_console_query_make(struct kv_slice name,
             kv__request__init(&ret_query->request);
             kv__key_range__init(&ret_query->keys);
             ret_query->request.command_case = rows[i].command;
-            ret_query->counts_prefixes = false;
+            ret_query->form = KV_CONSOLE_REPLY;
             return rows[i].make(&making);
         }
     }

@@ -1,5 +1,4 @@
-/* From the path and query of a console's request to a Request of kv.proto. Only commands that read
- * are made here. Pure; any thread. */
+/* From the path and query of a console's request to a Request of kv.proto. Pure; any thread. */
 #ifndef KV_CONSOLE_QUERY_H
 #define KV_CONSOLE_QUERY_H
 
@@ -10,7 +9,13 @@
 /* A Request with all that it points to. */
 struct kv_console_query {
     Kv__Request request;
-    bool counts_prefixes; /* the events of its watch are counted, not sent */
+    enum kv_console_form {
+        KV_CONSOLE_REPLY,    /* the answer is the reply, or an item of the watch */
+        KV_CONSOLE_PREFIXES, /* the events of the watch are counted, not sent */
+        KV_CONSOLE_MATCHES,  /* only the keys that match the pattern */
+        KV_CONSOLE_VITALS,   /* the reply, and the reports of the members */
+        KV_CONSOLE_HISTORY,  /* the load of the last hour */
+    } form;
     union {
         Kv__Status status;
         Kv__MemberList member_list;
@@ -22,10 +27,20 @@ struct kv_console_query {
         Kv__StreamInfo stream_info;
         Kv__StreamRange stream_range;
         Kv__Watch watch;
+        Kv__KeyHistory key_history;
+        Kv__Put put; /* the caller sets its value */
+        struct kv_console_deletion {
+            Kv__Txn txn;
+            Kv__Compare revision, type, *compares[2];
+            Kv__Request operation, *then;
+            Kv__Delete command;
+        } deletion;
     };
     Kv__KeyRange keys;
     Kv__ZSetSpan span;
     Kv__ZSetSpan__Ranks ranks;
+    size_t pattern_size;
+    uint8_t pattern[KV_REDIS_PATTERN_BYTES_MAX];
     uint8_t start[KV_LONG_KEY_BYTES_MAX];
     uint8_t end[KV_LONG_KEY_BYTES_MAX];
 };

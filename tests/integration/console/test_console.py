@@ -1,55 +1,21 @@
-"""The console's endpoints and guards. test_packages_console.py has the page in a browser."""
+"""The console's endpoints and guards. test_console_page.py has the page in a browser."""
 
-import base64
-import contextlib
-import http.client
 import json
 import os
 import subprocess
-import types
 
 import pytest
+from console_api import FROM_PAGE, api, begin, get, receive, wire
 from kvcluster import HOST, KVCTL, PATIENCE_S, Cluster, basic, kv, wait_until
 from namespaces import inside, reason_to_skip, run
 from users import ROOT_PASSWORD, add_user, cluster_with_users, ok
 
-FROM_PAGE = {"Kvd-Console": "1"}
 ROOT = {"Authorization": basic("root", ROOT_PASSWORD)}
 REQUESTS_MAX = 32
 KEY_BYTES_MAX = 32776
+WHOLE_BYTES_MAX = 128 << 10
 
-
-def wire(data):
-    return base64.urlsafe_b64encode(data).decode().rstrip("=")
-
-
-def send(node, path, headers=(), host=HOST, method="GET"):
-    connection = http.client.HTTPConnection(host, node.ports["http"], timeout=PATIENCE_S)
-    connection.request(method, path, headers=dict(headers))
-    return connection
-
-
-def receive(connection):
-    with contextlib.closing(connection):
-        answer = connection.getresponse()
-        text = answer.read().decode()
-    is_json = answer.headers["Content-Type"] == "application/json"
-    return types.SimpleNamespace(
-        code=answer.status, headers=answer.headers, text=text, json=is_json and json.loads(text)
-    )
-
-
-def get(node, path, headers=(), **options):
-    return receive(send(node, path, headers, **options))
-
-
-def begin(node, name, headers=(), **parameters):
-    query = "&".join(f"{k}={wire(v) if isinstance(v, bytes) else v}" for k, v in parameters.items())
-    return send(node, f"/console/api/{name}?{query}", {**FROM_PAGE, **dict(headers)})
-
-
-def api(node, name, headers=(), **parameters):
-    return receive(begin(node, name, headers, **parameters))
+pytestmark = pytest.mark.cluster(options=["--console-edit"])
 
 
 def keys_of(answer):
@@ -69,7 +35,7 @@ def node(cluster):
 def guarded(tmp_path_factory):
     """A node with users on, and with network threads."""
     directory = tmp_path_factory.mktemp("users")
-    with cluster_with_users(directory, 1, ["--net-threads=2"]) as cluster:
+    with cluster_with_users(directory, 1, ["--net-threads=2", "--console-edit"]) as cluster:
         yield cluster.nodes[1]
 
 
@@ -98,6 +64,7 @@ def test_each_answer_has_the_policy(node):
         policy = answer.headers["Content-Security-Policy"].split("; ")
         assert {"default-src 'none'", "script-src 'self'", "frame-ancestors 'none'"} <= set(policy)
         assert answer.headers["X-Content-Type-Options"] == "nosniff"
+        assert answer.headers["X-Frame-Options"] == "DENY"
         assert answer.headers["Cache-Control"] == "no-store"
 
 
@@ -169,6 +136,18 @@ def test_beyond_loopback_only_a_user_gets_the_console(private_address, tmp_path)
         assert [get(node, "/console/login", login).code for login in ((), ROOT)] == [401, 302]
 
 
+@pytest.mark.parametrize("published_on, code", [("127.0.0.1", 200), ("0.0.0.0", 403)])
+def test_a_port_that_is_published_on_loopback_opens(private_address, tmp_path, published_on, code):
+    options = ["--http-listen=:0", f"--http-published-on={published_on}"]
+    cases = [{"Host": "localhost:4712"}, {"Host": "site.example"}, {"Host": private_address},
+             {"Host": "localhost", "X-Forwarded-For": "192.0.2.1"}]
+    with Cluster(tmp_path, 1, options) as cluster:
+        node = cluster.nodes[1]
+        codes = [get(node, "/console/api/keys", {**FROM_PAGE, **fields}, host=private_address).code
+                 for fields in cases]
+        assert codes == [code, 403, 403, 403]
+
+
 def test_the_longest_keys_and_members_are_listed_and_watched(tmp_path):
     keys = [(b"%03d" % i).rjust(KEY_BYTES_MAX, b"k") for i in range(120)]
     names = [letter * (8 << 20) for letter in (b"a", b"b", b"c")]
@@ -205,6 +184,10 @@ def test_the_longest_keys_and_members_are_listed_and_watched(tmp_path):
     ("hash", {"key": "a%20"}, 400, "key is not base64url"),
     ("key", {"key": b"k" * (KEY_BYTES_MAX + 1)}, 400, "key is too long"),
     ("keys", {"prefix": b"k" * KEY_BYTES_MAX, "from": b"k"}, 400, "from is too long"),
+    ("search", {"pattern": b"*" * 1025}, 400, "pattern is too long"),
+    ("search", {"pattern": "*"}, 400, "pattern is not base64url"),
+    ("edit", {"key": b"k", "body": b"v"}, 400, "revision is missing"),
+    ("delete", {"revision": 1, "body": b""}, 400, "key is missing"),
     ("watch", {"revision": -1}, 400, "no revision"),
     ("watch", {"revision": 2**63}, 400, "no revision"),
 ])
@@ -257,6 +240,138 @@ def test_large_values_and_collections_are_cut(node):
     ok(client.call(group_set=kv.GroupSet(key=b"v/stream", group=b"g")))
     assert api(node, "groups", key=b"v/stream").json["stream_info"]["groups"][0]["lag"] == "101"
     assert api(node, "set", key=b"v/list").json["code"] == "WRONG_TYPE"
+
+
+def test_a_search_ends_at_a_page_of_matches_or_of_examined_keys(node):
+    for start in range(0, 12000, 1000):
+        pairs = [kv.StringPair(key=b"s/%05d" % i) for i in range(start, start + 1000)]
+        ok(node.call(put_many=kv.PutMany(pairs=pairs)))
+
+    def search(pattern, **more):
+        answer = api(node, "search", prefix=b"s/", pattern=pattern, **more).json
+        return [pair["key"] for pair in answer["kvs"]], answer["examined"], answer.get("last")
+
+    assert search(b"s/?[01]777") == ([wire(b"s/00777"), wire(b"s/01777")], 10000, wire(b"s/09999"))
+    assert search(b"*1777", **{"from": b"09999\0"}) == ([wire(b"s/11777")], 2000, None)
+    assert search(b"*9") == ([wire(b"s/%04d9" % i) for i in range(100)], 1000, wire(b"s/00999"))
+    assert search(b"*x", limit=10) == ([], 10, wire(b"s/00009"))
+    assert search(b"*x", limit=10**9)[1] == 10000
+
+
+# ---------------------------------------------------------------- writes
+
+
+def stored(node, key):
+    return node.admin().get(key).get.kv
+
+
+def test_an_edit_changes_only_the_value(node):
+    ok(node.call(lease_grant=kv.LeaseGrant(lease_id=77, ttl_ms=3600_000)))
+    for life, value in ({"ttl_ms": 3600_000}, os.urandom(WHOLE_BYTES_MAX)), ({"lease_id": 77}, b""):
+        ok(node.client().put(b"e/life", b"old", flags=5, **life))
+        old = stored(node, b"e/life")
+        assert api(node, "edit", body=value, key=old.key, revision=old.mod_revision).code == 200
+        new = stored(node, old.key)
+        assert (new.value, new.flags, new.expires_at_ms, new.lease_id) == (
+            value, 5, old.expires_at_ms, old.lease_id)
+        assert api(node, "key", key=old.key).json["range"]["kvs"][0]["value"] == wire(value)
+
+
+def test_a_concurrent_change_is_never_overwritten(node):
+    key = b"e/race"
+    shown = ok(node.client().put(key, b"old")).revision
+    edits = [begin(node, "edit", body=b"%d" % i, key=key, revision=shown) for i in range(8)]
+    codes = [receive(edit).code for edit in edits]
+    assert sorted(codes) == [200] + [412] * 7
+    assert not api(node, "delete", body=b"", key=key, revision=shown).json["txn"]["succeeded"]
+    assert stored(node, key).value == b"%d" % codes.index(200)
+    shown = stored(node, key).mod_revision
+    assert api(node, "delete", body=b"", key=key, revision=shown).json["txn"]["succeeded"]
+    assert api(node, "edit", body=b"back", key=key, revision=shown).code == 412
+    assert node.client().get(key).code == kv.NOT_FOUND
+
+
+def test_a_collection_is_not_written(node):
+    shown = ok(node.call(set_add=kv.SetAdd(key=b"e/set", members=[b"m"]))).revision
+    assert api(node, "edit", body=b"v", key=b"e/set", revision=shown).code == 409
+    assert not api(node, "delete", body=b"", key=b"e/set", revision=shown).json["txn"]["succeeded"]
+
+
+def test_a_body_that_is_too_large_or_incomplete_writes_nothing(node):
+    version = {"key": b"e/half", "revision": ok(node.client().put(b"e/half", b"old")).revision}
+    answer = api(node, "edit", body=bytes(WHOLE_BYTES_MAX + 1), **version)
+    assert answer.code == 413 and "128 KiB" in answer.json["message"]
+    # Each gives its place back.
+    for _ in range(REQUESTS_MAX + 1):
+        begin(node, "edit", {"Content-Length": "9"}, body=b"half", **version).close()
+    wait_until(lambda: api(node, "status").code == 200, "a free place")
+    assert api(node, "edit", body=iter([b"in ", b"chunks"]), **version).code == 200
+    assert stored(node, b"e/half").value == b"in chunks"
+
+
+@pytest.mark.parametrize("name", ["edit", "delete"])
+def test_another_site_writes_nothing(node, name):
+    shown = ok(node.client().put(b"e/site", b"old")).revision
+    path = f"/console/api/{name}?key={wire(b'e/site')}&revision={shown}"
+    for method, headers, code in [
+        ("POST", {}, 403),
+        ("GET", FROM_PAGE, 403),
+        ("OPTIONS", {"Origin": "http://site.example"}, 405),
+        ("POST", {**FROM_PAGE, "Host": "site.example"}, 403),
+        ("POST", {**FROM_PAGE, "Sec-Fetch-Site": "cross-site"}, 403),
+        ("POST", {**FROM_PAGE, "Sec-Fetch-Site": "same-site"}, 403),
+    ]:
+        assert get(node, path, headers, method=method).code == code
+    assert stored(node, b"e/site").mod_revision == shown
+
+
+def test_by_default_not_even_root_writes(tmp_path):
+    with cluster_with_users(tmp_path, 1) as cluster:
+        node = cluster.nodes[1]
+        shown = ok(node.admin().put(b"k", b"old")).revision
+        for mode in kv.AUTH_ON, kv.AUTH_OFF:
+            ok(node.admin().call(auth_set=kv.AuthSet(mode=mode)))
+            for name in "edit", "delete":
+                answer = api(node, name, ROOT, body=b"new", key=b"k", revision=shown)
+                assert answer.code == 403 and "--console-edit" in answer.text
+        assert stored(node, b"k").mod_revision == shown
+
+
+# ---------------------------------------------------------------- the whole cluster
+
+
+def reports_at(node):
+    nodes = api(node, "members").json["nodes"]
+    return {int(it["node_id"]): it["report"] for it in nodes if "report" in it}
+
+
+def test_one_node_has_the_past_and_the_resources_of_all(tmp_path):
+    with Cluster(tmp_path, options=["--memory-limit=2GiB"]) as cluster:
+        node, other = cluster.followers()
+        other.kill()
+        other.start("--http-listen=")
+        wait_until(lambda: [it["state"] for it in reports_at(node).values()] == ["serving"] * 3,
+                   "three reports")
+        client = other.client()
+        for _ in range(1000):
+            client.get(b"k", serializable=True)
+        for _ in range(20):
+            ok(client.put(b"k", b"v"))
+
+        def totals():
+            steps = api(node, "history").json["steps"]
+            return [sum(step[i] for step in steps) for i in (0, 1)]
+
+        wait_until(lambda: totals()[0] >= 1010 and totals()[1] >= 18, "the load of another node")
+        # Each step is rounded.
+        assert totals()[0] <= sum(it.ask_status().requests for it in cluster.nodes.values()) + 2
+        assert totals()[1] <= node.ask_status().revision + 2
+        report = reports_at(node)[other.number]
+        assert report["memory_limit_bytes"] == other.ask_status().memory_limit_bytes
+        assert min(report["resident_bytes"], report["disk_bytes"], report["disk_free_bytes"]) > 0
+        assert "backup_age_s" not in api(node, "members").json
+        other.kvctl("snapshot", "save", tmp_path / "backup").check_returncode()
+        wait_until(lambda: 0 <= api(node, "members").json.get("backup_age_s", -1) < 600, "a backup")
 
 
 # ---------------------------------------------------------------- watches
@@ -326,6 +441,17 @@ def test_a_node_stops_while_a_poll_waits(tmp_path):
 # ---------------------------------------------------------------- users
 
 
+def wait_for_audit(node, *parts):
+    wait_until(
+        lambda: any(
+            all(part in line for part in ("protocol=http", *parts))
+            for log in (node.log, *node.directory.glob("audit*"))
+            for line in log.read_text().splitlines()
+        ),
+        f"{parts} in the audit log",
+    )
+
+
 def test_a_user_sees_only_permitted_keys(guarded):
     ann = new_user(guarded, "ann")
     for key in b"ann/a", b"secret":
@@ -335,17 +461,29 @@ def test_a_user_sees_only_permitted_keys(guarded):
     assert api(guarded, "keys", {"Authorization": basic("ann", b"wrong")}).code == 401
     assert keys_of(api(guarded, "keys", ann)) == [wire(b"ann/a")]
     assert keys_of(api(guarded, "key", ROOT, key=b"secret")) == [wire(b"secret")]
-    for name in "key", "hash", "list", "set", "zset", "stream", "groups", "watch", "prefixes":
+    found = api(guarded, "search", ann, pattern=b"*", limit=1).json
+    assert [pair["key"] for pair in found["kvs"]] == [wire(b"ann/a")] and "last" not in found
+    for name in "key versions hash list set zset stream groups watch prefixes".split():
         answer = api(guarded, name, ann, key=b"secret", prefix=b"secret")
         assert (answer.code, answer.json["code"]) == (403, "PERMISSION")
-    wait_until(
-        lambda: any(
-            "refused user=ann" in line and "protocol=http" in line and "command=hash_scan" in line
-            for log in (guarded.log, *guarded.directory.glob("audit*"))
-            for line in log.read_text().splitlines()
-        ),
-        "a line of the audit log",
-    )
+    wait_for_audit(guarded, "refused user=ann", "command=hash_scan")
+
+
+def test_a_write_needs_the_right_and_is_audited(guarded):
+    admin = guarded.admin()
+    reads = kv.GrantChange(grant=[kv.Grant(range=kv.KeyRange(start=b"shared"), read=True)])
+    ok(admin.call(role_set=kv.RoleSet(name="watched", audit=True, grants=reads)))
+    eve = new_user(guarded, "eve", add_roles=["watched"])
+    for name, words in ("edit", "command=put"), ("delete", "operation=delete"):
+        own, shared = ({"key": key, "revision": ok(admin.put(key, b"old")).revision, "body": b"new"}
+                       for key in (b"eve/a", b"shared"))
+        assert api(guarded, name, **own).code == 401
+        assert api(guarded, name, eve, **shared).code == 403
+        assert api(guarded, name, eve, **own).code == 200
+        assert stored(guarded, b"shared").value == b"old"
+        assert stored(guarded, b"eve/a").value == (b"new" if name == "edit" else b"")
+        wait_for_audit(guarded, "request user=eve", "code=OK", words, 'key="eve/a"')
+    wait_for_audit(guarded, "refused user=eve", "command=put", 'key="shared"')
 
 
 def test_a_revoked_right_ends_a_poll(guarded):

@@ -1,0 +1,104 @@
+#include "server/api/admin/history.h"
+
+#include "common/assert.h"
+
+/* After the end of a step, until each member has reported on it. */
+enum { SETTLE_MS = 1500 };
+_Static_assert((int)SETTLE_MS <= (int)KV_HISTORY_STEP_MS, "the ring has two slots to spare");
+
+static uint64_t less(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+/* Returns the step, or the oldest one of the ring if that is later. */
+static uint64_t within_ring(const struct kv_history *history, uint64_t step)
+{
+    const uint64_t oldest = less(history->now_ms / KV_HISTORY_STEP_MS + 1, KV_HISTORY_SLOTS);
+
+    return step > oldest ? step : oldest;
+}
+
+void kv_history_advance(struct kv_history *history, uint64_t now_ms, size_t n_members)
+{
+    const uint64_t first = history->now_ms / KV_HISTORY_STEP_MS + 1;
+    const uint64_t last = now_ms / KV_HISTORY_STEP_MS;
+
+    KV_ASSERT(now_ms >= history->now_ms);
+    history->now_ms = now_ms;
+    for (uint64_t step = within_ring(history, first); step <= last; step++) {
+        history->slots[step % KV_HISTORY_SLOTS] =
+            (struct kv_history_slot){.n_members = (uint32_t)n_members};
+    }
+    history->slots[last % KV_HISTORY_SLOTS].n_members = (uint32_t)n_members;
+}
+
+void kv_history_add(struct kv_history *history,
+                    const struct kv_load *load,
+                    uint64_t end_ms,
+                    uint32_t interval_ms)
+{
+    const uint64_t oldest_ms = within_ring(history, 0) * KV_HISTORY_STEP_MS;
+    uint64_t at_ms = end_ms > oldest_ms + interval_ms ? end_ms - interval_ms : oldest_ms;
+
+    KV_ASSERT(end_ms <= history->now_ms);
+    while (at_ms < end_ms) {
+        const uint64_t step = at_ms / KV_HISTORY_STEP_MS;
+        const uint64_t next_ms = (step + 1) * KV_HISTORY_STEP_MS;
+        const uint32_t overlap_ms = (uint32_t)((next_ms < end_ms ? next_ms : end_ms) - at_ms);
+        const float share = (float)overlap_ms / (float)interval_ms;
+        struct kv_history_slot *slot = &history->slots[step % KV_HISTORY_SLOTS];
+
+        slot->reported_ms += overlap_ms;
+        slot->load.requests += share * load->requests;
+        slot->load.revisions += share * load->revisions;
+        for (size_t i = 0; i <= KV_STATS_BUCKETS; i++) {
+            slot->load.latencies[i] += share * load->latencies[i];
+        }
+        at_ms = next_ms;
+    }
+}
+
+/* Interpolates within the bucket, as histogram_quantile() of Prometheus does. 0: no requests. */
+static uint64_t quantile_us(const struct kv_load *load, float quantile)
+{
+    uint64_t lower_ns = 0;
+    float rank = 0;
+
+    for (size_t i = 0; i <= KV_STATS_BUCKETS; i++) {
+        rank += quantile * load->latencies[i];
+    }
+    for (size_t i = 0; i < KV_STATS_BUCKETS && rank > 0; i++) {
+        const float width_ns = (float)(kv_stats_bounds_ns[i] - lower_ns);
+
+        if (rank <= load->latencies[i]) {
+            return (lower_ns + (uint64_t)(width_ns * rank / load->latencies[i])) / 1000;
+        }
+        rank -= load->latencies[i];
+        lower_ns = kv_stats_bounds_ns[i];
+    }
+    return lower_ns / 1000;
+}
+
+void kv_history_write(const struct kv_history *history, struct kv_json_writer *writer)
+{
+    const uint64_t end = less(history->now_ms, SETTLE_MS) / KV_HISTORY_STEP_MS;
+
+    kv_json_put_uint(writer, "step_ms", KV_HISTORY_STEP_MS);
+    kv_json_put_uint(writer, "age_ms", history->now_ms - end * KV_HISTORY_STEP_MS);
+    kv_json_begin_array(writer, "steps");
+    for (uint64_t step = less(end, KV_HISTORY_STEPS); step < end; step++) {
+        const struct kv_history_slot *slot = &history->slots[step % KV_HISTORY_SLOTS];
+        const uint32_t n_reporting =
+            (slot->reported_ms + KV_HISTORY_STEP_MS / 2) / KV_HISTORY_STEP_MS;
+
+        kv_json_begin_array(writer, NULL);
+        kv_json_put_format(writer, NULL, "%.0f", (double)slot->load.requests);
+        kv_json_put_format(writer, NULL, "%.0f", (double)slot->load.revisions);
+        kv_json_put_uint(writer, NULL, quantile_us(&slot->load, 0.5F));
+        kv_json_put_uint(writer, NULL, quantile_us(&slot->load, 0.99F));
+        kv_json_put_bool(writer, NULL, n_reporting >= slot->n_members);
+        kv_json_end_array(writer);
+    }
+    kv_json_end_array(writer);
+}
