@@ -181,6 +181,8 @@ foreach(file ${pytest_files})
         kv_add_pytest(clients ${file} 300 ${alone})
     elseif(file MATCHES "/test_chart")
         kv_add_pytest(clients ${file} 1200 ${early})
+    elseif(file MATCHES "/test_console_page")
+        kv_add_pytest(clients ${file} 300 ${early})
     elseif(file MATCHES "/test_released")
         # It builds the releases, once.
         kv_add_pytest(released ${file} 900 ${early})

@@ -99,6 +99,14 @@ class Browser:
         path = f"//*[self::button or self::a][.//text()='{text}']"
         self._call(self._find("xpath", path) + "/click", {})
 
+    def choose(self, option):
+        self._call(self._find("xpath", f"//option[text()='{option}']") + "/click", {})
+
+    def append(self, selector, text):
+        """Types at the end of a field."""
+        # Control and End, then all keys are released.
+        self._call(self._find("css selector", selector) + "/value", {"text": "\ue009\ue010\ue000" + text})
+
     def enter(self, selector, text):
         """Types into a field, and presses Enter."""
         field = self._find("css selector", selector)
@@ -111,9 +119,9 @@ class Browser:
         severe = [entry for entry in entries if entry["level"] == "SEVERE"]
         return [entry["message"] for entry in severe if entry["source"] != "network"]
 
-    def look(self, width, height, scheme="light"):
+    def look(self, width, height, scheme="light", scale=1):
         self._devtools("Emulation.setDeviceMetricsOverride", width=width, height=height,
-                       deviceScaleFactor=1, mobile=False)
+                       deviceScaleFactor=scale, mobile=False)
         self._devtools("Emulation.setEmulatedMedia",
                        features=[{"name": "prefers-color-scheme", "value": scheme}])
 

@@ -1,10 +1,12 @@
-"""Makes the pictures of docs/guide/console.md from a cluster under load, in about 90 seconds."""
+"""Makes the pictures of docs/guide/console.md from a cluster under load. The argument is the time
+of the load in seconds; the default is 900."""
 
 import contextlib
 import json
 import math
 import random
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -12,70 +14,103 @@ import time
 from browser import Browser
 from kvcluster import HOST, ROOT, Cluster, kv, wait_until
 
-CHART_S = 62
+PRODUCTS = 180_000
+WRITES = {b"session:": 42, b"cart:": 22, b"stock:": 15, b"rate:": 10, b"orders/": 7, b"jobs/": 4}
 
 
 def fill(client):
-    for key, value in {
-        "config/api/timeout": "2s",
-        "config/api/workers": "16",
-        "config/db": json.dumps({"host": "db-1", "port": 5432, "pool": 20}),
-        "flags/new-checkout": "on",
-    }.items():
-        client.put(key.encode(), value.encode())
-    fields = {b"region": b"eu-west", b"replicas": b"3", b"image": b"shop:2.4.1", b"canary": b"10%"}
-    client.call(hash_set=kv.HashSet(
-        key=b"config/deploy", fields=[kv.HashField(name=k, value=v) for k, v in fields.items()]))
+    settings = {"merchant_id": 9007199254740993123, "currency": "EUR", "timeout_ms": 2000,
+                "retry": {"attempts": 3, "backoff": True}}
+    for change in {}, {"timeout_ms": 3500}:
+        client.put(b"config/checkout", json.dumps({**settings, **change}).encode())
+    for key in b"api/timeout", b"api/workers", b"database", b"mail", b"search":
+        client.put(b"config/" + key, b"16")
+    client.put(b"flags/new-checkout", b"on")
+    fields = [kv.HashField(name=b"region", value=b"eu-west"),
+              kv.HashField(name=b"replicas", value=b"3")]
+    client.call(hash_set=kv.HashSet(key=b"config/deploy", fields=fields))
     client.call(set_add=kv.SetAdd(key=b"config/zones", members=[b"a", b"b", b"c"]))
-    client.call(zset_add=kv.ZSetAdd(key=b"ranking", members=[kv.ZSetMember(member=b"a", score=1)]))
 
 
-def work(client, stop):
-    while not stop.wait(0.004 + 0.002 * math.sin(time.monotonic() / 5)):
-        number = random.randrange(5000)
-        (prefix,) = random.choices([b"session:", b"cart/", b"stock/", b"orders/"], [50, 25, 12, 5])
-        client.put(prefix + b"%d" % number, b'{"items": %d}' % (number % 7 + 1), ttl_ms=20000)
-        client.get(b"config/db")
+def add_products(client):
+    for start in range(0, PRODUCTS, 1000):
+        pairs = [kv.StringPair(key=b"product:%d" % i, value=random.randbytes(200).hex().encode())
+                 for i in range(start, start + 1000)]
+        client.call(put_many=kv.PutMany(pairs=pairs))
+
+
+def work(node, stop):
+    """The visitors of a shop, who come in waves."""
+    clients = [node.client() for _ in range(16)]
+    while not stop.wait(0.025 - time.monotonic() % 0.025):
+        now = time.monotonic()
+        crowd = 9 + 3 * math.sin(now / 110) + 1.2 * math.sin(now / 31) + 0.5 * math.sin(now / 9)
+        visitors = clients[:int(crowd + random.random())]
+        for client in visitors:
+            number = random.randrange(20000)
+            if random.random() < 0.72:
+                client.send_request(get=kv.Get(key=b"product:%d" % number))
+                continue
+            (prefix,) = random.choices(list(WRITES), WRITES.values())
+            client.send_request(put=kv.Put(key=prefix + b"%d" % number, ttl_ms=3600_000,
+                                           value=b'{"items": %d}' % (number % 7 + 1)))
+        for client in visitors:
+            client.receive()
 
 
 @contextlib.contextmanager
-def load(node):
+def load(cluster):
     stop = threading.Event()
-    thread = threading.Thread(target=work, args=(node.client(), stop))
-    thread.start()
+    threads = [threading.Thread(target=work, args=(node, stop)) for node in cluster.nodes.values()]
+    for thread in threads:
+        thread.start()
     try:
         yield
     finally:
         stop.set()
-        thread.join()
+        for thread in threads:
+            thread.join()
 
 
 def save(browser, name):
     path = ROOT / "docs" / "guide" / f"console-{name}.png"
     path.write_bytes(browser.screenshot())
-    subprocess.run(["optipng", "-quiet", path], check=True)
+    subprocess.run(["optipng", "-quiet", "-o1", path], check=True)
 
 
-def main():
-    with tempfile.TemporaryDirectory() as data, Cluster(data) as cluster, Browser() as browser:
+def photograph(browser, url):
+    browser.look(1100, 760, scale=1.5)
+    browser.open(url)
+    browser.choose("Last 15 minutes")
+    browser.run("document.activeElement.blur()")
+    browser.wait_for("#prefixes", "jobs/")
+    browser.look(1100, browser.run("return document.documentElement.offsetHeight + 4"), scale=1.5)
+    save(browser, "cluster")
+    browser.look(1100, 760, "dark")
+    browser.open(url + "#keys?key=config/checkout")
+    browser.wait_for("#detail", "Versions")
+    browser.wait_for("#tree", "stock:")
+    save(browser, "keys")
+    browser.look(390, 560)
+    browser.click("Watch")
+    browser.enter("#watch-prefix", "orders/")
+    wait_until(lambda: len(browser.texts("#events tr")) >= 6, "six changes")
+    save(browser, "watch")
+
+
+def main(seconds=900):
+    options = ["--console-edit", "--memory-limit=1GiB"]
+    with (tempfile.TemporaryDirectory() as data, Cluster(data, options=options) as cluster,
+          Browser() as browser):
         node = cluster.leader()
-        fill(node.client())
-        with load(node):
-            browser.look(1000, 656)
-            browser.open(f"http://{HOST}:{node.ports['http']}/console/")
-            time.sleep(CHART_S)
-            save(browser, "cluster")
-            browser.look(1000, 500, "dark")
-            for text in "Keys", "config/", "api/", "deploy":
-                browser.click(text)
-            browser.wait_for("#detail", "replicas")
-            save(browser, "keys")
-            browser.look(390, 460)
-            browser.click("Watch")
-            browser.enter("#watch-prefix", "orders/")
-            wait_until(lambda: len(browser.texts("#events tr")) >= 6, "six changes")
-            save(browser, "watch")
+        add_products(node.client())
+        node.kvctl("snapshot", "save", f"{data}/backup").check_returncode()
+        with load(cluster):
+            # The start of the cluster moves out of the charts.
+            time.sleep(int(seconds) + 20)
+            fill(node.client())
+            photograph(browser, f"http://{HOST}:{node.ports['http']}/console/")
 
 
 if __name__ == "__main__":
-    main()
+    main(*sys.argv[1:])

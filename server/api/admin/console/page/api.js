@@ -1,6 +1,6 @@
 // Requests to the node. docs/internals/console.md lists the endpoints.
 
-import {messageOf} from "./show.js";
+import {arrayOf, messageOf} from "./show.js";
 
 export class Refusal extends Error {
     constructor(code, message) {
@@ -10,14 +10,14 @@ export class Refusal extends Error {
 }
 
 // Returns the answer as an object. Throws a Refusal, or the reason of an aborted signal.
-export async function ask(name, parameters = {}, signal = undefined) {
+async function send(name, parameters, {signal, method, body}) {
     // fetch() refuses a relative address if the page's own has a name and a password.
     const url = `${location.origin}${location.pathname.replace(/[^/]*$/, "")}api/${name}`;
     const headers = {"Kvd-Console": "1"};
     let response, text;
 
     try {
-        response = await fetch(`${url}?${new URLSearchParams(parameters)}`, {headers, signal});
+        response = await fetch(`${url}?${new URLSearchParams(parameters)}`, {headers, signal, method, body});
         text = await response.text();
     } catch {
         signal?.throwIfAborted();
@@ -25,7 +25,7 @@ export async function ask(name, parameters = {}, signal = undefined) {
     }
     signal?.throwIfAborted();
     if (response.headers.get("Content-Type") !== "application/json") {
-        const code = {401: "UNAUTHENTICATED", 403: "PERMISSION"}[response.status] ?? "BUSY";
+        const code = {401: "UNAUTHENTICATED", 403: "PERMISSION"}[response.status] ?? "CLOSED";
         throw new Refusal(code, text.trim());
     }
     const answer = JSON.parse(text);
@@ -34,6 +34,9 @@ export async function ask(name, parameters = {}, signal = undefined) {
     }
     return answer;
 }
+
+export const ask = (name, parameters = {}, signal = undefined) => send(name, parameters, {signal});
+export const write = (name, parameters, bytes) => send(name, parameters, {method: "POST", body: arrayOf(bytes)});
 
 // Tells whether the same request would be refused again. Each try would be in the audit log.
 export function isFinal(error) {

@@ -1,87 +1,130 @@
-// The view Cluster. Its numbers come from the commands that kvctl top uses, by the same formulas.
+// The verdict, and the view Cluster. This node has the numbers of all members.
 
 import {ask, isFinal, pause} from "./api.js";
 import {Chart} from "./chart.js";
-import {byId, cell, countText, element, facts, rateText, row, sizeText} from "./show.js";
+import {byId, cell, countText, durationText, element, facts, rateText, row, sizeText} from "./show.js";
+import {verdictOf} from "./verdict.js";
 
 const INTERVAL_MS = 1000;
-const PREFIXES_MAX = 8;
+const PATIENCE_MS = 5000;
+const PREFIXES_MAX = 6;
+const SPAN_MIN_MS = 60000;
+const NEARLY_FULL = 0.8; // as for the warning store-nearly-full
+const BACKUP_OLD_S = 25 * 3600; // as for the alert KvdNoBackup
 
+const timeText = us => us < 1e6 ? `${Number((us / 1000).toPrecision(2))} ms` : `${(us / 1e6).toFixed(1)} s`;
 const requests = new Chart(byId("requests"), {
-    names: ["per second"],
-    valueText: rateText,
+    names: ["requests", "revisions"],
+    valueText: rate => `${rateText(rate)}/s`,
     axisText: new Intl.NumberFormat("en", {notation: "compact"}).format,
     least: 10,
 });
-const latency = new Chart(byId("latency"), {
-    names: ["median", "p99"],
-    valueText: us => us === Infinity ? "> 5 s" : `< ${us / 1000} ms`,
-    axisText: us => us < 1e6 ? `${us / 1000} ms` : `${us / 1e6} s`,
-    least: 1000,
-});
+const latency = new Chart(byId("latency"), {names: ["median", "p99"], valueText: timeText, axisText: timeText, least: 1000});
 
 const isShown = () => !document.hidden && !byId("cluster-view").hidden;
+const small = text => element("small", "", text);
 
-// Returns the upper bound of the class that holds this percentile of the requests between the two.
-function percentile(former, status, percent) {
-    const counts = status.latency_counts.map((count, i) => count - former.latency_counts[i]);
-    let rank = Math.ceil(counts.reduce((sum, count) => sum + count, 0) * percent / 100);
+function barOf(share, className = "") {
+    const bar = element("div", `bar ${className}`);
 
-    if (rank <= 0) {
-        return null;
-    }
-    return Number(status.latency_bounds_us[counts.findIndex(n => (rank -= n) <= 0)] ?? Infinity);
+    bar.style.width = `${100 * Math.min(share, 1)}%`;
+    return bar;
 }
 
-function showStatus(former, status, user) {
-    const seconds = former ? (status.uptime_ms - former.uptime_ms) / 1000 : 0;
-    // The counts of a node begin again at its start.
-    const isComparable = seconds > 0 && status.requests - former.requests >= 0;
-    const rate = name => isComparable ? (status[name] - former[name]) / seconds : null;
+// Returns the parts of "used of limit". A limit of 0 is none.
+function gaugeOf(used, limit) {
+    return limit > 0 ? [
+        sizeText(used), small(` of ${sizeText(limit)}`),
+        element("div", "gauge", barOf(used / limit, used / limit >= NEARLY_FULL ? "warn" : "")),
+    ] : [sizeText(used)];
+}
 
+// These two return what a node uses, and the most that it can use.
+const memoryOf = report => [report.resident_bytes, report.memory_limit_bytes];
+const diskOf = report => [report.disk_bytes, report.disk_free_bytes < 0 ? 0 : report.disk_bytes + report.disk_free_bytes];
+
+function showVerdict(className, headline, details) {
+    // A screen reader repeats each replacement.
+    if (byId("verdict").textContent !== `${headline} ${details}`) {
+        byId("verdict").className = className;
+        byId("verdict").replaceChildren(element("strong", "", headline), " ", element("span", "quiet", details));
+    }
+}
+
+function showStatus(status, user) {
     document.title = `kvd node ${status.node_id}`;
-    byId("node").textContent = [`node ${status.node_id}`, status.role, status.state,
-        status.version, user && `user ${user}`].filter(Boolean).join(" · ");
+    byId("node").textContent =
+        [`node ${status.node_id}`, status.role, status.version, user && `user ${user}`].filter(Boolean).join(" · ");
     byId("login").hidden = user !== "" || status.auth_mode !== "AUTH_ON";
     byId("warnings").textContent = status.warnings.join("\n");
     byId("warnings").hidden = status.warnings.length === 0;
+}
+
+function backupOf(ageS) {
+    if (ageS === undefined) {
+        return [element("span", "warn", "never")];
+    }
+    // A wrong clock must not look like a new backup.
+    return [element("span", Math.abs(ageS) > BACKUP_OLD_S ? "warn" : "", durationText(Math.abs(ageS) * 1000)),
+        small(ageS < 0 ? " ahead" : " ago")];
+}
+
+function showTotals(status, members, backupAgeS) {
+    const reports = members.flatMap(member => member.report ?? []);
+    const share = ([used, limit]) => limit > 0 ? used / limit : 0;
+    const fullest = useOf => reports.length === 0 ? ["–"] :
+        gaugeOf(...reports.map(useOf).sort((a, b) => share(b) - share(a))[0]);
+
     byId("totals").replaceChildren(...facts([
         ["Keys", countText(status.keys)],
-        ["Data", sizeText(status.data_bytes)],
-        ["Revision", countText(status.revision)],
-        ["Revisions/s", isComparable ? rateText(rate("revision")) : "–"],
-        ["Connections", countText(status.connections)],
-        ["Term", countText(status.term)],
+        ["Connections", countText(reports.reduce((sum, report) => sum + report.connections, 0))],
+        ["Data", ...gaugeOf(status.used_bytes, Number(status.data_room_bytes) || status.data_limit_bytes)],
+        ["Memory, fullest node", ...fullest(memoryOf)],
+        ["Disk, fullest node", ...fullest(diskOf)],
+        ["Last backup", ...backupOf(backupAgeS)],
     ]));
-    requests.add([rate("requests")]);
-    latency.add([50, 99].map(percent => isComparable ? percentile(former, status, percent) : null));
+}
+
+// stored: the leader's last index if this node leads, else 0. It gives the lag of a lost member.
+function memberRow(member, stored) {
+    const {report, lag = stored > 0 ? Math.max(stored - member.match_index, 0) : undefined} = member;
+    const state = !member.reachable ? "down" : member.is_silent ? "silent" : report?.state ?? "up";
+
+    return row(
+        cell("", member.node_id, element("span", "data quiet wide", ` ${member.client_address}`)),
+        cell("", member.leader ? "leader" : member.role === "voter" ? "follower" : member.role),
+        cell({serving: "good", up: "good", starting: "warn"}[state] ?? "bad", state),
+        cell("number", lag === undefined ? "–" : countText(lag)),
+        cell("number wide", report ? rateText(report.requests_per_s) : "–"),
+        cell("use", ...report ? gaugeOf(...memoryOf(report)) : ["–"]),
+        cell("number", report?.disk_free_bytes >= 0 ? sizeText(report.disk_free_bytes) : "–"));
 }
 
 function showMembers(members) {
-    const leader = members.find(member => member.leader);
-    const stored = Number(leader?.match_index ?? 0);
+    const stored = Number(members.find(member => member.leader)?.match_index ?? 0);
 
-    byId("members").replaceChildren(...members.map(member => row(
-        cell("", member.node_id),
-        cell("data", member.client_address || "–"),
-        cell("", member.leader ? "leader" : member.role === "voter" ? "follower" : member.role),
-        member.reachable ? cell("good", "up") : cell("bad", "down"),
-        cell("number", stored > 0 ? countText(Math.max(stored - member.match_index, 0)) : "–"))));
-    byId("members-note").textContent =
-        !leader ? "This node knows no leader." :
-        stored > 0 ? "Lag is the number of log entries that a member has yet to store." :
-        `Only the leader knows the lag. See the console of node ${leader.node_id}, or kvctl top.`;
+    byId("members").replaceChildren(...members.map(member => memberRow(member, stored)));
+    byId("members-note").textContent = members.filter(member => member.reachable && member.can_report === false)
+        .map(member => `Node ${member.node_id} runs an older release, which reports no numbers.`).join(" ");
+}
+
+function showHistory({steps, step_ms: stepMs, endAt}) {
+    const chosen = steps.slice(-byId("span").value * 1000 / stepMs);
+    const spanMs = Math.max((chosen.length - 1) * stepMs, SPAN_MIN_MS);
+    const pointsOf = valuesOf => chosen.map((step, i) =>
+        ({at: endAt - (chosen.length - 1 - i) * stepMs, values: valuesOf(step), isWhole: step[4]}));
+
+    requests.show(pointsOf(step => step.slice(0, 2).map(count => count * 1000 / stepMs)), spanMs);
+    latency.show(pointsOf(step => step.slice(2, 4).map(us => us || null)), spanMs);
+    byId("history-note").textContent = chosen.length === 0 ? "The first numbers come in a few seconds." :
+        chosen.every(step => step[4]) ? "" : "Shaded times lack the requests of a member.";
 }
 
 function showPrefixes({prefixes, changes, seconds, complete}) {
-    byId("prefixes").replaceChildren(...prefixes.slice(0, PREFIXES_MAX).map(entry => {
-        const bar = element("div", "bar");
-
-        bar.style.width = `${100 * entry.changes / prefixes[0].changes}%`;
-        return row(cell("data", entry.prefix), cell("", bar), cell("number", complete ?
+    byId("prefixes").replaceChildren(...prefixes.slice(0, PREFIXES_MAX).map(entry =>
+        row(cell("data", entry.prefix), cell("", barOf(entry.changes / prefixes[0].changes)), cell("number", complete ?
             `${rateText(entry.changes / Math.max(seconds, 0.001))}/s` :
-            `${Math.round(100 * entry.changes / changes)}%`));
-    }));
+            `${Math.round(100 * entry.changes / changes)}%`))));
     byId("prefixes-note").textContent =
         changes === 0 ? "No key has changed in the last second." :
         complete ? "" : `Shares of a sample of ${countText(changes)} changes.`;
@@ -104,24 +147,37 @@ async function repeat(isWanted, step, showError) {
     }
 }
 
+// A node that hangs must not leave its last verdict on the page.
+const askSoon = name => ask(name, {}, AbortSignal.timeout(PATIENCE_MS));
+
+async function showCluster(user) {
+    const {status} = await askSoon("status");
+    const {member_list: list, nodes, backup_age_s: backupAgeS} = await askSoon("members");
+    const members = list.members.map(member => ({
+        ...member,
+        ...nodes.find(node => node.node_id === member.node_id),
+        ...member.reachable ? {} : {report: undefined},
+    }));
+
+    showStatus(status, user);
+    showVerdict(...verdictOf(status, members));
+    showTotals(status, members, backupAgeS);
+    showMembers(members);
+}
+
 export function startCluster() {
-    let former, user;
+    let user, past;
 
-    repeat(() => !document.hidden, async () => {
-        user ??= (await ask("user")).user;
-        const {status} = await ask("status");
+    repeat(() => !document.hidden, async () => showCluster(user ??= (await askSoon("user")).user), error =>
+        showVerdict("bad", "The state of the cluster is not known", "These numbers are not current: " +
+            `${error.name === "TimeoutError" ? "the node does not answer" : error.message}.`));
+    repeat(() => isShown() && performance.now() >= (past?.dueAt ?? 0), async () => {
+        const answer = await askSoon("history");
 
-        showStatus(former, status, user);
-        former = status;
-        if (isShown()) {
-            showMembers((await ask("members")).member_list.members);
-        }
-        byId("problem").hidden = true;
-    }, error => {
-        former = undefined;
-        byId("problem").textContent = `These numbers are not current: ${error.message}`;
-        byId("problem").hidden = false;
-    });
+        past = {...answer, endAt: Date.now() - answer.age_ms, dueAt: performance.now() + answer.step_ms / 2};
+        showHistory(past);
+    }, () => byId("history-note").replaceChildren("The charts are not current."));
+    byId("span").onchange = () => past && showHistory(past);
     repeat(isShown, async () => showPrefixes(await ask("prefixes")), error => {
         byId("prefixes").replaceChildren();
         byId("prefixes-note").textContent = error.code === "PERMISSION" ?

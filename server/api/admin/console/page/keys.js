@@ -1,115 +1,21 @@
-// The view Keys: a tree that is read level by level, and the value of one key.
+// The view Keys: a tree that is read level by level, or the keys that match a pattern.
 
 import {ask} from "./api.js";
-import {
-    blockOf, briefOf, byId, bytesOf, cell, countText, durationText, element, facts, fromWire,
-    idText, lineOf, pairsText, row, sizeText, toWire, typeText, valueOf,
-} from "./show.js";
+import {COLLECTIONS, showKey} from "./key.js";
+import {byId, bytesOf, countText, element, fromWire, keysAddress, lineOf, link, toWire, typeText} from "./show.js";
 
+const WILDCARD = /[*?[]/;
 const SEPARATOR = /[/:]/;
 const KEY_BYTES_MAX = 32776;
 // One step of a level ends after this many rows or requests. A large folder costs one request.
 const ROWS_MAX = 100;
 const REQUESTS_MAX = 25;
+const OPENED_LEVELS_MAX = 8; // on the way to the key of a link
+const SEARCH_KEYS_MAX = 10000; // that one request examines
 
-// For each type: the names of the columns, and the rows of an answer.
-const COLLECTIONS = {
-    hash: [["Field", "Value"],
-        ({hash_scan}) => hash_scan.fields.map(({name, value}) => [briefOf(name), briefOf(value)])],
-    list: [["Index", "Element"],
-        ({list_range}) => list_range.elements.map((value, i) => [`${i}`, briefOf(value)])],
-    set: [["Member"], ({set_members}) => set_members.elements.map(value => [briefOf(value)])],
-    zset: [["Member", "Score"],
-        ({zset_range}) => zset_range.members.map(({member, score}) => [briefOf(member), `${score}`])],
-    stream: [["Id", "Fields"],
-        ({stream_range}) => stream_range.entries.map(entry => [idText(entry.id), pairsText(entry)])],
-};
+const shown = {search: undefined, key: undefined};
 
-let showing; // the AbortController of the key that is shown
-
-// ---------------------------------------------------------------- one key
-
-function tableOf(columns, rows) {
-    return element("table", "",
-        element("thead", "", row(...columns.map(name => element("th", "", name)))),
-        element("tbody", "", ...rows.map(texts => row(...texts.map(text => cell("data", text))))));
-}
-
-async function groupsOf(kv, signal) {
-    const {groups} = (await ask("groups", {key: kv.key}, signal)).stream_info;
-    const rows = groups.map(group => [
-        briefOf(group.name), idText(group.last_id), group.lag === "-1" ? "unknown" : countText(group.lag),
-        countText(group.pending_count), countText(group.consumer_count),
-    ]);
-
-    return rows.length > 0 ? [tableOf(["Group", "Delivered up to", "Lag", "Pending", "Consumers"], rows)] : [];
-}
-
-async function collectionOf(kv, signal) {
-    const type = typeText(kv.type);
-    const [columns, rowsOf] = COLLECTIONS[type];
-    const rows = rowsOf(await ask(type, {key: kv.key}, signal));
-    const which = type === "stream" ? "newest" : "first";
-
-    return [
-        ...type === "stream" ? await groupsOf(kv, signal) : [],
-        tableOf(columns, rows),
-        element("p", "note",
-            rows.length < kv.elements ? `The ${which} ${rows.length} of ${countText(kv.elements)}.` : ""),
-    ];
-}
-
-function scalarOf(kv) {
-    const value = valueOf(kv.value);
-
-    if (kv.type === "TYPE_LIMITER") {
-        return [element("p", "note", "A rate limiter has no value to show.")];
-    }
-    return [
-        element("pre", "data", kv.type === "TYPE_COUNTER" ? kv.counter : blockOf(value)),
-        element("p", "note",
-            value.isCut ? `The first ${sizeText(value.bytes.length)} of ${sizeText(value.size)}.` : ""),
-    ];
-}
-
-async function detailOf(key, signal) {
-    const [kv] = (await ask("key", {key: toWire(key)}, signal)).range.kvs;
-
-    if (!kv) {
-        return [element("p", "note", "This key does not exist any more.")];
-    }
-    const isCollection = typeText(kv.type) in COLLECTIONS;
-    const now = kv.expires_at_ms > 0 && (await ask("status", {}, signal)).status.cluster_time_ms;
-
-    return [
-        element("dl", "", ...facts([
-            ["Type", typeText(kv.type)],
-            isCollection && ["Elements", countText(kv.elements)],
-            kv.type === "TYPE_STRING" && ["Size", sizeText(valueOf(kv.value).size)],
-            ["Revision", countText(kv.mod_revision)],
-            ["Version", countText(kv.version)],
-            now && ["Expires in", durationText(kv.expires_at_ms - now)],
-            kv.lease_id !== "0" && ["Lease", kv.lease_id],
-        ].filter(Boolean))),
-        ...isCollection ? await collectionOf(kv, signal) : scalarOf(kv),
-    ];
-}
-
-async function showKey(key, button) {
-    showing?.abort();
-    showing = new AbortController();
-    const {signal} = showing;
-
-    byId("tree").querySelector("[aria-current]")?.removeAttribute("aria-current");
-    button.setAttribute("aria-current", true);
-    const parts = await detailOf(key, signal).catch(error => [element("p", "bad", error.message)]);
-
-    if (!signal.aborted) {
-        byId("detail").replaceChildren(element("h2", "data", lineOf(key)), ...parts);
-    }
-}
-
-// ---------------------------------------------------------------- the tree
+// ---------------------------------------------------------------- rows
 
 // Returns the least bytes after all that begin with `bytes`; null if there are none.
 function afterAll(bytes) {
@@ -118,14 +24,36 @@ function afterAll(bytes) {
     return kept ? kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1) : null;
 }
 
+// Returns the rest of the least key after prefix + name; null if there is none.
+const afterKey = (prefix, name) => (prefix + name).length === KEY_BYTES_MAX ? afterAll(name) : `${name}\0`;
+
 function keyItem(prefix, name, kv) {
     const type = typeText(kv.type);
-    const button = element("button", "", element("span", "data", lineOf(name || prefix)),
+    const key = prefix + name;
+    const item = link(keysAddress(shown.search, key), element("span", "data", lineOf(name || prefix)),
         element("span", "quiet", type in COLLECTIONS ? `${type} · ${countText(kv.elements)}` : type));
 
-    button.onclick = () => showKey(prefix + name, button);
-    return element("li", "", button);
+    item.ariaCurrent = key === shown.key;
+    // The address of the key that is shown does not change, and causes no event.
+    item.onclick = () => {
+        if (key === shown.key) {
+            choose(key);
+        }
+    };
+    return element("li", "", item);
 }
+
+function appendMore(list, problem, showMore) {
+    const button = element("button", problem ? "bad" : "more", problem ? `${problem}. Try again` : "Show more");
+
+    list.append(element("li", "", button));
+    button.onclick = () => {
+        button.parentElement.remove();
+        showMore();
+    };
+}
+
+// ---------------------------------------------------------------- the tree
 
 function folderItem(prefix, name) {
     const button = element("button", "", element("span", "data", lineOf(name)));
@@ -139,6 +67,9 @@ function folderItem(prefix, name) {
             showLevel(item.appendChild(element("ul", "")), prefix + name, "");
         }
     };
+    if (shown.key.startsWith(prefix + name) && prefix.split(SEPARATOR).length <= OPENED_LEVELS_MAX) {
+        button.onclick();
+    }
     return item;
 }
 
@@ -157,7 +88,7 @@ function appendRange(list, prefix, {kvs, more}) {
     if (!more) {
         return null;
     }
-    return folder || (prefix + name).length === KEY_BYTES_MAX ? afterAll(folder || name) : `${name}\0`;
+    return folder ? afterAll(folder) : afterKey(prefix, name);
 }
 
 async function showLevel(list, prefix, from) {
@@ -174,30 +105,96 @@ async function showLevel(list, prefix, from) {
         problem = error.message;
     }
     if (from !== null) {
-        const button = element("button", problem ? "bad" : "more",
-            problem ? `${problem}. Try again` : "Show more");
-
-        list.append(element("li", "", button));
-        button.onclick = () => {
-            button.parentElement.remove();
-            showLevel(list, prefix, from);
-        };
+        appendMore(list, problem, () => showLevel(list, prefix, from));
     } else if (list.childElementCount === 0) {
-        list.append(element("li", "note", "No keys."));
+        list.append(element("li", "note", prefix ? "No key begins with this. *TEXT* searches within keys." : "No keys."));
     }
 }
 
-export function showTree() {
+// ---------------------------------------------------------------- a search
+
+// Appends the matches of one request, and moves the search on.
+async function searchOnce(list, search) {
+    const {prefix, pattern, from, limit} = search;
+    const {kvs, examined, last} =
+        await ask("search", {prefix: toWire(prefix), pattern: toWire(pattern), from: toWire(from), limit});
+
+    list.append(...kvs.map(kv => keyItem("", fromWire(kv.key), kv)));
+    search.examined += examined;
+    search.from = last ? afterKey(prefix, fromWire(last).slice(prefix.length)) : null;
+    if (list.isConnected) {
+        byId("keys-state").textContent = `${countText(list.childElementCount)} of ` +
+            `${countText(search.examined)} examined keys match${search.from === null ? "." : " so far."}`;
+    }
+}
+
+// Ends with a page of matches, at the last key, or when another list replaces this one.
+async function showMatches(list, search) {
+    const rowsMax = list.childElementCount + ROWS_MAX;
+    let problem;
+
+    while (search.from !== null && !problem && list.isConnected && list.childElementCount < rowsMax) {
+        try {
+            await searchOnce(list, search);
+        } catch (error) {
+            // The node may lack the memory for so many long keys.
+            if (["BUSY", "TOO_LARGE"].includes(error.code) && search.limit > ROWS_MAX) {
+                search.limit /= 10;
+            } else {
+                problem = error.message;
+            }
+        }
+    }
+    if (search.from !== null) {
+        appendMore(list, problem, () => showMatches(list, search));
+    }
+}
+
+// ---------------------------------------------------------------- the view
+
+function showList(text) {
     // A new list, so that answers for the former one are not seen.
     const list = byId("tree").cloneNode();
 
+    shown.search = byId("keys-prefix").value = text;
     byId("tree").replaceWith(list);
-    showLevel(list, bytesOf(byId("keys-prefix").value), "");
+    byId("keys-state").textContent = "";
+    if (WILDCARD.test(text)) {
+        const pattern = bytesOf(text, "\\");
+        const prefix = pattern.match(/^(?:\\[^]|[^*?[\\])*/)[0].replace(/\\([^])/g, "$1");
+
+        showMatches(list, {prefix, pattern, from: "", limit: SEARCH_KEYS_MAX, examined: 0});
+    } else {
+        showLevel(list, bytesOf(text), "");
+    }
+}
+
+function choose(key) {
+    const address = keysAddress(shown.search, key);
+
+    shown.key = key;
+    for (const item of byId("tree").querySelectorAll("a")) {
+        item.ariaCurrent = item.getAttribute("href") === address;
+    }
+    showKey(key, exists => byId("tree").querySelector("[aria-current=true]")?.classList.toggle("gone", !exists));
+}
+
+// Shows what the parameters of the address name.
+export function showKeys(parameters) {
+    const [search, key] = [parameters.get("search") ?? "", bytesOf(parameters.get("key") ?? "")];
+
+    if (search !== shown.search) {
+        showList(search);
+    }
+    if (key !== shown.key) {
+        choose(key);
+    }
 }
 
 export function startKeys() {
     byId("keys-form").onsubmit = event => {
         event.preventDefault();
-        showTree();
+        showList(byId("keys-prefix").value);
+        location.hash = keysAddress(shown.search, shown.key);
     };
 }

@@ -16,9 +16,32 @@ export function element(tag, className, ...children) {
 export const cell = (className, ...children) => element("td", className, ...children);
 export const row = (...cells) => element("tr", "", ...cells);
 
+export const note = text => element("p", "note", text);
+
+// The button is disabled until the promise of its action is settled.
+export function button(text, action, className = "") {
+    const made = element("button", className, text);
+
+    made.onclick = async () => {
+        made.disabled = true;
+        await action();
+        made.disabled = false;
+    };
+    return made;
+}
+
+// Returns the address of the view Keys. search: as it is typed. key: bytes. Either may be empty.
+export function keysAddress(search, key) {
+    const parameters = new URLSearchParams([["search", search], ["key", lineOf(key)]].filter(([, text]) => text));
+
+    return `#keys?${parameters}`.replace(/%2F|%3A/g, decodeURIComponent);
+}
+
+export const link = (href, ...children) => Object.assign(element("a", "", ...children), {href});
+
 export function facts(pairs) {
-    return pairs.map(([name, value]) =>
-        element("div", "", element("dt", "", name), element("dd", "", value)));
+    return pairs.map(([name, ...value]) =>
+        element("div", "", element("dt", "", name), element("dd", "", ...value)));
 }
 
 // ---------------------------------------------------------------- bytes
@@ -28,13 +51,14 @@ export const fromWire = text => atob(text.replaceAll("-", "+").replaceAll("_", "
 
 const hex = byte => byte.charCodeAt(0).toString(16).padStart(2, "0");
 const escaped = bytes => [...bytes].map(byte => `\\x${hex(byte)}`).join("");
-const encoded = text => String.fromCharCode(...new TextEncoder().encode(text));
+export const encoded = text => Array.from(new TextEncoder().encode(text), code => String.fromCharCode(code)).join("");
+export const arrayOf = bytes => Uint8Array.from(bytes, byte => byte.charCodeAt(0));
 
 // Returns null for bytes that are not UTF-8. isCut: the last character may be incomplete.
 function decoded(bytes, isCut = false) {
     try {
         return new TextDecoder("utf-8", {fatal: true, ignoreBOM: true})
-            .decode(Uint8Array.from(bytes, byte => byte.charCodeAt(0)), {stream: isCut});
+            .decode(arrayOf(bytes), {stream: isCut});
     } catch {
         return null;
     }
@@ -49,10 +73,10 @@ export function lineOf(bytes, isCut = false) {
         bytes.replace(/[^ -~]|\\/g, escaped);
 }
 
-// The reverse of lineOf(), for what a person types.
-export function bytesOf(line) {
+// The reverse of lineOf(), for what a person types. mark: stands before each escaped byte.
+export function bytesOf(line, mark = "") {
     return encoded(line).replace(/\\x([0-9a-f]{2})/gi,
-        (_, digits) => String.fromCharCode(parseInt(digits, 16)));
+        (_, digits) => mark + String.fromCharCode(parseInt(digits, 16)));
 }
 
 // Returns {bytes, size, isCut} of a field of an answer.
@@ -68,14 +92,16 @@ export function briefOf(field) {
     return lineOf(bytes, isCut) + (isCut ? `… (${sizeText(size)})` : "");
 }
 
-// Returns text as it is. Other bytes, and text with characters that reorder it, become a hex dump.
-export function blockOf({bytes, isCut}) {
+// Returns null for bytes that are no text, and for text with characters that reorder it.
+export function textOf({bytes, isCut}) {
     const text = decoded(bytes, isCut);
 
-    if (text !== null && !/[^\P{Cc}\t\r\n]|[\u202a-\u202e\u2066-\u2069]/u.test(text)) {
-        return text;
-    }
-    return bytes.match(/[^]{1,8}/g).map((line, i) => [
+    return text === null || /[^\P{Cc}\t\r\n]|[\u202a-\u202e\u2066-\u2069]/u.test(text) ? null : text;
+}
+
+// Returns text as it is, and other bytes as a hex dump.
+export function blockOf(value) {
+    return textOf(value) ?? value.bytes.match(/[^]{1,8}/g).map((line, i) => [
         (i * 8).toString(16).padStart(4, "0"),
         [...line].map(hex).join(" ").padEnd(23),
         line.replace(/[^ -~]/g, "."),

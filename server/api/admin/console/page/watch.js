@@ -2,7 +2,8 @@
 
 import {ask, isFinal, pause} from "./api.js";
 import {
-    briefOf, byId, bytesOf, cell, countText, fromWire, idText, lineOf, pairsText, row, toWire, typeText,
+    briefOf, byId, bytesOf, cell, countText, fromWire, idText, keysAddress, lineOf, link, pairsText, row,
+    toWire, typeText,
 } from "./show.js";
 
 const ROWS_MAX = 200;
@@ -36,9 +37,11 @@ function addRow(...cells) {
 }
 
 function addEvent(event) {
+    const key = fromWire(event.kv.key);
+
     addRow(cell("quiet", event.kv.mod_revision),
         cell(event.kind === "EVENT_PUT" ? "good" : "bad", event.kind.replace("EVENT_", "").toLowerCase()),
-        cell("data", lineOf(fromWire(event.kv.key))),
+        cell("data", link(keysAddress("", key), lineOf(key))),
         cell("data", changeOf(event)));
 }
 
