@@ -351,9 +351,10 @@ int kv_redis_monitor_take(struct kv_redis_client *client,
 /* Sentinels publish a change of the master here. */
 #define KV_REDIS_SWITCH_CHANNEL "+switch-master"
 /* Writes a message of that channel for each name of the master: the leader has taken over from this
- * node. */
+ * node. by_pattern: the client has subscribed to "*". */
 void kv_redis_write_switch(struct kv_redis_client *client,
                            uint64_t former_id,
+                           bool by_pattern,
                            struct kv_redis_out *out);
 
 /* --- scan.c --- */

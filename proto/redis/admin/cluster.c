@@ -106,6 +106,7 @@ static void note_name(struct kv_redis_host *host, struct kv_slice name)
 }
 
 static void write_switch(struct kv_redis_out *out,
+                         bool by_pattern,
                          const char *name,
                          const struct kv_redis_node *from,
                          const struct kv_redis_node *to)
@@ -113,14 +114,18 @@ static void write_switch(struct kv_redis_out *out,
     char text[KV_NAME_BYTES_MAX + 2 * LINE_BYTES];
 
     snprintf(text, sizeof text, "%s %s %d %s %d", name, from->host, from->port, to->host, to->port);
-    kv_redis_write_push(out, 3);
-    kv_redis_write_string(out, "message");
+    kv_redis_write_push(out, by_pattern ? 4 : 3);
+    kv_redis_write_string(out, by_pattern ? "pmessage" : "message");
+    if (by_pattern) {
+        kv_redis_write_string(out, "*");
+    }
     kv_redis_write_string(out, KV_REDIS_SWITCH_CHANNEL);
     kv_redis_write_string(out, text);
 }
 
 void kv_redis_write_switch(struct kv_redis_client *client,
                            uint64_t former_id,
+                           bool by_pattern,
                            struct kv_redis_out *out)
 {
     struct kv_redis_host *host = client->host;
@@ -135,11 +140,11 @@ void kv_redis_write_switch(struct kv_redis_client *client,
         from = node_at(&facts, i)->id == former_id ? node_at(&facts, i) : from;
     }
     for (size_t i = 0; i < n_own; i++) {
-        write_switch(out, own[i], from, to);
+        write_switch(out, by_pattern, own[i], from, to);
     }
     host->lock(host->arg);
     for (size_t i = 0; i < KV_REDIS_MASTER_NAMES_MAX && host->master_names[i][0]; i++) {
-        write_switch(out, host->master_names[i], from, to);
+        write_switch(out, by_pattern, host->master_names[i], from, to);
     }
     host->unlock(host->arg);
 }

@@ -351,6 +351,19 @@ static void note_leader(struct resp_conn *resp)
     resp->leader_term = status->term;
 }
 
+/* Finds the subscription that gets changes of the master. Lettuce follows a Sentinel by the pattern
+ * "*". Other clients with that pattern expect only what programs publish. */
+static const struct resp_topic *find_switch_topic(struct resp_conn *resp)
+{
+    const struct resp_topic *topic =
+        find(resp, KV_REDIS_CHANNEL, kv_slice_str(KV_REDIS_SWITCH_CHANNEL));
+
+    if (!topic && strstr(resp->client.library, "Lettuce")) {
+        return find(resp, KV_REDIS_PATTERN, kv_slice_str("*"));
+    }
+    return topic;
+}
+
 void kv_resp_tell_leader(struct resp_conn *resp)
 {
     const struct kv_node_status *status = kv_net_thread_status(resp->conn.thread);
@@ -361,11 +374,12 @@ void kv_resp_tell_leader(struct resp_conn *resp)
         (status->leader_id == resp->leader_id && status->term == resp->leader_term)) {
         return;
     }
-    topic = find(resp, KV_REDIS_CHANNEL, kv_slice_str(KV_REDIS_SWITCH_CHANNEL));
+    topic = find_switch_topic(resp);
     resp->follows_leader = topic != NULL;
     /* The answer to SUBSCRIBE leaves first. */
     if (topic && kv_pipeline_has_left(&resp->conn, topic->place)) {
-        kv_redis_write_switch(&resp->client, resp->leader_id, &out);
+        kv_redis_write_switch(
+            &resp->client, resp->leader_id, topic->name.scope == KV_REDIS_PATTERN, &out);
         note_leader(resp);
         kv_conn_put(&resp->conn, out.status);
     }
@@ -389,7 +403,7 @@ static int subscribe(struct resp_conn *resp, enum kv_redis_topic_kind kind, stru
         return KV_NO_MEMORY;
     }
     topic->place = place;
-    if (kind == KV_REDIS_CHANNEL && kv_slice_equal(name, kv_slice_str(KV_REDIS_SWITCH_CHANNEL))) {
+    if (topic == find_switch_topic(resp)) {
         note_leader(resp);
         /* Jedis asks once before it subscribes, and that answer may be outdated by now. */
         if (resp->client.named_master_id != 0) {

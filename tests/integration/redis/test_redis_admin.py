@@ -347,6 +347,21 @@ def test_a_change_between_the_question_and_the_subscription_is_published(tmp_pat
             assert change == f"mymaster {HOST} {former} {HOST} {port}"
 
 
+def test_only_lettuce_gets_a_change_of_the_master_by_a_pattern(tmp_path):
+    with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
+        leader, home = cluster.leader(), cluster.followers()[0]
+        with raw(home) as lettuce, raw(home) as other, raw(home) as publisher:
+            lettuce.call("CLIENT", "SETINFO", "lib-name", "Lettuce")
+            for client in other, lettuce:
+                client.call("PSUBSCRIBE", "*")
+            leader.kill()
+            *head, change = decode(lettuce.read())
+            assert head == [b"pmessage", b"*", b"+switch-master"]
+            assert change.startswith(b"mymaster ")
+            publisher.call("PUBLISH", "news", "hello")
+            assert decode(other.read())[2:] == [b"news", b"hello"]
+
+
 def test_a_monitor_sees_each_command_once(node):
     def seen():
         line = monitor.read()
