@@ -11,8 +11,8 @@ from ports import free_base
 
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 PAGES = ("README.md", "docs/guide/tour.md")
-# It would start this very test.
-SKIPPED = "tests/run"
+# The first would start this very test. test_compose.py runs the second.
+SKIPPED = ("tests/run", "docker compose")
 # The second write to a lock, and the status of a cluster of which one node is down.
 REFUSED = ["kvctl put --if-absent lock/backup host-b", "kvctl status"]
 # A block that begins so is typed in a terminal of its own, and what it starts stays.
@@ -67,7 +67,7 @@ def type_in(text, data, base):
     text = text.replace("run/node", f"{data}/node")
     for node in range(3):
         text = text.replace(f"127.0.0.1:{4700 + 10 * node}", f"127.0.0.1:{base + 10 * node}")
-    # The second command of the page comes before the endpoints are exported.
+        text = text.replace(f"-p {4703 + 10 * node}", f"-p {base + 3 + 10 * node}")
     environment = {**os.environ, "KVCTL_ENDPOINTS": f"127.0.0.1:{base}"}
     try:
         return subprocess.run(["bash", "-c", text], cwd=ROOT, env=environment, stdin=subprocess.DEVNULL, text=True,
@@ -88,6 +88,7 @@ def test_tour(tmp_path):
         if not rest.rstrip().endswith("@= 0"):
             failed.append((command, rest))
     assert [command for command, _ in failed] == REFUSED, output
+    assert "greeting\nhello\n" in output and "user/2\nrobert\n" in output and "\none store\n" in output
     after_kill = output.split("@@ kill -9")[1]
     assert "carol" in after_kill and after_kill.count("carol") >= 3, output
     assert not data.exists()
