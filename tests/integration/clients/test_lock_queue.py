@@ -4,6 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+import node_package
 from etcdapi import Etcd
 from etcdctl import Etcdctl
 from kvcluster import PATIENCE_S, run_kvctl, wait_until
@@ -46,9 +47,37 @@ class ByPython:
             return client.election(name).leader().value.decode()
 
 
-@pytest.fixture(params=[ByKvctl, ByPython])
+class ByNode:
+    def __init__(self, endpoints, package):
+        self.endpoints, self.package = endpoints, package
+
+    def evaluate(self, promise):
+        program = (f"const client = new (require('./lib').Client)('{self.endpoints}');"
+                   f"{promise}.then(result => console.log(String(result)))"
+                   ".finally(() => client.close())")
+        return node_package.run(["node", "-e", program], self.package).strip()
+
+    def is_free(self, name, shared=False):
+        mode = "shared" if shared else "exclusive"
+        return self.evaluate(f"client.tryLock('{name}', {{mode: '{mode}'}})"
+                             ".then(lock => lock?.release().then(() => 'free'))") == "free"
+
+    def wait_for(self, name):
+        assert self.evaluate(f"client.withLock('{name}', () => 'held')") == "held"
+
+    def leader(self, name):
+        return self.evaluate(f"client.election('{name}').leader().then(leader => leader.value)")
+
+
+@pytest.fixture(scope="module")
+def package(tmp_path_factory):
+    return node_package.checkout(tmp_path_factory.mktemp("tree"))
+
+
+@pytest.fixture(params=[ByKvctl, ByPython, ByNode])
 def ours(request, cluster):
-    return request.param(cluster.endpoints())
+    more = [request.getfixturevalue("package")] if request.param is ByNode else []
+    return request.param(cluster.endpoints(), *more)
 
 
 @pytest.fixture
