@@ -37,6 +37,7 @@ services:
       <<: *environment
       KVD_NODE_ID: 1
       KVD_CLIENT_ADDRESS: node1:4700
+      KVD_REDIS_ADDRESS: ${KVD_REDIS_ADDRESS_1:-}
     ports:
       - "${KVD_PUBLISH:-127.0.0.1}:${KVD_PORT_1:-4700}:4700"
       - "${KVD_PUBLISH:-127.0.0.1}:${KVD_HTTP_PORT_1:-4702}:4702"
@@ -50,6 +51,7 @@ services:
       <<: *environment
       KVD_NODE_ID: 2
       KVD_CLIENT_ADDRESS: node2:4700
+      KVD_REDIS_ADDRESS: ${KVD_REDIS_ADDRESS_2:-}
     ports:
       - "${KVD_PUBLISH:-127.0.0.1}:${KVD_PORT_2:-4710}:4700"
       - "${KVD_PUBLISH:-127.0.0.1}:${KVD_HTTP_PORT_2:-4712}:4702"
@@ -63,6 +65,7 @@ services:
       <<: *environment
       KVD_NODE_ID: 3
       KVD_CLIENT_ADDRESS: node3:4700
+      KVD_REDIS_ADDRESS: ${KVD_REDIS_ADDRESS_3:-}
     ports:
       - "${KVD_PUBLISH:-127.0.0.1}:${KVD_PORT_3:-4720}:4700"
       - "${KVD_PUBLISH:-127.0.0.1}:${KVD_HTTP_PORT_3:-4722}:4702"

@@ -186,6 +186,9 @@ spec:
               value: "true"
             - name: KVD_CLIENT_ADDRESS
               value: $(POD_NAME).kvd-peers.$(POD_NAMESPACE).svc:4700
+            # Sentinel clients then follow the leader.
+            - name: KVD_REDIS_ADDRESS
+              value: $(POD_NAME).kvd-peers.$(POD_NAMESPACE).svc:4703
             # The volume's own directory belongs to root.
             - name: KVD_DATA_DIR
               value: /var/lib/kvd/data

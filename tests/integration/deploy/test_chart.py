@@ -258,6 +258,9 @@ def check_clients(release, is_secure):
         assert "NOAUTH" in client(*redis, "get", "color")
         redis += ["--user", "root", "--pass", PASSWORD]
     assert client(*redis, "set", "color", "blue") == "OK\n"
+    master, port = client(*redis, "sentinel", "get-master-addr-by-name", "mymaster").split()
+    assert master.endswith(".svc")
+    assert client(*redis, "-h", master, "-p", port, "get", "color") == "blue\n"
     assert client("etcdctl", f"--endpoints={scheme}://{host}:4700", *login, "--dial-timeout=60s",
                   "--command-timeout=60s", "get", "color") == "color\nblue\n"
     assert "kvd_leader" in client("curl", "-fsS", *login, f"{scheme}://{host}:4702/metrics")

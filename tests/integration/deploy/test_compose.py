@@ -173,6 +173,7 @@ class Compose:
             self.environment[f"KVD_PORT_{i}"] = str(port)
             self.environment[f"KVD_HTTP_PORT_{i}"] = str(http_port)
             self.environment[f"KVD_REDIS_PORT_{i}"] = str(redis_ports[i - 1])
+        self.redis_addresses = {f"KVD_REDIS_ADDRESS_{i}": f"127.0.0.1:{port}" for i, port in enumerate(redis_ports, 1)}
 
     def __call__(self, *arguments, check=True):
         return self.docker("docker-compose", "-p", "kvdtest", "-f", str(ROOT / "deploy" / "docker-compose.yml"),
@@ -260,6 +261,15 @@ def test_the_first_commands_of_the_readme(compose):
     assert subprocess.check_output([*redis, "set", "greeting", "hello"]) == b"OK\n"
     assert Etcdctl(compose.ports[:1])("get greeting") == "greeting\nhello\n"
     assert compose("run", "--rm", "-T", "kvctl", "get", "greeting").stdout == "hello\n"
+
+
+def test_a_sentinel_client_of_the_host_gets_a_published_port(compose):
+    compose.environment.update(compose.redis_addresses)
+    compose("up", "-d", "--no-build")
+    wait_for("healthy nodes", lambda: compose.healthy(*compose.NODES), 90)
+    master = subprocess.check_output(["redis-cli", "-p", compose.environment["KVD_REDIS_PORT_1"], "sentinel",
+                                      "get-master-addr-by-name", "mymaster"], text=True)
+    assert ":".join(master.split()) in compose.redis_addresses.values()
 
 
 def test_metrics_are_published(compose):

@@ -32,7 +32,7 @@
 {{- fail "restore.path needs restore.claim: set both to restore, and clear both afterwards" }}
 {{- end }}
 {{- range $option, $_ := .options }}
-{{- if regexMatch "^(node-id|cluster(-id)?|members|(re)?join|replaces|stay|data-dir|.*-listen|(peer|client)-address|(peer-)?tls(-cert|-key|-ca|-client-cert)?|root-password-file)$" $option }}
+{{- if regexMatch "^(node-id|cluster(-id)?|members|(re)?join|replaces|stay|data-dir|.*-listen|(peer|client|redis)-address|(peer-)?tls(-cert|-key|-ca|-client-cert)?|root-password-file)$" $option }}
 {{- fail (printf "options.%s is managed by the chart: remove it" $option) }}
 {{- end }}
 {{- end }}
