@@ -47,6 +47,9 @@ def show_keys(browser, node, prefix):
 def show_key(browser, node, key):
     browser.open(url_of(node, f"/console/#keys?search={key}&key={key}"))
     browser.wait_for("#detail", "Versions")
+    # In a narrow window these two move the buttons.
+    browser.wait_for("#verdict", "voters")
+    browser.wait_for("#tree", key)
 
 
 def value_of(node, key):
@@ -97,7 +100,8 @@ def test_the_tree_has_each_key_once(browser, node):
     browser.click("a")
     browser.wait_for("#detail h2", "t/\\xff\\xfe:a")
     browser.enter("#keys-prefix", "t/\\xff")
-    wait_until(lambda: browser.texts("#tree .data") == ["\\xfe:"], "a prefix of bytes")
+    # The folder of the chosen key opens by itself.
+    wait_until(lambda: browser.texts("#tree .data") == ["\\xfe:", "a"], "a prefix of bytes")
 
 
 def test_the_tree_pages_through_the_longest_keys(browser, node):
@@ -256,6 +260,8 @@ def test_keys_and_values_never_become_markup(browser, node):
     ok(node.client().put(MARKUP, MARKUP))
     browser.wait_for("#events", MARKUP.decode())
     browser.click("Keys")
+    # The hidden watch has a link with the same text.
+    browser.wait_for("#tree", MARKUP.decode())
     browser.click(MARKUP.decode())
     browser.wait_for("#detail pre", MARKUP.decode())
     assert browser.texts("img, b") == []
