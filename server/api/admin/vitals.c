@@ -72,8 +72,8 @@ void kv_vitals_receive(struct kv_vitals *vitals,
     }
     member->heard_ms = now_ms;
     member->counted_ms = end_of(member, report, now_ms);
-    kv_history_advance(&vitals->history, now_ms, vitals->n_members);
-    kv_history_add(&vitals->history, &load, member->counted_ms, report->interval_ms);
+    kv_timeline_advance(&vitals->timeline, now_ms, vitals->n_members);
+    kv_timeline_add(&vitals->timeline, &load, member->counted_ms, report->interval_ms);
 
     kv_format(member->state, sizeof member->state, "%s", report->state);
     member->uptime_ms = report->uptime_ms;
@@ -201,7 +201,7 @@ void kv_vitals_write(const struct kv_vitals *vitals, struct kv_json_writer *writ
     kv_json_begin_array(writer, "nodes");
     for (size_t i = 0; i < vitals->n_members; i++) {
         const struct kv_vitals_member *member = &vitals->members[i];
-        const bool is_silent = vitals->history.now_ms > member->heard_ms + SILENCE_MS;
+        const bool is_silent = vitals->timeline.now_ms > member->heard_ms + SILENCE_MS;
 
         kv_json_begin_object(writer, NULL);
         kv_json_put_format(writer, "node_id", "\"%" PRIu64 "\"", member->id);

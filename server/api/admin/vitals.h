@@ -3,14 +3,14 @@
 #ifndef KV_API_ADMIN_VITALS_H
 #define KV_API_ADMIN_VITALS_H
 
-#include "server/api/admin/history.h"
+#include "server/api/admin/timeline.h"
 #include "server/net/server.h"
 
 struct kv_vitals_member {
     uint64_t id;
     bool can_report;     /* by its release */
     uint64_t heard_ms;   /* when its last report came, or when it became known */
-    uint64_t counted_ms; /* where that report ends in the history */
+    uint64_t counted_ms; /* where that report ends in the timeline */
     /* Of that report. */
     char state[16]; /* "": there is none */
     uint64_t uptime_ms, connections;
@@ -32,7 +32,7 @@ struct kv_vitals {
     uint64_t reported_ms, requests, latencies[KV_STATS_BUCKETS + 1];
     int64_t revision;
     bool was_serving;
-    struct kv_history history;
+    struct kv_timeline timeline;
 };
 
 /* Reports once a second, and when the node begins or ceases to serve. */

@@ -108,7 +108,7 @@ int kv_console_json_history(struct kv_buf *to, const struct kv_vitals *vitals)
     struct kv_json_writer writer = {.to = to};
 
     kv_json_begin_object(&writer, NULL);
-    kv_history_write(&vitals->history, &writer);
+    kv_timeline_write(&vitals->timeline, &writer);
     kv_json_end_object(&writer);
     return writer.status;
 }

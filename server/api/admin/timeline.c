@@ -1,10 +1,10 @@
-#include "server/api/admin/history.h"
+#include "server/api/admin/timeline.h"
 
 #include "common/assert.h"
 
 /* After the end of a step, until each member has reported on it. */
 enum { SETTLE_MS = 1500 };
-_Static_assert((int)SETTLE_MS <= (int)KV_HISTORY_STEP_MS, "the ring has two slots to spare");
+_Static_assert((int)SETTLE_MS <= (int)KV_TIMELINE_STEP_MS, "the ring has two slots to spare");
 
 static uint64_t less(uint64_t a, uint64_t b)
 {
@@ -12,42 +12,42 @@ static uint64_t less(uint64_t a, uint64_t b)
 }
 
 /* Returns the step, or the oldest one of the ring if that is later. */
-static uint64_t within_ring(const struct kv_history *history, uint64_t step)
+static uint64_t within_ring(const struct kv_timeline *timeline, uint64_t step)
 {
-    const uint64_t oldest = less(history->now_ms / KV_HISTORY_STEP_MS + 1, KV_HISTORY_SLOTS);
+    const uint64_t oldest = less(timeline->now_ms / KV_TIMELINE_STEP_MS + 1, KV_TIMELINE_SLOTS);
 
     return step > oldest ? step : oldest;
 }
 
-void kv_history_advance(struct kv_history *history, uint64_t now_ms, size_t n_members)
+void kv_timeline_advance(struct kv_timeline *timeline, uint64_t now_ms, size_t n_members)
 {
-    const uint64_t first = history->now_ms / KV_HISTORY_STEP_MS + 1;
-    const uint64_t last = now_ms / KV_HISTORY_STEP_MS;
+    const uint64_t first = timeline->now_ms / KV_TIMELINE_STEP_MS + 1;
+    const uint64_t last = now_ms / KV_TIMELINE_STEP_MS;
 
-    KV_ASSERT(now_ms >= history->now_ms);
-    history->now_ms = now_ms;
-    for (uint64_t step = within_ring(history, first); step <= last; step++) {
-        history->slots[step % KV_HISTORY_SLOTS] =
-            (struct kv_history_slot){.n_members = (uint32_t)n_members};
+    KV_ASSERT(now_ms >= timeline->now_ms);
+    timeline->now_ms = now_ms;
+    for (uint64_t step = within_ring(timeline, first); step <= last; step++) {
+        timeline->slots[step % KV_TIMELINE_SLOTS] =
+            (struct kv_timeline_slot){.n_members = (uint32_t)n_members};
     }
-    history->slots[last % KV_HISTORY_SLOTS].n_members = (uint32_t)n_members;
+    timeline->slots[last % KV_TIMELINE_SLOTS].n_members = (uint32_t)n_members;
 }
 
-void kv_history_add(struct kv_history *history,
-                    const struct kv_load *load,
-                    uint64_t end_ms,
-                    uint32_t interval_ms)
+void kv_timeline_add(struct kv_timeline *timeline,
+                     const struct kv_load *load,
+                     uint64_t end_ms,
+                     uint32_t interval_ms)
 {
-    const uint64_t oldest_ms = within_ring(history, 0) * KV_HISTORY_STEP_MS;
+    const uint64_t oldest_ms = within_ring(timeline, 0) * KV_TIMELINE_STEP_MS;
     uint64_t at_ms = end_ms > oldest_ms + interval_ms ? end_ms - interval_ms : oldest_ms;
 
-    KV_ASSERT(end_ms <= history->now_ms);
+    KV_ASSERT(end_ms <= timeline->now_ms);
     while (at_ms < end_ms) {
-        const uint64_t step = at_ms / KV_HISTORY_STEP_MS;
-        const uint64_t next_ms = (step + 1) * KV_HISTORY_STEP_MS;
+        const uint64_t step = at_ms / KV_TIMELINE_STEP_MS;
+        const uint64_t next_ms = (step + 1) * KV_TIMELINE_STEP_MS;
         const uint32_t overlap_ms = (uint32_t)((next_ms < end_ms ? next_ms : end_ms) - at_ms);
         const float share = (float)overlap_ms / (float)interval_ms;
-        struct kv_history_slot *slot = &history->slots[step % KV_HISTORY_SLOTS];
+        struct kv_timeline_slot *slot = &timeline->slots[step % KV_TIMELINE_SLOTS];
 
         slot->reported_ms += overlap_ms;
         slot->load.requests += share * load->requests;
@@ -80,17 +80,17 @@ static uint64_t quantile_us(const struct kv_load *load, float quantile)
     return lower_ns / 1000;
 }
 
-void kv_history_write(const struct kv_history *history, struct kv_json_writer *writer)
+void kv_timeline_write(const struct kv_timeline *timeline, struct kv_json_writer *writer)
 {
-    const uint64_t end = less(history->now_ms, SETTLE_MS) / KV_HISTORY_STEP_MS;
+    const uint64_t end = less(timeline->now_ms, SETTLE_MS) / KV_TIMELINE_STEP_MS;
 
-    kv_json_put_uint(writer, "step_ms", KV_HISTORY_STEP_MS);
-    kv_json_put_uint(writer, "age_ms", history->now_ms - end * KV_HISTORY_STEP_MS);
+    kv_json_put_uint(writer, "step_ms", KV_TIMELINE_STEP_MS);
+    kv_json_put_uint(writer, "age_ms", timeline->now_ms - end * KV_TIMELINE_STEP_MS);
     kv_json_begin_array(writer, "steps");
-    for (uint64_t step = less(end, KV_HISTORY_STEPS); step < end; step++) {
-        const struct kv_history_slot *slot = &history->slots[step % KV_HISTORY_SLOTS];
+    for (uint64_t step = less(end, KV_TIMELINE_STEPS); step < end; step++) {
+        const struct kv_timeline_slot *slot = &timeline->slots[step % KV_TIMELINE_SLOTS];
         const uint32_t n_reporting =
-            (slot->reported_ms + KV_HISTORY_STEP_MS / 2) / KV_HISTORY_STEP_MS;
+            (slot->reported_ms + KV_TIMELINE_STEP_MS / 2) / KV_TIMELINE_STEP_MS;
 
         kv_json_begin_array(writer, NULL);
         kv_json_put_format(writer, NULL, "%.0f", (double)slot->load.requests);

@@ -37,7 +37,7 @@ static void report(uint64_t id, uint64_t uptime_ms, uint64_t now_ms)
     kv_vitals_receive(&vitals, id, &message, now_ms);
 }
 
-/* Returns how often the text occurs in the history's JSON. */
+/* Returns how often the text occurs in the timeline's JSON. */
 static size_t count(const char *text)
 {
     struct kv_buf page;
@@ -45,7 +45,7 @@ static size_t count(const char *text)
     size_t n = 0;
 
     kv_buf_init(&page, 64 * KV_KIB);
-    kv_history_write(&vitals.history, &writer);
+    kv_timeline_write(&vitals.timeline, &writer);
     assert_int_equal(kv_buf_append(&page, "", 1), 0);
     for (const char *at = (const char *)page.data; (at = strstr(at, text)); at++) {
         n++;
@@ -66,7 +66,7 @@ static void test_an_even_load_is_even_for_an_hour_and_then_forgotten(void **stat
     }
     assert_int_equal(count("[1000,50,5000000,5000000,true]"), 720);
     assert_int_equal(count("false"), 0);
-    kv_history_advance(&vitals.history, ms + 100 * (uint64_t)HOUR_MS, 2);
+    kv_timeline_advance(&vitals.timeline, ms + 100 * (uint64_t)HOUR_MS, 2);
     assert_int_equal(count("[0,0,0,0,false]"), 720);
 }
 
@@ -91,8 +91,8 @@ static void test_quantiles_are_interpolated(void **state)
     const struct kv_load load = {.requests = 101, .latencies = {80, 0, 0, 21}};
 
     (void)state;
-    kv_history_advance(&vitals.history, 7000, 1);
-    kv_history_add(&vitals.history, &load, 5000, 5000);
+    kv_timeline_advance(&vitals.timeline, 7000, 1);
+    kv_timeline_add(&vitals.timeline, &load, 5000, 5000);
     assert_int_equal(count("[[101,0,63,975,true]]"), 1);
 }
 
@@ -101,9 +101,9 @@ static void test_an_interval_beyond_the_ring_adds_only_its_share(void **state)
     const struct kv_load load = {.requests = 7200};
 
     (void)state;
-    kv_history_advance(&vitals.history, 2 * (uint64_t)HOUR_MS, 1);
-    kv_history_add(&vitals.history, &load, 2 * (uint64_t)HOUR_MS, 10 * HOUR_MS);
-    kv_history_add(&vitals.history, &load, 1000, 1000);
+    kv_timeline_advance(&vitals.timeline, 2 * (uint64_t)HOUR_MS, 1);
+    kv_timeline_add(&vitals.timeline, &load, 2 * (uint64_t)HOUR_MS, 10 * HOUR_MS);
+    kv_timeline_add(&vitals.timeline, &load, 1000, 1000);
     assert_int_equal(count("[1,0,0,0,true]"), 720);
 }
 
