@@ -4,7 +4,6 @@
 #   docker-compose -f deploy/docker-compose.yml exec -T node1 cat /etc/kvd/tls/ca.pem >ca.pem
 #   kvctl --ca ca.pem --endpoints 127.0.0.1:4700,127.0.0.1:4710,127.0.0.1:4720 health
 # The certificates name nodeN, localhost and 127.0.0.1. KVD_CERT_NAMES="NAME..." adds more names.
-version: "2.4"
 
 x-node: &node
   depends_on:
@@ -21,6 +20,7 @@ x-node: &node
 services:
   certs:
     image: kvd
+    pull_policy: never
     # New volumes belong to root.
     user: root
     network_mode: none

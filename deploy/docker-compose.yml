@@ -6,10 +6,10 @@
 # Each node has 1 GiB of memory: KVD_MEMORY=8g gives it more.
 # docker-compose.tls.yml adds TLS. "--profile monitoring" adds Prometheus, and Grafana at http://127.0.0.1:3000.
 # The nodes know one another by host name, so a container may come back with another address.
-version: "2.4"
 
 x-node: &node
   image: kvd
+  pull_policy: never
   restart: unless-stopped
   stop_grace_period: 30s
   # The first start derives max-data-bytes from this limit. Without one, each node would count on
@@ -76,6 +76,7 @@ services:
   kvctl:
     profiles: [kvctl]
     image: kvd
+    pull_policy: never
     entrypoint: [kvctl]
     init: true
     healthcheck: {disable: true}
