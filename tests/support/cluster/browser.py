@@ -105,7 +105,8 @@ class Browser:
     def append(self, selector, text):
         """Types at the end of a field."""
         # Control and End, then all keys are released.
-        self._call(self._find("css selector", selector) + "/value", {"text": "\ue009\ue010\ue000" + text})
+        self._call(self._find("css selector", selector) + "/value",
+                   {"text": "\ue009\ue010\ue000" + text})
 
     def enter(self, selector, text):
         """Types into a field, and presses Enter."""
