@@ -394,12 +394,32 @@ static void print_quoted(const char *name, const char *text, FILE *out)
     fprintf(out, "\"\n");
 }
 
+/* An option that 0.10.0 lacks is printed only when it is in use. So scripts get the lines that they
+ * know, and that release reads the output. */
+static bool is_printed(const struct kv_option *option, const char *field)
+{
+    static const char *const newer[] = {
+        "console-edit", "etcd-metrics", "http-published-on", "memory-limit"};
+    struct kv_config defaults;
+    struct kv_error error;
+
+    for (size_t i = 0; i < sizeof newer / sizeof newer[0]; i++) {
+        if (strcmp(option->name, newer[i]) == 0 && set_defaults(&defaults, &error) == 0) {
+            return memcmp(field, (const char *)&defaults + option->offset, option->size) != 0;
+        }
+    }
+    return true;
+}
+
 void kv_config_print(const struct kv_config *config, FILE *out)
 {
     for (size_t i = 0; i < kv_n_options; i++) {
         const struct kv_option *option = &kv_options[i];
         const char *field = (const char *)config + option->offset;
 
+        if (!is_printed(option, field)) {
+            continue;
+        }
         if (kv_option_is_text(option)) {
             print_quoted(option->name, field, out);
         } else if (option->type == KV_OPTION_BOOL) {

@@ -137,6 +137,18 @@ def test_up_and_back_and_up(load_program, cluster):
         load.finish()
 
 
+def test_check_config_prints_a_newer_option_only_when_it_is_set(tmp_path):
+    def lines(program, *options):
+        return subprocess.check_output([program, "--check-config", *options], cwd=tmp_path,
+                                       text=True).splitlines()
+
+    if released.TENTH not in released_build.WANTED:
+        pytest.skip("only with all releases")
+    then = lines(released_build.build_once(released.TENTH) / "bin/kvd")
+    assert lines(KVD) == lines(KVD, "--etcd-metrics=off") == then
+    assert set(lines(KVD, "--console-edit")) == {*then, "console-edit: true"}
+
+
 def test_the_console_counts_beside_nodes_of_then(cluster):
     node = cluster.followers()[0]
     cluster.replace(node, is_then=False)
