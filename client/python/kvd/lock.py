@@ -98,14 +98,14 @@ class AsyncLock(Generic[S]):
         self._lease = AsyncLease(self._client, ttl)
         self._is_busy = False
         self._guardian: asyncio.Task[None] | None = None
-        self._key = b""
+        self.key: S = self._decode(b"")
+        """The entry in the queue."""
         self.token = 0
         """The fencing token: greater than those of all earlier holders."""
 
     @property
-    def key(self) -> S:
-        """The entry in the queue."""
-        return self._decode(self._key)
+    def _key(self) -> bytes:
+        return to_bytes(self.key)
 
     @property
     def state(self) -> LeaseState:
@@ -162,7 +162,7 @@ class AsyncLock(Generic[S]):
             if not is_ours and lease._kept:
                 revoked = lease._end()
         if is_ours:
-            self._lease, self._key, self.token = lease, key, token
+            self._lease, self.key, self.token = lease, self._decode(key), token
         elif is_ours is False:
             await revoked
         return is_ours
