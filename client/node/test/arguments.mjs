@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Client, ranks, scores, startTestNode } from 'kvd';
+import { UNCHECKED } from 'kvd/client/node/lib/commands/index.js';
 import { all } from './print.mjs';
 
 const REQUIRED = JSON.parse(process.env.REQUIRED);
@@ -20,7 +21,7 @@ test('the methods and their required arguments are those of Python', async (t) =
   assert.deepEqual(further, ['constructor', 'getEntry', 'pages', 'topicList']);
   for (const [name, count] of Object.entries(REQUIRED)) {
     assert.equal(client[name].length, count, name);
-    for (let given = 0; given < count; given++) {
+    for (let given = 0; given < count && !UNCHECKED.has(name); given++) {
       const call = client[name](...Array(given).fill('k'));
       const message = `argument ${given + 1} of ${name} is required, but it is undefined`;
       await assert.rejects(call.next?.() ?? call, { code: 'INVALID', message });
@@ -31,6 +32,8 @@ test('the methods and their required arguments are those of Python', async (t) =
 test('a mistake is refused, and changes nothing', async (t) => {
   const c = connect(t);
   const mistakes = [
+    [() => c.put('k'), /needs a value/],
+    [() => c.get(), /key/],
     [() => c.setAdd('k', 'a', 'b'), /as one array/],
     [() => c.hashExpire('k', 'f', 5000), /an object of options/],
     [() => c.expire('k'), /needs the option ttlMs/],
@@ -61,6 +64,8 @@ test('loose calls that 0.10 took still work', async (t) => {
   assert.deepEqual(await Promise.all(['a', 'b'].map(client.get, client)), [null, null]);
   assert.ok((await client.publish('ping')) > 0n);
   assert.equal(await client.xadd('flat', ['name', 'value'], { id: 1 }), '1-0');
+  assert.equal(await client.xgroupCreate('flat', 'group'), true);
+  assert.equal((await client.xreadgroup('group', undefined, 'flat')).length, 1);
 });
 
 test('long results come in pages, those of a collection at one revision', async (t) => {

@@ -15,19 +15,20 @@ const METHODS = {
   ...require('./zsets').methods,
 };
 
-// Programs for 0.10 may pass these further arguments, as keys.map(client.get, client) does.
-const TAKE_ANY_FURTHER_ARGUMENTS = new Set(
+// Programs for 0.10 may call these with fewer arguments, or with further ones, as
+// keys.map(client.get, client) does.
+const UNCHECKED = new Set(
   `count counterAdd counterGet delete get getEntry hashGet hashSet listPop listPush pages publish
    put range script xack xadd xautoclaim xgroupCreate xrange xread xreadgroup`.split(/\s+/),
 );
 
 function checkArguments({ name, length }, args) {
+  if (UNCHECKED.has(name)) return;
   for (let i = 0; i < length; i++) {
     if (args[i] === undefined || args[i] === null) {
       throw invalid(`argument ${i + 1} of ${name} is required, but it is ${args[i]}`);
     }
   }
-  if (TAKE_ANY_FURTHER_ARGUMENTS.has(name)) return;
   const [options = {}, ...further] = args.slice(length);
   if (Object.prototype.toString.call(options) !== '[object Object]' || further.length > 0) {
     throw invalid(
@@ -65,4 +66,4 @@ for (const [name, method] of Object.entries(METHODS)) {
   });
 }
 
-module.exports = { DataCommands };
+module.exports = { DataCommands, UNCHECKED };

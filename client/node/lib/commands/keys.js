@@ -37,6 +37,7 @@ const methods = {
   },
 
   async put(key, value, options = {}) {
+    if (value === undefined) throw invalid('put needs a value');
     return run(this, 'put', { key, value }, options);
   },
 
