@@ -155,7 +155,7 @@ test('wrong input is refused before anything is sent', async () => {
   loop.txn.then.push(loop);
   const cases = [
     [() => client.put('k', 5), /put.value must be a string or a Uint8Array/],
-    [() => client.put('k'), /argument 2 of put is required/],
+    [() => client.put('k'), /needs a value/],
     [() => client.put('k', 'v', { ttl: 5 }), /put.ttl is unknown/],
     [() => client.put('k', 'v', { ttlMs: 5, leaseId: 1 }), /both ttlMs and leaseId/],
     [() => client.put('k', 'v', { ttlMs: -1 }), /outside the range of uint64/],
