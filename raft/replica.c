@@ -646,7 +646,9 @@ void kv_replica_status(const struct kv_replica *r, struct kv_replica_status *ret
         ret_status->commit_index = raft_commit_index(&r->raft);
         ret_status->cluster_commit_index =
             r->told_commit > ret_status->commit_index ? r->told_commit : ret_status->commit_index;
-        ret_status->catch_up_index = r->first_told_commit;
+        ret_status->catch_up_index = r->first_told_commit == 0 && r->raft.state == RAFT_LEADER
+                                         ? r->term_start
+                                         : r->first_told_commit;
         ret_status->last_index = r->cache.last_index;
         ret_status->transferring = raft_transferee(&r->raft) != 0;
     }

@@ -225,7 +225,9 @@ struct kv_replica_status {
     uint64_t leader_id; /* 0: none known */
     uint64_t commit_index;
     uint64_t cluster_commit_index; /* as a leader told, or ours */
-    uint64_t catch_up_index;       /* the first that a leader told since the start; 0: none */
+    /* The first commit index that a leader told since the start. For a leader that was told none,
+     * the start of its term. 0: neither. */
+    uint64_t catch_up_index;
     uint64_t applied_index;
     uint64_t last_index;
     bool transferring;

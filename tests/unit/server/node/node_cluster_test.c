@@ -327,6 +327,43 @@ static void a_snapshot_is_taken_on_request(void **state)
     cluster_free(cluster);
 }
 
+static bool leader_serves(struct cluster *cluster, void *arg)
+{
+    const unsigned leader = cluster_leader(cluster);
+
+    (void)arg;
+    return leader != 0 && cluster_status(cluster, leader).serving;
+}
+
+static void who_starts_as_leader_serves_when_its_log_is_applied(void **state)
+{
+    (void)state;
+    for (unsigned n_nodes = 1; n_nodes <= 3; n_nodes += 2) {
+        struct cluster *cluster = cluster_new_started(n_nodes, 1);
+        Kv__SnapshotNow body = KV__SNAPSHOT_NOW__INIT;
+        Kv__Request request = request_for(&body);
+
+        request.id = 3;
+        for (unsigned node = 1; node <= n_nodes; node++) {
+            put_ok(cluster, node, "k", "in the snapshot");
+            struct cluster_request *sent = cluster_submit(cluster, node, &request);
+
+            assert_int_equal(cluster_await(cluster, sent, 6000), KV__CODE__OK);
+            cluster_request_free(sent);
+        }
+        put_ok(cluster, 1, "k", "in the log");
+        const int64_t revision = revision_of(cluster, 1, "k");
+
+        for (unsigned node = 1; node <= n_nodes; node++) {
+            cluster_crash(cluster, node);
+            cluster_start(cluster, node);
+        }
+        assert_true(cluster_run_until(cluster, leader_serves, NULL, 5000));
+        assert_int_equal(cluster_status(cluster, cluster_leader(cluster)).revision, revision);
+        cluster_free(cluster);
+    }
+}
+
 static bool is_corrupt(struct cluster *cluster, void *arg)
 {
     return strcmp(cluster_status(cluster, *(unsigned *)arg).state, "corrupt") == 0;
@@ -611,6 +648,7 @@ int main(void)
         cmocka_unit_test(a_follower_that_was_away_too_long_gets_a_snapshot),
         cmocka_unit_test(who_has_installed_an_older_snapshot_goes_on_with_the_log),
         cmocka_unit_test(a_snapshot_is_taken_on_request),
+        cmocka_unit_test(who_starts_as_leader_serves_when_its_log_is_applied),
         cmocka_unit_test(a_follower_that_differs_stops_serving),
         cmocka_unit_test(a_leader_that_differs_stops_serving),
         cmocka_unit_test(an_answer_for_an_earlier_process_is_nobodys),
