@@ -407,6 +407,7 @@ struct sim_admin {
     struct fake_disk *copy; /* of a node's files; NULL: there is none */
     unsigned copy_of;
     uint64_t copy_term;                 /* of that node when it was ended */
+    uint64_t copy_index;                /* its last one then */
     unsigned n_away[SIM_NODES_MAX + 1]; /* looks in a row at which a node was up, and no member */
 };
 

@@ -1,9 +1,12 @@
 /* An old copy of a member's files takes the place of the files, after the faults: it must end,
  * since it has forgotten what it had acknowledged. A leader that never heard of it sees just a
  * laggard. A copy of an only voter is left out: it would lead a cluster of its own. So is one whose
- * forgotten vote could make a second leader of a term. */
+ * forgotten vote could make a second leader of a term, or that could elect a laggard: Raft
+ * survives neither. */
 #include "raft/replica_internal.h"
 #include "tests/sim/world/sim.h"
+
+#include <inttypes.h>
 
 enum { COPY_PERMILLE = 100 };
 
@@ -35,9 +38,13 @@ static bool may_put_back(struct sim *sim, const struct sim_node *node)
            sim_members_can_lose(sim, node->id);
 }
 
-/* Who has heard of the last term that the node voted in asks for votes in later ones only. */
-static bool is_vote_over(const struct sim *sim, const struct sim_node *old)
+/* Who has heard of the last term that the node voted in asks for votes in later ones only. And no
+ * candidate may lack an entry that was committed, or will be, by the node's acknowledgement. */
+static bool may_forget(const struct sim *sim, const struct sim_node *old)
 {
+    uint64_t committed_by_all = UINT64_MAX;
+    uint64_t last_index = 0;
+
     for (unsigned i = 1; i <= sim->admin.n_given; i++) {
         const struct sim_node *node = &sim->nodes[i];
         struct kv_replica_status status;
@@ -52,8 +59,11 @@ static bool is_vote_over(const struct sim *sim, const struct sim_node *old)
         if (status.term < sim->admin.copy_term) {
             return false;
         }
+        committed_by_all =
+            status.commit_index < committed_by_all ? status.commit_index : committed_by_all;
+        last_index = status.last_index > last_index ? status.last_index : last_index;
     }
-    return true;
+    return committed_by_all >= sim->admin.copy_index || committed_by_all >= last_index;
 }
 
 /* What the node had acknowledged is counted before its disk has forgotten it. */
@@ -75,12 +85,14 @@ void sim_copies_put_back(struct sim *sim)
     if (!admin->copy) {
         return;
     }
-    if (node->is_old && is_vote_over(sim, node)) {
+    if (node->is_old && may_forget(sim, node)) {
         put_back(node, admin->copy);
         admin->copy = NULL;
     } else if (!node->is_old && may_put_back(sim, node)) {
         kv_replica_status(node->node->replica, &status);
         admin->copy_term = status.term;
+        admin->copy_index = status.last_index;
+        sim_note(sim, node->id, "is ended for its old copy, log %" PRIu64, status.last_index);
         sim_node_end(node, SIM_END_POWER);
         node->is_old = node->is_damaged = true;
     }
