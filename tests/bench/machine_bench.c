@@ -500,8 +500,7 @@ static void bench_zset(struct bench *bench)
 
 enum { COLLECTIONS = 10000, ELEMENTS_MAX = 100, ELEMENT_BYTES = 13 };
 
-/* The elements of a small collection: "member:" and six digits; scores with a fraction. The same
- * as tests/bench/redis-memory puts into redis. */
+/* The elements of a small collection: "member:" and six digits; scores with a fraction. */
 struct small {
     uint8_t key[KEY_BYTES];
     uint8_t names[ELEMENTS_MAX][ELEMENT_BYTES + 1];

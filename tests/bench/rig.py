@@ -326,18 +326,19 @@ class Etcd(System):
 
 
 class Redis(System):
-    """One server that syncs each write. name is redis or valkey."""
+    """One server, by default Debian's, that syncs each write if durable. name is redis or valkey."""
 
     # The unpacked release has no locales.
     environment = {"LC_ALL": "C"}
 
-    def __init__(self, directory, bench, name="redis"):
+    def __init__(self, directory, bench, name="redis", program=None, is_durable=True):
         super().__init__(name, directory, bench, "redis")
         self.port = free_ports(1)[0]
         data = directory / f"{name}-data"
         data.mkdir()
-        self.commands = [[*peer_command(f"{name}-server"), "--port", str(self.port), "--bind", HOST,
-                          "--dir", str(data), "--appendonly", "yes", "--appendfsync", "always",
+        program = program or peer_command(f"{name}-server")
+        self.commands = [[*program, "--port", str(self.port), "--bind", HOST, "--dir", str(data),
+                          "--appendonly", "yes" if is_durable else "no", "--appendfsync", "always",
                           "--save", ""]]
 
     def endpoints(self):
