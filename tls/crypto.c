@@ -1,21 +1,28 @@
-#define _DEFAULT_SOURCE /* explicit_bzero */
+#define _DEFAULT_SOURCE /* explicit_bzero, getentropy */
 #include "tls/crypto.h"
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "common/math/min_max.h"
 
 #include <limits.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <openssl/rand.h>
 #include <string.h>
+#include <unistd.h>
 
-enum { SECURE_PIECE_BYTES_MIN = 32 };
+enum { SECURE_PIECE_BYTES_MIN = 32, ENTROPY_BYTES_MAX = 256 };
 
+/* Asks the kernel. OpenSSL's generator would cost a node without TLS over 2 MiB of memory. */
 int kv_crypto_random(void *ret_bytes, size_t size)
 {
-    return RAND_priv_bytes_ex(NULL, ret_bytes, size, 0) == 1 ? 0 : KV_INTERNAL;
+    for (size_t at = 0; at < size; at += ENTROPY_BYTES_MAX) {
+        if (getentropy((uint8_t *)ret_bytes + at, kv_min_u64(size - at, ENTROPY_BYTES_MAX)) != 0) {
+            return KV_INTERNAL;
+        }
+    }
+    return 0;
 }
 
 int kv_crypto_sha256(struct kv_slice data, uint8_t ret_digest[KV_SHA256_BYTES])
