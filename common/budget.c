@@ -6,6 +6,7 @@
 
 static uint64_t limit;
 static _Atomic uint64_t resident;
+static atomic_bool idle;
 static _Atomic uint64_t client_share = KV_BUDGET_CLIENT_BYTES_MAX;
 static _Alignas(64) _Atomic uint64_t charged[KV_BUDGET_PARTS];
 
@@ -63,6 +64,16 @@ uint64_t kv_budget_free(void)
 bool kv_budget_is_tight(void)
 {
     return kv_budget_free() < command_reserve();
+}
+
+bool kv_budget_is_idle(void)
+{
+    return atomic_load_explicit(&idle, memory_order_relaxed);
+}
+
+void kv_budget_note_idle(bool is_idle)
+{
+    atomic_store_explicit(&idle, is_idle, memory_order_relaxed);
 }
 
 bool kv_budget_is_critical(void)

@@ -56,6 +56,10 @@ bool kv_budget_is_tight(void);
 bool kv_budget_is_critical(void);
 /* Tells whether enough is free for the copies of a write on its way through the log. */
 bool kv_budget_fits_write(uint64_t bytes);
+/* Tells whether the process has had almost no work for some seconds. Then each module frees the
+ * memory that it keeps only for speed, at its next tick. */
+bool kv_budget_is_idle(void);
+void kv_budget_note_idle(bool is_idle);
 
 /* Returns the share of the store; UINT64_MAX without a limit. */
 uint64_t kv_budget_store_share(void);

@@ -38,9 +38,13 @@ void kv_entry_cache_deinit(struct kv_entry_cache *cache)
     cache->capacity = 0;
 }
 
-static int grow(struct kv_entry_cache *cache)
+static size_t count_of(const struct kv_entry_cache *cache)
 {
-    size_t capacity = cache->capacity ? cache->capacity * 2 : SLOTS_MIN;
+    return cache->last_index + 1 - cache->first_index;
+}
+
+static int resize(struct kv_entry_cache *cache, size_t capacity)
+{
     struct kv_cached_entry *slots = calloc(capacity, sizeof *slots);
 
     if (!slots) {
@@ -60,7 +64,8 @@ int kv_entry_cache_append(struct kv_entry_cache *cache,
                           const struct kv_cached_entry *entry)
 {
     KV_ASSERT(index == cache->last_index + 1);
-    if (cache->last_index + 1 - cache->first_index == cache->capacity && grow(cache) != 0) {
+    if (count_of(cache) == cache->capacity &&
+        resize(cache, cache->capacity ? cache->capacity * 2 : SLOTS_MIN) != 0) {
         return KV_NO_MEMORY;
     }
     *slot_of(cache, index) = *entry;
@@ -97,5 +102,8 @@ void kv_entry_cache_trim(struct kv_entry_cache *cache, uint64_t keep_behind, siz
            cache->first_index <= cache->last_index) {
         drop_slot(cache, cache->first_index);
         cache->first_index++;
+    }
+    if (cache->capacity / 4 >= SLOTS_MIN && count_of(cache) < cache->capacity / 16) {
+        (void)resize(cache, cache->capacity / 4); /* without memory the ring stays */
     }
 }

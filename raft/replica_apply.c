@@ -1,5 +1,6 @@
 /* Hands committed entries up, in order and once, from the cache or read back from the log. */
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/reached.h"
 #include "raft/members/configuration.h"
 #include "raft/replica_internal.h"
@@ -167,16 +168,20 @@ static uint64_t delivered_index(const struct kv_replica *r, uint64_t index)
     return index;
 }
 
+/* The last entries of an idle cluster, which a new leader may have to send. */
+enum { IDLE_CACHE_BYTES = 64 * KV_KIB };
+
 static void trim_cache(struct kv_replica *r)
 {
     /* What is committed while applying is held is read back from the log. */
     const uint64_t done = is_held(r) ? raft_commit_index(&r->raft) : r->applied_index;
     const uint64_t keep_behind = done < r->raft.last_stored ? done : r->raft.last_stored;
+    const size_t min_bytes = kv_budget_is_idle() ? IDLE_CACHE_BYTES : KV_ENTRY_CACHE_BYTES_MIN;
     size_t max_bytes = r->options.entry_cache_bytes;
 
     kv_entry_cache_trim(&r->cache, keep_behind, max_bytes ? max_bytes : KV_ENTRY_CACHE_BYTES_MAX);
-    if (r->cache.bytes > KV_ENTRY_CACHE_BYTES_MIN) {
-        kv_entry_cache_trim(&r->cache, delivered_index(r, keep_behind), KV_ENTRY_CACHE_BYTES_MIN);
+    if (r->cache.bytes > min_bytes) {
+        kv_entry_cache_trim(&r->cache, delivered_index(r, keep_behind), min_bytes);
     }
 }
 

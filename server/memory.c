@@ -5,7 +5,7 @@
 #include "common/memory/blocks.h"
 #include "server/machine/memory.h"
 
-#include <malloc.h>
+#include <time.h>
 
 enum {
     HEAP_BUFFER_SHARE = 128, /* of the limit: a larger buffer has a mapping of its own */
@@ -16,6 +16,11 @@ enum {
     GROWTH_BYTES_PER_MS = 64 << 20, /* many times what a process can fill */
     MEASURE_MS_MIN = 1,
     MEASURE_MS_MAX = 100,
+    LOOK_MS = 500,
+    IDLE_MS = 2000,
+    IDLE_CPU_SHARE = 16, /* of one core */
+    IDLE_TRIMS = 4,      /* one at each look, until every module has had a tick */
+    IDLE_TRIM_BYTES = 1 << 20,
 };
 
 /* By itself glibc keeps freed buffers of up to this size, and twice as much for each thread. */
@@ -23,43 +28,72 @@ enum {
 
 void kv_memory_init(struct kv_memory *memory, uint64_t limit_bytes)
 {
-    uint64_t heap_bytes;
-
     *memory = (struct kv_memory){.other_bytes = UINT64_MAX};
     kv_budget_set_limit(limit_bytes);
     kv_budget_note_resident(kv_resident_memory());
     kv_blocks_keep(kv_budget_bound(KV_BLOCKS_KEPT_MAX * KV_BLOCK_BYTES, KEPT_BLOCKS_SHARE) /
                    KV_BLOCK_BYTES);
-    heap_bytes = kv_budget_bound(HEAP_BUFFER_BYTES_MAX, HEAP_BUFFER_SHARE);
-    if (heap_bytes < HEAP_BUFFER_BYTES_MAX) {
-        (void)mallopt(M_MMAP_THRESHOLD, (int)heap_bytes);
-        (void)mallopt(M_TRIM_THRESHOLD, (int)(2 * heap_bytes));
-    }
+    kv_blocks_keep_heap(kv_budget_bound(HEAP_BUFFER_BYTES_MAX, HEAP_BUFFER_SHARE));
 }
 
 /* Holes in malloc's heap stay resident. They are part of what nobody counts. */
-static void trim_if_due(struct kv_memory *memory, const struct kv_node *node, uint64_t now_ms)
+static uint64_t uncounted_bytes(const struct kv_node *node)
 {
-    const uint64_t interval_ms = kv_budget_is_tight() ? TIGHT_TRIM_INTERVAL_MS : TRIM_INTERVAL_MS;
     struct kv_machine_memory store;
-    uint64_t counted, other;
+    uint64_t counted;
 
     kv_machine_memory_get(kv_node_machine(node), &store);
     counted = store.bytes + kv_budget_client_bytes() + kv_budget_charged(KV_BUDGET_LOADING);
-    other = kv_budget_resident() > counted ? kv_budget_resident() - counted : 0;
-    memory->other_bytes = other < memory->other_bytes ? other : memory->other_bytes;
-    if (now_ms - memory->trimmed_ms >= interval_ms &&
-        kv_budget_resident() > kv_budget_limit() / 2 &&
-        (other - memory->other_bytes > kv_budget_limit() / TRIM_SHARE || kv_budget_is_tight())) {
-        kv_blocks_trim_later();
-        memory->other_bytes = other;
-        memory->trimmed_ms = now_ms;
+    return kv_budget_resident() > counted ? kv_budget_resident() - counted : 0;
+}
+
+static bool must_trim_full(const struct kv_memory *memory, uint64_t other, uint64_t now_ms)
+{
+    const uint64_t interval_ms = kv_budget_is_tight() ? TIGHT_TRIM_INTERVAL_MS : TRIM_INTERVAL_MS;
+
+    return kv_budget_limit() != 0 && now_ms - memory->trimmed_ms >= interval_ms &&
+           kv_budget_resident() > kv_budget_limit() / 2 &&
+           (other - memory->other_bytes > kv_budget_limit() / TRIM_SHARE || kv_budget_is_tight());
+}
+
+/* Judges by CPU time, which also shows the work after a load: snapshots, packing and freeing. */
+static void look_at_work(struct kv_memory *memory, uint64_t now_ms)
+{
+    struct timespec time = {0};
+    uint64_t cpu_ms;
+
+    (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time);
+    cpu_ms = (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000;
+    if (memory->looked_ms == 0 ||
+        (cpu_ms - memory->cpu_ms) * IDLE_CPU_SHARE > now_ms - memory->looked_ms) {
+        memory->busy_ms = now_ms;
+        /* The work of a trim is no reason for more trims. */
+        memory->idle_trims = memory->trimmed_ms == memory->looked_ms ? memory->idle_trims : 0;
     }
+    memory->looked_ms = now_ms;
+    memory->cpu_ms = cpu_ms;
+    kv_budget_note_idle(now_ms - memory->busy_ms >= IDLE_MS);
+}
+
+static bool must_trim_idle(struct kv_memory *memory, uint64_t other, uint64_t now_ms)
+{
+    if (now_ms - memory->looked_ms < LOOK_MS) {
+        return false;
+    }
+    look_at_work(memory, now_ms);
+    if (other - memory->other_bytes > IDLE_TRIM_BYTES) {
+        memory->idle_trims = 0;
+    }
+    if (!kv_budget_is_idle() || memory->idle_trims == IDLE_TRIMS) {
+        return false;
+    }
+    memory->idle_trims++;
+    return true;
 }
 
 void kv_memory_turn(struct kv_memory *memory, const struct kv_node *node, uint64_t now_ms)
 {
-    uint64_t wait_ms;
+    uint64_t wait_ms, other;
 
     if (now_ms < memory->due_ms) {
         return;
@@ -68,7 +102,11 @@ void kv_memory_turn(struct kv_memory *memory, const struct kv_node *node, uint64
     wait_ms = kv_budget_free() / GROWTH_BYTES_PER_MS;
     wait_ms = wait_ms > MEASURE_MS_MIN ? wait_ms : MEASURE_MS_MIN;
     memory->due_ms = now_ms + (wait_ms < MEASURE_MS_MAX ? wait_ms : MEASURE_MS_MAX);
-    if (kv_budget_limit() != 0) {
-        trim_if_due(memory, node, now_ms);
+    other = uncounted_bytes(node);
+    memory->other_bytes = other < memory->other_bytes ? other : memory->other_bytes;
+    if (must_trim_idle(memory, other, now_ms) || must_trim_full(memory, other, now_ms)) {
+        kv_blocks_trim_later();
+        memory->other_bytes = other;
+        memory->trimmed_ms = now_ms;
     }
 }

@@ -1,14 +1,17 @@
-/* Measures the process for its budget (common/budget.h), and makes malloc give memory back. Core
- * thread. */
+/* Measures the process for its budget (common/budget.h), finds when it is idle, and makes malloc
+ * give memory back. Core thread. */
 #ifndef KV_SERVER_MEMORY_H
 #define KV_SERVER_MEMORY_H
 
 #include "server/node/node.h"
 
 struct kv_memory {
-    uint64_t due_ms;      /* of the next measurement */
-    uint64_t trimmed_ms;  /* when the last trim began */
-    uint64_t other_bytes; /* the least that nobody has counted since the last trim */
+    uint64_t due_ms;            /* of the next measurement */
+    uint64_t trimmed_ms;        /* when the last trim began */
+    uint64_t other_bytes;       /* the least that nobody has counted since the last trim */
+    uint64_t looked_ms, cpu_ms; /* the time and the process's CPU time at the last look at both */
+    uint64_t busy_ms;           /* the last look that found the process busy */
+    unsigned idle_trims;        /* since then, or since uncounted memory has grown */
 };
 
 /* Sets the limit of the budget; 0: none. Before other threads start. */

@@ -2,6 +2,7 @@
 #define _DEFAULT_SOURCE
 #include "common/memory/blocks.h"
 
+#include "common/budget.h"
 #include "common/limits.h"
 #include "common/status.h"
 
@@ -10,7 +11,14 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
+enum {
+    HEAPS_MAX = 128,            /* of threads; further ones keep their ends */
+    TRIMMING_BYTES = 96 * 1024, /* glibc looks at the end of a heap when it frees over 64 KiB */
+};
+
+static int heap_end_bytes; /* M_TRIM_THRESHOLD; 0: malloc chooses it */
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t has_work = PTHREAD_COND_INITIALIZER;
 /* Under the mutex. */
@@ -22,6 +30,9 @@ static bool is_wanted; /* a block was taken since KV_BLOCKS_AHEAD were ready */
 static bool has_thread;
 static void *unfreed[KV_BLOCKS_UNFREED_MAX];
 static size_t n_unfreed;
+static size_t n_anchors;
+/* A byte in the heap of each thread. The first n_anchors belong to the thread that trims. */
+static void *anchors[HEAPS_MAX];
 
 /* Mappings mostly lie side by side, so that the next one is aligned like the one before. */
 static void *map_block(bool small)
@@ -45,9 +56,27 @@ static void *map_block(bool small)
     if (memory == MAP_FAILED) {
         return NULL;
     }
-    /* Where there are no huge pages, the advice fails and changes nothing. */
-    (void)madvise(memory, KV_BLOCK_BYTES, small ? MADV_NOHUGEPAGE : MADV_HUGEPAGE);
+    kv_block_set_small(memory, small);
     return memory;
+}
+
+void kv_block_set_small(void *block, bool small)
+{
+    /* Where there are no huge pages, the advice fails and changes nothing. */
+    (void)madvise(block, KV_BLOCK_BYTES, small ? MADV_NOHUGEPAGE : MADV_HUGEPAGE);
+}
+
+void kv_block_release(void *block, size_t begin, size_t end)
+{
+    const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
+
+    begin += -begin % page_bytes;
+    end -= end % page_bytes;
+    if (begin < end) {
+        /* The first advice splits a huge page. The second alone would only unmap a part of it. */
+        (void)madvise((uint8_t *)block + begin, end - begin, MADV_FREE);
+        (void)madvise((uint8_t *)block + begin, end - begin, MADV_DONTNEED);
+    }
 }
 
 void *kv_block_take(bool small)
@@ -88,6 +117,66 @@ void kv_blocks_keep(size_t n)
 {
     kept_max = n < KV_BLOCKS_KEPT_MAX ? n : KV_BLOCKS_KEPT_MAX;
     ahead = n < KV_BLOCKS_AHEAD ? n : KV_BLOCKS_AHEAD;
+}
+
+void kv_blocks_keep_heap(size_t buffer_bytes)
+{
+    heap_end_bytes = (int)(2 * buffer_bytes);
+    (void)mallopt(M_MMAP_THRESHOLD, (int)buffer_bytes);
+    (void)mallopt(M_TRIM_THRESHOLD, heap_end_bytes);
+}
+
+void kv_blocks_add_thread(void)
+{
+    (void)pthread_mutex_lock(&mutex);
+    if (n_anchors < HEAPS_MAX) {
+        anchors[n_anchors++] = malloc(1);
+    }
+    (void)pthread_mutex_unlock(&mutex);
+}
+
+static void *take_kept(void)
+{
+    void *block;
+
+    (void)pthread_mutex_lock(&mutex);
+    block = n_kept > 0 ? kept[--n_kept] : NULL;
+    (void)pthread_mutex_unlock(&mutex);
+    return block;
+}
+
+static void resize_anchor(void **anchor, size_t size)
+{
+    void *resized = realloc(*anchor, size);
+
+    *anchor = resized ? resized : *anchor;
+}
+
+/* malloc_trim() skips the free end of every heap but the first. A large free in such a heap trims
+ * it, and realloc() works in the heap of its argument, whichever thread calls it. */
+static void trim_heap_ends(void)
+{
+    size_t n;
+
+    (void)pthread_mutex_lock(&mutex);
+    n = n_anchors;
+    (void)pthread_mutex_unlock(&mutex);
+    (void)mallopt(M_TRIM_THRESHOLD, 0);
+    for (size_t i = 0; i < n; i++) {
+        resize_anchor(&anchors[i], TRIMMING_BYTES);
+        resize_anchor(&anchors[i], 1);
+    }
+    (void)mallopt(M_TRIM_THRESHOLD, heap_end_bytes);
+}
+
+static void trim_if_idle(void)
+{
+    for (void *block; kv_budget_is_idle() && (block = take_kept());) {
+        (void)munmap(block, KV_BLOCK_BYTES);
+    }
+    if (kv_budget_is_idle() && heap_end_bytes > 0) {
+        trim_heap_ends();
+    }
 }
 
 void kv_blocks_trim(void)
@@ -153,6 +242,7 @@ static void *wait_for_work(void)
         if (is_trim_due) {
             is_trim_due = false;
             (void)pthread_mutex_unlock(&mutex);
+            trim_if_idle();
             kv_blocks_trim();
             (void)pthread_mutex_lock(&mutex);
         } else {

@@ -15,13 +15,23 @@
 /* Aligned to its size, with any content. `small`: its pages are small, so that only those count
  * that are used. NULL: no memory. */
 void *kv_block_take(bool small);
-/* As it was taken. KV_BLOCKS_KEPT_MAX stay; others, and small ones, go back to the kernel. */
+/* As it was taken or last set. KV_BLOCKS_KEPT_MAX stay; others, and small ones, go back to the
+ * kernel. */
 void kv_block_give(void *block, bool small);
+/* Changes the size of the pages that a block gets from now on. */
+void kv_block_set_small(void *block, bool small);
+/* Gives the whole pages between two offsets of a small block back. Their content is lost. */
+void kv_block_release(void *block, size_t begin, size_t end);
 /* Lets fewer blocks stay, and be made ready ahead. Before the thread starts. */
 void kv_blocks_keep(size_t n);
+/* Lets malloc reuse buffers of up to this size, and keep twice as much free at the end of each
+ * thread's heap. Before other threads start. */
+void kv_blocks_keep_heap(size_t buffer_bytes);
+/* Lets an idle process trim the end of the calling thread's heap, too. */
+void kv_blocks_add_thread(void);
 /* Gives the free pages of malloc back to the kernel. */
 void kv_blocks_trim(void);
-/* Makes that thread do so. */
+/* Makes that thread do so. In an idle process it also frees the kept blocks. */
 void kv_blocks_trim_later(void);
 /* As kv_buf_deinit(), with kv_blocks_free_later() for a large buffer. */
 void kv_buf_deinit_later(struct kv_buf *buf);

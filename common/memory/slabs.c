@@ -1,7 +1,9 @@
 #include "common/memory/slabs.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/limits.h"
+#include "common/math/min_max.h"
 #include "common/sanitizers.h"
 
 #include <stdlib.h>
@@ -15,7 +17,18 @@ enum {
     FINE_SIZES = (1 << FINE_BITS) / FINE_STEP,
     STEP_BITS = 4,         /* of a doubling: a piece is rounded up by a sixteenth at most */
     ONE_UNIT_BYTES = 2048, /* pieces up to this size have slabs of one unit */
-    TAIL_SHARE = 16,       /* of a slab, which may be too small for another piece */
+    WASTE_BYTES = KV_BLOCK_BYTES / 32, /* of a block: so much is not worth any effort */
+};
+
+/* What an idle process does. */
+enum {
+    IDLE_GAIN_BYTES_MIN = 512 * KV_KIB,  /* less is not worth a walk over all pieces, ... */
+    IDLE_GAIN_SHARE = 128,               /* ... nor less than this part of them */
+    IDLE_MOVE_BYTES_MAX = 256 * KV_MIB,  /* moved pieces take memory twice for a while, ... */
+    IDLE_MOVE_SHARE = 8,                 /* ... at most this part of what is free */
+    THIN_BLOCKS_MAX = 64,                /* a larger store needs huge pages more than a few MiB */
+    THIN_STEP_BLOCKS = 2,                /* in one turn: up to 1 ms each */
+    THIN_BYTES_MIN = KV_BLOCK_BYTES / 8, /* unused in a block, which then loses its huge page */
 };
 
 /* A run of units. */
@@ -34,9 +47,10 @@ struct kv_slabs_block {
     TAILQ_ENTRY(kv_slabs_block)
     link; /* in by_run while a unit is free, or among those that leave */
     TAILQ_ENTRY(kv_slabs_block) all_link;
-    uint64_t free_units;                          /* a bit for each */
-    bool is_small;                                /* its pages are */
-    bool is_leaving;                              /* a defragmentation empties it */
+    uint64_t free_units; /* a bit for each */
+    bool is_small;       /* its pages are */
+    bool is_thin;        /* its unused pages are released, and its slabs are the same since */
+    bool is_leaving;     /* a defragmentation empties it */
     _Alignas(64) uint8_t first_unit[BLOCK_UNITS]; /* of the slab that a unit belongs to */
     struct kv_slabs_slab slabs[BLOCK_UNITS];      /* each at its first unit */
 };
@@ -77,19 +91,21 @@ static uint32_t piece_bytes(unsigned size)
            << (FINE_BITS - STEP_BITS + (coarse >> STEP_BITS));
 }
 
-/* Returns the fewest units that waste little, or else those that waste least. */
+/* Returns the fewest units that waste little of a block of such slabs, or else those that waste
+ * least. */
 static unsigned units_for(size_t bytes)
 {
     unsigned units = (unsigned)((sizeof(struct kv_slabs_block) + bytes) / UNIT_BYTES) + 1;
     unsigned best = units;
+    size_t most = 0;
 
-    for (; units <= KV_SLABS_UNITS_MAX; units++) {
-        const size_t tail = units * UNIT_BYTES % bytes;
+    for (; units <= KV_SLABS_UNITS_MAX && KV_BLOCK_BYTES - most > WASTE_BYTES; units++) {
+        const size_t held = BLOCK_UNITS / units * (units * UNIT_BYTES / bytes) * bytes;
 
-        if (tail * TAIL_SHARE <= units * UNIT_BYTES) {
-            return units;
+        if (held > most) {
+            most = held;
+            best = units;
         }
-        best = tail * best < best * UNIT_BYTES % bytes * units ? units : best;
     }
     return best;
 }
@@ -105,6 +121,14 @@ static struct kv_slabs_slab *slab_of(const void *piece, size_t size)
     const size_t unit = (uintptr_t)piece % KV_BLOCK_BYTES / UNIT_BYTES;
 
     return &block->slabs[size <= ONE_UNIT_BYTES ? unit : block->first_unit[unit]];
+}
+
+/* Returns the offset of the slab's first piece in its block. */
+static size_t begin_of(const struct kv_slabs_slab *slab)
+{
+    const size_t unit = (size_t)(slab - block_of(slab)->slabs);
+
+    return unit > 0 ? unit * UNIT_BYTES : sizeof(struct kv_slabs_block);
 }
 
 static bool has_room(const struct kv_slabs_slab *slab)
@@ -177,6 +201,7 @@ static void enlist(struct kv_slabs *slabs, struct kv_slabs_block *block)
 {
     struct kv_slabs_blocks *list = list_of(slabs, block);
 
+    block->is_thin = false;
     if (block->free_units != UINT64_MAX) {
         if (list) {
             TAILQ_INSERT_HEAD(list, block, link);
@@ -232,10 +257,13 @@ __attribute__((noinline)) static struct kv_slabs_slab *open_slab(struct kv_slabs
 
     block->free_units &= ~units_mask(at, units);
     memset(block->first_unit + at, (int)at, units);
+    if (block->is_small && slabs->n_blocks > 1 && runs_of(block->free_units, units) == 0) {
+        block->is_small = false;
+        kv_block_set_small(block, false);
+    }
     enlist(slabs, block);
-    *slab = (struct kv_slabs_slab){.fresh = (uint32_t)(at > 0 ? at * UNIT_BYTES : sizeof *block),
-                                   .size = (uint8_t)size,
-                                   .units = units & 0x7f};
+    *slab = (struct kv_slabs_slab){
+        .fresh = (uint32_t)begin_of(slab), .size = (uint8_t)size, .units = units & 0x7f};
     LIST_INSERT_HEAD(&slabs->open[size], slab, link);
     return slab;
 }
@@ -404,7 +432,25 @@ static void set_leaving(struct kv_slabs *slabs, struct kv_slabs_block *block, bo
     }
 }
 
-/* Each choice goes on where the last one has ended. The chosen blocks are no larger than the slack,
+/* Returns the blocks by turns, so that each choice goes on where the last one has ended. */
+static struct kv_slabs_block *next_block(struct kv_slabs *slabs)
+{
+    struct kv_slabs_block *block = TAILQ_FIRST(&slabs->all);
+
+    TAILQ_REMOVE(&slabs->all, block, all_link);
+    TAILQ_INSERT_TAIL(&slabs->all, block, all_link);
+    return block;
+}
+
+static void choose(struct kv_slabs *slabs, struct kv_slabs_block *block)
+{
+    const size_t bit = (uintptr_t)block / KV_BLOCK_BYTES % KV_SLABS_FILTER_BITS;
+
+    set_leaving(slabs, block, true);
+    slabs->defrag.filter[bit / 8] |= (uint8_t)(1U << bit % 8);
+}
+
+/* The chosen blocks are no larger than the slack,
  * so the other blocks have room for their pieces if the sizes match. */
 static void choose_blocks(struct kv_slabs *slabs)
 {
@@ -417,19 +463,103 @@ static void choose_blocks(struct kv_slabs *slabs)
     size_t bytes = 0;
 
     for (size_t i = 0; i < n && blocks_left > 0 && bytes < kv_slabs_slack_max(slabs) / 2; i++) {
-        struct kv_slabs_block *block = TAILQ_FIRST(&slabs->all);
+        struct kv_slabs_block *block = next_block(slabs);
         const size_t used_bytes = used_bytes_of(block);
-        const size_t bit = (uintptr_t)block / KV_BLOCK_BYTES % KV_SLABS_FILTER_BITS;
 
-        TAILQ_REMOVE(&slabs->all, block, all_link);
-        TAILQ_INSERT_TAIL(&slabs->all, block, all_link);
         if (used_bytes > 0 && used_bytes <= most_bytes) {
-            set_leaving(slabs, block, true);
-            slabs->defrag.filter[bit / 8] |= (uint8_t)(1U << bit % 8);
+            choose(slabs, block);
             bytes += used_bytes;
             blocks_left--;
         }
     }
+}
+
+/* Returns the bytes of the block's pieces, and of the holes that freed ones have left. */
+static size_t touched_bytes_of(struct kv_slabs_block *block)
+{
+    size_t bytes = 0;
+
+    for (struct kv_slabs_slab *slab = slab_from(block, 0); slab; slab = next_slab(slab)) {
+        bytes += slab->fresh - begin_of(slab);
+    }
+    return bytes;
+}
+
+/* Chooses each block with holes or free units. Returns about how many bytes the moves will gain. */
+static size_t choose_loose_blocks(struct kv_slabs *slabs)
+{
+    const size_t n = kv_min_u64(slabs->n_blocks, KV_DEFRAG_BLOCKS_MAX);
+    const size_t most_bytes = kv_min_u64(kv_budget_free() / IDLE_MOVE_SHARE, IDLE_MOVE_BYTES_MAX);
+    size_t bytes = 0, all_hole_bytes = 0, all_free_bytes = 0;
+
+    for (size_t i = 0; i < n && bytes < most_bytes; i++) {
+        struct kv_slabs_block *block = next_block(slabs);
+        const size_t used_bytes = used_bytes_of(block);
+        const size_t hole_bytes = touched_bytes_of(block) - used_bytes;
+        const size_t free_bytes = (size_t)__builtin_popcountll(block->free_units) * UNIT_BYTES;
+
+        if (used_bytes > 0 && hole_bytes + free_bytes > WASTE_BYTES) {
+            choose(slabs, block);
+            bytes += used_bytes;
+            all_hole_bytes += hole_bytes;
+            all_free_bytes += free_bytes;
+        }
+    }
+    return all_hole_bytes + all_free_bytes / KV_BLOCK_BYTES * KV_BLOCK_BYTES;
+}
+
+/* Releases the pages of free units, and those at the ends of slabs that no piece has reached. */
+static void thin_block(struct kv_slabs_block *block)
+{
+    size_t unused = sizeof *block;
+
+    block->is_small = true;
+    kv_block_set_small(block, true);
+    for (struct kv_slabs_slab *slab = slab_from(block, 0); slab; slab = next_slab(slab)) {
+        kv_block_release(block, unused, begin_of(slab));
+        unused = slab->fresh;
+    }
+    kv_block_release(block, unused, KV_BLOCK_BYTES);
+}
+
+static void thin_blocks(struct kv_slabs *slabs)
+{
+    struct kv_slabs_block *block = TAILQ_FIRST(&slabs->all);
+
+    for (unsigned n = 0; block && n < THIN_STEP_BLOCKS; block = TAILQ_NEXT(block, all_link)) {
+        if (!block->is_thin && KV_BLOCK_BYTES - touched_bytes_of(block) >= THIN_BYTES_MIN) {
+            thin_block(block);
+            n++;
+        }
+        block->is_thin = true;
+    }
+}
+
+static void prepare_defrag(struct kv_slabs *slabs, bool is_idle)
+{
+    struct kv_slabs_defrag *defrag = &slabs->defrag;
+
+    memset(defrag->filter, defrag->moves_all ? 0xff : 0, sizeof defrag->filter);
+    defrag->gained_blocks = 0;
+    defrag->is_idle = is_idle;
+    close_unused_slabs(slabs);
+}
+
+static bool begin_idle_defrag(struct kv_slabs *slabs)
+{
+    const size_t least = kv_max_u64(slabs->used_bytes / IDLE_GAIN_SHARE, IDLE_GAIN_BYTES_MIN);
+
+    if (kv_slabs_slack(slabs) >= slabs->defrag.idle_bytes + least) {
+        prepare_defrag(slabs, true);
+        if (choose_loose_blocks(slabs) >= least) {
+            return true;
+        }
+        kv_slabs_end_defrag(slabs);
+    }
+    if (slabs->n_blocks <= THIN_BLOCKS_MAX) {
+        thin_blocks(slabs);
+    }
+    return false;
 }
 
 bool kv_slabs_begin_defrag(struct kv_slabs *slabs)
@@ -437,15 +567,12 @@ bool kv_slabs_begin_defrag(struct kv_slabs *slabs)
     struct kv_slabs_defrag *defrag = &slabs->defrag;
     const size_t slack = kv_slabs_slack(slabs);
 
-    if (slack < defrag->stuck_bytes) {
-        defrag->stuck_bytes = slack;
-    }
+    defrag->stuck_bytes = kv_min_u64(defrag->stuck_bytes, slack);
+    defrag->idle_bytes = kv_min_u64(defrag->idle_bytes, slack);
     if (slack <= kv_slabs_slack_max(slabs) && !defrag->moves_all) {
-        return false;
+        return kv_budget_is_idle() && begin_idle_defrag(slabs);
     }
-    memset(defrag->filter, defrag->moves_all ? 0xff : 0, sizeof defrag->filter);
-    defrag->gained_blocks = 0;
-    close_unused_slabs(slabs);
+    prepare_defrag(slabs, false);
     if (slabs->n_blocks > 0) {
         choose_blocks(slabs);
     }
@@ -470,11 +597,17 @@ void *kv_slabs_move(struct kv_slabs *slabs, void *piece, size_t size)
 void kv_slabs_end_defrag(struct kv_slabs *slabs)
 {
     struct kv_slabs_defrag *defrag = &slabs->defrag;
+    size_t left_bytes;
 
     while (!TAILQ_EMPTY(&defrag->blocks)) {
         set_leaving(slabs, TAILQ_FIRST(&defrag->blocks), false);
     }
-    defrag->stuck_bytes = defrag->gained_blocks > 0 ? 0 : kv_slabs_slack(slabs);
+    left_bytes = defrag->gained_blocks > 0 ? 0 : kv_slabs_slack(slabs);
+    if (defrag->is_idle) {
+        defrag->idle_bytes = left_bytes;
+    } else {
+        defrag->stuck_bytes = left_bytes;
+    }
 }
 
 /* ---------------------------------------------------------------- invariants */

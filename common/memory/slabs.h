@@ -33,7 +33,9 @@ struct kv_slabs_defrag {
     uint8_t filter[KV_SLABS_FILTER_BITS / 8]; /* a bit for each, by its address */
     long gained_blocks;                       /* given back, less those that the moves took */
     size_t stuck_bytes;                       /* slack that the last one could not give back */
-    bool moves_all; /* one is always due, and moves every piece; tests set it */
+    size_t idle_bytes; /* slack that an idle process has found not worth another one */
+    bool is_idle;      /* the one in progress has begun in an idle process */
+    bool moves_all;    /* one is always due, and moves every piece; tests set it */
 };
 
 struct kv_slabs {
@@ -69,7 +71,10 @@ size_t kv_slabs_slack_max(const struct kv_slabs *slabs);
 
 /* Chooses blocks that are emptier than others. The owner then offers each piece to
  * kv_slabs_move(), in as many steps as it likes. A block goes back with its last piece. False: too
- * little would be gained, and none has begun. */
+ * little would be gained, and none has begun.
+ *
+ * In an idle process (common/budget.h) much less slack is worth it. If none begins there, each call
+ * gives some unused pages back instead. */
 bool kv_slabs_begin_defrag(struct kv_slabs *slabs);
 /* Returns false for most pieces that kv_slabs_move() would leave, without a look at the piece. */
 static inline bool kv_slabs_may_move(const struct kv_slabs *slabs, const void *piece)

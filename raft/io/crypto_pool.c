@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "common/memory/blocks.h"
 #include "raft/io/wakeup.h"
 
 #include <pthread.h>
@@ -69,6 +70,7 @@ static void *run_thread(void *arg)
 {
     struct kv_crypto_pool *pool = arg;
 
+    kv_blocks_add_thread();
     pthread_mutex_lock(&pool->mutex);
     while (!pool->is_stopping) {
         struct kv_crypto_job *job = first_job(pool);

@@ -2,6 +2,7 @@
 #include "raft/io/worker.h"
 
 #include "common/assert.h"
+#include "common/memory/blocks.h"
 #include "raft/io/wakeup.h"
 
 #include <errno.h>
@@ -56,6 +57,7 @@ static void *run(void *arg)
     struct kv_worker_thread *worker = arg;
     struct kv_job *job;
 
+    kv_blocks_add_thread();
     for (;;) {
         while (sem_wait(&worker->wake) != 0) {
             KV_ASSERT(errno == EINTR);

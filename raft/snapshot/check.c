@@ -75,6 +75,7 @@ static void check_done(struct kv_job *job)
         return;
     }
     check->under_way = false;
+    kv_buf_deinit(&check->raw);
     if (check->status == 1 || s->options.ops->has_ended(s->options.arg)) {
         return;
     }

@@ -133,11 +133,19 @@ static void close_files(struct kv_fetch *fetch)
     close_load(fetch);
 }
 
+static void free_pieces(struct kv_fetch *fetch)
+{
+    for (size_t i = 0; i < KV_SNAPSHOT_PIECES_AHEAD; i++) {
+        kv_buf_deinit(&fetch->pieces[i].data);
+    }
+    fetch->n_pieces = 0;
+}
+
 /* No job is under way. */
 static void clear(struct kv_fetch *fetch)
 {
     close_files(fetch);
-    fetch->n_pieces = 0;
+    free_pieces(fetch);
     move(fetch, KV_FETCH_NONE);
 }
 
@@ -146,9 +154,7 @@ void kv_fetch_deinit(struct kv_fetch *fetch)
     close_files(fetch);
     kv_buf_deinit(&fetch->configuration);
     kv_buf_deinit(&fetch->missed);
-    for (size_t i = 0; i < KV_SNAPSHOT_PIECES_AHEAD; i++) {
-        kv_buf_deinit(&fetch->pieces[i].data);
-    }
+    free_pieces(fetch);
 }
 
 void kv_fetch_installed(struct kv_fetch *fetch)

@@ -53,6 +53,7 @@ static void serve_done(struct kv_job *job)
         kv_snapshots_check(s, serve->index, serve->term);
     }
     send_piece(serve, serve->status);
+    kv_buf_deinit(&serve->data);
 }
 
 /* Beside writes a piece is shorter than was asked for, unless the network is slow. */

@@ -134,6 +134,7 @@ static void take_done(struct kv_job *job)
         return;
     }
     take->under_way = false;
+    kv_buf_deinit(&take->raw);
     take->holds_applying = false;
     take->n_given_up = take->is_cancelled ? take->n_given_up + 1 : 0;
     state->snapshot_close(s->options.state_arg, take->state);

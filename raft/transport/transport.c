@@ -1,6 +1,7 @@
 #include "raft/transport/transport.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/log.h"
 #include "raft/io/crypto_pool.h"
 #include "raft/io/tls_keeper.h"
@@ -383,6 +384,22 @@ static void note_progress(struct kv_peer_conn *conn, uint64_t now_ms)
     conn->unwritten_bytes = left;
 }
 
+/* Frees the empty buffers that a load has made large. */
+static void trim_conn(struct kv_peer_conn *conn)
+{
+    (void)kv_buf_trim(&conn->in, KV_CONNECTION_KEEP_BYTES);
+    (void)kv_buf_trim(&conn->writing, KV_CONNECTION_KEEP_BYTES);
+    if (conn->prepared_bytes == 0) {
+        (void)kv_buf_trim(&conn->ordered, KV_CONNECTION_KEEP_BYTES);
+    }
+    for (size_t i = 0; i < sizeof conn->assemblies / sizeof conn->assemblies[0]; i++) {
+        if (conn->assemblies[i].buf.size == 0) {
+            kv_peer_assembly_deinit(&conn->assemblies[i]);
+            kv_peer_assembly_init(&conn->assemblies[i]);
+        }
+    }
+}
+
 static void tend_conn(struct kv_peer_conn *conn, uint64_t now_ms)
 {
     if (conn->closing) {
@@ -390,6 +407,9 @@ static void tend_conn(struct kv_peer_conn *conn, uint64_t now_ms)
     }
     note_progress(conn, now_ms);
     kv_peer_tls_tend(conn);
+    if (conn->state == KV_PEER_CONN_READY && kv_budget_is_idle()) {
+        trim_conn(conn);
+    }
     if (conn->state != KV_PEER_CONN_READY) {
         /* A handshake waits for the other side's crypto threads, which may have a queue. */
         const bool shakes_hands = conn->tls && conn->state == KV_PEER_CONN_HELLO;

@@ -2,6 +2,7 @@
 #include "raft/wal/wal.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/math/min_max.h"
 #include "common/memory/blocks.h"
 #include "common/reached.h"
@@ -622,6 +623,10 @@ void kv_wal_tick(struct kv_wal *wal, uint64_t now_ms)
     }
     if (wal->n_segments > 0) {
         kv_wal_chores(wal);
+    }
+    if (kv_budget_is_idle()) {
+        free_batch(wal->free_batch);
+        wal->free_batch = NULL;
     }
     start_probe(wal);
     if (wal->batch_under_way || wal->first_batch || wal->n_segments == 0 ||

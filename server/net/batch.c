@@ -120,6 +120,7 @@ void kv_net_batch_free_spare(struct kv_net_thread *thread)
         thread->spare_batches = batch->next;
         free_batch(batch);
     }
+    thread->n_spare_batches = 0;
 }
 
 struct kv_net_answers *kv_net_answers_get(struct kv_net_thread *thread)

@@ -105,7 +105,7 @@ void kv_large_put(struct kv_large_pool *pool, struct kv_net_large *large)
     }
 }
 
-void kv_large_pool_deinit(struct kv_large_pool *pool)
+void kv_large_pool_empty(struct kv_large_pool *pool)
 {
     take_returned(pool);
     for (unsigned i = 0; i < KV_LARGE_LISTS; i++) {
@@ -113,6 +113,7 @@ void kv_large_pool_deinit(struct kv_large_pool *pool)
             struct kv_net_large *large = pool->lists[i];
 
             pool->lists[i] = large->next;
+            atomic_fetch_sub(&pool->spare_bytes, large->buf.capacity);
             free_large(large);
         }
     }

@@ -34,7 +34,8 @@ struct kv_large_pool {
 struct kv_net_large *kv_large_get(struct kv_large_pool *pool, size_t size);
 /* Any thread. */
 void kv_large_put(struct kv_large_pool *pool, struct kv_net_large *large);
-void kv_large_pool_deinit(struct kv_large_pool *pool);
+/* Core. Frees all that is spare. */
+void kv_large_pool_empty(struct kv_large_pool *pool);
 
 /* On a connection's thread. */
 struct kv_output {

@@ -273,8 +273,11 @@ void kv_relief_tick(struct kv_net_thread *thread)
     const int64_t all_over =
         (int64_t)kv_budget_client_bytes() - (int64_t)(kv_budget_client_share() / 2);
 
-    if (is_short) {
+    if (is_short || kv_budget_is_idle()) {
         trim_all(thread);
+    }
+    if (kv_budget_is_idle()) {
+        kv_net_batch_free_spare(thread);
     }
     close_fullest(thread, replies_over > all_over ? replies_over : all_over, has_stopped_reading);
     if (thread->memory.has_slowed) {

@@ -431,8 +431,21 @@ static void send_answers(struct kv_server *server)
     }
 }
 
+static void free_spare_answers(struct kv_server *server)
+{
+    kv_large_pool_empty(&server->larges);
+    for (unsigned i = 0; i < server->n_threads; i++) {
+        for (struct kv_net_answers *spare; (spare = kv_ring_take(&server->threads[i].spare));) {
+            kv_net_answers_free(spare);
+        }
+    }
+}
+
 void kv_server_flush(struct kv_server *server)
 {
+    if (kv_budget_is_idle()) {
+        free_spare_answers(server);
+    }
     if (server->node) {
         note_revision(server, kv_node_revision(server->node));
         kv_logins_publish(server->logins, kv_node_machine(server->node));
@@ -701,7 +714,7 @@ void kv_server_free(struct kv_server *server)
     uv_mutex_destroy(&server->lock);
     server->node = NULL;
     kv_net_rooms_take(server);
-    kv_large_pool_deinit(&server->larges);
+    kv_large_pool_empty(&server->larges);
     free(server->threads);
     free(server);
 }

@@ -1,6 +1,7 @@
 /* A network thread: its loop, its batches to the core, the answers that come back. */
 #include "common/assert.h"
 #include "common/log.h"
+#include "common/memory/blocks.h"
 #include "server/net/calls/calls.h"
 #include "server/net/net_internal.h"
 #include "server/net/pipeline/pipeline_sessions.h"
@@ -425,6 +426,7 @@ static void run(void *arg)
 {
     struct kv_net_thread *thread = arg;
 
+    kv_blocks_add_thread();
     uv_run(thread->loop, UV_RUN_DEFAULT);
     end(thread);
 }

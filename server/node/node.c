@@ -1,6 +1,7 @@
 #include "server/node/node.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/log.h"
 #include "common/reached.h"
 #include "server/machine/events/messages.h"
@@ -431,6 +432,15 @@ static void tend_machine(struct kv_node *node)
     }
 }
 
+/* A paused entry may use this buffer. */
+static void trim_reply_buffer(struct kv_node *node)
+{
+    if (kv_budget_is_idle() && !kv_node_is_paused(node)) {
+        kv_buf_clear(&node->reply_buf);
+        (void)kv_buf_trim(&node->reply_buf, KV_CONNECTION_KEEP_BYTES);
+    }
+}
+
 static void serve_from_state(struct kv_node *node)
 {
     /* A turn without requests and subscriptions saves two reads of the clock. */
@@ -465,6 +475,7 @@ static void lead(struct kv_node *node)
     kv_node_clock_turn(node);
     kv_node_room_turn(node);
     kv_node_data_room_turn(node);
+    kv_node_history_turn(node);
 }
 
 void kv_node_turn(struct kv_node *node)
@@ -516,6 +527,7 @@ void kv_node_turn(struct kv_node *node)
     kv_node_expire(node);
     kv_node_flush_replies(node);
     tend_machine(node);
+    trim_reply_buffer(node);
     kv_node_spent(node, "reclaim");
     kv_replica_status(node->replica, &node->replica_status);
     node->again = node->again || kv_node_waits_are_held(node);

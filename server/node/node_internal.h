@@ -184,6 +184,7 @@ struct kv_node_memory {
     uint64_t again_ms;          /* another one is proposed no earlier, unless that one is applied */
     uint64_t pin_room_bytes;    /* of the store's share: left free for what a snapshot keeps */
     uint64_t pin_room_until_ms; /* then it is halved, unless it is needed before */
+    int64_t aged_revision;      /* up to it, history is past its age and was looked at */
     bool must_drop_state;       /* for a snapshot, as soon as no view is open */
     bool has_no_state;          /* the machine is a stand-in, until a snapshot is installed */
 };
@@ -452,6 +453,8 @@ bool kv_node_propose_version(struct kv_node *node, uint32_t version);
 bool kv_node_memory_turn(struct kv_node *node);
 /* The leader logs how much data its memory holds. */
 void kv_node_data_room_turn(struct kv_node *node);
+/* Leader: proposes an entry that cuts aged history, if no other entry has come for so long. */
+void kv_node_history_turn(struct kv_node *node);
 /* As kv_state_ops.is_making_room. */
 bool kv_node_is_making_room(void *arg);
 /* Tells whether views must end, because the node needs the memory that they keep. */

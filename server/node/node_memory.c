@@ -133,6 +133,27 @@ void kv_node_data_room_turn(struct kv_node *node)
     }
 }
 
+/* ---------------------------------------------------------------- aged history */
+
+/* Less history is not worth an entry. */
+enum { AGED_BYTES_MIN = 256 * KV_KIB };
+
+void kv_node_history_turn(struct kv_node *node)
+{
+    const int64_t revision = kv_machine_revision(node->machine);
+    const int64_t age_ms = (int64_t)kv_machine_settings_of(node->machine)->history_age_ms;
+    struct kv_machine_memory memory;
+
+    if (!kv_budget_is_idle() || kv_node_is_paused(node) || node->memory.aged_revision == revision ||
+        kv_node_cluster_time_ms(node) <= kv_machine_cluster_time_ms(node->machine) + age_ms) {
+        return;
+    }
+    kv_machine_memory_get(node->machine, &memory);
+    if (memory.history_bytes < AGED_BYTES_MIN || kv_node_propose_time(node)) {
+        node->memory.aged_revision = revision;
+    }
+}
+
 /* ---------------------------------------------------------------- room for a snapshot */
 
 void kv_node_fail_stateless(struct kv_node *node, struct kv_op *op)
