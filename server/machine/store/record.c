@@ -119,13 +119,13 @@ static size_t content_size(const struct kv_record *record)
 void kv_record_free(struct kv_slabs *slabs, struct kv_record *record)
 {
     if (record) {
-        kv_slabs_free(slabs, record, offsetof(struct kv_record, bytes) + content_size(record));
+        kv_slabs_free(slabs, record, kv_record_size(record));
     }
 }
 
 struct kv_record *kv_record_move(struct kv_slabs *slabs, struct kv_record *record)
 {
-    return kv_slabs_move(slabs, record, offsetof(struct kv_record, bytes) + content_size(record));
+    return kv_slabs_move(slabs, record, kv_record_size(record));
 }
 
 /* Above the types; 0 of what never ends and has no flags. */

@@ -23,10 +23,16 @@ enum kv_machine_type {
     KV_MACHINE_TYPE_STREAM,
 };
 
+/* Types of records that no command sees. */
+enum {
+    KV_RECORD_NAME = 14,   /* an event without its value, life and type (pack/chunk.h) */
+    KV_RECORD_SERIES = 15, /* packed older versions (pack/series.h) */
+};
+
 #define KV_VERSION_MAX ((UINT64_C(1) << 41) - 1)
 
 struct kv_record {
-    struct kv_record *older;
+    struct kv_record *older; /* see kv_record_older() */
     int64_t mod_revision;
     int64_t create_revision;
     uint64_t version : 41; /* of a key; other records have the size of a long key here */
@@ -91,6 +97,13 @@ static inline size_t kv_record_life_bytes(const struct kv_record *record)
 {
     return 8 * ((size_t)record->has_expiry + record->has_lease + record->has_fields +
                 record->has_flags);
+}
+
+/* In memory. */
+static inline size_t kv_record_size(const struct kv_record *record)
+{
+    return offsetof(struct kv_record, bytes) + kv_record_key_size(record) + record->value_size +
+           kv_record_life_bytes(record);
 }
 
 /* Of NULL: it never ends. */
@@ -172,8 +185,9 @@ struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
 void kv_record_free(struct kv_slabs *slabs, struct kv_record *record);
 /* As kv_slabs_move(). */
 struct kv_record *kv_record_move(struct kv_slabs *slabs, struct kv_record *record);
-/* Work of a defragmentation: to read a record's head, which is not in the cache, and to move it. */
-enum { KV_RECORD_LOOK_WORK = 16 };
+/* Work in the background: to read a record's head, which is not in the cache, to pack the record,
+ * and to move it. */
+enum { KV_RECORD_LOOK_WORK = 16, KV_RECORD_PACK_WORK = 24 };
 static inline size_t kv_record_move_work(const struct kv_record *record)
 {
     return KV_RECORD_LOOK_WORK + kv_record_cost(record) / 16;
