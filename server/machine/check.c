@@ -131,6 +131,7 @@ static void check_users(const struct kv_machine *machine)
 void kv_machine_check_invariants(const struct kv_machine *machine)
 {
     struct kv_tree_cursor cursor;
+    const size_t mark = kv_copies_mark(&machine->store.copies);
     uint64_t data_bytes = 0;
     uint64_t members = 0;
     uint64_t hash = 0;
@@ -177,4 +178,5 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
     KV_ASSERT(hash == machine->store.state_hash);
     /* C3: the index holds each live member once; what ended and waits to be freed is in it, too. */
     KV_ASSERT(kv_tree_count(&machine->store.scores) >= members);
+    kv_copies_rewind(machine->store.tree.copies, mark);
 }

@@ -39,6 +39,7 @@ int kv_machine_begin(struct kv_machine *machine,
     if (cluster_time_ms > machine->cluster_time_ms) {
         machine->cluster_time_ms = cluster_time_ms;
     }
+    kv_copies_reset(&machine->store.copies);
     machine->entry_changed = false;
     machine->entry_sequence = kv_history_end_sequence(&machine->store.history);
     machine->operation = 0;

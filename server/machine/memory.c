@@ -10,7 +10,8 @@
 
 enum {
     SEARCH_WORK = 64, /* of a search in a tree: about as long as so many looks at pointers */
-    VERSIONS_MAX = 16 /* passed for one event; an older version stays until history is cut */
+    VERSIONS_MAX =
+        16 /* passed for one event; an older version moves with the next event of its key */
 };
 
 static struct kv_record *move_plain(void *arg, struct kv_record *record)
@@ -18,21 +19,12 @@ static struct kv_record *move_plain(void *arg, struct kv_record *record)
     return kv_record_move(&((struct kv_machine *)arg)->store.slabs, record);
 }
 
-static const struct kv_record *first_event(const struct kv_machine_history *history)
-{
-    return kv_history_at(history, kv_history_first_sequence(history));
-}
-
-static bool may_be_event(const struct kv_machine_history *history, const struct kv_record *record)
-{
-    return history->n_events > 0 && record->mod_revision >= first_event(history)->mod_revision;
-}
-
 static struct kv_record *move_unlogged(void *arg, struct kv_record *record)
 {
     const struct kv_machine *machine = arg;
 
-    return may_be_event(&machine->store.history, record) ? record : move_plain(arg, record);
+    return kv_history_may_point_to(&machine->store.history, record) ? record
+                                                                    : move_plain(arg, record);
 }
 
 static struct kv_record *move_lease(void *arg, struct kv_record *record)
@@ -77,12 +69,16 @@ static struct kv_tree *tree_at(struct kv_machine *machine, size_t i)
     return (struct kv_tree *)((uint8_t *)machine + trees[i].offset);
 }
 
-/* Moves the record of an event. Returns where it is now. */
+/* Moves the record of an event if it is among the newest versions. Returns where it is now. */
 static struct kv_record *move_event(struct kv_store *store, struct kv_record *record)
 {
-    struct kv_record **link =
-        kv_tree_link(record->is_element ? &store->elements : &store->tree, kv_record_key(record));
+    struct kv_record **link;
 
+    if (record->type == KV_RECORD_NAME) {
+        return kv_record_move(&store->slabs, record);
+    }
+    link =
+        kv_tree_link(record->is_element ? &store->elements : &store->tree, kv_record_key(record));
     for (unsigned i = 0; link && *link && i < VERSIONS_MAX; i++) {
         if (*link == record) {
             *link = kv_record_move(&store->slabs, record);
@@ -91,6 +87,24 @@ static struct kv_record *move_event(struct kv_store *store, struct kv_record *re
         link = &(*link)->older;
     }
     return record;
+}
+
+/* Moves the version that the record replaced. */
+static void move_older(struct kv_store *store, struct kv_record *record)
+{
+    struct kv_machine_history *history = &store->history;
+    struct kv_record **link = NULL;
+
+    if (kv_history_may_point_to(history, record->older)) {
+        link = kv_history_link_to(history, record->older);
+        if (!link) {
+            return;
+        }
+    }
+    record->older = kv_record_move(&store->slabs, record->older);
+    if (link) {
+        *link = record->older;
+    }
 }
 
 /* Returns the work that is left when the end of the log is reached, or 0. */
@@ -103,17 +117,16 @@ static int64_t walk_events(struct kv_machine *machine, int64_t work)
         *sequence = kv_history_first_sequence(&store->history);
     }
     for (; work > 0 && *sequence < kv_history_end_sequence(&store->history); ++*sequence) {
-        struct kv_record *record = kv_history_at(&store->history, *sequence);
+        struct kv_record **link = kv_history_move(&store->history, *sequence);
 
-        if (kv_slabs_may_move(&store->slabs, record)) {
-            work -= SEARCH_WORK + (int64_t)kv_record_move_work(record);
-            record = move_event(store, record);
-            kv_history_replace(&store->history, *sequence, record);
+        work -= link ? KV_RECORD_LOOK_WORK : 2;
+        if (link && kv_slabs_may_move(&store->slabs, *link) && !kv_is_series(*link)) {
+            work -= SEARCH_WORK + (int64_t)kv_record_move_work(*link);
+            *link = move_event(store, *link);
         }
-        work -= (int64_t)KV_RECORD_LOOK_WORK;
-        if (record->older && kv_slabs_may_move(&store->slabs, record->older)) {
-            work -= (int64_t)kv_record_move_work(record->older);
-            record->older = move_unlogged(machine, record->older);
+        if (link && (*link)->older && kv_slabs_may_move(&store->slabs, (*link)->older)) {
+            work -= SEARCH_WORK + (int64_t)kv_record_move_work((*link)->older);
+            move_older(store, *link);
         }
     }
     return work > 0 ? work : 0;
@@ -139,9 +152,45 @@ static bool walk(struct kv_machine *machine, int64_t work)
     return defrag->stage > N_TREES + 1;
 }
 
+/* Tells whether records may move. What waits to be freed names records and separators, too, so it
+ * frees some of that. *ret_again: another call will get further. */
+static bool make_way(struct kv_machine *machine, bool *ret_again)
+{
+    *ret_again = false;
+    for (size_t i = 0; i < N_TREES; i++) {
+        if (tree_at(machine, i)->pins) {
+            return false;
+        }
+        if (tree_at(machine, i)->retired_first && kv_machine_reclaim(machine)) {
+            *ret_again = true;
+            return false;
+        }
+    }
+    return true;
+}
+
+bool kv_machine_pack(struct kv_machine *machine, size_t work)
+{
+    struct kv_store *store = &machine->store;
+    bool again = !store->tree.pins && kv_sweep_is_due(store);
+
+    kv_copies_reset(&store->copies);
+    if (!again || work == 0 || !make_way(machine, &again)) {
+        return again;
+    }
+    kv_sweep_run(store, (int64_t)work);
+    return kv_sweep_is_due(store);
+}
+
+uint64_t kv_machine_changes(struct kv_machine *machine)
+{
+    return kv_sweep_changes(&machine->store);
+}
+
 bool kv_machine_defragment(struct kv_machine *machine, size_t work)
 {
     struct kv_machine_defrag *defrag = &machine->defrag;
+    bool again;
 
     if (!defrag->is_running) {
         if (!kv_slabs_begin_defrag(&machine->store.slabs)) {
@@ -151,14 +200,8 @@ bool kv_machine_defragment(struct kv_machine *machine, size_t work)
         defrag->stage = 0;
         defrag->sequence = 0;
     }
-    /* What waits to be freed names records and separators, too. */
-    for (size_t i = 0; i < N_TREES; i++) {
-        if (tree_at(machine, i)->pins) {
-            return false;
-        }
-        if (tree_at(machine, i)->retired_first && kv_machine_reclaim(machine)) {
-            return true;
-        }
+    if (!make_way(machine, &again)) {
+        return again;
     }
     if (walk(machine, (int64_t)work)) {
         kv_slabs_end_defrag(&machine->store.slabs);
@@ -186,16 +229,14 @@ void kv_machine_memory_get(const struct kv_machine *machine, struct kv_machine_m
     }
     *ret_memory = (struct kv_machine_memory){
         .bytes = store->slabs.used_bytes + slack + store->slabs.plain_bytes + outside +
-                 machine->waiters.bytes + history->n_events * sizeof(struct kv_record *),
+                 machine->waiters.bytes,
         .history_bytes = history->bytes + history->oldest_bytes,
         .script_bytes = kv_scripts_bytes(machine->scripts),
         .pinned_bytes = pinned,
         .slack_bytes = slack,
         .excess_slack_bytes = slack > slack_max ? slack - slack_max : 0,
         .counted_bytes = kv_machine_used_bytes(machine) + history->oldest_bytes,
-        .has_dead =
-            store->dropped.n > 0 ||
-            (history->n_events > 0 && first_event(history)->mod_revision <= history->base_revision),
+        .has_dead = store->dropped.n > 0 || kv_history_has_dead(history),
     };
 }
 

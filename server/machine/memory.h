@@ -1,5 +1,5 @@
-/* The memory that a machine really takes, and its defragmentation (docs/internals/memory.md). None
- * of this is part of the state. Core thread. */
+/* The memory that a machine really takes, its packing and its defragmentation
+ * (docs/internals/memory.md). None of this is part of the state. Core thread. */
 #ifndef KV_MACHINE_MEMORY_H
 #define KV_MACHINE_MEMORY_H
 
@@ -27,6 +27,11 @@ void kv_machine_memory_get(const struct kv_machine *machine, struct kv_machine_m
  * much work: a look at a pointer is 1. Runs between two commands, while the caller holds no pointer
  * into a record. Does nothing while a view is open. True: there is more to do now. */
 bool kv_machine_defragment(struct kv_machine *machine, size_t work);
+/* Packs small records that are not being changed, under the same conditions. Without work it only
+ * tells whether that is due. */
+bool kv_machine_pack(struct kv_machine *machine, size_t work);
+/* Returns a number that grows with each record that is made or removed. */
+uint64_t kv_machine_changes(struct kv_machine *machine);
 
 /* Opens a machine without data that stands in for one whose memory is needed. It takes over the
  * users, and copies the settings, the revision and the times. So logins and status go on. It must

@@ -54,10 +54,10 @@ int kv_machine_reader_open(struct kv_machine *machine,
     if (!reader) {
         return KV_NO_MEMORY;
     }
-    kv_tree_pin(&machine->store.tree, &reader->tree);
-    kv_tree_pin(&machine->store.elements, &reader->elements);
-    kv_tree_pin(&machine->store.scores, &reader->scores);
-    kv_tree_pin(&machine->leases.by_id, &reader->leases);
+    kv_tree_pin(&machine->store.tree, &reader->tree, &reader->machine.store.copies);
+    kv_tree_pin(&machine->store.elements, &reader->elements, &reader->machine.store.copies);
+    kv_tree_pin(&machine->store.scores, &reader->scores, &reader->machine.store.copies);
+    kv_tree_pin(&machine->leases.by_id, &reader->leases, NULL);
     reader->machine.leases.by_id = reader->leases.view;
     reader->machine.scripts = kv_scripts_hold(machine->scripts);
     reader->machine.engine = machine->readers_engine;
@@ -75,6 +75,7 @@ int kv_machine_reader_open(struct kv_machine *machine,
         .scores = reader->scores.view,
         .history = {.first = store->history.first,
                     .first_at = store->history.first_at,
+                    .chunk_bits = store->history.chunk_bits,
                     .n_events = store->history.n_events,
                     .oldest_revision = store->history.oldest_revision},
         .revision = store->revision,
@@ -121,6 +122,7 @@ void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reade
     machine->readers_engine = reader->machine.engine;
     kv_caller_close(&reader->machine.caller);
     kv_arena_deinit(&reader->machine.store.arena);
+    kv_copies_deinit(&reader->machine.store.copies);
     free(reader->machine.records);
     free(reader);
 }
@@ -134,4 +136,5 @@ void kv_machine_reader_read(struct kv_machine_reader *reader,
     (void)kv_machine_answer(&reader->machine, request, KV_COMMAND_READ, fn, arg);
     /* Freeing much takes time, which is not to be the core's. */
     kv_arena_deinit(&reader->machine.store.arena);
+    kv_copies_deinit(&reader->machine.store.copies);
 }

@@ -414,6 +414,9 @@ static void arm_timer(struct kv_node *node)
     if (node->paced_until_ms != 0 && node->paced_until_ms < deadline) {
         deadline = node->paced_until_ms;
     }
+    if (node->packing.wake_ms != 0 && node->packing.wake_ms < deadline) {
+        deadline = node->packing.wake_ms;
+    }
     if (deadline != node->timer_ms) {
         node->timer_ms = deadline;
         node->env.clock.ops->set_timer(node->env.clock.clock, deadline);

@@ -189,6 +189,13 @@ struct kv_node_memory {
     bool has_no_state;          /* the machine is a stand-in, until a snapshot is installed */
 };
 
+struct kv_node_packing {
+    uint64_t changes;  /* of the machine, at the last turn */
+    uint64_t quiet_ms; /* from then on the node counts as idle */
+    uint64_t step_ms;  /* of the next step under load */
+    uint64_t wake_ms;  /* 0: nothing is due */
+};
+
 struct kv_node {
     struct kv_node_options options;
     struct kv_env env;
@@ -209,6 +216,7 @@ struct kv_node {
     struct kv_replica_status replica_status; /* as of the start of the turn */
 
     struct kv_node_memory memory;
+    struct kv_node_packing packing;
 
     struct kv_op_list lists[KV_OP_STATES];
     size_t n_ops; /* but for subscriptions that have begun */
@@ -451,6 +459,8 @@ bool kv_node_propose_version(struct kv_node *node, uint32_t version);
 /* --- node_memory.c --- */
 /* Begins each turn. False: the node has ended. */
 bool kv_node_memory_turn(struct kv_node *node);
+/* A part of it (node_packing.c). True: the next turn has more to do. */
+bool kv_node_packing_turn(struct kv_node *node);
 /* The leader logs how much data its memory holds. */
 void kv_node_data_room_turn(struct kv_node *node);
 /* Leader: proposes an entry that cuts aged history, if no other entry has come for so long. */

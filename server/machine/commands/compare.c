@@ -223,6 +223,7 @@ int kv_compare(struct kv_machine *machine,
     kv_bounds_of(range, &bounds);
     kv_tree_seek(&machine->store.tree, bounds.start, &cursor);
     while (*ret_holds && status == 0) {
+        const size_t mark = kv_copies_mark(&machine->store.copies);
         const struct kv_record *record;
 
         kv_tree_skip_dead(&cursor, true);
@@ -234,6 +235,7 @@ int kv_compare(struct kv_machine *machine,
         is_empty = false;
         *ret_holds = compare_key(machine, compare, record);
         status = kv_machine_work(machine, 1, answer);
+        kv_copies_rewind(&machine->store.copies, mark);
         kv_tree_next(&cursor);
     }
     if (is_empty && compare->not_empty) {

@@ -158,10 +158,10 @@ int kv_run_delete(struct kv_machine *machine, const Kv__Request *request, struct
     }
     kv_machine_reserve_kvs(machine, command->return_previous ? n : 0);
     for (size_t i = 0; i < n; i++) {
-        struct kv_record *record = machine->records[i];
+        const struct kv_record *record = machine->records[i];
 
         /* One that was named twice is gone by now. */
-        if (kv_store_get(&machine->store, kv_record_key(record)) == record) {
+        if (kv_store_get(&machine->store, kv_record_key(record))) {
             kv_store_delete(&machine->store, kv_record_key(record));
             if (command->return_previous) {
                 kv_answer_key_value(machine, &machine->kvs[deleted], record, false);
@@ -220,6 +220,7 @@ static int count_at(struct kv_machine *machine,
                     struct kv_answer *answer)
 {
     struct kv_tree_cursor cursor;
+    const size_t mark = kv_copies_mark(&machine->store.copies);
     uint64_t count = 0;
     int status;
 
@@ -237,6 +238,7 @@ static int count_at(struct kv_machine *machine,
             return status;
         }
         count += kv_store_record_at(&machine->store, record, revision) != NULL;
+        kv_copies_rewind(&machine->store.copies, mark);
     }
     *ret_count = count;
     return 0;

@@ -101,7 +101,10 @@ static int gather_versions(struct kv_machine *machine,
     const int64_t to = command->to_revision ? command->to_revision : INT64_MAX;
     const int64_t oldest = machine->store.history.oldest_revision;
     const size_t kept = kept_versions(machine, command);
-    struct kv_record *record = kv_tree_find(&machine->store.tree, kv_slice_of_proto(command->key));
+    const struct kv_record *record =
+        kv_tree_find(&machine->store.tree, kv_slice_of_proto(command->key));
+    struct kv_copies *copies = &machine->store.copies;
+    void *passed = NULL, **slots = NULL;
     int64_t newer = INT64_MAX;
     uint64_t bytes = 0;
     int status = 0;
@@ -119,11 +122,18 @@ static int gather_versions(struct kv_machine *machine,
         }
         if (record->mod_revision <= to && record->mod_revision != newer) {
             kv_machine_reserve_records(machine, *ret_n < kept ? *ret_n + 1 : kept);
+            if (*ret_n == kept) {
+                slots = kv_reply_alloc(machine, kept * sizeof *slots);
+                memset(slots, 0, kept * sizeof *slots);
+            }
+            record = slots ? kv_copies_keep(copies, record, &slots[*ret_n % kept]) : record;
             machine->records[(*ret_n)++ % kept] = record;
             bytes += cost_of(record);
+        } else {
+            record = kv_copies_keep(copies, record, &passed);
         }
         newer = record->mod_revision;
-        record = record->mod_revision > oldest ? record->older : NULL;
+        record = record->mod_revision > oldest ? kv_record_older(record, copies) : NULL;
     }
     return status;
 }

@@ -82,17 +82,23 @@ uint64_t kv_order_work(const struct kv_order *order, const struct kv_record *rec
 
 void kv_order_add(struct kv_order *order, const struct kv_record *record)
 {
-    const struct kv_order_item item = item_of(order, record);
+    struct kv_copies *copies = &order->machine->store.copies;
+    const bool is_full = order->n == order->most;
+    struct kv_order_item item =
+        item_of(order, is_full ? kv_copies_keep(copies, record, &order->slot) : record);
 
     if (order->after.record && !is_before(order, &order->after, &item)) {
+        (void)kv_copies_keep(copies, item.record, &order->slot);
         return;
     }
-    if (order->n < order->most) {
+    if (!is_full) {
         push(order, item);
         return;
     }
     order->has_more = true;
     if (is_before(order, &item, &order->items[0])) {
+        item.slot = order->slot;
+        order->slot = order->items[0].slot;
         sift_down(order, order->n, item);
     }
 }

@@ -9,6 +9,7 @@ struct kv_order_item {
     const struct kv_record *record;
     int64_t number;       /* the version or revision that decides; else 0 */
     struct kv_slice text; /* the value that decides; else empty */
+    void *slot;           /* of kv_copies_keep() */
 };
 
 /* The caller sets the first four fields, and zeroes the rest. */
@@ -21,6 +22,7 @@ struct kv_order {
     struct kv_order_item after; /* without a record: from the first on */
     struct kv_order_item *items;
     size_t n, capacity;
+    void *slot;    /* that no item has */
     bool has_more; /* a record was dropped that comes after the kept ones */
 };
 

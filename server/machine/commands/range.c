@@ -196,6 +196,7 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
     const Kv__Range *range = query->range;
     struct found found = {0};
     struct kv_tree_cursor cursor;
+    void *passed = NULL;
     uint64_t bytes = 0;
 
     seek(machine, query, query->has_position, &cursor);
@@ -230,6 +231,9 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
                 kv_answer_key_value(machine, &machine->kvs[found.n], record, range->keys_only);
             }
             found.n++;
+        }
+        if (range->count_only || !record || !passes(range, record)) {
+            newest = kv_copies_keep(&machine->store.copies, record ? record : newest, &passed);
         }
         found.last = kv_record_key(newest);
     }
@@ -281,6 +285,8 @@ static int feed_order(struct kv_machine *machine,
                                  answer);
         if (status == 0 && is_wanted) {
             kv_order_add(order, record);
+        } else {
+            (void)kv_copies_keep(&store->copies, record ? record : newest, &order->slot);
         }
     }
     return status;
@@ -532,6 +538,7 @@ int kv_machine_range_piece(struct kv_machine *machine,
     query.position = kv_slice_of(stream->position, stream->position_size);
     query.max_keys = range->limit ? range->limit - stream->returned : UINT64_MAX;
     kv_bounds_of(range->range, &bounds);
+    kv_copies_reset(&machine->store.copies);
     machine->store.is_read = true;
     kv_caller_open(machine, stream->identity, &machine->caller);
     query.readable = range->permitted_only ? kv_caller_readable(&machine->caller) : NULL;

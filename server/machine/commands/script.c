@@ -527,6 +527,8 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
         .rights = caller->mode == KV__AUTH_MODE__AUTH_ON ? caller->rights : NULL,
         .stored = machine->scripts,
         .arena = &machine->store.arena,
+        .copies = &machine->store.copies,
+        .copies_mark = kv_copies_mark(&machine->store.copies),
         .held = &machine->store.held,
         .observer = is_replayed ? NULL : machine->script_observer,
         .ops = &ops,

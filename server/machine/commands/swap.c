@@ -98,9 +98,10 @@ int kv_run_database_swap(struct kv_machine *machine,
     machine->store.writer = KV_WRITER_NONE;
     for (size_t i = 0; i < n && status == 0; i++) {
         const struct kv_record *record = machine->records[i];
+        const struct kv_record *now = kv_store_get(&machine->store, kv_record_key(record));
 
         /* A name that both databases have is done at its first record. */
-        if (kv_store_get(&machine->store, kv_record_key(record)) == record) {
+        if (now && now->version == record->version) {
             status = swap_key(machine, command, record, answer);
         }
     }

@@ -90,6 +90,7 @@ static int walk_part(struct run *run, const struct kv_name_span *part)
 
     for (kv_tree_seek(&store->tree, part->start, &cursor); status == 0 && run->visits_left > 0;
          kv_tree_next(&cursor)) {
+        const size_t mark = kv_copies_mark(&store->copies);
         const struct kv_record *record;
 
         if (revision == 0) {
@@ -105,6 +106,7 @@ static int walk_part(struct run *run, const struct kv_name_span *part)
         run->visits_left--;
         status = add(run, revision ? kv_store_record_at(store, record, revision) : record, 1);
         status = status ? status : kv_store_work(store, 1, run->refusal);
+        kv_copies_rewind(&store->copies, mark);
     }
     return status;
 }
@@ -112,15 +114,19 @@ static int walk_part(struct run *run, const struct kv_name_span *part)
 /* Turns the tally of the present into that of the revision before the events. */
 static int subtract_events(struct run *run, struct kv_history_reader *events)
 {
+    struct kv_copies *copies = &run->store->copies;
+    const size_t mark = kv_copies_mark(copies);
     int status = 0;
 
-    for (const struct kv_record *record; status == 0 && (record = kv_history_reader_get(events));
+    for (struct kv_record *record; status == 0 && (record = kv_history_reader_peek(events, copies));
          kv_history_reader_next(events)) {
         kv_fiber_step();
         if (!record->is_element && has_key(run->query, kv_record_key(record))) {
+            record = run->query->with_hash ? kv_history_resolve(&run->store->tree, record) : record;
             status = add(run, record, -1);
-            status = status ? status : add(run, record->older, 1);
+            status = status ? status : add(run, kv_record_older(record, copies), 1);
         }
+        kv_copies_rewind(copies, mark);
     }
     return status;
 }

@@ -292,6 +292,7 @@ static int run_alone(struct kv_machine *machine,
     const uint64_t n_messages = machine->topics.n_new;
     const struct room room_before = *room;
     const struct kv_arena arena = machine->store.arena;
+    const size_t mark = kv_copies_mark(&machine->store.copies);
     const uint64_t scratch_bytes = machine->store.held.scratch_bytes;
     /* A read changes no script. It may run on the read worker, and references are the core's. */
     struct kv_scripts *scripts = machine->reading ? NULL : kv_scripts_hold(machine->scripts);
@@ -319,6 +320,7 @@ static int run_alone(struct kv_machine *machine,
     /* Neither work nor room bounds the memory of such operations. Their hints borrow nothing. */
     if (status == KV_TOO_LARGE) {
         kv_arena_rewind(&machine->store.arena, &arena);
+        kv_copies_rewind(&machine->store.copies, mark);
         kv_machine_reset_scratch(machine);
         machine->store.held.scratch_bytes = scratch_bytes;
     }

@@ -16,7 +16,7 @@ _Static_assert(offsetof(struct kv_machine_lease, item) == 0, "an item of the hea
 void kv_leases_init(struct kv_leases *leases, struct kv_slabs *slabs)
 {
     *leases = (struct kv_leases){0};
-    kv_tree_init(&leases->by_id, slabs);
+    kv_tree_init(&leases->by_id, slabs, NULL);
 }
 
 static struct kv_machine_lease *lease_of(const struct kv_record *record)

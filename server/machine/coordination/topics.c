@@ -42,9 +42,9 @@ struct kv_transient {
 void kv_topics_init(struct kv_topics *topics, struct kv_slabs *slabs)
 {
     *topics = (struct kv_topics){.drops_per_entry = KV_TOPIC_DROPS_PER_ENTRY};
-    kv_tree_init(&topics->names, slabs);
-    kv_tree_init(&topics->messages, slabs);
-    kv_tree_init(&topics->by_loss, slabs);
+    kv_tree_init(&topics->names, slabs, NULL);
+    kv_tree_init(&topics->messages, slabs, NULL);
+    kv_tree_init(&topics->by_loss, slabs, NULL);
 }
 
 static void free_topic(struct kv_topic *topic)

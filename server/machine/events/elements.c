@@ -185,7 +185,7 @@ compare_lists(struct kv_event_builder *builder, const struct parts *old, const s
 static void add_stream_change(struct kv_event_builder *builder, const struct kv_record *record)
 {
     struct kv_machine *machine = builder->machine;
-    const bool was_there = kv_event_before(record) != NULL;
+    const bool was_there = kv_event_before(builder->machine, record) != NULL;
     struct kv_streams_id id;
 
     if (kv_element_name(record).data[0] != KV_STREAMS_ENTRY || (record->tombstone && !was_there)) {
@@ -204,7 +204,7 @@ static void add_stream_change(struct kv_event_builder *builder, const struct kv_
 static void add_change(struct kv_event_builder *builder, const struct kv_record *record)
 {
     const bool is_list = record->type == KV_MACHINE_TYPE_LIST;
-    const struct kv_record *was = kv_event_before(record);
+    const struct kv_record *was = kv_event_before(builder->machine, record);
     const struct kv_slice value = kv_record_value(record);
     struct kv_element element = {.name = kv_element_name(record),
                                  .value = value,

@@ -45,24 +45,22 @@ void kv_event_query_of(const Kv__Watch *watch,
     ret_query->types = ret_query->types ? ret_query->types : UINT16_MAX;
 }
 
-const struct kv_record *kv_event_before(const struct kv_record *record)
+const struct kv_record *kv_event_before(struct kv_machine *machine, const struct kv_record *record)
 {
-    const int64_t revision = record->mod_revision;
-
-    do {
-        record = record->older;
-    } while (record && record->mod_revision == revision);
-    return record && !record->tombstone ? record : NULL;
+    return kv_record_at(record, record->mod_revision - 1, &machine->store.copies);
 }
 
 /* False: the record is no event. */
-static bool
-make_event(const struct kv_record *record, uint64_t sequence, struct kv_machine_event *ret_event)
+static bool make_event(struct kv_machine *machine,
+                       struct kv_record *record,
+                       uint64_t sequence,
+                       struct kv_machine_event *ret_event)
 {
     if (record->is_element || record->superseded) {
         return false;
     }
-    ret_event->before = kv_event_before(record);
+    record = kv_history_resolve(&machine->store.tree, record);
+    ret_event->before = kv_event_before(machine, record);
     if (record->tombstone && !ret_event->before) {
         return false;
     }
@@ -100,10 +98,13 @@ void kv_machine_each_event(struct kv_machine *machine,
     struct kv_machine_event event;
 
     for (uint64_t at = kv_history_find(&machine->store.history, from_revision); at < end; at++) {
+        const size_t mark = kv_copies_mark(&machine->store.copies);
+
         kv_fiber_step();
-        if (make_event(kv_history_at(&machine->store.history, at), at, &event)) {
+        if (make_event(machine, kv_history_peek(&machine->store.history, at), at, &event)) {
             fn(arg, &event);
         }
+        kv_copies_rewind(&machine->store.copies, mark);
     }
 }
 
@@ -210,11 +211,11 @@ static bool read_record(struct kv_machine *machine,
                         struct kv_event_piece *piece,
                         struct kv_buf *buf)
 {
-    const struct kv_record *record = kv_history_at(&machine->store.history, at);
+    struct kv_record *record = kv_history_peek(&machine->store.history, at);
     struct kv_machine_event event;
     bool is_whole = true;
 
-    if (is_inside(kv_record_key(record), query) && make_event(record, at, &event) &&
+    if (is_inside(kv_record_key(record), query) && make_event(machine, record, at, &event) &&
         kv_event_passes(&event, query) &&
         (!add_event(machine, &event, query, position, piece, buf, &is_whole) || !is_whole)) {
         return false;
@@ -238,8 +239,9 @@ void kv_machine_read_events(struct kv_machine *machine,
     piece->n_events = 0;
     piece->more = false;
     for (; at < end; at++) {
-        const int64_t revision = kv_history_at(history, at)->mod_revision;
+        const int64_t revision = kv_history_revision_at(history, at);
 
+        kv_copies_reset(&machine->store.copies);
         if (revision > piece->to_revision) {
             break; /* unreached: callers read to the present revision */
         }
@@ -291,6 +293,7 @@ static bool walk_gap(const struct kv_store *store,
                      int64_t revision,
                      struct gap *gap)
 {
+    const int64_t base = store->history.base_revision;
     const struct kv_record *record;
     struct kv_tree_cursor cursor;
     uint64_t looked = 0;
@@ -298,9 +301,9 @@ static bool walk_gap(const struct kv_store *store,
     kv_tree_seek(&store->tree, query->start, &cursor);
     for (; (record = kv_tree_cursor_get(&cursor)) && is_inside(kv_record_key(record), query);
          kv_tree_next(&cursor)) {
-        while (++looked <= KV_GAP_RECORDS_MAX && record &&
-               record->mod_revision > store->history.base_revision) {
-            record = record->older;
+        looked++;
+        while (looked <= KV_GAP_RECORDS_MAX && record && record->mod_revision > base) {
+            record = kv_record_step_back(record, base, store->tree.copies, &looked);
         }
         if (looked > KV_GAP_RECORDS_MAX) {
             return false;
@@ -353,6 +356,7 @@ bool kv_machine_read_gap(struct kv_machine *machine,
     const struct kv_deletions *deletions = &machine->store.deletions;
     struct gap gap = {0};
 
+    kv_copies_reset(&machine->store.copies);
     if (!kv_machine_may_read_gap(machine, revision) ||
         !walk_gap(&machine->store, query, revision, &gap)) {
         return false;

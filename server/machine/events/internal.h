@@ -20,7 +20,7 @@ struct kv_event_builder {
 
 /* What was there before the record's revision, or NULL. The revision must be after the base
  * revision (M11). */
-const struct kv_record *kv_event_before(const struct kv_record *record);
+const struct kv_record *kv_event_before(struct kv_machine *machine, const struct kv_record *record);
 /* The elements of a collection that the event's revision changed. As kv_event_pack(). */
 bool kv_event_add_elements(struct kv_event_builder *builder,
                            const struct kv_machine_event *event,

@@ -85,6 +85,7 @@ void kv_script_hold(uint64_t *sum, uint64_t bytes)
 void kv_script_forget_call(struct kv_script_engine *engine, struct kv_arena *arena)
 {
     kv_arena_reset(arena);
+    kv_copies_rewind(engine->run->copies, engine->run->copies_mark);
     if (arena->used_bytes > ANSWER_KEPT_BYTES) {
         kv_arena_deinit(arena);
     }

@@ -90,6 +90,8 @@ struct kv_script_run {
     const struct kv_scripts *stored; /* has the cursors of earlier runs */
     /* Each call has a fresh arena in its place. The result lies in the one that was there. */
     struct kv_arena *arena;
+    struct kv_copies *copies; /* those after the mark go with each call */
+    size_t copies_mark;
     struct kv_held *held;           /* of the command; the result stays in its scratch_bytes */
     struct kv_redis_host *observer; /* gets the calls, and decides nothing; may be NULL */
     const struct kv_script_ops *ops;

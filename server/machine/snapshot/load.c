@@ -2,7 +2,9 @@
 #include "server/machine/snapshot/snapshot.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/format.h"
+#include "common/math/min_max.h"
 #include "common/math/xxh3.h"
 #include "server/machine/snapshot/load_internal.h"
 
@@ -615,6 +617,32 @@ static size_t prefetch_changes(struct kv_store *store, struct kv_slice items)
     return n_keys + n_elements > 0 ? n_keys + n_elements : 1;
 }
 
+/* The base is packed as it comes. Changes and indexes come in any order, so each pass makes most of
+ * their packs anew: passes are rare until the memory gets short. A revision is packed when it is
+ * whole. */
+static void pack_before(struct kv_machine_loader *loader, const struct kv_item *item)
+{
+    enum { GROWTH_BYTES_MIN = 4 * KV_MIB, GROWTH_MAX = 3 };
+    struct kv_store *store = &loader->machine->store;
+    uint64_t used, room;
+
+    if (phase_of(item->kind) == KV_ITEM_CHANGE &&
+        kv_item_number(item, 0) == (uint64_t)loader->change_revision) {
+        return;
+    }
+    while (kv_history_can_pack(&store->history)) {
+        (void)kv_history_pack(&store->history);
+    }
+    if (store->slabs.used_bytes < loader->pack_at_bytes) {
+        return;
+    }
+    kv_sweep_run(store, INT64_MAX);
+    used = store->slabs.used_bytes;
+    room = kv_budget_store_share() - kv_min_u64(used, kv_budget_store_share());
+    loader->pack_at_bytes = used + kv_max_u64(kv_min_u64(room / 2, GROWTH_MAX * used),
+                                              kv_max_u64(GROWTH_BYTES_MIN, used / 16));
+}
+
 int kv_machine_loader_feed(struct kv_machine_loader *loader,
                            struct kv_slice items,
                            struct kv_error *ret_error)
@@ -632,6 +660,7 @@ int kv_machine_loader_feed(struct kv_machine_loader *loader,
         }
         n_prefetched--;
         loader->n_items++;
+        kv_copies_reset(&loader->machine->store.copies);
         status = split_item(loader, items, &item, ret_error);
         if (status == 0 && item.kind == KV_ITEM_END) {
             kv_xxh3_update(loader->hash, hashed, (size_t)(items.data - hashed));
@@ -645,6 +674,7 @@ int kv_machine_loader_feed(struct kv_machine_loader *loader,
             }
         }
         if (status == 0) {
+            pack_before(loader, &item);
             status = load_item(loader, &item, ret_error);
         }
         if (status == 0) {

@@ -24,6 +24,7 @@ struct kv_machine_loader {
     size_t marks_capacity;
     enum kv_item_kind kind; /* of the newest item; 0: none yet */
     uint64_t n_items;
+    uint64_t pack_at_bytes;  /* of the slabs: then the trees are packed again */
     int64_t change_revision; /* of the newest change */
     uint64_t said_sessions, said_session_bytes;
     uint64_t said_waiters, last_waiter;

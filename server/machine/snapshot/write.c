@@ -67,7 +67,8 @@ struct kv_machine_view {
     struct kv_scripts *scripts;
     /* Where the reader is; the reader's alone. */
     enum step step;
-    size_t at; /* setting, mark, lease, script, or byte of `access` */
+    struct kv_copies copies; /* for one item */
+    size_t at;               /* setting, mark, lease, script, or byte of `access` */
     size_t session_at, session_next;
     size_t waiter_at, waiter_next;
     struct kv_tree_cursor cursor; /* of names, messages, keys, then of elements */
@@ -99,6 +100,7 @@ static void free_view(struct kv_machine_view *view)
 {
     free(view->marks);
     free(view->ids);
+    kv_copies_deinit(&view->copies);
     kv_sessions_copy_deinit(&view->sessions);
     kv_waiters_copy_deinit(&view->waiters);
     kv_buf_deinit(&view->access);
@@ -149,18 +151,18 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
     if (!view->marks || !view->hash || XXH3_64bits_reset(view->hash) != XXH_OK ||
         kv_sessions_copy(&machine->sessions, &view->sessions) != 0 ||
         kv_waiters_copy(&machine->waiters, &view->waiters) != 0 ||
-        kv_access_items(machine, &view->access) != 0) {
+        kv_copies_grow(&view->copies) != 0 || kv_access_items(machine, &view->access) != 0) {
         free_view(view);
         return KV_NO_MEMORY;
     }
     kv_history_copy_marks(&machine->store.history, view->marks);
-    kv_history_read(&machine->store.history, &view->events);
-    kv_tree_pin(&machine->store.tree, &view->pin);
-    kv_tree_pin(&machine->store.elements, &view->elements);
-    kv_tree_pin(&machine->store.cache.uses, &view->uses);
-    kv_tree_pin(&machine->leases.by_id, &view->leases);
-    kv_tree_pin(&machine->topics.names, &view->topics);
-    kv_tree_pin(&machine->topics.messages, &view->messages);
+    kv_history_read_after(&machine->store.history, view->base_revision, &view->events);
+    kv_tree_pin(&machine->store.tree, &view->pin, &view->copies);
+    kv_tree_pin(&machine->store.elements, &view->elements, &view->copies);
+    kv_tree_pin(&machine->store.cache.uses, &view->uses, &view->copies);
+    kv_tree_pin(&machine->leases.by_id, &view->leases, NULL);
+    kv_tree_pin(&machine->topics.names, &view->topics, NULL);
+    kv_tree_pin(&machine->topics.messages, &view->messages, NULL);
     *ret_view = view;
     return 0;
 }
@@ -423,10 +425,11 @@ static bool base_item(struct kv_machine_view *view, struct item *item)
 
     while ((newest = kv_tree_cursor_get(&view->cursor))) {
         kv_tree_cursor_prefetch(&view->cursor, RECORDS_AHEAD);
-        record = kv_record_at(newest, view->base_revision);
+        record = kv_record_at(newest, view->base_revision, &view->copies);
         if (record) {
             break;
         }
+        kv_copies_reset(&view->copies);
         kv_tree_next(&view->cursor);
     }
     if (!record) {
@@ -467,16 +470,6 @@ static int reserve_id(struct kv_machine_view *view)
     return 0;
 }
 
-static void note_id(struct kv_machine_view *view)
-{
-    const struct kv_record *record =
-        kv_record_at(kv_tree_cursor_get(&view->cursor), view->base_revision);
-
-    if (record->is_large) {
-        view->ids[view->n_ids++] = kv_record_large(record).id;
-    }
-}
-
 static void seek_elements(struct kv_machine_view *view)
 {
     uint8_t prefix[KV_COLLECTION_ID_BYTES];
@@ -503,11 +496,12 @@ static bool element_item(struct kv_machine_view *view, struct item *item)
 
         if (!newest || kv_get_u64_be(newest->bytes) != view->ids[view->id_at]) {
             view->id_at++;
+            kv_copies_reset(&view->copies);
             seek_elements(view);
             continue;
         }
         kv_tree_cursor_prefetch(&view->cursor, RECORDS_AHEAD);
-        record = kv_record_at(newest, view->base_revision);
+        record = kv_record_at(newest, view->base_revision, &view->copies);
         if (record) {
             item->kind = KV_ITEM_ELEMENT;
             item->type = record->type;
@@ -516,6 +510,7 @@ static bool element_item(struct kv_machine_view *view, struct item *item)
             put_fixed(item, (uint64_t)record->mod_revision);
             return true;
         }
+        kv_copies_reset(&view->copies);
         kv_tree_next(&view->cursor);
     }
     return false;
@@ -531,16 +526,13 @@ static uint8_t flags_of_change(const struct kv_record *record)
 
 static bool change_item(struct kv_machine_view *view, struct item *item)
 {
-    const struct kv_record *record;
+    struct kv_record *record = kv_history_reader_peek(&view->events, &view->copies);
 
-    /* Events whose memory was not reclaimed yet count no more. */
-    while ((record = kv_history_reader_get(&view->events)) &&
-           record->mod_revision <= view->base_revision) {
-        kv_history_reader_next(&view->events);
-    }
     if (!record) {
         return false;
     }
+    record =
+        kv_history_resolve(record->is_element ? &view->elements.view : &view->pin.view, record);
     item->kind = record->is_element ? KV_ITEM_ELEMENT_CHANGE : KV_ITEM_CHANGE;
     item->type = (uint8_t)(record->type | flags_of_change(record));
     item->key = kv_record_key(record);
@@ -593,6 +585,7 @@ static bool end_item(const struct kv_machine_view *view, struct item *item)
 /* The step's next item; false: it has no more. */
 static bool next_item(struct kv_machine_view *view, struct item *item)
 {
+    kv_copies_reset(&view->copies);
     item->type = 0;
     item->fixed_size = 0;
     item->life_size = 0;
@@ -646,7 +639,7 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
 }
 
 /* Behind the item that was written. */
-static void advance(struct kv_machine_view *view)
+static void advance(struct kv_machine_view *view, const struct item *item)
 {
     switch (view->step) {
     case STEP_MARKS:
@@ -671,7 +664,9 @@ static void advance(struct kv_machine_view *view)
         return;
     case STEP_BASE:
         view->totals.base++;
-        note_id(view);
+        if (item->type & KV_ITEM_IS_LARGE) {
+            view->ids[view->n_ids++] = kv_get_u64(item->value.data);
+        }
         kv_tree_next(&view->cursor);
         return;
     case STEP_ELEMENTS:
@@ -777,7 +772,7 @@ int kv_machine_view_read(struct kv_machine_view *view, struct kv_buf *buf, size_
         if (status != 0) {
             break;
         }
-        advance(view);
+        advance(view, &item);
         any = true;
     }
     hash_behind(view, buf, &hashed);

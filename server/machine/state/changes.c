@@ -79,6 +79,9 @@ void kv_changes_add_notice(struct kv_machine *machine,
         notices->all = realloc(notices->all, notices->capacity * sizeof *notices->all);
         KV_ASSERT(notices->all);
     }
+    if (record && record->mod_revision <= machine->store.revision) {
+        kv_copies_hold(&machine->store.copies);
+    }
     notices->all[notices->n++] = (struct kv_notice){record, name, kind, machine->topics.n_new};
 }
 

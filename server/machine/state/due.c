@@ -52,7 +52,10 @@ static int visit_range(const struct visit *visit, const Kv__KeyRange *range)
     }
     /* Backwards, because a deletion changes the ranks after it. */
     while (end > first && status == 0) {
+        const size_t mark = kv_copies_mark(tree->copies);
+
         status = visit_record(visit, kv_tree_nth(tree, --end));
+        kv_copies_rewind(tree->copies, mark);
     }
     return status;
 }

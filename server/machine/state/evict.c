@@ -64,12 +64,14 @@ static void draw(const struct kv_machine *machine,
 
     for (uint64_t i = 0; i < n && sample->n < 2 * (size_t)KV_EVICT_SAMPLES_MAX; i++) {
         const uint64_t from = pool->count * i / n, to = pool->count * (i + 1) / n;
+        const size_t mark = kv_copies_mark(&store->copies);
         const uint64_t seed[] = {(uint64_t)store->revision, store->cache.evictions, i + salt};
         const struct kv_record *record =
             kv_cache_nth(store, scope, pool, from + XXH3_64bits(seed, sizeof seed) % (to - from));
         int64_t deadline_ms = 0;
 
         if (!record) {
+            kv_copies_rewind(store->tree.copies, mark);
             sample->n_misses++;
             kv_fiber_step();
             continue;
@@ -135,6 +137,7 @@ static bool evict(struct kv_machine *machine, struct demand demand)
 
     sample.n_misses = 0;
     while (demand.amount > 0 && machine->evictions_left > 0) {
+        const size_t mark = kv_copies_mark(&store->copies);
         const uint64_t n_misses = sample.n_misses;
         const size_t n = take_sample(machine, &demand.scope, n_samples, &sample);
         size_t i = 0;
@@ -147,6 +150,7 @@ static bool evict(struct kv_machine *machine, struct demand demand)
             kv_changes_name_removal(machine, 'e', "evicted");
             machine->evictions_left--;
         }
+        kv_copies_rewind(&store->copies, mark);
         machine->evictions_left -=
             kv_min_u64(machine->evictions_left, (sample.n_misses - n_misses) / MISSES_PER_EVICTION);
         if (n_samples < KV_EVICT_SAMPLES_MAX) {

@@ -38,6 +38,7 @@ static size_t expire_fields(struct kv_machine *machine, struct kv_record *record
     size_t done = 0;
     int status = kv_collection_open(
         &machine->store, kv_record_key(record), KV_MACHINE_TYPE_HASH, 0, &unused, &hash);
+    const size_t mark = kv_copies_mark(&machine->store.copies);
 
     KV_ASSERT(status == 0);
     while (done < n && kv_fields_first(&machine->store, hash.large.id, &due_ms, &field) &&
@@ -48,6 +49,7 @@ static size_t expire_fields(struct kv_machine *machine, struct kv_record *record
         note_lateness(machine, due_ms);
         machine->store.counts.expired_fields++;
         done++;
+        kv_copies_rewind(&machine->store.copies, mark);
     }
     hash.expires = true;
     kv_changes_name_rest(machine);
@@ -124,6 +126,7 @@ static void expire_lease(struct kv_machine *machine, struct kv_machine_lease *le
 static bool expire_next(struct kv_machine *machine, size_t left)
 {
     const int64_t passed_ms = machine->expired_ms;
+    const size_t mark = kv_copies_mark(&machine->store.copies);
 
     for (size_t i = 0; left > 0; i++) {
         struct kv_machine_lease *lease = kv_leases_first(&machine->leases);
@@ -143,6 +146,7 @@ static bool expire_next(struct kv_machine *machine, size_t left)
         } else {
             break;
         }
+        kv_copies_rewind(&machine->store.copies, mark);
     }
     return left == 0;
 }
@@ -193,6 +197,7 @@ static void expire_record(struct kv_machine *machine, struct kv_record *record)
 /* A script can be undone, and the removal of a lease cannot. So this leaves the leases there. */
 static void expire_all_keys(struct kv_machine *machine)
 {
+    const size_t mark = kv_copies_mark(&machine->store.copies);
     struct kv_machine_lease *lease;
     struct kv_tree_cursor cursor;
     struct kv_slice key;
@@ -200,6 +205,7 @@ static void expire_all_keys(struct kv_machine *machine)
 
     while (kv_deadlines_first(&machine->store, &due_ms, &key) && due_ms <= machine->expired_ms) {
         (void)expire_key(machine, key, KV_EXPIRE_PIECES);
+        kv_copies_rewind(&machine->store.copies, mark);
         kv_fiber_step();
     }
     lease = kv_leases_first(&machine->leases);
@@ -212,6 +218,7 @@ static void expire_all_keys(struct kv_machine *machine)
                kv_lease_keys_next(
                    &machine->store, kv_machine_lease_id(lease), kv_slice_of(NULL, 0), &key)) {
             expire_leased(machine, lease, kv_store_get(&machine->store, key));
+            kv_copies_rewind(&machine->store.copies, mark);
         }
         machine->store.work++;
         kv_fiber_step();

@@ -95,7 +95,7 @@ struct kv_machine {
     Kv__KeyValue *kvs;
     Kv__KeyValue **kv_pointers;
     size_t kvs_capacity;
-    struct kv_record **records;
+    const struct kv_record **records;
     size_t records_capacity;
 };
 

@@ -15,23 +15,23 @@ _Static_assert(1 << SEEN_BITS >= 2 * KV_CACHE_USES_MAX, "a search finds a free s
 
 /* The last use of a record, as a search of the tree has found it. */
 struct known_use {
-    uint32_t tag;      /* of the record's address */
+    uint32_t tag;      /* of the record's hash */
     uint32_t revision; /* its low bits */
 };
 
 struct kv_cache_reads {
     size_t n, bytes;
-    /* The set of the noted records, by address. They are compared, never followed. */
-    uintptr_t seen[1 << SEEN_BITS];
+    /* The set of the noted records, by their hashes. */
+    uint64_t seen[1 << SEEN_BITS];
     ProtobufCBinaryData keys[KV_CACHE_USES_MAX];
     uint8_t memory[KV_CACHE_USES_BYTES_MAX];
-    struct known_use known[1 << KNOWN_BITS]; /* by the hash of the address */
+    struct known_use known[1 << KNOWN_BITS]; /* by the same hashes */
 };
 
-void kv_cache_init(struct kv_cache *cache, struct kv_slabs *slabs)
+void kv_cache_init(struct kv_cache *cache, struct kv_slabs *slabs, struct kv_copies *copies)
 {
     *cache = (struct kv_cache){0};
-    kv_tree_init(&cache->uses, slabs);
+    kv_tree_init(&cache->uses, slabs, copies);
 }
 
 void kv_cache_deinit(struct kv_cache *cache)
@@ -192,12 +192,12 @@ void kv_cache_forget_changed(struct kv_store *store)
     const uint64_t end = kv_history_end_sequence(&store->history);
 
     for (uint64_t n = 1; n <= store->history.n_events && kv_tree_count(&cache->uses) > 0; n++) {
-        const struct kv_record *change = kv_history_at(&store->history, end - n);
+        const struct kv_record *change = kv_history_peek(&store->history, end - n);
 
         if (change->mod_revision <= store->revision) {
             return;
         }
-        if (!change->is_element && kv_tree_find(&cache->uses, kv_record_key(change))) {
+        if (!change->is_element) {
             retire_use(cache, kv_tree_remove(&cache->uses, kv_record_key(change)));
         }
     }
@@ -253,16 +253,10 @@ int64_t kv_cache_stale_age(struct kv_store *store, const struct kv_cache_scope *
     return cache->stale_age;
 }
 
-static uint64_t hash_of_address(const struct kv_record *record)
+/* Saves most reads the search of the tree. */
+static bool
+is_stale(struct kv_store *store, const struct kv_record *record, uint64_t hash, int64_t stale_age)
 {
-    return (uint64_t)(uintptr_t)record * UINT64_C(0x9e3779b97f4a7c15);
-}
-
-/* Saves most reads the search of the tree. A later record at the same address was written after the
- * known use, so that use never makes it look fresher than it is. */
-static bool is_stale(struct kv_store *store, const struct kv_record *record, int64_t stale_age)
-{
-    const uint64_t hash = hash_of_address(record);
     struct known_use *known = &store->cache.reads->known[hash >> (64 - KNOWN_BITS)];
     int64_t used;
 
@@ -275,11 +269,11 @@ static bool is_stale(struct kv_store *store, const struct kv_record *record, int
 }
 
 /* Returns the slot of the record, or the free one that it would get. */
-static uintptr_t *find_seen(struct kv_cache_reads *reads, const struct kv_record *record)
+static uint64_t *find_seen(struct kv_cache_reads *reads, uint64_t hash)
 {
-    size_t at = hash_of_address(record) >> (64 - SEEN_BITS);
+    size_t at = hash >> (64 - SEEN_BITS);
 
-    while (reads->seen[at] != 0 && reads->seen[at] != (uintptr_t)record) {
+    while (reads->seen[at] != 0 && reads->seen[at] != hash) {
         at = (at + 1) % (1 << SEEN_BITS);
     }
     return &reads->seen[at];
@@ -291,7 +285,7 @@ void kv_cache_note_read(struct kv_store *store, const struct kv_record *record)
     const struct kv_slice key = kv_record_key(record);
     struct kv_cache_reads *reads = cache->reads;
     int64_t stale_age;
-    uintptr_t *seen;
+    uint64_t *seen, hash;
 
     if (!kv_cache_has(&cache->read_scope, record) ||
         (reads &&
@@ -305,11 +299,12 @@ void kv_cache_note_read(struct kv_store *store, const struct kv_record *record)
     if (!reads) {
         reads = cache->reads = calloc(1, sizeof *reads);
     }
-    seen = reads ? find_seen(reads, record) : NULL;
-    if (!seen || *seen != 0 || !is_stale(store, record, stale_age)) {
+    hash = use_hash(record) | 1;
+    seen = reads ? find_seen(reads, hash) : NULL;
+    if (!seen || *seen != 0 || !is_stale(store, record, hash, stale_age)) {
         return;
     }
-    *seen = (uintptr_t)record;
+    *seen = hash;
     memcpy(reads->memory + reads->bytes, key.data, key.size);
     reads->keys[reads->n++] = (ProtobufCBinaryData){key.size, reads->memory + reads->bytes};
     reads->bytes += key.size;

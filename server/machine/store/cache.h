@@ -47,7 +47,7 @@ struct kv_cache {
     int64_t stale_age_revision;       /* ... as of this revision */
 };
 
-void kv_cache_init(struct kv_cache *cache, struct kv_slabs *slabs);
+void kv_cache_init(struct kv_cache *cache, struct kv_slabs *slabs, struct kv_copies *copies);
 void kv_cache_deinit(struct kv_cache *cache);
 
 /* --- the state --- */

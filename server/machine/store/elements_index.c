@@ -36,7 +36,7 @@ count_records(const struct kv_machine_history *history, uint64_t first, int64_t 
     const uint64_t end = kv_history_end_sequence(history);
     uint64_t at = first;
 
-    while (at < end && kv_history_at(history, at)->mod_revision == revision) {
+    while (at < end && kv_history_revision_at(history, at) == revision) {
         at++;
     }
     return at - first;
@@ -56,7 +56,8 @@ make(const struct kv_machine_history *history, uint64_t first, int64_t revision)
     index->heads = kv_machine_alloc(index->n_heads * sizeof *index->heads);
     memset(index->heads, 0, index->n_heads * sizeof *index->heads);
     for (uint64_t offset = index->n; offset > 0; offset--) {
-        const struct kv_record *record = kv_history_at(history, first + offset - 1);
+        const size_t mark = kv_copies_mark(history->keys->copies);
+        const struct kv_record *record = kv_history_peek(history, first + offset - 1);
         uint32_t *head;
 
         index->next[offset - 1] = 0;
@@ -65,6 +66,7 @@ make(const struct kv_machine_history *history, uint64_t first, int64_t revision)
             index->next[offset - 1] = *head;
             *head = (uint32_t)offset;
         }
+        kv_copies_rewind(history->keys->copies, mark);
     }
     return index;
 }

@@ -1,5 +1,6 @@
 #include "server/machine/store/history.h"
 #include "server/machine/store/memory.h"
+#include "server/machine/store/pack/chunk.h"
 
 #include "common/assert.h"
 #include "common/fiber.h"
@@ -9,33 +10,43 @@
 #include <string.h>
 
 enum {
-    CHUNK_EVENTS = 1024,
+    CHUNK_BITS = 10,
     EVENT_COST = 16,
+    EVENTS_SEARCHED = 16,
     /* Marks closer than this are one: retention is no finer. */
     MARK_MS = 100,
 };
 
-/* Full, unless it is the last. */
-struct kv_history_chunk {
-    struct kv_history_chunk *next;
-    size_t n;
-    struct kv_record *events[CHUNK_EVENTS];
-};
-
-void kv_history_init(struct kv_machine_history *history)
+void kv_history_init(struct kv_machine_history *history,
+                     struct kv_tree *keys,
+                     struct kv_tree *elements)
 {
-    *history = (struct kv_machine_history){.oldest_revision = KV_REVISION_FIRST,
+    *history = (struct kv_machine_history){.keys = keys,
+                                           .elements = elements,
+                                           .chunk_bits = CHUNK_BITS,
+                                           .oldest_revision = KV_REVISION_FIRST,
                                            .base_revision = KV_REVISION_FIRST,
                                            .marks_max = KV_HISTORY_MARKS_MAX};
 }
 
+/* Each chunk but the last has so many. */
+static size_t chunk_events(const struct kv_machine_history *history)
+{
+    return (size_t)1 << history->chunk_bits;
+}
+
 void kv_history_deinit(struct kv_machine_history *history)
 {
-    while (history->first) {
-        struct kv_history_chunk *next = history->first->next;
+    for (size_t at = history->first_at; history->first; at = 0) {
+        struct kv_history_chunk *chunk = history->first;
 
-        free(history->first);
-        history->first = next;
+        for (; !chunk->places && at < chunk->n; at++) {
+            if (chunk->records[at]->type == KV_RECORD_NAME) {
+                kv_record_free(history->keys->slabs, chunk->records[at]);
+            }
+        }
+        history->first = chunk->next;
+        kv_chunk_free(chunk, history->keys->slabs);
     }
     free(history->marks);
     free(history->chunks);
@@ -43,10 +54,8 @@ void kv_history_deinit(struct kv_machine_history *history)
 }
 
 /* A tombstone is counted with the event that made it, a value with the event that replaced it. */
-static uint64_t event_cost(const struct kv_record *record)
+static uint64_t event_cost(const struct kv_record *record, const struct kv_record *older)
 {
-    const struct kv_record *older = record->older;
-
     return EVENT_COST + (record->tombstone ? kv_record_cost(record) : 0) +
            (older && !older->tombstone ? kv_record_cost(older) : 0) +
            (record->drops ? kv_record_large(older).bytes : 0);
@@ -75,10 +84,8 @@ static void append_event(struct kv_machine_history *history, struct kv_record *r
 {
     struct kv_history_chunk *chunk = history->last;
 
-    if (!chunk || chunk->n == CHUNK_EVENTS) {
-        chunk = kv_machine_alloc(sizeof *chunk);
-        chunk->next = NULL;
-        chunk->n = 0;
+    if (!chunk || chunk->n == chunk_events(history)) {
+        chunk = kv_chunk_new(chunk_events(history), history->keys->slabs);
         if (history->last) {
             history->last->next = chunk;
         } else {
@@ -88,14 +95,14 @@ static void append_event(struct kv_machine_history *history, struct kv_record *r
         history->last = chunk;
         index_chunk(history, chunk);
     }
-    chunk->events[chunk->n++] = record;
+    chunk->records[chunk->n++] = record;
     history->n_events++;
     history->n_noted++;
 }
 
 void kv_history_note(struct kv_machine_history *history, struct kv_record *record)
 {
-    const uint64_t cost = event_cost(record);
+    const uint64_t cost = event_cost(record, record->older);
     const bool replaced = record->older && !record->older->tombstone;
 
     append_event(history, record);
@@ -210,17 +217,20 @@ static void sum_events(const struct kv_machine_history *history,
                        struct kv_history_mark *ret)
 {
     const uint64_t end = kv_history_end_sequence(history);
+    struct kv_copies *copies = history->keys->copies;
+    const size_t mark = kv_copies_mark(copies);
 
     *ret = (struct kv_history_mark){0};
-    for (uint64_t i = kv_history_find(history, from + 1); i < end; i++) {
-        const struct kv_record *record = kv_history_at(history, i);
+    for (uint64_t i = kv_history_find(history, from + 1);
+         i < end && kv_history_revision_at(history, i) <= to;
+         i++) {
+        const struct kv_record *record = kv_history_peek(history, i);
+        const struct kv_record *older = kv_record_older(record, copies);
 
-        if (record->mod_revision > to) {
-            return;
-        }
+        ret->bytes += event_cost(record, older);
+        ret->versions += older && !older->tombstone;
+        kv_copies_rewind(copies, mark);
         kv_fiber_step();
-        ret->bytes += event_cost(record);
-        ret->versions += record->older && !record->older->tombstone;
     }
 }
 
@@ -292,13 +302,18 @@ int64_t kv_history_oldest_start(const struct kv_machine_history *history)
 
 /* ---------------------------------------------------------------- memory */
 
-/* The oldest event, or NULL. */
-static struct kv_record *first_event(const struct kv_machine_history *history)
+/* Returns INT64_MAX if there is no event. */
+static int64_t first_revision(const struct kv_machine_history *history)
 {
-    return history->n_events ? history->first->events[history->first_at] : NULL;
+    return history->n_events ? kv_chunk_revision(history->first, history->first_at) : INT64_MAX;
 }
 
-static void drop_first_event(struct kv_machine_history *history, struct kv_tree *tree)
+bool kv_history_has_dead(const struct kv_machine_history *history)
+{
+    return first_revision(history) <= history->base_revision;
+}
+
+static void drop_first_event(struct kv_machine_history *history)
 {
     struct kv_history_chunk *chunk = history->first;
 
@@ -312,18 +327,23 @@ static void drop_first_event(struct kv_machine_history *history, struct kv_tree 
         if (!chunk->next) {
             history->last = NULL;
         }
-        kv_tree_retire_memory(tree, chunk, sizeof *chunk);
+        history->n_packed -= history->n_packed > 0;
+        kv_tree_retire_chunk(history->keys, chunk);
     }
 }
 
-struct kv_record *kv_history_take_dead(struct kv_machine_history *history, struct kv_tree *tree)
+/* The first event of a series frees the version before it. The series goes with the next version.
+ */
+struct kv_record *kv_history_take_dead(struct kv_machine_history *history)
 {
-    struct kv_record *record = first_event(history);
+    struct kv_record **link = kv_chunk_link(history->first, history->first_at);
+    struct kv_record *record = link ? *link : NULL;
 
-    if (!record || record->mod_revision > history->base_revision) {
+    drop_first_event(history);
+    if (record && record->type == KV_RECORD_NAME) {
+        kv_tree_retire_record(history->keys, record);
         return NULL;
     }
-    drop_first_event(history, tree);
     return record;
 }
 
@@ -339,24 +359,49 @@ uint64_t kv_history_end_sequence(const struct kv_machine_history *history)
     return kv_history_first_sequence(history) + history->n_events;
 }
 
-static struct kv_record **place_of(const struct kv_machine_history *history, uint64_t sequence)
+static struct kv_history_chunk *
+chunk_of(const struct kv_machine_history *history, uint64_t sequence, size_t *ret_at)
 {
     const uint64_t place = sequence - history->first_sequence;
-    const size_t chunk = (history->chunks_first + place / CHUNK_EVENTS) % history->chunks_capacity;
+    const size_t chunk = history->chunks_first + (place >> history->chunk_bits);
 
-    return &history->chunks[chunk]->events[place % CHUNK_EVENTS];
+    *ret_at = place & (chunk_events(history) - 1);
+    return history->chunks[chunk & (history->chunks_capacity - 1)];
+}
+
+struct kv_record *kv_history_peek(const struct kv_machine_history *history, uint64_t sequence)
+{
+    size_t at;
+    const struct kv_history_chunk *chunk = chunk_of(history, sequence, &at);
+
+    return kv_chunk_get(chunk, at, history->keys->copies);
+}
+
+/* While an event is there, so are all later versions of its key. */
+struct kv_record *kv_history_resolve(const struct kv_tree *tree, struct kv_record *event)
+{
+    struct kv_record *record = event;
+
+    if (event->type == KV_RECORD_NAME) {
+        record = kv_record_first_after(kv_tree_find(tree, kv_record_key(event)), 0);
+        KV_ASSERT(record->mod_revision == event->mod_revision);
+    }
+    return record;
 }
 
 struct kv_record *kv_history_at(const struct kv_machine_history *history, uint64_t sequence)
 {
-    return *place_of(history, sequence);
+    struct kv_record *event = kv_history_peek(history, sequence);
+
+    return kv_history_resolve(event->is_element ? history->elements : history->keys, event);
 }
 
-void kv_history_replace(struct kv_machine_history *history,
-                        uint64_t sequence,
-                        struct kv_record *record)
+int64_t kv_history_revision_at(const struct kv_machine_history *history, uint64_t sequence)
 {
-    *place_of(history, sequence) = record;
+    size_t at;
+    const struct kv_history_chunk *chunk = chunk_of(history, sequence, &at);
+
+    return kv_chunk_revision(chunk, at);
 }
 
 uint64_t kv_history_find(const struct kv_machine_history *history, int64_t revision)
@@ -367,13 +412,75 @@ uint64_t kv_history_find(const struct kv_machine_history *history, int64_t revis
     while (low < high) {
         const uint64_t middle = low + (high - low) / 2;
 
-        if (kv_history_at(history, middle)->mod_revision < revision) {
+        if (kv_history_revision_at(history, middle) < revision) {
             low = middle + 1;
         } else {
             high = middle;
         }
     }
     return low;
+}
+
+/* ---------------------------------------------------------------- packing and moving */
+
+uint64_t kv_history_packed_sequence(const struct kv_machine_history *history)
+{
+    return history->first_sequence +
+           (history->n_packed > 0 ? history->n_packed * chunk_events(history) : history->first_at);
+}
+
+int64_t kv_history_packed_revision(const struct kv_machine_history *history)
+{
+    return history->n_events > 0
+               ? kv_history_revision_at(history, kv_history_packed_sequence(history))
+               : INT64_MAX;
+}
+
+size_t kv_history_pack(struct kv_machine_history *history)
+{
+    size_t at;
+    struct kv_history_chunk *chunk = chunk_of(history, kv_history_packed_sequence(history), &at);
+
+    KV_ASSERT(kv_history_can_pack(history) && !history->keys->pins);
+    kv_chunk_pack(chunk, at, history->keys->slabs);
+    history->n_packed++;
+    return chunk->n * KV_RECORD_LOOK_WORK + (chunk->n - chunk->capacity) * KV_RECORD_PACK_WORK;
+}
+
+bool kv_history_may_point_to(const struct kv_machine_history *history,
+                             const struct kv_record *record)
+{
+    return kv_is_series(record) ||
+           record->mod_revision >= (kv_chunk_names(record) ? kv_history_packed_revision(history)
+                                                           : first_revision(history));
+}
+
+struct kv_record **kv_history_move(struct kv_machine_history *history, uint64_t sequence)
+{
+    size_t at;
+    struct kv_history_chunk *chunk = chunk_of(history, sequence, &at);
+
+    if (at == 0 || sequence == kv_history_first_sequence(history)) {
+        kv_chunk_move(chunk, history->keys->slabs);
+    }
+    return kv_chunk_link(chunk, at);
+}
+
+struct kv_record **kv_history_link_to(const struct kv_machine_history *history,
+                                      const struct kv_record *record)
+{
+    uint64_t sequence = kv_history_find(history, record->mod_revision + 1);
+
+    for (size_t n = 0; n < EVENTS_SEARCHED && sequence > kv_history_first_sequence(history); n++) {
+        size_t at;
+        const struct kv_history_chunk *chunk = chunk_of(history, --sequence, &at);
+        struct kv_record **link = kv_chunk_link(chunk, at);
+
+        if (link && *link == record) {
+            return link;
+        }
+    }
+    return NULL;
 }
 
 /* ---------------------------------------------------------------- going back */
@@ -402,7 +509,7 @@ static void cut_events(struct kv_machine_history *history, const struct kv_histo
     while (chunk) {
         struct kv_history_chunk *next = chunk->next;
 
-        free(chunk);
+        kv_chunk_free(chunk, history->keys->slabs);
         chunk = next;
         history->n_chunks--;
     }
@@ -445,29 +552,31 @@ void kv_history_undo(struct kv_machine_history *history,
 
 void kv_history_read(const struct kv_machine_history *history, struct kv_history_reader *ret_reader)
 {
-    *ret_reader = (struct kv_history_reader){history->first, history->first_at, history->n_events};
+    *ret_reader = (struct kv_history_reader){
+        history->first, chunk_events(history), history->first_at, history->n_events};
 }
 
 void kv_history_read_after(const struct kv_machine_history *history,
                            int64_t revision,
                            struct kv_history_reader *ret_reader)
 {
+    const size_t full = chunk_events(history);
     struct kv_history_reader reader;
     size_t n;
 
     kv_history_read(history, &reader);
     /* Whole chunks first. One that is followed by more events is full. */
-    while (reader.left > CHUNK_EVENTS - reader.at &&
-           reader.chunk->events[CHUNK_EVENTS - 1]->mod_revision <= revision) {
-        reader.left -= CHUNK_EVENTS - reader.at;
+    while (reader.left > full - reader.at &&
+           kv_chunk_revision(reader.chunk, full - 1) <= revision) {
+        reader.left -= full - reader.at;
         reader.chunk = reader.chunk->next;
         reader.at = 0;
     }
-    n = reader.left < CHUNK_EVENTS - reader.at ? (size_t)reader.left : CHUNK_EVENTS - reader.at;
+    n = reader.left < full - reader.at ? (size_t)reader.left : full - reader.at;
     while (n > 0) {
         const size_t half = n / 2;
 
-        if (reader.chunk->events[reader.at + half]->mod_revision <= revision) {
+        if (kv_chunk_revision(reader.chunk, reader.at + half) <= revision) {
             reader.at += half + 1;
             reader.left -= half + 1;
             n -= half + 1;
@@ -478,15 +587,16 @@ void kv_history_read_after(const struct kv_machine_history *history,
     *ret_reader = reader;
 }
 
-const struct kv_record *kv_history_reader_get(const struct kv_history_reader *reader)
+struct kv_record *kv_history_reader_peek(const struct kv_history_reader *reader,
+                                         struct kv_copies *copies)
 {
-    return reader->left > 0 ? reader->chunk->events[reader->at] : NULL;
+    return reader->left > 0 ? kv_chunk_get(reader->chunk, reader->at, copies) : NULL;
 }
 
 /* Looks neither at a chunk's `n` nor at the last one's `next`: the core changes those. */
 void kv_history_reader_next(struct kv_history_reader *reader)
 {
-    if (--reader->left > 0 && ++reader->at == CHUNK_EVENTS) {
+    if (--reader->left > 0 && ++reader->at == reader->chunk_events) {
         reader->chunk = reader->chunk->next;
         reader->at = 0;
     }

@@ -10,6 +10,7 @@
 #ifndef KV_MACHINE_HISTORY_H
 #define KV_MACHINE_HISTORY_H
 
+#include "server/machine/store/pack/series.h"
 #include "server/machine/store/tree/tree.h"
 
 struct kv_history_chunk;
@@ -23,6 +24,7 @@ struct kv_history_mark {
 };
 
 struct kv_machine_history {
+    struct kv_tree *keys, *elements; /* they own the records */
     /* Events whose memory is there. */
     struct kv_history_chunk *first; /* oldest events */
     struct kv_history_chunk *last;
@@ -33,6 +35,8 @@ struct kv_machine_history {
     size_t chunks_capacity;
     size_t chunks_first;
     size_t n_chunks;
+    size_t n_packed;     /* the first ones */
+    unsigned chunk_bits; /* of the number of events in a chunk; tests lower it before the first */
     uint64_t first_sequence; /* of the first chunk's first place */
     uint64_t n_events;
     uint64_t n_noted;                   /* since memory was last given back */
@@ -61,10 +65,12 @@ struct kv_history_limits {
     bool keeps_oldest; /* the events of the oldest revision stay */
 };
 
-void kv_history_init(struct kv_machine_history *history);
+void kv_history_init(struct kv_machine_history *history,
+                     struct kv_tree *keys,
+                     struct kv_tree *elements);
 /* Records belong to the tree; only the bookkeeping goes. */
 void kv_history_deinit(struct kv_machine_history *history);
-/* Notes a change; record->older, if any, is now superseded. */
+/* Notes a change; record->older, if any, is now superseded. A KV_RECORD_NAME becomes history's. */
 void kv_history_note(struct kv_machine_history *history, struct kv_record *record);
 /* At the end of an entry that changed something: `revision` is the newest, at this time. */
 void kv_history_mark(struct kv_machine_history *history, int64_t revision, int64_t time_ms);
@@ -77,19 +83,45 @@ void kv_history_trim(struct kv_machine_history *history, const struct kv_history
 void kv_history_compact(struct kv_machine_history *history, int64_t revision, bool keeps_oldest);
 /* Returns the lowest revision from which on all events are kept. */
 int64_t kv_history_oldest_start(const struct kv_machine_history *history);
-/* Takes out the oldest event that no read can see any more; NULL: there is none. Its chunk goes to
- * the tree, which frees it behind all pins. */
-struct kv_record *kv_history_take_dead(struct kv_machine_history *history, struct kv_tree *tree);
+/* Tells whether there is an event that no read can see any more. */
+bool kv_history_has_dead(const struct kv_machine_history *history);
+/* Takes out the oldest such event. Returns its record or series; NULL: it has nothing to free. */
+struct kv_record *kv_history_take_dead(struct kv_machine_history *history);
+
+/* Packing, while no pin is held and no command runs. The last chunk is never packed. */
+static inline bool kv_history_can_pack(const struct kv_machine_history *history)
+{
+    return history->n_packed + 1 < history->n_chunks;
+}
+/* Packs one chunk, and returns the work. */
+size_t kv_history_pack(struct kv_machine_history *history);
+/* Returns the first event that is neither packed nor gone ... */
+uint64_t kv_history_packed_sequence(const struct kv_machine_history *history);
+/* ... and its revision, or INT64_MAX. */
+int64_t kv_history_packed_revision(const struct kv_machine_history *history);
+/* Returns false only if no event points to the record. */
+bool kv_history_may_point_to(const struct kv_machine_history *history,
+                             const struct kv_record *record);
+/* Returns where history points to the event's record, or to the series that it begins; else NULL.
+ * At the first event of a chunk, it moves the chunk as kv_slabs_move() does. */
+struct kv_record **kv_history_move(struct kv_machine_history *history, uint64_t sequence);
+/* Returns where history points to the record. NULL: it is not among the last few of its revision.
+ */
+struct kv_record **kv_history_link_to(const struct kv_machine_history *history,
+                                      const struct kv_record *record);
 
 /* The sequence of the oldest event whose memory is there. */
 uint64_t kv_history_first_sequence(const struct kv_machine_history *history);
 /* The sequence that the next event gets. */
 uint64_t kv_history_end_sequence(const struct kv_machine_history *history);
+/* May return a copy. */
 struct kv_record *kv_history_at(const struct kv_machine_history *history, uint64_t sequence);
-/* Notes that the event's record has moved. No pin may be held. */
-void kv_history_replace(struct kv_machine_history *history,
-                        uint64_t sequence,
-                        struct kv_record *record);
+/* As kv_history_at(), but searches no tree: of a record that replaced nothing it may return a
+ * KV_RECORD_NAME. That has the key, mod_revision, is_element, is_large and superseded. */
+struct kv_record *kv_history_peek(const struct kv_machine_history *history, uint64_t sequence);
+int64_t kv_history_revision_at(const struct kv_machine_history *history, uint64_t sequence);
+/* Returns the whole record of an event, from the tree of its kind. */
+struct kv_record *kv_history_resolve(const struct kv_tree *tree, struct kv_record *event);
 /* The first one of the revision or a later one. */
 uint64_t kv_history_find(const struct kv_machine_history *history, int64_t revision);
 
@@ -113,18 +145,20 @@ void kv_history_copy_marks(const struct kv_machine_history *history, struct kv_h
 /* Walks the events that there are now, while a pin is held also on another thread. */
 struct kv_history_reader {
     const struct kv_history_chunk *chunk;
+    size_t chunk_events;
     size_t at;
     uint64_t left;
 };
 void kv_history_read(const struct kv_machine_history *history,
                      struct kv_history_reader *ret_reader);
-/* The same for the events after a revision that can be read. Uses only first, first_at and
- * n_events: so a copy of these works, too, while a pin is held. */
+/* The same for the events after a revision that can be read. Uses only first, first_at,
+ * chunk_bits and n_events: so a copy of these works, too, while a pin is held. */
 void kv_history_read_after(const struct kv_machine_history *history,
                            int64_t revision,
                            struct kv_history_reader *ret_reader);
-/* NULL: behind the last. */
-const struct kv_record *kv_history_reader_get(const struct kv_history_reader *reader);
+/* As kv_history_peek(). NULL: behind the last. */
+struct kv_record *kv_history_reader_peek(const struct kv_history_reader *reader,
+                                         struct kv_copies *copies);
 void kv_history_reader_next(struct kv_history_reader *reader);
 
 /* Asserts M9 and M10. */

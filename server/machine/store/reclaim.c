@@ -78,18 +78,20 @@ static void prefetch_events(struct kv_store *store, struct kv_record *const *rec
 static size_t reclaim_events(struct kv_store *store, size_t most)
 {
     struct kv_record *records[KV_TREE_PREFETCH_KEYS];
-    size_t n = 0;
+    size_t n = 0, n_taken = 0;
 
-    while (n < most && n < KV_TREE_PREFETCH_KEYS &&
-           (records[n] = kv_history_take_dead(&store->history, &store->tree))) {
-        __builtin_prefetch(records[n++]);
+    for (;
+         n_taken < most && n_taken < KV_TREE_PREFETCH_KEYS && kv_history_has_dead(&store->history);
+         n_taken++) {
+        records[n] = kv_history_take_dead(&store->history);
+        n += records[n] != NULL;
     }
     prefetch_events(store, records, n);
     for (size_t i = 0; i < n; i++) {
-        kv_fiber_step();
         reclaim_event(store, records[i]);
     }
-    return n;
+    kv_fiber_step_by(n_taken);
+    return n_taken;
 }
 
 static bool reclaim_history(struct kv_store *store, size_t n)
@@ -124,7 +126,7 @@ static bool reclaim_element(struct kv_store *store, uint64_t id)
     if (!record->tombstone) {
         kv_deadlines_remove(store, record);
     }
-    (void)kv_tree_remove(&store->elements, kv_record_key(record));
+    record = kv_tree_remove(&store->elements, kv_record_key(record));
     kv_tree_retire_record(&store->elements, record);
     return true;
 }
@@ -134,6 +136,7 @@ static bool reclaim_element(struct kv_store *store, uint64_t id)
 static bool reclaim_elements(struct kv_store *store, size_t n)
 {
     struct kv_dropped *dropped = &store->dropped;
+    const size_t mark = kv_copies_mark(&store->copies);
 
     for (; n > 0 && dropped->n > 0; n--) {
         kv_fiber_step();
@@ -142,6 +145,7 @@ static bool reclaim_elements(struct kv_store *store, size_t n)
             dropped->n--;
             store->counts.freed_collections++;
         }
+        kv_copies_rewind(&store->copies, mark);
     }
     return dropped->n > 0;
 }

@@ -23,14 +23,15 @@ void kv_store_init(struct kv_store *store)
                                .written_max = UINT64_MAX,
                                .held.max_bytes = UINT64_MAX};
     kv_slabs_init(&store->slabs);
-    kv_tree_init(&store->tree, &store->slabs);
-    kv_tree_init(&store->elements, &store->slabs);
-    kv_tree_init(&store->scores, &store->slabs);
-    kv_tree_init(&store->deadlines, &store->slabs);
-    kv_tree_init(&store->fields, &store->slabs);
-    kv_tree_init(&store->lease_keys, &store->slabs);
-    kv_cache_init(&store->cache, &store->slabs);
-    kv_history_init(&store->history);
+    kv_tree_init(&store->tree, &store->slabs, &store->copies);
+    kv_tree_init(&store->elements, &store->slabs, &store->copies);
+    kv_tree_init(&store->scores, &store->slabs, &store->copies);
+    kv_tree_init(&store->deadlines, &store->slabs, &store->copies);
+    kv_tree_init(&store->fields, &store->slabs, &store->copies);
+    kv_tree_init(&store->lease_keys, &store->slabs, &store->copies);
+    kv_cache_init(&store->cache, &store->slabs, &store->copies);
+    kv_history_init(&store->history, &store->tree, &store->elements);
+    kv_sweep_init(&store->sweep);
     kv_arena_init(&store->arena, KV_REPLY_MEMORY_BYTES_MAX);
 }
 
@@ -50,11 +51,14 @@ void kv_store_deinit(struct kv_store *store)
     free(store->notices.all);
     kv_elements_index_free(store->elements_index);
     kv_arena_deinit(&store->arena);
+    kv_copies_deinit(&store->copies);
+    kv_sweep_deinit(&store->sweep);
 }
 
 void kv_store_start_command(struct kv_store *store, uint64_t work_max)
 {
     kv_arena_reset(&store->arena);
+    kv_copies_reset(&store->copies);
     store->work = 0;
     store->work_max = work_max;
     store->passed = 0;
@@ -85,14 +89,10 @@ struct kv_record *kv_store_get(const struct kv_store *store, struct kv_slice key
     return kv_store_peek(store, key);
 }
 
-const struct kv_record *kv_record_at(const struct kv_record *newest, int64_t revision)
+static bool has_passed_too_many(struct kv_store *store)
 {
-    const struct kv_record *record = newest;
-
-    while (record && record->mod_revision > revision) {
-        record = record->older;
-    }
-    return record && !record->tombstone ? record : NULL;
+    return store->passed >= KV_VERSIONS_PER_ELEMENT &&
+           kv_store_gives_up(store, store->passed / KV_VERSIONS_PER_ELEMENT);
 }
 
 static bool has_same_key(const struct kv_record *a, const struct kv_record *b)
@@ -109,20 +109,23 @@ search(struct kv_store *store, const struct kv_record *newer, int64_t revision)
     const struct kv_record *record = newer;
     const uint64_t end = kv_history_end_sequence(&store->history);
     uint64_t at = kv_history_find(&store->history, revision + 1);
+    const size_t mark = kv_copies_mark(&store->copies);
+    uint64_t n_versions = 0;
 
     while (record && record->mod_revision > revision) {
         const struct kv_record *event;
 
         /* That of `newer` comes at the latest. */
         KV_ASSERT(at < end);
-        event = kv_history_at(&store->history, at++);
+        event = kv_history_peek(&store->history, at++);
 
         if (has_same_key(event, newer)) {
-            return event->older;
+            return kv_record_older(event, &store->copies);
         }
-        record = record->older;
-        if (++store->passed % KV_VERSIONS_PER_ELEMENT == 0 &&
-            kv_store_gives_up(store, store->passed / KV_VERSIONS_PER_ELEMENT)) {
+        kv_copies_rewind(&store->copies, mark);
+        record = kv_record_step_back(record, revision, &store->copies, &n_versions);
+        store->passed++;
+        if (has_passed_too_many(store)) {
             return NULL;
         }
     }
@@ -132,18 +135,21 @@ search(struct kv_store *store, const struct kv_record *newer, int64_t revision)
 const struct kv_record *
 kv_store_record_at(struct kv_store *store, const struct kv_record *newest, int64_t revision)
 {
+    /* A reader on another thread cannot find events by their sequence. */
+    const bool may_search = store->is_read && store->history.n_chunks > 0;
     const struct kv_record *record = newest;
     unsigned n = 0;
 
     while (record && record->mod_revision > revision) {
-        /* A reader on another thread cannot find events by their sequence. */
-        if (store->is_read && store->history.n_chunks > 0 && ++n > VERSIONS_DIRECT) {
+        uint64_t n_versions = 0;
+
+        if (may_search && ++n > VERSIONS_DIRECT) {
             record = search(store, record, revision);
             break;
         }
-        record = record->older;
-        if (++store->passed % KV_VERSIONS_PER_ELEMENT == 0 &&
-            kv_store_gives_up(store, store->passed / KV_VERSIONS_PER_ELEMENT)) {
+        record = kv_record_step_back(record, revision, &store->copies, &n_versions);
+        store->passed += may_search ? 1 : n_versions;
+        if (has_passed_too_many(store)) {
             return NULL;
         }
     }

@@ -16,6 +16,7 @@
 #include "server/machine/store/deletions.h"
 #include "server/machine/store/history.h"
 #include "server/machine/store/notices.h"
+#include "server/machine/store/pack/sweep.h"
 #include "server/machine/store/quotas.h"
 #include "server/machine/store/tree/tree.h"
 
@@ -58,6 +59,7 @@ struct kv_store {
     struct kv_tree fields;
     struct kv_tree lease_keys;
     struct kv_machine_history history;
+    struct kv_sweep sweep;
     struct kv_deletions deletions;
     struct kv_dropped dropped;
     struct kv_quotas quotas;
@@ -90,6 +92,7 @@ struct kv_store {
     uint64_t written_max;   /* that it may make */
     struct kv_held held;
     struct kv_arena arena; /* memory until the next command */
+    struct kv_copies copies;
     struct kv_cover cover;
     struct kv_notices notices;
 };
@@ -114,7 +117,7 @@ void *kv_store_alloc(struct kv_store *store, size_t size);
 void *
 kv_store_grow(struct kv_store *store, void *array, size_t n, size_t *capacity, size_t item_size);
 
-/* --- reading --- */
+/* --- reading: any record may be a copy (pack/copies.h), so addresses tell nothing --- */
 /* Live now, or NULL. */
 struct kv_record *kv_store_get(const struct kv_store *store, struct kv_slice key);
 /* The same outside of a command, or beside one that has paused. */
@@ -122,8 +125,6 @@ struct kv_record *kv_store_peek(const struct kv_store *store, struct kv_slice ke
 /* Live at the revision (0: now), or NULL. A read of now is a use of a key in the cache. */
 const struct kv_record *
 kv_store_get_at(struct kv_store *store, struct kv_slice key, int64_t revision);
-/* Looks at no `older` of a record with mod_revision <= revision (M11). */
-const struct kv_record *kv_record_at(const struct kv_record *newest, int64_t revision);
 /* As kv_record_at() for a command: the versions that it passes over become work with the next
  * kv_store_work(). All nodes pass over the same ones, because none is behind the oldest revision. A
  * read passes over fewer where the event log leads to the version sooner. */

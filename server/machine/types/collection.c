@@ -341,9 +341,10 @@ void kv_element_seek_before(struct kv_collection *collection,
 const struct kv_record *kv_element_next(struct kv_element_cursor *cursor, uint64_t *n_visited)
 {
     const struct kv_collection *collection = cursor->collection;
+    const size_t mark = kv_copies_mark(&collection->store->copies);
     const struct kv_record *newest;
 
-    for (;;) {
+    for (;; kv_copies_rewind(&collection->store->copies, mark)) {
         const struct kv_record *record;
 
         kv_fiber_step();

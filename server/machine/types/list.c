@@ -311,6 +311,7 @@ static int remove_large(struct kv_collection *list,
     struct kv_store *store = list->store;
     struct kv_element_cursor cursor;
     const struct kv_record *record;
+    const size_t mark = kv_copies_mark(&store->copies);
     uint64_t *positions = NULL;
     uint64_t visited = 0;
     size_t capacity = 0;
@@ -333,6 +334,7 @@ static int remove_large(struct kv_collection *list,
             positions = kv_store_grow(store, positions, n, &capacity, sizeof *positions);
             positions[n++] = position_of(record);
         }
+        kv_copies_rewind(&store->copies, mark);
     }
     for (size_t i = 0; i < n; i++) {
         remove_at(list, positions[i]);
@@ -364,7 +366,10 @@ static int walk(struct kv_machine_list_cursor *cursor, uint64_t n, struct kv_ref
     int status = 0;
 
     for (uint64_t i = 0; i < n && status == 0; i++) {
+        const size_t mark = kv_copies_mark(&store->copies);
+
         KV_ASSERT(kv_element_next(&cursor->elements, &cursor->n_visited));
+        kv_copies_rewind(&store->copies, mark);
         status = kv_store_work(store, cursor->n_visited, refusal);
         cursor->n_visited = 0;
     }

@@ -30,7 +30,7 @@ list(const struct kv_machine *machine, const Kv__KeyRange *range, int64_t revisi
          (newest = kv_tree_cursor_get(&cursor)) &&
          (!bounds.has_end || kv_slice_compare(kv_record_key(newest), bounds.end) < 0);
          kv_tree_next(&cursor)) {
-        const struct kv_record *record = kv_record_at(newest, revision);
+        const struct kv_record *record = kv_record_at(newest, revision, cursor.copies);
 
         if (record) {
             const struct kv_record **records =

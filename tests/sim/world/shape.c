@@ -22,6 +22,14 @@ void shape_machine(struct kv_machine *machine)
     machine->reclaim_per_entry = RECLAIM_PIECES;
 }
 
+void shape_packing(struct kv_machine *machine, unsigned chunk_bits)
+{
+    machine->store.sweep.is_eager = true;
+    if (machine->store.history.n_chunks == 0) {
+        machine->store.history.chunk_bits = chunk_bits;
+    }
+}
+
 void shape_defragmentation(struct kv_machine *machine)
 {
     machine->store.slabs.defrag.moves_all = true;

@@ -11,6 +11,8 @@ struct kv_machine;
 void shape_machine(struct kv_machine *machine);
 /* Its records move all the time. No answer may depend on that either. */
 void shape_defragmentation(struct kv_machine *machine);
+/* Packs after few changes. An empty event log gets chunks of 2^chunk_bits events. */
+void shape_packing(struct kv_machine *machine, unsigned chunk_bits);
 /* So many marks say where its history can end; 0: as many as ever. With few marks a new quota
  * also counts few keys an entry. Both decide the state, so all machines of a run have the same. */
 void shape_history(struct kv_machine *machine, size_t marks);

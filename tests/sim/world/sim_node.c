@@ -439,6 +439,10 @@ void sim_node_shape_machine(struct sim_node *node)
     if ((node->id + node->sim->options.seed) % 16 == 0) {
         shape_defragmentation(node->node->machine);
     }
+    if ((node->id + node->sim->options.seed) % 3 != 0) {
+        shape_packing(node->node->machine,
+                      1 + (unsigned)((node->id + node->sim->options.seed) % 7));
+    }
     shape_history(node->node->machine, node->sim->checkers.history_marks);
 }
 

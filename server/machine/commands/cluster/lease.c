@@ -223,6 +223,7 @@ int kv_run_lease_revoke(struct kv_machine *machine,
     struct kv_machine_lease *lease = NULL;
     struct kv_slice key;
     uint64_t count, left;
+    const size_t mark = kv_copies_mark(&machine->store.copies);
     int status = kv_lease_find_live(machine, id, &lease, &answer->refusal.error);
 
     if (status != 0) {
@@ -232,6 +233,7 @@ int kv_run_lease_revoke(struct kv_machine *machine,
     left = kv_page_elements(machine);
     while (left > 0 && kv_lease_keys_next(&machine->store, id, kv_slice_of(NULL, 0), &key)) {
         kv_store_delete(&machine->store, kv_record_key(kv_store_get(&machine->store, key)));
+        kv_copies_rewind(&machine->store.copies, mark);
         left--;
     }
     if (count <= kv_page_elements(machine)) {

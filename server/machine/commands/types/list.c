@@ -289,12 +289,14 @@ static int find_pivot(struct kv_collection *list,
     struct kv_machine_list_cursor cursor;
     struct kv_slice element;
     int status = kv_machine_list_seek(list, 0, &answer->refusal, &cursor);
+    const size_t mark = kv_copies_mark(&list->store->copies);
 
     for (uint64_t i = 0; status == 0 && kv_machine_list_next(&cursor, &element); i++) {
         if (kv_slice_equal(element, pivot)) {
             *ret_place = i;
             return 0;
         }
+        kv_copies_rewind(&list->store->copies, mark);
         status = kv_store_steps(list->store, cursor.n_visited, &answer->refusal);
         cursor.n_visited = 0;
     }

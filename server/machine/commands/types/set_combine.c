@@ -87,9 +87,12 @@ filter(struct members *members, ProtobufCBinaryData key, bool is_in, struct kv_a
         return status;
     }
     for (size_t i = 0; i < members->n; i++) {
+        const size_t mark = kv_copies_mark(&members->machine->store.copies);
+
         if (kv_map_find(&set, kv_slice_of_proto(members->items[i]), &value) == is_in) {
             members->items[kept++] = members->items[i];
         }
+        kv_copies_rewind(&members->machine->store.copies, mark);
     }
     members->n = kept;
     return 0;

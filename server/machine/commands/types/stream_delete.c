@@ -133,6 +133,7 @@ static int trim_each(const struct deletion *deletion, const Kv__StreamRetention 
 {
     struct kv_machine_stream *stream = deletion->stream;
     struct kv_streams_id id = KV_STREAMS_ID_MIN;
+    const size_t mark = kv_copies_mark(&deletion->machine->store.copies);
     const uint64_t length = stream->head.length;
     int status = 0;
 
@@ -145,6 +146,7 @@ static int trim_each(const struct deletion *deletion, const Kv__StreamRetention 
         } else if (may_go) {
             (void)kv_streams_delete(stream, id);
         }
+        kv_copies_rewind(&deletion->machine->store.copies, mark);
         status = take_step(deletion, 1 + deletion->n_groups);
     }
     *n = length - stream->head.length;

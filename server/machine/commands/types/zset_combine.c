@@ -243,9 +243,12 @@ static int filter(struct combination *all, size_t source, bool has)
     }
     for (size_t i = 0; i < all->n && status == 0; i++) {
         struct found *item = &all->items[i];
+        const size_t mark = kv_copies_mark(&all->machine->store.copies);
         double score;
+        const bool is_there = find_score(&zset, item->at.member, &score);
 
-        if (find_score(&zset, item->at.member, &score) != has) {
+        kv_copies_rewind(&all->machine->store.copies, mark);
+        if (is_there != has) {
             continue;
         }
         if (has) {

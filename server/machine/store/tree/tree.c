@@ -13,16 +13,15 @@
 
 /* ---------------------------------------------------------------- nodes and their memory */
 
-static struct kv_tree_node *new_node(struct kv_tree *tree, unsigned height)
+static struct kv_tree_node *new_node(struct kv_tree *tree, unsigned height, unsigned capacity)
 {
     struct kv_tree_node *node =
-        kv_slabs_alloc(tree->slabs, height == 0 ? LEAF_BYTES : sizeof *node);
+        kv_slabs_alloc(tree->slabs, height == 0 ? LEAF_BYTES(capacity) : sizeof *node);
 
+    memset(node, 0, NODE_HEAD_BYTES);
     node->born = tree->epoch;
-    node->n = 0;
-    node->skip = 0;
-    node->dead = 0;
     node->height = (uint8_t)height;
+    node->capacity = (uint8_t)capacity;
     tree->n_nodes++;
     return node;
 }
@@ -51,11 +50,12 @@ void kv_tree_free_node(struct kv_tree *tree, struct kv_tree_node *node)
             release_separator(tree, node->separators[i]);
         }
     }
-    kv_slabs_free(tree->slabs, node, kv_tree_is_leaf(node) ? LEAF_BYTES : sizeof *node);
+    kv_table_release(node->pack, tree->slabs);
+    kv_slabs_free(tree->slabs, node, kv_tree_node_bytes(node));
     tree->n_nodes--;
 }
 
-/* Copies n records or children with their prefixes; the separators are then of both. */
+/* Copies n children with their prefixes; the separators are then of both. */
 static void copy_entries(struct kv_tree_node *to,
                          unsigned to_at,
                          const struct kv_tree_node *from,
@@ -63,42 +63,55 @@ static void copy_entries(struct kv_tree_node *to,
                          unsigned n)
 {
     memmove(to->prefixes + to_at, from->prefixes + from_at, n * sizeof to->prefixes[0]);
-    if (kv_tree_is_leaf(to)) {
-        memmove(to->records + to_at, from->records + from_at, n * sizeof to->records[0]);
-        return;
-    }
     memmove(to->nodes + to_at, from->nodes + from_at, n * sizeof to->nodes[0]);
     memmove(to->separators + to_at, from->separators + from_at, n * sizeof to->separators[0]);
     memmove(to->live + to_at, from->live + from_at, n * sizeof to->live[0]);
 }
 
-/* The node itself, or a copy that may be changed. */
-static struct kv_tree_node *own(struct kv_tree *tree, struct kv_tree_node *node)
+struct kv_tree_node *
+kv_tree_copy_node(struct kv_tree *tree, const struct kv_tree_node *node, unsigned capacity)
 {
-    struct kv_tree_node *copy;
+    struct kv_tree_node *copy = new_node(tree, node->height, capacity);
 
-    if (node->born > tree->newest_pin) {
-        return node;
+    memcpy(copy, node, NODE_HEAD_BYTES);
+    copy->born = tree->epoch;
+    copy->capacity = (uint8_t)capacity;
+    if (node->pack) {
+        node->pack->references++;
     }
-    copy = new_node(tree, node->height);
-    copy->n = node->n;
-    copy->skip = node->skip;
-    copy->dead = node->dead;
-    memcpy(copy->common, node->common, sizeof copy->common);
+    if (kv_tree_is_leaf(node)) {
+        kv_leaf_copy_loose(copy, 0, node, 0, node->n);
+        return copy;
+    }
     copy_entries(copy, 0, node, 0, node->n);
-    if (!kv_tree_is_leaf(node)) {
-        for (unsigned i = 1; i < node->n; i++) {
-            node->separators[i]->references++;
-        }
+    for (unsigned i = 1; i < node->n; i++) {
+        node->separators[i]->references++;
     }
-    kv_tree_retire_node(tree, node);
     return copy;
 }
 
-void kv_tree_init(struct kv_tree *tree, struct kv_slabs *slabs)
+/* The node itself, or a copy that may be changed. A leaf gets the capacity for n_loose records. */
+static struct kv_tree_node *own(struct kv_tree *tree, struct kv_tree_node *node, unsigned n_loose)
 {
-    *tree = (struct kv_tree){.slabs = slabs, .epoch = 1, .slots = LEAF_SLOTS};
-    tree->root = new_node(tree, 0);
+    const unsigned capacity =
+        n_loose > node->capacity ? kv_leaf_capacity_for(n_loose) : node->capacity;
+    struct kv_tree_node *owned = node;
+
+    if (node->born <= tree->newest_pin) {
+        owned = kv_tree_copy_node(tree, node, capacity);
+        kv_tree_retire_node(tree, node);
+    } else if (capacity > node->capacity) {
+        owned = kv_tree_copy_node(tree, node, capacity);
+        kv_tree_free_node(tree, node);
+    }
+    owned->is_settled = false;
+    return owned;
+}
+
+void kv_tree_init(struct kv_tree *tree, struct kv_slabs *slabs, struct kv_copies *copies)
+{
+    *tree = (struct kv_tree){.slabs = slabs, .copies = copies, .epoch = 1, .slots = LEAF_SLOTS};
+    tree->root = new_node(tree, 0, LEAF_SLOTS);
 }
 
 static void free_subtree(struct kv_tree *tree, struct kv_tree_node *node)
@@ -109,7 +122,7 @@ static void free_subtree(struct kv_tree *tree, struct kv_tree_node *node)
         }
     } else {
         for (unsigned i = 0; i < node->n; i++) {
-            struct kv_record *record = node->records[i];
+            struct kv_record *record = kv_leaf_loose(node)[i];
 
             while (record) {
                 struct kv_record *older = record->older;
@@ -181,25 +194,36 @@ static void move_to_end(struct kv_tree *tree)
         for (path->depth = 0; !kv_tree_is_leaf(node); node = node->nodes[node->n - 1]) {
             KV_ASSERT(path->depth + 1 < KV_TREE_DEPTH_MAX);
             path->steps[path->depth].node = node;
-            path->steps[path->depth++].at = node->n - 1;
+            path->steps[path->depth++].at = node->n - 1u;
         }
         path->steps[path->depth++].node = node;
     }
-    path->steps[path->depth - 1].at = leaf_of(path)->n;
+    path->steps[path->depth - 1].at = kv_tree_width(leaf_of(path));
 }
 
-/* Makes every node of tree->path one that may be changed. Returns its leaf. */
-static struct kv_tree_node *own_path(struct kv_tree *tree)
+/* Returns where the tree points to the node of tree->path at this level. */
+static struct kv_tree_node **link_at(struct kv_tree *tree, unsigned level)
+{
+    const struct kv_tree_path *path = &tree->path;
+
+    return level > 0 ? &path->steps[level - 1].node->nodes[path->steps[level - 1].at] : &tree->root;
+}
+
+/* Makes every node of tree->path one that may be changed. Returns its leaf, which has the capacity
+ * for `more` loose records unless it is full. */
+static struct kv_tree_node *own_path(struct kv_tree *tree, unsigned more)
 {
     struct kv_tree_path *path = &tree->path;
-    struct kv_tree_node **link = &tree->root;
 
-    for (unsigned level = 0; tree->newest_pin != 0 && level < path->depth; level++) {
-        struct kv_tree_node *node = own(tree, *link);
+    for (unsigned level = tree->newest_pin ? 0 : path->depth - 1; level < path->depth; level++) {
+        struct kv_tree_node *node = path->steps[level].node;
+        struct kv_tree_node *owned = own(tree, node, node->n + more);
 
-        *link = path->steps[level].node = node;
-        link = kv_tree_is_leaf(node) ? NULL : &node->nodes[path->steps[level].at];
+        if (owned != node) {
+            *link_at(tree, level) = path->steps[level].node = owned;
+        }
     }
+    tree->n_changes++;
     return leaf_of(path);
 }
 
@@ -246,21 +270,21 @@ static struct kv_tree_node *split_node(struct kv_tree *tree,
                                        unsigned keep,
                                        struct separator **ret_separator)
 {
-    struct kv_tree_node *right = new_node(tree, node->height);
+    struct kv_tree_node *right = new_node(tree, node->height, node->capacity);
+    struct kv_pack_key memory;
 
-    right->n = node->n - keep;
     right->skip = node->skip;
     memcpy(right->common, node->common, sizeof right->common);
-    copy_entries(right, 0, node, keep, right->n);
     if (kv_tree_is_leaf(node)) {
-        right->dead = node->dead >> keep;
-        node->dead &= (UINT64_C(1) << keep) - 1;
-        *ret_separator = new_separator(tree, kv_record_key(right->records[0]));
+        kv_leaf_split(tree, node, keep, right);
+        *ret_separator = new_separator(tree, kv_leaf_key(right, 0, &memory));
     } else {
+        right->n = (uint8_t)(node->n - keep);
+        copy_entries(right, 0, node, keep, right->n);
         *ret_separator = right->separators[0];
         right->separators[0] = NULL;
+        node->n = (uint8_t)keep;
     }
-    node->n = keep;
     kv_tree_extend_skip(node);
     kv_tree_extend_skip(right);
     return right;
@@ -283,7 +307,7 @@ static void hang_sibling(struct kv_tree *tree,
 
         parent->live[at] = kv_tree_live_count(parent->nodes[at]);
         if (parent->n >= tree->slots) {
-            unsigned keep = at + 1 == parent->n ? parent->n - 1 : parent->n / 2;
+            unsigned keep = at + 1 == parent->n ? parent->n - 1u : parent->n / 2u;
 
             upper = split_node(tree, parent, keep, &upper_separator);
             if (at >= keep) {
@@ -300,7 +324,7 @@ static void hang_sibling(struct kv_tree *tree,
         level--;
     }
     {
-        struct kv_tree_node *root = new_node(tree, tree->root->height + 1u);
+        struct kv_tree_node *root = new_node(tree, tree->root->height + 1u, INNER_CHILDREN);
 
         insert_child(root, 0, tree->root, NULL);
         insert_child(root, 1, right, separator);
@@ -308,47 +332,32 @@ static void hang_sibling(struct kv_tree *tree,
     }
 }
 
-static void set_dead(struct kv_tree_node *leaf, unsigned at, bool is_dead)
-{
-    leaf->dead = (leaf->dead & ~(UINT64_C(1) << at)) | (uint64_t)is_dead << at;
-}
-
-static void put_into_leaf(struct kv_tree_node *leaf, unsigned at, struct kv_record *record)
-{
-    kv_tree_admit_key(leaf, kv_record_key(record));
-    copy_entries(leaf, at + 1, leaf, at, leaf->n - at);
-    leaf->prefixes[at] = kv_tree_prefix(kv_record_key(record), leaf->skip);
-    leaf->records[at] = record;
-    leaf->n++;
-    leaf->dead = (leaf->dead >> at << at << 1) | (leaf->dead & ((UINT64_C(1) << at) - 1));
-    set_dead(leaf, at, record->tombstone);
-}
-
 /* Puts a record with a new key at the place of tree->path. */
 static void insert_record(struct kv_tree *tree, struct kv_record *record)
 {
     struct kv_tree_path *path = &tree->path;
-    struct kv_tree_node *leaf = own_path(tree);
+    const unsigned width = kv_tree_width(leaf_of(path));
     const unsigned at = path->steps[path->depth - 1].at;
+    struct kv_tree_node *leaf = own_path(tree, width < tree->slots || at < width);
     struct kv_tree_node *right;
     struct separator *separator;
 
     add_live(tree, !record->tombstone);
-    if (leaf->n < tree->slots) {
-        put_into_leaf(leaf, at, record);
+    if (width < tree->slots) {
+        kv_leaf_insert(leaf, at, record);
         return;
     }
     /* Keys that come in order fill their leaves whole. */
-    if (at == leaf->n) {
-        right = new_node(tree, 0);
-        put_into_leaf(right, 0, record);
+    if (at == width) {
+        right = new_node(tree, 0, LEAF_SLOTS);
+        kv_leaf_insert(right, 0, record);
         separator = new_separator(tree, kv_record_key(record));
     } else {
-        right = split_node(tree, leaf, leaf->n / 2, &separator);
-        if (at <= leaf->n) {
-            put_into_leaf(leaf, at, record);
+        right = split_node(tree, leaf, width / 2, &separator);
+        if (at <= width / 2) {
+            kv_leaf_insert(leaf, at, record);
         } else {
-            put_into_leaf(right, at - leaf->n, record);
+            kv_leaf_insert(right, at - width / 2, record);
         }
     }
     hang_sibling(tree, path, path->depth - 1, right, separator);
@@ -365,24 +374,30 @@ struct kv_record *kv_tree_put(struct kv_tree *tree, struct kv_record *record)
         insert_record(tree, record);
         return NULL;
     }
-    leaf = own_path(tree);
     at = tree->path.steps[tree->path.depth - 1].at;
-    former = leaf->records[at];
-    leaf->records[at] = record;
-    set_dead(leaf, at, record->tombstone);
+    leaf = own_path(tree, kv_leaf_is_packed(leaf_of(&tree->path), at));
+    former = kv_leaf_replace(tree, leaf, at, record);
     add_live(tree, (int64_t)former->tombstone - (int64_t)record->tombstone);
     return former;
 }
 
 bool kv_tree_append(struct kv_tree *tree, struct kv_record *record)
 {
-    const struct kv_tree_node *leaf;
+    struct kv_tree_path *path = &tree->path;
+    struct kv_pack_key memory;
+    unsigned width;
 
     move_to_end(tree);
-    leaf = leaf_of(&tree->path);
-    if (leaf->n > 0 &&
-        kv_slice_compare(kv_record_key(leaf->records[leaf->n - 1]), kv_record_key(record)) >= 0) {
+    width = kv_tree_width(leaf_of(path));
+    if (width > 0 && kv_slice_compare(kv_leaf_key(leaf_of(path), width - 1, &memory),
+                                      kv_record_key(record)) >= 0) {
         return false;
+    }
+    if (width >= tree->slots && tree->copies && !tree->pins) {
+        struct kv_tree_node **link = link_at(tree, path->depth - 1);
+
+        (void)kv_tree_pack_at(tree, link, INT64_MAX);
+        path->steps[path->depth - 1].node = *link;
     }
     insert_record(tree, record);
     return true;
@@ -405,16 +420,17 @@ static bool merge_children(struct kv_tree *tree, struct kv_tree_node *parent, un
 {
     struct kv_tree_node *left = parent->nodes[at];
     struct kv_tree_node *right = parent->nodes[at + 1];
+    const unsigned width = kv_tree_width(left) + kv_tree_width(right);
 
-    if (left->n + right->n > tree->slots * 3 / 4) {
+    if (width > tree->slots * 3 / 4) {
         return false;
     }
-    left = parent->nodes[at] = own(tree, left);
-    right = parent->nodes[at + 1] = own(tree, right);
-    copy_entries(left, left->n, right, 0, right->n);
+    left = parent->nodes[at] = own(tree, left, width);
+    right = parent->nodes[at + 1] = own(tree, right, kv_tree_width(right));
     if (kv_tree_is_leaf(left)) {
-        left->dead |= right->dead << left->n;
+        kv_leaf_join(tree, left, right);
     } else {
+        copy_entries(left, left->n, right, 0, right->n);
         left->separators[left->n] = parent->separators[at + 1];
         left->separators[left->n]->references++;
     }
@@ -439,11 +455,11 @@ static void tidy(struct kv_tree *tree)
         struct kv_tree_node *parent = path->steps[level - 1].node;
         unsigned at = path->steps[level - 1].at;
 
-        if (node->n == 0) {
+        if (kv_tree_width(node) == 0) {
             remove_child(tree, parent, at);
             kv_tree_free_node(tree, node);
             changed = true;
-        } else if (node->n < tree->slots / 4) {
+        } else if (kv_tree_width(node) < tree->slots / 4) {
             if (at + 1 < parent->n) {
                 changed |= merge_children(tree, parent, at);
             } else if (at > 0) {
@@ -454,7 +470,7 @@ static void tidy(struct kv_tree *tree)
     while (!kv_tree_is_leaf(tree->root) && tree->root->n <= 1) {
         struct kv_tree_node *root = tree->root;
 
-        tree->root = root->n == 1 ? own(tree, root->nodes[0]) : new_node(tree, 0);
+        tree->root = root->n == 1 ? own(tree, root->nodes[0], 0) : new_node(tree, 0, LEAF_SLOTS);
         kv_tree_free_node(tree, root);
         changed = true;
     }
@@ -475,14 +491,11 @@ remove_record(struct kv_tree *tree, struct kv_slice key, const struct kv_record 
         return NULL;
     }
     at = tree->path.steps[tree->path.depth - 1].at;
-    record = leaf_of(&tree->path)->records[at];
-    if (only && record != only) {
+    leaf = leaf_of(&tree->path);
+    if (only && (kv_leaf_is_packed(leaf, at) || *kv_leaf_link(leaf, at) != only)) {
         return NULL;
     }
-    leaf = own_path(tree);
-    copy_entries(leaf, at, leaf, at + 1, leaf->n - at - 1);
-    leaf->dead = (leaf->dead & ((UINT64_C(1) << at) - 1)) | leaf->dead >> at >> 1 << at;
-    leaf->n--;
+    record = kv_leaf_remove(tree, own_path(tree, 0), at);
     add_live(tree, -(int64_t)!record->tombstone);
     tidy(tree);
     return record;
@@ -496,65 +509,4 @@ struct kv_record *kv_tree_remove(struct kv_tree *tree, struct kv_slice key)
 bool kv_tree_remove_record(struct kv_tree *tree, const struct kv_record *record)
 {
     return remove_record(tree, kv_record_key(record), record) != NULL;
-}
-
-/* ---------------------------------------------------------------- defragmentation */
-
-struct kv_record **kv_tree_link(struct kv_tree *tree, struct kv_slice key)
-{
-    struct kv_tree_path path;
-
-    KV_ASSERT(!tree->pins && !tree->retired_first);
-    return kv_tree_locate(tree, key, &path)
-               ? &leaf_of(&path)->records[path.steps[path.depth - 1].at]
-               : NULL;
-}
-
-/* Moves the nodes and separators on the way to the key's leaf. Returns the leaf. *ret_next is the
- * least key of the next leaf, or NULL. */
-static struct kv_tree_node *
-move_way(struct kv_tree *tree, struct kv_slice key, const struct separator **ret_next)
-{
-    struct kv_tree_node **link = &tree->root;
-
-    *ret_next = NULL;
-    while (!kv_tree_is_leaf(*link)) {
-        struct kv_tree_node *node = *link = kv_slabs_move(tree->slabs, *link, sizeof **link);
-        const unsigned at = kv_tree_child_position(node, key);
-        struct separator *separator = node->separators[at];
-
-        if (separator && kv_slabs_may_move(tree->slabs, separator)) {
-            KV_ASSERT(separator->references == 1);
-            node->separators[at] =
-                kv_slabs_move(tree->slabs, separator, sizeof *separator + separator->size);
-        }
-        *ret_next = at + 1 < node->n ? node->separators[at + 1] : *ret_next;
-        link = &node->nodes[at];
-    }
-    *link = kv_slabs_move(tree->slabs, *link, LEAF_BYTES);
-    return *link;
-}
-
-size_t kv_tree_move_leaf(struct kv_tree *tree, struct kv_buf *key, kv_tree_move_fn fn, void *arg)
-{
-    const struct separator *next;
-    struct kv_tree_node *leaf;
-    size_t work = 0;
-
-    KV_ASSERT(!tree->pins && !tree->retired_first);
-    kv_tree_forget_path(tree);
-    leaf =
-        move_way(tree, key->size > 0 ? kv_slice_of(key->data, key->size) : kv_slice_str(""), &next);
-    for (unsigned i = 0; i < leaf->n; i++) {
-        if (kv_slabs_may_move(tree->slabs, leaf->records[i])) {
-            work += kv_record_move_work(leaf->records[i]);
-            leaf->records[i] = fn(arg, leaf->records[i]);
-        }
-    }
-    kv_buf_clear(key);
-    /* Without memory for the key, the rest of the tree stays where it is. */
-    if (next && kv_buf_append(key, next->bytes, next->size) != 0) {
-        kv_buf_clear(key);
-    }
-    return work + leaf->n;
 }

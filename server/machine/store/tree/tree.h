@@ -5,17 +5,21 @@
  * is gone, in bounded steps. Without pins nothing is copied.
  *
  * Each subtree keeps the count of its live records (those that are no tombstones), so that count,
- * rank and n-th are O(log n). A leaf holds 8 bytes of each key and the records' pointers. */
+ * rank and n-th are O(log n). A leaf holds 8 bytes of each key and the records' pointers.
+ *
+ * A leaf may also keep records in a pack. Whatever looks at one of these gets a copy (copies.h).
+ * Whatever takes one out of the tree gets a record of its own. */
 #ifndef KV_MACHINE_TREE_H
 #define KV_MACHINE_TREE_H
 
-#include "server/machine/store/record.h"
+#include "server/machine/store/pack/copies.h"
 
 #include <stddef.h>
 
 #define KV_TREE_DEPTH_MAX \
     12u /* 64^12 keys are never reached; splits keep every level at least half full */
 
+struct kv_history_chunk;
 struct kv_tree_node;
 struct kv_tree_retired;
 
@@ -31,7 +35,8 @@ struct kv_tree_path {
 };
 
 struct kv_tree {
-    struct kv_slabs *slabs; /* memory of its nodes and records */
+    struct kv_slabs *slabs;   /* memory of its nodes and records */
+    struct kv_copies *copies; /* NULL: it is never packed */
     struct kv_tree_node *root;
     uint64_t live;       /* records that are no tombstones */
     uint64_t epoch;      /* birth of nodes made now; grows with each pin */
@@ -42,6 +47,7 @@ struct kv_tree {
     uint64_t retired_bytes;
     size_t retired_new; /* since the last kv_tree_reclaim() */
     size_t n_nodes;
+    uint64_t n_changes; /* ever; they tell when packing is due */
     unsigned slots; /* of a node: when they are full it is split; tests lower it, to 8 at least */
     /* Where the last change went, until nodes move. */
     struct kv_tree_path path;
@@ -57,14 +63,15 @@ struct kv_tree_pin {
 };
 
 /* The slabs outlive it; its records are from there. */
-void kv_tree_init(struct kv_tree *tree, struct kv_slabs *slabs);
+void kv_tree_init(struct kv_tree *tree, struct kv_slabs *slabs, struct kv_copies *copies);
 /* Frees nodes, and every record through its `older` chain. No pin may be left. */
 void kv_tree_deinit(struct kv_tree *tree);
 
 struct kv_record *kv_tree_find(const struct kv_tree *tree, struct kv_slice key); /* NULL: none */
 /* Puts the record in place of its key's; returns that, or NULL. */
 struct kv_record *kv_tree_put(struct kv_tree *tree, struct kv_record *record);
-/* Puts a record behind all others; false: its key is not behind them, and nothing was done. */
+/* Puts a record behind all others; false: its key is not behind them, and nothing was done. In a
+ * tree with `copies` it packs each leaf that gets full, so history may point to none of them. */
 bool kv_tree_append(struct kv_tree *tree, struct kv_record *record) KV_MUST_CHECK;
 /* Takes the key out; returns its record, or NULL. */
 struct kv_record *kv_tree_remove(struct kv_tree *tree, struct kv_slice key);
@@ -87,6 +94,7 @@ struct kv_tree_cursor {
         unsigned at;
     } path[KV_TREE_DEPTH_MAX];
     unsigned depth; /* 0: at the end */
+    struct kv_copies *copies;
 };
 /* To the first record with a key at or behind `key`. */
 void kv_tree_seek(const struct kv_tree *tree,
@@ -116,28 +124,30 @@ void kv_tree_prefetch_many(struct kv_tree *tree, const struct kv_slice *keys, si
 void kv_tree_cursor_prefetch(const struct kv_tree_cursor *cursor, unsigned ahead);
 
 /* While a pin is held, any one other thread may read its view: the writer changes no byte that can
- * be reached from there. */
-void kv_tree_pin(struct kv_tree *tree, struct kv_tree_pin *pin);
+ * be reached from there. The copies are the reader's. */
+void kv_tree_pin(struct kv_tree *tree, struct kv_tree_pin *pin, struct kv_copies *copies);
 void kv_tree_unpin(struct kv_tree *tree, struct kv_tree_pin *pin);
 /* These happen at once when nothing is pinned and nothing waits, otherwise in this order by
  * kv_tree_reclaim(), as soon as all pins of now are gone. */
 void kv_tree_retire_record(struct kv_tree *tree, struct kv_record *record);
 /* Frees the version that the record replaced, and forgets it. */
 void kv_tree_retire_older(struct kv_tree *tree, struct kv_record *record);
-/* malloc's. */
-void kv_tree_retire_memory(struct kv_tree *tree, void *memory, size_t size_bytes);
+void kv_tree_retire_chunk(struct kv_tree *tree, struct kv_history_chunk *chunk);
 /* Frees of what no pin can see some n pieces, more when much came since the last call. True: there
  * is more. */
 bool kv_tree_reclaim(struct kv_tree *tree, size_t n);
 
-/* For a defragmentation of the slabs, while no pin is held and nothing waits to be freed. */
-/* Returns where the tree names the key's record; NULL: it has none. */
+/* For packing and defragmentation, while no pin is held and nothing waits to be freed. */
+/* Returns where the tree names the key's record; NULL: it has none, or a packed one. */
 struct kv_record **kv_tree_link(struct kv_tree *tree, struct kv_slice key);
 /* Returns the record, or where it is after kv_record_move(). */
 typedef struct kv_record *(*kv_tree_move_fn)(void *arg, struct kv_record *record);
 /* Moves the key's leaf and the nodes above it, and offers its records to fn. Then sets the key to
  * the least one of the next leaf, or empties it after the last. Returns the work. */
 size_t kv_tree_move_leaf(struct kv_tree *tree, struct kv_buf *key, kv_tree_move_fn fn, void *arg);
+/* Packs the small records of the key's leaf that have no older version and a mod_revision before
+ * this one. Then as kv_tree_move_leaf(). */
+size_t kv_tree_pack_leaf(struct kv_tree *tree, struct kv_buf *key, int64_t before_revision);
 
 /* Asserts M1 to M5. */
 void kv_tree_check_invariants(const struct kv_tree *tree);

@@ -48,14 +48,17 @@ static unsigned position_at(uint64_t hint, unsigned height)
     return (unsigned)(hint >> POSITION_BITS * height) % (1u << POSITION_BITS);
 }
 
-/* As kv_tree_leaf_position(), but tries the position `guess` first. */
+/* As kv_leaf_search(), but tries the position `guess` first. */
 static unsigned search_leaf(const struct kv_tree_node *leaf,
                             struct kv_slice key,
                             unsigned guess,
                             bool *ret_is_there)
 {
-    *ret_is_there = guess < leaf->n && kv_slice_equal(kv_record_key(leaf->records[guess]), key);
-    return *ret_is_there ? guess : kv_tree_leaf_position(leaf, key, ret_is_there);
+    struct kv_pack_key memory;
+
+    *ret_is_there =
+        guess < kv_tree_width(leaf) && kv_slice_equal(kv_leaf_key(leaf, guess, &memory), key);
+    return *ret_is_there ? guess : kv_leaf_search(leaf, key, ret_is_there);
 }
 
 /* Walks to a leaf: by the hint, or without one by the key. */
@@ -71,7 +74,7 @@ walk(const struct kv_tree *tree, struct kv_slice key, uint64_t hint, struct kv_t
         unsigned at;
 
         if (hint != 0) {
-            at = position_at(hint, height) < node->n ? position_at(hint, height) : node->n - 1;
+            at = position_at(hint, height) < node->n ? position_at(hint, height) : node->n - 1u;
         } else {
             at = kv_tree_child_position(node, key);
         }
@@ -89,7 +92,7 @@ walk(const struct kv_tree *tree, struct kv_slice key, uint64_t hint, struct kv_t
 /* A key between two records of a leaf belongs to that leaf. */
 static bool is_between_records(const struct kv_tree_path *path, unsigned at)
 {
-    return at > 0 && at < path->steps[path->depth - 1].node->n;
+    return at > 0 && at < kv_tree_width(path->steps[path->depth - 1].node);
 }
 
 bool kv_tree_locate(const struct kv_tree *tree, struct kv_slice key, struct kv_tree_path *ret_path)
@@ -132,7 +135,7 @@ struct kv_record *kv_tree_find(const struct kv_tree *tree, struct kv_slice key)
         leaf = path.steps[path.depth - 1].node;
         at = path.steps[path.depth - 1].at;
     }
-    return is_there ? leaf->records[at] : NULL;
+    return is_there ? kv_leaf_get(leaf, at, tree->copies) : NULL;
 }
 
 /* ---------------------------------------------------------------- prefetching */
@@ -155,6 +158,7 @@ struct descent {
     uint64_t hash;
     uint64_t way;
     const struct kv_tree_node *node;
+    unsigned at;                    /* in the leaf */
     const struct kv_record *record; /* probably the key's; NULL: not known */
 };
 
@@ -173,18 +177,37 @@ static void descend(struct descent *descents, size_t n, unsigned height)
     }
 }
 
+/* Returns the key's position in a leaf with a pack. */
+static unsigned fetch_row(const struct kv_tree_node *leaf, struct kv_slice key)
+{
+    bool is_there;
+    const unsigned at = kv_leaf_search_both(leaf, key, &is_there);
+
+    if (is_there && kv_leaf_is_packed(leaf, at)) {
+        kv_table_prefetch(leaf->pack, kv_leaf_row(leaf, at));
+    }
+    return is_there ? at : LEAF_SLOTS;
+}
+
 /* A change reads the whole record for the state hash, and a get for its reply. */
 static void fetch_records(struct descent *descents, size_t n)
 {
     for (struct descent *descent = descents; descent < descents + n; descent++) {
-        const unsigned at = kv_tree_leaf_prefetch(descent->node, descent->key);
+        const struct kv_tree_node *leaf = descent->node;
 
-        descent->way = descent->way << POSITION_BITS | at;
-        descent->record = at < LEAF_SLOTS ? descent->node->records[at] : NULL;
+        descent->at = kv_tree_leaf_prefetch(leaf, descent->key);
+        descent->record = descent->at < LEAF_SLOTS ? kv_leaf_loose(leaf)[descent->at] : NULL;
+        if (leaf->pack) {
+            kv_leaf_fetch_pack(leaf);
+        }
     }
     for (struct descent *descent = descents; descent < descents + n; descent++) {
         const uint64_t size = descent->record ? kv_record_cost(descent->record) : 0;
 
+        if (descent->node->pack) {
+            descent->at = fetch_row(descent->node, descent->key);
+        }
+        descent->way = descent->way << POSITION_BITS | descent->at;
         for (uint64_t at = 128; at < size + 63 && at < RECORD_BYTES_MAX; at += 64) {
             __builtin_prefetch((const char *)descent->record + at);
         }

@@ -50,7 +50,7 @@ struct kv_slice kv_tree_separator_key(const struct separator *separator)
 /* Any key of the node: they all share its first `skip` bytes. */
 struct kv_slice kv_tree_key_in(const struct kv_tree_node *node)
 {
-    return kv_tree_is_leaf(node) ? kv_record_key(node->records[0])
+    return kv_tree_is_leaf(node) ? kv_record_key(kv_leaf_loose(node)[0])
                                  : kv_tree_separator_key(node->separators[1]);
 }
 
@@ -91,7 +91,7 @@ static void set_skip(struct kv_tree_node *node, size_t skip)
     keep_common(node, kv_tree_key_in(node), skip);
     if (kv_tree_is_leaf(node)) {
         for (unsigned i = 0; i < node->n; i++) {
-            node->prefixes[i] = kv_tree_prefix(kv_record_key(node->records[i]), skip);
+            node->prefixes[i] = kv_tree_prefix(kv_record_key(kv_leaf_loose(node)[i]), skip);
         }
     } else {
         for (unsigned i = 1; i < node->n; i++) {
@@ -104,7 +104,7 @@ static void set_skip(struct kv_tree_node *node, size_t skip)
 static size_t longest_skip(const struct kv_tree_node *node)
 {
     const struct kv_slice last = kv_tree_is_leaf(node)
-                                     ? kv_record_key(node->records[node->n - 1])
+                                     ? kv_record_key(kv_leaf_loose(node)[node->n - 1])
                                      : kv_tree_separator_key(node->separators[node->n - 1]);
 
     return kv_tree_common_length(kv_tree_key_in(node), last, UINT16_MAX);
@@ -160,8 +160,7 @@ static unsigned lower_bound(const struct kv_tree_node *node, unsigned low, uint6
 /* First record whose key is at or behind `key`; *ret_equal: it is that key. What the keys have in
  * common is looked at last, in one of the records, which are scattered in memory: a key that is
  * there was compared as a whole. */
-unsigned
-kv_tree_leaf_position(const struct kv_tree_node *leaf, struct kv_slice key, bool *ret_equal)
+unsigned kv_tree_loose_index(const struct kv_tree_node *leaf, struct kv_slice key, bool *ret_equal)
 {
     uint64_t prefix = key.size > leaf->skip ? kv_tree_prefix(key, leaf->skip) : 0;
     unsigned low = lower_bound(leaf, 0, prefix);
@@ -175,7 +174,7 @@ kv_tree_leaf_position(const struct kv_tree_node *leaf, struct kv_slice key, bool
     while (low < high) {
         unsigned middle = (low + high) / 2;
 
-        order = kv_slice_compare(kv_record_key(leaf->records[middle]), key);
+        order = kv_slice_compare(kv_record_key(kv_leaf_loose(leaf)[middle]), key);
         if (order == 0) {
             *ret_equal = true;
             return middle;
@@ -190,7 +189,7 @@ kv_tree_leaf_position(const struct kv_tree_node *leaf, struct kv_slice key, bool
     return order == 0 ? low : order < 0 ? 0 : leaf->n;
 }
 
-unsigned kv_tree_leaf_position_of(const struct kv_tree_node *leaf, struct kv_slice key)
+unsigned kv_tree_loose_index_of(const struct kv_tree_node *leaf, struct kv_slice key)
 {
     uint64_t prefix = kv_tree_prefix(key, leaf->skip);
     unsigned at = lower_bound(leaf, 0, prefix);
@@ -199,7 +198,7 @@ unsigned kv_tree_leaf_position_of(const struct kv_tree_node *leaf, struct kv_sli
     if (at + 1 == leaf->n || leaf->prefixes[at + 1] != prefix) {
         return at;
     }
-    return kv_tree_leaf_position(leaf, key, &equal);
+    return kv_tree_loose_index(leaf, key, &equal);
 }
 
 unsigned kv_tree_leaf_prefetch(const struct kv_tree_node *leaf, struct kv_slice key)
@@ -209,8 +208,8 @@ unsigned kv_tree_leaf_prefetch(const struct kv_tree_node *leaf, struct kv_slice 
     unsigned at = first;
 
     for (; at < leaf->n && at < first + TIES_FETCHED && leaf->prefixes[at] == prefix; at++) {
-        __builtin_prefetch(leaf->records[at]);
-        __builtin_prefetch((const char *)leaf->records[at] + 64);
+        __builtin_prefetch(kv_leaf_loose(leaf)[at]);
+        __builtin_prefetch((const char *)kv_leaf_loose(leaf)[at] + 64);
     }
     return at == first + 1 ? first : LEAF_SLOTS;
 }
@@ -224,7 +223,7 @@ unsigned kv_tree_child_position(const struct kv_tree_node *node, struct kv_slice
     unsigned high;
 
     if (order != 0) {
-        return order < 0 ? 0 : node->n - 1;
+        return order < 0 ? 0 : node->n - 1u;
     }
     prefix = kv_tree_prefix(key, node->skip);
     low = lower_bound(node, 1, prefix);
@@ -274,7 +273,7 @@ uint64_t kv_tree_live_count(const struct kv_tree_node *node)
     uint64_t live = 0;
 
     if (kv_tree_is_leaf(node)) {
-        live = node->n - kv_tree_dead_before(node, node->n);
+        live = kv_tree_width(node) - kv_bits_count(node->dead);
     } else {
         for (unsigned i = 0; i < node->n; i++) {
             live += node->live[i];

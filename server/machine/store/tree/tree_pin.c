@@ -4,13 +4,14 @@
 #include "common/assert.h"
 #include "common/fiber.h"
 #include "server/machine/store/memory.h"
+#include "server/machine/store/pack/chunk.h"
 #include "server/machine/store/tree/tree_internal.h"
 
 #include <stdlib.h>
 
 enum { CHUNK_ENTRIES = 340 };
 
-enum retired_kind { RETIRED_NODE, RETIRED_RECORD, RETIRED_OLDER, RETIRED_MEMORY };
+enum retired_kind { RETIRED_NODE, RETIRED_RECORD, RETIRED_OLDER, RETIRED_CHUNK };
 
 struct retired {
     void *what;
@@ -26,10 +27,11 @@ struct kv_tree_retired {
     struct retired entries[CHUNK_ENTRIES];
 };
 
-void kv_tree_pin(struct kv_tree *tree, struct kv_tree_pin *pin)
+void kv_tree_pin(struct kv_tree *tree, struct kv_tree_pin *pin, struct kv_copies *copies)
 {
     kv_tree_forget_path(tree);
     pin->view = *tree;
+    pin->view.copies = copies;
     pin->epoch = tree->epoch;
     pin->next = tree->pins;
     tree->pins = pin;
@@ -62,8 +64,8 @@ static void free_retired(struct kv_tree *tree, const struct retired *retired)
         kv_record_free(tree->slabs, record->older);
         record->older = NULL;
         return;
-    case RETIRED_MEMORY:
-        free(retired->what);
+    case RETIRED_CHUNK:
+        kv_chunk_free(retired->what, tree->slabs);
         return;
     }
 }
@@ -96,7 +98,7 @@ static void retire(struct kv_tree *tree, enum retired_kind kind, void *what, siz
 
 void kv_tree_retire_node(struct kv_tree *tree, struct kv_tree_node *node)
 {
-    retire(tree, RETIRED_NODE, node, kv_tree_is_leaf(node) ? LEAF_BYTES : sizeof *node);
+    retire(tree, RETIRED_NODE, node, kv_tree_node_bytes(node));
 }
 
 void kv_tree_retire_record(struct kv_tree *tree, struct kv_record *record)
@@ -109,9 +111,9 @@ void kv_tree_retire_older(struct kv_tree *tree, struct kv_record *record)
     retire(tree, RETIRED_OLDER, record, kv_record_cost(record->older));
 }
 
-void kv_tree_retire_memory(struct kv_tree *tree, void *memory, size_t size_bytes)
+void kv_tree_retire_chunk(struct kv_tree *tree, struct kv_history_chunk *chunk)
 {
-    retire(tree, RETIRED_MEMORY, memory, size_bytes);
+    retire(tree, RETIRED_CHUNK, chunk, kv_chunk_bytes(chunk));
 }
 
 /* Pins up to an entry's epoch see it. An entry that comes later may have a smaller one, when the

@@ -21,7 +21,8 @@ static uint64_t rank(const struct kv_tree *tree, struct kv_slice key, bool is_th
         }
         node = kv_tree_step_down(node, at);
     }
-    at = is_there ? kv_tree_leaf_position_of(node, key) : kv_tree_leaf_position(node, key, &equal);
+    at = is_there && !node->pack ? kv_tree_loose_index_of(node, key)
+                                 : kv_leaf_search(node, key, &equal);
     return before + at - kv_tree_dead_before(node, at);
 }
 
@@ -38,7 +39,6 @@ uint64_t kv_tree_rank_of(const struct kv_tree *tree, struct kv_slice key)
 struct kv_record *kv_tree_nth(const struct kv_tree *tree, uint64_t n)
 {
     const struct kv_tree_node *node = tree->root;
-    uint64_t live;
 
     while (!kv_tree_is_leaf(node)) {
         unsigned i = 0;
@@ -50,15 +50,9 @@ struct kv_record *kv_tree_nth(const struct kv_tree *tree, uint64_t n)
         }
         node = node->nodes[i];
     }
-    KV_ASSERT(n < node->n);
-    if (node->dead == 0) {
-        return node->records[n];
-    }
-    for (live = ~node->dead & ((UINT64_C(1) << node->n) - 1); n > 0; n--) {
-        live &= live - 1;
-    }
-    KV_ASSERT(live != 0);
-    return node->records[__builtin_ctzll(live)];
+    KV_ASSERT(n < kv_tree_live_count(node));
+    return kv_leaf_get(
+        node, node->dead == 0 ? (unsigned)n : kv_bits_nth(~node->dead, (unsigned)n), tree->copies);
 }
 
 /* ---------------------------------------------------------------- cursors */
@@ -68,7 +62,7 @@ static void go_down(struct kv_tree_cursor *cursor, const struct kv_tree_node *no
     for (;;) {
         KV_ASSERT(cursor->depth < KV_TREE_DEPTH_MAX);
         cursor->path[cursor->depth].node = node;
-        cursor->path[cursor->depth].at = to_last && node->n > 0 ? node->n - 1 : 0;
+        cursor->path[cursor->depth].at = to_last ? kv_tree_width(node) - 1 : 0;
         cursor->depth++;
         if (kv_tree_is_leaf(node)) {
             return;
@@ -82,7 +76,8 @@ struct kv_record *kv_tree_cursor_get(const struct kv_tree_cursor *cursor)
     if (cursor->depth == 0) {
         return NULL;
     }
-    return cursor->path[cursor->depth - 1].node->records[cursor->path[cursor->depth - 1].at];
+    return kv_leaf_get(
+        cursor->path[cursor->depth - 1].node, cursor->path[cursor->depth - 1].at, cursor->copies);
 }
 
 /* The present position is beyond its leaf: on to the next leaf, or to the end. */
@@ -124,7 +119,7 @@ void kv_tree_skip_dead(struct kv_tree_cursor *cursor, bool forward)
         const struct kv_tree_node *leaf = cursor->path[cursor->depth - 1].node;
         unsigned *at = &cursor->path[cursor->depth - 1].at;
 
-        while (kv_tree_is_dead(leaf, *at) && (forward ? *at + 1 < leaf->n : *at > 0)) {
+        while (kv_tree_is_dead(leaf, *at) && (forward ? *at + 1 < kv_tree_width(leaf) : *at > 0)) {
             *at = forward ? *at + 1 : *at - 1;
         }
         if (!kv_tree_is_dead(leaf, *at)) {
@@ -136,8 +131,8 @@ void kv_tree_skip_dead(struct kv_tree_cursor *cursor, bool forward)
 
 void kv_tree_next(struct kv_tree_cursor *cursor)
 {
-    if (cursor->depth > 0 &&
-        ++cursor->path[cursor->depth - 1].at >= cursor->path[cursor->depth - 1].node->n) {
+    if (cursor->depth > 0 && ++cursor->path[cursor->depth - 1].at >=
+                                 kv_tree_width(cursor->path[cursor->depth - 1].node)) {
         step_up(cursor, true);
     }
 }
@@ -154,8 +149,8 @@ void kv_tree_cursor_prefetch(const struct kv_tree_cursor *cursor, unsigned ahead
     const struct kv_tree_node *leaf = cursor->path[cursor->depth - 1].node;
     unsigned at = cursor->path[cursor->depth - 1].at + ahead;
 
-    if (at < leaf->n) {
-        __builtin_prefetch(leaf->records[at]);
+    if (at < kv_tree_width(leaf) && !kv_leaf_is_packed(leaf, at)) {
+        __builtin_prefetch(*kv_leaf_link(leaf, at));
     }
 }
 
@@ -167,10 +162,11 @@ seek_record(const struct kv_tree *tree, struct kv_slice key, struct kv_tree_curs
     bool equal;
 
     cursor->depth = 0;
+    cursor->copies = tree->copies;
     for (;;) {
         cursor->path[cursor->depth].node = node;
         if (kv_tree_is_leaf(node)) {
-            cursor->path[cursor->depth++].at = kv_tree_leaf_position(node, key, &equal);
+            cursor->path[cursor->depth++].at = kv_leaf_search(node, key, &equal);
             return;
         }
         cursor->path[cursor->depth].at = kv_tree_child_position(node, key);
@@ -184,7 +180,7 @@ void kv_tree_seek(const struct kv_tree *tree,
 {
     seek_record(tree, key, ret_cursor);
     if (ret_cursor->path[ret_cursor->depth - 1].at >=
-        ret_cursor->path[ret_cursor->depth - 1].node->n) {
+        kv_tree_width(ret_cursor->path[ret_cursor->depth - 1].node)) {
         step_up(ret_cursor, true);
     }
 }
@@ -192,7 +188,8 @@ void kv_tree_seek(const struct kv_tree *tree,
 void kv_tree_seek_first(const struct kv_tree *tree, struct kv_tree_cursor *ret_cursor)
 {
     ret_cursor->depth = 0;
-    if (tree->root->n > 0) {
+    ret_cursor->copies = tree->copies;
+    if (kv_tree_width(tree->root) > 0) {
         go_down(ret_cursor, tree->root, false);
     }
 }
@@ -208,12 +205,36 @@ void kv_tree_seek_before(const struct kv_tree *tree,
         return;
     }
     ret_cursor->depth = 0;
-    if (tree->root->n > 0) {
+    ret_cursor->copies = tree->copies;
+    if (kv_tree_width(tree->root) > 0) {
         go_down(ret_cursor, tree->root, true);
     }
 }
 
 /* ---------------------------------------------------------------- checks */
+
+static void check_leaf(const struct kv_tree_node *leaf)
+{
+    const unsigned width = kv_tree_width(leaf);
+    struct kv_pack_key memory[2];
+    struct kv_slice before = {0};
+
+    KV_ASSERT(leaf->n <= leaf->capacity && (leaf->packed | leaf->dead) >> width == 0);
+    KV_ASSERT(kv_bits_count(leaf->packed) == leaf->n_packed && !(leaf->packed & leaf->dead));
+    KV_ASSERT(kv_bits_count(leaf->rows) == leaf->n_packed && !leaf->pack == !leaf->n_packed);
+    for (unsigned at = 0, i = 0; at < width; at++) {
+        const struct kv_slice key = kv_leaf_key(leaf, at, &memory[at % 2]);
+
+        KV_ASSERT(at == 0 || kv_slice_compare(before, key) < 0);
+        before = key;
+        if (!kv_leaf_is_packed(leaf, at)) {
+            KV_ASSERT(kv_tree_is_dead(leaf, at) == kv_leaf_loose(leaf)[i]->tombstone);
+            KV_ASSERT(leaf->prefixes[i] == kv_tree_prefix(key, leaf->skip));
+            KV_ASSERT(kv_tree_common_length(kv_tree_key_in(leaf), key, UINT16_MAX) >= leaf->skip);
+            i++;
+        }
+    }
+}
 
 static unsigned check_node(const struct kv_tree_node *node,
                            struct kv_slice low,
@@ -224,19 +245,15 @@ static unsigned check_node(const struct kv_tree_node *node,
 {
     unsigned depth = 0;
 
-    KV_ASSERT(is_root || node->n > 0);
+    KV_ASSERT(is_root || kv_tree_width(node) > 0);
     KV_ASSERT(kv_tree_has_common(node));
     if (kv_tree_is_leaf(node)) {
-        for (unsigned i = 0; i < node->n; i++) {
-            struct kv_slice key = kv_record_key(node->records[i]);
+        struct kv_pack_key memory;
 
-            KV_ASSERT(kv_tree_is_dead(node, i) == node->records[i]->tombstone);
-            KV_ASSERT(node->prefixes[i] == kv_tree_prefix(key, node->skip));
-            KV_ASSERT(kv_tree_common_length(kv_tree_key_in(node), key, UINT16_MAX) >= node->skip);
-            KV_ASSERT(i == 0 || kv_slice_compare(kv_record_key(node->records[i - 1]), key) < 0);
-            KV_ASSERT(!has_low || kv_slice_compare(low, key) <= 0);
-            KV_ASSERT(!has_high || kv_slice_compare(key, high) < 0);
-        }
+        check_leaf(node);
+        KV_ASSERT(!has_low || kv_slice_compare(low, kv_leaf_key(node, 0, &memory)) <= 0);
+        KV_ASSERT(!has_high ||
+                  kv_slice_compare(kv_leaf_key(node, kv_tree_width(node) - 1, &memory), high) < 0);
         return 1;
     }
     for (unsigned i = 0; i < node->n; i++) {

@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-enum { DEFRAG_WORK = 1500 };
+enum { DEFRAG_WORK = 1500, PACK_WORK_MAX = 8000 };
 
 /* What the machine answers borrows its memory: a copy by way of the wire. */
 static void capture(void *arg, Kv__Reply *reply)
@@ -41,6 +41,7 @@ void machine_rig_open(struct machine_rig *rig, uint64_t seed)
                                 .version = KV_MACHINE_VERSION,
                                 .checks = true};
     assert_int_equal(kv_machine_open(&rig->machine), 0);
+    rig->machine->store.history.chunk_bits = 1 + (unsigned)((seed + 3) % 6);
 }
 
 static void assert_same_reply(const Kv__Reply *a, const Kv__Reply *b)
@@ -85,6 +86,17 @@ uint64_t machine_rig_random(struct machine_rig *rig, uint64_t below)
     return kv_test_random_below(&rig->random_state, below);
 }
 
+/* Draws nothing from the test's own random numbers. */
+static void pack_by_chance(struct machine_rig *rig)
+{
+    uint64_t state = kv_test_random_start(rig->random_state + rig->log_index);
+
+    rig->machine->store.sweep.is_eager = true;
+    if (kv_test_random_below(&state, 3) > 0) {
+        (void)kv_machine_pack(rig->machine, kv_test_random_below(&state, PACK_WORK_MAX));
+    }
+}
+
 static void apply(struct machine_rig *rig, Kv__Request *request, Kv__Reply **ret_reply)
 {
     rig->log_index++;
@@ -95,6 +107,7 @@ static void apply(struct machine_rig *rig, Kv__Request *request, Kv__Reply **ret
         kv_machine_execute(rig->machine, request, capture, ret_reply);
     }
     kv_machine_end(rig->machine);
+    pack_by_chance(rig);
     /* Records move between any two entries, in walks that span several. */
     rig->machine->store.slabs.defrag.moves_all = true;
     (void)kv_machine_defragment(rig->machine, DEFRAG_WORK);

@@ -145,9 +145,9 @@ static void a_view_is_opened_or_not(void **state)
     struct kv_buf bytes;
 
     (void)state;
-    /* The view, its marks; copies of sessions and waiters. */
-    assert_int_equal(open_views(&malloc_fails), 2);
-    assert_int_equal(open_views(&realloc_fails), 2);
+    /* The view, its marks; copies of sessions and waiters; one each for copies of records. */
+    assert_int_equal(open_views(&malloc_fails), 3);
+    assert_int_equal(open_views(&realloc_fails), 3);
     read_all(&bytes);
     assert_int_equal(bytes.size, golden.size);
     assert_memory_equal(bytes.data, golden.data, golden.size);

@@ -1,5 +1,5 @@
 /* The counted tree against a sorted array: puts and removals at random and in order, with
- * prefetches, and with pins whose views must not change. KV_SEED replays one run. */
+ * prefetches and packing, and with pins whose views must not change. KV_SEED replays one run. */
 #include "server/machine/store/tree/tree.h"
 
 #include "tests/support/c/rnd.h"
@@ -23,6 +23,7 @@ struct model {
 };
 
 static struct kv_slabs slabs;
+static struct kv_copies copies;
 static struct kv_tree tree;
 static struct model model;
 
@@ -65,6 +66,14 @@ static void put(unsigned number, int64_t revision, bool tombstone)
     model.records[number] = tombstone ? -revision : revision;
 }
 
+static void assert_same(const struct kv_record *a, const struct kv_record *b)
+{
+    assert_true(!a == !b);
+    if (a) {
+        assert_memory_equal(a, b, kv_record_size(a));
+    }
+}
+
 static void take(unsigned number)
 {
     char text[24];
@@ -74,10 +83,12 @@ static void take(unsigned number)
     assert_true((record != NULL) == (model.records[number] != 0));
     assert_false(kv_tree_remove_record(&tree, other));
     kv_record_free(&slabs, other);
-    if (record && number % 2 == 0) {
+    if (record && record->tombstone && number % 2 == 0) {
         assert_true(kv_tree_remove_record(&tree, record));
     } else {
-        assert_ptr_equal(kv_tree_remove(&tree, key_of(number, text)), record);
+        other = kv_tree_remove(&tree, key_of(number, text));
+        assert_same(other, record);
+        record = other;
     }
     assert_null(kv_tree_find(&tree, key_of(number, text)));
     if (record) {
@@ -104,7 +115,7 @@ static void check_view(const struct kv_tree *view, const struct model *expected)
             continue;
         }
         assert_non_null(record);
-        assert_ptr_equal(record, kv_tree_cursor_get(&cursor));
+        assert_same(record, kv_tree_cursor_get(&cursor));
         assert_int_equal(record->mod_revision, llabs(revision));
         kv_tree_next(&cursor);
         if (i % 97 == 0) {
@@ -113,7 +124,7 @@ static void check_view(const struct kv_tree *view, const struct model *expected)
         }
         if (revision > 0) {
             if (i % 89 == 0) {
-                assert_ptr_equal(kv_tree_nth(view, live), record);
+                assert_same(kv_tree_nth(view, live), record);
             }
             live++;
         }
@@ -204,12 +215,40 @@ static void prefetch(unsigned number)
     kv_tree_prefetch_many(&tree, keys, n);
 }
 
+/* Packs the older records of some leaves. */
+static void pack(int step)
+{
+    char text[24];
+    const struct kv_slice from = key_of((unsigned)rnd(KEYS), text);
+    struct kv_buf key;
+
+    while (kv_tree_reclaim(&tree, KEYS)) {
+    }
+    kv_buf_init(&key, sizeof text);
+    assert_int_equal(kv_buf_append(&key, from.data, from.size), 0);
+    for (uint64_t n = rnd(100); n > 0; n--) {
+        (void)kv_tree_pack_leaf(&tree, &key, step - (int64_t)rnd(500));
+    }
+    kv_buf_deinit(&key);
+}
+
+static void end_pins(void)
+{
+    for (int i = 0; i < PINS; i++) {
+        if (pins[i].used) {
+            check_view(&pins[i].pin.view, &pins[i].model);
+            kv_tree_unpin(&tree, &pins[i].pin);
+            pins[i].used = false;
+        }
+    }
+}
+
 static void toggle_pin(void)
 {
     struct pinned *pinned = &pins[rnd(PINS)];
 
     if (!pinned->used) {
-        kv_tree_pin(&tree, &pinned->pin);
+        kv_tree_pin(&tree, &pinned->pin, &copies);
         pinned->model = model;
         pinned->used = true;
         return;
@@ -226,7 +265,7 @@ static void run(uint64_t seed)
     rnd_seed(seed);
     memset(&model, 0, sizeof model);
     kv_slabs_init(&slabs);
-    kv_tree_init(&tree, &slabs);
+    kv_tree_init(&tree, &slabs, &copies);
     if (seed % 12 >= 6) {
         tree.slots = 8;
     }
@@ -250,6 +289,11 @@ static void run(uint64_t seed)
         if (seed % 4 == 0 && rnd(500) == 0) {
             bury(step);
         }
+        if (seed % 5 != 0 && rnd(tree.pins ? 2000 : 200) == 0) {
+            end_pins();
+            pack(step);
+        }
+        kv_copies_reset(&copies);
         if (step % 50 == 0) {
             check_skipping();
         }
@@ -258,19 +302,14 @@ static void run(uint64_t seed)
             check_backwards();
         }
     }
-    for (int i = 0; i < PINS; i++) {
-        if (pins[i].used) {
-            check_view(&pins[i].pin.view, &pins[i].model);
-            kv_tree_unpin(&tree, &pins[i].pin);
-            pins[i].used = false;
-        }
-    }
+    end_pins();
     /* Down to nothing, so that every merge is met. */
     for (unsigned i = 0; i < KEYS; i++) {
         take(seed % 2 ? order[i] : (unsigned)(i * 7919 % KEYS));
     }
     check_view(&tree, &model);
     kv_tree_deinit(&tree);
+    kv_copies_deinit(&copies);
     kv_slabs_deinit(&slabs);
 }
 
@@ -292,7 +331,7 @@ static void keys_in_order_are_appended(void **state)
         rnd_seed(seed);
         memset(&model, 0, sizeof model);
         kv_slabs_init(&slabs);
-        kv_tree_init(&tree, &slabs);
+        kv_tree_init(&tree, &slabs, &copies);
         for (unsigned i = 0; i < KEYS; i++) {
             char text[24];
             struct kv_record *record = kv_record_new(&slabs, key_of(order[i], text), 0);
@@ -312,6 +351,7 @@ static void keys_in_order_are_appended(void **state)
         }
         check_view(&tree, &model);
         kv_tree_deinit(&tree);
+        kv_copies_deinit(&copies);
         kv_slabs_deinit(&slabs);
     }
 }

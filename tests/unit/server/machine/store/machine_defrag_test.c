@@ -104,7 +104,7 @@ static void nothing_moves_while_a_view_is_open(void **state)
     struct kv_tree_pin pin;
 
     (void)state;
-    kv_tree_pin(&machine->store.tree, &pin);
+    kv_tree_pin(&machine->store.tree, &pin, NULL);
     defragment(machine);
     assert_in_range(memory_of(machine).slack_bytes + KV_BLOCK_BYTES, slack_bytes, UINT64_MAX);
     kv_tree_unpin(&machine->store.tree, &pin);
