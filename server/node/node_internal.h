@@ -184,6 +184,10 @@ struct kv_node_memory {
     uint64_t again_ms;          /* another one is proposed no earlier, unless that one is applied */
     uint64_t pin_room_bytes;    /* of the store's share: left free for what a snapshot keeps */
     uint64_t pin_room_until_ms; /* then it is halved, unless it is needed before */
+    int64_t overhead_bytes;     /* of the store beyond what is counted, at the last turn */
+    uint64_t unpacked_bytes;    /* by which that has grown under views, which stop packing */
+    uint64_t unpacked_until_ms; /* then packing has had its time */
+    uint64_t slowed_until_ns;   /* the leader proposes no writes before */
     int64_t aged_revision;      /* up to it, history is past its age and was looked at */
     bool must_drop_state;       /* for a snapshot, as soon as no view is open */
     bool has_no_state;          /* the machine is a stand-in, until a snapshot is installed */
@@ -469,6 +473,8 @@ void kv_node_history_turn(struct kv_node *node);
 bool kv_node_is_making_room(void *arg);
 /* Tells whether views must end, because the node needs the memory that they keep. */
 bool kv_node_must_end_views(const struct kv_node *node);
+/* Leader: delays the next writes by these, while views take the store beyond its share. */
+void kv_node_slow_for_views(struct kv_node *node, uint64_t elements);
 /* Notes that a snapshot was given up when it kept so much, so that the next one has more room. */
 void kv_node_widen_pin_room(struct kv_node *node, uint64_t pinned_bytes);
 /* Ends an op that needs the state, while the node has none. */

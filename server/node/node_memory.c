@@ -2,15 +2,25 @@
  * but through the log. */
 #include "common/budget.h"
 #include "common/log.h"
+#include "common/math/min_max.h"
 #include "server/machine/memory.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
 
+static uint64_t less(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
 /* ---------------------------------------------------------------- room for what views keep */
 
 /* Longer than the time between two snapshots under such a load. */
 enum { PIN_ROOM_MS = 60000 };
+/* Packing catches up within this time after a view. */
+enum { UNPACKED_MS = 10000 };
+/* A write under a view may copy a leaf. At this pace a snapshot ends before most are copied. */
+enum { SLOWED_ELEMENT_NS = 50000, SLOWED_NS_MAX = 100000000 };
 
 /* Views may keep so much beyond the store's share. */
 static uint64_t pin_bytes_spared(void)
@@ -18,16 +28,49 @@ static uint64_t pin_bytes_spared(void)
     return kv_budget_bound(KV_PIN_BYTES_MAX, KV_BUDGET_BUFFER_SHARE);
 }
 
-bool kv_node_must_end_views(const struct kv_node *node)
+static bool views_exceed_share(const struct kv_node *node)
 {
     struct kv_machine_memory memory;
 
-    if (node->memory.must_drop_state || !kv_budget_is_tight()) {
-        return node->memory.must_drop_state;
-    }
     kv_machine_memory_get(node->machine, &memory);
-    return memory.pinned_bytes > pin_bytes_spared() &&
-           memory.bytes > kv_budget_store_share() + pin_bytes_spared();
+    return memory.pinned_bytes + node->memory.unpacked_bytes > pin_bytes_spared() &&
+           less(memory.bytes, pin_bytes_spared()) > kv_budget_store_share();
+}
+
+bool kv_node_must_end_views(const struct kv_node *node)
+{
+    return node->memory.must_drop_state || (kv_budget_is_tight() && views_exceed_share(node));
+}
+
+void kv_node_slow_for_views(struct kv_node *node, uint64_t elements)
+{
+    if (node->n_views > 0 && views_exceed_share(node)) {
+        const uint64_t now_ns = kv_node_now_ns(node);
+        const uint64_t until_ns =
+            kv_max_u64(node->memory.slowed_until_ns, now_ns) + elements * SLOWED_ELEMENT_NS;
+
+        node->memory.slowed_until_ns = kv_min_u64(until_ns, now_ns + SLOWED_NS_MAX);
+    }
+}
+
+/* What is written under a view stays unpacked until that ends. Like pinned memory it passes, so it
+ * is no reason to refuse writes or to evict. */
+static void note_unpacked(struct kv_node *node, const struct kv_machine_memory *store)
+{
+    struct kv_node_memory *memory = &node->memory;
+    const int64_t overhead =
+        (int64_t)(store->bytes - store->pinned_bytes - store->slack_bytes - store->counted_bytes);
+    const int64_t unpacked = (int64_t)memory->unpacked_bytes + overhead - memory->overhead_bytes;
+
+    memory->overhead_bytes = overhead;
+    if (node->n_views > 0) {
+        memory->unpacked_until_ms = kv_node_now_ns(node) / 1000000 + UNPACKED_MS;
+    } else if (memory->unpacked_bytes == 0 || kv_budget_is_tight() ||
+               kv_node_now_ns(node) / 1000000 >= memory->unpacked_until_ms) {
+        memory->unpacked_bytes = 0;
+        return;
+    }
+    memory->unpacked_bytes = unpacked > 0 ? (uint64_t)unpacked : 0;
 }
 
 void kv_node_widen_pin_room(struct kv_node *node, uint64_t pinned_bytes)
@@ -67,7 +110,9 @@ static uint64_t data_room_of(const struct kv_node *node,
                              uint64_t data_limit)
 {
     const uint64_t share = kv_budget_store_share() - node->memory.pin_room_bytes;
-    const uint64_t bytes = memory->bytes - memory->pinned_bytes - memory->excess_slack_bytes;
+    const uint64_t bytes =
+        less(memory->bytes,
+             memory->pinned_bytes + memory->excess_slack_bytes + node->memory.unpacked_bytes);
     uint64_t room;
 
     if (kv_budget_limit() == 0) {
@@ -78,6 +123,9 @@ static uint64_t data_room_of(const struct kv_node *node,
     } else {
         room = (uint64_t)((double)memory->counted_bytes * (double)share / (double)bytes);
     }
+    /* Data that packs well may be overwritten with data that does not, and that is never refused.
+     */
+    room = room < share ? room : share;
     room = room > KV_DATA_ROOM_BYTES_MIN ? room : KV_DATA_ROOM_BYTES_MIN;
     room = room < KV_DATA_BYTES_MAX ? room : KV_DATA_BYTES_MAX;
     return data_limit != 0 && room >= data_limit ? 0 : room;
@@ -253,6 +301,7 @@ bool kv_node_memory_turn(struct kv_node *node)
         node->again = true;
         kv_node_spent(node, "reclaim");
     }
+    note_unpacked(node, &memory);
     narrow_pin_room_if_unused(node, memory.pinned_bytes);
     drop_state_if_due(node, memory.bytes);
     return !node->dead;
@@ -260,24 +309,24 @@ bool kv_node_memory_turn(struct kv_node *node)
 
 /* ---------------------------------------------------------------- the report */
 
-static uint64_t less(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *ret_report)
 {
     const uint64_t loading = kv_budget_charged(KV_BUDGET_LOADING);
     struct kv_machine_memory store;
+    uint64_t content, history;
 
     kv_machine_memory_get(node->machine, &store);
+    content = less(store.bytes, store.script_bytes + store.slack_bytes + store.pinned_bytes);
+    history = store.history_bytes;
+    /* Packed, both can take less than is counted. They lie in the same slabs. */
+    if (content < store.counted_bytes) {
+        history = (uint64_t)((double)history * (double)content / (double)store.counted_bytes);
+    }
     *ret_report = (struct kv_memory_report){
         kv_budget_limit(),
         kv_budget_resident(),
-        {{"data",
-          less(store.bytes,
-               store.history_bytes + store.script_bytes + store.slack_bytes + store.pinned_bytes)},
-         {"history", store.history_bytes},
+        {{"data", less(content, history)},
+         {"history", history},
          {"scripts", store.script_bytes},
          {"slack", store.slack_bytes},
          {"pinned", store.pinned_bytes},

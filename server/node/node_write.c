@@ -31,6 +31,7 @@ struct batch {
     uint32_t n_renewals;
     uint32_t n_queued;
     size_t bytes;
+    uint64_t elements; /* of the queued writes, at least one for each */
 };
 
 static uint32_t size_of_batch(const struct batch *batch)
@@ -65,6 +66,7 @@ static void choose_batch(struct kv_node *node, enum kv_op_state from, struct bat
             break;
         }
         batch.bytes += more;
+        batch.elements += op->elements > 0 ? op->elements : 1;
         batch.n_queued++;
     }
     batch.bytes += renewal_bytes + (size_t)batch.n_renewals * REQUEST_OVERHEAD_BYTES;
@@ -145,6 +147,7 @@ static bool propose_entry(struct kv_node *node,
         return false;
     }
     proposal->proposed_ms = kv_node_now_ns(node) / 1000000;
+    kv_node_slow_for_views(node, batch->elements);
     fill_proposal(node, batch, proposal);
     node->proposals[(node->proposals_first + node->n_proposals++) % KV_PROPOSALS_MAX] = *proposal;
     node->entries_proposed++;
@@ -279,13 +282,25 @@ static bool is_paced(struct kv_node *node, const struct batch *batch)
     return true;
 }
 
+static bool is_slowed(struct kv_node *node, const struct batch *batch)
+{
+    const uint64_t due_ms = node->memory.slowed_until_ns / 1000000;
+
+    if (node->n_views == 0 || batch->n_renewals > 0 || due_ms <= kv_node_now_ns(node) / 1000000) {
+        return false;
+    }
+    node->paced_until_ms = due_ms;
+    return true;
+}
+
 /* False when nothing more can be proposed now. */
 static bool propose_some(struct kv_node *node, enum kv_op_state from)
 {
     struct batch batch;
 
     choose_batch(node, from, &batch);
-    return size_of_batch(&batch) > 0 && !is_paced(node, &batch) && propose_batch(node, &batch);
+    return size_of_batch(&batch) > 0 && !is_slowed(node, &batch) && !is_paced(node, &batch) &&
+           propose_batch(node, &batch);
 }
 
 void kv_node_queue_write(struct kv_node *node, struct kv_op *op)
