@@ -6,6 +6,7 @@
 #include "server/machine/commands/command.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/deadlines.h"
+#include "server/machine/store/pack/weight.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/packed.h"
 #include "server/machine/types/stream.h"
@@ -132,7 +133,7 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
 {
     struct kv_tree_cursor cursor;
     const size_t mark = kv_copies_mark(&machine->store.copies);
-    uint64_t data_bytes = 0;
+    uint64_t data_bytes = 0, weight = 0;
     uint64_t members = 0;
     uint64_t hash = 0;
     uint64_t n_due = 0, n_leased = 0;
@@ -161,6 +162,7 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
         }
         check_life(machine, record, &n_due, &n_leased);
         data_bytes += kv_record_data_bytes(record);
+        weight += kv_weight_of(record);
         hash += kv_record_hash(record);
         if (record->is_large) {
             members += check_large(machine, record);
@@ -175,6 +177,7 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
     KV_ASSERT(n_due == kv_tree_count(&machine->store.deadlines));
     KV_ASSERT(n_leased == kv_tree_count(&machine->store.lease_keys));
     KV_ASSERT(data_bytes == machine->store.data_bytes);
+    KV_ASSERT(weight == machine->store.weight);
     KV_ASSERT(hash == machine->store.state_hash);
     /* C3: the index holds each live member once; what ended and waits to be freed is in it, too. */
     KV_ASSERT(kv_tree_count(&machine->store.scores) >= members);

@@ -61,20 +61,21 @@ def test_a_cache_lives_when_its_values_change_size(tmp_path):
 def test_keys_of_a_full_store_are_answered_or_refused(node):
     with node.redis() as client:
         n, refusal = fill(client, lambda i: (
-            "MSET", *(word for k in range(1000) for word in (f"{i}:{k}", ""))))
+            "MSET", *(word for k in range(1000) for word in (f"{i}:{k}", "v" * 64))))
         assert refusal.startswith(b"-OOM") and n > 500
         assert client.call("KEYS", "*").startswith((b"*%d\r\n" % (1000 * n), b"-ERR"))
         assert client.call("KEYS", "7:99?").startswith(b"*10\r\n")
 
 
 def test_the_store_is_full_by_what_it_really_takes(tmp_path):
-    """A sorted set takes twice what the data limit counts, and this limit is far too high."""
+    """The data limit does not count the index of expiring fields, and it is far too high."""
     options = ["--max-data-bytes=1TiB"]
     with capped.Cluster(tmp_path, 256 * MIB, nodes=1, options=options) as cluster:
         node = cluster.nodes[1]
         with node.redis() as client:
             n, refusal = fill(client, lambda i: (
-                "ZADD", f"z{i // 50}", *(word for k in range(1000) for word in (k, f"{i}:{k}"))))
+                "HSETEX", f"z{i // 50}", "EX", 86400, "FIELDS", 200,
+                *(word for _ in range(200) for word in (os.urandom(400), ""))))
             assert refusal.startswith(b"-OOM") and n > 200
             status = node.ask_status()
             assert 0 < status.data_room_bytes < 48 * MIB and status.data_limit_bytes == 1 << 40

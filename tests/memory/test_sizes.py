@@ -2,13 +2,16 @@
 
 import os
 import pathlib
+import random
 import re
 
 import pytest
 
+import capped
+import datasets
 import kvcluster
 from ended import SANITIZE
-from kvcluster import MIB, STEADY_LEADER, WITH_REDIS, kv, wait_until
+from kvcluster import HOST, MIB, STEADY_LEADER, WITH_REDIS, kv, wait_until
 from resp import ask
 
 pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
@@ -20,14 +23,14 @@ def own_bytes(node):
     return int(re.search(r"RssAnon:\s+(\d+)", text)[1]) << 10
 
 
-def set_history_age(node, ms):
-    assert node.call(config_set=kv.ConfigSet(name="history-age", value=ms)).code == kv.OK
+def configure(node, name, value):
+    assert node.call(config_set=kv.ConfigSet(name=name, value=value)).code == kv.OK
 
 
 def test_idle_nodes_give_back_all_but_their_data(tmp_path):
     options = [WITH_REDIS, STEADY_LEADER, "--net-threads=2"]
     with kvcluster.Cluster(tmp_path, options=options) as cluster:
-        set_history_age(cluster.leader(), 1000)
+        configure(cluster.leader(), "history-age", 1000)
         empty = {node: own_bytes(node) for node in cluster.nodes.values()}
         with cluster.followers()[0].redis() as client:
             large = [f"large:{i}" for i in range(12)]
@@ -45,3 +48,46 @@ def test_idle_nodes_give_back_all_but_their_data(tmp_path):
                 wait_until(lambda: own_bytes(node) - empty[node] < 4000 * 1100 + 3 * MIB,
                            "the node has shrunk")
             assert client.call("GET", 1) == b"$1000\r\n%b\r\n" % writes[13][2]
+
+
+@pytest.mark.parametrize("row", datasets.ROWS.values(), ids=datasets.ROWS)
+def test_the_data_limit_counts_about_the_packed_memory_of_random_data(tmp_path, row):
+    def has_settled_close():
+        """On its way down, the memory could pass a count that is too high."""
+        metrics = node.metrics()
+        ratios.append(metrics["kvd_used_bytes"] / metrics['kvd_memory_bytes{part="data"}'])
+        return ratios.count(ratios[-1]) >= 10 and 0.85 < ratios[-1] < 1.15
+
+    ratios = []
+    with kvcluster.Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as cluster:
+        node = cluster.nodes[1]
+        configure(node, "history-bytes", 0)
+        packed = datasets.commands(row, datasets.Random(), row.items // 20)
+        assert datasets.send((HOST, node.ports["redis"]), packed) == []
+        wait_until(has_settled_close, "the sizes agree")
+
+
+def write_small_keys(node, number, make_value):
+    """Writes 10,000 keys, which the number decides. Returns whether all were taken."""
+    names = random.Random(number)
+    with node.redis() as client:
+        answers = ask(client, [
+            ("MSET", *(word for _ in range(500) for word in (names.randbytes(16), make_value(96))))
+            for _ in range(20)])
+    assert all(answer.startswith((b"+OK", b"-OOM")) for answer in answers), answers
+    return set(answers) == {b"+OK\r\n"}
+
+
+def test_a_capped_node_holds_packed_keys_when_they_are_overwritten_and_restarted(tmp_path):
+    """Unpacked, 380,000 of these keys fill the store's share. Only the first values compress."""
+    with capped.Cluster(tmp_path, 256 * MIB, nodes=1, options=["--max-data-bytes=1TiB"]) as cluster:
+        node = cluster.nodes[1]
+        n = next(n for n in range(100) if not write_small_keys(node, n, bytes))
+        assert n >= 48
+        assert all(write_small_keys(node, number, os.urandom) for number in range(n))
+        keys = node.ask_status().keys
+        assert node.peak_bytes() <= 256 * MIB
+        node.kill()
+        node.start()
+        cluster.wait_serving()
+        assert node.ask_status().keys == keys

@@ -13,7 +13,7 @@ extern "C" {
  * with KV_QUOTA. */
 struct kv_quota_limits {
     uint64_t keys;
-    uint64_t bytes; /* as the setting data-limit counts them, without history */
+    uint64_t bytes; /* the sum of the keys' sizes with their overhead, without history */
     uint64_t leased_keys;
     uint64_t requests_per_s; /* on each node by itself; libkv waits when it is exceeded */
 };

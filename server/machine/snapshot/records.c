@@ -2,6 +2,7 @@
  * as its command made it, so that costs, versions, sums and hashes are computed anew. */
 #include "server/machine/snapshot/load_internal.h"
 #include "server/machine/store/deadlines.h"
+#include "server/machine/store/pack/weight.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/collection.h"
 #include "server/machine/types/limiter.h"
@@ -311,6 +312,7 @@ int kv_loader_base(struct kv_machine_loader *loader,
     kv_deadlines_add(&machine->store, record);
     kv_quotas_note(&machine->store.quotas, record, 1);
     machine->store.data_bytes += kv_record_data_bytes(record);
+    machine->store.weight += kv_weight_of(record);
     machine->store.state_hash += kv_record_hash(record);
     loader->read.base++;
     return record->is_large ? expect_elements(loader, record, ret_error) : 0;

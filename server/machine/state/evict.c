@@ -19,7 +19,7 @@ enum {
 /* What to evict. */
 struct demand {
     struct kv_cache_scope scope; /* the cache, or its part below a quota */
-    bool counts_keys;            /* the amount is a number of keys, not of bytes */
+    enum { DATA_LIMIT_BYTES, QUOTA_BYTES, QUOTA_KEYS } unit;
     uint64_t amount;
 };
 
@@ -110,11 +110,14 @@ static size_t take_sample(const struct kv_machine *machine,
                     : (sample->n + KV_EVICT_SAMPLES_PER_KEY - 1) / KV_EVICT_SAMPLES_PER_KEY;
 }
 
-static void evict_key(struct kv_store *store, const struct candidate *victim, struct demand *demand)
+static void
+evict_key(struct kv_machine *machine, const struct candidate *victim, struct demand *demand)
 {
     const struct kv_record *record = victim->record;
-    const uint64_t bytes = kv_cache_key_bytes(record);
-    const uint64_t freed = demand->counts_keys ? 1 : bytes;
+    const uint64_t freed = demand->unit == QUOTA_KEYS    ? 1
+                           : demand->unit == QUOTA_BYTES ? kv_cache_key_bytes(record)
+                                                         : kv_machine_key_bytes(machine, record);
+    struct kv_store *store = &machine->store;
     const bool is_checked = store->cover.is_checked;
 
     /* The command that needs the room needs no right to the key. */
@@ -146,7 +149,7 @@ static bool evict(struct kv_machine *machine, struct demand demand)
                candidates[i].record->mod_revision <= store->revision;
              i++) {
             kv_changes_name_rest(machine);
-            evict_key(store, &candidates[i], &demand);
+            evict_key(machine, &candidates[i], &demand);
             kv_changes_name_removal(machine, 'e', "evicted");
             machine->evictions_left--;
         }
@@ -175,7 +178,7 @@ static bool demand_of_quota(const struct kv_machine *machine,
     const bool is_inside = kv_slice_has_prefix(own, cache);
 
     *ret_demand = (struct demand){.scope.prefix = is_inside ? own : cache,
-                                  .counts_keys = amount == KV_QUOTA_KEYS,
+                                  .unit = amount == KV_QUOTA_KEYS ? QUOTA_KEYS : QUOTA_BYTES,
                                   .amount = quota->used[amount] - quota->limit[amount]};
     return cache.size > 0 && amount != KV_QUOTA_LEASED_KEYS && !quota->cursor &&
            (is_inside || kv_slice_has_prefix(cache, own));

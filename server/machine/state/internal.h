@@ -104,6 +104,8 @@ struct kv_machine {
 void kv_machine_count_revision(struct kv_machine *machine);
 
 /* --- usage.c --- */
+/* Returns what the data limit counts for a live key with its elements. */
+uint64_t kv_machine_key_bytes(const struct kv_machine *machine, const struct kv_record *key);
 /* Of keys, values and elements with their overhead. */
 uint64_t kv_machine_live_bytes(const struct kv_machine *machine);
 /* The same with sessions, leases and scripts: all that counts against the data limit, except

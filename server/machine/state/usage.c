@@ -3,20 +3,30 @@
  * left of the limit, and when that is nothing, commands that make the live data larger are refused.
  */
 #include "server/machine/state/internal.h"
+#include "server/machine/store/pack/weight.h"
 
 #include <inttypes.h>
 
-/* Of a key besides key, value and elements, as kv_record_cost() has it. */
+/* Before version 11, of a key besides key, value and elements, as kv_record_cost() has it. */
 enum { KEY_BYTES = 40 };
 /* Above the limit, for scripts with the flag allow-oom. It is little beside the memory that the
  * smallest node keeps free for a command. */
 enum { OVERDRAFT_BYTES = 4 * KV_MIB };
 
+uint64_t kv_machine_key_bytes(const struct kv_machine *machine, const struct kv_record *key)
+{
+    return kv_machine_version(machine) >= 11 ? kv_weight_of(key) : kv_cache_key_bytes(key);
+}
+
 uint64_t kv_machine_live_bytes(const struct kv_machine *machine)
 {
+    const struct kv_store *store = &machine->store;
+    const uint64_t keys = kv_machine_version(machine) >= 11
+                              ? store->weight
+                              : store->data_bytes + KEY_BYTES * kv_tree_count(&store->tree);
+
     /* What goes with the running command's success is as good as gone. */
-    return machine->store.data_bytes + KEY_BYTES * kv_tree_count(&machine->store.tree) +
-           machine->topics.bytes - machine->topics.excess_bytes;
+    return keys + machine->topics.bytes - machine->topics.excess_bytes;
 }
 
 /* Of what is not data. */

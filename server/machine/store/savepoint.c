@@ -25,6 +25,7 @@ void kv_store_save(const struct kv_store *store, struct kv_store_point *ret_poin
     ret_point->changed = store->changed;
     ret_point->last_collection_id = store->last_collection_id;
     ret_point->data_bytes = store->data_bytes;
+    ret_point->weight = store->weight;
     ret_point->state_hash = store->state_hash;
     ret_point->evictions = store->cache.evictions;
     ret_point->made_bytes = store->held.made_bytes;
@@ -68,6 +69,7 @@ void kv_store_restore(struct kv_store *store, const struct kv_store_point *point
     kv_history_undo(&store->history, &point->history, undo, store);
     store->last_collection_id = point->last_collection_id;
     store->data_bytes = point->data_bytes;
+    store->weight = point->weight;
     store->state_hash = point->state_hash;
     store->changed = point->changed;
     store->cache.evictions = point->evictions;

@@ -5,6 +5,7 @@
 #include "common/fiber.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/elements_index.h"
+#include "server/machine/store/pack/weight.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -234,6 +235,7 @@ struct kv_record *kv_store_begin_copy(struct kv_store *store,
 static void uncount(struct kv_store *store, const struct kv_record *record)
 {
     store->data_bytes -= kv_record_data_bytes(record);
+    store->weight -= kv_weight_of(record);
     store->state_hash -= kv_record_hash(record);
 }
 
@@ -278,6 +280,7 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
             record->version = 1;
         }
         store->data_bytes += kv_record_data_bytes(record);
+        store->weight += kv_weight_of(record);
         store->state_hash += kv_record_hash(record);
     }
     if (store->on_queue) {

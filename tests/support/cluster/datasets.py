@@ -45,6 +45,11 @@ def hash_item(data, i):
     return words
 
 
+def stream_item(data, i):
+    return (data.name(b"sensor", ()), data.name(b"%d", 1000 + i % 1000),
+            data.name(b"reading", ()), data.name(b"2%.2f", i * 7919 % 997 / 100))
+
+
 class Row(NamedTuple):
     title: str
     items: int
@@ -66,9 +71,7 @@ ROWS = {
                 True),
     "set": Row("a set of 2 M short members", 2000000, b"SADD set",
                lambda data, i: (data.name(b"member:%07d", i),), True),
-    "stream": Row("a stream of 1 M entries of two fields", 1000000, b"XADD stream *",
-                  lambda data, i: (b"sensor", data.name(b"%d", 1000 + i % 1000),
-                                   b"reading", data.name(b"2%.2f", i * 7919 % 997 / 100))),
+    "stream": Row("a stream of 1 M entries of two fields", 1000000, b"XADD stream *", stream_item),
 }
 
 

@@ -103,15 +103,15 @@ void kv_machine_take_cache_reads(struct kv_machine *machine, Kv__CacheUse *ret_r
 enum { WEIGHED_KEYS = 128 };
 
 /* Extrapolates from evenly spaced keys among `count` keys, beginning at the rank `first`. */
-static uint64_t weigh(const struct kv_tree *tree, uint64_t first, uint64_t count)
+static uint64_t weigh(const struct kv_machine *machine, uint64_t first, uint64_t count)
 {
     const uint64_t n = count < WEIGHED_KEYS ? count : WEIGHED_KEYS;
     uint64_t bytes = 0;
 
     for (uint64_t i = 0; i < n; i++) {
-        const struct kv_record *record = kv_tree_nth(tree, first + count * i / n);
+        const struct kv_record *record = kv_tree_nth(&machine->store.tree, first + count * i / n);
 
-        bytes += kv_cache_key_bytes(record);
+        bytes += kv_machine_key_bytes(machine, record);
     }
     return n == count ? bytes : bytes / n * count;
 }
@@ -128,14 +128,15 @@ static uint64_t weigh_prefix(const struct kv_machine *machine)
     if (count == 0) {
         return 0;
     }
-    cache = weigh(tree, first, count);
+    cache = weigh(machine, first, count);
     if (count <= WEIGHED_KEYS) {
         return cache;
     }
-    /* A sample misses rare large values, so what the other keys leave is a second estimate. */
-    others = weigh(tree, 0, first) + machine->topics.bytes +
-             weigh(tree, first + count, kv_tree_count(tree) - first - count);
-    if (cache + others < live) {
+    /* A sample misses rare large values, so what the other keys leave is a second estimate. It is
+     * exact if they are few. */
+    others = weigh(machine, 0, first) + machine->topics.bytes +
+             weigh(machine, first + count, kv_tree_count(tree) - first - count);
+    if (cache + others < live || (others <= live && kv_tree_count(tree) - count <= WEIGHED_KEYS)) {
         return live - others;
     }
     return cache < live ? cache : live;
@@ -154,7 +155,8 @@ uint64_t kv_machine_estimate_cache_bytes(const struct kv_machine *machine)
             const struct kv_record *record =
                 kv_cache_nth(&machine->store, &scope, pool, pool->count * i / WEIGHED_KEYS);
 
-            bytes += record ? kv_cache_key_bytes(record) * pool->count / WEIGHED_KEYS : 0;
+            bytes +=
+                record ? kv_machine_key_bytes(machine, record) * pool->count / WEIGHED_KEYS : 0;
         }
     }
     return bytes < live ? bytes : live;

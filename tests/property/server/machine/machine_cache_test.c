@@ -7,7 +7,8 @@
 
 #define ASK(expected, ...) EXPECT(&rig, NOBODY, expected, __VA_ARGS__)
 /* With this value, a key of seven bytes counts 100 bytes. */
-#define VALUE "value: '01234567890123456789012345678901234567890123456789012'"
+#define VALUE \
+    "value: '0123456789012345678901234567890123456789012345678901234567890123456789012345678901'"
 #define MACHINE (rig.rig.machine)
 
 static struct access_rig rig;
@@ -342,7 +343,7 @@ static void quotas_evict_among_their_own_keys(void **state)
         "pairs { key: 'c/a4' } }");
     assert_int_equal(stats().evictions, 7);
     /* A quota around the cache takes from the cache alone. */
-    ASK(OK, "quota_set { quota { prefix: '' bytes: 500 } }");
+    ASK(OK, "quota_set { quota { prefix: '' bytes: 645 } }");
     put_keys("e/", 0, 4);
     assert_int_equal(stats().cache_keys, 0);
     ASK(QUOTA, "put { key: 'e/more' }");

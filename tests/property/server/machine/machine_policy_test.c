@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-enum { KEYS = 600, STEPS = 1500, LIMIT_BYTES = 20000, TTL_MS = 1000000 };
+enum { KEYS = 600, STEPS = 1500, LIMIT_BYTES = 8000, TTL_MS = 1000000 };
 
 static void run_seed(uint64_t seed)
 {

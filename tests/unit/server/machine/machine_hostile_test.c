@@ -298,8 +298,8 @@ static void what_was_taken_back_is_not_told(void **state)
     Kv__Reply *reply;
 
     (void)state;
-    expect(call_config_set(&arena, "data-limit", 100), KV__CODE__OK);
-    call_then(&arena, txn, call_put(&arena, "key", "a value of more than a hundred bytes in all"));
+    expect(call_config_set(&arena, "data-limit", 70), KV__CODE__OK);
+    call_then(&arena, txn, call_put(&arena, "key", "a value of more than seventy bytes in all"));
     call_then(&arena, txn, call_put(&arena, "other", "and another one"));
     call_then(&arena, txn, call_get(&arena, "key", 0));
     reply = machine_rig_write(&rig, txn);

@@ -160,7 +160,7 @@ static void an_upgraded_cluster_has_no_cache(void **state)
     assert_int_equal(settings_of(leader)->script_steps, 100000000);
     assert_int_equal(settings_of(leader)->version, KV_MACHINE_VERSION);
     assert_int_equal(settings_of(leader)->value_bytes, KV_MIB);
-    assert_int_equal(ASK(leader, "config_set { name: 'data-limit' value: 50 }"), 0);
+    assert_int_equal(ASK(leader, "config_set { name: 'data-limit' value: 20 }"), 0);
     assert_int_equal(ASK(leader, "put { key: 'c/second' }"), KV__CODE__NO_SPACE);
     assert_int_equal(ASK(leader, "get { key: 'c/first' }"), 0);
 }

@@ -154,11 +154,63 @@ static void history_goes_first(void **state)
     machine_rig_close(&rig);
 }
 
+static uint64_t live_after(Kv__Request *request)
+{
+    machine_rig_expect(&rig, request, KV__CODE__OK);
+    return kv_machine_live_bytes(rig.machine);
+}
+
+/* These numbers are part of the machine's versions. */
+static void an_upgrade_counts_again(void **state)
+{
+    (void)state;
+    machine_rig_open(&rig, 1);
+    kv_arena_init(&arena, KV_MIB);
+    rig.version = 10;
+    assert_int_equal(live_after(call_put(&arena, "key", "value")), 8 + 40);
+    assert_int_equal(live_after(call_put_ttl(&arena, "key", "value", 100000000)), 16 + 40);
+    assert_int_equal(live_after(call_config_set(&arena, "data-limit", 60)), 16 + 40);
+    machine_rig_expect(&rig, call_put(&arena, "b", ""), KV__CODE__NO_SPACE);
+    machine_rig_reload(&rig);
+    rig.version = 11;
+    assert_int_equal(live_after(call_put(&arena, "b", "")), (16 + 6 + 1) + (3 + 2) + (1 + 6));
+    machine_rig_reload(&rig);
+    assert_int_equal(live_after(call_delete(&arena, "key", false)), 1 + 6);
+    kv_arena_deinit(&arena);
+    machine_rig_close(&rig);
+}
+
+/* The mean size of the fields that stay rises from a few bytes to a thousand. */
+static void a_full_store_lets_each_element_go(void **state)
+{
+    char large[1001] = {0};
+    uint64_t live;
+
+    (void)state;
+    machine_rig_open(&rig, 1);
+    kv_arena_init(&arena, KV_MIB);
+    memset(large, 'v', sizeof large - 1);
+    machine_rig_expect(&rig, call_hash_set(&arena, "h", 0, 200, ""), KV__CODE__OK);
+    machine_rig_expect(&rig, call_hash_set(&arena, "h", 200, 10, large), KV__CODE__OK);
+    live = live_after(call_config_set(&arena, "data-limit", 1));
+    for (unsigned i = 0; i < 210; i++) {
+        const uint64_t before = live;
+
+        live = live_after(call_hash_delete(&arena, "h", i, 1));
+        assert_true(live < before);
+    }
+    assert_int_equal(live, 0);
+    kv_arena_deinit(&arena);
+    machine_rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(history_goes_first),
         cmocka_unit_test(all_nodes_decide_alike),
+        cmocka_unit_test(an_upgrade_counts_again),
+        cmocka_unit_test(a_full_store_lets_each_element_go),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
