@@ -7,10 +7,11 @@
 
 /* A cell that says nothing about its event repeats the one before, which takes the fewest bits. */
 enum place_column { IS_NAME, NAME_ROW, RECORD_INDEX, SERIES_ROW, PLACE_COLUMNS };
-enum name_column { REVISION, IS_ELEMENT, IS_LARGE, SUPERSEDED, NAME_COLUMNS };
+enum name_column { REVISION, IS_ELEMENT, IS_LARGE, SUPERSEDED, WORDS };
 
 enum {
     SERIES_ROWS_MIN = 5, /* fewer versions take less memory as records */
+    WORDS_MAX = 2,
     RECORDS_AHEAD = 16,
     SEEN_BITS = 11,
 };
@@ -81,7 +82,8 @@ static struct kv_record *
 copy_name(const struct kv_table *names, size_t row, struct kv_copies *copies)
 {
     struct kv_record *name = kv_copies_begin(copies);
-    uint64_t numbers[NAME_COLUMNS] = {0};
+    uint64_t numbers[WORDS + WORDS_MAX] = {0};
+    size_t size;
 
     kv_table_numbers(names, row, numbers);
     *name = (struct kv_record){.mod_revision = (int64_t)numbers[REVISION],
@@ -89,7 +91,11 @@ copy_name(const struct kv_table *names, size_t row, struct kv_copies *copies)
                                .is_element = numbers[IS_ELEMENT] & 1,
                                .is_large = numbers[IS_LARGE] & 1,
                                .type = KV_RECORD_NAME};
-    name->short_key_size = (uint16_t)kv_table_text(names, row, 0, name->bytes);
+    size = kv_table_text(names, row, 0, name->bytes);
+    for (size_t column = WORDS; column < names->n_numbers; column++, size += 8) {
+        kv_put_u64_be(name->bytes + size, numbers[column]);
+    }
+    name->short_key_size = (uint16_t)size;
     return kv_copies_end(copies, name);
 }
 
@@ -206,20 +212,45 @@ static void place_event(struct packer *packer, size_t at, uint64_t place[PLACE_C
     }
 }
 
+/* Returns how many words at the end of all names are better kept as numbers: the positions in
+ * lists, or the ids in streams. */
+static size_t count_words(const struct packer *packer)
+{
+    const struct kv_record *first = packer->named[0];
+    const size_t n =
+        first->type == KV_MACHINE_TYPE_STREAM ? WORDS_MAX : first->type == KV_MACHINE_TYPE_LIST;
+
+    for (size_t row = 0; n > 0 && row < packer->n_named; row++) {
+        const struct kv_record *record = packer->named[row];
+
+        if (!record->is_element || record->type != first->type ||
+            kv_element_name(record).size < 8 * n) {
+            return 0;
+        }
+    }
+    return n;
+}
+
 static struct kv_table *pack_names(const struct packer *packer)
 {
+    const size_t n_words = count_words(packer);
     struct kv_table_draft draft;
     struct kv_table *names;
 
-    kv_table_draft_init(&draft, packer->n_named, NAME_COLUMNS, 1);
+    kv_table_draft_init(&draft, packer->n_named, WORDS + n_words, 1);
     for (size_t row = 0; row < packer->n_named; row++) {
         const struct kv_record *record = packer->named[row];
+        const size_t size = kv_record_key_size(record) - 8 * n_words;
 
         kv_table_set_number(&draft, row, REVISION, (uint64_t)record->mod_revision);
         kv_table_set_number(&draft, row, IS_ELEMENT, record->is_element);
         kv_table_set_number(&draft, row, IS_LARGE, record->is_large);
         kv_table_set_number(&draft, row, SUPERSEDED, record->superseded);
-        kv_table_set_text(&draft, row, 0, kv_record_key(record));
+        kv_table_set_text(&draft, row, 0, kv_slice_of(record->bytes, size));
+        for (size_t i = 0; i < n_words; i++) {
+            kv_table_set_number(
+                &draft, row, WORDS + i, kv_get_u64_be(record->bytes + size + 8 * i));
+        }
     }
     names = kv_table_build(&draft, packer->slabs);
     for (size_t row = 0; row < packer->n_named; row++) {

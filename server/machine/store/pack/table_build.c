@@ -72,6 +72,7 @@ static struct kv_table_numbers best_line(const uint64_t *cells, size_t n)
         return (struct kv_table_numbers){.base = cells[0]};
     }
     slope = 256 * (double)(int64_t)(cells[n - 1] - cells[0]) / (double)(n - 1);
+    slope += slope < 0 ? -0.5 : 0.5;
     sloped = fit_line(cells, n, slope > INT32_MIN && slope < INT32_MAX ? (int32_t)slope : 0);
     if (sloped.width <= 1 || sloped.slope == 0) {
         return sloped;
