@@ -1,16 +1,18 @@
 /* Own snapshots: when one is taken, and how it is written. */
+#include "common/budget.h"
 #include "common/log.h"
 #include "common/reached.h"
 #include "raft/snapshot/snapshots.h"
 
 #include <inttypes.h>
 
+/* An idle node has the time to shorten its next start. */
 static uint64_t log_bytes_due(const struct kv_snapshots *s)
 {
     uint64_t least = s->options.log_bytes ? s->options.log_bytes : KV_SNAPSHOT_LOG_BYTES;
-    uint64_t half = s->options.state->bytes(s->options.state_arg) / 2;
+    uint64_t part = s->options.state->bytes(s->options.state_arg) / (kv_budget_is_idle() ? 16 : 2);
 
-    return half > least ? half : least;
+    return part > least ? part : least;
 }
 
 /* Writes a slice; the writer is closed when it returns anything but 1. */
