@@ -34,16 +34,19 @@
  *   MESSAGE  one for each, in the order of their publication: u64 revision, number in it, cluster
  *            time; key is the topic, value the payload
  *   BASE     a live key as of the base revision, by ascending key: u64 mod revision, create
- *            revision, version; type
+ *            revision, version; type. From machine version 11 on, a key that was not live then may
+ *            stand here with its first version since. So it loads in bulk, too
  *   ELEMENT  an element of those of them that are large collections, by ascending key: u64 mod
  *            revision; type of the collection
  *   CHANGE, ELEMENT_CHANGE
  *            what came later, in the order of the event log: u64 mod revision; type. A key that was
  *            deleted has type NONE, an element that was removed has DROPS
+ *   CREATED  among these, the events of such first versions: u64 revision; the value has for each
+ *            u8 rise of the revision, u16 key size, key
  *   EVICTED  one when a key was ever evicted (machine version 10): u64 how many were
  *   USE      one for each live key that was read after its last change, by ascending key: u64
  *            revision of the read
- *   END      one: u64 counts of MARKS' marks, BASE, ELEMENT and (both) CHANGE items, live keys,
+ *   END      one: u64 counts of MARKS' marks, BASE and ELEMENT items, events, live keys,
  * data bytes, history bytes, replaced versions, state hash, hash of all bytes before this item
  *
  * The life of a record is up to four u64, as they stand behind its value (record.h), and
@@ -70,6 +73,8 @@ enum {
     KV_ITEM_MARKS_MAX = 64,    /* of one item: of any snapshot of some seconds there are several */
     KV_ITEM_LEASES_MAX = 1024, /* of one item */
     KV_ITEM_LIFE_BYTES_MAX = 33,
+    KV_ITEM_NAME_HEAD_BYTES = 3,
+    KV_ITEM_NAMES_BYTES = 4096, /* of one CREATED item */
 };
 
 enum kv_item_kind {
@@ -94,6 +99,7 @@ enum kv_item_kind {
     KV_ITEM_ELEMENT = 65,
     KV_ITEM_CHANGE = 128,
     KV_ITEM_ELEMENT_CHANGE = 129,
+    KV_ITEM_CREATED = 130,
     KV_ITEM_EVICTED = 192,
     KV_ITEM_USE = 193,
     KV_ITEM_END = 255,

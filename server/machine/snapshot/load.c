@@ -2,9 +2,7 @@
 #include "server/machine/snapshot/snapshot.h"
 
 #include "common/assert.h"
-#include "common/budget.h"
 #include "common/format.h"
-#include "common/math/min_max.h"
 #include "common/math/xxh3.h"
 #include "server/machine/snapshot/load_internal.h"
 
@@ -46,6 +44,9 @@ void kv_machine_loader_close(struct kv_machine_loader *loader)
     if (!loader) {
         return;
     }
+    if (loader->machine) {
+        kv_loader_end_leaf(loader);
+    }
     kv_machine_close(loader->machine);
     (void)XXH3_freeState(loader->hash);
     free(loader->marks);
@@ -82,6 +83,7 @@ static size_t fixed_size_of(enum kv_item_kind kind)
     case KV_ITEM_ELEMENT:
     case KV_ITEM_CHANGE:
     case KV_ITEM_ELEMENT_CHANGE:
+    case KV_ITEM_CREATED:
         return KV_ITEM_CHANGE_FIXED;
     case KV_ITEM_END:
         return KV_ITEM_END_FIXED;
@@ -122,14 +124,14 @@ static bool is_known(unsigned kind)
            kind == KV_ITEM_LEASES || kind == KV_ITEM_TOPICS || kind == KV_ITEM_TOPIC ||
            kind == KV_ITEM_MESSAGE || kind == KV_ITEM_BASE || kind == KV_ITEM_ELEMENT ||
            kind == KV_ITEM_CHANGE || kind == KV_ITEM_ELEMENT_CHANGE || kind == KV_ITEM_EVICTED ||
-           kind == KV_ITEM_USE || kind == KV_ITEM_END ||
+           kind == KV_ITEM_USE || kind == KV_ITEM_CREATED || kind == KV_ITEM_END ||
            (kind >= KV_ITEM_USERS && kind <= KV_ITEM_SCRIPT);
 }
 
 /* Changes of keys and of elements are one log. */
 static enum kv_item_kind phase_of(enum kv_item_kind kind)
 {
-    return kind == KV_ITEM_ELEMENT_CHANGE ? KV_ITEM_CHANGE : kind;
+    return kind == KV_ITEM_ELEMENT_CHANGE || kind == KV_ITEM_CREATED ? KV_ITEM_CHANGE : kind;
 }
 
 /* Items come by ascending kind, the head first; head and end are there once. */
@@ -578,6 +580,8 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
         return kv_loader_change(loader, item, ret_error);
     case KV_ITEM_ELEMENT_CHANGE:
         return kv_loader_element_change(loader, item, ret_error);
+    case KV_ITEM_CREATED:
+        return kv_loader_created(loader, item, ret_error);
     case KV_ITEM_EVICTED:
         return kv_loader_evicted(loader, item, ret_error);
     case KV_ITEM_USE:
@@ -589,7 +593,7 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
 }
 
 /* Fetches the leaves and records that the next changes go to: in the order of the log each is a
- * miss of the cache. Returns how many items it has looked at, one at least. */
+ * miss of the cache. Returns after how many items it is due again. */
 static size_t prefetch_changes(struct kv_store *store, struct kv_slice items)
 {
     const size_t before_key = KV_ITEM_HEAD_BYTES + KV_ITEM_CHANGE_FIXED;
@@ -611,36 +615,13 @@ static size_t prefetch_changes(struct kv_store *store, struct kv_slice items)
         }
         items = kv_slice_of(items.data + size, items.size - (size_t)size);
     }
+    if (n_keys + n_elements == 0) {
+        return KV_TREE_PREFETCH_KEYS;
+    }
     /* Keys that come in order find their leaf in the cache. */
     kv_tree_prefetch_many(&store->tree, keys, store->tree.is_run ? 0 : n_keys);
     kv_tree_prefetch_many(&store->elements, elements, store->elements.is_run ? 0 : n_elements);
-    return n_keys + n_elements > 0 ? n_keys + n_elements : 1;
-}
-
-/* The base is packed as it comes. Changes and indexes come in any order, so each pass makes most of
- * their packs anew: passes are rare until the memory gets short. A revision is packed when it is
- * whole. */
-static void pack_before(struct kv_machine_loader *loader, const struct kv_item *item)
-{
-    enum { GROWTH_BYTES_MIN = 4 * KV_MIB, GROWTH_MAX = 3 };
-    struct kv_store *store = &loader->machine->store;
-    uint64_t used, room;
-
-    if (phase_of(item->kind) == KV_ITEM_CHANGE &&
-        kv_item_number(item, 0) == (uint64_t)loader->change_revision) {
-        return;
-    }
-    while (kv_history_can_pack(&store->history)) {
-        (void)kv_history_pack(&store->history);
-    }
-    if (store->slabs.used_bytes < loader->pack_at_bytes) {
-        return;
-    }
-    kv_sweep_run(store, INT64_MAX);
-    used = store->slabs.used_bytes;
-    room = kv_budget_store_share() - kv_min_u64(used, kv_budget_store_share());
-    loader->pack_at_bytes = used + kv_max_u64(kv_min_u64(room / 2, GROWTH_MAX * used),
-                                              kv_max_u64(GROWTH_BYTES_MIN, used / 16));
+    return n_keys + n_elements;
 }
 
 int kv_machine_loader_feed(struct kv_machine_loader *loader,
@@ -648,13 +629,13 @@ int kv_machine_loader_feed(struct kv_machine_loader *loader,
                            struct kv_error *ret_error)
 {
     const uint8_t *hashed = items.data;
+    struct kv_item item = {0};
     size_t n_prefetched = 0;
     int status = 0;
 
     KV_ASSERT(!loader->failed);
     while (items.size > 0 && status == 0) {
-        struct kv_item item = {0};
-
+        item.life = (struct kv_life){0};
         if (n_prefetched == 0) {
             n_prefetched = prefetch_changes(&loader->machine->store, items);
         }
@@ -668,13 +649,15 @@ int kv_machine_loader_feed(struct kv_machine_loader *loader,
         }
         if (status == 0) {
             items = kv_slice_of(items.data + item.size, items.size - item.size);
+            if (item.kind != loader->kind) {
+                kv_loader_end_leaf(loader);
+            }
             if (phase_of(item.kind) > KV_ITEM_ELEMENT &&
                 phase_of(loader->kind) <= KV_ITEM_ELEMENT) {
                 status = kv_loader_check_base(loader, ret_error);
             }
         }
         if (status == 0) {
-            pack_before(loader, &item);
             status = load_item(loader, &item, ret_error);
         }
         if (status == 0) {

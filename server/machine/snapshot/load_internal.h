@@ -26,6 +26,10 @@ struct kv_machine_loader {
     uint64_t n_items;
     uint64_t pack_at_bytes;  /* of the slabs: then the trees are packed again */
     int64_t change_revision; /* of the newest change */
+    /* Of the base, and not yet in their tree. */
+    struct kv_record *leaf[KV_TREE_LEAF_RECORDS];
+    unsigned n_leaf;
+    uint64_t unnamed_hash; /* sum over the first versions in the base, less their events */
     uint64_t said_sessions, said_session_bytes;
     uint64_t said_waiters, last_waiter;
     uint64_t said_topics, said_messages, said_topic_bytes;
@@ -66,7 +70,7 @@ int kv_loader_refuse(const struct kv_machine_loader *loader,
 int kv_loader_take_life(const struct kv_machine_loader *loader,
                         struct kv_item *item,
                         struct kv_error *ret_error) KV_MUST_CHECK;
-/* At the end: what elements there are, keys have told. */
+/* At the end: what elements there are, keys have told; and each first version has its event. */
 int kv_loader_check_told(const struct kv_machine_loader *loader,
                          struct kv_error *ret_error) KV_MUST_CHECK;
 /* At the end: keys of leases that there are. */
@@ -74,6 +78,12 @@ int kv_loader_check_leases(const struct kv_machine_loader *loader,
                            struct kv_error *ret_error) KV_MUST_CHECK;
 /* Gives the machine the marks that lie before the revision. */
 void kv_loader_take_marks(struct kv_machine_loader *loader, int64_t revision);
+/* bulk.c: takes a record of the base. False: its key is not behind the one before. */
+bool kv_loader_append(struct kv_machine_loader *loader, struct kv_record *record) KV_MUST_CHECK;
+/* Puts what it has taken into the tree, before an item of another kind. */
+void kv_loader_end_leaf(struct kv_machine_loader *loader);
+/* Packs what is due. The newest revision is whole. */
+void kv_loader_pack(struct kv_machine_loader *loader);
 /* access.c: the four kinds of users and quotas. */
 int kv_loader_access(struct kv_machine_loader *loader,
                      const struct kv_item *item,
@@ -107,6 +117,9 @@ int kv_loader_change(struct kv_machine_loader *loader,
 int kv_loader_element_change(struct kv_machine_loader *loader,
                              const struct kv_item *item,
                              struct kv_error *ret_error);
+int kv_loader_created(struct kv_machine_loader *loader,
+                      const struct kv_item *item,
+                      struct kv_error *ret_error);
 int kv_loader_evicted(struct kv_machine_loader *loader,
                       const struct kv_item *item,
                       struct kv_error *ret_error);

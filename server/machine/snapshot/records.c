@@ -281,14 +281,16 @@ int kv_loader_base(struct kv_machine_loader *loader,
     uint64_t mod = kv_item_number(item, 0);
     uint64_t create = kv_item_number(item, 1);
     uint64_t version = kv_item_number(item, 2);
+    const bool is_later = mod > (uint64_t)machine->store.history.base_revision;
     struct kv_record *record;
     int status = check_record(loader, item, ret_error);
 
     if (status != 0) {
         return status;
     }
-    if (mod > (uint64_t)machine->store.history.base_revision || create == 0 || create > mod ||
-        version == 0 || version > KV_VERSION_MAX) {
+    if ((is_later &&
+         (version != 1 || create != mod || item->is_large || kv_machine_version(machine) < 11)) ||
+        create == 0 || create > mod || version == 0 || version > KV_VERSION_MAX) {
         return kv_loader_refuse(loader,
                                 KV_CORRUPT,
                                 ret_error,
@@ -305,7 +307,7 @@ int kv_loader_base(struct kv_machine_loader *loader,
     record->create_revision = (int64_t)create;
     record->version = version & KV_VERSION_MAX;
     set_value(record, item);
-    if (!kv_tree_append(&machine->store.tree, record)) {
+    if (!kv_loader_append(loader, record)) {
         kv_record_free(&machine->store.slabs, record);
         return corrupt(loader, ret_error, "its key is not behind the one before");
     }
@@ -314,6 +316,7 @@ int kv_loader_base(struct kv_machine_loader *loader,
     machine->store.data_bytes += kv_record_data_bytes(record);
     machine->store.weight += kv_weight_of(record);
     machine->store.state_hash += kv_record_hash(record);
+    loader->unnamed_hash += is_later ? kv_record_name_hash(record) : 0;
     loader->read.base++;
     return record->is_large ? expect_elements(loader, record, ret_error) : 0;
 }
@@ -355,7 +358,7 @@ int kv_loader_element(struct kv_machine_loader *loader,
         return corrupt(loader, ret_error, "an element of no collection, or of no revision");
     }
     record = new_element(machine, item);
-    if (!kv_tree_append(&machine->store.elements, record)) {
+    if (!kv_loader_append(loader, record)) {
         kv_record_free(&machine->store.slabs, record);
         return corrupt(loader, ret_error, "its key is not behind the one before");
     }
@@ -412,12 +415,9 @@ void kv_loader_take_marks(struct kv_machine_loader *loader, int64_t revision)
 }
 
 /* Revisions of changes ascend, after the base revision. */
-static int move_revision(struct kv_machine_loader *loader,
-                         const struct kv_item *item,
-                         struct kv_error *ret_error)
+static int move_revision(struct kv_machine_loader *loader, uint64_t mod, struct kv_error *ret_error)
 {
     const struct kv_machine *machine = loader->machine;
-    uint64_t mod = kv_item_number(item, 0);
 
     if (mod > (uint64_t)machine->store.revision || (int64_t)mod < loader->change_revision ||
         (int64_t)mod <= machine->store.history.base_revision) {
@@ -427,6 +427,9 @@ static int move_revision(struct kv_machine_loader *loader,
                                 "a change of revision %" PRIu64 " behind one of %" PRId64,
                                 mod,
                                 loader->change_revision);
+    }
+    if ((int64_t)mod > loader->change_revision) {
+        kv_loader_pack(loader);
     }
     loader->change_revision = (int64_t)mod;
     kv_loader_take_marks(loader, loader->change_revision);
@@ -477,6 +480,11 @@ static void tell(struct kv_machine_loader *loader, uint64_t id)
 
 int kv_loader_check_told(const struct kv_machine_loader *loader, struct kv_error *ret_error)
 {
+    if (loader->unnamed_hash != 0) {
+        return kv_error_set(ret_error,
+                            KV_CORRUPT,
+                            "the snapshot is damaged: its new keys are not those of its events");
+    }
     return loader->n_untold == 0
                ? 0
                : kv_error_set(ret_error,
@@ -495,7 +503,7 @@ int kv_loader_change(struct kv_machine_loader *loader,
     int status = check_record(loader, item, ret_error);
 
     if (status == 0) {
-        status = move_revision(loader, item, ret_error);
+        status = move_revision(loader, kv_item_number(item, 0), ret_error);
     }
     if (status == 0 && item->type == KV_MACHINE_TYPE_STREAM &&
         !kv_sums_find(&loader->sums, kv_get_u64(item->value.data))) {
@@ -523,6 +531,42 @@ int kv_loader_change(struct kv_machine_loader *loader,
     kv_store_reload(&machine->store, record, item->drops);
     machine->store.changed = false;
     loader->read.changes++;
+    return record->older && record->older->mod_revision > record->mod_revision
+               ? corrupt(loader, ret_error, "it changes a key before its first version")
+               : 0;
+}
+
+int kv_loader_created(struct kv_machine_loader *loader,
+                      const struct kv_item *item,
+                      struct kv_error *ret_error)
+{
+    struct kv_store *store = &loader->machine->store;
+    const uint8_t *p = item->value.data, *end = p + item->value.size;
+    uint64_t revision = kv_item_number(item, 0);
+
+    do {
+        const size_t size = end - p > KV_ITEM_NAME_HEAD_BYTES ? kv_get_u16(p + 1) : 0;
+        struct kv_record *name;
+        int status;
+
+        if (size == 0 || size > KV_TABLE_ROW_BYTES_MAX ||
+            KV_ITEM_NAME_HEAD_BYTES + size > (size_t)(end - p)) {
+            return corrupt(loader, ret_error, "the name of a new key is damaged");
+        }
+        revision += *p;
+        status = move_revision(loader, revision, ret_error);
+        if (status != 0) {
+            return status;
+        }
+        name = kv_record_new(&store->slabs, kv_slice_of(p + KV_ITEM_NAME_HEAD_BYTES, size), 0);
+        name->type = KV_RECORD_NAME;
+        name->mod_revision = (int64_t)revision;
+        kv_history_note(&store->history, name);
+        store->history.key_writes++;
+        loader->unnamed_hash -= kv_record_name_hash(name);
+        loader->read.changes++;
+        p += KV_ITEM_NAME_HEAD_BYTES + size;
+    } while (p < end);
     return 0;
 }
 
@@ -548,7 +592,7 @@ int kv_loader_element_change(struct kv_machine_loader *loader,
     int status = check_element(loader, item, ret_error);
 
     if (status == 0) {
-        status = move_revision(loader, item, ret_error);
+        status = move_revision(loader, kv_item_number(item, 0), ret_error);
     }
     if (status == 0) {
         sum = sum_of_change(loader, item);
@@ -616,5 +660,6 @@ int kv_loader_use(struct kv_machine_loader *loader,
         return corrupt(loader, ret_error, "a read of a key that was not there at its revision");
     }
     kv_cache_use(&store->cache, item->key, (int64_t)revision);
+    kv_loader_pack(loader);
     return 0;
 }

@@ -4,97 +4,10 @@
 #include "common/assert.h"
 #include "common/math/xxh3.h"
 #include "server/machine/snapshot/access.h"
-#include "server/machine/snapshot/format.h"
-#include "server/machine/state/internal.h"
-#include "server/machine/types/collection.h"
+#include "server/machine/snapshot/write_internal.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-/* Each record is a miss of the cache: fetched some ahead. */
-enum { RECORDS_AHEAD = 8 };
-
-enum step {
-    STEP_HEAD,
-    STEP_SETTINGS,
-    STEP_MARKS,
-    STEP_DELETIONS,
-    STEP_SESSIONS,
-    STEP_SESSION,
-    STEP_WAITERS,
-    STEP_WAITER,
-    STEP_LEASES,
-    STEP_ACCESS,
-    STEP_SCRIPTS,
-    STEP_TOPICS,
-    STEP_TOPIC,
-    STEP_MESSAGE,
-    STEP_BASE,
-    STEP_ELEMENTS,
-    STEP_CHANGES,
-    STEP_EVICTED,
-    STEP_USES,
-    STEP_END,
-    STEP_DONE
-};
-
-struct kv_machine_view {
-    struct kv_tree_pin pin;
-    struct kv_tree_pin elements;
-    struct kv_tree_pin topics; /* names */
-    struct kv_tree_pin messages;
-    struct kv_topic_position topics_floor;
-    uint8_t topics_lost_until[8]; /* little endian */
-    size_t topics_lost_bytes;     /* 0: nothing was */
-    uint64_t topics_bytes;
-    struct kv_machine_settings settings;
-    int64_t revision;
-    int64_t oldest_revision;
-    int64_t base_revision;
-    int64_t cluster_time_ms;
-    uint64_t applied_index;
-    uint32_t version;
-    uint64_t last_collection_id;
-    struct kv_history_mark *marks;
-    size_t n_marks;
-    struct kv_deletions deletions;
-    struct kv_sessions_copy sessions;
-    struct kv_waiters_copy waiters;
-    struct kv_tree_pin leases;
-    struct kv_tree_pin uses;
-    uint64_t evictions;
-    struct kv_buf access; /* whole items */
-    struct kv_scripts *scripts;
-    /* Where the reader is; the reader's alone. */
-    enum step step;
-    struct kv_copies copies; /* for one item */
-    size_t at;               /* setting, mark, lease, script, or byte of `access` */
-    size_t session_at, session_next;
-    size_t waiter_at, waiter_next;
-    struct kv_tree_cursor cursor; /* of names, messages, keys, then of elements */
-    uint64_t *ids; /* of the large collections of the base; sorted for their elements */
-    size_t n_ids, ids_capacity, id_at;
-    struct kv_history_reader events;
-    struct kv_snapshot_totals totals; /* of the state from the start, the rest as it goes */
-    XXH3_state_t *hash;
-};
-
-/* The next item, not yet written. */
-struct item {
-    enum kv_item_kind kind;
-    uint8_t type;
-    size_t fixed_size;
-    struct kv_slice key;
-    struct kv_slice value;
-    size_t life_size;
-    uint8_t life[KV_ITEM_LIFE_BYTES_MAX];
-    uint8_t fixed[KV_ITEM_FIXED_BYTES_MAX];
-    union {
-        uint8_t marks[KV_ITEM_MARKS_MAX * KV_ITEM_MARK_BYTES];
-        uint8_t deletions[KV_DELETIONS_BYTES_MAX];
-        uint8_t leases[KV_ITEM_LEASES_MAX * KV_LEASE_BODY_BYTES];
-    };
-};
 
 static void free_view(struct kv_machine_view *view)
 {
@@ -179,13 +92,6 @@ void kv_machine_view_close(struct kv_machine *machine, struct kv_machine_view *v
     kv_tree_unpin(&machine->topics.names, &view->topics);
     kv_tree_unpin(&machine->topics.messages, &view->messages);
     free_view(view);
-}
-
-static void put_fixed(struct item *item, uint64_t number)
-{
-    KV_ASSERT(item->fixed_size + 8 <= sizeof item->fixed);
-    kv_put_u64(item->fixed + item->fixed_size, number);
-    item->fixed_size += 8;
 }
 
 static bool head_item(const struct kv_machine_view *view, struct item *item)
@@ -400,147 +306,6 @@ static bool script_item(const struct kv_machine_view *view, struct item *item)
     return true;
 }
 
-/* The record's value, and its life behind it. */
-static void set_value(struct item *item, const struct kv_record *record)
-{
-    const size_t size = kv_record_life_bytes(record);
-
-    item->value = kv_record_value(record);
-    if (size > 0 || record->by_redis) {
-        memcpy(item->life, item->value.data + item->value.size, size);
-        item->life[size] = (uint8_t)((record->has_expiry ? KV_ITEM_LIFE_EXPIRY : 0) |
-                                     (record->has_lease ? KV_ITEM_LIFE_LEASE : 0) |
-                                     (record->has_fields ? KV_ITEM_LIFE_FIELDS : 0) |
-                                     (record->has_flags ? KV_ITEM_LIFE_FLAGS : 0) |
-                                     (record->by_redis ? KV_ITEM_LIFE_BY_REDIS : 0));
-        item->life_size = size + 1;
-        item->type |= KV_ITEM_HAS_LIFE;
-    }
-}
-
-static bool base_item(struct kv_machine_view *view, struct item *item)
-{
-    const struct kv_record *newest;
-    const struct kv_record *record = NULL;
-
-    while ((newest = kv_tree_cursor_get(&view->cursor))) {
-        kv_tree_cursor_prefetch(&view->cursor, RECORDS_AHEAD);
-        record = kv_record_at(newest, view->base_revision, &view->copies);
-        if (record) {
-            break;
-        }
-        kv_copies_reset(&view->copies);
-        kv_tree_next(&view->cursor);
-    }
-    if (!record) {
-        return false;
-    }
-    item->kind = KV_ITEM_BASE;
-    item->type = (uint8_t)(record->type | (record->is_large ? KV_ITEM_IS_LARGE : 0));
-    item->key = kv_record_key(record);
-    set_value(item, record);
-    put_fixed(item, (uint64_t)record->mod_revision);
-    put_fixed(item, (uint64_t)record->create_revision);
-    put_fixed(item, record->version);
-    return true;
-}
-
-static int compare_ids(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-    return x < y ? -1 : x > y;
-}
-
-/* Before a key is written that may be a large collection's. */
-static int reserve_id(struct kv_machine_view *view)
-{
-    size_t capacity = view->ids_capacity ? 2 * view->ids_capacity : 64;
-    uint64_t *ids;
-
-    if (view->n_ids < view->ids_capacity) {
-        return 0;
-    }
-    ids = realloc(view->ids, capacity * sizeof *ids);
-    if (!ids) {
-        return KV_NO_MEMORY;
-    }
-    view->ids = ids;
-    view->ids_capacity = capacity;
-    return 0;
-}
-
-static void seek_elements(struct kv_machine_view *view)
-{
-    uint8_t prefix[KV_COLLECTION_ID_BYTES];
-
-    if (view->id_at < view->n_ids) {
-        kv_put_u64_be(prefix, view->ids[view->id_at]);
-        kv_tree_seek(&view->elements.view, kv_slice_of(prefix, sizeof prefix), &view->cursor);
-    }
-}
-
-static void begin_elements(struct kv_machine_view *view)
-{
-    if (view->n_ids > 0) {
-        qsort(view->ids, view->n_ids, sizeof *view->ids, compare_ids);
-    }
-    seek_elements(view);
-}
-
-static bool element_item(struct kv_machine_view *view, struct item *item)
-{
-    while (view->id_at < view->n_ids) {
-        const struct kv_record *newest = kv_tree_cursor_get(&view->cursor);
-        const struct kv_record *record;
-
-        if (!newest || kv_get_u64_be(newest->bytes) != view->ids[view->id_at]) {
-            view->id_at++;
-            kv_copies_reset(&view->copies);
-            seek_elements(view);
-            continue;
-        }
-        kv_tree_cursor_prefetch(&view->cursor, RECORDS_AHEAD);
-        record = kv_record_at(newest, view->base_revision, &view->copies);
-        if (record) {
-            item->kind = KV_ITEM_ELEMENT;
-            item->type = record->type;
-            item->key = kv_record_key(record);
-            set_value(item, record);
-            put_fixed(item, (uint64_t)record->mod_revision);
-            return true;
-        }
-        kv_copies_reset(&view->copies);
-        kv_tree_next(&view->cursor);
-    }
-    return false;
-}
-
-static uint8_t flags_of_change(const struct kv_record *record)
-{
-    const bool drops = record->is_element ? record->tombstone : record->drops;
-
-    return (uint8_t)((record->is_large ? KV_ITEM_IS_LARGE : 0) | (drops ? KV_ITEM_DROPS : 0) |
-                     (record->expired ? KV_ITEM_EXPIRED : 0));
-}
-
-static bool change_item(struct kv_machine_view *view, struct item *item)
-{
-    struct kv_record *record = kv_history_reader_peek(&view->events, &view->copies);
-
-    if (!record) {
-        return false;
-    }
-    record =
-        kv_history_resolve(record->is_element ? &view->elements.view : &view->pin.view, record);
-    item->kind = record->is_element ? KV_ITEM_ELEMENT_CHANGE : KV_ITEM_CHANGE;
-    item->type = (uint8_t)(record->type | flags_of_change(record));
-    item->key = kv_record_key(record);
-    set_value(item, record);
-    put_fixed(item, (uint64_t)record->mod_revision);
-    return true;
-}
-
 static bool evicted_item(const struct kv_machine_view *view, struct item *item)
 {
     item->kind = KV_ITEM_EVICTED;
@@ -621,11 +386,11 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
     case STEP_MESSAGE:
         return message_item(view, item);
     case STEP_BASE:
-        return base_item(view, item);
+        return kv_view_base_item(view, item);
     case STEP_ELEMENTS:
-        return element_item(view, item);
+        return kv_view_element_item(view, item);
     case STEP_CHANGES:
-        return change_item(view, item);
+        return kv_view_change_item(view, item);
     case STEP_EVICTED:
         return evicted_item(view, item);
     case STEP_USES:
@@ -674,8 +439,8 @@ static void advance(struct kv_machine_view *view, const struct item *item)
         kv_tree_next(&view->cursor);
         return;
     case STEP_CHANGES:
-        view->totals.changes++;
-        kv_history_reader_next(&view->events);
+        view->totals.changes += view->events.left - item->events.left;
+        view->events = item->events;
         return;
     default:
         view->at++;
@@ -735,7 +500,7 @@ static void begin_step(struct kv_machine_view *view, enum step step)
     } else if (step == STEP_BASE) {
         kv_tree_seek(&view->pin.view, kv_slice_of(NULL, 0), &view->cursor);
     } else if (step == STEP_ELEMENTS) {
-        begin_elements(view);
+        kv_view_begin_elements(view);
     } else if (step == STEP_USES) {
         kv_tree_seek(&view->uses.view, kv_slice_of(NULL, 0), &view->cursor);
     }
@@ -760,7 +525,7 @@ int kv_machine_view_read(struct kv_machine_view *view, struct kv_buf *buf, size_
         if (item.key.size >= UINT16_MAX) {
             put_fixed(&item, item.key.size);
         }
-        status = reserve_id(view);
+        status = kv_view_reserve_id(view);
         if (status != 0) {
             break;
         }

@@ -8,7 +8,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 enum { SEEN_BITS = 13, KNOWN_BITS = 19 };
 _Static_assert(1 << SEEN_BITS >= 2 * KV_CACHE_USES_MAX, "a search finds a free slot soon");
@@ -164,15 +163,10 @@ uint64_t kv_cache_last_use(const struct kv_cache *cache, const struct kv_record 
                                                             : 2 * (uint64_t)record->mod_revision;
 }
 
-static uint64_t use_hash(const struct kv_record *use)
-{
-    return XXH3_64bits_withSeed(use->bytes, kv_record_key_size(use), (uint64_t)use->mod_revision);
-}
-
 static void retire_use(struct kv_cache *cache, struct kv_record *use)
 {
     if (use) {
-        cache->uses_hash -= use_hash(use);
+        cache->uses_hash -= kv_record_name_hash(use);
         kv_tree_retire_record(&cache->uses, use);
     }
 }
@@ -182,7 +176,7 @@ void kv_cache_use(struct kv_cache *cache, struct kv_slice key, int64_t revision)
     struct kv_record *use = kv_record_new(cache->uses.slabs, key, 0);
 
     use->mod_revision = revision;
-    cache->uses_hash += use_hash(use);
+    cache->uses_hash += kv_record_name_hash(use);
     retire_use(cache, kv_tree_put(&cache->uses, use));
 }
 
@@ -227,7 +221,7 @@ void kv_cache_check_invariants(const struct kv_store *store)
 
         KV_ASSERT(record && record->mod_revision <= use->mod_revision);
         KV_ASSERT(use->mod_revision <= store->revision);
-        hash += use_hash(use);
+        hash += kv_record_name_hash(use);
     }
     KV_ASSERT(hash == store->cache.uses_hash);
 }
@@ -299,7 +293,7 @@ void kv_cache_note_read(struct kv_store *store, const struct kv_record *record)
     if (!reads) {
         reads = cache->reads = calloc(1, sizeof *reads);
     }
-    hash = use_hash(record) | 1;
+    hash = kv_record_name_hash(record) | 1;
     seen = reads ? find_seen(reads, hash) : NULL;
     if (!seen || *seen != 0 || !is_stale(store, record, hash, stale_age)) {
         return;

@@ -56,19 +56,28 @@ struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
         life->expires_at_ms, life->lease_id, life->fields_due_ms, (int64_t)life->flags};
     const size_t life_bytes =
         8 * ((size_t)(numbers[0] != 0) + (numbers[1] != 0) + (numbers[2] != 0) + (numbers[3] != 0));
+    const uint16_t short_key_size = key.size < UINT16_MAX ? (uint16_t)key.size : UINT16_MAX;
+    const uint64_t long_key_size = key.size < UINT16_MAX ? 0 : key.size;
+    const bool by_redis = life->by_redis;
     uint8_t *p;
     struct kv_record *record = kv_slabs_alloc(
         slabs, offsetof(struct kv_record, bytes) + key.size + value_size + life_bytes);
 
-    memset(record, 0, offsetof(struct kv_record, bytes));
-    record->short_key_size = (key.size < UINT16_MAX ? key.size : UINT16_MAX) & UINT16_MAX;
-    record->version = (key.size < UINT16_MAX ? 0 : key.size) & KV_VERSION_MAX;
-    record->by_redis = life->by_redis;
+    /* All at once: a wide read of bit-fields after narrow writes would wait for them. */
+    record->older = NULL;
+    record->mod_revision = record->create_revision = 0;
+    record->version = long_key_size & KV_VERSION_MAX;
+    record->by_redis = by_redis;
+    record->superseded = 0;
+    record->short_key_size = short_key_size;
+    record->tombstone = record->is_element = record->is_large = record->drops = 0;
+    record->has_flags = numbers[3] != 0;
     record->value_size = value_size & 0xffffff;
-    record->has_expiry = life->expires_at_ms != 0;
-    record->has_lease = life->lease_id != 0;
-    record->has_fields = life->fields_due_ms != 0;
-    record->has_flags = life->flags != 0;
+    record->type = KV_MACHINE_TYPE_NONE;
+    record->has_expiry = numbers[0] != 0;
+    record->has_lease = numbers[1] != 0;
+    record->has_fields = numbers[2] != 0;
+    record->expired = 0;
     memcpy(record->bytes, key.data, key.size);
     p = record->bytes + key.size + value_size;
     for (size_t i = 0; life_bytes > 0 && i < sizeof numbers / sizeof numbers[0]; i++) {
@@ -155,4 +164,10 @@ uint64_t kv_record_hash(const struct kv_record *record)
                               (uint64_t)record->mod_revision ^ life_flags(record) << 32);
     }
     return key_hash(record);
+}
+
+uint64_t kv_record_name_hash(const struct kv_record *record)
+{
+    return kv_xxh3_seeded(
+        record->bytes, kv_record_key_size(record), (uint64_t)record->mod_revision);
 }

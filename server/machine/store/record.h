@@ -195,5 +195,7 @@ static inline size_t kv_record_move_work(const struct kv_record *record)
 /* Of a live record's content, for the state hash. A large collection's tells that of its elements.
  */
 uint64_t kv_record_hash(const struct kv_record *record);
+/* Of its key and mod_revision. */
+uint64_t kv_record_name_hash(const struct kv_record *record);
 
 #endif

@@ -393,14 +393,31 @@ bool kv_tree_append(struct kv_tree *tree, struct kv_record *record)
                                       kv_record_key(record)) >= 0) {
         return false;
     }
-    if (width >= tree->slots && tree->copies && !tree->pins) {
-        struct kv_tree_node **link = link_at(tree, path->depth - 1);
-
-        (void)kv_tree_pack_at(tree, link, INT64_MAX);
-        path->steps[path->depth - 1].node = *link;
-    }
     insert_record(tree, record);
     return true;
+}
+
+void kv_tree_append_leaf(struct kv_tree *tree, struct kv_record *const *records, unsigned n)
+{
+    struct kv_tree_node *leaf = new_node(tree, 0, LEAF_SLOTS);
+    struct separator *separator =
+        kv_tree_width(tree->root) > 0 ? new_separator(tree, kv_record_key(records[0])) : NULL;
+
+    KV_ASSERT(!tree->pins && n > 0 && n <= LEAF_SLOTS);
+    memset(leaf->prefixes, 0, n * sizeof leaf->prefixes[0]);
+    memcpy(kv_leaf_loose(leaf), records, n * sizeof records[0]);
+    leaf->n = (uint8_t)n;
+    (void)kv_tree_pack_at(tree, &leaf, INT64_MAX);
+    kv_tree_find_skip(leaf);
+    move_to_end(tree);
+    add_live(tree, n);
+    if (separator) {
+        hang_sibling(tree, &tree->path, tree->path.depth - 1, leaf, separator);
+    } else {
+        kv_tree_free_node(tree, tree->root);
+        tree->root = leaf;
+    }
+    kv_tree_forget_path(tree);
 }
 
 /* Takes child `at` out of an inner node. */

@@ -23,7 +23,7 @@ struct kv_history_chunk;
 struct kv_tree_node;
 struct kv_tree_retired;
 
-enum { KV_TREE_HINTS = 256 };
+enum { KV_TREE_HINTS = 256, KV_TREE_LEAF_RECORDS = 62 };
 
 /* The way from the root to a place in a leaf. */
 struct kv_tree_path {
@@ -70,9 +70,11 @@ void kv_tree_deinit(struct kv_tree *tree);
 struct kv_record *kv_tree_find(const struct kv_tree *tree, struct kv_slice key); /* NULL: none */
 /* Puts the record in place of its key's; returns that, or NULL. */
 struct kv_record *kv_tree_put(struct kv_tree *tree, struct kv_record *record);
-/* Puts a record behind all others; false: its key is not behind them, and nothing was done. In a
- * tree with `copies` it packs each leaf that gets full, so history may point to none of them. */
+/* Puts a record behind all others; false: its key is not behind them, and nothing was done. */
 bool kv_tree_append(struct kv_tree *tree, struct kv_record *record) KV_MUST_CHECK;
+/* Puts 1 to KV_TREE_LEAF_RECORDS live records behind all others as one leaf, and packs them at
+ * once. Their keys ascend. History points to none of them, and no pin is held. */
+void kv_tree_append_leaf(struct kv_tree *tree, struct kv_record *const *records, unsigned n);
 /* Takes the key out; returns its record, or NULL. */
 struct kv_record *kv_tree_remove(struct kv_tree *tree, struct kv_slice key);
 /* Takes the record out; false: its key has another one, or none. */

@@ -8,7 +8,7 @@
 
 /* A collection's number, a score and the beginning of most names fit in what a node keeps of its
  * keys' common bytes: then a search looks into no key for them. */
-enum { LEAF_SLOTS = 62, INNER_CHILDREN = 62, NODE_COMMON_BYTES = 24 };
+enum { LEAF_SLOTS = KV_TREE_LEAF_RECORDS, INNER_CHILDREN = 62, NODE_COMMON_BYTES = 24 };
 
 /* Least key of a child; several versions of an inner node may share one. */
 struct separator {

@@ -356,11 +356,39 @@ static void keys_in_order_are_appended(void **state)
     }
 }
 
+static void leaves_are_appended_whole(void **state)
+{
+    (void)state;
+    rnd_seed(1);
+    kv_slabs_init(&slabs);
+    kv_tree_init(&tree, &slabs, &copies);
+    for (unsigned i = 0; i < KEYS;) {
+        struct kv_record *records[KV_TREE_LEAF_RECORDS];
+        const uint64_t most = 1 + rnd(KV_TREE_LEAF_RECORDS);
+        unsigned n = 0;
+        char text[24];
+
+        for (; n < most && i < KEYS; n++, i++) {
+            const struct kv_slice key = key_of(order[i], text);
+
+            records[n] = kv_record_new(&slabs, key, rnd(5) == 0 ? KV_TABLE_ROW_BYTES_MAX : 0);
+            memset(records[n]->bytes + key.size, 'v', records[n]->value_size);
+            model.records[order[i]] = records[n]->mod_revision = i + 1;
+        }
+        kv_tree_append_leaf(&tree, records, n);
+    }
+    check_view(&tree, &model);
+    kv_tree_deinit(&tree);
+    kv_copies_deinit(&copies);
+    kv_slabs_deinit(&slabs);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_tree_is_a_sorted_array),
         cmocka_unit_test(keys_in_order_are_appended),
+        cmocka_unit_test(leaves_are_appended_whole),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -64,8 +64,10 @@ static int set_up(void **state)
     expect(call_set_add(&arena, "set", 0, LARGE));
     expect(call_set_add(&arena, "set2", 0, LARGE));
     expect(call_zset_add(&arena, "zset", 0, LARGE));
-    expect(call_touch(&arena, "set2")); /* the one change that is kept */
+    expect(call_touch(&arena, "set2")); /* the first change that is kept */
     expect(call_compact(&arena, kv_machine_revision(rig.machine)));
+    expect(call_put_ttl(&arena, "zz-new", "1", 100000));
+    expect(call_put_ttl(&arena, "zz-new", "2", 100000));
     add_waiter();
     kv_buf_init(&snapshot, KV_MIB);
     assert_int_equal(kv_machine_view_open(rig.machine, &view), 0);
@@ -237,6 +239,28 @@ static void only_records_live(void **state)
     expect_corrupt("a life is damaged");
 }
 
+static void a_first_version_has_its_event(void **state)
+{
+    const size_t at = find(KV_ITEM_CREATED, 0);
+
+    (void)state;
+    snapshot.data[at + size_at(at) - 1] ^= 1;
+    expect_corrupt("its new keys are not those of its events");
+    resize(at, -1);
+    expect_corrupt("the name of a new key is damaged");
+}
+
+static void a_first_version_is_the_first(void **state)
+{
+    uint8_t *numbers = snapshot.data + find(KV_ITEM_BASE, 4) + KV_ITEM_HEAD_BYTES;
+
+    (void)state;
+    numbers[0] += 2;
+    expect_corrupt("a key of revision 9, created at 7");
+    numbers[8] += 2;
+    expect_corrupt("it changes a key before its first version");
+}
+
 int main(void)
 {
 #define LIES_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -252,6 +276,8 @@ int main(void)
         LIES_TEST(a_collection_is_of_one_key),
         LIES_TEST(times_are_behind_nothing),
         LIES_TEST(only_records_live),
+        LIES_TEST(a_first_version_has_its_event),
+        LIES_TEST(a_first_version_is_the_first),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

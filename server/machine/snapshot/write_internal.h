@@ -1,0 +1,114 @@
+/* What the files of a view share: write.c puts the items in order, write_records.c makes those of
+ * keys, elements and events. */
+#ifndef KV_MACHINE_SNAPSHOT_WRITE_INTERNAL_H
+#define KV_MACHINE_SNAPSHOT_WRITE_INTERNAL_H
+
+#include "common/assert.h"
+#include "server/machine/snapshot/format.h"
+#include "server/machine/state/internal.h"
+
+#include <xxhash.h>
+
+/* Each record is a miss of the cache: fetched some ahead. */
+enum { RECORDS_AHEAD = 8 };
+
+enum step {
+    STEP_HEAD,
+    STEP_SETTINGS,
+    STEP_MARKS,
+    STEP_DELETIONS,
+    STEP_SESSIONS,
+    STEP_SESSION,
+    STEP_WAITERS,
+    STEP_WAITER,
+    STEP_LEASES,
+    STEP_ACCESS,
+    STEP_SCRIPTS,
+    STEP_TOPICS,
+    STEP_TOPIC,
+    STEP_MESSAGE,
+    STEP_BASE,
+    STEP_ELEMENTS,
+    STEP_CHANGES,
+    STEP_EVICTED,
+    STEP_USES,
+    STEP_END,
+    STEP_DONE
+};
+
+struct kv_machine_view {
+    struct kv_tree_pin pin;
+    struct kv_tree_pin elements;
+    struct kv_tree_pin topics; /* names */
+    struct kv_tree_pin messages;
+    struct kv_topic_position topics_floor;
+    uint8_t topics_lost_until[8]; /* little endian */
+    size_t topics_lost_bytes;     /* 0: nothing was */
+    uint64_t topics_bytes;
+    struct kv_machine_settings settings;
+    int64_t revision;
+    int64_t oldest_revision;
+    int64_t base_revision;
+    int64_t cluster_time_ms;
+    uint64_t applied_index;
+    uint32_t version;
+    uint64_t last_collection_id;
+    struct kv_history_mark *marks;
+    size_t n_marks;
+    struct kv_deletions deletions;
+    struct kv_sessions_copy sessions;
+    struct kv_waiters_copy waiters;
+    struct kv_tree_pin leases;
+    struct kv_tree_pin uses;
+    uint64_t evictions;
+    struct kv_buf access; /* whole items */
+    struct kv_scripts *scripts;
+    /* Where the reader is; the reader's alone. */
+    enum step step;
+    struct kv_copies copies; /* for one item */
+    size_t at;               /* setting, mark, lease, script, or byte of `access` */
+    size_t session_at, session_next;
+    size_t waiter_at, waiter_next;
+    struct kv_tree_cursor cursor; /* of names, messages, keys, then of elements */
+    uint64_t *ids; /* of the large collections of the base; sorted for their elements */
+    size_t n_ids, ids_capacity, id_at;
+    struct kv_history_reader events;
+    struct kv_snapshot_totals totals; /* of the state from the start, the rest as it goes */
+    XXH3_state_t *hash;
+};
+
+/* The next item, not yet written. */
+struct item {
+    enum kv_item_kind kind;
+    uint8_t type;
+    size_t fixed_size;
+    struct kv_slice key;
+    struct kv_slice value;
+    size_t life_size;
+    struct kv_history_reader events; /* after those of the item */
+    uint8_t life[KV_ITEM_LIFE_BYTES_MAX];
+    uint8_t fixed[KV_ITEM_FIXED_BYTES_MAX];
+    union {
+        uint8_t marks[KV_ITEM_MARKS_MAX * KV_ITEM_MARK_BYTES];
+        uint8_t names[KV_ITEM_NAMES_BYTES];
+        uint8_t deletions[KV_DELETIONS_BYTES_MAX];
+        uint8_t leases[KV_ITEM_LEASES_MAX * KV_LEASE_BODY_BYTES];
+    };
+};
+
+static inline void put_fixed(struct item *item, uint64_t number)
+{
+    KV_ASSERT(item->fixed_size + 8 <= sizeof item->fixed);
+    kv_put_u64(item->fixed + item->fixed_size, number);
+    item->fixed_size += 8;
+}
+
+/* Each makes the item where the view stands. False: the step has no more. */
+bool kv_view_base_item(struct kv_machine_view *view, struct item *item);
+bool kv_view_element_item(struct kv_machine_view *view, struct item *item);
+bool kv_view_change_item(struct kv_machine_view *view, struct item *item);
+/* Makes room for one more of `ids`. KV_NO_MEMORY. */
+int kv_view_reserve_id(struct kv_machine_view *view) KV_MUST_CHECK;
+void kv_view_begin_elements(struct kv_machine_view *view);
+
+#endif
