@@ -92,7 +92,7 @@ static void pack_by_chance(struct machine_rig *rig)
     uint64_t state = kv_test_random_start(rig->random_state + rig->log_index);
 
     rig->machine->store.sweep.is_eager = true;
-    if (kv_test_random_below(&state, 3) > 0) {
+    if (!rig->is_loose && kv_test_random_below(&state, 3) > 0) {
         (void)kv_machine_pack(rig->machine, kv_test_random_below(&state, PACK_WORK_MAX));
     }
 }
@@ -107,15 +107,15 @@ static void apply(struct machine_rig *rig, Kv__Request *request, Kv__Reply **ret
         kv_machine_execute(rig->machine, request, capture, ret_reply);
     }
     kv_machine_end(rig->machine);
+    if (rig->log_index >= rig->held.until_index) {
+        release_held(rig);
+    }
     pack_by_chance(rig);
     /* Records move between any two entries, in walks that span several. */
     rig->machine->store.slabs.defrag.moves_all = true;
     (void)kv_machine_defragment(rig->machine, DEFRAG_WORK);
     if (rig->checks) {
         kv_machine_check_invariants(rig->machine);
-    }
-    if (rig->log_index >= rig->held.until_index) {
-        release_held(rig);
     }
 }
 

@@ -21,6 +21,7 @@ struct machine_rig {
     uint32_t version; /* that entries are stamped with; the newest at first */
     bool checks;      /* the invariants after each write */
     bool is_still;    /* no time passes by itself */
+    bool is_loose;    /* nothing is packed; else something is after most entries */
     struct machine_rig_held held;
 };
 
