@@ -213,10 +213,11 @@ add_library(kv_example_projects OBJECT EXCLUDE_FROM_ALL ${project_sources})
 target_link_libraries(kv_example_projects PRIVATE kvd::kv)
 
 # For people, run by hand; not tests. bench/replace compiles steady_load anew, with the release's libkv.
-foreach(bench machine_bench large_bench wait_bench)
+foreach(bench machine_bench large_bench pack_bench wait_bench)
     add_executable(${bench} bench/${bench}.c)
     target_link_libraries(${bench} PRIVATE kvmachine)
 endforeach()
+target_link_libraries(pack_bench PRIVATE PkgConfig::LZ4)
 add_executable(access_bench bench/access_bench.c support/c/machine/request_text.c)
 target_link_libraries(access_bench PRIVATE kvmachine)
 add_executable(sockets_bench bench/sockets_bench.c)
