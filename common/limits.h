@@ -20,6 +20,7 @@
 #define KV_VALUE_BYTES_DEFAULT (1 * KV_MIB) /* setting value-limit, until the log sets it */
 #define KV_VALUE_BYTES_NEW (1536 * KV_KIB)  /* as much as etcd takes */
 #define KV_VALUE_BYTES_MAX (8 * KV_MIB)     /* highest setting: two fit one request frame */
+#define KV_STRING_BYTES_MAX (512 * KV_MIB)  /* that edits make of a string, as in redis */
 #define KV_WORK_ELEMENTS_DEFAULT 100000u    /* setting work-limit: about 10 ms of one core */
 #define KV_WORK_ELEMENTS_MAX 1000000u       /* its highest value before version 11, and of a page */
 /* From then on: a write walks five million elements, and removes or stores as many. */
@@ -208,7 +209,7 @@
 
 /* --- bitmaps, HyperLogLogs and places. They decide replies and state: they change only with a new
  * version of the machine --- */
-#define KV_BIT_OFFSET_MAX 0xffffffffULL /* as in redis; value-limit ends writes sooner */
+#define KV_BIT_OFFSET_MAX 0xffffffffULL /* as in redis: the last bit of the longest string */
 #define KV_BITMAP_ELEMENT_BYTES 1024u   /* counted or combined: as much work as an element */
 #define KV_HLL_ELEMENT_STEPS 512u       /* likewise registers; a merge fits the least work-limit */
 #define KV_HLL_SPARSE_BYTES_MAX 3000u   /* redis's default: each change passes half of them */

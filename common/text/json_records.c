@@ -59,6 +59,14 @@ void kv_records_put_bytes(struct kv_json_writer *writer, const char *name, struc
     }
 }
 
+struct kv_slice kv_records_piece_name(uint64_t offset, char digits[KV_RECORDS_OFFSET_DIGITS])
+{
+    for (size_t i = KV_RECORDS_OFFSET_DIGITS; i-- > 0; offset /= 10) {
+        digits[i] = (char)('0' + offset % 10);
+    }
+    return kv_slice_of(digits, KV_RECORDS_OFFSET_DIGITS);
+}
+
 void kv_records_put_field(struct kv_json_writer *writer, struct kv_slice value, int64_t ttl_ms)
 {
     const struct kv_key_attributes attributes = {.ttl_ms = ttl_ms};

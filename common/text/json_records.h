@@ -18,6 +18,10 @@ enum {
     KV_RECORDS_LINE_BYTES = 3 * 349525,
 };
 
+/* The name of a piece in "$pieces": its offset, with so many digits that names sort as numbers. */
+enum { KV_RECORDS_OFFSET_DIGITS = 9 };
+struct kv_slice kv_records_piece_name(uint64_t offset, char digits[KV_RECORDS_OFFSET_DIGITS]);
+
 /* What a key has beside its content. Zero: none. */
 struct kv_key_attributes {
     int64_t ttl_ms; /* that remains */

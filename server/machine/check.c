@@ -10,6 +10,7 @@
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/packed.h"
 #include "server/machine/types/stream.h"
+#include "server/machine/types/string.h"
 
 #include <string.h>
 
@@ -33,6 +34,8 @@ static uint64_t check_large(const struct kv_machine *machine, const struct kv_re
     KV_ASSERT(large.id <= machine->store.last_collection_id);
     if (record->type == KV_MACHINE_TYPE_STREAM) {
         kv_streams_check_invariants(&machine->store, record);
+    } else if (record->type == KV_MACHINE_TYPE_STRING) {
+        KV_ASSERT(kv_paged_head_is_sound(kv_record_value(record)));
     } else {
         KV_ASSERT(large.count > 0);
     }
@@ -47,6 +50,9 @@ static uint64_t check_large(const struct kv_machine *machine, const struct kv_re
         KV_ASSERT(element->tombstone || kv_deadlines_have(&machine->store, element));
         check_versions(machine, element);
         if (!element->tombstone) {
+            /* C7 */
+            KV_ASSERT(record->type != KV_MACHINE_TYPE_STRING ||
+                      kv_page_is_sound(kv_element_name(element).size, kv_record_value(element)));
             sums.count++;
             sums.bytes += kv_record_cost(element);
             sums.hash += kv_record_hash(element);

@@ -6,6 +6,7 @@
 #include "common/assert.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/zset_index.h"
+#include "server/machine/types/hll.h"
 
 #include <string.h>
 
@@ -23,8 +24,9 @@ struct wanted {
 struct element {
     struct kv_slice key;
     struct kv_slice name;
-    const double *score; /* that a member gets; NULL: none */
-    uint64_t id;         /* of the large collection; 0: the key holds none */
+    const double *score;              /* that a member gets; NULL: none */
+    uint64_t id;                      /* of the large collection; 0: the key holds none */
+    uint8_t page[KV_PAGE_NAME_BYTES]; /* the bytes of `name`, in a string */
 };
 
 static void begin_round(struct wanted *wanted, struct kv_tree *tree)
@@ -72,6 +74,31 @@ static void want_keys(struct wanted *wanted, const Kv__Request *request)
     }
 }
 
+static bool find_page(const Kv__Request *request, struct element *ret_element)
+{
+    const Kv__Request__CommandCase command = request->command_case;
+    ProtobufCBinaryData key;
+    size_t offset;
+
+    if (command == KV__REQUEST__COMMAND_BITS && request->bits->n_fields > 0) {
+        key = request->bits->key;
+        offset = request->bits->fields[0]->offset / 8;
+    } else if (command == KV__REQUEST__COMMAND_SET_RANGE) {
+        key = request->set_range->key;
+        offset = request->set_range->offset;
+    } else if (command == KV__REQUEST__COMMAND_HLL_ADD && request->hll_add->n_elements > 0 &&
+               request->hll_add->elements[0].len <= NAME_BYTES_MAX) {
+        key = request->hll_add->key;
+        offset = kv_hll_place_of(kv_slice_of_proto(request->hll_add->elements[0])).offset;
+    } else {
+        return false;
+    }
+    *ret_element = (struct element){.key = kv_slice_of_proto(key),
+                                    .name = {ret_element->page, KV_PAGE_NAME_BYTES}};
+    kv_page_name(ret_element->page, offset);
+    return true;
+}
+
 static bool find_element(const Kv__Request *request, struct element *ret_element)
 {
     const Kv__Request__CommandCase command = request->command_case;
@@ -89,9 +116,10 @@ static bool find_element(const Kv__Request *request, struct element *ret_element
         name = request->zset_add->members[0]->member;
         score = &request->zset_add->members[0]->score;
     } else {
-        return false;
+        return find_page(request, ret_element);
     }
-    *ret_element = (struct element){kv_slice_of_proto(key), kv_slice_of_proto(name), score, 0};
+    *ret_element = (struct element){
+        .key = kv_slice_of_proto(key), .name = kv_slice_of_proto(name), .score = score};
     return true;
 }
 

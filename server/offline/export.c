@@ -40,7 +40,8 @@ struct export
     size_t line_bytes; /* of elements on the present line */
     uint8_t cursor[KV_ELEMENT_CURSOR_BYTES_MAX];
     size_t cursor_size;
-    bool has_more; /* elements, or keys */
+    uint64_t offset; /* in a long string, after the last piece */
+    bool has_more;   /* elements, or keys */
 };
 
 /* ---------------------------------------------------------------- lines of collections */
@@ -98,6 +99,19 @@ static void put_score(struct export *export, const Kv__ZSetMember *member)
     kv_records_put_score(&export->out, score);
 }
 
+static void put_pieces(struct export *export, const Kv__GetRangeResult *result)
+{
+    char digits[KV_RECORDS_OFFSET_DIGITS];
+
+    for (size_t i = 0; i < result->n_pieces; i++) {
+        begin_element(export, sizeof digits + result->pieces[i].len);
+        kv_records_put_name(&export->out, kv_records_piece_name(result->offsets[i], digits));
+        kv_records_put_bytes(&export->out, NULL, kv_slice_of_proto(result->pieces[i]));
+        export->offset = result->offsets[i] + result->pieces[i].len;
+    }
+    export->has_more = result->n_pieces > 0;
+}
+
 static void on_elements(void *arg, Kv__Reply *reply)
 {
     struct export *export = arg;
@@ -120,6 +134,8 @@ static void on_elements(void *arg, Kv__Reply *reply)
     } else if (reply->result_case == KV__REPLY__RESULT_LIST_RANGE) {
         elements = reply->list_range;
         export->has_more = elements->n_elements > 0;
+    } else if (reply->result_case == KV__REPLY__RESULT_GET_RANGE) {
+        put_pieces(export, reply->get_range);
     }
     for (size_t i = 0; elements && i < elements->n_elements; i++) {
         begin_element(export, elements->elements[i].len);
@@ -141,8 +157,12 @@ static void read_page(struct export *export, Kv__Type type, uint64_t n)
     Kv__ZSetSpan__Ranks ranks = KV__ZSET_SPAN__RANKS__INIT;
     Kv__ZSetRange zset = KV__ZSET_RANGE__INIT;
     Kv__ListRange list = KV__LIST_RANGE__INIT;
+    Kv__GetRange string = KV__GET_RANGE__INIT;
 
-    hash.key = set.key = zset.key = list.key = key;
+    string.first = (int64_t) export->offset;
+    string.last = -1;
+    string.skip_holes = true;
+    string.key = hash.key = set.key = zset.key = list.key = key;
     hash.cursor = set.cursor = cursor;
     hash.limit = set.limit = zset.limit = PAGE;
     ranks.first = list.first = (int64_t)n;
@@ -160,6 +180,9 @@ static void read_page(struct export *export, Kv__Type type, uint64_t n)
     } else if (type == KV__TYPE__TYPE_ZSET) {
         request.command_case = KV__REQUEST__COMMAND_ZSET_RANGE;
         request.zset_range = &zset;
+    } else if (type == KV__TYPE__TYPE_STRING) {
+        request.command_case = KV__REQUEST__COMMAND_GET_RANGE;
+        request.get_range = &string;
     } else {
         request.command_case = KV__REQUEST__COMMAND_LIST_RANGE;
         request.list_range = &list;
@@ -170,11 +193,13 @@ static void read_page(struct export *export, Kv__Type type, uint64_t n)
 
 static void put_collection(struct export *export, Kv__Type type)
 {
-    export->type = type == KV__TYPE__TYPE_HASH   ? "$hash"
-                   : type == KV__TYPE__TYPE_ZSET ? "$zset"
-                   : type == KV__TYPE__TYPE_SET  ? "$set"
-                                                 : "$list";
-    export->is_mapping = type == KV__TYPE__TYPE_HASH || type == KV__TYPE__TYPE_ZSET;
+    export->type = type == KV__TYPE__TYPE_HASH     ? "$hash"
+                   : type == KV__TYPE__TYPE_ZSET   ? "$zset"
+                   : type == KV__TYPE__TYPE_SET    ? "$set"
+                   : type == KV__TYPE__TYPE_STRING ? "$pieces"
+                                                   : "$list";
+    export->is_mapping = type != KV__TYPE__TYPE_SET && type != KV__TYPE__TYPE_LIST;
+    export->offset = 0;
     export->cursor_size = 0;
     export->has_more = true;
     begin_line(export);
@@ -329,7 +354,8 @@ static void put_counter(struct export *export, struct kv_slice key, int64_t coun
 struct found {
     struct export *export;
     struct kv_slice prefix;
-    Kv__Type type; /* NONE: there is no further key */
+    Kv__Type type;     /* NONE: there is no further key */
+    bool has_elements; /* a collection or a long string */
 };
 
 static void on_key(void *arg, Kv__Reply *reply)
@@ -355,7 +381,8 @@ static void on_key(void *arg, Kv__Reply *reply)
                                                              : 1;
     export->attributes.flags = kv->flags;
     found->type = kv->type;
-    if (kv->type == KV__TYPE__TYPE_STRING) {
+    found->has_elements = kv->elements > 0;
+    if (kv->type == KV__TYPE__TYPE_STRING && !found->has_elements) {
         kv_records_put_string(&export->out,
                               kv_slice_of_proto(kv->key),
                               kv_slice_of_proto(kv->value),
@@ -373,7 +400,7 @@ static void on_key(void *arg, Kv__Reply *reply)
 /* The first key that is not before export->key, and its value. */
 static Kv__Type put_next(struct export *export, struct kv_slice prefix)
 {
-    struct found found = {export, prefix, KV__TYPE__TYPE_NONE};
+    struct found found = {export, prefix, KV__TYPE__TYPE_NONE, false};
     Kv__Request request = KV__REQUEST__INIT;
     Kv__Range range = KV__RANGE__INIT;
     Kv__KeyRange keys = KV__KEY_RANGE__INIT;
@@ -391,7 +418,7 @@ static Kv__Type put_next(struct export *export, struct kv_slice prefix)
         export->n_keys++;
         if (found.type == KV__TYPE__TYPE_STREAM) {
             put_stream(export);
-        } else if (found.type != KV__TYPE__TYPE_STRING && found.type != KV__TYPE__TYPE_COUNTER) {
+        } else if (found.has_elements) {
             put_collection(export, found.type);
         }
     }

@@ -44,9 +44,20 @@ def with_long(n):
     yield [("ZADD", "z", 1, text), *(("ZUNIONSTORE", i, 1, "z") for i in range(n))]
 
 
+def with_holes(n):
+    yield [("SETRANGE", "s", n * MIB - 1, "x"), ("GET", "s"), ("DUMP", "s"), ("BITCOUNT", "s")]
+    yield [("GETRANGE", "s", 0, size * MIB) for size in (15, 30, 127)]
+    yield [("BITOP", "NOT", "full", "s")]
+    fields = [word for i in range(100 * n) for word in ("SET", "u1", 8192 * i + 8191, 1)]
+    yield [("BITFIELD", "s", *fields)]
+    yield [("SETRANGE", i, 8 * MIB - 1, "x") for i in range(n)]
+    yield [("MGET", *range(n)), ("RPUSH", "l", *range(n)), ("SORT", "l", "BY", "*", "ALPHA")]
+
+
 # A write may wait 5 s for its turn, so the pipelines of long values are short.
 @pytest.mark.parametrize("batches, fits, most, depth",
-                         [(with_many, 2000, 100000, 1000), (with_long, 1, 40, 2)])
+                         [(with_many, 2000, 100000, 1000), (with_long, 1, 40, 2),
+                          (with_holes, 1, 512, 100)])
 def test_done_or_refused(tmp_path, batches, fits, most, depth):
     with capped.Cluster(tmp_path, 384 * MIB, nodes=1) as cluster:
         with cluster.nodes[1].redis() as client:

@@ -35,7 +35,8 @@ struct kv_bit_result {
 };
 
 /* Does the actions in order, at one revision. A change copies the whole string. ret_results (may be
- * NULL) has room for n_fields. KV_TOO_LARGE: the string would exceed the setting value-limit. */
+ * NULL) has room for n_fields. KV_TOO_LARGE: the string would exceed 512 MiB, or a value-limit
+ * below 8 MiB. */
 int kv_bits(struct kv_client *client,
             struct kv_bytes key,
             const struct kv_bit_field *fields,

@@ -137,7 +137,8 @@ enum kv_type {
     KV_TYPE_STREAM = 8,
 };
 
-/* A key with what is known of it. */
+/* A key with what is known of it. Ranges and events list a string above 8 MiB without its value,
+ * and with its length in `elements`. */
 struct kv_pair {
     struct kv_bytes key;
     struct kv_bytes value; /* of a string; empty with keys_only */

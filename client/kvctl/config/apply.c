@@ -8,7 +8,7 @@
 
 /* The messages around what one request may carry: 100 bytes for a field, of one byte at least. */
 #define ARENA_BYTES_MAX (128 * (size_t)KV_REQUEST_BYTES_MAX)
-/* Operations of one change: two at most, and one that sets its time. */
+/* Operations of one change: two at most, and one that sets its time. Pieces come on top. */
 enum { OPERATIONS_PER_CHANGE = 3 };
 
 struct builder {
@@ -249,6 +249,25 @@ set_string(struct builder *builder, const struct kvctl_entry *from, const struct
     }
 }
 
+/* A string's first pieces come after the put that empties it. */
+static void set_pieces(struct builder *builder,
+                       const struct kvctl_entry *from,
+                       const struct kvctl_change *change)
+{
+    const struct kvctl_entry *to = change->to;
+
+    if (!change->whole || to->elements == change->whole->elements) {
+        set_string(builder, from, to);
+    }
+    for (size_t i = 0; i < to->n_elements; i++) {
+        Kv__SetRange *set = add_operation(builder, KV__REQUEST__COMMAND_SET_RANGE);
+
+        set->key = kv_bytes_to_proto(to->key);
+        set->offset = kvctl_piece_offset(&to->elements[i]);
+        set->value = kv_bytes_to_proto(to->elements[i].value);
+    }
+}
+
 /* The lease of a file is not that of this cluster. */
 static void
 set_expiry(struct builder *builder, struct kv_bytes key, const struct kvctl_entry *expiring)
@@ -331,7 +350,7 @@ static void add_change(struct builder *builder, const struct kvctl_change *chang
         set_stream(builder, change);
         break;
     default:
-        set_string(builder, from, to);
+        set_pieces(builder, from, change);
     }
     if (!from) {
         /* A key that is replaced by one of another type keeps its time as well, but for that of a
@@ -444,6 +463,11 @@ static void build(struct builder *builder)
     Kv__Txn *txn = kvctl_begin(&builder->root, KV__REQUEST__COMMAND_TXN);
     size_t n = OPERATIONS_PER_CHANGE * diff->n_changes + 1;
 
+    for (size_t i = 0; i < diff->n_changes; i++) {
+        const struct kvctl_entry *to = diff->changes[i].to;
+
+        n += to && kvctl_has_pieces(to) ? to->n_elements : 0;
+    }
     builder->txn = txn;
     txn->compares = kvctl_alloc(&builder->root, (diff->n_changes + 1) * sizeof(Kv__Compare *));
     txn->then = kvctl_alloc(&builder->root, n * sizeof(Kv__Request *));

@@ -63,7 +63,11 @@ static void print_value(FILE *file, const struct kvctl_entry *entry)
 {
     switch (entry->type) {
     case KV_TYPE_STRING:
-        print_bytes(file, entry->value);
+        if (kvctl_has_pieces(entry)) {
+            fprintf(file, "(string of %" PRIu64 " bytes)", kvctl_pieces_end(entry));
+        } else {
+            print_bytes(file, entry->value);
+        }
         break;
     case KV_TYPE_COUNTER:
         fprintf(file, "(counter) %" PRId64, entry->counter);
@@ -146,9 +150,14 @@ static void print_elements(FILE *file, const struct kvctl_entry *from, const str
     }
 }
 
+static bool shows_elements(const struct kvctl_entry *entry)
+{
+    return entry->type != KV_TYPE_STREAM && entry->type != KV_TYPE_STRING;
+}
+
 static void print_all(FILE *file, char sign, const struct kvctl_entry *entry)
 {
-    for (size_t i = 0; i < entry->n_elements && entry->type != KV_TYPE_STREAM; i++) {
+    for (size_t i = 0; i < entry->n_elements && shows_elements(entry); i++) {
         print_element(file, sign, entry, &entry->elements[i]);
     }
 }
@@ -167,7 +176,7 @@ static void print_change(FILE *file, const struct kvctl_change *change)
         fputc('\n', file);
         print_all(file, signs[change->kind], entry);
     } else if (change->from->type != change->to->type || change->from->n_elements == 0 ||
-               entry->type == KV_TYPE_STREAM) {
+               !shows_elements(entry)) {
         fputs("\n  - ", file);
         print_value(file, change->from);
         fputs("\n  + ", file);

@@ -86,11 +86,12 @@ static void tell_progress(struct fetch *fetch)
 
 /* ---------------------------------------------------------------- collections */
 
+/* A long string is read as a collection of pieces. Until then, `line` is its length. */
 static bool is_collection(const struct kvctl_entry *entry)
 {
     return entry->type == KV_TYPE_HASH || entry->type == KV_TYPE_LIST ||
            entry->type == KV_TYPE_SET || entry->type == KV_TYPE_ZSET ||
-           entry->type == KV_TYPE_STREAM;
+           entry->type == KV_TYPE_STREAM || (entry->type == KV_TYPE_STRING && entry->line > 0);
 }
 
 static int add_element(struct fetch *fetch,
@@ -120,6 +121,7 @@ struct question {
     Kv__ZSetSpan__Ranks ranks;
     Kv__ListRange list;
     Kv__StreamDump stream;
+    Kv__GetRange string;
     struct kv_bytes cursor; /* of hashes, sets and streams: where the last answer ended */
     size_t page;            /* of lists */
 };
@@ -168,6 +170,16 @@ static void ask(const struct fetch *fetch, const struct kvctl_entry *entry, stru
         ask->request.command_case = KV__REQUEST__COMMAND_STREAM_DUMP;
         ask->request.stream_dump = &ask->stream;
         break;
+    case KV_TYPE_STRING:
+        kv__get_range__init(&ask->string);
+        ask->string.key = key;
+        ask->string.first = (int64_t)kvctl_pieces_end(entry);
+        ask->string.last = -1;
+        ask->string.skip_holes = true;
+        ask->string.at_revision = fetch->revision;
+        ask->request.command_case = KV__REQUEST__COMMAND_GET_RANGE;
+        ask->request.get_range = &ask->string;
+        break;
     default:
         kv__list_range__init(&ask->list);
         ask->list.key = key;
@@ -208,6 +220,23 @@ take_records(struct fetch *fetch, struct kvctl_entry *entry, const Kv__StreamDum
     return status == KV_INVALID ? no_result(fetch) : status != 0 ? no_memory(fetch) : 0;
 }
 
+static int
+take_pieces(struct fetch *fetch, struct kvctl_entry *entry, const Kv__GetRangeResult *result)
+{
+    if (result->n_pieces == 0 || result->n_offsets != result->n_pieces) {
+        return no_result(fetch);
+    }
+    for (size_t i = 0; i < result->n_pieces; i++) {
+        struct kv_bytes bytes = {0};
+
+        if (copy(fetch, result->pieces[i].data, result->pieces[i].len, &bytes) != 0 ||
+            kvctl_entry_add_piece(fetch->document, entry, result->offsets[i], bytes) != 0) {
+            return no_memory(fetch);
+        }
+    }
+    return 0;
+}
+
 /* The elements of an answer to `ask`; *ret_more: there are others after them. */
 static int take(struct fetch *fetch,
                 struct kvctl_entry *entry,
@@ -231,6 +260,10 @@ static int take(struct fetch *fetch,
         status = take_records(fetch, entry, reply->stream_dump);
         next = reply->stream_dump->cursor;
         *ret_more = reply->stream_dump->more;
+        break;
+    case KV__REPLY__RESULT_GET_RANGE:
+        status = take_pieces(fetch, entry, reply->get_range);
+        *ret_more = kvctl_pieces_end(entry) < entry->line;
         break;
     case KV__REPLY__RESULT_ZSET_RANGE:
         members = reply->zset_range;
@@ -353,6 +386,12 @@ static int set_entry(struct fetch *fetch, struct kvctl_entry *entry, const struc
     status = copy(fetch, pair->key.data, pair->key.size, &entry->key);
     if (status == 0) {
         status = copy(fetch, pair->value.data, pair->value.size, &entry->value);
+    }
+    if (status == 0 && fetch->source->no_content && pair->type == KV_TYPE_STRING &&
+        pair->elements > 0 &&
+        kvctl_entry_add_piece(fetch->document, entry, pair->elements - 1, kv_bytes_of("", 1)) !=
+            0) {
+        status = no_memory(fetch);
     }
     if (status == 0 && pair->expires_at_ms != 0) {
         status = set_ttl(fetch, entry, pair->expires_at_ms);

@@ -8,7 +8,7 @@
 struct kvctl_source {
     struct kv_client *client;
     struct kv_call_options options;
-    bool no_content;             /* of collections: only their type is wanted */
+    bool no_content;             /* collections get only their type, long strings their length */
     struct kv_progress progress; /* keys that are read */
 };
 

@@ -150,12 +150,14 @@ static int put_elements(struct pieces *pieces,
 {
     const struct kvctl_entry *whole = change->to;
     struct kvctl_entry to = *whole;
+    /* Each piece of a string is an operation. */
+    const size_t most = kvctl_has_pieces(whole) ? PIECE_CHANGES : SIZE_MAX;
     int code = KVCTL_OK;
 
     change->to = &to;
     while (n > 0 && code == KVCTL_OK) {
         to.elements = (struct kvctl_element *)elements;
-        to.n_elements = count_piece(elements, n);
+        to.n_elements = count_piece(elements, n < most ? n : most);
         elements += to.n_elements;
         n -= to.n_elements;
         change->trim = n == 0 ? trim : 0;
@@ -208,7 +210,7 @@ static bool begins_with(const struct kvctl_entry *list, const struct kvctl_entry
 }
 
 /* What the key has goes only after what is new is in, so that it does not end in between. A stream
- * is replaced with its first piece. */
+ * or string is replaced with its first piece. */
 static int apply_large(struct pieces *pieces, const struct kvctl_change *whole)
 {
     const struct kvctl_entry *to = whole->to;
@@ -232,7 +234,7 @@ static int apply_large(struct pieces *pieces, const struct kvctl_change *whole)
         elements += longer ? old.n_elements : 0;
         n -= longer ? old.n_elements : 0;
         trim = longer ? 0 : old.n_elements;
-    } else if (to->type != KV_TYPE_STREAM) {
+    } else if (to->type != KV_TYPE_STREAM && to->type != KV_TYPE_STRING) {
         elements = list_only(pieces, to, &old, false, &n);
         gone = list_only(pieces, &old, to, true, &n_gone);
     }
@@ -245,7 +247,8 @@ static int apply_large(struct pieces *pieces, const struct kvctl_change *whole)
 
 static bool is_large(const struct kvctl_change *change)
 {
-    return change->to && change->to->n_elements > 0 && weigh(change) > PIECE_BYTES;
+    return change->to && change->to->n_elements > 0 &&
+           (kvctl_has_pieces(change->to) || weigh(change) > PIECE_BYTES);
 }
 
 /* The changes from the i-th on that make the next piece; a large one is alone. */
@@ -255,7 +258,7 @@ static size_t take_piece(const struct kvctl_diff *diff, size_t i, size_t *ret_by
 
     *ret_bytes = 0;
     while (i + n < diff->n_changes && n < PIECE_CHANGES && *ret_bytes < PIECE_BYTES) {
-        if (n > 0 && is_large(&diff->changes[i + n])) {
+        if (n > 0 && (is_large(&diff->changes[i]) || is_large(&diff->changes[i + n]))) {
             break;
         }
         *ret_bytes += weigh(&diff->changes[i + n++]);

@@ -72,17 +72,12 @@ set_value(struct kvctl_variables *variables, const char *name, const struct kv_p
 {
     char elements[32];
 
-    switch (pair->type) {
-    case KV_TYPE_COUNTER:
+    if (pair->type == KV_TYPE_COUNTER) {
         kvctl_variables_set_number(variables, name, pair->counter);
-        break;
-    case KV_TYPE_NONE:
-    case KV_TYPE_STRING:
+    } else if (pair->type == KV_TYPE_NONE ||
+               (pair->type == KV_TYPE_STRING && pair->elements == 0)) {
         kvctl_variables_set_bytes(variables, name, pair->value);
-        break;
-    case KV_TYPE_LIMITER:
-        break;
-    default:
+    } else if (pair->type != KV_TYPE_LIMITER) {
         snprintf(elements, sizeof elements, "%s_ELEMENTS", name);
         kvctl_variables_set_number(variables, elements, (int64_t)pair->elements);
     }

@@ -2,6 +2,7 @@
 #include "client/kvctl/formats/document.h"
 #include "common/bytes.h"
 #include "common/format.h"
+#include "common/text/json_records.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -62,6 +63,41 @@ struct kvctl_element *kvctl_entry_add(struct kvctl_document *document, struct kv
     element = &entry->elements[entry->n_elements++];
     *element = (struct kvctl_element){0};
     return element;
+}
+
+int kvctl_entry_add_piece(struct kvctl_document *document,
+                          struct kvctl_entry *entry,
+                          uint64_t offset,
+                          struct kv_bytes bytes)
+{
+    char *digits = kv_arena_alloc(document->arena, KV_RECORDS_OFFSET_DIGITS);
+    struct kvctl_element *piece = digits ? kvctl_entry_add(document, entry) : NULL;
+
+    if (!piece) {
+        return KV_NO_MEMORY;
+    }
+    piece->name = kv_bytes_of(digits, kv_records_piece_name(offset, digits).size);
+    piece->value = bytes;
+    return 0;
+}
+
+uint64_t kvctl_piece_offset(const struct kvctl_element *piece)
+{
+    const char *digits = piece->name.data;
+    uint64_t offset = 0;
+
+    for (size_t i = 0; i < piece->name.size; i++) {
+        offset = 10 * offset + (uint64_t)(digits[i] - '0');
+    }
+    return offset;
+}
+
+uint64_t kvctl_pieces_end(const struct kvctl_entry *entry)
+{
+    const size_t n = entry->n_elements;
+
+    return n > 0 ? kvctl_piece_offset(&entry->elements[n - 1]) + entry->elements[n - 1].value.size
+                 : 0;
 }
 
 int kvctl_bytes_compare(struct kv_bytes a, struct kv_bytes b)

@@ -11,6 +11,9 @@
  * as it stands. YAML may say !counter 5 for {$counter: 5}, and likewise for the other
  * types.
  *
+ * A string above 8 MiB is {"$pieces": {OFFSET: VALUE}}. It has zeros between its pieces, and ends
+ * with the last one.
+ *
  * Settings files of other programs are read as well: see enum kvctl_notation. Each becomes a tree
  * of nodes, which document_tree.c makes a document.
  *
@@ -32,7 +35,8 @@ enum {
 };
 
 /* An element of a list (name), a member of a set (name) or of a sorted set (name, score), or a
- * field of a hash (name, value), or a record of a stream (document_stream.h). */
+ * field of a hash (name, value), or a record of a stream (document_stream.h), or a piece of a
+ * string (its offset as name, value). */
 struct kvctl_element {
     struct kv_bytes name;
     struct kv_bytes value;
@@ -43,7 +47,7 @@ struct kvctl_element {
 struct kvctl_entry {
     struct kv_bytes key;
     enum kv_type type;
-    struct kv_bytes value; /* of a string */
+    struct kv_bytes value; /* of a string without pieces */
     int64_t counter;
     struct kvctl_element *elements; /* of hash, set and zset in the order of their names */
     size_t n_elements;
@@ -115,6 +119,18 @@ struct kvctl_reading {
 struct kvctl_entry *kvctl_document_add(struct kvctl_document *document);
 /* Likewise an element. */
 struct kvctl_element *kvctl_entry_add(struct kvctl_document *document, struct kvctl_entry *entry);
+/* Adds a piece to a string, and borrows its bytes. KV_NO_MEMORY. */
+int kvctl_entry_add_piece(struct kvctl_document *document,
+                          struct kvctl_entry *entry,
+                          uint64_t offset,
+                          struct kv_bytes bytes) KV_MUST_CHECK;
+uint64_t kvctl_piece_offset(const struct kvctl_element *piece);
+/* Returns where the last piece of a string ends; 0 without pieces. */
+uint64_t kvctl_pieces_end(const struct kvctl_entry *entry);
+static inline bool kvctl_has_pieces(const struct kvctl_entry *entry)
+{
+    return entry->type == KV_TYPE_STRING && entry->n_elements > 0;
+}
 /* Orders entries and elements. KV_EXISTS: a key or element is there twice; the message has no file,
  * and the document's mistakes have all of them. */
 int kvctl_document_sort(struct kvctl_document *document, struct kv_error *ret_error) KV_MUST_CHECK;

@@ -70,6 +70,10 @@ static bool is_mark(struct kv_bytes name)
     char text[16];
     const char *nearest;
 
+    /* Only exports have it, so a similar name is no misspelling. */
+    if (kvctl_bytes_equal(name, kv_bytes_str("$pieces"))) {
+        return true;
+    }
     if (name.size < 2 || name.size >= sizeof text || *(const char *)name.data != '$') {
         return false;
     }
@@ -363,6 +367,7 @@ static const struct {
 } types[] = {
     {"$string", KV_TYPE_STRING, KVCTL_SCALAR},
     {"$base64", KV_TYPE_STRING, KVCTL_SCALAR},
+    {"$pieces", KV_TYPE_STRING, KVCTL_MAPPING},
     {"$counter", KV_TYPE_COUNTER, KVCTL_SCALAR},
     {"$hash", KV_TYPE_HASH, KVCTL_MAPPING},
     {"$list", KV_TYPE_LIST, KVCTL_SEQUENCE},
@@ -430,6 +435,40 @@ read_element(struct reader *reader, const struct kvctl_node *node, struct kvctl_
                            node->line,
                            "a field name or member has at most %u bytes",
                            (unsigned)KV_VALUE_BYTES_MAX);
+    }
+    return status;
+}
+
+static int
+read_piece(struct reader *reader, const struct kvctl_node *node, struct kvctl_entry *entry)
+{
+    const struct kvctl_node name = {.kind = KVCTL_SCALAR, .text = node->name, .line = node->line};
+    struct kv_bytes bytes = {0};
+    int64_t offset = 0;
+    int status = read_integer(reader, &name, 0, "the offset of a piece", &offset);
+
+    status = status ? status : read_bytes(reader, node, &bytes);
+    if (status != 0) {
+        return status;
+    }
+    if (bytes.size == 0 || (uint64_t)offset < kvctl_pieces_end(entry) ||
+        (uint64_t)offset + bytes.size > KV_STRING_BYTES_MAX) {
+        return kvctl_wrong(
+            reader->document,
+            node->line,
+            "the piece at %lld must have bytes, follow the piece before it, and end within 512 MiB",
+            (long long)offset);
+    }
+    return kvctl_entry_add_piece(reader->document, entry, (uint64_t)offset, bytes);
+}
+
+static int
+read_pieces(struct reader *reader, const struct kvctl_node *node, struct kvctl_entry *entry)
+{
+    int status = 0;
+
+    for (const struct kvctl_node *child = node->first; child && status == 0; child = child->next) {
+        status = read_piece(reader, child, entry);
     }
     return status;
 }
@@ -508,6 +547,9 @@ read_content(struct reader *reader, const struct kvctl_node *node, struct kvctl_
     entry->type = types[i].type;
     switch (entry->type) {
     case KV_TYPE_STRING:
+        if (types[i].kind == KVCTL_MAPPING) {
+            return read_pieces(reader, node, entry);
+        }
         return i == 0 ? read_bytes(reader, node, &entry->value)
                       : kvctl_decode_text(reader->document, node->line, node->text, &entry->value);
     case KV_TYPE_COUNTER:

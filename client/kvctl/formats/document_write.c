@@ -66,7 +66,7 @@ put_element(struct kv_json_writer *writer, enum kv_type type, const struct kvctl
         const struct kvctl_record record = kvctl_record_of(element);
 
         put_record(writer, &record);
-    } else if (type == KV_TYPE_HASH) {
+    } else if (type == KV_TYPE_HASH || type == KV_TYPE_STRING) {
         put_name(writer, element->name);
         kv_records_put_field(writer, slice_of(element->value), element->ttl_ms);
     } else if (type == KV_TYPE_ZSET) {
@@ -81,15 +81,17 @@ put_element(struct kv_json_writer *writer, enum kv_type type, const struct kvctl
 static void put_content(struct kv_json_writer *writer, const struct kvctl_entry *entry)
 {
     static const char *const names[] = {
+        [KV_TYPE_STRING] = "$pieces",
         [KV_TYPE_HASH] = "$hash",
         [KV_TYPE_LIST] = "$list",
         [KV_TYPE_SET] = "$set",
         [KV_TYPE_ZSET] = "$zset",
         [KV_TYPE_STREAM] = "$stream",
     };
-    const bool is_mapping = entry->type == KV_TYPE_HASH || entry->type == KV_TYPE_ZSET;
+    const bool is_mapping =
+        entry->type == KV_TYPE_HASH || entry->type == KV_TYPE_ZSET || kvctl_has_pieces(entry);
 
-    if (entry->type == KV_TYPE_STRING) {
+    if (entry->type == KV_TYPE_STRING && !kvctl_has_pieces(entry)) {
         kv_records_put_bytes(writer, "$string", slice_of(entry->value));
         return;
     }
@@ -110,7 +112,8 @@ void kvctl_entry_put_json(struct kv_json_writer *writer, const struct kvctl_entr
     const bool was_spaced = writer->is_spaced;
 
     writer->is_spaced = true;
-    if (entry->type == KV_TYPE_STRING && !entry->ttl_ms && !entry->lease_id && !entry->flags) {
+    if (entry->type == KV_TYPE_STRING && !kvctl_has_pieces(entry) && !entry->ttl_ms &&
+        !entry->lease_id && !entry->flags) {
         kv_records_put_bytes(writer, NULL, slice_of(entry->value));
     } else {
         kv_json_begin_object(writer, NULL);

@@ -99,7 +99,11 @@ void kvctl_print_text_value(FILE *file, const struct kv_pair *pair)
     switch (pair->type) {
     case KV_TYPE_NONE:
     case KV_TYPE_STRING:
-        kvctl_print_text(file, pair->value);
+        if (pair->elements > 0) {
+            fprintf(file, "(string of %" PRIu64 " bytes)", pair->elements);
+        } else {
+            kvctl_print_text(file, pair->value);
+        }
         break;
     case KV_TYPE_COUNTER:
         fprintf(file, "%" PRId64, pair->counter);

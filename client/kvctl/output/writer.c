@@ -250,7 +250,8 @@ void kvctl_out_pair(struct kvctl_out *out,
     kvctl_out_key(out, "key", pair->key);
     if (keys_only) {
         /* Neither value nor size was asked for. */
-    } else if (pair->type == KV_TYPE_STRING || pair->type == KV_TYPE_NONE) {
+    } else if ((pair->type == KV_TYPE_STRING && pair->elements == 0) ||
+               pair->type == KV_TYPE_NONE) {
         kvctl_out_bytes(out, "value", pair->value);
     } else if (pair->type == KV_TYPE_COUNTER) {
         kvctl_out_i64(out, "value", pair->counter);

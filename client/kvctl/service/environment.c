@@ -129,7 +129,7 @@ add_entry(struct maker *maker, const struct kvctl_entry *entry, size_t prefix, s
     }
     value_size = entry->type == KV_TYPE_STRING ? entry->value.size : strlen(value);
     size = rest.size + 1 + value_size;
-    if (size > KVCTL_VARIABLE_BYTES_MAX) {
+    if (size > KVCTL_VARIABLE_BYTES_MAX || kvctl_has_pieces(entry)) {
         note(maker, entry, "it is larger than 128 KiB");
         return 0;
     }

@@ -78,6 +78,12 @@ static int text_of(struct run *run, const struct kvctl_entry *entry, struct kv_b
     char name[512];
     void *copy;
 
+    if (kvctl_has_pieces(entry)) {
+        return wrong(run,
+                     KV_TOO_LARGE,
+                     "the key \"%s\" holds more than 8 MiB, too much for a template",
+                     show(entry->key, name, sizeof name));
+    }
     if (entry->type == KV_TYPE_STRING) {
         *ret_text = entry->value;
         return 0;

@@ -798,22 +798,28 @@ class GetMany(_message.Message):
     def __init__(self, keys: _Optional[_Iterable[bytes]] = ..., at_revision: _Optional[int] = ...) -> None: ...
 
 class GetRange(_message.Message):
-    __slots__ = ["at_revision", "first", "key", "last"]
+    __slots__ = ["at_revision", "first", "key", "last", "skip_holes"]
     AT_REVISION_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     LAST_FIELD_NUMBER: _ClassVar[int]
+    SKIP_HOLES_FIELD_NUMBER: _ClassVar[int]
     at_revision: int
     first: int
     key: bytes
     last: int
-    def __init__(self, key: _Optional[bytes] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., at_revision: _Optional[int] = ...) -> None: ...
+    skip_holes: bool
+    def __init__(self, key: _Optional[bytes] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., at_revision: _Optional[int] = ..., skip_holes: _Optional[bool] = ...) -> None: ...
 
 class GetRangeResult(_message.Message):
-    __slots__ = ["value"]
+    __slots__ = ["offsets", "pieces", "value"]
+    OFFSETS_FIELD_NUMBER: _ClassVar[int]
+    PIECES_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
+    offsets: _containers.RepeatedScalarFieldContainer[int]
+    pieces: _containers.RepeatedScalarFieldContainer[bytes]
     value: bytes
-    def __init__(self, value: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, value: _Optional[bytes] = ..., pieces: _Optional[_Iterable[bytes]] = ..., offsets: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class GetResult(_message.Message):
     __slots__ = ["kv"]

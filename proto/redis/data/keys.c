@@ -211,7 +211,7 @@ static const char *encoding_of(const Kv__KeyValue *kv)
 
     switch (kv->type) {
     case KV__TYPE__TYPE_STRING:
-        return string_encoding(kv->value);
+        return kv->elements > 0 ? "raw" : string_encoding(kv->value);
     case KV__TYPE__TYPE_COUNTER:
         return "int";
     case KV__TYPE__TYPE_LIST:

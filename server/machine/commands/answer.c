@@ -85,7 +85,27 @@ void kv_add_outcome(struct kv_answer *answer, enum kv_outcome outcome)
     }
 }
 
-void kv_key_value_fill(Kv__KeyValue *kv, const struct kv_record *record, bool keys_only)
+/* A read on trial leaves a large copy to the read worker, and gets no bytes. */
+static struct kv_slice
+copy_pages(struct kv_store *store, const struct kv_record *record, size_t offset, size_t size)
+{
+    const struct kv_string string = {.record = record, .size = kv_record_length(record)};
+    uint8_t *bytes;
+
+    if (kv_store_gives_up(store, size / (KV_READ_BYTES / KV_READ_ELEMENTS))) {
+        return kv_slice_str("");
+    }
+    store->work += size / KV_BITMAP_ELEMENT_BYTES;
+    store->held.scratch_bytes += size;
+    bytes = kv_store_alloc(store, size);
+    kv_string_copy(store, &string, offset, size, bytes);
+    return kv_slice_of(bytes, size);
+}
+
+void kv_key_value_fill(struct kv_machine *machine,
+                       Kv__KeyValue *kv,
+                       const struct kv_record *record,
+                       bool keys_only)
 {
     struct kv_slice key = kv_record_key(record);
     struct kv_slice value = kv_record_value(record);
@@ -94,7 +114,9 @@ void kv_key_value_fill(Kv__KeyValue *kv, const struct kv_record *record, bool ke
     kv__key_value__init(kv);
     kv->key = kv_proto_of_slice(key);
     if (!keys_only && record->type == KV_MACHINE_TYPE_STRING) {
-        kv->value = kv_proto_of_slice(value);
+        kv->value = kv_proto_of_slice(
+            record->is_large ? copy_pages(&machine->store, record, 0, kv_listed_size(record))
+                             : value);
     }
     kv->type = (Kv__Type)record->type;
     kv->create_revision = record->create_revision;
@@ -104,25 +126,72 @@ void kv_key_value_fill(Kv__KeyValue *kv, const struct kv_record *record, bool ke
     kv->expires_at_ms = life.expires_at_ms;
     kv->flags = life.flags;
     kv->counter = record->type == KV_MACHINE_TYPE_COUNTER ? (int64_t)kv_get_u64(value.data) : 0;
-    kv->elements = kv_record_elements(record);
+    kv->elements = kv_record_length(record) > KV_VALUE_BYTES_MAX ? kv_record_length(record)
+                                                                 : kv_record_elements(record);
 }
 
-bool kv_record_text(struct kv_machine *machine,
-                    const struct kv_record *record,
-                    struct kv_slice *ret_text)
+bool kv_record_string(struct kv_machine *machine,
+                      const struct kv_record *record,
+                      struct kv_string *ret_string)
 {
     const struct kv_slice value = kv_record_value(record);
     char *digits;
 
     if (record->type == KV_MACHINE_TYPE_STRING) {
-        *ret_text = value;
+        *ret_string = (struct kv_string){
+            record, record->is_large ? NULL : value.data, kv_record_length(record)};
         return true;
     }
     if (record->type != KV_MACHINE_TYPE_COUNTER || kv_machine_version(machine) < 7) {
         return false;
     }
     digits = kv_reply_alloc(machine, KV_INT64_DIGITS_MAX);
-    *ret_text = kv_slice_of(digits, kv_int64_format((int64_t)kv_get_u64(value.data), digits));
+    *ret_string = (struct kv_string){
+        record, (uint8_t *)digits, kv_int64_format((int64_t)kv_get_u64(value.data), digits)};
+    return true;
+}
+
+int kv_string_part(struct kv_machine *machine,
+                   const struct kv_string *string,
+                   size_t offset,
+                   struct kv_answer *answer,
+                   struct kv_slice *part)
+{
+    if (!kv_record_is_paged(string->record)) {
+        part->data = string->flat ? string->flat + offset : NULL;
+        return 0;
+    }
+    /* The size of a flat string is answered whatever the reply limit is. */
+    if (part->size > kv_max_u64(KV_VALUE_BYTES_MAX, kv_reply_room(machine))) {
+        return kv_reply_too_large(machine, answer, "read the string in pieces, with GETRANGE");
+    }
+    if (kv_held_check(&machine->store.held, part->size, &answer->refusal) != 0) {
+        return KV_TOO_LARGE;
+    }
+    *part = copy_pages(&machine->store, string->record, offset, part->size);
+    return 0;
+}
+
+int kv_string_text(struct kv_machine *machine,
+                   const struct kv_string *string,
+                   struct kv_answer *answer,
+                   struct kv_slice *ret_text)
+{
+    *ret_text = kv_slice_of(NULL, string->size);
+    return kv_string_part(machine, string, 0, answer, ret_text);
+}
+
+bool kv_record_text(struct kv_machine *machine,
+                    const struct kv_record *record,
+                    struct kv_slice *ret_text)
+{
+    struct kv_string string;
+
+    if (!kv_record_string(machine, record, &string)) {
+        return false;
+    }
+    *ret_text = record->is_large ? copy_pages(&machine->store, record, 0, kv_listed_size(record))
+                                 : kv_slice_of(string.flat, string.size);
     return true;
 }
 
@@ -134,8 +203,8 @@ bool kv_record_number(const struct kv_machine *machine,
         *ret_number = (int64_t)kv_get_u64(kv_record_value(record).data);
         return true;
     }
-    return record->type == KV_MACHINE_TYPE_STRING && kv_machine_version(machine) >= 7 &&
-           kv_int64_parse(kv_record_value(record), ret_number);
+    return record->type == KV_MACHINE_TYPE_STRING && !record->is_large &&
+           kv_machine_version(machine) >= 7 && kv_int64_parse(kv_record_value(record), ret_number);
 }
 
 uint64_t

@@ -7,6 +7,7 @@
 #include "server/machine/state/allowance.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/bounds.h"
+#include "server/machine/types/string.h"
 
 /* What a command answers with; filled by its handler, borrows the machine's memory. */
 struct kv_answer {
@@ -123,6 +124,27 @@ static inline int KV_MUST_CHECK kv_answer_not_found(struct kv_answer *answer)
 
 /* What the record is to the commands for strings: a string's bytes, or a counter's digits. False:
  * neither. Borrows the record or the machine's memory. */
+bool kv_record_string(struct kv_machine *machine,
+                      const struct kv_record *record,
+                      struct kv_string *ret_string);
+/* Gives all bytes of a string. Those of a paged one are copied, and count as work and
+ * memory. KV_TOO_LARGE: they exceed the reply limit or the allowance. */
+int kv_string_text(struct kv_machine *machine,
+                   const struct kv_string *string,
+                   struct kv_answer *answer,
+                   struct kv_slice *ret_text) KV_MUST_CHECK;
+/* The same for part->size bytes from an offset on, which lie within the string. */
+int kv_string_part(struct kv_machine *machine,
+                   const struct kv_string *string,
+                   size_t offset,
+                   struct kv_answer *answer,
+                   struct kv_slice *part) KV_MUST_CHECK;
+/* Returns the bytes that the record's value takes in a list of keys: none of a long string. */
+static inline size_t kv_listed_size(const struct kv_record *record)
+{
+    return kv_record_length(record) <= KV_VALUE_BYTES_MAX ? kv_record_length(record) : 0;
+}
+/* As kv_record_string(), and gives the bytes as a list has them. The caller bounds their sum. */
 bool kv_record_text(struct kv_machine *machine,
                     const struct kv_record *record,
                     struct kv_slice *ret_text);
@@ -130,17 +152,19 @@ bool kv_record_text(struct kv_machine *machine,
 bool kv_record_number(const struct kv_machine *machine,
                       const struct kv_record *record,
                       int64_t *ret_number);
-/* Fills metadata, and the value unless keys_only. */
-void kv_key_value_fill(Kv__KeyValue *kv, const struct kv_record *record, bool keys_only);
+/* Fills metadata, and unless keys_only a string's value, as kv_record_text() gives it. */
+void kv_key_value_fill(struct kv_machine *machine,
+                       Kv__KeyValue *kv,
+                       const struct kv_record *record,
+                       bool keys_only);
 /* The same for the reply of the running command, whose rule must let it read the key. */
-static inline void kv_answer_key_value(const struct kv_machine *machine,
+static inline void kv_answer_key_value(struct kv_machine *machine,
                                        Kv__KeyValue *kv,
                                        const struct kv_record *record,
                                        bool keys_only)
 {
-    (void)machine;
     kv_cover_assert(&machine->store.cover, kv_record_key(record), KV_TOUCH_ANSWER);
-    kv_key_value_fill(kv, record, keys_only);
+    kv_key_value_fill(machine, kv, record, keys_only);
 }
 
 /* Counts the live keys of a range. *ret_first: the rank of its first key. */

@@ -268,11 +268,6 @@ int kv_lease_find_live(const struct kv_machine *machine,
 uint64_t kv_bits_reach(const Kv__Bits *command);
 
 /* --- string.c --- */
-/* What a key is to the commands for strings. */
-struct kv_string {
-    const struct kv_record *record; /* NULL: absent */
-    struct kv_slice text;           /* its bytes; the digits of a counter */
-};
 /* KV_WRONG_TYPE: the key is something else. */
 int kv_get_string(struct kv_machine *machine,
                   struct kv_slice key,
@@ -286,7 +281,21 @@ int kv_read_string(struct kv_machine *machine,
                    struct kv_string *ret_string,
                    struct kv_answer *answer) KV_MUST_CHECK;
 /* Returns the digest of a value, and counts its work. The caller checks the work limit. */
-uint64_t kv_digest_value(struct kv_machine *machine, struct kv_slice value);
+uint64_t kv_digest_value(struct kv_machine *machine, const struct kv_string *string);
+/* Fills answer->kv with the key and its whole value. As kv_string_text(). */
+int kv_answer_string(struct kv_machine *machine,
+                     const struct kv_string *string,
+                     struct kv_answer *answer) KV_MUST_CHECK;
+/* Describes an edit that writes n_bytes, and leaves a string of at least `end` bytes. */
+struct kv_string_edit kv_plan_edit(struct kv_machine *machine,
+                                   struct kv_slice key,
+                                   const struct kv_string *before,
+                                   uint64_t end,
+                                   size_t n_bytes);
+/* KV_TOO_LARGE: no edit may leave a string of this size. */
+int kv_check_edited_size(const struct kv_machine *machine,
+                         uint64_t size,
+                         struct kv_answer *answer) KV_MUST_CHECK;
 /* KV_TOO_LARGE: above the setting value-limit. */
 int kv_check_value_size(const struct kv_machine *machine,
                         uint64_t size,

@@ -1,4 +1,5 @@
 /* Compares of a transaction: of one key, or of every key in a range. */
+#include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/map.h"
@@ -159,22 +160,35 @@ static bool compare_collection(struct kv_machine *machine,
     }
 }
 
+static int
+order_of_value(struct kv_machine *machine, const struct kv_string *string, struct kv_slice value)
+{
+    const struct kv_string operand = kv_string_of(value);
+
+    /* Holes take no memory, so the data limit does not bound this work. */
+    if (kv_record_is_paged(string->record)) {
+        machine->store.work += kv_min_size(string->size, value.size) / KV_BITMAP_ELEMENT_BYTES;
+    }
+    return kv_string_compare(&machine->store, string, &operand);
+}
+
 /* record NULL: the key is absent. */
 static bool
 compare_key(struct kv_machine *machine, const Kv__Compare *compare, const struct kv_record *record)
 {
     const Kv__Comparison comparison = compare->comparison;
     Kv__KeyValue kv = KV__KEY_VALUE__INIT;
-    struct kv_slice text;
+    struct kv_string string;
     int64_t number;
 
     if (record) {
-        kv_answer_key_value(machine, &kv, record, false);
+        kv_answer_key_value(machine, &kv, record, true);
     }
     switch (compare->operand_case) {
     case KV__COMPARE__OPERAND_VALUE:
-        return record && kv_record_text(machine, record, &text) &&
-               holds(comparison, kv_slice_compare(text, kv_slice_of_proto(compare->value)));
+        return record && kv_record_string(machine, record, &string) &&
+               holds(comparison,
+                     order_of_value(machine, &string, kv_slice_of_proto(compare->value)));
     case KV__COMPARE__OPERAND_COUNTER:
         return record && kv_record_number(machine, record, &number) &&
                holds(comparison, order_of(number, compare->counter));
@@ -189,9 +203,9 @@ compare_key(struct kv_machine *machine, const Kv__Compare *compare, const struct
     case KV__COMPARE__OPERAND_FLAGS:
         return record && holds(comparison, unsigned_order_of(kv.flags, compare->flags));
     case KV__COMPARE__OPERAND_DIGEST:
-        return record && kv_record_text(machine, record, &text) &&
+        return record && kv_record_string(machine, record, &string) &&
                holds(comparison,
-                     unsigned_order_of(kv_digest_value(machine, text), compare->digest));
+                     unsigned_order_of(kv_digest_value(machine, &string), compare->digest));
     case KV__COMPARE__OPERAND_TYPE:
         return holds(comparison, order_of(kv.type, compare->type));
     case KV__COMPARE__OPERAND_EXISTS:

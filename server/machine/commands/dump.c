@@ -163,6 +163,7 @@ int kv_run_dump(struct kv_machine *machine, const Kv__Request *request, struct k
     const struct kv_slice key = kv_slice_of_proto(request->dump->key);
     const struct kv_record *record = kv_store_get(&machine->store, key);
     struct dump dump = {.machine = machine, .answer = answer};
+    struct kv_string string;
     struct kv_slice text;
     int status = 0;
 
@@ -172,7 +173,8 @@ int kv_run_dump(struct kv_machine *machine, const Kv__Request *request, struct k
     dump.content = kv_reply_alloc(machine, sizeof *dump.content);
     kv__content__init(dump.content);
     dump.content->type = (Kv__Type)record->type;
-    if (kv_record_text(machine, record, &text)) {
+    if (kv_record_string(machine, record, &string)) {
+        status = kv_string_text(machine, &string, answer, &text);
         dump.content->type = KV__TYPE__TYPE_STRING;
         dump.content->value = kv_proto_of_slice(text);
         dump.bytes = text.size;

@@ -44,13 +44,28 @@ estimate_copy(const struct kv_machine *machine, ProtobufCBinaryData key, uint64_
     return (size < KV_VALUE_BYTES_MAX ? size : KV_VALUE_BYTES_MAX) / ELEMENT_BYTES;
 }
 
+/* Of an edit. From version 11 on, it copies at most a flat string that exists. */
+static uint64_t
+estimate_edit(const struct kv_machine *machine, ProtobufCBinaryData key, uint64_t end)
+{
+    return estimate_copy(machine, key, kv_machine_version(machine) < 11 ? end : 0);
+}
+
+/* Of a change that reads all pages of a string, and may fill its holes. */
+static uint64_t estimate_pages(const struct kv_machine *machine, ProtobufCBinaryData key)
+{
+    const struct kv_record *record = kv_store_peek(&machine->store, kv_slice_of_proto(key));
+
+    return kv_record_is_paged(record) ? kv_record_length(record) / KV_PAGE_BYTES : 0;
+}
+
 static uint64_t
 estimate_copies(const struct kv_machine *machine, const ProtobufCBinaryData *keys, size_t n)
 {
     uint64_t sum = n;
 
     for (size_t i = 0; i < n && !fills_entry(sum); i++) {
-        sum += estimate_copy(machine, keys[i], 0);
+        sum += estimate_copy(machine, keys[i], 0) + estimate_pages(machine, keys[i]);
     }
     return sum;
 }
@@ -147,12 +162,13 @@ static uint64_t estimate_other(const struct kv_machine *machine, const Kv__Reque
 {
     switch (request->command_case) {
     case KV__REQUEST__COMMAND_APPEND:
-        return estimate_copy(machine, request->append->key, 0);
+        return estimate_copy(machine, request->append->key, 0) +
+               (request->append->front ? estimate_pages(machine, request->append->key) : 0);
     case KV__REQUEST__COMMAND_SET_RANGE:
-        return estimate_copy(machine, request->set_range->key, request->set_range->offset);
+        return estimate_edit(machine, request->set_range->key, request->set_range->offset);
     case KV__REQUEST__COMMAND_BITS:
         return request->bits->n_fields +
-               estimate_copy(machine, request->bits->key, kv_bits_reach(request->bits));
+               estimate_edit(machine, request->bits->key, kv_bits_reach(request->bits));
     case KV__REQUEST__COMMAND_BIT_COMBINE:
         return estimate_copies(machine, request->bit_combine->keys, request->bit_combine->n_keys);
     case KV__REQUEST__COMMAND_HLL_ADD:
@@ -244,7 +260,8 @@ kv_machine_estimate(const struct kv_machine *machine, const Kv__Request *request
     case KV__REQUEST__COMMAND_RESTORE:
         return bytes + estimate_content(request->restore->content);
     case KV__REQUEST__COMMAND_COPY:
-        return elements_of(machine, request->copy->key);
+        return elements_of(machine, request->copy->key) +
+               estimate_pages(machine, request->copy->key);
     case KV__REQUEST__COMMAND_LIST_INSERT:
         return elements_of(machine, request->list_insert->key);
     case KV__REQUEST__COMMAND_LIST_REMOVE:

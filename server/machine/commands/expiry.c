@@ -171,7 +171,7 @@ int kv_run_expire(struct kv_machine *machine, const Kv__Request *request, struct
     const Kv__Expire *command = request->expire;
     const struct kv_record *record = kv_store_get(&machine->store, kv_slice_of_proto(command->key));
     struct kv_life life = kv_record_life(record);
-    struct kv_slice text;
+    struct kv_string string;
     int status;
 
     if (!record) {
@@ -181,8 +181,11 @@ int kv_run_expire(struct kv_machine *machine, const Kv__Request *request, struct
     if (status != 0) {
         return status;
     }
-    if (command->return_value && !kv_record_text(machine, record, &text)) {
+    if (command->return_value && !kv_record_string(machine, record, &string)) {
         return kv_wrong_type(&answer->refusal, record, KV_MACHINE_TYPE_STRING);
+    }
+    if (command->return_value && kv_answer_string(machine, &string, answer) != 0) {
+        return KV_TOO_LARGE;
     }
     /* For Redis a condition that holds is a success, also if the key has this deadline already. */
     kv_answer_done(answer,
@@ -194,8 +197,6 @@ int kv_run_expire(struct kv_machine *machine, const Kv__Request *request, struct
     }
     if (command->return_value) {
         /* The replaced record stays in the history at least until the reply is built. */
-        kv_answer_key_value(machine, &answer->kv, record, true);
-        answer->kv.value = kv_proto_of_slice(text);
         answer->result.done.kv = &answer->kv;
     }
     KV_ANSWER(answer, EXPIRE, expire, done);

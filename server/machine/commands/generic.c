@@ -112,7 +112,9 @@ static int check_reply_size(const struct kv_machine *machine, size_t n, struct k
     uint64_t bytes = 0;
 
     for (size_t i = 0; i < n; i++) {
-        bytes += kv_record_cost(machine->records[i]) + 32;
+        const struct kv_record *record = machine->records[i];
+
+        bytes += kv_record_cost(record) - record->value_size + kv_listed_size(record) + 32;
     }
     if (bytes <= machine->settings.reply_bytes) {
         return 0;

@@ -66,7 +66,7 @@ int kv_run_compact(struct kv_machine *machine, const Kv__Request *request, struc
 
 static uint64_t cost_of(const struct kv_record *record)
 {
-    return VERSION_OVERHEAD_BYTES + kv_record_key_size(record) + record->value_size;
+    return VERSION_OVERHEAD_BYTES + kv_record_key_size(record) + kv_listed_size(record);
 }
 
 /* Whether the versions so far, newest first, are all that the answer can hold and one more. Of a

@@ -20,7 +20,10 @@ static struct kv_order_item item_of(const struct kv_order *order, const struct k
         item.number = record->mod_revision;
         break;
     default:
-        (void)kv_record_text(order->machine, record, &item.text); /* other types have none */
+        /* Other types and long strings are listed without a value. */
+        if (kv_listed_size(record) > 0) {
+            (void)kv_record_string(order->machine, record, &item.value);
+        }
         break;
     }
     return item;
@@ -32,7 +35,7 @@ static bool is_before(const struct kv_order *order,
 {
     int sign = (a->number > b->number) - (a->number < b->number);
 
-    sign = sign ? sign : kv_slice_compare(a->text, b->text);
+    sign = sign ? sign : kv_string_compare(&order->machine->store, &a->value, &b->value);
     if (sign == 0) {
         return kv_slice_compare(kv_record_key(a->record), kv_record_key(b->record)) < 0;
     }
@@ -77,7 +80,7 @@ uint64_t kv_order_work(const struct kv_order *order, const struct kv_record *rec
 {
     const bool by_value = order->by == KV__RANGE_ORDER__ORDER_VALUE;
 
-    return 1 + (by_value ? (uint64_t)record->value_size / ELEMENT_COMPARED_BYTES : 0);
+    return 1 + (by_value ? kv_listed_size(record) / ELEMENT_COMPARED_BYTES : 0);
 }
 
 void kv_order_add(struct kv_order *order, const struct kv_record *record)

@@ -7,9 +7,9 @@
 
 struct kv_order_item {
     const struct kv_record *record;
-    int64_t number;       /* the version or revision that decides; else 0 */
-    struct kv_slice text; /* the value that decides; else empty */
-    void *slot;           /* of kv_copies_keep() */
+    int64_t number;         /* the version or revision that decides; else 0 */
+    struct kv_string value; /* the value that decides; else empty */
+    void *slot;             /* of kv_copies_keep() */
 };
 
 /* The caller sets the first four fields, and zeroes the rest. */

@@ -142,7 +142,7 @@ static bool passes(const Kv__Range *range, const struct kv_record *record)
 static uint64_t wire_cost(const struct kv_record *record, bool keys_only)
 {
     return KEY_VALUE_OVERHEAD_BYTES + kv_record_key_size(record) +
-           (keys_only ? 0 : (uint64_t)record->value_size);
+           (keys_only ? 0 : kv_listed_size(record));
 }
 
 /* The record at the cursor. Of now, what is dead is stepped over by whole subtrees: a queue of keys
@@ -314,7 +314,7 @@ static int collect_ordered(struct kv_machine *machine,
         const struct kv_record *record = order.items[found->n].record;
 
         bytes += wire_cost(record, range->keys_only);
-        if (found->n > 0 && bytes > query->max_bytes) {
+        if (found->n > 0 && (bytes > query->max_bytes || holds_too_much(machine, query, 0))) {
             break;
         }
         kv_machine_reserve_kvs(machine, found->n + 1);
@@ -538,7 +538,9 @@ int kv_machine_range_piece(struct kv_machine *machine,
     query.position = kv_slice_of(stream->position, stream->position_size);
     query.max_keys = range->limit ? range->limit - stream->returned : UINT64_MAX;
     kv_bounds_of(range->range, &bounds);
-    kv_copies_reset(&machine->store.copies);
+    /* Frees the records and paged strings that the former piece has copied. */
+    kv_store_start_command(&machine->store, UINT64_MAX);
+    kv_machine_reset_scratch(machine);
     machine->store.is_read = true;
     kv_caller_open(machine, stream->identity, &machine->caller);
     query.readable = range->permitted_only ? kv_caller_readable(&machine->caller) : NULL;

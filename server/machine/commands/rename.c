@@ -162,6 +162,8 @@ static int copy_large(struct kv_machine *machine,
         stream.head.born_revision = 0;
         stream.has_garbage = record->has_fields;
         kv_streams_commit(&stream, machine->cluster_time_ms);
+    } else if (type == KV_MACHINE_TYPE_STRING) {
+        kv_pages_commit(copy, kv_record_length(record));
     } else {
         kv_collection_commit(copy);
     }

@@ -328,12 +328,12 @@ static int weigh_key(void *arg, const struct kv_need *need)
     const struct kv_large large =
         record && record->is_large ? kv_record_large(record) : (struct kv_large){0};
 
-    if (large.count > 0 && large.bytes / large.count >= LONG_ELEMENT_BYTES) {
+    if (record && record->type == KV_MACHINE_TYPE_STRING) {
+        weighing->bytes +=
+            kv_min_u64(kv_record_length(record), weighing->n_elements * KV_BITMAP_ELEMENT_BYTES);
+    } else if (large.count > 0 && large.bytes / large.count >= LONG_ELEMENT_BYTES) {
         weighing->bytes +=
             large.bytes / large.count * kv_min_u64(large.count, weighing->n_elements);
-    } else if (record && record->type == KV_MACHINE_TYPE_STRING) {
-        weighing->bytes +=
-            kv_min_u64(record->value_size, weighing->n_elements * KV_BITMAP_ELEMENT_BYTES);
     }
     return 0;
 }

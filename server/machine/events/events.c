@@ -122,10 +122,10 @@ static void fill_event(const struct kv_machine_event *event,
         builder->kv.key = kv_proto_of_slice(event->key);
         builder->kv.mod_revision = event->revision;
     } else {
-        kv_key_value_fill(&builder->kv, event->record, form->keys_only);
+        kv_key_value_fill(builder->machine, &builder->kv, event->record, form->keys_only);
     }
     if (form->with_previous && event->before) {
-        kv_key_value_fill(&builder->previous, event->before, form->keys_only);
+        kv_key_value_fill(builder->machine, &builder->previous, event->before, form->keys_only);
         builder->event.previous = &builder->previous;
     }
 }
@@ -154,6 +154,7 @@ bool kv_event_pack(struct kv_machine *machine,
 
     kv_arena_reset(&machine->store.arena);
     kv_machine_reset_scratch(machine);
+    machine->store.is_read = true;
     fill_event(event, form, &builder);
     if (room->elements > 0) {
         builder.event.previous = NULL;

@@ -7,6 +7,7 @@
 #include "server/machine/types/collection.h"
 #include "server/machine/types/limiter.h"
 #include "server/machine/types/stream.h"
+#include "server/machine/types/string.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -29,7 +30,9 @@ static int check_large(const struct kv_machine_loader *loader,
         KV_LARGE_BYTES + (item->type == KV_MACHINE_TYPE_STREAM ? KV_STREAM_HEAD_BYTES : 0);
     uint64_t id;
 
-    if (!kv_machine_type_is_collection(item->type) || item->value.size != size) {
+    if (item->type == KV_MACHINE_TYPE_STRING
+            ? !kv_paged_head_is_sound(item->value)
+            : !kv_machine_type_is_collection(item->type) || item->value.size != size) {
         return corrupt(loader, ret_error, "a large collection that is none");
     }
     id = kv_get_u64(item->value.data);
@@ -121,7 +124,8 @@ static int check_element(const struct kv_machine_loader *loader,
 
     if (item->key.size < KV_COLLECTION_ID_BYTES ||
         name_size + item->value.size > KV_ELEMENT_BYTES_MAX ||
-        item->value.size > KV_VALUE_BYTES_MAX || !kv_machine_type_is_collection(item->type) ||
+        item->value.size > KV_VALUE_BYTES_MAX ||
+        (!kv_machine_type_is_collection(item->type) && item->type != KV_MACHINE_TYPE_STRING) ||
         item->is_large) {
         return kv_loader_refuse(loader,
                                 KV_CORRUPT,
@@ -133,6 +137,8 @@ static int check_element(const struct kv_machine_loader *loader,
     }
     if (item->drops) {
         sound = item->kind == KV_ITEM_ELEMENT_CHANGE && item->value.size == 0;
+    } else if (item->type == KV_MACHINE_TYPE_STRING) {
+        sound = kv_page_is_sound(name_size, item->value);
     } else if (item->type == KV_MACHINE_TYPE_ZSET) {
         sound = is_score(item->value);
     } else if (item->type == KV_MACHINE_TYPE_STREAM) {
@@ -505,9 +511,10 @@ int kv_loader_change(struct kv_machine_loader *loader,
     if (status == 0) {
         status = move_revision(loader, kv_item_number(item, 0), ret_error);
     }
-    if (status == 0 && item->type == KV_MACHINE_TYPE_STREAM &&
+    if (status == 0 && item->is_large &&
+        (item->type == KV_MACHINE_TYPE_STREAM || item->type == KV_MACHINE_TYPE_STRING) &&
         !kv_sums_find(&loader->sums, kv_get_u64(item->value.data))) {
-        /* A stream may begin without elements. */
+        /* A stream or a paged string may begin without elements. */
         (void)kv_sums_add(&loader->sums, kv_get_u64(item->value.data), item->type);
     }
     if (status == 0) {

@@ -72,12 +72,20 @@ uint64_t kv_collection_count(const struct kv_collection *collection)
     return collection->is_large ? collection->large.count : kv_packed_count(&collection->packed);
 }
 
-static void fill_large(const struct kv_large *large, uint8_t *p)
+struct kv_record *kv_collection_begin_large(const struct kv_collection *collection,
+                                            size_t value_size)
 {
+    const struct kv_large *large = &collection->large;
+    struct kv_record *record = kv_store_begin(
+        collection->store, collection->key, collection->type, value_size, &collection->life);
+    uint8_t *p = record->bytes + collection->key.size;
+
+    record->is_large = 1;
     kv_put_u64(p, large->id);
     kv_put_u64(p + 8, large->count);
     kv_put_u64(p + 16, large->bytes);
     kv_put_u64(p + 24, large->hash);
+    return record;
 }
 
 /* Large, and no record tells of it yet: then nobody would know that its elements are to be freed.
@@ -115,7 +123,6 @@ void kv_collection_commit(struct kv_collection *collection)
 {
     struct kv_store *store = collection->store;
     const struct kv_packed *packed = &collection->packed;
-    size_t size = collection->is_large ? (size_t)KV_LARGE_BYTES : packed->size;
     struct kv_record *record;
 
     if (!collection->changed) {
@@ -131,11 +138,11 @@ void kv_collection_commit(struct kv_collection *collection)
         return;
     }
     collection->life.fields_due_ms = fields_due_ms(collection);
-    record = kv_store_begin(store, collection->key, collection->type, size, &collection->life);
-    record->is_large = collection->is_large;
     if (collection->is_large) {
-        fill_large(&collection->large, record->bytes + collection->key.size);
+        record = kv_collection_begin_large(collection, KV_LARGE_BYTES);
     } else {
+        record = kv_store_begin(
+            store, collection->key, collection->type, packed->size, &collection->life);
         memcpy(record->bytes + collection->key.size, packed->data, packed->size);
     }
     kv_store_commit(store, record);

@@ -56,6 +56,9 @@ void kv_collection_commit(struct kv_collection *collection);
 /* --- for the types: large collections --- */
 /* From now on it is large; returns what it held inline, to be put again. */
 struct kv_packed kv_collection_enlarge(struct kv_collection *collection);
+/* Begins the key's record. The caller fills the value after KV_LARGE_BYTES, and commits it. */
+struct kv_record *kv_collection_begin_large(const struct kv_collection *collection,
+                                            size_t value_size);
 /* Gives the packed memory to be edited. */
 void kv_collection_edit(struct kv_collection *collection);
 /* The key of an element in the tree; in the collection's scratch, until the next call. */

@@ -51,27 +51,29 @@ static void raise_to(uint8_t *one, unsigned value)
 
 /* ---------------------------------------------------------------- the dense form */
 
-/* Returns the three bytes that hold four registers, this one among them. */
-static uint32_t dense_group(const uint8_t *string, unsigned index)
+/* Returns where the three bytes are that hold four registers, this one among them. */
+static size_t group_at(unsigned index)
 {
-    const uint8_t *group = string + KV_HLL_HEADER_BYTES + (size_t)(index / 4) * 3;
+    return KV_HLL_HEADER_BYTES + (size_t)(index / 4) * KV_HLL_GROUP_BYTES;
+}
 
+static uint32_t read_group(const uint8_t *group)
+{
     return group[0] | (uint32_t)group[1] << 8 | (uint32_t)group[2] << 16;
 }
 
-static unsigned dense_get(const uint8_t *string, unsigned index)
+bool kv_hll_raise_group(uint8_t group[KV_HLL_GROUP_BYTES], unsigned index, unsigned value)
 {
-    return dense_group(string, index) >> index % 4 * 6 & (VALUES - 1);
-}
+    const unsigned shift = index % 4 * 6;
+    const unsigned former = read_group(group) >> shift & (VALUES - 1);
+    const uint32_t bits = read_group(group) ^ (former ^ value) << shift;
 
-static void dense_set(uint8_t *string, unsigned index, unsigned value)
-{
-    const uint32_t bits = dense_group(string, index) ^ (dense_get(string, index) ^ value)
-                                                           << index % 4 * 6;
-    uint8_t *group = string + KV_HLL_HEADER_BYTES + (size_t)(index / 4) * 3;
-
+    if (former >= value) {
+        return false;
+    }
     kv_put_u16(group, (uint16_t)bits);
     group[2] = (uint8_t)(bits >> 16);
+    return true;
 }
 
 /* ---------------------------------------------------------------- the sparse form */
@@ -94,6 +96,21 @@ static struct run read_run(const uint8_t *at)
     }
     return run_size(at[0]) == 2 ? (struct run){0, ((at[0] & 0x3fu) << 8 | at[1]) + 1, 2}
                                 : (struct run){0, at[0] + 1u, 1};
+}
+
+/* Reads the next eight runs as one, without a value, if each has one byte. Else as read_run(). */
+static struct run read_runs(const uint8_t *at, size_t left)
+{
+    const uint64_t ones = 0x0101010101010101, halves = 0x00ff00ff00ff00ff;
+    const uint64_t word = left >= 8 ? kv_get_u64(at) : 0;
+    const uint64_t zero_runs = ~word >> 7 & ones;
+    const uint64_t lengths = word & (3 * ones | 0x3f * zero_runs);
+    const uint64_t pairs = (lengths & halves) + (lengths >> 8 & halves);
+
+    if (left < 8 || (word >> 6 & zero_runs) != 0) {
+        return read_run(at);
+    }
+    return (struct run){0, 8 + (unsigned)(pairs * 0x0001000100010001 >> 48), 8};
 }
 
 /* Returns the size; a run without registers has none. */
@@ -119,7 +136,7 @@ static bool has_all_runs(struct kv_slice string)
 
     while (n < KV_HLL_REGISTERS && at < string.size &&
            run_size(string.data[at]) <= string.size - at) {
-        const struct run run = read_run(string.data + at);
+        const struct run run = read_runs(string.data + at, string.size - at);
 
         n += run.length;
         at += run.size;
@@ -175,6 +192,15 @@ static size_t find_run(struct kv_hll *hll, unsigned index, unsigned *ret_first)
     }
     at = hll->near_at;
     first = hll->near_first;
+    /* Stops at least one run early, for the loop below to set near_at. */
+    for (struct run runs;
+         runs = read_runs(hll->bytes + at, hll->size - at),
+         first + runs.length <= index &&
+             first + runs.length + read_run(hll->bytes + at + runs.size).length <= index;) {
+        hll->steps += runs.size == 8 ? 8 : 1;
+        first += runs.length;
+        at += runs.size;
+    }
     for (struct run run; run = read_run(hll->bytes + at), first + run.length <= index;) {
         hll->near_at = at;
         hll->near_first = first;
@@ -251,7 +277,7 @@ void kv_hll_make_dense(struct kv_hll *hll)
     hll->steps += KV_HLL_REGISTERS;
     memset(hll->bytes + KV_HLL_HEADER_BYTES, 0, KV_HLL_DENSE_BYTES - KV_HLL_HEADER_BYTES);
     for (unsigned i = 0; i < KV_HLL_REGISTERS; i++) {
-        dense_set(hll->bytes, i, registers[i]);
+        (void)kv_hll_raise_group(hll->bytes + group_at(i), i, registers[i]);
     }
 }
 
@@ -265,11 +291,7 @@ bool kv_hll_raise(struct kv_hll *hll, unsigned index, unsigned value)
         }
         kv_hll_make_dense(hll);
     }
-    if (dense_get(hll->bytes, index) >= value) {
-        return false;
-    }
-    dense_set(hll->bytes, index, value);
-    return true;
+    return kv_hll_raise_group(hll->bytes + group_at(index), index, value);
 }
 
 /* Austin Appleby's MurmurHash64A, with the seed of redis. */
@@ -293,17 +315,33 @@ static uint64_t hash_of(struct kv_slice element)
     return hash ^ hash >> 47;
 }
 
-bool kv_hll_insert(struct kv_hll *hll, struct kv_slice element)
+struct kv_hll_place kv_hll_place_of(struct kv_slice element)
 {
     const uint64_t hash = hash_of(element);
     const int zeros = __builtin_ctzll(hash >> INDEX_BITS | 1ULL << RANK_BITS);
+    const unsigned index = (unsigned)(hash % KV_HLL_REGISTERS);
 
-    return kv_hll_raise(hll, (unsigned)(hash % KV_HLL_REGISTERS), (unsigned)zeros + 1);
+    return (struct kv_hll_place){group_at(index), index, (unsigned)zeros + 1};
+}
+
+bool kv_hll_insert(struct kv_hll *hll, struct kv_slice element)
+{
+    const struct kv_hll_place place = kv_hll_place_of(element);
+
+    return kv_hll_raise(hll, place.index, place.value);
+}
+
+bool kv_hll_mark_stale(uint8_t header[KV_HLL_HEADER_BYTES])
+{
+    const bool was_stale = header[KV_HLL_HEADER_BYTES - 1] & STALE;
+
+    header[KV_HLL_HEADER_BYTES - 1] |= STALE;
+    return !was_stale;
 }
 
 struct kv_slice kv_hll_finish(struct kv_hll *hll)
 {
-    hll->bytes[KV_HLL_HEADER_BYTES - 1] |= STALE;
+    (void)kv_hll_mark_stale(hll->bytes);
     return kv_slice_of(hll->bytes, hll->size);
 }
 
@@ -313,7 +351,7 @@ bool kv_hll_unite(uint8_t registers[KV_HLL_REGISTERS], struct kv_slice string)
 {
     if (kv_hll_is_dense(string)) {
         for (unsigned i = 0; i < KV_HLL_REGISTERS; i += 4) {
-            const uint32_t group = dense_group(string.data, i);
+            const uint32_t group = read_group(string.data + group_at(i));
 
             raise_to(&registers[i], group % VALUES);
             raise_to(&registers[i + 1], (group >> 6) % VALUES);

@@ -23,7 +23,8 @@ enum {
     KV_HLL_BYTES_MAX = KV_HLL_HEADER_BYTES + KV_HLL_REGISTERS * 2,
 };
 
-/* Whether the string has a header, and the size of its form. The functions below need that. */
+/* Whether the string has a header, and the size of its form. The functions below need that. The
+ * first three read only the header. */
 bool kv_hll_has_header(struct kv_slice string);
 bool kv_hll_is_dense(struct kv_slice string);
 /* False: the cached estimate is stale. */
@@ -32,6 +33,18 @@ bool kv_hll_cached(struct kv_slice string, uint64_t *ret_estimate);
 bool kv_hll_unite(uint8_t registers[KV_HLL_REGISTERS], struct kv_slice string) KV_MUST_CHECK;
 /* At most INT64_MAX. */
 uint64_t kv_hll_estimate(const uint8_t registers[KV_HLL_REGISTERS]);
+
+/* What an element asks of the dense form: a value for one of the registers in a group of bytes. */
+enum { KV_HLL_GROUP_BYTES = 3 };
+struct kv_hll_place {
+    size_t offset; /* of the group in the string */
+    unsigned index, value;
+};
+struct kv_hll_place kv_hll_place_of(struct kv_slice element);
+/* Returns whether the register has risen. */
+bool kv_hll_raise_group(uint8_t group[KV_HLL_GROUP_BYTES], unsigned index, unsigned value);
+/* Marks the cached estimate as stale. False: it was so. */
+bool kv_hll_mark_stale(uint8_t header[KV_HLL_HEADER_BYTES]);
 
 /* A HyperLogLog that is being changed. */
 struct kv_hll {

@@ -78,7 +78,7 @@ def cgroup(size):
 def large(prefix):
     """A command that makes 60 MB. No leader can foresee that, so it shares an entry with others."""
     keys = [b"%s/%d" % (prefix, number) for number in range(LARGE_KEYS)]
-    text = b"for _, key in ipairs(KEYS) do redis.call('setrange', key, 1000000, 'x') end"
+    text = b"local v = ('x'):rep(1e6) for _, key in ipairs(KEYS) do redis.call('set', key, v) end"
     return kv.Request(script=kv.Script(text=text, keys=keys))
 
 

@@ -126,6 +126,7 @@ class Rig:
     FILL = {
         "string": "set string BIG",
         "zeros": "setbit zeros 12000000 0",
+        "pages": "bitop not pages zeros",
         "text": "set text " + "ab" * 1500,
         "hll": "pfadd hll <#>",
         "hash": "hset hash <m#,#>",

@@ -126,9 +126,9 @@ def test_a_full_store_applies_no_part_of_a_transaction(node):
         return b" ".join(each.split()[0] for each in ask(client, [line.split() for line in lines]))
 
     with raw(node) as client, tool(node) as admin:
-        admin.mset({"a": 1, "b": 1, "large": "x" * 500_000})
+        admin.mset({"a": 1, "b": 1, "large": "x" * 600_000})
         admin.config_set("maxmemory", "1mb")
-        grow = "SETRANGE new 900000 x"
+        grow = "COPY large new"
         assert codes("MULTI", "DEL a", grow, "EXEC") == b"+OK +QUEUED +QUEUED -OOM"
         assert codes("EXISTS a", "INCR b", grow, "EXISTS new") == b":1 :2 -OOM :0"
         assert codes("MULTI", "DEL a", "SET c 1") == b"+OK +QUEUED +QUEUED"

@@ -4,6 +4,7 @@
 #include "common/reached.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/bounds.h"
+#include "server/machine/types/string.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,6 +14,7 @@ enum { DIGITS_BYTES = 24 };
 
 /* The keys of a range at a revision, ascending. */
 struct listing {
+    struct kv_store *store;
     const struct kv_record **records;
     size_t n;
 };
@@ -20,7 +22,7 @@ struct listing {
 static struct listing
 list(const struct kv_machine *machine, const Kv__KeyRange *range, int64_t revision)
 {
-    struct listing listing = {0};
+    struct listing listing = {.store = (struct kv_store *)(uintptr_t)&machine->store};
     struct kv_tree_cursor cursor;
     struct kv_bounds bounds;
 
@@ -44,20 +46,26 @@ list(const struct kv_machine *machine, const Kv__KeyRange *range, int64_t revisi
     return listing;
 }
 
-static struct kv_slice text_of(const struct kv_record *record, char digits[DIGITS_BYTES])
+static struct kv_string value_of(const struct kv_record *record, char digits[DIGITS_BYTES])
 {
     if (record->type == KV_MACHINE_TYPE_COUNTER) {
         const int64_t number = (int64_t)kv_get_u64(kv_record_value(record).data);
 
         (void)snprintf(digits, DIGITS_BYTES, "%" PRId64, number);
-        return kv_slice_str(digits);
+        return kv_string_of(kv_slice_str(digits));
     }
-    return record->type == KV_MACHINE_TYPE_STRING ? kv_record_value(record) : kv_slice_str("");
+    return record->type == KV_MACHINE_TYPE_STRING
+               ? (struct kv_string){record, kv_record_value(record).data, kv_record_length(record)}
+               : (struct kv_string){0};
 }
 
-static bool is_before(const Kv__Range *range, const struct kv_record *a, const struct kv_record *b)
+static bool is_before(struct kv_store *store,
+                      const Kv__Range *range,
+                      const struct kv_record *a,
+                      const struct kv_record *b)
 {
     char digits[2][DIGITS_BYTES];
+    const struct kv_string values[] = {value_of(a, digits[0]), value_of(b, digits[1])};
     int64_t sign;
 
     switch (range->order_by) {
@@ -71,7 +79,7 @@ static bool is_before(const Kv__Range *range, const struct kv_record *a, const s
         sign = a->mod_revision - b->mod_revision;
         break;
     default:
-        sign = kv_slice_compare(text_of(a, digits[0]), text_of(b, digits[1]));
+        sign = kv_string_compare(store, &values[0], &values[1]);
         break;
     }
     return sign == 0 ? kv_slice_compare(kv_record_key(a), kv_record_key(b)) < 0
@@ -95,8 +103,8 @@ next_after(const struct listing *listing, const Kv__Range *range, const struct k
         if (is_within(record->mod_revision, range->min_mod_revision, range->max_mod_revision) &&
             is_within(
                 record->create_revision, range->min_create_revision, range->max_create_revision) &&
-            (!last || is_before(range, last, record)) &&
-            (!next || is_before(range, record, next))) {
+            (!last || is_before(listing->store, range, last, record)) &&
+            (!next || is_before(listing->store, range, record, next))) {
             next = record;
         }
     }

@@ -1,5 +1,6 @@
 /* Commands on bitmaps, HyperLogLogs and places. Fields that are drawn one by one seldom make a
  * valid command that finds something, so most of them are drawn again here. */
+#include "server/machine/types/string.h"
 #include "tests/sim/world/sim.h"
 
 static uint64_t pick(struct sim *sim, uint64_t below)
@@ -16,6 +17,12 @@ static void rename_keys(struct sim *sim, ProtobufCBinaryData *keys, size_t n)
             keys[i].data[keys[i].len - 1] ^= '0' ^ '@';
         }
     }
+}
+
+/* Some lie around the ends of pages, in a string that is long enough to have them. */
+static uint64_t any_offset(struct sim *sim)
+{
+    return pick(sim, 100) + (pick(sim, 3) == 0 ? (7 + pick(sim, 4)) * 8 * KV_PAGE_BYTES - 50 : 0);
 }
 
 static double any_degrees(struct sim *sim)
@@ -46,7 +53,7 @@ void sim_bits_settle(struct sim *sim, Kv__Request *request)
         Kv__BitField **fields = writes ? request->bits->fields : request->bits_get->fields;
 
         for (size_t i = writes ? request->bits->n_fields : request->bits_get->n_fields; i-- > 0;) {
-            fields[i]->offset = pick(sim, 100);
+            fields[i]->offset = any_offset(sim);
             fields[i]->width = (uint32_t)pick(sim, pick(sim, 2) ? 4 : 65);
             fields[i]->action = writes ? fields[i]->action : KV__BIT_ACTION__BIT_GET;
         }

@@ -1,4 +1,5 @@
 /* Bitmaps: strings as arrays of bits. Bit 0 is the highest bit of the first byte. */
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/commands/command.h"
 
@@ -7,6 +8,7 @@
 
 /* Bytes of a field's result on the wire, at most. */
 enum { RESULT_BYTES = 11 };
+enum { FIELD_BYTES_MAX = 9 };
 
 static unsigned width_of(const Kv__BitField *field)
 {
@@ -92,9 +94,9 @@ int kv_validate_bit_combine(const Kv__Request *request,
 
 /* ---------------------------------------------------------------- fields */
 
-static unsigned bit_at(struct kv_slice bitmap, uint64_t offset)
+static unsigned bit_at(const uint8_t *bitmap, uint64_t offset)
 {
-    return offset / 8 < bitmap.size ? bitmap.data[offset / 8] >> (7 - offset % 8) & 1u : 0;
+    return bitmap[offset / 8] >> (7 - offset % 8) & 1u;
 }
 
 /* Returns the number that the lowest bits are in the field. */
@@ -106,12 +108,18 @@ static int64_t wrap(const Kv__BitField *field, uint64_t bits)
     return (int64_t)(field->is_signed ? (kept ^ highest) - highest : kept);
 }
 
-static int64_t read_field(struct kv_slice bitmap, const Kv__BitField *field)
+/* Returns how many bytes hold a part of the field. The next two functions take these bytes. */
+static size_t bytes_of(const Kv__BitField *field)
+{
+    return (field->offset % 8 + width_of(field) + 7) / 8;
+}
+
+static int64_t read_field(const uint8_t *bytes, const Kv__BitField *field)
 {
     uint64_t bits = 0;
 
     for (unsigned i = 0; i < width_of(field); i++) {
-        bits = bits << 1 | bit_at(bitmap, field->offset + i);
+        bits = bits << 1 | bit_at(bytes, field->offset % 8 + i);
     }
     return wrap(field, bits);
 }
@@ -119,7 +127,7 @@ static int64_t read_field(struct kv_slice bitmap, const Kv__BitField *field)
 static void write_field(uint8_t *bitmap, const Kv__BitField *field, int64_t number)
 {
     for (unsigned i = 0; i < width_of(field); i++) {
-        const uint64_t offset = field->offset + width_of(field) - 1 - i;
+        const uint64_t offset = field->offset % 8 + width_of(field) - 1 - i;
         const unsigned mask = 0x80u >> offset % 8;
 
         bitmap[offset / 8] = (uint8_t)((uint64_t)number >> i & 1 ? bitmap[offset / 8] | mask
@@ -174,64 +182,65 @@ static int begin_result(struct kv_machine *machine, size_t n, struct kv_answer *
     return 0;
 }
 
-/* Begins the key's next version as a copy of the string, with zeros up to `size`. */
-static struct kv_record *begin_version(struct kv_machine *machine,
-                                       struct kv_slice key,
-                                       const struct kv_string *string,
-                                       size_t size)
+/* Runs the action of the i-th field. Returns whether it has changed a bit. */
+static bool run_field(struct kv_string_draft *draft,
+                      const Kv__BitField *field,
+                      Kv__BitsResult *result,
+                      size_t i)
 {
-    const struct kv_life life = kv_record_life(string->record);
-    struct kv_record *next =
-        kv_store_begin(&machine->store, key, KV_MACHINE_TYPE_STRING, size, &life);
+    uint8_t bytes[FIELD_BYTES_MAX];
+    int64_t former, number;
 
-    if (string->text.size > 0) {
-        memcpy(next->bytes + key.size, string->text.data, string->text.size);
+    kv_draft_read(draft, field->offset / 8, bytes_of(field), bytes);
+    number = former = read_field(bytes, field);
+    result->done[i] = act(field, &number);
+    result->numbers[i] = field->action == KV__BIT_ACTION__BIT_SET ? former : number;
+    if (number != former) {
+        write_field(bytes, field, number);
+        kv_draft_write(draft, field->offset / 8, kv_slice_of(bytes, bytes_of(field)));
     }
-    memset(next->bytes + key.size + string->text.size, 0, size - string->text.size);
-    return next;
+    return number != former;
+}
+
+static int
+run_fields(const struct kv_string_edit *edit, const Kv__Bits *command, struct kv_answer *answer)
+{
+    bool is_changed = edit->size > edit->before.size;
+    struct kv_string_draft draft;
+    int status = 0;
+
+    kv_draft_init(&draft, edit, command->n_fields);
+    for (size_t i = 0; i < command->n_fields && status == 0; i++) {
+        is_changed |= run_field(&draft, command->fields[i], &answer->result.bits, i);
+        /* Each page may become a version, too. */
+        status = kv_held_check(&edit->store->held, 2 * draft.held_bytes, &answer->refusal);
+    }
+    if (status == 0 && is_changed) {
+        KV_REACHED("bits-changed");
+        kv_draft_commit(&draft);
+    }
+    kv_draft_deinit(&draft);
+    return status;
 }
 
 int kv_run_bits(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__Bits *command = request->bits;
     const struct kv_slice key = kv_slice_of_proto(command->key);
-    Kv__BitsResult *result = &answer->result.bits;
-    struct kv_record *next = NULL;
     struct kv_string string;
     int status = kv_get_string(machine, key, 0, &string, answer);
     const uint64_t reach = kv_bits_reach(command);
-    const size_t size = reach > string.text.size ? (size_t)reach : string.text.size;
+    const struct kv_string_edit edit = kv_plan_edit(machine, key, &string, reach, 0);
 
     if (status == 0 && reach > 0) {
-        status = kv_check_value_size(machine, size, answer);
+        status = kv_check_edited_size(machine, edit.size, answer);
     }
+    status = status ? status : begin_result(machine, command->n_fields, answer);
+    status = status ? status : run_fields(&edit, command, answer);
     if (status == 0) {
-        status = begin_result(machine, command->n_fields, answer);
+        KV_ANSWER(answer, BITS, bits, bits);
     }
-    if (status != 0) {
-        return status;
-    }
-    if (size > string.text.size) {
-        next = begin_version(machine, key, &string, size);
-    }
-    for (size_t i = 0; i < command->n_fields; i++) {
-        const Kv__BitField *field = command->fields[i];
-        const int64_t former = read_field(next ? kv_record_value(next) : string.text, field);
-        int64_t number = former;
-
-        result->done[i] = act(field, &number);
-        result->numbers[i] = field->action == KV__BIT_ACTION__BIT_SET ? former : number;
-        if (number != former) {
-            next = next ? next : begin_version(machine, key, &string, size);
-            write_field(next->bytes + key.size, field, number);
-        }
-    }
-    if (next) {
-        KV_REACHED("bits-changed");
-        kv_store_commit(&machine->store, next);
-    }
-    KV_ANSWER(answer, BITS, bits, bits);
-    return 0;
+    return status;
 }
 
 uint64_t kv_bits_reach(const Kv__Bits *command)
@@ -263,7 +272,15 @@ int kv_run_bits_get(struct kv_machine *machine,
         return status;
     }
     for (size_t i = 0; i < command->n_fields; i++) {
-        answer->result.bits.numbers[i] = read_field(string.text, command->fields[i]);
+        const Kv__BitField *field = command->fields[i];
+        uint8_t bytes[FIELD_BYTES_MAX];
+
+        kv_string_copy(&machine->store, &string, field->offset / 8, bytes_of(field), bytes);
+        /* At a past revision, each field passes over the versions of its page. */
+        if (kv_machine_work(machine, 0, answer) != 0) {
+            return KV_TOO_LARGE;
+        }
+        answer->result.bits.numbers[i] = read_field(bytes, field);
         answer->result.bits.done[i] = true;
     }
     KV_ANSWER(answer, BITS_GET, bits_get, bits);
@@ -283,10 +300,10 @@ static uint64_t position_of(int64_t position, int64_t length)
     return position < 0 ? 0 : (uint64_t)position;
 }
 
-static struct span span_of(struct kv_slice bitmap, int64_t first, int64_t last, bool in_bits)
+static struct span span_of(size_t size, int64_t first, int64_t last, bool in_bits)
 {
     const unsigned unit = in_bits ? 1 : 8;
-    const uint64_t length = bitmap.size * 8 / unit;
+    const uint64_t length = size * 8 / unit;
     const uint64_t from = position_of(first, (int64_t)length);
     const uint64_t end = position_of(last, (int64_t)length) + 1;
     const uint64_t to = end < length ? end : length;
@@ -294,9 +311,36 @@ static struct span span_of(struct kv_slice bitmap, int64_t first, int64_t last, 
     return from < to ? (struct span){from * unit, to * unit} : (struct span){0, 0};
 }
 
-static int work_on_bytes(struct kv_machine *machine, uint64_t size, struct kv_answer *answer)
+/* Counts the work on a flat string. That on a paged one is counted by pages, so holes are free. */
+static int work_on_bytes(struct kv_machine *machine,
+                         const struct kv_string *string,
+                         uint64_t size,
+                         struct kv_answer *answer)
 {
-    return kv_machine_work(machine, size / KV_BITMAP_ELEMENT_BYTES, answer);
+    return kv_machine_work(
+        machine, kv_record_is_paged(string->record) ? 0 : size / KV_BITMAP_ELEMENT_BYTES, answer);
+}
+
+/* As kv_string_next(), and counts the pages. Returns 1, 0 at the end, or KV_TOO_LARGE. */
+static int next_piece(struct kv_string_cursor *cursor, struct kv_answer *answer)
+{
+    const bool is_there = kv_string_next(cursor);
+    const uint64_t n = cursor->n_visited;
+
+    cursor->n_visited = 0;
+    /* Stored bytes are as much work as in a flat string. `passed` keeps the fractions. */
+    cursor->store->passed += n * KV_VERSIONS_PER_ELEMENT * KV_PAGE_BYTES / KV_BITMAP_ELEMENT_BYTES;
+    return n > 0 && kv_store_steps(cursor->store, 0, &answer->refusal) != 0 ? KV_TOO_LARGE
+                                                                            : is_there;
+}
+
+/* Returns the part of the span that is in the cursor's piece, as bits of that piece. */
+static struct span span_in_piece(const struct kv_string_cursor *cursor, struct span span)
+{
+    const uint64_t first = 8 * cursor->offset;
+
+    return (struct span){kv_max_u64(span.from, first) - first,
+                         kv_min_u64(span.to - first, 8 * cursor->piece.size)};
 }
 
 /* Returns eight bytes in the processor's order, on which no result depends. */
@@ -308,13 +352,13 @@ static uint64_t word_at(const uint8_t *bytes)
     return word;
 }
 
-static uint64_t count_ones(struct kv_slice bitmap, struct span span)
+static uint64_t count_ones(const uint8_t *bitmap, struct span span)
 {
     uint64_t n = 0;
 
     while (span.from < span.to) {
         if (span.from % 8 == 0 && span.to - span.from >= 64) {
-            n += (uint64_t)__builtin_popcountll(word_at(bitmap.data + span.from / 8));
+            n += (uint64_t)__builtin_popcountll(word_at(bitmap + span.from / 8));
             span.from += 64;
         } else {
             n += bit_at(bitmap, span.from++);
@@ -329,6 +373,7 @@ int kv_run_bit_count(struct kv_machine *machine,
 {
     const Kv__BitCount *command = request->bit_count;
     struct span span = {0, 0};
+    struct kv_string_cursor cursor;
     struct kv_string string;
     int status = kv_read_string(machine, command->key, command->at_revision, &string, answer);
 
@@ -337,28 +382,54 @@ int kv_run_bit_count(struct kv_machine *machine,
     }
     /* Two positions in the wrong order are an empty range, also when both are before the start. */
     if (command->first >= 0 || command->first <= command->last) {
-        span = span_of(string.text, command->first, command->last, command->in_bits);
+        span = span_of(string.size, command->first, command->last, command->in_bits);
     }
-    status = work_on_bytes(machine, (span.to - span.from) / 8, answer);
+    if (work_on_bytes(machine, &string, (span.to - span.from) / 8, answer) != 0) {
+        return KV_TOO_LARGE;
+    }
+    kv_answer_count(answer, 0);
+    kv_string_seek(&machine->store, &string, span.from / 8, (span.to + 7) / 8, &cursor);
+    while ((status = next_piece(&cursor, answer)) > 0) {
+        answer->result.count.count += count_ones(cursor.piece.data, span_in_piece(&cursor, span));
+    }
     if (status == 0) {
-        kv_answer_count(answer, count_ones(string.text, span));
         KV_ANSWER(answer, BIT_COUNT, bit_count, count);
     }
     return status;
 }
 
 /* Returns span.to if no bit is this one. */
-static uint64_t find_bit(struct kv_slice bitmap, struct span span, bool bit)
+static uint64_t find_bit(const uint8_t *bitmap, struct span span, bool bit)
 {
     const uint64_t others = bit ? 0 : UINT64_MAX;
 
     while (span.from < span.to && bit_at(bitmap, span.from) != bit) {
         const bool skips = span.from % 8 == 0 && span.to - span.from >= 64 &&
-                           word_at(bitmap.data + span.from / 8) == others;
+                           word_at(bitmap + span.from / 8) == others;
 
         span.from += skips ? 64 : 1;
     }
     return span.from;
+}
+
+/* As find_bit(), in the pieces of the span and the zeros between them. Or KV_TOO_LARGE. */
+static int64_t find_in_pieces(struct kv_string_cursor *cursor,
+                              struct span span,
+                              bool bit,
+                              struct kv_answer *answer)
+{
+    int status;
+
+    while ((status = next_piece(cursor, answer)) > 0 && (bit || 8 * cursor->offset <= span.from)) {
+        const struct span part = span_in_piece(cursor, span);
+        const uint64_t found = find_bit(cursor->piece.data, part, bit);
+
+        span.from = 8 * cursor->offset + found;
+        if (found < part.to) {
+            return (int64_t)span.from;
+        }
+    }
+    return status < 0 ? status : (int64_t)(bit ? span.to : span.from);
 }
 
 int kv_run_bit_find(struct kv_machine *machine,
@@ -367,23 +438,26 @@ int kv_run_bit_find(struct kv_machine *machine,
 {
     const Kv__BitFind *command = request->bit_find;
     struct kv_string string;
+    struct kv_string_cursor cursor;
     struct span span;
-    uint64_t offset;
+    int64_t offset;
     bool is_found;
     const int status = kv_read_string(machine, command->key, command->at_revision, &string, answer);
 
     if (status != 0) {
         return status;
     }
-    span = span_of(string.text, command->first, command->last, command->in_bits);
-    offset = find_bit(string.text, span, command->bit);
-    is_found = offset < span.to ||
-               (!command->bit && (!string.record || (command->past_end && span.to > 0)));
-    kv__counter_result__init(&answer->result.counter);
-    answer->result.counter.value = is_found ? (int64_t)offset : -1;
-    if (work_on_bytes(machine, (offset - span.from) / 8, answer) != 0) {
+    span = span_of(string.size, command->first, command->last, command->in_bits);
+    kv_string_seek(&machine->store, &string, span.from / 8, (span.to + 7) / 8, &cursor);
+    offset = find_in_pieces(&cursor, span, command->bit, answer);
+    if (offset < 0 ||
+        work_on_bytes(machine, &string, ((uint64_t)offset - span.from) / 8, answer) != 0) {
         return KV_TOO_LARGE;
     }
+    is_found = (uint64_t)offset < span.to ||
+               (!command->bit && (!string.record || (command->past_end && span.to > 0)));
+    kv__counter_result__init(&answer->result.counter);
+    answer->result.counter.value = is_found ? offset : -1;
     KV_ANSWER(answer, BIT_FIND, bit_find, counter);
     return 0;
 }
@@ -423,23 +497,6 @@ static void combine(Kv__BitOperator operation, uint8_t *result, struct kv_slice 
     }
 }
 
-/* DIFF, DIFF1 and ANDOR combine the first source with the OR of the others. */
-static void combine_with_first(const Kv__BitCombine *command,
-                               const struct kv_string *sources,
-                               uint8_t *result,
-                               size_t size)
-{
-    const struct kv_slice first = sources[0].text;
-
-    for (size_t i = 1; i < command->n_keys; i++) {
-        combine(KV__BIT_OPERATOR__BIT_OR, result, sources[i].text);
-    }
-    combine(command->operation, result, first);
-    if (command->operation != KV__BIT_OPERATOR__BIT_DIFF1) {
-        memset(result + first.size, 0, size - first.size);
-    }
-}
-
 /* Leaves in the result the bits that were seen exactly once. */
 static void add_single(uint8_t *restrict result, uint8_t *restrict seen, struct kv_slice source)
 {
@@ -457,53 +514,120 @@ static void add_single(uint8_t *restrict result, uint8_t *restrict seen, struct 
     combine(KV__BIT_OPERATOR__BIT_OR, seen, source);
 }
 
-/* Works in blocks, so that the bits seen so far fit the stack. Consumes the sources. */
-static void keep_single(struct kv_string *sources, size_t n, uint8_t *result)
+/* A string that is combined. */
+struct source {
+    struct kv_string string;
+    bool is_first;
+    size_t offset; /* of its next page that is no hole */
+};
+
+/* The sources that have pieces left, in any order. */
+struct combining {
+    struct kv_machine *machine;
+    const Kv__BitCombine *command;
+    struct source *sources;
+    size_t n;
+    size_t offset; /* the least of theirs; SIZE_MAX: there is none */
+};
+
+/* Moves all sources to their first piece from this offset on. KV_TOO_LARGE. */
+static int advance(struct combining *all, size_t offset, struct kv_answer *answer)
 {
-    enum { BLOCK_BYTES = 4096 };
+    struct kv_store *store = &all->machine->store;
 
-    for (size_t from = 0; n > 0; from += BLOCK_BYTES) {
-        uint8_t seen[BLOCK_BYTES] = {0};
+    all->offset = SIZE_MAX;
+    for (size_t i = all->n; i-- > 0;) {
+        struct source *source = &all->sources[i];
+        struct kv_string_cursor cursor;
 
-        for (size_t i = n; i-- > 0;) {
-            const struct kv_slice rest = sources[i].text;
-            const bool ends = rest.size <= BLOCK_BYTES;
+        if (offset == 0 || source->offset < offset) {
+            int status;
 
-            add_single(result + from, seen, ends ? rest : kv_slice_of(rest.data, BLOCK_BYTES));
-            sources[i].text = ends ? sources[--n].text : kv_slice_after(rest, BLOCK_BYTES);
+            kv_string_seek(store, &source->string, offset, SIZE_MAX, &cursor);
+            status = next_piece(&cursor, answer);
+            if (status < 0) {
+                return status;
+            }
+            if (status == 0) {
+                *source = all->sources[--all->n];
+                continue;
+            }
+            source->offset = cursor.offset;
+            kv_copies_rewind(&store->copies, cursor.mark);
+        } else {
+            store->passed++; /* a look, as at a version */
         }
+        all->offset = kv_min_size(all->offset, source->offset);
+    }
+    return 0;
+}
+
+/* Computes `size` bytes of the result's page at this offset. */
+static void combine_page(const struct combining *all, size_t offset, size_t size, uint8_t *result)
+{
+    const Kv__BitOperator operation = all->command->operation;
+    const bool is_and = operation == KV__BIT_OPERATOR__BIT_AND;
+    /* DIFF, DIFF1 and ANDOR combine the first source with the OR of the others. */
+    const bool has_first =
+        operation >= KV__BIT_OPERATOR__BIT_DIFF && operation != KV__BIT_OPERATOR__BIT_ONE;
+    uint8_t aside[KV_PAGE_BYTES]; /* that source, or the bits that ONE has seen */
+    uint8_t bytes[KV_PAGE_BYTES];
+    const struct kv_slice page = {bytes, size};
+    size_t n = 0;
+
+    memset(aside, 0, size);
+    memset(result, is_and || operation == KV__BIT_OPERATOR__BIT_NOT ? 0xff : 0, size);
+    for (const struct source *source = all->sources; source < all->sources + all->n; source++) {
+        if (source->offset != offset) {
+            continue;
+        }
+        kv_string_copy(&all->machine->store, &source->string, offset, size, bytes);
+        if (operation == KV__BIT_OPERATOR__BIT_ONE) {
+            add_single(result, aside, page);
+        } else if (has_first) {
+            combine(KV__BIT_OPERATOR__BIT_OR, source->is_first ? aside : result, page);
+        } else {
+            combine(operation, result, page);
+        }
+        n++;
+    }
+    if (has_first) {
+        combine(operation, result, kv_slice_of(aside, size));
+    } else if (is_and && n < all->command->n_keys) {
+        memset(result, 0, size);
     }
 }
 
-static void store_combination(struct kv_machine *machine,
-                              const Kv__BitCombine *command,
-                              struct kv_string *sources,
-                              size_t size)
+/* KV_TOO_LARGE, only if a source is paged. Only NOT makes something of holes. */
+static int store_combination(struct combining *all,
+                             const struct kv_string_edit *edit,
+                             struct kv_answer *answer)
 {
-    const struct kv_slice key = kv_slice_of_proto(command->store);
-    struct kv_record *record =
-        kv_store_begin(&machine->store, key, KV_MACHINE_TYPE_STRING, size, &(struct kv_life){0});
-    uint8_t *result = record->bytes + key.size;
-    size_t n_ones = command->operation == KV__BIT_OPERATOR__BIT_AND ||
-                            command->operation == KV__BIT_OPERATOR__BIT_NOT
-                        ? size
-                        : 0;
+    const bool fills_holes = all->command->operation == KV__BIT_OPERATOR__BIT_NOT;
+    struct kv_string_writer writer;
+    int status = advance(all, 0, answer);
+    size_t offset = fills_holes ? 0 : all->offset;
 
-    for (size_t i = 0; i < command->n_keys; i++) {
-        n_ones = sources[i].text.size < n_ones ? sources[i].text.size : n_ones;
+    if (status != 0) {
+        return status;
     }
-    memset(result, 0xff, n_ones);
-    memset(result + n_ones, 0, size - n_ones);
-    if (command->operation == KV__BIT_OPERATOR__BIT_ONE) {
-        keep_single(sources, command->n_keys, result);
-    } else if (command->operation >= KV__BIT_OPERATOR__BIT_DIFF) {
-        combine_with_first(command, sources, result, size);
-    } else {
-        for (size_t i = 0; i < command->n_keys; i++) {
-            combine(command->operation, result, sources[i].text);
+    kv_string_begin(edit, &writer);
+    while (offset < edit->size && status == 0) {
+        const size_t size = kv_min_size(edit->size - offset, KV_PAGE_BYTES);
+        uint8_t page[KV_PAGE_BYTES];
+
+        combine_page(all, offset, size, page);
+        kv_string_write(&writer, offset, kv_slice_of(page, size));
+        status = advance(all, offset + size, answer);
+        if (status == 0 && edit->is_paged) {
+            status = kv_machine_check_written(all->machine, 0, answer);
         }
+        offset = fills_holes ? offset + size : all->offset;
     }
-    kv_store_commit(&machine->store, record);
+    if (status == 0) {
+        kv_string_commit(&writer);
+    }
+    return status;
 }
 
 int kv_run_bit_combine(struct kv_machine *machine,
@@ -511,34 +635,33 @@ int kv_run_bit_combine(struct kv_machine *machine,
                        struct kv_answer *answer)
 {
     const Kv__BitCombine *command = request->bit_combine;
-    const struct kv_slice key = kv_slice_of_proto(command->store);
-    struct kv_string *sources;
-    size_t size = 0;
+    struct kv_string_edit edit = {.store = &machine->store,
+                                  .key = kv_slice_of_proto(command->store)};
+    struct combining all = {.machine = machine, .command = command, .n = command->n_keys};
     int status = kv_machine_work(machine, command->n_keys, answer);
 
     if (status != 0) {
         return status;
     }
-    sources = kv_reply_alloc(machine, command->n_keys * sizeof *sources);
+    all.sources = kv_reply_alloc(machine, command->n_keys * sizeof *all.sources);
     for (size_t i = 0; i < command->n_keys && status == 0; i++) {
-        status = kv_read_string(machine, command->keys[i], 0, &sources[i], answer);
-        if (status == 0) {
-            size = sources[i].text.size > size ? sources[i].text.size : size;
-            status = work_on_bytes(machine, sources[i].text.size, answer);
-        }
+        struct kv_string *string = &all.sources[i].string;
+
+        all.sources[i].is_first = i == 0;
+        status = kv_read_string(machine, command->keys[i], 0, string, answer);
+        status = status ? status : work_on_bytes(machine, string, string->size, answer);
+        edit.size = kv_max_size(edit.size, string->size);
+        edit.is_paged |= kv_record_is_paged(string->record);
+    }
+    status = status ? status : kv_check_edited_size(machine, edit.size, answer);
+    if (status == 0 && edit.size > 0) {
+        status = store_combination(&all, &edit, answer);
+    } else if (status == 0 && kv_store_get(&machine->store, edit.key)) {
+        kv_store_delete(&machine->store, edit.key);
     }
     if (status == 0) {
-        status = kv_check_value_size(machine, size, answer);
+        kv_answer_count(answer, edit.size);
+        KV_ANSWER(answer, BIT_COMBINE, bit_combine, count);
     }
-    if (status != 0) {
-        return status;
-    }
-    if (size > 0) {
-        store_combination(machine, command, sources, size);
-    } else if (kv_store_get(&machine->store, key)) {
-        kv_store_delete(&machine->store, key);
-    }
-    kv_answer_count(answer, size);
-    KV_ANSWER(answer, BIT_COMBINE, bit_combine, count);
-    return 0;
+    return status;
 }

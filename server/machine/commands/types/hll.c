@@ -1,7 +1,10 @@
 /* HyperLogLogs: strings in the format of types/hll.h. */
 #include "server/machine/types/hll.h"
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/commands/command.h"
+
+#include <string.h>
 
 /* ---------------------------------------------------------------- checks */
 
@@ -41,29 +44,56 @@ static int refuse_string(Kv__HllFault fault, struct kv_answer *answer)
                             : "the key holds a HyperLogLog whose registers are corrupt");
 }
 
+/* A key's HyperLogLog. */
+struct stored {
+    struct kv_string string;
+    struct kv_slice text;               /* of a paged string only the header, until load() */
+    uint8_t copy[KV_HLL_BYTES_MAX + 1]; /* one more, so that a longer string stays corrupt */
+};
+
 /* As kv_read_string(), of a string with the header of a HyperLogLog. */
 static int read_hll(struct kv_machine *machine,
                     ProtobufCBinaryData key,
                     int64_t revision,
-                    struct kv_string *ret_string,
+                    struct stored *ret_stored,
                     struct kv_answer *answer)
 {
-    const int status = kv_read_string(machine, key, revision, ret_string, answer);
+    struct kv_string *string = &ret_stored->string;
+    const int status = kv_read_string(machine, key, revision, string, answer);
 
-    return status || !ret_string->record || kv_hll_has_header(ret_string->text)
+    ret_stored->text = kv_slice_of(string->flat, string->size);
+    if (kv_record_is_paged(string->record)) {
+        kv_string_copy(&machine->store, string, 0, KV_HLL_HEADER_BYTES, ret_stored->copy);
+        ret_stored->text =
+            kv_slice_of(ret_stored->copy, kv_min_size(string->size, sizeof ret_stored->copy));
+    }
+    return status || !string->record || kv_hll_has_header(ret_stored->text)
                ? status
                : refuse_string(KV__HLL_FAULT__HLL_FAULT_HEADER, answer);
 }
 
+static struct kv_slice load(struct kv_machine *machine, struct stored *stored)
+{
+    if (kv_record_is_paged(stored->string.record)) {
+        kv_string_copy(&machine->store, &stored->string, 0, stored->text.size, stored->copy);
+    }
+    return stored->text;
+}
+
+static bool is_dense(const struct stored *stored)
+{
+    return stored->string.record && kv_hll_is_dense(stored->text);
+}
+
 static int unite(struct kv_machine *machine,
                  uint8_t *registers,
-                 const struct kv_string *string,
+                 struct stored *stored,
                  struct kv_answer *answer)
 {
     const int status =
-        kv_machine_work(machine, 1 + string->text.size / KV_HLL_ELEMENT_STEPS, answer);
+        kv_machine_work(machine, 1 + stored->text.size / KV_HLL_ELEMENT_STEPS, answer);
 
-    return status || !string->record || kv_hll_unite(registers, string->text)
+    return status || !stored->string.record || kv_hll_unite(registers, load(machine, stored))
                ? status
                : refuse_string(KV__HLL_FAULT__HLL_FAULT_REGISTERS, answer);
 }
@@ -73,7 +103,7 @@ static int unite(struct kv_machine *machine,
 /* The change of one key. */
 struct change {
     struct kv_slice key;
-    struct kv_string before;
+    struct stored before;
     struct kv_hll hll;
 };
 
@@ -82,11 +112,15 @@ static int begin_change(struct kv_machine *machine,
                         struct change *ret_change,
                         struct kv_answer *answer)
 {
-    const int status = read_hll(machine, key, 0, &ret_change->before, answer);
-
     ret_change->key = kv_slice_of_proto(key);
-    return status || kv_hll_open(&ret_change->hll, ret_change->before.text)
-               ? status
+    return read_hll(machine, key, 0, &ret_change->before, answer);
+}
+
+static int
+open_registers(struct kv_machine *machine, struct change *change, struct kv_answer *answer)
+{
+    return kv_hll_open(&change->hll, load(machine, &change->before))
+               ? 0
                : refuse_string(KV__HLL_FAULT__HLL_FAULT_REGISTERS, answer);
 }
 
@@ -103,7 +137,7 @@ static int
 commit_change(struct kv_machine *machine, struct change *change, struct kv_answer *answer)
 {
     const struct kv_slice string = kv_hll_finish(&change->hll);
-    const struct kv_life life = kv_record_life(change->before.record);
+    const struct kv_life life = kv_record_life(change->before.string.record);
     const int status = kv_check_value_size(machine, string.size, answer);
 
     if (status == 0 && !kv_slice_equal(string, change->before.text)) {
@@ -113,23 +147,70 @@ commit_change(struct kv_machine *machine, struct change *change, struct kv_answe
     return status;
 }
 
+static int add_to_sparse(struct kv_machine *machine,
+                         const Kv__HllAdd *command,
+                         struct change *change,
+                         struct kv_answer *answer)
+{
+    bool is_changed = !change->before.string.record;
+    int status = open_registers(machine, change, answer);
+
+    for (size_t i = 0; i < command->n_elements && status == 0; i++) {
+        is_changed |= kv_hll_insert(&change->hll, kv_slice_of_proto(command->elements[i]));
+        status = count_steps(machine, &change->hll, answer);
+    }
+    return status == 0 && is_changed ? commit_change(machine, change, answer) : status;
+}
+
+/* Touches only the header and the pages of the elements' registers. */
+static int add_to_dense(struct kv_machine *machine,
+                        const Kv__HllAdd *command,
+                        const struct change *change,
+                        struct kv_answer *answer)
+{
+    const struct kv_string_edit edit =
+        kv_plan_edit(machine, change->key, &change->before.string, 0, 0);
+    uint8_t header[KV_HLL_HEADER_BYTES], group[KV_HLL_GROUP_BYTES];
+    struct kv_string_draft draft;
+    bool has_risen = false;
+    int status;
+
+    kv_draft_init(&draft, &edit, command->n_elements);
+    for (size_t i = 0; i < command->n_elements; i++) {
+        const struct kv_hll_place place = kv_hll_place_of(kv_slice_of_proto(command->elements[i]));
+
+        kv_draft_read(&draft, place.offset, sizeof group, group);
+        if (kv_hll_raise_group(group, place.index, place.value)) {
+            kv_draft_write(&draft, place.offset, kv_slice_of(group, sizeof group));
+            has_risen = true;
+        }
+    }
+    status = has_risen ? kv_check_value_size(machine, edit.size, answer) : 0;
+    if (status == 0 && has_risen) {
+        memcpy(header, change->before.text.data, sizeof header);
+        if (kv_hll_mark_stale(header)) {
+            kv_draft_write(&draft, 0, kv_slice_of(header, sizeof header));
+        }
+        kv_draft_commit(&draft);
+        answer->result.done.done = true;
+    }
+    kv_draft_deinit(&draft);
+    return status;
+}
+
 int kv_run_hll_add(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__HllAdd *command = request->hll_add;
     struct change change;
-    bool has_risen = false;
     int status = kv_machine_work(machine, command->n_elements, answer);
 
     if (status == 0) {
         status = begin_change(machine, command->key, &change, answer);
     }
-    for (size_t i = 0; i < command->n_elements && status == 0; i++) {
-        has_risen |= kv_hll_insert(&change.hll, kv_slice_of_proto(command->elements[i]));
-        status = count_steps(machine, &change.hll, answer);
-    }
     kv__done_result__init(&answer->result.done);
-    if (status == 0 && (has_risen || !change.before.record)) {
-        status = commit_change(machine, &change, answer);
+    if (status == 0) {
+        status = is_dense(&change.before) ? add_to_dense(machine, command, &change, answer)
+                                          : add_to_sparse(machine, command, &change, answer);
     }
     if (status == 0) {
         KV_ANSWER(answer, HLL_ADD, hll_add, done);
@@ -146,14 +227,15 @@ int kv_run_hll_merge(struct kv_machine *machine,
     struct change change;
     int status = begin_change(machine, command->key, &change, answer);
 
+    status = status ? status : open_registers(machine, &change, answer);
     for (size_t i = 0; i < command->n_sources && status == 0; i++) {
-        struct kv_string source;
+        struct stored source;
 
         status = read_hll(machine, command->sources[i], 0, &source, answer);
         if (status == 0) {
             status = unite(machine, registers, &source, answer);
         }
-        if (status == 0 && source.record && kv_hll_is_dense(source.text)) {
+        if (status == 0 && is_dense(&source)) {
             kv_hll_make_dense(&change.hll);
         }
     }
@@ -188,14 +270,14 @@ int kv_run_hll_count(struct kv_machine *machine,
 
     kv__count_result__init(result);
     for (size_t i = 0; i < command->n_keys && status == 0; i++) {
-        struct kv_string string;
+        struct stored stored;
 
-        status = read_hll(machine, command->keys[i], command->at_revision, &string, answer);
+        status = read_hll(machine, command->keys[i], command->at_revision, &stored, answer);
         /* A read cannot store an estimate, so only a string from redis has one. */
-        is_cached = status == 0 && command->n_keys == 1 && string.record &&
-                    kv_hll_cached(string.text, &result->count);
+        is_cached = status == 0 && command->n_keys == 1 && stored.string.record &&
+                    kv_hll_cached(stored.text, &result->count);
         if (status == 0 && !is_cached) {
-            status = unite(machine, registers, &string, answer);
+            status = unite(machine, registers, &stored, answer);
         }
     }
     if (status == 0) {

@@ -126,7 +126,13 @@ static int look_up(const struct sorting *sorting,
     memcpy(name + pattern->prefix.size + element.size, pattern->suffix.data, pattern->suffix.size);
     record = kv_store_get_at(&machine->store, key, revision);
     if (!record || pattern->field.size == 0) {
-        return record && kv_record_text(machine, record, ret_value);
+        struct kv_string string;
+
+        if (!record || !kv_record_string(machine, record, &string)) {
+            return 0;
+        }
+        status = kv_string_text(machine, &string, sorting->answer, ret_value);
+        return status != 0 ? status : 1;
     }
     if (record->type != KV_MACHINE_TYPE_HASH) {
         return 0;

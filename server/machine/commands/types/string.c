@@ -1,12 +1,14 @@
 /* String commands of kv.proto. */
+#include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 
 #include <inttypes.h>
 #include <string.h>
-#include <xxhash.h>
 
 /* Bytes of a value on the wire besides itself, at most. */
 enum { VALUE_OVERHEAD_BYTES = 24 };
+/* Of one answer to GetRange.skip_holes. */
+enum { PIECES_MAX = 1000 };
 
 static int check_key_value(ProtobufCBinaryData key,
                            ProtobufCBinaryData value,
@@ -113,7 +115,7 @@ int kv_get_string(struct kv_machine *machine,
     const struct kv_record *record = kv_store_get_at(&machine->store, key, revision);
 
     *ret_string = (struct kv_string){.record = record};
-    return !record || kv_record_text(machine, record, &ret_string->text)
+    return !record || kv_record_string(machine, record, ret_string)
                ? 0
                : kv_wrong_type(&answer->refusal, record, KV_MACHINE_TYPE_STRING);
 }
@@ -131,13 +133,19 @@ int kv_read_string(struct kv_machine *machine,
                   : kv_get_string(machine, kv_slice_of_proto(key), revision, ret_string, answer);
 }
 
-/* The record as an answer has it: also a counter has a value here. */
-static void fill_string(const struct kv_machine *machine,
-                        struct kv_answer *answer,
-                        const struct kv_string *string)
+int kv_answer_string(struct kv_machine *machine,
+                     const struct kv_string *string,
+                     struct kv_answer *answer)
 {
-    kv_answer_key_value(machine, &answer->kv, string->record, true);
-    answer->kv.value = kv_proto_of_slice(string->text);
+    struct kv_slice text;
+    const int status = kv_string_text(machine, string, answer, &text);
+
+    if (status == 0) {
+        kv_answer_key_value(machine, &answer->kv, string->record, true);
+        answer->kv.value = kv_proto_of_slice(text);
+        answer->kv.elements = 0;
+    }
+    return status;
 }
 
 int kv_check_value_size(const struct kv_machine *machine, uint64_t size, struct kv_answer *answer)
@@ -153,6 +161,45 @@ int kv_check_value_size(const struct kv_machine *machine, uint64_t size, struct 
                         " (setting value-limit)",
                         size,
                         machine->settings.value_bytes);
+}
+
+int kv_check_edited_size(const struct kv_machine *machine, uint64_t size, struct kv_answer *answer)
+{
+    if (kv_machine_version(machine) < 11 || machine->settings.value_bytes < KV_VALUE_BYTES_MAX) {
+        return kv_check_value_size(machine, size, answer);
+    }
+    if (size <= KV_STRING_BYTES_MAX) {
+        return 0;
+    }
+    answer->refusal.hint.limit = (char *)(uintptr_t) "value-limit";
+    answer->refusal.hint.limit_value = KV_STRING_BYTES_MAX;
+    return kv_error_set(&answer->refusal.error,
+                        KV_TOO_LARGE,
+                        "the string would have %" PRIu64 " bytes, the limit is %" PRIu64
+                        ": spread it over several keys",
+                        size,
+                        answer->refusal.hint.limit_value);
+}
+
+struct kv_string_edit kv_plan_edit(struct kv_machine *machine,
+                                   struct kv_slice key,
+                                   const struct kv_string *before,
+                                   uint64_t end,
+                                   size_t n_bytes)
+{
+    const size_t size = kv_max_size(before->size, end);
+    /* A copy costs by the size of the edit, too, if that writes half of the string. */
+    const bool may_copy =
+        size <= KV_COPIED_STRING_BYTES_MAX || (size <= 2 * n_bytes && size <= KV_VALUE_BYTES_MAX);
+
+    return (struct kv_string_edit){
+        .store = &machine->store,
+        .key = key,
+        .before = *before,
+        .size = size,
+        .is_paged =
+            kv_record_is_paged(before->record) || (!may_copy && kv_machine_version(machine) >= 11),
+    };
 }
 
 void kv_put_string(struct kv_machine *machine,
@@ -220,10 +267,37 @@ static int life_of_put(struct kv_machine *machine,
     }
 }
 
-static int
-check_condition(const Kv__Put *put, const struct kv_string *before, struct kv_answer *answer)
+static bool
+holds_value(struct kv_machine *machine, const struct kv_record *record, struct kv_slice value)
 {
-    const struct kv_record *record = before->record;
+    const struct kv_string wanted = kv_string_of(value);
+    struct kv_string string;
+
+    return record && kv_record_string(machine, record, &string) && string.size == value.size &&
+           kv_string_compare(&machine->store, &string, &wanted) == 0;
+}
+
+/* With only_string the caller wants the value, as of Get. Otherwise the key is listed. */
+static int answer_previous(struct kv_machine *machine,
+                           const Kv__Put *put,
+                           const struct kv_record *record,
+                           struct kv_answer *answer)
+{
+    struct kv_string string;
+
+    if (kv_record_string(machine, record, &string) &&
+        (put->only_string || string.size <= KV_VALUE_BYTES_MAX)) {
+        return kv_answer_string(machine, &string, answer);
+    }
+    kv_answer_key_value(machine, &answer->kv, record, true);
+    return 0;
+}
+
+static int check_condition(struct kv_machine *machine,
+                           const Kv__Put *put,
+                           const struct kv_record *record,
+                           struct kv_answer *answer)
+{
     int64_t mod_revision = record ? record->mod_revision : 0;
 
     switch (put->condition_case) {
@@ -242,7 +316,7 @@ check_condition(const Kv__Put *put, const struct kv_string *before, struct kv_an
                                   mod_revision,
                                   put->if_mod_revision);
     case KV__PUT__CONDITION_IF_VALUE:
-        if (before->text.data && kv_slice_equal(before->text, kv_slice_of_proto(put->if_value))) {
+        if (holds_value(machine, record, kv_slice_of_proto(put->if_value))) {
             return 0;
         }
         return kv_error_set(&answer->refusal.error,
@@ -258,7 +332,7 @@ int kv_run_put(struct kv_machine *machine, const Kv__Request *request, struct kv
     const Kv__Put *put = request->put;
     struct kv_slice key = kv_slice_of_proto(put->key);
     const struct kv_record *record = kv_store_get(&machine->store, key);
-    struct kv_string before = {.record = record};
+    struct kv_string before;
     struct kv_life life;
     int status = kv_check_value_size(machine, put->value.len, answer);
 
@@ -271,22 +345,19 @@ int kv_run_put(struct kv_machine *machine, const Kv__Request *request, struct kv
     if (status != 0) {
         return with_missing(machine, status, KV__MISSING__MISSING_LEASE, answer);
     }
-    kv__put_result__init(&answer->result.put);
-    answer->reply.result_case = KV__REPLY__RESULT_PUT;
-    answer->reply.put = &answer->result.put;
-    if (record) {
-        (void)kv_record_text(machine, record, &before.text); /* others have none */
-    }
-    if ((put->only_string && record && !before.text.data) ||
+    if ((put->only_string && record && !kv_record_string(machine, record, &before)) ||
         (put->keep_value && put->flags != 0 && record->type != KV_MACHINE_TYPE_STRING)) {
-        answer->reply.result_case = KV__REPLY__RESULT__NOT_SET;
         return kv_wrong_type(&answer->refusal, record, KV_MACHINE_TYPE_STRING);
     }
+    kv__put_result__init(&answer->result.put);
     if (put->return_previous && record) {
-        fill_string(machine, answer, &before);
+        status = answer_previous(machine, put, record, answer);
         answer->result.put.previous = &answer->kv;
     }
-    status = check_condition(put, &before, answer);
+    if (status == 0) {
+        KV_ANSWER(answer, PUT, put, put);
+        status = check_condition(machine, put, record, answer);
+    }
     if (status != 0) {
         return with_missing(machine, status, KV__MISSING__MISSING_KEY, answer);
     }
@@ -306,15 +377,20 @@ int kv_run_put(struct kv_machine *machine, const Kv__Request *request, struct kv
     return 0;
 }
 
-static void answer_get(const struct kv_machine *machine,
-                       struct kv_answer *answer,
-                       const struct kv_string *string)
+static int answer_get(struct kv_machine *machine,
+                      struct kv_answer *answer,
+                      Kv__Reply__ResultCase result,
+                      const struct kv_string *string)
 {
-    kv__get_result__init(&answer->result.get);
-    if (string->record) {
-        fill_string(machine, answer, string);
-        answer->result.get.kv = &answer->kv;
+    const int status = string->record ? kv_answer_string(machine, string, answer) : 0;
+
+    if (status == 0) {
+        kv__get_result__init(&answer->result.get);
+        answer->result.get.kv = string->record ? &answer->kv : NULL;
+        answer->reply.result_case = result;
+        answer->reply.get = &answer->result.get;
     }
+    return status;
 }
 
 int kv_run_get(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
@@ -326,10 +402,7 @@ int kv_run_get(struct kv_machine *machine, const Kv__Request *request, struct kv
     if (status != 0 || !string.record) {
         return status ? status : kv_answer_not_found(answer);
     }
-    answer_get(machine, answer, &string);
-    answer->reply.result_case = KV__REPLY__RESULT_GET;
-    answer->reply.get = &answer->result.get;
-    return 0;
+    return answer_get(machine, answer, KV__REPLY__RESULT_GET, &string);
 }
 
 static void answer_append(struct kv_answer *answer, Kv__Reply__ResultCase result, uint64_t length)
@@ -340,37 +413,59 @@ static void answer_append(struct kv_answer *answer, Kv__Reply__ResultCase result
     answer->reply.append = &answer->result.append;
 }
 
+static void write_at(struct kv_machine *machine,
+                     struct kv_slice key,
+                     const struct kv_string *before,
+                     size_t offset,
+                     struct kv_slice bytes)
+{
+    const struct kv_string_edit edit =
+        kv_plan_edit(machine, key, before, offset + bytes.size, bytes.size);
+    struct kv_string_writer writer;
+
+    kv_string_begin(&edit, &writer);
+    kv_string_write(&writer, offset, bytes);
+    kv_string_commit(&writer);
+}
+
+/* All bytes move, so the result is flat. */
+static void prepend(struct kv_store *store,
+                    struct kv_slice key,
+                    const struct kv_string *before,
+                    struct kv_slice bytes)
+{
+    const struct kv_life life = kv_record_life(before->record);
+    struct kv_record *next =
+        kv_store_begin(store, key, KV_MACHINE_TYPE_STRING, bytes.size + before->size, &life);
+
+    memcpy(next->bytes + key.size, bytes.data, bytes.size);
+    kv_string_copy(store, before, 0, before->size, next->bytes + key.size + bytes.size);
+    kv_store_commit(store, next);
+}
+
 int kv_run_append(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__Append *append = request->append;
     struct kv_slice key = kv_slice_of_proto(append->key);
     struct kv_string string = {0};
     int status = kv_get_string(machine, key, 0, &string, answer);
-    size_t old_size = string.text.size;
-    size_t size = old_size + append->value.len;
+    size_t size = string.size + append->value.len;
 
     if (append->if_present && !string.record) {
         return kv_answer_not_found(answer);
     }
     if (status == 0) {
-        status = kv_check_value_size(machine, size, answer);
+        /* Clients of memcached send these two, and can read an item only as a whole. */
+        status = append->front || append->if_present ? kv_check_value_size(machine, size, answer)
+                                                     : kv_check_edited_size(machine, size, answer);
     }
     if (status != 0) {
         return status;
     }
-    if (append->value.len > 0 || !string.record) {
-        const struct kv_life life = kv_record_life(string.record);
-        struct kv_record *next =
-            kv_store_begin(&machine->store, key, KV_MACHINE_TYPE_STRING, size, &life);
-        uint8_t *value = next->bytes + key.size;
-
-        if (old_size > 0) {
-            memcpy(value + (append->front ? append->value.len : 0), string.text.data, old_size);
-        }
-        if (append->value.len > 0) {
-            memcpy(value + (append->front ? 0 : old_size), append->value.data, append->value.len);
-        }
-        kv_store_commit(&machine->store, next);
+    if (append->value.len > 0 && append->front) {
+        prepend(&machine->store, key, &string, kv_slice_of_proto(append->value));
+    } else if (append->value.len > 0 || !string.record) {
+        write_at(machine, key, &string, string.size, kv_slice_of_proto(append->value));
     }
     answer_append(answer, KV__REPLY__RESULT_APPEND, size);
     return 0;
@@ -390,11 +485,11 @@ int kv_run_getset(struct kv_machine *machine, const Kv__Request *request, struct
         return status;
     }
     /* The replaced record stays in the history at least until the reply is built. */
-    answer_get(machine, answer, &string);
-    answer->reply.result_case = KV__REPLY__RESULT_GETSET;
-    answer->reply.getset = &answer->result.get;
-    kv_put_string(machine, key, kv_slice_of_proto(getset->value), &(struct kv_life){0});
-    return 0;
+    status = answer_get(machine, answer, KV__REPLY__RESULT_GETSET, &string);
+    if (status == 0) {
+        kv_put_string(machine, key, kv_slice_of_proto(getset->value), &(struct kv_life){0});
+    }
+    return status;
 }
 
 int kv_run_getdel(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
@@ -406,17 +501,19 @@ int kv_run_getdel(struct kv_machine *machine, const Kv__Request *request, struct
     if (status != 0 || !string.record) {
         return status ? status : kv_answer_not_found(answer);
     }
-    answer_get(machine, answer, &string);
-    answer->reply.result_case = KV__REPLY__RESULT_GETDEL;
-    answer->reply.getdel = &answer->result.get;
-    kv_store_delete(&machine->store, key);
-    return 0;
+    status = answer_get(machine, answer, KV__REPLY__RESULT_GETDEL, &string);
+    if (status == 0) {
+        kv_store_delete(&machine->store, key);
+    }
+    return status;
 }
 
-uint64_t kv_digest_value(struct kv_machine *machine, struct kv_slice value)
+uint64_t kv_digest_value(struct kv_machine *machine, const struct kv_string *string)
 {
-    machine->store.work += value.size / KV_BITMAP_ELEMENT_BYTES;
-    return XXH3_64bits(value.data, value.size);
+    struct kv_store *store = &machine->store;
+
+    store->work += string->size / KV_BITMAP_ELEMENT_BYTES;
+    return store->work <= store->work_max ? kv_string_digest(store, string) : 0;
 }
 
 int kv_run_strlen(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
@@ -430,16 +527,61 @@ int kv_run_strlen(struct kv_machine *machine, const Kv__Request *request, struct
     }
     kv__str_len_result__init(&answer->result.strlen);
     if (command->digest) {
-        answer->result.strlen.digest = kv_digest_value(machine, string.text);
+        answer->result.strlen.digest = kv_digest_value(machine, &string);
         status = string.record ? kv_machine_work(machine, 1, answer) : kv_answer_not_found(answer);
         if (status != 0) {
             return status;
         }
     }
-    answer->result.strlen.length = string.text.size;
+    answer->result.strlen.length = string.size;
     answer->reply.result_case = KV__REPLY__RESULT_STRLEN;
     answer->reply.strlen = &answer->result.strlen;
     return 0;
+}
+
+static void add_piece(struct kv_machine *machine,
+                      Kv__GetRangeResult *result,
+                      size_t offset,
+                      struct kv_slice piece)
+{
+    size_t zeros = 0;
+
+    while (zeros + 1 < piece.size && piece.data[zeros] == 0) {
+        zeros++;
+    }
+    result->offsets[result->n_offsets++] = offset + zeros;
+    piece = kv_slice_after(piece, zeros);
+    result->pieces[result->n_pieces++] = kv_proto_of(
+        memcpy(kv_reply_alloc(machine, piece.size), piece.data, piece.size), piece.size);
+    machine->store.held.scratch_bytes += piece.size;
+}
+
+static int list_pieces(struct kv_machine *machine,
+                       const struct kv_string *string,
+                       size_t from,
+                       size_t to,
+                       struct kv_answer *answer)
+{
+    Kv__GetRangeResult *result = &answer->result.get_range;
+    const size_t most = kv_min_u64(kv_min_u64(PIECES_MAX, machine->settings.work_elements / 2),
+                                   kv_reply_room(machine) / (KV_PAGE_BYTES + VALUE_OVERHEAD_BYTES));
+    struct kv_string_cursor cursor;
+
+    result->pieces = kv_reply_alloc(machine, most * sizeof *result->pieces);
+    result->offsets = kv_reply_alloc(machine, most * sizeof *result->offsets);
+    machine->store.held.scratch_bytes += most * VALUE_OVERHEAD_BYTES;
+    /* A flat string would come as one piece. */
+    to = string->flat ? kv_min_size(to, from + most * KV_PAGE_BYTES) : to;
+    kv_string_seek(&machine->store, string, from, to, &cursor);
+    while (result->n_pieces < most && kv_string_next(&cursor)) {
+        add_piece(machine, result, cursor.offset, cursor.piece);
+        from = cursor.offset + cursor.piece.size;
+    }
+    if (result->n_pieces < most && from < to) {
+        add_piece(machine, result, to - 1, kv_slice_of("", 1));
+    }
+    return kv_store_steps(
+        &machine->store, kv_max_u64(cursor.n_visited, string->flat ? most : 0), &answer->refusal);
 }
 
 int kv_run_get_range(struct kv_machine *machine,
@@ -455,13 +597,19 @@ int kv_run_get_range(struct kv_machine *machine,
         return status;
     }
     kv__get_range_result__init(&answer->result.get_range);
-    kv_clamp_range(string.text.size, command->first, command->last, &from, &to);
-    if (to > from) {
-        answer->result.get_range.value = kv_proto_of(string.text.data + from, (size_t)(to - from));
+    kv_clamp_range(string.size, command->first, command->last, &from, &to);
+    if (to > from && command->skip_holes) {
+        status = list_pieces(machine, &string, from, to, answer);
+    } else if (to > from) {
+        struct kv_slice part = {.size = to - from};
+
+        status = kv_string_part(machine, &string, from, answer, &part);
+        answer->result.get_range.value = kv_proto_of_slice(part);
     }
-    answer->reply.result_case = KV__REPLY__RESULT_GET_RANGE;
-    answer->reply.get_range = &answer->result.get_range;
-    return 0;
+    if (status == 0) {
+        KV_ANSWER(answer, GET_RANGE, get_range, get_range);
+    }
+    return status;
 }
 
 int kv_run_set_range(struct kv_machine *machine,
@@ -472,7 +620,7 @@ int kv_run_set_range(struct kv_machine *machine,
     struct kv_slice key = kv_slice_of_proto(command->key);
     struct kv_string string = {0};
     int status = kv_get_string(machine, key, 0, &string, answer);
-    uint64_t old_size = string.text.size;
+    uint64_t old_size = string.size;
     uint64_t end = command->offset + command->value.len;
     uint64_t size = end > old_size ? end : old_size;
 
@@ -486,19 +634,9 @@ int kv_run_set_range(struct kv_machine *machine,
     if (end < command->offset) {
         size = UINT64_MAX;
     }
-    status = kv_check_value_size(machine, size, answer);
+    status = kv_check_edited_size(machine, size, answer);
     if (status == 0) {
-        const struct kv_life life = kv_record_life(string.record);
-        struct kv_record *next =
-            kv_store_begin(&machine->store, key, KV_MACHINE_TYPE_STRING, (size_t)size, &life);
-        uint8_t *value = next->bytes + key.size;
-
-        memset(value, 0, (size_t)size);
-        if (old_size > 0) {
-            memcpy(value, string.text.data, (size_t)old_size);
-        }
-        memcpy(value + command->offset, command->value.data, command->value.len);
-        kv_store_commit(&machine->store, next);
+        write_at(machine, key, &string, command->offset, kv_slice_of_proto(command->value));
         answer_append(answer, KV__REPLY__RESULT_SET_RANGE, size);
     }
     return status;
@@ -526,12 +664,16 @@ int kv_run_get_many(struct kv_machine *machine,
     for (size_t i = 0; i < command->n_keys && status == 0; i++) {
         const struct kv_record *record = kv_store_get_at(
             &machine->store, kv_slice_of_proto(command->keys[i]), command->at_revision);
+        struct kv_string string = {0};
         struct kv_slice text = {0};
 
-        result->present[i] = record && kv_record_text(machine, record, &text);
-        result->values[i] = kv_proto_of_slice(text);
-        bytes += text.size + VALUE_OVERHEAD_BYTES;
+        result->present[i] = record && kv_record_string(machine, record, &string);
+        bytes += string.size + VALUE_OVERHEAD_BYTES;
         status = kv_machine_work(machine, 0, answer);
+        if (status == 0 && bytes <= kv_reply_room(machine)) {
+            status = kv_string_text(machine, &string, answer, &text);
+        }
+        result->values[i] = kv_proto_of_slice(text);
     }
     if (status != 0) {
         return status;

@@ -37,6 +37,8 @@ bitfield @string <incrby,u8,#,1>
 bitfield_ro @string <get,u8,#>
 bitop xor new <@string>
 bitop one new <@string>
+bitop xor new <@pages>
+bitpos @pages 0
 bitpos @zeros 1
 blmove @list new left right 1
 blmpop 1 1 @list left count 99000

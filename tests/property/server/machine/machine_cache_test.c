@@ -315,13 +315,14 @@ static void a_large_write_evicts_all_or_nothing(void **state)
     open_cache(10000);
     put_keys("c/", 0, 87);
     hash = kv_machine_state_hash(MACHINE);
-    ASK(NO_SPACE, "set_range { key: 'c/large' offset: 10000 value: 'x' }");
+    ASK(NO_SPACE, "set_range { key: 'c/large' value: '%10001d' }", 1);
     assert_int_equal(kv_machine_state_hash(MACHINE), hash);
-    ASK(OK, "set_range { key: 'c/00000' offset: 5000 value: 'x' }");
+    ASK(OK, "set_range { key: 'c/00000' value: '%5001d' }", 1);
     assert_int_equal(count_keys("c/", 0, 1), 1);
     ASK(OK,
-        "txn { each_alone: 1 then { set_range { key: 'a' offset: 10000 value: 'x' } } "
-        "then { set_range { key: 'b' offset: 3000 value: 'x' } } }");
+        "txn { each_alone: 1 then { set_range { key: 'a' value: '%10001d' } } "
+        "then { set_range { key: 'b' offset: 3000 value: 'x' } } }",
+        1);
     assert_int_equal(rig.reply->txn->replies[0]->code, KV__CODE__NO_SPACE);
     assert_int_equal(rig.reply->txn->replies[1]->code, KV__CODE__OK);
 }

@@ -5,7 +5,7 @@ import {deleterOf, editorOf} from "./edit.js";
 import {formatJson} from "./json.js";
 import {
     blockOf, briefOf, button, byId, cell, countText, durationText, element, facts, idText, lineOf, note,
-    pairsText, row, sizeText, toWire, typeText, valueOf,
+    pairsText, row, sizeText, stringValueOf, toWire, typeText,
 } from "./show.js";
 import {versionsOf} from "./versions.js";
 
@@ -73,7 +73,7 @@ function blockAndSwitchOf(value) {
 }
 
 function stringOf(kv, mayEdit, reload) {
-    const value = valueOf(kv.value);
+    const value = stringValueOf(kv);
     const [block, ...buttons] = blockAndSwitchOf(value);
     const edit = button("Edit", () => {
         whole.replaceChildren(...editorOf(kv, reload));
@@ -123,7 +123,7 @@ async function detailOf(key, kv, signal, reload) {
         element("dl", "", ...facts([
             ["Type", typeText(kv.type)],
             isCollection && ["Elements", countText(kv.elements)],
-            kv.type === "TYPE_STRING" && ["Size", sizeText(valueOf(kv.value).size)],
+            kv.type === "TYPE_STRING" && ["Size", sizeText(stringValueOf(kv).size)],
             ["Revision", countText(kv.mod_revision)],
             ["Version", countText(kv.version)],
             now && ["Expires in", durationText(kv.expires_at_ms - now)],

@@ -86,6 +86,13 @@ export function valueOf(field) {
     return {bytes, size: field.size ?? bytes.length, isCut: field.size !== undefined};
 }
 
+// The same of a KeyValue, which may be undefined. A string above 8 MiB comes without its bytes.
+export function stringValueOf(kv) {
+    const isLong = kv?.type === "TYPE_STRING" && kv.elements > 0;
+
+    return valueOf(isLong ? {start: "", size: Number(kv.elements)} : kv?.value ?? "");
+}
+
 export function briefOf(field) {
     const {bytes, size, isCut} = valueOf(field);
 

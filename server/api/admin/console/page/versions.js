@@ -2,7 +2,7 @@
 
 import {ask} from "./api.js";
 import {formatJson} from "./json.js";
-import {blockOf, button, countText, element, note, sizeText, toWire, typeText, valueOf} from "./show.js";
+import {blockOf, button, countText, element, note, sizeText, stringValueOf, toWire, typeText, valueOf} from "./show.js";
 
 const CELLS_MAX = 4e6; // of the table of two texts; beyond it the changed part is shown as replaced
 const CONTEXT_LINES = 2;
@@ -72,7 +72,7 @@ export function differenceOf(old, now) {
     const lines = formatted.some(isChange) ? formatted : diff(linesOf(old, false), linesOf(now, false));
     const isNear = i => lines.slice(Math.max(i - CONTEXT_LINES, 0), i + CONTEXT_LINES + 1).some(isChange);
     const shown = lines.flatMap((line, i) => isNear(i) ? [line] : i === 0 || isNear(i - 1) ? [[" ", "…"]] : []);
-    const cut = [old, now].map(kv => valueOf(kv?.value ?? "")).find(value => value.isCut);
+    const cut = [old, now].map(kv => stringValueOf(kv)).find(value => value.isCut);
 
     if (cut) {
         return [note(`A value of ${sizeText(cut.size)} is too large to compare here.`)];

@@ -25,7 +25,7 @@ function changeOf(event) {
     ];
 
     return event.kind !== "EVENT_PUT" ? "" :
-        kv.type === "TYPE_STRING" ? briefOf(kv.value) :
+        kv.type === "TYPE_STRING" ? (kv.elements > 0 ? `(${kv.elements} bytes)` : briefOf(kv.value)) :
         kv.type === "TYPE_COUNTER" ? kv.counter :
         parts.join(", ") || typeText(kv.type);
 }

@@ -132,17 +132,28 @@ static void add_places(struct access_rig *rig, int n, double degrees)
     rig->rig.checks = true;
 }
 
+/* Copies the string, whether it is paged or not. */
+#define FLATTEN "append { key: 'b' value: '0' front: 1 }"
+
 static void limits_refuse_the_whole_command(void **state)
 {
     struct access_rig *rig = *state;
 
     ASK(OK, SET_BIT, 8 * 200 * 1024, 1);
+    ASK(OK, "bit_combine { operation: 3 keys: 'b' store: 'ones' }");
+    ASK(OK, "copy { key: 'b' to: 'holes' }");
+    ASK(OK, FLATTEN);
     ASK(OK, "hll_add { key: 'h' elements: 'a' }");
     add_places(rig, 1024, 1);
     machine_rig_set(&rig->rig, "work-limit", 100);
     UNCHANGED(TOO_LARGE, "bit_count { key: 'b' last: -1 }");
-    UNCHANGED(TOO_LARGE, "bit_find { key: 'b' bit: 1 last: -1 }");
+    UNCHANGED(TOO_LARGE, "bit_find { key: 'b' bit: 1 first: 1 last: -1 }");
     UNCHANGED(TOO_LARGE, "bit_combine { keys: 'b' store: 'to' }");
+    UNCHANGED(TOO_LARGE, "bit_count { key: 'ones' last: -1 }");
+    UNCHANGED(TOO_LARGE, "bit_find { key: 'ones' last: -1 }");
+    UNCHANGED(TOO_LARGE, "bit_combine { keys: 'ones' keys: 'holes' store: 'to' }");
+    ASK(OK, "bit_count { key: 'holes' last: -1 }");
+    ASK(OK, "get { key: 'ones' }");
     UNCHANGED(TOO_LARGE, "geo_search { key: 'g' radius: inf store: 'to' }");
     /* A search looks only at the cells around its center. */
     ASK(OK, "geo_search { key: 'g' longitude: 9 latitude: 9 radius: 120000 }");
@@ -160,7 +171,6 @@ static void the_estimate_of_a_write_has_the_string_that_it_copies(void **state)
 {
     static const char *const copying[] = {
         "bits { key: 'b' fields { action: 1 } }",
-        "bits { key: 'new' fields { offset: 8000000 action: 1 } }",
         "bit_combine { keys: 'b' store: 'to' }",
         "append { key: 'b' value: 'x' }",
         "set_range { key: 'b' value: 'x' }",
@@ -168,6 +178,7 @@ static void the_estimate_of_a_write_has_the_string_that_it_copies(void **state)
     struct access_rig *rig = *state;
 
     ASK(OK, SET_BIT, 8000000, 1);
+    ASK(OK, FLATTEN);
     for (size_t i = 0; i < sizeof copying / sizeof copying[0]; i++) {
         Kv__Request *request = request_of("%s", copying[i]);
 
@@ -202,16 +213,16 @@ static void flood_an_entry(struct access_rig *rig, int flood_mib)
     assert_int_equal(
         kv_machine_begin(machine, ++rig->rig.log_index, rig->rig.version, rig->rig.cluster_time_ms),
         0);
-    while (n < 100 && execute(machine, request_of(SET_BIT, n ? n : 8000000, 1)) == KV__CODE__OK) {
+    while (n < 100 && execute(machine, n ? request_of(FLATTEN) : request_of(SET_BIT, 8000000, 1)) ==
+                          KV__CODE__OK) {
         n++;
     }
     assert_in_range(n, flood_mib, flood_mib + 11);
-    assert_int_equal(execute(machine, request_of("append { key: 'b' value: 'x' }")),
-                     KV__CODE__BUSY);
+    assert_int_equal(execute(machine, request_of(FLATTEN)), KV__CODE__BUSY);
     assert_int_equal(execute(machine, request_of("put { key: 'other' }")), KV__CODE__OK);
     kv_machine_end(machine);
-    ASK(OK, SET_BIT, n, 1);
-    assert_int_equal(rig->reply->bits->numbers[0], 0);
+    ASK(OK, FLATTEN);
+    assert_int_equal(rig->reply->append->length, 1000001 + n);
 }
 
 static void one_entry_cannot_fill_the_memory_with_versions(void **state)

@@ -323,7 +323,7 @@ static void a_reply_is_bounded(void **state)
     machine_rig_set(&rig, "data-limit", 16 * KV_COMMAND_WRITTEN_BYTES_MAX);
     txn = call_txn(&arena);
     for (unsigned i = 0; i < 70; i++) {
-        then(txn, call_set_range(&arena, "a", i, "x"));
+        then(txn, call_touch(&arena, "a"));
     }
     reply = ask(txn);
     assert_int_equal(reply->code, KV__CODE__TOO_LARGE);

@@ -244,10 +244,10 @@ static void refused_writes_count_against_the_written_bytes(void **state)
 {
     struct access_rig *rig = *state;
 
-    assert_returns(rig, "return redis.call('setrange', 'q/1', 2^19, 'x')", ":524289");
+    assert_returns(rig, "return redis.call('append', 'q/1', ('x'):rep(2^19))", ":524288");
     EXPECT(rig, ADMIN, OK, "quota_set { quota { prefix: 'q/' bytes: 1000 } }");
     assert_stopped(rig,
-                   "for i = 1, 800 do redis.pcall('append', 'q/1', 'x') end",
+                   "for i = 1, 800 do redis.pcall('copy', 'q/1', 'q/2') end",
                    KV__CODE__TOO_LARGE,
                    "written-bytes");
 }
