@@ -56,31 +56,35 @@ static bool must_trim_full(const struct kv_memory *memory, uint64_t other, uint6
            (other - memory->other_bytes > kv_budget_limit() / TRIM_SHARE || kv_budget_is_tight());
 }
 
-/* Judges by CPU time, which also shows the work after a load: snapshots, packing and freeing. */
-static void look_at_work(struct kv_memory *memory, uint64_t now_ms)
+/* Judges by CPU time, which also shows the work after a load: snapshots, packing and freeing.
+ * False: it is too early to tell. */
+static bool look_at_work(struct kv_memory *memory, uint64_t now_ms)
 {
+    const uint64_t span_ms = now_ms - memory->looked_ms;
     struct timespec time = {0};
     uint64_t cpu_ms;
 
     (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time);
     cpu_ms = (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000;
     if (memory->looked_ms == 0 ||
-        (cpu_ms - memory->cpu_ms) * IDLE_CPU_SHARE > now_ms - memory->looked_ms) {
+        (cpu_ms - memory->cpu_ms) * IDLE_CPU_SHARE > (span_ms > LOOK_MS ? span_ms : LOOK_MS)) {
         memory->busy_ms = now_ms;
         /* The work of a trim is no reason for more trims. */
         memory->idle_trims = memory->trimmed_ms == memory->looked_ms ? memory->idle_trims : 0;
+    } else if (span_ms < LOOK_MS) {
+        return false;
     }
     memory->looked_ms = now_ms;
     memory->cpu_ms = cpu_ms;
     kv_budget_note_idle(now_ms - memory->busy_ms >= IDLE_MS);
+    return true;
 }
 
 static bool must_trim_idle(struct kv_memory *memory, uint64_t other, uint64_t now_ms)
 {
-    if (now_ms - memory->looked_ms < LOOK_MS) {
+    if (!look_at_work(memory, now_ms)) {
         return false;
     }
-    look_at_work(memory, now_ms);
     if (other - memory->other_bytes > IDLE_TRIM_BYTES) {
         memory->idle_trims = 0;
     }

@@ -541,6 +541,7 @@ static void prepare_defrag(struct kv_slabs *slabs, bool is_idle)
 
     memset(defrag->filter, defrag->moves_all ? 0xff : 0, sizeof defrag->filter);
     defrag->gained_blocks = 0;
+    defrag->begin_bytes = kv_slabs_slack(slabs);
     defrag->is_idle = is_idle;
     close_unused_slabs(slabs);
 }
@@ -602,11 +603,13 @@ void kv_slabs_end_defrag(struct kv_slabs *slabs)
     while (!TAILQ_EMPTY(&defrag->blocks)) {
         set_leaving(slabs, TAILQ_FIRST(&defrag->blocks), false);
     }
-    left_bytes = defrag->gained_blocks > 0 ? 0 : kv_slabs_slack(slabs);
+    /* Slack that has come meanwhile deserves another try. */
+    left_bytes = defrag->gained_blocks > 0 ? 0 : defrag->begin_bytes;
     if (defrag->is_idle) {
         defrag->idle_bytes = left_bytes;
     } else {
         defrag->stuck_bytes = left_bytes;
+        defrag->idle_bytes = 0;
     }
 }
 

@@ -32,6 +32,7 @@ struct kv_slabs_defrag {
     struct kv_slabs_blocks blocks;
     uint8_t filter[KV_SLABS_FILTER_BITS / 8]; /* a bit for each, by its address */
     long gained_blocks;                       /* given back, less those that the moves took */
+    size_t begin_bytes;                       /* slack when it began */
     size_t stuck_bytes;                       /* slack that the last one could not give back */
     size_t idle_bytes; /* slack that an idle process has found not worth another one */
     bool is_idle;      /* the one in progress has begun in an idle process */

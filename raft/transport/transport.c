@@ -407,7 +407,7 @@ static void tend_conn(struct kv_peer_conn *conn, uint64_t now_ms)
     }
     note_progress(conn, now_ms);
     kv_peer_tls_tend(conn);
-    if (conn->state == KV_PEER_CONN_READY && kv_budget_is_idle()) {
+    if (conn->state == KV_PEER_CONN_READY && !conn->is_held && kv_budget_is_idle()) {
         trim_conn(conn);
     }
     if (conn->state != KV_PEER_CONN_READY) {
