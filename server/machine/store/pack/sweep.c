@@ -1,10 +1,11 @@
 #include "server/machine/store/pack/sweep.h"
 
+#include "common/budget.h"
 #include "server/machine/store/store.h"
 
 /* A pass looks at each leaf. It is due after about one change for each, so a change pays for a
- * bounded part of it. */
-enum { RECORDS_PER_CHANGE = 64, CHANGES_MIN = 256, LEAF_WORK = 32 };
+ * bounded part of it. An idle process makes a thorough pass after far fewer. */
+enum { RECORDS_PER_CHANGE = 64, IDLE_RECORDS_PER_CHANGE = 1024, CHANGES_MIN = 256, LEAF_WORK = 32 };
 
 /* The first ones have history. */
 enum { LOGGED_TREES = 2 };
@@ -54,6 +55,16 @@ static uint64_t changes_of(struct kv_store *store, size_t i)
                             : tree_at(store, i)->n_changes;
 }
 
+static bool is_thorough_due(struct kv_store *store, size_t i)
+{
+    const uint64_t n = changes_of(store, i) - store->sweep.trees[i].n_thorough;
+
+    return store->sweep.is_eager
+               ? n > 0
+               : n > CHANGES_MIN + tree_at(store, i)->live / IDLE_RECORDS_PER_CHANGE &&
+                     kv_budget_is_idle();
+}
+
 static bool is_due(struct kv_store *store, size_t i)
 {
     const struct kv_sweep *sweep = &store->sweep;
@@ -61,9 +72,9 @@ static bool is_due(struct kv_store *store, size_t i)
     if (i == KV_SWEEP_TREES) {
         return kv_history_can_pack(&store->history);
     }
-    return sweep->trees[i].key.size > 0 ||
+    return sweep->trees[i].key.size > 0 || is_thorough_due(store, i) ||
            changes_of(store, i) - sweep->trees[i].n_changes >
-               (sweep->is_eager ? 0 : CHANGES_MIN + tree_at(store, i)->live / RECORDS_PER_CHANGE);
+               CHANGES_MIN + tree_at(store, i)->live / RECORDS_PER_CHANGE;
 }
 
 bool kv_sweep_is_due(struct kv_store *store)
@@ -82,12 +93,17 @@ static int64_t sweep_tree(struct kv_store *store, size_t i, int64_t work)
     const int64_t before =
         i < LOGGED_TREES ? kv_history_packed_revision(&store->history) : INT64_MAX;
     struct kv_buf *key = &store->sweep.trees[i].key;
+    bool is_thorough;
 
     if (key->size == 0) {
         store->sweep.trees[i].n_changes = changes_of(store, i);
+        if (is_thorough_due(store, i)) {
+            store->sweep.trees[i].n_thorough = changes_of(store, i);
+        }
     }
+    is_thorough = store->sweep.trees[i].n_thorough == store->sweep.trees[i].n_changes;
     do {
-        work -= LEAF_WORK + (int64_t)kv_tree_pack_leaf(tree_at(store, i), key, before);
+        work -= LEAF_WORK + (int64_t)kv_tree_pack_leaf(tree_at(store, i), key, before, is_thorough);
     } while (work > 0 && key->size > 0);
     if (key->size == 0) {
         kv_buf_deinit(key);

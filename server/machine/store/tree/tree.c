@@ -407,7 +407,7 @@ void kv_tree_append_leaf(struct kv_tree *tree, struct kv_record *const *records,
     memset(leaf->prefixes, 0, n * sizeof leaf->prefixes[0]);
     memcpy(kv_leaf_loose(leaf), records, n * sizeof records[0]);
     leaf->n = (uint8_t)n;
-    (void)kv_tree_pack_at(tree, &leaf, INT64_MAX);
+    (void)kv_tree_pack_at(tree, &leaf, INT64_MAX, true);
     kv_tree_find_skip(leaf);
     move_to_end(tree);
     add_live(tree, n);

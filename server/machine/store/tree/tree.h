@@ -148,8 +148,12 @@ typedef struct kv_record *(*kv_tree_move_fn)(void *arg, struct kv_record *record
  * the least one of the next leaf, or empties it after the last. Returns the work. */
 size_t kv_tree_move_leaf(struct kv_tree *tree, struct kv_buf *key, kv_tree_move_fn fn, void *arg);
 /* Packs the small records of the key's leaf that have no older version and a mod_revision before
- * this one. Then as kv_tree_move_leaf(). */
-size_t kv_tree_pack_leaf(struct kv_tree *tree, struct kv_buf *key, int64_t before_revision);
+ * this one. Unless it is thorough, it leaves a pack with few changes. Then as kv_tree_move_leaf().
+ */
+size_t kv_tree_pack_leaf(struct kv_tree *tree,
+                         struct kv_buf *key,
+                         int64_t before_revision,
+                         bool is_thorough);
 
 /* Asserts M1 to M5. */
 void kv_tree_check_invariants(const struct kv_tree *tree);

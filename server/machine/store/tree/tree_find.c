@@ -197,9 +197,7 @@ static void fetch_records(struct descent *descents, size_t n)
 
         descent->at = kv_tree_leaf_prefetch(leaf, descent->key);
         descent->record = descent->at < LEAF_SLOTS ? kv_leaf_loose(leaf)[descent->at] : NULL;
-        if (leaf->pack) {
-            kv_leaf_fetch_pack(leaf);
-        }
+        kv_leaf_fetch_pack(leaf);
     }
     for (struct descent *descent = descents; descent < descents + n; descent++) {
         const uint64_t size = descent->record ? kv_record_cost(descent->record) : 0;

@@ -216,7 +216,10 @@ bool kv_tree_locate_in_run(const struct kv_tree *tree,
                            bool *ret_is_there);
 /* tree_sweep.c */
 /* As kv_tree_pack_leaf(), of the leaf that the link points to. */
-size_t kv_tree_pack_at(struct kv_tree *tree, struct kv_tree_node **link, int64_t before_revision);
+size_t kv_tree_pack_at(struct kv_tree *tree,
+                       struct kv_tree_node **link,
+                       int64_t before_revision,
+                       bool is_thorough);
 /* tree.c */
 /* The copy shares the records, the pack, the children and the separators. */
 struct kv_tree_node *

@@ -81,6 +81,7 @@ static void set_rows(struct kv_tree *tree, struct kv_tree_node *leaf, uint64_t r
     if (rows == 0) {
         kv_table_release(leaf->pack, tree->slabs);
         leaf->pack = NULL;
+        leaf->pack_lines = 0;
     }
 }
 

@@ -7,7 +7,7 @@
 enum {
     PACK_ROWS_MIN = 4,   /* fewer records take less memory loose */
     PACK_LINES_MAX = 16, /* a search reads few of more */
-    UNUSED_SHARE = 8,    /* a pack is made anew when one of so many rows is unused */
+    CHANGES_MIN = 8,     /* rows that come or go: a new pack costs as much for one as for many */
 };
 
 /* Returns where the tree points to the key's leaf, and sets the key to the least one of the next
@@ -104,19 +104,24 @@ static void repack(struct kv_tree *tree, struct kv_tree_node *leaf, uint64_t pos
         (uint8_t)kv_min_size(kv_table_search_bytes(leaf->pack) / 64 + 2, PACK_LINES_MAX);
 }
 
-size_t kv_tree_pack_at(struct kv_tree *tree, struct kv_tree_node **link, int64_t before_revision)
+size_t kv_tree_pack_at(struct kv_tree *tree,
+                       struct kv_tree_node **link,
+                       int64_t before_revision,
+                       bool is_thorough)
 {
     struct kv_tree_node *leaf = *link;
     size_t work = (size_t)leaf->n * KV_RECORD_LOOK_WORK;
+    const unsigned n_unused = leaf->pack ? (unsigned)leaf->pack->n_rows - leaf->n_packed : 0;
+    const unsigned least = !leaf->pack ? PACK_ROWS_MIN : is_thorough ? 1 : CHANGES_MIN;
     uint64_t chosen;
 
-    if (leaf->is_settled) {
+    if (leaf->is_settled || n_unused + leaf->n < least) {
         return 0;
     }
     chosen = choose(leaf, before_revision);
-    if (leaf->pack ? chosen != 0 || leaf->pack->references > 1 ||
-                         (leaf->pack->n_rows - leaf->n_packed) * UNUSED_SHARE > leaf->n_packed
-                   : kv_bits_count(chosen) >= PACK_ROWS_MIN) {
+    if (n_unused + kv_bits_count(chosen) < least) {
+        leaf->is_settled = leaf->is_settled && (!leaf->pack || (n_unused == 0 && chosen == 0));
+    } else {
         repack(tree, leaf, leaf->packed | chosen);
         work += (size_t)leaf->n_packed * KV_RECORD_PACK_WORK;
     }
@@ -127,9 +132,12 @@ size_t kv_tree_pack_at(struct kv_tree *tree, struct kv_tree_node **link, int64_t
     return work;
 }
 
-size_t kv_tree_pack_leaf(struct kv_tree *tree, struct kv_buf *key, int64_t before_revision)
+size_t kv_tree_pack_leaf(struct kv_tree *tree,
+                         struct kv_buf *key,
+                         int64_t before_revision,
+                         bool is_thorough)
 {
-    return kv_tree_pack_at(tree, next_leaf(tree, key, false), before_revision);
+    return kv_tree_pack_at(tree, next_leaf(tree, key, false), before_revision, is_thorough);
 }
 
 /* ---------------------------------------------------------------- defragmentation */

@@ -51,6 +51,7 @@ struct kv_record *kv_tree_nth(const struct kv_tree *tree, uint64_t n)
         node = node->nodes[i];
     }
     KV_ASSERT(n < kv_tree_live_count(node));
+    kv_leaf_fetch_pack(node);
     return kv_leaf_get(
         node, node->dead == 0 ? (unsigned)n : kv_bits_nth(~node->dead, (unsigned)n), tree->copies);
 }

@@ -227,7 +227,7 @@ static void pack(int step)
     kv_buf_init(&key, sizeof text);
     assert_int_equal(kv_buf_append(&key, from.data, from.size), 0);
     for (uint64_t n = rnd(100); n > 0; n--) {
-        (void)kv_tree_pack_leaf(&tree, &key, step - (int64_t)rnd(500));
+        (void)kv_tree_pack_leaf(&tree, &key, step - (int64_t)rnd(500), rnd(2));
     }
     kv_buf_deinit(&key);
 }
