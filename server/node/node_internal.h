@@ -194,10 +194,12 @@ struct kv_node_memory {
 };
 
 struct kv_node_packing {
-    uint64_t changes;  /* of the machine, at the last turn */
-    uint64_t quiet_ms; /* from then on the node counts as idle */
-    uint64_t step_ms;  /* of the next step under load */
-    uint64_t wake_ms;  /* 0: nothing is due */
+    uint64_t changes;     /* of the machine, at the last turn */
+    uint64_t heat;        /* recent changes ... */
+    uint64_t heat_period; /* ... halved with each new period */
+    uint64_t quiet_ms;    /* from then on the node counts as idle */
+    uint64_t step_ms;     /* of the next step under load */
+    uint64_t wake_ms;     /* 0: nothing is due */
 };
 
 struct kv_node {

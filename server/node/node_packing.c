@@ -6,19 +6,29 @@
 
 enum {
     STEP_WORK = KV_DEFRAG_WORK / 2,
-    QUIET_MS = 100,       /* without a request or a change: then one step follows the other */
-    BUSY_STEP_MS = 20,    /* between two steps under load */
-    CHANGE_WORK_MAX = 512 /* what a change pays when the store has reached its share */
+    TURN_WORK_MAX = 32 * STEP_WORK,
+    QUIET_MS = 1000,       /* without a request or a change: then one step follows the other */
+    BUSY_STEP_MS = 40,     /* between two steps under load */
+    CHANGE_WORK_MAX = 512, /* what a change pays when the store has reached its share */
+    HEAT_HALVED_MS = 5000,
+    HOT_BYTES = 256, /* a store with less for each recent change would unpack what a step packs */
 };
 
 /* From half of the store's share on, packing must keep up with the changes. */
-static uint64_t work_per_change(const struct kv_node *node)
+static uint64_t work_per_change(uint64_t bytes)
 {
     const uint64_t half = kv_budget_store_share() / 2;
-    struct kv_machine_memory memory;
 
-    kv_machine_memory_get(node->machine, &memory);
-    return memory.bytes > half ? CHANGE_WORK_MAX * kv_min_u64(memory.bytes - half, half) / half : 0;
+    return bytes > half ? CHANGE_WORK_MAX * kv_min_u64(bytes - half, half) / half : 0;
+}
+
+static bool is_hot(struct kv_node_packing *packing, uint64_t bytes, uint64_t now_ms)
+{
+    const uint64_t period = now_ms / HEAT_HALVED_MS;
+
+    packing->heat >>= kv_min_u64(period - packing->heat_period, 63);
+    packing->heat_period = period;
+    return packing->heat > bytes / HOT_BYTES;
 }
 
 bool kv_node_packing_turn(struct kv_node *node)
@@ -27,21 +37,24 @@ bool kv_node_packing_turn(struct kv_node *node)
     const uint64_t changes = kv_machine_changes(node->machine);
     /* A snapshot brings another machine. */
     const uint64_t n_new = kv_min_u64(changes - packing->changes, KV_WORK_ELEMENTS_DEFAULT);
+    struct kv_machine_memory memory;
     uint64_t now_ms, work;
 
     packing->changes = changes;
+    packing->heat += n_new;
     if (!kv_machine_pack(node->machine, 0)) {
         packing->wake_ms = 0;
         return false;
     }
     now_ms = kv_node_now_ns(node) / 1000000;
-    if (n_new > 0 || node->n_ops > 0) {
+    if (n_new > 0 || node->n_ops > 0 || packing->wake_ms == 0) {
         packing->quiet_ms = now_ms + QUIET_MS;
     }
-    work = kv_min_u64(n_new * work_per_change(node), 32 * (uint64_t)STEP_WORK);
+    kv_machine_memory_get(node->machine, &memory);
+    work = kv_min_u64(n_new * work_per_change(memory.bytes), TURN_WORK_MAX);
     if (now_ms >= packing->quiet_ms || now_ms >= packing->step_ms) {
         packing->step_ms = now_ms + BUSY_STEP_MS;
-        work += STEP_WORK;
+        work += now_ms < packing->quiet_ms && is_hot(packing, memory.bytes, now_ms) ? 0 : STEP_WORK;
     }
     packing->wake_ms = packing->step_ms;
     if (work > 0) {
