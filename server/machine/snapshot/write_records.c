@@ -26,9 +26,10 @@ static void set_value(struct item *item, const struct kv_record *record)
  * on packing, nor on whether a tombstone up to the base is still there. */
 static bool joins_base(const struct kv_machine_view *view, const struct kv_record *record)
 {
-    return view->version >= 11 && !record->is_element && record->version <= 1 &&
-           !record->is_large && !record->superseded && kv_pack_takes(record) &&
-           (!record->older || record->older->mod_revision <= view->base_revision);
+    return view->version >= 11 && !record->is_element && !record->is_large && !record->superseded &&
+           kv_pack_takes(record) &&
+           (!record->older ||
+            (record->version == 1 && record->older->mod_revision <= view->base_revision));
 }
 
 /* Returns the version of a key that the base has, or NULL. */

@@ -65,6 +65,10 @@ static struct kv_record **place_of(const struct kv_history_chunk *chunk, size_t 
         *ret_row = 0;
         return &chunk->records[at];
     }
+    if (chunk->capacity == 0) {
+        *ret_row = at - (chunk->n - chunk->names->n_rows);
+        return NULL;
+    }
     kv_table_numbers(chunk->places, at, place);
     *ret_row = place[place[IS_NAME] ? NAME_ROW : SERIES_ROW];
     return place[IS_NAME] ? NULL : &chunk->records[place[RECORD_INDEX]];
