@@ -50,6 +50,16 @@ static int compare_candidates(const void *a, const void *b)
     return kv_slice_compare(kv_record_key(x->record), kv_record_key(y->record));
 }
 
+/* Returns a random number in the i-th of n equal parts of `count`. */
+static uint64_t
+number_in_part(const struct kv_store *store, uint64_t count, uint64_t i, uint64_t n, uint64_t salt)
+{
+    const uint64_t from = count * i / n, to = count * (i + 1) / n;
+    const uint64_t seed[] = {(uint64_t)store->revision, store->cache.evictions, i + salt};
+
+    return from + XXH3_64bits(seed, sizeof seed) % (to - from);
+}
+
 /* Draws a key from each of n equal parts of the pool, and keeps those of the cache. */
 static void draw(const struct kv_machine *machine,
                  const struct kv_cache_scope *scope,
@@ -61,17 +71,23 @@ static void draw(const struct kv_machine *machine,
     /* After a sample without a hit, the next one must draw other keys. */
     const uint64_t salt =
         pool->kind == KV_POOL_PREFIX ? 0 : (machine->applied_index << 32) + sample->n_misses;
+    const struct kv_record *records[KV_TREE_PREFETCH_KEYS];
 
     for (uint64_t i = 0; i < n && sample->n < 2 * (size_t)KV_EVICT_SAMPLES_MAX; i++) {
-        const uint64_t from = pool->count * i / n, to = pool->count * (i + 1) / n;
-        const size_t mark = kv_copies_mark(&store->copies);
-        const uint64_t seed[] = {(uint64_t)store->revision, store->cache.evictions, i + salt};
-        const struct kv_record *record =
-            kv_cache_nth(store, scope, pool, from + XXH3_64bits(seed, sizeof seed) % (to - from));
+        const struct kv_record *record;
         int64_t deadline_ms = 0;
 
+        if (i % KV_TREE_PREFETCH_KEYS == 0) {
+            const size_t n_next = kv_min_u64(n - i, KV_TREE_PREFETCH_KEYS);
+            uint64_t numbers[KV_TREE_PREFETCH_KEYS];
+
+            for (size_t j = 0; j < n_next; j++) {
+                numbers[j] = number_in_part(store, pool->count, i + j, n, salt);
+            }
+            kv_cache_nth_many(store, scope, pool, numbers, n_next, records);
+        }
+        record = records[i % KV_TREE_PREFETCH_KEYS];
         if (!record) {
-            kv_copies_rewind(store->tree.copies, mark);
             sample->n_misses++;
             kv_fiber_step();
             continue;

@@ -72,14 +72,14 @@ bool kv_cache_has(const struct kv_cache_scope *scope, const struct kv_record *re
     return is_of_policy(scope, record) || is_below_prefix(scope, record);
 }
 
-const struct kv_record *kv_cache_nth(const struct kv_store *store,
-                                     const struct kv_cache_scope *scope,
-                                     const struct kv_cache_pool *pool,
-                                     uint64_t n)
+/* Returns the key of a record of the pool's tree, or NULL. */
+static const struct kv_record *cached_key(const struct kv_store *store,
+                                          const struct kv_cache_scope *scope,
+                                          const struct kv_cache_pool *pool,
+                                          const struct kv_record *drawn)
 {
-    const struct kv_record *record = pool->kind == KV_POOL_DEADLINES
-                                         ? kv_store_peek(store, kv_deadlines_nth(store, n))
-                                         : kv_tree_nth(&store->tree, pool->first + n);
+    const struct kv_record *record =
+        pool->kind == KV_POOL_DEADLINES ? kv_store_peek(store, kv_deadlines_key(drawn)) : drawn;
 
     if (pool->kind == KV_POOL_PREFIX) {
         return record;
@@ -91,6 +91,39 @@ const struct kv_record *kv_cache_nth(const struct kv_store *store,
         return record->by_redis && !is_of_policy(scope, record) ? record : NULL;
     }
     return is_of_policy(scope, record) ? record : NULL;
+}
+
+void kv_cache_nth_many(const struct kv_store *store,
+                       const struct kv_cache_scope *scope,
+                       const struct kv_cache_pool *pool,
+                       const uint64_t *numbers,
+                       size_t n,
+                       const struct kv_record **ret_records)
+{
+    const bool by_deadline = pool->kind == KV_POOL_DEADLINES;
+    uint64_t ranks[KV_TREE_PREFETCH_KEYS] = {0};
+
+    for (size_t i = 0; i < n; i++) {
+        ranks[i] = pool->first + numbers[i];
+    }
+    kv_tree_nth_many(by_deadline ? &store->deadlines : &store->tree, ranks, n, ret_records);
+    for (size_t i = 0; by_deadline && i < n; i++) {
+        kv_tree_prefetch(&store->tree, kv_deadlines_key(ret_records[i]));
+    }
+    for (size_t i = 0; i < n; i++) {
+        ret_records[i] = cached_key(store, scope, pool, ret_records[i]);
+    }
+}
+
+const struct kv_record *kv_cache_nth(const struct kv_store *store,
+                                     const struct kv_cache_scope *scope,
+                                     const struct kv_cache_pool *pool,
+                                     uint64_t n)
+{
+    const struct kv_record *record;
+
+    kv_cache_nth_many(store, scope, pool, &n, 1, &record);
+    return record;
 }
 
 static void add_pool(struct kv_cache_pools *pools, struct kv_cache_pool pool)

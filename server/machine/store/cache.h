@@ -64,6 +64,13 @@ const struct kv_record *kv_cache_nth(const struct kv_store *store,
                                      const struct kv_cache_scope *scope,
                                      const struct kv_cache_pool *pool,
                                      uint64_t n);
+/* The same for up to KV_TREE_PREFETCH_KEYS numbers, and faster. */
+void kv_cache_nth_many(const struct kv_store *store,
+                       const struct kv_cache_scope *scope,
+                       const struct kv_cache_pool *pool,
+                       const uint64_t *numbers,
+                       size_t n,
+                       const struct kv_record **ret_records);
 /* Counts a record that becomes live (1), or stops being so (-1). */
 static inline void
 kv_cache_note_live(struct kv_cache *cache, const struct kv_record *record, int by)

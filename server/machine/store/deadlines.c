@@ -132,9 +132,9 @@ bool kv_deadlines_first(const struct kv_store *store, int64_t *ret_due_ms, struc
     return true;
 }
 
-struct kv_slice kv_deadlines_nth(const struct kv_store *store, uint64_t n)
+struct kv_slice kv_deadlines_key(const struct kv_record *entry)
 {
-    return name_of(kv_tree_nth(&store->deadlines, n), 1);
+    return name_of(entry, 1);
 }
 
 void kv_deadlines_prefetch(struct kv_store *store, int64_t due_ms)

@@ -28,8 +28,8 @@ static inline bool kv_has_life(const struct kv_record *record)
 bool kv_deadlines_first(const struct kv_store *store,
                         int64_t *ret_due_ms,
                         struct kv_slice *ret_key);
-/* Returns the n-th key in that order; there are so many. */
-struct kv_slice kv_deadlines_nth(const struct kv_store *store, uint64_t n);
+/* Returns the key of an entry of store->deadlines. */
+struct kv_slice kv_deadlines_key(const struct kv_record *entry);
 /* Prefetches the first KV_TREE_PREFETCH_KEYS keys whose deadline is at or before due_ms. */
 void kv_deadlines_prefetch(struct kv_store *store, int64_t due_ms);
 /* The least deadline of the large hash's fields, and whose it is; false: none has any. */

@@ -3,9 +3,9 @@
 #include "common/budget.h"
 #include "server/machine/store/store.h"
 
-/* A pass looks at each leaf. It is due after about one change for each, so a change pays for a
+/* A pass looks at each leaf. It is due after some changes for each, so a change pays for a
  * bounded part of it. An idle process makes a thorough pass after far fewer. */
-enum { RECORDS_PER_CHANGE = 64, IDLE_RECORDS_PER_CHANGE = 1024, CHANGES_MIN = 256, LEAF_WORK = 32 };
+enum { RECORDS_PER_CHANGE = 8, IDLE_RECORDS_PER_CHANGE = 1024, CHANGES_MIN = 256, LEAF_WORK = 32 };
 
 /* The first ones have history. */
 enum { LOGGED_TREES = 2 };

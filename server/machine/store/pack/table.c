@@ -174,7 +174,8 @@ size_t kv_table_search_bytes(const struct kv_table *table)
 
 void kv_table_prefetch(const struct kv_table *table, size_t row)
 {
-    for (size_t column = 1; column < table->n_texts; column++) {
+    __builtin_prefetch(bytes_at(table, table->bits_at + row * table->row_bits / 8));
+    for (size_t column = 0; column < table->n_texts; column++) {
         const struct kv_slice kept = kept_at(table, texts_of(table, column), row);
 
         for (size_t at = 0; at < kept.size; at += 64) {

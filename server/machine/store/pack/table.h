@@ -60,7 +60,14 @@ size_t kv_table_text(const struct kv_table *table, size_t row, size_t column, ui
 unsigned kv_table_search(const struct kv_table *table, struct kv_slice key, bool *ret_equal);
 /* Returns how many bytes from the start a search may read. */
 size_t kv_table_search_bytes(const struct kv_table *table);
-/* Prefetches the other texts of the row. */
+/* Prefetches what the next function mostly reads. */
+static inline void kv_table_prefetch_head(const struct kv_table *table)
+{
+    for (size_t at = 0; at < 3; at++) {
+        __builtin_prefetch((const char *)table + 64 * at);
+    }
+}
+/* Prefetches the cells of the row. */
 void kv_table_prefetch(const struct kv_table *table, size_t row);
 
 static inline uint64_t kv_table_line(const struct kv_table_numbers *numbers, size_t row)

@@ -87,6 +87,11 @@ uint64_t kv_tree_rank(const struct kv_tree *tree, struct kv_slice key);
 uint64_t kv_tree_rank_of(const struct kv_tree *tree, struct kv_slice key);
 /* The n-th live record from 0; there are so many. */
 struct kv_record *kv_tree_nth(const struct kv_tree *tree, uint64_t n);
+/* The same for up to KV_TREE_PREFETCH_KEYS ranks, whose waits for memory overlap. */
+void kv_tree_nth_many(const struct kv_tree *tree,
+                      const uint64_t *ranks,
+                      size_t n,
+                      const struct kv_record **ret_records);
 
 /* Walks records, tombstones too, in key order. Valid until the tree changes (a pin's view: until it
  * goes). */

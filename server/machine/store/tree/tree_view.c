@@ -36,24 +36,73 @@ uint64_t kv_tree_rank_of(const struct kv_tree *tree, struct kv_slice key)
     return rank(tree, key, true);
 }
 
-struct kv_record *kv_tree_nth(const struct kv_tree *tree, uint64_t n)
+/* Returns the leaf of the n-th live record, and makes *n its number there. Reads no leaf. */
+static const struct kv_tree_node *nth_leaf(const struct kv_tree *tree, uint64_t *n)
 {
     const struct kv_tree_node *node = tree->root;
+    uint64_t left = *n;
 
-    while (!kv_tree_is_leaf(node)) {
+    for (unsigned height = node->height; height > 0; height--) {
         unsigned i = 0;
 
-        while (n >= node->live[i]) {
-            n -= node->live[i];
+        while (left >= node->live[i]) {
+            left -= node->live[i];
             i++;
             KV_ASSERT(i < node->n);
         }
         node = node->nodes[i];
     }
-    KV_ASSERT(n < kv_tree_live_count(node));
-    kv_leaf_fetch_pack(node);
-    return kv_leaf_get(
-        node, node->dead == 0 ? (unsigned)n : kv_bits_nth(~node->dead, (unsigned)n), tree->copies);
+    *n = left;
+    return node;
+}
+
+static unsigned nth_position(const struct kv_tree_node *leaf, uint64_t n)
+{
+    KV_ASSERT(n < kv_tree_live_count(leaf));
+    return leaf->dead == 0 ? (unsigned)n : kv_bits_nth(~leaf->dead, (unsigned)n);
+}
+
+struct kv_record *kv_tree_nth(const struct kv_tree *tree, uint64_t n)
+{
+    const struct kv_tree_node *leaf = nth_leaf(tree, &n);
+
+    kv_leaf_fetch_pack(leaf);
+    return kv_leaf_get(leaf, nth_position(leaf, n), tree->copies);
+}
+
+void kv_tree_nth_many(const struct kv_tree *tree,
+                      const uint64_t *ranks,
+                      size_t n,
+                      const struct kv_record **ret_records)
+{
+    const struct kv_tree_node *leaves[KV_TREE_PREFETCH_KEYS];
+    uint64_t numbers[KV_TREE_PREFETCH_KEYS];
+    unsigned at[KV_TREE_PREFETCH_KEYS];
+
+    KV_ASSERT(n <= KV_TREE_PREFETCH_KEYS);
+    for (size_t i = 0; i < n; i++) {
+        numbers[i] = ranks[i];
+        leaves[i] = nth_leaf(tree, &numbers[i]);
+        kv_tree_fetch(leaves[i], NODE_HEAD_BYTES);
+    }
+    for (size_t i = 0; i < n; i++) {
+        at[i] = nth_position(leaves[i], numbers[i]);
+        if (kv_leaf_is_packed(leaves[i], at[i])) {
+            kv_table_prefetch_head(leaves[i]->pack);
+        } else {
+            __builtin_prefetch((const void *)kv_leaf_link(leaves[i], at[i]));
+        }
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (kv_leaf_is_packed(leaves[i], at[i])) {
+            kv_table_prefetch(leaves[i]->pack, kv_leaf_row(leaves[i], at[i]));
+        } else {
+            __builtin_prefetch((*kv_leaf_link(leaves[i], at[i]))->bytes);
+        }
+    }
+    for (size_t i = 0; i < n; i++) {
+        ret_records[i] = kv_leaf_get(leaves[i], at[i], tree->copies);
+    }
 }
 
 /* ---------------------------------------------------------------- cursors */
