@@ -35,14 +35,16 @@
  *            time; key is the topic, value the payload
  *   BASE     a live key as of the base revision, by ascending key: u64 mod revision, create
  *            revision, version; type. From machine version 11 on, a key that was not live then may
- *            stand here with its first version since. So it loads in bulk, too
+ *            stand here with its first version since, so that it loads in bulk. Then create
+ *            revision and version are 0
  *   ELEMENT  an element of those of them that are large collections, by ascending key: u64 mod
  *            revision; type of the collection
  *   CHANGE, ELEMENT_CHANGE
  *            what came later, in the order of the event log: u64 mod revision; type. A key that was
  *            deleted has type NONE, an element that was removed has DROPS
  *   CREATED  among these, the events of such first versions: u64 revision; the value has for each
- *            u8 rise of the revision, u16 key size, key
+ *            u8 rise of the revision, u8 bytes that the key shares with the one before, u16 size
+ *            of the rest, the rest
  *   EVICTED  one when a key was ever evicted (machine version 10): u64 how many were
  *   USE      one for each live key that was read after its last change, by ascending key: u64
  *            revision of the read
@@ -73,7 +75,7 @@ enum {
     KV_ITEM_MARKS_MAX = 64,    /* of one item: of any snapshot of some seconds there are several */
     KV_ITEM_LEASES_MAX = 1024, /* of one item */
     KV_ITEM_LIFE_BYTES_MAX = 33,
-    KV_ITEM_NAME_HEAD_BYTES = 3,
+    KV_ITEM_NAME_HEAD_BYTES = 4,
     KV_ITEM_NAMES_BYTES = 4096, /* of one CREATED item */
 };
 

@@ -285,9 +285,9 @@ int kv_loader_base(struct kv_machine_loader *loader,
 {
     struct kv_machine *machine = loader->machine;
     uint64_t mod = kv_item_number(item, 0);
-    uint64_t create = kv_item_number(item, 1);
-    uint64_t version = kv_item_number(item, 2);
     const bool is_later = mod > (uint64_t)machine->store.history.base_revision;
+    uint64_t create = kv_item_number(item, 1) + (is_later ? mod : 0);
+    uint64_t version = kv_item_number(item, 2) + is_later;
     struct kv_record *record;
     int status = check_record(loader, item, ret_error);
 
@@ -550,22 +550,26 @@ int kv_loader_created(struct kv_machine_loader *loader,
     struct kv_store *store = &loader->machine->store;
     const uint8_t *p = item->value.data, *end = p + item->value.size;
     uint64_t revision = kv_item_number(item, 0);
+    uint8_t key[KV_TABLE_ROW_BYTES_MAX];
+    size_t key_size = 0;
 
     do {
-        const size_t size = end - p > KV_ITEM_NAME_HEAD_BYTES ? kv_get_u16(p + 1) : 0;
+        const size_t size = end - p >= KV_ITEM_NAME_HEAD_BYTES ? kv_get_u16(p + 2) : 0;
         struct kv_record *name;
         int status;
 
-        if (size == 0 || size > KV_TABLE_ROW_BYTES_MAX ||
-            KV_ITEM_NAME_HEAD_BYTES + size > (size_t)(end - p)) {
+        if (KV_ITEM_NAME_HEAD_BYTES + size > (size_t)(end - p) || p[1] > key_size ||
+            p[1] + size > sizeof key) {
             return corrupt(loader, ret_error, "the name of a new key is damaged");
         }
+        memcpy(key + p[1], p + KV_ITEM_NAME_HEAD_BYTES, size);
+        key_size = p[1] + size;
         revision += *p;
         status = move_revision(loader, revision, ret_error);
         if (status != 0) {
             return status;
         }
-        name = kv_record_new(&store->slabs, kv_slice_of(p + KV_ITEM_NAME_HEAD_BYTES, size), 0);
+        name = kv_record_new(&store->slabs, kv_slice_of(key, key_size), 0);
         name->type = KV_RECORD_NAME;
         name->mod_revision = (int64_t)revision;
         kv_history_note(&store->history, name);

@@ -66,8 +66,9 @@ bool kv_view_base_item(struct kv_machine_view *view, struct item *item)
     item->key = kv_record_key(record);
     set_value(item, record);
     put_fixed(item, (uint64_t)record->mod_revision);
-    put_fixed(item, (uint64_t)record->create_revision);
-    put_fixed(item, record->version);
+    put_fixed(item,
+              record->mod_revision > view->base_revision ? 0 : (uint64_t)record->create_revision);
+    put_fixed(item, record->mod_revision > view->base_revision ? 0 : (uint64_t)record->version);
     return true;
 }
 
@@ -153,17 +154,29 @@ static uint8_t flags_of_change(const struct kv_record *record)
 static void created_item(struct kv_machine_view *view, int64_t revision, struct item *item)
 {
     const struct kv_record *record;
-    size_t size = 0;
+    struct kv_pack_key before;
+    size_t size = 0, before_size = 0;
 
     item->kind = KV_ITEM_CREATED;
     put_fixed(item, (uint64_t)revision);
     while ((record = kv_history_reader_peek(&item->events, &view->copies)) &&
            joins_base(view, record) && record->mod_revision - revision <= UINT8_MAX &&
            size + KV_ITEM_NAME_HEAD_BYTES + record->short_key_size <= sizeof item->names) {
-        item->names[size] = (uint8_t)(record->mod_revision - revision);
-        kv_put_u16(item->names + size + 1, record->short_key_size);
-        memcpy(item->names + size + KV_ITEM_NAME_HEAD_BYTES, record->bytes, record->short_key_size);
-        size += KV_ITEM_NAME_HEAD_BYTES + (size_t)record->short_key_size;
+        const struct kv_slice key = kv_record_key(record);
+        uint8_t *p = item->names + size;
+        uint8_t shared = 0;
+
+        while (shared < before_size && shared < key.size && shared < UINT8_MAX &&
+               before.bytes[shared] == key.data[shared]) {
+            shared++;
+        }
+        p[0] = (uint8_t)(record->mod_revision - revision);
+        p[1] = shared;
+        kv_put_u16(p + 2, (uint16_t)(key.size - shared));
+        memcpy(p + KV_ITEM_NAME_HEAD_BYTES, key.data + shared, key.size - shared);
+        size += KV_ITEM_NAME_HEAD_BYTES + key.size - shared;
+        memcpy(before.bytes, key.data, key.size);
+        before_size = key.size;
         revision = record->mod_revision;
         kv_copies_reset(&view->copies);
         kv_history_reader_next(&item->events);

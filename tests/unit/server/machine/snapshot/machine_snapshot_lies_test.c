@@ -255,9 +255,10 @@ static void a_first_version_is_the_first(void **state)
     uint8_t *numbers = snapshot.data + find(KV_ITEM_BASE, 4) + KV_ITEM_HEAD_BYTES;
 
     (void)state;
+    numbers[16] = 1;
+    expect_corrupt("a key of revision 7, created at 7, version 2");
+    numbers[16] = 0;
     numbers[0] += 2;
-    expect_corrupt("a key of revision 9, created at 7");
-    numbers[8] += 2;
     expect_corrupt("it changes a key before its first version");
 }
 
