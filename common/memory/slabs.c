@@ -17,6 +17,7 @@ enum {
     FINE_SIZES = (1 << FINE_BITS) / FINE_STEP,
     STEP_BITS = 4,         /* of a doubling: a piece is rounded up by a sixteenth at most */
     ONE_UNIT_BYTES = 2048, /* pieces up to this size have slabs of one unit */
+    FETCHED_BYTES = 384,
     WASTE_BYTES = KV_BLOCK_BYTES / 32, /* of a block: so much is not worth any effort */
 };
 
@@ -348,9 +349,14 @@ void *kv_slabs_alloc(struct kv_slabs *slabs, size_t size)
     piece = slab->freed;
     if (piece) {
         slab->freed = *(void **)piece;
+        __builtin_prefetch(slab->freed, 1);
     } else {
         piece = (uint8_t *)block_of(slab) + slab->fresh;
         slab->fresh += piece_bytes(index);
+        /* The next pieces of this size are not in the cache. */
+        for (size_t at = 0; at < size && at < FETCHED_BYTES; at += 64) {
+            __builtin_prefetch((uint8_t *)piece + 2 * size + at, 1);
+        }
     }
     slab->used++;
     if (!has_room(slab)) {

@@ -423,7 +423,7 @@ uint64_t kv_history_find(const struct kv_machine_history *history, int64_t revis
 
 /* ---------------------------------------------------------------- packing and moving */
 
-uint64_t kv_history_packed_sequence(const struct kv_machine_history *history)
+static uint64_t packed_sequence(const struct kv_machine_history *history)
 {
     return history->first_sequence +
            (history->n_packed > 0 ? history->n_packed * chunk_events(history) : history->first_at);
@@ -431,19 +431,19 @@ uint64_t kv_history_packed_sequence(const struct kv_machine_history *history)
 
 int64_t kv_history_packed_revision(const struct kv_machine_history *history)
 {
-    return history->n_events > 0
-               ? kv_history_revision_at(history, kv_history_packed_sequence(history))
-               : INT64_MAX;
+    return history->n_events > 0 ? kv_history_revision_at(history, packed_sequence(history))
+                                 : INT64_MAX;
 }
 
 size_t kv_history_pack(struct kv_machine_history *history)
 {
     size_t at;
-    struct kv_history_chunk *chunk = chunk_of(history, kv_history_packed_sequence(history), &at);
+    struct kv_history_chunk *chunk = chunk_of(history, packed_sequence(history), &at);
 
     KV_ASSERT(kv_history_can_pack(history) && !history->keys->pins);
     kv_chunk_pack(chunk, at, history->keys->slabs);
     history->n_packed++;
+    history->n_released += chunk->names ? chunk->names->n_rows : 0;
     return chunk->n * KV_RECORD_LOOK_WORK + (chunk->n - chunk->capacity) * KV_RECORD_PACK_WORK;
 }
 

@@ -36,6 +36,7 @@ struct kv_machine_history {
     size_t chunks_first;
     size_t n_chunks;
     size_t n_packed;     /* the first ones */
+    uint64_t n_released; /* records that packing has left to the trees, ever */
     unsigned chunk_bits; /* of the number of events in a chunk; tests lower it before the first */
     uint64_t first_sequence; /* of the first chunk's first place */
     uint64_t n_events;
@@ -95,9 +96,7 @@ static inline bool kv_history_can_pack(const struct kv_machine_history *history)
 }
 /* Packs one chunk, and returns the work. */
 size_t kv_history_pack(struct kv_machine_history *history);
-/* Returns the first event that is neither packed nor gone ... */
-uint64_t kv_history_packed_sequence(const struct kv_machine_history *history);
-/* ... and its revision, or INT64_MAX. */
+/* Returns the revision of the first event that is neither packed nor gone, or INT64_MAX. */
 int64_t kv_history_packed_revision(const struct kv_machine_history *history);
 /* Returns false only if no event points to the record. */
 bool kv_history_may_point_to(const struct kv_machine_history *history,

@@ -50,14 +50,19 @@ uint64_t kv_sweep_changes(struct kv_store *store)
 /* A record with history can be packed once its event is packed or gone. */
 static uint64_t changes_of(struct kv_store *store, size_t i)
 {
-    return i < LOGGED_TREES ? kv_history_first_sequence(&store->history) +
-                                  kv_history_packed_sequence(&store->history)
+    return i < LOGGED_TREES ? kv_history_first_sequence(&store->history) + store->history.n_released
                             : tree_at(store, i)->n_changes;
+}
+
+/* Also counts the changes that only leave rows unused. */
+static uint64_t all_changes_of(struct kv_store *store, size_t i)
+{
+    return changes_of(store, i) + (i < LOGGED_TREES ? tree_at(store, i)->n_changes : 0);
 }
 
 static bool is_thorough_due(struct kv_store *store, size_t i)
 {
-    const uint64_t n = changes_of(store, i) - store->sweep.trees[i].n_thorough;
+    const uint64_t n = all_changes_of(store, i) - store->sweep.trees[i].n_thorough;
 
     return store->sweep.is_eager
                ? n > 0
@@ -93,17 +98,18 @@ static int64_t sweep_tree(struct kv_store *store, size_t i, int64_t work)
     const int64_t before =
         i < LOGGED_TREES ? kv_history_packed_revision(&store->history) : INT64_MAX;
     struct kv_buf *key = &store->sweep.trees[i].key;
-    bool is_thorough;
+    bool *is_thorough = &store->sweep.trees[i].is_thorough;
 
     if (key->size == 0) {
         store->sweep.trees[i].n_changes = changes_of(store, i);
-        if (is_thorough_due(store, i)) {
-            store->sweep.trees[i].n_thorough = changes_of(store, i);
+        *is_thorough = is_thorough_due(store, i);
+        if (*is_thorough) {
+            store->sweep.trees[i].n_thorough = all_changes_of(store, i);
         }
     }
-    is_thorough = store->sweep.trees[i].n_thorough == store->sweep.trees[i].n_changes;
     do {
-        work -= LEAF_WORK + (int64_t)kv_tree_pack_leaf(tree_at(store, i), key, before, is_thorough);
+        work -=
+            LEAF_WORK + (int64_t)kv_tree_pack_leaf(tree_at(store, i), key, before, *is_thorough);
     } while (work > 0 && key->size > 0);
     if (key->size == 0) {
         kv_buf_deinit(key);

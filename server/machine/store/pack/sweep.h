@@ -14,6 +14,7 @@ struct kv_sweep {
         struct kv_buf key;   /* where its pass goes on; empty: none runs */
         uint64_t n_changes;  /* when its last pass began ... */
         uint64_t n_thorough; /* ... and its last thorough one */
+        bool is_thorough;
     } trees[KV_SWEEP_TREES];
     size_t turn;   /* a tree, or after them the event log */
     bool is_eager; /* one change makes a thorough pass due; tests set it */

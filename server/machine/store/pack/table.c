@@ -95,6 +95,18 @@ struct probe {
     uint8_t bytes[PROBE_BYTES_MAX + sizeof(uint64_t)];
 };
 
+/* Looks from `at` to `end`. Returns `end` if there is none. */
+static inline size_t first_difference(const uint8_t *a, const uint8_t *b, size_t at, size_t end)
+{
+    while (at + 8 <= end && kv_get_u64(a + at) == kv_get_u64(b + at)) {
+        at += 8;
+    }
+    while (at < end && a[at] == b[at]) {
+        at++;
+    }
+    return at;
+}
+
 static void make_probe(const struct kv_table *table, struct kv_slice key, struct probe *ret_probe)
 {
     const struct kv_table_texts texts = *texts_of(table, 0);
@@ -106,12 +118,7 @@ static void make_probe(const struct kv_table *table, struct kv_slice key, struct
     for (;;) {
         const size_t next = size < texts.n_varying ? kv_min_size(varying[size], end) : end;
 
-        while (at + 8 <= next && kv_get_u64(key.data + at) == kv_get_u64(pattern + at)) {
-            at += 8;
-        }
-        while (at < next && key.data[at] == pattern[at]) {
-            at++;
-        }
+        at = first_difference(key.data, pattern, at, next);
         if (at < next || at == end) {
             break;
         }
@@ -165,6 +172,28 @@ unsigned kv_table_search(const struct kv_table *table, struct kv_slice key, bool
     order = compare(kept_at(table, &texts, row), &probe, prefix);
     *ret_equal = order == 0 && probe.fits_pattern;
     return row + (order < 0);
+}
+
+bool kv_table_has_key(const struct kv_table *table, size_t row, struct kv_slice key)
+{
+    const struct kv_table_texts texts = *texts_of(table, 0);
+    const struct kv_slice kept = kept_at(table, &texts, row);
+    const uint8_t *pattern = bytes_at(table, texts.pattern_at);
+    const uint8_t *varying = pattern + texts.pattern_size;
+    size_t at = 0;
+
+    if (key.size != texts.pattern_size + kept.size - texts.n_varying) {
+        return false;
+    }
+    for (size_t i = 0; i < texts.n_varying; i++, at++) {
+        at = first_difference(key.data, pattern, at, varying[i]);
+        if (at < varying[i] || key.data[at] != kept.data[i]) {
+            return false;
+        }
+    }
+    return first_difference(key.data, pattern, at, texts.pattern_size) == texts.pattern_size &&
+           kv_slice_equal(kv_slice_after(key, texts.pattern_size),
+                          kv_slice_after(kept, texts.n_varying));
 }
 
 size_t kv_table_search_bytes(const struct kv_table *table)

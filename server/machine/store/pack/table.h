@@ -58,6 +58,8 @@ void kv_table_numbers(const struct kv_table *table, size_t row, uint64_t *number
 size_t kv_table_text(const struct kv_table *table, size_t row, size_t column, uint8_t *out);
 /* Returns the first row whose first text is at or after the key. These texts must ascend. */
 unsigned kv_table_search(const struct kv_table *table, struct kv_slice key, bool *ret_equal);
+/* Tells whether the first text of the row is the key. */
+bool kv_table_has_key(const struct kv_table *table, size_t row, struct kv_slice key);
 /* Returns how many bytes from the start a search may read. */
 size_t kv_table_search_bytes(const struct kv_table *table);
 /* Prefetches what the next function mostly reads. */

@@ -54,10 +54,10 @@ static unsigned search_leaf(const struct kv_tree_node *leaf,
                             unsigned guess,
                             bool *ret_is_there)
 {
-    struct kv_pack_key memory;
-
-    *ret_is_there =
-        guess < kv_tree_width(leaf) && kv_slice_equal(kv_leaf_key(leaf, guess, &memory), key);
+    *ret_is_there = guess < kv_tree_width(leaf) &&
+                    (kv_leaf_is_packed(leaf, guess)
+                         ? kv_table_has_key(leaf->pack, kv_leaf_row(leaf, guess), key)
+                         : kv_slice_equal(kv_record_key(*kv_leaf_link(leaf, guess)), key));
     return *ret_is_there ? guess : kv_leaf_search(leaf, key, ret_is_there);
 }
 
@@ -158,7 +158,7 @@ struct descent {
     uint64_t hash;
     uint64_t way;
     const struct kv_tree_node *node;
-    unsigned at;                    /* in the leaf */
+    unsigned at;                    /* in the node */
     const struct kv_record *record; /* probably the key's; NULL: not known */
 };
 
@@ -166,14 +166,32 @@ struct descent {
 static void descend(struct descent *descents, size_t n, unsigned height)
 {
     for (struct descent *descent = descents; descent < descents + n; descent++) {
-        const unsigned at = kv_tree_child_position(descent->node, descent->key);
-
-        descent->way = descent->way << POSITION_BITS | at;
-        __builtin_prefetch(&descent->node->live[at]); /* for a key that comes or goes */
-        descent->node = kv_tree_step_down(descent->node, at);
+        descent->at = kv_tree_child_position(descent->node, descent->key);
+        descent->way = descent->way << POSITION_BITS | descent->at;
+        __builtin_prefetch((const void *)&descent->node->nodes[descent->at]);
+        __builtin_prefetch(&descent->node->live[descent->at]); /* for a key that comes or goes */
+    }
+    for (struct descent *descent = descents; descent < descents + n; descent++) {
+        descent->node = descent->node->nodes[descent->at];
         if (height == 2) {
             kv_tree_fetch(descent->node, offsetof(struct kv_tree_node, nodes));
+        } else if (height == 1) {
+            kv_tree_fetch(descent->node, NODE_HEAD_BYTES);
         }
+    }
+}
+
+/* The head of a leaf tells what else a search reads. */
+static void fetch_leaves(const struct descent *descents, size_t n)
+{
+    for (const struct descent *descent = descents; descent < descents + n; descent++) {
+        const struct kv_tree_node *leaf = descent->node;
+
+        for (unsigned i = 0; leaf->n > 0 && i < leaf->n + 8u; i += 8) {
+            __builtin_prefetch((const char *)leaf->prefixes + i * sizeof leaf->prefixes[0]);
+            __builtin_prefetch((const void *)(kv_leaf_loose(leaf) + i));
+        }
+        kv_leaf_fetch_pack(leaf);
     }
 }
 
@@ -197,7 +215,6 @@ static void fetch_records(struct descent *descents, size_t n)
 
         descent->at = kv_tree_leaf_prefetch(leaf, descent->key);
         descent->record = descent->at < LEAF_SLOTS ? kv_leaf_loose(leaf)[descent->at] : NULL;
-        kv_leaf_fetch_pack(leaf);
     }
     for (struct descent *descent = descents; descent < descents + n; descent++) {
         const uint64_t size = descent->record ? kv_record_cost(descent->record) : 0;
@@ -222,6 +239,9 @@ void kv_tree_prefetch_many(struct kv_tree *tree, const struct kv_slice *keys, si
         return;
     }
     for (size_t i = 0; i < n_keys; i++) {
+        __builtin_prefetch(keys[i].data);
+    }
+    for (size_t i = 0; i < n_keys; i++) {
         const uint64_t hash = hash_of(keys[i]);
 
         if (n == 0 || hash != descents[n - 1].hash) {
@@ -231,6 +251,7 @@ void kv_tree_prefetch_many(struct kv_tree *tree, const struct kv_slice *keys, si
     for (unsigned height = tree->root->height; height > 0; height--) {
         descend(descents, n, height);
     }
+    fetch_leaves(descents, n);
     fetch_records(descents, n);
     for (struct descent *descent = descents; descent < descents + n; descent++) {
         tree->hints[descent->hash % KV_TREE_HINTS] =

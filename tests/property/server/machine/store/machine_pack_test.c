@@ -146,6 +146,7 @@ static void check_search(const struct kv_table *pack)
         row++;
     }
     assert_int_equal(kv_table_search(pack, key, &is_equal), row);
+    assert_int_equal(kv_table_has_key(pack, row - (row == pack->n_rows), key), is_equal);
     assert_int_equal(is_equal,
                      row < pack->n_rows && kv_slice_equal(kv_record_key(records[row]), key));
 }
