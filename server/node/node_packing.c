@@ -1,4 +1,4 @@
-/* When a node packs its store (docs/internals/memory.md). */
+/* When a node packs its store (docs/internals/packing.md). */
 #include "common/budget.h"
 #include "common/math/min_max.h"
 #include "server/machine/memory.h"
