@@ -326,7 +326,7 @@ static int run_write(struct kv_machine *machine,
     if (status == 0) {
         kv_notices_name(machine, request, &answer->reply);
         kv_machine_evict_for_changes(machine, &point, live_bytes);
-        status = kv_machine_check_space(machine, live_bytes, &answer->refusal);
+        status = kv_machine_check_space(machine, &point, live_bytes, &answer->refusal);
     }
     if (status == 0) {
         status = kv_check_quotas(machine, &point, &answer->refusal);

@@ -303,7 +303,7 @@ static int run_alone(struct kv_machine *machine,
     status = run_operation(machine, step, room, answer);
     if (status == 0 && !machine->reading) {
         kv_machine_evict_for_changes(machine, &point, live_bytes);
-        status = kv_machine_check_space(machine, live_bytes, &answer->refusal);
+        status = kv_machine_check_space(machine, &point, live_bytes, &answer->refusal);
         status = status ? status : kv_check_quotas(machine, &point, &answer->refusal);
     }
     kv_scripts_settle(&machine->scripts, scripts, machine->reading || status == 0);

@@ -117,6 +117,7 @@ uint64_t kv_machine_used_bytes(const struct kv_machine *machine);
 uint64_t kv_machine_history_room(const struct kv_machine *machine);
 /* KV_NO_SPACE: a command has made the live data larger than before, and than the data limit. */
 int kv_machine_check_space(const struct kv_machine *machine,
+                           const struct kv_store_point *point,
                            uint64_t live_before,
                            struct kv_refusal *refusal) KV_MUST_CHECK;
 /* KV_NO_SPACE: what is there and so many bytes of something else are more than the data limit. */

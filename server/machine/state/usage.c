@@ -94,7 +94,19 @@ static int no_space(const struct kv_machine *machine,
                             : "what the leader's memory holds): delete something, or add memory");
 }
 
+/* A stream's weight sheds the same bytes for each element. So the removal of a shorter one adds a
+ * few, and must not be refused for that. */
+static uint64_t tolerance(const struct kv_machine *machine, const struct kv_store_point *point)
+{
+    const uint64_t bytes = machine->store.data_bytes;
+
+    return kv_machine_version(machine) >= 11 && bytes < point->data_bytes
+               ? (point->data_bytes - bytes) / 16
+               : 0;
+}
+
 int kv_machine_check_space(const struct kv_machine *machine,
+                           const struct kv_store_point *point,
                            uint64_t live_before,
                            struct kv_refusal *refusal)
 {
@@ -103,7 +115,7 @@ int kv_machine_check_space(const struct kv_machine *machine,
     const uint64_t other = other_bytes(machine);
 
     /* Sessions count, but none is refused: who deletes may need one. */
-    if (limit == 0 || live + other <= limit || live <= live_before ||
+    if (limit == 0 || live + other <= limit || live <= live_before + tolerance(machine, point) ||
         (machine->may_overdraw && live + other <= limit + OVERDRAFT_BYTES)) {
         return 0;
     }

@@ -398,6 +398,17 @@ static void a_stored_stream_is_loaded(void **state)
     assert_int_equal(rig.rig.machine->waiters.n, 0);
 }
 
+static void a_full_store_removes_the_shortest_consumer(void **state)
+{
+    (void)state;
+    ASK(OK, "stream_add { " S "pairs: 'name' pairs: '%0100d' }", 0);
+    ASK(OK, "group_set { " G "}");
+    ASK(OK, "group_consumer { " G "consumer: 'c' }");
+    machine_rig_set(&rig.rig, "data-limit", 1);
+    ASK(NO_SPACE, "stream_add { " S PAIR "}");
+    ASK(OK, "group_consumer { " G "consumer: 'c' remove: 1 }");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_rig, close_rig)
@@ -413,6 +424,7 @@ int main(void)
         TEST(a_cancelled_wait_takes_no_entry),
         TEST(idle_waiters_do_not_hold_the_core),
         TEST(a_stored_stream_is_loaded),
+        TEST(a_full_store_removes_the_shortest_consumer),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
