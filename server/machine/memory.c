@@ -120,7 +120,7 @@ static int64_t walk_events(struct kv_machine *machine, int64_t work)
         struct kv_record **link = kv_history_move(&store->history, *sequence);
 
         work -= link ? KV_RECORD_LOOK_WORK : 2;
-        if (link && kv_slabs_may_move(&store->slabs, *link) && !kv_is_series(*link)) {
+        if (link && kv_slabs_may_move(&store->slabs, *link) && (*link)->type != KV_RECORD_SERIES) {
             work -= SEARCH_WORK + (int64_t)kv_record_move_work(*link);
             *link = move_event(store, *link);
         }
