@@ -191,7 +191,6 @@ static void fetch_leaves(const struct descent *descents, size_t n)
             __builtin_prefetch((const char *)leaf->prefixes + i * sizeof leaf->prefixes[0]);
             __builtin_prefetch((const void *)(kv_leaf_loose(leaf) + i));
         }
-        kv_leaf_fetch_pack(leaf);
     }
 }
 
@@ -215,12 +214,16 @@ static void fetch_records(struct descent *descents, size_t n)
 
         descent->at = kv_tree_leaf_prefetch(leaf, descent->key);
         descent->record = descent->at < LEAF_SLOTS ? kv_leaf_loose(leaf)[descent->at] : NULL;
+        if (!descent->record) {
+            kv_leaf_fetch_pack(leaf);
+        }
     }
     for (struct descent *descent = descents; descent < descents + n; descent++) {
         const uint64_t size = descent->record ? kv_record_cost(descent->record) : 0;
 
         if (descent->node->pack) {
-            descent->at = fetch_row(descent->node, descent->key);
+            descent->at = descent->record ? kv_bits_nth(~descent->node->packed, descent->at)
+                                          : fetch_row(descent->node, descent->key);
         }
         descent->way = descent->way << POSITION_BITS | descent->at;
         for (uint64_t at = 128; at < size + 63 && at < RECORD_BYTES_MAX; at += 64) {

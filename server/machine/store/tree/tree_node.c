@@ -78,6 +78,14 @@ static int compare_skipped(const struct kv_tree_node *node, struct kv_slice key)
     return order != 0 ? order : key.size < node->skip ? -1 : 0;
 }
 
+/* As compare_skipped() where that comes first: the few loose keys beside a pack share more than the
+ * leaf's keys do, so equal prefixes say little. */
+static int compare_beside_pack(const struct kv_tree_node *leaf, struct kv_slice key)
+{
+    return leaf->pack && leaf->n > 0 && leaf->skip <= NODE_COMMON_BYTES ? compare_skipped(leaf, key)
+                                                                        : 0;
+}
+
 /* Keys that the node has for comparing: of all records, or the separators of all children but the
  * first.
  */
@@ -168,6 +176,10 @@ unsigned kv_tree_loose_index(const struct kv_tree_node *leaf, struct kv_slice ke
     int order;
 
     *ret_equal = false;
+    order = compare_beside_pack(leaf, key);
+    if (order != 0) {
+        return order < 0 ? 0 : leaf->n;
+    }
     while (high < leaf->n && leaf->prefixes[high] == prefix) {
         high++;
     }
@@ -207,6 +219,9 @@ unsigned kv_tree_leaf_prefetch(const struct kv_tree_node *leaf, struct kv_slice 
     const unsigned first = lower_bound(leaf, 0, prefix);
     unsigned at = first;
 
+    if (compare_beside_pack(leaf, key) != 0) {
+        return LEAF_SLOTS;
+    }
     for (; at < leaf->n && at < first + TIES_FETCHED && leaf->prefixes[at] == prefix; at++) {
         __builtin_prefetch(kv_leaf_loose(leaf)[at]);
         __builtin_prefetch((const char *)kv_leaf_loose(leaf)[at] + 64);
