@@ -1,7 +1,10 @@
-/* The defragmentation must find every pointer to a record that it moves.
+/* Runs the packing (store/pack/sweep.h) and the defragmentation, and sums up the memory.
+ *
+ * The defragmentation must find every pointer to a record that it moves.
  *
  * A record is named by a leaf or by the version that replaced it, and by the event log while its
- * change is there. So the event log moves the records that it has, and the trees move the others.
+ * change is there, unless that is packed as a name. So the event log moves the records that it
+ * points to, and the trees move the others.
  * The log is walked before and after the trees, since records pass between the two meanwhile. */
 #include "server/machine/memory.h"
 
