@@ -326,7 +326,7 @@ class Etcd(System):
 
 
 class Redis(System):
-    """One server, by default Debian's, that syncs each write if durable. name is redis or valkey."""
+    """One redis or valkey server, by default Debian's. If durable, it syncs each write."""
 
     # The unpacked release has no locales.
     environment = {"LC_ALL": "C"}
