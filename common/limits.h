@@ -210,10 +210,11 @@
 /* --- bitmaps, HyperLogLogs and places. They decide replies and state: they change only with a new
  * version of the machine --- */
 #define KV_BIT_OFFSET_MAX 0xffffffffULL /* as in redis: the last bit of the longest string */
-#define KV_BITMAP_ELEMENT_BYTES 1024u   /* counted or combined: as much work as an element */
-#define KV_HLL_ELEMENT_STEPS 512u       /* likewise registers; a merge fits the least work-limit */
-#define KV_HLL_SPARSE_BYTES_MAX 3000u   /* redis's default: each change passes half of them */
-#define KV_GEO_DISTANCE_ELEMENTS 4u     /* work of a place whose distance is computed */
+#define KV_FREE_PAGE_BYTES_MAX (4096ull * KV_MIB) /* that a command reads before they are work */
+#define KV_BITMAP_ELEMENT_BYTES 1024u /* counted or combined: as much work as an element */
+#define KV_HLL_ELEMENT_STEPS 512u     /* likewise registers; a merge fits the least work-limit */
+#define KV_HLL_SPARSE_BYTES_MAX 3000u /* redis's default: each change passes half of them */
+#define KV_GEO_DISTANCE_ELEMENTS 4u   /* work of a place whose distance is computed */
 
 /* --- scripts in Lua (docs/internals/scripts.md). All but the last two decide the state: they
  * change only with a new version of the machine --- */

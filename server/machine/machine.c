@@ -91,7 +91,8 @@ bool kv_machine_execute(struct kv_machine *machine,
 
 uint64_t kv_machine_effort(const struct kv_machine *machine)
 {
-    return machine->store.work + machine->store.written_bytes / WRITTEN_BYTES;
+    return machine->store.work + machine->store.page_bytes / KV_BITMAP_ELEMENT_BYTES +
+           machine->store.written_bytes / WRITTEN_BYTES;
 }
 
 void kv_machine_read(struct kv_machine *machine,

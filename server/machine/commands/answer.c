@@ -95,7 +95,7 @@ copy_pages(struct kv_store *store, const struct kv_record *record, size_t offset
     if (kv_store_gives_up(store, size / (KV_READ_BYTES / KV_READ_ELEMENTS))) {
         return kv_slice_str("");
     }
-    store->work += size / KV_BITMAP_ELEMENT_BYTES;
+    kv_store_count_pages(store, size);
     store->held.scratch_bytes += size;
     bytes = kv_store_alloc(store, size);
     kv_string_copy(store, &string, offset, size, bytes);

@@ -127,7 +127,7 @@ static inline int KV_MUST_CHECK kv_answer_not_found(struct kv_answer *answer)
 bool kv_record_string(struct kv_machine *machine,
                       const struct kv_record *record,
                       struct kv_string *ret_string);
-/* Gives all bytes of a string. Those of a paged one are copied, and count as work and
+/* Gives all bytes of a string. Those of a paged one are copied, and count as
  * memory. KV_TOO_LARGE: they exceed the reply limit or the allowance. */
 int kv_string_text(struct kv_machine *machine,
                    const struct kv_string *string,

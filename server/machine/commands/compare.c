@@ -165,9 +165,8 @@ order_of_value(struct kv_machine *machine, const struct kv_string *string, struc
 {
     const struct kv_string operand = kv_string_of(value);
 
-    /* Holes take no memory, so the data limit does not bound this work. */
     if (kv_record_is_paged(string->record)) {
-        machine->store.work += kv_min_size(string->size, value.size) / KV_BITMAP_ELEMENT_BYTES;
+        kv_store_count_pages(&machine->store, kv_min_size(string->size, value.size));
     }
     return kv_string_compare(&machine->store, string, &operand);
 }

@@ -289,8 +289,7 @@ int kv_run_key_size(struct kv_machine *machine,
         return kv_answer_not_found(answer);
     }
     kv__count_result__init(&answer->result.count);
-    answer->result.count.count =
-        kv_record_cost(record) + (record->is_large ? kv_record_large(record).bytes : 0);
+    answer->result.count.count = kv_record_quota_bytes(record);
     KV_ANSWER(answer, KEY_SIZE, key_size, count);
     return 0;
 }

@@ -131,7 +131,7 @@ evict_key(struct kv_machine *machine, const struct candidate *victim, struct dem
 {
     const struct kv_record *record = victim->record;
     const uint64_t freed = demand->unit == QUOTA_KEYS    ? 1
-                           : demand->unit == QUOTA_BYTES ? kv_cache_key_bytes(record)
+                           : demand->unit == QUOTA_BYTES ? kv_record_quota_bytes(record)
                                                          : kv_machine_key_bytes(machine, record);
     struct kv_store *store = &machine->store;
     const bool is_checked = store->cover.is_checked;

@@ -15,7 +15,7 @@ enum { OVERDRAFT_BYTES = 4 * KV_MIB };
 
 uint64_t kv_machine_key_bytes(const struct kv_machine *machine, const struct kv_record *key)
 {
-    return kv_machine_version(machine) >= 11 ? kv_weight_of(key) : kv_cache_key_bytes(key);
+    return kv_machine_version(machine) >= 11 ? kv_weight_of(key) : kv_record_quota_bytes(key);
 }
 
 uint64_t kv_machine_live_bytes(const struct kv_machine *machine)

@@ -80,11 +80,6 @@ kv_cache_note_live(struct kv_cache *cache, const struct kv_record *record, int b
         cache->n_volatile += record->has_expiry ? (uint64_t)by : 0;
     }
 }
-/* Returns what the eviction of a key frees of a quota. */
-static inline uint64_t kv_cache_key_bytes(const struct kv_record *record)
-{
-    return kv_record_cost(record) + (record->is_large ? kv_record_large(record).bytes : 0);
-}
 /* Counts the live keys with the prefix, and gives the rank of the first. */
 uint64_t kv_cache_count(const struct kv_store *store, struct kv_slice prefix, uint64_t *ret_first);
 /* Returns twice the revision of a live key's last use, plus 1 if that was a read. */

@@ -23,8 +23,7 @@ static bool is_counted(const struct kv_quota *quota, struct kv_slice key)
 static int64_t amount_of(const struct kv_record *record, unsigned amount)
 {
     if (amount == KV_QUOTA_BYTES) {
-        return (int64_t)(kv_record_cost(record) +
-                         (record->is_large ? kv_record_large(record).bytes : 0));
+        return (int64_t)kv_record_quota_bytes(record);
     }
     return amount == KV_QUOTA_KEYS || record->has_lease;
 }

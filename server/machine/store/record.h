@@ -146,6 +146,29 @@ static inline uint64_t kv_record_data_bytes(const struct kv_record *record)
            kv_record_life_bytes(record) + (record->is_large ? kv_record_large(record).bytes : 0);
 }
 
+/* See types/string.h. */
+static inline bool kv_record_is_paged(const struct kv_record *record)
+{
+    return record && record->is_large && record->type == KV_MACHINE_TYPE_STRING;
+}
+
+/* Returns the size of a string in either form; of other types, that of the record's value. */
+static inline uint64_t kv_record_length(const struct kv_record *record)
+{
+    return kv_record_is_paged(record) ? kv_get_u64(kv_record_value(record).data + KV_LARGE_BYTES)
+                                      : record->value_size;
+}
+
+/* Returns what a key counts for in quotas and KeySize. Pages never count more than their string. */
+static inline uint64_t kv_record_quota_bytes(const struct kv_record *record)
+{
+    const uint64_t cost = kv_record_cost(record);
+    const uint64_t stored = cost + (record->is_large ? kv_record_large(record).bytes : 0);
+    const uint64_t flat = cost - record->value_size + kv_record_length(record);
+
+    return kv_record_is_paged(record) && flat < stored ? flat : stored;
+}
+
 const char *kv_machine_type_name(enum kv_machine_type type);
 static inline bool kv_machine_type_is_collection(enum kv_machine_type type)
 {

@@ -63,6 +63,7 @@ void kv_store_start_command(struct kv_store *store, uint64_t work_max)
     store->work = 0;
     store->work_max = work_max;
     store->passed = 0;
+    store->page_bytes = 0;
     store->written_bytes = 0;
     store->held = (struct kv_held){.max_bytes = UINT64_MAX};
     store->is_read = false;
@@ -384,6 +385,17 @@ int kv_store_steps(struct kv_store *store, uint64_t n, struct kv_refusal *refusa
                         "the command would touch more than %" PRIu64
                         " elements (setting work-limit): do it in pieces",
                         store->work_max);
+}
+
+/* Reading a flat string is no work, so programs do not expect it of an edited one. But holes take
+ * no memory, and nothing else bounds the time for them. A trial counts all, to give up early. */
+void kv_store_count_pages(struct kv_store *store, uint64_t size)
+{
+    if (!store->is_trial && store->page_bytes + size <= KV_FREE_PAGE_BYTES_MAX) {
+        store->page_bytes += size;
+    } else {
+        store->work += size / KV_BITMAP_ELEMENT_BYTES;
+    }
 }
 
 int kv_held_check(struct kv_held *held, uint64_t more, struct kv_refusal *refusal)

@@ -89,6 +89,7 @@ struct kv_store {
     bool is_trial;          /* work_max is less than the command's own limit; ... */
     bool gave_up;           /* ... and it would touch more: what it answers is void */
     uint64_t passed;        /* versions that it passed over, not yet counted as work */
+    uint64_t page_bytes;    /* that it has read without counting them as work */
     uint64_t written_bytes; /* of the versions that it has made */
     uint64_t written_max;   /* that it may make */
     struct kv_held held;
@@ -112,6 +113,8 @@ void kv_store_start_command(struct kv_store *store, uint64_t work_max);
 /* The running command would touch n elements beyond those that are counted. True: that is more than
  * this trial may, and it gives up. */
 bool kv_store_gives_up(struct kv_store *store, uint64_t n);
+/* Counts bytes of a paged string that the running command copies or compares. */
+void kv_store_count_pages(struct kv_store *store, uint64_t size);
 /* Memory until the next command. */
 void *kv_store_alloc(struct kv_store *store, size_t size);
 /* An array of such memory with room for one more than n: itself, or a larger copy. */

@@ -19,18 +19,6 @@ enum {
     KV_COPIED_STRING_BYTES_MAX = 4096, /* an edit copies such a string; a paged one is longer */
 };
 
-static inline bool kv_record_is_paged(const struct kv_record *record)
-{
-    return record && record->is_large && record->type == KV_MACHINE_TYPE_STRING;
-}
-
-/* Returns the size of a string in either form; of other types, that of the record's value. */
-static inline uint64_t kv_record_length(const struct kv_record *record)
-{
-    return kv_record_is_paged(record) ? kv_get_u64(kv_record_value(record).data + KV_LARGE_BYTES)
-                                      : record->value_size;
-}
-
 /* Writes the name of the page that has this offset. */
 void kv_page_name(uint8_t name[KV_PAGE_NAME_BYTES], size_t offset);
 /* Both check bytes of a snapshot: the value of a paged string's record, and a page. */

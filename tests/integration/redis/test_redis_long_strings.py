@@ -14,6 +14,7 @@ from redis_server import version_of
 from resp import Resp, ask, decode
 
 pytestmark = pytest.mark.cluster(options=[WITH_REDIS])
+changes_settings = pytest.mark.cluster(options=[WITH_REDIS], fresh=True)
 
 LONGEST = 512 * MIB
 EVERYTHING = kv.KeyRange(special=kv.KeyRange.ALL)
@@ -148,3 +149,48 @@ def test_wrong_pieces_are_refused(cluster, tmp_path, pieces):
     (tmp_path / "a.json").write_text(json.dumps({"k": {"$pieces": pieces}}))
     done = cluster.kvctl("import", str(tmp_path / "a.json"))
     assert done.returncode != 0 and "piece" in done.stderr.partition("a.json")[2]
+
+
+def configure(cluster, *words):
+    run(KVCTL, "-e", cluster.endpoints(), "config", "set", *words)
+
+
+@changes_settings
+def test_an_edited_string_is_read_within_the_same_work_limit(cluster, client, node):
+    configure(cluster, "work-limit", "1000")
+    value = b"v" * (2 * MIB)
+    ask(client, [["SET", "k", value[:-1]], ["APPEND", "k", "v"]])
+    answers = ask(client, [["MULTI"], ["GET", "k"], ["SADD", "s", "a"], ["EXEC"]])
+    assert decode(answers[-1]) == [value, 1]
+    with node.connect(Etcd) as etcd:
+        same = {"key": b"k", "target": "VALUE", "value": value}
+        assert etcd.Txn(compare=[same], success=[{"request_put": {"key": b"done"}}]).succeeded
+
+
+@changes_settings
+def test_the_pages_that_one_command_reads_are_bounded(cluster, client, node):
+    ask(client, [["SETRANGE", f"k{i}", 4 * MIB, "x"] for i in range(1100)])
+    configure(cluster, "work-limit", "10000")
+    with node.connect(Etcd) as etcd, pytest.raises(Exception, match="work-limit"):
+        etcd.Txn(compare=[{"key": b"k", "range_end": b"l", "target": "VALUE", "result": "LESS",
+                           "value": b"v" * (4 * MIB)}])
+
+
+@changes_settings
+def test_a_full_store_takes_an_edit_in_place(cluster, client):
+    ask(client, [["SET", key, b"v" * (6 * MIB)] for key in "abc"])
+    configure(cluster, "data-limit", "16MiB")
+    assert client.call("APPEND", "a", "x").startswith(b"-OOM")
+    assert decode(client.call("SETRANGE", "a", 5, "x")) == 6 * MIB
+    assert decode(client.call("SETBIT", "b", 0, 1)) == 0
+    assert decode(client.call("GETRANGE", "a", 4, 6)) == b"vxv"
+
+
+@changes_settings
+def test_a_full_quota_takes_an_edit_in_place(client, node):
+    client.call("SET", "k", b"v" * MIB)
+    size = decode(client.call("MEMORY", "USAGE", "k"))
+    node.call(quota_set=kv.QuotaSet(quota=kv.Quota(prefix=b"k", bytes=size)))
+    assert decode(client.call("SETRANGE", "k", 5, "x")) == MIB
+    assert decode(client.call("MEMORY", "USAGE", "k")) == size
+    assert b"quota" in client.call("APPEND", "k", "x")

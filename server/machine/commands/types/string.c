@@ -181,6 +181,15 @@ int kv_check_edited_size(const struct kv_machine *machine, uint64_t size, struct
                         answer->refusal.hint.limit_value);
 }
 
+/* Pages take up to an eighth more than their bytes. That must not decide whether an edit fits. */
+static bool fits_only_flat(const struct kv_machine *machine, size_t before, size_t size)
+{
+    const uint64_t limit = kv_settings_data_limit(&machine->settings);
+    const uint64_t room = limit - kv_min_u64(limit, kv_machine_held_bytes(machine));
+
+    return limit != 0 && size - before <= room && size - before + size / 8 > room;
+}
+
 struct kv_string_edit kv_plan_edit(struct kv_machine *machine,
                                    struct kv_slice key,
                                    const struct kv_string *before,
@@ -189,8 +198,9 @@ struct kv_string_edit kv_plan_edit(struct kv_machine *machine,
 {
     const size_t size = kv_max_size(before->size, end);
     /* A copy costs by the size of the edit, too, if that writes half of the string. */
-    const bool may_copy =
-        size <= KV_COPIED_STRING_BYTES_MAX || (size <= 2 * n_bytes && size <= KV_VALUE_BYTES_MAX);
+    const bool may_copy = size <= KV_COPIED_STRING_BYTES_MAX ||
+                          (size <= KV_VALUE_BYTES_MAX &&
+                           (size <= 2 * n_bytes || fits_only_flat(machine, before->size, size)));
 
     return (struct kv_string_edit){
         .store = &machine->store,
