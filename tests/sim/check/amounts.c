@@ -49,6 +49,16 @@ bool amounts_has_limit(const struct amounts *amounts)
     return false;
 }
 
+/* The pages of a string count for at most its length. */
+static uint64_t content_bytes(const struct kv_record *record)
+{
+    const uint64_t stored = kv_record_data_bytes(record);
+    const uint64_t flat =
+        kv_record_key(record).size + kv_record_life_bytes(record) + kv_record_length(record);
+
+    return kv_record_is_paged(record) && flat < stored ? flat : stored;
+}
+
 static void count(const struct kv_machine *machine, struct kv_slice prefix, uint64_t *used)
 {
     const struct kv_record *record;
@@ -64,7 +74,7 @@ static void count(const struct kv_machine *machine, struct kv_slice prefix, uint
         }
         if (!record->tombstone) {
             used[KV_QUOTA_KEYS]++;
-            used[KV_QUOTA_BYTES] += KEY_COST_BYTES + kv_record_data_bytes(record);
+            used[KV_QUOTA_BYTES] += KEY_COST_BYTES + content_bytes(record);
             used[KV_QUOTA_LEASED_KEYS] += kv_record_life(record).lease_id != 0;
         }
     }

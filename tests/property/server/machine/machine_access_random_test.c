@@ -203,7 +203,9 @@ static struct amounts recount(struct machine_rig *rig)
         for (size_t k = 0; k < QUOTAS && record; k++) {
             if (begins(names[i], prefixes[k])) {
                 amounts.of[k][KV_QUOTA_KEYS]++;
-                amounts.of[k][KV_QUOTA_BYTES] += 40 + kv_record_data_bytes(record);
+                amounts.of[k][KV_QUOTA_BYTES] += kv_record_is_paged(record)
+                                                     ? kv_record_quota_bytes(record)
+                                                     : 40 + kv_record_data_bytes(record);
                 amounts.of[k][KV_QUOTA_LEASED_KEYS] += record->has_lease;
             }
         }
