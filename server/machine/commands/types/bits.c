@@ -1,4 +1,5 @@
 /* Bitmaps: strings as arrays of bits. Bit 0 is the highest bit of the first byte. */
+#include "common/fiber.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/commands/command.h"
@@ -464,61 +465,45 @@ int kv_run_bit_find(struct kv_machine *machine,
 
 /* ---------------------------------------------------------------- combinations */
 
-static uint64_t combine_words(Kv__BitOperator operation, uint64_t a, uint64_t b)
+/* A page as words. Loops of a fixed length over these become vector instructions. */
+enum { PAGE_WORDS = KV_PAGE_BYTES / 8 };
+
+/* Combines a page with the result. NOT is XOR with a result of ones. */
+static void
+combine(Kv__BitOperator operation, uint64_t *restrict result, const uint8_t *restrict page)
 {
-    switch (operation) {
-    case KV__BIT_OPERATOR__BIT_AND:
-    case KV__BIT_OPERATOR__BIT_ANDOR:
-        return a & b;
-    case KV__BIT_OPERATOR__BIT_OR:
-        return a | b;
-    case KV__BIT_OPERATOR__BIT_DIFF:
-        return ~a & b;
-    case KV__BIT_OPERATOR__BIT_DIFF1:
-        return a & ~b;
-    default:
-        return a ^ b;
-    }
-}
+    const bool is_and =
+        operation == KV__BIT_OPERATOR__BIT_AND || operation == KV__BIT_OPERATOR__BIT_ANDOR;
+    /* The operation's truth table: whether it keeps a bit of both, or of only one. */
+    const uint64_t both = is_and || operation == KV__BIT_OPERATOR__BIT_OR ? UINT64_MAX : 0;
+    const uint64_t only_a = is_and || operation == KV__BIT_OPERATOR__BIT_DIFF ? 0 : UINT64_MAX;
+    const uint64_t only_b = is_and || operation == KV__BIT_OPERATOR__BIT_DIFF1 ? 0 : UINT64_MAX;
 
-/* Combines the source with as many bytes of the result. NOT is XOR with a result of ones. */
-static void combine(Kv__BitOperator operation, uint8_t *result, struct kv_slice source)
-{
-    size_t i = 0;
+    for (size_t i = 0; i < PAGE_WORDS; i++) {
+        const uint64_t a = result[i], b = word_at(page + 8 * i);
 
-    for (; i + 8 <= source.size; i += 8) {
-        const uint64_t word =
-            combine_words(operation, word_at(result + i), word_at(source.data + i));
-
-        memcpy(result + i, &word, sizeof word);
-    }
-    for (; i < source.size; i++) {
-        result[i] = (uint8_t)combine_words(operation, result[i], source.data[i]);
+        result[i] = (a & b & both) | (a & ~b & only_a) | (~a & b & only_b);
     }
 }
 
 /* Leaves in the result the bits that were seen exactly once. */
-static void add_single(uint8_t *restrict result, uint8_t *restrict seen, struct kv_slice source)
+static void
+add_single(uint64_t *restrict result, uint64_t *restrict seen, const uint8_t *restrict page)
 {
-    size_t i = 0;
+    for (size_t i = 0; i < PAGE_WORDS; i++) {
+        const uint64_t bits = word_at(page + 8 * i);
 
-    for (; i + 8 <= source.size; i += 8) {
-        const uint64_t bits = word_at(source.data + i);
-        const uint64_t word = (word_at(result + i) & ~bits) | (bits & ~word_at(seen + i));
-
-        memcpy(result + i, &word, sizeof word);
+        result[i] = (result[i] & ~bits) | (bits & ~seen[i]);
+        seen[i] |= bits;
     }
-    for (; i < source.size; i++) {
-        result[i] = (uint8_t)((result[i] & ~source.data[i]) | (source.data[i] & ~seen[i]));
-    }
-    combine(KV__BIT_OPERATOR__BIT_OR, seen, source);
 }
 
 /* A string that is combined. */
 struct source {
     struct kv_string string;
     bool is_first;
-    size_t offset; /* of its next page that is no hole */
+    size_t offset;       /* of its next page that is no hole */
+    const uint8_t *page; /* its bytes; NULL: it is short or a copy, and must be read again */
 };
 
 /* The sources that have pieces left, in any order. */
@@ -553,6 +538,10 @@ static int advance(struct combining *all, size_t offset, struct kv_answer *answe
                 continue;
             }
             source->offset = cursor.offset;
+            source->page =
+                cursor.piece.size >= KV_PAGE_BYTES && kv_copies_mark(&store->copies) == cursor.mark
+                    ? cursor.piece.data
+                    : NULL;
             kv_copies_rewind(&store->copies, cursor.mark);
         } else {
             store->passed++; /* a look, as at a version */
@@ -562,26 +551,29 @@ static int advance(struct combining *all, size_t offset, struct kv_answer *answe
     return 0;
 }
 
-/* Computes `size` bytes of the result's page at this offset. */
-static void combine_page(const struct combining *all, size_t offset, size_t size, uint8_t *result)
+/* Computes the result's page at this offset. */
+static void combine_page(const struct combining *all, size_t offset, uint64_t *result)
 {
     const Kv__BitOperator operation = all->command->operation;
     const bool is_and = operation == KV__BIT_OPERATOR__BIT_AND;
     /* DIFF, DIFF1 and ANDOR combine the first source with the OR of the others. */
     const bool has_first =
         operation >= KV__BIT_OPERATOR__BIT_DIFF && operation != KV__BIT_OPERATOR__BIT_ONE;
-    uint8_t aside[KV_PAGE_BYTES]; /* that source, or the bits that ONE has seen */
+    uint64_t aside[PAGE_WORDS] = {0}; /* that source, or the bits that ONE has seen */
     uint8_t bytes[KV_PAGE_BYTES];
-    const struct kv_slice page = {bytes, size};
     size_t n = 0;
 
-    memset(aside, 0, size);
-    memset(result, is_and || operation == KV__BIT_OPERATOR__BIT_NOT ? 0xff : 0, size);
+    memset(result, is_and || operation == KV__BIT_OPERATOR__BIT_NOT ? 0xff : 0, KV_PAGE_BYTES);
     for (const struct source *source = all->sources; source < all->sources + all->n; source++) {
+        const uint8_t *page = source->page ? source->page : bytes;
+
         if (source->offset != offset) {
             continue;
         }
-        kv_string_copy(&all->machine->store, &source->string, offset, size, bytes);
+        kv_fiber_step();
+        if (!source->page) {
+            kv_string_copy(&all->machine->store, &source->string, offset, sizeof bytes, bytes);
+        }
         if (operation == KV__BIT_OPERATOR__BIT_ONE) {
             add_single(result, aside, page);
         } else if (has_first) {
@@ -592,9 +584,9 @@ static void combine_page(const struct combining *all, size_t offset, size_t size
         n++;
     }
     if (has_first) {
-        combine(operation, result, kv_slice_of(aside, size));
+        combine(operation, result, (const uint8_t *)aside);
     } else if (is_and && n < all->command->n_keys) {
-        memset(result, 0, size);
+        memset(result, 0, KV_PAGE_BYTES);
     }
 }
 
@@ -614,9 +606,9 @@ static int store_combination(struct combining *all,
     kv_string_begin(edit, &writer);
     while (offset < edit->size && status == 0) {
         const size_t size = kv_min_size(edit->size - offset, KV_PAGE_BYTES);
-        uint8_t page[KV_PAGE_BYTES];
+        uint64_t page[PAGE_WORDS];
 
-        combine_page(all, offset, size, page);
+        combine_page(all, offset, page);
         kv_string_write(&writer, offset, kv_slice_of(page, size));
         status = advance(all, offset + size, answer);
         if (status == 0 && edit->is_paged) {
