@@ -42,6 +42,9 @@ void kv_relief_leave(struct kv_conn *conn)
 
 /* ---------------------------------------------------------------- slowing */
 
+/* The turn of a large request has this time, and more for the bytes that arrive. */
+enum { TURN_MS = 50, TURN_BYTES_PER_MS = 4096 };
+
 static size_t partial_bytes(const struct kv_conn *conn)
 {
     return conn->in.size - conn->in_start;
@@ -65,6 +68,9 @@ bool kv_relief_holds_bytes(struct kv_conn *conn)
 {
     struct kv_thread_memory *memory = &conn->thread->memory;
 
+    if (memory->large_reader == conn && partial_bytes(conn) < memory->large_since_bytes) {
+        memory->large_since_ms = 0;
+    }
     conn->memory.is_slowed = partial_bytes(conn) > KV_CONNECTION_KEEP_BYTES &&
                              memory->large_reader != conn &&
                              kv_budget_pressure() >= KV_BUDGET_SHORT;
@@ -75,8 +81,19 @@ bool kv_relief_holds_bytes(struct kv_conn *conn)
     return conn->memory.is_slowed;
 }
 
+/* Only a whole request frees its buffer. With short turns, all buffers would grow together. */
+static bool keeps_turn(const struct kv_net_thread *thread)
+{
+    const struct kv_thread_memory *memory = &thread->memory;
+    const size_t bytes = memory->large_reader ? partial_bytes(memory->large_reader) : 0;
+
+    return bytes > 0 && bytes >= memory->large_since_bytes &&
+           uv_now(thread->loop) - memory->large_since_ms <
+               TURN_MS + (bytes - memory->large_since_bytes) / TURN_BYTES_PER_MS;
+}
+
 /* As many go on as can double their buffers within room_bytes. Of the others, the one that has
- * waited longest goes on until the next tick. */
+ * waited longest gets the next turn. */
 static void resume_slowed(struct kv_net_thread *thread, int64_t room_bytes)
 {
     struct kv_conn *oldest = NULL;
@@ -95,9 +112,14 @@ static void resume_slowed(struct kv_net_thread *thread, int64_t room_bytes)
             kv_conn_resume(conn);
         }
     }
+    if (keeps_turn(thread)) {
+        return;
+    }
     thread->memory.large_reader = NULL;
     if (oldest && kv_budget_charged(KV_BUDGET_REQUESTS) < kv_budget_client_share() / 4) {
         thread->memory.large_reader = oldest;
+        thread->memory.large_since_ms = uv_now(thread->loop);
+        thread->memory.large_since_bytes = partial_bytes(oldest);
         oldest->memory.is_slowed = false;
         kv_conn_resume(oldest);
     }

@@ -21,6 +21,8 @@ struct kv_conn_memory {
 struct kv_thread_memory {
     _Atomic uint64_t held_bytes;  /* of all its connections; other threads read it */
     struct kv_conn *large_reader; /* the one whose large request is read while memory is short */
+    uint64_t large_since_ms;      /* when its turn began; 0: that request is whole */
+    size_t large_since_bytes;     /* of the request at that time */
     unsigned n_searches;          /* for the connection that holds most, in this turn */
     bool has_slowed;
 };

@@ -1,6 +1,7 @@
 """What one client can do to a node with little memory. capped.Cluster checks at its end that each
 node is alive and has stayed within its limit."""
 
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -8,6 +9,7 @@ import pathlib
 import signal
 import socket
 import subprocess
+import time
 
 import pytest
 
@@ -186,6 +188,22 @@ def test_many_large_writes_at_once_are_slowed_and_all_done(node):
          "1400000", "-t", "set", "-q"], capture_output=True, text=True, timeout=200)
     assert benchmark.returncode == 0 and "Error" not in benchmark.stderr, benchmark.stderr
     assert node.ask_status().revision >= 300
+
+
+def test_large_writes_that_arrive_in_pieces_are_all_done(node):
+    request = encode("SET", "k", b"v" * 1400000)
+
+    def write(_):
+        with socket.create_connection((HOST, node.ports["redis"]), timeout=200) as connection:
+            # A small buffer and pauses make a link on which a request takes many ticks.
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 65536)
+            for start in range(0, len(request), 65536):
+                connection.sendall(request[start:start + 65536])
+                time.sleep(0.004)
+            return connection.recv(200)
+
+    with concurrent.futures.ThreadPoolExecutor(40) as pool:
+        assert set(pool.map(write, range(40))) == {b"+OK\r\n"}
 
 
 def leave_behind(leader, laggard):
