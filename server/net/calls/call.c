@@ -116,6 +116,13 @@ void kv_call_room(struct kv_net_call *call)
     }
 }
 
+void kv_call_wake(struct kv_net_call *call)
+{
+    KV_ASSERT(call->commands > 0);
+    call->commands--;
+    call->method->wake(call);
+}
+
 void kv_call_abort(struct kv_net_call *call, enum kv_grpc_code code, const char *text)
 {
     if (call->is_ended) {
@@ -149,6 +156,17 @@ void kv_call_progress(struct kv_net_call *call, uint64_t tag, const Kv__Request 
 {
     call->commands++;
     call->host->progress(call, tag, request);
+}
+
+void kv_call_sleep(struct kv_net_call *call, uint64_t delay_ms)
+{
+    call->commands++;
+    call->host->sleep(call, delay_ms);
+}
+
+void kv_call_rouse(struct kv_net_call *call)
+{
+    call->host->rouse(call);
 }
 
 /* --- responses --- */

@@ -54,6 +54,7 @@ struct kv_call_context {
     uint64_t key_bytes; /* the setting key-limit */
     uint64_t lease_ttl_min_ms;
     uint64_t lease_ttl_max_ms;
+    uint64_t ttl_max_ms;
 };
 
 /* Free bytes before a large packed response, for the transport. */
@@ -74,6 +75,13 @@ struct kv_call_host {
     /* As submit, for a request that asks up to which revision all watches of the call have had
      * their items. Its reply follows these items. */
     void (*progress)(struct kv_net_call *call, uint64_t tag, const Kv__Request *request);
+
+    /* Calls kv_call_wake() once, after so long; 0: when other clients have had a turn. That may
+     * come earlier, and also after the end of the call. A call has one sleep at a time. */
+    void (*sleep)(struct kv_net_call *call, uint64_t delay_ms);
+    /* Ends that sleep, if any, as if its delay were 0. Another call of the thread may ask for it.
+     */
+    void (*rouse)(struct kv_net_call *call);
 
     /* Queues a response. It is never refused; a host without memory aborts the call later. */
     void (*send)(struct kv_net_call *call, const ProtobufCMessage *response);
@@ -129,6 +137,8 @@ struct kv_call_method {
     /* A packed item that other watches get too. It is never the last of its stream. */
     void (*shared)(struct kv_net_call *call, uint64_t tag, struct kv_shared *item);
     void (*room)(struct kv_net_call *call);
+    /* Follows kv_call_sleep(), also after the end of the call. */
+    void (*wake)(struct kv_net_call *call);
     /* The driver has ended the call. The handler may submit commands that clean up. */
     void (*abort)(struct kv_net_call *call);
     /* Frees what `state` points to. Also runs if no message has come. */
@@ -173,6 +183,7 @@ void kv_call_item(struct kv_net_call *call, uint64_t tag, const Kv__StreamItem *
 /* For a method without `shared`, unpacks the item. */
 void kv_call_shared(struct kv_net_call *call, uint64_t tag, struct kv_shared *item);
 void kv_call_room(struct kv_net_call *call);
+void kv_call_wake(struct kv_net_call *call);
 /* Ends the call from outside, unless it has ended. Reasons: the client has gone, its deadline has
  * passed, `hasleader` finds no leader, a message is malformed, the node stops. */
 void kv_call_abort(struct kv_net_call *call, enum kv_grpc_code code, const char *text);
@@ -197,6 +208,9 @@ void kv_call_submit(struct kv_net_call *call, uint64_t tag, const Kv__Request *r
 void kv_call_cancel(struct kv_net_call *call, uint64_t tag);
 void kv_call_credit(struct kv_net_call *call, uint64_t tag, uint64_t bytes);
 void kv_call_progress(struct kv_net_call *call, uint64_t tag, const Kv__Request *request);
+/* A sleep counts as a command. */
+void kv_call_sleep(struct kv_net_call *call, uint64_t delay_ms);
+void kv_call_rouse(struct kv_net_call *call);
 
 /* --- responses --- */
 void kv_call_send(struct kv_net_call *call, const ProtobufCMessage *response);
