@@ -1683,26 +1683,32 @@ class LogReadResult(_message.Message):
     def __init__(self, first_index: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[LogEntry, _Mapping]]] = ...) -> None: ...
 
 class Login(_message.Message):
-    __slots__ = ["admin_key", "password", "token", "user"]
+    __slots__ = ["access_key", "admin_key", "password", "token", "user"]
+    ACCESS_KEY_FIELD_NUMBER: _ClassVar[int]
     ADMIN_KEY_FIELD_NUMBER: _ClassVar[int]
     PASSWORD_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
+    access_key: bool
     admin_key: bytes
     password: bytes
     token: bytes
     user: str
-    def __init__(self, user: _Optional[str] = ..., password: _Optional[bytes] = ..., token: _Optional[bytes] = ..., admin_key: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., password: _Optional[bytes] = ..., token: _Optional[bytes] = ..., admin_key: _Optional[bytes] = ..., access_key: _Optional[bool] = ...) -> None: ...
 
 class LoginResult(_message.Message):
-    __slots__ = ["token", "token_ttl_ms", "user"]
+    __slots__ = ["access_key_id", "secret_access_key", "token", "token_ttl_ms", "user"]
+    ACCESS_KEY_ID_FIELD_NUMBER: _ClassVar[int]
+    SECRET_ACCESS_KEY_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     TOKEN_TTL_MS_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
+    access_key_id: str
+    secret_access_key: bytes
     token: bytes
     token_ttl_ms: int
     user: str
-    def __init__(self, user: _Optional[str] = ..., token: _Optional[bytes] = ..., token_ttl_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., token: _Optional[bytes] = ..., token_ttl_ms: _Optional[int] = ..., access_key_id: _Optional[str] = ..., secret_access_key: _Optional[bytes] = ...) -> None: ...
 
 class Member(_message.Message):
     __slots__ = ["client_address", "leader", "match_index", "node_id", "peer_address", "reachable", "role"]
