@@ -1,0 +1,26 @@
+/* An access key: a token that does not expire, for clients that sign their requests. Its id and its
+ * secret are derived from a user's identity and the secret of the cluster, so nothing is stored. An
+ * id travels in the clear, and proves nothing. Any thread. */
+#ifndef KV_NET_ACCESS_KEY_H
+#define KV_NET_ACCESS_KEY_H
+
+#include "common/bytes.h"
+
+struct kv_directory;
+
+/* The sizes of Amazon's keys, which some tools check. */
+enum { KV_ACCESS_KEY_ID_BYTES = 20, KV_ACCESS_KEY_SECRET_BYTES = 40 };
+
+/* These write upper-case letters and digits, and a terminator. KV_UNAUTHENTICATED: the directory
+ * has no secret. KV_NO_MEMORY. */
+int kv_access_key_write_id(const struct kv_directory *directory,
+                           uint64_t identity,
+                           char ret_text[KV_ACCESS_KEY_ID_BYTES + 1]) KV_MUST_CHECK;
+int kv_access_key_write_secret(const struct kv_directory *directory,
+                               uint64_t identity,
+                               char ret_text[KV_ACCESS_KEY_SECRET_BYTES + 1]) KV_MUST_CHECK;
+
+/* Returns the identity of the enabled user whose key has this id now, or 0. */
+uint64_t kv_access_key_identify(const struct kv_directory *directory, struct kv_slice id);
+
+#endif
