@@ -163,7 +163,7 @@ void kv_conn_put_large(struct kv_conn *conn, struct kv_net_answer *answer)
     kv_conn_put(conn, 0);
 }
 
-int kv_conn_put_buffer(struct kv_conn *conn, struct kv_buf *reply)
+int kv_conn_put_buffer(struct kv_conn *conn, struct kv_buf *reply, size_t from)
 {
     struct kv_net_large *large = calloc(1, sizeof *large);
 
@@ -171,6 +171,7 @@ int kv_conn_put_buffer(struct kv_conn *conn, struct kv_buf *reply)
         return KV_NO_MEMORY;
     }
     large->buf = *reply;
+    large->from = from;
     kv_buf_init(reply, reply->max_size);
     large->counted_bytes = large->buf.size;
     kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)large->counted_bytes);

@@ -168,22 +168,24 @@ refuse(const struct kv_server *server, enum kv_detected choice, struct kv_error 
 int kv_detect_protocol(struct kv_conn *conn, struct kv_error *ret_error)
 {
     const enum kv_detected choice = kv_detect(kv_slice_of(conn->in.data, conn->in.size));
-    const struct kv_api_slot *slot = conn->thread->apis;
     const struct kv_protocol *protocol = NULL;
 
     if (choice == KV_DETECTED_MORE) {
         return 0;
     }
     conn->is_choosing = false;
-    while (slot->api && !(protocol = protocol_of(slot->api, choice))) {
-        slot++;
+    /* Until its first request, a connection of HTTP belongs to the last route, the most general. */
+    for (const struct kv_api_slot *slot = conn->thread->apis; slot->api; slot++) {
+        if (protocol_of(slot->api, choice)) {
+            conn->api = slot->api;
+            protocol = protocol_of(slot->api, choice);
+        }
     }
     if (!protocol) {
         return refuse(conn->thread->server, choice, ret_error);
     }
     /* The limit keeps what was added to it for one read, and for TLS. */
     conn->in.max_size += protocol->message_bytes_max - conn->protocol->message_bytes_max;
-    conn->api = slot->api;
     conn->protocol = protocol;
     if (protocol->open) {
         protocol->open(conn);

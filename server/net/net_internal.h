@@ -328,8 +328,8 @@ bool kv_conn_is_open(const struct kv_conn *conn);
 void kv_conn_put(struct kv_conn *conn, int status);
 /* The same of a large answer's memory, which it takes from the answer. */
 void kv_conn_put_large(struct kv_conn *conn, struct kv_net_answer *answer);
-/* Takes the memory of a reply that was made on this thread. KV_NO_MEMORY. */
-int kv_conn_put_buffer(struct kv_conn *conn, struct kv_buf *reply) KV_MUST_CHECK;
+/* Takes the memory of a reply that was made on this thread, and begins at `from`. KV_NO_MEMORY. */
+int kv_conn_put_buffer(struct kv_conn *conn, struct kv_buf *reply, size_t from) KV_MUST_CHECK;
 /* Queues a large item that other connections share, from the offset `from`. KV_NO_MEMORY. */
 int kv_conn_put_shared(struct kv_conn *conn, struct kv_shared *shared, size_t from) KV_MUST_CHECK;
 /* The answer that was put last is one that the room counts as a stream's. */

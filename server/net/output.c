@@ -140,7 +140,7 @@ static struct kv_slice bytes_of(const struct kv_net_large *large)
 {
     return large->shared
                ? kv_slice_of(large->shared->data + large->from, large->shared->size - large->from)
-               : kv_slice_of(large->buf.data, large->buf.size);
+               : kv_slice_after(kv_buf_slice(&large->buf), large->from);
 }
 
 void kv_output_add(struct kv_output *output, struct kv_net_large *large)

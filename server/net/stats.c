@@ -51,14 +51,19 @@ static uint64_t get(const _Atomic uint64_t *counter)
     return atomic_load_explicit(counter, memory_order_relaxed);
 }
 
+void kv_stats_sum_command(struct kv_stats_command_total *total, const struct kv_command_stats *of)
+{
+    total->count += get(&of->count);
+    total->sum_ns += get(&of->sum_ns);
+    for (size_t k = 0; k < KV_STATS_BUCKETS; k++) {
+        total->buckets[k] += get(&of->buckets[k]);
+    }
+}
+
 void kv_stats_sum(struct kv_stats_total *total, const struct kv_net_stats *stats)
 {
     for (size_t i = 0; i < KV_STATS_COMMANDS; i++) {
-        total->commands[i].count += get(&stats->commands[i].count);
-        total->commands[i].sum_ns += get(&stats->commands[i].sum_ns);
-        for (size_t k = 0; k < KV_STATS_BUCKETS; k++) {
-            total->commands[i].buckets[k] += get(&stats->commands[i].buckets[k]);
-        }
+        kv_stats_sum_command(&total->commands[i], &stats->commands[i]);
     }
     for (size_t i = 0; i < KV_STATS_CODES; i++) {
         total->codes[i] += get(&stats->codes[i]);

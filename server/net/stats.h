@@ -59,6 +59,7 @@ struct kv_stats_total {
     uint64_t answer_bytes;   /* on their way from the core */
     uint64_t resident_bytes; /* of the process */
 };
+void kv_stats_sum_command(struct kv_stats_command_total *total, const struct kv_command_stats *of);
 void kv_stats_sum(struct kv_stats_total *total, const struct kv_net_stats *stats);
 
 /* "put"; "other" for a number that is no command. Static. */

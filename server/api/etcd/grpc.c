@@ -125,7 +125,7 @@ static int64_t send_large(void *owner, struct kv_buf *packed)
     const size_t size = packed->size;
 
     write_prefix(packed->data, size - PREFIX_BYTES);
-    kv_http2_put_whole(stream, packed);
+    kv_http2_put_whole(stream, packed, 0);
     kv_http2_respond(stream, response_head, 2, true);
     return (int64_t)size;
 }

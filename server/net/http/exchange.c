@@ -17,6 +17,15 @@ int kv_exchange_gather(struct kv_exchange *exchange, struct kv_slice data, size_
     return status == 0 && all->body_bytes > KV_HTTP2_HALF_BYTES_MAX ? KV_BUSY : status;
 }
 
+struct kv_buf kv_exchange_take_body(struct kv_exchange *exchange)
+{
+    const struct kv_buf body = exchange->body;
+
+    kv_exchanges_of(exchange->conn)->body_bytes -= body.capacity;
+    kv_buf_init(&exchange->body, body.max_size);
+    return body;
+}
+
 void kv_exchange_drop_body(struct kv_exchange *exchange)
 {
     if (exchange->body.data && exchange->has_secret) {

@@ -74,6 +74,8 @@ struct kv_exchange {
 int kv_exchange_gather(struct kv_exchange *exchange,
                        struct kv_slice data,
                        size_t max_bytes) KV_MUST_CHECK;
+/* Returns that body, owned. It then outlives an answer. */
+struct kv_buf kv_exchange_take_body(struct kv_exchange *exchange);
 /* Frees that body before the exchange finishes. */
 void kv_exchange_drop_body(struct kv_exchange *exchange);
 /* Queues a whole answer, and finishes. */

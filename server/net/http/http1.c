@@ -45,7 +45,8 @@ static int on_answer(void *owner, const struct kv_http_answer *answer)
     own.closes = http->closes;
     status = kv_http_write(&http->conn.out.small, &own);
     if (status == 0 && answer->large) {
-        status = kv_conn_put_buffer(&http->conn, answer->large);
+        status =
+            kv_conn_put_buffer(&http->conn, answer->large, answer->large->size - answer->body.size);
     }
     http->has_answer = status == 0;
     http->is_chunked = status == 0 && answer->is_stream && !http->is_version_1_0;

@@ -60,7 +60,7 @@ static void counted_free(void *memory, void *arg)
 
 static void account(struct kv_http2_conn *http2)
 {
-    http2->conn.protocol_bytes = http2->held_bytes + http2->head_values.capacity +
+    http2->conn.protocol_bytes = http2->held_bytes + http2->head_lines.capacity +
                                  http2->exchanges.body_bytes +
                                  kv_calls_held_bytes(&http2->exchanges.calls);
     http2->conn.is_busy = kv_calls_is_full(&http2->exchanges.calls);
@@ -100,10 +100,27 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
     stream->expects_data = true;
-    kv_buf_clear(&http2->head_values);
+    kv_buf_clear(&http2->head_lines);
     memset(http2->head_fields, 0, sizeof http2->head_fields);
     http2->head_bytes = 0;
+    http2->is_grpc = false;
     return nghttp2_session_set_stream_user_data(session, frame->hd.stream_id, stream);
+}
+
+static int keep_field(struct kv_http2_conn *http2, struct kv_slice name, struct kv_slice value)
+{
+    const size_t size = name.size + value.size + strlen(":\n");
+    uint8_t *line = kv_buf_reserve(&http2->head_lines, size);
+
+    if (!line) {
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    }
+    memcpy(line, name.data, name.size);
+    line[name.size] = ':';
+    memcpy(line + name.size + 1, value.data, value.size);
+    line[size - 1] = '\n';
+    http2->head_lines.size += size;
+    return 0;
 }
 
 static int on_header(nghttp2_session *session,
@@ -118,6 +135,7 @@ static int on_header(nghttp2_session *session,
 #define NAME_ROW(id, text) {(const uint8_t *)(text), sizeof(text) - 1},
     static const struct kv_slice names[] = {KV_HTTP2_FIELD_MAP(NAME_ROW)};
 #undef NAME_ROW
+    const struct kv_slice text = {value, value_size};
     struct kv_http2_conn *http2 = arg;
 
     (void)session;
@@ -130,15 +148,14 @@ static int on_header(nghttp2_session *session,
         if (names[i].size == name_size && memcmp(names[i].data, name, name_size) == 0 &&
             !http2->head_fields[i].is_present) {
             http2->head_fields[i].is_present = true;
-            http2->head_fields[i].start = (uint32_t)http2->head_values.size;
+            http2->head_fields[i].start = (uint32_t)(http2->head_lines.size + name_size + 1);
             http2->head_fields[i].size = (uint32_t)value_size;
-            return kv_buf_reserve(&http2->head_values, value_size) &&
-                           kv_buf_append(&http2->head_values, value, value_size) == 0
-                       ? 0
-                       : NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+            http2->is_grpc |= i == KV_HTTP2_CONTENT_TYPE &&
+                              kv_slice_has_prefix(text, kv_slice_str("application/grpc"));
+            return keep_field(http2, names[i], text);
         }
     }
-    return 0;
+    return http2->is_grpc ? 0 : keep_field(http2, kv_slice_of(name, name_size), text);
 }
 
 static const struct kv_http2_handler *find_handler(struct kv_conn *conn,
@@ -155,11 +172,11 @@ static const struct kv_http2_handler *find_handler(struct kv_conn *conn,
 
 static void begin_request(struct kv_http2_conn *http2, struct kv_http2_stream *stream)
 {
-    struct kv_http2_head head = {0};
+    struct kv_http2_head head = {.lines = kv_buf_slice(&http2->head_lines)};
 
     for (unsigned i = 0; i < KV_HTTP2_FIELDS; i++) {
         if (http2->head_fields[i].is_present) {
-            head.fields[i].data = http2->head_values.data + http2->head_fields[i].start;
+            head.fields[i].data = http2->head_lines.data + http2->head_fields[i].start;
             head.fields[i].size = http2->head_fields[i].size;
         }
     }
@@ -173,7 +190,7 @@ static void begin_request(struct kv_http2_conn *http2, struct kv_http2_stream *s
         stream->handler->begin(stream, &head);
     }
     if (head.fields[KV_HTTP2_TOKEN].data || head.fields[KV_HTTP2_AUTHORIZATION].data) {
-        kv_crypto_cleanse(http2->head_values.data, http2->head_values.size);
+        kv_crypto_cleanse(http2->head_lines.data, http2->head_lines.size);
     }
 }
 
@@ -327,7 +344,7 @@ static void open_session(struct kv_conn *conn)
     nghttp2_session *session = NULL;
 
     kv_calls_init(&http2->exchanges.calls, conn);
-    kv_buf_init(&http2->head_values, KV_HTTP2_HEAD_BYTES_MAX);
+    kv_buf_init(&http2->head_lines, KV_HTTP2_HEAD_BYTES_MAX);
     if (nghttp2_session_callbacks_new(&callbacks) == 0 && nghttp2_option_new(&option) == 0) {
         set_callbacks(callbacks);
         set_options(option);
@@ -538,7 +555,7 @@ static void end(struct kv_conn *conn)
     nghttp2_session_del(http2->session);
     http2->session = NULL;
     http2->is_broken = true;
-    kv_buf_deinit(&http2->head_values);
+    kv_buf_deinit(&http2->head_lines);
     conn->protocol_bytes = 0;
 }
 

@@ -11,7 +11,7 @@
 /* Its `take` expects the client's preface. */
 extern const struct kv_protocol kv_protocol_http2;
 
-/* X(name, text): the fields of a request that handlers read. Other fields are dropped. */
+/* X(name, text): the fields of a request that handlers find without a search. */
 #define KV_HTTP2_FIELD_MAP(X)                        \
     X(METHOD, ":method")                             \
     X(PATH, ":path")                                 \
@@ -36,6 +36,7 @@ enum kv_http2_field {
  */
 struct kv_http2_head {
     struct kv_slice fields[KV_HTTP2_FIELDS];
+    struct kv_slice lines; /* of NAME:VALUE, for each field; incomplete in a request of gRPC */
 };
 
 /* A field of a response, from two string literals. */
@@ -66,12 +67,13 @@ struct kv_http2_conn {
     nghttp2_session *session; /* NULL: there was no memory, or the connection has ended */
     struct kv_dlist streams;
     /* The head that is being received. */
-    struct kv_buf head_values;
+    struct kv_buf head_lines;
     struct {
         uint32_t start, size;
         bool is_present;
     } head_fields[KV_HTTP2_FIELDS];
     size_t head_bytes; /* of all its fields, as RFC 9113 counts them */
+    bool is_grpc;      /* by its content-type */
     unsigned n_continuations;
     size_t held_bytes; /* of the session and the streams */
     size_t half_bytes; /* of these: the buffers `in` of the streams */
@@ -118,8 +120,8 @@ void kv_http2_respond(struct kv_http2_stream *stream,
                       bool has_body);
 /* Returns where the next `size` bytes of the body must be written. NULL: no memory. */
 uint8_t *kv_http2_put(struct kv_http2_stream *stream, size_t size) KV_MUST_CHECK;
-/* Takes the memory of the whole body. */
-void kv_http2_put_whole(struct kv_http2_stream *stream, struct kv_buf *body);
+/* Takes the memory of the whole body, which begins at byte `from`. */
+void kv_http2_put_whole(struct kv_http2_stream *stream, struct kv_buf *body, size_t from);
 /* Ends the body. Copies the fields of the trailer; there may be none. */
 void kv_http2_finish(struct kv_http2_stream *stream, const nghttp2_nv *fields, size_t n_fields);
 /* Ends the stream with this error code of HTTP/2. */

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FIELDS_MAX = 5 }; /* status, type, length, and the two ways to log in */
+enum { FIELDS_MAX = 5 }; /* status, type, length, and two of the route */
 
 struct request {
     struct kv_http2_stream *stream;
@@ -53,7 +53,7 @@ static int on_answer(void *owner, const struct kv_http_answer *answer)
         return status;
     }
     if (answer->large) {
-        kv_http2_put_whole(request->stream, answer->large);
+        kv_http2_put_whole(request->stream, answer->large, answer->large->size - answer->body.size);
     }
     (void)snprintf(code, sizeof code, "%u", answer->code);
     (void)snprintf(length, sizeof length, "%zu", answer->body.size);
@@ -113,6 +113,7 @@ static void begin(struct kv_http2_stream *stream, const struct kv_http2_head *he
     struct kv_http_request own = {
         .method = head->fields[KV_HTTP2_METHOD],
         .authorization = head->fields[KV_HTTP2_AUTHORIZATION],
+        .fields = head->lines,
         .has_origin = head->fields[KV_HTTP2_ORIGIN].data != NULL,
         .needs_leader =
             kv_slice_equal(head->fields[KV_HTTP2_GATEWAY_HAS_LEADER], kv_slice_str("true")),

@@ -220,10 +220,11 @@ static void resume(struct kv_http2_stream *stream)
     kv_http2_wake(stream->http2);
 }
 
-void kv_http2_put_whole(struct kv_http2_stream *stream, struct kv_buf *body)
+void kv_http2_put_whole(struct kv_http2_stream *stream, struct kv_buf *body, size_t from)
 {
     KV_ASSERT(stream->out.capacity == 0);
     stream->out = *body;
+    stream->out_start = from;
     kv_buf_init(body, body->max_size);
     stream->http2->held_bytes += stream->out.capacity;
     resume(stream);

@@ -238,6 +238,7 @@ int64_t kv_http_parse(struct kv_slice in,
     }
     status = check_line(line, ret_error);
     status = status ? status : parse_first(line, &request, ret_error);
+    request.fields = rest;
     while (status == 0) {
         if (!take_line(&rest, &line)) {
             goto incomplete;
@@ -246,6 +247,7 @@ int64_t kv_http_parse(struct kv_slice in,
             if (request.body.state == KV_HTTP_BODY_SIZED && request.body.left_bytes == 0) {
                 request.body.state = KV_HTTP_BODY_DONE;
             }
+            request.fields.size -= rest.size;
             *ret_request = request;
             return (int64_t)(rest.data - in.data);
         }
@@ -327,6 +329,25 @@ int64_t kv_http_parse_body(struct kv_http_body *body,
 }
 
 /* ---------------------------------------------------------------- values */
+
+bool kv_http_take_field(struct kv_slice *fields, struct kv_slice name, struct kv_slice *ret_value)
+{
+    struct kv_slice line;
+
+    while (take_line(fields, &line)) {
+        if (line.size > name.size && line.data[name.size] == ':' &&
+            strncasecmp((const char *)line.data, (const char *)name.data, name.size) == 0) {
+            *ret_value = trim(kv_slice_after(line, name.size + 1));
+            return true;
+        }
+    }
+    return false;
+}
+
+struct kv_slice kv_http_take_item(struct kv_slice *list, char separator)
+{
+    return trim(split(list, separator));
+}
 
 struct kv_slice kv_http_parameter(struct kv_slice query, const char *name)
 {

@@ -26,6 +26,7 @@ struct kv_http_request {
     struct kv_slice query;         /* after the question mark */
     struct kv_slice host;          /* the value of that field; empty: there is none */
     struct kv_slice authorization; /* likewise */
+    struct kv_slice fields;        /* all of them, for kv_http_take_field() */
     struct kv_http_body body;
     bool has_host;
     bool is_navigation;    /* by Accept: a browser opens the page */
@@ -55,6 +56,11 @@ int64_t kv_http_parse_body(struct kv_http_body *body,
                            struct kv_slice in,
                            struct kv_slice *ret_data,
                            struct kv_error *ret_error) KV_MUST_CHECK;
+/* Finds the first field with this name, in any case, and leaves the later fields in *fields. False:
+ * there is none. */
+bool kv_http_take_field(struct kv_slice *fields, struct kv_slice name, struct kv_slice *ret_value);
+/* Takes the first item from a list, and returns it without the white space around it. */
+struct kv_slice kv_http_take_item(struct kv_slice *list, char separator);
 /* Returns the value of the first NAME=VALUE of a query, not decoded; empty if there is none. */
 struct kv_slice kv_http_parameter(struct kv_slice query, const char *name);
 /* Tells whether a value of Host is localhost, an address of 127.0.0.0/8 or [::1], with any port. No

@@ -19,7 +19,7 @@ struct kv_http_answer {
     const char *type;
     const char *fields, *more_fields; /* lines of NAME: VALUE CRLF; may be NULL */
     struct kv_slice body;
-    struct kv_buf *large; /* the memory of the body, which a gateway may take; or NULL */
+    struct kv_buf *large; /* memory that ends with the body, and may be taken; or NULL */
     bool is_head;         /* the body counts for Content-Length, and is not sent */
     bool is_stream;       /* the body follows in pieces */
     bool is_version_1_0;  /* of the request: a stream has no chunks, and ends with the connection */

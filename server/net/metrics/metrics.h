@@ -7,6 +7,7 @@
 struct kv_net_thread;
 struct kv_node_status;
 struct kv_quota_rows;
+struct kv_stats_command_total;
 struct kv_stats_total;
 
 /* A page that is being written. The functions do nothing after the first failure. */
@@ -23,6 +24,11 @@ void kv_metrics_begin(struct kv_metrics *page,
                       const char *name,
                       const char *type,
                       const char *help);
+/* Appends a histogram of the current metric, with one label. */
+void kv_metrics_add_latency(struct kv_metrics *page,
+                            const char *label,
+                            const char *value,
+                            const struct kv_stats_command_total *total);
 
 /* Appends all metrics of kvd. On `thread`, which belongs to the client port or to the http port.
  * KV_TOO_LARGE, KV_NO_MEMORY: of the page. */

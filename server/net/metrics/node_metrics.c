@@ -557,48 +557,45 @@ static void add_replies(struct kv_metrics *page, const struct kv_stats_total *st
     }
 }
 
+void kv_metrics_add_latency(struct kv_metrics *page,
+                            const char *label,
+                            const char *value,
+                            const struct kv_stats_command_total *total)
+{
+    const char *name = page->name;
+    uint64_t sum = 0;
+
+    for (size_t k = 0; k < KV_STATS_BUCKETS; k++) {
+        sum += total->buckets[k];
+        kv_metrics_add(page,
+                       "%s_bucket{%s=\"%s\",le=\"%g\"} %" PRIu64 "\n",
+                       name,
+                       label,
+                       value,
+                       (double)kv_stats_bounds_ns[k] / 1e9,
+                       sum);
+    }
+    /* Counted one by one while others count: the classes may be ahead of the total. */
+    sum = sum > total->count ? sum : total->count;
+    kv_metrics_add(page, "%s_bucket{%s=\"%s\",le=\"+Inf\"} %" PRIu64 "\n", name, label, value, sum);
+    kv_metrics_add(
+        page, "%s_sum{%s=\"%s\"} %.9g\n", name, label, value, (double)total->sum_ns / 1e9);
+    kv_metrics_add(page, "%s_count{%s=\"%s\"} %" PRIu64 "\n", name, label, value, sum);
+}
+
 static void add_latency(struct kv_metrics *page, const struct kv_stats_total *stats)
 {
-    static const char name[] = "kvd_request_duration_seconds";
-
-    add_head(page,
-             &(struct metric){"request_duration_seconds",
-                              "histogram",
-                              "From a request's arrival to its final answer, by command.",
-                              0});
+    kv_metrics_begin(page,
+                     "kvd_request_duration_seconds",
+                     "histogram",
+                     "From a request's arrival to its final answer, by command.");
     for (unsigned i = 0; i < KV_STATS_COMMANDS; i++) {
-        const struct kv_stats_command_total *command = &stats->commands[i];
-        const char *label = kv_stats_command_name(i);
-        uint64_t sum = 0;
+        const char *name = kv_stats_command_name(i);
 
         /* Numbers between the commands have no name; 0 gathers what is unknown. */
-        if (i != 0 && strcmp(label, "other") == 0) {
-            continue;
+        if (i == 0 || strcmp(name, "other") != 0) {
+            kv_metrics_add_latency(page, "command", name, &stats->commands[i]);
         }
-        for (size_t k = 0; k < KV_STATS_BUCKETS; k++) {
-            sum += command->buckets[k];
-            kv_metrics_add(page,
-                           "%s_bucket{command=\"%s\",le=\"%g\"} %" PRIu64 "\n",
-                           name,
-                           label,
-                           (double)kv_stats_bounds_ns[k] / 1e9,
-                           sum);
-        }
-        /* Counted one by one while others count: the classes may be ahead of the total. */
-        sum = sum > command->count ? sum : command->count;
-        kv_metrics_add(page,
-                       "%s_bucket{command=\"%s\",le=\"+Inf\"} %" PRIu64
-                       "\n%s_sum{command=\"%s\"} %.9g\n"
-                       "%s_count{command=\"%s\"} %" PRIu64 "\n",
-                       name,
-                       label,
-                       sum,
-                       name,
-                       label,
-                       (double)command->sum_ns / 1e9,
-                       name,
-                       label,
-                       sum);
     }
 }
 
