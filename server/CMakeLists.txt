@@ -42,7 +42,7 @@ target_link_libraries(kvbackups PUBLIC kvproto PRIVATE kvraft)
 target_link_libraries(kvconfig PUBLIC kvraft PRIVATE PkgConfig::YAML)
 target_link_libraries(kvnode PUBLIC kvraft kvmachine PRIVATE PkgConfig::XXHASH)
 target_link_libraries(kvoffline PUBLIC kvnode kvbackups kvconfig PRIVATE PkgConfig::XXHASH)
-target_link_libraries(kvnet PUBLIC kvnode kvconfig kvredis kvetcd kvmemcached kvdynamodb PRIVATE PkgConfig::ARGON2 PkgConfig::NGHTTP2 PkgConfig::UV Threads::Threads)
+target_link_libraries(kvnet PUBLIC kvnode kvconfig kvredis kvetcd kvmemcached kvdynamodb PRIVATE PkgConfig::ARGON2 PkgConfig::ISAL PkgConfig::NGHTTP2 PkgConfig::UV Threads::Threads)
 
 # Defaults of --data-dir and of the host in --client-listen, --peer-listen and --http-listen, where others fit better.
 set(KV_DATA_DIR_DEFAULT "" CACHE STRING "Data directory when none is given")

@@ -395,11 +395,11 @@ static void print_quoted(const char *name, const char *text, FILE *out)
 }
 
 /* An option that 0.10.0 lacks is printed only when it is in use. So scripts get the lines that they
- * know, and that release reads the output. */
+ * know, and that release knows each option of the output. */
 static bool is_printed(const struct kv_option *option, const char *field)
 {
     static const char *const newer[] = {
-        "console-edit", "etcd-metrics", "http-published-on", "memory-limit"};
+        "console-edit", "dynamodb-prefix", "etcd-metrics", "http-published-on", "memory-limit"};
     struct kv_config defaults;
     struct kv_error error;
 

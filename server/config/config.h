@@ -50,6 +50,7 @@ struct kv_config {
     bool console_edit;
     uint64_t etcd_progress_ms;
     char memcached_prefix[KV_CONFIG_WORD_BYTES];
+    char dynamodb_prefix[KV_CONFIG_WORD_BYTES];
     char advertise_redis[KV_CONFIG_TEXT_BYTES];
     char advertise_client[KV_CONFIG_TEXT_BYTES];
     char listen_peer[KV_CONFIG_TEXT_BYTES];
@@ -80,6 +81,7 @@ struct kv_config {
     /* Derived. */
     char client_listeners[KV_CLIENT_ADDRESSES_MAX][KV_ADDRESS_BYTES]; /* of listen_client */
     size_t n_client_listeners;                                        /* at least 1 */
+    bool speaks_dynamodb;
     bool speaks_etcd;
     bool speaks_memcached;
     enum kv_tls_mode tls;

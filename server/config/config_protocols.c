@@ -11,7 +11,7 @@ static int parse_protocols(struct kv_config *config, struct kv_error *ret_error)
     bool speaks_kvd = false;
     struct kv_slice word;
 
-    config->speaks_etcd = config->speaks_memcached = false;
+    config->speaks_etcd = config->speaks_memcached = config->speaks_dynamodb = false;
     while (kv_next_item(&list, &word)) {
         if (kv_slice_equal(word, kv_slice_str("kvd"))) {
             speaks_kvd = true;
@@ -19,10 +19,12 @@ static int parse_protocols(struct kv_config *config, struct kv_error *ret_error)
             config->speaks_etcd = true;
         } else if (kv_slice_equal(word, kv_slice_str("memcached"))) {
             config->speaks_memcached = true;
+        } else if (kv_slice_equal(word, kv_slice_str("dynamodb"))) {
+            config->speaks_dynamodb = true;
         } else {
             return kv_error_set(ret_error,
                                 KV_INVALID,
-                                "protocols: \"%.*s\" is not kvd, etcd or memcached%s",
+                                "protocols: \"%.*s\" is not kvd, etcd, memcached or dynamodb%s",
                                 (int)word.size,
                                 (const char *)word.data,
                                 kv_slice_equal(word, kv_slice_str("redis"))

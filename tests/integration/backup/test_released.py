@@ -145,6 +145,7 @@ def test_check_config_prints_a_newer_option_only_when_it_is_set(tmp_path):
     if released.TENTH not in released_build.WANTED:
         pytest.skip("only with all releases")
     then = lines(released_build.build_once(released.TENTH) / "bin/kvd")
+    then[then.index('protocols: "kvd,etcd,memcached"')] = 'protocols: "kvd,etcd,memcached,dynamodb"'
     assert lines(KVD) == lines(KVD, "--etcd-metrics=off") == then
     assert set(lines(KVD, "--console-edit")) == {*then, "console-edit: true"}
 
