@@ -34,7 +34,8 @@ struct kv_dynamo_value {
     };
 };
 
-/* Reads any text as an item, and checks all but its size. */
+/* Reads any text as an item, and checks all but its size. An item that is far too large may be
+ * refused here. */
 const struct kv_dynamo_value *kv_dynamo_item_read(struct kv_dynamo_work *work,
                                                   struct kv_slice text);
 /* The same for a parameter. Returns NULL for NULL. */

@@ -53,4 +53,24 @@ unsigned kv_dynamo_word(struct kv_dynamo_work *work,
                         const struct kv_dynamo_json *json,
                         const char *const *words);
 
+/* For item.c, which reads token by token. */
+struct kv_json_reader kv_dynamo_json_reader(struct kv_slice text);
+/* Returns KV_JSON_FAULT after any error. */
+struct kv_json_token kv_dynamo_json_next(struct kv_dynamo_work *work,
+                                         struct kv_json_reader *reader);
+/* Reads the rest of the value whose first token had this kind. */
+void kv_dynamo_json_skip(struct kv_dynamo_work *work,
+                         struct kv_json_reader *reader,
+                         enum kv_json_kind kind);
+/* Checks that only white space follows. */
+bool kv_dynamo_json_end(struct kv_dynamo_work *work, struct kv_json_reader *reader);
+/* Returns the content of a string or name. */
+struct kv_slice kv_dynamo_json_content(struct kv_dynamo_work *work,
+                                       const struct kv_json_token *token);
+/* Checks the kind of the value that has this name. KV_JSON_TRUE stands for both booleans. */
+bool kv_dynamo_json_expect(struct kv_dynamo_work *work,
+                           struct kv_slice name,
+                           enum kv_json_kind kind,
+                           enum kv_json_kind expected);
+
 #endif
