@@ -1,0 +1,102 @@
+"""Requests of DynamoDB's API that make a small node hold much. The node must live within its limit,
+answer or refuse each of them, and serve a small client meanwhile."""
+
+import contextlib
+import os
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import capped
+from dynamo import VALIDATION, Dynamo, Table, item
+from dynamo_cases import FULL, ITEM_BYTES_MAX, change, delete_table, repeating, sized
+from ended import SANITIZE
+from kvcluster import LONG, MIB, select_pause, wait_until
+from test_floods import flood
+
+pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
+
+THROTTLED = "ThrottlingException"
+KEYS = [item(p=str(i)) for i in range(40)]
+TINY = {"L": [{"S": ""}] * 100000}
+
+# The operation, its request, and its error on a node with enough memory.
+LARGE = {
+    "batches of writes": lambda: ("BatchWriteItem", {"RequestItems": {"large": [
+        {"PutRequest": {"Item": sized(ITEM_BYTES_MAX, "same")}}] * 25}}, VALIDATION),
+    "batches of reads": lambda: ("BatchGetItem", {"RequestItems": {"large": {"Keys": KEYS}}}, None),
+    "scans": lambda: ("Scan", {}, None),
+    "many values": lambda: ("GetItem", {"Key": KEYS[0], "Unknown": [0] * 990000}, None),
+    "reads of tiny elements": lambda: ("GetItem", {"Key": item(p="tiny"), "ProjectionExpression": "v"}, None),
+    "updates of one item": lambda: ("UpdateItem", {"Key": KEYS[0], **change("REMOVE v[0] ADD n :n", n=1)}, VALIDATION),
+    "copies of an attribute": lambda: ("UpdateItem", {"Key": item(p="tiny"), "UpdateExpression": "SET " + ",".join(
+        f"a{i}=list_append(v,v)" for i in range(150))}, VALIDATION),
+    "reasons with items": lambda: ("TransactWriteItems", {"TransactItems": [{"Delete": {
+        "TableName": "large", "Key": key, "ConditionExpression": "attribute_not_exists(p)",
+        "ReturnValuesOnConditionCheckFailure": "ALL_OLD"}} for key in KEYS[:10]]}, "TransactionCanceledException"),
+}
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    with capped.Cluster(tmp_path_factory.mktemp("capped"), 256 * MIB, 1, ["--net-threads=2"]) as cluster:
+        table = cluster.leader().connect(Dynamo).create({"TableName": "large"})
+        for key in KEYS:
+            table.call("PutItem", Item=sized(ITEM_BYTES_MAX, key["p"]["S"]))
+        table.call("PutItem", Item={**item(p="tiny"), "v": TINY})
+        yield cluster.leader()
+
+
+@contextlib.contextmanager
+def small_client(node):
+    def write(table):
+        select_pause(0.01)
+        began = time.monotonic()
+        table.call("UpdateItem", Key=item(p="small"), **change("ADD n :n", n=1))
+        return time.monotonic() - began
+
+    with repeating(write, [Table(node.connect(Dynamo), "large")]) as waits_s:
+        yield
+        wanted = len(waits_s) + 10
+        wait_until(lambda: len(waits_s) >= wanted, "the small client is served")
+    assert max(waits_s) < 5
+    assert node.peak_bytes() <= node.cluster.limit_bytes
+
+
+@pytest.mark.parametrize("name", LARGE)
+def test_many_at_once(node, name):
+    operation, request, error = LARGE[name]()
+    data = node.connect(Dynamo).encode(operation, {"TableName": "large", **request})
+
+    def ask(_):
+        with contextlib.closing(node.connect(Dynamo)) as db:
+            db.send(data)
+            return db.receive().error
+
+    clients = 200 if LONG else 30
+    with small_client(node), ThreadPoolExecutor(clients) as pool:
+        assert set(pool.map(ask, range(clients))) - {THROTTLED} == {error}
+
+
+@pytest.mark.parametrize("name, missing_bytes", [("batches of reads", 0), ("scans", 0), ("batches of writes", 1)])
+def test_clients_that_stand_still(node, name, missing_bytes):
+    operation, request, _ = LARGE[name]()
+    data = node.connect(Dynamo).encode(operation, {"TableName": "large", **request})
+    with contextlib.ExitStack() as stack, small_client(node):
+        flood(node, stack, data[:len(data) - missing_bytes], 300, lambda: None)
+
+
+def test_a_full_store(tmp_path):
+    with capped.Cluster(tmp_path, 128 * MIB, nodes=1) as cluster:
+        db = cluster.leader().connect(Dynamo)
+        table, other = db.create(p="N"), db.create()
+        count = 0
+        for size in 300000, 5000, 1:
+            while not (answer := table.ask("PutItem", Item=item(p=count, v=os.urandom(size)))).error:
+                count += 1
+            assert (answer.status, answer.error) == (400, FULL) and "data-limit" in answer.message
+        assert table.get(p=0) and table.describe()["ItemCount"] == count
+        table.call("DeleteItem", Key=item(p=count - 1))
+        delete_table(table)
+        wait_until(lambda: not other.ask("PutItem", Item=sized(300000, "a")).error, "there is room again")
