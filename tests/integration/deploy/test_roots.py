@@ -13,8 +13,9 @@ from debian import new_root
 SUITE = "trixie"
 LONG = pytest.mark.skipif("KV_LONG" not in os.environ, reason="takes long: tests/run --long")
 
+# -gtoggle cancels a later -g: gcc makes the same code in less time.
 MAIN_JOB = """
-deploy/up --no-install
+CFLAGS=-gtoggle deploy/up --no-install
 export PATH=$PWD/build/release/client:$PATH
 export KVCTL_ENDPOINTS=127.0.0.1:4700,127.0.0.1:4710,127.0.0.1:4720
 kvctl put greeting hello
