@@ -220,6 +220,7 @@ struct kv_net_thread {
     struct kv_wakeup wake; /* core -> thread */
     uv_prepare_t prepare;  /* end of a turn */
     uv_timer_t timer;
+    uv_timer_t alarm; /* for calls that sleep */
     bool loop_open;
     bool running;
     bool leaving;            /* thread: no new connections, all have had their goodbye */

@@ -340,6 +340,7 @@ static void on_prepare(uv_prepare_t *prepare)
     struct kv_net_thread *thread = prepare->data;
     bool was_stalled = thread->stalled;
 
+    kv_calls_turn(thread);
     send_batch(thread);
     if (was_stalled && !thread->stalled) {
         for_each(thread, kv_conn_resume);
@@ -459,7 +460,7 @@ static int make_handles(struct kv_net_thread *thread)
 {
     int rv;
 
-    thread->prepare.data = thread->timer.data = thread;
+    thread->prepare.data = thread->timer.data = thread->alarm.data = thread;
     kv_login_thread_start(thread);
     kv_usage_thread_start(thread);
     if (kv_net_tls_start(thread) != 0 || open_ports(thread) != 0) {
@@ -467,6 +468,7 @@ static int make_handles(struct kv_net_thread *thread)
     }
     rv = uv_prepare_init(thread->loop, &thread->prepare);
     rv = rv ? rv : uv_timer_init(thread->loop, &thread->timer);
+    rv = rv ? rv : uv_timer_init(thread->loop, &thread->alarm);
     rv = rv ? rv : kv_wakeup_init(&thread->wake, thread->loop, on_wake, thread);
     rv = rv ? rv : uv_prepare_start(&thread->prepare, on_prepare);
     rv = rv ? rv : uv_timer_start(&thread->timer, on_timer, TICK_MS, TICK_MS);
@@ -512,6 +514,7 @@ static void close_single(struct kv_net_thread *thread)
 {
     close_handle((uv_handle_t *)&thread->prepare, NULL);
     close_handle((uv_handle_t *)&thread->timer, NULL);
+    close_handle((uv_handle_t *)&thread->alarm, NULL);
 }
 
 void kv_net_thread_join(struct kv_net_thread *thread)

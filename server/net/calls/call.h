@@ -124,9 +124,10 @@ struct kv_call_method {
     const ProtobufCMessageDescriptor *response; /* for kv_call_send() */
     bool takes_stream;                          /* of requests; otherwise exactly one */
     bool gives_stream;                          /* of responses; otherwise one, or an error */
-    bool waits;      /* a unary call that has no deadline unless the client sets one */
-    bool is_open;    /* needs no login, and ignores a token that is not valid */
-    bool has_secret; /* the driver overwrites the request's bytes afterwards */
+    bool waits;            /* a unary call that has no deadline unless the client sets one */
+    bool is_open;          /* needs no login, and ignores a token that is not valid */
+    bool has_secret;       /* the driver overwrites the request's bytes afterwards */
+    bool has_large_values; /* up to value-limit; otherwise up to etcd's limit */
 
     void (*message)(struct kv_net_call *call, const ProtobufCMessage *request);
     void (*body)(struct kv_net_call *call, struct kv_slice request);

@@ -33,6 +33,7 @@ static struct kv_calls_shared *shared_of(struct kv_net_thread *thread)
 void kv_calls_shared_free(struct kv_calls_shared *shared)
 {
     if (shared) {
+        kv_calls_drop_sleeps(shared);
         kv_arena_deinit(&shared->scratch);
         kv_arena_deinit(&shared->ahead);
         kv_crypto_cleanse(shared->tokens, sizeof shared->tokens);
@@ -60,6 +61,7 @@ static void refresh_context(struct kv_net_thread *thread)
             status->awaits_version ? KV_LONG_KEY_BYTES_MAX : status->settings.key_bytes;
         context->lease_ttl_min_ms = status->settings.lease_ttl_min_ms;
         context->lease_ttl_max_ms = status->settings.lease_ttl_max_ms;
+        context->ttl_max_ms = status->settings.ttl_max_ms;
     }
 }
 
@@ -405,6 +407,8 @@ static const struct kv_call_host host = {
     .cancel = kv_rpc_cancel,
     .credit = kv_rpc_credit,
     .progress = kv_rpc_progress,
+    .sleep = kv_rpc_sleep,
+    .rouse = kv_rpc_rouse,
     .send = send_response,
     .send_packed = send_packed,
     .send_large = send_large,

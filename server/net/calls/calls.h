@@ -107,6 +107,8 @@ void kv_calls_goodbye(struct kv_calls *calls);
 void kv_calls_end(struct kv_calls *calls);
 /* After the last kv_rpc_close(). */
 void kv_calls_deinit(struct kv_conn *conn);
+/* Wakes the calls whose sleep is over, for one slice of time. */
+void kv_calls_turn(struct kv_net_thread *thread);
 /* The thread has ended. Takes NULL. */
 void kv_calls_shared_free(struct kv_calls_shared *shared);
 /* Tells whether so many messages wait for their calls that the connection must not be read. */

@@ -112,7 +112,7 @@ void kv_calls_drop_commands(struct kv_calls *calls)
 
 /* ---------------------------------------------------------------- to the core */
 
-/* Calls keep etcd's limit for values, which only a large request can exceed. */
+/* Applies etcd's limit for values, which only a large request can exceed. */
 static void
 judge(const struct kv_machine_settings *settings, size_t size, struct kv_decoded_request *decoded)
 {
@@ -140,7 +140,11 @@ static int prepare(struct submission *submission, const Kv__Request *request)
     if (size > KV_REQUEST_BYTES_MAX) {
         return kv_error_set(&decoded->error, KV_TOO_LARGE, "the request has %zu bytes", size);
     }
-    judge(&node->settings, size, decoded);
+    if (submission->rpc->call.method->has_large_values) {
+        kv_judge_request(&node->settings, false, decoded);
+    } else {
+        judge(&node->settings, size, decoded);
+    }
     if (decoded->status != 0) {
         return decoded->status;
     }

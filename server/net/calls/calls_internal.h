@@ -1,4 +1,4 @@
-/* What calls.c, calls_commands.c and calls_login.c share. */
+/* What the files calls*.c share. */
 #ifndef KV_NET_ETCD_CALLS_INTERNAL_H
 #define KV_NET_ETCD_CALLS_INTERNAL_H
 
@@ -22,6 +22,8 @@ struct kv_calls_shared {
     const void *unpacked;    /* the next answer, or NULL */
     struct kv_known_token tokens[KV_CALL_TOKENS_CACHED];
     struct kv_method_stats unread_stats; /* of the calls whose API keeps none */
+    struct kv_dlist sleeping;            /* calls, in any order */
+    struct kv_dlist ready;               /* calls whose sleep is over */
 };
 
 /* A request that waits for its call. */
@@ -58,6 +60,8 @@ struct kv_rpc {
     bool has_lost_output; /* a response could not be queued */
     struct kv_dlink link; /* in calls->all */
     struct kv_dlink waiting_link;
+    struct kv_dlink sleep_link;
+    uint64_t wake_ms; /* 0: it is not in `sleeping` */
 };
 
 static inline struct kv_rpc *kv_rpc_of(struct kv_net_call *call)
@@ -91,6 +95,13 @@ void kv_rpc_confirm_login(struct kv_rpc *rpc, struct kv_slice token);
 bool kv_calls_run_command(struct kv_calls *calls);
 /* Frees the commands that are left, without answers. */
 void kv_calls_drop_commands(struct kv_calls *calls);
+
+/* --- calls_sleep.c --- */
+/* These two are functions of struct kv_call_host. */
+void kv_rpc_sleep(struct kv_net_call *call, uint64_t delay_ms);
+void kv_rpc_rouse(struct kv_net_call *call);
+/* Frees the calls that sleep when their thread has ended. */
+void kv_calls_drop_sleeps(struct kv_calls_shared *shared);
 
 /* --- calls_login.c --- */
 /* Finds the user of a new call. The call is then admitted, ended, or waits for a confirmation. */

@@ -251,6 +251,7 @@ static void tick(struct kv_conn *conn)
     struct kv_error error;
 
     kv_calls_tick(&http->exchanges.calls);
+    count_memory(http);
     if (http->body.state != KV_HTTP_BODY_DONE && conn->reading && !conn->last_word &&
         uv_now(conn->thread->loop) - conn->read_ms >= limit_ms) {
         error.status =
