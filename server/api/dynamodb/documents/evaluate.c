@@ -233,7 +233,7 @@ static const struct kv_dynamo_value *combine(struct kv_dynamo_work *work,
     return NULL;
 }
 
-/* An absent operand makes a result absent. Only SET refuses that, so if_not_exists can drop it. */
+/* An absent operand makes the result absent. update.c refuses that for SET. */
 static const struct kv_dynamo_value *compute(struct kv_dynamo_work *work,
                                              enum kv_dynamo_op op,
                                              struct kv_slice attribute,
@@ -242,12 +242,6 @@ static const struct kv_dynamo_value *compute(struct kv_dynamo_work *work,
 {
     switch (op) {
     case KV_DYNAMO_OP_SET:
-        if (!b) {
-            kv_dynamo_refuse(work,
-                             "The provided expression refers to an attribute that does not exist "
-                             "in the item; in the value for: %.*s",
-                             KV_DYNAMO_SHOW(attribute));
-        }
         return b;
     case KV_DYNAMO_OP_REMOVE:
         return NULL;

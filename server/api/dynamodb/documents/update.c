@@ -159,6 +159,25 @@ static bool check_fit(struct kv_dynamo_work *work,
     return true;
 }
 
+/* Refuses a SET without a result. It follows the absent operands down to the path at fault. */
+static void refuse_absent(struct kv_dynamo_work *work,
+                          const struct kv_dynamo_instruction *absent,
+                          const struct kv_dynamo_value *item,
+                          const struct kv_dynamo_value **stack)
+{
+    while (absent->n_operands > 0) {
+        const struct kv_dynamo_instruction *right = absent - 1;
+
+        absent = kv_dynamo_evaluate(work, right, item, stack) ? right - right->span : right;
+    }
+    if (absent->op == KV_DYNAMO_OP_PATH) {
+        kv_dynamo_refuse(work,
+                         "The provided expression refers to an attribute that does not exist in "
+                         "the item; attribute: %.*s",
+                         KV_DYNAMO_SHOW(absent->path.steps[0].name));
+    }
+}
+
 const struct kv_dynamo_value *kv_dynamo_update(struct kv_dynamo_work *work,
                                                const struct kv_dynamo_program *update,
                                                const struct kv_dynamo_value *item)
@@ -175,9 +194,12 @@ const struct kv_dynamo_value *kv_dynamo_update(struct kv_dynamo_work *work,
         return NULL;
     }
     for (const struct kv_dynamo_target *target = update->targets; target < editor.end; target++) {
-        const struct kv_dynamo_value *value =
-            kv_dynamo_evaluate(work, &update->code[target->action], item, stack);
+        const struct kv_dynamo_instruction *action = &update->code[target->action];
+        const struct kv_dynamo_value *value = kv_dynamo_evaluate(work, action, item, stack);
 
+        if (!value && action->op == KV_DYNAMO_OP_SET) {
+            refuse_absent(work, action, item, stack);
+        }
         ascend(&editor, target->n_shared);
         if (!place(&editor, target, value) ||
             (value && !check_fit(work, target->path, value, &room_bytes))) {
