@@ -5,6 +5,7 @@
     X(native)    \
     X(redis)     \
     X(memcached) \
+    X(dynamodb)  \
     X(etcd)
 
 #define DECLARE(name) extern const struct kv_api kv_api_##name;

@@ -3,7 +3,7 @@
 call, how long files and functions may be. Each function returns a list of complaints, one a line.
 
     layers.py includes|lengths ROOT
-    layers.py symbols redis|call|etcd|memcached|machine|raft|node ARCHIVE
+    layers.py symbols redis|call|etcd|memcached|dynamodb|machine|raft|node ARCHIVE
 """
 
 import collections
@@ -102,6 +102,7 @@ ADAPTERS = {
     "call": None,
     "etcd": None,
     "memcached": None,
+    "dynamodb": None,
     "machine": None,
     "raft": re.compile(r"(acceptor|crypto_pool|tls_keeper|transport|disk_posix|worker|wakeup)"),
     "node": None,

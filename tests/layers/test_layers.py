@@ -18,6 +18,7 @@ ARCHIVES = {
     "call": BUILD / "server" / "libkvcall.a",
     "etcd": BUILD / "server" / "libkvetcd.a",
     "memcached": BUILD / "server" / "libkvmemcached.a",
+    "dynamodb": BUILD / "server" / "libkvdynamodb.a",
     "machine": BUILD / "server" / "libkvmachine.a",
     "raft": BUILD / "raft" / "libkvraft.a",
     "node": BUILD / "server" / "libkvnode.a",

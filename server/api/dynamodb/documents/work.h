@@ -41,7 +41,8 @@ enum kv_dynamo_error {
         KV_DYNAMO_ERROR_COUNT
 };
 
-enum { KV_DYNAMO_MESSAGE_BYTES = 1024, KV_DYNAMO_SHOWN_BYTES = 255 };
+/* The longest message lists a reason for each action of a transaction. */
+enum { KV_DYNAMO_MESSAGE_BYTES = 2560, KV_DYNAMO_SHOWN_BYTES = 255 };
 
 struct kv_dynamo_work {
     struct kv_arena arena;

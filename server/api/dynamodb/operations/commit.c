@@ -1,0 +1,341 @@
+#include "server/api/dynamodb/operations/commit.h"
+
+#include "common/math/min_max.h"
+
+#include <inttypes.h>
+
+enum { TOKEN_TTL_MS = 10 * 60 * 1000 };
+
+static bool is_maintained(struct kv_dynamo_order order)
+{
+    return kv_dynamo_job_of(order.table, order.index) != KV_DYNAMO_DROP_INDEX;
+}
+
+void kv_dynamo_check_item(struct kv_dynamo_work *work,
+                          const struct kv_dynamo_action *action,
+                          const struct kv_dynamo_value *item)
+{
+    const struct kv_dynamo_table *table = action->use->table;
+    const uint64_t bytes = kv_dynamo_item_bytes(item);
+    const struct kv_arena mark = work->arena;
+
+    if (bytes > KV_DYNAMO_ITEM_BYTES_MAX) {
+        kv_dynamo_refuse(work,
+                         "Item size %shas exceeded the maximum allowed size: %" PRIu64
+                         " of %d bytes",
+                         action->verb == KV_DYNAMO_UPDATE ? "to update " : "",
+                         bytes,
+                         KV_DYNAMO_ITEM_BYTES_MAX);
+    }
+    for (size_t i = 0; i < table->n_indexes; i++) {
+        const struct kv_dynamo_order order = {table, &table->indexes[i]};
+
+        if (is_maintained(order)) {
+            kv_dynamo_entry_key(work, order, item, action->key, true);
+        }
+    }
+    kv_arena_rewind(&work->arena, &mark);
+}
+
+static struct kv_slice text_of(struct kv_dynamo_task *task, const struct kv_dynamo_value *item)
+{
+    struct kv_json_writer writer = kv_dynamo_begin_text(task);
+
+    if (item && kv_dynamo_ok(&task->work)) {
+        kv_dynamo_item_write(&writer, NULL, item);
+    }
+    return kv_dynamo_end_text(task, &writer);
+}
+
+/* ---------------------------------------------------------------- reading and deciding */
+
+static void take_row(struct kv_dynamo_work *work,
+                     struct kv_dynamo_action *action,
+                     const struct kv_dynamo_row *row)
+{
+    /* A plain put or delete mends a bad item. */
+    const bool replaces = !action->condition && action->verb != KV_DYNAMO_UPDATE;
+
+    action->row = *row;
+    action->before =
+        (replaces ? kv_dynamo_stored_if_valid : kv_dynamo_stored)(work, action->use->table, row);
+}
+
+static void take_token(struct kv_dynamo_write *write, const struct kv_dynamo_row *row)
+{
+    write->is_repetition = row->revision != 0;
+    if (write->is_repetition &&
+        !kv_slice_equal(row->value, kv_slice_of(write->request_hash, sizeof write->request_hash))) {
+        kv_dynamo_fail(
+            &write->task->work,
+            KV_DYNAMO_TOKEN_MISMATCH,
+            "The ClientRequestToken was used for other TransactItems in the last ten minutes");
+    }
+}
+
+/* A batch has no conditions, so its reads need not be of one moment. */
+static bool read_items(struct kv_dynamo_write *write)
+{
+    struct kv_dynamo_work *work = &write->task->work;
+
+    for (size_t done = 0, step = write->count; done < write->count && kv_dynamo_ok(work);) {
+        const size_t n = kv_min_size(step, write->count - done);
+        struct kv_dynamo_txn txn = {
+            .task = write->task,
+            .reply_limit = n > 1 && !write->is_transaction ? KV_DYNAMO_PIECE_BYTES : 0};
+
+        for (size_t i = 0; i < n; i++) {
+            kv_dynamo_txn_get(&txn, write->actions[done + i].key);
+        }
+        if (write->token_key.size > 0) {
+            kv_dynamo_txn_get(&txn, write->token_key);
+        }
+        if (!kv_dynamo_txn_run(&txn)) {
+            step = (n + 3) / 4;
+            continue;
+        }
+        if (write->token_key.size > 0) {
+            take_token(write, txn.results[n].rows);
+        }
+        for (size_t i = 0; i < n; i++) {
+            take_row(work, &write->actions[done++], txn.results[i].rows);
+        }
+    }
+    return kv_dynamo_ok(work);
+}
+
+static void decide(struct kv_dynamo_work *work, struct kv_dynamo_action *action)
+{
+    work->looked_bytes = 0;
+    if (!kv_dynamo_holds(work, action->condition, action->before)) {
+        action->failure = KV_DYNAMO_CONDITION;
+        action->message = kv_slice_str("The conditional request failed");
+    } else if (action->verb == KV_DYNAMO_PUT) {
+        action->after = action->given;
+    } else if (action->verb == KV_DYNAMO_UPDATE &&
+               (action->before || !action->update || kv_dynamo_update_creates(action->update))) {
+        action->after =
+            kv_dynamo_update(work, action->update, action->before ? action->before : action->given);
+        kv_dynamo_check_item(work, action, action->after);
+    }
+}
+
+static bool decide_all(struct kv_dynamo_write *write)
+{
+    struct kv_dynamo_work *work = &write->task->work;
+    bool has_failure = false;
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < write->count && kv_dynamo_ok(work); i++) {
+        struct kv_dynamo_action *action = &write->actions[i];
+
+        decide(work, action);
+        if (write->is_transaction && work->error == KV_DYNAMO_VALIDATION) {
+            work->error = KV_DYNAMO_OK;
+            action->failure = KV_DYNAMO_VALIDATION;
+            action->message = kv_dynamo_copy(work, kv_slice_str(work->message));
+        } else if (write->is_transaction && (bytes += kv_dynamo_item_bytes(action->after)) >
+                                                KV_DYNAMO_TRANSACTION_BYTES_MAX) {
+            kv_dynamo_refuse(work, "The items of TransactItems exceed 4 MB together: write fewer");
+        }
+        has_failure = has_failure || action->failure != KV_DYNAMO_OK;
+    }
+    return !has_failure && kv_dynamo_ok(work);
+}
+
+/* ---------------------------------------------------------------- capacity */
+
+static uint32_t write_halves(const struct kv_dynamo_value *a, const struct kv_dynamo_value *b)
+{
+    return 2 * kv_dynamo_units(kv_max_u64(kv_dynamo_item_bytes(a), kv_dynamo_item_bytes(b)),
+                               KV_DYNAMO_WRITE_UNIT_BYTES);
+}
+
+/* Counts what an index with copies of its items would write. */
+static void count_entry(struct kv_dynamo_task *task,
+                        const struct kv_dynamo_action *action,
+                        struct kv_dynamo_order order,
+                        struct kv_slice old_key,
+                        struct kv_slice new_key)
+{
+    const struct kv_arena mark = task->work.arena;
+    const struct kv_dynamo_value *before =
+        kv_dynamo_projected(&task->work, order, old_key.size > 0 ? action->before : NULL);
+    const struct kv_dynamo_value *after =
+        kv_dynamo_projected(&task->work, order, new_key.size > 0 ? action->after : NULL);
+    uint32_t *halves = &action->use->index_halves[order.index->number];
+
+    if (before && after && !kv_slice_equal(old_key, new_key)) {
+        *halves += write_halves(before, NULL) + write_halves(after, NULL);
+    } else if (!before != !after ||
+               (before && (order.index->projection == KV_DYNAMO_ALL ||
+                           !kv_slice_equal(text_of(task, before), text_of(task, after))))) {
+        *halves += write_halves(before, after);
+    }
+    kv_arena_rewind(&task->work.arena, &mark);
+}
+
+static void count_items(const struct kv_dynamo_write *write)
+{
+    for (size_t i = 0; i < write->count && write->task->capacity != KV_DYNAMO_NO_CAPACITY; i++) {
+        const struct kv_dynamo_action *action = &write->actions[i];
+        const uint32_t halves = write->is_repetition
+                                    ? 2 * kv_dynamo_units(kv_dynamo_item_bytes(action->before),
+                                                          KV_DYNAMO_READ_UNIT_BYTES)
+                                    : write_halves(action->before, action->after);
+
+        action->use->halves += write->is_transaction ? 2 * halves : halves;
+    }
+}
+
+/* ---------------------------------------------------------------- writing */
+
+static void
+add_entries(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action, uint64_t until_ms)
+{
+    struct kv_dynamo_task *task = txn->task;
+    const struct kv_dynamo_table *table = action->use->table;
+    /* A job skips an item that has changed, and an entry must expire with its item. */
+    const bool puts_all = table->job != KV_DYNAMO_NO_JOB || until_ms != 0 || action->row.expires;
+
+    for (size_t i = 0; i < table->n_indexes; i++) {
+        const struct kv_dynamo_order order = {table, &table->indexes[i]};
+        const struct kv_slice old_key =
+            kv_dynamo_entry_key(&task->work, order, action->before, action->key, false);
+        const struct kv_slice new_key =
+            kv_dynamo_entry_key(&task->work, order, action->after, action->key, false);
+        const bool has_moved = !kv_slice_equal(old_key, new_key);
+
+        if (!is_maintained(order)) {
+            continue;
+        }
+        if (old_key.size > 0 && has_moved) {
+            kv_dynamo_txn_delete(txn, old_key);
+        }
+        if (new_key.size > 0 && (has_moved || puts_all)) {
+            kv_dynamo_txn_put(txn, new_key, action->key, until_ms);
+        }
+        if (task->capacity != KV_DYNAMO_NO_CAPACITY) {
+            count_entry(task, action, order, old_key, new_key);
+        }
+    }
+}
+
+static void
+add_action(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action, bool is_blind)
+{
+    const struct kv_slice text = text_of(txn->task, action->after);
+    const uint64_t until_ms = kv_dynamo_until_ms(txn->task, action->use->table, action->after);
+    const bool is_same = action->after ? kv_slice_equal(text, action->row.value) &&
+                                             action->row.expires == (until_ms != 0)
+                                       : action->row.revision == 0;
+
+    if (!is_blind) {
+        kv_dynamo_txn_if_unchanged(txn, action->key, action->row.revision);
+        if (is_same || action->verb == KV_DYNAMO_CHECK) {
+            return;
+        }
+    }
+    if (action->after) {
+        kv_dynamo_txn_put(txn, action->key, text, until_ms);
+    } else {
+        kv_dynamo_txn_delete(txn, action->key);
+    }
+    add_entries(txn, action, until_ms);
+}
+
+static void add_token(struct kv_dynamo_txn *txn, const struct kv_dynamo_write *write)
+{
+    Kv__Put *put = kv_dynamo_txn_put(
+        txn, write->token_key, kv_slice_of(write->request_hash, sizeof write->request_hash), 0);
+
+    kv_dynamo_txn_if_unchanged(txn, write->token_key, 0);
+    if (put) {
+        put->expiry_case = KV__PUT__EXPIRY_TTL_MS;
+        put->ttl_ms = kv_min_u64(TOKEN_TTL_MS, write->task->call->context->ttl_max_ms);
+    }
+}
+
+static void add_collection_count(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action)
+{
+    struct kv_dynamo_work *work = &txn->task->work;
+    const struct kv_dynamo_order order = {.table = action->use->table};
+    const struct kv_dynamo_value *partition =
+        kv_dynamo_attribute(action->given, order.table->schema.at[0].name);
+
+    kv_dynamo_txn_count(
+        txn, kv_dynamo_prefixed(work, kv_dynamo_key_prefix(work, order, partition, NULL)));
+}
+
+static bool write_all(struct kv_dynamo_write *write, bool is_blind)
+{
+    struct kv_dynamo_txn txn = {.task = write->task,
+                                .wants_previous = is_blind && write->wants_before};
+    size_t next_count;
+
+    for (size_t i = 0; i < write->count; i++) {
+        add_action(&txn, &write->actions[i], is_blind);
+    }
+    if (write->token_key.size > 0) {
+        add_token(&txn, write);
+    }
+    next_count = txn.n_operations;
+    for (size_t i = 0; i < write->count; i++) {
+        if (write->actions[i].wants_collection) {
+            add_collection_count(&txn, &write->actions[i]);
+        }
+    }
+    /* One item that stays as it is has had its moment at the read. */
+    if (txn.n_operations == 0 && write->count == 1) {
+        return kv_dynamo_ok(&write->task->work);
+    }
+    if (!kv_dynamo_txn_run(&txn)) {
+        return kv_dynamo_again(
+            write->task, KV_DYNAMO_THROTTLING, "Other writes keep changing the item: try again");
+    }
+    if (txn.wants_previous) {
+        take_row(&write->task->work, write->actions, txn.results->rows);
+    }
+    for (size_t i = 0; i < write->count; i++) {
+        if (write->actions[i].wants_collection) {
+            write->actions[i].collection_count = txn.results[next_count++].count;
+        }
+    }
+    return true;
+}
+
+/* Tells whether the write does not depend on what it replaces. */
+static bool can_be_blind(const struct kv_dynamo_write *write)
+{
+    bool is_blind = write->token_key.size == 0 && (write->count == 1 || !write->wants_before);
+
+    for (size_t i = 0; i < write->count && is_blind; i++) {
+        const struct kv_dynamo_action *action = &write->actions[i];
+
+        is_blind = !action->condition && action->verb != KV_DYNAMO_UPDATE &&
+                   action->use->table->n_indexes == 0;
+    }
+    return is_blind;
+}
+
+bool kv_dynamo_commit(struct kv_dynamo_write *write)
+{
+    bool is_blind;
+
+    if (!kv_dynamo_ok(&write->task->work)) {
+        return false;
+    }
+    write->wants_before = write->wants_before || write->task->capacity != KV_DYNAMO_NO_CAPACITY;
+    is_blind = can_be_blind(write);
+    if (write->count == 1) {
+        kv_dynamo_take_turn(write->task, write->actions->key, is_blind);
+    }
+    if (!is_blind && !read_items(write)) {
+        return false;
+    }
+    if (!write->is_repetition && !(decide_all(write) && write_all(write, is_blind))) {
+        return false;
+    }
+    count_items(write);
+    return true;
+}

@@ -1,0 +1,46 @@
+/* The one routine that writes items. It reads them, evaluates conditions and updates, and commits
+ * items and index entries in a Txn that compares what it has read. */
+#ifndef KV_DYNAMO_COMMIT_H
+#define KV_DYNAMO_COMMIT_H
+
+#include "server/api/dynamodb/documents/expression.h"
+#include "server/api/dynamodb/operations/keys.h"
+
+enum kv_dynamo_verb { KV_DYNAMO_PUT, KV_DYNAMO_DELETE, KV_DYNAMO_UPDATE, KV_DYNAMO_CHECK };
+
+struct kv_dynamo_action {
+    enum kv_dynamo_verb verb;
+    struct kv_dynamo_use *use;
+    const struct kv_dynamo_value *given; /* the Item or the Key */
+    struct kv_slice key;
+    const struct kv_dynamo_program *condition, *update;
+    bool shows_failed_item;
+    bool wants_collection;
+
+    /* Results. An item is NULL if it is absent. */
+    struct kv_dynamo_row row;
+    const struct kv_dynamo_value *before, *after;
+    enum kv_dynamo_error failure; /* of the condition; in a transaction, also of the update */
+    struct kv_slice message;
+    uint64_t collection_count; /* of the items in its partition */
+};
+
+struct kv_dynamo_write {
+    struct kv_dynamo_task *task;
+    struct kv_dynamo_action *actions;
+    size_t count;
+    bool is_transaction;
+    bool wants_before;
+    struct kv_slice token_key; /* empty: there is no token */
+    uint8_t request_hash[8];
+    bool is_repetition; /* result: the token was known */
+};
+
+/* Refuses an item that is too large, or has a wrong key for an index. */
+void kv_dynamo_check_item(struct kv_dynamo_work *work,
+                          const struct kv_dynamo_action *action,
+                          const struct kv_dynamo_value *item);
+/* Does all actions or none. False without an error: an action has a `failure`. */
+bool kv_dynamo_commit(struct kv_dynamo_write *write);
+
+#endif

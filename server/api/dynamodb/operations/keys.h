@@ -1,0 +1,103 @@
+/* How a table lies in the store (docs/internals/dynamodb.md). Results are in the arena, and are
+ * empty after an error. */
+#ifndef KV_DYNAMO_KEYS_H
+#define KV_DYNAMO_KEYS_H
+
+#include "server/api/dynamodb/operations/catalog.h"
+
+/* The items of a table, or the entries of one of its indexes. */
+struct kv_dynamo_order {
+    const struct kv_dynamo_table *table;
+    const struct kv_dynamo_index *index; /* NULL: the items */
+};
+
+static inline const struct kv_dynamo_schema *kv_dynamo_schema_of(struct kv_dynamo_order order)
+{
+    return order.index ? &order.index->schema : &order.table->schema;
+}
+
+/* --- any keys --- */
+struct kv_slice kv_dynamo_join(struct kv_dynamo_work *work, struct kv_slice a, struct kv_slice b);
+/* Returns the least key above this one. */
+struct kv_slice kv_dynamo_next_key(struct kv_dynamo_work *work, struct kv_slice key);
+/* The same among the keys that this API writes. The result has at most KV_KEY_BYTES_MAX. */
+struct kv_slice kv_dynamo_resume_key(struct kv_dynamo_work *work, struct kv_slice key);
+/* Returns the keys with this prefix, which has a byte below FF. */
+struct kv_dynamo_span kv_dynamo_prefixed(struct kv_dynamo_work *work, struct kv_slice prefix);
+
+/* --- the parts of a table --- */
+struct kv_slice kv_dynamo_definition_key(struct kv_dynamo_task *task, struct kv_slice name);
+static inline struct kv_slice kv_dynamo_table_prefix(const struct kv_dynamo_table *table)
+{
+    return (struct kv_slice){table->key.data, table->key.size - 1};
+}
+struct kv_slice kv_dynamo_cursor_key(struct kv_dynamo_work *work,
+                                     const struct kv_dynamo_table *table);
+struct kv_slice kv_dynamo_token_key(struct kv_dynamo_work *work,
+                                    const struct kv_dynamo_table *table,
+                                    struct kv_slice token);
+struct kv_dynamo_span kv_dynamo_span_of(struct kv_dynamo_work *work, struct kv_dynamo_order order);
+/* Returns one of `count` parts of that span, each with whole partitions. */
+struct kv_dynamo_span kv_dynamo_segment(struct kv_dynamo_work *work,
+                                        struct kv_dynamo_order order,
+                                        uint64_t segment,
+                                        uint64_t count);
+
+/* --- items and entries --- */
+/* Checks a value for the partition key (0) or the sort key (1). */
+bool kv_dynamo_check_key(struct kv_dynamo_work *work,
+                         struct kv_dynamo_order order,
+                         size_t role,
+                         const struct kv_dynamo_value *value);
+/* Returns the prefix of the keys whose sort key begins with `sort`, which may be NULL. Both values
+ * are checked ones. */
+struct kv_slice kv_dynamo_key_prefix(struct kv_dynamo_work *work,
+                                     struct kv_dynamo_order order,
+                                     const struct kv_dynamo_value *partition,
+                                     const struct kv_dynamo_value *sort);
+/* Returns the keys that have exactly these values. */
+struct kv_dynamo_span kv_dynamo_key_span(struct kv_dynamo_work *work,
+                                         struct kv_dynamo_order order,
+                                         const struct kv_dynamo_value *partition,
+                                         const struct kv_dynamo_value *sort);
+/* Checks the key attributes of an item, and returns its key. */
+struct kv_slice kv_dynamo_item_key(struct kv_dynamo_work *work,
+                                   const struct kv_dynamo_table *table,
+                                   const struct kv_dynamo_value *item);
+/* The same for Key and ExclusiveStartKey, which have just the key attributes of the table and of
+ * the index. Returns the key in this order. */
+struct kv_slice kv_dynamo_exact_key(struct kv_dynamo_work *work,
+                                    struct kv_dynamo_order order,
+                                    const struct kv_dynamo_value *attributes);
+/* Returns the key of an item's entry. It is empty if the item is NULL, or does not fit the index.
+ * is_new: an attribute that is present must fit. */
+struct kv_slice kv_dynamo_entry_key(struct kv_dynamo_work *work,
+                                    struct kv_dynamo_order order,
+                                    const struct kv_dynamo_value *item,
+                                    struct kv_slice item_key,
+                                    bool is_new);
+
+/* --- stored.c --- */
+/* Reads the value of a row with this key, and checks that they belong together. Returns NULL also
+ * for an absent row. Another protocol may have written anything: InternalServerError. */
+const struct kv_dynamo_value *kv_dynamo_stored(struct kv_dynamo_work *work,
+                                               const struct kv_dynamo_table *table,
+                                               const struct kv_dynamo_row *row);
+/* The same, but a bad item counts as absent. */
+const struct kv_dynamo_value *kv_dynamo_stored_if_valid(struct kv_dynamo_work *work,
+                                                        const struct kv_dynamo_table *table,
+                                                        const struct kv_dynamo_row *row);
+bool kv_dynamo_is_projected(struct kv_dynamo_order order, struct kv_slice name);
+/* Return the attributes of an item that the order shows, and those that are its keys. */
+const struct kv_dynamo_value *kv_dynamo_projected(struct kv_dynamo_work *work,
+                                                  struct kv_dynamo_order order,
+                                                  const struct kv_dynamo_value *item);
+const struct kv_dynamo_value *kv_dynamo_keys_of(struct kv_dynamo_work *work,
+                                                struct kv_dynamo_order order,
+                                                const struct kv_dynamo_value *item);
+/* Returns the Unix time at which an item expires, or 0. */
+uint64_t kv_dynamo_until_ms(struct kv_dynamo_task *task,
+                            const struct kv_dynamo_table *table,
+                            const struct kv_dynamo_value *item);
+
+#endif

@@ -1,0 +1,632 @@
+#include "server/api/dynamodb/operations/table.h"
+
+#include "common/fiber.h"
+
+#include <string.h>
+
+enum {
+    NAME_BYTES_MIN = 3,
+    ARN_BYTES_MAX = 1024,
+    ID_BYTES_MAX = 64,
+    INCLUDED_MAX = 20, /* attributes of one index */
+    ALL_INCLUDED_MAX = 100,
+    TAG_KEY_CHARACTERS_MAX = 128,
+    TAG_VALUE_CHARACTERS_MAX = 256,
+};
+
+#define ATTRIBUTE_NAME KV_DYNAMO_FROM_TO(1, KV_DYNAMO_NAME_BYTES_MAX)
+#define INDEX_NUMBER KV_DYNAMO_FROM_TO(0, KV_DYNAMO_INDEXES_MAX - 1)
+
+/* ---------------------------------------------------------------- names */
+
+bool kv_dynamo_is_name(struct kv_slice name)
+{
+    bool is_name = name.size >= NAME_BYTES_MIN && name.size <= KV_DYNAMO_NAME_BYTES_MAX;
+
+    for (size_t i = 0; is_name && i < name.size; i++) {
+        const uint8_t c = name.data[i];
+
+        is_name = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+                  c == '_' || c == '.' || c == '-';
+    }
+    return is_name;
+}
+
+static struct kv_slice
+check_name(struct kv_dynamo_work *work, const struct kv_dynamo_json *json, struct kv_slice name)
+{
+    if (json && !kv_dynamo_is_name(name)) {
+        kv_dynamo_refuse(
+            work,
+            "Invalid %.*s '%.*s': a name has 3 to 255 of the characters [a-zA-Z0-9_.-]",
+            KV_DYNAMO_SHOW(json->name),
+            KV_DYNAMO_SHOW(name));
+    }
+    return name;
+}
+
+struct kv_slice kv_dynamo_name(struct kv_dynamo_work *work, const struct kv_dynamo_json *json)
+{
+    return check_name(work, json, kv_dynamo_string(work, json, KV_DYNAMO_ANY));
+}
+
+/* arn:PARTITION:dynamodb:REGION:ACCOUNT:table/NAME */
+struct kv_slice kv_dynamo_table_name(struct kv_dynamo_work *work, const struct kv_dynamo_json *json)
+{
+    static const char *const beginnings[] = {"arn:", "", "dynamodb:", "", ""};
+    const struct kv_slice text = kv_dynamo_string(work, json, KV_DYNAMO_FROM_TO(1, ARN_BYTES_MAX));
+    const struct kv_slice kind = kv_slice_str("table/");
+    struct kv_slice rest = text;
+
+    for (size_t i = 0; i < sizeof beginnings / sizeof beginnings[0]; i++) {
+        const uint8_t *colon = rest.size > 0 ? memchr(rest.data, ':', rest.size) : NULL;
+
+        if (!colon || !kv_slice_has_prefix(rest, kv_slice_str(beginnings[i]))) {
+            return check_name(work, json, text);
+        }
+        rest = kv_slice_after(rest, (size_t)(colon - rest.data) + 1);
+    }
+    return check_name(
+        work, json, kv_slice_has_prefix(rest, kind) ? kv_slice_after(rest, kind.size) : text);
+}
+
+/* ---------------------------------------------------------------- key attributes */
+
+static const struct kv_dynamo_key_attribute *
+find_attribute(const struct kv_dynamo_key_attribute *attributes, size_t count, struct kv_slice name)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (kv_slice_equal(attributes[i].name, name)) {
+            return &attributes[i];
+        }
+    }
+    return NULL;
+}
+
+bool kv_dynamo_is_key(const struct kv_dynamo_schema *schema, struct kv_slice name)
+{
+    return find_attribute(schema->at, schema->count, name);
+}
+
+static void add_attributes(struct kv_dynamo_work *work,
+                           struct kv_dynamo_table *table,
+                           const struct kv_dynamo_json *json)
+{
+    static const char *const types[] = {"S", "N", "B", NULL};
+    const struct kv_dynamo_list list =
+        kv_dynamo_array(work, json, KV_DYNAMO_FROM_TO(0, KV_DYNAMO_ATTRIBUTES_MAX));
+    const struct kv_dynamo_key_attribute *first_new = table->attributes + table->n_attributes;
+
+    for (size_t i = 0; i < list.count; i++) {
+        const struct kv_dynamo_list object = kv_dynamo_object(work, &list.at[i]);
+        const struct kv_slice name =
+            kv_dynamo_string(work, kv_dynamo_need(work, object, "AttributeName"), ATTRIBUTE_NAME);
+        const enum kv_dynamo_type type =
+            kv_dynamo_word(work, kv_dynamo_need(work, object, "AttributeType"), types);
+        const struct kv_dynamo_key_attribute *known =
+            find_attribute(table->attributes, table->n_attributes, name);
+
+        if (known && (known >= first_new || known->type != type)) {
+            kv_dynamo_refuse(work,
+                             "AttributeDefinitions: %.*s is already defined, with type %s",
+                             KV_DYNAMO_SHOW(name),
+                             types[known->type]);
+        } else if (!known && table->n_attributes == KV_DYNAMO_ATTRIBUTES_MAX) {
+            kv_dynamo_refuse(work, "AttributeDefinitions has more attributes than keys can use");
+        } else if (!known) {
+            table->attributes[table->n_attributes++] = (struct kv_dynamo_key_attribute){name, type};
+        }
+    }
+}
+
+/* Returns the name of one that was dropped; it is empty if all are used. */
+static struct kv_slice drop_unused_attributes(struct kv_dynamo_table *table)
+{
+    struct kv_slice dropped = {0};
+    size_t n = 0;
+
+    for (size_t i = 0; i < table->n_attributes; i++) {
+        const struct kv_slice name = table->attributes[i].name;
+        bool is_used = kv_dynamo_is_key(&table->schema, name);
+
+        for (size_t j = 0; j < table->n_indexes && !is_used; j++) {
+            is_used = kv_dynamo_is_key(&table->indexes[j].schema, name);
+        }
+        if (is_used) {
+            table->attributes[n++] = table->attributes[i];
+        } else {
+            dropped = name;
+        }
+    }
+    table->n_attributes = n;
+    return dropped;
+}
+
+static struct kv_dynamo_schema read_schema(struct kv_dynamo_work *work,
+                                           const struct kv_dynamo_table *table,
+                                           struct kv_dynamo_list owner)
+{
+    const struct kv_dynamo_list list = kv_dynamo_array(
+        work, kv_dynamo_need(work, owner, "KeySchema"), KV_DYNAMO_FROM_TO(1, INT64_MAX));
+    struct kv_dynamo_schema schema = {0};
+
+    for (size_t i = 0; i < list.count && kv_dynamo_ok(work); i++) {
+        const struct kv_dynamo_list object = kv_dynamo_object(work, &list.at[i]);
+        const struct kv_slice name =
+            kv_dynamo_string(work, kv_dynamo_need(work, object, "AttributeName"), ATTRIBUTE_NAME);
+        const struct kv_dynamo_key_attribute *attribute =
+            find_attribute(table->attributes, table->n_attributes, name);
+
+        if (kv_dynamo_word(work, kv_dynamo_need(work, object, "KeyType"), kv_dynamo_roles) != i) {
+            kv_dynamo_refuse(work,
+                             "Invalid KeySchema at %.*s: one HASH key comes first, and one RANGE "
+                             "key may follow. Keys of several attributes are not supported",
+                             KV_DYNAMO_SHOW(name));
+        } else if (!attribute) {
+            kv_dynamo_refuse(work,
+                             "Invalid KeySchema: %.*s is not in AttributeDefinitions",
+                             KV_DYNAMO_SHOW(name));
+        } else if (kv_dynamo_is_key(&schema, name)) {
+            kv_dynamo_refuse(
+                work, "Invalid KeySchema: %.*s is both HASH and RANGE key", KV_DYNAMO_SHOW(name));
+        } else {
+            schema.at[schema.count++] = *attribute;
+        }
+    }
+    return schema;
+}
+
+/* ---------------------------------------------------------------- settings */
+
+static void read_throughput(struct kv_dynamo_work *work,
+                            struct kv_dynamo_list owner,
+                            struct kv_dynamo_throughput *throughput)
+{
+    for (size_t kind = 0; kind < KV_DYNAMO_THROUGHPUT_KINDS; kind++) {
+        const char *const *names = kv_dynamo_throughput_names[kind];
+        const struct kv_dynamo_list object =
+            kv_dynamo_object(work, kv_dynamo_find(owner, names[0]));
+
+        for (size_t i = 0; object.is_present && i < 2; i++) {
+            const struct kv_dynamo_json *units = kind == KV_DYNAMO_PROVISIONED
+                                                     ? kv_dynamo_need(work, object, names[1 + i])
+                                                     : kv_dynamo_find(object, names[1 + i]);
+
+            if (units) {
+                throughput->units[kind][i] = kv_dynamo_integer(
+                    work,
+                    units,
+                    KV_DYNAMO_FROM_TO(kind == KV_DYNAMO_ON_DEMAND ? -1 : 1, INT64_MAX));
+            }
+        }
+    }
+}
+
+static void check_billing_of(struct kv_dynamo_work *work,
+                             const struct kv_dynamo_table *table,
+                             struct kv_slice name,
+                             const struct kv_dynamo_throughput *throughput)
+{
+    if (table->is_on_demand != (throughput->units[KV_DYNAMO_PROVISIONED][0] == 0)) {
+        kv_dynamo_refuse(work,
+                         "%.*s %s ProvisionedThroughput when BillingMode is %s",
+                         KV_DYNAMO_SHOW(name),
+                         table->is_on_demand ? "cannot have" : "needs",
+                         kv_dynamo_billing_modes[table->is_on_demand]);
+    }
+}
+
+static void check_billing(struct kv_dynamo_work *work, const struct kv_dynamo_table *table)
+{
+    check_billing_of(work, table, table->name, &table->throughput);
+    for (size_t i = 0; i < table->n_indexes; i++) {
+        const struct kv_dynamo_index *index = &table->indexes[i];
+
+        if (!index->is_local && kv_dynamo_job_of(table, index) != KV_DYNAMO_DROP_INDEX) {
+            check_billing_of(work, table, index->name, &index->throughput);
+        }
+    }
+}
+
+static void refuse_missing_features(struct kv_dynamo_work *work, struct kv_dynamo_list request)
+{
+    static const char *const missing[][2] = {
+        {"ReplicaUpdates", "global tables"},
+        {"GlobalTableWitnessUpdates", "global tables"},
+        {"GlobalTableSourceArn", "global tables"},
+        {"MultiRegionConsistency", "global tables"},
+        {"ResourcePolicy", "resource policies; grant rights to its users"},
+    };
+    const struct kv_dynamo_list stream =
+        kv_dynamo_object(work, kv_dynamo_find(request, "StreamSpecification"));
+
+    if (kv_dynamo_flag(work, kv_dynamo_find(stream, "StreamEnabled"))) {
+        kv_dynamo_refuse(
+            work, "StreamSpecification: kvd does not support Streams; watch the table's prefix");
+    }
+    for (size_t i = 0; i < sizeof missing / sizeof missing[0]; i++) {
+        if (kv_dynamo_find(request, missing[i][0])) {
+            kv_dynamo_refuse(work, "%s: kvd does not support %s", missing[i][0], missing[i][1]);
+        }
+    }
+}
+
+static void unprovision(struct kv_dynamo_throughput *throughput)
+{
+    throughput->units[KV_DYNAMO_PROVISIONED][0] = throughput->units[KV_DYNAMO_PROVISIONED][1] = 0;
+}
+
+static void read_settings(struct kv_dynamo_work *work,
+                          struct kv_dynamo_table *table,
+                          struct kv_dynamo_list request)
+{
+    const struct kv_dynamo_json *billing = kv_dynamo_find(request, "BillingMode");
+    const struct kv_dynamo_json *table_class = kv_dynamo_find(request, "TableClass");
+    const struct kv_dynamo_json *protection = kv_dynamo_find(request, "DeletionProtectionEnabled");
+
+    refuse_missing_features(work, request);
+    if (billing) {
+        table->is_on_demand = kv_dynamo_word(work, billing, kv_dynamo_billing_modes);
+    }
+    if (table_class) {
+        table->is_infrequent = kv_dynamo_word(work, table_class, kv_dynamo_classes);
+    }
+    if (protection) {
+        table->is_protected = kv_dynamo_flag(work, protection);
+    }
+    if (table->is_on_demand) {
+        unprovision(&table->throughput);
+        for (size_t i = 0; i < table->n_indexes; i++) {
+            unprovision(&table->indexes[i].throughput);
+        }
+    }
+    read_throughput(work, request, &table->throughput);
+}
+
+/* ---------------------------------------------------------------- indexes */
+
+const struct kv_dynamo_index *kv_dynamo_find_index(const struct kv_dynamo_table *table,
+                                                   struct kv_slice name)
+{
+    for (size_t i = 0; i < table->n_indexes; i++) {
+        if (kv_slice_equal(table->indexes[i].name, name)) {
+            return &table->indexes[i];
+        }
+    }
+    return NULL;
+}
+
+enum kv_dynamo_job kv_dynamo_job_of(const struct kv_dynamo_table *table,
+                                    const struct kv_dynamo_index *index)
+{
+    const bool has_index = table->job == KV_DYNAMO_FILL_INDEX || table->job == KV_DYNAMO_DROP_INDEX;
+
+    return has_index && table->job_index == index->number ? table->job : KV_DYNAMO_NO_JOB;
+}
+
+void kv_dynamo_end_job(struct kv_dynamo_table *table)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < table->n_indexes; i++) {
+        if (kv_dynamo_job_of(table, &table->indexes[i]) != KV_DYNAMO_DROP_INDEX) {
+            table->indexes[n++] = table->indexes[i];
+        }
+    }
+    table->n_indexes = n;
+    drop_unused_attributes(table);
+    if (table->job == KV_DYNAMO_STOP_TTL) {
+        table->ttl_attribute.size = 0;
+    }
+    table->job = KV_DYNAMO_NO_JOB;
+}
+
+static void read_projection(struct kv_dynamo_work *work,
+                            struct kv_dynamo_list owner,
+                            struct kv_dynamo_index *index)
+{
+    const struct kv_dynamo_list object =
+        kv_dynamo_object(work, kv_dynamo_need(work, owner, "Projection"));
+
+    index->projection =
+        kv_dynamo_word(work, kv_dynamo_need(work, object, "ProjectionType"), kv_dynamo_projections);
+    index->included = kv_dynamo_array(
+        work, kv_dynamo_find(object, "NonKeyAttributes"), KV_DYNAMO_FROM_TO(1, INCLUDED_MAX));
+    for (size_t i = 0; i < index->included.count; i++) {
+        kv_dynamo_string(work, &index->included.at[i], ATTRIBUTE_NAME);
+    }
+    if (index->included.is_present != (index->projection == KV_DYNAMO_INCLUDE)) {
+        kv_dynamo_refuse(work,
+                         "Index %.*s: NonKeyAttributes and ProjectionType INCLUDE need each other",
+                         KV_DYNAMO_SHOW(index->name));
+    }
+}
+
+/* Returns the new index, which has the lowest free number. */
+static struct kv_dynamo_index *add_index(struct kv_dynamo_work *work,
+                                         struct kv_dynamo_table *table,
+                                         struct kv_dynamo_list object,
+                                         bool is_local)
+{
+    struct kv_dynamo_index index = {
+        .name = kv_dynamo_name(work, kv_dynamo_need(work, object, "IndexName")),
+        .is_local = is_local};
+    size_t n_included = 0, n_global = 0;
+    uint32_t numbers = 0;
+
+    index.schema = read_schema(work, table, object);
+    read_projection(work, object, &index);
+    read_throughput(work, object, &index.throughput);
+    for (size_t i = 0; i < table->n_indexes; i++) {
+        n_included += table->indexes[i].included.count;
+        n_global += !table->indexes[i].is_local;
+        numbers |= UINT32_C(1) << table->indexes[i].number;
+    }
+    if (kv_dynamo_find_index(table, index.name)) {
+        kv_dynamo_refuse(
+            work, "Duplicate index name: %.*s already exists", KV_DYNAMO_SHOW(index.name));
+    } else if (!is_local && n_global == KV_DYNAMO_GLOBAL_INDEXES_MAX) {
+        kv_dynamo_fail(work,
+                       KV_DYNAMO_LIMIT,
+                       "Index %.*s: a table has at most %d global secondary indexes",
+                       KV_DYNAMO_SHOW(index.name),
+                       KV_DYNAMO_GLOBAL_INDEXES_MAX);
+    } else if (n_included + index.included.count > ALL_INCLUDED_MAX) {
+        kv_dynamo_refuse(
+            work, "The indexes have more than %d NonKeyAttributes together", ALL_INCLUDED_MAX);
+    } else if (is_local && (table->schema.count < 2 || index.schema.count < 2 ||
+                            !kv_slice_equal(index.schema.at[0].name, table->schema.at[0].name))) {
+        kv_dynamo_refuse(work,
+                         "Invalid KeySchema of %.*s: a LocalSecondaryIndex has the HASH key of its "
+                         "table, and both have a RANGE key",
+                         KV_DYNAMO_SHOW(index.name));
+    }
+    if (!kv_dynamo_ok(work)) {
+        return NULL;
+    }
+    index.number = (uint8_t)__builtin_ctz(~numbers);
+    table->indexes[table->n_indexes] = index;
+    return &table->indexes[table->n_indexes++];
+}
+
+static void add_indexes(struct kv_dynamo_work *work,
+                        struct kv_dynamo_table *table,
+                        struct kv_dynamo_list request,
+                        bool is_stored)
+{
+    static const int64_t most[] = {KV_DYNAMO_GLOBAL_INDEXES_MAX, KV_DYNAMO_LOCAL_INDEXES_MAX};
+
+    for (size_t is_local = 0; is_local < 2; is_local++) {
+        const struct kv_dynamo_list list =
+            kv_dynamo_array(work,
+                            kv_dynamo_find(request, kv_dynamo_index_lists[is_local]),
+                            KV_DYNAMO_FROM_TO(1, most[is_local]));
+
+        for (size_t i = 0; i < list.count; i++) {
+            const struct kv_dynamo_list object = kv_dynamo_object(work, &list.at[i]);
+            struct kv_dynamo_index *index = add_index(work, table, object, is_local);
+
+            if (index && is_stored) {
+                index->number = (uint8_t)kv_dynamo_integer(
+                    work, kv_dynamo_need(work, object, "Number"), INDEX_NUMBER);
+            }
+        }
+    }
+}
+
+static struct kv_dynamo_index *need_global_index(struct kv_dynamo_work *work,
+                                                 struct kv_dynamo_table *table,
+                                                 struct kv_dynamo_list object)
+{
+    const struct kv_slice name = kv_dynamo_name(work, kv_dynamo_need(work, object, "IndexName"));
+    const struct kv_dynamo_index *index = kv_dynamo_find_index(table, name);
+
+    if (!index || index->is_local) {
+        kv_dynamo_fail(work,
+                       KV_DYNAMO_NOT_FOUND,
+                       "Requested resource not found: the table has no global secondary index %.*s",
+                       KV_DYNAMO_SHOW(name));
+        return NULL;
+    }
+    return &table->indexes[index - table->indexes];
+}
+
+/* Returns whether it has set a job. */
+static bool update_index(struct kv_dynamo_work *work,
+                         struct kv_dynamo_table *table,
+                         struct kv_dynamo_list action)
+{
+    const struct kv_dynamo_list create = kv_dynamo_object(work, kv_dynamo_find(action, "Create"));
+    const struct kv_dynamo_list update = kv_dynamo_object(work, kv_dynamo_find(action, "Update"));
+    const struct kv_dynamo_list drop = kv_dynamo_object(work, kv_dynamo_find(action, "Delete"));
+    struct kv_dynamo_index *index;
+
+    if (create.is_present + update.is_present + drop.is_present != 1) {
+        return kv_dynamo_refuse(
+            work,
+            "Each of GlobalSecondaryIndexUpdates has exactly one of Create, Update and Delete");
+    }
+    index = create.is_present ? add_index(work, table, create, false)
+                              : need_global_index(work, table, drop.is_present ? drop : update);
+    if (index && update.is_present) {
+        read_throughput(work, update, &index->throughput);
+    } else if (index) {
+        table->job = create.is_present ? KV_DYNAMO_FILL_INDEX : KV_DYNAMO_DROP_INDEX;
+        table->job_index = index->number;
+    }
+    return !update.is_present;
+}
+
+/* ---------------------------------------------------------------- tags */
+
+static struct kv_slice
+read_tag_text(struct kv_dynamo_work *work, const struct kv_dynamo_json *json, bool is_key)
+{
+    const int64_t most = is_key ? TAG_KEY_CHARACTERS_MAX : TAG_VALUE_CHARACTERS_MAX;
+    const struct kv_slice text = kv_dynamo_string(work, json, KV_DYNAMO_FROM_TO(is_key, 4 * most));
+    int64_t n_characters = 0;
+
+    for (size_t i = 0; i < text.size; i++) {
+        n_characters += (text.data[i] & 0xc0) != 0x80;
+    }
+    if (n_characters > most) {
+        kv_dynamo_refuse(work,
+                         "The %s of a tag has at most %d characters: %.*s",
+                         is_key ? "Key" : "Value",
+                         (int)most,
+                         KV_DYNAMO_SHOW(text));
+    }
+    return text;
+}
+
+/* Returns n_tags for a new key. */
+static size_t place_of_tag(const struct kv_dynamo_table *table, struct kv_slice key)
+{
+    size_t i = 0;
+
+    while (i < table->n_tags && !kv_slice_equal(table->tags[i].key, key)) {
+        i++;
+    }
+    return i;
+}
+
+void kv_dynamo_add_tags(struct kv_dynamo_work *work,
+                        struct kv_dynamo_table *table,
+                        const struct kv_dynamo_json *tags)
+{
+    const struct kv_dynamo_list list =
+        kv_dynamo_array(work, tags, KV_DYNAMO_FROM_TO(0, KV_DYNAMO_TAGS_MAX));
+
+    for (size_t i = 0; i < list.count; i++) {
+        const struct kv_dynamo_list object = kv_dynamo_object(work, &list.at[i]);
+        const struct kv_slice key = read_tag_text(work, kv_dynamo_need(work, object, "Key"), true);
+        const size_t place = place_of_tag(table, key);
+
+        if (place == KV_DYNAMO_TAGS_MAX) {
+            kv_dynamo_refuse(work, "A table has at most %d Tags", KV_DYNAMO_TAGS_MAX);
+            return;
+        }
+        table->tags[place] = (struct kv_dynamo_tag){
+            key, read_tag_text(work, kv_dynamo_need(work, object, "Value"), false)};
+        table->n_tags += place == table->n_tags;
+    }
+}
+
+void kv_dynamo_remove_tags(struct kv_dynamo_work *work,
+                           struct kv_dynamo_table *table,
+                           const struct kv_dynamo_json *keys)
+{
+    const struct kv_dynamo_list list = kv_dynamo_array(work, keys, KV_DYNAMO_ANY);
+
+    for (size_t i = 0; i < list.count && kv_dynamo_ok(work); i++) {
+        const size_t place = place_of_tag(table, read_tag_text(work, &list.at[i], true));
+
+        if (place < table->n_tags) {
+            table->n_tags--;
+            memmove(table->tags + place,
+                    table->tags + place + 1,
+                    (table->n_tags - place) * sizeof *table->tags);
+        }
+        kv_fiber_step();
+    }
+}
+
+/* ---------------------------------------------------------------- whole definitions */
+
+static struct kv_dynamo_table *
+read_table(struct kv_dynamo_work *work, struct kv_dynamo_list request, bool is_stored)
+{
+    struct kv_dynamo_table *table = kv_dynamo_alloc(work, 1, sizeof *table);
+
+    if (table) {
+        memset(table, 0, sizeof *table);
+        table->name = kv_dynamo_table_name(work, kv_dynamo_need(work, request, "TableName"));
+        read_settings(work, table, request);
+        add_attributes(work, table, kv_dynamo_need(work, request, "AttributeDefinitions"));
+        table->schema = read_schema(work, table, request);
+        add_indexes(work, table, request, is_stored);
+        kv_dynamo_add_tags(work, table, kv_dynamo_find(request, "Tags"));
+    }
+    return table;
+}
+
+struct kv_dynamo_table *kv_dynamo_table_new(struct kv_dynamo_work *work,
+                                            struct kv_dynamo_list request)
+{
+    struct kv_dynamo_table *table = read_table(work, request, false);
+
+    if (table) {
+        const struct kv_slice unused = drop_unused_attributes(table);
+
+        if (unused.size > 0) {
+            kv_dynamo_refuse(work,
+                             "AttributeDefinitions has %.*s, which is in no KeySchema: define only "
+                             "key attributes",
+                             KV_DYNAMO_SHOW(unused));
+        }
+        check_billing(work, table);
+    }
+    return kv_dynamo_ok(work) ? table : NULL;
+}
+
+struct kv_dynamo_table *kv_dynamo_table_read(struct kv_dynamo_work *work, struct kv_slice text)
+{
+    const struct kv_dynamo_list object = kv_dynamo_json_parse(work, text);
+    struct kv_dynamo_table *table;
+
+    kv_dynamo_integer(
+        work, kv_dynamo_need(work, object, "Format"), KV_DYNAMO_FROM_TO(1, KV_DYNAMO_FORMAT));
+    table = read_table(work, object, true);
+    if (table) {
+        table->id = kv_dynamo_string(
+            work, kv_dynamo_need(work, object, "TableId"), KV_DYNAMO_FROM_TO(1, ID_BYTES_MAX));
+        table->created_ms =
+            kv_dynamo_integer(work, kv_dynamo_find(object, "CreatedMs"), KV_DYNAMO_ANY);
+        table->ttl_attribute =
+            kv_dynamo_string(work, kv_dynamo_find(object, "TimeToLive"), ATTRIBUTE_NAME);
+        table->job = kv_dynamo_word(work, kv_dynamo_find(object, "Job"), kv_dynamo_jobs);
+        table->job_index =
+            (uint8_t)kv_dynamo_integer(work, kv_dynamo_find(object, "JobIndex"), INDEX_NUMBER);
+    }
+    return kv_dynamo_ok(work) ? table : NULL;
+}
+
+bool kv_dynamo_table_update(struct kv_dynamo_work *work,
+                            struct kv_dynamo_table *table,
+                            struct kv_dynamo_list request)
+{
+    static const char *const settings[] = {"BillingMode",
+                                           "ProvisionedThroughput",
+                                           "OnDemandThroughput",
+                                           "WarmThroughput",
+                                           "TableClass",
+                                           "DeletionProtectionEnabled",
+                                           "StreamSpecification",
+                                           "SSESpecification"};
+    const struct kv_dynamo_list actions =
+        kv_dynamo_array(work,
+                        kv_dynamo_find(request, "GlobalSecondaryIndexUpdates"),
+                        KV_DYNAMO_FROM_TO(0, KV_DYNAMO_INDEXES_MAX));
+    size_t n_changes = actions.count, n_jobs = 0;
+
+    read_settings(work, table, request);
+    add_attributes(work, table, kv_dynamo_find(request, "AttributeDefinitions"));
+    for (size_t i = 0; i < actions.count; i++) {
+        n_jobs += update_index(work, table, kv_dynamo_object(work, &actions.at[i]));
+    }
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+        n_changes += kv_dynamo_find(request, settings[i]) != NULL;
+    }
+    if (n_changes == 0) {
+        kv_dynamo_refuse(work,
+                         "UpdateTable needs a change, such as ProvisionedThroughput, BillingMode "
+                         "or GlobalSecondaryIndexUpdates");
+    } else if (n_jobs > 1) {
+        kv_dynamo_fail(work,
+                       KV_DYNAMO_LIMIT,
+                       "GlobalSecondaryIndexUpdates can create or delete only one index at a time");
+    }
+    drop_unused_attributes(table);
+    check_billing(work, table);
+    return n_jobs > 0;
+}

@@ -1,0 +1,130 @@
+/* The definition of a table. It is stored as the JSON of a CreateTable request with a few more
+ * members, so one reader checks both. Pure; errors as in work.h. */
+#ifndef KV_DYNAMO_TABLE_H
+#define KV_DYNAMO_TABLE_H
+
+#include "server/api/dynamodb/documents/item.h"
+
+enum {
+    KV_DYNAMO_FORMAT = 1, /* of the definition, and of all keys of its table */
+    KV_DYNAMO_INDEXES_MAX = KV_DYNAMO_GLOBAL_INDEXES_MAX + KV_DYNAMO_LOCAL_INDEXES_MAX,
+    KV_DYNAMO_ATTRIBUTES_MAX = 2 * (1 + KV_DYNAMO_INDEXES_MAX),
+};
+
+struct kv_dynamo_key_attribute {
+    struct kv_slice name;
+    enum kv_dynamo_type type;
+};
+
+/* The partition key, and perhaps a sort key. */
+struct kv_dynamo_schema {
+    struct kv_dynamo_key_attribute at[2];
+    size_t count;
+};
+
+/* Is shown, and never enforced. */
+enum { KV_DYNAMO_PROVISIONED, KV_DYNAMO_ON_DEMAND, KV_DYNAMO_WARM, KV_DYNAMO_THROUGHPUT_KINDS };
+struct kv_dynamo_throughput {
+    int64_t units[KV_DYNAMO_THROUGHPUT_KINDS][2]; /* of reads and writes; 0: not set */
+};
+
+enum kv_dynamo_projection { KV_DYNAMO_ALL, KV_DYNAMO_KEYS_ONLY, KV_DYNAMO_INCLUDE };
+
+struct kv_dynamo_index {
+    struct kv_slice name;
+    uint8_t number; /* in the keys of its entries; below KV_DYNAMO_INDEXES_MAX */
+    bool is_local;
+    struct kv_dynamo_schema schema;
+    enum kv_dynamo_projection projection;
+    struct kv_dynamo_list included; /* strings */
+    struct kv_dynamo_throughput throughput;
+};
+
+enum kv_dynamo_job {
+    KV_DYNAMO_NO_JOB,
+    KV_DYNAMO_FILL_INDEX,
+    KV_DYNAMO_DROP_INDEX,
+    KV_DYNAMO_START_TTL,
+    KV_DYNAMO_STOP_TTL,
+    KV_DYNAMO_DROP_TABLE
+};
+
+struct kv_dynamo_tag {
+    struct kv_slice key, value;
+};
+
+struct kv_dynamo_table {
+    struct kv_slice key; /* of the definition; without its last byte, the prefix of all keys */
+    int64_t revision;
+    struct kv_slice name, id;
+    int64_t created_ms;
+    struct kv_dynamo_schema schema;
+    struct kv_slice ttl_attribute; /* empty: none */
+    enum kv_dynamo_job job;
+    uint8_t job_index; /* a number */
+    bool is_protected, is_on_demand, is_infrequent;
+    struct kv_dynamo_throughput throughput;
+    size_t n_indexes, n_attributes, n_tags;
+    struct kv_dynamo_index indexes[KV_DYNAMO_INDEXES_MAX];
+    struct kv_dynamo_key_attribute attributes[KV_DYNAMO_ATTRIBUTES_MAX];
+    struct kv_dynamo_tag tags[KV_DYNAMO_TAGS_MAX];
+};
+
+/* --- table.c --- */
+bool kv_dynamo_is_name(struct kv_slice name);
+/* Reads the name of a table or an index. */
+struct kv_slice kv_dynamo_name(struct kv_dynamo_work *work, const struct kv_dynamo_json *json);
+/* The same for a table, which may be given as an ARN. */
+struct kv_slice kv_dynamo_table_name(struct kv_dynamo_work *work,
+                                     const struct kv_dynamo_json *json);
+/* NULL: there is none. */
+const struct kv_dynamo_index *kv_dynamo_find_index(const struct kv_dynamo_table *table,
+                                                   struct kv_slice name);
+bool kv_dynamo_is_key(const struct kv_dynamo_schema *schema, struct kv_slice name);
+/* Returns the job of the table if it is about this index. */
+enum kv_dynamo_job kv_dynamo_job_of(const struct kv_dynamo_table *table,
+                                    const struct kv_dynamo_index *index);
+/* Makes the definition what it is after its job. */
+void kv_dynamo_end_job(struct kv_dynamo_table *table);
+
+/* Read a CreateTable request, or a stored definition. Neither sets key and revision. */
+struct kv_dynamo_table *kv_dynamo_table_new(struct kv_dynamo_work *work,
+                                            struct kv_dynamo_list request);
+struct kv_dynamo_table *kv_dynamo_table_read(struct kv_dynamo_work *work, struct kv_slice text);
+/* Applies an UpdateTable request. Returns whether that has set a job. */
+bool kv_dynamo_table_update(struct kv_dynamo_work *work,
+                            struct kv_dynamo_table *table,
+                            struct kv_dynamo_list request);
+void kv_dynamo_add_tags(struct kv_dynamo_work *work,
+                        struct kv_dynamo_table *table,
+                        const struct kv_dynamo_json *tags);
+void kv_dynamo_remove_tags(struct kv_dynamo_work *work,
+                           struct kv_dynamo_table *table,
+                           const struct kv_dynamo_json *keys);
+
+/* --- table_write.c --- */
+/* The words of JSON, by value; then NULL. */
+extern const char *const kv_dynamo_roles[], *const kv_dynamo_projections[], *const kv_dynamo_jobs[];
+extern const char *const kv_dynamo_billing_modes[], *const kv_dynamo_classes[];
+extern const char *const kv_dynamo_index_lists[]; /* by is_local */
+/* The name of the object, and of its two members. */
+extern const char *const kv_dynamo_throughput_names[KV_DYNAMO_THROUGHPUT_KINDS][3];
+
+struct kv_dynamo_size {
+    uint64_t count, bytes;
+};
+
+/* What a description has beyond the definition. */
+struct kv_dynamo_facts {
+    const char *region;
+    struct kv_dynamo_size table, indexes[KV_DYNAMO_INDEXES_MAX]; /* by number */
+};
+
+void kv_dynamo_table_write(struct kv_json_writer *out, const struct kv_dynamo_table *table);
+void kv_dynamo_table_describe(struct kv_json_writer *out,
+                              const char *name,
+                              const struct kv_dynamo_table *table,
+                              const struct kv_dynamo_facts *facts);
+void kv_dynamo_tags_write(struct kv_json_writer *out, const struct kv_dynamo_table *table);
+
+#endif

@@ -1,0 +1,415 @@
+/* The requests and responses of the five operations that write items. */
+#include "common/fiber.h"
+#include "server/api/dynamodb/operations/commit.h"
+
+#include <string.h>
+#include <xxhash.h>
+
+enum { TOKEN_BYTES_MAX = 36, GIGABYTE_BITS = 30 };
+
+enum returned { NONE, ALL_OLD, UPDATED_OLD, ALL_NEW, UPDATED_NEW };
+
+static const char *const old_or_none[] = {"NONE", "ALL_OLD", NULL};
+
+/* ---------------------------------------------------------------- actions */
+
+static struct kv_dynamo_write begin_write(struct kv_dynamo_task *task, size_t capacity)
+{
+    kv_dynamo_capacity_begin(task);
+    return (struct kv_dynamo_write){
+        .task = task,
+        .actions = kv_dynamo_alloc(&task->work, capacity, sizeof(struct kv_dynamo_action))};
+}
+
+static bool wants_collection(struct kv_dynamo_task *task, const struct kv_dynamo_table *table)
+{
+    static const char *const words[] = {"NONE", "SIZE", NULL};
+    const bool is_asked = kv_dynamo_word(
+        &task->work, kv_dynamo_find(task->request, "ReturnItemCollectionMetrics"), words);
+
+    for (size_t i = 0; is_asked && i < table->n_indexes; i++) {
+        if (table->indexes[i].is_local) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Completes an action that has its table by the Item or Key of `object`, and adds it. */
+static void add_action(struct kv_dynamo_write *write,
+                       struct kv_dynamo_action *action,
+                       struct kv_dynamo_list object)
+{
+    struct kv_dynamo_work *work = &write->task->work;
+    const struct kv_dynamo_table *table = action->use->table;
+    const struct kv_slice *name;
+
+    action->wants_collection =
+        wants_collection(write->task, table) && action->verb != KV_DYNAMO_CHECK;
+    if (action->verb == KV_DYNAMO_PUT) {
+        action->given = kv_dynamo_item(work, kv_dynamo_need(work, object, "Item"));
+        action->key = kv_dynamo_item_key(work, table, action->given);
+        kv_dynamo_check_item(work, action, action->given);
+    } else {
+        action->given = kv_dynamo_item(work, kv_dynamo_need(work, object, "Key"));
+        action->key =
+            kv_dynamo_exact_key(work, (struct kv_dynamo_order){.table = table}, action->given);
+    }
+    for (size_t i = 0; (name = kv_dynamo_path_root(action->update, i)); i++) {
+        if (kv_dynamo_is_key(&table->schema, *name)) {
+            kv_dynamo_refuse(work,
+                             "Cannot update attribute %.*s. This attribute is part of the key",
+                             KV_DYNAMO_SHOW(*name));
+        }
+    }
+    for (size_t i = 0; i < write->count; i++) {
+        if (kv_slice_equal(write->actions[i].key, action->key)) {
+            kv_dynamo_refuse(
+                work,
+                "%s: actions %zu and %zu have the same key in %.*s",
+                write->is_transaction
+                    ? "Transaction request cannot include multiple operations on one item"
+                    : "Provided list of item keys contains duplicates",
+                i + 1,
+                write->count + 1,
+                KV_DYNAMO_SHOW(table->name));
+        }
+    }
+    write->actions[write->count++] = *action;
+}
+
+/* Reads an action that names its table, and may have expressions. */
+static void
+read_action(struct kv_dynamo_write *write, enum kv_dynamo_verb verb, struct kv_dynamo_list object)
+{
+    struct kv_dynamo_work *work = &write->task->work;
+    struct kv_dynamo_expressions expressions = {0};
+    struct kv_dynamo_action action = {.verb = verb};
+
+    kv_dynamo_compile(work,
+                      object,
+                      KV_DYNAMO_TAKES_CONDITION |
+                          (verb == KV_DYNAMO_UPDATE ? KV_DYNAMO_TAKES_UPDATE : 0),
+                      &expressions);
+    action.condition = expressions.condition;
+    action.update = expressions.update;
+    action.shows_failed_item = kv_dynamo_word(
+        work, kv_dynamo_find(object, "ReturnValuesOnConditionCheckFailure"), old_or_none);
+    action.use = kv_dynamo_use_table(write->task, object);
+    if (action.use) {
+        add_action(write, &action, object);
+    }
+}
+
+/* Opens the one member of an element whose name is among `names`, which are by verb. */
+static struct kv_dynamo_list read_choice(struct kv_dynamo_work *work,
+                                         const struct kv_dynamo_json *element,
+                                         const char *const *names,
+                                         const char *rule,
+                                         enum kv_dynamo_verb *ret_verb)
+{
+    const struct kv_dynamo_list object = kv_dynamo_object(work, element);
+    size_t n = 0;
+
+    *ret_verb = KV_DYNAMO_PUT;
+    for (unsigned verb = 0; names[verb]; verb++) {
+        if (kv_dynamo_find(object, names[verb])) {
+            *ret_verb = verb;
+            n++;
+        }
+    }
+    if (n != 1) {
+        kv_dynamo_refuse(work, "%s", rule);
+    }
+    return kv_dynamo_object(work, kv_dynamo_find(object, names[*ret_verb]));
+}
+
+static void write_failed_item(struct kv_dynamo_task *task, const struct kv_dynamo_action *action)
+{
+    if (action->failure == KV_DYNAMO_CONDITION && action->shows_failed_item && action->before) {
+        kv_dynamo_put_item(task, "Item", action->before);
+    }
+}
+
+/* ---------------------------------------------------------------- ItemCollectionMetrics */
+
+static const struct kv_dynamo_value *partition_of(const struct kv_dynamo_action *action)
+{
+    return kv_dynamo_attribute(action->given, action->use->table->schema.at[0].name);
+}
+
+/* Takes all items of the partition to be as large as this one. */
+static void write_collection(struct kv_dynamo_task *task,
+                             const char *name,
+                             const struct kv_dynamo_action *action)
+{
+    const uint64_t bytes = action->collection_count *
+                           kv_dynamo_item_bytes(action->after ? action->after : action->before);
+
+    kv_json_begin_object(&task->out, name);
+    kv_dynamo_put_item(task,
+                       "ItemCollectionKey",
+                       &(struct kv_dynamo_value){
+                           .type = KV_DYNAMO_M, .elements = partition_of(action), .count = 1});
+    kv_json_begin_array(&task->out, "SizeEstimateRangeGB");
+    kv_json_put_uint(&task->out, NULL, bytes >> GIGABYTE_BITS);
+    kv_json_put_uint(&task->out, NULL, (bytes >> GIGABYTE_BITS) + 1);
+    kv_json_end_array(&task->out);
+    kv_json_end_object(&task->out);
+}
+
+static bool is_new_collection(const struct kv_dynamo_write *write,
+                              const struct kv_dynamo_action *action)
+{
+    bool is_new = action->wants_collection && !write->is_repetition;
+
+    for (const struct kv_dynamo_action *other = write->actions; other < action && is_new; other++) {
+        is_new = !other->wants_collection || other->use != action->use ||
+                 !kv_slice_equal(partition_of(other)->bytes, partition_of(action)->bytes);
+    }
+    return is_new;
+}
+
+static void write_collections(const struct kv_dynamo_write *write)
+{
+    struct kv_json_writer *out = &write->task->out;
+    size_t n_all = 0;
+
+    KV_DLIST_FOR_EACH (use, &write->task->uses, struct kv_dynamo_use, link) {
+        size_t n = 0;
+
+        for (size_t i = 0; i < write->count; i++) {
+            if (write->actions[i].use != use || !is_new_collection(write, &write->actions[i])) {
+                continue;
+            }
+            if (n_all++ == 0) {
+                kv_json_begin_object(out, "ItemCollectionMetrics");
+            }
+            if (n++ == 0) {
+                kv_json_put_name(out, use->table->name);
+                kv_json_begin_array(out, NULL);
+            }
+            write_collection(write->task, NULL, &write->actions[i]);
+        }
+        if (n > 0) {
+            kv_json_end_array(out);
+        }
+    }
+    if (n_all > 0) {
+        kv_json_end_object(out);
+    }
+}
+
+/* ---------------------------------------------------------------- one item */
+
+static void write_attributes(struct kv_dynamo_task *task,
+                             const struct kv_dynamo_action *action,
+                             enum returned returned)
+{
+    const struct kv_dynamo_value *item = returned >= ALL_NEW ? action->after : action->before;
+
+    if (item && (returned == UPDATED_OLD || returned == UPDATED_NEW)) {
+        task->work.looked_bytes = 0;
+        item = kv_dynamo_updated(&task->work, action->update, item, returned == UPDATED_NEW);
+    }
+    if (returned != NONE && item && item->count > 0) {
+        kv_dynamo_put_item(task, "Attributes", item);
+    }
+}
+
+static void write_one(struct kv_dynamo_task *task, enum kv_dynamo_verb verb)
+{
+    static const char *const words[] = {
+        "NONE", "ALL_OLD", "UPDATED_OLD", "ALL_NEW", "UPDATED_NEW", NULL};
+    const enum returned returned = kv_dynamo_word(&task->work,
+                                                  kv_dynamo_find(task->request, "ReturnValues"),
+                                                  verb == KV_DYNAMO_UPDATE ? words : old_or_none);
+    struct kv_dynamo_write write = begin_write(task, 1);
+
+    write.wants_before = returned != NONE;
+    read_action(&write, verb, task->request);
+    if (kv_dynamo_commit(&write)) {
+        write_attributes(task, write.actions, returned);
+        if (write.actions->wants_collection) {
+            write_collection(task, "ItemCollectionMetrics", write.actions);
+        }
+        kv_dynamo_capacity_write(task);
+    } else if (kv_dynamo_ok(&task->work)) {
+        write_failed_item(task, write.actions);
+        kv_dynamo_fail(
+            &task->work, KV_DYNAMO_CONDITION, "%.*s", KV_DYNAMO_SHOW(write.actions->message));
+    }
+}
+
+void kv_dynamo_write_put(struct kv_dynamo_task *task)
+{
+    write_one(task, KV_DYNAMO_PUT);
+}
+
+void kv_dynamo_write_update(struct kv_dynamo_task *task)
+{
+    write_one(task, KV_DYNAMO_UPDATE);
+}
+
+void kv_dynamo_write_delete(struct kv_dynamo_task *task)
+{
+    write_one(task, KV_DYNAMO_DELETE);
+}
+
+/* ---------------------------------------------------------------- batches */
+
+void kv_dynamo_write_batch(struct kv_dynamo_task *task)
+{
+    static const char *const names[] = {"PutRequest", "DeleteRequest", NULL};
+    static const char rule[] =
+        "Each write of RequestItems has exactly one of PutRequest and DeleteRequest";
+    struct kv_dynamo_work *work = &task->work;
+    const struct kv_dynamo_list tables =
+        kv_dynamo_object(work, kv_dynamo_need(work, task->request, "RequestItems"));
+    struct kv_dynamo_write write = begin_write(task, KV_DYNAMO_BATCH_WRITES_MAX);
+
+    if (tables.count == 0) {
+        kv_dynamo_refuse(work, "RequestItems is empty");
+    }
+    for (size_t i = 0; i < tables.count && kv_dynamo_ok(work); i++) {
+        const struct kv_dynamo_list list = kv_dynamo_array(work, &tables.at[i], KV_DYNAMO_ANY);
+        struct kv_dynamo_use *use;
+
+        if (list.count == 0) {
+            kv_dynamo_refuse(
+                work, "RequestItems has no write for %.*s", KV_DYNAMO_SHOW(tables.at[i].name));
+        } else if (write.count + list.count > KV_DYNAMO_BATCH_WRITES_MAX) {
+            kv_dynamo_refuse(
+                work,
+                "Too many items requested for the BatchWriteItem call: RequestItems has at most %d",
+                KV_DYNAMO_BATCH_WRITES_MAX);
+        }
+        use = kv_dynamo_use_member(task, &tables.at[i]);
+        for (size_t j = 0; use && j < list.count && kv_dynamo_ok(work); j++) {
+            struct kv_dynamo_action action = {.use = use};
+
+            add_action(&write, &action, read_choice(work, &list.at[j], names, rule, &action.verb));
+        }
+    }
+    if (kv_dynamo_commit(&write)) {
+        kv_json_put_raw(&task->out, "UnprocessedItems", kv_slice_str("{}"));
+        write_collections(&write);
+        kv_dynamo_capacities_write(task, NULL);
+    }
+}
+
+/* ---------------------------------------------------------------- transactions */
+
+/* Sums a hash of each value with its path. So the order of members does not count: Go's SDK writes
+ * them at random. */
+static uint64_t hash_json(struct kv_slice text)
+{
+    struct kv_json_reader reader = {
+        .text = text, .depth_max = KV_DYNAMO_JSON_DEPTH_MAX, .values_max = SIZE_MAX};
+    uint64_t paths[KV_DYNAMO_JSON_DEPTH_MAX + 1] = {0}; /* of an array: plus its elements so far */
+    uint64_t member = 0, sum = 0;
+    struct kv_json_token token;
+
+    do {
+        const size_t depth = reader.depth;
+        const uint64_t path = kv_json_is_in_array(&reader) ? ++paths[depth] : member;
+
+        token = kv_json_next(&reader);
+        if (token.kind == KV_JSON_NAME) {
+            member = XXH3_64bits_withSeed(token.text.data, token.text.size, paths[depth]);
+        } else if (token.kind != KV_JSON_END) {
+            uint8_t parts[2 * sizeof(uint64_t)];
+            uint64_t hash;
+
+            kv_put_u64(parts, path);
+            kv_put_u64(parts + sizeof path, XXH3_64bits(token.text.data, token.text.size));
+            hash = XXH3_64bits_withSeed(parts, sizeof parts, token.kind);
+            sum += hash;
+            if (reader.depth > depth) {
+                paths[reader.depth] = hash;
+            }
+        }
+        kv_fiber_step_by(token.text.size / KV_FIBER_STEP_BYTES);
+    } while (token.kind != KV_JSON_FAULT && reader.depth > 0);
+    return sum;
+}
+
+static const char *reason_of(const struct kv_dynamo_action *action)
+{
+    if (action->failure == KV_DYNAMO_OK) {
+        return "None";
+    }
+    return action->failure == KV_DYNAMO_CONDITION ? "ConditionalCheckFailed" : "ValidationError";
+}
+
+/* The message repeats the codes, since older SDKs show nothing else. */
+static void cancel(const struct kv_dynamo_write *write)
+{
+    struct kv_dynamo_task *task = write->task;
+    struct kv_slice codes = kv_slice_str("");
+
+    kv_json_begin_array(&task->out, "CancellationReasons");
+    for (size_t i = 0; i < write->count; i++) {
+        const struct kv_dynamo_action *action = &write->actions[i];
+
+        kv_json_begin_object(&task->out, NULL);
+        kv_json_put_string(&task->out, "Code", reason_of(action));
+        if (action->failure != KV_DYNAMO_OK) {
+            kv_json_put_text(&task->out, "Message", action->message);
+        }
+        write_failed_item(task, action);
+        kv_json_end_object(&task->out);
+        codes = kv_dynamo_join(&task->work,
+                               codes,
+                               kv_dynamo_join(&task->work,
+                                              kv_slice_str(i > 0 ? ", " : ""),
+                                              kv_slice_str(reason_of(action))));
+    }
+    kv_json_end_array(&task->out);
+    kv_dynamo_fail(
+        &task->work,
+        KV_DYNAMO_CANCELED,
+        "Transaction cancelled, please refer cancellation reasons for specific reasons [%.*s]",
+        (int)codes.size,
+        (const char *)codes.data);
+}
+
+void kv_dynamo_write_transaction(struct kv_dynamo_task *task)
+{
+    static const char *const names[] = {"Put", "Delete", "Update", "ConditionCheck", NULL};
+    static const char rule[] =
+        "Each of TransactItems has exactly one of ConditionCheck, Put, Update and Delete";
+    struct kv_dynamo_work *work = &task->work;
+    const struct kv_dynamo_json *items = kv_dynamo_need(work, task->request, "TransactItems");
+    const struct kv_dynamo_list list =
+        kv_dynamo_array(work, items, KV_DYNAMO_FROM_TO(1, KV_DYNAMO_ITEMS_MAX));
+    const struct kv_slice token =
+        kv_dynamo_string(work,
+                         kv_dynamo_find(task->request, "ClientRequestToken"),
+                         KV_DYNAMO_FROM_TO(1, TOKEN_BYTES_MAX));
+    struct kv_dynamo_write write = begin_write(task, list.count);
+
+    write.is_transaction = true;
+    for (size_t i = 0; i < list.count && kv_dynamo_ok(work); i++) {
+        enum kv_dynamo_verb verb;
+        const struct kv_dynamo_list object = read_choice(work, &list.at[i], names, rule, &verb);
+
+        if (verb == KV_DYNAMO_UPDATE || verb == KV_DYNAMO_CHECK) {
+            kv_dynamo_need(work,
+                           object,
+                           verb == KV_DYNAMO_UPDATE ? "UpdateExpression" : "ConditionExpression");
+        }
+        read_action(&write, verb, object);
+    }
+    if (token.size > 0 && kv_dynamo_ok(work)) {
+        write.token_key = kv_dynamo_token_key(work, write.actions->use->table, token);
+        kv_put_u64_be(write.request_hash, hash_json(items->text));
+    }
+    if (kv_dynamo_commit(&write)) {
+        write_collections(&write);
+        kv_dynamo_capacities_write(
+            task, write.is_repetition ? "ReadCapacityUnits" : "WriteCapacityUnits");
+    } else if (kv_dynamo_ok(work)) {
+        cancel(&write);
+    }
+}
