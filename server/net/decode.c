@@ -149,6 +149,10 @@ int kv_decode_check_login(const Kv__Login *login, struct kv_error *ret_error)
                             "a password, token or key has at most %u bytes",
                             KV_PASSWORD_BYTES_MAX);
     }
+    /* A token expires, so it must not give a key that does not. */
+    if (login->access_key && login->password.len == 0) {
+        return kv_error_set(ret_error, KV_INVALID, "only a login by password gives an access key");
+    }
     if (strlen(login->user) > KV_USER_NAME_BYTES_MAX) {
         return kv_error_set(
             ret_error, KV_INVALID, "a user's name has at most %u bytes", KV_USER_NAME_BYTES_MAX);

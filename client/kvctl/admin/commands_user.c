@@ -230,6 +230,61 @@ static int run_delete(struct kvctl *kvctl)
     return kvctl_run_change(kvctl, &request);
 }
 
+/* ---------------------------------------------------------------- access-key */
+
+static void print_access_key(struct kvctl *kvctl, const Kv__LoginResult *result)
+{
+    const struct kv_bytes secret = {result->secret_access_key.data, result->secret_access_key.len};
+    struct kvctl_out out = kvctl_out_of(kvctl);
+
+    if (kvctl->args.format == KVCTL_TEXT) {
+        kvctl_print_line(kvctl->out, "AWS_ACCESS_KEY_ID=%s", result->access_key_id);
+        kvctl_print_line(
+            kvctl->out, "AWS_SECRET_ACCESS_KEY=%.*s", (int)secret.size, (const char *)secret.data);
+        return;
+    }
+    kvctl_out_begin(&out, NULL);
+    kvctl_out_string(&out, "access_key_id", result->access_key_id);
+    kvctl_out_text(&out, "secret_access_key", secret);
+    kvctl_out_end(&out);
+}
+
+static int run_access_key(struct kvctl *kvctl)
+{
+    const struct kv_call_options options = kvctl_call_options(kvctl);
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Login login = KV__LOGIN__INIT;
+    struct kv_error error;
+    Kv__Reply *reply;
+    int status = 0;
+
+    if (!kvctl->login->user) {
+        return kvctl_usage(
+            kvctl, "an access key needs the user's password: kvctl --user NAME user access-key");
+    }
+    login.user = (char *)kvctl->login->user;
+    login.password = kv_proto_str(kvctl->login->password.text);
+    login.access_key = true;
+    request.command_case = KV__REQUEST__COMMAND_LOGIN;
+    request.login = &login;
+    if (kvctl_ask(kvctl->client, &request, &options, &reply, &error) < 0) {
+        return kvctl_fail(kvctl, &error);
+    }
+    if (reply->login->secret_access_key.len > 0) {
+        print_access_key(kvctl, reply->login);
+    } else if (reply->login->token.len > 0) {
+        status = kv_error_set(
+            &error, KV_UNSUPPORTED, "this server is too old for access keys: upgrade it");
+    } else {
+        status = kv_error_set(
+            &error,
+            KV_CONDITION_FAILED,
+            "the cluster has no access keys before kvctl auth on; until then any key works");
+    }
+    kv_reply_free(reply);
+    return status == 0 ? KVCTL_OK : kvctl_fail(kvctl, &error);
+}
+
 /* ---------------------------------------------------------------- list */
 
 static int run_list(struct kvctl *kvctl)
@@ -310,6 +365,13 @@ static const struct kvctl_command commands[] = {
                 "--disable.",
      .example = "kvctl user logout shop",
      .run = run_logout},
+    {.name = "user access-key",
+     .arguments = "",
+     .summary = "print the own access key, for DynamoDB clients",
+     .details = "Needs a login by password. The key does not expire. It ends with the user's "
+                "logins, and at each auth on,\nauth trial or auth off.",
+     .example = "kvctl --user shop user access-key",
+     .run = run_access_key},
     {.name = "user grant",
      .arguments = "NAME " KVCTL_GRANT_ARGUMENTS,
      .min_arguments = 2,

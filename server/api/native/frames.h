@@ -21,6 +21,7 @@ struct kv_frames_conn {
     /* Of the Login or UserSet that the connection waits for. */
     uint64_t login_id;
     uint64_t login_began_ns;
+    bool wants_access_key;
     struct kv_buf user_set; /* packed, without its password */
 };
 

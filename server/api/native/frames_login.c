@@ -1,6 +1,7 @@
 /* Logins in kvd's own protocol: the hello, the command Login, and the secrets of other commands. */
 #include "proto/bytes.h"
 #include "server/api/native/frames.h"
+#include "server/net/auth/access_key.h"
 
 #include <string.h>
 
@@ -135,12 +136,33 @@ int kv_frames_hello(struct kv_frames_conn *frames, struct kv_slice body, struct 
 
 /* ---------------------------------------------------------------- Login */
 
+struct access_key {
+    char id[KV_ACCESS_KEY_ID_BYTES + 1];
+    char secret[KV_ACCESS_KEY_SECRET_BYTES + 1];
+};
+
+/* The result borrows the key. */
+static void add_access_key(struct kv_conn *conn, struct access_key *key, Kv__LoginResult *result)
+{
+    const struct kv_directory *directory = conn->thread->login.directory;
+    const struct kv_conn_login *login = kv_login_of(conn);
+
+    if (login->state == KV_LOGIN_USER &&
+        kv_access_key_write_id(directory, login->identity, key->id) == 0 &&
+        kv_access_key_write_secret(directory, login->identity, key->secret) == 0) {
+        result->access_key_id = key->id;
+        result->secret_access_key =
+            (ProtobufCBinaryData){KV_ACCESS_KEY_SECRET_BYTES, (uint8_t *)key->secret};
+    }
+}
+
 static void answer_login(struct kv_conn *conn, const struct kv_login_outcome *outcome)
 {
     struct kv_frames_conn *frames = kv_frames_of(conn);
     struct kv_net_thread *thread = conn->thread;
     Kv__Reply reply = KV__REPLY__INIT;
     Kv__LoginResult result;
+    struct access_key key;
 
     reply.id = frames->login_id;
     reply.code = (Kv__Code)-outcome->status;
@@ -149,11 +171,15 @@ static void answer_login(struct kv_conn *conn, const struct kv_login_outcome *ou
         (void)fill_result(conn, outcome, &result);
         reply.result_case = KV__REPLY__RESULT_LOGIN;
         reply.login = &result;
+        if (frames->wants_access_key) {
+            add_access_key(conn, &key, &result);
+        }
     }
     kv_stats_code(&thread->stats, (unsigned)reply.code);
     kv_stats_answered(
         &thread->stats, KV__REQUEST__COMMAND_LOGIN, thread->now_ns - frames->login_began_ns);
     kv_frames_send(conn, KV_FRAME_REPLY, &reply.base);
+    kv_crypto_cleanse(&key, sizeof key);
 }
 
 static int take_login(struct kv_frames_conn *frames, struct kv_decoded_request *decoded)
@@ -163,6 +189,7 @@ static int take_login(struct kv_frames_conn *frames, struct kv_decoded_request *
 
     frames->login_id = decoded->request->id;
     frames->login_began_ns = frames->conn.thread->now_ns;
+    frames->wants_access_key = login->access_key;
     status = status ? status : check_gate(&frames->conn, login, &decoded->error);
     return status ? status : begin_login(&frames->conn, login, answer_login, &decoded->error);
 }

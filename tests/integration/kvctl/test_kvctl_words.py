@@ -539,6 +539,21 @@ def test_error_of_the_server():
     run(reply(), "hlen", "k", code=4)
 
 
+def test_access_key():
+    def ask(*words, code=0, **result):
+        return run(reply(login=kv.LoginResult(**result)), "--user", "u", "--password-file", "-", *words,
+                   "user", "access-key", stdin="p\n", code=code)
+
+    key = {"access_key_id": "ID", "secret_access_key": b"SECRET"}
+    assert ask(**key) == ('login { user: "u" password: "p" access_key: true }',
+                          "AWS_ACCESS_KEY_ID=ID\nAWS_SECRET_ACCESS_KEY=SECRET\n", "")
+    assert ask("-o", "value", **key)[1] == "ID\tSECRET\n"
+    assert json.loads(ask("-o", "json", **key)[1]) == {"access_key_id": "ID", "secret_access_key": "SECRET"}
+    assert "too old for access keys" in ask(token=b"t", code=4)[2]
+    assert "auth on" in ask(code=2)[2]
+    assert "--user NAME" in run(reply(), "user", "access-key", code=1)[2]
+
+
 def test_more_is_told():
     elements = kv.ElementsResult(elements=[b"a"], more=True, cursor=b"\x00z")
     _, output, errors = run(reply(set_members=elements), "smembers", "k")
