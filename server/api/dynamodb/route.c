@@ -3,6 +3,7 @@
 #include "common/format.h"
 #include "server/api/dynamodb/api.h"
 #include "server/config/config.h"
+#include "server/net/auth/access_key.h"
 #include "server/net/auth/token.h"
 
 #include <inttypes.h>
@@ -24,6 +25,7 @@ struct exchange {
     struct kv_dynamo_thread *thread;
     struct kv_dynamo_origin origin;
     struct kv_rpc *rpc;
+    struct kv_dynamo_signature *signature; /* NULL: none is checked */
     size_t received_bytes;
     bool has_request; /* the body has ended */
     enum kv_dynamo_error refusal;
@@ -114,6 +116,8 @@ static struct kv_call_status status_of(Kv__Code code, const char *message)
     switch (code) {
     case KV__CODE__UNAUTHENTICATED:
         return (struct kv_call_status){KV_GRPC_UNAUTHENTICATED, message};
+    case KV__CODE__INVALID:
+        return (struct kv_call_status){KV_GRPC_INVALID_ARGUMENT, message};
     case KV__CODE__BUSY:
         return (struct kv_call_status){KV_GRPC_ABORTED, message};
     case KV__CODE__NO_LEADER:
@@ -140,6 +144,8 @@ static enum kv_dynamo_error error_of(const struct exchange *exchange, unsigned c
         return KV_DYNAMO_NO_SIGNATURE;
     case KV_GRPC_UNAUTHENTICATED:
         return KV_DYNAMO_UNKNOWN_CLIENT;
+    case KV_GRPC_INVALID_ARGUMENT:
+        return KV_DYNAMO_INVALID_SIGNATURE;
     case KV_GRPC_PERMISSION_DENIED:
         return KV_DYNAMO_DENIED;
     case KV_GRPC_ABORTED:
@@ -155,6 +161,42 @@ static enum kv_dynamo_error error_of(const struct exchange *exchange, unsigned c
 static void on_end(void *owner, unsigned code, const char *text)
 {
     refuse(owner, error_of(owner, code), "%s", text);
+}
+
+/* ---------------------------------------------------------------- the signature */
+
+/* False: the request is refused. While users are on trial, a malformed signature counts as none. */
+static bool begin_signature(struct exchange *exchange,
+                            const struct kv_http_request *head,
+                            const struct kv_dynamo_authorization *parts)
+{
+    struct kv_conn *conn = exchange->base.conn;
+    const Kv__AuthMode mode = conn->thread->login.directory->mode;
+    struct kv_error error;
+    int status;
+
+    if (mode == KV__AUTH_MODE__AUTH_OFF || head->authorization.size == 0) {
+        return true;
+    }
+    status = kv_dynamo_signature_open(head, parts, time(NULL), &exchange->signature, &error);
+    if (status == KV_NO_MEMORY) {
+        refuse(exchange, KV_DYNAMO_THROTTLING, "%s", error.message);
+    } else if (status != 0 && mode == KV__AUTH_MODE__AUTH_ON) {
+        kv_usage_login(conn, KV_AUDIT_UNKNOWN_USER, KV_ACCESS_KEY_METHOD, KV_UNAUTHENTICATED);
+        refuse(exchange, KV_DYNAMO_INCOMPLETE_SIGNATURE, "%s", error.message);
+    }
+    return !is_refused(exchange);
+}
+
+static int verify(void *owner, uint64_t identity, struct kv_error *ret_error)
+{
+    const struct exchange *exchange = owner;
+
+    return kv_dynamo_signature_verify(exchange->signature,
+                                      &exchange->thread->keys,
+                                      exchange->base.conn->thread->login.directory,
+                                      identity,
+                                      ret_error);
 }
 
 /* ---------------------------------------------------------------- the body */
@@ -180,6 +222,8 @@ static void take_data(struct kv_exchange *base, struct kv_slice data)
         refuse_size(exchange);
     } else if (kv_exchange_gather(base, data, kv_rpc_message_bytes_max(exchange->rpc)) != 0) {
         refuse(exchange, KV_DYNAMO_THROTTLING, "The node cannot hold this request now: try again");
+    } else if (exchange->signature) {
+        kv_dynamo_signature_add(exchange->signature, data);
     }
 }
 
@@ -274,7 +318,8 @@ static void begin_call(struct exchange *exchange,
                        const struct kv_http_request *head,
                        const struct kv_call_method *method)
 {
-    static const struct kv_rpc_ops ops = {.send_large = on_response, .end = on_end};
+    static const struct kv_rpc_ops ops = {
+        .send_large = on_response, .end = on_end, .verify = verify};
     static const struct kv_call_errors errors = {status_of, without_login};
     const struct kv_dynamo_authorization parts = kv_dynamo_authorization_of(head->authorization);
     const bool has_region = parts.region.size > 0 && parts.region.size < KV_DYNAMO_REGION_BYTES;
@@ -288,6 +333,12 @@ static void begin_call(struct exchange *exchange,
         .owner = exchange,
     };
 
+    if (!begin_signature(exchange, head, &parts)) {
+        return;
+    }
+    if (exchange->signature) {
+        options.access_key_id = parts.key_id;
+    }
     exchange->origin.service = exchange->thread->service;
     memcpy(exchange->origin.region, region.data, region.size);
     exchange->rpc = kv_rpc_open(exchange->base.conn->calls, &options);
@@ -330,6 +381,7 @@ static void close_exchange(struct kv_exchange *base)
     struct exchange *exchange = (struct exchange *)base;
 
     kv_rpc_close(exchange->rpc);
+    kv_dynamo_signature_close(exchange->signature);
 }
 
 const struct kv_http_route kv_dynamo_route = {

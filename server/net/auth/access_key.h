@@ -8,6 +8,10 @@
 
 struct kv_directory;
 
+#define KV_ACCESS_KEY_METHOD "access_key" /* in the audit log */
+#define KV_ACCESS_KEY_UNKNOWN_TEXT \
+    "the access key is unknown or has ended: kvctl user access-key prints the current one"
+
 /* The sizes of Amazon's keys, which some tools check. */
 enum { KV_ACCESS_KEY_ID_BYTES = 20, KV_ACCESS_KEY_SECRET_BYTES = 40 };
 

@@ -21,6 +21,7 @@ enum kv_login_way {
     KV_LOGIN_BY_PASSWORD,
     KV_LOGIN_BY_TOKEN,
     KV_LOGIN_BY_ADMIN_KEY,
+    KV_LOGIN_BY_ACCESS_KEY, /* an attempt checks only the id of the key, and never logs in */
 };
 
 enum kv_login_state {

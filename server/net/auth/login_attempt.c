@@ -2,6 +2,7 @@
  * refusal. A new password takes the same way, but for the barrier. */
 #include "common/assert.h"
 #include "proto/bytes.h"
+#include "server/net/auth/access_key.h"
 #include "server/net/auth/password.h"
 #include "server/net/auth/token.h"
 #include "server/net/net_internal.h"
@@ -55,7 +56,8 @@ static const char *message_of(const struct kv_login_attempt *attempt, int status
     case 0:
         return "";
     case KV_UNAUTHENTICATED:
-        return attempt->way == KV_LOGIN_BY_PASSWORD ? "wrong name or password"
+        return attempt->way == KV_LOGIN_BY_PASSWORD     ? "wrong name or password"
+               : attempt->way == KV_LOGIN_BY_ACCESS_KEY ? KV_ACCESS_KEY_UNKNOWN_TEXT
                : attempt->way == KV_LOGIN_BY_TOKEN
                    ? "this login has ended: log in again"
                    : "wrong key: admin.key is of one node, and is new at each start";
@@ -93,7 +95,8 @@ static void record(const struct kv_login_attempt *attempt, int status)
 {
     static const char *const methods[] = {[KV_LOGIN_BY_PASSWORD] = "password",
                                           [KV_LOGIN_BY_TOKEN] = "token",
-                                          [KV_LOGIN_BY_ADMIN_KEY] = "admin_key"};
+                                          [KV_LOGIN_BY_ADMIN_KEY] = "admin_key",
+                                          [KV_LOGIN_BY_ACCESS_KEY] = KV_ACCESS_KEY_METHOD};
     const struct kv_directory *directory = attempt->conn->thread->login.directory;
     const struct kv_directory_user *user =
         attempt->way == KV_LOGIN_BY_PASSWORD
@@ -102,7 +105,8 @@ static void record(const struct kv_login_attempt *attempt, int status)
     const char *other =
         attempt->way == KV_LOGIN_BY_ADMIN_KEY ? KV_AUDIT_ADMINISTRATOR : KV_AUDIT_UNKNOWN_USER;
 
-    if (attempt->queue == KV_QUEUE_LOGINS && attempt->way != KV_LOGIN_BY_CERTIFICATE) {
+    if (attempt->queue == KV_QUEUE_LOGINS && attempt->way != KV_LOGIN_BY_CERTIFICATE &&
+        (attempt->way != KV_LOGIN_BY_ACCESS_KEY || status != 0)) {
         kv_usage_login(attempt->conn, user ? user->name : other, methods[attempt->way], status);
     }
 }
@@ -301,6 +305,14 @@ static int check_admin_key(struct kv_login_attempt *attempt)
     return 0;
 }
 
+static int check_key_id(const struct kv_login_attempt *attempt,
+                        const struct kv_directory *directory)
+{
+    const struct kv_slice id = kv_slice_of(attempt->secret, attempt->secret_size);
+
+    return kv_access_key_identify(directory, id) != 0 ? 0 : KV_UNAUTHENTICATED;
+}
+
 static void decide(struct kv_login_attempt *attempt)
 {
     const struct kv_directory *directory = attempt->conn->thread->login.directory;
@@ -319,6 +331,9 @@ static void decide(struct kv_login_attempt *attempt)
         return;
     case KV_LOGIN_BY_ADMIN_KEY:
         conclude(attempt, check_admin_key(attempt));
+        return;
+    case KV_LOGIN_BY_ACCESS_KEY:
+        conclude(attempt, check_key_id(attempt, directory));
         return;
     }
 }
@@ -423,7 +438,7 @@ static int copy_credentials(struct kv_login_attempt *attempt,
     const struct kv_slice secret = credentials->secret;
 
     attempt->way = credentials->way;
-    attempt->only_checks = credentials->only_checks;
+    attempt->only_checks = credentials->only_checks || attempt->way == KV_LOGIN_BY_ACCESS_KEY;
     if (name.size > 0 && name.size < sizeof attempt->name && !memchr(name.data, 0, name.size)) {
         memcpy(attempt->name, name.data, name.size);
     }

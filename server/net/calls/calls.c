@@ -375,6 +375,7 @@ static void on_end(struct kv_net_call *call, enum kv_grpc_code code, const char 
     }
     kv_rpc_cancel_streams(rpc);
     clear_inbox(rpc);
+    kv_rpc_drop_claim(rpc);
     if (rpc->ops) {
         rpc->ops->end(rpc->owner, code, text);
     }
@@ -553,6 +554,8 @@ struct kv_rpc *kv_rpc_open(struct kv_calls *calls, const struct kv_rpc_options *
     refresh_context(calls->conn->thread);
     if (calls->is_ended || (calls->is_leaving && is_long_lived(rpc))) {
         kv_rpc_abort(rpc, KV_SHUTTING_DOWN, stopped);
+    } else if (options->access_key_id.size > 0) {
+        kv_rpc_identify_signer(rpc, options->access_key_id);
     } else {
         kv_rpc_identify(rpc, options->token);
     }
@@ -565,18 +568,15 @@ struct kv_rpc *kv_rpc_open(struct kv_calls *calls, const struct kv_rpc_options *
     return rpc;
 }
 
-size_t kv_rpc_message_bytes_max(const struct kv_rpc *rpc)
-{
-    return rpc->is_admitted && !rpc->call.method->is_open ? KV_REQUEST_BYTES_MAX
-                                                          : KV_CONTROL_FRAME_BYTES_MAX;
-}
-
 void kv_rpc_message(struct kv_rpc *rpc, struct kv_slice message)
 {
     struct kv_calls *calls = rpc->calls;
     struct kv_net_thread *thread = calls->conn->thread;
 
     kv_rpc_enter(rpc);
+    if (rpc->claimed_identity != 0) {
+        kv_rpc_verify(rpc);
+    }
     if (!rpc->call.is_ended) {
         kv_stats_add(&thread->stats.requests, 1);
         kv_stats_add(&rpc->stats->received_bytes, message.size);

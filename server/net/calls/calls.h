@@ -31,6 +31,10 @@ struct kv_rpc_ops {
     int64_t (*send_part)(void *owner, struct kv_slice part, size_t left_bytes);
     /* The call has ended with this code of gRPC. Called once; no message follows. */
     void (*end)(void *owner, unsigned code, const char *text);
+    /* Checks that the access key of this identity has signed the request. Called at most once, and
+     * only for a call with an access_key_id that has its message. KV_UNAUTHENTICATED: it has not,
+     * and the call ends as for the code INVALID. KV_NO_MEMORY. */
+    int (*verify)(void *owner, uint64_t identity, struct kv_error *ret_error);
 };
 
 /* The texts of an API for what the driver refuses. Both members are required. */
@@ -55,6 +59,7 @@ struct kv_rpc_options {
     void *api_context;             /* as in struct kv_net_call */
     struct kv_method_stats *stats; /* of this thread; may be NULL */
     struct kv_slice token;         /* copied; empty: the user is that of the certificate, or none */
+    struct kv_slice access_key_id; /* copied; in place of a token, for a signed request */
     uint64_t timeout_ms;           /* 0: none */
     bool needs_leader;             /* the metadata `hasleader` */
     const struct kv_rpc_ops *ops;
@@ -78,12 +83,13 @@ struct kv_calls {
     struct kv_conn *conn;
     struct kv_dlist all;
     size_t n_calls;
-    size_t n_renewals;               /* of leases, at the core */
-    size_t n_commands;               /* at the core, without subscriptions */
+    size_t n_claims;   /* calls with the id of a valid access key, and an unchecked signature */
+    size_t n_renewals; /* of leases, at the core */
+    size_t n_commands; /* at the core, without subscriptions */
     struct kv_dlist waiting;         /* with messages, for the connection */
     struct kv_command_queue delayed; /* for permits, a login, a hash, or the first version */
     struct kv_command_queue refused; /* their calls get the refusal next */
-    struct kv_caller last_caller;    /* of the last valid token or password */
+    struct kv_caller last_caller;    /* of the last valid token, password or signature */
     size_t inbox_bytes;              /* of the messages and commands that wait */
     uint64_t recorded_identities[KV_CALLS_IDENTITIES]; /* in the audit log; the newest first */
     size_t unsent_bytes;
@@ -113,6 +119,9 @@ void kv_calls_turn(struct kv_net_thread *thread);
 void kv_calls_shared_free(struct kv_calls_shared *shared);
 /* Tells whether so many messages wait for their calls that the connection must not be read. */
 bool kv_calls_is_full(const struct kv_calls *calls);
+/* Tells whether a call waits for the end of a signed request, and the node has memory to spare for
+ * a client that has proved nothing yet. */
+bool kv_calls_awaits_signature(const struct kv_calls *calls);
 /* Returns the memory that the calls hold, without the transport's queues. */
 size_t kv_calls_held_bytes(const struct kv_calls *calls);
 

@@ -521,6 +521,8 @@ static int begin_attempt(const struct kv_rpc_command *command,
         credentials = (struct kv_credentials){.way = KV_LOGIN_BY_PASSWORD,
                                               .user = kv_slice_str(login->user),
                                               .secret = kv_slice_of_proto(login->password)};
+    } else if (command->rpc->is_signed) {
+        credentials.way = KV_LOGIN_BY_ACCESS_KEY;
     }
     return kv_login_begin(conn, &credentials, on_login, ret_error);
 }

@@ -2,6 +2,7 @@
 #ifndef KV_NET_ETCD_CALLS_INTERNAL_H
 #define KV_NET_ETCD_CALLS_INTERNAL_H
 
+#include "server/net/auth/access_key.h"
 #include "server/net/auth/token.h"
 #include "server/net/calls/calls.h"
 #include "server/node/view.h"
@@ -43,6 +44,9 @@ struct kv_rpc {
     uint64_t opened_ns;
     uint64_t deadline_ns; /* UINT64_MAX: none */
     struct kv_caller caller;
+    uint64_t claimed_identity;              /* by key_id, until the signature is checked; 0: none */
+    uint8_t key_id[KV_ACCESS_KEY_ID_BYTES]; /* zeros for an id of another size */
+    bool is_signed;
     struct kv_rpc_message *inbox, *inbox_last;
     size_t inbox_bytes;
     struct kv_net_room *room;   /* of its streams; NULL until it needs one */
@@ -89,7 +93,7 @@ void kv_rpc_cancel(struct kv_net_call *call, uint64_t tag);
 void kv_rpc_credit(struct kv_net_call *call, uint64_t tag, uint64_t bytes);
 void kv_rpc_cancel_streams(struct kv_rpc *rpc);
 /* Has the node check the call's login by a current directory, and then calls kv_rpc_admit().
- * token: empty for the certificate. */
+ * token: empty for the certificate; the key_id of a signed call. */
 void kv_rpc_confirm_login(struct kv_rpc *rpc, struct kv_slice token);
 /* Answers one refused command, or submits one delayed command. False: neither is possible now. */
 bool kv_calls_run_command(struct kv_calls *calls);
@@ -106,6 +110,12 @@ void kv_calls_drop_sleeps(struct kv_calls_shared *shared);
 /* --- calls_login.c --- */
 /* Finds the user of a new call. The call is then admitted, ended, or waits for a confirmation. */
 void kv_rpc_identify(struct kv_rpc *rpc, struct kv_slice token);
+/* The same for a signed call, which may also wait for kv_rpc_verify(). */
+void kv_rpc_identify_signer(struct kv_rpc *rpc, struct kv_slice key_id);
+/* Admits or ends a call that has a claimed_identity and its message. */
+void kv_rpc_verify(struct kv_rpc *rpc);
+/* Clears claimed_identity. */
+void kv_rpc_drop_claim(struct kv_rpc *rpc);
 /* Admits or ends a call whose login was confirmed. status: of the login. */
 void kv_rpc_admit(struct kv_rpc *rpc, int status, const char *message);
 /* Makes conn->login that of the caller, for admission, rates and the audit log. */

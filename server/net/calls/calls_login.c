@@ -1,5 +1,6 @@
 /* The user of a call. Calls of different users may share a connection, so the driver lends the
  * connection's login to each call in turn. */
+#include "common/budget.h"
 #include "server/net/calls/calls_internal.h"
 
 #include <string.h>
@@ -105,7 +106,10 @@ static void take_identity(struct kv_rpc *rpc, uint64_t identity)
     memmove(recorded + 1, recorded, (KV_CALLS_IDENTITIES - 1) * sizeof *recorded);
     recorded[0] = identity;
     kv_calls_act_as(calls, rpc->caller);
-    kv_usage_login(calls->conn, kv_login_of(calls->conn)->user->name, "token", 0);
+    kv_usage_login(calls->conn,
+                   kv_login_of(calls->conn)->user->name,
+                   rpc->is_signed ? KV_ACCESS_KEY_METHOD : "token",
+                   0);
 }
 
 static bool needs_login(const struct kv_rpc *rpc)
@@ -133,10 +137,93 @@ void kv_rpc_identify(struct kv_rpc *rpc, struct kv_slice token)
     admit_caller(rpc);
 }
 
+/* An id is no secret. It lets the call take a body, and nothing else until kv_rpc_verify(). False:
+ * no user has it. */
+static bool claim(struct kv_rpc *rpc)
+{
+    rpc->claimed_identity = kv_access_key_identify(rpc->calls->conn->thread->login.directory,
+                                                   kv_slice_of(rpc->key_id, sizeof rpc->key_id));
+    rpc->calls->n_claims += rpc->claimed_identity != 0;
+    return rpc->claimed_identity != 0;
+}
+
+void kv_rpc_drop_claim(struct kv_rpc *rpc)
+{
+    rpc->calls->n_claims -= rpc->claimed_identity != 0;
+    rpc->claimed_identity = 0;
+}
+
+void kv_rpc_identify_signer(struct kv_rpc *rpc, struct kv_slice key_id)
+{
+    rpc->caller = by_certificate;
+    rpc->is_signed = true;
+    if (key_id.size == sizeof rpc->key_id) {
+        memcpy(rpc->key_id, key_id.data, key_id.size);
+    }
+    if (claim(rpc)) {
+        return;
+    }
+    if (needs_login(rpc)) {
+        kv_rpc_confirm_login(rpc, kv_slice_of(rpc->key_id, sizeof rpc->key_id));
+    } else {
+        admit_caller(rpc);
+    }
+}
+
+void kv_rpc_verify(struct kv_rpc *rpc)
+{
+    struct kv_conn *conn = rpc->calls->conn;
+    /* The key may have ended while the body arrived. */
+    const struct kv_directory_user *user =
+        kv_directory_identify(conn->thread->login.directory, rpc->claimed_identity);
+    struct kv_error error;
+    const int status =
+        user ? rpc->ops->verify(rpc->owner, user->identity, &error) : KV_UNAUTHENTICATED;
+
+    kv_rpc_drop_claim(rpc);
+    if (status == 0) {
+        take_identity(rpc, user->identity);
+    } else {
+        kv_usage_login(conn,
+                       user ? user->name : KV_AUDIT_UNKNOWN_USER,
+                       KV_ACCESS_KEY_METHOD,
+                       status == KV_NO_MEMORY ? KV_BUSY : status);
+    }
+    if (status == 0 || !needs_login(rpc)) {
+        admit_caller(rpc);
+    } else if (user) {
+        kv_rpc_abort(rpc, status == KV_NO_MEMORY ? KV_BUSY : KV_INVALID, error.message);
+    } else {
+        kv_rpc_abort(rpc, status, KV_ACCESS_KEY_UNKNOWN_TEXT);
+    }
+}
+
+bool kv_calls_awaits_signature(const struct kv_calls *calls)
+{
+    return calls->n_claims > 0 && kv_budget_pressure() == KV_BUDGET_AMPLE;
+}
+
+size_t kv_rpc_message_bytes_max(const struct kv_rpc *rpc)
+{
+    const bool takes_much =
+        rpc->claimed_identity != 0
+            ? !kv_login_of(rpc->calls->conn)->is_stranger || kv_calls_awaits_signature(rpc->calls)
+            : rpc->is_admitted && !rpc->call.method->is_open;
+
+    return takes_much ? KV_REQUEST_BYTES_MAX : KV_CONTROL_FRAME_BYTES_MAX;
+}
+
 void kv_rpc_admit(struct kv_rpc *rpc, int status, const char *message)
 {
     const struct kv_conn_login *login = &rpc->calls->conn->login;
 
+    if (status == 0 && rpc->is_signed) {
+        /* Without a claim, the check has nothing to wait for, and fails. */
+        if (!rpc->call.is_ended && (!claim(rpc) || rpc->inbox)) {
+            kv_rpc_verify(rpc);
+        }
+        return;
+    }
     /* The barrier may have brought the entry that turns users off. Then the token is ignored. */
     if (status != 0 && (status != KV_UNAUTHENTICATED || needs_login(rpc))) {
         kv_rpc_abort(rpc, status, message);

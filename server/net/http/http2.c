@@ -432,10 +432,14 @@ next_size(struct kv_http2_conn *http2, struct kv_slice in, struct kv_error *ret_
     return (int64_t)(FRAME_HEADER_BYTES + size);
 }
 
-static size_t stranger_bytes_max(void)
+/* A client that signs is a stranger until its first body has ended. Its calls bound the bodies. */
+static size_t stranger_bytes_max(const struct kv_exchanges *exchanges)
 {
-    return kv_relief_is_short_for_strangers() ? KV_CONTROL_FRAME_BYTES_MAX
-                                              : KV_HTTP2_STRANGER_BYTES_MAX;
+    const size_t signed_bytes =
+        kv_calls_awaits_signature(&exchanges->calls) ? exchanges->body_bytes : 0;
+
+    return signed_bytes + (kv_relief_is_short_for_strangers() ? KV_CONTROL_FRAME_BYTES_MAX
+                                                              : KV_HTTP2_STRANGER_BYTES_MAX);
 }
 
 static int check_memory(struct kv_http2_conn *http2, struct kv_error *ret_error)
@@ -446,7 +450,8 @@ static int check_memory(struct kv_http2_conn *http2, struct kv_error *ret_error)
     if (nghttp2_session_get_outbound_queue_size(http2->session) > KV_HTTP2_FRAMES_QUEUED_MAX) {
         return kv_error_set(ret_error, KV_BUSY, "the client sends frames, and reads no answers");
     }
-    if (conn->protocol_bytes > stranger_bytes_max() && kv_login_of(conn)->is_stranger) {
+    if (conn->protocol_bytes > stranger_bytes_max(&http2->exchanges) &&
+        kv_login_of(conn)->is_stranger) {
         return kv_error_set(
             ret_error, KV_BUSY, "the connection has too many open requests without a login");
     }
