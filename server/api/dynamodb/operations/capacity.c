@@ -59,7 +59,7 @@ static void write_tables(struct kv_dynamo_task *task, const char *name, const ch
             total += use->index_halves[i];
         }
         kv_json_begin_object(out, name);
-        kv_json_put_text(out, "TableName", use->table->name);
+        kv_json_put_text(out, "TableName", use->label);
         write_units(out, total, second_name);
         if (task->capacity == KV_DYNAMO_BY_INDEX) {
             kv_json_begin_object(out, "Table");

@@ -182,6 +182,9 @@ static struct kv_dynamo_use *use_live(struct kv_dynamo_task *task,
         fail_not_found(task, use->table->name);
         return NULL;
     }
+    if (use) {
+        use->label = name->text;
+    }
     return use;
 }
 

@@ -10,6 +10,7 @@
 struct kv_dynamo_use {
     const struct kv_dynamo_table *table;
     struct kv_dynamo_cached *cached;
+    struct kv_slice label; /* its name or ARN, as the request has it */
     bool is_confirmed;
     bool has_new_job;
     bool minds_job; /* its client may be waiting for the end of the job */

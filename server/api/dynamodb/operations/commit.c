@@ -11,6 +11,18 @@ static bool is_maintained(struct kv_dynamo_order order)
     return kv_dynamo_job_of(order.table, order.index) != KV_DYNAMO_DROP_INDEX;
 }
 
+/* An item that is older than an index may not fit it, and can still be updated elsewhere. */
+static bool sets_key(const struct kv_dynamo_action *action, const struct kv_dynamo_index *index)
+{
+    bool sets = !action->before;
+    const struct kv_slice *name;
+
+    for (size_t i = 0; !sets && (name = kv_dynamo_path_root(action->update, i)); i++) {
+        sets = kv_dynamo_is_key(&index->schema, *name);
+    }
+    return sets;
+}
+
 void kv_dynamo_check_item(struct kv_dynamo_work *work,
                           const struct kv_dynamo_action *action,
                           const struct kv_dynamo_value *item)
@@ -30,7 +42,7 @@ void kv_dynamo_check_item(struct kv_dynamo_work *work,
     for (size_t i = 0; i < table->n_indexes; i++) {
         const struct kv_dynamo_order order = {table, &table->indexes[i]};
 
-        if (is_maintained(order)) {
+        if (is_maintained(order) && sets_key(action, order.index)) {
             kv_dynamo_entry_key(work, order, item, action->key, true);
         }
     }
@@ -113,7 +125,7 @@ static void decide(struct kv_dynamo_work *work, struct kv_dynamo_action *action)
     } else if (action->verb == KV_DYNAMO_PUT) {
         action->after = action->given;
     } else if (action->verb == KV_DYNAMO_UPDATE &&
-               (action->before || !action->update || kv_dynamo_update_creates(action->update))) {
+               (action->before || kv_dynamo_update_creates(action->update))) {
         action->after =
             kv_dynamo_update(work, action->update, action->before ? action->before : action->given);
         kv_dynamo_check_item(work, action, action->after);

@@ -235,6 +235,8 @@ static void refuse_missing_features(struct kv_dynamo_work *work, struct kv_dynam
         {"GlobalTableWitnessUpdates", "global tables"},
         {"GlobalTableSourceArn", "global tables"},
         {"MultiRegionConsistency", "global tables"},
+        {"VectorIndexes", "vector indexes"},
+        {"VectorIndexUpdates", "vector indexes"},
         {"ResourcePolicy", "resource policies; grant rights to its users"},
     };
     const struct kv_dynamo_list stream =

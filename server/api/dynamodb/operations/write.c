@@ -186,7 +186,7 @@ static void write_collections(const struct kv_dynamo_write *write)
                 kv_json_begin_object(out, "ItemCollectionMetrics");
             }
             if (n++ == 0) {
-                kv_json_put_name(out, use->table->name);
+                kv_json_put_name(out, use->label);
                 kv_json_begin_array(out, NULL);
             }
             write_collection(write->task, NULL, &write->actions[i]);
