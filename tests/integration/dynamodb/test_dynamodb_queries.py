@@ -165,8 +165,8 @@ def test_wrong_reads(table, naming, wrong):
     ("1024", {"IndexName": "by-l", **where("p = :p AND l > :l", p="a", l="\0" * 5000)}),
     ("begins_with", where("p = :p AND begins_with(s, :s)", p="a", s=1)),
     ("BETWEEN", where("p = :p AND s BETWEEN :a AND :b", p="a", a=2, b=1)),
-    ("Filter", {"FilterExpression": "attribute_exists(s)", **PARTITION}),
-    ("Filter", {"FilterExpression": "attribute_exists(l)", "IndexName": "by-l", **PARTITION}),
+    ("filter", {"FilterExpression": "attribute_exists(s)", **PARTITION}),
+    ("filter", {"FilterExpression": "attribute_exists(l)", "IndexName": "by-l", **PARTITION}),
     ("by-g", {"Select": "ALL_ATTRIBUTES", "IndexName": "by-g", **where("g = :g", g="g")}),
     ("ExclusiveStartKey", {"ExclusiveStartKey": item(p="b", s=1), **PARTITION}),
     ("ExclusiveStartKey", {"ExclusiveStartKey": item(p="a", s=1), **where("p = :p AND s > :s", p="a", s=5)}))

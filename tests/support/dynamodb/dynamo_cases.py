@@ -99,9 +99,9 @@ def stored(table, kind=""):
 @contextlib.contextmanager
 def no_write(db):
     """Checks that the block changes no key of the store."""
-    before = native(db, get=kv.Get(key=b"any")).revision
+    before = native(db, exists=kv.Exists(keys=[b"any"])).revision
     yield
-    assert native(db, get=kv.Get(key=b"any")).revision == before > 0
+    assert native(db, exists=kv.Exists(keys=[b"any"])).revision == before > 0
 
 
 @contextlib.contextmanager
