@@ -394,10 +394,10 @@ void kv_dynamo_query(struct kv_dynamo_task *task)
     apply_key_terms(&page);
     for (size_t i = 0; (name = kv_dynamo_path_root(page.expressions.condition, i)); i++) {
         if (kv_dynamo_is_key(kv_dynamo_schema_of(page.order), *name)) {
-            kv_dynamo_refuse(
-                &task->work,
-                "The filter of a Query has the key attribute %.*s: move it to the key condition",
-                KV_DYNAMO_SHOW(*name));
+            kv_dynamo_refuse(&task->work,
+                             "The FilterExpression or QueryFilter has the key attribute %.*s: move "
+                             "it to the key condition",
+                             KV_DYNAMO_SHOW(*name));
         }
     }
     write_page(&page);
