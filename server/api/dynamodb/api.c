@@ -135,6 +135,7 @@ static bool is_on(const struct kv_config *config)
 const struct kv_api kv_api_dynamodb = {
     .name = "dynamodb",
     .is_on = is_on,
+    .off_message = "this is HTTP, and the option protocols lacks etcd and dynamodb",
     .route = &kv_dynamo_route,
     .thread_bytes = sizeof(struct kv_dynamo_thread),
     .close = close_threads,
