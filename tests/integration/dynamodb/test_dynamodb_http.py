@@ -1,0 +1,144 @@
+"""The route of DynamoDB's API: heads, bodies, both versions of HTTP, options and metrics."""
+
+import contextlib
+import json
+import zlib
+
+import pytest
+from botocore.exceptions import ClientError
+
+import dynamo_http2
+from aws_clients import boto
+from dynamo import SIGNATURE, VALIDATION, Dynamo, item
+from http2 import Http2
+from kvcluster import Cluster, kv
+
+pytestmark = pytest.mark.cluster(nodes=1)
+LIMIT = 16 * 2**20
+UNKNOWN = "UnknownOperationException"
+
+
+@pytest.fixture
+def db(node):
+    with contextlib.closing(node.connect(Dynamo)) as db:
+        yield db
+
+
+@pytest.fixture(params=["HTTP/1.1", "HTTP/2"])
+def post(request, db):
+    if request.param == "HTTP/1.1":
+        yield db.post
+    else:
+        with Http2(db.port) as connection:
+            yield lambda *arguments: dynamo_http2.post(connection, db.encode(*arguments))
+
+
+def test_each_answer_has_amazons_fields(db, post):
+    table = db.create()
+    table.put(p="large", v="x" * 400_000)
+    answers = [post("GetItem", {"TableName": table.name, "Key": item(p="large")}),
+               post("ListTables", {}), post("GetItem", {}), post("ListTables", b"{"),
+               post("Fly", b"")]
+    assert answers[0].body == {"Item": item(p="large", v="x" * 400_000)}
+    assert [one.error for one in answers] == [
+        None, None, VALIDATION, "SerializationException", UNKNOWN]
+    assert len({one.fields["x-amzn-requestid"] for one in answers}) == len(answers)
+    for one in answers:
+        assert one.fields["content-type"] == "application/x-amz-json-1.0"
+        assert one.fields["x-amz-crc32"] == str(zlib.crc32(one.raw))
+
+
+@pytest.mark.parametrize("target, feature", {
+    "DynamoDBStreams_20120810.GetRecords": "Streams",
+    "DynamoDB_20111205.GetItem": "the API version",
+    "DynamoDB_20120810.BatchExecuteStatement": "PartiQL",
+    "DynamoDB_20120810.CreateBackup": "backups",
+    "DynamoDB_20120810.RestoreTableToPointInTime": "backups",
+    "DynamoDB_20120810.ImportTable": "import and export",
+    "DynamoDB_20120810.ListGlobalTables": "global tables",
+    "DynamoDB_20120810.DescribeEndpoints": "endpoint discovery",
+    "DynamoDB_20120810.getitem": "this operation",
+    "DynamoDB_20120810.": "this operation",
+    'DynamoDB"\\\x01' + "é" * 200: "this operation",
+}.items())
+def test_a_missing_feature_is_named(db, target, feature):
+    answer = db.post("", {}, {"X-Amz-Target": target})
+    assert (answer.status, answer.error) == (400, UNKNOWN)
+    assert f"does not support {feature}" in answer.message
+
+
+def test_other_requests_are_not_served(post):
+    assert post("ListTables", {}, {"Origin": "http://localhost"}).status == 403
+    assert post("", {}, {"X-Amz-Target": None}).status == 404
+    assert post("", {}, {"X-Amz-Target": "Kinesis_20131202.ListStreams"}).status == 404
+    other_case = {"X-Amz-Target": None, "x-AMZ-target": "DynamoDB_20120810.ListTables"}
+    assert post("", {}, other_case).status == 200
+
+
+def test_the_region_is_that_of_the_signature(db):
+    def region(value):
+        answer = db.post("DescribeTable", {"TableName": table.name}, {"Authorization": value})
+        return answer.body["Table"]["TableArn"].split(":")[3]
+
+    table = db.create()
+    signed = SIGNATURE["Authorization"].replace("us-east-1", "{}").format
+    for name in "eu-west-3", "r" * 63:
+        assert region(signed(name)) == name
+    for other in None, "Bearer x", "AWS4-HMAC-SHA256 ,=,", signed('a"b'), signed("r" * 64):
+        assert region(other) == "us-east-1"
+
+
+def test_the_limit_of_a_body(post):
+    body = json.dumps({"Ignored": ["x" * 2**18] * 63}).encode().ljust(LIMIT)
+    answer = post("ListTables", body + b" ")
+    assert answer.error == VALIDATION and str(LIMIT) in answer.message
+    assert "connection" not in answer.fields
+    assert post("ListTables", body).status == 200
+
+
+def test_an_sdk_receives_the_refusal_of_a_large_body(db):
+    with pytest.raises(ClientError, match=f"{VALIDATION}.*{LIMIT}") as refusal:
+        boto(db.port).put_item(TableName="large", Item=item(p="x" * LIMIT))
+    assert refusal.value.response["ResponseMetadata"]["RetryAttempts"] == 0
+
+
+@pytest.mark.parametrize("fields", [{"Content-Length": LIMIT + 1, "Expect": "100-continue"},
+                                    {"Content-Length": 4 * LIMIT + 1}])
+def test_a_refusal_that_does_not_wait_for_the_body(db, fields):
+    answer = db.post("PutItem", b"", fields)
+    assert (answer.error, answer.fields["connection"]) == (VALIDATION, "close")
+
+
+def test_chunks_and_pipelining(db):
+    chunked = {"Content-Length": None, "Transfer-Encoding": "chunked"}
+    db.send(db.encode("ListTables", b"1\r\n{\r\n1\r\n}\r\n0\r\n\r\n", chunked) +
+            db.encode("Fly", {}) + db.encode("ListTables", {}))
+    assert [db.receive().error for _ in range(3)] == [None, UNKNOWN, None]
+
+
+def test_metrics(node, db):
+    count = 'kvd_dynamodb_request_duration_seconds_count{operation="DeleteTable"}'
+    errors = 'kvd_dynamodb_errors_total{type="ResourceNotFoundException"}'
+    before = node.metrics()
+    db.create().call("DeleteTable")
+    db.refuses("ResourceNotFoundException", "DeleteTable", TableName="absent")
+    after = node.metrics()
+    assert count not in before and after[count] == 2
+    assert after[errors] == before[errors] + 1
+
+
+def test_without_etcd_and_with_another_prefix(tmp_path):
+    options = ["--protocols=kvd,dynamodb", "--dynamodb-prefix=t/"]
+    with Cluster(tmp_path, nodes=1, options=options) as alone:
+        node = alone.leader()
+        db = node.connect(Dynamo)
+        assert node.call(get=kv.Get(key=f"t/{db.create().name}/d".encode())).get.kv.value
+        db.send(b"GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        assert db.receive().status == 404
+
+
+@pytest.mark.parametrize("other", ["etcd", "memcached"])
+def test_an_sdk_learns_that_the_api_is_off(tmp_path, other):
+    with Cluster(tmp_path, nodes=1, options=[f"--protocols=kvd,{other}"]) as alone:
+        with pytest.raises(ClientError, match="option protocols lacks .*dynamodb"):
+            alone.leader().connect(boto).list_tables()
