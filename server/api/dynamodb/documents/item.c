@@ -26,7 +26,7 @@ bool kv_dynamo_type_named(struct kv_slice name, enum kv_dynamo_type *ret_type)
     for (enum kv_dynamo_type type = 0; name.size > 0 && kv_dynamo_type_names[type]; type++) {
         const char *known = kv_dynamo_type_names[type];
 
-        if (name.data[0] == known[0] && kv_slice_equal(name, kv_slice_str(known))) {
+        if (name.data[0] == (uint8_t)known[0] && kv_slice_equal(name, kv_slice_str(known))) {
             *ret_type = type;
             return true;
         }

@@ -10,6 +10,9 @@ enum {
     ESCAPE_BYTES = 6, /* \u0000 */
     /* The tokenizer cannot pause, so it sees only enough for the longest string of an item. */
     TOKEN_BYTES_MAX = ESCAPE_BYTES * (KV_DYNAMO_ITEM_BYTES_MAX + 1024),
+    /* Of one parameter that is no item. Far more would end as a lack of memory, which SDKs retry.
+     */
+    ELEMENTS_MAX = 65536,
     WORDS_BYTES_MAX = 256,
 };
 
@@ -177,6 +180,7 @@ static struct kv_dynamo_list open_level(struct kv_dynamo_work *work,
     if (kv_dynamo_json_next(work, &reader).kind != json->kind) {
         kv_dynamo_fail(work, KV_DYNAMO_SERIALIZATION, "The JSON must be an object");
     }
+    bounds.max = bounds.max < ELEMENTS_MAX ? bounds.max : ELEMENTS_MAX;
     while (count <= bounds.max &&
            (token = kv_dynamo_json_next(work, &reader)).kind != KV_JSON_END) {
         elements = kv_dynamo_grow(work, elements, count, sizeof *elements, &capacity);
@@ -194,7 +198,9 @@ static struct kv_dynamo_list open_level(struct kv_dynamo_work *work,
 
 struct kv_dynamo_list kv_dynamo_json_parse(struct kv_dynamo_work *work, struct kv_slice text)
 {
-    return kv_dynamo_object(work, &(struct kv_dynamo_json){.kind = KV_JSON_OBJECT, .text = text});
+    const struct kv_dynamo_json whole = {KV_JSON_OBJECT, kv_slice_str("request"), text};
+
+    return kv_dynamo_object(work, &whole);
 }
 
 const struct kv_dynamo_json *kv_dynamo_find(struct kv_dynamo_list object, const char *name)

@@ -56,7 +56,7 @@ static int64_t last_place(const struct decimal *number)
 
 /* ---------------------------------------------------------------- text */
 
-static bool take(struct kv_slice *text, char c)
+static bool take(struct kv_slice *text, uint8_t c)
 {
     if (text->size == 0 || text->data[0] != c) {
         return false;

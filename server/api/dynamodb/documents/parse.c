@@ -154,7 +154,7 @@ static void expect(struct parser *parser, const char *word)
 
 /* ---------------------------------------------------------------- paths and values */
 
-static const struct kv_dynamo_value *parse_placeholder(struct parser *parser, char sign)
+static const struct kv_dynamo_value *parse_placeholder(struct parser *parser, uint8_t sign)
 {
     struct kv_dynamo_placeholders *placeholders = sign == '#' ? parser->names : parser->values;
     const struct kv_slice token = parser->token;

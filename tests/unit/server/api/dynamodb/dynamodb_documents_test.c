@@ -172,6 +172,8 @@ static void json_is_whole_and_bounded(void **state)
     assert_refused("Nesting Levels");
     kv_dynamo_json_parse(&work, json("{'a':[%s0]}", times(KV_DYNAMO_VALUES_MAX, "0,")));
     assert_refused("more than 1000000 values");
+    compile(WRITE, json("{'Expected':{%s'a':{}}}", times(65536, "'a':{},")));
+    assert_refused("less than or equal to 65536");
     assert_non_null(ITEM("{'a':{'S':'%s'}}", times(KV_DYNAMO_ITEM_BYTES_MAX - 1, "\\u0000")));
     assert_null(ITEM("{'a':{'S':'%s'}}", times(500000, "\\u0000")));
     assert_refused("Item size has exceeded");
