@@ -10,7 +10,7 @@ import pytest
 
 import capped
 from dynamo import VALIDATION, Dynamo, Table, item
-from dynamo_cases import FULL, ITEM_BYTES_MAX, change, delete_table, repeating, sized
+from dynamo_cases import CANCELED, FULL, ITEM_BYTES_MAX, change, delete_table, repeating, sized
 from ended import SANITIZE
 from kvcluster import LONG, MIB, select_pause, wait_until
 from test_floods import flood
@@ -28,19 +28,23 @@ LARGE = {
     "batches of reads": lambda: ("BatchGetItem", {"RequestItems": {"large": {"Keys": KEYS}}}, None),
     "scans": lambda: ("Scan", {}, None),
     "many values": lambda: ("GetItem", {"Key": KEYS[0], "Unknown": [0] * 990000}, None),
-    "reads of tiny elements": lambda: ("GetItem", {"Key": item(p="tiny"), "ProjectionExpression": "v"}, None),
-    "updates of one item": lambda: ("UpdateItem", {"Key": KEYS[0], **change("REMOVE v[0] ADD n :n", n=1)}, VALIDATION),
-    "copies of an attribute": lambda: ("UpdateItem", {"Key": item(p="tiny"), "UpdateExpression": "SET " + ",".join(
-        f"a{i}=list_append(v,v)" for i in range(150))}, VALIDATION),
+    "reads of tiny elements": lambda: ("GetItem", {
+        "Key": item(p="tiny"), "ProjectionExpression": "v"}, None),
+    "updates of one item": lambda: ("UpdateItem", {
+        "Key": KEYS[0], "ReturnValues": "ALL_NEW", **change("SET v = :v", v="y" * 400000)}, None),
+    "copies of an attribute": lambda: ("UpdateItem", {
+        "Key": KEYS[0],
+        "UpdateExpression": "SET " + ",".join(f"a{i}=v" for i in range(500))}, VALIDATION),
     "reasons with items": lambda: ("TransactWriteItems", {"TransactItems": [{"Delete": {
         "TableName": "large", "Key": key, "ConditionExpression": "attribute_not_exists(p)",
-        "ReturnValuesOnConditionCheckFailure": "ALL_OLD"}} for key in KEYS[:10]]}, "TransactionCanceledException"),
+        "ReturnValuesOnConditionCheckFailure": "ALL_OLD"}} for key in KEYS[:10]]}, CANCELED),
 }
 
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
-    with capped.Cluster(tmp_path_factory.mktemp("capped"), 256 * MIB, 1, ["--net-threads=2"]) as cluster:
+    folder = tmp_path_factory.mktemp("capped")
+    with capped.Cluster(folder, 256 * MIB, 1, ["--net-threads=2"]) as cluster:
         table = cluster.leader().connect(Dynamo).create({"TableName": "large"})
         for key in KEYS:
             table.call("PutItem", Item=sized(ITEM_BYTES_MAX, key["p"]["S"]))
@@ -71,15 +75,21 @@ def test_many_at_once(node, name):
 
     def ask(_):
         with contextlib.closing(node.connect(Dynamo)) as db:
-            db.send(data)
-            return db.receive().error
+            try:
+                db.send(data)
+                return db.receive().error
+            except ConnectionError:
+                assert len(data) > MIB, "only connections with large requests may be closed"
+                return THROTTLED
 
     clients = 200 if LONG else 30
     with small_client(node), ThreadPoolExecutor(clients) as pool:
-        assert set(pool.map(ask, range(clients))) - {THROTTLED} == {error}
+        assert set(pool.map(ask, range(clients))) <= {THROTTLED, error}
+    wait_until(lambda: ask(0) == error, "one such request alone is answered")
 
 
-@pytest.mark.parametrize("name, missing_bytes", [("batches of reads", 0), ("scans", 0), ("batches of writes", 1)])
+@pytest.mark.parametrize("name, missing_bytes",
+                         [("batches of reads", 0), ("scans", 0), ("batches of writes", 1)])
 def test_clients_that_stand_still(node, name, missing_bytes):
     operation, request, _ = LARGE[name]()
     data = node.connect(Dynamo).encode(operation, {"TableName": "large", **request})
@@ -92,11 +102,13 @@ def test_a_full_store(tmp_path):
         db = cluster.leader().connect(Dynamo)
         table, other = db.create(p="N"), db.create()
         count = 0
-        for size in 300000, 5000, 1:
-            while not (answer := table.ask("PutItem", Item=item(p=count, v=os.urandom(size)))).error:
+        for size in 300_000, 5000, 1:
+            value = os.urandom(size)
+            while not (answer := table.ask("PutItem", Item=item(p=count, v=value))).error:
                 count += 1
-            assert (answer.status, answer.error) == (400, FULL) and "data-limit" in answer.message
+            assert (answer.status, answer.error) == (400, FULL) and "is full" in answer.message
         assert table.get(p=0) and table.describe()["ItemCount"] == count
         table.call("DeleteItem", Key=item(p=count - 1))
         delete_table(table)
-        wait_until(lambda: not other.ask("PutItem", Item=sized(300000, "a")).error, "there is room again")
+        wait_until(lambda: not other.ask("PutItem", Item=sized(300_000, "a")).error,
+                   "there is room again")

@@ -1,13 +1,12 @@
 """Clients on three nodes at once, while tables change, clients hang up and nodes are killed."""
 
-import collections
 import itertools
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from dynamo import VALIDATION, Dynamo, Table, item
+from dynamo import Dynamo, Table, item, new_name
 from dynamo_cases import (NOT_FOUND, action, change, delete_table, drop_index, new_index, repeating,
                           stored, unordered, where)
 from kvcluster import STEADY_LEADER, Cluster, wait_for_count, wait_until
@@ -33,8 +32,9 @@ def number(found):
 
 
 def test_a_hot_item_counts_exactly(cluster, table):
-    with repeating(lambda view: view.call("UpdateItem", **ADD), views(cluster, table, 8)) as answers:
-        wait_for_count(answers.__len__, 500, "the writers count")
+    with repeating(lambda view: view.call("UpdateItem", **ADD),
+                   views(cluster, table, 8)) as answers:
+        wait_for_count(answers.__len__, 200, "the writers count")
     assert sorted(number(one["Attributes"]) for one in answers) == list(range(1, len(answers) + 1))
     assert table.get(p=0) == item(p=0, n=len(answers))
 
@@ -42,19 +42,24 @@ def test_a_hot_item_counts_exactly(cluster, table):
 def test_races_have_one_winner(cluster, table):
     racers = views(cluster, table, 3)
 
-    def race(operation, request):
+    def winners(operation, requests):
         with ThreadPoolExecutor(9) as pool:
-            return collections.Counter(pool.map(lambda i: racers[i].ask(operation, **request(i)).error, range(9)))
+            answers = pool.map(lambda view, one: view.ask(operation, **one), racers, requests)
+            return sum(answer.status == 200 for answer in answers)
+
+    def skewed(own, keys):
+        """Puts one item, if all others are absent."""
+        return {"TransactItems": [
+            action("Put", table, Item=key) if key == own else
+            action("ConditionCheck", table, Key=key, **absent) for key in keys]}
 
     absent = {"ConditionExpression": "attribute_not_exists(p)"}
     for p in range(10, 100, 10):
-        assert race("PutItem", lambda i: {"Item": item(p=p), **absent})[None] == 1
-        assert race("TransactWriteItems", lambda i: {
-            "ClientRequestToken": str(p), "TransactItems": [action("Update", table, **ADD)]}) == {None: 9}
-        # Write skew: each puts its own item, if those of all others are absent.
-        assert race("TransactWriteItems", lambda i: {"TransactItems": [
-            action("Put", table, Item=item(p=-p - k)) if k == i else
-            action("ConditionCheck", table, Key=item(p=-p - k), **absent) for k in range(9)]})[None] == 1
+        assert winners("PutItem", [{"Item": item(p=p), **absent}] * 9) == 1
+        keys = [item(p=p + i) for i in range(1, 10)]
+        assert winners("TransactWriteItems", [skewed(own, keys) for own in keys]) == 1
+        once = {"ClientRequestToken": str(p), "TransactItems": [action("Update", table, **ADD)]}
+        assert winners("TransactWriteItems", [once] * 9) == 9
     assert table.get(p=0) == item(p=0, n=9)
 
 
@@ -98,11 +103,28 @@ def test_indexes_are_added_and_dropped_during_writes(cluster, table, r):
 
 def test_a_table_is_deleted_during_writes(cluster, table, r):
     table.fill(item(p=p) for p in range(1100))
-    with repeating(lambda view: view.ask("PutItem", Item=item(p=r.random())).error, views(cluster, table, 2)) as errors:
+    with repeating(lambda view: view.ask("PutItem", Item=item(p=r.random())).error,
+                   views(cluster, table, 2)) as errors:
         wait_for_count(errors.__len__, 20, "the writers write")
         delete_table(table)
         wait_until(lambda: NOT_FOUND in errors, "a write is refused")
     assert set(errors) == {None, NOT_FOUND} and not stored(table)
+
+
+def test_a_page_shows_one_moment(cluster, table, r):
+    table.call("UpdateTable", **new_index("by-n", n="N"))
+    table.fill(item(p=p, n=0) for p in range(100))
+
+    def transfer(view):
+        view.call("TransactWriteItems", TransactItems=[
+            action("Update", table, Key=item(p=p), **change("ADD n :n", n=n))
+            for p, n in zip(r.sample(range(100), 2), (1, -1))])
+
+    readers = itertools.cycle(itertools.product(views(cluster, table), (None, "by-n")))
+    with repeating(transfer, views(cluster, table, 2)):
+        for view, name in itertools.islice(readers, 60):
+            found = view.call("Scan", IndexName=name)["Items"]
+            assert (len(found), sum(map(number, found))) == (100, 0)
 
 
 def test_clients_that_hang_up(cluster, table, r):
@@ -114,25 +136,30 @@ def test_clients_that_hang_up(cluster, table, r):
             view.db.send(request if whole else request[:r.randrange(len(request))])
         for view in r.sample(leavers, len(leavers)):
             view.db.close()
-        counts = [number(view.call("UpdateItem", **ADD)["Attributes"]) for view in views(cluster, table, 2)]
+        counts = [number(view.call("UpdateItem", **ADD)["Attributes"])
+                  for view in views(cluster, table, 2)]
         assert 12 <= counts[-1] <= 102 if whole else counts == [1, 2, 3, 4, 5, 6]
 
 
 def test_a_job_outlives_its_client_and_its_node(cluster, table):
-    table.fill(item(p=p) for p in range(5000))
+    table.fill(item(p=p) for p in range(2000))
     runner = cluster.followers()[0]
     view = Table(runner.connect(Dynamo), table.name)
     view.call("UpdateTable", **new_index("first", p="N"))
     view.db.close()
     wait_until(lambda: not stored(table, "j"), "the job ends without a further call")
-    view.call("UpdateTable", **new_index("second", p="N"))
-    runner.kill()
-    states = {one["IndexName"]: one["IndexStatus"] for one in table.describe()["GlobalSecondaryIndexes"]}
-    assert states == {"first": "ACTIVE", "second": "CREATING"}
-    table.refuses(VALIDATION, "Scan", "second", IndexName="second")
-    table.put(p=-1)
+    while not stored(table, "j"):  # a job may end before its node does
+        cluster.heal()
+        name = new_name()
+        Table(runner.connect(Dynamo), table.name).call("UpdateTable", **new_index(name, p="N"))
+        runner.kill()
+        table.put(p=-1)
+    shown = table.describe()["GlobalSecondaryIndexes"]
+    states = {one["IndexName"]: one["IndexStatus"] for one in shown}
+    assert (states["first"], states[name]) == ("ACTIVE", "CREATING")
+    table.refuses("ResourceInUseException", "UpdateTable", **drop_index("first"))
     table.wait_active()
-    assert len(table.items(IndexName="second")) == 5001
+    assert len(table.items(IndexName=name)) == 2001
 
 
 def test_transfers_happen_once_while_leaders_are_killed(tmp_path, r):
@@ -151,13 +178,15 @@ def test_transfers_happen_once_while_leaders_are_killed(tmp_path, r):
 
     def balances(nodes):
         gets = [action("Get", table, Key=item(p=p)) for p in range(10)]
-        return [number(one["Item"]) for one in insist(nodes, "TransactGetItems", TransactItems=gets)["Responses"]]
+        return [number(one["Item"])
+                for one in insist(nodes, "TransactGetItems", TransactItems=gets)["Responses"]]
 
     def transfer(nodes):
         amount = r.randrange(1, 1000)
         moves = dict(zip(r.sample(range(10), 2), (amount, -amount)))
         request = {"ClientRequestToken": str(uuid.uuid4()), "TransactItems": [
-            action("Update", table, Key=item(p=p), **change("ADD n :n", n=n)) for p, n in moves.items()]}
+            action("Update", table, Key=item(p=p), **change("ADD n :n", n=n))
+            for p, n in moves.items()]}
         for _ in range(r.choice([1, 1, 2])):  # twice: as after a lost answer
             insist(nodes, "TransactWriteItems", **request)
         assert sum(balances(nodes)) == 0

@@ -12,10 +12,12 @@ from dynamo_cases import SERIALIZATION, indexed, refusals, unordered, where
 # In ascending order. Keys escape or end with the bytes 00, 01 and FF.
 SORT_KEYS = {
     "S": ["\0", "A", "a", "a\0", "a\0\0", "a\0\1", "a\1", "ab", "b", "é", "\uffff", "😀"],
-    "B": [b"\0", b"\0\0", b"\0\1", b"\0\xff", b"\1", b"\1\xff", b"\1\xff\0", b"\2", b"\xf8", b"\xff",
-          b"\xff\0", b"\xff\xff"],
-    "N": [Decimal(text) for text in "-9.9e125 -100 -10.01 -10 -1e-130 0 1e-130 0.1 1 1.01 10 9.9e125".split()]}
-COMPARISONS = {"=": operator.eq, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+    "B": [b"\0", b"\0\0", b"\0\1", b"\0\xff", b"\1", b"\1\xff", b"\1\xff\0", b"\2", b"\xf8",
+          b"\xff", b"\xff\0", b"\xff\xff"],
+    "N": [Decimal(text)
+          for text in "-9.9e125 -100 -10.01 -10 -1e-130 0 1e-130 0.1 1 1.01 10 9.9e125".split()]}
+COMPARISONS = {"=": operator.eq, "<": operator.lt, "<=": operator.le, ">": operator.gt,
+               ">=": operator.ge}
 ITEMS = [item(p=p, s=s, g="g", h=s % 3, l=str(s % 2), v=s, w=1) for p in "ab" for s in range(40)]
 PARTITION = where("p = :p", p="a")
 
@@ -68,7 +70,8 @@ def test_the_limit_counts_before_the_filter(table):
     pages = table.pages("Query", ProjectionExpression="v", **request)
     assert pages == [
         {"Items": [], "Count": 0, "ScannedCount": 20, "LastEvaluatedKey": item(p="a", s=19)},
-        {"Items": [item(v=38), item(v=39)], "Count": 2, "ScannedCount": 20, "LastEvaluatedKey": item(p="a", s=39)},
+        {"Items": [item(v=38), item(v=39)], "Count": 2, "ScannedCount": 20,
+         "LastEvaluatedKey": item(p="a", s=39)},
         {"Items": [], "Count": 0, "ScannedCount": 0}]
     for page in pages:
         del page["Items"]
@@ -129,7 +132,8 @@ def test_segments_divide_the_items(db, name):
         assert all(parts) and unordered(sum(parts, [])) == unordered(items)
     last = table.call("Scan", Segment=3, **request)["LastEvaluatedKey"]
     for other in 2, 4:
-        table.refuses(VALIDATION, "Scan", "ExclusiveStartKey", Segment=other, ExclusiveStartKey=last, **request)
+        table.refuses(VALIDATION, "Scan", "ExclusiveStartKey", Segment=other,
+                      ExclusiveStartKey=last, **request)
     assert table.items(IndexName=name, Segment=999999, TotalSegments=1000000) == []
 
 
@@ -148,7 +152,8 @@ def test_a_page_ends_after_one_mib(db):
     ("Limit", {"Limit": 0}), ("Limit", {"Limit": -1}), ("absent", {"IndexName": "absent"}),
     ("Select", {"Select": "SOME"}), ("Select", {"Select": "SPECIFIC_ATTRIBUTES"}),
     ("ALL_PROJECTED_ATTRIBUTES", {"Select": "ALL_PROJECTED_ATTRIBUTES"}),
-    *[("Select", {"Select": select, "ProjectionExpression": "v"}) for select in ("COUNT", "ALL_ATTRIBUTES")],
+    *[("Select", {"Select": select, "ProjectionExpression": "v"})
+      for select in ("COUNT", "ALL_ATTRIBUTES")],
     *[("ExclusiveStartKey", {"ExclusiveStartKey": key}) for key in (
         {}, item(p="a"), item(p="a", s="1"), item(p="a", s=1, v=1))],
     *[("ExclusiveStartKey", {"ExclusiveStartKey": key, "IndexName": "by-l"}) for key in (
@@ -160,8 +165,10 @@ def test_wrong_reads(table, naming, wrong):
 
 @refusals(
     ("KeyConditionExpression", {}),
-    *[("", where(text, p="a")) for text in ("p > :p", "l = :p", "p = :p AND l = :p", "p = :p AND s = :p")],
-    ("type", where("p = :p", p=1)), ("empty", where("p = :p", p="")), ("2048", where("p = :p", p="x" * 5000)),
+    ("key p", where("p > :p", p="a")), ("element: p", where("l = :p", p="a")),
+    ("other", where("p = :p AND other = :p", p="a")), ("type", where("p = :p AND s = :p", p="a")),
+    ("type", where("p = :p", p=1)), ("empty", where("p = :p", p="")),
+    ("2048", where("p = :p", p="x" * 5000)),
     ("1024", {"IndexName": "by-l", **where("p = :p AND l > :l", p="a", l="\0" * 5000)}),
     ("begins_with", where("p = :p AND begins_with(s, :s)", p="a", s=1)),
     ("BETWEEN", where("p = :p AND s BETWEEN :a AND :b", p="a", a=2, b=1)),
@@ -169,12 +176,14 @@ def test_wrong_reads(table, naming, wrong):
     ("filter", {"FilterExpression": "attribute_exists(l)", "IndexName": "by-l", **PARTITION}),
     ("by-g", {"Select": "ALL_ATTRIBUTES", "IndexName": "by-g", **where("g = :g", g="g")}),
     ("ExclusiveStartKey", {"ExclusiveStartKey": item(p="b", s=1), **PARTITION}),
-    ("ExclusiveStartKey", {"ExclusiveStartKey": item(p="a", s=1), **where("p = :p AND s > :s", p="a", s=5)}))
+    ("ExclusiveStartKey",
+     {"ExclusiveStartKey": item(p="a", s=1), **where("p = :p AND s > :s", p="a", s=5)}))
 def test_wrong_queries(table, naming, wrong):
     table.refuses(VALIDATION, "Query", naming, **wrong)
 
 
-@pytest.mark.parametrize("segment, total", [(0, None), (None, 1), (2, 2), (-1, 2), (0, 0), (0, 1000001)])
+@pytest.mark.parametrize("segment, total",
+                         [(0, None), (None, 1), (2, 2), (-1, 2), (0, 0), (0, 1000001)])
 def test_wrong_segments(table, segment, total):
     table.refuses(VALIDATION, "Scan", "Segment", Segment=segment, TotalSegments=total)
 

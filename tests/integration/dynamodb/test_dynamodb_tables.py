@@ -109,13 +109,15 @@ def test_members_that_ask_for_nothing_are_ignored(db):
 
 
 @refusals(
-    *[("TableName", {"TableName": name}) for name in (None, "ab", "x" * 256, "a/b", "abc\0", "äbc")],
+    *[("TableName", {"TableName": name})
+      for name in (None, "ab", "x" * 256, "a/b", "abc\0", "äbc")],
     *[("KeySchema", {"KeySchema": keys}) for keys in (
         None, [], schema("pk", "sk")[::-1], schema("pk") + schema("sk"), schema("pk", "sk") * 2)],
     ("pk", {"KeySchema": schema("pk", "pk")}),
     ("other", {"KeySchema": schema("pk", "other")}),
     ("KeyType", {"KeySchema": [{"AttributeName": "pk", "KeyType": "hash"}]}),
-    *[("AttributeName", {"KeySchema": schema(name), "AttributeDefinitions": definitions(**{name: "S"})})
+    *[("AttributeName",
+       {"KeySchema": schema(name), "AttributeDefinitions": definitions(**{name: "S"})})
       for name in ("", "x" * 256)],
     ("AttributeDefinitions", {"AttributeDefinitions": None}),
     ("AttributeType", {"AttributeDefinitions": definitions(pk="S", sk="BOOL")}),
@@ -129,7 +131,8 @@ def test_members_that_ask_for_nothing_are_ignored(db):
     ("TableClass", {"TableClass": "COLD"}),
     ("IndexName", indexes("Global", index("ab", "ik"))),
     ("twice", indexes("Global", *[index("twice", "ik")] * 2)),
-    ("twice", indexes("Global", index("twice", "ik")) | indexes("Local", index("twice", "pk", "ik"))),
+    ("twice",
+     indexes("Global", index("twice", "ik")) | indexes("Local", index("twice", "pk", "ik"))),
     ("other", indexes("Global", index("one", "ik", "other"))),
     ("Projection", indexes("Global", {**index("one", "ik"), "Projection": None})),
     ("ProjectionType", indexes("Global", index("one", "ik", projection="SOME"))),
@@ -142,7 +145,8 @@ def test_members_that_ask_for_nothing_are_ignored(db):
     ("by-pk", {"LocalSecondaryIndexes": [index("by-pk", "pk")]}),
     ("by-sk", {"LocalSecondaryIndexes": [index("by-sk", "pk", "sk")], "KeySchema": schema("pk")}),
     ("50", {"Tags": tags(**{f"k{i}": "" for i in range(51)})}),
-    ("several", indexes("Global", {**index("one"), "KeySchema": schema("ik") + schema("pk", "sk")})),
+    ("several",
+     indexes("Global", {**index("one"), "KeySchema": schema("ik") + schema("pk", "sk")})),
     ("Stream", STREAM),
     ("ResourcePolicy", {"ResourcePolicy": "{}"}),
     ("VectorIndexes", {"VectorIndexes": [{"IndexName": "near"}]}),
@@ -155,7 +159,8 @@ def test_wrong_definitions(db, unchanged, naming, wrong):
           ("AttributeDefinitions", "pk"), ("GlobalSecondaryIndexes", [1]), ("Tags", {"a": "b"}),
           ("ProvisionedThroughput", 5), ("DeletionProtectionEnabled", []))
 def test_definitions_of_a_wrong_shape(db, unchanged, naming, wrong):
-    db.refuses(SERIALIZATION, "CreateTable", naming, **{"TableName": new_name(), **PLAIN, naming: wrong})
+    db.refuses(SERIALIZATION, "CreateTable", naming,
+               **{"TableName": new_name(), **PLAIN, naming: wrong})
 
 
 @refusals(
@@ -212,7 +217,8 @@ def test_deleting_leaves_no_key_and_spares_the_neighbors(db):
 
 def test_tables_are_listed_by_name(db):
     # In keys, a slash follows the name. It sorts after `-` and `.`, and before the digits.
-    names = ["zzz", "zzz-", "zzz--a", "zzz-a", "zzz-a.b", "zzz.a", *(f"zzz{i:03}" for i in range(100))]
+    names = ["zzz", "zzz-", "zzz--a", "zzz-a", "zzz-a.b", "zzz.a",
+             *(f"zzz{i:03}" for i in range(100))]
     for name in names:
         db.create({"TableName": name}).put(p="a")
     assert len(db.call("ListTables")["TableNames"]) == 100

@@ -3,13 +3,12 @@
 import pytest
 
 from dynamo import VALIDATION, Table, item, values
-from dynamo_cases import (ITEM_BYTES_MAX, NOT_FOUND, SERIALIZATION, action, arn, change, indexed,
-                          no_write, refusals, sized, stored, where)
+from dynamo_cases import (CANCELED, ITEM_BYTES_MAX, NOT_FOUND, SERIALIZATION, action, arn, change,
+                          indexed, no_write, refusals, sized, stored, where)
 
 KEY = item(p="a")
 FALSE = {"ConditionExpression": "attribute_exists(nothing)"}
 TRUE = {"ConditionExpression": "attribute_not_exists(nothing)"}
-CANCELED = "TransactionCanceledException"
 WRITES = ["PutItem", "UpdateItem", "DeleteItem"]
 
 
@@ -44,7 +43,8 @@ def requests_for(table, key):
     for write in {"PutRequest": {"Item": key}}, {"DeleteRequest": {"Key": key}}:
         yield "BatchWriteItem", {"RequestItems": {table.name: [write]}}
     yield "TransactGetItems", {"TransactItems": [{"Get": both}]}
-    for kind, more in ("Put", {}), ("Update", change("ADD n :n", n=1)), ("ConditionCheck", TRUE), ("Delete", {}):
+    for kind, more in (("Put", {}), ("Update", change("ADD n :n", n=1)), ("ConditionCheck", TRUE),
+                       ("Delete", {})):
         yield "TransactWriteItems", {"TransactItems": [{kind: both | more}]}
 
 
@@ -78,7 +78,8 @@ def test_equal_numbers_are_one_key(db):
     ("UPDATED_NEW", item(n=2, fresh=2), item(n=3, fresh=2))])
 def test_what_an_update_returns(db, wanted, created, updated):
     table = db.create()
-    request = {"Key": KEY, "ReturnValues": wanted, **change("SET fresh = :n ADD n :n REMOVE gone", n=2)}
+    request = {"Key": KEY, "ReturnValues": wanted,
+               **change("SET fresh = :n ADD n :n REMOVE gone", n=2)}
     assert table.call("UpdateItem", **request).get("Attributes") == created
     table.put(p="a", n=1, gone=1, kept=1)
     assert table.call("UpdateItem", **request).get("Attributes") == updated
@@ -90,14 +91,16 @@ def test_updates_that_set_nothing(db):
     with no_write(db):
         for wanted in "UPDATED_OLD", "UPDATED_NEW":
             assert table.call("UpdateItem", Key=KEY, ReturnValues=wanted) == {}
-            assert table.call("UpdateItem", Key=KEY, ReturnValues=wanted, UpdateExpression="REMOVE x") == {}
+            assert table.call("UpdateItem", Key=KEY, ReturnValues=wanted,
+                              UpdateExpression="REMOVE x") == {}
 
 
 @pytest.mark.parametrize("operation", WRITES)
 def test_false_conditions(db, table, operation):
     table.put(p="a", n=1)
     with no_write(db):
-        for key, wanted, shown in ((KEY, None, None), (KEY, "NONE", None), (item(p="absent"), "ALL_OLD", None),
+        for key, wanted, shown in ((KEY, None, None), (KEY, "NONE", None),
+                                   (item(p="absent"), "ALL_OLD", None),
                                    (KEY, "ALL_OLD", item(p="a", n=1))):
             body = table.refuses("ConditionalCheckFailedException", operation, Key=key, Item=key,
                                  ReturnValuesOnConditionCheckFailure=wanted, **FALSE)
@@ -105,7 +108,8 @@ def test_false_conditions(db, table, operation):
 
 
 @refusals(("pk", item(sk=b"b")), ("sk", item(pk="a")), ("pk", item(pk=1, sk=b"b")),
-          ("sk", item(pk="a", sk="b")), ("pk", item(pk={"a"}, sk=b"b")), ("pk", item(pk="", sk=b"b")),
+          ("sk", item(pk="a", sk="b")), ("pk", item(pk={"a"}, sk=b"b")),
+          ("pk", item(pk="", sk=b"b")),
           ("sk", item(pk="a", sk=b"")), ("pk", item(pk="é" * 1024 + "a", sk=b"b")),
           ("sk", item(pk="a", sk=bytes(1025))), ("pk", {}))
 def test_wrong_keys(db, pairs, unchanged, naming, wrong):
@@ -123,8 +127,9 @@ def test_absent_tables_and_keys(db, table, unchanged):
         table.refuses(VALIDATION, operation, Key=item(p="a", extra=1))
 
 
-@pytest.mark.parametrize("name", ["ReturnValues", "ReturnConsumedCapacity", "ReturnItemCollectionMetrics",
-                                  "ReturnValuesOnConditionCheckFailure"])
+@pytest.mark.parametrize("name", [
+    "ReturnValues", "ReturnConsumedCapacity", "ReturnItemCollectionMetrics",
+    "ReturnValuesOnConditionCheckFailure"])
 def test_wrong_choices(table, unchanged, name):
     for operation in WRITES:
         table.refuses(VALIDATION, operation, name, Key=KEY, Item=KEY, **{name: "none"})
@@ -136,7 +141,8 @@ def test_wrong_choices(table, unchanged, name):
 def test_members_of_other_operations_are_ignored(table):
     table.call("PutItem", Item=item(p="a", n=1), UpdateExpression="REMOVE n")
     assert table.call("GetItem", Key=KEY, **FALSE) == {"Item": item(p="a", n=1)}
-    table.db.call("BatchWriteItem", RequestItems={"simple": [{"DeleteRequest": {"Key": KEY, **FALSE}}]})
+    table.db.call("BatchWriteItem",
+                  RequestItems={"simple": [{"DeleteRequest": {"Key": KEY, **FALSE}}]})
     assert table.get(p="a") is None
 
 
@@ -148,8 +154,10 @@ def test_batches(db):
         arn(two.name): [put(p="a", n=2)]}) == {"UnprocessedItems": {}}
     assert stored(one, "i")[0].mod_revision == stored(two, "i")[0].mod_revision
     assert db.call("BatchGetItem", RequestItems={
-        one.name: {"Keys": [item(p="old"), KEY], "ConsistentRead": True}, empty.name: {"Keys": [KEY]},
-        arn(two.name): {"Keys": [KEY], "ProjectionExpression": "#n", "ExpressionAttributeNames": {"#n": "n"}},
+        one.name: {"Keys": [item(p="old"), KEY], "ConsistentRead": True},
+        empty.name: {"Keys": [KEY]},
+        arn(two.name): {"Keys": [KEY], "ProjectionExpression": "#n",
+                        "ExpressionAttributeNames": {"#n": "n"}},
     }) == {"Responses": {one.name: [item(p="a", n=1)], arn(two.name): [item(n=2)], empty.name: []},
            "UnprocessedKeys": {}}
 
@@ -171,7 +179,8 @@ def test_wrong_batches_of_writes(db, table, unchanged, naming, wrong):
     ("RequestItems", None), ("RequestItems", {}), ("Keys", {"simple": {}}),
     ("Keys", {"simple": {"Keys": []}}), ("duplicate", {"simple": {"Keys": [KEY, KEY]}}),
     ("100", {"simple": {"Keys": [item(p=str(i)) for i in range(101)]}}),
-    ("100", {"simple": {"Keys": [item(p=str(i)) for i in range(100)]}, arn("simple"): {"Keys": [KEY]}}),
+    ("100",
+     {"simple": {"Keys": [item(p=str(i)) for i in range(100)]}, arn("simple"): {"Keys": [KEY]}}),
     ("#n", {"simple": {"Keys": [KEY], "ProjectionExpression": "#n"}}))
 def test_wrong_batches_of_reads(db, table, naming, wrong):
     db.refuses(VALIDATION, "BatchGetItem", naming, RequestItems=wrong)
@@ -236,7 +245,8 @@ def test_wrong_transactions(db, table, unchanged, naming, wrong):
 
 
 @refusals(("TransactItems", None), ("TransactItems", []), ("Get", [simple("Put")]),
-          ("100", [simple("Get", Key=item(p=str(i))) for i in range(101)]), ("item", [simple("Get")] * 2))
+          ("100", [simple("Get", Key=item(p=str(i))) for i in range(101)]),
+          ("item", [simple("Get")] * 2))
 def test_wrong_transactions_of_reads(db, table, naming, wrong):
     db.refuses(VALIDATION, "TransactGetItems", naming, TransactItems=wrong)
 
@@ -255,7 +265,8 @@ def test_tokens(db):
         db.refuses("IdempotentParameterMismatchException", "TransactWriteItems", **request(p="b"))
         db.refuses(CANCELED, "TransactWriteItems", **request("other", p="a", n=1))
         for wrong in "", "t" * 37:
-            db.refuses(VALIDATION, "TransactWriteItems", "ClientRequestToken", **request(wrong, p="b"))
+            db.refuses(VALIDATION, "TransactWriteItems", "ClientRequestToken",
+                       **request(wrong, p="b"))
     assert [key.expires_at_ms > 0 for key in stored(table, "t")] == [True]
     assert table.items() == [item(p="a", n=1)]
 
@@ -281,10 +292,12 @@ def test_a_transaction_without_a_change_keeps_its_token(db):
     ("Query", {"Select": "COUNT", **where("p = :p", p="a")}, 1),
     ("Query", where("p = :p", p="absent"), 0.5),
     ("Scan", {"ConsistentRead": True, "FilterExpression": "attribute_exists(nothing)"}, 3),
-    ("BatchGetItem", {"RequestItems": {"simple": {"Keys": [KEY, item(p="b"), item(p="absent")]}}}, 2.5),
+    ("BatchGetItem", {"RequestItems": {"simple": {"Keys": [KEY, item(p="b"), item(p="absent")]}}},
+     2.5),
     ("BatchWriteItem", {"RequestItems": {"simple": [put(p="a"), delete(p="absent")]}}, 6),
     ("TransactGetItems", {"TransactItems": [simple("Get"), simple("Get", Key=item(p="b"))]}, 8),
-    ("TransactWriteItems", {"TransactItems": [simple("Put"), simple("Delete", Key=item(p="b"))]}, 20)])
+    ("TransactWriteItems", {"TransactItems": [simple("Put"), simple("Delete", Key=item(p="b"))]},
+     20)])
 def test_consumed_capacity(table, operation, members, units):
     table.fill(sized(4097, p) for p in "ab")
     consumed = table.call(operation, ReturnConsumedCapacity="TOTAL", **members)["ConsumedCapacity"]
@@ -312,7 +325,8 @@ def test_item_collection_metrics(db, table):
     metrics = {"ItemCollectionKey": KEY, "SizeEstimateRangeGB": [0, 1]}
     for operation in WRITES:
         assert table.call(operation, Key=KEY, Item=KEY, **size) == {}
-        assert local.call(operation, Key=key, Item=key, **size) == {"ItemCollectionMetrics": metrics}
+        assert local.call(operation, Key=key, Item=key, **size)["ItemCollectionMetrics"] == metrics
     for answer in (db.call("BatchWriteItem", RequestItems={local.name: [put(p="a", s=1)]}, **size),
-                   db.call("TransactWriteItems", TransactItems=[action("Delete", local, Key=key)], **size)):
+                   db.call("TransactWriteItems", TransactItems=[action("Delete", local, Key=key)],
+                           **size)):
         assert answer["ItemCollectionMetrics"] == {local.name: [metrics]}

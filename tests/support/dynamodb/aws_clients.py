@@ -74,7 +74,7 @@ def awscli(endpoint, *words, keys=DUMMY_KEYS):
 
 
 def node_modules():
-    """Returns the folder with the packages of package.json. They are installed once, below build/."""
+    """Returns the folder with the packages of package.json, installed once below build/."""
     pins = Path(__file__).with_name("package.json")
     folder = ROOT / "build" / "npm" / hashlib.sha256(pins.read_bytes()).hexdigest()[:12]
     folder.mkdir(parents=True, exist_ok=True)
@@ -89,7 +89,8 @@ def node_modules():
 
 def nodejs(endpoint, script, *arguments, keys=DUMMY_KEYS):
     """Runs a script that can `require` the packages. It must succeed. Returns its output."""
-    result = run(endpoint, "env", f"NODE_PATH={node_modules()}", "node", script, *arguments, keys=keys)
+    result = run(endpoint, "env", f"NODE_PATH={node_modules()}", "node", script, *arguments,
+                 keys=keys)
     assert result.returncode == 0, result.stdout + result.stderr
     return result.stdout
 
@@ -98,7 +99,8 @@ def nodejs(endpoint, script, *arguments, keys=DUMMY_KEYS):
 def dynalite():
     """Yields the port of a dynalite that keeps its tables in memory."""
     script = f"""
-        const server = require('dynalite')({{createTableMs: 0, deleteTableMs: 0, updateTableMs: 0}});
+        const dynalite = require('dynalite');
+        const server = dynalite({{createTableMs: 0, deleteTableMs: 0, updateTableMs: 0}});
         server.keepAliveTimeout = 0;
         server.listen(0, '{HOST}', () => console.log(`${{server.address().port}}`));
         process.stdin.on('end', process.exit).resume();"""

@@ -57,7 +57,8 @@ def values(**named):
 
 
 def schema(*names):
-    return [{"AttributeName": name, "KeyType": kind} for name, kind in zip(names, ("HASH", "RANGE"))]
+    return [{"AttributeName": name, "KeyType": kind}
+            for name, kind in zip(names, ("HASH", "RANGE"))]
 
 
 def definitions(**types):
@@ -124,7 +125,8 @@ class Dynamo(Caller):
         fields = {"Host": f"{HOST}:{self.port}", "X-Amz-Target": f"DynamoDB_20120810.{operation}",
                   "Content-Type": "application/x-amz-json-1.0", "Content-Length": len(body),
                   **SIGNATURE, **(fields or {})}
-        head = "".join(f"{name}: {value}\r\n" for name, value in fields.items() if value is not None)
+        head = "".join(f"{name}: {value}\r\n"
+                       for name, value in fields.items() if value is not None)
         return f"POST / HTTP/1.1\r\n{head}\r\n".encode() + body
 
     def send(self, data):
@@ -183,7 +185,7 @@ class Dynamo(Caller):
 
 
 class Table(Caller):
-    """Adds TableName to each request. Its shortcuts take values of Python, and return typed JSON."""
+    """Adds TableName to each request. Its shortcuts take Python's values and return typed JSON."""
 
     def __init__(self, db, name):
         self.db, self.name = db, name
@@ -201,7 +203,8 @@ class Table(Caller):
         """items: in typed JSON."""
         puts = [{"PutRequest": {"Item": one}} for one in items]
         for first in range(0, len(puts), 25):
-            answer = self.db.call("BatchWriteItem", RequestItems={self.name: puts[first:first + 25]})
+            answer = self.db.call("BatchWriteItem",
+                                  RequestItems={self.name: puts[first:first + 25]})
             assert answer["UnprocessedItems"] == {}
 
     def pages(self, operation, **request):

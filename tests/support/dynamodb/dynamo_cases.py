@@ -12,6 +12,7 @@ from kvcluster import Client, kv, wait_until
 
 SERIALIZATION = "SerializationException"
 NOT_FOUND = "ResourceNotFoundException"
+CANCELED = "TransactionCanceledException"
 FULL = "ItemCollectionSizeLimitExceededException"
 ITEM_BYTES_MAX = 400 * 1024
 
