@@ -241,6 +241,7 @@ begin(struct bench_conn *conn, const struct options *options, unsigned depth, co
     conn->read_bytes = READ_BYTES_MIN;
     conn->user = options->user;
     conn->password = options->password;
+    conn->http_request = options->http_request;
     conn->fd = connect_to(endpoint);
     kv_buf_init(&conn->in, BUF_BYTES_MAX);
     kv_buf_init(&conn->out, BUF_BYTES_MAX);

@@ -16,9 +16,11 @@
 static const char usage[] =
     "Usage: kvbench [OPTION]...\n"
     "Loads a server and prints rate and latency.\n\n"
-    "  --target NAME            kvd, etcd, redis or memcached: what speaks there (kvd)\n"
+    "  --target NAME            kvd, etcd, redis, memcached or http: what speaks there (kvd)\n"
     "  --endpoints LIST         host:port,... (127.0.0.1:4700)\n"
     "  --op NAME                operation, see below (put)\n"
+    "  --request FILE           for http: a whole request; each run of four or more @ becomes\n"
+    "                           the end of the key, and each such run of ~ random letters\n"
     "  --connections N          connections (64)\n"
     "  --pipeline N             operations under way on each (1)\n"
     "  --keys N                 different keys, or leases (100000)\n"
@@ -53,6 +55,7 @@ static const struct option long_options[] = {
     {"target", required_argument, NULL, 't'},
     {"endpoints", required_argument, NULL, 'e'},
     {"op", required_argument, NULL, 'o'},
+    {"request", required_argument, NULL, 'R'},
     {"connections", required_argument, NULL, 'c'},
     {"pipeline", required_argument, NULL, 'p'},
     {"keys", required_argument, NULL, 'k'},
@@ -144,6 +147,7 @@ static void set_target(struct options *options, const char *name)
         &target_redis,
         &target_etcd,
         &target_memcached,
+        &target_http,
     };
 
     for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++) {
@@ -152,7 +156,7 @@ static void set_target(struct options *options, const char *name)
             return;
         }
     }
-    bench_fail("unknown target \"%s\" (kvd, etcd, redis, memcached)", name);
+    bench_fail("unknown target \"%s\" (kvd, etcd, redis, memcached, http)", name);
 }
 
 static void set_endpoints(struct options *options, const char *list)
@@ -198,6 +202,12 @@ static void check_load(const struct options *o)
     }
     if (o->session && !o->target->has_sessions) {
         bench_fail("%s has no sessions", o->target->name);
+    }
+    if ((o->target == &target_http) != (o->http_request.size > 0)) {
+        bench_fail("--target http and --request go together");
+    }
+    if (o->target == &target_http && o->user) {
+        bench_fail("http has no --user: put the login into the file of --request");
     }
 }
 
@@ -276,6 +286,24 @@ static const char *read_password(const char *path)
     return line;
 }
 
+static struct kv_slice read_request(const char *path)
+{
+    enum { BYTES_MAX = 32 << 20 }; /* twice what kvd takes */
+    static uint8_t bytes[BYTES_MAX + 1];
+    FILE *file = fopen(path, "r");
+    size_t size;
+
+    if (!file) {
+        bench_fail("cannot read %s: %s", path, strerror(errno));
+    }
+    size = fread(bytes, 1, sizeof bytes, file);
+    (void)fclose(file);
+    if (size == 0 || size > BYTES_MAX) {
+        bench_fail("%s must be a file of 1 to %d bytes", path, BYTES_MAX);
+    }
+    return kv_slice_of(bytes, size);
+}
+
 static bool set_security(struct options *o, int option, const char *text)
 {
     switch (option) {
@@ -329,6 +357,9 @@ static void set_option(struct options *o, int option, char *text)
         break;
     case 'o':
         set_load(o, text);
+        break;
+    case 'R':
+        o->http_request = read_request(text);
         break;
     case 'q':
         o->sequential = true;

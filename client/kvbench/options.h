@@ -31,6 +31,7 @@ struct options {
     bool session;
     bool json;
     const char *prefix;
+    struct kv_slice http_request; /* lives as long as the program */
     bool wants_tls;
     struct kv_tls_context_options tls_files;
     struct kv_tls_context *tls; /* NULL: plain; lives as long as the program */

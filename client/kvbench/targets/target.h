@@ -1,4 +1,4 @@
-/* What kvbench can load: kvd, etcd (gRPC), redis (RESP) and memcached (text). A target turns
+/* What kvbench can load: kvd, etcd (gRPC), redis (RESP), memcached (text), HTTP. A target turns
  * operations into bytes of one connection and the bytes that come back into completed slots. */
 #ifndef KVBENCH_TARGET_H
 #define KVBENCH_TARGET_H
@@ -93,6 +93,7 @@ struct bench_conn {
     size_t sent;           /* of out, or of records */
     const char *user;      /* NULL: no login */
     const char *password;
+    struct kv_slice http_request;
     bool writable_wanted;
     void *state;
     unsigned depth;
@@ -108,5 +109,6 @@ extern const struct target target_kvd;
 extern const struct target target_redis;
 extern const struct target target_etcd;
 extern const struct target target_memcached;
+extern const struct target target_http;
 
 #endif

@@ -1,5 +1,6 @@
 """kvbench: each of its loads runs against three nodes and prints what its help promises. Nothing is timed."""
 
+import base64
 import json
 import subprocess
 
@@ -138,3 +139,20 @@ def test_keys_with_a_time(cluster):
 def test_the_protocol_of_memcached(cluster, operation):
     result = bench_json(cluster, "--target=memcached", f"--op={operation}", "--count=200", "--keys=50", "--pipeline=4")
     assert (result["operations"], result["failed"]) == (200, 0)
+
+
+def test_http_fills_the_blanks_and_counts_refusals(cluster, tmp_path):
+    def load(body):
+        request = tmp_path / "request"
+        request.write_text("POST /v3/kv/put HTTP/1.1\r\nHost: kvd\r\n"
+                           f"Content-Length: {len(body)}\r\n\r\n{body}")
+        return bench_json(cluster, "--target=http", f"--request={request}", "--count=20",
+                          "--sequential")["failed"]
+
+    assert load('{"key": "http@@@@", "value": "~~~~~~~~"}') == 0
+    node = cluster.leader()
+    values = {node.get(base64.b64decode(f"http{i:04}")).get.kv.value for i in range(20)}
+    assert [len(value) for value in values] == [6] * 20
+    node.call(lease_grant={"lease_id": 770000, "ttl_ms": 600000})
+    assert load('{"key": "http", "lease": "77@@@@"}') == 19
+    assert "go together" in bench(cluster, "--target=http", code=1)
