@@ -36,7 +36,8 @@ def results(tmp_path_factory):
 
 
 def test_every_example_exists_in_both_languages():
-    in_python = {path.stem for path in EXAMPLES.glob("*.py")} - {"config_watch"}
+    without_twin = {"config_watch", "load_dynamodb_export"}
+    in_python = {path.stem for path in EXAMPLES.glob("*.py")} - without_twin
     assert in_python == {path.stem for path in EXAMPLES.glob("*.c")}
 
 
