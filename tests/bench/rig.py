@@ -195,7 +195,8 @@ class System:
         began = time.monotonic()
         result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
         if result.returncode != 0:
-            raise SystemExit(f"kvbench {' '.join(options)} on {self.name}: {result.stderr}")
+            raise SystemExit(f"kvbench {' '.join(options)} on {self.name}: "
+                             f"{result.stderr or result.stdout}")
         elapsed = time.monotonic() - began
         cores = [round((cpu_seconds(process.pid) - seconds) / elapsed, 2)
                  for process, seconds in zip(self.processes, before)]
