@@ -1,8 +1,8 @@
 apiVersion: v2
 name: kvd
-description: A replicated, consistent key-value store for clients of Redis, etcd and Memcached
+description: A replicated, consistent key-value store for clients of Redis, etcd, Memcached and DynamoDB
 type: application
 # Both are the version of project() in CMakeLists.txt.
 version: 0.11.0
 appVersion: 0.11.0
-keywords: [key-value, raft, redis, etcd, memcached]
+keywords: [key-value, raft, redis, etcd, memcached, dynamodb]
