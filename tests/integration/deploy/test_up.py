@@ -8,6 +8,7 @@ import time
 
 import pytest
 from deployed import DOWN, KVCTL, UP, Cluster, ended, run
+from dynamo import Dynamo
 
 
 @pytest.fixture
@@ -40,6 +41,7 @@ def test_three_nodes_from_start_to_purge(make_cluster):
     pids = cluster.pids()
     cluster.kvctl("put", "greeting", "hello")
     assert "hello" in cluster.kvctl("get", "greeting")
+    assert Dynamo(cluster.port).call("ListTables") == {"TableNames": []}
 
     # again: harmless
     result = cluster.up()
