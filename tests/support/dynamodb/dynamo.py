@@ -83,6 +83,7 @@ class Answer(NamedTuple):
 
     @property
     def body(self):
+        assert self.raw.startswith(b"{"), self
         return json.loads(self.raw)
 
     @property
