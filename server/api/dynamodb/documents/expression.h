@@ -68,11 +68,9 @@ bool kv_dynamo_update_creates(const struct kv_dynamo_program *update);
 const struct kv_dynamo_value *kv_dynamo_project(struct kv_dynamo_work *work,
                                                 const struct kv_dynamo_program *projection,
                                                 const struct kv_dynamo_value *item);
-/* The same for UPDATED_OLD and UPDATED_NEW. NULL names nothing. is_new: the update has made the
- * item. */
+/* The same for UPDATED_OLD and UPDATED_NEW. NULL names nothing. */
 const struct kv_dynamo_value *kv_dynamo_updated(struct kv_dynamo_work *work,
                                                 const struct kv_dynamo_program *update,
-                                                const struct kv_dynamo_value *item,
-                                                bool is_new);
+                                                const struct kv_dynamo_value *item);
 
 #endif

@@ -245,9 +245,7 @@ const struct kv_dynamo_value *kv_dynamo_project(struct kv_dynamo_work *work,
 /* Amazon applies the same paths to both items, also where a removal has moved a list's elements. */
 const struct kv_dynamo_value *kv_dynamo_updated(struct kv_dynamo_work *work,
                                                 const struct kv_dynamo_program *update,
-                                                const struct kv_dynamo_value *item,
-                                                bool is_new)
+                                                const struct kv_dynamo_value *item)
 {
-    (void)is_new;
     return update ? keep_targets(work, update, item) : &empty_item;
 }

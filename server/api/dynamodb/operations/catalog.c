@@ -94,7 +94,7 @@ parse(struct kv_dynamo_task *task, struct kv_slice name, const struct kv_dynamo_
         table->revision = row->revision;
     }
     (void)kv_fiber_allow(steps);
-    cached = kv_dynamo_ok(&work) ? malloc(sizeof *cached) : NULL;
+    cached = table && kv_dynamo_ok(&work) ? malloc(sizeof *cached) : NULL;
     if (cached) {
         *cached = (struct kv_dynamo_cached){.arena = work.arena, .table = table, .n_holders = 1};
         return cached;

@@ -61,16 +61,13 @@ static struct kv_slice text_of(struct kv_dynamo_task *task, const struct kv_dyna
 
 /* ---------------------------------------------------------------- reading and deciding */
 
-static void take_row(struct kv_dynamo_work *work,
-                     struct kv_dynamo_action *action,
-                     const struct kv_dynamo_row *row)
+static void parse_row(struct kv_dynamo_work *work, struct kv_dynamo_action *action)
 {
     /* A plain put or delete mends a bad item. */
     const bool replaces = !action->condition && action->verb != KV_DYNAMO_UPDATE;
 
-    action->row = *row;
-    action->before =
-        (replaces ? kv_dynamo_stored_if_valid : kv_dynamo_stored)(work, action->use->table, row);
+    action->before = (replaces ? kv_dynamo_stored_if_valid
+                               : kv_dynamo_stored)(work, action->use->table, &action->row);
 }
 
 static void take_token(struct kv_dynamo_write *write, const struct kv_dynamo_row *row)
@@ -110,7 +107,7 @@ static bool read_items(struct kv_dynamo_write *write)
             take_token(write, txn.results[n].rows);
         }
         for (size_t i = 0; i < n; i++) {
-            take_row(work, &write->actions[done++], txn.results[i].rows);
+            write->actions[done++].row = *txn.results[i].rows;
         }
     }
     return kv_dynamo_ok(work);
@@ -130,29 +127,6 @@ static void decide(struct kv_dynamo_work *work, struct kv_dynamo_action *action)
             kv_dynamo_update(work, action->update, action->before ? action->before : action->given);
         kv_dynamo_check_item(work, action, action->after);
     }
-}
-
-static bool decide_all(struct kv_dynamo_write *write)
-{
-    struct kv_dynamo_work *work = &write->task->work;
-    bool has_failure = false;
-    uint64_t bytes = 0;
-
-    for (size_t i = 0; i < write->count && kv_dynamo_ok(work); i++) {
-        struct kv_dynamo_action *action = &write->actions[i];
-
-        decide(work, action);
-        if (write->is_transaction && work->error == KV_DYNAMO_VALIDATION) {
-            work->error = KV_DYNAMO_OK;
-            action->failure = KV_DYNAMO_VALIDATION;
-            action->message = kv_dynamo_copy(work, kv_slice_str(work->message));
-        } else if (write->is_transaction && (bytes += kv_dynamo_item_bytes(action->after)) >
-                                                KV_DYNAMO_TRANSACTION_BYTES_MAX) {
-            kv_dynamo_refuse(work, "The items of TransactItems exceed 4 MB together: write fewer");
-        }
-        has_failure = has_failure || action->failure != KV_DYNAMO_OK;
-    }
-    return !has_failure && kv_dynamo_ok(work);
 }
 
 /* ---------------------------------------------------------------- capacity */
@@ -187,10 +161,9 @@ static void count_entry(struct kv_dynamo_task *task,
     kv_arena_rewind(&task->work.arena, &mark);
 }
 
-static void count_items(const struct kv_dynamo_write *write)
+static void count_item(const struct kv_dynamo_write *write, const struct kv_dynamo_action *action)
 {
-    for (size_t i = 0; i < write->count && write->task->capacity != KV_DYNAMO_NO_CAPACITY; i++) {
-        const struct kv_dynamo_action *action = &write->actions[i];
+    if (write->task->capacity != KV_DYNAMO_NO_CAPACITY) {
         const uint32_t halves = write->is_repetition
                                     ? 2 * kv_dynamo_units(kv_dynamo_item_bytes(action->before),
                                                           KV_DYNAMO_READ_UNIT_BYTES)
@@ -279,14 +252,65 @@ static void add_collection_count(struct kv_dynamo_txn *txn, const struct kv_dyna
         txn, kv_dynamo_prefixed(work, kv_dynamo_key_prefix(work, order, partition, NULL)));
 }
 
+/* Makes the trees of one action, and frees those of the last: a tree can be many times as large as
+ * its item. */
+static void evaluate(const struct kv_dynamo_write *write, struct kv_dynamo_action *action)
+{
+    struct kv_dynamo_work *work = &write->task->work;
+
+    kv_dynamo_swap_arenas(write->task);
+    kv_arena_reset(&work->arena);
+    parse_row(work, action);
+    if (!write->is_repetition) {
+        decide(work, action);
+    }
+    kv_dynamo_swap_arenas(write->task);
+    if (write->is_transaction && work->error == KV_DYNAMO_VALIDATION) {
+        work->error = KV_DYNAMO_OK;
+        action->failure = KV_DYNAMO_VALIDATION;
+        action->message = kv_dynamo_copy(work, kv_slice_str(work->message));
+    }
+}
+
+static bool
+add_actions(struct kv_dynamo_txn *txn, const struct kv_dynamo_write *write, bool is_blind)
+{
+    struct kv_dynamo_work *work = &write->task->work;
+    bool has_failure = false;
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < write->count && kv_dynamo_ok(work); i++) {
+        struct kv_dynamo_action *action = &write->actions[i];
+
+        evaluate(write, action);
+        has_failure = has_failure || action->failure != KV_DYNAMO_OK;
+        bytes += write->is_transaction && !has_failure ? kv_dynamo_item_bytes(action->after) : 0;
+        if (bytes > KV_DYNAMO_TRANSACTION_BYTES_MAX) {
+            kv_dynamo_refuse(work, "The items of TransactItems exceed 4 MB together: write fewer");
+        }
+        if (!has_failure && !write->is_repetition) {
+            add_action(txn, action, is_blind);
+        }
+        if (action->wants_collection) {
+            action->collection_bytes =
+                kv_dynamo_item_bytes(action->after ? action->after : action->before);
+        }
+        if (!txn->wants_previous) {
+            count_item(write, action);
+        }
+    }
+    return !has_failure && kv_dynamo_ok(work);
+}
+
 static bool write_all(struct kv_dynamo_write *write, bool is_blind)
 {
     struct kv_dynamo_txn txn = {.task = write->task,
                                 .wants_previous = is_blind && write->wants_before};
+    const bool may_write = add_actions(&txn, write, is_blind);
     size_t next_count;
 
-    for (size_t i = 0; i < write->count; i++) {
-        add_action(&txn, &write->actions[i], is_blind);
+    if (!may_write || write->is_repetition) {
+        return may_write;
     }
     if (write->token_key.size > 0) {
         add_token(&txn, write);
@@ -306,11 +330,13 @@ static bool write_all(struct kv_dynamo_write *write, bool is_blind)
             write->task, KV_DYNAMO_THROTTLING, "Other writes keep changing the item: try again");
     }
     if (txn.wants_previous) {
-        take_row(&write->task->work, write->actions, txn.results->rows);
+        write->actions->row = *txn.results->rows;
+        parse_row(&write->task->work, write->actions);
+        count_item(write, write->actions);
     }
     for (size_t i = 0; i < write->count; i++) {
         if (write->actions[i].wants_collection) {
-            write->actions[i].collection_count = txn.results[next_count++].count;
+            write->actions[i].collection_bytes *= txn.results[next_count++].count;
         }
     }
     return true;
@@ -342,12 +368,5 @@ bool kv_dynamo_commit(struct kv_dynamo_write *write)
     if (write->count == 1) {
         kv_dynamo_take_turn(write->task, write->actions->key, is_blind);
     }
-    if (!is_blind && !read_items(write)) {
-        return false;
-    }
-    if (!write->is_repetition && !(decide_all(write) && write_all(write, is_blind))) {
-        return false;
-    }
-    count_items(write);
-    return true;
+    return (is_blind || read_items(write)) && write_all(write, is_blind);
 }

@@ -17,12 +17,13 @@ struct kv_dynamo_action {
     bool shows_failed_item;
     bool wants_collection;
 
-    /* Results. An item is NULL if it is absent. */
+    /* Results. */
     struct kv_dynamo_row row;
-    const struct kv_dynamo_value *before, *after;
+    const struct kv_dynamo_value *before,
+        *after;                   /* NULL: absent. Only a single action keeps them */
     enum kv_dynamo_error failure; /* of the condition; in a transaction, also of the update */
     struct kv_slice message;
-    uint64_t collection_count; /* of the items in its partition */
+    uint64_t collection_bytes; /* of its partition, if all items there are as large as this one */
 };
 
 struct kv_dynamo_write {

@@ -1,4 +1,6 @@
 /* GetItem, BatchGetItem and TransactGetItems. Each reads its items in one linearizable Txn. */
+#include "common/budget.h"
+#include "common/math/min_max.h"
 #include "server/api/dynamodb/documents/expression.h"
 #include "server/api/dynamodb/operations/keys.h"
 
@@ -210,10 +212,12 @@ void kv_dynamo_get_batch(struct kv_dynamo_task *task)
     struct get *gets = kv_dynamo_alloc(work, KV_DYNAMO_ITEMS_MAX, sizeof *gets);
     const size_t count = gets ? read_batch(task, tables, gets) : 0;
     const struct kv_dynamo_result *results;
+    /* The reply, its rows and the response are copies, and others need memory too. */
+    const uint64_t bytes_max = kv_min_u64(KV_REPLY_BYTES_DEFAULT, 1 + kv_budget_room() / 8);
     size_t n_read = count;
 
     kv_dynamo_capacity_begin(task);
-    while (!(results = fetch(task, gets, n_read, n_read > 1 ? KV_REPLY_BYTES_DEFAULT : 0))) {
+    while (!(results = fetch(task, gets, n_read, n_read > 1 ? bytes_max : 0))) {
         if (!kv_dynamo_ok(work)) {
             return;
         }

@@ -22,7 +22,7 @@ const char *const kv_dynamo_throughput_names[][3] = {
 static void write_schema(struct kv_json_writer *out, const struct kv_dynamo_schema *schema)
 {
     kv_json_begin_array(out, "KeySchema");
-    for (size_t i = 0; i < schema->count; i++) {
+    for (size_t i = 0; i < schema->count && kv_dynamo_roles[i]; i++) {
         kv_json_begin_object(out, NULL);
         kv_json_put_text(out, "AttributeName", schema->at[i].name);
         kv_json_put_string(out, "KeyType", kv_dynamo_roles[i]);

@@ -2,6 +2,7 @@
  * steps too, and must not be paused. */
 #include "server/api/dynamodb/operations/task.h"
 
+#include "common/budget.h"
 #include "common/fiber.h"
 #include "common/math/min_max.h"
 #include "server/api/dynamodb/operations/jobs.h"
@@ -27,14 +28,36 @@ static struct kv_dynamo_task **task_of(struct kv_net_call *call)
 
 /* ---------------------------------------------------------------- memory */
 
+/* Beyond the clients' share, the node closes connections. A large task gives up before that, so
+ * that its client learns the outcome. */
+static bool may_grow(size_t from_bytes, size_t to_bytes)
+{
+    return to_bytes <= from_bytes || to_bytes <= KV_CONNECTION_STREAM_BYTES_MAX ||
+           kv_budget_client_bytes() + (to_bytes - from_bytes) <= kv_budget_client_share() / 4 * 3;
+}
+
 static bool account(struct kv_dynamo_work *work)
 {
     const struct kv_dynamo_task *task = (struct kv_dynamo_task *)work;
+    const size_t held = task->call->held_bytes;
     const size_t bytes = sizeof *task + STACK_BYTES + task->table_bytes + work->arena.used_bytes +
-                         task->response.capacity + task->text.capacity;
+                         task->side.used_bytes + task->response.capacity + task->text.capacity;
 
-    return kv_call_hold(task->call, (int64_t)bytes - (int64_t)task->call->held_bytes) ||
+    if (bytes > KV_CALL_UNSENT_BYTES_MAX) {
+        return kv_dynamo_refuse(
+            work,
+            "The request needs more than 128 MiB of memory: send fewer or smaller values at once");
+    }
+    return (may_grow(held, bytes) && kv_call_hold(task->call, (int64_t)bytes - (int64_t)held)) ||
            kv_dynamo_fail_memory(work);
+}
+
+void kv_dynamo_swap_arenas(struct kv_dynamo_task *task)
+{
+    const struct kv_arena side = task->side;
+
+    task->side = task->work.arena;
+    task->work.arena = side;
 }
 
 void kv_dynamo_put_item(struct kv_dynamo_task *task,
@@ -139,6 +162,7 @@ void kv_dynamo_start_over(struct kv_dynamo_task *task, const struct kv_arena *ma
 {
     kv_dynamo_release_tables(task);
     kv_arena_rewind(&task->work.arena, mark);
+    kv_arena_deinit(&task->side);
     task->work.error = KV_DYNAMO_OK;
     task->work.looked_bytes = 0;
     task->is_again = false;
@@ -291,6 +315,7 @@ static struct kv_dynamo_task *take_task(struct kv_dynamo_service *service)
     task->service = service;
     task->work.has_grown = account;
     kv_arena_init(&task->work.arena, KV_CALL_KEPT_BYTES_MAX);
+    kv_arena_init(&task->side, KV_CALL_KEPT_BYTES_MAX);
     kv_buf_init(&task->response, RESPONSE_BYTES_MAX);
     kv_buf_init(&task->text, KV_VALUE_BYTES_MAX);
     return task;
@@ -355,6 +380,7 @@ void kv_dynamo_task_end(struct kv_net_call *call)
     service->n_tasks--;
     kv_dynamo_end_turn(task);
     kv_dynamo_release_tables(task);
+    kv_arena_deinit(&task->side);
     kv_buf_deinit(&task->response);
     kv_call_hold(call, -(int64_t)call->held_bytes);
     if (kv_fiber_is_paused(task->fiber) || service->n_spare == SPARE_TASKS_MAX) {

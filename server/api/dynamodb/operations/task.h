@@ -40,6 +40,7 @@ struct kv_dynamo_task {
 
     /* Of this run of the operation. */
     struct kv_dlist uses; /* of tables (catalog.h) */
+    struct kv_arena side; /* see kv_dynamo_swap_arenas() */
     size_t table_bytes;   /* of these, which may have left the cache */
     enum kv_dynamo_capacity capacity;
     bool is_again;
@@ -74,6 +75,8 @@ void kv_dynamo_sleep(struct kv_dynamo_task *task, uint64_t delay_ms);
 bool kv_dynamo_again(struct kv_dynamo_task *task, enum kv_dynamo_error error, const char *message);
 /* Forgets the error, the tables, and all memory since `mark`, a copy of the arena. */
 void kv_dynamo_start_over(struct kv_dynamo_task *task, const struct kv_arena *mark);
+/* Exchanges the work's arena and `side`. What is made between two swaps can be freed by itself. */
+void kv_dynamo_swap_arenas(struct kv_dynamo_task *task);
 
 /* Writes an item to the response, and accounts its memory. */
 void kv_dynamo_put_item(struct kv_dynamo_task *task,

@@ -126,8 +126,10 @@ static struct kv_dynamo_list read_choice(struct kv_dynamo_work *work,
 
 static void write_failed_item(struct kv_dynamo_task *task, const struct kv_dynamo_action *action)
 {
-    if (action->failure == KV_DYNAMO_CONDITION && action->shows_failed_item && action->before) {
-        kv_dynamo_put_item(task, "Item", action->before);
+    if (action->failure == KV_DYNAMO_CONDITION && action->shows_failed_item &&
+        action->row.revision != 0) {
+        kv_json_put_raw(&task->out, "Item", action->row.value);
+        kv_fiber_step_by(action->row.value.size / KV_FIBER_STEP_BYTES);
     }
 }
 
@@ -138,22 +140,18 @@ static const struct kv_dynamo_value *partition_of(const struct kv_dynamo_action 
     return kv_dynamo_attribute(action->given, action->use->table->schema.at[0].name);
 }
 
-/* Takes all items of the partition to be as large as this one. */
 static void write_collection(struct kv_dynamo_task *task,
                              const char *name,
                              const struct kv_dynamo_action *action)
 {
-    const uint64_t bytes = action->collection_count *
-                           kv_dynamo_item_bytes(action->after ? action->after : action->before);
-
     kv_json_begin_object(&task->out, name);
     kv_dynamo_put_item(task,
                        "ItemCollectionKey",
                        &(struct kv_dynamo_value){
                            .type = KV_DYNAMO_M, .elements = partition_of(action), .count = 1});
     kv_json_begin_array(&task->out, "SizeEstimateRangeGB");
-    kv_json_put_uint(&task->out, NULL, bytes >> GIGABYTE_BITS);
-    kv_json_put_uint(&task->out, NULL, (bytes >> GIGABYTE_BITS) + 1);
+    kv_json_put_uint(&task->out, NULL, action->collection_bytes >> GIGABYTE_BITS);
+    kv_json_put_uint(&task->out, NULL, (action->collection_bytes >> GIGABYTE_BITS) + 1);
     kv_json_end_array(&task->out);
     kv_json_end_object(&task->out);
 }
@@ -210,7 +208,7 @@ static void write_attributes(struct kv_dynamo_task *task,
 
     if (item && (returned == UPDATED_OLD || returned == UPDATED_NEW)) {
         task->work.looked_bytes = 0;
-        item = kv_dynamo_updated(&task->work, action->update, item, returned == UPDATED_NEW);
+        item = kv_dynamo_updated(&task->work, action->update, item);
     }
     if (returned != NONE && item && item->count > 0) {
         kv_dynamo_put_item(task, "Attributes", item);
