@@ -209,6 +209,12 @@ static void refuse_size(struct exchange *exchange)
            KV_DYNAMO_REQUEST_BYTES_MAX);
 }
 
+/* A buffer grows by doubling. */
+static bool may_hold(const struct kv_buf *body, size_t size)
+{
+    return size <= body->capacity || kv_dynamo_may_grow(body->capacity, 2 * size);
+}
+
 static void take_data(struct kv_exchange *base, struct kv_slice data)
 {
     struct exchange *exchange = (struct exchange *)base;
@@ -220,7 +226,8 @@ static void take_data(struct kv_exchange *base, struct kv_slice data)
         }
     } else if (exchange->received_bytes > KV_DYNAMO_REQUEST_BYTES_MAX) {
         refuse_size(exchange);
-    } else if (kv_exchange_gather(base, data, kv_rpc_message_bytes_max(exchange->rpc)) != 0) {
+    } else if (!may_hold(&base->body, exchange->received_bytes) ||
+               kv_exchange_gather(base, data, kv_rpc_message_bytes_max(exchange->rpc)) != 0) {
         refuse(exchange, KV_DYNAMO_THROTTLING, "The node cannot hold this request now: try again");
     } else if (exchange->signature) {
         kv_dynamo_signature_add(exchange->signature, data);

@@ -55,6 +55,7 @@ struct kv_call_context {
     uint64_t lease_ttl_min_ms;
     uint64_t lease_ttl_max_ms;
     uint64_t ttl_max_ms;
+    uint64_t work_elements; /* the setting work-limit; 0: not known */
 };
 
 /* Free bytes before a large packed response, for the transport. */

@@ -62,6 +62,7 @@ static void refresh_context(struct kv_net_thread *thread)
         context->lease_ttl_min_ms = status->settings.lease_ttl_min_ms;
         context->lease_ttl_max_ms = status->settings.lease_ttl_max_ms;
         context->ttl_max_ms = status->settings.ttl_max_ms;
+        context->work_elements = status->settings.work_elements;
     }
 }
 

@@ -1,5 +1,7 @@
 #include "server/api/dynamodb/operations/jobs.h"
 
+#include "common/math/min_max.h"
+
 #include <string.h>
 
 enum {
@@ -43,6 +45,14 @@ void kv_dynamo_txn_define(struct kv_dynamo_txn *txn, const struct kv_dynamo_tabl
 }
 
 /* ---------------------------------------------------------------- parts of a step */
+
+/* Lowers a count of things that cost so many elements each, until it fits the work limit well. */
+static uint64_t within_work(const struct kv_dynamo_task *task, uint64_t count, uint64_t elements)
+{
+    const uint64_t limit = task->call->context->work_elements;
+
+    return limit > 0 ? kv_min_u64(count, 1 + limit / 4 / elements) : count;
+}
 
 static bool drops(const struct kv_dynamo_table *table)
 {
@@ -107,7 +117,8 @@ static void add_sweep(struct kv_dynamo_txn *txn, const struct kv_dynamo_table *t
 
     for (size_t i = 0; i < n_spans; i++) {
         if (drops(table)) {
-            kv_dynamo_txn_delete_some(txn, spans[i], STEP_DELETIONS);
+            kv_dynamo_txn_delete_some(
+                txn, spans[i], within_work(txn->task, STEP_DELETIONS, n_spans));
         }
         kv_dynamo_txn_if_empty(&end, spans[i]);
     }
@@ -170,7 +181,7 @@ add_items(struct runner *runner, struct kv_dynamo_txn *txn, const struct kv_dyna
     struct kv_dynamo_work *work = &runner->task->work;
     struct kv_dynamo_piece piece = {
         .span = kv_dynamo_span_of(work, (struct kv_dynamo_order){.table = table}),
-        .limit = STEP_ITEMS};
+        .limit = within_work(runner->task, STEP_ITEMS, 3 + table->n_indexes)};
     struct kv_slice next = kv_slice_of(runner->next, runner->next_size);
     size_t n = 0;
 
@@ -248,12 +259,12 @@ static bool step(struct runner *runner, struct kv_slice name)
     return true;
 }
 
-void kv_dynamo_run_job(struct kv_dynamo_task *task, struct kv_slice name)
+void kv_dynamo_run_job(struct kv_dynamo_task *task, struct kv_slice name, uint64_t until_ns)
 {
     const struct kv_arena mark = task->work.arena;
     struct runner runner = {.task = task};
 
-    for (unsigned n_failures = 0; n_failures < FAILURES_MAX;) {
+    for (unsigned n_failures = 0; n_failures < FAILURES_MAX && kv_dynamo_now_ns(task) < until_ns;) {
         kv_dynamo_start_over(task, &mark);
         if (n_failures > 1) {
             kv_dynamo_sleep(task, RETRY_MS);

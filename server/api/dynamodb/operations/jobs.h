@@ -14,7 +14,8 @@ void kv_dynamo_txn_define(struct kv_dynamo_txn *txn, const struct kv_dynamo_tabl
 bool kv_dynamo_begin_job(struct kv_dynamo_task *task,
                          struct kv_dynamo_use *use,
                          const struct kv_dynamo_table *changed);
-/* Runs the job of a table to its end, unless another task does. Gives up after many errors. */
-void kv_dynamo_run_job(struct kv_dynamo_task *task, struct kv_slice name);
+/* Runs the job of a table until its end or that time, unless another task does. Gives up after many
+ * errors. */
+void kv_dynamo_run_job(struct kv_dynamo_task *task, struct kv_slice name, uint64_t until_ns);
 
 #endif

@@ -58,8 +58,12 @@ static struct kv_dynamo_facts gather_facts(struct kv_dynamo_task *task,
             &txn, kv_dynamo_span_of(work, (struct kv_dynamo_order){table, &table->indexes[i]}));
     }
     kv_dynamo_txn_count(&txn, sample.span);
-    if (!kv_dynamo_txn_run(&txn) || !kv_dynamo_read_piece(task, &sample)) {
+    if (!kv_dynamo_txn_run(&txn)) {
         return facts;
+    }
+    /* An item beyond reply-limit must not keep its table from being deleted. */
+    if (!kv_dynamo_read_piece(task, &sample) && work->error == KV_DYNAMO_VALIDATION) {
+        work->error = KV_DYNAMO_OK;
     }
     for (size_t j = 0; j < sample.found.count; j++) {
         items[j] = kv_dynamo_stored_if_valid(work, table, &sample.found.rows[j]);

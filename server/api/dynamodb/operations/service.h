@@ -40,4 +40,8 @@ void kv_dynamo_service_close(struct kv_dynamo_service *service);
 /* Frees what is kept only for speed. Costs nothing if there is none. */
 void kv_dynamo_service_trim(struct kv_dynamo_service *service);
 
+/* Tells whether one request may take more memory. Beyond the clients' share, the node closes
+ * connections. A large request is throttled before that, so that its client learns the outcome. */
+bool kv_dynamo_may_grow(size_t from_bytes, size_t to_bytes);
+
 #endif

@@ -1,10 +1,12 @@
 /* What an item means to its table: its validity, its projections and its expiry. */
 #include "common/fiber.h"
+#include "common/math/min_max.h"
 #include "server/api/dynamodb/documents/number.h"
 #include "server/api/dynamodb/operations/keys.h"
 
 /* Amazon takes an older time for a mistake, and keeps the item. */
 #define TTL_AGE_MAX_MS (INT64_C(1826) * 24 * 3600 * 1000)
+#define CLOCK_MARGIN_MS 60000u
 
 const struct kv_dynamo_value *kv_dynamo_stored_if_valid(struct kv_dynamo_work *work,
                                                         const struct kv_dynamo_table *table,
@@ -113,13 +115,14 @@ uint64_t kv_dynamo_until_ms(struct kv_dynamo_task *task,
         is_on ? kv_dynamo_attribute(item, table->ttl_attribute) : NULL;
     const int64_t until_ms =
         time && time->type == KV_DYNAMO_N ? kv_dynamo_number_thousandths(time->bytes) : 0;
+    const uint64_t ttl_max_ms = task->call->context->ttl_max_ms;
+    /* The machine would refuse more than ttl-max, and has the leader's clock. */
+    const int64_t longest_ms = (int64_t)(ttl_max_ms - kv_min_u64(ttl_max_ms / 16, CLOCK_MARGIN_MS));
     int64_t left_ms;
 
     if (until_ms <= 0 || until_ms == INT64_MAX) {
         return 0;
     }
     left_ms = until_ms - (int64_t)kv_dynamo_unix_ms(task);
-    return left_ms >= -TTL_AGE_MAX_MS && left_ms <= (int64_t)task->call->context->ttl_max_ms
-               ? (uint64_t)until_ms
-               : 0;
+    return left_ms >= -TTL_AGE_MAX_MS && left_ms <= longest_ms ? (uint64_t)until_ms : 0;
 }

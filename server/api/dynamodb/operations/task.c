@@ -28,9 +28,7 @@ static struct kv_dynamo_task **task_of(struct kv_net_call *call)
 
 /* ---------------------------------------------------------------- memory */
 
-/* Beyond the clients' share, the node closes connections. A large task gives up before that, so
- * that its client learns the outcome. */
-static bool may_grow(size_t from_bytes, size_t to_bytes)
+bool kv_dynamo_may_grow(size_t from_bytes, size_t to_bytes)
 {
     return to_bytes <= from_bytes || to_bytes <= KV_CONNECTION_STREAM_BYTES_MAX ||
            kv_budget_client_bytes() + (to_bytes - from_bytes) <= kv_budget_client_share() / 4 * 3;
@@ -48,7 +46,8 @@ static bool account(struct kv_dynamo_work *work)
             work,
             "The request needs more than 128 MiB of memory: send fewer or smaller values at once");
     }
-    return (may_grow(held, bytes) && kv_call_hold(task->call, (int64_t)bytes - (int64_t)held)) ||
+    return (kv_dynamo_may_grow(held, bytes) &&
+            kv_call_hold(task->call, (int64_t)bytes - (int64_t)held)) ||
            kv_dynamo_fail_memory(work);
 }
 
@@ -183,6 +182,17 @@ static struct kv_json_writer begin_response(struct kv_buf *response)
     return out;
 }
 
+/* The job that an operation waits for may have lost its task. */
+static void help_job(struct kv_dynamo_task *task)
+{
+    char table_name[KV_DYNAMO_NAME_BYTES_MAX + 1];
+
+    if (task->work.error == KV_DYNAMO_IN_USE && kv_dynamo_find_job(task, table_name)) {
+        kv_dynamo_run_job(task, kv_slice_str(table_name), task->deadline_ns);
+        task->has_written = false;
+    }
+}
+
 static void run_operation(struct kv_dynamo_task *task)
 {
     const struct kv_arena mark = task->work.arena;
@@ -201,6 +211,7 @@ static void run_operation(struct kv_dynamo_task *task)
         if (!task->is_again || kv_dynamo_now_ns(task) >= task->deadline_ns) {
             return;
         }
+        help_job(task);
         kv_dynamo_start_over(task, &mark);
         if (n > 0) {
             const unsigned most =
@@ -247,7 +258,7 @@ static void run(void *arg)
     if (!task->call->pins_view && kv_dynamo_find_job(task, table_name)) {
         kv_dynamo_release_tables(task);
         empty_arena(&task->work.arena);
-        kv_dynamo_run_job(task, kv_slice_str(table_name));
+        kv_dynamo_run_job(task, kv_slice_str(table_name), UINT64_MAX);
     }
 }
 

@@ -261,6 +261,7 @@ static struct kv_dynamo_result result_of(struct kv_dynamo_work *work, const Kv__
     if (reply->result_case == KV__REPLY__RESULT_RANGE) {
         copy_rows(work, reply->range->kvs, reply->range->n_kvs, &result);
         result.has_more = reply->range->more;
+        result.cursor = kv_dynamo_copy(work, kv_slice_of_proto(reply->range->cursor));
     } else if (reply->result_case == KV__REPLY__RESULT_PUT) {
         copy_rows(work, &reply->put->previous, reply->put->previous != NULL, &result);
     } else if (reply->result_case == KV__REPLY__RESULT_DELETE) {
@@ -384,6 +385,8 @@ bool kv_dynamo_txn_run(struct kv_dynamo_txn *txn)
 
 bool kv_dynamo_read_piece(struct kv_dynamo_task *task, struct kv_dynamo_piece *piece)
 {
+    struct kv_slice cursor = {0};
+
     while (kv_dynamo_ok(&task->work)) {
         struct kv_dynamo_txn txn = {.task = task,
                                     .at_revision = piece->revision,
@@ -392,13 +395,19 @@ bool kv_dynamo_read_piece(struct kv_dynamo_task *task, struct kv_dynamo_piece *p
 
         if (range) {
             range->descending = piece->is_descending;
+            range->cursor = kv_proto_of_slice(cursor);
         }
-        if (kv_dynamo_txn_run(&txn)) {
-            piece->found = txn.results[0];
-            piece->revision = piece->revision != 0 ? piece->revision : txn.revision;
+        if (!kv_dynamo_txn_run(&txn)) {
+            piece->limit = (piece->limit + 3) / 4;
+            continue;
+        }
+        piece->found = txn.results[0];
+        piece->revision = piece->revision != 0 ? piece->revision : txn.revision;
+        if (piece->found.count > 0 || !piece->found.has_more) {
             return true;
         }
-        piece->limit = (piece->limit + 3) / 4;
+        /* Deleted keys have used up the work limit. */
+        cursor = piece->found.cursor;
     }
     return false;
 }

@@ -27,7 +27,8 @@ struct kv_dynamo_result {
     const struct kv_dynamo_row *rows; /* without any, rows[0] is an absent one */
     uint64_t count;                   /* of the rows, or of a Count */
     bool has_more;
-    bool has_succeeded; /* a nested Txn */
+    struct kv_slice cursor; /* with has_more: the last key that the range has passed */
+    bool has_succeeded;     /* a nested Txn */
 };
 
 struct kv_dynamo_txn {
@@ -92,6 +93,7 @@ struct kv_dynamo_piece {
 /* Several rows of one read have at most so many bytes. */
 enum { KV_DYNAMO_PIECE_BYTES = 1024 * 1024 };
 
+/* Finds one row at least, if the span has any. */
 bool kv_dynamo_read_piece(struct kv_dynamo_task *task, struct kv_dynamo_piece *piece);
 
 #endif
