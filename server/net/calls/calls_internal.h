@@ -14,6 +14,13 @@ struct kv_known_token {
     uint8_t text[KV_TOKEN_BYTES];
 };
 
+/* What one directory has said about the id of an access key. */
+struct kv_known_key {
+    uint64_t directory_number;
+    uint64_t identity; /* 0: the place is free */
+    uint8_t id[KV_ACCESS_KEY_ID_BYTES];
+};
+
 /* What the calls of a thread share. */
 struct kv_calls_shared {
     struct kv_call_context context;
@@ -22,6 +29,7 @@ struct kv_calls_shared {
     struct kv_arena ahead;   /* of `unpacked` */
     const void *unpacked;    /* the next answer, or NULL */
     struct kv_known_token tokens[KV_CALL_TOKENS_CACHED];
+    struct kv_known_key keys[KV_CALL_TOKENS_CACHED];
     struct kv_method_stats unread_stats; /* of the calls whose API keeps none */
     struct kv_dlist sleeping;            /* calls, in any order */
     struct kv_dlist ready;               /* calls whose sleep is over */

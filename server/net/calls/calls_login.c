@@ -33,6 +33,12 @@ void kv_calls_take_login(struct kv_calls *calls)
     kv_calls_settle(calls);
 }
 
+/* Returns the place in a cache for four digits of an HMAC. */
+static size_t place_of(const uint8_t *digits)
+{
+    return (kv_get_u32(digits) * UINT32_C(0x9E3779B1) >> 16) % KV_CALL_TOKENS_CACHED;
+}
+
 /* Returns the identity of a valid token, or 0. The HMAC is computed once for each directory. */
 static uint64_t identity_of(struct kv_conn *conn, struct kv_slice text)
 {
@@ -40,13 +46,11 @@ static uint64_t identity_of(struct kv_conn *conn, struct kv_slice text)
     const struct kv_directory_user *user;
     struct kv_known_token *known;
     struct kv_token token;
-    uint32_t hash;
 
     if (text.size != KV_TOKEN_BYTES || !directory->has_secret) {
         return 0;
     }
-    hash = kv_get_u32(text.data + KV_TOKEN_BYTES - sizeof hash) * UINT32_C(0x9E3779B1) >> 16;
-    known = &conn->thread->calls->tokens[hash % KV_CALL_TOKENS_CACHED];
+    known = &conn->thread->calls->tokens[place_of(text.data + KV_TOKEN_BYTES - sizeof(uint32_t))];
     if (known->directory_number != directory->number ||
         !kv_crypto_equal(known->text, text.data, KV_TOKEN_BYTES)) {
         user = kv_token_read(directory->secret, text, &token) == 0
@@ -62,6 +66,21 @@ static uint64_t identity_of(struct kv_conn *conn, struct kv_slice text)
     return known->token.expires_ms > kv_logins_time_ms(conn->thread->server->logins)
                ? known->token.identity
                : 0;
+}
+
+/* The same for the id of an access key. */
+static uint64_t identity_of_key(struct kv_conn *conn, const uint8_t id[KV_ACCESS_KEY_ID_BYTES])
+{
+    const struct kv_directory *directory = conn->thread->login.directory;
+    struct kv_known_key *known = &conn->thread->calls->keys[place_of(id)];
+
+    if (known->identity == 0 || known->directory_number != directory->number ||
+        !kv_crypto_equal(known->id, id, sizeof known->id)) {
+        known->directory_number = directory->number;
+        known->identity = kv_access_key_identify(directory, kv_slice_of(id, sizeof known->id));
+        memcpy(known->id, id, sizeof known->id);
+    }
+    return known->identity;
 }
 
 static void fail(struct kv_rpc *rpc, struct kv_call_status status)
@@ -141,8 +160,7 @@ void kv_rpc_identify(struct kv_rpc *rpc, struct kv_slice token)
  * no user has it. */
 static bool claim(struct kv_rpc *rpc)
 {
-    rpc->claimed_identity = kv_access_key_identify(rpc->calls->conn->thread->login.directory,
-                                                   kv_slice_of(rpc->key_id, sizeof rpc->key_id));
+    rpc->claimed_identity = identity_of_key(rpc->calls->conn, rpc->key_id);
     rpc->calls->n_claims += rpc->claimed_identity != 0;
     return rpc->claimed_identity != 0;
 }
