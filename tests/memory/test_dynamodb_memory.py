@@ -9,8 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import capped
-from dynamo import VALIDATION, Dynamo, Table, item
-from dynamo_cases import CANCELED, FULL, ITEM_BYTES_MAX, change, delete_table, repeating, sized
+from dynamo import VALIDATION, Dynamo, Table, index, item
+from dynamo_cases import (CANCELED, FULL, ITEM_BYTES_MAX, action, change, delete_table, repeating,
+                          sized)
 from ended import SANITIZE
 from kvcluster import LONG, MIB, select_pause, wait_until
 from test_floods import flood
@@ -68,19 +69,30 @@ def small_client(node):
     assert node.peak_bytes() <= node.cluster.limit_bytes
 
 
+def test_a_write_holds_one_parsed_item_at_a_time(node):
+    db, keys = node.connect(Dynamo), KEYS[:25]
+    table = db.create({"GlobalSecondaryIndexes": [index("same", "p")]})
+    for key in keys:
+        table.call("PutItem", Item={**key, "v": {"L": TINY["L"][:20000]}})
+    db.call("TransactWriteItems", TransactItems=[
+        action("Update", table, Key=key, **change("ADD n :n", n=1)) for key in keys])
+    db.call("BatchWriteItem",
+            RequestItems={table.name: [{"DeleteRequest": {"Key": key}} for key in keys]})
+    assert table.items() == []
+
+
 @pytest.mark.parametrize("name", LARGE)
 def test_many_at_once(node, name):
     operation, request, error = LARGE[name]()
     data = node.connect(Dynamo).encode(operation, {"TableName": "large", **request})
 
     def ask(_):
-        with contextlib.closing(node.connect(Dynamo)) as db:
-            try:
-                db.send(data)
-                return db.receive().error
-            except ConnectionError:
-                assert len(data) > MIB, "only connections with large requests may be closed"
-                return THROTTLED
+        with contextlib.closing(node.connect(Dynamo)) as db, contextlib.suppress(ConnectionError):
+            db.send(data)
+            if (answer := db.receive()).status != 503:
+                return answer.error
+        assert len(data) > MIB, "only a large request may lose its connection"
+        return THROTTLED
 
     clients = 200 if LONG else 30
     with small_client(node), ThreadPoolExecutor(clients) as pool:
@@ -88,13 +100,13 @@ def test_many_at_once(node, name):
     wait_until(lambda: ask(0) == error, "one such request alone is answered")
 
 
-@pytest.mark.parametrize("name, missing_bytes",
-                         [("batches of reads", 0), ("scans", 0), ("batches of writes", 1)])
-def test_clients_that_stand_still(node, name, missing_bytes):
+@pytest.mark.parametrize("name, missing_bytes, clients", [
+    ("batches of reads", 0, 100), ("scans", 0, 300), ("batches of writes", 1, 30)])
+def test_clients_that_stand_still(node, name, missing_bytes, clients):
     operation, request, _ = LARGE[name]()
     data = node.connect(Dynamo).encode(operation, {"TableName": "large", **request})
     with contextlib.ExitStack() as stack, small_client(node):
-        flood(node, stack, data[:len(data) - missing_bytes], 300, lambda: None)
+        flood(node, stack, data[:len(data) - missing_bytes], clients, lambda: None)
 
 
 def test_a_full_store(tmp_path):

@@ -228,6 +228,40 @@ def test_flushall_deletes_tables_and_other_keys_are_none(db, kvd):
     assert not stored(table)
 
 
+@pytest.mark.cluster(nodes=1, fresh=True)
+def test_low_limits_of_replies_and_values(node):
+    table = node.connect(Dynamo).create()
+    table.fill([sized(300000, "a")])
+    for name in "reply-limit", "value-limit":
+        assert node.kvctl("config", "set", name, "64KiB").returncode == 0
+    with no_write(table.db):
+        table.refuses(VALIDATION, "PutItem", "value-limit", Item=sized(300000, "b"))
+        table.refuses(VALIDATION, "DeleteItem", "reply-limit", Key=item(p="a"),
+                      ReturnValues="ALL_OLD")
+    assert table.describe()["ItemCount"] == 1
+    delete_table(table)
+
+
+@pytest.mark.cluster(nodes=1, fresh=True)
+def test_a_low_work_limit_among_deleted_items(node):
+    table = indexed(node.connect(Dynamo))
+    items = [item(p="a", s=s, l=f"{s:03}") for s in range(800)]
+    table.fill(items)
+    gap = stored(table, "i")[50:550] + stored(table, "x")[50:550]
+    native(table.db, delete=kv.Delete(keys=[one.key for one in gap]))
+    del items[50:550]
+    assert node.kvctl("config", "set", "work-limit", 100).returncode == 0
+    table.call("UpdateTable", **new_index("same", p="S", s="N"))
+    table.wait_active()
+    set_ttl(table, True)
+    for name in None, "by-l", "same":
+        assert table.items(IndexName=name) == items
+        assert table.items("Query", IndexName=name, ScanIndexForward=False,
+                           **where("p = :p", p="a")) == items[::-1]
+    delete_table(table)
+    assert not stored(table)
+
+
 def test_a_quota_covers_a_table(db):
     table = indexed(db)
     limit_keys(table, 1502)
