@@ -1,9 +1,11 @@
-/* What the clients of etcd's API do (sim_etcd.h). Each has three calls at a time: a Watch RPC, a
+/* What the clients of etcd's API do (sim_rpc.h). Each has three calls at a time: a Watch RPC, a
  * call of the KV service, and one for a lock. Each response adds its claims (etcd_claims.h). */
-#include "tests/sim/load/sim_etcd.h"
+#include "tests/sim/world/sim_rpc.h"
 
 #include "common/assert.h"
 #include "common/reached.h"
+#include "server/api/etcd/services/service.h"
+#include "server/api/etcd/services/watch.h"
 #include "tests/sim/check/etcd_claims.h"
 
 #include <inttypes.h>
@@ -11,6 +13,7 @@
 #include <string.h>
 
 enum { THINK_MS = 120, WATCHES = 3, KEYS = 4, LEASE_S = 4, ROOM_BYTES_MAX = 300 };
+enum { PROGRESS_MS = 700 };
 enum { RPC_WATCH, RPC_KV, RPC_LOCK, RPCS };
 
 /* A watch for the whole run, which is resumed after what it has received. Its id is its place + 1.
@@ -28,6 +31,8 @@ struct client {
     unsigned node;
     uint64_t last_id;
     struct sim_rpc rpcs[RPCS];
+    struct kv_etcd_context etcd;
+    struct kv_etcd_watch_cache cache;
 
     struct interest interests[WATCHES];
     struct interest *creating;
@@ -42,7 +47,7 @@ struct client {
 };
 
 struct sim_etcd {
-    struct client clients[SIM_ETCD_CLIENTS];
+    struct client clients[SIM_RPC_CLIENTS];
     struct etcd_claims claims;
 };
 
@@ -70,11 +75,17 @@ static struct etcd_keys one_key(unsigned number)
     return keys;
 }
 
+static bool begin(struct client *client, unsigned rpc, const char *path)
+{
+    return sim_rpc_begin(
+        &client->rpcs[rpc], kv_etcd_method_of_gateway(kv_slice_str(path)), client->node);
+}
+
 /* Sends the first request of a call. */
 static void
 call(struct client *client, unsigned rpc, const char *path, const ProtobufCMessage *request)
 {
-    if (sim_rpc_begin(&client->rpcs[rpc], path, client->node)) {
+    if (begin(client, rpc, path)) {
         sim_rpc_message(&client->rpcs[rpc], request);
     }
 }
@@ -216,7 +227,7 @@ static void tend_watches(struct client *client)
         for (size_t i = 0; i < WATCHES; i++) {
             client->interests[i].is_open = false;
         }
-        (void)sim_rpc_begin(rpc, "watch", client->node);
+        (void)begin(client, RPC_WATCH, "watch");
     } else if (is_restless && chance(client, 2)) {
         sim_rpc_abort(rpc);
     }
@@ -481,17 +492,20 @@ void sim_etcd_begin(struct sim *sim)
     }
     sim->etcd = calloc(1, sizeof *sim->etcd);
     KV_ASSERT(sim->etcd);
-    for (unsigned id = 0; id < SIM_ETCD_CLIENTS; id++) {
+    for (unsigned id = 0; id < SIM_RPC_CLIENTS; id++) {
         struct client *client = &sim->etcd->clients[id];
 
         *client = (struct client){.sim = sim, .claims = &sim->etcd->claims, .id = id};
+        client->etcd =
+            (struct kv_etcd_context){.progress_ms = PROGRESS_MS, .watch_cache = &client->cache};
         for (unsigned i = 0; i < RPCS; i++) {
             client->rpcs[i] = (struct sim_rpc){.sim = sim,
-                                               .peer = SIM_ETCD_FIRST + id,
+                                               .peer = SIM_RPC_FIRST + id,
                                                .endpoint = i,
                                                .last_id = &client->last_id,
                                                .on_response = handlers[i],
-                                               .arg = client};
+                                               .arg = client,
+                                               .api_context = &client->etcd};
             sim_rpc_init(&client->rpcs[i]);
         }
         for (size_t i = 0; i < WATCHES; i++) {
@@ -503,10 +517,10 @@ void sim_etcd_begin(struct sim *sim)
 
 void sim_etcd_on_event(struct sim *sim, const struct sim_event *event)
 {
-    struct client *client = &sim->etcd->clients[event->peer - SIM_ETCD_FIRST];
+    struct client *client = &sim->etcd->clients[event->peer - SIM_RPC_FIRST];
 
     if (event->kind == SIM_EV_TO_CLIENT) {
-        sim_rpc_on_bytes(&client->rpcs[sim_conn_of(sim, event->number)->endpoint], event);
+        sim_rpc_on_event(&client->rpcs[sim_conn_of(sim, event->number)->endpoint], event);
     } else {
         think(client);
     }
@@ -525,7 +539,7 @@ static bool serves_watches(const struct sim *sim)
 
 bool sim_etcd_is_caught_up(const struct sim *sim, int64_t revision)
 {
-    for (unsigned id = 0; sim->etcd && id < SIM_ETCD_CLIENTS; id++) {
+    for (unsigned id = 0; sim->etcd && id < SIM_RPC_CLIENTS; id++) {
         const struct client *client = &sim->etcd->clients[id];
 
         for (size_t i = 0; i < WATCHES; i++) {
@@ -552,10 +566,11 @@ void sim_etcd_free(struct sim *sim)
     if (!sim->etcd) {
         return;
     }
-    for (unsigned id = 0; id < SIM_ETCD_CLIENTS; id++) {
+    for (unsigned id = 0; id < SIM_RPC_CLIENTS; id++) {
         for (size_t i = 0; i < RPCS; i++) {
             sim_rpc_deinit(&sim->etcd->clients[id].rpcs[i]);
         }
+        kv_etcd_watch_cache_clear(&sim->etcd->clients[id].cache);
     }
     etcd_claims_deinit(&sim->etcd->claims);
     free(sim->etcd);

@@ -27,8 +27,8 @@ enum {
     SIM_FOLLOWERS_MAX = 4, /* behind the clients, as peers of connections */
     SIM_STREAMS_MAX = 3,   /* of each */
     SIM_CROWD_MAX = 90,    /* of a follower that is a crowd: more than tables begin with */
-    SIM_ETCD_FIRST = SIM_CLIENTS_MAX + SIM_FOLLOWERS_MAX, /* the peer after the followers */
-    SIM_ETCD_CLIENTS = 4,
+    SIM_RPC_FIRST = SIM_CLIENTS_MAX + SIM_FOLLOWERS_MAX, /* the peer after the followers */
+    SIM_RPC_CLIENTS = 4,
     SIM_NOTES = 512,
     SIM_LANES = 3,
     SIM_FILES_MAX = 512

@@ -462,7 +462,7 @@ static void on_request(struct sim_node *node, struct sim_conn *conn, struct kv_s
     op->op.cls = decoded.cls;
     op->op.gate = decoded.gate;
     op->op.listener = &conn->listener;
-    op->op.is_progress = conn->client >= SIM_ETCD_FIRST &&
+    op->op.is_progress = conn->client >= SIM_RPC_FIRST &&
                          decoded.request->command_case == KV__REQUEST__COMMAND_CONFIG_LIST;
     if (decoded.status != 0) {
         reply.id = decoded.request->id;
@@ -545,7 +545,7 @@ void sim_server_on_stray(struct sim *sim, struct sim_event *event)
     struct sim_conn *conn = sim_conn_of(sim, event->number);
     uint64_t wanted;
 
-    if (event->peer >= SIM_ETCD_FIRST) {
+    if (event->peer >= SIM_RPC_FIRST) {
         return; /* its call has ended with the node */
     }
     wanted = event->peer < SIM_CLIENTS_MAX ? sim->clients[event->peer].conns[conn->endpoint]

@@ -1,6 +1,5 @@
-/* The host of a simulated client's calls (sim_etcd.h). Their commands go into the history, so the
- * oracle judges them as those of every other client. */
-#include "tests/sim/load/sim_etcd.h"
+/* The commands of a call go into the history, so the oracle judges them as all others. */
+#include "tests/sim/world/sim_rpc.h"
 
 #include "common/assert.h"
 #include "proto/frame.h"
@@ -9,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PROGRESS_MS = 700 };
 #define SCRATCH_BYTES_MAX (256 * KV_MIB)
 
 static void
@@ -131,6 +129,28 @@ static void host_cancel(struct kv_net_call *call, uint64_t tag)
     }
 }
 
+static void host_sleep(struct kv_net_call *call, uint64_t delay_ms)
+{
+    struct sim_rpc *rpc = (struct sim_rpc *)call;
+    const struct sim_event event = {.time_ns = rpc->sim->now_ns + delay_ms * SIM_MS,
+                                    .kind = SIM_EV_CLIENT_TIMER,
+                                    .peer = (uint8_t)rpc->peer,
+                                    .number = rpc->conn};
+
+    KV_ASSERT(rpc->wake_order == 0);
+    rpc->wake_order = sim_push(rpc->sim, event);
+}
+
+static void host_rouse(struct kv_net_call *call)
+{
+    struct sim_rpc *rpc = (struct sim_rpc *)call;
+
+    if (rpc->wake_order != 0) {
+        rpc->wake_order = 0;
+        host_sleep(call, 0);
+    }
+}
+
 static void host_send(struct kv_net_call *call, const ProtobufCMessage *response)
 {
     struct sim_rpc *rpc = (struct sim_rpc *)call;
@@ -151,6 +171,17 @@ static void host_send_packed(struct kv_net_call *call, struct kv_slice head, str
     host_send(call, response);
     protobuf_c_message_free_unpacked(response, NULL);
     kv_buf_deinit(&buf);
+}
+
+static void host_send_large(struct kv_net_call *call, struct kv_buf *packed)
+{
+    struct sim_rpc *rpc = (struct sim_rpc *)call;
+
+    if (rpc->on_packed) {
+        rpc->on_packed(rpc, packed);
+    } else {
+        host_send_packed(call, kv_call_after_headroom(packed), NULL);
+    }
 }
 
 static void host_send_part(struct kv_net_call *call, struct kv_slice part, size_t left_bytes)
@@ -179,7 +210,7 @@ static void host_end(struct kv_net_call *call, enum kv_grpc_code code, const cha
     struct sim_rpc *rpc = (struct sim_rpc *)call;
 
     if (code != KV_GRPC_OK && rpc->sim->options.trace) {
-        sim_note(rpc->sim, 0, "etcd client %u %s: %s", rpc->peer, call->method->name, text);
+        sim_note(rpc->sim, 0, "client %u %s: %s", rpc->peer, call->method->name, text);
     }
     for (size_t i = 0; i < SIM_RPC_COMMANDS_MAX; i++) {
         cancel_command(rpc, &rpc->commands[i]);
@@ -198,6 +229,7 @@ static bool host_hold(struct kv_net_call *call, int64_t bytes)
 static void close_call(struct sim_rpc *rpc)
 {
     if (rpc->has_call) {
+        rpc->wake_order = 0;
         kv_call_deinit(&rpc->call);
         rpc->has_call = false;
     }
@@ -234,13 +266,11 @@ void sim_rpc_init(struct sim_rpc *rpc)
                                             .lease_ttl_min_ms = KV_LEASE_TTL_MIN_MS,
                                             .key_bytes = KV_KEY_BYTES_MAX,
                                             .lease_ttl_max_ms = KV_DEADLINE_DEFAULT_MS};
-    rpc->etcd = (struct kv_etcd_context){.progress_ms = PROGRESS_MS, .watch_cache = &rpc->cache};
 }
 
 void sim_rpc_deinit(struct sim_rpc *rpc)
 {
     close_call(rpc);
-    kv_etcd_watch_cache_clear(&rpc->cache);
     kv_arena_deinit(&rpc->scratch);
 }
 
@@ -251,13 +281,16 @@ void sim_rpc_check_node(struct sim_rpc *rpc)
     }
 }
 
-bool sim_rpc_begin(struct sim_rpc *rpc, const char *path, unsigned node)
+bool sim_rpc_begin(struct sim_rpc *rpc, const struct kv_call_method *method, unsigned node)
 {
     static const struct kv_call_host host = {.submit = host_submit,
                                              .cancel = host_cancel,
                                              .progress = host_progress,
+                                             .sleep = host_sleep,
+                                             .rouse = host_rouse,
                                              .send = host_send,
                                              .send_packed = host_send_packed,
+                                             .send_large = host_send_large,
                                              .send_part = host_send_part,
                                              .has_room = host_has_room,
                                              .end = host_end,
@@ -275,12 +308,8 @@ bool sim_rpc_begin(struct sim_rpc *rpc, const char *path, unsigned node)
         send_frame(rpc, KV_FRAME_HELLO, &hello.base);
     }
     rpc->parts = NULL;
-    kv_call_init(&rpc->call,
-                 kv_etcd_method_of_gateway(kv_slice_str(path)),
-                 &host,
-                 &rpc->context,
-                 &rpc->scratch);
-    rpc->call.api_context = &rpc->etcd;
+    kv_call_init(&rpc->call, method, &host, &rpc->context, &rpc->scratch);
+    rpc->call.api_context = rpc->api_context;
     rpc->has_call = true;
     return true;
 }
@@ -288,6 +317,12 @@ bool sim_rpc_begin(struct sim_rpc *rpc, const char *path, unsigned node)
 void sim_rpc_message(struct sim_rpc *rpc, const ProtobufCMessage *request)
 {
     kv_call_message(&rpc->call, request);
+    end_event(rpc);
+}
+
+void sim_rpc_body(struct sim_rpc *rpc, struct kv_slice request)
+{
+    kv_call_body(&rpc->call, request);
     end_event(rpc);
 }
 
@@ -305,6 +340,7 @@ static void on_reply(struct sim_rpc *rpc, struct kv_slice body)
     struct sim_rpc_command *command = find_command(rpc, reply->id);
 
     command->id = 0;
+    rpc->revision = reply->revision > rpc->revision ? reply->revision : rpc->revision;
     record_end(rpc, command->call, reply);
     kv_call_reply(&rpc->call, command->tag, reply);
     kv__reply__free_unpacked(reply, NULL);
@@ -330,15 +366,12 @@ static void on_item(struct sim_rpc *rpc, struct kv_slice body)
     kv__stream_item__free_unpacked(item, NULL);
 }
 
-void sim_rpc_on_bytes(struct sim_rpc *rpc, const struct sim_event *event)
+static void on_bytes(struct sim_rpc *rpc, const struct sim_event *event)
 {
     struct kv_slice rest = kv_slice_of(event->data, event->size);
     struct kv_frame frame;
     struct kv_error error;
 
-    if (rpc->conn != event->number) {
-        return;
-    }
     if (event->size == 0) {
         disconnect(rpc);
     }
@@ -354,5 +387,16 @@ void sim_rpc_on_bytes(struct sim_rpc *rpc, const struct sim_event *event)
         }
         end_event(rpc);
         rest = kv_slice_of(rest.data + size, rest.size - (size_t)size);
+    }
+}
+
+void sim_rpc_on_event(struct sim_rpc *rpc, const struct sim_event *event)
+{
+    if (event->order == rpc->wake_order) {
+        rpc->wake_order = 0;
+        kv_call_wake(&rpc->call);
+        end_event(rpc);
+    } else if (event->kind == SIM_EV_TO_CLIENT && event->number == rpc->conn) {
+        on_bytes(rpc, event);
     }
 }
