@@ -41,6 +41,8 @@ kv_add_seeds(members --profile members --seeds 60)
 kv_add_seeds(users --profile users --seeds 40)
 # Clients of etcd's API.
 kv_add_seeds(etcd --profile etcd --seeds 20)
+# Clients of DynamoDB's API.
+kv_add_seeds(dynamodb --profile dynamodb --seeds 6)
 
 # KV_LONG (tests/run --long) adds many more, and demands that every listed rare path was taken.
 function(kv_add_many_seeds name)
@@ -53,3 +55,4 @@ endfunction()
 kv_add_many_seeds(seeds --seeds 20000)
 kv_add_many_seeds(users --profile users --seeds 5000)
 kv_add_many_seeds(etcd --profile etcd --seeds 2000)
+kv_add_many_seeds(dynamodb --profile dynamodb --seeds 1000)

@@ -56,7 +56,7 @@ static const struct argp_option option_table[] = {
      "NAME",
      0,
      "calm, busy, crash, network, disk or storm (the seed chooses); or members, which change; or "
-     "users, whose rights change; or etcd, with clients of its API",
+     "users, whose rights change; or etcd or dynamodb, with clients of that API",
      0},
     {"duration", KEY_DURATION, "MS", 0, "of load and faults (the seed chooses)", 0},
     {"commands", KEY_COMMANDS, "N", 0, "so many commands at most", 0},
@@ -447,17 +447,19 @@ static uint64_t reached(const char *name)
     return count;
 }
 
-/* Cuts a line "NAME [PROFILE]" after the name. The profiles `users` and `etcd` have their own
- * probes. */
+/* Cuts a line "NAME [PROFILE]" after the name. Some profiles have their own probes. */
 static bool is_demanded(char *line, const char *profile)
 {
-    const bool has_users = profile && strcmp(profile, "users") == 0;
-    const bool is_of_users = strstr(line, " users") != NULL;
-    const bool has_etcd = profile && strcmp(profile, "etcd") == 0;
-    const bool is_of_etcd = strstr(line, " etcd") != NULL;
+    static const char *const suffixes[] = {" users", " etcd", " dynamodb"};
+    bool is_of_profile = true;
 
+    for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
+        const bool is_run = profile && strcmp(profile, suffixes[i] + 1) == 0;
+
+        is_of_profile = is_of_profile && is_run == (strstr(line, suffixes[i]) != NULL);
+    }
     line[strcspn(line, " #\n")] = 0;
-    return line[0] != 0 && is_of_users == has_users && is_of_etcd == has_etcd;
+    return line[0] != 0 && is_of_profile;
 }
 
 static bool check_probes(const char *path, const char *profile)

@@ -136,7 +136,7 @@ static Kv__KeyRange *range(struct draft *draft)
         draft->range.special = KV__KEY_RANGE__SPECIAL__ALL;
         if (draft->sim->profile.types_percent > 0 || draft->sim->profile.queue_percent > 0 ||
             draft->sim->profile.lives_percent > 0 || draft->sim->profile.large_percent > 0 ||
-            draft->sim->etcd) {
+            draft->sim->etcd || draft->sim->dynamodb) {
             draft->range.special = KV__KEY_RANGE__SPECIAL__FROM_KEY;
             draft->range.start = (ProtobufCBinaryData){2, (uint8_t *)(uintptr_t) "c/"};
         }

@@ -3,6 +3,8 @@
 
 #include "common/assert.h"
 
+#include <string.h>
+
 /* The first ones are what all commands run into; the third keeps large values away. */
 static const struct {
     const char *name;
@@ -52,6 +54,9 @@ static void draft_any(struct sim *sim, Kv__ConfigSet *set)
     set->name = (char *)(uintptr_t)settings[i].name;
     set->value = settings[i].min +
                  (throw(sim, settings[i].spread) >> (is_tight ? NARROWED : throw(sim, NARROWED)));
+    if (sim->dynamodb && strcmp(set->name, "ttl-max") == 0) {
+        set->value = KV_TTL_MAX_MS; /* the token of a transaction must outlive the run */
+    }
     if (throw(sim, 100) < 3) {
         set->value = UINT64_MAX;
     }

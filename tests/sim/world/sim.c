@@ -326,6 +326,7 @@ void sim_free(struct sim *sim)
     sim_server_free(sim);
     sim_follow_free(sim);
     sim_etcd_free(sim);
+    sim_dynamodb_free(sim);
     sim_members_free(sim);
     lives_deinit(&sim->lives);
     free_memory(sim);
@@ -497,6 +498,9 @@ static const char *what_is_missing(struct sim *sim)
     if (!sim->load_ended && !sim_users_are_settled(sim)) {
         return "a user lacks a right";
     }
+    if (sim->load_ended && !sim_dynamodb_is_done(sim)) {
+        return "a job or a call of DynamoDB's API has not finished";
+    }
     if (sim->load_ended && !sim_lives_are_over(sim)) {
         return "a key or lease has not expired";
     }
@@ -590,7 +594,7 @@ static void check_end(struct sim *sim)
     int64_t revision = 0;
     bool has_first = false;
     bool wants_truth = sim->profile.n_followers > 0 || sim->profile.n_resumers > 0 ||
-                       sim->profile.lives_percent > 0;
+                       sim->profile.lives_percent > 0 || sim->dynamodb;
 
     sim->truth.times_alone = !wants_truth;
     for (unsigned i = 1; i <= sim->profile.n_nodes; i++) {
@@ -620,6 +624,7 @@ static void check_end(struct sim *sim)
         locks_check(&sim->history, &sim->checkers);
         sim_follow_check(sim);
         sim_etcd_check(sim);
+        sim_dynamodb_check(sim);
     }
     if (!sim->profile.repeats) {
         judge(sim);
@@ -628,6 +633,7 @@ static void check_end(struct sim *sim)
 
 bool sim_run(struct sim *sim)
 {
+    sim_dynamodb_begin(sim);
     for (unsigned i = 1; i <= sim->profile.n_nodes; i++) {
         if (!sim->nodes[i].is_lost) {
             sim_node_start(&sim->nodes[i]);

@@ -217,6 +217,7 @@ enum sim_stream {
     SIM_RANDOM_STRIKES,                               /* at changes of them */
     SIM_RANDOM_USERS,                                 /* changes of rights, and salts */
     SIM_RANDOM_ETCD,                                  /* what clients of etcd's API do */
+    SIM_RANDOM_DYNAMODB,                              /* what clients of DynamoDB's API do */
     SIM_RANDOM_STREAMS
 };
 
@@ -453,7 +454,8 @@ struct sim {
     char addresses[SIM_NODES_MAX][32];
     struct sim_client clients[SIM_CLIENTS_MAX];
     struct sim_follower followers[SIM_FOLLOWERS_MAX];
-    struct sim_etcd *etcd; /* NULL unless the profile is `etcd` */
+    struct sim_etcd *etcd;         /* NULL unless the profile is `etcd` */
+    struct sim_dynamodb *dynamodb; /* NULL unless the profile is `dynamodb` */
     struct sim_admin admin;
     struct sim_split split;
     struct sim_resumed resumed[SIM_RESUMERS_MAX][SIM_STREAMS_MAX];
@@ -719,6 +721,15 @@ void sim_etcd_on_event(struct sim *sim, const struct sim_event *event);
 bool sim_etcd_is_caught_up(const struct sim *sim, int64_t revision);
 void sim_etcd_check(struct sim *sim);
 void sim_etcd_free(struct sim *sim);
+
+/* sim_dynamodb.c */
+void sim_dynamodb_choose(struct sim *sim);
+void sim_dynamodb_begin(struct sim *sim);
+void sim_dynamodb_on_event(struct sim *sim, const struct sim_event *event);
+/* True: every job has finished, the tables are deleted, and no call is left. */
+bool sim_dynamodb_is_done(const struct sim *sim);
+void sim_dynamodb_check(struct sim *sim);
+void sim_dynamodb_free(struct sim *sim);
 
 /* sim_load.c */
 void sim_load_next(struct sim_client *client);

@@ -211,8 +211,12 @@ void sim_client_on_event(struct sim *sim, struct sim_event *event)
 {
     struct sim_client *client;
 
+    if (event->peer >= SIM_RPC_FIRST) {
+        (sim->etcd ? sim_etcd_on_event : sim_dynamodb_on_event)(sim, event);
+        return;
+    }
     if (event->peer >= SIM_CLIENTS_MAX) {
-        (event->peer < SIM_RPC_FIRST ? sim_follow_on_event : sim_etcd_on_event)(sim, event);
+        sim_follow_on_event(sim, event);
         return;
     }
     client = &sim->clients[event->peer];

@@ -436,7 +436,8 @@ void sim_node_shape_machine(struct sim_node *node)
     if ((node->id + node->sim->options.seed) % 2 == 0) {
         shape_machine(node->node->machine);
     }
-    if ((node->id + node->sim->options.seed) % 16 == 0) {
+    /* With the many keys of tables, a run would take ten times as long. */
+    if ((node->id + node->sim->options.seed) % 16 == 0 && !node->sim->dynamodb) {
         shape_defragmentation(node->node->machine);
     }
     if ((node->id + node->sim->options.seed) % 3 != 0) {

@@ -46,8 +46,17 @@ static const uint64_t every_ms[SIM_FAULTS] = {
     [SIM_WIPE] = 30000,
 };
 
-const char *const sim_profile_names[] = {
-    "calm", "busy", "crash", "network", "disk", "storm", "members", "users", "etcd", NULL};
+const char *const sim_profile_names[] = {"calm",
+                                         "busy",
+                                         "crash",
+                                         "network",
+                                         "disk",
+                                         "storm",
+                                         "members",
+                                         "users",
+                                         "etcd",
+                                         "dynamodb",
+                                         NULL};
 
 /* An entry of a largest batch, and what stands beside it. */
 #define LARGE_SEGMENT_BYTES (3 * KV_MIB)
@@ -100,7 +109,8 @@ static void choose_faults(struct sim *sim)
         uint64_t every = every_ms[fault] * pick(sim, 25, 200) / 100;
 
         if (strcmp(profile->name, "mix") != 0 && strcmp(profile->name, "members") != 0 &&
-            strcmp(profile->name, "users") != 0 && strcmp(profile->name, "etcd") != 0) {
+            strcmp(profile->name, "users") != 0 && strcmp(profile->name, "etcd") != 0 &&
+            strcmp(profile->name, "dynamodb") != 0) {
             on = belongs(profile->name, fault);
         }
         every /= is_storm ? 3 : 1;
@@ -424,6 +434,8 @@ void sim_profile_choose(struct sim *sim)
     }
     if (strcmp(profile->name, "etcd") == 0) {
         sim_etcd_choose(sim);
+    } else if (strcmp(profile->name, "dynamodb") == 0) {
+        sim_dynamodb_choose(sim);
     }
     /* An entry holds what all clients ask at once, and more after a while without a leader. */
     request_bytes = profile->value_max + 128 +
