@@ -363,6 +363,18 @@ static void let_time_pass(struct oracle *oracle, size_t max_pieces)
     }
 }
 
+/* Due keys that a write names expire before it, in a revision of their own (M20). */
+static void expire_named(struct oracle *oracle, const Kv__Request *request)
+{
+    struct kv_machine *machine = oracle->machine;
+
+    if (oracle->truth && machine->has_backlog &&
+        kv_command_validate(request, &machine->settings, &(struct kv_error){0}) == 0) {
+        kv_machine_expire_named(machine, request);
+        truth_look(oracle->truth, machine, true);
+    }
+}
+
 static void check_reads(struct oracle *oracle);
 
 static void on_own(void *arg, Kv__Reply *reply)
@@ -388,6 +400,7 @@ static void run_request(struct oracle *oracle, struct kv_slice bytes)
     if (request->command_case != KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE) {
         let_time_pass(oracle, KV_EXPIRE_PIECES_BESIDE);
     }
+    expire_named(oracle, request);
     call = history_find(oracle->history, request->id);
     if (history_is_of_leader(request)) {
         access_write(access, request, NULL);
