@@ -5,7 +5,10 @@
 #include <string.h>
 
 enum {
-    STEP_ITEMS = 100,
+    /* A step waits for a read and a commit among all other requests. So steps grow in a large
+     * table, up to a size that delays those by a few ms. */
+    FIRST_STEP_ITEMS = 100,
+    STEP_OPERATIONS_MAX = 2000,
     STEP_DELETIONS = 1024,
     /* The value of a cursor: the Unix time of the last step, the id of its task, and the key at
      * which the next step begins. */
@@ -15,11 +18,11 @@ enum {
     FAILURES_MAX = 50, /* in a row: longer than an election */
 };
 
-_Static_assert((2 + KV_DYNAMO_INDEXES_MAX) * STEP_ITEMS + 8 <= KV_TXN_OPERATIONS_MAX,
-               "a step is one Txn");
+_Static_assert(2 * STEP_OPERATIONS_MAX <= KV_TXN_OPERATIONS_MAX, "a step is one Txn");
 
 struct runner {
     struct kv_dynamo_task *task;
+    uint64_t n_items; /* of the next step */
     int64_t revision; /* of the cursor */
     bool has_cursor;  /* false: it must be read */
     size_t next_size; /* 0: the first item */
@@ -179,9 +182,12 @@ static void
 add_items(struct runner *runner, struct kv_dynamo_txn *txn, const struct kv_dynamo_table *table)
 {
     struct kv_dynamo_work *work = &runner->task->work;
+    const uint64_t item_operations =
+        2 + (table->job == KV_DYNAMO_FILL_INDEX ? 0 : table->n_indexes);
+    const uint64_t n_items = kv_min_u64(runner->n_items, STEP_OPERATIONS_MAX / item_operations);
     struct kv_dynamo_piece piece = {
         .span = kv_dynamo_span_of(work, (struct kv_dynamo_order){.table = table}),
-        .limit = within_work(runner->task, STEP_ITEMS, 3 + table->n_indexes)};
+        .limit = within_work(runner->task, n_items, 1 + item_operations)};
     struct kv_slice next = kv_slice_of(runner->next, runner->next_size);
     size_t n = 0;
 
@@ -191,6 +197,7 @@ add_items(struct runner *runner, struct kv_dynamo_txn *txn, const struct kv_dyna
     if (!kv_dynamo_read_piece(runner->task, &piece)) {
         return;
     }
+    runner->n_items = piece.limit + piece.limit / 8 + 1;
     for (; n < piece.found.count && txn->bytes < KV_DYNAMO_PIECE_BYTES; n++) {
         add_item(txn, table, &piece.found.rows[n]);
     }
@@ -262,7 +269,7 @@ static bool step(struct runner *runner, struct kv_slice name)
 void kv_dynamo_run_job(struct kv_dynamo_task *task, struct kv_slice name, uint64_t until_ns)
 {
     const struct kv_arena mark = task->work.arena;
-    struct runner runner = {.task = task};
+    struct runner runner = {.task = task, .n_items = FIRST_STEP_ITEMS};
 
     for (unsigned n_failures = 0; n_failures < FAILURES_MAX && kv_dynamo_now_ns(task) < until_ns;) {
         kv_dynamo_start_over(task, &mark);
