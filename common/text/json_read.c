@@ -157,11 +157,6 @@ static enum kv_json_fault take_special(struct kv_json_reader *reader, struct kv_
     return KV_JSON_NO_FAULT;
 }
 
-static bool is_plain(uint8_t c)
-{
-    return c >= 0x20 && c < 0x80 && c != '"' && c != '\\';
-}
-
 /* Reads the string whose opening quote is next. */
 static enum kv_json_kind read_string(struct kv_json_reader *reader, struct kv_json_token *token)
 {
@@ -169,11 +164,8 @@ static enum kv_json_kind read_string(struct kv_json_reader *reader, struct kv_js
     const size_t start = ++reader->at;
 
     do {
-        size_t at = reader->at;
+        const size_t at = kv_json_skip_plain(text, reader->at);
 
-        while (at < text.size && is_plain(text.data[at])) {
-            at++;
-        }
         reader->at = at;
         if (take(reader, '"')) {
             token->text = (struct kv_slice){text.data + start, at - start};

@@ -75,6 +75,30 @@ static inline bool kv_json_is_in_array(const struct kv_json_reader *reader)
     return reader->arrays[reader->depth / 8] >> reader->depth % 8 & 1;
 }
 
+/* Returns the first position from `at` on whose byte is a quote, a backslash, below 0x20 or not
+ * ASCII; or the size of the text. */
+static inline size_t kv_json_skip_plain(struct kv_slice text, size_t at)
+{
+    const uint64_t ones = UINT64_MAX / 255;
+
+    for (; text.size - at >= sizeof ones; at += sizeof ones) {
+        const uint64_t word = kv_get_u64(text.data + at);
+        /* Such a byte gets its high bit. A borrow marks only bytes after it. */
+        const uint64_t marks = (word | (word - ones * 0x20) | ((word ^ ones * '"') - ones) |
+                                ((word ^ ones * '\\') - ones)) &
+                               ones * 0x80;
+
+        if (marks != 0) {
+            return at + (size_t)__builtin_ctzll(marks) / 8;
+        }
+    }
+    while (at < text.size && text.data[at] >= 0x20 && text.data[at] < 0x80 &&
+           text.data[at] != '"' && text.data[at] != '\\') {
+        at++;
+    }
+    return at;
+}
+
 /* Returns the next token. After KV_JSON_FAULT, `fault` says why, and the reader is of no more use.
  */
 struct kv_json_token kv_json_next(struct kv_json_reader *reader);

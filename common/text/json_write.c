@@ -1,6 +1,7 @@
 #include "common/text/json_write.h"
 
 #include "common/assert.h"
+#include "common/text/json_read.h"
 #include "common/text/number.h"
 #include "common/text/text.h"
 
@@ -174,6 +175,10 @@ bool kv_json_put_text(struct kv_json_writer *writer, const char *name, struct kv
     for (size_t i = 0, length; i < text.size; i += length ? length : 1) {
         const uint8_t *p = text.data + i;
 
+        length = escapes == KV_JSON_MINIMAL ? kv_json_skip_plain(text, i) - i : 0;
+        if (length > 0) {
+            continue;
+        }
         length = *p < 0x80 || escapes == KV_JSON_BYTEWISE ? 1 : kv_utf8_length(p, text.size - i);
         if (length > 0 && !needs_escape(escapes, p, length)) {
             continue;

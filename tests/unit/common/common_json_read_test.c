@@ -202,6 +202,20 @@ static void test_reads_every_character_of_the_writer(void **state)
     kv_buf_deinit(&json);
 }
 
+static void test_plain_text_ends_at_each_special_byte(void **state)
+{
+    (void)state;
+    for (unsigned c = 0; c <= UINT8_MAX; c++) {
+        for (size_t at = 0; at < 19; at++) {
+            const bool is_special = c < 0x20 || c >= 0x80 || c == '"' || c == '\\';
+            uint8_t text[] = " !#[]\x7f ] # !#[]\x7f ] ";
+
+            text[at] = (uint8_t)c;
+            assert_int_equal(kv_json_skip_plain(kv_slice_of(text, 19), 0), is_special ? at : 19);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -210,6 +224,7 @@ int main(void)
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_numbers),
         cmocka_unit_test(test_escapes),
+        cmocka_unit_test(test_plain_text_ends_at_each_special_byte),
         cmocka_unit_test(test_reads_every_character_of_the_writer),
     };
 
