@@ -1,12 +1,12 @@
 /* An exchange that is a call of DynamoDB: the operation is named in the head, and both bodies are
  * JSON. */
 #include "common/format.h"
+#include "common/text/number.h"
 #include "server/api/dynamodb/api.h"
 #include "server/config/config.h"
 #include "server/net/auth/access_key.h"
 #include "server/net/auth/token.h"
 
-#include <inttypes.h>
 #include <isa-l/crc.h>
 #include <string.h>
 
@@ -41,16 +41,13 @@ static void answer(struct exchange *exchange,
                    struct kv_buf *large)
 {
     struct kv_dynamo_thread *thread = exchange->thread;
-    char id[2 * sizeof thread->request_id + 1];
-    char fields[sizeof id + 64];
+    char fields[128];
+    char *end = stpcpy(fields, "x-amzn-RequestId: ");
 
     thread->request_id[1]++;
-    kv_hex_write((const uint8_t *)thread->request_id, sizeof thread->request_id, id);
-    (void)snprintf(fields,
-                   sizeof fields,
-                   "x-amzn-RequestId: %s\r\nx-amz-crc32: %" PRIu32 "\r\n",
-                   id,
-                   crc32_gzip_refl(0, json.data, json.size));
+    kv_hex_write((const uint8_t *)thread->request_id, sizeof thread->request_id, end);
+    end = stpcpy(end + 2 * sizeof thread->request_id, "\r\nx-amz-crc32: ");
+    stpcpy(end + kv_int64_format(crc32_gzip_refl(0, json.data, json.size), end), "\r\n");
     kv_stats_add(&thread->answers[error], 1);
     kv_exchange_answer(&exchange->base,
                        &(struct kv_http_answer){.code = kv_dynamo_error_status(error),

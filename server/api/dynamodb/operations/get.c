@@ -78,7 +78,9 @@ static uint64_t write_item(struct kv_dynamo_task *task,
     const uint64_t bytes = kv_dynamo_item_bytes(item);
 
     get->use->halves += get->weight * kv_dynamo_units(bytes, KV_DYNAMO_READ_UNIT_BYTES);
-    if (item) {
+    if (item && !get->projection) {
+        kv_dynamo_put_stored(task, name, row->value);
+    } else if (item) {
         work->looked_bytes = 0;
         kv_dynamo_put_item(task, name, kv_dynamo_project(work, get->projection, item));
     }

@@ -228,7 +228,7 @@ static bool is_open(const struct page *page)
     return !page->last && kv_dynamo_ok(&page->task->work);
 }
 
-static void take_item(struct page *page, const struct kv_dynamo_value *item)
+static void take_item(struct page *page, const struct kv_dynamo_value *item, struct kv_slice text)
 {
     struct kv_dynamo_work *work = &page->task->work;
     const struct kv_dynamo_value *projected = kv_dynamo_projected(work, page->order, item);
@@ -237,14 +237,16 @@ static void take_item(struct page *page, const struct kv_dynamo_value *item)
 
     work->looked_bytes = 0;
     if (projected && kv_dynamo_holds(work, page->expressions.condition, visible)) {
+        const struct kv_dynamo_value *shown =
+            page->select == ALL_PROJECTED_ATTRIBUTES
+                ? projected
+                : kv_dynamo_project(work, page->expressions.projection, visible);
+
         page->n_matched++;
-        if (page->select != COUNT) {
-            kv_dynamo_put_item(
-                page->task,
-                NULL,
-                page->select == ALL_PROJECTED_ATTRIBUTES
-                    ? projected
-                    : kv_dynamo_project(work, page->expressions.projection, visible));
+        if (page->select != COUNT && shown == item) {
+            kv_dynamo_put_stored(page->task, NULL, text);
+        } else if (page->select != COUNT) {
+            kv_dynamo_put_item(page->task, NULL, shown);
         }
     }
     page->bytes += kv_dynamo_item_bytes(page->select == ALL_ATTRIBUTES ? item : projected);
@@ -266,7 +268,7 @@ static void take_row(struct page *page, const struct kv_dynamo_row *row, struct 
     if (item &&
         (!page->order.index ||
          kv_slice_equal(kv_dynamo_entry_key(work, page->order, item, row->key, false), entry))) {
-        take_item(page, item);
+        take_item(page, item, row->value);
     } else if (++page->n_skipped == SKIPPED_MAX) {
         kv_dynamo_fail(
             work,

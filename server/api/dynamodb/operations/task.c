@@ -69,6 +69,15 @@ void kv_dynamo_put_item(struct kv_dynamo_task *task,
     }
 }
 
+void kv_dynamo_put_stored(struct kv_dynamo_task *task, const char *name, struct kv_slice text)
+{
+    if (kv_dynamo_ok(&task->work)) {
+        kv_json_put_raw(&task->out, name, text);
+        account(&task->work);
+        kv_fiber_step_by(text.size / KV_FIBER_STEP_BYTES);
+    }
+}
+
 struct kv_json_writer kv_dynamo_begin_text(struct kv_dynamo_task *task)
 {
     kv_buf_clear(&task->text);

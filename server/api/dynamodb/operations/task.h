@@ -82,6 +82,8 @@ void kv_dynamo_swap_arenas(struct kv_dynamo_task *task);
 void kv_dynamo_put_item(struct kv_dynamo_task *task,
                         const char *name,
                         const struct kv_dynamo_value *item);
+/* The same for the text of a stored item that was found valid. */
+void kv_dynamo_put_stored(struct kv_dynamo_task *task, const char *name, struct kv_slice text);
 /* Make JSON for the store, one text at a time. The result is in the arena. */
 struct kv_json_writer kv_dynamo_begin_text(struct kv_dynamo_task *task);
 struct kv_slice kv_dynamo_end_text(struct kv_dynamo_task *task,

@@ -128,8 +128,7 @@ static void write_failed_item(struct kv_dynamo_task *task, const struct kv_dynam
 {
     if (action->failure == KV_DYNAMO_CONDITION && action->shows_failed_item &&
         action->row.revision != 0) {
-        kv_json_put_raw(&task->out, "Item", action->row.value);
-        kv_fiber_step_by(action->row.value.size / KV_FIBER_STEP_BYTES);
+        kv_dynamo_put_stored(task, "Item", action->row.value);
     }
 }
 
