@@ -157,7 +157,6 @@ def test_a_job_outlives_its_client_and_its_node(cluster, table):
     shown = table.describe()["GlobalSecondaryIndexes"]
     states = {one["IndexName"]: one["IndexStatus"] for one in shown}
     assert (states["first"], states[name]) == ("ACTIVE", "CREATING")
-    table.refuses("ResourceInUseException", "UpdateTable", **drop_index("first"))
     table.wait_active()
     assert len(table.items(IndexName=name)) == 2001
 

@@ -278,9 +278,19 @@ def test_an_index_beyond_the_quota_can_be_dropped(db):
     table.fill(item(p=p) for p in range(500))
     table.call("UpdateTable", **new_index("same", p="N"))
     table.refuses(VALIDATION, "Scan", "same", IndexName="same")
+    table.refuses("ResourceInUseException", "UpdateTable", **new_index("second", p="N"))
     table.call("UpdateTable", **drop_index("same"))
     table.wait_active()
     assert len(stored(table)) == 501
+
+
+def test_a_request_runs_the_abandoned_job_that_it_waits_for(db):
+    table = db.create(p="N")
+    table.put(p=1)
+    key = f"dynamodb/{table.name}/d".encode()
+    deleting = native(db, get=kv.Get(key=key)).get.kv.value[:-1] + b',"Job":"DROP_TABLE"}'
+    native(db, put=kv.Put(key=key, value=deleting))
+    assert db.create({"TableName": table.name}).items() == []
 
 
 @pytest.mark.parametrize("element, element_bytes, empty_bytes", [
