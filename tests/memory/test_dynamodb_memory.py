@@ -3,6 +3,7 @@ answer or refuse each of them, and serve a small client meanwhile."""
 
 import contextlib
 import os
+import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -107,6 +108,26 @@ def test_clients_that_stand_still(node, name, missing_bytes, clients):
     data = node.connect(Dynamo).encode(operation, {"TableName": "large", **request})
     with contextlib.ExitStack() as stack, small_client(node):
         flood(node, stack, data[:len(data) - missing_bytes], clients, lambda: None)
+
+
+def test_a_crowd_at_one_item(tmp_path):
+    with capped.Cluster(tmp_path, 128 * MIB, 1, ["--net-threads=1"]) as cluster:
+        node = cluster.leader()
+        table = node.connect(Dynamo).create()
+        data = table.db.encode(
+            "UpdateItem", {"TableName": table.name, "Key": KEYS[0], **change("ADD n :n", n=1)})
+        crowd = [Dynamo(table.db.port) for _ in range(900)]
+        for db in crowd:
+            db.send(data[:-1])
+        node.process.send_signal(signal.SIGSTOP)  # so that all arrive at once
+        for db in crowd:
+            db.send(data[-1:])
+        node.process.send_signal(signal.SIGCONT)
+        table.put(p="other")
+        errors = [db.receive().error for db in crowd]
+        assert set(errors) == {None, THROTTLED}
+        assert table.get(p="0") == item(p="0", n=errors.count(None))
+        assert node.peak_bytes() <= cluster.limit_bytes // 2
 
 
 def test_a_full_store(tmp_path):

@@ -34,6 +34,13 @@ static uint64_t unix_ms(void *arg)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
+static size_t calls_max(void)
+{
+    return kv_budget_bound((uint64_t)KV_DYNAMO_CALLS_MAX * KV_DYNAMO_CALL_BYTES,
+                           KV_DYNAMO_CALLS_SHARE) /
+           KV_DYNAMO_CALL_BYTES;
+}
+
 struct kv_dynamo_thread *kv_dynamo_thread_of(struct kv_net_thread *thread)
 {
     struct kv_dynamo_thread *state = state_of(thread);
@@ -43,7 +50,7 @@ struct kv_dynamo_thread *kv_dynamo_thread_of(struct kv_net_thread *thread)
         state->request_id[0] = seeds[0];
         state->service = kv_dynamo_service_open(&(struct kv_dynamo_service_options){
             .prefix = kv_slice_str(thread->server->options.config->dynamodb_prefix),
-            .calls_max = KV_DYNAMO_CALLS_MAX / thread->server->n_threads,
+            .calls_max = calls_max() / thread->server->n_threads,
             .seed = seeds[1],
             .now_ns = now_ns,
             .unix_ms = unix_ms,

@@ -29,6 +29,9 @@ enum {
     KV_DYNAMO_PREFIX_BYTES_MAX = 255,
     /* In progress on one node. Each has a stack, and Linux allows a process 65,530 mappings. */
     KV_DYNAMO_CALLS_MAX = 16384,
+    /* A small call holds so much. Together these get an eighth of the memory limit. */
+    KV_DYNAMO_CALL_BYTES = 40 * 1024,
+    KV_DYNAMO_CALLS_SHARE = 8,
 };
 
 #endif

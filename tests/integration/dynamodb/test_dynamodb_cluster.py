@@ -161,6 +161,18 @@ def test_a_job_outlives_its_client_and_its_node(cluster, table):
     assert len(table.items(IndexName=name)) == 2001
 
 
+def test_a_node_stops_with_a_job_and_waiting_writers(cluster, table):
+    table.fill(item(p=p) for p in range(3000))
+    node = cluster.followers()[0]
+    writers = [node.connect(Dynamo) for _ in range(200)]
+    for db in writers:
+        db.send(db.encode("UpdateItem", {"TableName": table.name, **ADD}))
+    Table(node.connect(Dynamo), table.name).call("UpdateTable", **new_index("same", p="N"))
+    assert node.terminate() == 0
+    table.wait_active()
+    assert len(table.items(IndexName="same")) == 3000
+
+
 def test_transfers_happen_once_while_leaders_are_killed(tmp_path, r):
     def insist(nodes, operation, **request):
         """Repeats a request on the next node, after the errors that an SDK repeats."""

@@ -1,6 +1,5 @@
 #include "server/api/dynamodb/operations/keys.h"
 
-#include "common/assert.h"
 #include "server/api/dynamodb/documents/number.h"
 
 #include <string.h>
@@ -225,8 +224,7 @@ static struct kv_slice prefix_of(struct kv_dynamo_work *work,
     const struct kv_dynamo_value *values[2] = {NULL, NULL};
     bool all_fit = true;
 
-    KV_ASSERT(schema->count <= 2);
-    for (size_t i = 0; i < schema->count; i++) {
+    for (size_t i = 0; i < 2 && i < schema->count; i++) {
         values[i] = kv_dynamo_attribute(item, schema->at[i].name);
         if (strictness == REQUIRED || (strictness == FIT_IF_PRESENT && values[i])) {
             kv_dynamo_check_key(work, order, i, values[i]);

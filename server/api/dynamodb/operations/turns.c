@@ -32,7 +32,9 @@ void kv_dynamo_take_turn(struct kv_dynamo_task *task, struct kv_slice key, bool 
     while (kv_dynamo_ok(&task->work) && first_in_queue(task) != task) {
         const uint64_t now_ns = kv_dynamo_now_ns(task);
 
-        if (now_ns >= task->deadline_ns) {
+        /* Queues end before new tasks are refused, so one item cannot keep all others out. */
+        if (now_ns >= task->deadline_ns ||
+            task->service->n_tasks > task->service->options.calls_max / 4 * 3) {
             kv_dynamo_fail(
                 &task->work, KV_DYNAMO_THROTTLING, "Too many writes wait for this item: try again");
         } else {
