@@ -71,17 +71,20 @@ def test_keys_of_a_full_store_are_answered_or_refused(node):
 
 def test_the_store_is_full_by_what_it_really_takes(tmp_path):
     """The data limit does not count the index of expiring fields, and it is far too high."""
+    def add_fields(i):
+        return ("HSETEX", f"z{i // 50}", "EX", 86400, "FIELDS", 200,
+                *(word for _ in range(200) for word in (os.urandom(400), "")))
+
     options = ["--max-data-bytes=1TiB"]
     with capped.Cluster(tmp_path, 256 * MIB, nodes=1, options=options) as cluster:
         node = cluster.nodes[1]
         with node.redis() as client:
-            n, refusal = fill(client, lambda i: (
-                "HSETEX", f"z{i // 50}", "EX", 86400, "FIELDS", 200,
-                *(word for _ in range(200) for word in (os.urandom(400), ""))))
+            n, refusal = fill(client, add_fields)
             assert refusal.startswith(b"-OOM") and n > 200
-            status = node.ask_status()
+            # The memory of the history may come back after that refusal. Then there is room again.
+            while "the store is full" not in str((status := node.ask_status()).warnings):
+                assert fill(client, add_fields)[0] > 0, status
             assert 0 < status.data_room_bytes < 48 * MIB and status.data_limit_bytes == 1 << 40
-            assert any("the store is full" in warning for warning in status.warnings)
             assert "data_room_lowered" in node.log.read_text()
             assert client.call("DEL", "z0", "z1") == b":2\r\n"
             assert client.call("SET", "a", "b") == b"+OK\r\n"
