@@ -70,18 +70,24 @@ void kv_rounds_finish(struct kv_rounds *rounds, uint64_t round, int status, uint
     }
 }
 
-void kv_rounds_fail(struct kv_rounds *rounds)
+void kv_rounds_finish_all(struct kv_rounds *rounds, int status, uint64_t index)
 {
     /* done() may add new reads, which stay. */
     struct kv_read_queue waiting = rounds->waiting;
 
     rounds->waiting = (struct kv_read_queue){0};
-    kv_rounds_finish(rounds, rounds->round, KV_NO_LEADER, 0);
+    kv_rounds_finish(rounds, rounds->round, status, index);
     while (waiting.first) {
         struct kv_read *read = pop(&waiting);
 
-        read->done(read, KV_NO_LEADER);
+        read->index = index;
+        read->done(read, status);
     }
+}
+
+void kv_rounds_fail(struct kv_rounds *rounds)
+{
+    kv_rounds_finish_all(rounds, KV_NO_LEADER, 0);
 }
 
 void kv_confirm_start(struct kv_confirm *confirm,

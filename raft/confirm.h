@@ -1,7 +1,7 @@
 /* Confirm rounds: reads without the log (Raft thesis 6.4, ReadIndex). A leader of term T takes its
  * commit index, asks the voters "is your term still T?", and serves the reads when a majority,
  * asked after the reads came in, has said yes. One round serves all reads queued before it. No
- * clock decides whether a read may be served.
+ * clock decides whether a round confirms a read.
  *
  * The next round collects reads while one is in progress. On a slow network it starts before that
  * one ends, so that a read waits for one round trip and not for two. An answer counts for its round
@@ -56,6 +56,8 @@ void kv_rounds_start(struct kv_rounds *rounds, uint64_t index, uint64_t now_ms);
 /* Ends a round and all earlier ones, and calls done() of their reads. Their indexes are raised to
  * `index`. Ignores a round that has not begun. */
 void kv_rounds_finish(struct kv_rounds *rounds, uint64_t round, int status, uint64_t index);
+/* Ends all reads, oldest first, also those that wait for a round. */
+void kv_rounds_finish_all(struct kv_rounds *rounds, int status, uint64_t index);
 /* Gives KV_NO_LEADER to all reads, oldest first. */
 void kv_rounds_fail(struct kv_rounds *rounds);
 

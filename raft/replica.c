@@ -155,6 +155,7 @@ int kv_replica_open(const struct kv_replica_options *options,
         status = kv_replica_identify(r, ret_error);
     }
     if (status == 0 && r->identity.cluster_id != 0) {
+        kv_replica_inherit_promise(r);
         status = kv_replica_open_log(r, ret_error);
     }
     if (status == 0) {
@@ -446,6 +447,7 @@ bool kv_replica_turn(struct kv_replica *r)
         return r->wal && !r->dead;
     }
     if (r->started) {
+        kv_replica_promises_turn(r);
         tell_owner(r);
         kv_replica_members_turn(r);
         kv_wal_flush(r->wal); /* the disk works while entries are applied */
@@ -576,7 +578,9 @@ uint64_t kv_replica_deadline_ms(const struct kv_replica *r)
         uint64_t core = kv_guard_20_deadline(kv_replica_election_deadline_ms(r), r->on_time_ms);
         uint64_t reads = kv_replica_reads_deadline_ms(r);
         uint64_t snapshots = kv_snapshots_deadline_ms(&r->snapshots);
+        uint64_t deferred = r->has_deferred ? kv_replica_promise_end_ms(r) : UINT64_MAX;
 
+        deadline = deferred < deadline ? deferred : deadline;
         deadline = snapshots < deadline ? snapshots : deadline;
         deadline = core < deadline ? core : deadline;
         deadline = reads < deadline ? reads : deadline;
@@ -669,7 +673,8 @@ void kv_replica_status(const struct kv_replica *r, struct kv_replica_status *ret
     ret_status->has_room = kv_replica_has_room(r);
     ret_status->can_write = kv_replica_can_write(r);
     ret_status->idle = kv_wal_is_idle(r->wal) && !r->apply_reader.active &&
-                       !r->space_check.under_way && kv_snapshots_idle(&r->snapshots);
+                       !r->space_check.under_way && r->promise_mark.state != KV_MARK_CHANGING &&
+                       kv_snapshots_idle(&r->snapshots);
     fill_snapshot_status(&r->snapshots, ret_status);
 }
 

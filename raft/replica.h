@@ -59,6 +59,8 @@ struct kv_replica_ops {
     int (*check_change)(void *arg, uint64_t machine_version, struct kv_error *ret_error);
     /* By themselves no more members become voters. NULL: KV_VOTERS_DEFAULT. */
     size_t (*voters_max)(void *arg);
+    /* Whether the applied state allows leader leases. NULL: it never does. */
+    bool (*has_leader_leases)(void *arg);
     /* Since 1970, for messages alone; NULL, or 0: nobody knows. */
     int64_t (*time_ms)(void *arg);
     /* On the leader: the time that goes with a read index. NULL, or 0: none does. */
@@ -133,6 +135,8 @@ uint64_t kv_env_random_u64(const struct kv_env *env);
 int kv_replica_read(struct kv_replica *replica, struct kv_read *read) KV_MUST_CHECK;
 /* Returns the leader's read_time_ms(), within the done() of a read that has got its index. */
 int64_t kv_replica_read_time_ms(const struct kv_replica *replica);
+/* Tells whether this node holds a leader lease: no later leader can exist at this moment. */
+bool kv_replica_has_lease(const struct kv_replica *replica);
 
 /* Leader: hands over to `to_id`, or to the most advanced connected voter (0).
  * KV_NOT_LEADER, KV_BUSY (one is under way), KV_NOT_FOUND (no such voter, or none connected). */

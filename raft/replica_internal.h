@@ -6,6 +6,7 @@
 #include "common/limits.h"
 #include "raft/entry_cache.h"
 #include "raft/guards.h"
+#include "raft/leader_lease.h"
 #include "raft/members/identity.h"
 #include "raft/members/members.h"
 #include "raft/members/meta.h"
@@ -15,6 +16,9 @@
 #include "raft/terms.h"
 
 #include <raft.h>
+
+/* Spread of early elections, so that they seldom collide. */
+enum { KV_EARLY_ELECTION_MIN_MS = 2, KV_EARLY_ELECTION_SPREAD_MS = 40 };
 
 /* One write of entries that the log has not reported yet. */
 struct kv_pending_write {
@@ -47,6 +51,10 @@ struct kv_peer {
      * 0: none. */
     uint64_t connected_term;
     bool has_forgotten; /* logged */
+    struct kv_grant grant;
+    /* Its newest RequestVote or TimeoutNow, which waits for the end of this node's promise. */
+    struct raft_message deferred;
+    uint64_t deferred_until_ms; /* it is dropped then */
 };
 
 /* Committed entries that are no longer cached, read back from the log to be applied. */
@@ -150,6 +158,11 @@ struct kv_replica {
     size_t n_remote_reads; /* of followers, being answered */
     uint64_t term_start;   /* first index that proves this leader's term */
 
+    struct kv_leader_lease lease;
+    struct kv_promise promise;
+    struct kv_promise_mark promise_mark;
+    bool has_deferred; /* a message of some peer */
+
     struct kv_space_check space_check;
     enum kv_room room;  /* of our own disk */
     int64_t free_bytes; /* of it, at the last look; below 0: not known */
@@ -231,7 +244,7 @@ void kv_replica_note_room(struct kv_peer *peer, const struct raft_append_entries
 void kv_replica_refuse_entries(struct kv_replica *r, struct raft_append_entries *append);
 /* Has the core's timeout come for a node without room? It waits on, but has no leader any more. */
 bool kv_replica_is_patient(const struct kv_replica *r, uint64_t now_ms);
-/* The core's timeout; a node without room lets others campaign first. */
+/* The core's timeout. A node without room lets others campaign first, and a promise delays it. */
 uint64_t kv_replica_election_deadline_ms(const struct kv_replica *r);
 
 /* replica_found.c: until identity.cluster_id is known there is no log (r->wal) */
@@ -326,6 +339,10 @@ void kv_replica_note_commit(struct kv_replica *r, uint64_t index);
 void kv_replica_answer_stale(struct kv_replica *r,
                              struct kv_peer *peer,
                              struct raft_message *answer);
+/* Passes a message through the guards to the core. Takes its entries. */
+void kv_replica_receive_raft(struct kv_replica *r,
+                             struct kv_peer *peer,
+                             struct raft_message *message);
 void kv_replica_on_receive(void *arg, uint64_t from_id, const uint8_t *message, size_t size);
 void kv_replica_on_connected(void *arg, uint64_t peer_id);
 /* On a follower: moves its pre-vote to the next 42 ms. Pre-vote keeps a mistake harmless. */
@@ -338,6 +355,30 @@ bool kv_replica_apply_some(struct kv_replica *r); /* true: more is ready */
 /* What is being read back is not applied any more: an installed snapshot holds it. */
 void kv_replica_apply_void(struct kv_replica *r);
 
+/* replica_lease.c */
+/* Returns when a round must renew or release the promises, or UINT64_MAX. */
+uint64_t kv_replica_lease_round_ms(const struct kv_replica *r);
+/* Notes that a round has asked all voters. */
+void kv_replica_note_lease_round(struct kv_replica *r, uint64_t now_ms);
+/* Makes a Confirm, which is about to be sent, ask for a promise or release from one. */
+void kv_replica_ask_for_lease(struct kv_replica *r, Kv__Confirm *confirm);
+/* Keeps the promise in a result of the current term, if it has one. */
+void kv_replica_note_grant(struct kv_replica *r,
+                           struct kv_peer *peer,
+                           const Kv__ConfirmResult *result);
+void kv_replica_discard_lease(struct kv_replica *r);
+/* Gives or ends a promise, as the leader asks. Returns whether it gave one. */
+bool kv_replica_promise(struct kv_replica *r, const Kv__Confirm *confirm);
+/* Returns from when on this node may take part in elections; 0: it has no promise. */
+uint64_t kv_replica_promise_end_ms(const struct kv_replica *r);
+/* Keeps a message that could break the promise for later. Returns whether it did. */
+bool kv_guard_27_defers(struct kv_replica *r,
+                        struct kv_peer *peer,
+                        const struct raft_message *message);
+/* Binds the node by what its last process may have promised. The directory must be locked. */
+void kv_replica_inherit_promise(struct kv_replica *r);
+void kv_replica_promises_turn(struct kv_replica *r);
+
 /* replica_read.c */
 void kv_replica_reads_turn(struct kv_replica *r);
 void kv_replica_reads_on_time(struct kv_replica *r, uint64_t now_ms);
@@ -347,7 +388,7 @@ void kv_replica_receive_confirm(struct kv_replica *r,
                                 struct kv_peer *peer,
                                 const Kv__Confirm *confirm);
 void kv_replica_receive_confirm_result(struct kv_replica *r,
-                                       uint64_t from_id,
+                                       struct kv_peer *peer,
                                        const Kv__ConfirmResult *result);
 void kv_replica_receive_read_index(struct kv_replica *r,
                                    struct kv_peer *peer,

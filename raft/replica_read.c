@@ -1,4 +1,4 @@
-/* Read indexes: confirm rounds on the leader, requests to the leader elsewhere. */
+/* Read indexes: a lease or confirm rounds on the leader, requests to the leader elsewhere. */
 #include "common/assert.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
@@ -37,6 +37,7 @@ static void send_confirms(struct kv_replica *r)
 
     confirm.term = r->confirm.term;
     confirm.round = r->confirm.rounds.round;
+    kv_replica_ask_for_lease(r, &confirm);
     message.body_case = KV__PEER_MESSAGE__BODY_CONFIRM;
     message.confirm = &confirm;
     for (size_t i = 0; i < n_voters; i++) {
@@ -63,6 +64,10 @@ static void start_round(struct kv_replica *r)
     kv_confirm_start(&r->confirm, raft_current_term(&r->raft), raft_commit_index(&r->raft), now);
     /* A follower that is busy with entries may answer late. */
     r->confirm.asks_quick_only &= raft_last_index(&r->raft) == raft_commit_index(&r->raft);
+    if (kv_replica_lease_round_ms(r) <= now) {
+        r->confirm.asks_quick_only = false;
+        kv_replica_note_lease_round(r, now);
+    }
     r->resent_ms = now;
     kv_confirm_ack(&r->confirm, r->confirm.term, r->confirm.rounds.round, r->options.node_id);
     send_confirms(r);
@@ -97,8 +102,10 @@ static uint64_t next_round_ms(const struct kv_replica *r)
 {
     if (kv_replica_is_leader(r)) {
         const bool knows_commit = raft_commit_index(&r->raft) >= r->term_start;
+        const uint64_t next_ms =
+            kv_min_u64(kv_rounds_next_ms(&r->confirm.rounds), kv_replica_lease_round_ms(r));
 
-        return knows_commit ? kv_rounds_next_ms(&r->confirm.rounds) : UINT64_MAX;
+        return knows_commit ? next_ms : UINT64_MAX;
     }
     return kv_replica_is_connected(r, r->last_leader) ? kv_rounds_next_ms(&r->remote) : UINT64_MAX;
 }
@@ -107,6 +114,11 @@ void kv_replica_reads_turn(struct kv_replica *r)
 {
     uint64_t next_ms;
 
+    /* The reads take effect at this look at the clock, so a pause after it does no harm. */
+    if (r->confirm.rounds.waiting.first && kv_replica_has_lease(r)) {
+        KV_REACHED("read-by-lease");
+        kv_rounds_finish_all(&r->confirm.rounds, 0, raft_commit_index(&r->raft));
+    }
     /* Rounds of a single voter end at once and may queue more. */
     while ((next_ms = next_round_ms(r)) != UINT64_MAX && next_ms <= kv_replica_now_ms(r)) {
         if (kv_replica_is_leader(r)) {
@@ -125,6 +137,7 @@ static void fail_remote(struct kv_replica *r)
 
 void kv_replica_reads_role_changed(struct kv_replica *r)
 {
+    kv_replica_discard_lease(r); /* guard 30 */
     if (!kv_replica_is_leader(r)) {
         kv_rounds_fail(&r->confirm.rounds);
     }
@@ -227,18 +240,20 @@ void kv_replica_receive_confirm(struct kv_replica *r,
     result.same_term = confirm->term == raft_current_term(&r->raft);
     message.body_case = KV__PEER_MESSAGE__BODY_CONFIRM_RESULT;
     message.confirm_result = &result;
+    result.lease_until_ms = kv_replica_promise(r, confirm) ? confirm->lease_until_ms : 0;
     send_peer_message(r, peer, &message);
 }
 
 void kv_replica_receive_confirm_result(struct kv_replica *r,
-                                       uint64_t from_id,
+                                       struct kv_peer *peer,
                                        const Kv__ConfirmResult *result)
 {
     if (!result->same_term || !kv_replica_is_leader(r) ||
         result->term != raft_current_term(&r->raft)) {
         return;
     }
-    kv_confirm_ack(&r->confirm, result->term, result->round, from_id);
+    kv_confirm_ack(&r->confirm, result->term, result->round, peer->id);
+    kv_replica_note_grant(r, peer, result);
     finish_confirmed_rounds(r);
 }
 

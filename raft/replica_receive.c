@@ -10,9 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Spread of early elections, so that they seldom collide. */
-enum { EARLY_ELECTION_MIN_MS = 2, EARLY_ELECTION_SPREAD_MS = 40 };
-
 static bool log_matches(const struct kv_replica *r, raft_index index, raft_term term)
 {
     return index == 0 || kv_terms_of(&r->terms, index) == term;
@@ -277,7 +274,9 @@ void kv_replica_answer_stale(struct kv_replica *r,
     }
 }
 
-static void receive_raft(struct kv_replica *r, struct kv_peer *peer, struct raft_message *message)
+void kv_replica_receive_raft(struct kv_replica *r,
+                             struct kv_peer *peer,
+                             struct raft_message *message)
 {
     struct raft_message answer = {.type = RAFT_APPEND_ENTRIES_RESULT};
     struct raft_event event = {.type = RAFT_RECEIVE};
@@ -362,7 +361,9 @@ static void dispatch(struct kv_replica *r,
         return;
     }
     if (status == 1) {
-        receive_raft(r, peer, &core_message);
+        if (!kv_guard_27_defers(r, peer, &core_message)) {
+            kv_replica_receive_raft(r, peer, &core_message);
+        }
         return;
     }
     switch (message->body_case) {
@@ -370,7 +371,7 @@ static void dispatch(struct kv_replica *r,
         kv_replica_receive_confirm(r, peer, message->confirm);
         break;
     case KV__PEER_MESSAGE__BODY_CONFIRM_RESULT:
-        kv_replica_receive_confirm_result(r, peer->id, message->confirm_result);
+        kv_replica_receive_confirm_result(r, peer, message->confirm_result);
         break;
     case KV__PEER_MESSAGE__BODY_READ_INDEX:
         kv_replica_receive_read_index(r, peer, message->read_index);
@@ -454,8 +455,8 @@ void kv_replica_on_connected(void *arg, uint64_t peer_id)
 void kv_replica_hasten_election(struct kv_replica *r)
 {
     raft_time now = kv_replica_now_ms(r);
-    raft_time wait = EARLY_ELECTION_MIN_MS +
-                     r->env.clock.ops->random(r->env.clock.clock) % EARLY_ELECTION_SPREAD_MS;
+    raft_time wait = KV_EARLY_ELECTION_MIN_MS +
+                     r->env.clock.ops->random(r->env.clock.clock) % KV_EARLY_ELECTION_SPREAD_MS;
     raft_time randomized = r->raft.follower_state.randomized_election_timeout;
 
     KV_ASSERT(raft_state(&r->raft) == RAFT_FOLLOWER);

@@ -2,6 +2,7 @@
  * has taken another segment, on the file worker; members tell their leader with every answer to an
  * AppendEntries (its capacity field). */
 #include "common/log.h"
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "raft/replica_internal.h"
 
@@ -190,6 +191,14 @@ uint64_t kv_replica_election_deadline_ms(const struct kv_replica *r)
     }
     if (r->room == KV_ROOM_NONE && r->raft.state == RAFT_FOLLOWER) {
         deadline += (uint64_t)KV_FULL_DISK_PATIENCE_ELECTIONS * r->options.election_timeout_ms;
+    }
+    /* Guard 27. The promises of all followers end together, so their elections are spread. */
+    if (r->raft.state == RAFT_FOLLOWER && kv_replica_promise_end_ms(r) != 0) {
+        const uint64_t spread_ms =
+            r->raft.follower_state.randomized_election_timeout % KV_EARLY_ELECTION_SPREAD_MS;
+
+        deadline = kv_max_u64(deadline,
+                              kv_replica_promise_end_ms(r) + KV_EARLY_ELECTION_MIN_MS + spread_ms);
     }
     return deadline;
 }

@@ -107,6 +107,15 @@ static uint64_t clock_now_ns(void *arg)
     return now_ns();
 }
 
+static uint64_t clock_boot_ns(void *arg)
+{
+    struct timespec now;
+
+    (void)arg;
+    KV_ASSERT(clock_gettime(CLOCK_BOOTTIME, &now) == 0);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
 static void on_idle(uv_idle_t *idle)
 {
     (void)idle;
@@ -145,7 +154,8 @@ static uint64_t clock_random(void *arg)
     return app->random * UINT64_C(2685821657736338717) >> 16;
 }
 
-static const struct kv_clock_ops clock_ops = {clock_now_ns, clock_set_timer, clock_random};
+static const struct kv_clock_ops clock_ops = {
+    clock_now_ns, clock_set_timer, clock_random, clock_boot_ns};
 
 /* ---------------------------------------------------------------- what the node tells */
 

@@ -381,6 +381,7 @@ static bool is_name_of_kvd(const char *name)
                                            "removed",
                                            "restoring",
                                            "applying",
+                                           "promises",
                                            "admin.key",
                                            "users-on",
                                            "open-to-private",

@@ -223,11 +223,13 @@ struct kv_net {
 
 /* ------------------------------------------------------------------ clock, timer, randomness */
 struct kv_clock_ops {
-    uint64_t (*now_ns)(void *clock); /* monotonic, never back; the only clock of the core */
+    uint64_t (*now_ns)(void *clock); /* monotonic, never back */
     /* One timer: the node's kv_node_on_timer() is called at or after deadline_ms (now_ns / 1e6); a
      * new call replaces the former; UINT64_MAX: none. */
     void (*set_timer)(void *clock, uint64_t deadline_ms);
     uint64_t (*random)(void *clock);
+    /* As now_ns, but it also counts while the host is suspended. Only for leader leases. */
+    uint64_t (*boot_ns)(void *clock);
 };
 struct kv_clock {
     const struct kv_clock_ops *ops;

@@ -15,6 +15,8 @@
 #define KV_META_OPEN_TO "open-to-private"
 /* This file says which entry a process applies (server/offline/deaths.h). */
 #define KV_META_APPLYING "applying"
+/* This empty file says that the node may have promised a leader lease (raft/leader_lease.h). */
+#define KV_META_PROMISES "promises"
 
 struct kv_meta {
     uint64_t cluster_id;

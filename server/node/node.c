@@ -169,6 +169,13 @@ static int64_t time_ms(void *arg)
     return node->options.ops->time_ms ? node->options.ops->time_ms(node->options.arg) : 0;
 }
 
+static bool has_leader_leases(void *arg)
+{
+    const struct kv_node *node = arg;
+
+    return kv_machine_settings_of(node->machine)->leader_leases != 0;
+}
+
 static int open_replica(struct kv_node *node, struct kv_error *ret_error)
 {
     static const struct kv_replica_ops ops = {
@@ -179,6 +186,7 @@ static int open_replica(struct kv_node *node, struct kv_error *ret_error)
         .peer_removed = kv_node_peer_removed,
         .check_change = kv_node_check_change,
         .voters_max = kv_node_voters_max,
+        .has_leader_leases = has_leader_leases,
         .time_ms = time_ms,
         .read_time_ms = kv_node_read_time_ms,
         .changed = on_changed,
@@ -604,6 +612,7 @@ static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret
     ret_status->last_index = status->last_index;
     ret_status->elections = status->elections;
     ret_status->confirm_rounds = status->confirm_rounds;
+    ret_status->has_leader_lease = kv_replica_has_lease(node->replica);
     ret_status->wal_bytes = status->wal.disk_bytes;
     ret_status->snapshot_index = status->snapshot_index;
     ret_status->snapshot_bytes = status->snapshot_bytes;

@@ -333,6 +333,7 @@ struct kv_node_status {
     uint64_t snapshot_index, snapshot_bytes; /* of the newest */
     uint64_t snapshots_taken, snapshots_installed;
     uint64_t snapshot_fetch_index, snapshot_fetch_bytes; /* being fetched from the leader */
+    bool has_leader_lease;
     uint64_t entries_proposed, commands_proposed, commands_applied, reads_served, confirm_rounds;
     uint64_t forwarded, elections, requests_waiting, request_bytes_waiting, streams;
     uint64_t subscriptions;         /* watches and topics */

@@ -2,6 +2,7 @@
 #include "server/offline/recover.h"
 
 #include "raft/io/disk_posix.h"
+#include "raft/leader_lease.h"
 #include "raft/members/identity.h"
 #include "raft/members/meta.h"
 #include "server/machine/snapshot/snapshot.h"
@@ -203,7 +204,8 @@ static int ask_consent(const struct arguments *arguments,
 
 /* ---------------------------------------------------------------- files */
 
-static const char *const moved[] = {"meta", "snap", "founding", "joining", "removed", "wal"};
+static const char *const moved[] = {
+    "meta", "snap", "founding", "joining", "removed", KV_META_PROMISES, "wal"};
 enum { N_MOVED = sizeof moved / sizeof moved[0] };
 
 /* Back: those that were moved, after a failure. */
@@ -245,6 +247,15 @@ static int put_aside(const struct kv_disk *disk, char folder[32], struct kv_erro
         ret_error, KV_IO, "cannot move the files of %s aside: %s", disk->name, strerror(-status));
 }
 
+/* Guard 31: the old leader may still run, with a lease from nodes that have only just stopped. */
+static void outwait_leader_lease(void)
+{
+    struct timespec left = {.tv_nsec = KV_PROMISE_MS * 1000000L};
+
+    while (nanosleep(&left, &left) != 0 && errno == EINTR) {
+    }
+}
+
 static int make_cluster(const struct kv_disk *disk,
                         const struct kv_stopped_node *node,
                         const struct kv_left_out *left_out,
@@ -262,6 +273,7 @@ static int make_cluster(const struct kv_disk *disk,
         status = kv_error_set(ret_error, KV_NO_MEMORY, "no memory");
     }
     if (status == 0) {
+        outwait_leader_lease();
         status = put_aside(disk, folder, ret_error);
     }
     if (status == 0) {

@@ -29,6 +29,8 @@ static const struct kv_gate share_gate = {
     .since = 11, .message = "setting", .name = "history-share"};
 static const struct kv_gate policy_gate = {
     .since = 11, .message = "setting", .name = "maxmemory-policy"};
+static const struct kv_gate leases_gate = {
+    .since = 11, .message = "setting", .name = "leader-leases"};
 
 /* In the order of the versions that they need. */
 static const struct kv_setting settings_table[] = {
@@ -261,6 +263,14 @@ static const struct kv_setting settings_table[] = {
      "policy",
      .help = "which keys of Redis clients are evicted; CONFIG SET sets it by name, 0: none",
      .gate = &policy_gate},
+    {"leader-leases",
+     offsetof(struct kv_machine_settings, leader_leases),
+     0,
+     0,
+     1,
+     "flag",
+     .help = "1: the leader reads without a round trip; no clock may be off its rate by over 10 %",
+     .gate = &leases_gate},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };
 

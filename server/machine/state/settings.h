@@ -43,6 +43,7 @@ struct kv_machine_settings {
     uint64_t transient_channels; /* 0: PUBLISH of redis makes a topic */
     uint64_t keyspace_events;    /* notify-keyspace-events of redis, a bit for each letter */
     uint64_t eviction_policy;    /* enum kv_eviction_policy */
+    uint64_t leader_leases;      /* 1: reads may rely on the rate of clocks */
     uint64_t cache_prefix_size;  /* 0: nothing is evicted */
     char cache_prefix[KV_CACHE_PREFIX_BYTES_MAX + 1]; /* ends with a zero byte */
 };

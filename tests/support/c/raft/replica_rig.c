@@ -61,7 +61,19 @@ static uint64_t next_random(void *arg)
     return kv_test_random_bits(&rig->random) >> 34;
 }
 
-static const struct kv_clock_ops clock_ops = {now_ns, set_timer, next_random};
+static uint64_t boot_ns(void *arg)
+{
+    const struct replica_rig *rig = arg;
+
+    return rig->now_ns + rig->suspended_ns;
+}
+
+static const struct kv_clock_ops clock_ops = {now_ns, set_timer, next_random, boot_ns};
+
+static bool has_leader_leases(void *arg)
+{
+    return ((const struct replica_rig *)arg)->has_leader_leases;
+}
 
 static int net_start(void *arg, const struct kv_net_handler *handler)
 {
@@ -306,6 +318,7 @@ static const struct kv_replica_ops replica_ops = {
             .snapshot_done = snapshot_done,
         },
     .restore_install = restore_install,
+    .has_leader_leases = has_leader_leases,
     .fatal = on_fatal,
 };
 

@@ -41,6 +41,8 @@ struct replica_rig {
     struct replica_rig_worker other_worker;
     struct kv_replica *replica;
     uint64_t now_ns;
+    uint64_t suspended_ns; /* which only the boot clock has counted */
+    bool has_leader_leases;
     uint64_t timer_ms;
     uint64_t random;
     uint64_t snapshot_log_bytes; /* these two to be set before a start; 0: default */
