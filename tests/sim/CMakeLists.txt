@@ -43,6 +43,10 @@ kv_add_seeds(users --profile users --seeds 40)
 kv_add_seeds(etcd --profile etcd --seeds 20)
 # Clients of DynamoDB's API.
 kv_add_seeds(dynamodb --profile dynamodb --seeds 6)
+# Leader leases, with clocks up to the bound of their drift and beyond it.
+kv_add_seeds(leases --profile leases --seeds 200)
+kv_add_seeds(drift --profile drift --seeds 2000)
+set_tests_properties(sim/drift PROPERTIES PASS_REGULAR_EXPRESSION "seed [0-9]+: stale: ")
 
 # KV_LONG (tests/run --long) adds many more, and demands that every listed rare path was taken.
 function(kv_add_many_seeds name)
@@ -56,3 +60,4 @@ kv_add_many_seeds(seeds --seeds 20000)
 kv_add_many_seeds(users --profile users --seeds 5000)
 kv_add_many_seeds(etcd --profile etcd --seeds 2000)
 kv_add_many_seeds(dynamodb --profile dynamodb --seeds 1000)
+kv_add_many_seeds(leases --profile leases --seeds 20000)

@@ -56,7 +56,8 @@ static const struct argp_option option_table[] = {
      "NAME",
      0,
      "calm, busy, crash, network, disk or storm (the seed chooses); or members, which change; or "
-     "users, whose rights change; or etcd or dynamodb, with clients of that API",
+     "users, whose rights change; or etcd or dynamodb, with clients of that API; or leases, of "
+     "leaders; or drift, which breaks these and must fail",
      0},
     {"duration", KEY_DURATION, "MS", 0, "of load and faults (the seed chooses)", 0},
     {"commands", KEY_COMMANDS, "N", 0, "so many commands at most", 0},
@@ -450,7 +451,7 @@ static uint64_t reached(const char *name)
 /* Cuts a line "NAME [PROFILE]" after the name. Some profiles have their own probes. */
 static bool is_demanded(char *line, const char *profile)
 {
-    static const char *const suffixes[] = {" users", " etcd", " dynamodb"};
+    static const char *const suffixes[] = {" users", " etcd", " dynamodb", " leases"};
     bool is_of_profile = true;
 
     for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {

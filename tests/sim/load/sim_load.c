@@ -12,7 +12,6 @@ enum {
     KEY_BYTES = 24,
     KEYS_MAX = 4,
     SETTLED_THINK_MS = 200,
-    TIGHT_FROM = 3 /* first commands of each client make it so */
 };
 
 /* A request under construction: what it points at lives here. */
@@ -737,8 +736,7 @@ static void draft_any(struct draft *draft)
         draft_rare(draft);
         return;
     }
-    if (profile->is_tight && may_write && draft->client->n_commands < TIGHT_FROM) {
-        draft_setting(draft, SIM_SETTING_TIGHT);
+    if (may_write && sim_settings_draft_due(draft->client, &draft->request)) {
         return;
     }
     is_write = may_write && chance(draft, profile->write_percent);

@@ -2,6 +2,7 @@
 #include "tests/sim/world/sim.h"
 
 #include "common/assert.h"
+#include "tests/sim/world/sim_leases.h"
 
 #include <string.h>
 
@@ -32,7 +33,8 @@ enum {
     N_SETTINGS = sizeof settings / sizeof settings[0],
     OF_COMMANDS = 3,
     OF_SESSIONS = 3,
-    NARROWED = 12 /* so many bits less; one of so many, when it is not to be tight */
+    TIGHT_FROM = 3, /* first commands of each client make it so */
+    NARROWED = 12   /* so many bits less; one of so many, when it is not to be tight */
 };
 
 static uint64_t throw(struct sim * sim, uint64_t below)
@@ -113,6 +115,18 @@ void sim_settings_draft(struct sim *sim,
     }
     request->command_case = KV__REQUEST__COMMAND_CONFIG_SET;
     request->config_set = set;
+}
+
+bool sim_settings_draft_due(struct sim_client *client, Kv__Request *request)
+{
+    struct sim *sim = client->sim;
+
+    if (sim->profile.is_tight && client->n_commands < TIGHT_FROM) {
+        kv_arena_reset(&sim->typed);
+        sim_settings_draft(sim, &sim->typed, SIM_SETTING_TIGHT, request);
+        return true;
+    }
+    return sim_leases_draft(sim, request);
 }
 
 bool sim_settings_limit_data(const struct sim *sim)

@@ -158,6 +158,7 @@ struct sim_profile {
     unsigned change_percent;   /* of the commands of root: changes of rights; 0: no users */
     unsigned quota_percent;    /* of these: of quotas */
     bool has_first_root;       /* the cluster begins with users on */
+    bool has_leader_leases, has_bounded_drift;
 };
 extern const char *const sim_profile_names[];
 
@@ -218,6 +219,7 @@ enum sim_stream {
     SIM_RANDOM_USERS,                                 /* changes of rights, and salts */
     SIM_RANDOM_ETCD,                                  /* what clients of etcd's API do */
     SIM_RANDOM_DYNAMODB,                              /* what clients of DynamoDB's API do */
+    SIM_RANDOM_LEASES,                                /* of leaders */
     SIM_RANDOM_STREAMS
 };
 
@@ -282,7 +284,7 @@ struct sim_node {
     bool cut_at_release; /* when the log next releases segments */
     unsigned flaps;      /* it is killed so many times more, each time soon after its start */
     struct sim_worker workers[4];
-    struct sim_clock clock;
+    struct sim_clock clock, boot_clock;
     uint64_t told_ns;        /* by its clock, which is slow to look at */
     uint64_t timer_ms;       /* on its clock */
     uint64_t timer_event_ns; /* when the earliest timer event comes */
@@ -465,6 +467,7 @@ struct sim {
     struct truth truth;
     struct lives lives;
     int64_t chosen_lease;    /* the newest that the cluster gave a number */
+    uint64_t led_term;       /* the highest that has had a leader */
     int64_t known_revision;  /* newest that anybody was told of */
     struct sim_conn **conns; /* by number - 1 */
     size_t n_conns, conns_capacity;
@@ -761,6 +764,8 @@ void sim_settings_draft(struct sim *sim,
                         struct kv_arena *arena,
                         enum sim_setting what,
                         Kv__Request *request);
+/* Drafts a change that the profile needs now. Returns whether there is one. */
+bool sim_settings_draft_due(struct sim_client *client, Kv__Request *request);
 /* True: a node has a data limit, which may keep clients from writing. */
 bool sim_settings_limit_data(const struct sim *sim);
 

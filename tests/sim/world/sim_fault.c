@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "tests/sim/world/differ.h"
+#include "tests/sim/world/sim_leases.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -136,6 +137,7 @@ static void pause_process(struct sim_node *node)
 
     sim_note(node->sim, node->id, "is paused for %" PRIu64 " ms", ms);
     node->paused_until_ns = node->sim->now_ns + ms * SIM_MS;
+    sim_leases_on_pause(node, ms * SIM_MS);
 }
 
 static void transfer(struct sim *sim)

@@ -137,7 +137,10 @@ void sim_net_on_disconnect(struct sim *sim, const struct sim_event *event)
     }
     /* A connection made meanwhile goes, too: the node knows only one. */
     sim->links[event->node][event->peer].epoch = 0;
-    from->handler.disconnected(from->handler.arg, event->peer, !sim->nodes[event->peer].is_up);
+    /* With leader leases a reset also starts early elections while the leader lives. */
+    from->handler.disconnected(from->handler.arg,
+                               event->peer,
+                               !sim->nodes[event->peer].is_up || sim->profile.has_leader_leases);
     connect_later(sim, event->node, event->peer);
 }
 

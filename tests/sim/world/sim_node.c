@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "tests/sim/world/shape.h"
+#include "tests/sim/world/sim_leases.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -78,7 +79,15 @@ static void clock_set_timer(void *arg, uint64_t deadline_ms)
     sim_node_arm(node);
 }
 
-static const struct kv_clock_ops clock_ops = {clock_now, clock_set_timer, clock_random};
+static uint64_t clock_boot(void *arg)
+{
+    const struct sim_node *node = arg;
+    const struct sim_clock *clock = &node->boot_clock;
+
+    return clock->local_ns + (node->sim->now_ns - clock->global_ns) * clock->rate_ppm / PPM;
+}
+
+static const struct kv_clock_ops clock_ops = {clock_now, clock_set_timer, clock_random, clock_boot};
 
 /* One event is kept in the heap: an earlier deadline adds one, a later one waits for it. */
 void sim_node_arm(struct sim_node *node)
@@ -125,7 +134,9 @@ static void note_rate(struct sim *sim, uint64_t rate_ppm)
 
 void sim_node_set_rate(struct sim_node *node, uint64_t rate_ppm)
 {
+    rate_ppm = sim_leases_bound_rate(node->sim, rate_ppm);
     note_rate(node->sim, rate_ppm);
+    node->boot_clock = (struct sim_clock){node->sim->now_ns, clock_boot(node), rate_ppm};
     node->clock = (struct sim_clock){node->sim->now_ns, sim_node_now_ns(node), rate_ppm};
     if (node->is_up) {
         node->timer_event_ns = UINT64_MAX;
@@ -314,8 +325,9 @@ void sim_node_init(struct sim *sim, unsigned id)
     node->clock = (struct sim_clock){
         sim->now_ns,
         (1 + sim_random(sim, SIM_RANDOM_NODE, 1000000)) * 1000 * SIM_MS,
-        PPM + drift - sim->profile.drift_ppm,
+        sim_leases_bound_rate(sim, PPM + drift - sim->profile.drift_ppm),
     };
+    node->boot_clock = node->clock;
     note_rate(sim, node->clock.rate_ppm);
     sim_versions_init(node);
 }
@@ -560,6 +572,7 @@ void sim_node_end(struct sim_node *node, enum sim_end how)
         node->told_ns = 0;
         node->clock.global_ns = sim->now_ns;
         node->clock.local_ns = (1 + sim_random(sim, SIM_RANDOM_NODE, 1000)) * SIM_MS;
+        node->boot_clock = node->clock;
     } else {
         fake_disk_close_all(node->disk);
         fake_disk_cut_at(node->disk, 0);

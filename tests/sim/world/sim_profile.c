@@ -2,6 +2,8 @@
  * a run in which everything happens all the time never gets far into anything. */
 #include "tests/sim/world/sim.h"
 
+#include "tests/sim/world/sim_leases.h"
+
 #include <string.h>
 
 const char *const sim_fault_names[SIM_FAULTS] = {
@@ -56,6 +58,8 @@ const char *const sim_profile_names[] = {"calm",
                                          "users",
                                          "etcd",
                                          "dynamodb",
+                                         "leases",
+                                         "drift",
                                          NULL};
 
 /* An entry of a largest batch, and what stands beside it. */
@@ -99,6 +103,11 @@ static bool belongs(const char *profile, unsigned fault)
     return strcmp(profile, "storm") == 0 || strcmp(profile, "busy") == 0;
 }
 
+static bool is_of_leases(const char *profile)
+{
+    return strcmp(profile, "leases") == 0 || strcmp(profile, "drift") == 0;
+}
+
 static void choose_faults(struct sim *sim)
 {
     struct sim_profile *profile = &sim->profile;
@@ -110,7 +119,7 @@ static void choose_faults(struct sim *sim)
 
         if (strcmp(profile->name, "mix") != 0 && strcmp(profile->name, "members") != 0 &&
             strcmp(profile->name, "users") != 0 && strcmp(profile->name, "etcd") != 0 &&
-            strcmp(profile->name, "dynamodb") != 0) {
+            strcmp(profile->name, "dynamodb") != 0 && !is_of_leases(profile->name)) {
             on = belongs(profile->name, fault);
         }
         every /= is_storm ? 3 : 1;
@@ -436,6 +445,8 @@ void sim_profile_choose(struct sim *sim)
         sim_etcd_choose(sim);
     } else if (strcmp(profile->name, "dynamodb") == 0) {
         sim_dynamodb_choose(sim);
+    } else if (is_of_leases(profile->name)) {
+        sim_leases_choose(sim);
     }
     /* An entry holds what all clients ask at once, and more after a while without a leader. */
     request_bytes = profile->value_max + 128 +

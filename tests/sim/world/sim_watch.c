@@ -4,6 +4,7 @@
 #include "common/assert.h"
 #include "proto/entry.h"
 #include "raft/wal/internal.h"
+#include "tests/sim/world/sim_leases.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -286,6 +287,9 @@ void sim_watch_turn(struct sim_node *node)
     }
     if (status->role == KV_ROLE_LEADER && sim->profile.n_first > 0) {
         sim_fault_keep_majority(node);
+    }
+    if (status->role == KV_ROLE_LEADER) {
+        sim_leases_watch(node);
     }
     sim_members_watch(node);
     watch_commits(node, status);
