@@ -72,11 +72,14 @@ class Model:
         if voter.has_voted and self.has("27: only a follower of the term promises"):
             return
         for number, request in enumerate(rounds, 1):
+            releases = number > voter.remembered or not self.has("29: only a later round releases")
             if request.asks and (voter.is_marked or not self.has("28: the mark comes first")):
                 yield f"promises in round {number}", voter._replace(
-                    answered=max(voter.answered, number), remembered=max(voter.remembered, number), promise=ticks
+                    answered=max(voter.answered, number),
+                    remembered=max(voter.remembered, number),
+                    promise=ticks,
                 )
-            elif not request.asks and (number > voter.remembered or not self.has("29: only a later round releases")):
+            elif not request.asks and releases:
                 kept = voter.inherited if self.has("29: no round releases from a restart") else 0
                 yield f"is released by round {number}", voter._replace(promise=0, inherited=kept)
 
@@ -103,7 +106,8 @@ class Model:
         yield "a recovery", self.recover(state)
         for i, voter in enumerate(state.voters):
             for name, after in self.voter_steps(voter, state.rounds):
-                yield f"node {i + 1} {name}", state._replace(voters=(*state.voters[:i], after, *state.voters[i + 1:]))
+                voters = (*state.voters[:i], after, *state.voters[i + 1:])
+                yield f"node {i + 1} {name}", state._replace(voters=voters)
         if not state.leads:
             return
         yield "the leader votes or restarts", state._replace(leads=False)
@@ -117,9 +121,10 @@ class Model:
             yield "a change is committed", state._replace(committed=state.newest)
 
     def search(self):
-        """Returns the shortest way to a stale read, or None; and the number of states with a lease."""
+        """Returns the shortest way to a stale read, or None; and how many states had a lease."""
         followers = max(set().union(*self.scope.configurations))
-        first = State(True, (), (Voter(0, 0, 0, 0, not self.scope.has_restarts, False),) * followers, 0, 0, False)
+        voter = Voter(0, 0, 0, 0, not self.scope.has_restarts, False)
+        first = State(True, (), (voter,) * followers, 0, 0, False)
         seen, queue, leased = {first}, deque([(first, ())]), 0
         while queue:
             state, way = queue.popleft()
@@ -136,7 +141,8 @@ class Model:
         return None, leased
 
 
-@pytest.mark.parametrize("scope", [RESTARTS, RELEASES, CHANGES], ids=["restarts", "releases", "changes of members"])
+@pytest.mark.parametrize("scope", [RESTARTS, RELEASES, CHANGES],
+                         ids=["restarts", "releases", "changes of members"])
 def test_no_lease_is_valid_beside_a_later_leader(scope):
     way, leased = Model(scope).search()
     assert way is None

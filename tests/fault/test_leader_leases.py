@@ -17,7 +17,8 @@ PROMISE_S = 0.25
 
 
 def switch(cluster, value):
-    assert cluster.leader().call(config_set=kv.ConfigSet(name="leader-leases", value=value)).code == kv.OK
+    setting = kv.ConfigSet(name="leader-leases", value=value)
+    assert cluster.leader().call(config_set=setting).code == kv.OK
 
 
 def holders(cluster):
@@ -62,7 +63,8 @@ def test_a_leader_that_wakes_up_serves_no_old_value(tmp_path):
         with contextlib.closing(old.client()) as client:
             old.signal(signal.SIGSTOP)
             wait_until(old.is_stopped, "the leader is stopped")
-            wait_until(lambda: other.put(b"key", b"new", deadline_ms=200).code == kv.OK, "a new leader writes")
+            wait_until(lambda: other.put(b"key", b"new", deadline_ms=200).code == kv.OK,
+                       "a new leader writes")
             client.send_request(get=kv.Get(key=b"key"))
             old.signal(signal.SIGCONT)
             assert client.receive(REPLY).get.kv.value == b"new"
@@ -92,7 +94,8 @@ def test_the_history_is_linearizable_while_the_holder_is_stopped_and_cut_off(tmp
                 old.signal(signal.SIGSTOP)
             if "cut" in what:
                 old.cut()
-            wait_until(lambda: other.get(b"key0", deadline_ms=200).code in (kv.OK, kv.NOT_FOUND), "another leads")
+            wait_until(lambda: other.get(b"key0", deadline_ms=200).code in (kv.OK, kv.NOT_FOUND),
+                       "another node leads")
             old.signal(signal.SIGCONT)
             if "cut" in what:
                 assert old.get(b"key0", deadline_ms=300).code in (kv.DEADLINE, kv.NO_LEADER)
@@ -111,8 +114,9 @@ def test_a_recovery_outwaits_the_lease_of_the_old_leader(tmp_path):
         for node in others:
             node.kill()
         directory, began = others[0].directory, time.time()
-        subprocess.run([KVD, "recover", "--data-dir", directory, "--force-new-cluster", "--yes-lose", "test"],
+        force = ["--force-new-cluster", "--yes-lose", "test"]
+        subprocess.run([KVD, "recover", "--data-dir", directory, *force],
                        check=True, capture_output=True, timeout=PATIENCE_S)
         assert old.get(b"key", deadline_ms=100).code in (kv.DEADLINE, kv.NO_LEADER)
         (lost,) = directory.glob("lost-*")
-        assert (lost / "promises").stat().st_ctime > began + PROMISE_S - 0.01  # times of files are coarse
+        assert (lost / "promises").stat().st_ctime > began + PROMISE_S - 0.01  # a coarse clock
