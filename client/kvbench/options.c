@@ -17,6 +17,8 @@ static const char usage[] =
     "Usage: kvbench [OPTION]...\n"
     "Loads a server and prints rate and latency.\n\n"
     "  --target NAME            kvd, etcd, redis, memcached or http: what speaks there (kvd)\n"
+    "                           redis-waitaof: a write counts once it is synced, also by a "
+    "replica\n"
     "  --endpoints LIST         host:port,... (127.0.0.1:4700)\n"
     "  --op NAME                operation, see below (put)\n"
     "  --request FILE           for http: a whole request; each run of four or more @ becomes\n"
@@ -145,6 +147,7 @@ static void set_target(struct options *options, const char *name)
     const struct target *targets[] = {
         &target_kvd,
         &target_redis,
+        &target_redis_waitaof,
         &target_etcd,
         &target_memcached,
         &target_http,
@@ -156,7 +159,7 @@ static void set_target(struct options *options, const char *name)
             return;
         }
     }
-    bench_fail("unknown target \"%s\" (kvd, etcd, redis, memcached, http)", name);
+    bench_fail("unknown target \"%s\" (kvd, etcd, redis, redis-waitaof, memcached, http)", name);
 }
 
 static void set_endpoints(struct options *options, const char *list)

@@ -107,6 +107,7 @@ struct bench_conn {
 
 extern const struct target target_kvd;
 extern const struct target target_redis;
+extern const struct target target_redis_waitaof;
 extern const struct target target_etcd;
 extern const struct target target_memcached;
 extern const struct target target_http;

@@ -121,3 +121,62 @@ const struct target target_redis = {
     .encode = redis_encode,
     .parse = redis_parse,
 };
+
+/* Sends WAITAOF with the write, so it costs no round trip. It waits at most 5 s for the disks of
+ * the server and of one replica: a majority of three.
+ *
+ * Each waiting command asks the replicas once for their progress. A replica that gets the question
+ * with the write reports no sync yet, and its next report can take a second. So WAIT comes first,
+ * and the question of WAITAOF arrives after the sync. */
+static int
+waitaof_encode(struct bench_conn *conn, unsigned slot, const struct bench_request *request)
+{
+    static const char wait[] = "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$4\r\n5000\r\n"
+                               "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$4\r\n5000\r\n";
+    const int status = redis_encode(conn, slot, request);
+
+    return status ? status : kv_buf_append(&conn->out, wait, sizeof wait - 1);
+}
+
+/* Takes the replies to a write, WAIT and WAITAOF as one. The last is an error, or an array that
+ * counts the local syncs and those of replicas. After a timeout, one of the counts is 0. */
+static size_t waitaof_reply_size(const uint8_t *p, size_t size, bool *ret_is_error)
+{
+    enum { WRITE, WAIT, ARRAY, LOCAL, REPLICAS };
+    size_t offset = 0;
+
+    *ret_is_error = false;
+    for (int part = WRITE; part <= REPLICAS; part++) {
+        const char *text = (const char *)p + offset;
+        bool is_error = false;
+        const size_t part_size = reply_size(p + offset, size - offset, &is_error);
+
+        if (part_size == 0) {
+            return 0;
+        }
+        offset += part_size;
+        if (part == ARRAY && text[0] != '*') {
+            *ret_is_error = true;
+            break;
+        }
+        if (is_error || (part >= LOCAL && (text[0] != ':' || text[1] == '0'))) {
+            *ret_is_error = true;
+        }
+    }
+    return offset;
+}
+
+static int waitaof_parse(struct bench_conn *conn, completed_fn completed)
+{
+    return in_order_parse(conn, conn->ready ? waitaof_reply_size : reply_size, completed);
+}
+
+const struct target target_redis_waitaof = {
+    .name = "redis-waitaof",
+    .operations = 1u << OPERATION_PUT | 1u << OPERATION_COUNTER_ADD | 1u << OPERATION_HASH_SET |
+                  1u << OPERATION_ZSET_ADD | 1u << OPERATION_LIST_PUSH | 1u << OPERATION_LIST_POP,
+    .open = redis_open,
+    .close = in_order_close,
+    .encode = waitaof_encode,
+    .parse = waitaof_parse,
+};

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import socket
 import subprocess
 
 import pytest
@@ -36,6 +37,30 @@ def test_fill_puts_each_key_once(cluster):
     keys = client.call(range={"range": {"start": b"fill", "special": "PREFIX"}}).range.kvs
     assert [kv.key for kv in keys] == [f"fill{i:012}".encode() for i in range(300)]
     assert {kv.version for kv in keys} == {1}
+
+
+@pytest.mark.parametrize("replies, failed", [
+    (b"+OK\r\n:1\r\n*2\r\n:1\r\n:2\r\n", 0),
+    (b"+OK\r\n:1\r\n*2\r\n:1\r\n:0\r\n", 1),
+    (b"+OK\r\n:1\r\n*2\r\n:0\r\n:1\r\n", 1),
+    (b"+OK\r\n:1\r\n-ERR no log\r\n", 1),
+    (b"-OOM full\r\n:1\r\n*2\r\n:1\r\n:1\r\n", 1),
+])
+def test_waitaof_goes_with_the_write_and_needs_two_syncs(replies, failed):
+    with socket.create_server((HOST, 0)) as listener:
+        listener.settimeout(PATIENCE_S)
+        command = [KVBENCH, "--target=redis-waitaof", f"--endpoints={HOST}:{listener.getsockname()[1]}", "--json",
+                   "--connections=1", "--count=2", "--value-size=0"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as load, listener.accept()[0] as server:
+            server.settimeout(PATIENCE_S)
+            with server.makefile("rb") as requests:
+                for answer in replies, b"+OK\r\n:1\r\n*2\r\n:1\r\n:1\r\n":
+                    lines = [requests.readline().strip() for _ in range(23)]
+                    words = [line for line in lines if line[:1].isalnum()]
+                    assert words[:1] + words[2:] == b"SET WAIT 1 5000 WAITAOF 1 1 5000".split()
+                    server.sendall(answer)
+            result = json.loads(load.communicate(timeout=PATIENCE_S)[0])
+    assert (result["operations"], result["failed"]) == (2 - failed, failed)
 
 
 def test_open_loop(cluster):
@@ -75,6 +100,7 @@ def test_help_names_every_load():
     (["--target=redis", "--op=watch"], 'redis has no streams for "watch"'),
     (["--target=redis", "--session"], "redis has no sessions"),
     (["--target=redis", "--op=lease-grant"], 'redis cannot be loaded with "lease-grant"'),
+    (["--target=redis-waitaof", "--op=mix"], 'redis-waitaof cannot be loaded with "mix"'),
     (["--watchers=0"], '"0" is no number from 1 to'),
     (["--batch=5000"], '"5000" is no number from 1 to 4096'),
     (["--seconds=0"], '"0" is no number from 1 to 86400'),
