@@ -1,7 +1,8 @@
 """What the benchmarks share: processes of kvd and of its peers on loopback, and their load.
 
-etcd, Redis and Valkey are Debian 13's. Their packages are unpacked once into build/peers, and the
-programs run with the libraries of that release. Memcached is the host's.
+Redis and Valkey are the newest releases, from conda-forge. etcd is Debian 13's: its package is
+unpacked once into build/peers, and runs with the libraries of that release. Memcached is the
+host's.
 """
 
 import getpass
@@ -35,14 +36,17 @@ def support(name):
 
 
 def peer_command(program):
-    """Returns the words that start a program of Debian 13."""
+    """Returns the words that start etcd, redis-server or valkey-server."""
+    if program != "etcd":
+        if not shutil.which("micromamba"):
+            raise SystemExit(f"{program} comes from conda-forge: micromamba is missing")
+        return [str(support("newest").program(program))]
     path = PEERS / "usr" / "bin" / program
     if not path.exists():
         shutil.rmtree(PEERS, ignore_errors=True)
         PEERS.parent.mkdir(exist_ok=True)
-        subprocess.run(["mmdebstrap", "--quiet", "--variant=extract",
-                        "--include=etcd-server,redis-server,valkey-server", "trixie", PEERS,
-                        support("debian").own_mirror()], check=True)
+        subprocess.run(["mmdebstrap", "--quiet", "--variant=extract", "--include=etcd-server",
+                        "trixie", PEERS, support("debian").own_mirror()], check=True)
     linker = next(PEERS.glob("usr/lib/*/ld-linux*"))
     return [str(linker), "--library-path", str(linker.parent), str(path)]
 
@@ -126,6 +130,16 @@ def cpu_seconds(pid):
     return time.clock_gettime(~pid << 3 | 2)
 
 
+def cpu_us(run):
+    """Returns the CPU time of all servers for one operation of a run of System.load()."""
+    return sum(run["server_cpu"]) * 1e6 / run["rate"]
+
+
+def redis_cli(port, *words):
+    command = ["redis-cli", "-h", HOST, "-p", str(port), *words]
+    return subprocess.run(command, capture_output=True, text=True).stdout
+
+
 def rss_bytes(pid):
     status = pathlib.Path(f"/proc/{pid}/status").read_text()
     return int(re.search(r"VmRSS:\s+(\d+)", status)[1]) * 1024
@@ -149,8 +163,6 @@ def fill(system, keys, operation="put", prefix="m", *options):
 class System:
     """The processes of one system. commands[i] starts node i, and bench is the path of kvbench."""
 
-    environment = None
-
     def __init__(self, name, directory, bench, target=None):
         self.name = name
         self.target = target or name
@@ -172,7 +184,7 @@ class System:
     def spawn(self, index):
         with open(self.directory / f"{self.name}{index}.log", "ab") as log:
             return subprocess.Popen(self.commands[index], stdin=subprocess.DEVNULL, stdout=log,
-                                    stderr=log, env=self.environment)
+                                    stderr=log)
 
     def start(self):
         self.processes = [self.spawn(i) for i in range(len(self.commands))]
@@ -198,7 +210,7 @@ class System:
             raise SystemExit(f"kvbench {' '.join(options)} on {self.name}: "
                              f"{result.stderr or result.stdout}")
         elapsed = time.monotonic() - began
-        cores = [round((cpu_seconds(process.pid) - seconds) / elapsed, 2)
+        cores = [round((cpu_seconds(process.pid) - seconds) / elapsed, 3)
                  for process, seconds in zip(self.processes, before)]
         return {**json.loads(result.stdout), "server_cpu": cores}
 
@@ -327,17 +339,14 @@ class Etcd(System):
 
 
 class Redis(System):
-    """One redis or valkey server, by default Debian's. If durable, it syncs each write."""
+    """One redis or valkey server. If durable, it syncs each write."""
 
-    # The unpacked release has no locales.
-    environment = {"LC_ALL": "C"}
-
-    def __init__(self, directory, bench, name="redis", program=None, is_durable=True):
+    def __init__(self, directory, bench, name="redis", is_durable=True):
         super().__init__(name, directory, bench, "redis")
         self.port = free_ports(1)[0]
         data = directory / f"{name}-data"
         data.mkdir()
-        program = program or peer_command(f"{name}-server")
+        program = peer_command(f"{name}-server")
         self.commands = [[*program, "--port", str(self.port), "--bind", HOST, "--dir", str(data),
                           "--appendonly", "yes" if is_durable else "no", "--appendfsync", "always",
                           "--save", ""]]
@@ -347,3 +356,33 @@ class Redis(System):
 
     def serves(self):
         return accepts(self.port)
+
+
+class ValkeyWithReplicas(System):
+    """A primary and two replicas. If durable, a write counts once two of them have synced it.
+    Otherwise they have their default settings."""
+
+    def __init__(self, directory, bench, is_durable):
+        name, target = ("waitaof", "redis-waitaof") if is_durable else ("default", "redis")
+        super().__init__(f"valkey-{name}", directory, bench, target)
+        self.ports = free_ports(3)
+        settings = ["--appendonly", "yes", "--appendfsync", "always", "--save", ""]
+        self.commands = []
+        for i, port in enumerate(self.ports):
+            data = directory / f"valkey-data{i}"
+            data.mkdir()
+            # The primary sends its first copy as soon as both replicas have asked for it.
+            role = ["--replicaof", HOST, str(self.ports[0])] if i else \
+                ["--repl-diskless-sync-max-replicas", "2"]
+            self.commands.append([*peer_command("valkey-server"), "--port", str(port),
+                                  "--bind", HOST, "--dir", str(data), *role,
+                                  *(settings if is_durable else [])])
+
+    def endpoints(self):
+        return f"{HOST}:{self.ports[0]}"
+
+    def serves(self):
+        """Both replicas receive writes. That can begin a second after their link is up."""
+        count = redis_cli(self.ports[0], "incr", "probes")
+        return bool(count) and all(redis_cli(port, "get", "probes") == count
+                                   for port in self.ports[1:])
