@@ -33,6 +33,5 @@ def test_follower_that_dies(cluster):
 def test_leader_that_hangs(cluster):
     with LibkvLoad(cluster) as load:
         cluster.leader().signal(signal.SIGSTOP)
-        # What it has is sent elsewhere after a second of silence.
         load.goes_on()
         assert load.finish()["gap_ms"] < 10000

@@ -438,7 +438,8 @@ static int pack_request(const Kv__Request *original,
     request->repeatable = request->may_repeat || request->once;
     request->endless = endless;
     request->waits = kv_command_waits(&copy);
-    request->is_asked_once = endless || (kv_command_flags(&copy) & KV_LASTS);
+    request->renews = copy.command_case == KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE;
+    request->lasts = kv_command_flags(&copy) & KV_LASTS;
     *ret_request = request;
     return 0;
 }
@@ -589,6 +590,7 @@ void kv_session_on_timer(struct kv_session *session, uint64_t now_ns)
     kv_once_on_timer(session, now_ns);
     for (unsigned i = 0; i < session->n_endpoints; i++) {
         kv_endpoint_on_timer(session, now_ns, &session->endpoints[i]);
+        kv_search_on_timer(session, &session->endpoints[i]);
     }
     /* By slot: callbacks may submit, which moves lists and the array. */
     for (size_t i = 0; i < session->n_slots; i++) {

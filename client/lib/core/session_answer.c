@@ -95,6 +95,15 @@ void kv_session_again(struct kv_session *session,
     kv_session_wake_at(session, request->retry_at_ns);
 }
 
+void kv_session_recall(struct kv_session *session, struct kv_request *request, const char *reason)
+{
+    const int status = request->read ? KV_CLOSED : KV_OUTCOME_UNKNOWN;
+
+    kv_endpoint_send_cancel(session, request);
+    request->maybe_done = request->maybe_done || !request->read;
+    kv_session_again(session, session->now_ns, request, false, status, reason);
+}
+
 /* Waits as long as a rate demands. The jitter keeps the requests that were refused together from
  * coming back together; it takes at most half of the time that is left then. */
 static void wait_for_rate(struct kv_session *session,
@@ -254,7 +263,8 @@ static bool try_later(struct kv_session *session,
         return true;
     }
     if (reply->code == KV__CODE__BUSY || reply->code == KV__CODE__NO_SPACE) {
-        if (request->is_asked_once) {
+        /* A full disk or a busy node is for people to know, not to be waited for. */
+        if (request->endless || request->lasts) {
             return false;
         }
         if (reply->code == KV__CODE__NO_SPACE) {

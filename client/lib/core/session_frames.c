@@ -107,6 +107,17 @@ send_message(struct kv_endpoint *endpoint, enum kv_frame_kind kind, const Protob
     return status;
 }
 
+uint64_t
+kv_endpoint_ask(struct kv_session *session, struct kv_endpoint *endpoint, Kv__Request *request)
+{
+    request->id = kv_session_spare_id(session);
+    if (send_message(endpoint, KV_FRAME_REQUEST, &request->base) < 0) {
+        return 0;
+    }
+    endpoint->n_abandoned++;
+    return request->id;
+}
+
 /* Beside a request of the program, so that an idle client stays idle. Nobody waits for the answer.
  */
 static void
@@ -119,12 +130,9 @@ ask_for_members(struct kv_session *session, uint64_t now_ns, struct kv_endpoint 
         return;
     }
     endpoint->members_next_ns = now_ns + KV_CLIENT_MEMBERS_MS * KV_NS_PER_MS;
-    request.id = kv_session_spare_id(session);
     request.command_case = KV__REQUEST__COMMAND_MEMBER_LIST;
     request.member_list = &list;
-    if (send_message(endpoint, KV_FRAME_REQUEST, &request.base) == 0) {
-        endpoint->n_abandoned++;
-    }
+    (void)kv_endpoint_ask(session, endpoint, &request);
 }
 
 bool kv_endpoint_send(struct kv_session *session,
@@ -198,16 +206,14 @@ int kv_endpoint_send_login(struct kv_endpoint *endpoint, uint64_t wire_id, Kv__L
     return send_message(endpoint, KV_FRAME_REQUEST, &request.base);
 }
 
-int kv_endpoint_send_probe(struct kv_session *session, struct kv_endpoint *endpoint)
+uint64_t kv_endpoint_ask_status(struct kv_session *session, struct kv_endpoint *endpoint)
 {
     Kv__Request request = KV__REQUEST__INIT;
     Kv__Status status = KV__STATUS__INIT;
 
-    request.id = kv_session_spare_id(session);
     request.command_case = KV__REQUEST__COMMAND_STATUS;
     request.status = &status;
-    endpoint->n_abandoned++;
-    return send_message(endpoint, KV_FRAME_REQUEST, &request.base);
+    return kv_endpoint_ask(session, endpoint, &request);
 }
 
 void kv_endpoint_send_cancel(struct kv_session *session, struct kv_request *request)
@@ -297,6 +303,7 @@ static int on_hello_reply(struct kv_session *session,
     endpoint->failures = 0;
     endpoint->error[0] = '\0';
     endpoint->node_id = hello->node_id;
+    endpoint->leader_id = hello->leader_id;
     endpoint->requests_max = KV_CONNECTION_REQUESTS_MAX;
     if (hello->limits && hello->limits->connection_requests > 0 &&
         hello->limits->connection_requests < endpoint->requests_max) {
@@ -308,6 +315,7 @@ static int on_hello_reply(struct kv_session *session,
     if (!session->stay && hello->leader_id != 0 && hello->leader_id != hello->node_id) {
         kv_session_hint(session, hello->leader_id, hello->leader_address);
     }
+    kv_search_ask(session, endpoint);
     return 0;
 }
 
@@ -374,6 +382,7 @@ static int on_reply(struct kv_session *session,
     }
     if (!request) {
         kv_credentials_on_reply(session, endpoint, reply);
+        kv_search_on_reply(session, endpoint, reply);
         return on_unwanted(endpoint, true, error);
     }
     kv_session_answered(session, now_ns, request, reply, packed);

@@ -1,6 +1,6 @@
 /* Inside of the session core, shared by session.c (requests), session_answer.c (what becomes of
- * them), session_link.c (connections), session_frames.c (what they carry), session_login.c and
- * session_refusal.c. */
+ * them), session_link.c (connections), session_frames.c (what they carry), session_login.c,
+ * session_refusal.c and session_search.c. */
 #ifndef KV_CLIENT_SESSION_INTERNAL_H
 #define KV_CLIENT_SESSION_INTERNAL_H
 
@@ -33,13 +33,14 @@ struct kv_request {
     bool repeatable;    /* may be sent again when the outcome is unknown */
     bool read;          /* and then nothing is unknown to the caller */
     bool maybe_done;    /* a write that was sent and had no clear answer */
-    bool is_asked_once; /* a full disk or a busy node is for people to know, not to be waited for */
     bool is_tried_once; /* the caller sends it again itself, in the order of its requests */
     bool had_items;
     bool may_repeat;  /* the caller said so, or it is no write */
     bool once;        /* carries a stamp, and may be sent again for that */
     bool internal;    /* no caller's */
     bool waits;       /* a pop that the cluster lets wait */
+    bool renews;      /* a renewal of leases, which the leader answers late */
+    bool lasts;       /* long work of the node itself, such as a snapshot */
     bool is_stopped;  /* its caller is about to go; the cluster has been told */
     bool endless;     /* a watch or subscription: no deadline, and in its endpoint's streams */
     bool held;        /* its credit is kept back */
@@ -133,6 +134,15 @@ struct kv_endpoint {
     size_t requests_max;
     bool has_members;         /* which may change: the node is asked for them now and then */
     uint64_t members_next_ns; /* not before */
+    uint64_t leader_id;       /* as the node named it last; 0: none */
+    uint64_t question_id;     /* of the search's request in progress; 0: none */
+    uint64_t kept_until_ns;   /* the search keeps the connection open */
+};
+
+/* The backoff of questions about the leader (session_search.c). */
+struct kv_search {
+    unsigned pause_ms;
+    uint64_t next_ns; /* no question is asked before */
 };
 
 enum kv_once_state {
@@ -228,6 +238,7 @@ struct kv_session {
     struct kv_request_list waiting;
     struct kv_no_space_listener no_space;
     struct kv_once once;
+    struct kv_search search;
     struct kv_session_login login;
     struct kv_arena arena;
 };
@@ -286,6 +297,8 @@ void kv_session_again(struct kv_session *session,
                       bool wait,
                       int status,
                       const char *reason);
+/* Cancels a sent request at its node, and queues it again. */
+void kv_session_recall(struct kv_session *session, struct kv_request *request, const char *reason);
 /* What to do after a final answer of a server: end, or again. */
 void kv_session_answered(struct kv_session *session,
                          uint64_t now_ns,
@@ -326,6 +339,8 @@ void kv_endpoint_lose(struct kv_session *session,
 /* Nothing new goes there; what is in its buffer is still sent, since a server that is closing still
  * answers. */
 void kv_endpoint_drain(struct kv_session *session, uint64_t now_ns, struct kv_endpoint *endpoint);
+/* Connects to the next idle endpoint, and returns it; NULL: none may be tried now. */
+struct kv_endpoint *kv_session_connect_next(struct kv_session *session);
 /* The leader is (or may be) there: want it. Learns a new address. */
 void kv_session_hint(struct kv_session *session, uint64_t leader_id, const char *address);
 /* It is not to be trusted: for a while nothing goes there as long as there are others, whatever
@@ -345,8 +360,10 @@ bool kv_endpoint_send(struct kv_session *session,
                       uint64_t now_ns,
                       struct kv_endpoint *endpoint,
                       struct kv_request *request);
-/* A question whose answer is not waited for: any byte will do. */
-int kv_endpoint_send_probe(struct kv_session *session, struct kv_endpoint *endpoint) KV_MUST_CHECK;
+/* Send a request of the connection itself, which is never repeated. Return its id; 0: no memory. */
+uint64_t
+kv_endpoint_ask(struct kv_session *session, struct kv_endpoint *endpoint, Kv__Request *request);
+uint64_t kv_endpoint_ask_status(struct kv_session *session, struct kv_endpoint *endpoint);
 /* The members of the cluster, as a node lists them: also those that the program did not name. */
 void kv_session_learn_members(struct kv_session *session, const Kv__MemberListResult *list);
 /* login may be NULL. */
@@ -374,6 +391,8 @@ void kv_credentials_greet(struct kv_session *session);
 void kv_credentials_pump(struct kv_session *session);
 /* Tells whether the password was refused a moment ago, so that no login is possible. */
 bool kv_credentials_is_barred(struct kv_session *session);
+/* Tells whether another connection would have to log in with the password. */
+bool kv_credentials_need_password(struct kv_session *session);
 /* Returns the time from which another connection may overtake this one. */
 uint64_t kv_credentials_overtake_ns(const struct kv_endpoint *endpoint);
 /* Takes the result of a hello or login, and cleanses its token. NULL: the node knows no user. */
@@ -413,6 +432,18 @@ void kv_endpoint_refuse(struct kv_session *session,
 void kv_session_forget_refusals(struct kv_session *session);
 /* Ends the requests that wait, if the password or all endpoints are refused. */
 void kv_session_end_refused(struct kv_session *session);
+
+/* --- session_search.c --- */
+/* Sets the timer for a request that has just been sent. */
+void kv_search_expect_answer(struct kv_session *session);
+/* Asks a node who leads, if the endpoint's answers are overdue. */
+void kv_search_on_timer(struct kv_session *session, struct kv_endpoint *endpoint);
+/* Sends the question, if the search has chosen the endpoint and it is ready. */
+void kv_search_ask(struct kv_session *session, struct kv_endpoint *endpoint);
+/* Takes a reply that no request waits for. */
+void kv_search_on_reply(struct kv_session *session,
+                        struct kv_endpoint *endpoint,
+                        const Kv__Reply *reply);
 
 /* --- session_stream.c --- */
 /* Sets what an endless request needs in the copy that is packed; false: it is none. */

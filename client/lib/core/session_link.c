@@ -40,6 +40,8 @@ static void reset_link(struct kv_endpoint *endpoint)
     endpoint->n_abandoned = 0;
     endpoint->probed_ns = 0;
     endpoint->asked_ns = 0;
+    endpoint->question_id = 0;
+    endpoint->kept_until_ns = 0;
     kv_endpoint_clear_buffers(endpoint);
     endpoint->login = (struct kv_link_login){0};
 }
@@ -219,6 +221,14 @@ void kv_session_hint(struct kv_session *session, uint64_t leader_id, const char 
     }
 }
 
+static bool is_only_kept(const struct kv_session *session, unsigned i)
+{
+    const struct kv_endpoint *endpoint = &session->endpoints[i];
+
+    return is_usable(session, i) && session->now_ns < endpoint->kept_until_ns &&
+           endpoint->question_id == 0 && endpoint->sent.count + endpoint->streams.count == 0;
+}
+
 void kv_session_turn_away(struct kv_session *session, const struct kv_endpoint *endpoint)
 {
     unsigned i = index_of(session, endpoint);
@@ -231,6 +241,10 @@ void kv_session_turn_away(struct kv_session *session, const struct kv_endpoint *
     if (next != i && session->current == i &&
         (session->want == KV_SESSION_NONE || session->want == i)) {
         session->want = next;
+        if (!endpoint->stalled && is_only_kept(session, next)) {
+            /* A new hello sends the client back if its node still leads. */
+            kv_endpoint_reconnect(session, &session->endpoints[next], "");
+        }
     }
 }
 
@@ -309,28 +323,20 @@ static bool is_connecting(const struct kv_session *session)
     return false;
 }
 
-/* Nothing usable: connects to the next one, unless a connection is being made and still young. */
-static void connect_any(struct kv_session *session, uint64_t now_ns)
+struct kv_endpoint *kv_session_connect_next(struct kv_session *session)
 {
+    const uint64_t now_ns = session->now_ns;
     uint64_t overtake_ns = KV_CLIENT_TRY_NEXT_MS * KV_NS_PER_MS;
+    const unsigned n = session->n_endpoints;
     unsigned chosen = KV_SESSION_NONE;
     bool all = are_all_shunned(session);
 
-    for (unsigned i = 0; i < session->n_endpoints; i++) {
-        struct kv_endpoint *endpoint = &session->endpoints[i];
-
-        if ((endpoint->state == KV_LINK_CONNECTING || endpoint->state == KV_LINK_GREETING) &&
-            now_ns < kv_credentials_overtake_ns(endpoint)) {
-            kv_session_wake_at(session, kv_credentials_overtake_ns(endpoint));
-            return;
-        }
-    }
     /* Twice around: the spare ones come last. */
-    for (unsigned k = 0; k < 2 * session->n_endpoints && chosen == KV_SESSION_NONE; k++) {
-        unsigned i = (session->next_try + k) % session->n_endpoints;
+    for (unsigned k = 0; k / 2 < n && chosen == KV_SESSION_NONE; k++) {
+        unsigned i = (session->next_try + k) % n;
         struct kv_endpoint *endpoint = &session->endpoints[i];
 
-        if (endpoint->state != KV_LINK_IDLE || endpoint->is_spare != (k >= session->n_endpoints) ||
+        if (endpoint->state != KV_LINK_IDLE || endpoint->is_spare != (k >= n) ||
             (is_shunned(session, i) && !(session->current == KV_SESSION_NONE && all))) {
             continue;
         }
@@ -340,10 +346,27 @@ static void connect_any(struct kv_session *session, uint64_t now_ns)
             kv_session_wake_at(session, endpoint->retry_at_ns);
         }
     }
-    if (chosen != KV_SESSION_NONE) {
-        start_connect(session, now_ns, &session->endpoints[chosen]);
-        kv_session_wake_at(session, now_ns + overtake_ns);
+    if (chosen == KV_SESSION_NONE) {
+        return NULL;
     }
+    start_connect(session, now_ns, &session->endpoints[chosen]);
+    kv_session_wake_at(session, now_ns + overtake_ns);
+    return &session->endpoints[chosen];
+}
+
+/* Nothing usable: connects to the next one, unless a connection is being made and still young. */
+static void connect_any(struct kv_session *session, uint64_t now_ns)
+{
+    for (unsigned i = 0; i < session->n_endpoints; i++) {
+        struct kv_endpoint *endpoint = &session->endpoints[i];
+
+        if ((endpoint->state == KV_LINK_CONNECTING || endpoint->state == KV_LINK_GREETING) &&
+            now_ns < kv_credentials_overtake_ns(endpoint)) {
+            kv_session_wake_at(session, kv_credentials_overtake_ns(endpoint));
+            return;
+        }
+    }
+    (void)kv_session_connect_next(session);
 }
 
 static void connect_more(struct kv_session *session, uint64_t now_ns)
@@ -373,8 +396,10 @@ static void close_idle(struct kv_session *session)
         struct kv_endpoint *endpoint = &session->endpoints[i];
         bool open = endpoint->state == KV_LINK_READY || endpoint->state == KV_LINK_DRAINING;
 
-        if (open && i != session->current && i != session->want && endpoint->sent.count == 0 &&
-            endpoint->streams.count == 0) {
+        if (is_usable(session, i) && session->now_ns < endpoint->kept_until_ns) {
+            kv_session_wake_at(session, endpoint->kept_until_ns);
+        } else if (open && i != session->current && i != session->want &&
+                   endpoint->sent.count == 0 && endpoint->streams.count == 0) {
             reset_link(endpoint);
             endpoint->close_wanted = true;
             if (session->current == KV_SESSION_NONE) {
@@ -422,11 +447,7 @@ static void send_queue(struct kv_session *session, uint64_t now_ns)
             kv_session_wake_at(session, now_ns + KV_CLIENT_RETRY_MIN_MS * KV_NS_PER_MS);
             return;
         }
-        if (session->n_endpoints > 1) {
-            kv_session_wake_at(session, now_ns + KV_CLIENT_STALL_MS * KV_NS_PER_MS);
-        } else if (is_patient(request)) {
-            kv_session_wake_at(session, now_ns + KV_CLIENT_IDLE_MS * KV_NS_PER_MS);
-        }
+        kv_search_expect_answer(session);
     }
 }
 
@@ -549,14 +570,7 @@ void kv_endpoint_on_timer(struct kv_session *session, uint64_t now_ns, struct kv
         next = kv_request_next(request);
         if ((request->read || request->sequence != 0) && !request->had_items &&
             now_ns - request->sent_at_ns >= stall_ns) {
-            kv_endpoint_send_cancel(session, request);
-            request->maybe_done = request->maybe_done || !request->read;
-            kv_session_again(session,
-                             now_ns,
-                             request,
-                             false,
-                             request->read ? KV_CLOSED : KV_OUTCOME_UNKNOWN,
-                             "no answer in time");
+            kv_session_recall(session, request, "no answer in time");
         }
     }
     kv_session_wake_at(session, now_ns + stall_ns);

@@ -109,6 +109,11 @@ bool kv_credentials_is_barred(struct kv_session *session)
     return has_password(&session->login) && !choose(session);
 }
 
+bool kv_credentials_need_password(struct kv_session *session)
+{
+    return has_password(&session->login) && choose(session) != &session->login.token;
+}
+
 /* Fills a message that borrows the secret. */
 static void
 present(struct kv_session_login *login, struct kv_credential *secret, Kv__Login *ret_message)

@@ -55,7 +55,7 @@ void kv_stream_probe(struct kv_session *session, uint64_t now_ns, struct kv_endp
     } else if (endpoint->probed_ns <= endpoint->heard_ns) {
         endpoint->probed_ns = now_ns;
         kv_session_wake_at(session, now_ns + KV_CLIENT_PROBE_MS * KV_NS_PER_MS);
-        if (kv_endpoint_send_probe(session, endpoint) < 0) {
+        if (kv_endpoint_ask_status(session, endpoint) == 0) {
             kv_endpoint_lose(session, now_ns, endpoint, "no memory to ask whether it lives");
         }
     } else if (now_ns < lose_ns) {

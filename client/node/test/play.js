@@ -36,24 +36,24 @@ class Server {
     return this.inbox.shift().message;
   }
 
-  /** Returns the next request, if there is one. Probes are passed over. */
-  takeRequest() {
+  /** Returns the next request, if there is one. By default probes are passed over. */
+  takeRequest(takesProbes = false) {
     while (this.inbox.length > 0) {
       const { name, message } = this.inbox.shift();
-      if (name === 'Request' && !message.status) return message;
+      if (name === 'Request' && (takesProbes || !message.status)) return message;
     }
     return undefined;
   }
 
   /** Waits for the next request, and accepts a connection for it. */
-  asked() {
-    for (let ms = 0; ms < WAIT_MS; ms += STEP_MS) {
+  asked(withinMs = WAIT_MS, takesProbes = false) {
+    for (let ms = 0; ms <= withinMs; ms += STEP_MS) {
       if (this.isCalled) {
         this.pickUp();
         this.takeHello();
         this.send('HelloReply', { clusterId: 99, nodeId: this.nodeId });
       }
-      const request = this.takeRequest();
+      const request = this.takeRequest(takesProbes);
       if (request) return request;
       this.play.pass(STEP_MS);
     }

@@ -12,7 +12,7 @@ const { kv } = require('../lib/schema');
 const { Play, STEP_MS, WAIT_MS } = require('./play');
 
 const FOLDER = path.join(__dirname, '../../../tests/scenarios');
-const ADDRESSES = [undefined, 'a:4700', 'b:4700'];
+const ADDRESSES = [undefined, 'a:4700', 'b:4700', 'c:4700'];
 const Code = kv.lookupEnum('Code');
 
 /** Returns the name of a code, and teaches the encoder the number of a later one. */
@@ -57,13 +57,15 @@ function submit(scene, message, { deadline, repeatable }) {
 
 // A step gets the scene or the server, its NAME=NUMBER options, and its other words.
 const PROGRAM = {
-  client(scene, { servers, sessions, user, certificate }) {
+  client(scene, { servers = 2, sessions, user, certificate }) {
     const login = user ? { user: 'ci', password: 'old' } : {};
     const options = { ...login, sessions: Boolean(sessions), hasCertificate: Boolean(certificate) };
-    scene.play = new Play(servers === 1 ? 'a' : 'a,b', options, scene.chance);
+    scene.play = new Play(ADDRESSES.slice(1, servers + 1), options, scene.chance);
   },
   put: (scene, options) => submit(scene, { put: { key: 'k', value: 'v' } }, options),
   get: (scene, options) => submit(scene, { get: { key: 'k' } }, options),
+  pop: (scene) => submit(scene, { listPop: { blockMs: 4000 } }, {}),
+  renew: (scene) => submit(scene, { leaseKeepAlive: {} }, {}),
   passwd: (scene) => submit(scene, { userSet: { name: 'ci', password: 'new' } }, {}),
   result(scene, _, code) {
     if (code === 'none') return assert.deepEqual(scene.results[0], []);
@@ -83,8 +85,8 @@ const PROGRAM = {
 };
 
 const SERVER = {
-  asked(server, options, command, secret) {
-    const request = server.asked();
+  asked(server, { within, ...options }, command, secret) {
+    const request = server.asked(within, command === 'status');
     const stream = request.watch ?? request.subscribe;
     assert.equal(
       commandOf(request),
@@ -105,15 +107,17 @@ const SERVER = {
     else server.taken.push(request);
   },
   answers(server, options, code) {
-    const { sequence, leader, after, session = 1 } = options;
+    const { sequence, leader, after, newest, session = 1 } = options;
     const i = server.taken.findIndex((r) => !sequence || r.session?.sequence === BigInt(sequence));
     assert.ok(i >= 0, 'there is no such request');
-    const [request] = server.taken.splice(i, 1);
+    const [request] = server.taken.splice(newest ? -1 : i, 1);
     const reply = { id: request.id, code: codeOf(code) };
     if (leader || after) reply.hint = { leaderAddress: ADDRESSES[leader], retryAfterMs: after };
     if (code === 'OK' && request.login) reply.login = loginResult(options);
     if (code === 'OK' && request.sessionOpen)
       reply.sessionOpen = { sessionId: session, ttlMs: 60000 };
+    if (code === 'OK' && request.configList) reply.configList = {};
+    if (code === 'OK' && request.status) reply.status = { leaderId: leader };
     server.send('Reply', reply);
   },
   idle(server) {
@@ -181,7 +185,7 @@ function step(scene, line) {
   const pairs = all.filter((word) => word.includes('=')).map((word) => word.split('='));
   const options = Object.fromEntries(pairs.map(([name, value]) => [name, Number(value)]));
   const [first, ...words] = all.filter((word) => !word.includes('='));
-  const server = scene.play.servers[['A', 'B'].indexOf(first)];
+  const server = scene.play.servers[['A', 'B', 'C'].indexOf(first)];
   if (server) SERVER[words[0]](server, options, ...words.slice(1));
   else PROGRAM[first](scene, options, ...words);
   scene.play.settle();

@@ -18,7 +18,7 @@ from kvd.core.session import Options, Session
 PATIENCE_MS = 4000
 STEP_MS = 20
 SEEDS = range(5)
-ADDRESSES = {"A": "a:4700", "B": "b:4700"}
+ADDRESSES = {"A": "a:4700", "B": "b:4700", "C": "c:4700"}
 SENT = {
     frames.HELLO: pb.Hello,
     frames.REQUEST: pb.Request,
@@ -126,9 +126,9 @@ class Server:
     def uncalled(self):
         assert not self.is_called
 
-    def asked(self, name, secret=None, **wanted):
+    def asked(self, name, secret=None, within=PATIENCE_MS, **wanted):
         is_stream = name in ("watch", "subscribe")
-        for _ in range(0, PATIENCE_MS, STEP_MS):
+        for _ in range(0, within + 1, STEP_MS):
             if self.is_called:
                 self.greeted()
                 self.admits(login=0)
@@ -155,8 +155,9 @@ class Server:
         assert {key: found[key] for key in wanted} == wanted
         assert secret == (secret_of(command) if name == "login" else None)
 
-    def answers(self, code, sequence=None, leader=0, after=0, session=1, **result):
-        request = next(r for r in self.unanswered if sequence in (None, r.session.sequence))
+    def answers(self, code, sequence=None, leader=0, after=0, session=1, newest=0, **result):
+        requests = self.unanswered[-1:] if newest else self.unanswered
+        request = next(r for r in requests if sequence in (None, r.session.sequence))
         self.unanswered.remove(request)
         hint = pb.Hint(leader_address=address_of(leader), retry_after_ms=after)
         reply = pb.Reply(id=request.id, code=code_of(code), hint=hint)
@@ -164,6 +165,10 @@ class Server:
             reply.login.CopyFrom(login_result(**result))
         if code == "OK" and request.HasField("session_open"):
             reply.session_open.session_id, reply.session_open.ttl_ms = session, 60000
+        if code == "OK" and request.HasField("config_list"):
+            reply.config_list.SetInParent()
+        if code == "OK" and request.HasField("status"):
+            reply.status.leader_id = leader
         self._send(frames.REPLY, reply)
 
     def idle(self):
@@ -262,6 +267,12 @@ class Program:
 
     def get(self, **options):
         self._request(pb.Request(get=pb.Get(key=b"key")), **options)
+
+    def pop(self):
+        self._request(pb.Request(list_pop=pb.ListPop(block_ms=4000)))
+
+    def renew(self):
+        self._request(pb.Request(lease_keep_alive=pb.LeaseKeepAlive()))
 
     def passwd(self):
         self._request(pb.Request(user_set=pb.UserSet(name="ci", password=b"new")))

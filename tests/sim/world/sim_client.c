@@ -70,11 +70,12 @@ static size_t note_internal(struct sim_client *client, struct kv_slice body)
     return call;
 }
 
-/* A login, or a status that asks a silent node whether it lives: no call gets their answers. */
+/* A login, or a question whether a node lives or who leads: no call gets their answers. */
 static bool is_of_connection(struct kv_slice body)
 {
     Kv__Request *request = kv__request__unpack(NULL, body.size, body.data);
     const bool result = request && (request->command_case == KV__REQUEST__COMMAND_STATUS ||
+                                    request->command_case == KV__REQUEST__COMMAND_CONFIG_LIST ||
                                     request->command_case == KV__REQUEST__COMMAND_LOGIN);
 
     kv__request__free_unpacked(request, NULL);

@@ -49,7 +49,7 @@ function tryLater(session, request, reply) {
     const leftMs = Math.max(request.deadlineMs - session.now - rateMs, 0);
     waitMs = rateMs + Math.min(waitMs, leftMs / 2);
   } else if (code === 'BUSY' || code === 'NO_SPACE') {
-    if (request.isAskedOnce) return endWith(session, request, reply);
+    if (request.isEndless || request.lasts) return endWith(session, request, reply);
   } else {
     if (hint?.leaderAddress) router.hint(hint);
     const isRedirected = hint?.leaderAddress && router.want && router.want !== endpoint;

@@ -4,6 +4,7 @@
 const { FrameReader, frame } = require('../protocol');
 const { onAnswer, textOf } = require('./answers');
 const LIMITS = require('./limits');
+const { OVERDUE_MS } = require('./search');
 
 const PROTOCOL_VERSION = 1;
 const DEFAULT_PORT = 4700;
@@ -22,6 +23,7 @@ class Endpoint {
   state = 'idle'; // then connecting, greeting, ready, and draining: only answers still come
   isSpare = false; // a member that the program did not name
   nodeId = 0n;
+  leaderId = 0n; // as the node named it last
   error = ''; // why it failed last
   refusal = null; // the code of that failure, if another try does not cure it
   hasFailed = false;
@@ -38,7 +40,6 @@ class Endpoint {
   #membersMs = Infinity;
   #reader;
   #askedMs; // of the first request since the last byte came
-  #probedMs;
 
   constructor(session, address, isLearned) {
     Object.assign(this, address, { session, isLearned });
@@ -74,7 +75,9 @@ class Endpoint {
     this.login = {}; // see login.js
     this.#reader = new FrameReader();
     this.#askedMs = Infinity;
-    this.#probedMs = -Infinity;
+    this.probedMs = -Infinity;
+    this.questionId = null; // of the search's request in progress
+    this.keptMs = 0; // until then the search keeps the connection open
   }
 
   open() {
@@ -176,7 +179,7 @@ class Endpoint {
     request.loginSerial = this.login.serial;
     this.byId.set(fields.id, request);
     session.login.onSend(request);
-    session.wakeAt(now + LIMITS.stallMs);
+    session.wakeAt(now + OVERDUE_MS);
     if (now >= this.#membersMs) {
       this.#membersMs = now + LIMITS.membersMs;
       this.ask({ memberList: {} });
@@ -186,6 +189,13 @@ class Endpoint {
   abandon(request) {
     this.abandoned++;
     this.#write('Cancel', { id: request.wireId });
+  }
+
+  /** Cancels a sent request at the node, and queues it again. */
+  recall(request, reason) {
+    this.abandon(request);
+    request.maybeDone = true;
+    this.session.again(request, 'CLOSED', reason);
   }
 
   sendCredit(request) {
@@ -239,7 +249,7 @@ class Endpoint {
   }
 
   #onHello(hello) {
-    const { router, login, now } = this.session;
+    const { router, login, search, now } = this.session;
     router.clusterId ||= hello.clusterId;
     if (hello.clusterId && hello.clusterId !== router.clusterId) {
       return this.lose('it belongs to another cluster than the other endpoints');
@@ -247,6 +257,7 @@ class Endpoint {
     login.onAccepted(this, hello.login);
     router.forgetRefusals();
     Object.assign(this, { state: 'ready', failures: 0, error: '', nodeId: hello.nodeId });
+    this.leaderId = hello.leaderId;
     this.requestsMax = Math.min(
       Number(hello.limits?.connectionRequests) || Infinity,
       LIMITS.connectionRequests,
@@ -254,6 +265,7 @@ class Endpoint {
     this.#membersMs =
       hello.machineVersion >= MEMBERS_VERSION ? now + LIMITS.membersFirstMs : Infinity;
     if (hello.leaderId && hello.leaderId !== hello.nodeId) router.hint(hello);
+    search.ask(this);
   }
 
   #onGoodbye(goodbye) {
@@ -274,6 +286,7 @@ class Endpoint {
     if (request) return onAnswer(this.session, request, reply);
     if (reply.memberList) this.session.router.learnMembers(reply.memberList.members);
     if (reply.id === this.login.wireId) this.session.login.onReply(this, reply);
+    this.session.search.onReply(this, reply);
     this.#onUnwanted(true);
   }
 
@@ -316,11 +329,11 @@ class Endpoint {
   #probe() {
     const { session } = this;
     if (!session.isDue(this.heardMs + LIMITS.idleMs)) return;
-    if (this.#probedMs <= this.heardMs) {
-      this.#probedMs = session.now;
+    if (this.probedMs <= this.heardMs) {
+      this.probedMs = session.now;
       this.ask({ status: {} });
     }
-    if (session.isDue(this.#probedMs + LIMITS.probeMs)) this.lose('it is silent');
+    if (session.isDue(this.probedMs + LIMITS.probeMs)) this.lose('it is silent');
   }
 
   /** Moves the requests of a silent node to another one, where that is safe. */
@@ -336,9 +349,7 @@ class Endpoint {
     for (const request of sent) {
       const isSafe = (request.isRead || request.sequence !== 0) && !request.hadItems;
       if (!isSafe || session.now < request.sentMs + LIMITS.stallMs) continue;
-      this.abandon(request);
-      request.maybeDone = true;
-      session.again(request, 'CLOSED', 'no answer in time');
+      this.recall(request, 'no answer in time');
     }
   }
 }

@@ -55,6 +55,11 @@ class Login {
     return Boolean(this.#user) && !this.#choose();
   }
 
+  /** Another connection would have to log in with the password. */
+  get needsPassword() {
+    return Boolean(this.#user) && (!this.#token || this.session.now >= this.#token.expiresMs);
+  }
+
   #bar() {
     if (this.#newPassword) this.#newPassword.isRefused = false;
     this.barredMs = this.session.now + this.session.backoff(++this.#refusals, LIMITS.barredMs);

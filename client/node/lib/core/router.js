@@ -81,8 +81,11 @@ class Router {
     const next = this.#from(this.endpoints.indexOf(endpoint)).find(
       (e) => e !== endpoint && !e.isShunned,
     );
-    if (next && this.current === endpoint && (!this.want || this.want === endpoint))
-      this.want = next;
+    if (!next || this.current !== endpoint || (this.want && this.want !== endpoint)) return;
+    this.want = next;
+    const isOnlyKept = this.session.now < next.keptMs && !next.questionId && next.byId.size === 0;
+    // A new hello sends the client back if its node still leads.
+    if (!endpoint.isStalled && next.isUsable && isOnlyKept) next.reconnect('');
   }
 
   /** Avoids a node with corrupt data for a while. Tells whether another one is left. */
@@ -132,12 +135,19 @@ class Router {
     else if (want?.state === 'idle' || want?.state === 'draining') this.want = null;
     if (this.current?.isUsable) return;
     if (this.endpoints.some((e) => e.isOpening && !session.isDue(e.overtakeMs))) return;
+    this.connectNext();
+  }
+
+  /** Connects to the next idle endpoint that may be tried now, and returns it. */
+  connectNext() {
+    const { session } = this;
     const acceptsShunned = !this.current && this.#areAllShunned();
     const next = this.#from(this.nextTry)
       .filter((e) => e.state === 'idle' && (acceptsShunned || !e.isShunned))
       .sort((a, b) => a.isSpare - b.isSpare)
       .find((e) => session.isDue(e.retryMs));
     if (next) this.#open(next);
+    return next;
   }
 
   #open(endpoint) {
@@ -163,6 +173,7 @@ class Router {
   closeIdle() {
     for (const e of this.endpoints) {
       if (!e.isOpen || e === this.current || e === this.want || e.byId.size > 0) continue;
+      if (e.isUsable && !this.session.isDue(e.keptMs)) continue;
       e.reset();
       if (!this.current) this.session.wakeAt(e.retryMs);
     }

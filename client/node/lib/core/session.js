@@ -13,6 +13,7 @@ const LIMITS = require('./limits');
 const { Login } = require('./login');
 const { Once } = require('./once');
 const { Router } = require('./router');
+const { Search } = require('./search');
 
 const MAYBE = 'it may or may not have been done';
 
@@ -44,7 +45,7 @@ class Request {
     this.mayRepeat = isHarmless || Boolean(repeatable);
     this.wantsStamp = !isHarmless && !message.session && !flags.includes('OF_SESSION');
     this.isEndless = effect === 'SUBSCRIPTION';
-    this.isAskedOnce = this.isEndless || flags.includes('LASTS');
+    this.lasts = flags.includes('LASTS');
     this.blockMs = Number(message[this.command].blockMs ?? 0);
     this.onItem = onItem;
     this.onEnd = onEnd;
@@ -105,6 +106,7 @@ class Session {
     }
     this.deadlineMs = options.deadlineMs ?? LIMITS.deadlineMs;
     this.router = new Router(this, endpoints);
+    this.search = new Search(this);
     this.login = new Login(this, options);
     this.once = new Once(this, options.sessions ?? true);
   }
@@ -268,7 +270,10 @@ class Session {
   onTimer() {
     this.wakeMs = Infinity;
     this.once.onTimer();
-    for (const endpoint of this.router.endpoints) endpoint.onTimer();
+    for (const endpoint of this.router.endpoints) {
+      endpoint.onTimer();
+      this.search.onTimer(endpoint);
+    }
     for (const request of [...this.requests]) {
       if (this.isDue(request.deadlineMs)) this.#expire(request);
       else if (request.set === this.waiting && this.isDue(request.retryMs))

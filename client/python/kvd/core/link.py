@@ -73,6 +73,7 @@ class Link:
         self.connect_wanted = False
         self.close_wanted = False
         self.node_id = 0
+        self.leader_id = 0  # as the node named it last
         self.failures = 0
         self.error = ""  # why it failed last
         self.has_failed = False
@@ -94,10 +95,16 @@ class Link:
         self.stalled = False  # silent for too long with requests in progress
         self.abandoned = 0  # requests in progress at the node that no call waits for
         self.probed_at = 0
+        self.question_id = 0  # of the search's request in progress
+        self.kept_until = 0  # the search keeps the connection open
         self.asked_at: int | None = None  # of the first request since the last byte came
         self.login = LinkLogin()
         self.input = bytearray()
         self.output = bytearray()
+
+    @property
+    def leads(self) -> bool:
+        return self.leader_id == self.node_id
 
     @property
     def is_connecting(self) -> bool:

@@ -68,6 +68,10 @@ class Credentials:
         """Tells whether the password was refused a moment ago."""
         return bool(self.user) and self._choose() is None
 
+    def need_password(self) -> bool:
+        """Tells whether another connection would have to log in with the password."""
+        return bool(self.user) and (not self.token or self.session.now >= self.token_expires_at)
+
     def _bar(self) -> None:
         if self.new_password:
             self.new_password.is_refused = False

@@ -153,6 +153,13 @@ class Router:
         if self.current is link and self.want in (None, link):
             others = self._from(self.links.index(link))[1:]
             self.want = next((other for other in others if not self._is_shunned(other)), self.want)
+            if self.want and not link.stalled and self._is_only_kept(self.want):
+                # A new hello sends the client back if its node still leads.
+                self.reconnect(self.want, "")
+
+    def _is_only_kept(self, link: Link) -> bool:
+        is_used = link is self.current or link.question_id or link.sent or link.streams
+        return self.is_usable(link) and self.session.now < link.kept_until and not is_used
 
     def shun(self, link: Link) -> bool:
         """Avoids a corrupt node for a while. Returns whether another one is left."""
@@ -192,6 +199,11 @@ class Router:
             if link.is_connecting and session.now < link.overtake_at:
                 session.wake(link.overtake_at)
                 return
+        self.connect_next()
+
+    def connect_next(self) -> Link | None:
+        """Connects to the next idle endpoint that may be tried now, and returns it."""
+        session = self.session
         takes_shunned = self.current is None and self._are_all_shunned()
         for link in sorted(self._from(self.next_try), key=lambda link: link.is_spare):
             if link.state is not State.IDLE:
@@ -199,8 +211,9 @@ class Router:
             at = link.retry_at if takes_shunned else max(link.retry_at, link.shunned_until)
             if at <= session.now:
                 self._connect(link)
-                return
+                return link
             session.wake(at)
+        return None
 
     def connect_more(self) -> None:
         want = self.want
@@ -214,6 +227,8 @@ class Router:
     def close_unused(self) -> None:
         for link in self.links:
             if link is self.current or link is self.want or link.sent or link.streams:
+                continue
+            if self.is_usable(link) and not self.session.is_due(link.kept_until):
                 continue
             if link.state in (State.READY, State.DRAINING):
                 link.reset()
@@ -267,7 +282,5 @@ class Router:
         self.turn_away(link)
         for call in list(link.sent):
             if (call.read or call.sequence) and session.now - call.sent_at >= limits.STALL_MS:
-                session.send_cancel(call)
-                call.maybe_done |= not call.read
-                session.again(call, CLOSED, "no answer in time", wait=False)
+                session.recall(call, "no answer in time")
         session.wake(session.now + limits.STALL_MS)

@@ -22,6 +22,7 @@ from .link import Link, ProtocolError, State
 from .login import Credentials
 from .once import Once
 from .router import Router
+from .search import OVERDUE_MS, Search
 
 OnEnd = Callable[["pb.Reply | Error"], None]
 
@@ -57,6 +58,7 @@ class Session:
         self.waiting = Calls()  # back off
         self.timers: dict[Callable[[], None], int] = {}
         self.router = Router(self, options.addresses)
+        self.search = Search(self)
         self.once = Once(self, options.exactly_once, options.session_ttl)
         self.credentials = Credentials(self, options)
         self._sent: dict[int, Call] = {}
@@ -105,6 +107,7 @@ class Session:
         self.once.on_timer()
         for link in list(self.router.links):
             self.router.on_timer(link)
+            self.search.on_timer(link)
         for call in list(self.calls):
             if call.place is None:
                 continue
@@ -194,6 +197,12 @@ class Session:
             at = call.deadline
         call.retry_at = at
         self.put(call, self.queue if self.is_due(at) else self.waiting)
+
+    def recall(self, call: Call, reason: str) -> None:
+        """Cancels a sent call at its node, and queues it again."""
+        self.send_cancel(call)
+        call.maybe_done |= not call.read
+        self.again(call, CLOSED, reason, wait=False)
 
     def end(self, call: Call, outcome: pb.Reply | Error) -> None:
         if call.place is None:
@@ -341,7 +350,7 @@ class Session:
         call.link, call.sent_at, call.out_end = link, self.now, link.out_bytes
         call.credit_owed, call.login_serial = 0, link.login.serial
         self.credentials.on_send(call)
-        self.wake(self.now + limits.STALL_MS)
+        self.wake(self.now + OVERDUE_MS)
 
     def send_cancel(self, call: Call) -> None:
         if call.wire_id and call.link:
@@ -417,12 +426,14 @@ class Session:
         self.credentials.accepted(link, hello.login)
         self.router.forget_refusals()
         link.state, link.failures, link.error, link.node_id = State.READY, 0, "", hello.node_id
+        link.leader_id = hello.leader_id
         most = limits.CONNECTION_REQUESTS_MAX
         link.requests_max = min(hello.limits.connection_requests or most, most)
         has_members = not self.stay and hello.machine_version >= limits.MEMBERS_VERSION
         link.members_at = self.now + limits.MEMBERS_FIRST_MS if has_members else None
         if not self.stay and hello.leader_id not in (0, hello.node_id):
             self.router.hint(hello.leader_id, hello.leader_address)
+        self.search.ask(link)
 
     def _find(self, link: Link, wire_id: int, is_final: bool) -> Call | None:
         call = self._sent.get(wire_id)
@@ -439,8 +450,10 @@ class Session:
             answers.on_answer(self, link, call, reply)
         elif reply.id == link.login.wire_id != 0:
             self.credentials.on_reply(link, reply)
-        elif link.members_at is not None:
-            self.router.learn_members(reply.member_list)
+        else:
+            self.search.on_reply(link, reply)
+            if link.members_at is not None:
+                self.router.learn_members(reply.member_list)
 
     def _on_item(self, link: Link, item: pb.StreamItem, size: int) -> None:
         call = self._find(link, item.id, item.end)

@@ -265,13 +265,14 @@ static void is_asked(struct scene *scene, unsigned server)
     const char *name = scene->n_words > 2 ? scene->words[2] : "";
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field_by_name(&kv__request__descriptor, name);
+    const int64_t within_ms = option(scene, "within", (int64_t)TRIES * TRY_MS);
     struct taken taken = {0};
 
     if (strcmp(name, "watch") == 0 || strcmp(name, "subscribe") == 0) {
         is_asked_for_stream(scene, server);
         return;
     }
-    for (int i = 0; i < TRIES && taken.command == 0; i++) {
+    for (int64_t ms = 0; ms <= within_ms && taken.command == 0; ms += TRY_MS) {
         if (scene->play->connect[server]) {
             accept_at(scene->play, server);
         }
@@ -293,12 +294,13 @@ static void is_asked(struct scene *scene, unsigned server)
     scene->taken[server][scene->n_taken[server]++] = taken;
 }
 
-/* The oldest request that has no answer, or the one with the sequence. */
+/* The oldest request that has no answer, the newest, or the one with the sequence. */
 static struct taken *find_taken(struct scene *scene, unsigned server)
 {
     const uint64_t sequence = (uint64_t)option(scene, "sequence", 0);
+    const unsigned first = option(scene, "newest", 0) ? scene->n_taken[server] - 1 : 0;
 
-    for (unsigned i = 0; i < scene->n_taken[server]; i++) {
+    for (unsigned i = first; i < scene->n_taken[server]; i++) {
         struct taken *taken = &scene->taken[server][i];
 
         if (!taken->is_answered && (sequence == 0 || taken->sequence == sequence)) {
@@ -317,6 +319,8 @@ static void answers(struct scene *scene, unsigned server)
     Kv__Hint hint = KV__HINT__INIT;
     Kv__SessionOpenResult opened = KV__SESSION_OPEN_RESULT__INIT;
     Kv__LoginResult login;
+    Kv__ConfigListResult settings = KV__CONFIG_LIST_RESULT__INIT;
+    Kv__StatusResult status = KV__STATUS_RESULT__INIT;
 
     assert_true(taken && scene->n_words > 2);
     reply.id = taken->id;
@@ -340,6 +344,15 @@ static void answers(struct scene *scene, unsigned server)
         opened.ttl_ms = 60000;
         reply.result_case = KV__REPLY__RESULT_SESSION_OPEN;
         reply.session_open = &opened;
+    }
+    if (taken->command == KV__REQUEST__COMMAND_CONFIG_LIST && reply.code == KV__CODE__OK) {
+        reply.result_case = KV__REPLY__RESULT_CONFIG_LIST;
+        reply.config_list = &settings;
+    }
+    if (taken->command == KV__REQUEST__COMMAND_STATUS && reply.code == KV__CODE__OK) {
+        status.leader_id = (uint64_t)option(scene, "leader", 0);
+        reply.result_case = KV__REPLY__RESULT_STATUS;
+        reply.status = &status;
     }
     answer_frame(scene->play, server, KV_FRAME_REPLY, &reply.base);
 }
@@ -484,15 +497,10 @@ static void request(struct scene *scene, Kv__Request__CommandCase command)
     submit_with(scene->play, command, options, &scene->ends[scene->n_ends++]);
 }
 
-static void change_password(struct scene *scene)
+static void submit_command(struct scene *scene, Kv__Request request)
 {
-    Kv__UserSet set = KV__USER_SET__INIT;
-    Kv__Request request = request_for(&set);
     struct play *play = scene->play;
 
-    set.name = (char *)(uintptr_t) "ci";
-    set.secret_case = KV__USER_SET__SECRET_PASSWORD;
-    set.password = TEXT("new");
     assert_true(scene->n_ends < REQUESTS_MAX);
     assert_int_equal(kv_session_submit(play->session,
                                        play->now_ns,
@@ -506,14 +514,27 @@ static void change_password(struct scene *scene)
     drive(play);
 }
 
+static void change_password(struct scene *scene)
+{
+    Kv__UserSet set = KV__USER_SET__INIT;
+
+    set.name = (char *)(uintptr_t) "ci";
+    set.secret_case = KV__USER_SET__SECRET_PASSWORD;
+    set.password = TEXT("new");
+    submit_command(scene, request_for(&set));
+}
+
 static void open_client(struct scene *scene)
 {
     const struct kv_tls_options tls = {.cert = "ci.crt"};
+    const int64_t servers = option(scene, "servers", 2);
     const bool has_user = option(scene, "user", 0) != 0;
 
     play_close(scene->play);
     scene->play = play_open_with((struct kv_client_options){
-        .endpoints = option(scene, "servers", 2) == 1 ? "a" : "a,b",
+        .endpoints = servers == 1   ? "a"
+                     : servers == 2 ? "a,b"
+                                    : "a,b,c",
         .name = "test",
         .no_session = option(scene, "sessions", 0) == 0,
         .tls = option(scene, "certificate", 0) != 0 ? &tls : NULL,
@@ -530,6 +551,15 @@ static void act(struct scene *scene)
         request(scene, KV__REQUEST__COMMAND_PUT);
     } else if (strcmp(verb, "get") == 0) {
         request(scene, KV__REQUEST__COMMAND_GET);
+    } else if (strcmp(verb, "pop") == 0) {
+        Kv__ListPop pop = KV__LIST_POP__INIT;
+
+        pop.block_ms = 4000;
+        submit_command(scene, request_for(&pop));
+    } else if (strcmp(verb, "renew") == 0) {
+        Kv__LeaseKeepAlive renewal = KV__LEASE_KEEP_ALIVE__INIT;
+
+        submit_command(scene, request_for(&renewal));
     } else if (strcmp(verb, "passwd") == 0) {
         change_password(scene);
     } else if (strcmp(verb, "result") == 0) {
@@ -601,8 +631,8 @@ static bool play_line(struct scene *scene, char *line)
     if (!scene->play) {
         fail_msg("%s: a scenario begins with its name", scene->place);
     }
-    if (strcmp(scene->words[0], "A") == 0 || strcmp(scene->words[0], "B") == 0) {
-        serve(scene, scene->words[0][0] == 'A' ? A : B);
+    if (strlen(scene->words[0]) == 1 && strchr("ABC", scene->words[0][0])) {
+        serve(scene, (unsigned)(scene->words[0][0] - 'A'));
     } else {
         act(scene);
     }
