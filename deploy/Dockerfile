@@ -11,6 +11,8 @@ FROM base AS packages
 COPY deploy/deps /src/deploy/
 RUN /src/deploy/deps --build --package && rm -rf /var/lib/apt/lists/*
 COPY . /src
+# As for deploy/package.
+ARG DEB_BUILD_OPTIONS=
 # Two defaults suit a container. They are compiled in, so that flags, KVD_* and a file all beat them.
 # The packages are stripped, and -g0 saves the time for debug information.
 RUN DEB_CFLAGS_APPEND=-g0 KV_CMAKE_OPTIONS="-DKV_DATA_DIR_DEFAULT=/var/lib/kvd -DKV_LISTEN_HOST_DEFAULT=[::] \

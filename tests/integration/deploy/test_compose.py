@@ -21,7 +21,7 @@ import examplecase
 from debian import own_mirror
 from ended import SANITIZE
 from etcdctl import Etcdctl
-from kvcluster import KVCTL, ROOT, run_kvctl
+from kvcluster import KVCTL, LONG, ROOT, run_kvctl
 from pods import Pods
 
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
@@ -136,7 +136,7 @@ def docker():
 
 
 def make_base_image(docker):
-    """Like the published one, it has no manuals and no translations."""
+    """Like the published one, it has no manuals and no translations, and dpkg does not sync."""
     if docker("docker", "image", "inspect", IMAGE, check=False).returncode == 0:
         return
     mirror = own_mirror()
@@ -144,7 +144,7 @@ def make_base_image(docker):
     if not mirror:
         pytest.skip("this machine has no Debian mirror to make the base image from")
     make = subprocess.run(
-        f"set -o pipefail; mmdebstrap --quiet --variant=minbase {slim} bookworm - {mirror} |"
+        f"set -o pipefail; mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io {slim} bookworm - {mirror} |"
         f" docker import -c 'CMD [\"bash\"]' - {IMAGE}",
         shell=True, executable="/bin/bash", env=docker.environment, capture_output=True, text=True)
     if make.returncode != 0:
@@ -219,7 +219,8 @@ class Compose:
 def compose(docker):
     make_base_image(docker)
     compose = Compose(docker)
-    compose("build", "node1")
+    # Optimization would take longer than all these tests.
+    compose("build", *([] if LONG else ["--build-arg", "DEB_BUILD_OPTIONS=noopt"]), "node1")
     try:
         compose("up", "-d", "--no-build")
         wait_for("healthy nodes", lambda: compose.healthy(*compose.NODES), 90)

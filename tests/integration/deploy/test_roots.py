@@ -1,7 +1,7 @@
 """The README's promise for Debian 13, in a new root of it that this test makes and deletes.
 
 On each change: the packages of deploy/deps, the first commands, a leader's death and a restart.
-With KV_LONG also the unit tests, the whole of tests/run, and a build with clang.
+With KV_LONG also optimization, the unit tests, the whole of tests/run, and a build with clang.
 """
 
 import os
@@ -9,13 +9,13 @@ import os
 import pytest
 
 from debian import new_root
+from released_build import QUICKLY
 
 SUITE = "trixie"
 LONG = pytest.mark.skipif("KV_LONG" not in os.environ, reason="takes long: tests/run --long")
 
-# -gtoggle cancels a later -g: gcc makes the same code in less time.
 MAIN_JOB = """
-CFLAGS=-gtoggle deploy/up --no-install
+deploy/up --no-install
 export PATH=$PWD/build/release/client:$PATH
 export KVCTL_ENDPOINTS=127.0.0.1:4700,127.0.0.1:4710,127.0.0.1:4720
 kvctl put greeting hello
@@ -47,6 +47,8 @@ def root(tmp_path_factory):
 
 
 def test_first_commands_and_a_dead_leader(root):
+    if "KV_LONG" not in os.environ:
+        root.run(f"cmake --preset release {' '.join(QUICKLY)}")
     assert "deploy/down ends the nodes" in root.run(MAIN_JOB)
 
 
