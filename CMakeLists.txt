@@ -51,6 +51,7 @@ if(KV_INSTALL)
 endif()
 include(KvWarnings)
 include(KvSanitizers)
+include(KvProfile)
 include(KvDependencies)
 
 # Another project builds only the targets that it links, unless it installs them.
