@@ -33,6 +33,7 @@ struct kv_subscription;
 struct kv_listener {
     struct kv_dlist waiting; /* subscriptions, the newest first */
     struct kv_dlist unread;  /* ops, the oldest first */
+    struct kv_dlist noops;   /* writes on the path of reads, the oldest first */
     size_t n_queued;         /* writes of it that wait to be proposed, ... */
     size_t n_large;          /* ... and that came later, and wait as large ones */
 
@@ -80,8 +81,9 @@ struct kv_op {
     /* the node's own */
     struct kv_op *next;
     struct kv_op *prev;
-    struct kv_dlink in_unread; /* of the listener */
+    struct kv_dlink in_listener; /* in `unread` or `noops` */
     uint8_t state;
+    bool is_noop; /* a write that is answered as a read (node_noop.c) */
     /* By the submitter, of a write with a session's stamp: the node sends it again when the leader
      * goes, before what came later (RE3 in docs/internals/redis.md). */
     bool repeats;

@@ -233,6 +233,7 @@ struct kv_node {
     size_t n_proposals;
     uint64_t commit_took_ms; /* from the proposal of the last applied one */
     uint64_t paced_until_ms; /* queued writes wait for their entry; 0: they do not */
+    uint64_t released_index; /* the highest entry that an op has left, applied or not */
     struct kv_applying applying;
     struct kv_apply_mark *mark; /* NULL: none */
     struct kv_apply_slice slice;
@@ -627,6 +628,15 @@ void kv_node_forget_hashes(struct kv_node *node, uint64_t peer_id);
 void kv_node_receive_verdict(struct kv_node *node, const Kv__StateVerdict *verdict);
 /* Our state is not to be trusted: no answers from it, no leadership, no snapshots. */
 void kv_node_become_unfit(struct kv_node *node, uint64_t index, uint64_t hash);
+
+/* node_noop.c */
+/* Sends a new write to the path of reads if it is a no-op, or else to the log. */
+void kv_node_route_write(struct kv_node *node, struct kv_op *op);
+/* Queues all no-ops of the op's listener for the log. Returns the next op that stays in the op's
+ * list, or NULL. */
+struct kv_op *kv_node_log_noops(struct kv_node *node, const struct kv_op *op);
+/* Answers a no-op whose index is applied, or queues it. Returns likewise. */
+struct kv_op *kv_node_serve_noop(struct kv_node *node, struct kv_op *op);
 
 /* node_read.c */
 void kv_node_start_reads(struct kv_node *node);

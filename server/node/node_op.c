@@ -39,7 +39,7 @@ static void unlink_op(struct kv_node *node, struct kv_op *op)
         return;
     }
     if (op->state == KV_OP_UNREAD) {
-        kv_dlist_remove(&op->listener->unread, &op->in_unread);
+        kv_dlist_remove(&op->listener->unread, &op->in_listener);
     }
     count(op, (size_t)-1);
     if (op->prev) {
@@ -110,7 +110,7 @@ void kv_node_await_reader(struct kv_node *node, struct kv_op *op)
     struct kv_listener *listener = op->listener;
 
     kv_node_move(node, op, KV_OP_UNREAD);
-    kv_dlist_append(&listener->unread, &op->in_unread);
+    kv_dlist_append(&listener->unread, &op->in_listener);
 }
 
 void kv_node_reader_came(struct kv_node *node, struct kv_listener *listener)
@@ -118,7 +118,7 @@ void kv_node_reader_came(struct kv_node *node, struct kv_listener *listener)
     const uint64_t deadline_ns = kv_node_now_ns(node) + KV_DEADLINE_DEFAULT_MS * 1000000ull;
 
     while (!kv_dlist_is_empty(&listener->unread)) {
-        struct kv_op *op = KV_DLIST_FIRST(&listener->unread, struct kv_op, in_unread);
+        struct kv_op *op = KV_DLIST_FIRST(&listener->unread, struct kv_op, in_listener);
 
         if (op->is_patient && op->deadline_ns < deadline_ns) {
             op->deadline_ns = deadline_ns;
@@ -156,6 +156,12 @@ void kv_node_release(struct kv_node *node, struct kv_op *op)
     KV_ASSERT(op != node->slice.op);
     if (op->listener && op->listener->last_stamped == op) {
         op->listener->last_stamped = NULL;
+    }
+    if (op->is_noop) {
+        kv_dlist_remove(&op->listener->noops, &op->in_listener);
+    }
+    if (op->state == KV_OP_PROPOSED && op->index > node->released_index) {
+        node->released_index = op->index;
     }
     kv_node_forget_places(node, op);
     if (op->state == KV_OP_WAITING) {

@@ -118,15 +118,16 @@ enum kv_reply_room kv_node_reply_room(struct kv_node *node, struct kv_op *op)
 /* Reads with small answers can take long, too. The clock is as of kv_node_end_command(). */
 static enum kv_reply_room room_for_read(struct kv_node *node, struct kv_op *op)
 {
-    return node->busy.since_ns - node->busy.reads_began_ns > KV_READS_TURN_NS
-               ? KV_REPLY_NEXT_TURN
-               : kv_node_reply_room(node, op);
+    if (node->busy.since_ns - node->busy.reads_began_ns > KV_READS_TURN_NS) {
+        return KV_REPLY_NEXT_TURN;
+    }
+    return op->is_noop ? KV_REPLY_NOW : kv_node_reply_room(node, op);
 }
 
 /* A read's answer may be large, and nobody knows before it is read. */
 static bool may_answer(struct kv_node *node, struct kv_op *op)
 {
-    switch (op->cls == KV_COMMAND_READ ? room_for_read(node, op) : KV_REPLY_NOW) {
+    switch (op->cls == KV_COMMAND_READ || op->is_noop ? room_for_read(node, op) : KV_REPLY_NOW) {
     case KV_REPLY_NEXT_TURN:
         if (op->state != KV_OP_LATER) {
             kv_node_move(node, op, KV_OP_LATER);
@@ -213,7 +214,9 @@ static void on_index(struct kv_read *read, int status)
     while (op && op->index <= batch->number) {
         struct kv_op *next = op->next;
 
-        if (op->index == batch->number) {
+        if (op->index == batch->number && op->is_noop && status != 0) {
+            next = kv_node_log_noops(node, op);
+        } else if (op->index == batch->number) {
             /* For a login the users that this node knows must do then. */
             const bool goes_on =
                 status == 0 || op->request->command_case == KV__REQUEST__COMMAND_LOGIN;
@@ -277,6 +280,18 @@ static void prefetch(const struct kv_node *node, const struct kv_op *op, size_t 
     }
 }
 
+/* Returns the next op of the list in which this one was. */
+static struct kv_op *serve(struct kv_node *node, struct kv_op *op)
+{
+    struct kv_op *next = op->next;
+
+    if (op->is_noop) {
+        return may_answer(node, op) ? kv_node_serve_noop(node, op) : next;
+    }
+    kv_node_serve_read(node, op);
+    return next;
+}
+
 void kv_node_serve_reads(struct kv_node *node)
 {
     struct kv_replica_status status;
@@ -287,7 +302,7 @@ void kv_node_serve_reads(struct kv_node *node)
      * answers leave the others a share of the turn. */
     for (size_t i = 0; (op = node->lists[KV_OP_LATER].first); i++) {
         prefetch(node, op, i);
-        kv_node_serve_read(node, op);
+        (void)serve(node, op);
         if (op == node->lists[KV_OP_LATER].first) {
             break;
         }
@@ -301,7 +316,7 @@ void kv_node_serve_reads(struct kv_node *node)
 
         if (op->index <= status.applied_index) {
             prefetch(node, op, i++);
-            kv_node_serve_read(node, op);
+            next = serve(node, op);
         }
         op = next;
     }

@@ -98,6 +98,7 @@ void kv_node_submit(struct kv_node *node, struct kv_op *op)
     op->log_read = NULL;
     op->long_read = NULL;
     op->time_ms = 0;
+    op->is_noop = false;
     node->n_ops++;
     node->ops_bytes += op->bytes.size;
     if (op->listener && op->cls == KV_COMMAND_WRITE && op->request->session) {
@@ -124,7 +125,7 @@ void kv_node_dispatch(struct kv_node *node, struct kv_op *op)
     switch (op->cls) {
     case KV_COMMAND_WRITE:
         if (!op->may_skip_log || !kv_channels_publish_direct(node, op)) {
-            kv_node_queue_write(node, op);
+            kv_node_route_write(node, op);
         }
         return;
     case KV_COMMAND_READ:

@@ -2,12 +2,17 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "tests/sim/check/checkers.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
 #define ARENA_BYTES_MAX (1024 * KV_MIB)
+
+/* Revisions within this time leave the history together, at the age of the first. */
+enum { AGE_STEP_MS = 100 };
 
 void history_init(struct history *history)
 {
@@ -179,6 +184,23 @@ int64_t history_time_ms(struct history *history, uint64_t wire_id)
     return try ? try->time_ms : 0;
 }
 
+void history_note_noop(struct history *history, const Kv__Request *request)
+{
+    struct history_try *try = find_try(history, request->id);
+
+    if (try) {
+        try->is_noop = !request->session;
+        try->identity = request->identity;
+    }
+}
+
+bool history_is_noop(struct history *history, uint64_t wire_id)
+{
+    const struct history_try *try = find_try(history, wire_id);
+
+    return try && try->is_noop;
+}
+
 bool history_is_refused_unseen(const struct history_call *call)
 {
     return call->cls == KV_COMMAND_READ && call->has_reply && call->revision == 0 &&
@@ -201,6 +223,30 @@ void history_explain_refusals(struct history *history, const struct kv_machine_s
         call->is_due = (call->status == KV_INVALID && call->is_stampable) ||
                        kv_command_validate(request, settings, &error) == call->status;
         kv__request__free_unpacked(request, NULL);
+    }
+}
+
+void history_check_cut(const struct history_cut *cut, struct checkers *checkers)
+{
+    const uint64_t term = checkers_entry(checkers, cut->index)->term;
+    const char *objection = NULL;
+
+    if (!cut->request) {
+        objection = cut->was_too_large || cut->age_ms + AGE_STEP_MS > cut->max_age_ms
+                        ? NULL
+                        : "it is neither too old nor too large";
+    } else if (cut->request->command_case != KV__REQUEST__COMMAND_COMPACT) {
+        objection = "the command is no compaction";
+    } else if (history_is_of_leader(cut->request) &&
+               !checkers->is_short_in[term % CHECKERS_TERMS]) {
+        objection = "no client has asked for it, and no disk was short in that term";
+    }
+    if (objection) {
+        checkers_fail(checkers,
+                      "entry %" PRIu64 " cuts the history at revision %" PRId64 ", though %s",
+                      cut->index,
+                      cut->revision,
+                      objection);
     }
 }
 

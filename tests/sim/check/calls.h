@@ -49,6 +49,7 @@ struct history_try {
     uint32_t call;     /* its number + 1; 0: none */
     uint64_t identity; /* of a read, as the server stamped it */
     int64_t time_ms;   /* of a read: the leader's cluster time at its index; 0: none */
+    bool is_noop;      /* a write that was answered as a read */
 };
 struct history_tries {
     struct history_try *all;
@@ -87,6 +88,9 @@ uint64_t history_identity(struct history *history, uint64_t wire_id);
 /* The same for the time of a read. */
 void history_note_time(struct history *history, uint64_t wire_id, int64_t time_ms);
 int64_t history_time_ms(struct history *history, uint64_t wire_id);
+/* Notes a write that has ended on the path of reads. Without a stamp it is judged as a read. */
+void history_note_noop(struct history *history, const Kv__Request *request);
+bool history_is_noop(struct history *history, uint64_t wire_id);
 /* Was it a read that a node refused as wrong in itself, by no state? What is wrong depends on the
  * settings and the version that the node knew then: each one of the log is shown to
  * history_explain_refusals(), which sets is_due. */

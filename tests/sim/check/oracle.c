@@ -8,6 +8,7 @@
 #include "proto/frame.h"
 #include "proto/gates.h"
 #include "raft/replica.h"
+#include "server/machine/commands/noop.h"
 #include "server/machine/state/internal.h"
 #include "tests/sim/check/access.h"
 #include "tests/sim/check/checkers.h"
@@ -20,11 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    PIECE_BYTES = 1024 * 1024,
-    /* Revisions within this time leave the history together, at the age of the first. */
-    AGE_STEP_MS = 100,
-};
+enum { PIECE_BYTES = 1024 * 1024 };
 
 /* How far the store was at the end of an entry. */
 struct moment {
@@ -51,30 +48,6 @@ struct oracle {
 };
 
 /* ---------------------------------------------------------------- cuts of the history */
-
-void history_check_cut(const struct history_cut *cut, struct checkers *checkers)
-{
-    const uint64_t term = checkers_entry(checkers, cut->index)->term;
-    const char *objection = NULL;
-
-    if (!cut->request) {
-        objection = cut->was_too_large || cut->age_ms + AGE_STEP_MS > cut->max_age_ms
-                        ? NULL
-                        : "it is neither too old nor too large";
-    } else if (cut->request->command_case != KV__REQUEST__COMMAND_COMPACT) {
-        objection = "the command is no compaction";
-    } else if (history_is_of_leader(cut->request) &&
-               !checkers->is_short_in[term % CHECKERS_TERMS]) {
-        objection = "no client has asked for it, and no disk was short in that term";
-    }
-    if (objection) {
-        checkers_fail(checkers,
-                      "entry %" PRIu64 " cuts the history at revision %" PRId64 ", though %s",
-                      cut->index,
-                      cut->revision,
-                      objection);
-    }
-}
 
 /* After a request. former: the oldest revision before it. */
 static void judge_cut(struct oracle *oracle, const Kv__Request *request, int64_t former)
@@ -597,6 +570,11 @@ static bool is_explained(struct oracle *oracle, struct history_call *call)
                  is_stream_right(oracle, call, request);
     } else if (call->status == KV_UNSUPPORTED) {
         result = is_gated(oracle, call);
+    } else if (call->cls == KV_COMMAND_WRITE) {
+        if (kv_machine_is_noop(oracle->machine, request)) {
+            kv_machine_answer_noop(oracle->machine, request, on_read, &expected);
+        }
+        result = expected.is_same;
     } else {
         const int64_t time_ms = history_time_ms(oracle->history, call->reply_id);
 
@@ -616,12 +594,13 @@ static int64_t revision_of(const struct history_call *call)
 }
 
 /* A reply that the state alone explains. */
-static bool is_read(const struct history_call *call)
+static bool is_read(struct history *history, const struct history_call *call)
 {
     if (call->cls == KV_COMMAND_STREAM) {
         return call->has_returned && call->status == 0 && call->stream_revision > 0;
     }
-    return call->cls == KV_COMMAND_READ && call->has_reply &&
+    return call->has_reply &&
+           (call->cls == KV_COMMAND_READ || history_is_noop(history, call->reply_id)) &&
            (call->status == 0 || kv_status_retry(call->status) == KV_RETRY_NEVER);
 }
 
@@ -643,7 +622,8 @@ static void collect_reads(struct oracle *oracle)
     oracle->reads = malloc((history->n_calls + 1) * sizeof *oracle->reads);
     KV_ASSERT(oracle->reads);
     for (size_t i = 0; i < history->n_calls; i++) {
-        if (is_read(&history->calls[i]) && !history_is_refused_unseen(&history->calls[i])) {
+        if (is_read(history, &history->calls[i]) &&
+            !history_is_refused_unseen(&history->calls[i])) {
             oracle->reads[oracle->n_reads++] = &history->calls[i];
         }
     }

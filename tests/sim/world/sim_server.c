@@ -49,6 +49,9 @@ static void op_free(struct sim *sim, struct sim_op *op)
     if (op->op.cls == KV_COMMAND_READ && op->op.time_ms != 0) {
         history_note_time(&sim->history, op->op.request->id, op->op.time_ms);
     }
+    if (op->op.is_noop) {
+        history_note_noop(&sim->history, op->op.request);
+    }
     if (op->conn) {
         if (op->prev) {
             op->prev->next = op->next;
