@@ -182,6 +182,7 @@ void kv_replica_close(struct kv_replica *r)
     if (r->apply_reader.ready || r->apply_reader.active) {
         kv_wal_read_deinit(&r->apply_reader.read);
     }
+    kv_wal_read_deinit(&r->apply_reader.current);
     kv_snapshots_deinit(&r->snapshots);
     kv_buf_deinit(&r->applied_configuration);
     for (size_t i = 0; i < r->n_peers; i++) {

@@ -9,7 +9,7 @@
 #include <inttypes.h>
 
 /* Longest stretch of applying in one turn, so that heartbeats and reads get their turn too. */
-enum { APPLY_TURN_NS = 2000000, READ_BYTES = 8 * 1024 * 1024 };
+enum { APPLY_TURN_NS = 2000000, READ_BYTES = 4 * KV_MIB };
 
 static void apply_configuration(struct kv_replica *r, uint64_t index, struct kv_slice data)
 {
@@ -66,17 +66,16 @@ static void on_read(struct kv_wal_read *read, int status)
         return;
     }
     r->apply_reader.ready = true;
-    r->apply_reader.position = 0;
 }
 
-static void start_read(struct kv_replica *r)
+static void start_read(struct kv_replica *r, uint64_t index)
 {
     struct kv_apply_reader *reader = &r->apply_reader;
 
     KV_REACHED("apply-read-back");
     reader->active = true;
     reader->read = (struct kv_wal_read){
-        .first_index = r->applied_index + 1,
+        .first_index = index,
         .last_index = raft_commit_index(&r->raft),
         .max_bytes = READ_BYTES,
         .done = on_read,
@@ -94,6 +93,23 @@ void kv_replica_apply_void(struct kv_replica *r)
         reader->ready = false;
         kv_wal_read_deinit(&reader->read);
     }
+    kv_wal_read_deinit(&reader->current);
+}
+
+/* Makes the finished read the current one, and starts the next. A single entry can be larger than
+ * READ_BYTES, so nothing is read beside it. */
+static void take_read(struct kv_replica *r)
+{
+    struct kv_apply_reader *reader = &r->apply_reader;
+    const uint64_t next = reader->read.first_index + reader->read.n_entries;
+
+    reader->current = reader->read;
+    reader->position = 0;
+    reader->ready = false;
+    if (reader->current.n_entries > 1 && next <= raft_commit_index(&r->raft) &&
+        !kv_entry_cache_get(&r->cache, next)) {
+        start_read(r, next);
+    }
 }
 
 enum outcome { APPLIED_NOTHING, APPLIED_PART, APPLIED_ENTRY };
@@ -101,18 +117,9 @@ enum outcome { APPLIED_NOTHING, APPLIED_PART, APPLIED_ENTRY };
 static enum outcome apply_from_reader(struct kv_replica *r)
 {
     struct kv_apply_reader *reader = &r->apply_reader;
-    const struct kv_wal_entry *entry;
+    const struct kv_wal_entry *entry = &reader->current.entries[reader->position];
 
-    if (!reader->ready) {
-        return APPLIED_NOTHING;
-    }
-    if (reader->position == reader->read.n_entries) {
-        kv_wal_read_deinit(&reader->read);
-        reader->ready = false;
-        return APPLIED_NOTHING;
-    }
-    KV_ASSERT(reader->read.first_index + reader->position == r->applied_index + 1);
-    entry = &reader->read.entries[reader->position];
+    KV_ASSERT(reader->current.first_index + reader->position == r->applied_index + 1);
     if (entry->term != kv_terms_of(&r->terms, r->applied_index + 1)) {
         kv_replica_die(r,
                        KV_CORRUPT,
@@ -123,7 +130,9 @@ static enum outcome apply_from_reader(struct kv_replica *r)
     if (!apply_one(r, entry->term, entry->type, entry->data)) {
         return APPLIED_PART;
     }
-    reader->position++;
+    if (++reader->position == reader->current.n_entries) {
+        kv_wal_read_deinit(&reader->current);
+    }
     return APPLIED_ENTRY;
 }
 
@@ -134,22 +143,24 @@ static bool is_held(const struct kv_replica *r)
 
 static enum outcome apply_next(struct kv_replica *r)
 {
+    const struct kv_apply_reader *reader = &r->apply_reader;
     const struct kv_cached_entry *entry;
-    enum outcome outcome;
 
-    if (r->apply_reader.active || is_held(r)) {
+    if (is_held(r)) {
         return APPLIED_NOTHING;
     }
-    outcome = apply_from_reader(r);
-    if (outcome != APPLIED_NOTHING) {
-        return outcome;
+    if (reader->ready && reader->current.n_entries == 0) {
+        take_read(r);
     }
-    if (r->dead || r->apply_reader.ready || r->applied_index >= raft_commit_index(&r->raft)) {
+    if (reader->current.n_entries > 0) {
+        return apply_from_reader(r);
+    }
+    if (reader->active || r->applied_index >= raft_commit_index(&r->raft)) {
         return APPLIED_NOTHING;
     }
     entry = kv_entry_cache_get(&r->cache, r->applied_index + 1);
     if (!entry) {
-        start_read(r);
+        start_read(r, r->applied_index + 1);
         return APPLIED_NOTHING;
     }
     return apply_one(r, entry->term, entry->type, entry->data) ? APPLIED_ENTRY : APPLIED_PART;

@@ -62,7 +62,9 @@ struct kv_apply_reader {
     struct kv_wal_read read;
     bool active;  /* the job runs */
     bool is_void; /* and nobody wants what it brings */
-    bool ready;
+    bool ready;   /* `read` has its entries */
+    /* The read before, whose entries are applied meanwhile. */
+    struct kv_wal_read current;
     size_t position;
 };
 

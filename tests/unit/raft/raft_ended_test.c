@@ -483,7 +483,7 @@ static void what_is_left_of_it_is_not_applied_either(void **state)
     while (rig.n_applied < 2 && replica_rig_work(&rig)) {
     }
     assert_int_equal(rig.n_applied, 2);
-    assert_true(rig.replica->apply_reader.ready);
+    assert_true(rig.replica->apply_reader.current.n_entries > 0);
     while (rig.replica->snapshots.n_installed == 0) {
         rig.apply_ns = 0;
         assert_true(run_without_turn());
@@ -491,6 +491,28 @@ static void what_is_left_of_it_is_not_applied_either(void **state)
     replica_rig_settle(&rig);
     assert_int_equal(rig.n_applied, 50);
     assert_int_equal(rig.n_fatal, 0);
+}
+
+/* A read ends at a truncation, so these entries take two. */
+static void the_next_entries_are_read_while_the_first_are_applied(void **state)
+{
+    (void)state;
+    append_commands(2, 1, 1, 3, 1);
+    replica_rig_settle(&rig);
+    append_commands(3, 3, 2, 2, 1);
+    replica_rig_settle(&rig);
+    replica_rig_kill(&rig);
+    replica_rig_start(&rig);
+    replica_rig_settle(&rig);
+    rig.apply_ns = 3000000;
+    append_commands(3, 5, 3, 0, 5);
+    while (rig.n_applied < 2 && replica_rig_work(&rig)) {
+    }
+    assert_int_equal(rig.n_applied, 2);
+    assert_true(run_without_turn());
+    rig.apply_ns = 0;
+    kv_replica_turn(rig.replica);
+    assert_int_equal(rig.n_applied, 5);
 }
 
 static void a_committed_entry_of_another_term_ends_it(void **state)
@@ -697,6 +719,7 @@ int main(void)
         CASE(a_committed_entry_that_rotted_ends_it),
         CASE_AND_DISK(what_was_read_back_for_a_former_state_is_not_applied),
         CASE_AND_DISK(what_is_left_of_it_is_not_applied_either),
+        CASE(the_next_entries_are_read_while_the_first_are_applied),
         CASE(a_committed_entry_of_another_term_ends_it),
         CASE(an_entry_for_a_follower_that_rotted_ends_it),
         CASE(a_read_without_a_leader_is_refused),
