@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "common/format.h"
+#include "common/math/min_max.h"
 #include "common/math/xxh3.h"
 #include "server/machine/snapshot/load_internal.h"
 
@@ -628,12 +629,16 @@ int kv_machine_loader_feed(struct kv_machine_loader *loader,
                            struct kv_slice items,
                            struct kv_error *ret_error)
 {
-    const uint8_t *hashed = items.data;
+    /* The hash goes first, because it brings the items into the cache at full speed. It covers all
+     * but the end item, which can only be in the last bytes. */
+    const uint8_t *hashed =
+        items.data + (items.size - kv_min_size(items.size, KV_ITEM_HEAD_BYTES + KV_ITEM_END_FIXED));
     struct kv_item item = {0};
     size_t n_prefetched = 0;
     int status = 0;
 
     KV_ASSERT(!loader->failed);
+    kv_xxh3_update(loader->hash, items.data, (size_t)(hashed - items.data));
     while (items.size > 0 && status == 0) {
         item.life = (struct kv_life){0};
         if (n_prefetched == 0) {
@@ -644,7 +649,6 @@ int kv_machine_loader_feed(struct kv_machine_loader *loader,
         kv_copies_reset(&loader->machine->store.copies);
         status = split_item(loader, items, &item, ret_error);
         if (status == 0 && item.kind == KV_ITEM_END) {
-            kv_xxh3_update(loader->hash, hashed, (size_t)(items.data - hashed));
             hashed = items.data + item.size;
         }
         if (status == 0) {
@@ -719,6 +723,7 @@ int kv_machine_loader_finish(struct kv_machine_loader *loader,
     if (loader->kind != KV_ITEM_END) {
         return kv_loader_refuse(loader, KV_CORRUPT, ret_error, "it is the last, but no end item");
     }
+    kv_loader_release_loose(loader);
     kv_loader_take_marks(loader, INT64_MAX);
     last = is->marks > 0 ? loader->marks[is->marks - 1].revision
                          : machine->store.history.oldest_revision;

@@ -25,6 +25,7 @@ struct kv_machine_loader {
     enum kv_item_kind kind; /* of the newest item; 0: none yet */
     uint64_t n_items;
     uint64_t pack_at_bytes;  /* of the slabs: then the trees are packed again */
+    uint64_t n_loose;        /* records of hot leaves, which make no pass due yet */
     int64_t change_revision; /* of the newest change */
     /* Of the base, and not yet in their tree. */
     struct kv_record *leaf[KV_TREE_LEAF_RECORDS];
@@ -84,6 +85,8 @@ bool kv_loader_append(struct kv_machine_loader *loader, struct kv_record *record
 void kv_loader_end_leaf(struct kv_machine_loader *loader);
 /* Packs what is due. The newest revision is whole. */
 void kv_loader_pack(struct kv_machine_loader *loader);
+/* Counts the records that were left loose towards the next pass over the trees. */
+void kv_loader_release_loose(struct kv_machine_loader *loader);
 /* access.c: the four kinds of users and quotas. */
 int kv_loader_access(struct kv_machine_loader *loader,
                      const struct kv_item *item,

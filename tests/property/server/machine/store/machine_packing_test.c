@@ -1,5 +1,6 @@
 /* A machine that packs at random moments against one that never does: the same replies, events and
  * snapshots. KV_SEED replays one run. */
+#include "common/budget.h"
 #include "server/machine/events/events.h"
 #include "server/machine/machine.h"
 #include "server/machine/memory.h"
@@ -264,6 +265,33 @@ static void what_history_lists_is_packed(void **state)
     close_both();
 }
 
+/* The keys are replaced just before the oldest revision. All later changes go to a counter. */
+static void keys_that_look_hot_are_loaded_loose_unless_memory_is_short(void **state)
+{
+    size_t loose_bytes;
+
+    (void)state;
+    open_both(1, 10);
+    for (unsigned i = 0; i < MANY; i++) {
+        ask_both(call_put(&arena, text_of("k/", MANY + i / 2), "value"), true);
+    }
+    ask_both(call_compact(&arena, kv_machine_revision(packed.machine)), true);
+    for (unsigned i = 0; i < MANY; i++) {
+        ask_both(call_counter_add(&arena, "hot", 1), true);
+    }
+    machine_rig_reload(&packed);
+    loose_bytes = bytes_of(&packed);
+    while (kv_machine_pack(packed.machine, KV_DEFRAG_WORK)) {
+    }
+    assert_in_range(bytes_of(&packed), 1, loose_bytes / 2);
+
+    kv_budget_set_limit(KV_MIB);
+    machine_rig_reload(&packed);
+    kv_budget_set_limit(0);
+    assert_in_range(bytes_of(&packed), 1, loose_bytes / 2);
+    close_both();
+}
+
 static void a_long_look_keeps_few_copies(void **state)
 {
     Kv__Request *reads[5];
@@ -292,6 +320,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(packing_changes_no_answer),
         cmocka_unit_test(what_history_lists_is_packed),
+        cmocka_unit_test(keys_that_look_hot_are_loaded_loose_unless_memory_is_short),
         cmocka_unit_test(a_long_look_keeps_few_copies),
     };
 
