@@ -10,6 +10,7 @@ enum {
     TAG_SUBSCRIBED = KV_WIRE_TAG(4, KV_WIRE_VARINT),
 };
 enum { HEAD_BYTES_MAX = 3 + 3 * KV_VARINT_BYTES_MAX, REQUEST_HEAD_BYTES_MAX = 1 + 5 };
+enum { PREFETCH_AHEAD_BYTES = 2048, PREFETCH_BYTES_MAX = 512 };
 
 size_t kv_entry_size_max(size_t requests_bytes, size_t n_requests)
 {
@@ -80,6 +81,12 @@ int kv_entry_read_request(struct kv_entry_reader *reader, struct kv_slice *ret_r
     rest = kv_slice_after(reader->rest, 1);
     if (!kv_varint_take(&rest, &length) || length > rest.size) {
         return KV_INVALID;
+    }
+    /* Each request begins where the last one ends, so each miss of the cache would wait alone. */
+    for (size_t at = 0;
+         at < length && at < PREFETCH_BYTES_MAX && PREFETCH_AHEAD_BYTES + at < rest.size;
+         at += 64) {
+        __builtin_prefetch(rest.data + PREFETCH_AHEAD_BYTES + at);
     }
     *ret_request = kv_slice_of(rest.data, (size_t)length);
     reader->rest = kv_slice_after(rest, (size_t)length);

@@ -326,6 +326,19 @@ void kv_slabs_deinit(struct kv_slabs *slabs)
 
 /* ---------------------------------------------------------------- pieces */
 
+/* Prefetches the freed piece that the slab gives next, and the slab after it. Under random writes
+ * each slab has only a few freed pieces. gcc can drop calls of a function that only prefetches. */
+static inline __attribute__((always_inline)) void prefetch_freed(const struct kv_slabs_slab *slab,
+                                                                 size_t size)
+{
+    if (slab && slab->freed) {
+        for (size_t at = 0; at < size + 64 - FINE_STEP && at < FETCHED_BYTES; at += 64) {
+            __builtin_prefetch((uint8_t *)slab->freed + at, 1);
+        }
+        __builtin_prefetch(LIST_NEXT(slab, link), 1);
+    }
+}
+
 void *kv_slabs_alloc(struct kv_slabs *slabs, size_t size)
 {
     struct kv_slabs_slab *slab;
@@ -349,7 +362,6 @@ void *kv_slabs_alloc(struct kv_slabs *slabs, size_t size)
     piece = slab->freed;
     if (piece) {
         slab->freed = *(void **)piece;
-        __builtin_prefetch(slab->freed, 1);
     } else {
         piece = (uint8_t *)block_of(slab) + slab->fresh;
         slab->fresh += piece_bytes(index);
@@ -362,6 +374,7 @@ void *kv_slabs_alloc(struct kv_slabs *slabs, size_t size)
     if (!has_room(slab)) {
         LIST_REMOVE(slab, link);
     }
+    prefetch_freed(LIST_FIRST(&slabs->open[index]), size);
     return piece;
 }
 

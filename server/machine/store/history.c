@@ -13,6 +13,7 @@ enum {
     CHUNK_BITS = 10,
     EVENT_COST = 16,
     EVENTS_SEARCHED = 16,
+    DEAD_EVENTS_AHEAD = 16, /* prefetched */
     /* Marks closer than this are one: retention is no finer. */
     MARK_MS = 100,
 };
@@ -338,7 +339,12 @@ struct kv_record *kv_history_take_dead(struct kv_machine_history *history)
 {
     struct kv_record **link = kv_chunk_link(history->first, history->first_at);
     struct kv_record *record = link ? *link : NULL;
+    const size_t ahead = history->first_at + DEAD_EVENTS_AHEAD;
 
+    if (!history->first->places && ahead < history->first->n) {
+        __builtin_prefetch(history->first->records[ahead]);
+        __builtin_prefetch(history->first->records[ahead]->bytes);
+    }
     drop_first_event(history);
     if (record && record->type == KV_RECORD_NAME) {
         kv_tree_retire_record(history->keys, record);

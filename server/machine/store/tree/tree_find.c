@@ -159,6 +159,7 @@ struct descent {
     uint64_t way;
     const struct kv_tree_node *node;
     unsigned at;                    /* in the node */
+    unsigned n_candidates;          /* among the loose records of a leaf */
     const struct kv_record *record; /* probably the key's; NULL: not known */
 };
 
@@ -182,14 +183,23 @@ static void descend(struct descent *descents, size_t n, unsigned height)
 }
 
 /* The head of a leaf tells what else a search reads. */
-static void fetch_leaves(const struct descent *descents, size_t n)
+static void fetch_leaves(struct descent *descents, size_t n)
 {
     for (const struct descent *descent = descents; descent < descents + n; descent++) {
         const struct kv_tree_node *leaf = descent->node;
 
         for (unsigned i = 0; leaf->n > 0 && i < leaf->n + 8u; i += 8) {
             __builtin_prefetch((const char *)leaf->prefixes + i * sizeof leaf->prefixes[0]);
-            __builtin_prefetch((const void *)(kv_leaf_loose(leaf) + i));
+        }
+    }
+    for (struct descent *descent = descents; descent < descents + n; descent++) {
+        const struct kv_tree_node *leaf = descent->node;
+
+        descent->n_candidates = kv_tree_loose_candidates(leaf, descent->key, &descent->at);
+        __builtin_prefetch((const void *)(kv_leaf_loose(leaf) + descent->at));
+        /* A new key moves the pointers after it. */
+        for (unsigned i = descent->at; descent->n_candidates != 1 && i < leaf->n; i += 8) {
+            __builtin_prefetch((const void *)(kv_leaf_loose(leaf) + i + 8));
         }
     }
 }
@@ -211,10 +221,16 @@ static void fetch_records(struct descent *descents, size_t n)
 {
     for (struct descent *descent = descents; descent < descents + n; descent++) {
         const struct kv_tree_node *leaf = descent->node;
+        struct kv_record *const *candidates = kv_leaf_loose(leaf) + descent->at;
 
-        descent->at = kv_tree_leaf_prefetch(leaf, descent->key);
-        descent->record = descent->at < LEAF_SLOTS ? kv_leaf_loose(leaf)[descent->at] : NULL;
-        if (!descent->record) {
+        for (unsigned i = 0; i < descent->n_candidates; i++) {
+            __builtin_prefetch(candidates[i]);
+            __builtin_prefetch((const char *)candidates[i] + 64);
+        }
+        if (descent->n_candidates == 1) {
+            descent->record = candidates[0];
+        } else {
+            descent->at = LEAF_SLOTS;
             kv_leaf_fetch_pack(leaf);
         }
     }

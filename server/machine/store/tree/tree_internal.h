@@ -109,9 +109,10 @@ void kv_tree_admit_key(struct kv_tree_node *node, struct kv_slice key);
 unsigned kv_tree_loose_index(const struct kv_tree_node *leaf, struct kv_slice key, bool *ret_equal);
 /* Of a key that is there: without a look at its record where prefixes tell. */
 unsigned kv_tree_loose_index_of(const struct kv_tree_node *leaf, struct kv_slice key);
-/* Prefetches the loose records that a search for the key looks at. Returns the index of that record
- * if it is one, or else LEAF_SLOTS. */
-unsigned kv_tree_leaf_prefetch(const struct kv_tree_node *leaf, struct kv_slice key);
+/* Returns how many loose records a search for the key looks at, from the index *ret_first on.
+ * Reads only prefixes. */
+unsigned
+kv_tree_loose_candidates(const struct kv_tree_node *leaf, struct kv_slice key, unsigned *ret_first);
 /* The child that the key belongs to. */
 unsigned kv_tree_child_position(const struct kv_tree_node *node, struct kv_slice key);
 /* Does the key belong into the leaf at the end of the path? The path is not empty. */

@@ -72,9 +72,15 @@ static void keep_common(struct kv_tree_node *node, struct kv_slice key, size_t s
  * look closer. */
 static int compare_skipped(const struct kv_tree_node *node, struct kv_slice key)
 {
-    size_t n = key.size < node->skip ? key.size : node->skip;
-    int order = n > 0 ? memcmp(key.data, common_of(node), n) : 0;
+    const size_t n = key.size < node->skip ? key.size : node->skip;
+    const uint8_t *common = common_of(node);
+    int order = 0;
 
+    /* Two words mostly show that the bytes are equal, for less than a call costs. */
+    if (n < 8 || n > 16 || kv_get_u64(key.data) != kv_get_u64(common) ||
+        kv_get_u64(key.data + n - 8) != kv_get_u64(common + n - 8)) {
+        order = n > 0 ? memcmp(key.data, common, n) : 0;
+    }
     return order != 0 ? order : key.size < node->skip ? -1 : 0;
 }
 
@@ -213,20 +219,21 @@ unsigned kv_tree_loose_index_of(const struct kv_tree_node *leaf, struct kv_slice
     return kv_tree_loose_index(leaf, key, &equal);
 }
 
-unsigned kv_tree_leaf_prefetch(const struct kv_tree_node *leaf, struct kv_slice key)
+unsigned
+kv_tree_loose_candidates(const struct kv_tree_node *leaf, struct kv_slice key, unsigned *ret_first)
 {
     const uint64_t prefix = kv_tree_prefix(key, leaf->skip);
     const unsigned first = lower_bound(leaf, 0, prefix);
     unsigned at = first;
 
+    *ret_first = first;
     if (compare_beside_pack(leaf, key) != 0) {
-        return LEAF_SLOTS;
+        return 0;
     }
-    for (; at < leaf->n && at < first + TIES_FETCHED && leaf->prefixes[at] == prefix; at++) {
-        __builtin_prefetch(kv_leaf_loose(leaf)[at]);
-        __builtin_prefetch((const char *)kv_leaf_loose(leaf)[at] + 64);
+    while (at < leaf->n && at < first + TIES_FETCHED && leaf->prefixes[at] == prefix) {
+        at++;
     }
-    return at == first + 1 ? first : LEAF_SLOTS;
+    return at - first;
 }
 
 /* The child that the key belongs to. */
