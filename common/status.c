@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 struct status_row {
     int value;
@@ -68,9 +69,15 @@ enum kv_retry kv_status_retry(int status)
 int kv_error_set(struct kv_error *ret_error, int status, const char *format, ...)
 {
     if (ret_error) {
+        const size_t plain = strcspn(format, "%");
         va_list arguments;
 
         ret_error->status = status;
+        /* Each read of a missing key comes here, and a copy costs far less than printf. */
+        if (format[plain] == '\0' && plain < sizeof ret_error->message) {
+            memcpy(ret_error->message, format, plain + 1);
+            return status;
+        }
         va_start(arguments, format);
         kv_vformat(ret_error->message, sizeof ret_error->message, format, arguments);
         va_end(arguments);

@@ -41,6 +41,9 @@ size_t kv_resp_reply_size(const Kv__Reply *reply)
     switch (reply->result_case) {
     case KV__REPLY__RESULT__NOT_SET:
     case KV__REPLY__RESULT_COUNTER_ADD:
+    case KV__REPLY__RESULT_HASH_SET:
+    case KV__REPLY__RESULT_LIST_PUSH:
+    case KV__REPLY__RESULT_SET_ADD:
         return SHORT_BYTES;
     case KV__REPLY__RESULT_GET:
         return SHORT_BYTES + (reply->get->kv ? reply->get->kv->value.len : 0);
