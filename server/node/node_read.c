@@ -202,7 +202,8 @@ void kv_node_serve_read(struct kv_node *node, struct kv_op *op)
     }
 }
 
-/* The index is known, or nobody could tell it: then the reads ask again, until their deadlines. */
+/* The index is known, or nobody could tell it: then the reads ask again, until their deadlines.
+ * A turn serves its reads after this call, so they need no further turn. */
 static void on_index(struct kv_read *read, int status)
 {
     struct kv_read_batch *batch = read->arg;
@@ -224,12 +225,10 @@ static void on_index(struct kv_read *read, int status)
             op->index = status == 0 ? read->index : 0;
             op->time_ms = time_ms;
             kv_node_move(node, op, goes_on ? KV_OP_INDEXED : KV_OP_READ);
-            node->again = node->again || goes_on;
         }
         op = next;
     }
     node->n_read_batches--;
-    node->again = node->again || status == 0;
     if (status != 0) {
         node->read_retry_ms = kv_node_now_ns(node) / 1000000 + READ_RETRY_MS;
     }
