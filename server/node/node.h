@@ -45,6 +45,10 @@ struct kv_listener {
     const struct kv_op *cause; /* within stream_shared: the item is to follow this write's answer */
     struct kv_tracker *tracker; /* its newest one; NULL: none */
 
+    uint64_t proposed_ns;   /* of its last write */
+    uint64_t awaited_after; /* the number of the entry that counts it; 0: none */
+    unsigned n_returns;     /* writes in a row that came soon after the answer before */
+
     uint64_t last_long_read; /* its number among those of the node */
     atomic_bool has_gone;    /* set by the submitter, on any thread: its long reads end */
 };

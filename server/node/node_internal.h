@@ -68,6 +68,37 @@ struct kv_proposal {
     bool renews;     /* has renewals of leases */
 };
 
+/* Whether entries wait for prompt clients. A trial is a period that does the opposite. */
+struct kv_gathering {
+    bool pays;
+    unsigned confidence; /* grows with each trial that agrees */
+    unsigned n_periods;  /* with a choice, since the last trial */
+    uint64_t rate;       /* writes a second in the last period */
+
+    /* The current period. */
+    bool is_trial;
+    bool had_choice; /* an entry could have waited */
+    uint64_t began_ns;
+    uint64_t n_writes;
+};
+
+/* What the leader knows to time its next entry. */
+struct kv_entry_pace {
+    /* The newest entry of queued writes. */
+    uint64_t n_entries;
+    uint64_t index;
+    uint64_t proposed_ns;
+    uint64_t n_syncs; /* of the log before it */
+    bool is_syncing;  /* no sync has ended since, and it is not committed */
+    size_t n_awaited; /* its prompt clients that have not returned */
+
+    size_t n_prompt_writes;  /* queued since that entry */
+    uint64_t last_sync_ns;   /* how long is_syncing lasted */
+    uint64_t sync_ns;        /* the moving average of that */
+    uint64_t commit_took_ms; /* from the proposal of the last applied entry */
+    struct kv_gathering gathering;
+};
+
 /* The entry that is being applied, in slices: between two of its requests other work of the node
  * has its turn. */
 struct kv_applying {
@@ -231,7 +262,7 @@ struct kv_node {
     struct kv_proposal proposals[KV_PROPOSALS_MAX];
     size_t proposals_first;
     size_t n_proposals;
-    uint64_t commit_took_ms; /* from the proposal of the last applied one */
+    struct kv_entry_pace pace;
     uint64_t paced_until_ms; /* queued writes wait for their entry; 0: they do not */
     uint64_t released_index; /* the highest entry that an op has left, applied or not */
     struct kv_applying applying;
@@ -447,6 +478,15 @@ void kv_node_renewals_lead(struct kv_node *node);
 void kv_node_renewals_follow(struct kv_node *node);
 /* Cluster time at which those that wait are due; INT64_MAX: none waits. */
 int64_t kv_node_renewals_due_ms(const struct kv_node *node);
+
+/* node_pace.c */
+/* Notes a write of this client, before it is queued. */
+void kv_node_pace_arrived(struct kv_node *node, struct kv_listener *client);
+void kv_node_pace_proposed(struct kv_node *node, const struct kv_proposal *proposal);
+void kv_node_pace_applied(struct kv_node *node, const struct kv_proposal *proposal);
+void kv_node_pace_turn(struct kv_node *node);
+/* Tells whether the queued writes, of so many bytes, wait. Sets paced_until_ms if they do. */
+bool kv_node_is_paced(struct kv_node *node, size_t bytes);
 
 /* node_write.c */
 /* An entry without commands, but for renewals of leases that it would end. False: not now. */

@@ -18,8 +18,6 @@ enum {
     EFFORT_BYTES = 64,
     /* So much, about 0.2 ms, is applied without a look at the clock. */
     EFFORT_UNTIMED = 512,
-    /* Entries in flight from which on the next ones are paced. */
-    UNPACED_ENTRIES = KV_INFLIGHT_ENTRIES_MAX / 2,
     /* Of a request that is decoded before its turn, without a pause. */
     SMALL_BYTES = 2048,
 };
@@ -149,6 +147,10 @@ static bool propose_entry(struct kv_node *node,
     proposal->proposed_ms = kv_node_now_ns(node) / 1000000;
     kv_node_slow_for_views(node, batch->elements);
     fill_proposal(node, batch, proposal);
+    /* Other entries can follow each other without end, and must not prolong a wait. */
+    if (batch->from == KV_OP_QUEUED) {
+        kv_node_pace_proposed(node, proposal);
+    }
     node->proposals[(node->proposals_first + node->n_proposals++) % KV_PROPOSALS_MAX] = *proposal;
     node->entries_proposed++;
     node->commands_proposed += proposal->n_slots;
@@ -262,24 +264,12 @@ bool kv_node_propose_time(struct kv_node *node)
     return true;
 }
 
-/* Small entries would fill the window at once, and later writes would wait for a whole round trip.
- * So the second half of the window is spread over the time that a commit takes. */
+/* Only an entry with room for further writes can wait. */
 static bool is_paced(struct kv_node *node, const struct batch *batch)
 {
-    uint64_t due_ms;
-
-    if (node->n_proposals < UNPACED_ENTRIES || batch->n_renewals > 0 ||
-        batch->from != KV_OP_QUEUED || batch->n_queued < node->lists[KV_OP_QUEUED].count) {
-        return false;
-    }
-    due_ms = newest_proposal(node)->proposed_ms +
-             node->commit_took_ms / (KV_INFLIGHT_ENTRIES_MAX - UNPACED_ENTRIES);
-    if (due_ms <= kv_node_now_ns(node) / 1000000) {
-        return false;
-    }
-    KV_REACHED("entry-paced");
-    node->paced_until_ms = due_ms;
-    return true;
+    return batch->n_renewals == 0 && batch->from == KV_OP_QUEUED &&
+           batch->n_queued == node->lists[KV_OP_QUEUED].count &&
+           kv_node_is_paced(node, batch->bytes);
 }
 
 static bool is_slowed(struct kv_node *node, const struct batch *batch)
@@ -322,6 +312,9 @@ void kv_node_queue_write(struct kv_node *node, struct kv_op *op)
         KV_REACHED("large-write-waits");
         kv_node_move(node, op, KV_OP_LARGE);
         return;
+    }
+    if (op->listener) {
+        kv_node_pace_arrived(node, op->listener);
     }
     kv_node_move(node, op, KV_OP_QUEUED);
 }
@@ -388,6 +381,7 @@ static void refuse_for_room(struct kv_node *node, enum kv_op_state state)
 
 void kv_node_propose(struct kv_node *node)
 {
+    kv_node_pace_turn(node);
     if (!node->replica_status.has_room || !node->replica_status.can_write) {
         refuse_for_room(node, KV_OP_QUEUED);
         refuse_for_room(node, KV_OP_RENEWAL);
@@ -781,11 +775,9 @@ bool kv_node_apply(
         drop_proposal(node, &proposal);
         node->proposals_first = (node->proposals_first + 1) % KV_PROPOSALS_MAX;
         node->n_proposals--;
-        node->commit_took_ms = kv_node_now_ns(node) / 1000000 - proposal.proposed_ms;
+        kv_node_pace_applied(node, &proposal);
         /* The next of its kind may go. */
-        node->again = node->again ||
-                      (node->paced_until_ms != 0 && node->n_proposals < UNPACED_ENTRIES) ||
-                      (proposal.is_large && node->lists[KV_OP_LARGE].first) ||
+        node->again = node->again || (proposal.is_large && node->lists[KV_OP_LARGE].first) ||
                       (proposal.renews && node->lists[KV_OP_RENEWAL].first);
     }
     if (is_compared_at(node, index) && !node->dead) {

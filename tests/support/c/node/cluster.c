@@ -388,6 +388,16 @@ void cluster_run_ms(struct cluster *cluster, uint64_t ms)
     (void)cluster_run_until(cluster, NULL, NULL, ms);
 }
 
+void cluster_run_us(struct cluster *cluster, uint64_t us)
+{
+    const uint64_t end_ns = cluster->now_ns + us * 1000;
+
+    while (cluster->n_events > 0 && cluster->events[0].time_ns <= end_ns) {
+        step(cluster);
+    }
+    cluster->now_ns = end_ns;
+}
+
 unsigned cluster_leader(struct cluster *cluster)
 {
     unsigned leader = 0;

@@ -72,6 +72,7 @@ struct kv_node_status cluster_status(struct cluster *cluster, unsigned node);
 uint64_t cluster_now_ms(const struct cluster *cluster);
 uint64_t cluster_random(struct cluster *cluster, uint64_t below);
 void cluster_run_ms(struct cluster *cluster, uint64_t ms);
+void cluster_run_us(struct cluster *cluster, uint64_t us);
 /* Runs until the condition holds; false when it does not within max_ms of simulated time. */
 bool cluster_run_until(struct cluster *cluster,
                        bool (*condition)(struct cluster *cluster, void *arg),
