@@ -47,7 +47,7 @@ def range_as_json(node, **fields):
         return json.load(connection.getresponse())
 
 
-def begin_listener(reader, **fields):
+def begin_unread(reader, **fields):
     stream = reader.begin("Range", request("Range", **BIG, **fields))
     reader.read_until(lambda: reader.streams[stream].body)
     return stream
@@ -76,7 +76,7 @@ def test_a_range_has_100_mb(node, client, stored):
 def test_a_slow_reader_outlasts_a_compaction(node, client, stored, is_past):
     revision = client.Put(key=stored[-1][0]).header.revision - 1 if is_past else 0
     with node.connect(Http2, window=1000) as reader:
-        stream = begin_listener(reader, revision=revision)
+        stream = begin_unread(reader, revision=revision)
         delete_and_compact(client)
         wait_until(lambda: pinned_bytes(node) >= KEYS * MB, "only the view has the values")
         reader.send(number_frame(WINDOW_UPDATE, stream, 2 * KEYS * MB))
@@ -87,7 +87,7 @@ def test_a_slow_reader_outlasts_a_compaction(node, client, stored, is_past):
 def test_readers_take_little_memory_and_none_when_they_have_gone(node, client, stored):
     with contextlib.ExitStack() as stack:
         for _ in range(10):
-            begin_listener(stack.enter_context(node.connect(Http2, window=1000)))
+            begin_unread(stack.enter_context(node.connect(Http2, window=1000)))
         assert has(client.Range(**BIG), stored)
         delete_and_compact(client)
         wait_until(lambda: pinned_bytes(node) >= KEYS * MB, "only the views have the values")
@@ -126,7 +126,7 @@ def test_a_head_of_20_kb_is_answered(node):
 @pytest.mark.skipif(not os.environ.get("KV_LONG"), reason="it waits 30 s")
 def test_a_reader_that_stops_loses_its_call_and_view(node, client, stored):
     with node.connect(Http2, window=1000) as reader:
-        stream = begin_listener(reader)
+        stream = begin_unread(reader)
         delete_and_compact(client)
         wait_until(lambda: pinned_bytes(node) >= KEYS * MB, "only the view has the values")
         wait_until(lambda: pinned_bytes(node) < MB, "the view is closed", 30 + PATIENCE_S)
