@@ -30,6 +30,12 @@ def raw(node):
     return Resp((HOST, node.ports["redis"]))
 
 
+def test_a_name_that_ends_with_zeros_is_no_command(node):
+    with raw(node) as client:
+        for name in "save\0", "save\0\0\0":
+            assert client.call(name).startswith(b"-ERR unknown command 'save'")
+
+
 def test_an_unblocked_pop_takes_nothing(node):
     with raw(node) as worker, tool(node) as admin:
         number = decode(worker.call("CLIENT", "ID"))

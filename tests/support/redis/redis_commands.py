@@ -107,8 +107,8 @@ def mistakes(r: random.Random) -> Words:
     return r.choice([
         lambda: ["NOSUCH", *[word(r) for _ in range(r.randint(0, 3))]],
         lambda: ["GET"],
-        # Redis 8.0 takes a name with a zero for the previous command, so SAVE is never drawn.
-        lambda: [r.choice(["client|id", "save\0", "save\0\0\0"])],
+        # Redis ignores the rest of a name after a zero if its random hash meets that command.
+        lambda: [r.choice(["client|id", "none\0", "none\0\0\0"])],
         lambda: ["GET", "a", "b"],
         lambda: ["SET", "string:1", "v", "nonsense"],
         lambda: ["CLIENT", "nonsense"],
