@@ -147,6 +147,8 @@ def rss_bytes(pid):
 
 def build_program(build, directory, source):
     """Compiles a program of one file that uses libkv."""
+    if not (build / "client" / "libkv.so").exists():
+        raise SystemExit(f"libkv.so is missing: run cmake --build {build}")
     program = directory / source.stem
     subprocess.run(["cc", "-O2", "-std=c11", "-D_POSIX_C_SOURCE=200809L", source, "-o", program,
                     f"-I{ROOT}/client/include", f"-I{build}/client/include", f"-I{build}",
