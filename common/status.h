@@ -43,6 +43,8 @@ enum kv_retry {
     X(UNAUTHENTICATED, 13, NEVER, "not authenticated")                     \
     X(NOT_A_NUMBER, 14, NEVER, "not a number")                             \
     X(QUOTA, 15, NEVER, "a quota is used up")                              \
+    X(MOVED, 16, NEVER, "another shard serves the slot")                   \
+    X(SPREAD, 17, NEVER, "the request has no single slot")                 \
     X(BUSY, 20, LATER, "busy, try again")                                  \
     X(NO_SPACE, 21, LATER, "no space")                                     \
     X(NO_LEADER, 22, LATER, "no leader")                                   \

@@ -27,7 +27,7 @@ target_link_libraries(kvproto_messages PUBLIC PkgConfig::PROTOBUF_C)
 add_library(kvproto_generated STATIC)
 target_link_libraries(kvproto_generated PUBLIC kvproto_messages)
 
-file(GLOB kvproto_sources CONFIGURE_DEPENDS *.c)
+file(GLOB kvproto_sources CONFIGURE_DEPENDS *.c shards/*.c)
 list(FILTER kvproto_sources EXCLUDE REGEX "/(json|log_copy)[.]c$")
 add_library(kvproto STATIC ${kvproto_sources} ${generated}/gates.inc)
 set_target_properties(kvproto PROPERTIES POSITION_INDEPENDENT_CODE ON)

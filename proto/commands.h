@@ -218,7 +218,14 @@ enum kv_command_flags {
     X(quota_set, QUOTA_SET, WRITE, 0, OPERATE)                                       \
     X(quota_list, QUOTA_LIST, READ, 0, OPERATE)                                      \
     X(auth_report, AUTH_REPORT, NODE, KV_REPEATABLE, ROOT)                           \
-    X(usage_report, USAGE_REPORT, NODE, KV_REPEATABLE, OPERATE)
+    X(usage_report, USAGE_REPORT, NODE, KV_REPEATABLE, OPERATE)                      \
+    /* shards */                                                                     \
+    X(shard_get, SHARD_GET, READ, 0, LOGIN)                                          \
+    X(shard_set, SHARD_SET, WRITE, KV_REPEATABLE, ROOT)                              \
+    X(shard_report, SHARD_REPORT, NODE, KV_REPEATABLE, ROOT)                         \
+    X(move_step, MOVE_STEP, WRITE, KV_REPEATABLE, ROOT)                              \
+    X(move_read, MOVE_READ, READ, 0, ROOT)                                           \
+    X(move_write, MOVE_WRITE, WRITE, KV_REPEATABLE | KV_GROWS, ROOT)
 
 /* What kind of command a request is: where it must go. */
 enum kv_command_class {

@@ -31,7 +31,7 @@ static inline void kv_group_init(struct kv_group *group, Kv__Request **operation
 static inline bool kv_group_is_refused(Kv__Code code)
 {
     return code == KV__CODE__TOO_LARGE || code == KV__CODE__NO_SPACE || code == KV__CODE__QUOTA ||
-           code == KV__CODE__PERMISSION;
+           code == KV__CODE__PERMISSION || code == KV__CODE__MOVED || code == KV__CODE__SPREAD;
 }
 
 #endif

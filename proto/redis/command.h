@@ -111,10 +111,6 @@ void kv_redis_write_help(const struct kv_redis_command *command, struct kv_redis
 /* A client of protocol 2 that has subscribed may do little else, which is answered. */
 bool kv_redis_may_now(struct kv_redis_call *call) KV_MUST_CHECK;
 
-/* --- cluster.c --- */
-enum { KV_REDIS_SLOTS = 16384 };
-unsigned kv_redis_slot(struct kv_slice key);
-
 /* --- group.c --- */
 void kv_redis_render_group(struct kv_redis_group *group,
                            const Kv__Reply *reply,

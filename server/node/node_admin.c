@@ -201,6 +201,7 @@ void kv_node_admin(struct kv_node *node, struct kv_op *op)
     }
     switch (op->request->command_case) {
     case KV__REQUEST__COMMAND_LOGIN:
+    case KV__REQUEST__COMMAND_SHARD_REPORT:
         kv_node_finish(node, op, &(Kv__Reply)KV__REPLY__INIT);
         return;
     case KV__REQUEST__COMMAND_AUTH_REPORT:

@@ -69,6 +69,10 @@ MISSING_GROUP: Missing
 MISSING_KEY: Missing
 MISSING_LEASE: Missing
 MISSING_UNKNOWN: Missing
+MOVED: Code
+MOVE_OPEN: MoveOutcome
+MOVE_REFUSED: MoveOutcome
+MOVE_TAKEN: MoveOutcome
 NOT_A_NUMBER: Code
 NOT_FOUND: Code
 NOT_LEADER: Code
@@ -102,7 +106,16 @@ SCRIPT_STATUS: ScriptKind
 SCRIPT_STRING: ScriptKind
 SCRIPT_VERBATIM: ScriptKind
 SESSION_EXPIRED: Code
+SHARDS_OFF: ShardMode
+SHARDS_ON: ShardMode
+SHARDS_TRIAL: ShardMode
 SHUTTING_DOWN: Code
+SLOT_AWAY: SlotState
+SLOT_FENCED: SlotState
+SLOT_INCOMING: SlotState
+SLOT_LEAVING: SlotState
+SLOT_OWNED: SlotState
+SPREAD: Code
 TOO_LARGE: Code
 TYPE_COUNTER: Type
 TYPE_HASH: Type
@@ -1168,19 +1181,21 @@ class HashTtl(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., fields: _Optional[_Iterable[bytes]] = ..., until: _Optional[bool] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ["client_name", "login", "lz4", "protocol_version"]
+    __slots__ = ["client_name", "login", "lz4", "protocol_version", "routes"]
     CLIENT_NAME_FIELD_NUMBER: _ClassVar[int]
     LOGIN_FIELD_NUMBER: _ClassVar[int]
     LZ4_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_VERSION_FIELD_NUMBER: _ClassVar[int]
+    ROUTES_FIELD_NUMBER: _ClassVar[int]
     client_name: str
     login: Login
     lz4: bool
     protocol_version: int
-    def __init__(self, protocol_version: _Optional[int] = ..., client_name: _Optional[str] = ..., lz4: _Optional[bool] = ..., login: _Optional[_Union[Login, _Mapping]] = ...) -> None: ...
+    routes: bool
+    def __init__(self, protocol_version: _Optional[int] = ..., client_name: _Optional[str] = ..., lz4: _Optional[bool] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., routes: _Optional[bool] = ...) -> None: ...
 
 class HelloReply(_message.Message):
-    __slots__ = ["active_machine_version", "cluster_id", "code", "leader_address", "leader_id", "limits", "login", "lz4", "machine_version", "message", "node_id", "protocol_version", "server_version"]
+    __slots__ = ["active_machine_version", "cluster_id", "code", "leader_address", "leader_id", "limits", "login", "lz4", "machine_version", "message", "node_id", "protocol_version", "server_version", "shard", "shard_mode", "sharded_id"]
     ACTIVE_MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
@@ -1194,6 +1209,9 @@ class HelloReply(_message.Message):
     NODE_ID_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_VERSION_FIELD_NUMBER: _ClassVar[int]
     SERVER_VERSION_FIELD_NUMBER: _ClassVar[int]
+    SHARDED_ID_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    SHARD_MODE_FIELD_NUMBER: _ClassVar[int]
     active_machine_version: int
     cluster_id: int
     code: Code
@@ -1207,10 +1225,13 @@ class HelloReply(_message.Message):
     node_id: int
     protocol_version: int
     server_version: str
-    def __init__(self, code: _Optional[_Union[Code, str]] = ..., message: _Optional[str] = ..., protocol_version: _Optional[int] = ..., cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., leader_id: _Optional[int] = ..., leader_address: _Optional[str] = ..., lz4: _Optional[bool] = ..., limits: _Optional[_Union[Limits, _Mapping]] = ..., server_version: _Optional[str] = ..., machine_version: _Optional[int] = ..., active_machine_version: _Optional[int] = ..., login: _Optional[_Union[LoginResult, _Mapping]] = ...) -> None: ...
+    shard: int
+    shard_mode: ShardMode
+    sharded_id: int
+    def __init__(self, code: _Optional[_Union[Code, str]] = ..., message: _Optional[str] = ..., protocol_version: _Optional[int] = ..., cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., leader_id: _Optional[int] = ..., leader_address: _Optional[str] = ..., lz4: _Optional[bool] = ..., limits: _Optional[_Union[Limits, _Mapping]] = ..., server_version: _Optional[str] = ..., machine_version: _Optional[int] = ..., active_machine_version: _Optional[int] = ..., login: _Optional[_Union[LoginResult, _Mapping]] = ..., shard_mode: _Optional[_Union[ShardMode, str]] = ..., shard: _Optional[int] = ..., sharded_id: _Optional[int] = ...) -> None: ...
 
 class Hint(_message.Message):
-    __slots__ = ["group", "hll_fault", "key", "leader_address", "leader_id", "limit", "limit_value", "missing", "newest_revision", "oldest_revision", "oldest_start_revision", "operation", "retry_after_ms"]
+    __slots__ = ["group", "hll_fault", "key", "leader_address", "leader_id", "limit", "limit_value", "missing", "newest_revision", "oldest_revision", "oldest_start_revision", "operation", "retry_after_ms", "shard", "slot"]
     GROUP_FIELD_NUMBER: _ClassVar[int]
     HLL_FAULT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
@@ -1224,6 +1245,8 @@ class Hint(_message.Message):
     OLDEST_START_REVISION_FIELD_NUMBER: _ClassVar[int]
     OPERATION_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    SLOT_FIELD_NUMBER: _ClassVar[int]
     group: bytes
     hll_fault: HllFault
     key: bytes
@@ -1237,7 +1260,9 @@ class Hint(_message.Message):
     oldest_start_revision: int
     operation: int
     retry_after_ms: int
-    def __init__(self, leader_address: _Optional[str] = ..., leader_id: _Optional[int] = ..., oldest_revision: _Optional[int] = ..., newest_revision: _Optional[int] = ..., limit: _Optional[str] = ..., limit_value: _Optional[int] = ..., operation: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., missing: _Optional[_Union[Missing, str]] = ..., oldest_start_revision: _Optional[int] = ..., key: _Optional[bytes] = ..., group: _Optional[bytes] = ..., hll_fault: _Optional[_Union[HllFault, str]] = ...) -> None: ...
+    shard: int
+    slot: int
+    def __init__(self, leader_address: _Optional[str] = ..., leader_id: _Optional[int] = ..., oldest_revision: _Optional[int] = ..., newest_revision: _Optional[int] = ..., limit: _Optional[str] = ..., limit_value: _Optional[int] = ..., operation: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., missing: _Optional[_Union[Missing, str]] = ..., oldest_start_revision: _Optional[int] = ..., key: _Optional[bytes] = ..., group: _Optional[bytes] = ..., hll_fault: _Optional[_Union[HllFault, str]] = ..., slot: _Optional[int] = ..., shard: _Optional[int] = ...) -> None: ...
 
 class HllAdd(_message.Message):
     __slots__ = ["elements", "key"]
@@ -1262,6 +1287,12 @@ class HllMerge(_message.Message):
     key: bytes
     sources: _containers.RepeatedScalarFieldContainer[bytes]
     def __init__(self, key: _Optional[bytes] = ..., sources: _Optional[_Iterable[bytes]] = ...) -> None: ...
+
+class HomePrefixes(_message.Message):
+    __slots__ = ["prefixes"]
+    PREFIXES_FIELD_NUMBER: _ClassVar[int]
+    prefixes: _containers.RepeatedScalarFieldContainer[bytes]
+    def __init__(self, prefixes: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class Int64Bound(_message.Message):
     __slots__ = ["value"]
@@ -1298,7 +1329,7 @@ class KeyRandom(_message.Message):
     def __init__(self, ranges: _Optional[_Iterable[_Union[KeyRange, _Mapping]]] = ...) -> None: ...
 
 class KeyRange(_message.Message):
-    __slots__ = ["end", "special", "start"]
+    __slots__ = ["end", "served_slots", "slots", "special", "start"]
     class Special(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
     ALL: KeyRange.Special
@@ -1306,12 +1337,16 @@ class KeyRange(_message.Message):
     FROM_KEY: KeyRange.Special
     NONE: KeyRange.Special
     PREFIX: KeyRange.Special
+    SERVED_SLOTS_FIELD_NUMBER: _ClassVar[int]
+    SLOTS_FIELD_NUMBER: _ClassVar[int]
     SPECIAL_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
     end: bytes
+    served_slots: bool
+    slots: bytes
     special: KeyRange.Special
     start: bytes
-    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., special: _Optional[_Union[KeyRange.Special, str]] = ...) -> None: ...
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., special: _Optional[_Union[KeyRange.Special, str]] = ..., slots: _Optional[bytes] = ..., served_slots: _Optional[bool] = ...) -> None: ...
 
 class KeySize(_message.Message):
     __slots__ = ["key"]
@@ -1790,6 +1825,88 @@ class MemoryPart(_message.Message):
     name: str
     def __init__(self, name: _Optional[str] = ..., bytes: _Optional[int] = ...) -> None: ...
 
+class Move(_message.Message):
+    __slots__ = ["fenced", "id", "position", "slots"]
+    FENCED_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    SLOTS_FIELD_NUMBER: _ClassVar[int]
+    fenced: bool
+    id: MoveId
+    position: bytes
+    slots: bytes
+    def __init__(self, id: _Optional[_Union[MoveId, _Mapping]] = ..., slots: _Optional[bytes] = ..., fenced: _Optional[bool] = ..., position: _Optional[bytes] = ...) -> None: ...
+
+class MoveId(_message.Message):
+    __slots__ = ["number", "sharded_id", "source", "target"]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    SHARDED_ID_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    TARGET_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    sharded_id: int
+    source: int
+    target: int
+    def __init__(self, sharded_id: _Optional[int] = ..., source: _Optional[int] = ..., target: _Optional[int] = ..., number: _Optional[int] = ...) -> None: ...
+
+class MovePiece(_message.Message):
+    __slots__ = ["caught_up", "content", "is_final", "next_position", "position", "records"]
+    CAUGHT_UP_FIELD_NUMBER: _ClassVar[int]
+    CONTENT_FIELD_NUMBER: _ClassVar[int]
+    IS_FINAL_FIELD_NUMBER: _ClassVar[int]
+    NEXT_POSITION_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    RECORDS_FIELD_NUMBER: _ClassVar[int]
+    caught_up: bool
+    content: bytes
+    is_final: bool
+    next_position: bytes
+    position: bytes
+    records: int
+    def __init__(self, position: _Optional[bytes] = ..., next_position: _Optional[bytes] = ..., content: _Optional[bytes] = ..., records: _Optional[int] = ..., caught_up: _Optional[bool] = ..., is_final: _Optional[bool] = ...) -> None: ...
+
+class MoveRead(_message.Message):
+    __slots__ = ["id", "position"]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    id: MoveId
+    position: bytes
+    def __init__(self, id: _Optional[_Union[MoveId, _Mapping]] = ..., position: _Optional[bytes] = ...) -> None: ...
+
+class MoveRecord(_message.Message):
+    __slots__ = ["number", "outcome", "source"]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    outcome: MoveOutcome
+    source: int
+    def __init__(self, source: _Optional[int] = ..., number: _Optional[int] = ..., outcome: _Optional[_Union[MoveOutcome, str]] = ...) -> None: ...
+
+class MoveStep(_message.Message):
+    __slots__ = ["accept", "begin", "end", "fence", "id", "refuse"]
+    ACCEPT_FIELD_NUMBER: _ClassVar[int]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    FENCE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    REFUSE_FIELD_NUMBER: _ClassVar[int]
+    accept: bytes
+    begin: bytes
+    end: MoveOutcome
+    fence: bool
+    id: MoveId
+    refuse: bool
+    def __init__(self, id: _Optional[_Union[MoveId, _Mapping]] = ..., begin: _Optional[bytes] = ..., accept: _Optional[bytes] = ..., fence: _Optional[bool] = ..., refuse: _Optional[bool] = ..., end: _Optional[_Union[MoveOutcome, str]] = ...) -> None: ...
+
+class MoveWrite(_message.Message):
+    __slots__ = ["id", "piece"]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    PIECE_FIELD_NUMBER: _ClassVar[int]
+    id: MoveId
+    piece: MovePiece
+    def __init__(self, id: _Optional[_Union[MoveId, _Mapping]] = ..., piece: _Optional[_Union[MovePiece, _Mapping]] = ...) -> None: ...
+
 class NumbersResult(_message.Message):
     __slots__ = ["numbers"]
     NUMBERS_FIELD_NUMBER: _ClassVar[int]
@@ -1992,7 +2109,7 @@ class Rename(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., to: _Optional[bytes] = ..., if_absent: _Optional[bool] = ...) -> None: ...
 
 class Reply(_message.Message):
-    __slots__ = ["append", "auth_report", "bit_combine", "bit_count", "bit_find", "bits", "bits_get", "cluster_upgrade", "code", "compact", "config_get", "config_list", "config_set", "copy", "count", "counter_add", "counter_get", "counter_set", "database_swap", "decimal_add", "delete", "digest", "dump", "exists", "expire", "geo_add", "geo_get", "geo_search", "get", "get_many", "get_range", "getdel", "getset", "group_ack", "group_claim", "group_consumer", "group_pending", "group_read", "group_set", "hash_add", "hash_delete", "hash_exists", "hash_expire", "hash_get", "hash_get_all", "hash_len", "hash_names", "hash_random", "hash_scan", "hash_set", "hash_ttl", "hint", "hll_add", "hll_count", "hll_merge", "id", "key_history", "key_random", "key_size", "lease_grant", "lease_info", "lease_keep_alive", "lease_list", "lease_revoke", "library_delete", "library_list", "library_load", "limiter_acquire", "list_index", "list_insert", "list_len", "list_move", "list_pop", "list_push", "list_range", "list_remove", "list_set", "list_trim", "log_read", "login", "member_add", "member_list", "message", "persist", "publish", "put", "put_many", "quota_list", "range", "rename", "restore", "revision", "role_list", "script", "script_exists", "script_flush", "script_load", "script_read", "session_cancel", "session_open", "session_park", "set_add", "set_combine", "set_has", "set_len", "set_members", "set_pop", "set_random", "set_range", "set_remove", "snapshot_now", "sort", "status", "stream_add", "stream_delete", "stream_dump", "stream_info", "stream_len", "stream_load", "stream_range", "stream_read", "stream_set", "stream_trim", "strlen", "topic_list", "touch", "ttl", "txn", "type", "upgrade_without", "usage_report", "user_list", "who_am_i", "zset_add", "zset_combine", "zset_count", "zset_pop", "zset_random", "zset_range", "zset_rank", "zset_remove", "zset_remove_range", "zset_score"]
+    __slots__ = ["append", "auth_report", "bit_combine", "bit_count", "bit_find", "bits", "bits_get", "cluster_upgrade", "code", "compact", "config_get", "config_list", "config_set", "copy", "count", "counter_add", "counter_get", "counter_set", "database_swap", "decimal_add", "delete", "digest", "dump", "exists", "expire", "geo_add", "geo_get", "geo_search", "get", "get_many", "get_range", "getdel", "getset", "group_ack", "group_claim", "group_consumer", "group_pending", "group_read", "group_set", "hash_add", "hash_delete", "hash_exists", "hash_expire", "hash_get", "hash_get_all", "hash_len", "hash_names", "hash_random", "hash_scan", "hash_set", "hash_ttl", "hint", "hll_add", "hll_count", "hll_merge", "id", "key_history", "key_random", "key_size", "lease_grant", "lease_info", "lease_keep_alive", "lease_list", "lease_revoke", "library_delete", "library_list", "library_load", "limiter_acquire", "list_index", "list_insert", "list_len", "list_move", "list_pop", "list_push", "list_range", "list_remove", "list_set", "list_trim", "log_read", "login", "member_add", "member_list", "message", "move_read", "move_step", "move_write", "persist", "publish", "put", "put_many", "quota_list", "range", "rename", "restore", "revision", "role_list", "script", "script_exists", "script_flush", "script_load", "script_read", "session_cancel", "session_open", "session_park", "set_add", "set_combine", "set_has", "set_len", "set_members", "set_pop", "set_random", "set_range", "set_remove", "shard_get", "shard_report", "snapshot_now", "sort", "status", "stream_add", "stream_delete", "stream_dump", "stream_info", "stream_len", "stream_load", "stream_range", "stream_read", "stream_set", "stream_trim", "strlen", "topic_list", "touch", "ttl", "txn", "type", "upgrade_without", "usage_report", "user_list", "who_am_i", "zset_add", "zset_combine", "zset_count", "zset_pop", "zset_random", "zset_range", "zset_rank", "zset_remove", "zset_remove_range", "zset_score"]
     APPEND_FIELD_NUMBER: _ClassVar[int]
     AUTH_REPORT_FIELD_NUMBER: _ClassVar[int]
     BITS_FIELD_NUMBER: _ClassVar[int]
@@ -2076,6 +2193,9 @@ class Reply(_message.Message):
     MEMBER_ADD_FIELD_NUMBER: _ClassVar[int]
     MEMBER_LIST_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    MOVE_READ_FIELD_NUMBER: _ClassVar[int]
+    MOVE_STEP_FIELD_NUMBER: _ClassVar[int]
+    MOVE_WRITE_FIELD_NUMBER: _ClassVar[int]
     PERSIST_FIELD_NUMBER: _ClassVar[int]
     PUBLISH_FIELD_NUMBER: _ClassVar[int]
     PUT_FIELD_NUMBER: _ClassVar[int]
@@ -2103,6 +2223,8 @@ class Reply(_message.Message):
     SET_RANDOM_FIELD_NUMBER: _ClassVar[int]
     SET_RANGE_FIELD_NUMBER: _ClassVar[int]
     SET_REMOVE_FIELD_NUMBER: _ClassVar[int]
+    SHARD_GET_FIELD_NUMBER: _ClassVar[int]
+    SHARD_REPORT_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_NOW_FIELD_NUMBER: _ClassVar[int]
     SORT_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -2219,6 +2341,9 @@ class Reply(_message.Message):
     member_add: MemberAddResult
     member_list: MemberListResult
     message: str
+    move_read: MovePiece
+    move_step: MoveRecord
+    move_write: MoveRecord
     persist: DoneResult
     publish: PublishResult
     put: PutResult
@@ -2246,6 +2371,8 @@ class Reply(_message.Message):
     set_random: ElementsResult
     set_range: AppendResult
     set_remove: CountResult
+    shard_get: ShardState
+    shard_report: ShardReportResult
     snapshot_now: SnapshotNowResult
     sort: SortResult
     status: StatusResult
@@ -2279,10 +2406,10 @@ class Reply(_message.Message):
     zset_remove: CountResult
     zset_remove_range: CountResult
     zset_score: ZSetScoreResult
-    def __init__(self, id: _Optional[int] = ..., code: _Optional[_Union[Code, str]] = ..., message: _Optional[str] = ..., hint: _Optional[_Union[Hint, _Mapping]] = ..., revision: _Optional[int] = ..., put: _Optional[_Union[PutResult, _Mapping]] = ..., get: _Optional[_Union[GetResult, _Mapping]] = ..., append: _Optional[_Union[AppendResult, _Mapping]] = ..., getset: _Optional[_Union[GetResult, _Mapping]] = ..., getdel: _Optional[_Union[GetResult, _Mapping]] = ..., strlen: _Optional[_Union[StrLenResult, _Mapping]] = ..., get_range: _Optional[_Union[GetRangeResult, _Mapping]] = ..., set_range: _Optional[_Union[AppendResult, _Mapping]] = ..., get_many: _Optional[_Union[HashGetResult, _Mapping]] = ..., put_many: _Optional[_Union[CountResult, _Mapping]] = ..., delete: _Optional[_Union[DeleteResult, _Mapping]] = ..., exists: _Optional[_Union[ExistsResult, _Mapping]] = ..., count: _Optional[_Union[CountResult, _Mapping]] = ..., range: _Optional[_Union[RangeResult, _Mapping]] = ..., type: _Optional[_Union[TypeResult, _Mapping]] = ..., rename: _Optional[_Union[DoneResult, _Mapping]] = ..., copy: _Optional[_Union[DoneResult, _Mapping]] = ..., touch: _Optional[_Union[CountResult, _Mapping]] = ..., expire: _Optional[_Union[DoneResult, _Mapping]] = ..., persist: _Optional[_Union[DoneResult, _Mapping]] = ..., ttl: _Optional[_Union[TtlResult, _Mapping]] = ..., key_size: _Optional[_Union[CountResult, _Mapping]] = ..., key_random: _Optional[_Union[ElementsResult, _Mapping]] = ..., database_swap: _Optional[_Union[DoneResult, _Mapping]] = ..., config_list: _Optional[_Union[ConfigListResult, _Mapping]] = ..., config_get: _Optional[_Union[ConfigGetResult, _Mapping]] = ..., config_set: _Optional[_Union[ConfigSetResult, _Mapping]] = ..., status: _Optional[_Union[StatusResult, _Mapping]] = ..., member_list: _Optional[_Union[MemberListResult, _Mapping]] = ..., cluster_upgrade: _Optional[_Union[ClusterUpgradeResult, _Mapping]] = ..., member_add: _Optional[_Union[MemberAddResult, _Mapping]] = ..., upgrade_without: _Optional[_Union[ClusterUpgradeResult, _Mapping]] = ..., counter_add: _Optional[_Union[CounterResult, _Mapping]] = ..., counter_get: _Optional[_Union[CounterResult, _Mapping]] = ..., counter_set: _Optional[_Union[CounterResult, _Mapping]] = ..., decimal_add: _Optional[_Union[ElementsResult, _Mapping]] = ..., hash_set: _Optional[_Union[CountResult, _Mapping]] = ..., hash_get: _Optional[_Union[HashGetResult, _Mapping]] = ..., hash_get_all: _Optional[_Union[HashFieldsResult, _Mapping]] = ..., hash_delete: _Optional[_Union[CountResult, _Mapping]] = ..., hash_exists: _Optional[_Union[PresentResult, _Mapping]] = ..., hash_len: _Optional[_Union[CountResult, _Mapping]] = ..., hash_add: _Optional[_Union[CounterResult, _Mapping]] = ..., hash_scan: _Optional[_Union[HashFieldsResult, _Mapping]] = ..., hash_names: _Optional[_Union[ElementsResult, _Mapping]] = ..., hash_random: _Optional[_Union[HashFieldsResult, _Mapping]] = ..., hash_expire: _Optional[_Union[NumbersResult, _Mapping]] = ..., hash_ttl: _Optional[_Union[NumbersResult, _Mapping]] = ..., list_push: _Optional[_Union[CountResult, _Mapping]] = ..., list_pop: _Optional[_Union[ElementsResult, _Mapping]] = ..., list_range: _Optional[_Union[ElementsResult, _Mapping]] = ..., list_index: _Optional[_Union[ElementsResult, _Mapping]] = ..., list_set: _Optional[_Union[DoneResult, _Mapping]] = ..., list_len: _Optional[_Union[CountResult, _Mapping]] = ..., list_insert: _Optional[_Union[CountResult, _Mapping]] = ..., list_remove: _Optional[_Union[CountResult, _Mapping]] = ..., list_trim: _Optional[_Union[CountResult, _Mapping]] = ..., list_move: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_add: _Optional[_Union[CountResult, _Mapping]] = ..., set_remove: _Optional[_Union[CountResult, _Mapping]] = ..., set_has: _Optional[_Union[PresentResult, _Mapping]] = ..., set_members: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_len: _Optional[_Union[CountResult, _Mapping]] = ..., set_pop: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_random: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_combine: _Optional[_Union[ElementsResult, _Mapping]] = ..., zset_add: _Optional[_Union[ZSetAddResult, _Mapping]] = ..., zset_remove: _Optional[_Union[CountResult, _Mapping]] = ..., zset_score: _Optional[_Union[ZSetScoreResult, _Mapping]] = ..., zset_rank: _Optional[_Union[ZSetRankResult, _Mapping]] = ..., zset_range: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., zset_count: _Optional[_Union[CountResult, _Mapping]] = ..., zset_pop: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., zset_remove_range: _Optional[_Union[CountResult, _Mapping]] = ..., zset_combine: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., zset_random: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., sort: _Optional[_Union[SortResult, _Mapping]] = ..., stream_add: _Optional[_Union[StreamAddResult, _Mapping]] = ..., stream_trim: _Optional[_Union[CountResult, _Mapping]] = ..., stream_delete: _Optional[_Union[CountResult, _Mapping]] = ..., stream_len: _Optional[_Union[CountResult, _Mapping]] = ..., stream_range: _Optional[_Union[StreamEntries, _Mapping]] = ..., stream_read: _Optional[_Union[StreamReadResult, _Mapping]] = ..., stream_set: _Optional[_Union[DoneResult, _Mapping]] = ..., stream_info: _Optional[_Union[StreamInfoResult, _Mapping]] = ..., stream_dump: _Optional[_Union[StreamDumpResult, _Mapping]] = ..., stream_load: _Optional[_Union[CountResult, _Mapping]] = ..., group_set: _Optional[_Union[DoneResult, _Mapping]] = ..., group_consumer: _Optional[_Union[CountResult, _Mapping]] = ..., group_read: _Optional[_Union[StreamReadResult, _Mapping]] = ..., group_ack: _Optional[_Union[CountResult, _Mapping]] = ..., group_claim: _Optional[_Union[GroupClaimResult, _Mapping]] = ..., group_pending: _Optional[_Union[GroupPendingResult, _Mapping]] = ..., bits: _Optional[_Union[BitsResult, _Mapping]] = ..., bits_get: _Optional[_Union[BitsResult, _Mapping]] = ..., bit_count: _Optional[_Union[CountResult, _Mapping]] = ..., bit_find: _Optional[_Union[CounterResult, _Mapping]] = ..., bit_combine: _Optional[_Union[CountResult, _Mapping]] = ..., hll_add: _Optional[_Union[DoneResult, _Mapping]] = ..., hll_count: _Optional[_Union[CountResult, _Mapping]] = ..., hll_merge: _Optional[_Union[DoneResult, _Mapping]] = ..., geo_add: _Optional[_Union[ZSetAddResult, _Mapping]] = ..., geo_get: _Optional[_Union[GeoResult, _Mapping]] = ..., geo_search: _Optional[_Union[GeoResult, _Mapping]] = ..., dump: _Optional[_Union[Content, _Mapping]] = ..., restore: _Optional[_Union[DoneResult, _Mapping]] = ..., limiter_acquire: _Optional[_Union[LimiterResult, _Mapping]] = ..., txn: _Optional[_Union[TxnResult, _Mapping]] = ..., compact: _Optional[_Union[CompactResult, _Mapping]] = ..., key_history: _Optional[_Union[KeyHistoryResult, _Mapping]] = ..., digest: _Optional[_Union[DigestResult, _Mapping]] = ..., session_open: _Optional[_Union[SessionOpenResult, _Mapping]] = ..., session_cancel: _Optional[_Union[DoneResult, _Mapping]] = ..., session_park: _Optional[_Union[DoneResult, _Mapping]] = ..., lease_grant: _Optional[_Union[LeaseResult, _Mapping]] = ..., lease_revoke: _Optional[_Union[CountResult, _Mapping]] = ..., lease_keep_alive: _Optional[_Union[LeaseKeepAliveResult, _Mapping]] = ..., lease_info: _Optional[_Union[LeaseInfoResult, _Mapping]] = ..., lease_list: _Optional[_Union[LeaseListResult, _Mapping]] = ..., publish: _Optional[_Union[PublishResult, _Mapping]] = ..., topic_list: _Optional[_Union[TopicListResult, _Mapping]] = ..., snapshot_now: _Optional[_Union[SnapshotNowResult, _Mapping]] = ..., log_read: _Optional[_Union[LogReadResult, _Mapping]] = ..., login: _Optional[_Union[LoginResult, _Mapping]] = ..., who_am_i: _Optional[_Union[WhoAmIResult, _Mapping]] = ..., user_list: _Optional[_Union[UserListResult, _Mapping]] = ..., role_list: _Optional[_Union[RoleListResult, _Mapping]] = ..., quota_list: _Optional[_Union[QuotaListResult, _Mapping]] = ..., auth_report: _Optional[_Union[AuthReportResult, _Mapping]] = ..., usage_report: _Optional[_Union[UsageReportResult, _Mapping]] = ..., script: _Optional[_Union[ScriptResult, _Mapping]] = ..., script_read: _Optional[_Union[ScriptResult, _Mapping]] = ..., script_load: _Optional[_Union[ElementsResult, _Mapping]] = ..., script_exists: _Optional[_Union[PresentResult, _Mapping]] = ..., script_flush: _Optional[_Union[CountResult, _Mapping]] = ..., library_load: _Optional[_Union[ElementsResult, _Mapping]] = ..., library_delete: _Optional[_Union[CountResult, _Mapping]] = ..., library_list: _Optional[_Union[LibraryListResult, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., code: _Optional[_Union[Code, str]] = ..., message: _Optional[str] = ..., hint: _Optional[_Union[Hint, _Mapping]] = ..., revision: _Optional[int] = ..., put: _Optional[_Union[PutResult, _Mapping]] = ..., get: _Optional[_Union[GetResult, _Mapping]] = ..., append: _Optional[_Union[AppendResult, _Mapping]] = ..., getset: _Optional[_Union[GetResult, _Mapping]] = ..., getdel: _Optional[_Union[GetResult, _Mapping]] = ..., strlen: _Optional[_Union[StrLenResult, _Mapping]] = ..., get_range: _Optional[_Union[GetRangeResult, _Mapping]] = ..., set_range: _Optional[_Union[AppendResult, _Mapping]] = ..., get_many: _Optional[_Union[HashGetResult, _Mapping]] = ..., put_many: _Optional[_Union[CountResult, _Mapping]] = ..., delete: _Optional[_Union[DeleteResult, _Mapping]] = ..., exists: _Optional[_Union[ExistsResult, _Mapping]] = ..., count: _Optional[_Union[CountResult, _Mapping]] = ..., range: _Optional[_Union[RangeResult, _Mapping]] = ..., type: _Optional[_Union[TypeResult, _Mapping]] = ..., rename: _Optional[_Union[DoneResult, _Mapping]] = ..., copy: _Optional[_Union[DoneResult, _Mapping]] = ..., touch: _Optional[_Union[CountResult, _Mapping]] = ..., expire: _Optional[_Union[DoneResult, _Mapping]] = ..., persist: _Optional[_Union[DoneResult, _Mapping]] = ..., ttl: _Optional[_Union[TtlResult, _Mapping]] = ..., key_size: _Optional[_Union[CountResult, _Mapping]] = ..., key_random: _Optional[_Union[ElementsResult, _Mapping]] = ..., database_swap: _Optional[_Union[DoneResult, _Mapping]] = ..., config_list: _Optional[_Union[ConfigListResult, _Mapping]] = ..., config_get: _Optional[_Union[ConfigGetResult, _Mapping]] = ..., config_set: _Optional[_Union[ConfigSetResult, _Mapping]] = ..., status: _Optional[_Union[StatusResult, _Mapping]] = ..., member_list: _Optional[_Union[MemberListResult, _Mapping]] = ..., cluster_upgrade: _Optional[_Union[ClusterUpgradeResult, _Mapping]] = ..., member_add: _Optional[_Union[MemberAddResult, _Mapping]] = ..., upgrade_without: _Optional[_Union[ClusterUpgradeResult, _Mapping]] = ..., counter_add: _Optional[_Union[CounterResult, _Mapping]] = ..., counter_get: _Optional[_Union[CounterResult, _Mapping]] = ..., counter_set: _Optional[_Union[CounterResult, _Mapping]] = ..., decimal_add: _Optional[_Union[ElementsResult, _Mapping]] = ..., hash_set: _Optional[_Union[CountResult, _Mapping]] = ..., hash_get: _Optional[_Union[HashGetResult, _Mapping]] = ..., hash_get_all: _Optional[_Union[HashFieldsResult, _Mapping]] = ..., hash_delete: _Optional[_Union[CountResult, _Mapping]] = ..., hash_exists: _Optional[_Union[PresentResult, _Mapping]] = ..., hash_len: _Optional[_Union[CountResult, _Mapping]] = ..., hash_add: _Optional[_Union[CounterResult, _Mapping]] = ..., hash_scan: _Optional[_Union[HashFieldsResult, _Mapping]] = ..., hash_names: _Optional[_Union[ElementsResult, _Mapping]] = ..., hash_random: _Optional[_Union[HashFieldsResult, _Mapping]] = ..., hash_expire: _Optional[_Union[NumbersResult, _Mapping]] = ..., hash_ttl: _Optional[_Union[NumbersResult, _Mapping]] = ..., list_push: _Optional[_Union[CountResult, _Mapping]] = ..., list_pop: _Optional[_Union[ElementsResult, _Mapping]] = ..., list_range: _Optional[_Union[ElementsResult, _Mapping]] = ..., list_index: _Optional[_Union[ElementsResult, _Mapping]] = ..., list_set: _Optional[_Union[DoneResult, _Mapping]] = ..., list_len: _Optional[_Union[CountResult, _Mapping]] = ..., list_insert: _Optional[_Union[CountResult, _Mapping]] = ..., list_remove: _Optional[_Union[CountResult, _Mapping]] = ..., list_trim: _Optional[_Union[CountResult, _Mapping]] = ..., list_move: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_add: _Optional[_Union[CountResult, _Mapping]] = ..., set_remove: _Optional[_Union[CountResult, _Mapping]] = ..., set_has: _Optional[_Union[PresentResult, _Mapping]] = ..., set_members: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_len: _Optional[_Union[CountResult, _Mapping]] = ..., set_pop: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_random: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_combine: _Optional[_Union[ElementsResult, _Mapping]] = ..., zset_add: _Optional[_Union[ZSetAddResult, _Mapping]] = ..., zset_remove: _Optional[_Union[CountResult, _Mapping]] = ..., zset_score: _Optional[_Union[ZSetScoreResult, _Mapping]] = ..., zset_rank: _Optional[_Union[ZSetRankResult, _Mapping]] = ..., zset_range: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., zset_count: _Optional[_Union[CountResult, _Mapping]] = ..., zset_pop: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., zset_remove_range: _Optional[_Union[CountResult, _Mapping]] = ..., zset_combine: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., zset_random: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., sort: _Optional[_Union[SortResult, _Mapping]] = ..., stream_add: _Optional[_Union[StreamAddResult, _Mapping]] = ..., stream_trim: _Optional[_Union[CountResult, _Mapping]] = ..., stream_delete: _Optional[_Union[CountResult, _Mapping]] = ..., stream_len: _Optional[_Union[CountResult, _Mapping]] = ..., stream_range: _Optional[_Union[StreamEntries, _Mapping]] = ..., stream_read: _Optional[_Union[StreamReadResult, _Mapping]] = ..., stream_set: _Optional[_Union[DoneResult, _Mapping]] = ..., stream_info: _Optional[_Union[StreamInfoResult, _Mapping]] = ..., stream_dump: _Optional[_Union[StreamDumpResult, _Mapping]] = ..., stream_load: _Optional[_Union[CountResult, _Mapping]] = ..., group_set: _Optional[_Union[DoneResult, _Mapping]] = ..., group_consumer: _Optional[_Union[CountResult, _Mapping]] = ..., group_read: _Optional[_Union[StreamReadResult, _Mapping]] = ..., group_ack: _Optional[_Union[CountResult, _Mapping]] = ..., group_claim: _Optional[_Union[GroupClaimResult, _Mapping]] = ..., group_pending: _Optional[_Union[GroupPendingResult, _Mapping]] = ..., bits: _Optional[_Union[BitsResult, _Mapping]] = ..., bits_get: _Optional[_Union[BitsResult, _Mapping]] = ..., bit_count: _Optional[_Union[CountResult, _Mapping]] = ..., bit_find: _Optional[_Union[CounterResult, _Mapping]] = ..., bit_combine: _Optional[_Union[CountResult, _Mapping]] = ..., hll_add: _Optional[_Union[DoneResult, _Mapping]] = ..., hll_count: _Optional[_Union[CountResult, _Mapping]] = ..., hll_merge: _Optional[_Union[DoneResult, _Mapping]] = ..., geo_add: _Optional[_Union[ZSetAddResult, _Mapping]] = ..., geo_get: _Optional[_Union[GeoResult, _Mapping]] = ..., geo_search: _Optional[_Union[GeoResult, _Mapping]] = ..., dump: _Optional[_Union[Content, _Mapping]] = ..., restore: _Optional[_Union[DoneResult, _Mapping]] = ..., limiter_acquire: _Optional[_Union[LimiterResult, _Mapping]] = ..., txn: _Optional[_Union[TxnResult, _Mapping]] = ..., compact: _Optional[_Union[CompactResult, _Mapping]] = ..., key_history: _Optional[_Union[KeyHistoryResult, _Mapping]] = ..., digest: _Optional[_Union[DigestResult, _Mapping]] = ..., session_open: _Optional[_Union[SessionOpenResult, _Mapping]] = ..., session_cancel: _Optional[_Union[DoneResult, _Mapping]] = ..., session_park: _Optional[_Union[DoneResult, _Mapping]] = ..., lease_grant: _Optional[_Union[LeaseResult, _Mapping]] = ..., lease_revoke: _Optional[_Union[CountResult, _Mapping]] = ..., lease_keep_alive: _Optional[_Union[LeaseKeepAliveResult, _Mapping]] = ..., lease_info: _Optional[_Union[LeaseInfoResult, _Mapping]] = ..., lease_list: _Optional[_Union[LeaseListResult, _Mapping]] = ..., publish: _Optional[_Union[PublishResult, _Mapping]] = ..., topic_list: _Optional[_Union[TopicListResult, _Mapping]] = ..., snapshot_now: _Optional[_Union[SnapshotNowResult, _Mapping]] = ..., log_read: _Optional[_Union[LogReadResult, _Mapping]] = ..., login: _Optional[_Union[LoginResult, _Mapping]] = ..., who_am_i: _Optional[_Union[WhoAmIResult, _Mapping]] = ..., user_list: _Optional[_Union[UserListResult, _Mapping]] = ..., role_list: _Optional[_Union[RoleListResult, _Mapping]] = ..., quota_list: _Optional[_Union[QuotaListResult, _Mapping]] = ..., auth_report: _Optional[_Union[AuthReportResult, _Mapping]] = ..., usage_report: _Optional[_Union[UsageReportResult, _Mapping]] = ..., script: _Optional[_Union[ScriptResult, _Mapping]] = ..., script_read: _Optional[_Union[ScriptResult, _Mapping]] = ..., script_load: _Optional[_Union[ElementsResult, _Mapping]] = ..., script_exists: _Optional[_Union[PresentResult, _Mapping]] = ..., script_flush: _Optional[_Union[CountResult, _Mapping]] = ..., library_load: _Optional[_Union[ElementsResult, _Mapping]] = ..., library_delete: _Optional[_Union[CountResult, _Mapping]] = ..., library_list: _Optional[_Union[LibraryListResult, _Mapping]] = ..., shard_get: _Optional[_Union[ShardState, _Mapping]] = ..., shard_report: _Optional[_Union[ShardReportResult, _Mapping]] = ..., move_step: _Optional[_Union[MoveRecord, _Mapping]] = ..., move_read: _Optional[_Union[MovePiece, _Mapping]] = ..., move_write: _Optional[_Union[MoveRecord, _Mapping]] = ...) -> None: ...
 
 class Request(_message.Message):
-    __slots__ = ["append", "auth_report", "auth_set", "backup", "backup_resume", "bit_combine", "bit_count", "bit_find", "bits", "bits_get", "by_redis", "cache_use", "cluster_upgrade", "compact", "config_get", "config_list", "config_set", "copy", "count", "counter_add", "counter_get", "counter_set", "database_swap", "deadline_ms", "decimal_add", "delete", "digest", "dump", "exists", "expire", "geo_add", "geo_get", "geo_search", "get", "get_many", "get_range", "getdel", "getset", "group_ack", "group_claim", "group_consumer", "group_pending", "group_read", "group_set", "hash_add", "hash_delete", "hash_exists", "hash_expire", "hash_get", "hash_get_all", "hash_len", "hash_names", "hash_random", "hash_scan", "hash_set", "hash_ttl", "hll_add", "hll_count", "hll_merge", "id", "identity", "key_history", "key_random", "key_size", "leader_transfer", "lease_grant", "lease_info", "lease_keep_alive", "lease_list", "lease_revoke", "library_delete", "library_list", "library_load", "limiter_acquire", "list_index", "list_insert", "list_len", "list_move", "list_pop", "list_push", "list_range", "list_remove", "list_set", "list_trim", "log_read", "login", "member_add", "member_list", "member_promote", "member_remove", "member_update", "persist", "publish", "put", "put_many", "quota_list", "quota_set", "range", "rename", "restore", "restored", "role_delete", "role_list", "role_set", "script", "script_exists", "script_flush", "script_load", "script_read", "serializable", "session", "session_cancel", "session_close", "session_open", "session_park", "session_renew", "set_add", "set_combine", "set_has", "set_len", "set_members", "set_pop", "set_random", "set_range", "set_remove", "snapshot_now", "sort", "status", "stream_add", "stream_delete", "stream_dump", "stream_info", "stream_len", "stream_load", "stream_range", "stream_read", "stream_set", "stream_trim", "strlen", "subscribe", "topic_list", "touch", "ttl", "txn", "type", "upgrade_without", "usage_report", "user_delete", "user_list", "user_set", "watch", "who_am_i", "zset_add", "zset_combine", "zset_count", "zset_pop", "zset_random", "zset_range", "zset_rank", "zset_remove", "zset_remove_range", "zset_score"]
+    __slots__ = ["append", "auth_report", "auth_set", "backup", "backup_resume", "bit_combine", "bit_count", "bit_find", "bits", "bits_get", "by_redis", "cache_use", "cluster_upgrade", "compact", "config_get", "config_list", "config_set", "copy", "count", "counter_add", "counter_get", "counter_set", "database_swap", "deadline_ms", "decimal_add", "delete", "digest", "dump", "exists", "expire", "geo_add", "geo_get", "geo_search", "get", "get_many", "get_range", "getdel", "getset", "group_ack", "group_claim", "group_consumer", "group_pending", "group_read", "group_set", "hash_add", "hash_delete", "hash_exists", "hash_expire", "hash_get", "hash_get_all", "hash_len", "hash_names", "hash_random", "hash_scan", "hash_set", "hash_ttl", "hll_add", "hll_count", "hll_merge", "id", "identity", "key_history", "key_random", "key_size", "leader_transfer", "lease_grant", "lease_info", "lease_keep_alive", "lease_list", "lease_revoke", "library_delete", "library_list", "library_load", "limiter_acquire", "list_index", "list_insert", "list_len", "list_move", "list_pop", "list_push", "list_range", "list_remove", "list_set", "list_trim", "log_read", "login", "member_add", "member_list", "member_promote", "member_remove", "member_update", "move_read", "move_step", "move_write", "persist", "publish", "put", "put_many", "quota_list", "quota_set", "range", "rename", "restore", "restored", "role_delete", "role_list", "role_set", "script", "script_exists", "script_flush", "script_load", "script_read", "serializable", "session", "session_cancel", "session_close", "session_open", "session_park", "session_renew", "set_add", "set_combine", "set_has", "set_len", "set_members", "set_pop", "set_random", "set_range", "set_remove", "shard_get", "shard_report", "shard_set", "snapshot_now", "sort", "status", "stream_add", "stream_delete", "stream_dump", "stream_info", "stream_len", "stream_load", "stream_range", "stream_read", "stream_set", "stream_trim", "strlen", "subscribe", "topic_list", "touch", "ttl", "txn", "type", "upgrade_without", "usage_report", "user_delete", "user_list", "user_set", "watch", "who_am_i", "zset_add", "zset_combine", "zset_count", "zset_pop", "zset_random", "zset_range", "zset_rank", "zset_remove", "zset_remove_range", "zset_score"]
     APPEND_FIELD_NUMBER: _ClassVar[int]
     AUTH_REPORT_FIELD_NUMBER: _ClassVar[int]
     AUTH_SET_FIELD_NUMBER: _ClassVar[int]
@@ -2374,6 +2501,9 @@ class Request(_message.Message):
     MEMBER_PROMOTE_FIELD_NUMBER: _ClassVar[int]
     MEMBER_REMOVE_FIELD_NUMBER: _ClassVar[int]
     MEMBER_UPDATE_FIELD_NUMBER: _ClassVar[int]
+    MOVE_READ_FIELD_NUMBER: _ClassVar[int]
+    MOVE_STEP_FIELD_NUMBER: _ClassVar[int]
+    MOVE_WRITE_FIELD_NUMBER: _ClassVar[int]
     PERSIST_FIELD_NUMBER: _ClassVar[int]
     PUBLISH_FIELD_NUMBER: _ClassVar[int]
     PUT_FIELD_NUMBER: _ClassVar[int]
@@ -2408,6 +2538,9 @@ class Request(_message.Message):
     SET_RANDOM_FIELD_NUMBER: _ClassVar[int]
     SET_RANGE_FIELD_NUMBER: _ClassVar[int]
     SET_REMOVE_FIELD_NUMBER: _ClassVar[int]
+    SHARD_GET_FIELD_NUMBER: _ClassVar[int]
+    SHARD_REPORT_FIELD_NUMBER: _ClassVar[int]
+    SHARD_SET_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_NOW_FIELD_NUMBER: _ClassVar[int]
     SORT_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -2536,6 +2669,9 @@ class Request(_message.Message):
     member_promote: MemberPromote
     member_remove: MemberRemove
     member_update: MemberUpdate
+    move_read: MoveRead
+    move_step: MoveStep
+    move_write: MoveWrite
     persist: Persist
     publish: Publish
     put: Put
@@ -2570,6 +2706,9 @@ class Request(_message.Message):
     set_random: SetRandom
     set_range: SetRange
     set_remove: SetRemove
+    shard_get: ShardGet
+    shard_report: ShardReport
+    shard_set: ShardSet
     snapshot_now: SnapshotNow
     sort: Sort
     status: Status
@@ -2607,7 +2746,7 @@ class Request(_message.Message):
     zset_remove: ZSetRemove
     zset_remove_range: ZSetRemoveRange
     zset_score: ZSetScore
-    def __init__(self, id: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., serializable: _Optional[bool] = ..., session: _Optional[_Union[SessionStamp, _Mapping]] = ..., identity: _Optional[int] = ..., by_redis: _Optional[bool] = ..., put: _Optional[_Union[Put, _Mapping]] = ..., get: _Optional[_Union[Get, _Mapping]] = ..., append: _Optional[_Union[Append, _Mapping]] = ..., getset: _Optional[_Union[GetSet, _Mapping]] = ..., getdel: _Optional[_Union[GetDel, _Mapping]] = ..., strlen: _Optional[_Union[StrLen, _Mapping]] = ..., get_range: _Optional[_Union[GetRange, _Mapping]] = ..., set_range: _Optional[_Union[SetRange, _Mapping]] = ..., get_many: _Optional[_Union[GetMany, _Mapping]] = ..., put_many: _Optional[_Union[PutMany, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., exists: _Optional[_Union[Exists, _Mapping]] = ..., count: _Optional[_Union[Count, _Mapping]] = ..., range: _Optional[_Union[Range, _Mapping]] = ..., type: _Optional[_Union[TypeOf, _Mapping]] = ..., rename: _Optional[_Union[Rename, _Mapping]] = ..., copy: _Optional[_Union[Copy, _Mapping]] = ..., touch: _Optional[_Union[Touch, _Mapping]] = ..., expire: _Optional[_Union[Expire, _Mapping]] = ..., persist: _Optional[_Union[Persist, _Mapping]] = ..., ttl: _Optional[_Union[Ttl, _Mapping]] = ..., key_size: _Optional[_Union[KeySize, _Mapping]] = ..., key_random: _Optional[_Union[KeyRandom, _Mapping]] = ..., database_swap: _Optional[_Union[DatabaseSwap, _Mapping]] = ..., cache_use: _Optional[_Union[CacheUse, _Mapping]] = ..., config_list: _Optional[_Union[ConfigList, _Mapping]] = ..., config_get: _Optional[_Union[ConfigGet, _Mapping]] = ..., config_set: _Optional[_Union[ConfigSet, _Mapping]] = ..., status: _Optional[_Union[Status, _Mapping]] = ..., member_list: _Optional[_Union[MemberList, _Mapping]] = ..., leader_transfer: _Optional[_Union[LeaderTransfer, _Mapping]] = ..., cluster_upgrade: _Optional[_Union[ClusterUpgrade, _Mapping]] = ..., restored: _Optional[_Union[Restored, _Mapping]] = ..., member_add: _Optional[_Union[MemberAdd, _Mapping]] = ..., member_remove: _Optional[_Union[MemberRemove, _Mapping]] = ..., member_promote: _Optional[_Union[MemberPromote, _Mapping]] = ..., member_update: _Optional[_Union[MemberUpdate, _Mapping]] = ..., upgrade_without: _Optional[_Union[UpgradeWithout, _Mapping]] = ..., counter_add: _Optional[_Union[CounterAdd, _Mapping]] = ..., counter_get: _Optional[_Union[CounterGet, _Mapping]] = ..., counter_set: _Optional[_Union[CounterSet, _Mapping]] = ..., decimal_add: _Optional[_Union[DecimalAdd, _Mapping]] = ..., hash_set: _Optional[_Union[HashSet, _Mapping]] = ..., hash_get: _Optional[_Union[HashGet, _Mapping]] = ..., hash_get_all: _Optional[_Union[HashGetAll, _Mapping]] = ..., hash_delete: _Optional[_Union[HashDelete, _Mapping]] = ..., hash_exists: _Optional[_Union[HashExists, _Mapping]] = ..., hash_len: _Optional[_Union[HashLen, _Mapping]] = ..., hash_add: _Optional[_Union[HashAdd, _Mapping]] = ..., hash_scan: _Optional[_Union[HashScan, _Mapping]] = ..., hash_names: _Optional[_Union[HashNames, _Mapping]] = ..., hash_random: _Optional[_Union[HashRandom, _Mapping]] = ..., hash_expire: _Optional[_Union[HashExpire, _Mapping]] = ..., hash_ttl: _Optional[_Union[HashTtl, _Mapping]] = ..., list_push: _Optional[_Union[ListPush, _Mapping]] = ..., list_pop: _Optional[_Union[ListPop, _Mapping]] = ..., list_range: _Optional[_Union[ListRange, _Mapping]] = ..., list_index: _Optional[_Union[ListIndex, _Mapping]] = ..., list_set: _Optional[_Union[ListSet, _Mapping]] = ..., list_len: _Optional[_Union[ListLen, _Mapping]] = ..., list_insert: _Optional[_Union[ListInsert, _Mapping]] = ..., list_remove: _Optional[_Union[ListRemove, _Mapping]] = ..., list_trim: _Optional[_Union[ListTrim, _Mapping]] = ..., list_move: _Optional[_Union[ListMove, _Mapping]] = ..., set_add: _Optional[_Union[SetAdd, _Mapping]] = ..., set_remove: _Optional[_Union[SetRemove, _Mapping]] = ..., set_has: _Optional[_Union[SetHas, _Mapping]] = ..., set_members: _Optional[_Union[SetMembers, _Mapping]] = ..., set_len: _Optional[_Union[SetLen, _Mapping]] = ..., set_pop: _Optional[_Union[SetPop, _Mapping]] = ..., set_random: _Optional[_Union[SetRandom, _Mapping]] = ..., set_combine: _Optional[_Union[SetCombine, _Mapping]] = ..., zset_add: _Optional[_Union[ZSetAdd, _Mapping]] = ..., zset_remove: _Optional[_Union[ZSetRemove, _Mapping]] = ..., zset_score: _Optional[_Union[ZSetScore, _Mapping]] = ..., zset_rank: _Optional[_Union[ZSetRank, _Mapping]] = ..., zset_range: _Optional[_Union[ZSetRange, _Mapping]] = ..., zset_count: _Optional[_Union[ZSetCount, _Mapping]] = ..., zset_pop: _Optional[_Union[ZSetPop, _Mapping]] = ..., zset_remove_range: _Optional[_Union[ZSetRemoveRange, _Mapping]] = ..., zset_combine: _Optional[_Union[ZSetCombine, _Mapping]] = ..., zset_random: _Optional[_Union[ZSetRandom, _Mapping]] = ..., sort: _Optional[_Union[Sort, _Mapping]] = ..., stream_add: _Optional[_Union[StreamAdd, _Mapping]] = ..., stream_trim: _Optional[_Union[StreamTrim, _Mapping]] = ..., stream_delete: _Optional[_Union[StreamDelete, _Mapping]] = ..., stream_len: _Optional[_Union[StreamLen, _Mapping]] = ..., stream_range: _Optional[_Union[StreamRange, _Mapping]] = ..., stream_read: _Optional[_Union[StreamRead, _Mapping]] = ..., stream_set: _Optional[_Union[StreamSet, _Mapping]] = ..., stream_info: _Optional[_Union[StreamInfo, _Mapping]] = ..., stream_dump: _Optional[_Union[StreamDump, _Mapping]] = ..., stream_load: _Optional[_Union[StreamLoad, _Mapping]] = ..., group_set: _Optional[_Union[GroupSet, _Mapping]] = ..., group_consumer: _Optional[_Union[GroupConsumer, _Mapping]] = ..., group_read: _Optional[_Union[GroupRead, _Mapping]] = ..., group_ack: _Optional[_Union[GroupAck, _Mapping]] = ..., group_claim: _Optional[_Union[GroupClaim, _Mapping]] = ..., group_pending: _Optional[_Union[GroupPending, _Mapping]] = ..., bits: _Optional[_Union[Bits, _Mapping]] = ..., bits_get: _Optional[_Union[BitsGet, _Mapping]] = ..., bit_count: _Optional[_Union[BitCount, _Mapping]] = ..., bit_find: _Optional[_Union[BitFind, _Mapping]] = ..., bit_combine: _Optional[_Union[BitCombine, _Mapping]] = ..., hll_add: _Optional[_Union[HllAdd, _Mapping]] = ..., hll_count: _Optional[_Union[HllCount, _Mapping]] = ..., hll_merge: _Optional[_Union[HllMerge, _Mapping]] = ..., geo_add: _Optional[_Union[GeoAdd, _Mapping]] = ..., geo_get: _Optional[_Union[GeoGet, _Mapping]] = ..., geo_search: _Optional[_Union[GeoSearch, _Mapping]] = ..., dump: _Optional[_Union[Dump, _Mapping]] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., limiter_acquire: _Optional[_Union[LimiterAcquire, _Mapping]] = ..., txn: _Optional[_Union[Txn, _Mapping]] = ..., compact: _Optional[_Union[Compact, _Mapping]] = ..., key_history: _Optional[_Union[KeyHistory, _Mapping]] = ..., digest: _Optional[_Union[Digest, _Mapping]] = ..., session_open: _Optional[_Union[SessionOpen, _Mapping]] = ..., session_renew: _Optional[_Union[SessionRenew, _Mapping]] = ..., session_close: _Optional[_Union[SessionClose, _Mapping]] = ..., session_cancel: _Optional[_Union[SessionCancel, _Mapping]] = ..., session_park: _Optional[_Union[SessionPark, _Mapping]] = ..., lease_grant: _Optional[_Union[LeaseGrant, _Mapping]] = ..., lease_revoke: _Optional[_Union[LeaseRevoke, _Mapping]] = ..., lease_keep_alive: _Optional[_Union[LeaseKeepAlive, _Mapping]] = ..., lease_info: _Optional[_Union[LeaseInfo, _Mapping]] = ..., lease_list: _Optional[_Union[LeaseList, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., publish: _Optional[_Union[Publish, _Mapping]] = ..., subscribe: _Optional[_Union[Subscribe, _Mapping]] = ..., topic_list: _Optional[_Union[TopicList, _Mapping]] = ..., backup: _Optional[_Union[Backup, _Mapping]] = ..., snapshot_now: _Optional[_Union[SnapshotNow, _Mapping]] = ..., backup_resume: _Optional[_Union[BackupResume, _Mapping]] = ..., log_read: _Optional[_Union[LogRead, _Mapping]] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., who_am_i: _Optional[_Union[WhoAmI, _Mapping]] = ..., auth_set: _Optional[_Union[AuthSet, _Mapping]] = ..., user_set: _Optional[_Union[UserSet, _Mapping]] = ..., user_delete: _Optional[_Union[UserDelete, _Mapping]] = ..., user_list: _Optional[_Union[UserList, _Mapping]] = ..., role_set: _Optional[_Union[RoleSet, _Mapping]] = ..., role_delete: _Optional[_Union[RoleDelete, _Mapping]] = ..., role_list: _Optional[_Union[RoleList, _Mapping]] = ..., quota_set: _Optional[_Union[QuotaSet, _Mapping]] = ..., quota_list: _Optional[_Union[QuotaList, _Mapping]] = ..., auth_report: _Optional[_Union[AuthReport, _Mapping]] = ..., usage_report: _Optional[_Union[UsageReport, _Mapping]] = ..., script: _Optional[_Union[Script, _Mapping]] = ..., script_read: _Optional[_Union[Script, _Mapping]] = ..., script_load: _Optional[_Union[ScriptLoad, _Mapping]] = ..., script_exists: _Optional[_Union[ScriptExists, _Mapping]] = ..., script_flush: _Optional[_Union[ScriptFlush, _Mapping]] = ..., library_load: _Optional[_Union[LibraryLoad, _Mapping]] = ..., library_delete: _Optional[_Union[LibraryDelete, _Mapping]] = ..., library_list: _Optional[_Union[LibraryList, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., serializable: _Optional[bool] = ..., session: _Optional[_Union[SessionStamp, _Mapping]] = ..., identity: _Optional[int] = ..., by_redis: _Optional[bool] = ..., put: _Optional[_Union[Put, _Mapping]] = ..., get: _Optional[_Union[Get, _Mapping]] = ..., append: _Optional[_Union[Append, _Mapping]] = ..., getset: _Optional[_Union[GetSet, _Mapping]] = ..., getdel: _Optional[_Union[GetDel, _Mapping]] = ..., strlen: _Optional[_Union[StrLen, _Mapping]] = ..., get_range: _Optional[_Union[GetRange, _Mapping]] = ..., set_range: _Optional[_Union[SetRange, _Mapping]] = ..., get_many: _Optional[_Union[GetMany, _Mapping]] = ..., put_many: _Optional[_Union[PutMany, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., exists: _Optional[_Union[Exists, _Mapping]] = ..., count: _Optional[_Union[Count, _Mapping]] = ..., range: _Optional[_Union[Range, _Mapping]] = ..., type: _Optional[_Union[TypeOf, _Mapping]] = ..., rename: _Optional[_Union[Rename, _Mapping]] = ..., copy: _Optional[_Union[Copy, _Mapping]] = ..., touch: _Optional[_Union[Touch, _Mapping]] = ..., expire: _Optional[_Union[Expire, _Mapping]] = ..., persist: _Optional[_Union[Persist, _Mapping]] = ..., ttl: _Optional[_Union[Ttl, _Mapping]] = ..., key_size: _Optional[_Union[KeySize, _Mapping]] = ..., key_random: _Optional[_Union[KeyRandom, _Mapping]] = ..., database_swap: _Optional[_Union[DatabaseSwap, _Mapping]] = ..., cache_use: _Optional[_Union[CacheUse, _Mapping]] = ..., config_list: _Optional[_Union[ConfigList, _Mapping]] = ..., config_get: _Optional[_Union[ConfigGet, _Mapping]] = ..., config_set: _Optional[_Union[ConfigSet, _Mapping]] = ..., status: _Optional[_Union[Status, _Mapping]] = ..., member_list: _Optional[_Union[MemberList, _Mapping]] = ..., leader_transfer: _Optional[_Union[LeaderTransfer, _Mapping]] = ..., cluster_upgrade: _Optional[_Union[ClusterUpgrade, _Mapping]] = ..., restored: _Optional[_Union[Restored, _Mapping]] = ..., member_add: _Optional[_Union[MemberAdd, _Mapping]] = ..., member_remove: _Optional[_Union[MemberRemove, _Mapping]] = ..., member_promote: _Optional[_Union[MemberPromote, _Mapping]] = ..., member_update: _Optional[_Union[MemberUpdate, _Mapping]] = ..., upgrade_without: _Optional[_Union[UpgradeWithout, _Mapping]] = ..., counter_add: _Optional[_Union[CounterAdd, _Mapping]] = ..., counter_get: _Optional[_Union[CounterGet, _Mapping]] = ..., counter_set: _Optional[_Union[CounterSet, _Mapping]] = ..., decimal_add: _Optional[_Union[DecimalAdd, _Mapping]] = ..., hash_set: _Optional[_Union[HashSet, _Mapping]] = ..., hash_get: _Optional[_Union[HashGet, _Mapping]] = ..., hash_get_all: _Optional[_Union[HashGetAll, _Mapping]] = ..., hash_delete: _Optional[_Union[HashDelete, _Mapping]] = ..., hash_exists: _Optional[_Union[HashExists, _Mapping]] = ..., hash_len: _Optional[_Union[HashLen, _Mapping]] = ..., hash_add: _Optional[_Union[HashAdd, _Mapping]] = ..., hash_scan: _Optional[_Union[HashScan, _Mapping]] = ..., hash_names: _Optional[_Union[HashNames, _Mapping]] = ..., hash_random: _Optional[_Union[HashRandom, _Mapping]] = ..., hash_expire: _Optional[_Union[HashExpire, _Mapping]] = ..., hash_ttl: _Optional[_Union[HashTtl, _Mapping]] = ..., list_push: _Optional[_Union[ListPush, _Mapping]] = ..., list_pop: _Optional[_Union[ListPop, _Mapping]] = ..., list_range: _Optional[_Union[ListRange, _Mapping]] = ..., list_index: _Optional[_Union[ListIndex, _Mapping]] = ..., list_set: _Optional[_Union[ListSet, _Mapping]] = ..., list_len: _Optional[_Union[ListLen, _Mapping]] = ..., list_insert: _Optional[_Union[ListInsert, _Mapping]] = ..., list_remove: _Optional[_Union[ListRemove, _Mapping]] = ..., list_trim: _Optional[_Union[ListTrim, _Mapping]] = ..., list_move: _Optional[_Union[ListMove, _Mapping]] = ..., set_add: _Optional[_Union[SetAdd, _Mapping]] = ..., set_remove: _Optional[_Union[SetRemove, _Mapping]] = ..., set_has: _Optional[_Union[SetHas, _Mapping]] = ..., set_members: _Optional[_Union[SetMembers, _Mapping]] = ..., set_len: _Optional[_Union[SetLen, _Mapping]] = ..., set_pop: _Optional[_Union[SetPop, _Mapping]] = ..., set_random: _Optional[_Union[SetRandom, _Mapping]] = ..., set_combine: _Optional[_Union[SetCombine, _Mapping]] = ..., zset_add: _Optional[_Union[ZSetAdd, _Mapping]] = ..., zset_remove: _Optional[_Union[ZSetRemove, _Mapping]] = ..., zset_score: _Optional[_Union[ZSetScore, _Mapping]] = ..., zset_rank: _Optional[_Union[ZSetRank, _Mapping]] = ..., zset_range: _Optional[_Union[ZSetRange, _Mapping]] = ..., zset_count: _Optional[_Union[ZSetCount, _Mapping]] = ..., zset_pop: _Optional[_Union[ZSetPop, _Mapping]] = ..., zset_remove_range: _Optional[_Union[ZSetRemoveRange, _Mapping]] = ..., zset_combine: _Optional[_Union[ZSetCombine, _Mapping]] = ..., zset_random: _Optional[_Union[ZSetRandom, _Mapping]] = ..., sort: _Optional[_Union[Sort, _Mapping]] = ..., stream_add: _Optional[_Union[StreamAdd, _Mapping]] = ..., stream_trim: _Optional[_Union[StreamTrim, _Mapping]] = ..., stream_delete: _Optional[_Union[StreamDelete, _Mapping]] = ..., stream_len: _Optional[_Union[StreamLen, _Mapping]] = ..., stream_range: _Optional[_Union[StreamRange, _Mapping]] = ..., stream_read: _Optional[_Union[StreamRead, _Mapping]] = ..., stream_set: _Optional[_Union[StreamSet, _Mapping]] = ..., stream_info: _Optional[_Union[StreamInfo, _Mapping]] = ..., stream_dump: _Optional[_Union[StreamDump, _Mapping]] = ..., stream_load: _Optional[_Union[StreamLoad, _Mapping]] = ..., group_set: _Optional[_Union[GroupSet, _Mapping]] = ..., group_consumer: _Optional[_Union[GroupConsumer, _Mapping]] = ..., group_read: _Optional[_Union[GroupRead, _Mapping]] = ..., group_ack: _Optional[_Union[GroupAck, _Mapping]] = ..., group_claim: _Optional[_Union[GroupClaim, _Mapping]] = ..., group_pending: _Optional[_Union[GroupPending, _Mapping]] = ..., bits: _Optional[_Union[Bits, _Mapping]] = ..., bits_get: _Optional[_Union[BitsGet, _Mapping]] = ..., bit_count: _Optional[_Union[BitCount, _Mapping]] = ..., bit_find: _Optional[_Union[BitFind, _Mapping]] = ..., bit_combine: _Optional[_Union[BitCombine, _Mapping]] = ..., hll_add: _Optional[_Union[HllAdd, _Mapping]] = ..., hll_count: _Optional[_Union[HllCount, _Mapping]] = ..., hll_merge: _Optional[_Union[HllMerge, _Mapping]] = ..., geo_add: _Optional[_Union[GeoAdd, _Mapping]] = ..., geo_get: _Optional[_Union[GeoGet, _Mapping]] = ..., geo_search: _Optional[_Union[GeoSearch, _Mapping]] = ..., dump: _Optional[_Union[Dump, _Mapping]] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., limiter_acquire: _Optional[_Union[LimiterAcquire, _Mapping]] = ..., txn: _Optional[_Union[Txn, _Mapping]] = ..., compact: _Optional[_Union[Compact, _Mapping]] = ..., key_history: _Optional[_Union[KeyHistory, _Mapping]] = ..., digest: _Optional[_Union[Digest, _Mapping]] = ..., session_open: _Optional[_Union[SessionOpen, _Mapping]] = ..., session_renew: _Optional[_Union[SessionRenew, _Mapping]] = ..., session_close: _Optional[_Union[SessionClose, _Mapping]] = ..., session_cancel: _Optional[_Union[SessionCancel, _Mapping]] = ..., session_park: _Optional[_Union[SessionPark, _Mapping]] = ..., lease_grant: _Optional[_Union[LeaseGrant, _Mapping]] = ..., lease_revoke: _Optional[_Union[LeaseRevoke, _Mapping]] = ..., lease_keep_alive: _Optional[_Union[LeaseKeepAlive, _Mapping]] = ..., lease_info: _Optional[_Union[LeaseInfo, _Mapping]] = ..., lease_list: _Optional[_Union[LeaseList, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., publish: _Optional[_Union[Publish, _Mapping]] = ..., subscribe: _Optional[_Union[Subscribe, _Mapping]] = ..., topic_list: _Optional[_Union[TopicList, _Mapping]] = ..., backup: _Optional[_Union[Backup, _Mapping]] = ..., snapshot_now: _Optional[_Union[SnapshotNow, _Mapping]] = ..., backup_resume: _Optional[_Union[BackupResume, _Mapping]] = ..., log_read: _Optional[_Union[LogRead, _Mapping]] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., who_am_i: _Optional[_Union[WhoAmI, _Mapping]] = ..., auth_set: _Optional[_Union[AuthSet, _Mapping]] = ..., user_set: _Optional[_Union[UserSet, _Mapping]] = ..., user_delete: _Optional[_Union[UserDelete, _Mapping]] = ..., user_list: _Optional[_Union[UserList, _Mapping]] = ..., role_set: _Optional[_Union[RoleSet, _Mapping]] = ..., role_delete: _Optional[_Union[RoleDelete, _Mapping]] = ..., role_list: _Optional[_Union[RoleList, _Mapping]] = ..., quota_set: _Optional[_Union[QuotaSet, _Mapping]] = ..., quota_list: _Optional[_Union[QuotaList, _Mapping]] = ..., auth_report: _Optional[_Union[AuthReport, _Mapping]] = ..., usage_report: _Optional[_Union[UsageReport, _Mapping]] = ..., script: _Optional[_Union[Script, _Mapping]] = ..., script_read: _Optional[_Union[Script, _Mapping]] = ..., script_load: _Optional[_Union[ScriptLoad, _Mapping]] = ..., script_exists: _Optional[_Union[ScriptExists, _Mapping]] = ..., script_flush: _Optional[_Union[ScriptFlush, _Mapping]] = ..., library_load: _Optional[_Union[LibraryLoad, _Mapping]] = ..., library_delete: _Optional[_Union[LibraryDelete, _Mapping]] = ..., library_list: _Optional[_Union[LibraryList, _Mapping]] = ..., shard_get: _Optional[_Union[ShardGet, _Mapping]] = ..., shard_set: _Optional[_Union[ShardSet, _Mapping]] = ..., shard_report: _Optional[_Union[ShardReport, _Mapping]] = ..., move_step: _Optional[_Union[MoveStep, _Mapping]] = ..., move_read: _Optional[_Union[MoveRead, _Mapping]] = ..., move_write: _Optional[_Union[MoveWrite, _Mapping]] = ...) -> None: ...
 
 class Restore(_message.Message):
     __slots__ = ["content", "continues", "if_absent", "key", "ttl_ms", "until_ms"]
@@ -2900,6 +3039,158 @@ class SetRemove(_message.Message):
     members: _containers.RepeatedScalarFieldContainer[bytes]
     def __init__(self, key: _Optional[bytes] = ..., members: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
+class Shard(_message.Message):
+    __slots__ = ["bytes", "cluster_id", "keys", "leader_id", "members", "move_keys", "move_slots", "move_source", "move_target", "number"]
+    BYTES_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    LEADER_ID_FIELD_NUMBER: _ClassVar[int]
+    MEMBERS_FIELD_NUMBER: _ClassVar[int]
+    MOVE_KEYS_FIELD_NUMBER: _ClassVar[int]
+    MOVE_SLOTS_FIELD_NUMBER: _ClassVar[int]
+    MOVE_SOURCE_FIELD_NUMBER: _ClassVar[int]
+    MOVE_TARGET_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    bytes: int
+    cluster_id: int
+    keys: int
+    leader_id: int
+    members: _containers.RepeatedCompositeFieldContainer[ShardMember]
+    move_keys: int
+    move_slots: int
+    move_source: int
+    move_target: int
+    number: int
+    def __init__(self, number: _Optional[int] = ..., cluster_id: _Optional[int] = ..., leader_id: _Optional[int] = ..., members: _Optional[_Iterable[_Union[ShardMember, _Mapping]]] = ..., keys: _Optional[int] = ..., bytes: _Optional[int] = ..., move_source: _Optional[int] = ..., move_target: _Optional[int] = ..., move_slots: _Optional[int] = ..., move_keys: _Optional[int] = ...) -> None: ...
+
+class ShardGet(_message.Message):
+    __slots__ = ["with_counts"]
+    WITH_COUNTS_FIELD_NUMBER: _ClassVar[int]
+    with_counts: bool
+    def __init__(self, with_counts: _Optional[bool] = ...) -> None: ...
+
+class ShardMap(_message.Message):
+    __slots__ = ["owners", "shards"]
+    OWNERS_FIELD_NUMBER: _ClassVar[int]
+    SHARDS_FIELD_NUMBER: _ClassVar[int]
+    owners: bytes
+    shards: _containers.RepeatedCompositeFieldContainer[Shard]
+    def __init__(self, owners: _Optional[bytes] = ..., shards: _Optional[_Iterable[_Union[Shard, _Mapping]]] = ...) -> None: ...
+
+class ShardMember(_message.Message):
+    __slots__ = ["client_address", "node_id", "reachable", "redis_address"]
+    CLIENT_ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    NODE_ID_FIELD_NUMBER: _ClassVar[int]
+    REACHABLE_FIELD_NUMBER: _ClassVar[int]
+    REDIS_ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    client_address: str
+    node_id: int
+    reachable: bool
+    redis_address: str
+    def __init__(self, node_id: _Optional[int] = ..., client_address: _Optional[str] = ..., redis_address: _Optional[str] = ..., reachable: _Optional[bool] = ...) -> None: ...
+
+class ShardRefusal(_message.Message):
+    __slots__ = ["ago_ms", "command", "count", "example", "other", "reason", "user"]
+    AGO_MS_FIELD_NUMBER: _ClassVar[int]
+    COMMAND_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    EXAMPLE_FIELD_NUMBER: _ClassVar[int]
+    OTHER_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    ago_ms: int
+    command: str
+    count: int
+    example: bytes
+    other: bytes
+    reason: str
+    user: str
+    def __init__(self, reason: _Optional[str] = ..., user: _Optional[str] = ..., command: _Optional[str] = ..., example: _Optional[bytes] = ..., other: _Optional[bytes] = ..., count: _Optional[int] = ..., ago_ms: _Optional[int] = ...) -> None: ...
+
+class ShardReport(_message.Message):
+    __slots__ = ["reset"]
+    RESET_FIELD_NUMBER: _ClassVar[int]
+    reset: bool
+    def __init__(self, reset: _Optional[bool] = ...) -> None: ...
+
+class ShardReportResult(_message.Message):
+    __slots__ = ["others", "refusals"]
+    OTHERS_FIELD_NUMBER: _ClassVar[int]
+    REFUSALS_FIELD_NUMBER: _ClassVar[int]
+    others: int
+    refusals: _containers.RepeatedCompositeFieldContainer[ShardRefusal]
+    def __init__(self, refusals: _Optional[_Iterable[_Union[ShardRefusal, _Mapping]]] = ..., others: _Optional[int] = ...) -> None: ...
+
+class ShardSet(_message.Message):
+    __slots__ = ["add", "at_bootstrap", "by_controller", "hints", "homes", "init", "join", "leave", "mode", "remove", "repair", "replace", "shard", "sharded_id"]
+    ADD_FIELD_NUMBER: _ClassVar[int]
+    AT_BOOTSTRAP_FIELD_NUMBER: _ClassVar[int]
+    BY_CONTROLLER_FIELD_NUMBER: _ClassVar[int]
+    HINTS_FIELD_NUMBER: _ClassVar[int]
+    HOMES_FIELD_NUMBER: _ClassVar[int]
+    INIT_FIELD_NUMBER: _ClassVar[int]
+    JOIN_FIELD_NUMBER: _ClassVar[int]
+    LEAVE_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
+    REMOVE_FIELD_NUMBER: _ClassVar[int]
+    REPAIR_FIELD_NUMBER: _ClassVar[int]
+    REPLACE_FIELD_NUMBER: _ClassVar[int]
+    SHARDED_ID_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    add: Shard
+    at_bootstrap: bool
+    by_controller: bool
+    hints: ShardMap
+    homes: HomePrefixes
+    init: HomePrefixes
+    join: HomePrefixes
+    leave: bool
+    mode: ShardMode
+    remove: int
+    repair: bytes
+    replace: Shard
+    shard: int
+    sharded_id: int
+    def __init__(self, sharded_id: _Optional[int] = ..., shard: _Optional[int] = ..., init: _Optional[_Union[HomePrefixes, _Mapping]] = ..., join: _Optional[_Union[HomePrefixes, _Mapping]] = ..., mode: _Optional[_Union[ShardMode, str]] = ..., homes: _Optional[_Union[HomePrefixes, _Mapping]] = ..., hints: _Optional[_Union[ShardMap, _Mapping]] = ..., add: _Optional[_Union[Shard, _Mapping]] = ..., replace: _Optional[_Union[Shard, _Mapping]] = ..., remove: _Optional[int] = ..., leave: _Optional[bool] = ..., repair: _Optional[bytes] = ..., at_bootstrap: _Optional[bool] = ..., by_controller: _Optional[bool] = ...) -> None: ...
+
+class ShardState(_message.Message):
+    __slots__ = ["controller_ago_ms", "counting", "handovers", "hidden_keys", "home_prefixes", "machine_version", "map", "mode", "move", "needs_repair", "records", "self", "sharded_id", "slot_bytes", "slot_keys", "slot_leased_keys", "states"]
+    CONTROLLER_AGO_MS_FIELD_NUMBER: _ClassVar[int]
+    COUNTING_FIELD_NUMBER: _ClassVar[int]
+    HANDOVERS_FIELD_NUMBER: _ClassVar[int]
+    HIDDEN_KEYS_FIELD_NUMBER: _ClassVar[int]
+    HOME_PREFIXES_FIELD_NUMBER: _ClassVar[int]
+    MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
+    MAP_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
+    MOVE_FIELD_NUMBER: _ClassVar[int]
+    NEEDS_REPAIR_FIELD_NUMBER: _ClassVar[int]
+    RECORDS_FIELD_NUMBER: _ClassVar[int]
+    SELF_FIELD_NUMBER: _ClassVar[int]
+    SHARDED_ID_FIELD_NUMBER: _ClassVar[int]
+    SLOT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    SLOT_KEYS_FIELD_NUMBER: _ClassVar[int]
+    SLOT_LEASED_KEYS_FIELD_NUMBER: _ClassVar[int]
+    STATES_FIELD_NUMBER: _ClassVar[int]
+    controller_ago_ms: int
+    counting: bool
+    handovers: int
+    hidden_keys: int
+    home_prefixes: _containers.RepeatedScalarFieldContainer[bytes]
+    machine_version: int
+    map: ShardMap
+    mode: ShardMode
+    move: Move
+    needs_repair: bool
+    records: _containers.RepeatedCompositeFieldContainer[MoveRecord]
+    self: Shard
+    sharded_id: int
+    slot_bytes: _containers.RepeatedScalarFieldContainer[int]
+    slot_keys: _containers.RepeatedScalarFieldContainer[int]
+    slot_leased_keys: _containers.RepeatedScalarFieldContainer[int]
+    states: bytes
+    def __init__(self, mode: _Optional[_Union[ShardMode, str]] = ..., sharded_id: _Optional[int] = ..., self: _Optional[_Union[Shard, _Mapping]] = ..., home_prefixes: _Optional[_Iterable[bytes]] = ..., states: _Optional[bytes] = ..., map: _Optional[_Union[ShardMap, _Mapping]] = ..., move: _Optional[_Union[Move, _Mapping]] = ..., records: _Optional[_Iterable[_Union[MoveRecord, _Mapping]]] = ..., handovers: _Optional[int] = ..., needs_repair: _Optional[bool] = ..., counting: _Optional[bool] = ..., hidden_keys: _Optional[int] = ..., controller_ago_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., slot_keys: _Optional[_Iterable[int]] = ..., slot_bytes: _Optional[_Iterable[int]] = ..., slot_leased_keys: _Optional[_Iterable[int]] = ...) -> None: ...
+
 class SnapshotNow(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
@@ -2951,7 +3242,7 @@ class Status(_message.Message):
     def __init__(self) -> None: ...
 
 class StatusResult(_message.Message):
-    __slots__ = ["active_machine_version", "applied_index", "auth_mode", "cache_keys", "cluster_id", "cluster_time_ms", "commit_index", "connections", "data_bytes", "data_limit_bytes", "data_room_bytes", "evictions", "expiring_keys", "history_bytes", "keys", "last_index", "latency_bounds_us", "latency_counts", "leader_address", "leader_id", "leased_keys", "leases", "machine_version", "memory", "memory_limit_bytes", "node_id", "oldest_revision", "requests", "resident_bytes", "revision", "role", "session_bytes", "sessions", "slow_turns", "slowest_turn_cause", "slowest_turn_us", "snapshot_bytes", "snapshot_fetch_bytes", "snapshot_fetch_index", "snapshot_index", "state", "subscription_bytes", "term", "tls_expires_at_ms", "tls_lifetime_ms", "topic_bytes", "topic_messages", "topic_subscriptions", "topics", "upgrade_waits", "uptime_ms", "used_bytes", "version", "wal_bytes", "warnings", "watches", "watches_behind"]
+    __slots__ = ["active_machine_version", "applied_index", "auth_mode", "cache_keys", "cluster_id", "cluster_time_ms", "commit_index", "connections", "data_bytes", "data_limit_bytes", "data_room_bytes", "evictions", "expiring_keys", "history_bytes", "keys", "last_index", "latency_bounds_us", "latency_counts", "leader_address", "leader_id", "leased_keys", "leases", "machine_version", "memory", "memory_limit_bytes", "node_id", "oldest_revision", "requests", "resident_bytes", "revision", "role", "session_bytes", "sessions", "shard", "shard_mode", "slow_turns", "slowest_turn_cause", "slowest_turn_us", "snapshot_bytes", "snapshot_fetch_bytes", "snapshot_fetch_index", "snapshot_index", "state", "subscription_bytes", "term", "tls_expires_at_ms", "tls_lifetime_ms", "topic_bytes", "topic_messages", "topic_subscriptions", "topics", "upgrade_waits", "uptime_ms", "used_bytes", "version", "wal_bytes", "warnings", "watches", "watches_behind"]
     ACTIVE_MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
     APPLIED_INDEX_FIELD_NUMBER: _ClassVar[int]
     AUTH_MODE_FIELD_NUMBER: _ClassVar[int]
@@ -2985,6 +3276,8 @@ class StatusResult(_message.Message):
     ROLE_FIELD_NUMBER: _ClassVar[int]
     SESSIONS_FIELD_NUMBER: _ClassVar[int]
     SESSION_BYTES_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    SHARD_MODE_FIELD_NUMBER: _ClassVar[int]
     SLOWEST_TURN_CAUSE_FIELD_NUMBER: _ClassVar[int]
     SLOWEST_TURN_US_FIELD_NUMBER: _ClassVar[int]
     SLOW_TURNS_FIELD_NUMBER: _ClassVar[int]
@@ -3042,6 +3335,8 @@ class StatusResult(_message.Message):
     role: str
     session_bytes: int
     sessions: int
+    shard: int
+    shard_mode: ShardMode
     slow_turns: int
     slowest_turn_cause: str
     slowest_turn_us: int
@@ -3066,7 +3361,7 @@ class StatusResult(_message.Message):
     warnings: _containers.RepeatedScalarFieldContainer[str]
     watches: int
     watches_behind: int
-    def __init__(self, cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., version: _Optional[str] = ..., role: _Optional[str] = ..., leader_id: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., last_index: _Optional[int] = ..., revision: _Optional[int] = ..., keys: _Optional[int] = ..., data_bytes: _Optional[int] = ..., cluster_time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., uptime_ms: _Optional[int] = ..., oldest_revision: _Optional[int] = ..., connections: _Optional[int] = ..., wal_bytes: _Optional[int] = ..., state: _Optional[str] = ..., snapshot_index: _Optional[int] = ..., snapshot_bytes: _Optional[int] = ..., snapshot_fetch_index: _Optional[int] = ..., snapshot_fetch_bytes: _Optional[int] = ..., history_bytes: _Optional[int] = ..., data_limit_bytes: _Optional[int] = ..., used_bytes: _Optional[int] = ..., sessions: _Optional[int] = ..., session_bytes: _Optional[int] = ..., leases: _Optional[int] = ..., leased_keys: _Optional[int] = ..., expiring_keys: _Optional[int] = ..., topics: _Optional[int] = ..., topic_messages: _Optional[int] = ..., topic_bytes: _Optional[int] = ..., topic_subscriptions: _Optional[int] = ..., watches: _Optional[int] = ..., watches_behind: _Optional[int] = ..., subscription_bytes: _Optional[int] = ..., requests: _Optional[int] = ..., latency_counts: _Optional[_Iterable[int]] = ..., latency_bounds_us: _Optional[_Iterable[int]] = ..., active_machine_version: _Optional[int] = ..., upgrade_waits: _Optional[str] = ..., slow_turns: _Optional[int] = ..., slowest_turn_us: _Optional[int] = ..., slowest_turn_cause: _Optional[str] = ..., auth_mode: _Optional[_Union[AuthMode, str]] = ..., tls_expires_at_ms: _Optional[int] = ..., tls_lifetime_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., cache_keys: _Optional[int] = ..., evictions: _Optional[int] = ..., memory_limit_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., memory: _Optional[_Iterable[_Union[MemoryPart, _Mapping]]] = ..., data_room_bytes: _Optional[int] = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., version: _Optional[str] = ..., role: _Optional[str] = ..., leader_id: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., last_index: _Optional[int] = ..., revision: _Optional[int] = ..., keys: _Optional[int] = ..., data_bytes: _Optional[int] = ..., cluster_time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., uptime_ms: _Optional[int] = ..., oldest_revision: _Optional[int] = ..., connections: _Optional[int] = ..., wal_bytes: _Optional[int] = ..., state: _Optional[str] = ..., snapshot_index: _Optional[int] = ..., snapshot_bytes: _Optional[int] = ..., snapshot_fetch_index: _Optional[int] = ..., snapshot_fetch_bytes: _Optional[int] = ..., history_bytes: _Optional[int] = ..., data_limit_bytes: _Optional[int] = ..., used_bytes: _Optional[int] = ..., sessions: _Optional[int] = ..., session_bytes: _Optional[int] = ..., leases: _Optional[int] = ..., leased_keys: _Optional[int] = ..., expiring_keys: _Optional[int] = ..., topics: _Optional[int] = ..., topic_messages: _Optional[int] = ..., topic_bytes: _Optional[int] = ..., topic_subscriptions: _Optional[int] = ..., watches: _Optional[int] = ..., watches_behind: _Optional[int] = ..., subscription_bytes: _Optional[int] = ..., requests: _Optional[int] = ..., latency_counts: _Optional[_Iterable[int]] = ..., latency_bounds_us: _Optional[_Iterable[int]] = ..., active_machine_version: _Optional[int] = ..., upgrade_waits: _Optional[str] = ..., slow_turns: _Optional[int] = ..., slowest_turn_us: _Optional[int] = ..., slowest_turn_cause: _Optional[str] = ..., auth_mode: _Optional[_Union[AuthMode, str]] = ..., tls_expires_at_ms: _Optional[int] = ..., tls_lifetime_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., cache_keys: _Optional[int] = ..., evictions: _Optional[int] = ..., memory_limit_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., memory: _Optional[_Iterable[_Union[MemoryPart, _Mapping]]] = ..., data_room_bytes: _Optional[int] = ..., shard_mode: _Optional[_Union[ShardMode, str]] = ..., shard: _Optional[int] = ...) -> None: ...
 
 class StrLen(_message.Message):
     __slots__ = ["at_revision", "digest", "key"]
@@ -3500,20 +3795,22 @@ class TtlResult(_message.Message):
     def __init__(self, remaining_ms: _Optional[int] = ..., lease_id: _Optional[int] = ..., until_ms: _Optional[int] = ...) -> None: ...
 
 class Txn(_message.Message):
-    __slots__ = ["compares", "compares_first", "each_alone", "otherwise", "reply_limit", "then"]
+    __slots__ = ["compares", "compares_first", "each_alone", "is_group", "otherwise", "reply_limit", "then"]
     COMPARES_FIELD_NUMBER: _ClassVar[int]
     COMPARES_FIRST_FIELD_NUMBER: _ClassVar[int]
     EACH_ALONE_FIELD_NUMBER: _ClassVar[int]
+    IS_GROUP_FIELD_NUMBER: _ClassVar[int]
     OTHERWISE_FIELD_NUMBER: _ClassVar[int]
     REPLY_LIMIT_FIELD_NUMBER: _ClassVar[int]
     THEN_FIELD_NUMBER: _ClassVar[int]
     compares: _containers.RepeatedCompositeFieldContainer[Compare]
     compares_first: bool
     each_alone: bool
+    is_group: bool
     otherwise: _containers.RepeatedCompositeFieldContainer[Request]
     reply_limit: int
     then: _containers.RepeatedCompositeFieldContainer[Request]
-    def __init__(self, compares: _Optional[_Iterable[_Union[Compare, _Mapping]]] = ..., then: _Optional[_Iterable[_Union[Request, _Mapping]]] = ..., otherwise: _Optional[_Iterable[_Union[Request, _Mapping]]] = ..., each_alone: _Optional[bool] = ..., reply_limit: _Optional[int] = ..., compares_first: _Optional[bool] = ...) -> None: ...
+    def __init__(self, compares: _Optional[_Iterable[_Union[Compare, _Mapping]]] = ..., then: _Optional[_Iterable[_Union[Request, _Mapping]]] = ..., otherwise: _Optional[_Iterable[_Union[Request, _Mapping]]] = ..., each_alone: _Optional[bool] = ..., reply_limit: _Optional[int] = ..., compares_first: _Optional[bool] = ..., is_group: _Optional[bool] = ...) -> None: ...
 
 class TxnResult(_message.Message):
     __slots__ = ["replies", "succeeded"]
@@ -3570,7 +3867,7 @@ class UsageReportResult(_message.Message):
     def __init__(self, users: _Optional[_Iterable[_Union[Usage, _Mapping]]] = ..., prefixes: _Optional[_Iterable[_Union[Usage, _Mapping]]] = ...) -> None: ...
 
 class User(_message.Message):
-    __slots__ = ["by_certificate", "enabled", "grants", "has_password", "id", "identity", "limits", "name", "redis_rules", "roles"]
+    __slots__ = ["by_certificate", "enabled", "grants", "has_password", "id", "identity", "limits", "name", "redis_rules", "roles", "verifier"]
     BY_CERTIFICATE_FIELD_NUMBER: _ClassVar[int]
     ENABLED_FIELD_NUMBER: _ClassVar[int]
     GRANTS_FIELD_NUMBER: _ClassVar[int]
@@ -3581,6 +3878,7 @@ class User(_message.Message):
     NAME_FIELD_NUMBER: _ClassVar[int]
     REDIS_RULES_FIELD_NUMBER: _ClassVar[int]
     ROLES_FIELD_NUMBER: _ClassVar[int]
+    VERIFIER_FIELD_NUMBER: _ClassVar[int]
     by_certificate: bool
     enabled: bool
     grants: _containers.RepeatedCompositeFieldContainer[Grant]
@@ -3591,7 +3889,8 @@ class User(_message.Message):
     name: str
     redis_rules: str
     roles: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, name: _Optional[str] = ..., id: _Optional[int] = ..., identity: _Optional[int] = ..., enabled: _Optional[bool] = ..., has_password: _Optional[bool] = ..., by_certificate: _Optional[bool] = ..., roles: _Optional[_Iterable[str]] = ..., grants: _Optional[_Iterable[_Union[Grant, _Mapping]]] = ..., limits: _Optional[_Union[UserLimits, _Mapping]] = ..., redis_rules: _Optional[str] = ...) -> None: ...
+    verifier: str
+    def __init__(self, name: _Optional[str] = ..., id: _Optional[int] = ..., identity: _Optional[int] = ..., enabled: _Optional[bool] = ..., has_password: _Optional[bool] = ..., by_certificate: _Optional[bool] = ..., roles: _Optional[_Iterable[str]] = ..., grants: _Optional[_Iterable[_Union[Grant, _Mapping]]] = ..., limits: _Optional[_Union[UserLimits, _Mapping]] = ..., redis_rules: _Optional[str] = ..., verifier: _Optional[str] = ...) -> None: ...
 
 class UserDelete(_message.Message):
     __slots__ = ["name"]
@@ -3612,14 +3911,16 @@ class UserLimits(_message.Message):
     def __init__(self, requests_per_s: _Optional[int] = ..., bytes_per_s: _Optional[int] = ..., leases: _Optional[int] = ..., watches: _Optional[int] = ...) -> None: ...
 
 class UserList(_message.Message):
-    __slots__ = ["cursor", "limit", "name"]
+    __slots__ = ["cursor", "limit", "name", "with_verifiers"]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    WITH_VERIFIERS_FIELD_NUMBER: _ClassVar[int]
     cursor: str
     limit: int
     name: str
-    def __init__(self, name: _Optional[str] = ..., cursor: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+    with_verifiers: bool
+    def __init__(self, name: _Optional[str] = ..., cursor: _Optional[str] = ..., limit: _Optional[int] = ..., with_verifiers: _Optional[bool] = ...) -> None: ...
 
 class UserListResult(_message.Message):
     __slots__ = ["more", "users"]
@@ -3977,4 +4278,13 @@ class AuthMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class ScriptKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class ShardMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class SlotState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class MoveOutcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

@@ -3,6 +3,7 @@
  * node takes every command, so a node that knows no leader's address names itself (docs/adr/0019).
  */
 #include "proto/redis/command.h"
+#include "proto/shards/slot.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -353,8 +354,8 @@ void kv_redis_translate_cluster_info(struct kv_redis_call *call)
              "cluster_enabled:0\r\ncluster_state:%s\r\ncluster_slots_assigned:%d\r\n"
              "cluster_slots_ok:%d\r\ncluster_known_nodes:%zu\r\ncluster_size:1\r\n",
              facts.is_serving ? "ok" : "fail",
-             KV_REDIS_SLOTS,
-             facts.is_serving ? KV_REDIS_SLOTS : 0,
+             KV_SLOTS,
+             facts.is_serving ? KV_SLOTS : 0,
              1 + facts.n_others);
     kv_redis_write_verbatim(call->out, kv_slice_str(text));
 }
@@ -369,7 +370,7 @@ void kv_redis_translate_cluster_slots(struct kv_redis_call *call)
     kv_redis_write_array(out, 1);
     kv_redis_write_array(out, 3 + facts.n_others);
     kv_redis_write_integer(out, 0);
-    kv_redis_write_integer(out, KV_REDIS_SLOTS - 1);
+    kv_redis_write_integer(out, KV_SLOTS - 1);
     for (size_t i = 0; i <= facts.n_others; i++) {
         const struct kv_redis_node *node = node_at(&facts, i);
 
@@ -393,7 +394,7 @@ void kv_redis_translate_cluster_shards(struct kv_redis_call *call)
     kv_redis_write_string(out, "slots");
     kv_redis_write_array(out, 2);
     kv_redis_write_integer(out, 0);
-    kv_redis_write_integer(out, KV_REDIS_SLOTS - 1);
+    kv_redis_write_integer(out, KV_SLOTS - 1);
     kv_redis_write_string(out, "nodes");
     kv_redis_write_array(out, 1 + facts.n_others);
     for (size_t i = 0; i <= facts.n_others; i++) {
@@ -462,33 +463,7 @@ void kv_redis_translate_cluster_replicas(struct kv_redis_call *call)
     }
 }
 
-/* CRC-16/XMODEM, as the specification of redis cluster has it. */
-static unsigned checksum(struct kv_slice bytes)
-{
-    unsigned crc = 0;
-
-    for (size_t i = 0; i < bytes.size; i++) {
-        crc ^= (unsigned)bytes.data[i] << 8;
-        for (int bit = 0; bit < 8; bit++) {
-            crc = crc & 0x8000 ? crc << 1 ^ 0x1021 : crc << 1;
-        }
-    }
-    return crc & 0xffff;
-}
-
-/* Keys with the same part in braces have the same slot. */
-unsigned kv_redis_slot(struct kv_slice key)
-{
-    const uint8_t *open = key.size > 0 ? memchr(key.data, '{', key.size) : NULL;
-    const uint8_t *close = open ? memchr(open, '}', key.size - (size_t)(open - key.data)) : NULL;
-
-    if (close && close > open + 1) {
-        key = kv_slice_of(open + 1, (size_t)(close - open - 1));
-    }
-    return checksum(key) % KV_REDIS_SLOTS;
-}
-
 void kv_redis_translate_cluster_keyslot(struct kv_redis_call *call)
 {
-    kv_redis_write_integer(call->out, kv_redis_slot(call->words[2]));
+    kv_redis_write_integer(call->out, kv_slot_hash(call->words[2]));
 }

@@ -6,6 +6,7 @@
 #include "proto/redis/data/elements.h"
 #include "proto/redis/glob.h"
 #include "proto/redis/host.h"
+#include "proto/shards/slot.h"
 
 #include <string.h>
 
@@ -81,7 +82,7 @@ static bool is_wanted(const struct kv_redis_call *call,
 
     kv_fiber_step();
     return kv_redis_matcher_accepts(matcher, kv_redis_name_of(call, kv->key)) &&
-           (!filter->has_slot || kv_redis_slot(kv_redis_name_of(call, kv->key)) == filter->slot) &&
+           (!filter->has_slot || kv_slot_hash(kv_redis_name_of(call, kv->key)) == filter->slot) &&
            (filter->type.size == 0 ||
             (kv_redis_is_released(call) ? kv_slice_equal(filter->type, kv_slice_str(type))
                                         : kv_redis_word_is(filter->type, type)));
@@ -267,7 +268,7 @@ void kv_redis_translate_slot_keys(struct kv_redis_call *call)
         (lists && !kv_redis_integer(call, 3, &most))) {
         return;
     }
-    if (slot < 0 || slot >= KV_REDIS_SLOTS || most < 0) {
+    if (slot < 0 || slot >= KV_SLOTS || most < 0) {
         kv_redis_write_error(call->out, "ERR Invalid slot%s", lists ? " or number of keys" : "");
         return;
     }
