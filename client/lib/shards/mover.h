@@ -25,6 +25,9 @@ struct kv_shard_answer {
     const Kv__Reply *reply; /* may be NULL, unless the status is 0 */
 };
 
+/* Returns the number of the shard that has sent the state. 0: it is none, or a part is missing. */
+uint32_t kv_shard_number(const Kv__ShardState *state);
+
 struct kv_mover_options {
     uint32_t source, target;
     const struct kv_slot_set *slots; /* NULL: continues the move that is open between the two */
