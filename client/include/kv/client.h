@@ -25,7 +25,11 @@
  *
  * Refusals: any call may end with KV_UNAUTHENTICATED (no login, or a refused one), KV_PERMISSION (a
  * missing right, a refused certificate, or a port that wants TLS), KV_UNSUPPORTED (a port without
- * TLS) or KV_QUOTA. Nothing was done then. */
+ * TLS) or KV_QUOTA. Nothing was done then.
+ *
+ * Shards (docs/guide/libkv.md): each call goes to the shard that serves its keys. KV_SPREAD: they
+ * lie in several slots. KV_MOVED: no shard served the slot before the deadline. A range without a
+ * slot is read, counted, deleted or watched at all shards, and its revision is 0. */
 #ifndef KV_CLIENT_H
 #define KV_CLIENT_H
 
@@ -85,6 +89,10 @@ struct kv_client_options {
      * each connect, is the administrator of that node, and stays there. Then endpoints is ignored,
      * and user must be NULL. Of tls only cert and key count. */
     const char *local_dir;
+    unsigned shard; /* of calls that name none, and of watches and leases; see kv_call_options */
+    /* Everything goes to the cluster of the endpoints, also if that is one shard of several. No
+     * call may name a shard. local_dir implies it. */
+    bool direct;
 };
 
 /* Does not wait for a connection: it is made by the first request. KV_INVALID (an option, or a
@@ -122,6 +130,10 @@ struct kv_call_options {
      * by its answer or its deadline alone. */
     bool (*stop)(void *arg);
     void *stop_arg;
+    /* 1 to 128: the call goes to this shard, whatever its keys, and may end with KV_MOVED.
+     * KV_INVALID: there is no such shard. 0: the client's, or else the one that serves the keys. */
+    unsigned shard;
+    bool one_slot; /* a range without a slot gets KV_SPREAD, instead of going to all shards */
 };
 
 /* What a key holds (numbers as in kv.proto). */
@@ -289,7 +301,8 @@ int kv_delete(struct kv_client *client,
 
 /* Deletes a range. atomic: all at one revision, KV_TOO_LARGE and nothing done beyond the cluster's
  * work limit; otherwise in pieces, each at a revision of its own, of the keys that are there then,
- * so that an error may come after some pieces: *ret_deleted (may be NULL) is then set too. */
+ * so that an error may come after some pieces: *ret_deleted (may be NULL) is then set too. On
+ * shards, atomic needs a range with a slot. */
 int kv_delete_range(struct kv_client *client,
                     const struct kv_range_spec *range,
                     bool atomic,

@@ -6,7 +6,10 @@
  * kv_session_next_action until there is none, write kv_session_take_output of every connection that
  * has any, and arm its timer for kv_session_wake_ns. Callbacks come from inside the inputs; in them
  * submit and cancel may be called, nothing else. Not thread safe. Times are ns of one monotonic
- * clock. */
+ * clock.
+ *
+ * A session that meets a sharded cluster opens a router (shards/router.h), and through it a further
+ * session for each shard. Callers see none of these, and the driver sees only more endpoints. */
 #ifndef KV_CLIENT_SESSION_H
 #define KV_CLIENT_SESSION_H
 
@@ -19,6 +22,11 @@
 #include <kv/client.h>
 
 struct kv_session;
+
+enum {
+    KV_SESSIONS_MAX = 160, /* of one client: all shards, and some that were removed or restored */
+    KV_SESSION_ENDPOINTS_MAX = KV_SESSIONS_MAX * KV_CLIENT_ENDPOINTS_MAX,
+};
 
 /* The end of a request; borrowed for the call. */
 struct kv_session_answer {
@@ -123,7 +131,7 @@ enum kv_session_action_kind {
 };
 struct kv_session_action {
     enum kv_session_action_kind kind;
-    unsigned endpoint;   /* below KV_CLIENT_ENDPOINTS_MAX */
+    unsigned endpoint;   /* below KV_SESSION_ENDPOINTS_MAX */
     const char *address; /* host:port; borrowed until the next call */
 };
 bool kv_session_next_action(struct kv_session *session, struct kv_session_action *ret_action);
@@ -140,6 +148,7 @@ uint64_t kv_session_wake_ns(const struct kv_session *session);
 size_t kv_session_pending(const struct kv_session *session);
 /* "host:port" of the connection in use; "" without one. */
 const char *kv_session_endpoint(const struct kv_session *session);
+/* Returns a number above that of each endpoint. It never falls. */
 unsigned kv_session_endpoint_count(const struct kv_session *session);
 
 /* Splits "host:port,..." (port 4700 when missing, brackets around IPv6) into addresses of the form
