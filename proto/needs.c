@@ -43,8 +43,13 @@ static void need_keys(struct walk *walk, const ProtobufCBinaryData *keys, size_t
 
 static void need_range(struct walk *walk, const Kv__KeyRange *range, unsigned rights)
 {
-    const bool is_key = range->special == KV__KEY_RANGE__SPECIAL__NONE && range->end.len == 0;
+    bool is_key;
 
+    /* A client routes requests that no server has validated. */
+    if (!range) {
+        return;
+    }
+    is_key = range->special == KV__KEY_RANGE__SPECIAL__NONE && range->end.len == 0;
     need(walk,
          &(struct kv_need){.kind = is_key ? KV_NEED_KEY : KV_NEED_KEYS,
                            .rights = rights,

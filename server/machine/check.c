@@ -7,6 +7,7 @@
 #include "server/machine/state/internal.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/pack/weight.h"
+#include "server/machine/store/shards/shards.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/packed.h"
 #include "server/machine/types/stream.h"
@@ -155,6 +156,7 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
     kv_leases_check_invariants(&machine->leases);
     check_users(machine);
     kv_quotas_check_invariants(&machine->store.quotas, &machine->store.tree);
+    kv_shards_check_invariants(machine->store.shards, &machine->store.tree);
     kv_cache_check_invariants(&machine->store);
     kv_tree_check_invariants(&machine->store.deadlines);
     kv_tree_check_invariants(&machine->store.fields);

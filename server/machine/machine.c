@@ -3,6 +3,7 @@
 #include "common/assert.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/deadlines.h"
+#include "server/machine/store/shards/shards.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/collection.h"
 
@@ -147,6 +148,7 @@ void kv_machine_end(struct kv_machine *machine)
     kv_machine_expire(machine, KV_EXPIRE_PIECES);
     kv_machine_serve_rest(machine);
     kv_quotas_count(&machine->store.quotas, NULL, &machine->store.tree, machine->count_per_entry);
+    kv_shards_count(machine->store.shards, &machine->store.tree, machine->count_per_entry);
     limits = (struct kv_history_limits){
         .now_ms = machine->cluster_time_ms,
         .age_ms = machine->settings.history_age_ms,
@@ -213,6 +215,7 @@ int64_t kv_machine_next_due_ms(const struct kv_machine *machine)
     struct kv_slice key;
 
     if (kv_waiters_ready(&machine->waiters) || machine->store.quotas.n_counting > 0 ||
+        (machine->store.shards && machine->store.shards->cursor) ||
         kv_machine_must_evict(machine)) {
         return machine->cluster_time_ms;
     }

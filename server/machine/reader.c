@@ -3,8 +3,10 @@
 #include "common/assert.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/script/engine.h"
+#include "server/machine/store/shards/shards.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 struct kv_machine_reader {
     struct kv_machine machine; /* only what a read looks at */
@@ -12,6 +14,7 @@ struct kv_machine_reader {
     struct kv_tree_pin elements;
     struct kv_tree_pin scores;
     struct kv_tree_pin leases; /* for their deadlines: a read may ask for a ttl */
+    struct kv_shards shards;
 };
 
 static bool can_all(Kv__Request *const *operations, size_t n)
@@ -35,6 +38,8 @@ bool kv_machine_reader_can(const Kv__Request *request)
     case KV__REQUEST__COMMAND_USER_LIST:
     case KV__REQUEST__COMMAND_ROLE_LIST:
     case KV__REQUEST__COMMAND_QUOTA_LIST:
+    case KV__REQUEST__COMMAND_SHARD_GET:
+    case KV__REQUEST__COMMAND_MOVE_READ:
         return false;
     case KV__REQUEST__COMMAND_TXN:
         return can_all(request->txn->then, request->txn->n_then) &&
@@ -81,6 +86,11 @@ int kv_machine_reader_open(struct kv_machine *machine,
         .revision = store->revision,
         .state_hash = store->state_hash,
     };
+    if (store->shards) {
+        reader->shards.table = kv_shard_table_hold(store->shards->table);
+        memcpy(reader->shards.by_state, store->shards->by_state, sizeof reader->shards.by_state);
+        reader->machine.store.shards = &reader->shards;
+    }
     kv_arena_init(&reader->machine.store.arena, KV_REPLY_MEMORY_BYTES_MAX);
     kv_caller_open(machine, identity, &reader->machine.caller);
     *ret_reader = reader;
@@ -118,6 +128,7 @@ void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reade
     kv_tree_unpin(&machine->store.scores, &reader->scores);
     kv_tree_unpin(&machine->leases.by_id, &reader->leases);
     kv_scripts_release(reader->machine.scripts);
+    kv_shard_table_release(reader->shards.table);
     kv_script_engine_close(machine->readers_engine);
     machine->readers_engine = reader->machine.engine;
     kv_caller_close(&reader->machine.caller);

@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/notices.h"
+#include "server/machine/commands/shards/slots.h"
 #include "server/machine/script/engine.h"
 
 #include <inttypes.h>
@@ -361,6 +362,10 @@ static int run(struct kv_machine *machine,
         return kv_error_set(&answer->refusal.error, KV_INVALID, "the command does not belong here");
     }
     status = kv_access_check(machine, request, &answer->refusal.error);
+    if (status == 0 && machine->store.shards) {
+        kv_slots_enter(machine, request);
+        status = kv_slots_check(machine, request, &answer->refusal);
+    }
     if (status != 0) {
         return status;
     }

@@ -2,6 +2,7 @@
 #ifndef KV_MACHINE_COMMAND_H
 #define KV_MACHINE_COMMAND_H
 
+#include "common/text/quote.h"
 #include "server/machine/commands/answer.h"
 
 typedef int (*kv_validate_fn)(const Kv__Request *request,
@@ -155,9 +156,6 @@ enum kv_shared_limit { KV_SHARED_SESSIONS, KV_SHARED_LEASES };
 int kv_access_check_share(const struct kv_machine *machine,
                           enum kv_shared_limit limit,
                           struct kv_refusal *refusal) KV_MUST_CHECK;
-/* Writes the beginning of a key or topic for a message, in quotes and as ASCII. */
-enum { KV_QUOTED_NAME_BYTES = 4 * KV_TRIAL_NAME_BYTES + 12 };
-void kv_quote_name(struct kv_slice name, char *text, size_t size);
 
 /* --- role.c: what users, roles and quotas share --- */
 struct kv_grants {

@@ -10,6 +10,7 @@
 #include "proto/frame.h"
 #include "proto/gates.h"
 #include "proto/pack.h"
+#include "server/machine/commands/shards/slots.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -366,6 +367,14 @@ static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_
     status =
         status ? status : kv_command_validate(request, &machine->settings, &call->refusal.error);
     status = status ? status : kv_access_check(machine, request, &call->refusal.error);
+    if (status == 0 && machine->store.shards) {
+        status = kv_slots_check_call(machine, request, &call->refusal);
+    }
+    /* The script has touched no key yet, so its client can take it to the other shard. */
+    if (status == KV_MOVED) {
+        script->answer->refusal = call->refusal;
+        return status;
+    }
     if (status == 0) {
         kv_machine_expire_named(machine, request);
         kv_cover_begin(&machine->store.cover, request);

@@ -8,6 +8,7 @@
 #include "proto/pack.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/notices.h"
+#include "server/machine/commands/shards/slots.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -101,6 +102,11 @@ static int check_txn(struct check *check, const Kv__Txn *txn, unsigned depth)
                             KV_INVALID,
                             "transactions are nested deeper than %u",
                             KV_TXN_DEPTH_MAX);
+    }
+    if (txn->is_group && (!txn->each_alone || txn->n_compares > 0 || txn->n_otherwise > 0)) {
+        return kv_error_set(check->ret_error,
+                            KV_INVALID,
+                            "a group needs each_alone, and has no compares and no otherwise");
     }
     for (size_t i = 0; i < txn->n_compares && status == 0; i++) {
         status = kv_check_compare(txn->compares[i], check->settings, check->ret_error);
@@ -274,6 +280,10 @@ static int run_operation(struct kv_machine *machine,
  * a MULTI for lack of memory. A group of a pipeline is no MULTI: it has a reply limit. */
 static bool aborts_all(const struct kv_machine *machine, const Kv__Txn *txn, int status)
 {
+    /* A client sends all of the request again after MOVED (H8). */
+    if (status == KV_MOVED) {
+        return true;
+    }
     if (txn->reply_limit > 0) {
         return status == KV_TOO_LARGE;
     }
@@ -356,6 +366,7 @@ static int run_branch(struct kv_machine *machine,
     Kv__Request *const *operations = plan->succeeded ? txn->then : txn->otherwise;
     Kv__TxnResult *result = &answer->result.txn;
     struct room room = room_of(machine, txn);
+    const bool is_group = txn->is_group && machine->store.shards && machine->routed->txn == txn;
 
     kv__txn_result__init(result);
     result->succeeded = plan->succeeded;
@@ -374,6 +385,9 @@ static int run_branch(struct kv_machine *machine,
         int status;
 
         kv_answer_init(one);
+        if (is_group) {
+            kv_slots_enter(machine, operations[i]);
+        }
         status = txn->each_alone ? run_alone(machine, txn, &step, &room, one)
                                  : run_operation(machine, &step, &room, one);
         if (status != 0) {

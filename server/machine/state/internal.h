@@ -17,6 +17,7 @@
 
 struct kv_redis_host;
 struct kv_script_engine;
+struct kv_slot_refusal;
 struct kv_trial_refusal;
 
 /* The origin of a request, as of the state in which it runs (commands/cluster/access.c). */
@@ -59,7 +60,14 @@ struct kv_machine {
     /* kv_machine_on_trial(); may be NULL. */
     void (*on_trial)(void *arg, const struct kv_trial_refusal *refusal);
     void *on_trial_arg;
-    size_t count_per_entry; /* keys, for new quotas; tests lower it */
+    /* kv_machine_on_slot_trial(); may be NULL. */
+    void (*on_slot_trial)(void *arg, const struct kv_slot_refusal *refusal);
+    void *on_slot_trial_arg;
+    const Kv__Request *routed; /* on a shard: the running request, or operation of a group, ... */
+    unsigned routed_slot;      /* ... and the slot of its scripts (commands/shards/slots.c) */
+    size_t count_per_entry;    /* keys, for new quotas and shards; tests lower it */
+    size_t records_per_piece;  /* of a move; tests lower it */
+    size_t sweep_per_entry;    /* keys of slots that are away; tests lower it */
     /* kv_machine_on_wake(); may be NULL. */
     void (*wake)(void *arg, void *tag, Kv__Reply *reply);
     void *wake_arg;

@@ -2,6 +2,7 @@
 
 #include "server/machine/script/engine.h"
 #include "server/machine/state/internal.h"
+#include "server/machine/store/shards/shards.h"
 
 #include <stdlib.h>
 
@@ -139,7 +140,7 @@ uint64_t kv_machine_state_hash(const struct kv_machine *machine)
            kv_waiters_hash(&machine->waiters) + kv_topics_hash(&machine->topics) +
            machine->leases.hash + kv_users_hash(&machine->users) +
            kv_quotas_hash(&machine->store.quotas) + kv_cache_hash(&machine->store.cache) +
-           kv_scripts_hash(machine->scripts);
+           kv_scripts_hash(machine->scripts) + kv_shards_hash(machine->store.shards);
 }
 
 void kv_machine_count_revision(struct kv_machine *machine)

@@ -33,7 +33,7 @@ void kv_machine_close(struct kv_machine *machine);
  *      a transaction runs no operation beyond twice the work limit; the setting data-room;
  *      long keys and names, any ttl, and larger transactions, with their settings; a write expires
  *      its due keys first; maxmemory-policy; a group's lag as in Redis 8; sessions keep large pops;
- *      a read that waits may name a stream twice;
+ *      a read that waits may name a stream twice; shards;
  *      scripts know the commands and answers of this version (kv_redis_is_released()) */
 #define KV_MACHINE_VERSION 11u
 /* The first release that knows a version. */

@@ -2,6 +2,7 @@
 #include "common/assert.h"
 #include "common/fiber.h"
 #include "server/machine/store/deadlines.h"
+#include "server/machine/store/shards/shards.h"
 #include "server/machine/store/store.h"
 #include "server/machine/store/zset_index.h"
 
@@ -56,10 +57,12 @@ static void undo(void *arg, struct kv_record *record)
     if (!record->tombstone) {
         kv_deadlines_remove(store, record);
         kv_quotas_note(&store->quotas, record, -1);
+        kv_shards_note(store->shards, record, -1);
     }
     if (record->older && !record->older->tombstone) {
         kv_deadlines_add(store, record->older);
         kv_quotas_note(&store->quotas, record->older, 1);
+        kv_shards_note(store->shards, record->older, 1);
     }
     kv_record_free(&store->slabs, record);
 }

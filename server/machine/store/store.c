@@ -6,6 +6,7 @@
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/elements_index.h"
 #include "server/machine/store/pack/weight.h"
+#include "server/machine/store/shards/shards.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -49,6 +50,7 @@ void kv_store_deinit(struct kv_store *store)
     kv_slabs_deinit(&store->slabs);
     kv_dropped_deinit(&store->dropped);
     kv_quotas_deinit(&store->quotas);
+    kv_shards_close(store->shards);
     free(store->notices.all);
     kv_elements_index_free(store->elements_index);
     kv_arena_deinit(&store->arena);
@@ -291,11 +293,13 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
         uncount(store, older);
         kv_deadlines_remove(store, older);
         kv_quotas_note(&store->quotas, older, -1);
+        kv_shards_note(store->shards, older, -1);
         record->drops = older->is_large && !keeps_collection && !is_same_collection(older, record);
     }
     if (!record->tombstone) {
         kv_deadlines_add(store, record);
         kv_quotas_note(&store->quotas, record, 1);
+        kv_shards_note(store->shards, record, 1);
     } else {
         kv_deletions_note(&store->deletions, kv_record_key(record), record->mod_revision);
     }

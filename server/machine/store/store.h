@@ -48,6 +48,8 @@ enum {
 enum kv_writer { KV_WRITER_NONE, KV_WRITER_REDIS, KV_WRITER_OTHER };
 
 struct kv_elements_index;
+struct kv_moves;
+struct kv_shards;
 
 struct kv_store {
     struct kv_slabs slabs;   /* memory of all records and tree nodes of the machine */
@@ -56,6 +58,7 @@ struct kv_store {
     /* Indexes, made of the live records; they have no history. */
     struct kv_tree scores; /* of large sorted sets (zset_index.h) */
     struct kv_tree deadlines;
+    struct kv_tree moved_deadlines; /* of keys that a move has brought */
     struct kv_tree fields;
     struct kv_tree lease_keys;
     struct kv_machine_history history;
@@ -63,6 +66,8 @@ struct kv_store {
     struct kv_deletions deletions;
     struct kv_dropped dropped;
     struct kv_quotas quotas;
+    struct kv_shards *shards; /* NULL: the cluster has none */
+    struct kv_moves *moves;   /* NULL: the shard was never in a move */
     struct kv_cache cache;
     struct kv_keyspace_counts counts; /* without `keys` */
     bool counts_lookups;   /* the running operation is a read, and this node answers it */
@@ -178,6 +183,7 @@ struct kv_record *kv_store_begin_copy(struct kv_store *store,
                                       const struct kv_record *record,
                                       struct kv_slice key,
                                       const struct kv_life *life);
+/* A record that has a version keeps it, and its create revision. */
 void kv_store_commit(struct kv_store *store, struct kv_record *record);
 /* Counts a new version of a key or element for the running command. */
 static inline void kv_store_count_version(struct kv_store *store, const struct kv_record *record)

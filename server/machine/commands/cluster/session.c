@@ -5,6 +5,7 @@
 #include "common/reached.h"
 #include "proto/pack.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/shards/slots.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -250,8 +251,32 @@ static void reply_error(struct kv_machine *machine,
     fn(arg, &reply);
 }
 
+/* The session had room for the code only. It holds even if the slot has come here since (H8). */
+static void reply_moved(const struct kv_machine *machine,
+                        const Kv__Request *request,
+                        kv_machine_reply_fn fn,
+                        void *arg)
+{
+    const struct kv_shard_table *table = kv_machine_shard_table(machine);
+    struct kv_answer answer;
+
+    kv_answer_init(&answer);
+    if (kv_slots_judge(table, request, &answer.refusal) != KV_MOVED) {
+        answer.refusal.hint.slot = table ? kv_command_slot(&table->homes, request).slot : 0;
+        (void)kv_error_set(
+            &answer.refusal.error,
+            KV_MOVED,
+            "the slot was not served here at the first try: send the request with a new stamp");
+    }
+    kv_answer_refuse(&answer, KV_MOVED);
+    answer.reply.id = request->id;
+    answer.reply.revision = machine->store.revision;
+    fn(arg, &answer.reply);
+}
+
 /* The answer of the time when it was done. */
-static void reply_recorded(const Kv__Request *request,
+static void reply_recorded(const struct kv_machine *machine,
+                           const Kv__Request *request,
                            const struct kv_sessions_reply *recorded,
                            kv_machine_reply_fn fn,
                            void *arg)
@@ -262,6 +287,10 @@ static void reply_recorded(const Kv__Request *request,
     char *kept_message;
 
     if (!fn) {
+        return;
+    }
+    if (recorded->size == 0 && recorded->code == KV__CODE__MOVED) {
+        reply_moved(machine, request, fn, arg);
         return;
     }
     if (recorded->size == 0) {
@@ -339,10 +368,11 @@ keep(const struct kv_machine *machine, const struct kv_sessions_one *one, Kv__Re
     return kept;
 }
 
-/* The code alone does not tell which stream or group is missing. */
+/* The code alone does not tell which stream or group is missing, or where a slot is. */
 static Kv__Hint *kept_hint(const Kv__Reply *reply)
 {
-    return reply->hint && reply->hint->key.len > 0 ? reply->hint : NULL;
+    return reply->hint && (reply->hint->key.len > 0 || reply->code == KV__CODE__MOVED) ? reply->hint
+                                                                                       : NULL;
 }
 
 static Kv__Reply *without_words(struct kv_machine *machine, const Kv__Reply *reply);
@@ -517,7 +547,7 @@ bool kv_execute_stamped(struct kv_machine *machine,
     kv_wait_acknowledged(machine, one);
     if (recorded) {
         KV_REACHED("session-retry");
-        reply_recorded(request, recorded, fn, arg);
+        reply_recorded(machine, request, recorded, fn, arg);
         return true;
     }
     if (status == 0) {

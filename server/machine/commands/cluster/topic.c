@@ -2,6 +2,7 @@
 #include "server/machine/commands/cluster/topic.h"
 
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/shards/slots.h"
 #include "server/machine/store/glob.h"
 
 #include <inttypes.h>
@@ -64,9 +65,13 @@ int kv_validate_publish(const Kv__Request *request,
 bool kv_machine_keeps_message(const struct kv_machine *machine, const Kv__Publish *command)
 {
     const struct kv_slice name = kv_slice_of_proto(command->topic);
+    const struct kv_shard_table *table = kv_machine_shard_table(machine);
 
     if (!command->transient) {
         return true;
+    }
+    if (kv_shard_table_is_on(table) && !kv_homes_have(&table->homes, name)) {
+        return false;
     }
     if (command->sharded || name.size == 0 || name.size > KV_KEY_BYTES_MAX) {
         return false;

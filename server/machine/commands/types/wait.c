@@ -3,6 +3,7 @@
  * their sequence: a client that lost its connection gets it by a retry, which joins what waits. */
 #include "common/assert.h"
 #include "common/reached.h"
+#include "server/machine/commands/shards/slots.h"
 #include "server/machine/commands/types/stream.h"
 #include "server/machine/store/memory.h"
 
@@ -370,6 +371,14 @@ static int wait_for_streams(struct kv_machine *machine,
     return 1;
 }
 
+static bool is_refused(struct kv_machine *machine, const Kv__Request *request)
+{
+    struct kv_refusal unused;
+
+    return kv_access_check(machine, request, &unused.error) != 0 ||
+           (machine->store.shards && kv_slots_check(machine, request, &unused) != 0);
+}
+
 int kv_wait_start(struct kv_machine *machine,
                   const Kv__Request *request,
                   uint64_t command_hash,
@@ -395,7 +404,7 @@ int kv_wait_start(struct kv_machine *machine,
     }
     /* What is wrong, or has an element, ends as a pop that does not wait. */
     if (wait.block_ms == 0 || kv_command_validate(request, &machine->settings, ret_error) != 0 ||
-        !must_wait(machine, &wait) || kv_access_check(machine, request, ret_error) != 0) {
+        !must_wait(machine, &wait) || is_refused(machine, request)) {
         return 0;
     }
     if (kv_waiters_is_full(&machine->waiters)) {

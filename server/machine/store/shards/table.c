@@ -1,0 +1,139 @@
+#include "server/machine/store/shards/table.h"
+
+#include "common/assert.h"
+#include "server/machine/store/memory.h"
+
+#include <stdlib.h>
+#include <xxhash.h>
+
+const struct kv_shard_table *kv_shard_table_hold(const struct kv_shard_table *table)
+{
+    if (table) {
+        atomic_fetch_add(table->references, 1);
+    }
+    return table;
+}
+
+static void free_list(const struct kv_shard_table *table)
+{
+    kv__shard_map__free_unpacked(table->list, &kv_machine_allocator);
+    free((void *)(uintptr_t)table->packed.data);
+}
+
+void kv_shard_table_release(const struct kv_shard_table *table)
+{
+    if (table && atomic_fetch_sub(table->references, 1) == 1) {
+        free_list(table);
+        free(table->references);
+        free((void *)(uintptr_t)table);
+    }
+}
+
+struct kv_shard_table *kv_shard_table_copy(const struct kv_shard_table *table)
+{
+    struct kv_shard_table *copy = kv_machine_alloc(sizeof *copy);
+
+    if (table) {
+        *copy = *table;
+    } else {
+        *copy = (struct kv_shard_table){.mode = KV__SHARD_MODE__SHARDS_ON};
+        kv_homes_default(&copy->homes);
+    }
+    copy->references = kv_machine_alloc(sizeof *copy->references);
+    atomic_init(copy->references, 1);
+    copy->list = NULL;
+    copy->packed = kv_slice_of(NULL, 0);
+    kv_shard_table_set_list(copy, copy->shards, copy->n_shards);
+    return copy;
+}
+
+void kv_shard_table_set_list(struct kv_shard_table *table, Kv__Shard **shards, size_t n)
+{
+    Kv__ShardMap list = KV__SHARD_MAP__INIT;
+    uint8_t *bytes;
+    size_t size;
+
+    list.shards = shards;
+    list.n_shards = n;
+    bytes = kv_machine_alloc(kv__shard_map__get_packed_size(&list) + 1);
+    size = kv__shard_map__pack(&list, bytes);
+    free_list(table);
+    table->packed = kv_slice_of(bytes, size);
+    table->list = kv__shard_map__unpack(&kv_machine_allocator, size, bytes);
+    KV_ASSERT(table->list);
+    table->shards = table->list->shards;
+    table->n_shards = n;
+}
+
+static uint64_t hash_of(const struct kv_shard_table *table)
+{
+    const uint8_t identity[] = {(uint8_t)table->mode, (uint8_t)table->number, table->needs_repair};
+    uint64_t hash = XXH3_64bits_withSeed(identity, sizeof identity, table->sharded_id);
+
+    for (size_t i = 0; i < table->homes.n; i++) {
+        hash = XXH3_64bits_withSeed(table->homes.prefixes[i], table->homes.sizes[i], hash);
+    }
+    hash = XXH3_64bits_withSeed(table->states, sizeof table->states, hash);
+    hash = XXH3_64bits_withSeed(table->owners, sizeof table->owners, hash);
+    return XXH3_64bits_withSeed(table->packed.data, table->packed.size, hash);
+}
+
+void kv_shard_table_seal(struct kv_shard_table *table)
+{
+    table->served = (struct kv_slot_set){0};
+    for (unsigned slot = 0; slot < KV_ALL_SLOTS; slot++) {
+        const bool is_own = kv_slot_is_served(table->states[slot]);
+
+        if (is_own && !table->needs_repair) {
+            kv_slot_set_add(&table->served, slot);
+        }
+        if (slot != KV_HOME_SLOT && (is_own || table->owners[slot] == table->number)) {
+            table->owners[slot] = is_own ? (uint8_t)table->number : 0;
+        }
+    }
+    table->hash = hash_of(table);
+}
+
+uint32_t kv_shard_table_owner(const struct kv_shard_table *table, unsigned slot)
+{
+    const uint32_t owner = slot == KV_HOME_SLOT ? KV_HOME_SHARD : table->owners[slot];
+
+    if (table->sharded_id == 0) {
+        return 0;
+    }
+    return owner != table->number || kv_shard_table_serves(table, slot) ? owner : 0;
+}
+
+const Kv__Shard *kv_shard_table_find(const struct kv_shard_table *table, uint32_t number)
+{
+    for (size_t i = 0; i < table->n_shards; i++) {
+        if (table->shards[i]->number == number) {
+            return table->shards[i];
+        }
+    }
+    return NULL;
+}
+
+int kv_shard_table_moved(const struct kv_shard_table *table,
+                         unsigned slot,
+                         Kv__Hint *ret_hint,
+                         struct kv_error *ret_error)
+{
+    const char *why = "its shard is unknown: see kvctl shard list";
+
+    ret_hint->slot = slot;
+    ret_hint->shard = kv_shard_table_owner(table, slot);
+    if (ret_hint->shard != 0) {
+        return kv_error_set(ret_error,
+                            KV_MOVED,
+                            "slot %u is not served here: ask shard %u, or use a client that routes",
+                            slot,
+                            ret_hint->shard);
+    }
+    if (table->sharded_id == 0) {
+        why = "this cluster is no shard yet: run kvctl shard init, or kvctl shard add";
+    } else if (table->needs_repair) {
+        why = "this shard was restored: run kvctl shard repair";
+    }
+    return kv_error_set(ret_error, KV_MOVED, "slot %u is not served here, and %s", slot, why);
+}
