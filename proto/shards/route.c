@@ -74,7 +74,8 @@ static struct kv_route route_topic(const struct kv_homes *homes, const struct kv
     unsigned slot;
 
     if (begins_with(name, "__keyspace@") || begins_with(name, "__keyevent@") ||
-        kv_slice_equal(name, kv_slice_str("__redis__:invalidate"))) {
+        kv_slice_equal(name, kv_slice_str("__redis__:invalidate")) ||
+        kv_slice_equal(name, kv_slice_str("+switch-master"))) {
         return (struct kv_route){0};
     }
     if (need->kind == KV_NEED_TOPIC) {
@@ -214,8 +215,7 @@ static void fold_request(struct fold *fold, const Kv__Request *request, unsigned
 struct kv_route kv_command_slot(const struct kv_homes *homes, const Kv__Request *request)
 {
     struct fold fold = {.homes = homes,
-                        .may_list = request->command_case != KV__REQUEST__COMMAND_TXN &&
-                                    request->command_case != KV__REQUEST__COMMAND_DIGEST};
+                        .may_list = request->command_case != KV__REQUEST__COMMAND_TXN};
 
     fold_request(&fold, request, 0);
     return fold.route;

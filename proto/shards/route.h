@@ -39,7 +39,7 @@ struct kv_route kv_command_slot(const struct kv_homes *homes, const Kv__Request 
 /* The same within a transaction or script, where no range can list slots. */
 struct kv_route kv_operation_slot(const struct kv_homes *homes, const Kv__Request *request);
 /* The same for one need. kv_need_of_topic() gives that of a channel or pattern. The channels of
- * keyspace notifications and of client tracking are KV_ROUTE_ANY: each shard has its own. */
+ * keyspace notifications, client tracking and Sentinel are KV_ROUTE_ANY: each shard has its own. */
 struct kv_route kv_need_slot(const struct kv_homes *homes, const struct kv_need *need);
 
 /* Gives the slot that all names with the prefix have. False: there is none. */

@@ -1,6 +1,7 @@
 #include "server/machine/machine.h"
 
 #include "common/assert.h"
+#include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/shards/shards.h"
@@ -251,8 +252,20 @@ void kv_machine_set_subscribed(struct kv_machine *machine, uint64_t subscribed)
     machine->subscribed = subscribed;
 }
 
+/* Hidden keys are of database 0, unless all keys are hidden: the others are home. */
+static void subtract_hidden(uint64_t counts[KV_REDIS_DATABASES], uint64_t n_hidden)
+{
+    for (size_t i = 0; i < KV_REDIS_DATABASES && n_hidden > 0; i++) {
+        const uint64_t n = kv_min_u64(counts[i], n_hidden);
+
+        counts[i] -= n;
+        n_hidden -= n;
+    }
+}
+
 static struct kv_keyspace_counts count_keyspace(const struct kv_store *store)
 {
+    const struct kv_slot_count hidden = kv_shards_hidden(store->shards);
     struct kv_keyspace_counts counts = store->counts;
     uint8_t prefix[KV_DATABASE_BYTES] = KV_DATABASE_PREFIX;
     uint64_t first;
@@ -266,6 +279,9 @@ static struct kv_keyspace_counts count_keyspace(const struct kv_store *store)
         counts.keys[0] -= counts.keys[database];
         left -= counts.keys[database];
     }
+    subtract_hidden(counts.keys, hidden.keys);
+    subtract_hidden(counts.expiring, hidden.expiring);
+    subtract_hidden(counts.with_expiring_fields, hidden.with_expiring_fields);
     return counts;
 }
 

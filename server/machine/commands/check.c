@@ -2,6 +2,7 @@
 #include "common/assert.h"
 #include "common/fiber.h"
 #include "common/math/xxh3.h"
+#include "proto/shards/route.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/memory.h"
 
@@ -87,6 +88,12 @@ int kv_check_range(const Kv__KeyRange *range,
 
     if (!range) {
         return kv_error_set(ret_error, KV_INVALID, "the range is missing");
+    }
+    if (kv_range_lists_slots(range)) {
+        return kv_error_set(
+            ret_error,
+            KV_INVALID,
+            "only the ranges of Range, Count, Delete, KeyRandom and Watch can list slots");
     }
     status = kv_check_bound(range->start, "the start", settings, ret_error);
     if (status == 0) {

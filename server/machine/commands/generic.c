@@ -1,6 +1,8 @@
 /* Commands on keys of any type: delete, exists, count, size. */
 #include "common/fiber.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/shards/slots.h"
+#include "server/machine/store/shards/filter.h"
 
 #include <inttypes.h>
 
@@ -18,7 +20,7 @@ int kv_validate_delete(const Kv__Request *request,
         status = kv_check_key(command->keys[i], settings, ret_error);
     }
     for (size_t i = 0; i < command->n_ranges && status == 0; i++) {
-        status = kv_check_range(command->ranges[i], settings, ret_error);
+        status = kv_check_listed_range(command->ranges[i], settings, ret_error);
     }
     return status;
 }
@@ -42,7 +44,29 @@ int kv_validate_count(const Kv__Request *request,
                       const struct kv_machine_settings *settings,
                       struct kv_error *ret_error)
 {
-    return kv_check_range(request->count->range, settings, ret_error);
+    return kv_check_listed_range(request->count->range, settings, ret_error);
+}
+
+static int refuse_in_move(const struct kv_shards *shards, struct kv_answer *answer)
+{
+    answer->refusal.hint.limit = (char *)(uintptr_t) "move";
+    answer->refusal.hint.limit_value = 0;
+    return kv_error_set(
+        &answer->refusal.error,
+        KV_BUSY,
+        "shard %u moves slots, or deletes the keys that have moved: try again afterwards",
+        shards->table->number);
+}
+
+/* A flush of each shard would miss a slot that changes its owner in between. After the move, each
+ * piece of a flush would pass all hidden keys again. */
+static bool is_flush_in_move(const struct kv_shards *shards, const Kv__KeyRange *range)
+{
+    unsigned slot;
+
+    return shards && range->served_slots && range->slots.len == 0 &&
+           (shards->table->is_moving || kv_shards_hidden(shards).keys > KV_WORK_ELEMENTS_DEFAULT) &&
+           !(kv_range_slot(&shards->table->homes, range, &slot) && slot == KV_HOME_SLOT);
 }
 
 int kv_gather_range(struct kv_machine *machine,
@@ -53,27 +77,27 @@ int kv_gather_range(struct kv_machine *machine,
 {
     const bool costs_itself = kv_machine_version(machine) < 2;
     const size_t before = *n;
-    struct kv_tree_cursor cursor;
-    struct kv_bounds bounds;
+    struct kv_slot_walk walk;
     int status = kv_machine_work(machine, costs_itself, answer);
 
-    kv_bounds_of(range, &bounds);
-    kv_tree_seek(&machine->store.tree, bounds.start, &cursor);
-    for (; status == 0 && (limit == 0 || *n < limit); kv_tree_next(&cursor)) {
-        struct kv_record *record;
+    if (is_flush_in_move(machine->store.shards, range)) {
+        return refuse_in_move(machine->store.shards, answer);
+    }
+    kv_slot_walk_init(&walk, &machine->store, range);
+    while (status == 0 && (limit == 0 || *n < limit)) {
+        const struct kv_record *record = NULL;
 
-        kv_tree_skip_dead(&cursor, true);
-        record = kv_tree_cursor_get(&cursor);
-        if (!record ||
-            (bounds.has_end && kv_slice_compare(kv_record_key(record), bounds.end) >= 0)) {
+        status = kv_slot_walk_next(&walk, &answer->refusal, &record);
+        if (!record) {
             break;
         }
         status = kv_machine_work(machine, 1, answer);
-        if (status != 0) {
-            return status;
-        }
         kv_machine_reserve_records(machine, *n + 1);
         machine->records[(*n)++] = record;
+    }
+    /* A smaller limit would not help, but the hidden keys go by themselves. */
+    if (status != 0 && walk.hidden_work > machine->store.work_max / 2) {
+        return refuse_in_move(machine->store.shards, answer);
     }
     /* A command may name many that are empty. */
     if (status == 0 && !costs_itself && *n == before) {
@@ -257,7 +281,8 @@ int kv_run_count(struct kv_machine *machine, const Kv__Request *request, struct 
         return status;
     }
     kv_bounds_of(command->range, &bounds);
-    if (command->permitted_only && kv_caller_readable(&machine->caller)) {
+    if (kv_range_lists_slots(command->range) ||
+        (command->permitted_only && kv_caller_readable(&machine->caller))) {
         status = kv_count_permitted(machine, command, answer, &count);
     } else if (command->at_revision != 0 &&
                !kv_store_is_now(&machine->store, command->at_revision)) {

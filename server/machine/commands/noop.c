@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/shards/slots.h"
 
 /* Bounds the look-ups that are wasted on a write whose last key exists. */
 enum { KEYS_MAX = 16 };
@@ -18,9 +19,8 @@ static bool are_absent(const struct kv_store *store, const ProtobufCBinaryData *
     return result;
 }
 
-bool kv_machine_is_noop(const struct kv_machine *machine, const Kv__Request *request)
+static bool finds_nothing(const struct kv_store *store, const Kv__Request *request)
 {
-    const struct kv_store *store = &machine->store;
     struct kv_command_wait pop;
 
     /* Each blocking pop has a stamp. */
@@ -43,6 +43,15 @@ bool kv_machine_is_noop(const struct kv_machine *machine, const Kv__Request *req
     default:
         return false;
     }
+}
+
+bool kv_machine_is_noop(const struct kv_machine *machine, const Kv__Request *request)
+{
+    struct kv_refusal unused;
+
+    /* A write gets MOVED only from the log. */
+    return finds_nothing(&machine->store, request) &&
+           kv_slots_judge(kv_machine_shard_table(machine), request, &unused) == 0;
 }
 
 void kv_machine_answer_noop(struct kv_machine *machine,

@@ -5,6 +5,7 @@
 #include "common/assert.h"
 #include "common/fiber.h"
 #include "server/machine/commands/order.h"
+#include "server/machine/commands/shards/slots.h"
 #include "server/machine/commands/tally.h"
 
 #include <inttypes.h>
@@ -51,7 +52,7 @@ int kv_validate_range(const Kv__Request *request,
                       struct kv_error *ret_error)
 {
     const Kv__Range *range = request->range;
-    int status = kv_check_range(range->range, settings, ret_error);
+    int status = kv_check_listed_range(range->range, settings, ret_error);
 
     if (status == 0) {
         status = check_filter(range->min_mod_revision, range->max_mod_revision, "mod", ret_error);
@@ -77,6 +78,7 @@ struct query {
     const Kv__Range *range;
     int64_t revision; /* 0: now */
     struct kv_bounds *bounds;
+    struct kv_slot_filter filter;
     const struct kv_spans *readable; /* other keys are left out; NULL: none is */
     bool has_position;               /* the last key given; the next is beyond it */
     struct kv_slice position;
@@ -129,9 +131,12 @@ static bool is_outside(const struct query *query, struct kv_slice key)
     return query->bounds->has_end && kv_slice_compare(key, query->bounds->end) >= 0;
 }
 
-static bool passes(const Kv__Range *range, const struct kv_record *record)
+static bool passes(const struct query *query, const struct kv_record *record)
 {
-    return (range->min_mod_revision == 0 || record->mod_revision >= range->min_mod_revision) &&
+    const Kv__Range *range = query->range;
+
+    return kv_slot_filter_passes(&query->filter, kv_record_key(record)) &&
+           (range->min_mod_revision == 0 || record->mod_revision >= range->min_mod_revision) &&
            (range->max_mod_revision == 0 || record->mod_revision <= range->max_mod_revision) &&
            (range->min_create_revision == 0 ||
             record->create_revision >= range->min_create_revision) &&
@@ -204,6 +209,7 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
          range->descending ? kv_tree_previous(&cursor) : kv_tree_next(&cursor)) {
         const struct kv_record *record =
             query->revision ? kv_store_record_at(&machine->store, newest, query->revision) : newest;
+        const bool is_wanted = record && passes(query, record);
 
         if (is_outside(query, kv_record_key(newest))) {
             return found;
@@ -217,7 +223,7 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
             found.more = true;
             return found;
         }
-        if (record && passes(range, record)) {
+        if (is_wanted) {
             uint64_t cost = range->count_only ? 0 : wire_cost(record, range->keys_only);
 
             if (found.n > 0 &&
@@ -232,7 +238,7 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
             }
             found.n++;
         }
-        if (range->count_only || !record || !passes(range, record)) {
+        if (range->count_only || !is_wanted) {
             newest = kv_copies_keep(&machine->store.copies, record ? record : newest, &passed);
         }
         found.last = kv_record_key(newest);
@@ -244,7 +250,8 @@ static bool is_inside(const struct query *query, struct kv_slice key)
 {
     return kv_slice_compare(key, query->bounds->start) >= 0 &&
            (!query->bounds->has_end || kv_slice_compare(key, query->bounds->end) < 0) &&
-           (!query->readable || kv_spans_have(query->readable, key));
+           (!query->readable || kv_spans_have(query->readable, key)) &&
+           kv_slot_filter_passes(&query->filter, key);
 }
 
 /* Gives the order all keys of the range that pass the filters. The cursor is the key of the last
@@ -277,7 +284,7 @@ static int feed_order(struct kv_machine *machine,
          query->range->descending ? kv_tree_previous(&cursor) : kv_tree_next(&cursor)) {
         const struct kv_record *record =
             query->revision ? kv_store_record_at(store, newest, query->revision) : newest;
-        const bool is_wanted = record && passes(query->range, record);
+        const bool is_wanted = record && passes(query, record);
 
         status = kv_machine_work(machine,
                                  is_wanted ? kv_order_work(order, record)
@@ -358,8 +365,10 @@ static int count_all(struct kv_machine *machine,
                      struct kv_answer *answer,
                      uint64_t *ret_count)
 {
-    const struct kv_tally_query counted = {
-        .bounds = query->bounds, .readable = query->readable, .revision = query->revision};
+    const struct kv_tally_query counted = {.bounds = query->bounds,
+                                           .readable = query->readable,
+                                           .filter = query->filter,
+                                           .revision = query->revision};
     struct kv_tally tally = {0};
     const int status = kv_tally_keys(&machine->store, &counted, &answer->refusal, &tally);
 
@@ -439,6 +448,7 @@ answer_range(struct kv_machine *machine, const Kv__Range *range, struct kv_answe
         return status;
     }
     kv_bounds_of(range->range, &bounds);
+    query.filter = kv_slot_filter_of(&machine->store, range->range, query.revision);
     status = find(machine, &query, answer, &found, &total);
     if (status != 0) {
         return status;
@@ -469,7 +479,8 @@ int kv_count_permitted(struct kv_machine *machine,
 
     range.range = count->range;
     range.at_revision = count->at_revision;
-    range.count_only = range.permitted_only = true;
+    range.count_only = true;
+    range.permitted_only = count->permitted_only;
     status = answer_range(machine, &range, answer);
     if (status == 0) {
         *ret_count = answer->result.range.count;
@@ -488,15 +499,17 @@ static void move_stream(struct kv_range_stream *stream, const struct found *foun
     }
 }
 
-/* Fixes the revision, once. */
+/* Checks the slots before each piece, and fixes the revision once. */
 static int start_stream(struct kv_machine *machine,
                         const Kv__Range *range,
                         struct kv_range_stream *stream,
                         struct kv_answer *answer)
 {
-    int status = kv_store_check_revision(
-        &machine->store, stream->started ? stream->revision : range->at_revision, &answer->refusal);
+    const struct kv_need need = {.kind = KV_NEED_KEYS, .range = range->range};
+    const int64_t revision = stream->started ? stream->revision : range->at_revision;
+    int status = kv_slots_judge_need(kv_machine_shard_table(machine), &need, &answer->refusal);
 
+    status = status ? status : kv_store_check_revision(&machine->store, revision, &answer->refusal);
     if (status == 0 && !stream->started) {
         stream->started = true;
         stream->revision = range->at_revision ? range->at_revision : machine->store.revision;
@@ -538,6 +551,7 @@ int kv_machine_range_piece(struct kv_machine *machine,
     query.position = kv_slice_of(stream->position, stream->position_size);
     query.max_keys = range->limit ? range->limit - stream->returned : UINT64_MAX;
     kv_bounds_of(range->range, &bounds);
+    query.filter = kv_slot_filter_of(&machine->store, range->range, query.revision);
     /* Frees the records and paged strings that the former piece has copied. */
     kv_store_start_command(&machine->store, UINT64_MAX);
     kv_machine_reset_scratch(machine);

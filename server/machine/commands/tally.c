@@ -45,21 +45,27 @@ static bool has_key(const struct kv_tally_query *query, struct kv_slice key)
 {
     return kv_slice_compare(key, query->bounds->start) >= 0 &&
            is_before_end(key, query->bounds->has_end, query->bounds->end) &&
-           (!query->readable || kv_spans_have(query->readable, key));
+           (!query->readable || kv_spans_have(query->readable, key)) &&
+           kv_slot_filter_passes(&query->filter, key);
 }
 
-static uint64_t count_present(const struct kv_tree *tree, const struct kv_tally_query *query)
+static int count_present(const struct run *run, uint64_t *count)
 {
-    uint64_t count = 0;
+    const struct kv_tally_query *query = run->query;
+    const struct kv_tree *tree = &run->store->tree;
+    int status = 0;
 
-    for (size_t i = 0; i < count_parts(query); i++) {
+    for (size_t i = 0; i < count_parts(query) && status == 0; i++) {
         const struct kv_name_span part = part_at(query, i);
         const uint64_t first = kv_tree_rank(tree, part.start);
         const uint64_t end = part.has_end ? kv_tree_rank(tree, part.end) : kv_tree_count(tree);
 
-        count += first < end ? end - first : 0;
+        if (first < end) {
+            status = kv_slot_filter_count(
+                run->store, &query->filter, (struct kv_ranks){first, end}, run->refusal, count);
+        }
     }
-    return count;
+    return status;
 }
 
 /* Adds (sign 1) or subtracts (-1) a version. Takes NULL and tombstones as nothing. */
@@ -104,7 +110,9 @@ static int walk_part(struct run *run, const struct kv_name_span *part)
             continue;
         }
         run->visits_left--;
-        status = add(run, revision ? kv_store_record_at(store, record, revision) : record, 1);
+        if (kv_slot_filter_passes(&run->query->filter, kv_record_key(record))) {
+            status = add(run, revision ? kv_store_record_at(store, record, revision) : record, 1);
+        }
         status = status ? status : kv_store_work(store, 1, run->refusal);
         kv_copies_rewind(&store->copies, mark);
     }
@@ -136,12 +144,11 @@ int kv_tally_keys(struct kv_store *store,
                   struct kv_refusal *refusal,
                   struct kv_tally *ret_tally)
 {
-    const uint64_t n_present = count_present(&store->tree, query);
-    const bool knows_present = !query->with_hash || n_present == kv_tree_count(&store->tree);
     struct run run = {.store = store, .query = query, .refusal = refusal};
     struct kv_history_reader events = {0};
-    uint64_t events_work;
-    int status = 0;
+    uint64_t n_present = 0, events_work;
+    int status = count_present(&run, &n_present);
+    const bool knows_present = !query->with_hash || n_present == kv_tree_count(&store->tree);
 
     if (query->revision != 0) {
         kv_history_read_after(&store->history, query->revision, &events);

@@ -7,12 +7,14 @@
 #define KV_MACHINE_TALLY_H
 
 #include "server/machine/access/spans.h"
+#include "server/machine/store/shards/filter.h"
 #include "server/machine/store/store.h"
 
 struct kv_tally_query {
     const struct kv_bounds *bounds;
     const struct kv_spans *readable; /* other keys are left out; NULL: none is */
-    int64_t revision;                /* that can be read; 0: now */
+    struct kv_slot_filter filter;
+    int64_t revision; /* that can be read; 0: now */
     bool with_hash;
 };
 
@@ -21,7 +23,7 @@ struct kv_tally {
     uint64_t hash; /* 0 unless it was asked for */
 };
 
-/* KV_TOO_LARGE: the work limit. Counting the present keys is no work, and never fails. */
+/* KV_TOO_LARGE: the work limit. Counting the present keys without a filter is no work. */
 int kv_tally_keys(struct kv_store *store,
                   const struct kv_tally_query *query,
                   struct kv_refusal *refusal,

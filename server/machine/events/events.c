@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "proto/wire.h"
 #include "server/machine/events/internal.h"
+#include "server/machine/store/shards/filter.h"
 
 #include <string.h>
 
@@ -24,6 +25,8 @@ void kv_event_query_of(const Kv__Watch *watch,
     *ret_query = (struct kv_event_query){
         .start = bounds.start,
         .end = bounds.end,
+        .slots = kv_slice_of_proto(watch->range->slots),
+        .served_slots = watch->range->served_slots,
         .has_end = bounds.has_end,
         .is_key =
             watch->range->special == KV__KEY_RANGE__SPECIAL__NONE && watch->range->end.len == 0,
@@ -68,6 +71,7 @@ static bool make_event(struct kv_machine *machine,
     ret_event->key = kv_record_key(record);
     ret_event->record = record;
     ret_event->sequence = sequence;
+    ret_event->shards = machine->store.shards;
     ret_event->type = record->tombstone ? ret_event->before->type : record->type;
     ret_event->kind = !record->tombstone ? KV__EVENT_KIND__EVENT_PUT
                       : record->expired  ? KV__EVENT_KIND__EVENT_EXPIRE
@@ -86,7 +90,13 @@ static bool is_inside(struct kv_slice key, const struct kv_event_query *query)
 
 bool kv_event_passes(const struct kv_machine_event *event, const struct kv_event_query *query)
 {
-    return (query->kinds >> event->kind & 1) && (query->types >> event->type & 1);
+    struct kv_slot_filter filter = {0};
+
+    if (query->served_slots || query->slots.size > 0) {
+        filter = kv_slot_filter_of_set(event->shards, kv_proto_of_slice(query->slots));
+    }
+    return (query->kinds >> event->kind & 1) && (query->types >> event->type & 1) &&
+           kv_slot_filter_passes(&filter, event->key);
 }
 
 void kv_machine_each_event(struct kv_machine *machine,
@@ -331,7 +341,8 @@ static bool add_put(struct kv_machine *machine,
                                            .key = kv_record_key(record),
                                            .kind = KV__EVENT_KIND__EVENT_PUT,
                                            .type = record->type,
-                                           .record = record};
+                                           .record = record,
+                                           .shards = machine->store.shards};
 
     if (!kv_event_passes(&event, query)) {
         return true;

@@ -13,11 +13,14 @@
 
 struct kv_machine;
 struct kv_record;
+struct kv_shards;
 
 /* What a watch wants. */
 struct kv_event_query {
     struct kv_slice start; /* [start, end) */
     struct kv_slice end;
+    struct kv_slice slots; /* as in KeyRange */
+    bool served_slots;
     bool has_end;
     bool is_key;    /* the one key `start` */
     uint8_t kinds;  /* bit 1 << EventKind */
@@ -40,6 +43,7 @@ struct kv_machine_event {
     const struct kv_record *record; /* what the revision left */
     const struct kv_record *before; /* what was there before it; NULL: nothing */
     uint64_t sequence;              /* of the record in history */
+    const struct kv_shards *shards;
 };
 bool kv_event_passes(const struct kv_machine_event *event, const struct kv_event_query *query);
 

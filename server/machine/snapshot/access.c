@@ -62,7 +62,7 @@ static int append_quota(struct kv_buf *items, const struct kv_quota *quota)
                                  kv_slice_of(quota->cursor, quota->cursor_size)});
 }
 
-int kv_access_items(const struct kv_machine *machine, struct kv_buf *ret_items)
+int kv_access_items(const struct kv_machine *machine, struct kv_buf *items)
 {
     const struct kv_users *users = &machine->users;
     const struct kv_quotas *quotas = &machine->store.quotas;
@@ -70,26 +70,25 @@ int kv_access_items(const struct kv_machine *machine, struct kv_buf *ret_items)
         users->revision, users->last_number, kv_users_switches(users)};
     int status;
 
-    kv_buf_init(ret_items, 4 * KV_USERS_BYTES_MAX);
     if (users->revision == 0) {
         return 0;
     }
     status = append(
-        ret_items,
+        items,
         &(struct part){.kind = KV_ITEM_USERS,
                        .numbers = numbers,
                        .n_numbers = USERS_NUMBERS,
                        .rest = {users->secret, users->has_secret ? sizeof users->secret : 0}});
     for (size_t i = 0; i < users->n_roles && status == 0; i++) {
-        status = append_stored(ret_items, KV_ITEM_ROLE, "", &users->roles[i]->stored);
+        status = append_stored(items, KV_ITEM_ROLE, "", &users->roles[i]->stored);
     }
     for (size_t i = 0; i < users->n && status == 0; i++) {
         const struct kv_user *user = users->by_name[i];
 
-        status = append_stored(ret_items, KV_ITEM_USER, user->verifier, &user->stored);
+        status = append_stored(items, KV_ITEM_USER, user->verifier, &user->stored);
     }
     for (size_t i = 0; i < quotas->n && status == 0; i++) {
-        status = append_quota(ret_items, quotas->sorted[i]);
+        status = append_quota(items, quotas->sorted[i]);
     }
     return status;
 }

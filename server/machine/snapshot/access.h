@@ -6,8 +6,7 @@
 
 struct kv_machine;
 
-/* Initialises the buffer, also on failure, and copies them into it as whole items (format.h).
- * KV_NO_MEMORY. */
-int kv_access_items(const struct kv_machine *machine, struct kv_buf *ret_items) KV_MUST_CHECK;
+/* Appends them as whole items (format.h). KV_NO_MEMORY. */
+int kv_access_items(const struct kv_machine *machine, struct kv_buf *items) KV_MUST_CHECK;
 
 #endif

@@ -17,6 +17,8 @@
  *   WAITER   one for each, by ascending number: waiters_snapshot.c
  *   LEASES   n times u64 id, ttl, deadline, twice the owner plus 1 when it was revoked; by
  *            ascending id: leases.c
+ *   SHARD    one in a cluster with shards (machine version 11); the key is the least key not
+ *            counted yet, the value a packed ShardState without move, records and counts of slots
  *   USERS    one when a user, role, quota or mode was ever set (machine version 9); the value is
  *            u64 revision of the users, last number given, kv_users_switches(), then the
  *            secret of tokens, if any
@@ -89,6 +91,7 @@ enum kv_item_kind {
     KV_ITEM_WAITERS = 18,
     KV_ITEM_WAITER = 19,
     KV_ITEM_LEASES = 24,
+    KV_ITEM_SHARD = 31,
     KV_ITEM_USERS = 32,
     KV_ITEM_ROLE = 33,
     KV_ITEM_USER = 34,

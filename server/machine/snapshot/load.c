@@ -6,6 +6,7 @@
 #include "common/math/min_max.h"
 #include "common/math/xxh3.h"
 #include "server/machine/snapshot/load_internal.h"
+#include "server/machine/snapshot/shards.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -109,6 +110,7 @@ static size_t fixed_size_of(enum kv_item_kind kind)
     case KV_ITEM_SESSION:
     case KV_ITEM_WAITER:
     case KV_ITEM_LEASES:
+    case KV_ITEM_SHARD:
     case KV_ITEM_USERS:
     case KV_ITEM_ROLE:
     case KV_ITEM_USER:
@@ -126,7 +128,7 @@ static bool is_known(unsigned kind)
            kind == KV_ITEM_MESSAGE || kind == KV_ITEM_BASE || kind == KV_ITEM_ELEMENT ||
            kind == KV_ITEM_CHANGE || kind == KV_ITEM_ELEMENT_CHANGE || kind == KV_ITEM_EVICTED ||
            kind == KV_ITEM_USE || kind == KV_ITEM_CREATED || kind == KV_ITEM_END ||
-           (kind >= KV_ITEM_USERS && kind <= KV_ITEM_SCRIPT);
+           (kind >= KV_ITEM_SHARD && kind <= KV_ITEM_SCRIPT);
 }
 
 /* Changes of keys and of elements are one log. */
@@ -560,6 +562,8 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
         return load_waiter(loader, item, ret_error);
     case KV_ITEM_LEASES:
         return load_leases(loader, item, ret_error);
+    case KV_ITEM_SHARD:
+        return kv_loader_shard(loader, item, ret_error);
     case KV_ITEM_USERS:
     case KV_ITEM_ROLE:
     case KV_ITEM_USER:

@@ -4,6 +4,7 @@
 #include "common/assert.h"
 #include "common/math/xxh3.h"
 #include "server/machine/snapshot/access.h"
+#include "server/machine/snapshot/shards.h"
 #include "server/machine/snapshot/write_internal.h"
 
 #include <stdlib.h>
@@ -59,12 +60,14 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
                    .state_hash = kv_machine_state_hash(machine)},
     };
     note_lost_topics(view, &machine->topics);
+    kv_buf_init(&view->access, 4 * KV_USERS_BYTES_MAX);
     view->marks = malloc((view->n_marks + 1) * sizeof *view->marks);
     view->hash = XXH3_createState();
     if (!view->marks || !view->hash || XXH3_64bits_reset(view->hash) != XXH_OK ||
         kv_sessions_copy(&machine->sessions, &view->sessions) != 0 ||
         kv_waiters_copy(&machine->waiters, &view->waiters) != 0 ||
-        kv_copies_grow(&view->copies) != 0 || kv_access_items(machine, &view->access) != 0) {
+        kv_copies_grow(&view->copies) != 0 || kv_shards_item(machine, &view->access) != 0 ||
+        kv_access_items(machine, &view->access) != 0) {
         free_view(view);
         return KV_NO_MEMORY;
     }

@@ -61,7 +61,7 @@ struct kv_machine_view {
     struct kv_tree_pin leases;
     struct kv_tree_pin uses;
     uint64_t evictions;
-    struct kv_buf access; /* whole items */
+    struct kv_buf access; /* whole items, also that of the shard */
     struct kv_scripts *scripts;
     /* Where the reader is; the reader's alone. */
     enum step step;

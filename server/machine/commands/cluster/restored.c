@@ -2,6 +2,7 @@
  * its clients after the backup is not known here. So revisions and ids of sessions go on after all
  * that it can have given; ids of leases do so by the index of the log. */
 #include "server/machine/commands/command.h"
+#include "server/machine/store/shards/shards.h"
 
 #include <inttypes.h>
 
@@ -49,6 +50,19 @@ static void move_revision(struct kv_machine *machine, int64_t revision)
     machine->topics.losses++;
 }
 
+/* Slots may have moved since the backup. The only shard just forgets its former members. */
+static void doubt_slots(struct kv_shards *shards)
+{
+    struct kv_shard_table *table = kv_shard_table_copy(shards->table);
+
+    if (kv_shard_table_is_alone(table)) {
+        kv_shard_table_set_list(table, NULL, 0);
+    } else {
+        table->needs_repair = table->number != 0;
+    }
+    kv_shards_commit(shards, table);
+}
+
 int kv_run_restored(struct kv_machine *machine,
                     const Kv__Request *request,
                     struct kv_answer *answer)
@@ -76,5 +90,8 @@ int kv_run_restored(struct kv_machine *machine,
     }
     renew_leases(machine);
     move_revision(machine, revision);
+    if (machine->store.shards) {
+        doubt_slots(machine->store.shards);
+    }
     return 0;
 }

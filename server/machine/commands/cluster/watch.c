@@ -1,5 +1,6 @@
 /* What can be told of a watch without the state. */
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/shards/slots.h"
 
 #include <inttypes.h>
 
@@ -55,7 +56,7 @@ int kv_validate_watch(const Kv__Request *request,
                       struct kv_error *ret_error)
 {
     const Kv__Watch *watch = request->watch;
-    int status = kv_check_range(watch->range, settings, ret_error);
+    int status = kv_check_listed_range(watch->range, settings, ret_error);
 
     if (status == 0 && watch->range->end.len > 0 &&
         kv_slice_equal(kv_slice_of_proto(watch->range->start),

@@ -27,6 +27,26 @@ void kv_machine_on_slot_trial(struct kv_machine *machine, kv_slot_trial_fn fn, v
     machine->on_slot_trial_arg = arg;
 }
 
+int kv_check_listed_range(const Kv__KeyRange *range,
+                          const struct kv_machine_settings *settings,
+                          struct kv_error *ret_error)
+{
+    struct kv_slot_set slots;
+    Kv__KeyRange bare;
+
+    if (!range || !kv_range_lists_slots(range)) {
+        return kv_check_range(range, settings, ret_error);
+    }
+    if (!kv_slot_set_of(range->slots, &slots)) {
+        return kv_error_set(
+            ret_error, KV_INVALID, "a range lists slots from 0 to %d", KV_HOME_SLOT);
+    }
+    bare = *range;
+    bare.slots.len = 0;
+    bare.served_slots = false;
+    return kv_check_range(&bare, settings, ret_error);
+}
+
 /* ---------------------------------------------------------------- the check */
 
 struct check {

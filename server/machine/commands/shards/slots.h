@@ -7,6 +7,7 @@
 #include "server/machine/store/store.h"
 
 struct kv_machine;
+struct kv_machine_settings;
 
 /* Borrowed until the next command is applied. NULL: the cluster has no shards. */
 const struct kv_shards *kv_machine_shards(const struct kv_machine *machine);
@@ -47,6 +48,11 @@ void kv_machine_on_slot_trial(struct kv_machine *machine, kv_slot_trial_fn fn, v
 /* Calls fn once if there are leased keys outside home, and once if there are retained topics. The
  * example may be empty. Not while a command has paused. */
 void kv_machine_find_outside_home(struct kv_machine *machine, kv_slot_trial_fn fn, void *arg);
+
+/* As kv_check_range(), for a command whose range may list slots. Pure. */
+int kv_check_listed_range(const Kv__KeyRange *range,
+                          const struct kv_machine_settings *settings,
+                          struct kv_error *ret_error) KV_MUST_CHECK;
 
 /* --- for commands, in a store with shards --- */
 /* Checks the request that is about to run. KV_MOVED, KV_SPREAD. */

@@ -1,6 +1,8 @@
 /* Choices by chance, and the command that chooses a key. */
 #include "common/fiber.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/shards/slots.h"
+#include "server/machine/store/shards/filter.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -122,7 +124,60 @@ int kv_validate_key_random(const Kv__Request *request,
                      : kv_error_set(ret_error, KV_INVALID, "key_random names no ranges");
 
     for (size_t i = 0; i < command->n_ranges && status == 0; i++) {
-        status = kv_check_range(command->ranges[i], settings, ret_error);
+        status = kv_check_listed_range(command->ranges[i], settings, ret_error);
+    }
+    return status;
+}
+
+/* Returns a key of the ranges, whatever its slot, and its range. NULL: they are empty. */
+static const struct kv_record *draw_key(const struct kv_machine *machine,
+                                        const Kv__KeyRandom *command,
+                                        uint64_t *state,
+                                        const Kv__KeyRange **ret_range)
+{
+    uint64_t n_seen = 0, rank = 0;
+
+    /* Each range replaces the choice with its share of the keys so far. */
+    for (size_t i = 0; i < command->n_ranges; i++) {
+        uint64_t first, at;
+        const uint64_t n = kv_count_keys(machine, command->ranges[i], &first);
+
+        n_seen += n;
+        at = n_seen > 0 ? next_random(state) % n_seen : 0;
+        if (at < n) {
+            rank = first + at;
+            *ret_range = command->ranges[i];
+        }
+    }
+    return n_seen > 0 ? kv_tree_nth(&machine->store.tree, rank) : NULL;
+}
+
+/* Draws until a key has a wanted slot. If those are too rare, it takes the first of them. */
+static int choose_key(struct kv_machine *machine,
+                      const Kv__KeyRandom *command,
+                      struct kv_answer *answer,
+                      const struct kv_record **ret_record)
+{
+    enum { DRAWS_MAX = 256 }; /* over all ranges */
+    uint64_t state = kv_random_seed(machine);
+    struct kv_slot_walk walk;
+    int status = 0;
+
+    for (size_t n_draws = 0; n_draws < DRAWS_MAX; n_draws += command->n_ranges) {
+        const Kv__KeyRange *range = command->ranges[0];
+        const struct kv_record *record = draw_key(machine, command, &state, &range);
+        const struct kv_slot_filter filter = kv_slot_filter_of(&machine->store, range, 0);
+
+        if (!record || kv_slot_filter_passes(&filter, kv_record_key(record))) {
+            *ret_record = record;
+            return 0;
+        }
+        machine->store.work++;
+    }
+    *ret_record = NULL;
+    for (size_t i = 0; i < command->n_ranges && status == 0 && !*ret_record; i++) {
+        kv_slot_walk_init(&walk, &machine->store, command->ranges[i]);
+        status = kv_slot_walk_next(&walk, &answer->refusal, ret_record);
     }
     return status;
 }
@@ -133,27 +188,17 @@ int kv_run_key_random(struct kv_machine *machine,
 {
     const Kv__KeyRandom *command = request->key_random;
     Kv__ElementsResult *result = &answer->result.elements;
-    const int status = kv_machine_work(machine, command->n_ranges, answer);
-    uint64_t state = kv_random_seed(machine);
-    uint64_t n_seen = 0;
+    const struct kv_record *record = NULL;
+    int status = kv_machine_work(machine, command->n_ranges, answer);
 
+    status = status ? status : choose_key(machine, command, answer, &record);
     if (status != 0) {
         return status;
     }
     kv__elements_result__init(result);
     result->elements = kv_reply_alloc(machine, sizeof *result->elements);
-    /* Each range replaces the choice with its share of the keys so far. */
-    for (size_t i = 0; i < command->n_ranges; i++) {
-        uint64_t first, at;
-        const uint64_t n = kv_count_keys(machine, command->ranges[i], &first);
-
-        n_seen += n;
-        at = n_seen > 0 ? next_random(&state) % n_seen : 0;
-        if (at < n) {
-            result->n_elements = 1;
-            result->elements[0] =
-                kv_proto_of_slice(kv_record_key(kv_tree_nth(&machine->store.tree, first + at)));
-        }
+    if (record) {
+        result->elements[result->n_elements++] = kv_proto_of_slice(kv_record_key(record));
     }
     KV_ANSWER(answer, KEY_RANDOM, key_random, elements);
     return 0;

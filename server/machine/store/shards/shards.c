@@ -1,6 +1,7 @@
 #include "server/machine/store/shards/shards.h"
 
 #include "common/assert.h"
+#include "proto/bytes.h"
 #include "server/machine/store/memory.h"
 
 #include <stdlib.h>
@@ -166,6 +167,39 @@ struct kv_slot_count kv_shards_hidden(const struct kv_shards *shards)
     return sum;
 }
 
+void kv_shards_describe(const struct kv_shards *shards, struct kv_shards_message *ret_message)
+{
+    const struct kv_shard_table *table = shards ? shards->table : NULL;
+    Kv__ShardState *state = &ret_message->state;
+
+    kv__shard_state__init(state);
+    state->self = &ret_message->self;
+    kv__shard__init(state->self);
+    if (!table) {
+        return;
+    }
+    state->mode = table->mode;
+    state->sharded_id = table->sharded_id;
+    state->self->number = table->number;
+    for (unsigned i = 0; i < KV_SLOT_STATES && !table->needs_repair; i++) {
+        state->self->keys += kv_slot_is_served(i) ? shards->by_state[i].keys : 0;
+        state->self->bytes += kv_slot_is_served(i) ? shards->by_state[i].bytes : 0;
+    }
+    for (size_t i = 0; i < table->homes.n; i++) {
+        ret_message->homes[i] = kv_proto_of_slice(kv_homes_at(&table->homes, i));
+    }
+    state->home_prefixes = ret_message->homes;
+    state->n_home_prefixes = table->homes.n;
+    state->states = kv_proto_of(table->states, sizeof table->states);
+    ret_message->map = *table->list;
+    state->map = &ret_message->map;
+    state->map->owners = kv_proto_of(table->owners, sizeof table->owners);
+    state->handovers = shards->handovers;
+    state->needs_repair = table->needs_repair;
+    state->counting = shards->cursor != NULL;
+    state->hidden_keys = kv_shards_hidden(shards).keys;
+}
+
 /* ---------------------------------------------------------------- checks */
 
 uint64_t kv_shards_hash(const struct kv_shards *shards)
@@ -199,6 +233,6 @@ void kv_shards_check_invariants(const struct kv_shards *shards, const struct kv_
     }
     KV_ASSERT(memcmp(again.counts, shards->counts, COUNTS_BYTES) == 0);
     KV_ASSERT(memcmp(again.by_state, shards->by_state, sizeof again.by_state) == 0);
-    KV_ASSERT(!shards->cursor || !kv_shard_table_is_on(shards->table));
+    KV_ASSERT(kv_shard_table_is_sound(shards->table));
     free(again.counts);
 }

@@ -70,6 +70,16 @@ struct kv_slot_count kv_shards_sum(const struct kv_shards *shards, const struct 
 /* Returns the sum of the slots that are not served. Takes NULL. */
 struct kv_slot_count kv_shards_hidden(const struct kv_shards *shards);
 
+/* A ShardState with the memory of its parts. */
+struct kv_shards_message {
+    Kv__ShardState state;
+    Kv__Shard self;
+    Kv__ShardMap map;
+    ProtobufCBinaryData homes[KV_HOMES_MAX];
+};
+/* Gives the table and the sums of the counts. The message borrows the table. Takes NULL. */
+void kv_shards_describe(const struct kv_shards *shards, struct kv_shards_message *ret_message);
+
 /* Returns the part of the state hash; 0 for NULL. */
 uint64_t kv_shards_hash(const struct kv_shards *shards);
 /* Asserts the counts by counting again. Takes NULL. */

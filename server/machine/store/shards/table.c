@@ -1,6 +1,7 @@
 #include "server/machine/store/shards/table.h"
 
 #include "common/assert.h"
+#include "common/limits.h"
 #include "server/machine/store/memory.h"
 
 #include <stdlib.h>
@@ -81,9 +82,11 @@ static uint64_t hash_of(const struct kv_shard_table *table)
 void kv_shard_table_seal(struct kv_shard_table *table)
 {
     table->served = (struct kv_slot_set){0};
+    table->is_moving = false;
     for (unsigned slot = 0; slot < KV_ALL_SLOTS; slot++) {
         const bool is_own = kv_slot_is_served(table->states[slot]);
 
+        table->is_moving |= table->states[slot] > KV__SLOT_STATE__SLOT_OWNED;
         if (is_own && !table->needs_repair) {
             kv_slot_set_add(&table->served, slot);
         }
@@ -136,4 +139,128 @@ int kv_shard_table_moved(const struct kv_shard_table *table,
         why = "this shard was restored: run kvctl shard repair";
     }
     return kv_error_set(ret_error, KV_MOVED, "slot %u is not served here, and %s", slot, why);
+}
+
+size_t kv_shard_table_list_with(const struct kv_shard_table *table,
+                                uint32_t number,
+                                Kv__Shard *entry,
+                                Kv__Shard *ret_list[KV_SHARDS_MAX])
+{
+    size_t i = 0, n = 0;
+
+    while (i < table->n_shards && table->shards[i]->number < number) {
+        ret_list[n++] = table->shards[i++];
+    }
+    if (entry) {
+        ret_list[n++] = entry;
+    }
+    for (; i < table->n_shards; i++) {
+        if (table->shards[i]->number != number) {
+            ret_list[n++] = table->shards[i];
+        }
+    }
+    return n;
+}
+
+/* ---------------------------------------------------------------- checks */
+
+bool kv_shard_table_is_alone(const struct kv_shard_table *table)
+{
+    for (unsigned slot = 0; slot < KV_ALL_SLOTS; slot++) {
+        if (table->states[slot] != KV__SLOT_STATE__SLOT_OWNED) {
+            return false;
+        }
+    }
+    return !table->needs_repair &&
+           (table->n_shards == 0 || table->shards[table->n_shards - 1]->number == KV_HOME_SHARD);
+}
+
+bool kv_shard_table_is_sound(const struct kv_shard_table *table)
+{
+    const unsigned home = table->states[KV_HOME_SLOT];
+
+    for (unsigned slot = 0; slot < KV_SLOTS; slot++) {
+        if (table->states[slot] >
+            (table->number != 0 ? KV__SLOT_STATE__SLOT_INCOMING : KV__SLOT_STATE__SLOT_AWAY)) {
+            return false;
+        }
+    }
+    return table->number <= (table->sharded_id != 0 ? KV_SHARDS_MAX : 0) &&
+           (home == KV__SLOT_STATE__SLOT_AWAY ||
+            (home == KV__SLOT_STATE__SLOT_OWNED && table->number == KV_HOME_SHARD)) &&
+           (table->mode == KV__SHARD_MODE__SHARDS_ON ||
+            (table->mode == KV__SHARD_MODE__SHARDS_TRIAL && kv_shard_table_is_alone(table)));
+}
+
+int kv_shard_check_number(uint32_t number, struct kv_error *ret_error)
+{
+    return number >= 1 && number <= KV_SHARDS_MAX
+               ? 0
+               : kv_error_set(ret_error,
+                              KV_INVALID,
+                              "there can be no shard %u: take a number from 1 to %d",
+                              number,
+                              KV_SHARDS_MAX);
+}
+
+/* Addresses go into lines of the Redis protocol as they are. */
+static bool is_address(const char *text)
+{
+    size_t n = 0;
+
+    while (text[n] > ' ' && text[n] <= '~') {
+        n++;
+    }
+    return text[n] == '\0' && n < KV_PEER_ADDRESS_BYTES;
+}
+
+int kv_shard_check_entry(const Kv__Shard *entry, struct kv_error *ret_error)
+{
+    bool is_sound = entry->n_members <= KV_MEMBERS_MAX && entry->base.n_unknown_fields == 0 &&
+                    entry->move_source <= KV_SHARDS_MAX && entry->move_target <= KV_SHARDS_MAX;
+
+    for (size_t i = 0; i < entry->n_members && is_sound; i++) {
+        const Kv__ShardMember *member = entry->members[i];
+
+        is_sound = is_address(member->client_address) && is_address(member->redis_address) &&
+                   member->base.n_unknown_fields == 0;
+    }
+    if (!is_sound) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "the entry of shard %u is malformed: it takes up to %u members, with "
+                            "addresses of under %u visible ASCII characters",
+                            entry->number,
+                            KV_MEMBERS_MAX,
+                            KV_PEER_ADDRESS_BYTES);
+    }
+    return kv_shard_check_number(entry->number, ret_error);
+}
+
+int kv_shard_check_map(const Kv__ShardMap *map, struct kv_error *ret_error)
+{
+    int status = 0;
+
+    if (map->owners.len != 0 && map->owners.len != KV_SLOTS) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "the map has %zu owners: give %d, or none",
+                            map->owners.len,
+                            KV_SLOTS);
+    }
+    for (size_t slot = 0; slot < map->owners.len; slot++) {
+        if (map->owners.data[slot] > KV_SHARDS_MAX) {
+            return kv_shard_check_number(map->owners.data[slot], ret_error);
+        }
+    }
+    for (size_t i = 0; i < map->n_shards && status == 0; i++) {
+        if (i > 0 && map->shards[i]->number <= map->shards[i - 1]->number) {
+            return kv_error_set(ret_error,
+                                KV_INVALID,
+                                "shard %u is out of order: list each shard once, by number",
+                                map->shards[i]->number);
+        }
+        status = kv_shard_check_entry(map->shards[i], ret_error);
+    }
+    return status;
 }

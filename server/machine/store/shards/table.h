@@ -1,5 +1,5 @@
 /* What a shard knows of slots and shards. A table never changes once it is committed (shards.h),
- * so any thread may read one that it holds. Another address means another content. */
+ * so any thread may read one that it holds. Each change makes a new table. */
 #ifndef KV_MACHINE_SHARD_TABLE_H
 #define KV_MACHINE_SHARD_TABLE_H
 
@@ -21,6 +21,7 @@ struct kv_shard_table {
 
     /* Not of the state. */
     struct kv_slot_set served;
+    bool is_moving; /* a slot is leaving, fenced or incoming */
     uint64_t hash;
     Kv__ShardMap *list;     /* owns `shards` */
     struct kv_slice packed; /* `list` as a message; owned */
@@ -36,7 +37,7 @@ void kv_shard_table_release(const struct kv_shard_table *table);
 struct kv_shard_table *kv_shard_table_copy(const struct kv_shard_table *table);
 /* Gives such a table a copy of the list, which may borrow from its former one. */
 void kv_shard_table_set_list(struct kv_shard_table *table, Kv__Shard **shards, size_t n);
-/* Corrects the hints by the states, and computes `served` and `hash`. */
+/* Corrects the hints by the states, and computes what is not of the state. */
 void kv_shard_table_seal(struct kv_shard_table *table);
 
 static inline bool kv_shard_table_serves(const struct kv_shard_table *table, unsigned slot)
@@ -54,6 +55,21 @@ static inline bool kv_shard_table_is_on(const struct kv_shard_table *table)
 uint32_t kv_shard_table_owner(const struct kv_shard_table *table, unsigned slot);
 /* NULL: the list has no such shard. */
 const Kv__Shard *kv_shard_table_find(const struct kv_shard_table *table, uint32_t number);
+
+/* Gives the list with this entry for the number, or (NULL) with none. Returns its length. */
+size_t kv_shard_table_list_with(const struct kv_shard_table *table,
+                                uint32_t number,
+                                Kv__Shard *entry,
+                                Kv__Shard *ret_list[KV_SHARDS_MAX]);
+/* Tells whether this is shard 1 with all slots, and lists no other shard. */
+bool kv_shard_table_is_alone(const struct kv_shard_table *table);
+/* Tells whether the mode, the number and the states fit together. */
+bool kv_shard_table_is_sound(const struct kv_shard_table *table);
+
+/* These check what a request or a snapshot gives, and so bound the table. KV_INVALID. */
+int kv_shard_check_number(uint32_t number, struct kv_error *ret_error) KV_MUST_CHECK;
+int kv_shard_check_entry(const Kv__Shard *entry, struct kv_error *ret_error) KV_MUST_CHECK;
+int kv_shard_check_map(const Kv__ShardMap *map, struct kv_error *ret_error) KV_MUST_CHECK;
 
 /* Returns KV_MOVED, with the hint and the message for a slot that is not served. */
 int kv_shard_table_moved(const struct kv_shard_table *table,
