@@ -127,7 +127,7 @@ struct fold {
     struct kv_route route;
 };
 
-static void join(struct kv_route *route, struct kv_route next)
+void kv_route_join(struct kv_route *route, struct kv_route next)
 {
     if (next.kind == KV_ROUTE_ANY || route->kind == KV_ROUTE_SPREAD) {
         return;
@@ -151,11 +151,11 @@ static int fold_need(void *arg, const struct kv_need *need)
 
     if (need->kind == KV_NEED_LEASE && route->kind == KV_ROUTE_SLOT &&
         route->slot != KV_HOME_SLOT) {
-        join(route, spread_by(KV_SPREAD_LEASE, route->name));
+        kv_route_join(route, spread_by(KV_SPREAD_LEASE, route->name));
     } else if (need->range) {
-        join(route, route_range(fold->homes, need->range, fold->may_list));
+        kv_route_join(route, route_range(fold->homes, need->range, fold->may_list));
     } else {
-        join(route, kv_need_slot(fold->homes, need));
+        kv_route_join(route, kv_need_slot(fold->homes, need));
     }
     return route->kind == KV_ROUTE_SPREAD;
 }
@@ -166,7 +166,7 @@ static void fold_txn(struct fold *fold, const Kv__Txn *txn, unsigned depth)
 {
     for (size_t i = 0; i < txn->n_compares; i++) {
         if (txn->compares[i]->range) {
-            join(&fold->route, route_range(fold->homes, txn->compares[i]->range, false));
+            kv_route_join(&fold->route, route_range(fold->homes, txn->compares[i]->range, false));
         }
     }
     for (size_t i = 0; i < txn->n_then; i++) {
@@ -192,18 +192,18 @@ static void fold_request(struct fold *fold, const Kv__Request *request, unsigned
     case KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE:
     case KV__REQUEST__COMMAND_LEASE_LIST:
     case KV__REQUEST__COMMAND_TOPIC_LIST:
-        join(&fold->route, in_slot(KV_HOME_SLOT, name));
+        kv_route_join(&fold->route, in_slot(KV_HOME_SLOT, name));
         return;
     case KV__REQUEST__COMMAND_SCRIPT:
     case KV__REQUEST__COMMAND_SCRIPT_READ:
         if (request->script->database != 0) {
-            join(&fold->route, in_slot(KV_HOME_SLOT, name));
+            kv_route_join(&fold->route, in_slot(KV_HOME_SLOT, name));
         }
         break;
     case KV__REQUEST__COMMAND_PUBLISH:
         name = kv_slice_of_proto(request->publish->topic);
         if (!request->publish->transient && !kv_homes_have(fold->homes, name)) {
-            join(&fold->route, spread_by(KV_SPREAD_TOPIC, name));
+            kv_route_join(&fold->route, spread_by(KV_SPREAD_TOPIC, name));
         }
         break;
     default:

@@ -41,6 +41,8 @@ struct kv_route kv_operation_slot(const struct kv_homes *homes, const Kv__Reques
 /* The same for one need. kv_need_of_topic() gives that of a channel or pattern. The channels of
  * keyspace notifications, client tracking and Sentinel are KV_ROUTE_ANY: each shard has its own. */
 struct kv_route kv_need_slot(const struct kv_homes *homes, const struct kv_need *need);
+/* Adds the route of a further name. Start with zero. */
+void kv_route_join(struct kv_route *route, struct kv_route next);
 
 /* Gives the slot that all names with the prefix have. False: there is none. */
 bool kv_prefix_slot(const struct kv_homes *homes, struct kv_slice prefix, unsigned *ret_slot);
