@@ -24,8 +24,8 @@
 struct kv_session;
 
 enum {
-    KV_SESSIONS_MAX = 160, /* of one client: all shards, and some that were removed or restored */
-    KV_SESSION_ENDPOINTS_MAX = KV_SESSIONS_MAX * KV_CLIENT_ENDPOINTS_MAX,
+    KV_CLIENT_SESSIONS_MAX = 160, /* all shards, and some that were removed or restored */
+    KV_SESSION_ENDPOINTS_MAX = KV_CLIENT_SESSIONS_MAX * KV_CLIENT_ENDPOINTS_MAX,
 };
 
 /* The end of a request; borrowed for the call. */
