@@ -39,6 +39,7 @@ struct kv_config {
     uint64_t replaces;                   /* 0: no other member */
     bool stay;
     bool rejoin;
+    bool sharded;
     char peer_address[KV_CONFIG_TEXT_BYTES];
     char data_dir[KV_CONFIG_TEXT_BYTES];
     char listen_client[KV_CONFIG_TEXT_BYTES];

@@ -20,6 +20,7 @@ struct kv_api {
     /* Tells whether the options turn it on. NULL: it is always on. */
     bool (*is_on)(const struct kv_config *config);
     const char *off_message; /* for a client whose first bytes are for it, while it is off */
+    bool is_home_only; /* its clients cannot route: with shards they get home keys on shard 1 */
 
     /* --- how clients reach it --- */
     /* The first API of a server has the main port. Another one gets the connections of that port

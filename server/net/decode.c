@@ -225,6 +225,7 @@ int kv_decode_hello(struct kv_slice body,
                               KV_NAME_BYTES_MAX);
     } else {
         ret_hello->lz4 = hello->lz4;
+        ret_hello->routes = hello->routes;
         snprintf(ret_hello->client_name, sizeof ret_hello->client_name, "%s", hello->client_name);
         status = copy_login(hello->login, ret_hello, ret_error);
     }

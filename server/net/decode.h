@@ -64,6 +64,7 @@ int kv_decoded_pack(struct kv_arena *arena, struct kv_decoded_request *decoded) 
 
 struct kv_decoded_hello {
     bool lz4;
+    bool routes;
     char client_name[KV_NAME_BYTES_MAX + 1];
     bool has_login;
     Kv__Login login; /* valid; it points into the two fields below */

@@ -261,6 +261,8 @@ struct kv_net_thread {
     struct kv_pipeline_session *sessions[KV_PIPELINE_SESSION_LISTS];
     struct kv_thread_tls tls;
     struct kv_thread_login login;
+    /* Thread: refreshed and borrowed like login.directory. NULL: the cluster has no shards. */
+    const struct kv_shard_table *shards;
     struct kv_thread_usage usage;
     struct kv_thread_overload overload;
     struct kv_calls_shared *calls; /* NULL until the first call */
@@ -279,10 +281,11 @@ struct kv_server {
     struct kv_logins *logins; /* its own, or those of options.logins_of */
     struct kv_net_thread *threads;
     unsigned n_threads;
-    bool is_single;          /* one of them, on the core's loop */
-    struct kv_wakeup wake;   /* threads -> core */
-    int ports[KV_NET_PORTS]; /* 0: none */
-    uv_mutex_t lock;         /* of status and goodbye_address */
+    bool is_single;                                /* one of them, on the core's loop */
+    struct kv_wakeup wake;                         /* threads -> core */
+    int ports[KV_NET_PORTS];                       /* 0: none */
+    uv_mutex_t lock;                               /* of status, shards and goodbye_address */
+    _Atomic(const struct kv_shard_table *) shards; /* one reference; only the core writes it */
     struct kv_node_status status;
     uint64_t peak_bytes;             /* the most that a status has had as used */
     uint64_t led_term;               /* core: the last one in which a status has had a leader */
@@ -374,6 +377,11 @@ void kv_net_answer_with(struct kv_net_request *request,
                         int code,
                         int64_t revision,
                         struct kv_buf *answer);
+
+/* --- shards.c --- */
+/* Core, before the answers of a turn leave. Takes NULL. */
+void kv_server_publish_shards(struct kv_server *server, const struct kv_shard_table *table);
+void kv_net_thread_refresh_shards(struct kv_net_thread *thread);
 
 /* --- id_table.c --- */
 /* Outstanding requests of a connection by id. A request is in one table at most. */

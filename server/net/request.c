@@ -36,12 +36,10 @@ static void fill_request(struct kv_net_request *request,
                          struct kv_conn *conn,
                          const struct kv_decoded_request *decoded)
 {
-    unsigned command = (unsigned)decoded->request->command_case;
-
     request->conn = conn;
     request->protocol = conn->protocol;
     request->arrived_ns = conn->thread->now_ns;
-    request->command = (uint16_t)(command < KV_STATS_COMMANDS ? command : 0);
+    request->command = (uint16_t)decoded->request->command_case;
     request->is_stream = kv_command_is_stream(decoded->cls);
     request->is_subscription = decoded->cls == KV_COMMAND_SUBSCRIBE;
     request->op.request = decoded->request;
@@ -51,6 +49,7 @@ static void fill_request(struct kv_net_request *request,
     request->op.is_patient = conn->protocol->is_patient;
     request->op.follows_leader = conn->protocol->follows_leader;
     request->op.is_one_of_many = conn->n_requests - conn->n_subscriptions >= KV_OVERLOAD_SHARE_MIN;
+    request->op.is_home_only = conn->api->is_home_only;
     request->op.gate = decoded->gate;
     request->op.deadline_ns = deadline_ns(conn->thread->now_ns, decoded->request, decoded->cls);
 }

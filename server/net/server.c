@@ -449,6 +449,9 @@ void kv_server_flush(struct kv_server *server)
     if (server->node) {
         note_revision(server, kv_node_revision(server->node));
         kv_logins_publish(server->logins, kv_node_machine(server->node));
+        for (struct kv_server *each = server; each; each = each->companion) {
+            kv_server_publish_shards(each, kv_node_shard_table(server->node));
+        }
         kv_apis_core_turn(server);
     }
     kv_render_turn(server);
@@ -636,6 +639,7 @@ int kv_server_start(struct kv_server *server, struct kv_node *node, struct kv_er
     }
     for (struct kv_server *each = server; each; each = each->companion) {
         each->node = node;
+        kv_server_publish_shards(each, node ? kv_node_shard_table(node) : NULL);
         atomic_store(&each->has_node, node != NULL);
     }
     for (unsigned i = 0; i < server->n_threads; i++) {
@@ -711,6 +715,7 @@ void kv_server_free(struct kv_server *server)
     if (!server->options.logins_of) {
         kv_logins_close(server->logins);
     }
+    kv_server_publish_shards(server, NULL);
     uv_mutex_destroy(&server->lock);
     server->node = NULL;
     kv_net_rooms_take(server);

@@ -2,6 +2,7 @@
 #include "common/assert.h"
 #include "common/log.h"
 #include "common/memory/blocks.h"
+#include "server/machine/store/shards/table.h"
 #include "server/net/calls/calls.h"
 #include "server/net/net_internal.h"
 #include "server/net/pipeline/pipeline_sessions.h"
@@ -608,6 +609,7 @@ void kv_net_thread_free(struct kv_net_thread *thread)
     kv_calls_shared_free(thread->calls);
     kv_pipeline_sessions_free(thread);
     kv_directory_release(thread->login.directory);
+    kv_shard_table_release(thread->shards);
     kv_net_batch_free_spare(thread);
     kv_ring_deinit(&thread->to_core);
     kv_ring_deinit(&thread->from_core);

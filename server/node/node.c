@@ -5,6 +5,7 @@
 #include "common/log.h"
 #include "common/reached.h"
 #include "server/machine/events/messages.h"
+#include "server/machine/store/shards/table.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
@@ -260,6 +261,7 @@ int kv_node_open(const struct kv_node_options *options,
     node->clock_wake_ms = UINT64_MAX;
     node->sweep_ms = UINT64_MAX;
     node->repeat_ms = UINT64_MAX;
+    node->shard_trial.is_by_command = true;
     node->started_ns = kv_node_now_ns(node);
     kv_arena_init(&node->cache_report.arena, KV_DECODED_BYTES_MAX);
     kv_arena_init(&node->arena, KV_DECODED_BYTES_MAX);
@@ -294,6 +296,7 @@ int kv_node_open(const struct kv_node_options *options,
     kv_replica_status(node->replica, &node->replica_status);
     kv_machine_observe_scripts(
         node->machine, options->script_observer, node->replica_status.last_index);
+    kv_node_shards_follow(node);
     *ret_node = node;
     return 0;
 }
@@ -342,6 +345,8 @@ void kv_node_close(struct kv_node *node)
     free(node->forwards);
     free(node->leavings.items);
     free(node->trial.rows);
+    free(node->shard_trial.rows);
+    kv_shard_table_release(node->shards.table);
     kv_buf_deinit(&node->reply_buf);
     kv_buf_deinit(&node->large_entry);
     kv_arena_deinit(&node->arena);
@@ -352,11 +357,11 @@ void kv_node_close(struct kv_node *node)
 void kv_node_stop(struct kv_node *node)
 {
     static const enum kv_op_state not_begun[] = {
-        KV_OP_GATED,    KV_OP_QUEUED,   KV_OP_RENEWAL,      KV_OP_LARGE,    KV_OP_READ,
-        KV_OP_ASKED,    KV_OP_INDEXED,  KV_OP_LATER,        KV_OP_UNREAD,   KV_OP_STREAM,
-        KV_OP_TRANSFER, KV_OP_UPGRADE,  KV_OP_MEMBERS,      KV_OP_SNAPSHOT, KV_OP_BACKUP,
-        KV_OP_LOG_READ, KV_OP_BEHIND,   KV_OP_NO_CREDIT,    KV_OP_NO_ROOM,  KV_OP_FUTURE,
-        KV_OP_LIVE,     KV_OP_PROGRESS, KV_OP_PROGRESS_HELD};
+        KV_OP_GATED,    KV_OP_QUEUED,   KV_OP_RENEWAL,       KV_OP_LARGE,    KV_OP_READ,
+        KV_OP_ASKED,    KV_OP_INDEXED,  KV_OP_LATER,         KV_OP_UNREAD,   KV_OP_STREAM,
+        KV_OP_TRANSFER, KV_OP_UPGRADE,  KV_OP_MEMBERS,       KV_OP_SNAPSHOT, KV_OP_BACKUP,
+        KV_OP_LOG_READ, KV_OP_BEHIND,   KV_OP_NO_CREDIT,     KV_OP_NO_ROOM,  KV_OP_FUTURE,
+        KV_OP_LIVE,     KV_OP_PROGRESS, KV_OP_PROGRESS_HELD, KV_OP_HELD};
 
     if (node->stopping) {
         return;
@@ -457,6 +462,8 @@ static void serve_from_state(struct kv_node *node)
     /* A turn without requests and subscriptions saves two reads of the clock. */
     const bool has_work = node->n_ops > 0 || node->subscriptions.n > 0;
 
+    kv_node_shards_follow(node);
+    kv_node_holds_turn(node);
     kv_node_serve_reads(node);
     kv_node_cache_turn(node);
     kv_node_long_reads_turn(node);
@@ -467,6 +474,7 @@ static void serve_from_state(struct kv_node *node)
     }
     kv_subscriptions_turn(node);
     kv_node_progress_turn(node);
+    kv_node_shards_turn(node);
     if (has_work) {
         kv_node_spent(node, "subscriptions");
     }
@@ -698,6 +706,7 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->topic_messages = stats.topic_messages;
     ret_status->topic_bytes = stats.topic_bytes;
     fill_channel_status(node, ret_status);
+    kv_node_shards_status(node, &ret_status->shard);
     ret_status->unreclaimed_bytes = stats.unreclaimed_bytes;
     kv_node_memory_report(node, &ret_status->memory);
     ret_status->entries_proposed = node->entries_proposed;

@@ -25,6 +25,7 @@
 
 struct Kv__Vitals;
 struct kv_node;
+struct kv_shard_table;
 
 struct kv_subscription;
 
@@ -48,6 +49,11 @@ struct kv_listener {
     uint64_t proposed_ns;   /* of its last write */
     uint64_t awaited_after; /* the number of the entry that counts it; 0: none */
     unsigned n_returns;     /* writes in a row that came soon after the answer before */
+
+    unsigned n_held;        /* its writes that wait for a takeover, ... */
+    uint64_t held_until_ms; /* ... all up to this time */
+    /* By the submitter: the name of a client whose Hello lacks `routes`; NULL: any other. */
+    const char *unrouted_name;
 
     uint64_t last_long_read; /* its number among those of the node */
     atomic_bool has_gone;    /* set by the submitter, on any thread: its long reads end */
@@ -78,6 +84,7 @@ struct kv_op {
     /* Of a change of members: a follower sends it to the leader, where it would say NOT_LEADER. */
     bool follows_leader;
     bool is_one_of_many; /* part of a long pipeline: it may not use the queue's reserve */
+    bool is_home_only;   /* as in struct kv_api */
     /* For clients of redis (push.h). */
     uint8_t listens;                 /* of a Subscribe: enum kv_listening */
     bool may_skip_log;               /* of a transient Publish: its client needs no revision */
@@ -96,12 +103,13 @@ struct kv_op {
     bool is_slow;     /* a long read that has needed more than KV_READ_SLICES_MAX */
     bool skips_turn;  /* a long read that does not begin in the turn in which it came */
     bool is_sent_again; /* so that the log may have it already */
+    bool was_held;      /* for a takeover, which happens once; the submitter may set it */
     uint32_t elements;  /* that a write will touch, as it was told when it came */
     uint64_t index;     /* of its entry, its read, or its forwarding */
     uint32_t slot;      /* position in its entry */
     int64_t time_ms;    /* the leader's cluster time at the index of a read; 0: unknown */
     uint64_t forwarded_to;
-    uint64_t users_revision; /* of a stream: at which its rights were checked */
+    uint64_t rules_revision; /* of a stream: at which its rights and slots were checked */
     uint64_t credit;
     struct kv_range_stream *stream;
     struct kv_subscription *subscription;
@@ -177,6 +185,7 @@ struct kv_node_options {
     const char *seeds;
     bool may_rejoin;            /* as in kv_replica_options */
     const char *client_address; /* told to others: host:port */
+    const char *redis_address;  /* likewise; may be NULL */
     const char *version;
     uint32_t machine_version;     /* the newest that it knows; 0: KV_MACHINE_VERSION. For tests */
     uint64_t upgrade_wait_ms;     /* 0: KV_UPGRADE_WAIT_MS. For tests */
@@ -186,6 +195,7 @@ struct kv_node_options {
     uint64_t snapshot_log_bytes;
     uint64_t max_data_bytes;  /* setting data-limit of a new cluster; 0: none */
     const char *cache_prefix; /* setting cache-prefix of a new cluster; NULL: none. Borrowed */
+    bool is_sharded;          /* a new cluster begins in the mode SHARDS_ON, without slots */
     /* A new cluster begins with the user root of this verifier, and with users on. NULL: it does
      * not. Borrowed for the node's life. */
     const char *root_verifier;
@@ -251,6 +261,8 @@ bool kv_node_limit_tracking(struct kv_node *node, uint64_t n_max);
  * the next call of the node. A Login that is submitted is answered OK, without a result, when this
  * state has all users that were acknowledged before; without a leader, at once. */
 const struct kv_machine *kv_node_machine(const struct kv_node *node);
+/* Borrowed likewise. NULL: the cluster has no shards. */
+const struct kv_shard_table *kv_node_shard_table(const struct kv_node *node);
 /* As kv_machine_is_overfull(). False on a follower, whose state may be stale. */
 bool kv_node_is_overfull(const struct kv_node *node);
 /* Of the store, as it is here. */
@@ -295,6 +307,16 @@ struct kv_warning_count {
 };
 
 enum { KV_LACKS_BYTES = 192 }; /* of a text that says who lacks a version */
+
+/* Zero without shards. */
+struct kv_shard_status {
+    Kv__ShardMode mode;
+    uint32_t number;
+    uint64_t keys, hidden_keys; /* of the slots that are served, and of the others */
+    uint64_t move_keys;         /* of the slots that move */
+    int64_t controller_age_ms;
+    uint64_t held; /* requests, ever */
+};
 
 struct kv_node_status {
     uint64_t cluster_id, node_id; /* cluster_id 0: it is being founded */
@@ -354,6 +376,7 @@ struct kv_node_status {
     uint64_t turn_cpu_ns_max, long_cpu_turns; /* set by the owner of the loop */
     struct kv_warning_count warnings[KV_WARNING_KINDS]; /* likewise */
     struct kv_node_turns turns;
+    struct kv_shard_status shard;
     uint64_t uptime_ms;
     struct kv_machine_settings settings;
     bool serving; /* linearizable reads now */

@@ -12,12 +12,17 @@ const struct kv_machine *kv_node_machine(const struct kv_node *node)
     return node->machine;
 }
 
+uint64_t kv_node_rules_revision(const struct kv_node *node)
+{
+    return kv_machine_users(node->machine)->revision + node->shards.n_changes;
+}
+
 bool kv_node_permits(struct kv_node *node, struct kv_op *op)
 {
     struct kv_error error;
     const int status = kv_machine_check_request(node->machine, op->request, &error);
 
-    op->users_revision = kv_machine_users(node->machine)->revision;
+    op->rules_revision = kv_node_rules_revision(node);
     if (status != 0) {
         kv_node_fail(node, op, status, "%s", error.message);
     }
@@ -26,8 +31,8 @@ bool kv_node_permits(struct kv_node *node, struct kv_op *op)
 
 bool kv_node_still_permits(struct kv_node *node, struct kv_op *op)
 {
-    return op->users_revision == kv_machine_users(node->machine)->revision ||
-           kv_node_permits(node, op);
+    return op->rules_revision == kv_node_rules_revision(node) ||
+           (kv_node_permits(node, op) && kv_node_still_serves(node, op));
 }
 
 static int is_privileged(void *arg, const struct kv_need *need)
@@ -43,6 +48,10 @@ bool kv_node_needs_index(const struct kv_node *node, const struct kv_op *op)
 
     if (request->command_case == KV__REQUEST__COMMAND_LOGIN) {
         return status->leader_id != 0 && node->unfit_index == 0;
+    }
+    /* It reads the state, so it must not meet a paused command. */
+    if (request->command_case == KV__REQUEST__COMMAND_SHARD_REPORT) {
+        return true;
     }
     /* The reports are about this node, and change nothing in the cluster. */
     if (request->identity == KV_IDENTITY_ADMINISTRATOR ||
@@ -77,7 +86,8 @@ row_of(struct kv_trial *trial, const struct kv_trial_refusal *refusal, struct kv
     for (size_t i = 0; i < trial->n; i++) {
         row = &trial->rows[i];
         if (kv_slice_equal(group, kv_slice_of(row->example, row->group_size)) &&
-            strcmp(row->right, refusal->right) == 0 && strcmp(row->user, refusal->user) == 0) {
+            strcmp(row->right, refusal->right) == 0 && strcmp(row->user, refusal->user) == 0 &&
+            (!trial->is_by_command || row->command == refusal->command)) {
             return row;
         }
     }
@@ -93,18 +103,20 @@ row_of(struct kv_trial *trial, const struct kv_trial_refusal *refusal, struct kv
     return row;
 }
 
-void kv_node_note_trial(void *arg, const struct kv_trial_refusal *refusal)
+struct kv_trial_row *kv_trial_note(const struct kv_node *node,
+                                   struct kv_trial *trial,
+                                   const struct kv_trial_refusal *refusal)
 {
-    struct kv_node *node = arg;
     const struct kv_slice example = kv_slice_of(
         refusal->name.data,
         refusal->name.size < KV_TRIAL_NAME_BYTES ? refusal->name.size : KV_TRIAL_NAME_BYTES);
-    struct kv_trial_row *row =
-        row_of(&node->trial, refusal, kv_slice_of(example.data, group_size_of(example)));
+    /* Without a command the name is a client's. */
+    const size_t group_size = refusal->command ? group_size_of(example) : example.size;
+    struct kv_trial_row *row = row_of(trial, refusal, kv_slice_of(example.data, group_size));
 
     if (!row) {
-        node->trial.others++;
-        return;
+        trial->others++;
+        return NULL;
     }
     if (example.size > 0) {
         memcpy(row->example, example.data, example.size);
@@ -113,6 +125,20 @@ void kv_node_note_trial(void *arg, const struct kv_trial_refusal *refusal)
     row->command = refusal->command;
     row->count++;
     row->newest_ms = node->busy.began_ns / 1000000;
+    return row;
+}
+
+void kv_trial_clear(struct kv_trial *trial)
+{
+    trial->n = 0;
+    trial->others = 0;
+}
+
+void kv_node_note_trial(void *arg, const struct kv_trial_refusal *refusal)
+{
+    struct kv_node *node = arg;
+
+    (void)kv_trial_note(node, &node->trial, refusal);
 }
 
 static void fill_refusal(struct kv_trial_row *row, uint64_t now_ms, Kv__AuthRefusal *refusal)
@@ -154,7 +180,6 @@ void kv_node_answer_trial(struct kv_node *node, struct kv_op *op)
     kv_node_finish(node, op, &reply);
     free(refusals);
     if (resets) {
-        trial->n = 0;
-        trial->others = 0;
+        kv_trial_clear(trial);
     }
 }

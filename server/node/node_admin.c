@@ -101,6 +101,8 @@ static void answer_status(struct kv_node *node, struct kv_op *op)
     result.snapshot_fetch_index = status.snapshot_fetch_index;
     result.snapshot_fetch_bytes = status.snapshot_fetch_bytes;
     result.auth_mode = kv_machine_users(node->machine)->mode;
+    result.shard_mode = status.shard.mode;
+    result.shard = status.shard.number;
     fill_slow_turns(&status.turns, &result);
     fill_memory(&status, &memory, &result);
     if (node->options.ops->clients) {
@@ -201,11 +203,13 @@ void kv_node_admin(struct kv_node *node, struct kv_op *op)
     }
     switch (op->request->command_case) {
     case KV__REQUEST__COMMAND_LOGIN:
-    case KV__REQUEST__COMMAND_SHARD_REPORT:
         kv_node_finish(node, op, &(Kv__Reply)KV__REPLY__INIT);
         return;
     case KV__REQUEST__COMMAND_AUTH_REPORT:
         kv_node_answer_trial(node, op);
+        return;
+    case KV__REQUEST__COMMAND_SHARD_REPORT:
+        kv_node_answer_shard_trial(node, op);
         return;
     case KV__REQUEST__COMMAND_USAGE_REPORT:
         answer_usage(node, op);

@@ -1,6 +1,7 @@
-/* Settings and the user that flags give a new cluster: its first leader writes them into the log as
- * the very first entry of requests. Whether an entry is that is decided when it is applied, so
- * nothing is lost, nor set again, when several nodes lead one after the other at the beginning. */
+/* Settings, the user and the mode of shards that flags give a new cluster: its first leader writes
+ * them into the log as the very first entry of requests. Whether an entry is that is decided when
+ * it is applied, so nothing is lost, nor set again, when several nodes lead one after the other at
+ * the beginning. */
 #include "server/machine/access/users.h"
 #include "server/machine/store/bounds.h"
 #include "server/node/node_internal.h"
@@ -23,7 +24,7 @@ bool kv_node_propose_setting(struct kv_node *node,
 
 /* The requests of one entry. */
 struct founding {
-    Kv__Request requests[KV_SETTINGS_MAX + 2];
+    Kv__Request requests[KV_SETTINGS_MAX + 3];
     Kv__ConfigSet settings[KV_SETTINGS_MAX];
     size_t n_requests, n_settings;
 };
@@ -80,10 +81,11 @@ bool kv_node_propose_first_version(struct kv_node *node, uint32_t version)
     return kv_node_propose_requests(node, version, founding.requests, founding.n_requests);
 }
 
-/* Members that do not know users stop at this entry, and say why. */
-static bool propose_root(struct kv_node *node)
+/* Members that do not know users or shards stop at this entry, and say why. */
+static bool propose_founding(struct kv_node *node)
 {
     struct founding founding = {0};
+    Kv__ShardSet shard = KV__SHARD_SET__INIT;
     Kv__UserSet user = KV__USER_SET__INIT;
     Kv__AuthSet auth = KV__AUTH_SET__INIT;
     char root[] = KV_ROLE_ROOT;
@@ -96,9 +98,16 @@ static bool propose_root(struct kv_node *node)
     user.n_add_roles = 1;
     auth.mode = KV__AUTH_MODE__AUTH_ON;
     auth.token_secret = (ProtobufCBinaryData){KV_TOKEN_SECRET_BYTES, node->options.token_secret};
-    user.at_bootstrap = auth.at_bootstrap = true;
-    add_request(&founding, KV__REQUEST__COMMAND_USER_SET)->user_set = &user;
-    add_request(&founding, KV__REQUEST__COMMAND_AUTH_SET)->auth_set = &auth;
+    shard.change_case = KV__SHARD_SET__CHANGE_AT_BOOTSTRAP;
+    shard.at_bootstrap = user.at_bootstrap = auth.at_bootstrap = true;
+    /* It comes first, because reads are served between the requests of an entry. */
+    if (node->options.is_sharded) {
+        add_request(&founding, KV__REQUEST__COMMAND_SHARD_SET)->shard_set = &shard;
+    }
+    if (node->options.root_verifier) {
+        add_request(&founding, KV__REQUEST__COMMAND_USER_SET)->user_set = &user;
+        add_request(&founding, KV__REQUEST__COMMAND_AUTH_SET)->auth_set = &auth;
+    }
     (void)add_setting(&founding, "data-limit", node->options.max_data_bytes);
     add_new_settings(node, KV_MACHINE_VERSION, &founding);
     return kv_node_propose_requests(
@@ -107,20 +116,20 @@ static bool propose_root(struct kv_node *node)
 
 bool kv_node_bootstrap_turn(struct kv_node *node)
 {
-    const bool has_root = node->options.root_verifier != NULL;
+    const bool has_rules = node->options.root_verifier || node->options.is_sharded;
 
-    if ((node->options.max_data_bytes == 0 && !has_root) || node->led_term == 0 ||
+    if ((node->options.max_data_bytes == 0 && !has_rules) || node->led_term == 0 ||
         node->led_term == node->bootstrap_term || kv_machine_applied_index(node->machine) != 0) {
         return true;
     }
     /* The entry raises the version: first the log must show that the cluster is new. */
-    if (has_root && node->replica_status.applied_index < node->led_index) {
+    if (has_rules && node->replica_status.applied_index < node->led_index) {
         return false;
     }
-    if (has_root
-            ? propose_root(node)
+    if (has_rules
+            ? propose_founding(node)
             : kv_node_propose_setting(node, "data-limit", node->options.max_data_bytes, true)) {
         node->bootstrap_term = node->led_term;
     }
-    return !has_root || node->bootstrap_term == node->led_term;
+    return !has_rules || node->bootstrap_term == node->led_term;
 }

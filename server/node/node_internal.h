@@ -7,6 +7,7 @@
 #include "common/limits.h"
 #include "raft/replica.h"
 #include "server/node/node.h"
+#include "server/node/shards/shards.h"
 #include "server/node/subscriptions/channel.h"
 #include "server/node/subscriptions/subscription.h"
 #include "server/node/subscriptions/topic.h"
@@ -19,6 +20,7 @@ enum kv_op_state {
     KV_OP_LARGE,     /* a large write of a client of the leader, or one that came behind it */
     KV_OP_PROPOSED,  /* in an entry of ours; also in its proposal's slot */
     KV_OP_GATED,     /* needs a version of the machine that may be active already */
+    KV_OP_HELD,      /* waits for an incoming slot, up to the time in its index */
     KV_OP_FORWARDED, /* sent to the leader; also in the forward table */
     KV_OP_READ,      /* a read that waits for the next request for an index */
     KV_OP_ASKED,     /* its index is being asked for */
@@ -114,6 +116,7 @@ struct kv_apply_slice {
     struct kv_slice data;
     struct kv_proposal proposal; /* without slots: the entry is not ours */
     const struct kv_op *op;      /* whose request the machine is running: only its reply ends it */
+    int64_t noted_revision;      /* up to which live watches have its events */
     bool has_paused;
     bool is_hurried; /* it pauses no more */
     bool ends_entry; /* its result */
@@ -185,12 +188,13 @@ struct kv_node_peer {
     size_t n_replies;
 };
 
-/* Requests that the mode AUTH_TRIAL has let pass: a row of AuthReport. */
+/* Requests that a trial has let pass: a row of AuthReport or ShardReport. */
 struct kv_trial_row {
     char user[KV_USER_NAME_BYTES_MAX + 1];
-    const char *right; /* static */
+    const char *right; /* or the reason; static */
     uint8_t example[KV_TRIAL_NAME_BYTES];
-    size_t example_size;
+    uint8_t other[KV_TRIAL_NAME_BYTES];
+    size_t example_size, other_size;
     size_t group_size; /* all requests of the row share so many bytes of the example */
     Kv__Request__CommandCase command;
     uint64_t count;
@@ -200,6 +204,7 @@ struct kv_trial {
     struct kv_trial_row *rows; /* room for KV_TRIAL_ROWS_MAX, or NULL */
     size_t n;
     uint64_t others;
+    bool is_by_command; /* each command has its own rows */
 };
 
 /* The node's report of the cache keys that it has read; one at a time is in progress. */
@@ -311,6 +316,7 @@ struct kv_node {
     int64_t room_revision; /* up to which history has given way to a short disk, as we proposed */
 
     struct kv_trial trial;
+    struct kv_trial shard_trial;
 
     struct kv_subscriptions subscriptions;
     struct kv_watches watches;
@@ -347,6 +353,7 @@ struct kv_node {
     uint64_t slow_logged_ns; /* how long that turn was; 0: none yet */
     unsigned slow_not_logged;
     struct kv_cache_report cache_report;
+    struct kv_node_shards shards;
 };
 
 /* node.c */
@@ -379,6 +386,7 @@ void kv_node_finish_packed(struct kv_node *node, struct kv_op *op, struct kv_sli
 /* Ends it by an error, as a reply or the end of its stream. */
 void kv_node_fail(struct kv_node *node, struct kv_op *op, int status, const char *format, ...)
     KV_PRINTF(4, 5);
+void kv_node_refuse(struct kv_node *node, struct kv_op *op, struct kv_refusal *refusal);
 /* With BUSY, and the limit in the hint. */
 struct kv_node_limit {
     const char *name;
@@ -533,7 +541,8 @@ void kv_node_cache_turn(struct kv_node *node);
 /* As kv_node_propose_version() for the first version of a cluster, with the settings of new ones.
  */
 bool kv_node_propose_first_version(struct kv_node *node, uint32_t version);
-/* False: the first entry of a cluster with users is not proposed yet, and no other may be. */
+/* False: the first entry of a cluster with users or shards is not proposed yet, and no other may
+ * be. */
 bool kv_node_bootstrap_turn(struct kv_node *node);
 /* False: the log takes no entry now. */
 bool kv_node_propose_setting(struct kv_node *node,
@@ -736,10 +745,17 @@ void kv_node_answer_members(struct kv_node *node, struct kv_op *op);
 /* node_access.c */
 /* Checks the rights for an op that the machine does not answer. False: the op has ended. */
 bool kv_node_permits(struct kv_node *node, struct kv_op *op);
-/* The same before a further piece of a stream. */
+/* Returns a number that changes with the rights, and with the slots that are served. */
+uint64_t kv_node_rules_revision(const struct kv_node *node);
+/* Checks both before a further piece of a stream. False: the op has ended. */
 bool kv_node_still_permits(struct kv_node *node, struct kv_op *op);
 /* Returns whether an op of class NODE is checked only after a read index. */
 bool kv_node_needs_index(const struct kv_node *node, const struct kv_op *op);
+/* Counts a request, and returns its row. NULL: there is no room for a new one. */
+struct kv_trial_row *kv_trial_note(const struct kv_node *node,
+                                   struct kv_trial *trial,
+                                   const struct kv_trial_refusal *refusal);
+void kv_trial_clear(struct kv_trial *trial);
 /* The machine's function for the mode AUTH_TRIAL; arg: the node. */
 void kv_node_note_trial(void *arg, const struct kv_trial_refusal *refusal);
 void kv_node_answer_trial(struct kv_node *node, struct kv_op *op);

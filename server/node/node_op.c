@@ -4,6 +4,7 @@
 #include "common/format.h"
 #include "common/reached.h"
 #include "proto/pack.h"
+#include "server/machine/store/store.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
@@ -19,6 +20,7 @@ static void count(const struct kv_op *op, size_t more)
 {
     if (op->listener && op->cls == KV_COMMAND_WRITE) {
         op->listener->n_writes += more;
+        op->listener->n_held += op->state == KV_OP_HELD ? (unsigned)more : 0;
     }
     if (op->listener && op->state == KV_OP_QUEUED) {
         op->listener->n_queued += more;
@@ -299,6 +301,11 @@ void kv_node_fail(struct kv_node *node, struct kv_op *op, int status, const char
     fail_with(node, op, status, &hint, message);
 }
 
+void kv_node_refuse(struct kv_node *node, struct kv_op *op, struct kv_refusal *refusal)
+{
+    fail_with(node, op, refusal->error.status, &refusal->hint, refusal->error.message);
+}
+
 void kv_node_fail_limit(struct kv_node *node,
                         struct kv_op *op,
                         const struct kv_node_limit *limit,
@@ -328,7 +335,8 @@ static void fail_unserved(struct kv_node *node, struct kv_op *op)
                      "was done");
     } else {
         const bool is_busy = op->state == KV_OP_QUEUED || op->state == KV_OP_RENEWAL ||
-                             op->state == KV_OP_LARGE || op->state == KV_OP_LATER;
+                             op->state == KV_OP_LARGE || op->state == KV_OP_LATER ||
+                             op->state == KV_OP_HELD;
 
         kv_node_fail(node,
                      op,
@@ -384,6 +392,7 @@ static void give_up(struct kv_node *node, struct kv_op *op)
     case KV_OP_PROGRESS_HELD:
         kv_node_fail(node, op, KV_BUSY, "a watch of this stream has not caught up in time");
         return;
+    case KV_OP_HELD:
     case KV_OP_GATED:
     case KV_OP_QUEUED:
     case KV_OP_RENEWAL:

@@ -103,6 +103,10 @@ static void on_read_reply(void *arg, Kv__Reply *reply)
         kv_node_read_long(((void **)arg)[0], op);
         return;
     }
+    if (reply->result_case == KV__REPLY__RESULT_SHARD_GET) {
+        kv_node_finish_shard_get(((void **)arg)[0], op, reply);
+        return;
+    }
     if (reply->result_case == KV__REPLY__RESULT_TOPIC_LIST) {
         kv_topic_fill_list(((void **)arg)[0], reply->topic_list);
     }
@@ -177,6 +181,9 @@ void kv_node_serve_read(struct kv_node *node, struct kv_op *op)
         return;
     }
     if (op->cls == KV_COMMAND_STREAM && !kv_node_permits(node, op)) {
+        return;
+    }
+    if (kv_node_shards_screen(&node->shards) && !kv_node_screen_read(node, op)) {
         return;
     }
     node->reads_served++;

@@ -332,6 +332,7 @@ void kv_node_restore_install(void *arg, void *restore_arg, uint64_t index)
     kv_node_replace_machine(node, restore->machine);
     kv_apply_mark_set(node->mark, index, KV_APPLY_DONE);
     node->memory.has_no_state = false;
+    kv_node_shards_follow(node);
     restore->machine = NULL;
     kv_node_restore_close(restore);
     if (node->replica &&

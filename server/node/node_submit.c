@@ -124,6 +124,9 @@ void kv_node_dispatch(struct kv_node *node, struct kv_op *op)
     }
     switch (op->cls) {
     case KV_COMMAND_WRITE:
+        if (kv_node_shards_screen(&node->shards) && !kv_node_screen_write(node, op)) {
+            return;
+        }
         if (!op->may_skip_log || !kv_channels_publish_direct(node, op)) {
             kv_node_route_write(node, op);
         }

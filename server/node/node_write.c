@@ -514,16 +514,23 @@ static bool run(struct kv_node *node,
                 kv_machine_reply_fn fn,
                 void *arg)
 {
+    const bool may_change_table = kv_node_may_change_table(request);
     bool is_done;
 
     /* A pop that may wait follows its client and the leader, which both can go during a pause. */
     if (kv_command_waits(request)) {
         (void)kv_fiber_allow(0);
     }
+    if (may_change_table) {
+        kv_node_shards_begin_command(node);
+    }
     kv_node_begin_command(node, request, size);
     is_done = kv_machine_execute(node->machine, request, fn, arg);
     kv_node_end_command(node);
     node->slice.op = NULL;
+    if (may_change_table) {
+        kv_node_shards_end_command(node);
+    }
     return is_done;
 }
 
@@ -606,7 +613,7 @@ static bool begin_entry(struct kv_node *node,
     return true;
 }
 
-static void end_entry(struct kv_node *node, int64_t revision)
+static void end_entry(struct kv_node *node)
 {
     const uint64_t began_ns = kv_node_now_ns(node);
 
@@ -614,7 +621,7 @@ static void end_entry(struct kv_node *node, int64_t revision)
     kv_node_allow_pauses(node);
     kv_machine_pass_time(node->machine);
     kv_machine_serve_rest(node->machine);
-    kv_watch_note(node, revision);
+    kv_watch_note(node);
     kv_machine_end(node->machine);
     kv_apply_mark_set(node->mark, node->applying.index, KV_APPLY_DONE);
     node->applying.index = 0;
@@ -688,7 +695,6 @@ static bool apply_command(struct kv_node *node,
                           struct kv_proposal *proposal,
                           struct kv_slice data)
 {
-    const int64_t revision = kv_machine_revision(node->machine);
     struct kv_applying *applying = &node->applying;
     struct kv_entry_reader reader;
     struct kv_slice request;
@@ -717,11 +723,11 @@ static bool apply_command(struct kv_node *node,
         }
         if (is_slice_over(node, request) && reader.rest.size > 0) {
             applying->rest_bytes = reader.rest.size;
-            kv_watch_note(node, revision);
+            kv_watch_note(node);
             return false;
         }
     }
-    end_entry(node, revision);
+    end_entry(node);
     return true;
 }
 
@@ -730,6 +736,7 @@ void kv_node_apply_slice(void *arg)
     struct kv_node *node = arg;
     struct kv_apply_slice *slice = &node->slice;
 
+    slice->noted_revision = kv_machine_revision(node->machine);
     slice->ends_entry = apply_command(node, slice->index, &slice->proposal, slice->data);
 }
 

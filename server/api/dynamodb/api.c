@@ -142,6 +142,7 @@ static bool is_on(const struct kv_config *config)
 const struct kv_api kv_api_dynamodb = {
     .name = "dynamodb",
     .is_on = is_on,
+    .is_home_only = true,
     .off_message = "this is HTTP, and the option protocols lacks etcd and dynamodb",
     .route = &kv_dynamo_route,
     .thread_bytes = sizeof(struct kv_dynamo_thread),

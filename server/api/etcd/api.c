@@ -113,6 +113,7 @@ static int add_metrics(struct kv_buf *page,
 const struct kv_api kv_api_etcd = {
     .name = "etcd",
     .is_on = is_on,
+    .is_home_only = true,
     .off_message = "this is HTTP, and the option protocols lacks etcd",
     .route = &kv_gateway_route,
     .http2_route = &kv_grpc_handler,

@@ -294,6 +294,7 @@ static bool is_on(const struct kv_config *config)
 const struct kv_api kv_api_memcached = {
     .name = "memcached",
     .is_on = is_on,
+    .is_home_only = true,
     .off_message = "this is memcached's protocol, and the option protocols lacks it",
     .protocol = &protocol,
     .first_bytes = KV_DETECTED_TEXT,

@@ -22,7 +22,8 @@ struct kv_frames_conn {
     uint64_t login_id;
     uint64_t login_began_ns;
     bool wants_access_key;
-    struct kv_buf user_set; /* packed, without its password */
+    struct kv_buf user_set;             /* packed, without its password */
+    char name[KV_TRIAL_NAME_BYTES + 1]; /* of a client that does not route, for ShardReport */
 };
 
 static inline struct kv_frames_conn *kv_frames_of(struct kv_conn *conn)

@@ -1,6 +1,8 @@
 /* Logins in kvd's own protocol: the hello, the command Login, and the secrets of other commands. */
+#include "common/format.h"
 #include "proto/bytes.h"
 #include "server/api/native/frames.h"
+#include "server/machine/store/shards/table.h"
 #include "server/net/auth/access_key.h"
 
 #include <string.h>
@@ -55,6 +57,7 @@ fill_result(struct kv_conn *conn, const struct kv_login_outcome *outcome, Kv__Lo
 static void send_hello_reply(struct kv_conn *conn, const struct kv_login_outcome *outcome)
 {
     const struct kv_node_status *status = kv_net_thread_status(conn->thread);
+    const struct kv_shard_table *shards = conn->thread->shards;
     const bool is_stranger = kv_login_of(conn)->is_stranger;
     /* The settings are the cluster's business, too. The node checks each request against them. */
     const struct kv_machine_settings *settings =
@@ -81,6 +84,11 @@ static void send_hello_reply(struct kv_conn *conn, const struct kv_login_outcome
         reply.machine_version = KV_MACHINE_VERSION;
         reply.active_machine_version = status->machine_version;
         reply.login = fill_result(conn, outcome, &result);
+    }
+    if (!is_stranger && shards) {
+        reply.shard_mode = shards->mode;
+        reply.shard = shards->number;
+        reply.sharded_id = shards->sharded_id;
     }
     kv_frames_send(conn, KV_FRAME_HELLO_REPLY, &reply.base);
 }
@@ -118,6 +126,10 @@ int kv_frames_hello(struct kv_frames_conn *frames, struct kv_slice body, struct 
     frames->has_secret = hello.has_login;
     frames->lz4 = hello.lz4;
     conn->greeted = true;
+    if (!hello.routes) {
+        kv_format(frames->name, sizeof frames->name, "%s", hello.client_name);
+        conn->room->listener.unrouted_name = frames->name;
+    }
     /* The administrator needs a way in most of all when clients have taken every connection. */
     if (login && login->admin_key.len > 0) {
         conn->tls.is_one_too_many = false;

@@ -5,6 +5,7 @@
 void kv_login_refresh(struct kv_net_thread *thread)
 {
     kv_logins_refresh(thread->server->logins, &thread->login.directory);
+    kv_net_thread_refresh_shards(thread);
 }
 
 static void find_by_certificate(struct kv_conn *conn, const struct kv_directory *directory)

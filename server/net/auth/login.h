@@ -103,7 +103,7 @@ int kv_login_hash(struct kv_conn *conn,
                   struct kv_error *ret_error) KV_MUST_CHECK;
 
 /* --- for conn.c and thread.c --- */
-/* Takes the newest directory. */
+/* Takes the newest directory, and the newest table of a shard. */
 void kv_login_refresh(struct kv_net_thread *thread);
 /* Closes the thread's oldest connection that kv_login_check() refuses, so that a new one fits
  * max-connections. False: none has had its time for a login yet. */

@@ -473,6 +473,7 @@ static void gather(struct kv_conn *conn, struct kv_pipeline_command *first, stru
         kv_stats_add(&conn->thread->stats.requests, n - 1);
         *rest = kv_slice_after(*rest, (size_t)(in.data - rest->data));
         first->request.usage.is_tentative = true;
+        first->asked->txn->is_group = conn->thread->shards != NULL;
         kv_decoded_request_init(&pipeline->decoded, first->asked);
         pipeline->decoded.cls = KV_COMMAND_WRITE;
     }
@@ -484,6 +485,8 @@ int kv_pipeline_split(struct kv_conn *conn, struct kv_pipeline_command *member, 
     const int status = kv_pipeline_open_place(conn, &member->request.id);
 
     pipeline->group_caution = KV_PIPELINE_GROUP_MAX - n / 2;
+    /* Otherwise the members would wait for their slots again, one after the other. */
+    member->request.op.was_held = pipeline->was_held;
     if (status == 0) {
         enqueue(&pipeline->waiting, member);
     }
@@ -596,6 +599,7 @@ void kv_pipeline_receive(struct kv_conn *conn, struct kv_net_answer *answer, str
     if (!kv_conn_is_open(conn)) {
         return;
     }
+    pipeline->was_held = command->request.op.was_held;
     if (conclude(conn, command, &bytes) != 0) {
         kv_conn_close(conn);
     } else if (command->goes_on || bytes.size == 0) {

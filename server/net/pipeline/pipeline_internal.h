@@ -24,8 +24,9 @@ struct kv_pipeline {
     bool awaits_alone;                   /* a command with is_alone is unanswered */
     bool awaits_users;                   /* the next command stays unread until a tick */
     bool closes;                         /* when the last answer has left */
-    uint32_t group_caution;              /* groups are shorter by so many after a refusal */
-    uint64_t users_due_ns; /* no command waits for the users after it; 0: none has waited */
+    bool was_held;          /* the command that was answered last, as in struct kv_op */
+    uint32_t group_caution; /* groups are shorter by so many after a refusal */
+    uint64_t users_due_ns;  /* no command waits for the users after it; 0: none has waited */
     /* The verdict on the request that was checked last. */
     const struct kv_pipeline_command *checked; /* its command, while that is in a queue */
     bool blocks;                               /* by kv_command_waits() */

@@ -222,7 +222,8 @@ static bool may_skip_log(struct kv_node *node, const struct kv_op *op)
         (!channels->has_gap || kv_topic_is_followed(node, kv_slice_of_proto(command->topic)))) {
         return false;
     }
-    return kv_machine_check_request(node->machine, op->request, &error) == 0;
+    return kv_machine_check_request(node->machine, op->request, &error) == 0 &&
+           kv_node_serves_slots(node, op->request);
 }
 
 bool kv_channels_publish_direct(struct kv_node *node, struct kv_op *op)

@@ -6,6 +6,7 @@
 #include "common/budget.h"
 #include "common/reached.h"
 #include "server/machine/access/users.h"
+#include "server/machine/store/store.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
@@ -20,33 +21,38 @@ static uint64_t now_ms(const struct kv_node *node)
     return kv_node_now_ns(node) / 1000000;
 }
 
-/* ---------------------------------------------------------------- rights */
+/* ---------------------------------------------------------------- rights and slots */
 
 static int
-check_rights(struct kv_node *node, struct kv_subscription *sub, struct kv_error *ret_error)
+check_rights(struct kv_node *node, struct kv_subscription *sub, struct kv_refusal *ret_refusal)
 {
     Kv__KeyRange range = KV__KEY_RANGE__INIT;
     const struct kv_need need = sub->kind->need(sub, &range);
+    const int status = kv_machine_check_need(
+        node->machine, sub->identity, sub->op->request->command_case, &need, &ret_refusal->error);
 
-    return kv_machine_check_need(
-        node->machine, sub->identity, sub->op->request->command_case, &need, ret_error);
+    kv__hint__init(&ret_refusal->hint);
+    return status == 0 && node->shards.table
+               ? kv_node_check_subscription(node, sub, &need, ret_refusal)
+               : status;
 }
 
 static void note_checked(struct kv_node *node, struct kv_subscription *sub)
 {
-    sub->users_revision = kv_machine_users(node->machine)->revision;
+    sub->rules_revision = kv_node_rules_revision(node);
     kv_dlist_append(&node->subscriptions.checked, &sub->in_checked);
 }
 
-/* A4: checks one that has begun again, if users or roles have changed. */
-static int recheck(struct kv_node *node, struct kv_subscription *sub, struct kv_error *ret_error)
+/* A4: checks one that has begun again, if users, roles or slots have changed. */
+static int
+recheck(struct kv_node *node, struct kv_subscription *sub, struct kv_refusal *ret_refusal)
 {
     int status;
 
-    if (sub->users_revision == kv_machine_users(node->machine)->revision) {
+    if (sub->rules_revision == kv_node_rules_revision(node)) {
         return 0;
     }
-    status = check_rights(node, sub, ret_error);
+    status = check_rights(node, sub, ret_refusal);
     if (status == 0) {
         kv_dlist_remove(&node->subscriptions.checked, &sub->in_checked);
         note_checked(node, sub);
@@ -57,25 +63,29 @@ static int recheck(struct kv_node *node, struct kv_subscription *sub, struct kv_
 /* False: it has ended. */
 static bool keeps_rights(struct kv_node *node, struct kv_subscription *sub)
 {
-    struct kv_error error;
-    const int status = recheck(node, sub, &error);
+    struct kv_refusal refusal;
+    const int status = recheck(node, sub, &refusal);
 
     if (status != 0) {
         KV_REACHED("stream-revoked");
-        kv_node_fail(node, sub->op, status, "%s", error.message);
+        kv_node_refuse(node, sub->op, &refusal);
     }
     return status == 0;
 }
 
+struct kv_subscription *kv_subscriptions_unchecked(const struct kv_node *node)
+{
+    struct kv_subscription *sub =
+        KV_DLIST_FIRST(&node->subscriptions.checked, struct kv_subscription, in_checked);
+
+    return sub && sub->rules_revision != kv_node_rules_revision(node) ? sub : NULL;
+}
+
 static void recheck_idle(struct kv_node *node)
 {
-    const uint64_t revision = kv_machine_users(node->machine)->revision;
     struct kv_subscription *sub;
 
-    for (unsigned n = 0;
-         (sub = KV_DLIST_FIRST(&node->subscriptions.checked, struct kv_subscription, in_checked)) &&
-         sub->users_revision != revision;
-         n++) {
+    for (unsigned n = 0; (sub = kv_subscriptions_unchecked(node)); n++) {
         if (n == KV_RECHECKS_PER_TURN) {
             node->again = true;
             return;
@@ -125,9 +135,9 @@ struct kv_shared *kv_subscription_item(struct kv_node *node,
 
 bool kv_subscription_may_send(struct kv_node *node, struct kv_subscription *sub)
 {
-    struct kv_error error;
+    struct kv_refusal refusal;
 
-    return recheck(node, sub, &error) == 0 && sub->op->credit > 0 &&
+    return recheck(node, sub, &refusal) == 0 && sub->op->credit > 0 &&
            node->options.ops->stream_has_room(node->options.arg, sub->op);
 }
 
@@ -393,25 +403,28 @@ void kv_subscription_submit(struct kv_node *node, struct kv_op *op)
 void kv_subscription_begin(struct kv_node *node, struct kv_op *op)
 {
     struct kv_subscription *sub = op->subscription;
-    struct kv_error error;
+    struct kv_refusal refusal;
     int status;
 
-    if (!kv_node_passes_gate(node, op)) {
+    if (kv_node_awaits_founding(node, op) || !kv_node_passes_gate(node, op)) {
         return;
     }
-    status = check_rights(node, sub, &error);
-    /* The right may be newer than the state of this node. */
+    status = check_rights(node, sub, &refusal);
+    /* The right or the slot may be newer than the state of this node. */
     if (status != 0 && !sub->has_index) {
         sub->has_index = true;
         kv_node_move(node, op, KV_OP_READ);
         node->again = true;
         return;
     }
+    if (status != 0 && kv_node_hold(node, op, &refusal)) {
+        return;
+    }
     if (status == 0) {
-        status = sub->kind->begin(node, sub, &error);
+        status = sub->kind->begin(node, sub, &refusal.error);
     }
     if (status != 0) {
-        kv_node_fail(node, op, status, "%s", error.message);
+        kv_node_refuse(node, op, &refusal);
         return;
     }
     /* From now on it is no request that somebody waits for. */

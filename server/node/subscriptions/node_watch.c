@@ -430,8 +430,10 @@ static void on_event(void *arg, const struct kv_machine_event *event)
     (void)kv_fiber_allow(steps);
 }
 
-void kv_watch_note(struct kv_node *node, int64_t revision_before)
+void kv_watch_note(struct kv_node *node)
 {
+    const int64_t revision_before = node->slice.noted_revision;
+
     if (node->lists[KV_OP_LIVE].first && node->watches.n > 0 &&
         kv_machine_revision(node->machine) > revision_before) {
         kv_machine_each_event(node->machine, revision_before + 1, on_event, node);

@@ -62,7 +62,7 @@ struct kv_subscription {
     uint32_t heap_at[KV_HEAPS];
     struct kv_dlink in_waiting; /* of the listener, for room */
     uint64_t identity;
-    uint64_t users_revision;    /* at which its rights were checked */
+    uint64_t rules_revision;    /* at which its rights and slots were checked */
     struct kv_dlink in_checked; /* of those that have begun */
     bool has_index;             /* it has waited for a read index, or wants none */
     bool begun;
@@ -100,7 +100,7 @@ struct kv_subscriptions {
     struct kv_subscription_heaps heaps;
     size_t n;
     size_t n_begun;
-    struct kv_dlist checked; /* these, by users_revision */
+    struct kv_dlist checked; /* these, by rules_revision */
     uint64_t leaderless_ms;  /* since when; 0: there is a leader */
     uint64_t items;          /* given, ever */
     uint64_t lost;           /* ended by compaction, ever */
@@ -124,6 +124,8 @@ void kv_subscription_credit(struct kv_node *node, struct kv_op *op);
 void kv_subscription_free(struct kv_node *node, struct kv_op *op);
 /* Once a turn, behind all that was applied: gives what is due. */
 void kv_subscriptions_turn(struct kv_node *node);
+/* Returns one that has begun, and is not checked since rights or slots have changed. NULL: none. */
+struct kv_subscription *kv_subscriptions_unchecked(const struct kv_node *node);
 /* What they keep of their requests: ranges, topics and patterns, each once. */
 uint64_t kv_subscriptions_bytes(const struct kv_node *node);
 /* When the next turn is due for them, ms. */

@@ -45,8 +45,9 @@ void kv_watches_init(struct kv_watches *watches);
 void kv_watches_deinit(struct kv_watches *watches);
 /* Of a request that is valid; NULL: no memory. */
 struct kv_subscription *kv_watch_new(struct kv_node *node, struct kv_op *op);
-/* At the end of each entry, before history may go: takes note of its events. */
-void kv_watch_note(struct kv_node *node, int64_t revision_before);
+/* At the end of each entry, before history may go: takes note of the events after the slice's
+ * noted_revision. */
+void kv_watch_note(struct kv_node *node);
 /* Gives what was noted. */
 void kv_watch_flush(struct kv_node *node);
 /* Another state takes the place of the present one: what was read of the past is read anew. */

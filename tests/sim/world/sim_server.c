@@ -1,4 +1,5 @@
 /* What server/net is to a node: connections of clients, frames, decoding, answers. */
+#include "server/machine/store/shards/table.h"
 #include "tests/sim/world/sim.h"
 
 #include "common/assert.h"
@@ -99,6 +100,7 @@ static bool is_heard(const struct sim_node *node, const struct sim_op *op)
 
 static void send_hello_reply(struct sim_node *node, struct sim_conn *conn, Kv__HelloReply *reply)
 {
+    const struct kv_shard_table *shards = kv_node_shard_table(node->node);
     Kv__Limits limits = KV__LIMITS__INIT;
     uint64_t leader_id = node->node->replica_status.leader_id;
 
@@ -111,6 +113,11 @@ static void send_hello_reply(struct sim_node *node, struct sim_conn *conn, Kv__H
     reply->leader_address = (char *)(uintptr_t)kv_node_client_address(node->node, leader_id);
     reply->lz4 = conn->lz4;
     reply->limits = &limits;
+    if (shards) {
+        reply->shard_mode = shards->mode;
+        reply->shard = shards->number;
+        reply->sharded_id = shards->sharded_id;
+    }
     send_frame(conn, KV_FRAME_HELLO_REPLY, &reply->base);
 }
 

@@ -282,6 +282,8 @@ static enum kv_dynamo_error error_of(Kv__Code code)
     case KV__CODE__INVALID:
     case KV__CODE__OUT_OF_BOUNDS:
     case KV__CODE__TOO_LARGE:
+    case KV__CODE__MOVED:
+    case KV__CODE__SPREAD:
         return KV_DYNAMO_VALIDATION;
     case KV__CODE__PERMISSION:
         return KV_DYNAMO_DENIED;

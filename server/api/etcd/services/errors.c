@@ -61,6 +61,8 @@ static enum kv_grpc_code grpc_code_of(Kv__Code code)
     case KV__CODE__EXISTS:
     case KV__CODE__CONDITION_FAILED:
     case KV__CODE__WRONG_TYPE:
+    case KV__CODE__MOVED:
+    case KV__CODE__SPREAD:
         return KV_GRPC_FAILED_PRECONDITION;
     case KV__CODE__OUT_OF_BOUNDS:
         return KV_GRPC_OUT_OF_RANGE;

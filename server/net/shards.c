@@ -1,0 +1,30 @@
+/* Hands the table of a shard from the core to the network threads. */
+#include "server/machine/store/shards/table.h"
+#include "server/net/net_internal.h"
+
+void kv_server_publish_shards(struct kv_server *server, const struct kv_shard_table *table)
+{
+    const struct kv_shard_table *former =
+        atomic_load_explicit(&server->shards, memory_order_relaxed);
+
+    if (table != former) {
+        uv_mutex_lock(&server->lock);
+        server->shards = kv_shard_table_hold(table);
+        uv_mutex_unlock(&server->lock);
+        kv_shard_table_release(former);
+    }
+}
+
+void kv_net_thread_refresh_shards(struct kv_net_thread *thread)
+{
+    struct kv_server *server = thread->server;
+    const struct kv_shard_table *former = thread->shards;
+
+    /* The thread's reference keeps any other table from having this address. */
+    if (former != atomic_load_explicit(&server->shards, memory_order_acquire)) {
+        uv_mutex_lock(&server->lock);
+        thread->shards = kv_shard_table_hold(server->shards);
+        uv_mutex_unlock(&server->lock);
+        kv_shard_table_release(former);
+    }
+}
