@@ -8,15 +8,14 @@
 #include "server/node/node_internal.h"
 
 /* A follower's state lags, so its guess would cost many pops a round trip. The log's path has the
- * refusals for full disks and slots, and holds writes back until a new cluster has its first user.
- */
+ * refusals for full disks, and holds writes back until a new cluster has its first user. */
 static bool is_noop_here(const struct kv_node *node, const struct kv_op *op)
 {
     const struct kv_replica_status *status = &node->replica_status;
 
     return status->role == KV_ROLE_LEADER && status->has_room && status->can_write &&
            !kv_node_is_paused(node) && kv_machine_is_noop(node->machine, op->request) &&
-           kv_machine_has_version(node->machine) && kv_node_serves_slots(node, op->request);
+           kv_machine_has_version(node->machine);
 }
 
 /* A write that has ended at its deadline can still be applied, and its client may now undo it. */

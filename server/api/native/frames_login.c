@@ -4,6 +4,7 @@
 #include "server/api/native/frames.h"
 #include "server/machine/store/shards/table.h"
 #include "server/net/auth/access_key.h"
+#include "server/net/auth/password.h"
 
 #include <string.h>
 
@@ -268,14 +269,36 @@ static int hash_password(struct kv_frames_conn *frames, struct kv_decoded_reques
     return status;
 }
 
+/* Root copies users from one shard to another. Unless users are on, every client may. */
+static int check_verifier(struct kv_conn *conn, const char *verifier, struct kv_error *ret_error)
+{
+    const struct kv_conn_login *login = kv_login_of(conn);
+    const bool is_root = conn->thread->login.directory->mode != KV__AUTH_MODE__AUTH_ON ||
+                         login->state == KV_LOGIN_ADMINISTRATOR ||
+                         (login->user && login->user->is_root);
+
+    if (!conn->thread->shards || !is_root) {
+        return kv_error_set(
+            ret_error, KV_INVALID, "the field verifier is the server's: send a password");
+    }
+    return kv_password_is_own(verifier)
+               ? 0
+               : kv_error_set(ret_error,
+                              KV_INVALID,
+                              "the verifier lacks kvd's own parameters: copy it from another "
+                              "shard, or send a password");
+}
+
 /* Returns 1 when the request waits for a hash. */
 static int take_user_set(struct kv_frames_conn *frames,
                          struct kv_net_batch *batch,
                          struct kv_decoded_request *decoded)
 {
-    if (decoded->request->user_set->secret_case == KV__USER_SET__SECRET_VERIFIER) {
-        return kv_error_set(
-            &decoded->error, KV_INVALID, "the field verifier is the server's: send a password");
+    const Kv__UserSet *set = decoded->request->user_set;
+
+    if (set->secret_case == KV__USER_SET__SECRET_VERIFIER &&
+        check_verifier(&frames->conn, set->verifier, &decoded->error) != 0) {
+        return KV_INVALID;
     }
     if (kv_command_has_password(decoded->request)) {
         const int status = hash_password(frames, decoded);

@@ -1,6 +1,9 @@
 #include "server/net/auth/password.h"
 
+#include "common/format.h"
+
 #include <argon2.h>
+#include <string.h>
 
 enum { PASSES = 2, MEMORY_KIB = 19 * 1024, LANES = 1, SALT_BYTES = 16, HASH_BYTES = 32 };
 
@@ -48,4 +51,36 @@ int kv_password_verify(const uint8_t sha256[KV_SHA256_BYTES], const char *verifi
     default:
         return KV_UNAUTHENTICATED;
     }
+}
+
+/* Skips a "$" and so many bytes in base64 without padding. */
+static bool skip_field(const char **text, size_t bytes)
+{
+    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    const size_t size = (4 * bytes + 2) / 3;
+
+    if (**text != '$' || strspn(*text + 1, digits) != size) {
+        return false;
+    }
+    *text += 1 + size;
+    return true;
+}
+
+bool kv_password_is_own(const char *verifier)
+{
+    char head[KV_VERIFIER_BYTES_MAX];
+
+    kv_format(head,
+              sizeof head,
+              "$argon2id$v=%d$m=%d,t=%d,p=%d",
+              ARGON2_VERSION_NUMBER,
+              MEMORY_KIB,
+              PASSES,
+              LANES);
+    if (strncmp(verifier, head, strlen(head)) != 0) {
+        return false;
+    }
+    verifier += strlen(head);
+    return skip_field(&verifier, SALT_BYTES) && skip_field(&verifier, HASH_BYTES) &&
+           *verifier == '\0';
 }

@@ -12,5 +12,8 @@ int kv_password_hash(const uint8_t sha256[KV_SHA256_BYTES],
 /* KV_UNAUTHENTICATED: the password is wrong. The verifier "" takes as long as another, and matches
  * no password. KV_NO_MEMORY. */
 int kv_password_verify(const uint8_t sha256[KV_SHA256_BYTES], const char *verifier) KV_MUST_CHECK;
+/* Tells at once whether a verifier has the form and the parameters of kv_password_hash(). Others
+ * could make a login take any time and memory. */
+bool kv_password_is_own(const char *verifier);
 
 #endif

@@ -72,6 +72,9 @@ int kv_metrics_write(struct kv_buf *page,
     kv_server_stats(clients, &stats);
     stats.resident_bytes = kv_resident_memory();
     kv_metrics_add_node(&metrics, status, &stats, options->version);
+    if (thread->shards) {
+        kv_metrics_add_shard(&metrics, status, &stats, thread->shards);
+    }
     write_warnings(&metrics, status);
     add_memory(&metrics, status);
     rv = metrics.status == 0 ? kv_net_tls_metrics(page, clients) : metrics.status;

@@ -7,6 +7,7 @@
 struct kv_net_thread;
 struct kv_node_status;
 struct kv_quota_rows;
+struct kv_shard_table;
 struct kv_stats_command_total;
 struct kv_stats_total;
 
@@ -41,6 +42,11 @@ void kv_metrics_add_node(struct kv_metrics *page,
                          const struct kv_node_status *status,
                          const struct kv_stats_total *stats,
                          const char *version);
+/* The part that only a shard has. */
+void kv_metrics_add_shard(struct kv_metrics *page,
+                          const struct kv_node_status *status,
+                          const struct kv_stats_total *stats,
+                          const struct kv_shard_table *table);
 
 /* Why linearizable reads are not served, for people; "" when they are. Static. */
 const char *kv_page_unhealthy(const struct kv_node_status *status);

@@ -2,6 +2,7 @@
 #include "server/net/metrics/metrics.h"
 
 #include "proto/gates.h"
+#include "server/machine/store/shards/shards.h"
 #include "server/net/stats.h"
 #include "server/node/node.h"
 
@@ -540,7 +541,7 @@ static void add_clients(struct kv_metrics *page, const struct kv_stats_total *st
     add_metrics(page, metrics, sizeof metrics / sizeof metrics[0]);
 }
 
-static void add_replies(struct kv_metrics *page, const struct kv_stats_total *stats)
+static void add_replies(struct kv_metrics *page, const struct kv_stats_total *stats, bool is_shard)
 {
     static const unsigned codes[] = {
 #define CODE(name, value, retry, text) value,
@@ -551,8 +552,10 @@ static void add_replies(struct kv_metrics *page, const struct kv_stats_total *st
     add_head(page,
              &(struct metric){"replies_total", "counter", "Final answers given, by code.", 0});
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+        const bool needs_shards = codes[i] == KV__CODE__MOVED || codes[i] == KV__CODE__SPREAD;
+
         /* Those above are never on the wire. */
-        if (codes[i] < KV_STATS_CODES) {
+        if (codes[i] < KV_STATS_CODES && (is_shard || !needs_shards)) {
             kv_metrics_add(page,
                            "kvd_replies_total{code=\"%s\"} %" PRIu64 "\n",
                            kv_status_name((int)codes[i]),
@@ -627,8 +630,61 @@ void kv_metrics_add_node(struct kv_metrics *page,
     add_slow_turns(page, &status->turns);
     add_time(page, status);
     add_clients(page, stats);
-    add_replies(page, stats);
+    add_replies(page, stats, status->shard.mode != KV__SHARD_MODE__SHARDS_OFF);
     add_latency(page, stats);
+}
+
+static void add_slots(struct kv_metrics *page, const struct kv_shard_table *table)
+{
+    static const char *const names[KV_SLOT_STATES] = {[KV__SLOT_STATE__SLOT_OWNED] = "owned",
+                                                      [KV__SLOT_STATE__SLOT_LEAVING] = "leaving",
+                                                      [KV__SLOT_STATE__SLOT_FENCED] = "fenced",
+                                                      [KV__SLOT_STATE__SLOT_INCOMING] = "incoming"};
+    unsigned counts[KV_SLOT_STATES] = {0};
+
+    for (unsigned slot = 0; slot < KV_SLOTS; slot++) {
+        counts[table->states[slot]]++;
+    }
+    add_head(page, &(struct metric){"shard_slots", "gauge", "Slots of this shard, by state.", 0});
+    for (unsigned state = KV__SLOT_STATE__SLOT_OWNED; state < KV_SLOT_STATES; state++) {
+        kv_metrics_add(page, "kvd_shard_slots{state=\"%s\"} %u\n", names[state], counts[state]);
+    }
+}
+
+void kv_metrics_add_shard(struct kv_metrics *page,
+                          const struct kv_node_status *status,
+                          const struct kv_stats_total *stats,
+                          const struct kv_shard_table *table)
+{
+    const struct kv_shard_status *shard = &status->shard;
+    const bool is_unlisted = table->number != 0 && !kv_shard_table_find(table, table->number);
+    const struct metric metrics[] = {
+        {"shard", "gauge", "Number of this shard; 0: it has none.", table->number},
+        {"shards", "gauge", "Shards in the map.", (double)(table->n_shards + is_unlisted)},
+        {"shard_keys", "gauge", "Keys of the slots that are served.", (double)shard->keys},
+        {"shard_hidden_keys", "gauge", "Keys of the other slots.", (double)shard->hidden_keys},
+        {"shard_move_keys", "gauge", "Keys here of the slots that move.", (double)shard->move_keys},
+        {"shard_needs_repair",
+         "gauge",
+         "1 until a restored shard is repaired.",
+         table->needs_repair},
+        {"shard_controller_age_seconds",
+         "gauge",
+         "Time since a controller has reported.",
+         (double)shard->controller_age_ms / 1000},
+        {"shard_held_total", "counter", "Requests held for a takeover.", (double)shard->held},
+        {"moved_total",
+         "counter",
+         "Requests for a slot that is not served here.",
+         (double)stats->codes[KV__CODE__MOVED]},
+        {"spread_total",
+         "counter",
+         "Requests without one slot that they may use.",
+         (double)stats->codes[KV__CODE__SPREAD]},
+    };
+
+    add_metrics(page, metrics, sizeof metrics / sizeof metrics[0]);
+    add_slots(page, table);
 }
 
 const char *kv_page_unhealthy(const struct kv_node_status *status)

@@ -1,6 +1,7 @@
 #include "server/net/usage/audit.h"
 
 #include "proto/commands.h"
+#include "proto/shards/slot.h"
 #include "server/machine/store/bounds.h"
 #include "server/net/stats.h"
 
@@ -318,6 +319,82 @@ static void add_user_parts(struct lines *lines, const Kv__UserSet *set)
     }
 }
 
+/* Returns the name of a field in a oneof. */
+static const char *name_of_case(const ProtobufCMessage *message, unsigned number)
+{
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field(message->descriptor, number);
+
+    return field ? field->name : "?";
+}
+
+static void add_slots(struct text *text, ProtobufCBinaryData slots)
+{
+    struct kv_slot_set set;
+
+    if (kv_slot_set_of(slots, &set)) {
+        add(text, " slots=%u", kv_slot_set_count(&set));
+    }
+}
+
+static void add_shard_change(struct lines *lines, const Kv__ShardSet *set)
+{
+    struct text *text = &lines->text;
+
+    add(text,
+        " shard=%" PRIu32 " change=%s",
+        set->shard,
+        name_of_case(&set->base, set->change_case));
+    lines->head_size = text->size;
+    /* The changes of one type are at the same place. */
+    switch (set->change_case) {
+    case KV__SHARD_SET__CHANGE_INIT:
+    case KV__SHARD_SET__CHANGE_JOIN:
+    case KV__SHARD_SET__CHANGE_HOMES:
+        for (size_t i = 0; i < set->homes->n_prefixes && i < KV_HOMES_MAX; i++) {
+            add_quoted(
+                next_part(lines), "home", kv_slice_of_proto(set->homes->prefixes[i]), TEXT_BYTES);
+        }
+        break;
+    case KV__SHARD_SET__CHANGE_ADD:
+    case KV__SHARD_SET__CHANGE_REPLACE:
+        add(text,
+            " number=%" PRIu32 " cluster_id=%" PRIu64,
+            set->add->number,
+            set->add->cluster_id);
+        break;
+    case KV__SHARD_SET__CHANGE_REMOVE:
+        add(text, " number=%" PRIu32, set->remove);
+        break;
+    case KV__SHARD_SET__CHANGE_REPAIR:
+        add_slots(text, set->repair);
+        break;
+    default:
+        break;
+    }
+}
+
+static void add_move(struct text *text, const Kv__MoveId *id, const char *step)
+{
+    if (id) {
+        add(text,
+            " source=%" PRIu32 " target=%" PRIu32 " move=%" PRIu64 " step=%s",
+            id->source,
+            id->target,
+            id->number,
+            step);
+    }
+}
+
+static void add_move_step(struct text *text, const Kv__MoveStep *step)
+{
+    add_move(text, step->id, name_of_case(&step->base, step->step_case));
+    if (step->step_case == KV__MOVE_STEP__STEP_BEGIN ||
+        step->step_case == KV__MOVE_STEP__STEP_ACCEPT) {
+        add_slots(text, step->begin);
+    }
+}
+
 static void add_privileged(struct lines *lines, const Kv__Request *request)
 {
     struct text *text = &lines->text;
@@ -343,6 +420,15 @@ static void add_privileged(struct lines *lines, const Kv__Request *request)
                    KV_AUDIT_KEY_BYTES);
         add_arguments(text, &request->quota_set->quota->base);
         break;
+    case KV__REQUEST__COMMAND_SHARD_SET:
+        add_shard_change(lines, request->shard_set);
+        break;
+    case KV__REQUEST__COMMAND_MOVE_STEP:
+        add_move_step(text, request->move_step);
+        break;
+    case KV__REQUEST__COMMAND_MOVE_WRITE:
+        add_move(text, request->move_write->id, "takeover");
+        break;
     case KV__REQUEST__COMMAND_UPGRADE_WITHOUT:
         for (size_t i = 0; i < request->upgrade_without->n_node_ids && i < KV_MEMBERS_MAX; i++) {
             add(next_part(lines), " node_id=%" PRIu64, request->upgrade_without->node_ids[i]);
@@ -366,14 +452,28 @@ bool kv_audit_is_privileged(const Kv__Request *request)
            kv_command_needs(request, needs_privilege, NULL) != 0;
 }
 
-/* Programs send these privileged requests again and again, and they change nothing. */
-static bool is_poll(const Kv__Request *request)
+/* Programs send these privileged requests again and again, and they change no answer. */
+static bool is_poll(const Kv__Request *request, unsigned code)
 {
-    return kv_command_classify(request) == KV_COMMAND_READ ||
-           request->command_case == KV__REQUEST__COMMAND_LOG_READ ||
-           request->command_case == KV__REQUEST__COMMAND_USAGE_REPORT ||
-           (request->command_case == KV__REQUEST__COMMAND_AUTH_REPORT &&
-            !request->auth_report->reset);
+    switch (request->command_case) {
+    case KV__REQUEST__COMMAND_LOG_READ:
+    case KV__REQUEST__COMMAND_USAGE_REPORT:
+        return true;
+    case KV__REQUEST__COMMAND_AUTH_REPORT:
+        return !request->auth_report->reset;
+    case KV__REQUEST__COMMAND_SHARD_REPORT:
+        return !request->shard_report->reset;
+    case KV__REQUEST__COMMAND_USER_LIST:
+        return !request->user_list->with_verifiers;
+    case KV__REQUEST__COMMAND_SHARD_SET:
+        return request->shard_set->change_case == KV__SHARD_SET__CHANGE_HINTS;
+    case KV__REQUEST__COMMAND_MOVE_STEP:
+        return code == KV__CODE__BUSY;
+    case KV__REQUEST__COMMAND_MOVE_WRITE:
+        return !request->move_write->piece || !request->move_write->piece->is_final;
+    default:
+        return kv_command_classify(request) == KV_COMMAND_READ;
+    }
 }
 
 /* ---------------------------------------------------------------- lines */
@@ -429,7 +529,8 @@ void kv_audit_add(struct kv_audit_log *log,
     struct lines lines;
     const char *port;
 
-    if (event->is_refusal || event->is_privileged || (is_privileged && is_poll(event->request))) {
+    if (event->is_refusal || event->is_privileged ||
+        (is_privileged && is_poll(event->request, event->code))) {
         add_counted(log, source, event);
         return;
     }

@@ -21,9 +21,10 @@ static struct kv_slice name_outside_home(const struct kv_route *route)
 
 static void report(struct kv_node *node, const struct kv_op *op, const struct kv_route *route)
 {
+    const struct kv_users *users = kv_machine_users(node->machine);
+    const uint64_t identity = op->subscription ? op->subscription->identity : op->request->identity;
     const struct kv_user *user =
-        kv_users_identify(kv_machine_users(node->machine),
-                          op->subscription ? op->subscription->identity : op->request->identity);
+        identity == KV_IDENTITY_NOBODY ? users->nobody : kv_users_find_identity(users, identity);
     struct kv_slot_refusal refusal = {.user = user ? user->record->name : "", .count = 1};
 
     if (!op->is_home_only) {

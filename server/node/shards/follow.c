@@ -145,34 +145,19 @@ static void fill_member(struct kv_node *node, uint64_t id, Kv__ShardMember *ret_
     ret_member->reachable = kv_replica_is_connected(node->replica, id);
 }
 
-/* The reply may borrow from the table, so each changed part is a copy. */
-void kv_node_finish_shard_get(struct kv_node *node, struct kv_op *op, const Kv__Reply *reply)
+void kv_node_finish_shard_get(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
 {
     const struct kv_members *members = kv_replica_members(node->replica);
     Kv__ShardMember list[KV_MEMBERS_MAX], *pointers[KV_MEMBERS_MAX];
-    Kv__Shard *shards[KV_SHARDS_MAX];
-    Kv__Reply whole = *reply;
-    Kv__ShardState state = *reply->shard_get;
-    Kv__Shard self = *state.self;
-    Kv__ShardMap map;
+    Kv__Shard *self = reply->shard_get->self; /* also its entry in the map */
 
     for (size_t i = 0; i < members->n; i++) {
         fill_member(node, members->list[i].id, &list[i]);
         pointers[i] = &list[i];
     }
-    self.cluster_id = node->replica_status.cluster_id;
-    self.leader_id = node->replica_status.leader_id;
-    self.members = pointers;
-    self.n_members = members->n;
-    state.self = &self;
-    if (state.map) {
-        map = *state.map;
-        for (size_t i = 0; i < map.n_shards; i++) {
-            shards[i] = map.shards[i]->number == self.number ? &self : map.shards[i];
-        }
-        map.shards = shards;
-        state.map = &map;
-    }
-    whole.shard_get = &state;
-    kv_node_finish(node, op, &whole);
+    self->cluster_id = node->replica_status.cluster_id;
+    self->leader_id = node->replica_status.leader_id;
+    self->members = pointers;
+    self->n_members = members->n;
+    kv_node_finish(node, op, reply);
 }

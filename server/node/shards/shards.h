@@ -39,7 +39,7 @@ void kv_node_shards_end_command(struct kv_node *node);
 void kv_node_shards_turn(struct kv_node *node);
 void kv_node_shards_status(const struct kv_node *node, struct kv_shard_status *ret_status);
 /* Ends a ShardGet with the machine's reply, and with this shard's members and leader. */
-void kv_node_finish_shard_get(struct kv_node *node, struct kv_op *op, const Kv__Reply *reply);
+void kv_node_finish_shard_get(struct kv_node *node, struct kv_op *op, Kv__Reply *reply);
 
 /* --- check.c --- */
 static inline bool kv_node_shards_screen(const struct kv_node_shards *shards)

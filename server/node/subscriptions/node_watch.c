@@ -221,6 +221,8 @@ static struct kv_need need(const struct kv_subscription *sub, Kv__KeyRange *rang
     const struct kv_event_query *query = &((const struct kv_watch *)sub)->group->query;
 
     range->start = kv_proto_of_slice(query->start);
+    range->slots = kv_proto_of_slice(query->slots);
+    range->served_slots = query->served_slots;
     if (query->has_end) {
         range->end = kv_proto_of_slice(query->end);
     } else {

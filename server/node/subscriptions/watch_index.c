@@ -23,8 +23,8 @@ static int compare_ends(const struct kv_event_query *a, const struct kv_event_qu
 static uint64_t filters(const struct kv_event_query *query)
 {
     return (uint64_t)query->kinds << 32 | (uint64_t)query->types << 8 |
-           (uint64_t)query->no_elements << 2 | (uint64_t)query->with_previous << 1 |
-           (uint64_t)query->keys_only;
+           (uint64_t)query->served_slots << 3 | (uint64_t)query->no_elements << 2 |
+           (uint64_t)query->with_previous << 1 | (uint64_t)query->keys_only;
 }
 
 /* Any order by start. */
@@ -33,6 +33,7 @@ static int compare(const struct kv_event_query *a, const struct kv_event_query *
     int order = kv_slice_compare(a->start, b->start);
 
     order = order ? order : compare_ends(a, b);
+    order = order ? order : kv_slice_compare(a->slots, b->slots);
     return order ? order : compare_numbers(filters(a), filters(b));
 }
 
@@ -232,7 +233,7 @@ struct kv_watch_group *kv_watch_index_find(const struct kv_watch_index *index,
 
 static size_t range_bytes(const struct kv_event_query *query)
 {
-    return query->start.size + (query->has_end ? query->end.size : 0);
+    return query->start.size + (query->has_end ? query->end.size : 0) + query->slots.size;
 }
 
 struct kv_watch_group *kv_watch_index_add(struct kv_watch_index *index,
@@ -252,6 +253,10 @@ struct kv_watch_group *kv_watch_index_add(struct kv_watch_index *index,
     }
     if (end_size > 0) {
         memcpy(group->memory + query->start.size, query->end.data, end_size);
+    }
+    if (query->slots.size > 0) {
+        group->query.slots.data = memcpy(
+            group->memory + query->start.size + end_size, query->slots.data, query->slots.size);
     }
     if (query->is_key) {
         group->at.name.text = group->query.start;

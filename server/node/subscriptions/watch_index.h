@@ -33,7 +33,7 @@ struct kv_watch_index {
     struct kv_names keys;
     struct kv_watch_group *root;
     size_t n_ranges;
-    uint64_t bytes; /* of all groups' starts and ends */
+    uint64_t bytes; /* of all groups' starts, ends and slots */
     uint64_t random;
 };
 

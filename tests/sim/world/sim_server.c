@@ -1,9 +1,9 @@
 /* What server/net is to a node: connections of clients, frames, decoding, answers. */
-#include "server/machine/store/shards/table.h"
 #include "tests/sim/world/sim.h"
 
 #include "common/assert.h"
 #include "proto/frame.h"
+#include "server/machine/store/shards/table.h"
 #include "server/net/decode.h"
 
 #include <stdlib.h>

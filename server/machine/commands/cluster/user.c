@@ -347,6 +347,18 @@ int kv_run_user_delete(struct kv_machine *machine,
     return status;
 }
 
+static Kv__User *
+show_user(struct kv_machine *machine, const struct kv_user *user, bool with_verifier)
+{
+    Kv__User *shown = (Kv__User *)(void *)user->stored.message;
+
+    if (with_verifier) {
+        shown = memcpy(kv_reply_alloc(machine, sizeof *shown), shown, sizeof *shown);
+        shown->verifier = (char *)(uintptr_t)user->verifier;
+    }
+    return shown;
+}
+
 int kv_run_user_list(struct kv_machine *machine,
                      const Kv__Request *request,
                      struct kv_answer *answer)
@@ -358,17 +370,25 @@ int kv_run_user_list(struct kv_machine *machine,
     Kv__UserListResult *result = &answer->result.user_list;
     size_t at = kv_users_place(users, is_one ? list->name : list->cursor);
     const size_t end = is_one ? at + 1 : users->n;
+    const size_t more_bytes = list->with_verifiers ? KV_VERIFIER_BYTES_MAX : 0;
     const int status =
         is_one ? check_user_presence(machine, list->name, false, true, &answer->refusal.error) : 0;
 
     if (status != 0) {
         return status;
     }
+    if (list->with_verifiers && !machine->store.shards) {
+        return kv_error_set(&answer->refusal.error,
+                            KV_INVALID,
+                            "only a shard lists verifiers: leave with_verifiers out");
+    }
     at += !is_one && kv_users_find(users, list->cursor);
     kv__user_list_result__init(result);
     result->users = kv_reply_alloc(machine, (end - at) * sizeof(void *));
-    for (; at < end && kv_list_has_room(&room, users->by_name[at]->stored.size); at++) {
-        result->users[result->n_users++] = (Kv__User *)(void *)users->by_name[at]->stored.message;
+    for (; at < end && kv_list_has_room(&room, users->by_name[at]->stored.size + more_bytes);
+         at++) {
+        result->users[result->n_users++] =
+            show_user(machine, users->by_name[at], list->with_verifiers);
     }
     result->more = at < end;
     KV_ANSWER(answer, USER_LIST, user_list, user_list);
