@@ -202,8 +202,7 @@ struct kv_command_wait kv_command_wait(const Kv__Request *request)
     }
 }
 
-/* Returns the command's field block_ms, or NULL. */
-static uint64_t *block_ms_of(const Kv__Request *request)
+uint64_t *kv_command_block_ms(const Kv__Request *request)
 {
     switch (request->command_case) {
     case KV__REQUEST__COMMAND_LIST_POP:
@@ -223,14 +222,14 @@ static uint64_t *block_ms_of(const Kv__Request *request)
 
 bool kv_command_waits(const Kv__Request *request)
 {
-    const uint64_t *block_ms = block_ms_of(request);
+    const uint64_t *block_ms = kv_command_block_ms(request);
 
     return block_ms && *block_ms > 0;
 }
 
 void kv_command_wait_not(Kv__Request *request)
 {
-    uint64_t *block_ms = block_ms_of(request);
+    uint64_t *block_ms = kv_command_block_ms(request);
 
     if (block_ms) {
         *block_ms = 0;

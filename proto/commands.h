@@ -265,6 +265,8 @@ struct kv_command_wait {
 struct kv_command_wait kv_command_wait(const Kv__Request *request);
 /* Does the answer wait for what others will write? A blocking pop's does. */
 bool kv_command_waits(const Kv__Request *request);
+/* Returns the command's field block_ms, or NULL. */
+uint64_t *kv_command_block_ms(const Kv__Request *request);
 /* Makes it a request that does not wait. */
 void kv_command_wait_not(Kv__Request *request);
 /* Does the request hold a password that is not hashed yet? No log entry does. */

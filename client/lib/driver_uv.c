@@ -15,6 +15,7 @@ enum { READ_BYTES = 32 * 1024, KEEPALIVE_S = 30 };
 
 /* One connection, from the look-up of its name until its handles are closed. */
 struct link {
+    struct kv_dlink in_async;
     struct kv_async *async; /* NULL: forgotten, only waits for its handles */
     unsigned endpoint;
     bool resolving;
@@ -47,7 +48,7 @@ struct kv_async {
     uv_loop_t *loop;
     struct kv_session *session;
     struct kv_secure *secure; /* NULL: plain connections to the endpoints */
-    struct link *links[KV_CLIENT_ENDPOINTS_MAX];
+    struct kv_dlist links;    /* but the forgotten ones */
     uv_timer_t timer;
     uv_prepare_t prepare;  /* active while the session has news */
     unsigned handles_open; /* of the two above */
@@ -135,7 +136,7 @@ static void forget_link(struct link *link)
         kv_tls_close(link->tls, &link->handshake);
         send_last(link, &link->handshake);
     }
-    async->links[link->endpoint] = NULL;
+    kv_dlist_remove(&async->links, &link->in_async);
     link->async = NULL;
     if (link->resolving) {
         /* When it runs already, its callback comes in its time. */
@@ -435,7 +436,7 @@ static void connect_endpoint(struct kv_async *async, unsigned endpoint, const ch
     kv_buf_init(&link->out, kv_tls_sealed_size(KV_CLIENT_OUT_BYTES_MAX));
     kv_buf_init(&link->plain, KV_CLIENT_OUT_BYTES_MAX);
     kv_buf_init(&link->handshake, KV_TLS_HANDSHAKE_BYTES_MAX);
-    async->links[endpoint] = link;
+    kv_dlist_append(&async->links, &link->in_async);
     async->links_open++;
     /* A node that restarts is without its admin.key for a moment. */
     if (async->secure &&
@@ -497,7 +498,7 @@ static void write_link(struct link *link)
     uv_buf_t buf;
     int status;
 
-    if (!link || !link->connected || link->writing) {
+    if (!link->connected || link->writing) {
         return;
     }
     status = fill_out(link);
@@ -542,12 +543,22 @@ static void arm_timer(struct kv_async *async)
     KV_ASSERT(uv_timer_start(&async->timer, on_timer, ms, 0) == 0);
 }
 
+static struct link *link_of(const struct kv_async *async, unsigned endpoint)
+{
+    KV_DLIST_FOR_EACH (link, &async->links, struct link, in_async) {
+        if (link->endpoint == endpoint) {
+            return link;
+        }
+    }
+    return NULL;
+}
+
 static void carry_out(struct kv_async *async)
 {
     struct kv_session_action action;
 
     while (!async->closing && kv_session_next_action(async->session, &action)) {
-        struct link *link = async->links[action.endpoint];
+        struct link *link = link_of(async, action.endpoint);
 
         if (action.kind == KV_SESSION_DISCONNECT && link) {
             forget_link(link);
@@ -555,8 +566,10 @@ static void carry_out(struct kv_async *async)
             connect_endpoint(async, action.endpoint, action.address);
         }
     }
-    for (unsigned i = 0; i < KV_CLIENT_ENDPOINTS_MAX && !async->closing; i++) {
-        write_link(async->links[i]);
+    KV_DLIST_FOR_EACH_SAFE (link, &async->links, struct link, in_async) {
+        if (!async->closing) {
+            write_link(link);
+        }
     }
 }
 
@@ -627,10 +640,8 @@ static void on_handle_closed(uv_handle_t *handle)
 static void say_farewell(struct kv_async *async)
 {
     kv_session_farewell(async->session, uv_hrtime());
-    for (unsigned i = 0; i < KV_CLIENT_ENDPOINTS_MAX; i++) {
-        struct link *link = async->links[i];
-
-        if (link && link->connected && !link->writing && fill_out(link) == 0) {
+    KV_DLIST_FOR_EACH (link, &async->links, struct link, in_async) {
+        if (link->connected && !link->writing && fill_out(link) == 0) {
             send_last(link, &link->out);
         }
     }
@@ -648,10 +659,8 @@ static void finish_close(struct kv_async *async)
     kv_session_close(session);
     async->depth--;
     async->session = NULL;
-    for (unsigned i = 0; i < KV_CLIENT_ENDPOINTS_MAX; i++) {
-        if (async->links[i]) {
-            forget_link(async->links[i]);
-        }
+    KV_DLIST_FOR_EACH_SAFE (link, &async->links, struct link, in_async) {
+        forget_link(link);
     }
     uv_close((uv_handle_t *)&async->timer, on_handle_closed);
     uv_close((uv_handle_t *)&async->prepare, on_handle_closed);

@@ -26,7 +26,8 @@ struct kv_secure {
     struct kv_tls_context *context; /* NULL: a local node without TLS */
     uint64_t stamp;                 /* of the files that it was made of */
     struct kv_error stale;          /* why newer files are not in use; status 0: there are none */
-    struct kv_tls_ticket *tickets[KV_CLIENT_ENDPOINTS_MAX];
+    struct kv_tls_ticket **tickets; /* by endpoint */
+    size_t n_tickets;
 };
 
 /* ---------------------------------------------------------------- admin.key */
@@ -290,9 +291,10 @@ void kv_secure_close(struct kv_secure *secure)
     if (!secure) {
         return;
     }
-    for (size_t i = 0; i < KV_CLIENT_ENDPOINTS_MAX; i++) {
+    for (size_t i = 0; i < secure->n_tickets; i++) {
         kv_tls_ticket_free(secure->tickets[i]);
     }
+    free(secure->tickets);
     for (size_t i = 0; i < N_STRINGS; i++) {
         free(secure->strings[i]);
     }
@@ -310,6 +312,18 @@ int kv_secure_connect(struct kv_secure *secure,
     if (!speaks_tls(secure)) {
         *ret_tls = NULL;
         return 0;
+    }
+    if (endpoint >= secure->n_tickets) {
+        struct kv_tls_ticket **tickets =
+            realloc(secure->tickets, (endpoint + 1) * sizeof(struct kv_tls_ticket *));
+
+        if (!tickets) {
+            return KV_NO_MEMORY;
+        }
+        secure->tickets = tickets;
+        while (secure->n_tickets <= endpoint) {
+            tickets[secure->n_tickets++] = NULL;
+        }
     }
     return kv_tls_connect(secure->context,
                           secure->strings[SERVER_NAME] ? secure->strings[SERVER_NAME] : host,

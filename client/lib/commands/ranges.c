@@ -52,7 +52,7 @@ struct kv_range_iterator {
     uint8_t *bytes;
     uint64_t returned;
     uint64_t total;
-    int64_t revision; /* 0: nothing read yet */
+    int64_t revision; /* 0: nothing read yet, or of several shards */
     bool moves;       /* each page is of the present revision */
     Kv__Reply *page;  /* NULL: the next one is to be fetched, or the end */
     size_t next;      /* in the page */
@@ -139,7 +139,7 @@ static void fill_range(const struct kv_range_iterator *iterator, Kv__Range *comm
     command->keys_only = options->keys_only;
     command->permitted_only = options->permitted_only;
     command->order_by = (Kv__RangeOrder)options->order;
-    command->with_total = options->with_total && iterator->revision == 0;
+    command->with_total = options->with_total && !iterator->cursor;
     if (!iterator->moves) {
         command->at_revision = or_from(iterator->revision, options->at_revision);
     }
@@ -351,23 +351,22 @@ int kv_count(struct kv_client *client,
 
 /* ---------------------------------------------------------------- deletion */
 
-/* All at once. */
+/* Deletes by one request. limit 0: all keys, at one revision. */
 static int delete_whole(struct kv_client *client,
-                        Kv__KeyRange *range,
+                        Kv__Delete *command,
                         const struct kv_call_options *options,
                         uint64_t *ret_deleted,
                         struct kv_error *ret_error)
 {
     Kv__Request request = KV__REQUEST__INIT;
-    Kv__Delete command = KV__DELETE__INIT;
+    struct kv_call_options call = options ? *options : (struct kv_call_options){0};
     Kv__Reply *reply;
     int status;
 
-    command.n_ranges = 1;
-    command.ranges = &range;
+    call.one_slot = call.one_slot || command->limit == 0;
     request.command_case = KV__REQUEST__COMMAND_DELETE;
-    request.delete_ = &command;
-    status = kv_call(client, &request, options, &reply, ret_error);
+    request.delete_ = command;
+    status = kv_call(client, &request, &call, &reply, ret_error);
     if (status == 0 && reply->result_case != KV__REPLY__RESULT_DELETE) {
         status = kv_missing_result(ret_error);
     }
@@ -423,7 +422,8 @@ int kv_delete_pieces(struct kv_client *client,
     struct kv_range_iterator *iterator;
     struct kv_error error = {0};
     uint64_t deleted = 0;
-    Kv__KeyRange range;
+    Kv__Delete command = KV__DELETE__INIT;
+    Kv__KeyRange range, *ranges[] = {&range};
     int status;
 
     status = kv_range_to_proto(spec, &range, ret_error);
@@ -431,7 +431,21 @@ int kv_delete_pieces(struct kv_client *client,
         return status;
     }
     /* Most ranges fit one piece anyway. */
-    status = delete_whole(client, &range, options, &deleted, &error);
+    command.n_ranges = 1;
+    command.ranges = ranges;
+    status = delete_whole(client, &command, options, &deleted, &error);
+    if (status == KV_SPREAD && !atomic) {
+        uint64_t count;
+
+        command.limit = DELETE_PIECE_KEYS;
+        do {
+            count = 0;
+            status = delete_whole(client, &command, options, &count, &error);
+            deleted += count;
+            tell(progress, deleted);
+        } while (count >= command.limit);
+        goto out;
+    }
     if (status != KV_TOO_LARGE || atomic) {
         goto out;
     }

@@ -44,6 +44,7 @@ static void stop(struct kv_follow *follow, uint64_t now_ns)
     follow->request_id = 0;
     kv_session_timer_stop(follow->session, &follow->timer);
     drop_held(follow);
+    kv_follow_close_parts(follow, now_ns);
     if (id != 0) {
         kv_session_cancel(follow->session, now_ns, id);
     }
@@ -51,6 +52,16 @@ static void stop(struct kv_follow *follow, uint64_t now_ns)
 
 static void fail(struct kv_follow *follow, int64_t oldest_revision, const struct kv_error *error)
 {
+    struct kv_error moved;
+
+    if (follow->ever_begun && (error->status == KV_MOVED || error->status == KV_SPREAD)) {
+        /* History does not move, so the program does what it does after any loss of history. */
+        kv_error_set(&moved,
+                     KV_COMPACTED,
+                     "the shards have changed, read and watch again: %s",
+                     error->message);
+        error = &moved;
+    }
     stop(follow, kv_session_now_ns(follow->session));
     follow->fns.trouble(follow->fns.arg, false, oldest_revision, error);
 }
@@ -118,6 +129,35 @@ static bool goes_on(const struct kv_follow *follow, int status)
     }
 }
 
+static void divide(struct kv_follow *follow)
+{
+    const int status = kv_follow_divide(follow);
+
+    kv_session_timer_stop(follow->session, &follow->timer);
+    if (status < 0) {
+        (void)kv_error_set(&follow->last, status, "%s", kv_status_text(status));
+        fail(follow, 0, &follow->last);
+    }
+}
+
+void kv_follow_on_part_end(struct kv_follow *whole, const struct kv_error *error)
+{
+    const uint64_t now_ns = kv_session_now_ns(whole->session);
+
+    enter(whole);
+    whole->last = *error;
+    if (whole->ever_begun || (error->status != KV_MOVED && error->status != KV_COMPACTED)) {
+        fail(whole, 0, error);
+    } else {
+        whole->retry_at_ns =
+            now_ns +
+            kv_session_backoff_ns(whole->session, ++whole->failures, RETRY_MIN_MS, RETRY_MAX_MS);
+        arm(whole);
+        kv_follow_close_parts(whole, now_ns);
+    }
+    leave(whole);
+}
+
 static void on_end(void *arg, const struct kv_session_answer *answer)
 {
     struct kv_follow *follow = arg;
@@ -132,6 +172,11 @@ static void on_end(void *arg, const struct kv_session_answer *answer)
     follow->request_id = 0;
     follow->last = *answer->error;
     drop_held(follow);
+    if (answer->status == KV_SPREAD && kv_follow_can_divide(follow)) {
+        divide(follow);
+        leave(follow);
+        return;
+    }
     if (!goes_on(follow, answer->status)) {
         fail(follow, hint ? hint->oldest_revision : 0, answer->error);
         leave(follow);
@@ -382,20 +427,13 @@ static void submit(struct kv_follow *follow)
     }
 }
 
-int kv_follow_open(struct kv_session *session,
-                   uint64_t now_ns,
-                   const struct kv_watch_options *watch,
-                   const struct kv_subscribe_options *subscribe,
-                   const struct kv_follow_fns *fns,
-                   struct kv_follow **ret_follow,
-                   struct kv_error *ret_error)
+int kv_follow_start(struct kv_follow *follow,
+                    struct kv_session *session,
+                    uint64_t now_ns,
+                    const struct kv_follow_fns *fns)
 {
-    struct kv_follow *follow;
-    int status = kv_follow_make(watch, subscribe, &follow, ret_error);
+    int status;
 
-    if (status < 0) {
-        return status;
-    }
     follow->session = session;
     follow->fns = *fns;
     follow->timer.fn = on_timer;
@@ -411,12 +449,32 @@ int kv_follow_open(struct kv_session *session,
                                on_end,
                                follow,
                                &follow->request_id);
+    if (status == 0) {
+        arm(follow);
+    }
+    return status;
+}
+
+int kv_follow_open(struct kv_session *session,
+                   uint64_t now_ns,
+                   const struct kv_watch_options *watch,
+                   const struct kv_subscribe_options *subscribe,
+                   const struct kv_follow_fns *fns,
+                   struct kv_follow **ret_follow,
+                   struct kv_error *ret_error)
+{
+    struct kv_follow *follow;
+    int status = kv_follow_make(watch, subscribe, &follow, ret_error);
+
+    if (status < 0) {
+        return status;
+    }
+    status = kv_follow_start(follow, session, now_ns, fns);
     if (status < 0) {
         free(follow);
         return kv_error_set(
             ret_error, status, "the stream cannot be begun: %s", kv_status_text(status));
     }
-    arm(follow);
     *ret_follow = follow;
     return 0;
 }
@@ -437,6 +495,10 @@ void kv_follow_pause(struct kv_follow *follow, uint64_t now_ns, bool pause)
     follow->paused = pause;
     if (follow->request_id != 0) {
         kv_session_hold(follow->session, now_ns, follow->request_id, pause);
+    } else {
+        enter(follow);
+        kv_follow_pause_parts(follow, now_ns);
+        leave(follow);
     }
 }
 

@@ -1,5 +1,5 @@
-/* Inside of a followed stream: follow.c (how it goes on) and follow_request.c (what is asked, and
- * whether what comes is in order). */
+/* Inside of a followed stream: follow.c (how it goes on), follow_shards.c and follow_request.c
+ * (what is asked, and whether what comes is in order). */
 #ifndef KV_CLIENT_FOLLOW_INTERNAL_H
 #define KV_CLIENT_FOLLOW_INTERNAL_H
 
@@ -53,6 +53,8 @@ struct kv_follow {
     struct kv_session_timer timer;
     uint64_t retry_at_ns; /* UINT64_MAX: not waiting */
 
+    struct kv_follow_part *parts; /* instead of a request: it is divided among shards */
+
     uint8_t bytes[]; /* of range or topic */
 };
 
@@ -67,5 +69,19 @@ const Kv__Request *kv_follow_request(struct kv_follow *follow);
 int kv_follow_check(struct kv_follow *follow,
                     const struct kv_item_view *view,
                     struct kv_error *error) KV_MUST_CHECK;
+/* Sends the first request of one that is made. Errors as of kv_session_submit(). */
+int kv_follow_start(struct kv_follow *follow,
+                    struct kv_session *session,
+                    uint64_t now_ns,
+                    const struct kv_follow_fns *fns) KV_MUST_CHECK;
+void kv_follow_on_part_end(struct kv_follow *whole, const struct kv_error *error);
+
+/* --- follow_shards.c --- */
+/* Tells whether a stream that got SPREAD can go on in parts. */
+bool kv_follow_can_divide(const struct kv_follow *follow);
+/* Errors as of kv_session_submit(); some parts may be open then. */
+int kv_follow_divide(struct kv_follow *whole) KV_MUST_CHECK;
+void kv_follow_pause_parts(struct kv_follow *whole, uint64_t now_ns);
+void kv_follow_close_parts(struct kv_follow *whole, uint64_t now_ns);
 
 #endif

@@ -7,6 +7,7 @@
  * later stamp has acknowledged it. So what acknowledges moves on over writes that timed out, and
  * nothing is ever done twice. */
 #include "client/lib/core/session_internal.h"
+#include "client/lib/shards/router.h"
 
 #include <string.h>
 
@@ -42,11 +43,10 @@ void kv_once_admit(struct kv_session *session, struct kv_request *request)
 
 /* ---------------------------------------------------------------- commands of our own */
 
-/* They wait like any other request, and harm nobody when they are done twice. */
-static int submit(struct kv_session *session,
-                  uint64_t deadline_ns,
-                  const Kv__Request *command,
-                  kv_session_end_fn end_fn)
+int kv_session_submit_own(struct kv_session *session,
+                          uint64_t deadline_ns,
+                          const Kv__Request *command,
+                          kv_session_end_fn end_fn)
 {
     struct kv_request *request;
     int status = kv_session_make(session, command, NULL, false, &request);
@@ -150,10 +150,10 @@ static void open_session(struct kv_session *session)
     request.command_case = KV__REQUEST__COMMAND_SESSION_OPEN;
     request.session_open = &open;
     /* For those who wait; the others open another. */
-    if (submit(session,
-               kv_request_first(&session->once.unstamped)->deadline_ns,
-               &request,
-               on_opened) == 0) {
+    if (kv_session_submit_own(session,
+                              kv_request_first(&session->once.unstamped)->deadline_ns,
+                              &request,
+                              on_opened) == 0) {
         session->once.state = KV_ONCE_OPENING;
     }
 }
@@ -195,8 +195,8 @@ void kv_once_on_timer(struct kv_session *session, uint64_t now_ns)
     renew.session_id = once->session_id;
     request.command_case = KV__REQUEST__COMMAND_SESSION_RENEW;
     request.session_renew = &renew;
-    once->renewing =
-        submit(session, now_ns + once->ttl_ns / RENEW_SHARE, &request, on_renewed) == 0;
+    once->renewing = kv_session_submit_own(
+                         session, now_ns + once->ttl_ns / RENEW_SHARE, &request, on_renewed) == 0;
 }
 
 /* Of a last word, of which nothing follows. */
@@ -208,7 +208,7 @@ static void on_last_word(void *arg, const struct kv_session_answer *answer)
     session->once.n_internal--;
 }
 
-void kv_session_farewell(struct kv_session *session, uint64_t now_ns)
+static void close_session(struct kv_session *session, uint64_t now_ns)
 {
     Kv__Request request = KV__REQUEST__INIT;
     Kv__SessionClose close = KV__SESSION_CLOSE__INIT;
@@ -218,8 +218,16 @@ void kv_session_farewell(struct kv_session *session, uint64_t now_ns)
     request.session_close = &close;
     if (session->once.state == KV_ONCE_OPEN && session->current != KV_SESSION_NONE &&
         !session->endpoints[session->current].login.is_needed &&
-        submit(session, now_ns + FAREWELL_NS, &request, on_last_word) == 0) {
+        kv_session_submit_own(session, now_ns + FAREWELL_NS, &request, on_last_word) == 0) {
         kv_session_steer(session, now_ns);
+    }
+}
+
+void kv_session_farewell(struct kv_session *session, uint64_t now_ns)
+{
+    close_session(session, now_ns);
+    for (unsigned i = 1; session->router && i < kv_router_session_count(session->router); i++) {
+        close_session(kv_router_session(session->router, i), now_ns);
     }
 }
 
@@ -342,7 +350,7 @@ void kv_once_give_up(struct kv_session *session, uint64_t now_ns, const struct k
     command.command_case = KV__REQUEST__COMMAND_SESSION_CANCEL;
     command.session_cancel = &cancel;
     /* Without memory for it the cluster waits until the pop's own time is over. */
-    if (submit(session, now_ns + GIVE_UP_NS, &command, on_last_word) == 0) {
+    if (kv_session_submit_own(session, now_ns + GIVE_UP_NS, &command, on_last_word) == 0) {
         kv_session_wake_at(session, now_ns);
     }
 }

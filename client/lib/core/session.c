@@ -1,6 +1,7 @@
 /* Requests: from submission to their end. */
 #include "client/lib/core/keeper.h"
 #include "client/lib/core/session_internal.h"
+#include "client/lib/shards/router.h"
 #include "common/format.h"
 #include "proto/commands.h"
 #include "proto/frame.h"
@@ -45,11 +46,14 @@ void kv_session_wake_at(struct kv_session *session, uint64_t at_ns)
 {
     if (at_ns < session->wake_ns) {
         session->wake_ns = at_ns;
+        if (at_ns < session->outer->wake_ns) {
+            session->outer->wake_ns = at_ns;
+        }
     }
 }
 
 /* xorshift64* */
-static uint64_t next_random(struct kv_session *session)
+uint64_t kv_session_random(struct kv_session *session)
 {
     uint64_t x = session->random;
 
@@ -74,7 +78,7 @@ uint64_t kv_session_backoff_ns(struct kv_session *session,
     if (ns > max_ns) {
         ns = max_ns;
     }
-    return ns / 2 + next_random(session) % (ns / 2 + 1);
+    return ns / 2 + kv_session_random(session) % (ns / 2 + 1);
 }
 
 void kv_endpoint_describe(
@@ -147,12 +151,32 @@ static uint64_t slot_of(uint64_t id)
 
 void kv_session_stamp(struct kv_session *session, struct kv_request *request)
 {
-    request->wire_id = ++session->next_id << SLOT_BITS | slot_of(request->handle);
+    request->wire_id = ++session->outer->next_id << SLOT_BITS | slot_of(request->handle);
 }
 
 uint64_t kv_session_spare_id(struct kv_session *session)
 {
-    return ++session->next_id << SLOT_BITS;
+    return ++session->outer->next_id << SLOT_BITS;
+}
+
+size_t kv_session_place(uint64_t handle)
+{
+    return slot_of(handle);
+}
+
+int kv_session_make_room(struct kv_session *session)
+{
+    return session->n_free == 0 ? grow_slots(session) : 0;
+}
+
+uint64_t kv_session_reserve(struct kv_session *session)
+{
+    return kv_session_spare_id(session) | session->free_slots[--session->n_free];
+}
+
+void kv_session_release(struct kv_session *session, uint64_t handle)
+{
+    session->free_slots[session->n_free++] = (uint32_t)slot_of(handle);
 }
 
 static struct kv_request *in_slot(struct kv_session *session, uint64_t id)
@@ -167,6 +191,19 @@ struct kv_request *kv_session_of_handle(struct kv_session *session, uint64_t id)
     return request && request->handle == id ? request : NULL;
 }
 
+struct kv_request *kv_session_locate(struct kv_session **session, uint64_t now_ns, uint64_t id)
+{
+    struct kv_session *outer = *session;
+    struct kv_request *request = outer->router ? kv_router_find(outer->router, id, session)
+                                               : kv_session_of_handle(outer, id);
+
+    outer->now_ns = now_ns;
+    if (*session) {
+        (*session)->now_ns = now_ns;
+    }
+    return request;
+}
+
 struct kv_request *kv_session_find(struct kv_session *session, uint64_t wire_id)
 {
     struct kv_request *request = in_slot(session, wire_id);
@@ -177,7 +214,7 @@ struct kv_request *kv_session_find(struct kv_session *session, uint64_t wire_id)
 
 /* ---------------------------------------------------------------- ends */
 
-static void free_request(struct kv_request *request)
+void kv_request_free(struct kv_request *request)
 {
     if (request->is_secret) {
         kv_crypto_cleanse(request->body, request->body_size + request->new_password_size);
@@ -186,19 +223,27 @@ static void free_request(struct kv_request *request)
     free(request);
 }
 
+void kv_session_remove(struct kv_session *session, struct kv_request *request, int status)
+{
+    kv_request_list_remove(request);
+    session->slots[slot_of(request->handle)] = NULL;
+    session->n_requests--;
+    session->request_bytes -= request->body_size;
+    kv_once_finish(session, request);
+    kv_credentials_on_end(session, request, status);
+}
+
 void kv_session_end(struct kv_session *session,
                     struct kv_request *request,
                     const struct kv_session_answer *answer)
 {
-    kv_request_list_remove(request);
-    session->slots[slot_of(request->handle)] = NULL;
-    session->free_slots[session->n_free++] = (uint32_t)slot_of(request->handle);
-    session->n_requests--;
-    session->request_bytes -= request->body_size;
-    kv_once_finish(session, request);
-    kv_credentials_on_end(session, request, answer->status);
+    if ((request->routed || answer->status < 0) && kv_router_on_answer(session, request, answer)) {
+        return;
+    }
+    kv_session_remove(session, request, answer->status);
+    kv_session_release(session, request->handle);
     request->end_fn(request->arg, answer);
-    free_request(request);
+    kv_request_free(request);
 }
 
 void kv_session_end_error(
@@ -293,6 +338,19 @@ static int check_options(const struct kv_client_options *options, struct kv_erro
                             options->deadline_ms,
                             KV_DEADLINE_MAX_MS);
     }
+    if (options->shard > KV_SHARDS_MAX) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "shard %u: shards have the numbers 1 to %d",
+                            options->shard,
+                            KV_SHARDS_MAX);
+    }
+    if (options->shard != 0 && (options->direct || options->local_dir)) {
+        return kv_error_set(
+            ret_error,
+            KV_INVALID,
+            "a local or direct client stays with its own cluster: name no shard beside it");
+    }
     return kv_credentials_check_options(options, ret_error);
 }
 
@@ -320,6 +378,9 @@ int kv_session_open(const struct kv_client_options *options,
     snprintf(session->name, sizeof session->name, "%s", options->name ? options->name : "libkv");
     session->deadline_default_ns =
         (options->deadline_ms ? options->deadline_ms : KV_DEADLINE_DEFAULT_MS) * KV_NS_PER_MS;
+    session->outer = session;
+    session->shard = options->shard;
+    session->is_direct = options->direct || options->local_dir;
     session->stay = options->stay || options->local_dir;
     session->impatient = options->impatient;
     session->compress = options->compress;
@@ -370,6 +431,7 @@ void kv_session_close(struct kv_session *session)
                                  sure ? "" : ": it may or may not have been done");
         }
     }
+    kv_router_close(session->router);
     for (unsigned i = 0; i < KV_CLIENT_ENDPOINTS_MAX; i++) {
         kv_endpoint_clear_buffers(&session->endpoints[i]);
         kv_buf_deinit(&session->endpoints[i].in);
@@ -438,6 +500,7 @@ static int pack_request(const Kv__Request *original,
     request->repeatable = request->may_repeat || request->once;
     request->endless = endless;
     request->waits = kv_command_waits(&copy);
+    request->is_of_one_slot = options && options->one_slot;
     request->renews = copy.command_case == KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE;
     request->lasts = kv_command_flags(&copy) & KV_LASTS;
     *ret_request = request;
@@ -451,7 +514,7 @@ int kv_session_make(struct kv_session *session,
                     struct kv_request **ret_request)
 {
     struct kv_request *request;
-    int status = session->n_free == 0 ? grow_slots(session) : 0;
+    int status = kv_session_make_room(session);
 
     if (status == 0) {
         status = pack_request(original,
@@ -463,8 +526,8 @@ int kv_session_make(struct kv_session *session,
     if (status < 0) {
         return status;
     }
-    if (request->body_size > KV_CLIENT_BYTES_MAX - session->request_bytes) {
-        free_request(request);
+    if (session->request_bytes + request->body_size > KV_CLIENT_BYTES_MAX) {
+        kv_request_free(request);
         return KV_BUSY;
     }
     if (session->once.state == KV_ONCE_OFF) {
@@ -477,14 +540,24 @@ int kv_session_make(struct kv_session *session,
 
 void kv_session_add(struct kv_session *session, struct kv_request *request)
 {
-    uint32_t slot = session->free_slots[--session->n_free];
+    request->handle = kv_session_reserve(session);
+    kv_session_insert(session, request);
+}
 
-    request->handle = ++session->next_id << SLOT_BITS | slot;
-    session->slots[slot] = request;
+void kv_session_insert(struct kv_session *session, struct kv_request *request)
+{
+    session->slots[slot_of(request->handle)] = request;
     session->n_requests++;
     session->request_bytes += request->body_size;
     kv_once_admit(session, request);
     kv_session_wake_at(session, request->deadline_ns);
+}
+
+void kv_session_steer_new(struct kv_session *session, uint64_t now_ns)
+{
+    session->submitting = true;
+    kv_session_steer(session, now_ns);
+    session->submitting = false;
 }
 
 int kv_session_submit(struct kv_session *session,
@@ -496,6 +569,7 @@ int kv_session_submit(struct kv_session *session,
                       void *arg,
                       uint64_t *ret_id)
 {
+    const unsigned shard = options && options->shard ? options->shard : session->shard;
     uint64_t deadline_ns = session->deadline_default_ns;
     struct kv_request *request;
     int status;
@@ -505,7 +579,8 @@ int kv_session_submit(struct kv_session *session,
         return KV_CLOSED;
     }
     if (original->command_case == KV__REQUEST__COMMAND__NOT_SET ||
-        (options && options->deadline_ms > KV_DEADLINE_MAX_MS)) {
+        (options && options->deadline_ms > KV_DEADLINE_MAX_MS) ||
+        shard > (session->is_direct ? 0 : KV_SHARDS_MAX)) {
         return KV_INVALID;
     }
     status = kv_session_make(session, original, options, item_fn != NULL, &request);
@@ -519,24 +594,36 @@ int kv_session_submit(struct kv_session *session,
     request->item_fn = item_fn;
     request->end_fn = end_fn;
     request->arg = arg;
+    if (request->waits) {
+        request->waits_until_ns = now_ns + kv_command_wait(original).block_ms * KV_NS_PER_MS;
+    }
+    if (session->router || shard != 0) {
+        status = kv_router_submit(session, request, original, shard, ret_id);
+        if (status < 0) {
+            kv_request_free(request);
+        }
+        return status;
+    }
     kv_session_add(session, request);
     if (ret_id) {
         *ret_id = request->handle;
     }
-    session->submitting = true;
-    kv_session_steer(session, now_ns);
-    session->submitting = false;
+    kv_session_steer_new(session, now_ns);
     return 0;
 }
 
 void kv_session_cancel(struct kv_session *session, uint64_t now_ns, uint64_t id)
 {
-    struct kv_request *request = kv_session_of_handle(session, id);
+    struct kv_router *router = session->router;
+    struct kv_request *request = kv_session_locate(&session, now_ns, id);
     const char *known = "";
     bool sure;
 
-    session->now_ns = now_ns;
     if (!request) {
+        return;
+    }
+    if (!session) {
+        kv_router_cancel(router, request);
         return;
     }
     sure = is_without_effect(request);
@@ -554,7 +641,7 @@ void kv_session_cancel(struct kv_session *session, uint64_t now_ns, uint64_t id)
 
 void kv_session_try_once(struct kv_session *session, uint64_t id)
 {
-    struct kv_request *request = kv_session_of_handle(session, id);
+    struct kv_request *request = kv_session_locate(&session, session->now_ns, id);
 
     if (request) {
         request->is_tried_once = true;
@@ -563,14 +650,15 @@ void kv_session_try_once(struct kv_session *session, uint64_t id)
 
 void kv_session_stop(struct kv_session *session, uint64_t now_ns, uint64_t id)
 {
-    struct kv_request *request = kv_session_of_handle(session, id);
+    struct kv_session *outer = session;
+    struct kv_request *request = kv_session_locate(&session, now_ns, id);
     const uint64_t until_ns = now_ns + KV_CLIENT_STOP_MS * KV_NS_PER_MS;
 
-    if (!request || !request->waits || request->sequence == 0 || is_without_effect(request)) {
-        kv_session_cancel(session, now_ns, id);
+    if (!request || !session || !request->waits || request->sequence == 0 ||
+        is_without_effect(request)) {
+        kv_session_cancel(outer, now_ns, id);
         return;
     }
-    session->now_ns = now_ns;
     if (!request->is_stopped) {
         request->is_stopped = true;
         request->deadline_ns = request->deadline_ns < until_ns ? request->deadline_ns : until_ns;
@@ -615,6 +703,9 @@ void kv_session_on_timer(struct kv_session *session, uint64_t now_ns)
         }
     }
     kv_session_run_timers(session, now_ns);
+    if (session->router) {
+        kv_router_on_timer(session->router);
+    }
     session->steering_held = false;
     kv_session_steer(session, now_ns);
 }
@@ -626,7 +717,8 @@ uint64_t kv_session_wake_ns(const struct kv_session *session)
 
 size_t kv_session_pending(const struct kv_session *session)
 {
-    return session->n_requests - session->once.n_internal;
+    return session->router ? kv_router_pending(session->router)
+                           : session->n_requests - session->once.n_internal;
 }
 
 const char *kv_session_endpoint(const struct kv_session *session)
@@ -636,5 +728,14 @@ const char *kv_session_endpoint(const struct kv_session *session)
 
 unsigned kv_session_endpoint_count(const struct kv_session *session)
 {
-    return session->n_endpoints;
+    return session->router ? kv_router_session_count(session->router) * KV_CLIENT_ENDPOINTS_MAX
+                           : session->n_endpoints;
+}
+
+struct kv_session *kv_session_of_endpoint(const struct kv_session *outer, unsigned *endpoint)
+{
+    const unsigned index = *endpoint / KV_CLIENT_ENDPOINTS_MAX;
+
+    *endpoint %= KV_CLIENT_ENDPOINTS_MAX;
+    return index == 0 ? outer->outer : kv_router_session(outer->router, index);
 }

@@ -268,7 +268,7 @@ static bool try_later(struct kv_session *session,
             return false;
         }
         if (reply->code == KV__CODE__NO_SPACE) {
-            tell_no_space(session, now_ns, text);
+            tell_no_space(session->outer, now_ns, text);
         }
         kv_session_again(session, now_ns, request, true, status, text);
         return true;

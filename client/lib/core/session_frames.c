@@ -1,5 +1,6 @@
 /* Frames of a connection: hello, requests and cancels out; answers in. */
 #include "client/lib/core/session_internal.h"
+#include "client/lib/shards/router.h"
 #include "common/format.h"
 #include "proto/frame.h"
 #include "proto/wire.h"
@@ -30,8 +31,10 @@ static bool awaits_token(const struct kv_endpoint *endpoint)
     return endpoint->login.presented != 0 || endpoint->login.wire_id != 0;
 }
 
-bool kv_session_has_secret(const struct kv_session *session, unsigned i)
+bool kv_session_has_secret(const struct kv_session *outer, unsigned i)
 {
+    const struct kv_session *session = kv_session_of_endpoint(outer, &i);
+
     return session->endpoints[i].has_secret || awaits_token(&session->endpoints[i]);
 }
 
@@ -189,6 +192,7 @@ int kv_endpoint_send_hello(struct kv_session *session,
     hello.client_name = session->name;
     hello.lz4 = session->compress;
     hello.login = login;
+    hello.routes = true;
     endpoint->has_secret = login != NULL;
     return send_message(endpoint, KV_FRAME_HELLO, &hello.base);
 }
@@ -286,6 +290,9 @@ static int on_hello_reply(struct kv_session *session,
 {
     if (hello->code != KV__CODE__OK) {
         return on_hello_refused(endpoint, hello->code, hello->message, error);
+    }
+    if (kv_router_on_hello(session, endpoint, hello, error) < 0) {
+        return error->status;
     }
     if (session->cluster_id == 0) {
         session->cluster_id = hello->cluster_id;
@@ -503,11 +510,12 @@ static int on_frames(struct kv_session *session,
     return status;
 }
 
-void kv_session_on_bytes(struct kv_session *session,
+void kv_session_on_bytes(struct kv_session *outer,
                          uint64_t now_ns,
                          unsigned i,
                          struct kv_slice bytes)
 {
+    struct kv_session *session = kv_session_of_endpoint(outer, &i);
     struct kv_endpoint *endpoint = &session->endpoints[i];
     struct kv_slice input = bytes;
     struct kv_error error = {.message = "out of memory"};
@@ -522,7 +530,7 @@ void kv_session_on_bytes(struct kv_session *session,
     session->steering_held = true;
     endpoint->heard_ns = now_ns;
     endpoint->asked_ns = 0;
-    session->now_ns = now_ns;
+    outer->now_ns = session->now_ns = now_ns;
     endpoint->stalled = false;
     if (buffered) {
         status = kv_buf_append(&endpoint->in, bytes.data, bytes.size);

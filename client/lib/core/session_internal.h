@@ -35,18 +35,19 @@ struct kv_request {
     bool maybe_done;    /* a write that was sent and had no clear answer */
     bool is_tried_once; /* the caller sends it again itself, in the order of its requests */
     bool had_items;
-    bool may_repeat;  /* the caller said so, or it is no write */
-    bool once;        /* carries a stamp, and may be sent again for that */
-    bool internal;    /* no caller's */
-    bool waits;       /* a pop that the cluster lets wait */
-    bool renews;      /* a renewal of leases, which the leader answers late */
-    bool lasts;       /* long work of the node itself, such as a snapshot */
-    bool is_stopped;  /* its caller is about to go; the cluster has been told */
-    bool endless;     /* a watch or subscription: no deadline, and in its endpoint's streams */
-    bool held;        /* its credit is kept back */
-    bool is_login;    /* a Login of the caller's */
-    bool is_secret;   /* its body is cleansed */
-    bool is_changing; /* it has been sent, and changes the client's own password */
+    bool may_repeat;     /* the caller said so, or it is no write */
+    bool once;           /* carries a stamp, and may be sent again for that */
+    bool internal;       /* no caller's */
+    bool waits;          /* a pop that the cluster lets wait */
+    bool renews;         /* a renewal of leases, which the leader answers late */
+    bool lasts;          /* long work of the node itself, such as a snapshot */
+    bool is_stopped;     /* its caller is about to go; the cluster has been told */
+    bool endless;        /* a watch or subscription: no deadline, and in its endpoint's streams */
+    bool held;           /* its credit is kept back */
+    bool is_of_one_slot; /* kv_call_options.one_slot */
+    bool is_login;       /* a Login of the caller's */
+    bool is_secret;      /* its body is cleansed */
+    bool is_changing;    /* it has been sent, and changes the client's own password */
     size_t new_password_size; /* of that password, which follows the body */
     uint64_t login_serial;    /* of the connection at the last send */
     uint64_t
@@ -55,6 +56,8 @@ struct kv_request {
     uint64_t session_id;
     uint64_t sequence;     /* 0: no stamp yet */
     struct kv_error *last; /* why it is not done yet; NULL: no reason known */
+    uint64_t waits_until_ns;
+    struct kv_routed *routed; /* NULL: the client has no router, or this is its own request */
     kv_session_item_fn item_fn;
     kv_session_end_fn end_fn;
     void *arg;
@@ -105,9 +108,10 @@ struct kv_link_login {
 struct kv_endpoint {
     char address[KV_CLIENT_ADDRESS_BYTES];
     enum kv_link_state state;
-    bool learned;  /* from a hint, or as a member; may be forgotten */
-    bool is_spare; /* a member that the program did not name: tried when the others are away */
-    bool stalled;  /* silent for too long with requests under way */
+    bool learned;   /* from a hint, or as a member; may be forgotten */
+    bool is_spare;  /* a member that the program did not name: tried when the others are away */
+    bool is_member; /* the cluster has named the address, so it leads to no other shard */
+    bool stalled;   /* silent for too long with requests under way */
     bool connect_wanted;
     bool close_wanted;
     unsigned failures; /* in a row; 0 after a hello */
@@ -205,6 +209,10 @@ struct kv_no_space_listener {
 };
 
 struct kv_session {
+    struct kv_session *outer; /* the one that the program has opened; may be this one */
+    struct kv_router *router; /* of the outer session; NULL until it meets shards */
+    unsigned shard;           /* of requests that name none */
+    bool is_direct;           /* it never opens a router */
     char name[KV_NAME_BYTES_MAX + 1];
     uint64_t deadline_default_ns;
     bool stay;
@@ -257,6 +265,24 @@ int kv_session_make(struct kv_session *session,
                     struct kv_request **ret_request) KV_MUST_CHECK;
 /* Takes it. */
 void kv_session_add(struct kv_session *session, struct kv_request *request);
+void kv_request_free(struct kv_request *request);
+
+/* The steps of adding and ending, between which the router passes a request to another session.
+ * Room is made for one handle, also by kv_session_make(). KV_BUSY, KV_NO_MEMORY. */
+int kv_session_make_room(struct kv_session *session) KV_MUST_CHECK;
+uint64_t kv_session_reserve(struct kv_session *session);
+void kv_session_insert(struct kv_session *session, struct kv_request *request);
+void kv_session_remove(struct kv_session *session, struct kv_request *request, int status);
+void kv_session_release(struct kv_session *session, uint64_t handle);
+/* Returns the handle's index in `slots`. */
+size_t kv_session_place(uint64_t handle);
+/* Steers after a submission, which ends no request. */
+void kv_session_steer_new(struct kv_session *session, uint64_t now_ns);
+/* Returns the caller's request, or NULL. *session becomes the one that has it; NULL: the router. */
+struct kv_request *kv_session_locate(struct kv_session **session, uint64_t now_ns, uint64_t id);
+/* Returns the session of a driver's endpoint, and makes *endpoint an index in that one. */
+struct kv_session *kv_session_of_endpoint(const struct kv_session *outer, unsigned *endpoint);
+uint64_t kv_session_random(struct kv_session *session);
 
 /* The request of a wire id; NULL when it is nobody's any more. */
 struct kv_request *kv_session_find(struct kv_session *session, uint64_t wire_id);
@@ -307,6 +333,12 @@ void kv_session_answered(struct kv_session *session,
                          struct kv_slice packed);
 
 /* --- once.c --- */
+/* Adds a request of the client's own, which may be done twice. end_fn gets the session, and takes
+ * one off once.n_internal. Errors as of kv_session_submit(). */
+int kv_session_submit_own(struct kv_session *session,
+                          uint64_t deadline_ns,
+                          const Kv__Request *command,
+                          kv_session_end_fn end_fn) KV_MUST_CHECK;
 /* Puts a new request where it waits. */
 void kv_once_admit(struct kv_session *session, struct kv_request *request);
 /* Opens a session when writes wait for one, stamps what its window lets. */
@@ -366,6 +398,8 @@ kv_endpoint_ask(struct kv_session *session, struct kv_endpoint *endpoint, Kv__Re
 uint64_t kv_endpoint_ask_status(struct kv_session *session, struct kv_endpoint *endpoint);
 /* The members of the cluster, as a node lists them: also those that the program did not name. */
 void kv_session_learn_members(struct kv_session *session, const Kv__MemberListResult *list);
+/* The same for a list of endpoints. Takes NULL. */
+void kv_session_learn_addresses(struct kv_session *session, const char *list);
 /* login may be NULL. */
 int kv_endpoint_send_hello(struct kv_session *session,
                            struct kv_endpoint *endpoint,
@@ -384,6 +418,10 @@ int kv_endpoint_send_credit(struct kv_session *session, struct kv_request *reque
 int kv_credentials_check_options(const struct kv_client_options *options,
                                  struct kv_error *ret_error) KV_MUST_CHECK;
 void kv_credentials_init(struct kv_session_login *login, const struct kv_client_options *options);
+/* Gives an inner session the outer one's user. Its shard may still have the former password. */
+void kv_credentials_inherit(struct kv_session_login *login,
+                            const struct kv_session_login *outer,
+                            const struct kv_credential *former);
 void kv_credentials_deinit(struct kv_session_login *login);
 /* Sends the hellos that are due. */
 void kv_credentials_greet(struct kv_session *session);

@@ -1,5 +1,6 @@
 /* Connections: which endpoint to use, and what happens when one is lost, closing or silent. */
 #include "client/lib/core/session_internal.h"
+#include "client/lib/shards/router.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -148,6 +149,7 @@ static unsigned learn(struct kv_session *session, const char *text)
     }
     for (unsigned i = 0; i < session->n_endpoints; i++) {
         if (strcmp(session->endpoints[i].address, addresses[0]) == 0) {
+            session->endpoints[i].is_member = true;
             return i;
         }
         if (session->endpoints[i].learned && session->endpoints[i].state == KV_LINK_IDLE &&
@@ -163,6 +165,7 @@ static unsigned learn(struct kv_session *session, const char *text)
 
         memcpy(endpoint->address, addresses[0], sizeof endpoint->address);
         endpoint->learned = true;
+        endpoint->is_member = true;
         endpoint->is_spare = false;
         endpoint->failures = 0;
         endpoint->has_failed = false;
@@ -199,6 +202,19 @@ void kv_session_learn_members(struct kv_session *session, const Kv__MemberListRe
             session->endpoints[found].node_id == 0) {
             session->endpoints[found].is_spare = true;
             session->endpoints[found].node_id = member->node_id;
+        }
+    }
+}
+
+void kv_session_learn_addresses(struct kv_session *session, const char *list)
+{
+    char addresses[KV_CLIENT_ENDPOINTS_MAX][KV_CLIENT_ADDRESS_BYTES];
+    size_t count;
+
+    if (kv_endpoints_parse(list, addresses, &count, NULL) == 0) {
+        /* The leader comes first, and may not be forgotten for the others. */
+        while (count > 0) {
+            (void)learn(session, addresses[--count]);
         }
     }
 }
@@ -458,24 +474,23 @@ bool kv_endpoint_has_link(const struct kv_endpoint *endpoint)
     return endpoint->state != KV_LINK_IDLE && !endpoint->close_wanted;
 }
 
-void kv_session_on_connected(struct kv_session *session, uint64_t now_ns, unsigned i)
+void kv_session_on_connected(struct kv_session *outer, uint64_t now_ns, unsigned i)
 {
+    struct kv_session *session = kv_session_of_endpoint(outer, &i);
     struct kv_endpoint *endpoint = &session->endpoints[i];
 
     if (endpoint->state != KV_LINK_CONNECTING) {
         return;
     }
-    session->now_ns = now_ns;
+    outer->now_ns = session->now_ns = now_ns;
     endpoint->state = KV_LINK_GREETING;
     endpoint->login.is_needed = true;
     kv_session_steer(session, now_ns);
 }
 
-void kv_session_on_closed(struct kv_session *session,
-                          uint64_t now_ns,
-                          unsigned i,
-                          const char *reason)
+void kv_session_on_closed(struct kv_session *outer, uint64_t now_ns, unsigned i, const char *reason)
 {
+    struct kv_session *session = kv_session_of_endpoint(outer, &i);
     struct kv_endpoint *endpoint = &session->endpoints[i];
     char said[sizeof endpoint->error];
 
@@ -483,7 +498,7 @@ void kv_session_on_closed(struct kv_session *session,
         return;
     }
     session->steering_held = true;
-    session->now_ns = now_ns;
+    outer->now_ns = session->now_ns = now_ns;
     /* One that was closing said why before. */
     snprintf(
         said, sizeof said, "%s", endpoint->state == KV_LINK_DRAINING ? endpoint->error : reason);
@@ -639,7 +654,7 @@ void kv_session_steer(struct kv_session *session, uint64_t now_ns)
     close_idle(session);
 }
 
-bool kv_session_next_action(struct kv_session *session, struct kv_session_action *ret_action)
+static bool next_action(struct kv_session *session, struct kv_session_action *ret_action)
 {
     for (unsigned i = 0; i < session->n_endpoints; i++) {
         struct kv_endpoint *endpoint = &session->endpoints[i];
@@ -655,8 +670,20 @@ bool kv_session_next_action(struct kv_session *session, struct kv_session_action
     return false;
 }
 
-bool kv_session_take_output(struct kv_session *session, unsigned i, struct kv_buf *buf)
+bool kv_session_next_action(struct kv_session *session, struct kv_session_action *ret_action)
 {
+    for (unsigned i = 1; session->router && i < kv_router_session_count(session->router); i++) {
+        if (next_action(kv_router_session(session->router, i), ret_action)) {
+            ret_action->endpoint += i * KV_CLIENT_ENDPOINTS_MAX;
+            return true;
+        }
+    }
+    return next_action(session, ret_action);
+}
+
+bool kv_session_take_output(struct kv_session *outer, unsigned i, struct kv_buf *buf)
+{
+    struct kv_session *session = kv_session_of_endpoint(outer, &i);
     struct kv_endpoint *endpoint = &session->endpoints[i];
     struct kv_buf taken = endpoint->out;
 

@@ -72,6 +72,22 @@ void kv_credentials_init(struct kv_session_login *login, const struct kv_client_
     }
 }
 
+void kv_credentials_inherit(struct kv_session_login *login,
+                            const struct kv_session_login *outer,
+                            const struct kv_credential *former)
+{
+    login->has_certificate = outer->has_certificate;
+    if (!has_password(outer)) {
+        return;
+    }
+    memcpy(login->user, outer->user, sizeof login->user);
+    remember(login, &login->password, kv_slice_of(outer->password.bytes, outer->password.size));
+    if (!is_same(&login->password, kv_slice_of(former->bytes, former->size))) {
+        /* It is tried first: a program changes its password at one shard after the other. */
+        remember(login, &login->new_password, kv_slice_of(former->bytes, former->size));
+    }
+}
+
 void kv_credentials_deinit(struct kv_session_login *login)
 {
     kv_crypto_cleanse(login, sizeof *login);
@@ -458,6 +474,10 @@ void kv_credentials_greet(struct kv_session *session)
 
         if (endpoint->state != KV_LINK_GREETING || !endpoint->login.is_needed) {
             continue;
+        }
+        if (session->outer->router && !endpoint->is_member) {
+            /* The address may lead to another shard, which must not see this one's token. */
+            forget(&session->login.token);
         }
         if (kv_credentials_is_barred(session)) {
             kv_endpoint_lose(session, session->now_ns, endpoint, "the password was refused");

@@ -37,18 +37,19 @@ void kv_endpoint_refuse(struct kv_session *session,
     endpoint->refusal = why->status;
 }
 
-void kv_session_on_refused(struct kv_session *session,
+void kv_session_on_refused(struct kv_session *outer,
                            uint64_t now_ns,
                            unsigned i,
                            const struct kv_error *why)
 {
+    struct kv_session *session = kv_session_of_endpoint(outer, &i);
     struct kv_endpoint *endpoint = &session->endpoints[i];
 
     if (!kv_endpoint_has_link(endpoint)) {
         return;
     }
     session->steering_held = true;
-    session->now_ns = now_ns;
+    outer->now_ns = session->now_ns = now_ns;
     kv_endpoint_refuse(session, endpoint, why);
     endpoint->close_wanted = false;
     session->steering_held = false;

@@ -67,17 +67,17 @@ void kv_stream_probe(struct kv_session *session, uint64_t now_ns, struct kv_endp
 
 void kv_session_hold(struct kv_session *session, uint64_t now_ns, uint64_t id, bool hold)
 {
-    struct kv_request *request = kv_session_of_handle(session, id);
-    bool before = session->steering_held;
+    struct kv_request *request = kv_session_locate(&session, now_ns, id);
+    bool before;
 
-    session->now_ns = now_ns;
     if (!request || request->held == hold) {
         return;
     }
     request->held = hold;
-    if (hold || request->state != KV_REQUEST_SENT) {
+    if (hold || !session || request->state != KV_REQUEST_SENT) {
         return;
     }
+    before = session->steering_held;
     session->steering_held = true;
     if (kv_endpoint_send_credit(session, request) < 0) {
         kv_endpoint_lose(
