@@ -1,6 +1,7 @@
 /* The way of a command: look-up, translation, answer. */
 #include "proto/bytes.h"
 #include "proto/redis/access.h"
+#include "proto/redis/shards.h"
 
 #include "common/assert.h"
 #include "proto/commands.h"
@@ -610,6 +611,16 @@ void kv_redis_write_failure(const struct kv_redis_call *call,
 
     if (reply->code == KV__CODE__PERMISSION) {
         kv_redis_write_refusal(call, reply->message, out);
+        return;
+    }
+    if (reply->code == KV__CODE__MOVED || reply->code == KV__CODE__SPREAD) {
+        kv_redis_write_misrouted(call, reply, out);
+        return;
+    }
+    if (reply->code == KV__CODE__BUSY && reply->hint && strcmp(reply->hint->limit, "move") == 0) {
+        /* A client would repeat all of a script that returns TRYAGAIN. */
+        kv_redis_write_error(
+            out, "%s %s", call->host->is_of_machine ? "ERR" : "TRYAGAIN", reply->message);
         return;
     }
     if (reply->hint && reply->hint->hll_fault != KV__HLL_FAULT__HLL_FAULT_NONE) {

@@ -91,6 +91,18 @@ static inline bool kv_redis_is_released(const struct kv_redis_call *call)
     return call->host->is_of_machine && call->version < 11;
 }
 
+/* Tells whether the node is a part of a Redis Cluster for its clients: from the trial of shards on.
+ */
+static inline bool kv_redis_is_sharded(const struct kv_redis_call *call)
+{
+    return call->client->shard_mode != KV__SHARD_MODE__SHARDS_OFF;
+}
+
+static inline const char *kv_redis_mode_name(const struct kv_redis_call *call)
+{
+    return kv_redis_is_sharded(call) ? "cluster" : "standalone";
+}
+
 /* Rows in the order of their names; NULL: there are no more. */
 const struct kv_redis_command *kv_redis_command_at(size_t row);
 size_t kv_redis_command_row(const struct kv_redis_command *command);
@@ -115,6 +127,20 @@ bool kv_redis_may_now(struct kv_redis_call *call) KV_MUST_CHECK;
 void kv_redis_render_group(struct kv_redis_group *group,
                            const Kv__Reply *reply,
                            struct kv_redis_out *out);
+
+/* --- introspect.c --- */
+/* The n words of a command that are keys: `first`, then from `second` on, `step` words apart. */
+struct kv_redis_key_words {
+    uint32_t n, first, second, step;
+};
+/* Takes words that fit the arity. A wrong count of keys gives none. */
+struct kv_redis_key_words kv_redis_key_words(const struct kv_redis_command *command,
+                                             const struct kv_slice *words,
+                                             uint32_t n_words);
+static inline uint32_t kv_redis_key_word(const struct kv_redis_key_words *keys, uint32_t i)
+{
+    return i == 0 ? keys->first : keys->second + (i - 1) * keys->step;
+}
 
 /* --- key_flags.c --- */
 /* Returns what a command does to its first key, or to the others, in the words of COMMAND

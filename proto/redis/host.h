@@ -19,6 +19,7 @@
 
 struct kv_redis_call;
 struct kv_redis_client;
+struct kv_redis_map;
 struct kv_redis_user;
 
 /* A member of the cluster, and its port for clients of redis. */
@@ -52,6 +53,7 @@ struct kv_redis_facts {
     bool is_serving;
     bool is_cut_off; /* from a majority of the voters */
     uint64_t cluster_id;
+    uint32_t shard;     /* its number; 0: it is none */
     uint64_t leader_id; /* 0: unknown */
     struct kv_redis_node self;
     struct kv_redis_node others[KV_MEMBERS_MAX]; /* whose address is known */
@@ -120,6 +122,9 @@ struct kv_redis_host {
                          const char *name,
                          uint64_t value,
                          struct kv_error *ret_error);
+    /* Returns the newest map (shards.h), until it is released. Used only on a shard. */
+    struct kv_redis_map (*hold_map)(void *arg);
+    void (*release_map)(const struct kv_redis_map *map);
     /* NULL: the clients have no sockets. */
     const struct kv_redis_usage *(*usage)(const struct kv_redis_client *client);
     /* Finds another user than that of a client, and borrows it for as long. */

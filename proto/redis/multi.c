@@ -2,6 +2,7 @@
  * one transaction of kv.proto: so what one of them changes of the connection holds for the next. */
 #include "proto/bytes.h"
 #include "proto/redis/access.h"
+#include "proto/redis/shards.h"
 
 #include "common/budget.h"
 #include "proto/commands.h"
@@ -99,6 +100,10 @@ bool kv_redis_queue(struct kv_redis_call *call)
         kv_redis_write_error(call->out, "ERR Command not allowed inside a transaction");
         return true;
     }
+    if (!kv_redis_route_queued(call)) {
+        client->aborted = true;
+        return true;
+    }
     client->adds_data = client->adds_data || kv_redis_has_flag(call->command, "denyoom");
     if (lacks_space(call)) {
         client->aborted = true;
@@ -141,7 +146,7 @@ static void empty(struct kv_buf *buf)
 
 static void leave_multi(struct kv_redis_client *client)
 {
-    client->in_multi = client->aborted = client->adds_data = false;
+    client->in_multi = client->aborted = client->adds_data = client->queues_select = false;
     client->n_queued = 0;
     empty(&client->queued);
 }

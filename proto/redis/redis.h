@@ -156,6 +156,7 @@ struct kv_redis_client {
     struct kv_redis_tracking tracking;
     bool lacks_channels; /* of an older cluster: PUBLISH makes a topic, and no event is notified */
     const char *version; /* of Redis, that it is told; static */
+    uint8_t shard_mode;  /* Kv__ShardMode; off for a script */
     bool runs_exec;      /* the commands of a transaction are being translated */
     uint64_t exec_steps; /* that their payloads have taken */
     uint64_t pause_ns;   /* translation pauses when the host's clock reaches it; 0: never */
@@ -176,6 +177,7 @@ struct kv_redis_client {
     _Atomic bool in_multi;                 /* between MULTI and EXEC */
     bool aborted;                          /* one of the commands there was wrong */
     bool adds_data;                        /* one of them has the flag denyoom */
+    bool queues_select;                    /* on a shard: one of them is SELECT */
     _Atomic uint32_t n_queued;
     bool is_monitor;
     struct kv_redis_client *_Atomic next_monitor; /* of the host */
@@ -220,17 +222,18 @@ struct kv_redis_call {
     void *memo;       /* ... and what does not fit there; in the arena */
     struct kv_arena *arena;
     enum kv_redis_topics topics;
-    bool is_pattern;  /* of these */
-    bool has_caching; /* it follows CLIENT CACHING */
-    bool is_reset;    /* the subscriptions end without an answer each */
-    bool is_silent;   /* its answer is dropped */
-    bool has_run;     /* it was neither rejected nor queued */
-    bool is_long;     /* `translate` took long, or `render` may */
-    bool is_partial;  /* `translate` has paused: kv_redis_translate_more() goes on */
-    bool is_denied;   /* with NOAUTH or NOPERM, by this front */
-    bool is_secret;   /* its words may have a password: they are shown nowhere, and are cleansed */
-    bool logs_out;    /* the connection becomes the user `default` */
-    bool only_tries;  /* its Login checks a password, and the connection stays as it is */
+    bool is_pattern;   /* of these */
+    bool has_caching;  /* it follows CLIENT CACHING */
+    bool is_reset;     /* the subscriptions end without an answer each */
+    bool is_silent;    /* its answer is dropped */
+    bool has_run;      /* it was neither rejected nor queued */
+    bool is_long;      /* `translate` took long, or `render` may */
+    bool is_partial;   /* `translate` has paused: kv_redis_translate_more() goes on */
+    bool is_denied;    /* with NOAUTH or NOPERM, by this front */
+    uint8_t misrouted; /* Kv__Code, if this front has answered MOVED or SPREAD */
+    bool is_secret;    /* its words may have a password: they are shown nowhere, and are cleansed */
+    bool logs_out;     /* the connection becomes the user `default` */
+    bool only_tries;   /* its Login checks a password, and the connection stays as it is */
     uint64_t user_id;
     /* Not NULL: a dialog. Its replies go to kv_redis_continue() and not to kv_redis_render(). */
     void (*step)(struct kv_redis_call *call, const Kv__Reply *reply);

@@ -52,8 +52,8 @@ struct kv_listener {
 
     unsigned n_held;        /* its writes that wait for a takeover, ... */
     uint64_t held_until_ms; /* ... all up to this time */
-    /* By the submitter: the name of a client whose Hello lacks `routes`; NULL: any other. */
-    const char *unrouted_name;
+    /* By the submitter: names a client that cannot route, for the trial; NULL: any other. */
+    const char *_Atomic unrouted_name;
 
     uint64_t last_long_read; /* its number among those of the node */
     atomic_bool has_gone;    /* set by the submitter, on any thread: its long reads end */

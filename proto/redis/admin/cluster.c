@@ -1,9 +1,9 @@
-/* SENTINEL and CLUSTER, for clients that are set up for them. The leader is the master of any
- * name and of all slots. The other members are its replicas, and every member is a sentinel. Each
- * node takes every command, so a node that knows no leader's address names itself (docs/adr/0019).
- */
+/* SENTINEL and CLUSTER, for clients that are set up for them. The leader is the master of any name,
+ * and of the slots of its shard. The other members are its replicas, and every member is a
+ * sentinel. Each node takes every command, so a node that knows no leader's address names itself
+ * (docs/adr/0019). */
 #include "proto/redis/command.h"
-#include "proto/shards/slot.h"
+#include "proto/redis/shards.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -60,12 +60,18 @@ static const struct kv_redis_node *node_at(const struct kv_redis_facts *facts, s
     return i == 0 ? master : &facts->others[i - 1] == master ? &facts->self : &facts->others[i - 1];
 }
 
-/* As redis names its nodes: 40 digits. Node 0 is the shard. */
+/* As redis names its nodes: 40 digits. Node 0 is the shard. Two shards may have one cluster id. */
+static const char *
+format_shard_id(uint32_t shard, uint64_t cluster_id, uint64_t node_id, char id[ID_BYTES])
+{
+    snprintf(id, ID_BYTES, "%04x%016" PRIx64 "%020" PRIx64, (uint16_t)shard, cluster_id, node_id);
+    return id;
+}
+
 static const char *
 format_id(const struct kv_redis_facts *facts, uint64_t node_id, char id[ID_BYTES])
 {
-    snprintf(id, ID_BYTES, "%020" PRIx64 "%020" PRIx64, facts->cluster_id, node_id);
-    return id;
+    return format_shard_id(facts->shard, facts->cluster_id, node_id, id);
 }
 
 static void write_pair(struct kv_redis_out *out, const char *name, const char *value)
@@ -343,65 +349,193 @@ void kv_redis_translate_failover(struct kv_redis_call *call)
 
 /* ---------------------------------------------------------------- cluster */
 
-void kv_redis_translate_cluster_info(struct kv_redis_call *call)
-{
+/* The shards of which this node can name a member. Without shards, shard 0 has all slots. */
+struct topology {
     struct kv_redis_facts facts;
+    struct kv_redis_map map;
+    bool is_known[UINT8_MAX + 1];
+    size_t n_shards, n_nodes;
+};
+
+/* Slots from `first` to before `end`, which have one owner. */
+struct run {
+    unsigned first, end;
+    uint32_t owner;
+};
+
+/* The node knows its own shard better than the hints do. */
+static bool
+find_shard(const struct topology *all, uint32_t number, struct kv_redis_shard *ret_shard)
+{
+    if (number != all->map.number) {
+        return kv_redis_find_shard(&all->map, number, ret_shard);
+    }
+    ret_shard->number = number;
+    ret_shard->cluster_id = all->facts.cluster_id;
+    ret_shard->n_nodes = 1 + all->facts.n_others;
+    for (size_t i = 0; i < ret_shard->n_nodes; i++) {
+        ret_shard->nodes[i] = *node_at(&all->facts, i);
+    }
+    return true;
+}
+
+static void answer_with(struct kv_redis_call *call,
+                        void (*write)(struct kv_redis_call *, const struct topology *))
+{
+    struct topology all = {0};
+    struct kv_redis_shard shard;
+
+    look(call->client, &all.facts);
+    if (kv_redis_is_sharded(call)) {
+        all.map = call->host->hold_map(call->host->arg);
+    }
+    for (uint32_t number = 0; number <= KV_SHARDS_MAX; number++) {
+        all.is_known[number] = find_shard(&all, number, &shard);
+        all.n_shards += all.is_known[number];
+        all.n_nodes += shard.n_nodes;
+    }
+    write(call, &all);
+    if (all.map.table) {
+        call->host->release_map(&all.map);
+    }
+}
+
+/* Moves on to the next run of run->owner. False: there is none. */
+static bool next_run_of(const struct topology *all, struct run *run)
+{
+    const uint8_t *owners = all->map.owners, *first;
+
+    if (!owners) {
+        *run = (struct run){.first = run->end, .end = KV_SLOTS};
+        return run->first == 0;
+    }
+    first = memchr(owners + run->end, (int)run->owner, KV_SLOTS - run->end);
+    if (!first || run->owner == 0 || !all->is_known[run->owner] || all->map.needs_repair) {
+        return false;
+    }
+    run->first = run->end = (unsigned)(first - owners);
+    while (run->end < KV_SLOTS && owners[run->end] == run->owner) {
+        run->end++;
+    }
+    return true;
+}
+
+/* The same of any shard. */
+static bool next_run(const struct topology *all, struct run *run)
+{
+    for (; run->end < KV_SLOTS; run->end++) {
+        run->owner = all->map.owners ? all->map.owners[run->end] : 0;
+        if (next_run_of(all, run)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *format_member(const struct kv_redis_shard *shard, size_t i, char id[ID_BYTES])
+{
+    return format_shard_id(shard->number, shard->cluster_id, shard->nodes[i].id, id);
+}
+
+static void write_info(struct kv_redis_call *call, const struct topology *all)
+{
+    bool has_slots[KV_SHARDS_MAX + 1] = {0};
+    unsigned n_slots = 0, size = 0;
     char text[LINE_BYTES];
 
-    look(call->client, &facts);
+    for (struct run run = {0}; next_run(all, &run);) {
+        n_slots += run.end - run.first;
+        size += !has_slots[run.owner];
+        has_slots[run.owner] = true;
+    }
     snprintf(text,
              sizeof text,
-             "cluster_enabled:0\r\ncluster_state:%s\r\ncluster_slots_assigned:%d\r\n"
-             "cluster_slots_ok:%d\r\ncluster_known_nodes:%zu\r\ncluster_size:1\r\n",
-             facts.is_serving ? "ok" : "fail",
-             KV_SLOTS,
-             facts.is_serving ? KV_SLOTS : 0,
-             1 + facts.n_others);
+             "cluster_enabled:%d\r\ncluster_state:%s\r\ncluster_slots_assigned:%u\r\n"
+             "cluster_slots_ok:%u\r\ncluster_known_nodes:%zu\r\ncluster_size:%u\r\n",
+             kv_redis_is_sharded(call),
+             all->facts.is_serving && n_slots == KV_SLOTS ? "ok" : "fail",
+             n_slots,
+             all->facts.is_serving ? n_slots : 0,
+             all->n_nodes,
+             size);
     kv_redis_write_verbatim(call->out, kv_slice_str(text));
+}
+
+void kv_redis_translate_cluster_info(struct kv_redis_call *call)
+{
+    answer_with(call, write_info);
+}
+
+/* CLUSTER SLOTS cannot mark them, and clients would read from them. */
+static void drop_failed_replicas(struct kv_redis_shard *shard)
+{
+    size_t n = 1;
+
+    for (size_t i = 1; i < shard->n_nodes; i++) {
+        if (shard->nodes[i].is_connected) {
+            shard->nodes[n++] = shard->nodes[i];
+        }
+    }
+    shard->n_nodes = n;
+}
+
+static void write_slots(struct kv_redis_call *call, const struct topology *all)
+{
+    struct kv_redis_out *out = call->out;
+    struct kv_redis_shard shard;
+    char id[ID_BYTES];
+    size_t n = 0;
+
+    for (struct run run = {0}; next_run(all, &run);) {
+        n++;
+    }
+    kv_redis_write_array(out, n);
+    for (struct run run = {0}; next_run(all, &run) && find_shard(all, run.owner, &shard);) {
+        if (all->map.table) {
+            drop_failed_replicas(&shard);
+        }
+        kv_redis_write_array(out, 2 + shard.n_nodes);
+        kv_redis_write_integer(out, run.first);
+        kv_redis_write_integer(out, run.end - 1);
+        for (size_t i = 0; i < shard.n_nodes; i++) {
+            kv_redis_write_array(out, 4);
+            kv_redis_write_string(out, shard.nodes[i].host);
+            kv_redis_write_integer(out, shard.nodes[i].port);
+            kv_redis_write_string(out, format_member(&shard, i, id));
+            kv_redis_write_map(out, 0);
+        }
+    }
 }
 
 void kv_redis_translate_cluster_slots(struct kv_redis_call *call)
 {
-    struct kv_redis_out *out = call->out;
-    struct kv_redis_facts facts;
-    char id[ID_BYTES];
-
-    look(call->client, &facts);
-    kv_redis_write_array(out, 1);
-    kv_redis_write_array(out, 3 + facts.n_others);
-    kv_redis_write_integer(out, 0);
-    kv_redis_write_integer(out, KV_SLOTS - 1);
-    for (size_t i = 0; i <= facts.n_others; i++) {
-        const struct kv_redis_node *node = node_at(&facts, i);
-
-        kv_redis_write_array(out, 4);
-        kv_redis_write_string(out, node->host);
-        kv_redis_write_integer(out, node->port);
-        kv_redis_write_string(out, format_id(&facts, node->id, id));
-        kv_redis_write_map(out, 0);
-    }
+    answer_with(call, write_slots);
 }
 
-void kv_redis_translate_cluster_shards(struct kv_redis_call *call)
+static void write_shard(const struct topology *all,
+                        const struct kv_redis_shard *shard,
+                        struct kv_redis_out *out)
 {
-    struct kv_redis_out *out = call->out;
-    struct kv_redis_facts facts;
     char id[ID_BYTES];
+    size_t n = 0;
 
-    look(call->client, &facts);
-    kv_redis_write_array(out, 1);
+    for (struct run run = {.owner = shard->number}; next_run_of(all, &run);) {
+        n++;
+    }
     kv_redis_write_map(out, 2);
     kv_redis_write_string(out, "slots");
-    kv_redis_write_array(out, 2);
-    kv_redis_write_integer(out, 0);
-    kv_redis_write_integer(out, KV_SLOTS - 1);
+    kv_redis_write_array(out, 2 * n);
+    for (struct run run = {.owner = shard->number}; next_run_of(all, &run);) {
+        kv_redis_write_integer(out, run.first);
+        kv_redis_write_integer(out, run.end - 1);
+    }
     kv_redis_write_string(out, "nodes");
-    kv_redis_write_array(out, 1 + facts.n_others);
-    for (size_t i = 0; i <= facts.n_others; i++) {
-        const struct kv_redis_node *node = node_at(&facts, i);
+    kv_redis_write_array(out, shard->n_nodes);
+    for (size_t i = 0; i < shard->n_nodes; i++) {
+        const struct kv_redis_node *node = &shard->nodes[i];
 
         kv_redis_write_map(out, 7);
-        write_pair(out, "id", format_id(&facts, node->id, id));
+        write_pair(out, "id", format_member(shard, i, id));
         kv_redis_write_string(out, "port");
         kv_redis_write_integer(out, node->port);
         write_pair(out, "ip", node->host);
@@ -413,54 +547,113 @@ void kv_redis_translate_cluster_shards(struct kv_redis_call *call)
     }
 }
 
-/* Writes a line of CLUSTER NODES without its end; returns the size. */
-static size_t format_node(const struct kv_redis_facts *facts, size_t i, char *line)
+static void write_shards(struct kv_redis_call *call, const struct topology *all)
 {
-    const struct kv_redis_node *node = node_at(facts, i);
+    struct kv_redis_shard shard;
+
+    kv_redis_write_array(call->out, all->n_shards);
+    for (uint32_t number = 0; number <= KV_SHARDS_MAX; number++) {
+        if (find_shard(all, number, &shard)) {
+            write_shard(all, &shard, call->out);
+        }
+    }
+}
+
+void kv_redis_translate_cluster_shards(struct kv_redis_call *call)
+{
+    answer_with(call, write_shards);
+}
+
+/* Returns a line of CLUSTER NODES up to its slots. Each shard has an epoch of its own. */
+static const char *format_node(const struct topology *all,
+                               const struct kv_redis_shard *shard,
+                               size_t i,
+                               char line[LINE_BYTES])
+{
+    const struct kv_redis_node *node = &shard->nodes[i];
     char id[ID_BYTES], master[ID_BYTES];
 
-    return (size_t)snprintf(line,
-                            LINE_BYTES,
-                            "%s %s:%d@%d %s%s %s 0 0 1 %s%s",
-                            format_id(facts, node->id, id),
-                            node->host,
-                            node->port,
-                            node->port,
-                            node == &facts->self ? "myself," : "",
-                            i == 0 ? "master" : "slave",
-                            i == 0 ? "-" : format_id(facts, master_of(facts)->id, master),
-                            node->is_connected ? "connected" : "disconnected",
-                            i == 0 ? " 0-16383" : "");
+    snprintf(line,
+             LINE_BYTES,
+             "%s %s:%d@%d %s%s%s %s 0 0 %u %s",
+             format_member(shard, i, id),
+             node->host,
+             node->port,
+             node->port,
+             shard->number == all->map.number && node->id == all->facts.self.id ? "myself," : "",
+             i == 0 ? "master" : "slave",
+             all->map.table && !node->is_connected ? ",fail" : "",
+             i == 0 ? "-" : format_member(shard, 0, master),
+             all->map.table ? shard->number : 1,
+             node->is_connected ? "connected" : "disconnected");
+    return line;
+}
+
+static void
+add_lines(const struct topology *all, const struct kv_redis_shard *shard, struct kv_redis_out *text)
+{
+    char line[LINE_BYTES];
+
+    for (size_t i = 0; i < shard->n_nodes; i++) {
+        kv_redis_write_raw(text, kv_slice_str(format_node(all, shard, i, line)));
+        for (struct run run = {.owner = shard->number}; i == 0 && next_run_of(all, &run);) {
+            snprintf(line,
+                     sizeof line,
+                     run.end - run.first > 1 ? " %u-%u" : " %u",
+                     run.first,
+                     run.end - 1);
+            kv_redis_write_raw(text, kv_slice_str(line));
+        }
+        kv_redis_write_raw(text, kv_slice_str("\n"));
+    }
+}
+
+static void write_nodes(struct kv_redis_call *call, const struct topology *all)
+{
+    struct kv_buf lines;
+    struct kv_redis_out text = {.to = &lines};
+    struct kv_redis_shard shard;
+
+    kv_buf_init(&lines, KV_REPLY_FRAME_BYTES_MAX);
+    for (uint32_t number = 0; number <= KV_SHARDS_MAX; number++) {
+        if (find_shard(all, number, &shard)) {
+            add_lines(all, &shard, &text);
+        }
+    }
+    if (text.status == 0) {
+        kv_redis_write_verbatim(call->out, kv_buf_slice(&lines));
+    } else {
+        kv_redis_write_error(call->out, "ERR the server has no memory for the list of nodes");
+    }
+    kv_buf_deinit(&lines);
 }
 
 void kv_redis_translate_cluster_nodes(struct kv_redis_call *call)
 {
-    char text[(1 + KV_MEMBERS_MAX) * LINE_BYTES];
-    struct kv_redis_facts facts;
-    size_t size = 0;
+    answer_with(call, write_nodes);
+}
 
-    look(call->client, &facts);
-    for (size_t i = 0; i <= facts.n_others; i++) {
-        size += format_node(&facts, i, text + size);
-        text[size++] = '\n';
+static void write_replicas(struct kv_redis_call *call, const struct topology *all)
+{
+    struct kv_redis_shard shard;
+    char line[LINE_BYTES];
+
+    for (uint32_t number = 0; number <= KV_SHARDS_MAX; number++) {
+        if (find_shard(all, number, &shard) &&
+            kv_redis_is(call, 2, format_member(&shard, 0, line))) {
+            kv_redis_write_array(call->out, shard.n_nodes - 1);
+            for (size_t i = 1; i < shard.n_nodes; i++) {
+                kv_redis_write_string(call->out, format_node(all, &shard, i, line));
+            }
+            return;
+        }
     }
-    kv_redis_write_verbatim(call->out, kv_slice_of(text, size));
+    kv_redis_write_error(call->out, "ERR The specified node is not a master");
 }
 
 void kv_redis_translate_cluster_replicas(struct kv_redis_call *call)
 {
-    struct kv_redis_facts facts;
-    char line[LINE_BYTES];
-
-    look(call->client, &facts);
-    if (!kv_redis_is(call, 2, format_id(&facts, master_of(&facts)->id, line))) {
-        kv_redis_write_error(call->out, "ERR The specified node is not a master");
-        return;
-    }
-    kv_redis_write_array(call->out, facts.n_others);
-    for (size_t i = 1; i <= facts.n_others; i++) {
-        kv_redis_write_bulk(call->out, kv_slice_of(line, format_node(&facts, i, line)));
-    }
+    answer_with(call, write_replicas);
 }
 
 void kv_redis_translate_cluster_keyslot(struct kv_redis_call *call)

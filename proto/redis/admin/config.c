@@ -264,6 +264,10 @@ static void write_value(struct kv_redis_call *call, size_t row, const struct kv_
         kv_redis_write_digits(call->out, *live);
         return;
     }
+    if (kv_redis_is_sharded(call) && strcmp(settings[row].name, "cluster-enabled") == 0) {
+        kv_redis_write_string(call->out, "yes");
+        return;
+    }
     switch (settings[row].kind) {
     case DATA_LIMIT:
         kv_redis_write_digits(call->out, (int64_t)facts->data_limit_bytes);

@@ -1,6 +1,7 @@
 /* What is answered without the store: greetings, and what the connection remembers. */
 #include "common/assert.h"
 #include "proto/redis/access.h"
+#include "proto/redis/shards.h"
 
 #include <string.h>
 
@@ -57,6 +58,9 @@ void kv_redis_translate_select(struct kv_redis_call *call)
         kv_redis_write_error(call->out, "ERR DB index is out of range");
         return;
     }
+    if (!kv_redis_route_database(call, database)) {
+        return;
+    }
     call->client->database = (uint8_t)database;
     kv_redis_write_text(call->out, "OK");
 }
@@ -77,7 +81,7 @@ static void write_hello(struct kv_redis_call *call)
     kv_redis_write_string(out, "id");
     kv_redis_write_integer(out, (int64_t)call->client->id);
     kv_redis_write_string(out, "mode");
-    kv_redis_write_string(out, "standalone");
+    kv_redis_write_string(out, kv_redis_mode_name(call));
     kv_redis_write_string(out, "role");
     kv_redis_write_string(out, "master");
     kv_redis_write_string(out, "modules");

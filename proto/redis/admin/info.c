@@ -56,10 +56,11 @@ add_server(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
     const struct kv_redis_host *host = call->host;
 
     add(text,
-        "redis_version:%s\r\nredis_mode:standalone\r\nos:Linux\r\narch_bits:64\r\n"
+        "redis_version:%s\r\nredis_mode:%s\r\nos:Linux\r\narch_bits:64\r\n"
         "process_id:%u\r\nrun_id:%040llx\r\ntcp_port:%d\r\nserver_time_usec:%llu\r\n"
         "uptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
         call->client->version,
+        kv_redis_mode_name(call),
         host->process_id,
         (unsigned long long)host->run,
         host->port,
@@ -280,9 +281,8 @@ add_replication(struct kv_redis_call *call, const struct kv_redis_facts *facts, 
 static void
 add_cluster(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
-    (void)call;
     (void)facts;
-    add(text, "cluster_enabled:0\r\n");
+    add_number(text, "cluster_enabled", kv_redis_is_sharded(call));
 }
 
 static void

@@ -99,6 +99,68 @@ static int count_position(const struct kv_redis_command *command)
     }
 }
 
+static struct kv_redis_key_words evenly(uint32_t n, uint32_t first, uint32_t step)
+{
+    return (struct kv_redis_key_words){n, first, first + step, step};
+}
+
+/* Of a command whose words say how many keys they have. */
+static struct kv_redis_key_words
+counted_keys(const struct kv_redis_command *command, const struct kv_slice *words, uint32_t n_words)
+{
+    const uint32_t at = (uint32_t)count_position(command);
+    const uint32_t step = command->keys == KV_REDIS_KEYS_COUNTED_PAIRS ? 2 : 1;
+    int64_t n;
+
+    if (!kv_int64_parse(words[at], &n) || n < 1 || n > (n_words - 1 - at) / step) {
+        return (struct kv_redis_key_words){0};
+    }
+    return command->keys == KV_REDIS_KEYS_ONE_AND_COUNTED
+               ? (struct kv_redis_key_words){(uint32_t)n + 1, 1, at + 1, step}
+               : evenly((uint32_t)n, at + 1, step);
+}
+
+static struct kv_redis_key_words
+store_keys(const struct kv_redis_command *command, const struct kv_slice *words, uint32_t n_words)
+{
+    struct kv_redis_key_words keys = {.n = 1, .first = 1};
+
+    /* The options follow the words that the command must have. */
+    for (uint32_t i = (uint32_t)-command->arity; i + 1 < n_words; i++) {
+        kv_fiber_step();
+        if (kv_redis_word_is(words[i], "store") || kv_redis_word_is(words[i], "storedist")) {
+            keys.n = 2;
+            keys.second = ++i;
+        } else if (kv_redis_word_is(words[i], "by") || kv_redis_word_is(words[i], "get")) {
+            i++;
+        }
+    }
+    return keys;
+}
+
+struct kv_redis_key_words kv_redis_key_words(const struct kv_redis_command *command,
+                                             const struct kv_slice *words,
+                                             uint32_t n_words)
+{
+    const struct positions at = positions_of(command);
+    const int last = at.last < 0 ? (int)n_words + at.last : at.last;
+
+    if (count_position(command) > 0) {
+        return counted_keys(command, words, n_words);
+    }
+    if (command->keys == KV_REDIS_KEYS_ONE_AND_STORE) {
+        return store_keys(command, words, n_words);
+    }
+    if (command->keys == KV_REDIS_KEYS_STREAMS) {
+        const uint32_t first = kv_redis_first_stream(words, n_words);
+
+        return evenly(first > 0 ? (n_words - first) / 2 : 0, first, 1);
+    }
+    return evenly(at.step > 0 ? (uint32_t)((last - at.first) / at.step + 1) : 0,
+                  (uint32_t)at.first,
+                  (uint32_t)at.step);
+}
+
 static void write_flags(const char *flags, struct kv_redis_out *out)
 {
     size_t n = flags[0] != '\0';
@@ -118,98 +180,25 @@ static void write_flags(const char *flags, struct kv_redis_out *out)
     }
 }
 
-/* The answer of GETKEYS or GETKEYSANDFLAGS. */
-struct key_list {
-    const struct kv_redis_call *call;
-    const char *flags, *later_flags; /* of the next key, and of those after it; NULL: not asked */
-};
-
-static struct key_list
-begin_keys(const struct kv_redis_call *call, const struct kv_redis_command *command, size_t n)
+/* Writes the answer of GETKEYS or GETKEYSANDFLAGS. */
+static void write_keys(const struct kv_redis_call *call,
+                       const struct kv_redis_command *command,
+                       const struct kv_redis_key_words *keys)
 {
-    struct key_list list = {.call = call};
+    const bool has_flags = kv_redis_is(call, 1, "getkeysandflags");
+    const char *first_flags = has_flags ? kv_redis_key_flags(call, command, true) : "";
+    const char *later_flags = has_flags ? kv_redis_key_flags(call, command, false) : "";
 
-    if (kv_redis_is(call, 1, "getkeysandflags")) {
-        list.flags = kv_redis_key_flags(call, command, true);
-        list.later_flags = kv_redis_key_flags(call, command, false);
-    }
-    kv_redis_write_array(call->out, n);
-    return list;
-}
-
-static void write_key(struct key_list *list, struct kv_slice key)
-{
-    kv_redis_step(list->call);
-    if (!list->flags) {
-        kv_redis_write_bulk(list->call->out, key);
-        return;
-    }
-    kv_redis_write_array(list->call->out, 2);
-    kv_redis_write_bulk(list->call->out, key);
-    write_flags(list->flags, list->call->out);
-    list->flags = list->later_flags;
-}
-
-/* Of a command whose words say how many keys they have. */
-static void write_counted_keys(struct kv_redis_call *call, const struct kv_redis_command *command)
-{
-    const struct kv_slice *words = call->words + 2;
-    const int64_t at = count_position(command);
-    const bool has_other = command->keys == KV_REDIS_KEYS_ONE_AND_COUNTED;
-    const int64_t step = command->keys == KV_REDIS_KEYS_COUNTED_PAIRS ? 2 : 1;
-    int64_t n;
-    struct key_list list;
-
-    if (!kv_int64_parse(words[at], &n) || n < 1 || n > ((int64_t)call->n_words - 3 - at) / step) {
-        if (kv_redis_has_flag(command, "no_mandatory_keys")) {
-            kv_redis_write_array(call->out, 0);
-            return;
+    kv_redis_write_array(call->out, keys->n);
+    for (uint32_t i = 0; i < keys->n; i++) {
+        kv_redis_step(call);
+        if (has_flags) {
+            kv_redis_write_array(call->out, 2);
         }
-        kv_redis_write_error(call->out, "ERR Invalid arguments specified for command");
-        return;
-    }
-    list = begin_keys(call, command, (size_t)n + has_other);
-    if (has_other) {
-        write_key(&list, words[1]);
-    }
-    for (int64_t i = 0; i < n; i++) {
-        write_key(&list, words[at + 1 + i * step]);
-    }
-}
-
-static void write_store_keys(struct kv_redis_call *call, const struct kv_redis_command *command)
-{
-    uint32_t store = 0;
-    struct key_list list;
-
-    /* The options follow the words that the command must have. */
-    for (uint32_t i = 2 + (uint32_t)-command->arity; i + 1 < call->n_words; i++) {
-        if (kv_redis_is(call, i, "store") || kv_redis_is(call, i, "storedist")) {
-            store = ++i;
-        } else if (kv_redis_is(call, i, "by") || kv_redis_is(call, i, "get")) {
-            i++;
+        kv_redis_write_bulk(call->out, call->words[2 + kv_redis_key_word(keys, i)]);
+        if (has_flags) {
+            write_flags(i == 0 ? first_flags : later_flags, call->out);
         }
-    }
-    list = begin_keys(call, command, store > 0 ? 2 : 1);
-    write_key(&list, call->words[3]);
-    if (store > 0) {
-        write_key(&list, call->words[store]);
-    }
-}
-
-static void write_stream_keys(struct kv_redis_call *call, const struct kv_redis_command *command)
-{
-    const uint32_t first = kv_redis_first_stream(call->words + 2, call->n_words - 2);
-    const uint32_t n = (call->n_words - 2 - first) / 2;
-    struct key_list list;
-
-    if (first == 0) {
-        kv_redis_write_error(call->out, "ERR Invalid arguments specified for command");
-        return;
-    }
-    list = begin_keys(call, command, n);
-    for (uint32_t i = 0; i < n; i++) {
-        write_key(&list, call->words[2 + first + i]);
     }
 }
 
@@ -235,15 +224,12 @@ void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
 {
     const struct kv_redis_command *command = find_asked(call);
     const uint32_t n = call->n_words - 2;
-    struct positions keys;
-    uint32_t last;
-    struct key_list list;
+    struct kv_redis_key_words keys;
 
     if (!command) {
         kv_redis_write_error(call->out, "ERR Invalid command specified");
         return;
     }
-    keys = positions_of(command);
     if (command->keys == KV_REDIS_KEYS_NONE) {
         kv_redis_write_error(call->out, "ERR The command has no key arguments");
         return;
@@ -252,23 +238,12 @@ void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
         kv_redis_write_error(call->out, "ERR Invalid number of arguments specified for command");
         return;
     }
-    if (count_position(command) > 0) {
-        write_counted_keys(call, command);
+    keys = kv_redis_key_words(command, call->words + 2, n);
+    if (keys.n == 0 && !kv_redis_has_flag(command, "no_mandatory_keys")) {
+        kv_redis_write_error(call->out, "ERR Invalid arguments specified for command");
         return;
     }
-    if (command->keys == KV_REDIS_KEYS_STREAMS) {
-        write_stream_keys(call, command);
-        return;
-    }
-    if (command->keys == KV_REDIS_KEYS_ONE_AND_STORE) {
-        write_store_keys(call, command);
-        return;
-    }
-    last = keys.last < 0 ? n - (uint32_t)-keys.last : (uint32_t)keys.last;
-    list = begin_keys(call, command, (last - (uint32_t)keys.first) / (uint32_t)keys.step + 1);
-    for (uint32_t i = (uint32_t)keys.first; i <= last; i += (uint32_t)keys.step) {
-        write_key(&list, call->words[2 + i]);
-    }
+    write_keys(call, command, &keys);
 }
 
 /* ---------------------------------------------------------------- command, command info */

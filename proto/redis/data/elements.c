@@ -116,7 +116,13 @@ void kv_redis_render_count(const struct kv_redis_call *call,
 /* A command of redis that kvd lacks. */
 void kv_redis_translate_missing(struct kv_redis_call *call)
 {
-    if (strcmp(call->command->group, "cluster") == 0) {
+    const bool is_of_cluster = strcmp(call->command->group, "cluster") == 0;
+
+    if (is_of_cluster && kv_redis_is_sharded(call)) {
+        kv_redis_write_error(call->out,
+                             "ERR kvd has no '%s' command: change slots and shards by kvctl shard",
+                             call->command->name);
+    } else if (is_of_cluster) {
         kv_redis_write_error(call->out, "ERR This instance has cluster support disabled");
     } else {
         kv_redis_write_error(call->out, "ERR kvd has no '%s' command", call->command->name);

@@ -2,6 +2,7 @@
  * them by name, for PUBLISH and PUBSUB. */
 #include "proto/redis/access.h"
 #include "proto/redis/glob.h"
+#include "proto/redis/shards.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -146,7 +147,7 @@ void kv_redis_translate_subscribe(struct kv_redis_call *call)
     call->is_pattern = kv_redis_topic_kind_of(call->command) == KV_REDIS_PATTERN;
     if (strstr(call->command->name, "unsubscribe")) {
         call->topics = KV_REDIS_UNSUBSCRIBES;
-    } else if (kv_redis_admit_channels(call)) {
+    } else if (kv_redis_admit_channels(call) && kv_redis_route_channels(call)) {
         call->topics = KV_REDIS_SUBSCRIBES;
     }
 }

@@ -12,6 +12,18 @@
 
 enum { SPANS_MAX = KV_DATABASE_RANGES_MAX, COUNT_DEFAULT = 10 };
 
+/* On a shard, all keys are those of the slots that it serves. No transaction can ask for them. */
+static bool may_list_slots(const struct kv_redis_call *call)
+{
+    return kv_redis_is_sharded(call) && !call->client->runs_exec;
+}
+
+/* The other databases lie in the home slot. */
+static bool lists_slots(const struct kv_redis_call *call)
+{
+    return may_list_slots(call) && call->database == 0;
+}
+
 /* The ranges with all keys of the client's database that begin so. 0: no memory, answered. */
 static size_t find_spans(struct kv_redis_call *call, struct kv_slice prefix, Kv__KeyRange **spans)
 {
@@ -27,9 +39,11 @@ static size_t find_spans(struct kv_redis_call *call, struct kv_slice prefix, Kv_
     if (call->database > 0 || (prefix.size > 0 && prefix.data[0] != 0xff)) {
         ranges[0].special = KV__KEY_RANGE__SPECIAL__PREFIX;
         ranges[0].start = kv_redis_key_in(call, call->database, prefix);
+        ranges[0].served_slots = lists_slots(call);
         return ranges[0].start.data ? 1 : 0;
     }
     (void)kv_database_ranges(0, ranges);
+    ranges[0].served_slots = ranges[1].served_slots = lists_slots(call);
     return SPANS_MAX;
 }
 
@@ -47,6 +61,9 @@ static void *ask_each(struct kv_redis_call *call,
         return commands[0];
     }
     txn = kv_redis_ask(call, KV__REQUEST__COMMAND_TXN, &kv__txn__descriptor);
+    if (txn) {
+        txn->is_group = txn->each_alone = lists_slots(call);
+    }
     for (size_t i = 0; txn && i < n; i++) {
         commands[i] = kv_redis_add_operation(call, txn, n, command, message);
         if (!commands[i]) {
@@ -69,6 +86,19 @@ static const Kv__Reply *reply_of(const Kv__Reply *reply, size_t span)
         return span < reply->txn->n_replies ? reply->txn->replies[span] : NULL;
     }
     return span == 0 ? reply : NULL;
+}
+
+/* In a group each span fails alone. False: the error is written. */
+static bool
+check_spans(const struct kv_redis_call *call, const Kv__Reply *reply, struct kv_redis_out *out)
+{
+    for (size_t i = 0; reply_of(reply, i); i++) {
+        if (reply_of(reply, i)->code != KV__CODE__OK) {
+            kv_redis_write_failure(call, reply_of(reply, i), out);
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---------------------------------------------------------------- scan, keys */
@@ -225,8 +255,12 @@ void kv_redis_render_scan(const struct kv_redis_call *call,
                           struct kv_redis_out *out)
 {
     const Kv__RangeResult *results[SPANS_MAX] = {0};
-    const Kv__RangeResult *last = gather(reply, results);
+    const Kv__RangeResult *last;
 
+    if (!check_spans(call, reply, out)) {
+        return;
+    }
+    last = gather(reply, results);
     if (kv_redis_write_cursor(call, last ? last->cursor : (ProtobufCBinaryData){0}, out)) {
         write_keys(call, results, SIZE_MAX, out);
     }
@@ -249,6 +283,9 @@ void kv_redis_render_keys(const struct kv_redis_call *call,
 {
     const Kv__RangeResult *results[SPANS_MAX] = {0};
 
+    if (!check_spans(call, reply, out)) {
+        return;
+    }
     if (gather(reply, results)) {
         kv_redis_write_error(out, "ERR there are too many keys for one answer: use SCAN");
     } else {
@@ -256,8 +293,32 @@ void kv_redis_render_keys(const struct kv_redis_call *call,
     }
 }
 
-/* cluster|countkeysinslot, cluster|getkeysinslot: there is no index of slots, so all keys are read.
- */
+/* Lets a shard count or list the keys of one slot. */
+static void ask_slot(struct kv_redis_call *call, struct kv_redis_filter *filter, bool lists)
+{
+    struct kv_slot_set *set = kv_redis_alloc(call, sizeof *set);
+
+    if (!set) {
+        return;
+    }
+    *set = (struct kv_slot_set){0};
+    kv_slot_set_add(set, (unsigned)filter->slot);
+    if (lists) {
+        filter->limit = call->options > 0 ? call->options : 1;
+        ask_keys(call, (ProtobufCBinaryData){0});
+    } else {
+        kv_redis_translate_dbsize(call);
+    }
+    for (size_t i = 0; call->request && i < SPANS_MAX; i++) {
+        const Kv__Request *operation = call->request->txn->then[i];
+        Kv__KeyRange *span = lists ? operation->range->range : operation->count->range;
+
+        span->served_slots = false;
+        span->slots = kv_slot_set_field(set);
+    }
+}
+
+/* cluster|countkeysinslot, cluster|getkeysinslot. Without shards all keys are read. */
 void kv_redis_translate_slot_keys(struct kv_redis_call *call)
 {
     struct kv_redis_filter *filter = kv_redis_alloc(call, sizeof *filter);
@@ -275,7 +336,11 @@ void kv_redis_translate_slot_keys(struct kv_redis_call *call)
     *filter = (struct kv_redis_filter){.has_slot = true, .slot = slot};
     call->memo = filter;
     call->options = most < UINT32_MAX ? (uint32_t)most : UINT32_MAX;
-    ask_keys(call, (ProtobufCBinaryData){0});
+    if (lists_slots(call)) {
+        ask_slot(call, filter, lists);
+    } else {
+        ask_keys(call, (ProtobufCBinaryData){0});
+    }
 }
 
 void kv_redis_render_slot_keys(const struct kv_redis_call *call,
@@ -283,8 +348,19 @@ void kv_redis_render_slot_keys(const struct kv_redis_call *call,
                                struct kv_redis_out *out)
 {
     const Kv__RangeResult *results[SPANS_MAX] = {0};
+    const struct kv_redis_filter *filter = call->memo;
+    bool lacks_keys;
 
-    if (!kv_redis_is_whole(gather(reply, results), "SCAN", out)) {
+    if (!check_spans(call, reply, out)) {
+        return;
+    }
+    if (reply_of(reply, 0)->result_case == KV__REPLY__RESULT_COUNT) {
+        kv_redis_render_dbsize(call, reply, out);
+        return;
+    }
+    lacks_keys =
+        gather(reply, results) && (filter->limit == 0 || count_keys(call, results) < call->options);
+    if (!kv_redis_is_whole(lacks_keys, "SCAN", out)) {
         return;
     }
     if (call->n_words > 3) {
@@ -346,6 +422,7 @@ static void keep_readable(struct kv_redis_call *call, Kv__KeyRandom *command)
     for (size_t i = 0; call->request && i < n * n_spans; i++) {
         if (call->host->readable_at(user, i / n_spans, &range) &&
             narrow(&range, spans[i % n_spans])) {
+            range.served_slots = lists_slots(call);
             command->ranges[command->n_ranges++] = copy_range(call, &range);
         }
     }
@@ -403,7 +480,9 @@ void kv_redis_render_dbsize(const struct kv_redis_call *call,
 {
     uint64_t n = 0;
 
-    (void)call;
+    if (!check_spans(call, reply, out)) {
+        return;
+    }
     for (size_t i = 0; reply_of(reply, i); i++) {
         n += reply_of(reply, i)->count->count;
     }
@@ -475,6 +554,7 @@ void kv_redis_translate_flush(struct kv_redis_call *call)
     if (is_all && command->n_ranges > 0) {
         kv__key_range__init(spans[0]);
         spans[0]->special = KV__KEY_RANGE__SPECIAL__ALL;
+        spans[0]->served_slots = may_list_slots(call);
         command->n_ranges = 1;
     }
 }

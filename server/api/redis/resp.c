@@ -114,6 +114,7 @@ static struct kv_redis_call *translate(struct resp_conn *resp,
                                        struct kv_redis_out *out)
 {
     const struct kv_node_status *status = kv_net_thread_status(resp->conn.thread);
+    const struct kv_shard_table *shards = resp->conn.thread->shards;
     const size_t before = out->to->size;
     struct kv_redis_call *call = resp->paused.call;
     struct kv_error error;
@@ -123,6 +124,7 @@ static struct kv_redis_call *translate(struct resp_conn *resp,
     resp->client.version = status->machine_version < 11 && !status->awaits_version
                                ? KV_REDIS_VERSION_BEFORE_11
                                : KV_REDIS_VERSION;
+    resp->client.shard_mode = (uint8_t)(shards ? shards->mode : KV__SHARD_MODE__SHARDS_OFF);
     resp->client.pause_ns = resp->conn.thread->now_ns + KV_NET_SLICE_NS;
     if (call) {
         kv_redis_translate_more(call, out);

@@ -4,6 +4,7 @@
 
 #include "proto/redis/host.h"
 #include "proto/redis/redis.h"
+#include "server/machine/store/shards/table.h"
 #include "server/net/pipeline/pipeline.h"
 
 extern const struct kv_api kv_api_redis;

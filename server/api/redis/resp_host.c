@@ -2,7 +2,7 @@
 #include "server/api/redis/resp_conn.h"
 
 #include "common/fiber.h"
-#include "common/text/number.h"
+#include "proto/redis/shards.h"
 #include "server/config/config.h"
 #include "server/machine/script/stored.h"
 
@@ -47,24 +47,30 @@ static void wake(void *arg)
     kv_wakeup_send(&server->wake);
 }
 
-/* address: host:port, or [host]:port. */
-static bool read_address(const char *address, struct kv_redis_node *node)
+static struct kv_redis_map hold_map(void *arg)
 {
-    const char *colon = address ? strrchr(address, ':') : NULL;
-    const int bracket = colon && address[0] == '[';
-    int64_t port;
+    struct kv_server *server = arg;
+    const struct kv_shard_table *table;
 
-    if (!colon || colon - address <= 2L * bracket ||
-        !kv_int64_parse(kv_slice_str(colon + 1), &port) || port < 1 || port > UINT16_MAX) {
-        return false;
+    uv_mutex_lock(&server->lock);
+    table = kv_shard_table_hold(server->shards);
+    uv_mutex_unlock(&server->lock);
+    if (!table) {
+        return (struct kv_redis_map){0};
     }
-    snprintf(node->host,
-             sizeof node->host,
-             "%.*s",
-             (int)(colon - address) - 2 * bracket,
-             address + bracket);
-    node->port = (int)port;
-    return true;
+    return (struct kv_redis_map){.table = table,
+                                 .number = table->number,
+                                 .needs_repair = table->needs_repair,
+                                 .homes = &table->homes,
+                                 .states = table->states,
+                                 .owners = table->owners,
+                                 .shards = table->shards,
+                                 .n_shards = table->n_shards};
+}
+
+static void release_map(const struct kv_redis_map *map)
+{
+    kv_shard_table_release(map->table);
 }
 
 static void fill_members(const struct kv_node_status *status, struct kv_redis_facts *facts)
@@ -77,7 +83,7 @@ static void fill_members(const struct kv_node_status *status, struct kv_redis_fa
 
         facts->voters += member->is_voter;
         connected += member->is_voter && member->is_connected;
-        if (read_address(status->redis_addresses[i], &node)) {
+        if (kv_redis_read_address(status->redis_addresses[i], &node)) {
             facts->others[facts->n_others++] = node;
         }
     }
@@ -146,6 +152,7 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
         .peak_bytes = server->peak_bytes,
         .memory = server->status.memory,
         .cluster_id = server->status.cluster_id,
+        .shard = server->shards ? server->shards->number : 0,
         .leader_id = server->status.leader_id,
         .self = {.id = server->status.node_id, .is_connected = true},
         .is_serving = server->status.serving,
@@ -153,7 +160,7 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
     fill_members(&server->status, ret_facts);
     fill_totals(&server->status, &stats, ret_facts->totals);
     uv_mutex_unlock(&server->lock);
-    (void)read_address(server->options.config->advertise_redis, &ret_facts->self);
+    (void)kv_redis_read_address(server->options.config->advertise_redis, &ret_facts->self);
     fill_cpu(ret_facts);
     ret_facts->system_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
     ret_facts->max_connections = server->options.max_connections;
@@ -285,6 +292,8 @@ static void open_host(struct kv_server *server)
                                    .facts = fill_facts,
                                    .awaits_facts = awaits_facts,
                                    .wake = wake,
+                                   .hold_map = hold_map,
+                                   .release_map = release_map,
                                    .usage = usage_of,
                                    .check_setting = check_setting,
                                    .is_overfull = is_overfull,

@@ -3,6 +3,7 @@
  * the client answered. */
 #include "proto/bytes.h"
 #include "proto/redis/glob.h"
+#include "proto/redis/shards.h"
 #include "server/api/redis/resp_conn.h"
 
 #include <stdio.h>
@@ -20,6 +21,7 @@ struct resp_topic {
     struct kv_net_request *request;
     uint64_t place; /* of the answer to SUBSCRIBE */
     size_t count;   /* in that answer */
+    bool is_alone;  /* its command has no other name */
     bool is_answered;
     bool is_refused; /* with an error in place of that answer */
     uint8_t text[];
@@ -158,6 +160,19 @@ static int end_place(struct resp_conn *resp, uint64_t place, struct kv_buf *byte
 }
 
 /* name NULL: nil. */
+static void
+write_change(struct kv_redis_out *out, const char *verb, const struct kv_slice *name, size_t count)
+{
+    kv_redis_write_push(out, 3);
+    kv_redis_write_string(out, verb);
+    if (name) {
+        kv_redis_write_bulk(out, *name);
+    } else {
+        kv_redis_write_nil(out);
+    }
+    kv_redis_write_integer(out, (int64_t)count);
+}
+
 static int answer_change(struct resp_conn *resp,
                          uint64_t place,
                          const char *verb,
@@ -168,14 +183,7 @@ static int answer_change(struct resp_conn *resp,
     struct kv_redis_out out = {.to = &bytes, .protocol = resp->client.protocol};
 
     kv_buf_init(&bytes, KV_REPLY_FRAME_BYTES_MAX);
-    kv_redis_write_push(&out, 3);
-    kv_redis_write_string(&out, verb);
-    if (name) {
-        kv_redis_write_bulk(&out, *name);
-    } else {
-        kv_redis_write_nil(&out);
-    }
-    kv_redis_write_integer(&out, (int64_t)count);
+    write_change(&out, verb, name, count);
     return end_place(resp, place, &bytes, out.status);
 }
 
@@ -385,7 +393,10 @@ void kv_resp_tell_leader(struct resp_conn *resp)
     }
 }
 
-static int subscribe(struct resp_conn *resp, enum kv_redis_topic_kind kind, struct kv_slice name)
+static int subscribe(struct resp_conn *resp,
+                     enum kv_redis_topic_kind kind,
+                     struct kv_slice name,
+                     bool is_alone)
 {
     struct kv_net_batch *batch = kv_net_thread_batch(resp->conn.thread);
     struct resp_topic *topic;
@@ -403,6 +414,7 @@ static int subscribe(struct resp_conn *resp, enum kv_redis_topic_kind kind, stru
         return KV_NO_MEMORY;
     }
     topic->place = place;
+    topic->is_alone = is_alone;
     if (topic == find_switch_topic(resp)) {
         note_leader(resp);
         /* Jedis asks once before it subscribes, and that answer may be outdated by now. */
@@ -453,6 +465,19 @@ static int unsubscribe_all(struct resp_conn *resp, enum kv_redis_topic_kind kind
     return status;
 }
 
+/* The node reports the connection's subscriptions from now on. */
+static void note_trial(struct resp_conn *resp, const struct kv_redis_call *call)
+{
+    const struct kv_shard_table *table = resp->conn.thread->shards;
+    const char *fault = table && !kv_shard_table_is_on(table)
+                            ? kv_redis_subscriber_fault(call, &table->homes)
+                            : NULL;
+
+    if (fault) {
+        resp->conn.room->listener.unrouted_name = fault;
+    }
+}
+
 /* call->options: how many names earlier turns have done. */
 int kv_resp_change_topics(struct resp_conn *resp,
                           struct kv_net_batch *batch,
@@ -466,6 +491,9 @@ int kv_resp_change_topics(struct resp_conn *resp,
     if (call->topics == KV_REDIS_UNSUBSCRIBES && call->n_words == 1) {
         return unsubscribe_all(resp, kind);
     }
+    if (call->topics == KV_REDIS_SUBSCRIBES && call->options == 0) {
+        note_trial(resp, call);
+    }
     /* The batch, in which the words lie, may be sent meanwhile. */
     kv_pipeline_hold_batch(batch);
     while (call->options + 1 < call->n_words && status == 0) {
@@ -476,14 +504,40 @@ int kv_resp_change_topics(struct resp_conn *resp,
         const struct kv_slice *name = &call->words[++call->options];
 
         pattern_bytes += call->is_pattern ? name->size : 0;
-        status = call->topics == KV_REDIS_UNSUBSCRIBES ? unsubscribe(resp, kind, name)
-                                                       : subscribe(resp, kind, *name);
+        status = call->topics == KV_REDIS_UNSUBSCRIBES
+                     ? unsubscribe(resp, kind, name)
+                     : subscribe(resp, kind, *name, call->n_words == 2);
     }
     kv_net_batch_recycle(batch);
     return status;
 }
 
 /* ---------------------------------------------------------------- from the core */
+
+/* Redis Cluster has a redirect for a whole command, and a message that ends an SSUBSCRIBE. In all
+ * other cases the connection ends with the subscription. */
+static void take_moved(struct resp_conn *resp, struct resp_topic *topic, const Kv__Hint *hint)
+{
+    if (!topic->is_answered && topic->is_alone && hint) {
+        struct kv_buf bytes;
+        struct kv_redis_out out = {.to = &bytes, .protocol = resp->client.protocol};
+
+        topic->is_answered = topic->is_refused = true;
+        kv_buf_init(&bytes, KV_REQUEST_BYTES_MAX);
+        kv_redis_write_redirect(resp->client.host, hint, topic->name.text, &out);
+        (void)end_place(resp, topic->place, &bytes, out.status);
+    } else if (topic->is_answered && topic->shared && topic->name.scope == KV_REDIS_SHARD) {
+        struct resp_push push = kv_resp_push_begin(resp);
+
+        topic->request = NULL; /* it needs no cancel */
+        leave(resp, topic);
+        write_change(&push.out,
+                     kinds[KV_REDIS_SHARD].unsubscribe,
+                     &topic->name.text,
+                     count_of(resp, KV_REDIS_SHARD));
+        kv_resp_push_end(resp, &push);
+    }
+}
 
 /* bytes: a packed StreamItem with the code of an error. */
 static void take_end(struct resp_conn *resp, struct resp_topic *topic, struct kv_slice bytes)
@@ -500,6 +554,8 @@ static void take_end(struct resp_conn *resp, struct resp_topic *topic, struct kv
 
         write_error(&out, status, "");
         kv_conn_put(&resp->conn, out.status);
+    } else if (status == KV_MOVED && !kv_redis_ignores_redirects(&resp->client)) {
+        take_moved(resp, topic, item->hint);
     } else if (topic->shared && status == KV_COMPACTED) {
         /* It has missed a message, maybe because it does not read. */
         kv_conn_put(&resp->conn, status);

@@ -154,6 +154,9 @@ void kv_resp_conclude(struct resp_conn *resp,
     } else if (kv_redis_is_privileged(call)) {
         kv_usage_privileged(&resp->conn, kv_redis_name_of_command(call));
     }
+    if (call->misrouted) {
+        kv_stats_code(&resp->conn.thread->stats, call->misrouted);
+    }
     if (call->is_reset) {
         kv_resp_leave_topics(resp);
     }
