@@ -7,7 +7,7 @@
 #include "server/machine/state/internal.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/pack/weight.h"
-#include "server/machine/store/shards/shards.h"
+#include "server/machine/store/shards/moves.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/packed.h"
 #include "server/machine/types/stream.h"
@@ -33,10 +33,12 @@ static uint64_t check_large(const struct kv_machine *machine, const struct kv_re
     uint8_t prefix[KV_COLLECTION_ID_BYTES];
 
     KV_ASSERT(large.id <= machine->store.last_collection_id);
-    if (record->type == KV_MACHINE_TYPE_STREAM) {
-        kv_streams_check_invariants(&machine->store, record);
-    } else if (record->type == KV_MACHINE_TYPE_STRING) {
+    if (record->type == KV_MACHINE_TYPE_STRING) {
         KV_ASSERT(kv_paged_head_is_sound(kv_record_value(record)));
+    } else if (kv_shards_hide(machine->store.shards, kv_record_key(record))) {
+        /* A move may have brought only some of its elements. */
+    } else if (record->type == KV_MACHINE_TYPE_STREAM) {
+        kv_streams_check_invariants(&machine->store, record);
     } else {
         KV_ASSERT(large.count > 0);
     }
@@ -157,8 +159,10 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
     check_users(machine);
     kv_quotas_check_invariants(&machine->store.quotas, &machine->store.tree);
     kv_shards_check_invariants(machine->store.shards, &machine->store.tree);
+    KV_ASSERT(kv_moves_fit_slots(&machine->store));
     kv_cache_check_invariants(&machine->store);
     kv_tree_check_invariants(&machine->store.deadlines);
+    kv_tree_check_invariants(&machine->store.moved_deadlines);
     kv_tree_check_invariants(&machine->store.fields);
     kv_tree_check_invariants(&machine->store.lease_keys);
     kv_tree_seek(&machine->store.tree, kv_slice_of(NULL, 0), &cursor);
@@ -182,7 +186,7 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
                                                        .size = record->value_size}));
         }
     }
-    KV_ASSERT(n_due == kv_tree_count(&machine->store.deadlines));
+    KV_ASSERT(n_due == kv_deadlines_count(&machine->store));
     KV_ASSERT(n_leased == kv_tree_count(&machine->store.lease_keys));
     KV_ASSERT(data_bytes == machine->store.data_bytes);
     KV_ASSERT(weight == machine->store.weight);

@@ -3,6 +3,7 @@
 #include "common/assert.h"
 #include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/state/hidden.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/shards/shards.h"
 #include "server/machine/store/zset_index.h"
@@ -12,6 +13,7 @@
 
 /* Of versions that are as much work as an element. */
 enum { WRITTEN_BYTES = 128 };
+enum { EVICT_PAUSE_MS = 100 };
 
 int kv_machine_begin(struct kv_machine *machine,
                      uint64_t index,
@@ -136,6 +138,9 @@ void kv_machine_serve_rest(struct kv_machine *machine)
     if (!machine->served_rest) {
         machine->served_rest = true;
         kv_wait_serve(machine);
+        if (kv_hidden_must_clear(&machine->store) && !kv_store_is_halted(&machine->store)) {
+            kv_hidden_clear(machine);
+        }
         if (!kv_store_is_halted(&machine->store)) {
             kv_machine_evict(machine);
         }
@@ -217,8 +222,16 @@ int64_t kv_machine_next_due_ms(const struct kv_machine *machine)
 
     if (kv_waiters_ready(&machine->waiters) || machine->store.quotas.n_counting > 0 ||
         (machine->store.shards && machine->store.shards->cursor) ||
-        kv_machine_must_evict(machine)) {
+        kv_hidden_must_clear(&machine->store)) {
         return machine->cluster_time_ms;
+    }
+    if (kv_machine_must_evict(machine)) {
+        if (kv_shards_hidden(machine->store.shards).keys == 0) {
+            return machine->cluster_time_ms;
+        }
+        /* All keys of the cache may be hidden, and then entries evict nothing. */
+        due_ms = (int64_t)kv_min_u64((uint64_t)due_ms,
+                                     (uint64_t)machine->cluster_time_ms + EVICT_PAUSE_MS);
     }
     due_ms = topics_ms < due_ms ? topics_ms : due_ms;
     if (waiter && waiter->due.deadline_ms < due_ms) {
@@ -302,7 +315,7 @@ void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats 
         .session_bytes = machine->sessions.bytes,
         .waiters = machine->waiters.n,
         .leases = machine->leases.heap.n,
-        .expiring = kv_tree_count(&machine->store.deadlines),
+        .expiring = kv_deadlines_count(&machine->store),
         .leased = kv_tree_count(&machine->store.lease_keys),
         .lateness = machine->lateness,
         .key_writes = machine->store.history.key_writes,

@@ -57,6 +57,7 @@ static const struct {
     {offsetof(struct kv_machine, store.elements), move_unlogged},
     {offsetof(struct kv_machine, store.scores), move_plain},
     {offsetof(struct kv_machine, store.deadlines), move_plain},
+    {offsetof(struct kv_machine, store.moved_deadlines), move_plain},
     {offsetof(struct kv_machine, store.fields), move_plain},
     {offsetof(struct kv_machine, store.lease_keys), move_plain},
     {offsetof(struct kv_machine, store.cache.uses), move_plain},

@@ -2,6 +2,7 @@
  * do not wait for long. A wrong guess costs time, and nothing else. */
 #include "server/machine/commands/command.h"
 #include "server/machine/store/deadlines.h"
+#include "server/machine/store/shards/moves.h"
 #include "server/machine/types/hll.h"
 #include "server/machine/types/stream_group.h"
 
@@ -157,7 +158,7 @@ static uint64_t estimate_streams(const struct kv_machine *machine, const Kv__Req
     }
 }
 
-/* Of strings that are changed in part, of places, and of databases. */
+/* Of strings that are changed in part, of places, of databases, and of moves. */
 static uint64_t estimate_other(const struct kv_machine *machine, const Kv__Request *request)
 {
     switch (request->command_case) {
@@ -182,6 +183,14 @@ static uint64_t estimate_other(const struct kv_machine *machine, const Kv__Reque
                                                   : 0;
     case KV__REQUEST__COMMAND_DATABASE_SWAP:
         return kv_tree_count(&machine->store.tree);
+    case KV__REQUEST__COMMAND_RENAME:
+        return kv_moves_has_key(
+                   &machine->store, KV_MOVE_SENDING, kv_slice_of_proto(request->rename->to))
+                   ? elements_of(machine, request->rename->key) +
+                         estimate_pages(machine, request->rename->key)
+                   : 0;
+    case KV__REQUEST__COMMAND_MOVE_WRITE:
+        return request->move_write->piece ? request->move_write->piece->records : 0;
     default:
         return estimate_streams(machine, request);
     }

@@ -1,5 +1,7 @@
 /* Commands that leave a key's value as it is: type, rename, copy, touch. */
+#include "common/reached.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/store/shards/moves.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/stream.h"
 
@@ -78,26 +80,6 @@ static int find_source(const struct kv_machine *machine,
     return 0;
 }
 
-int kv_run_rename(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
-{
-    const Kv__Rename *command = request->rename;
-    struct kv_slice key = kv_slice_of_proto(command->key);
-    struct kv_slice to = kv_slice_of_proto(command->to);
-    const bool is_same = kv_slice_equal(key, to);
-    struct kv_record *record = NULL;
-    int status = find_source(machine, key, to, command->if_absent, answer, &record);
-
-    if (status != 0) {
-        return status;
-    }
-    if (!is_same) {
-        kv_store_rename(&machine->store, record, to);
-    }
-    kv_answer_done(answer, !is_same);
-    KV_ANSWER(answer, RENAME, rename, done);
-    return 0;
-}
-
 /* Gathers a large collection's elements first: changes would move them from under a cursor. */
 static size_t gather_elements(struct kv_machine *machine, struct kv_collection *source)
 {
@@ -167,6 +149,53 @@ static int copy_large(struct kv_machine *machine,
     } else {
         kv_collection_commit(copy);
     }
+    return 0;
+}
+
+/* A move finds the elements of a new key among the changes, so they are copied for it. */
+static int rename_key(struct kv_machine *machine,
+                      const struct kv_record *record,
+                      struct kv_slice to,
+                      struct kv_answer *answer)
+{
+    struct kv_store *store = &machine->store;
+
+    if (!record->is_large || !kv_moves_has_key(store, KV_MOVE_SENDING, to)) {
+        kv_store_rename(store, record, to);
+        return 0;
+    }
+    KV_REACHED("move-rename-copies");
+    if (copy_large(
+            machine, record, &(Kv__Copy){.to = kv_proto_of_slice(to), .keep_life = true}, answer) !=
+        0) {
+        answer->refusal.hint.limit = (char *)(uintptr_t) "move";
+        return kv_error_set(
+            &answer->refusal.error,
+            KV_BUSY,
+            "the key is too large to rename while slot %u moves: try again after the move",
+            kv_slot_of(&store->shards->table->homes, to));
+    }
+    kv_store_delete(store, kv_record_key(record));
+    return 0;
+}
+
+int kv_run_rename(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
+{
+    const Kv__Rename *command = request->rename;
+    struct kv_slice key = kv_slice_of_proto(command->key);
+    struct kv_slice to = kv_slice_of_proto(command->to);
+    const bool is_same = kv_slice_equal(key, to);
+    struct kv_record *record = NULL;
+    int status = find_source(machine, key, to, command->if_absent, answer, &record);
+
+    if (status == 0 && !is_same) {
+        status = rename_key(machine, record, to, answer);
+    }
+    if (status != 0) {
+        return status;
+    }
+    kv_answer_done(answer, !is_same);
+    KV_ANSWER(answer, RENAME, rename, done);
     return 0;
 }
 

@@ -28,6 +28,7 @@
  *            bytes, leased keys, requests, 1 while it counts, then the least key not counted yet
  *   SCRIPT   one for each item of script/stored.h (machine version 10), in their order: u64 kind,
  *            number; the key is its name, the value its body
+ *   MOVES    one when the shard was ever in a move (machine version 11): store/shards/moves.c
  *   TOPICS   one when a topic ever was: u64 revision and number of the newest message of those that
  *            are gone, number of topics, of messages, their bytes; after a restore (machine version
  *            4) the value is u64 revision: up to it messages of any topic may be missing
@@ -38,7 +39,7 @@
  *   BASE     a live key as of the base revision, by ascending key: u64 mod revision, create
  *            revision, version; type. From machine version 11 on, a key that was not live then may
  *            stand here with its first version since, so that it loads in bulk. Then create
- *            revision and version are 0
+ *            revision and version are 0, unless there is a MOVES item
  *   ELEMENT  an element of those of them that are large collections, by ascending key: u64 mod
  *            revision; type of the collection
  *   CHANGE, ELEMENT_CHANGE
@@ -47,6 +48,7 @@
  *   CREATED  among these, the events of such first versions: u64 revision; the value has for each
  *            u8 rise of the revision, u8 bytes that the key shares with the one before, u16 size
  *            of the rest, the rest
+ *   MOVED    among these, a CHANGE by a move: u64 mod revision, create revision, version
  *   EVICTED  one when a key was ever evicted (machine version 10): u64 how many were
  *   USE      one for each live key that was read after its last change, by ascending key: u64
  *            revision of the read
@@ -97,6 +99,7 @@ enum kv_item_kind {
     KV_ITEM_USER = 34,
     KV_ITEM_QUOTA = 35,
     KV_ITEM_SCRIPT = 36,
+    KV_ITEM_MOVES = 37,
     KV_ITEM_TOPICS = 48,
     KV_ITEM_TOPIC = 49,
     KV_ITEM_MESSAGE = 50,
@@ -105,6 +108,7 @@ enum kv_item_kind {
     KV_ITEM_CHANGE = 128,
     KV_ITEM_ELEMENT_CHANGE = 129,
     KV_ITEM_CREATED = 130,
+    KV_ITEM_MOVED = 131,
     KV_ITEM_EVICTED = 192,
     KV_ITEM_USE = 193,
     KV_ITEM_END = 255,

@@ -81,6 +81,7 @@ static size_t fixed_size_of(enum kv_item_kind kind)
     case KV_ITEM_SETTING:
         return KV_ITEM_SETTING_FIXED;
     case KV_ITEM_BASE:
+    case KV_ITEM_MOVED:
         return KV_ITEM_BASE_FIXED;
     case KV_ITEM_ELEMENT:
     case KV_ITEM_CHANGE:
@@ -111,6 +112,7 @@ static size_t fixed_size_of(enum kv_item_kind kind)
     case KV_ITEM_WAITER:
     case KV_ITEM_LEASES:
     case KV_ITEM_SHARD:
+    case KV_ITEM_MOVES:
     case KV_ITEM_USERS:
     case KV_ITEM_ROLE:
     case KV_ITEM_USER:
@@ -128,13 +130,13 @@ static bool is_known(unsigned kind)
            kind == KV_ITEM_MESSAGE || kind == KV_ITEM_BASE || kind == KV_ITEM_ELEMENT ||
            kind == KV_ITEM_CHANGE || kind == KV_ITEM_ELEMENT_CHANGE || kind == KV_ITEM_EVICTED ||
            kind == KV_ITEM_USE || kind == KV_ITEM_CREATED || kind == KV_ITEM_END ||
-           (kind >= KV_ITEM_SHARD && kind <= KV_ITEM_SCRIPT);
+           (kind >= KV_ITEM_SHARD && kind <= KV_ITEM_MOVES) || kind == KV_ITEM_MOVED;
 }
 
 /* Changes of keys and of elements are one log. */
 static enum kv_item_kind phase_of(enum kv_item_kind kind)
 {
-    return kind == KV_ITEM_ELEMENT_CHANGE || kind == KV_ITEM_CREATED ? KV_ITEM_CHANGE : kind;
+    return kind > KV_ITEM_CHANGE && kind <= KV_ITEM_MOVED ? KV_ITEM_CHANGE : kind;
 }
 
 /* Items come by ascending kind, the head first; head and end are there once. */
@@ -564,6 +566,8 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
         return load_leases(loader, item, ret_error);
     case KV_ITEM_SHARD:
         return kv_loader_shard(loader, item, ret_error);
+    case KV_ITEM_MOVES:
+        return kv_loader_moves(loader, item, ret_error);
     case KV_ITEM_USERS:
     case KV_ITEM_ROLE:
     case KV_ITEM_USER:
@@ -582,6 +586,7 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
     case KV_ITEM_ELEMENT:
         return kv_loader_element(loader, item, ret_error);
     case KV_ITEM_CHANGE:
+    case KV_ITEM_MOVED:
         return kv_loader_change(loader, item, ret_error);
     case KV_ITEM_ELEMENT_CHANGE:
         return kv_loader_element_change(loader, item, ret_error);

@@ -6,12 +6,9 @@
 #include "server/machine/store/shards/shards.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/collection.h"
-#include "server/machine/types/limiter.h"
-#include "server/machine/types/stream.h"
-#include "server/machine/types/string.h"
+#include "server/machine/types/sound.h"
 
 #include <inttypes.h>
-#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,54 +20,21 @@ corrupt(const struct kv_machine_loader *loader, struct kv_error *ret_error, cons
 
 /* ---------------------------------------------------------------- what an item may hold */
 
-static int check_large(const struct kv_machine_loader *loader,
+static int check_value(const struct kv_machine_loader *loader,
                        const struct kv_item *item,
                        struct kv_error *ret_error)
 {
-    const size_t size =
-        KV_LARGE_BYTES + (item->type == KV_MACHINE_TYPE_STREAM ? KV_STREAM_HEAD_BYTES : 0);
+    const char *fault = kv_value_fault(item->type, item->is_large, item->value);
     uint64_t id;
 
-    if (item->type == KV_MACHINE_TYPE_STRING
-            ? !kv_paged_head_is_sound(item->value)
-            : !kv_machine_type_is_collection(item->type) || item->value.size != size) {
-        return corrupt(loader, ret_error, "a large collection that is none");
+    if (fault || !item->is_large) {
+        return fault ? corrupt(loader, ret_error, fault) : 0;
     }
     id = kv_get_u64(item->value.data);
     if (id == 0 || id > loader->machine->store.last_collection_id) {
         return kv_loader_refuse(loader, KV_CORRUPT, ret_error, "collection %" PRIu64, id);
     }
     return 0;
-}
-
-static int check_value(const struct kv_machine_loader *loader,
-                       const struct kv_item *item,
-                       struct kv_error *ret_error)
-{
-    const struct kv_packed packed = {
-        .type = item->type, .data = item->value.data, .size = item->value.size};
-
-    switch (item->type) {
-    case KV_MACHINE_TYPE_NONE:
-        return item->value.size == 0 ? 0 : corrupt(loader, ret_error, "a value without a type");
-    case KV_MACHINE_TYPE_COUNTER:
-        return item->value.size == 8 ? 0 : corrupt(loader, ret_error, "a counter's size");
-    case KV_MACHINE_TYPE_LIMITER:
-        return kv_limiter_is_sound(item->value)
-                   ? 0
-                   : corrupt(loader, ret_error, "a limiter is damaged");
-    case KV_MACHINE_TYPE_HASH:
-    case KV_MACHINE_TYPE_LIST:
-    case KV_MACHINE_TYPE_SET:
-    case KV_MACHINE_TYPE_ZSET:
-        return kv_packed_is_sound(&packed)
-                   ? 0
-                   : corrupt(loader, ret_error, "a small collection's elements are damaged");
-    case KV_MACHINE_TYPE_STREAM:
-        return corrupt(loader, ret_error, "a stream that is not large");
-    default:
-        return 0;
-    }
 }
 
 /* Key, value and type of a BASE or CHANGE. */
@@ -100,19 +64,7 @@ static int check_record(const struct kv_machine_loader *loader,
     if (item->type == KV_MACHINE_TYPE_NONE && item->kind == KV_ITEM_BASE) {
         return corrupt(loader, ret_error, "a key without a type");
     }
-    return item->is_large ? check_large(loader, item, ret_error)
-                          : check_value(loader, item, ret_error);
-}
-
-static bool is_score(struct kv_slice value)
-{
-    double score;
-
-    if (value.size != 8) {
-        return false;
-    }
-    score = kv_score_of_bits(kv_get_u64(value.data));
-    return !isnan(score) && !(score == 0 && signbit(score));
+    return check_value(loader, item, ret_error);
 }
 
 /* Key, value and type of an element, which is removed when `drops`. */
@@ -137,20 +89,13 @@ static int check_element(const struct kv_machine_loader *loader,
                                 item->value.size);
     }
     if (item->drops) {
-        sound = item->kind == KV_ITEM_ELEMENT_CHANGE && item->value.size == 0;
-    } else if (item->type == KV_MACHINE_TYPE_STRING) {
-        sound = kv_page_is_sound(name_size, item->value);
-    } else if (item->type == KV_MACHINE_TYPE_ZSET) {
-        sound = is_score(item->value);
-    } else if (item->type == KV_MACHINE_TYPE_STREAM) {
-        sound = kv_streams_element_is_sound(
-            kv_slice_of(item->key.data + KV_COLLECTION_ID_BYTES, name_size), item->value);
+        sound = item->kind == KV_ITEM_ELEMENT_CHANGE && item->value.size == 0 &&
+                (item->type != KV_MACHINE_TYPE_LIST || name_size == 8);
     } else {
-        sound = item->type != KV_MACHINE_TYPE_SET || item->value.size == 0;
+        sound = kv_element_is_sound(
+            item->type, kv_slice_after(item->key, KV_COLLECTION_ID_BYTES), item->value);
     }
-    return sound && (item->type != KV_MACHINE_TYPE_LIST || name_size == 8)
-               ? 0
-               : corrupt(loader, ret_error, "an element is damaged");
+    return sound ? 0 : corrupt(loader, ret_error, "an element is damaged");
 }
 
 /* What an item of this kind and type may have. */
@@ -161,6 +106,7 @@ static bool life_fits(const struct kv_item *item)
     switch (item->kind) {
     case KV_ITEM_BASE:
     case KV_ITEM_CHANGE:
+    case KV_ITEM_MOVED:
         return item->type != KV_MACHINE_TYPE_NONE &&
                (life->expires_at_ms == 0 || life->lease_id == 0) &&
                (life->fields_due_ms == 0 || item->type == KV_MACHINE_TYPE_STREAM ||
@@ -245,6 +191,12 @@ int kv_loader_check_leases(const struct kv_machine_loader *loader, struct kv_err
     }
 }
 
+static bool is_origin(uint64_t mod_revision, uint64_t create_revision, uint64_t version)
+{
+    return create_revision > 0 && create_revision <= mod_revision && version > 0 &&
+           version <= KV_VERSION_MAX;
+}
+
 static void set_value(struct kv_record *record, const struct kv_item *item)
 {
     if (item->value.size > 0) {
@@ -287,17 +239,18 @@ int kv_loader_base(struct kv_machine_loader *loader,
     struct kv_machine *machine = loader->machine;
     uint64_t mod = kv_item_number(item, 0);
     const bool is_later = mod > (uint64_t)machine->store.history.base_revision;
-    uint64_t create = kv_item_number(item, 1) + (is_later ? mod : 0);
-    uint64_t version = kv_item_number(item, 2) + is_later;
+    const bool is_new = is_later && !machine->store.moves;
+    uint64_t create = kv_item_number(item, 1) + (is_new ? mod : 0);
+    uint64_t version = kv_item_number(item, 2) + is_new;
     struct kv_record *record;
     int status = check_record(loader, item, ret_error);
 
     if (status != 0) {
         return status;
     }
-    if ((is_later &&
-         (version != 1 || create != mod || item->is_large || kv_machine_version(machine) < 11)) ||
-        create == 0 || create > mod || version == 0 || version > KV_VERSION_MAX) {
+    if ((is_new && (version != 1 || create != mod)) ||
+        (is_later && (item->is_large || kv_machine_version(machine) < 11)) ||
+        !is_origin(mod, create, version)) {
         return kv_loader_refuse(loader,
                                 KV_CORRUPT,
                                 ret_error,
@@ -452,6 +405,11 @@ static int check_change(const struct kv_machine_loader *loader,
     const struct kv_record *older =
         needs_older ? kv_store_get(&loader->machine->store, item->key) : NULL;
 
+    if (item->kind == KV_ITEM_MOVED &&
+        (!loader->machine->store.moves || item->type == KV_MACHINE_TYPE_NONE ||
+         !is_origin(kv_item_number(item, 0), kv_item_number(item, 1), kv_item_number(item, 2)))) {
+        return corrupt(loader, ret_error, "a key that no move has brought");
+    }
     if (item->expired && item->type != KV_MACHINE_TYPE_NONE) {
         return corrupt(loader, ret_error, "a key that expired is there");
     }
@@ -514,9 +472,10 @@ int kv_loader_change(struct kv_machine_loader *loader,
         status = move_revision(loader, kv_item_number(item, 0), ret_error);
     }
     if (status == 0 && item->is_large &&
-        (item->type == KV_MACHINE_TYPE_STREAM || item->type == KV_MACHINE_TYPE_STRING) &&
+        (item->type == KV_MACHINE_TYPE_STREAM || item->type == KV_MACHINE_TYPE_STRING ||
+         machine->store.moves) &&
         !kv_sums_find(&loader->sums, kv_get_u64(item->value.data))) {
-        /* A stream or a paged string may begin without elements. */
+        /* A stream, a paged string or an incoming collection may begin without elements. */
         (void)kv_sums_add(&loader->sums, kv_get_u64(item->value.data), item->type);
     }
     if (status == 0) {
@@ -530,6 +489,10 @@ int kv_loader_change(struct kv_machine_loader *loader,
     record->tombstone = item->type == KV_MACHINE_TYPE_NONE;
     record->expired = item->expired;
     record->is_large = item->is_large;
+    if (item->kind == KV_ITEM_MOVED) {
+        record->create_revision = (int64_t)kv_item_number(item, 1);
+        record->version = kv_item_number(item, 2) & KV_VERSION_MAX;
+    }
     set_value(record, item);
     if (item->is_large) {
         tell(loader, kv_record_large(record).id);

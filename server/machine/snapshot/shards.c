@@ -3,7 +3,7 @@
 
 #include "server/machine/snapshot/load_internal.h"
 #include "server/machine/store/memory.h"
-#include "server/machine/store/shards/shards.h"
+#include "server/machine/store/shards/moves.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -100,4 +100,16 @@ int kv_loader_shard(struct kv_machine_loader *loader,
     return is_sound ? 0
                     : kv_loader_refuse(
                           loader, KV_CORRUPT, ret_error, "the state of the shard is malformed");
+}
+
+int kv_loader_moves(struct kv_machine_loader *loader,
+                    const struct kv_item *item,
+                    struct kv_error *ret_error)
+{
+    struct kv_store *store = &loader->machine->store;
+
+    return !store->moves && item->key.size == 0 && kv_moves_unpack(store, item->value)
+               ? 0
+               : kv_loader_refuse(
+                     loader, KV_CORRUPT, ret_error, "the state of the moves is malformed");
 }

@@ -15,5 +15,8 @@ int kv_shards_item(const struct kv_machine *machine, struct kv_buf *items) KV_MU
 int kv_loader_shard(struct kv_machine_loader *loader,
                     const struct kv_item *item,
                     struct kv_error *ret_error) KV_MUST_CHECK;
+int kv_loader_moves(struct kv_machine_loader *loader,
+                    const struct kv_item *item,
+                    struct kv_error *ret_error) KV_MUST_CHECK;
 
 #endif

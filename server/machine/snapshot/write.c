@@ -6,6 +6,7 @@
 #include "server/machine/snapshot/access.h"
 #include "server/machine/snapshot/shards.h"
 #include "server/machine/snapshot/write_internal.h"
+#include "server/machine/store/shards/moves.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,7 @@ static void free_view(struct kv_machine_view *view)
     kv_sessions_copy_deinit(&view->sessions);
     kv_waiters_copy_deinit(&view->waiters);
     kv_buf_deinit(&view->access);
+    kv_buf_deinit(&view->moves);
     kv_scripts_release(view->scripts);
     (void)XXH3_freeState(view->hash);
     free(view);
@@ -67,7 +69,8 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
         kv_sessions_copy(&machine->sessions, &view->sessions) != 0 ||
         kv_waiters_copy(&machine->waiters, &view->waiters) != 0 ||
         kv_copies_grow(&view->copies) != 0 || kv_shards_item(machine, &view->access) != 0 ||
-        kv_access_items(machine, &view->access) != 0) {
+        kv_access_items(machine, &view->access) != 0 ||
+        kv_moves_pack(machine->store.moves, &view->moves) != 0) {
         free_view(view);
         return KV_NO_MEMORY;
     }
@@ -309,6 +312,13 @@ static bool script_item(const struct kv_machine_view *view, struct item *item)
     return true;
 }
 
+static bool moves_item(const struct kv_machine_view *view, struct item *item)
+{
+    item->kind = KV_ITEM_MOVES;
+    item->value = kv_buf_slice(&view->moves);
+    return view->at == 0 && view->moves.size > 0;
+}
+
 static bool evicted_item(const struct kv_machine_view *view, struct item *item)
 {
     item->kind = KV_ITEM_EVICTED;
@@ -382,6 +392,8 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
         return access_item(view, item);
     case STEP_SCRIPTS:
         return script_item(view, item);
+    case STEP_MOVES:
+        return moves_item(view, item);
     case STEP_TOPICS:
         return topics_item(view, item);
     case STEP_TOPIC:

@@ -24,6 +24,7 @@ enum step {
     STEP_LEASES,
     STEP_ACCESS,
     STEP_SCRIPTS,
+    STEP_MOVES,
     STEP_TOPICS,
     STEP_TOPIC,
     STEP_MESSAGE,
@@ -62,6 +63,7 @@ struct kv_machine_view {
     struct kv_tree_pin uses;
     uint64_t evictions;
     struct kv_buf access; /* whole items, also that of the shard */
+    struct kv_buf moves;  /* the value of that item */
     struct kv_scripts *scripts;
     /* Where the reader is; the reader's alone. */
     enum step step;

@@ -22,6 +22,12 @@ static void set_value(struct item *item, const struct kv_record *record)
     }
 }
 
+/* Then a key may have come with any version and create revision. */
+static bool has_moves(const struct kv_machine_view *view)
+{
+    return view->moves.size > 0;
+}
+
 /* Tells whether the record of an event goes with the base. That depends on the state alone: neither
  * on packing, nor on whether a tombstone up to the base is still there. */
 static bool joins_base(const struct kv_machine_view *view, const struct kv_record *record)
@@ -29,7 +35,8 @@ static bool joins_base(const struct kv_machine_view *view, const struct kv_recor
     return view->version >= 11 && !record->is_element && !record->is_large && !record->superseded &&
            kv_pack_takes(record) &&
            (!record->older ||
-            (record->version == 1 && record->older->mod_revision <= view->base_revision));
+            ((has_moves(view) ? record->older->tombstone : record->version == 1) &&
+             record->older->mod_revision <= view->base_revision));
 }
 
 /* Returns the version of a key that the base has, or NULL. */
@@ -48,6 +55,7 @@ bool kv_view_base_item(struct kv_machine_view *view, struct item *item)
 {
     struct kv_record *newest;
     const struct kv_record *record = NULL;
+    bool is_new;
 
     while ((newest = kv_tree_cursor_get(&view->cursor))) {
         kv_tree_cursor_prefetch(&view->cursor, RECORDS_AHEAD);
@@ -66,9 +74,9 @@ bool kv_view_base_item(struct kv_machine_view *view, struct item *item)
     item->key = kv_record_key(record);
     set_value(item, record);
     put_fixed(item, (uint64_t)record->mod_revision);
-    put_fixed(item,
-              record->mod_revision > view->base_revision ? 0 : (uint64_t)record->create_revision);
-    put_fixed(item, record->mod_revision > view->base_revision ? 0 : (uint64_t)record->version);
+    is_new = record->mod_revision > view->base_revision && !has_moves(view);
+    put_fixed(item, is_new ? 0 : (uint64_t)record->create_revision);
+    put_fixed(item, is_new ? 0 : (uint64_t)record->version);
     return true;
 }
 
@@ -184,6 +192,18 @@ static void created_item(struct kv_machine_view *view, int64_t revision, struct 
     item->value = kv_slice_of(item->names, size);
 }
 
+/* Tells whether the loader can derive version and create revision from the version before. */
+static bool follows_older(struct kv_machine_view *view, const struct kv_record *record)
+{
+    const struct kv_record *older = kv_record_older(record, &view->copies);
+
+    if (!older || older->tombstone) {
+        return record->version == 1 && record->create_revision == record->mod_revision;
+    }
+    return record->version == ((older->version + 1) & KV_VERSION_MAX) &&
+           record->create_revision == older->create_revision;
+}
+
 bool kv_view_change_item(struct kv_machine_view *view, struct item *item)
 {
     struct kv_record *record = kv_history_reader_peek(&view->events, &view->copies);
@@ -204,5 +224,11 @@ bool kv_view_change_item(struct kv_machine_view *view, struct item *item)
     item->key = kv_record_key(record);
     set_value(item, record);
     put_fixed(item, (uint64_t)record->mod_revision);
+    if (has_moves(view) && !record->is_element && !record->tombstone &&
+        !follows_older(view, record)) {
+        item->kind = KV_ITEM_MOVED;
+        put_fixed(item, (uint64_t)record->create_revision);
+        put_fixed(item, record->version);
+    }
     return true;
 }

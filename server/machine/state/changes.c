@@ -129,6 +129,11 @@ void kv_changes_name_removal(struct kv_machine *machine, char kind, const char *
     }
 }
 
+void kv_changes_conceal(struct kv_machine *machine)
+{
+    begin_revision(machine);
+}
+
 void kv_changes_report(struct kv_machine *machine, const Kv__Request *request)
 {
     const struct kv_notices *notices = &machine->store.notices;

@@ -48,6 +48,8 @@ void kv_changes_name_rest(struct kv_machine *machine);
 void kv_changes_name_removal(struct kv_machine *machine, char kind, const char *name);
 /* Calls the node's function. The changes have their revision. */
 void kv_changes_report(struct kv_machine *machine, const Kv__Request *request);
+/* Leaves the changes since the last report out of the next one: they are of hidden keys. */
+void kv_changes_conceal(struct kv_machine *machine);
 
 static inline bool kv_record_is_new(const struct kv_record *record)
 {

@@ -5,6 +5,7 @@
 #include "server/machine/state/internal.h"
 #include "server/machine/store/bounds.h"
 #include "server/machine/store/deadlines.h"
+#include "server/machine/store/shards/moves.h"
 
 /* A longer range counts as all keys. It changes only with a version of the machine. */
 enum { SEARCHED_KEYS_MAX = 128 };
@@ -21,6 +22,10 @@ bool kv_due_is_key(const struct kv_machine *machine,
 {
     const struct kv_life life = kv_record_life(record);
 
+    /* Its source may still extend the deadline. */
+    if (record && kv_moves_has_key(&machine->store, KV_MOVE_RECEIVING, kv_record_key(record))) {
+        return false;
+    }
     /* The fields_due_ms of a stream is that of its garbage, which no command sees. */
     return (life.expires_at_ms != 0 && life.expires_at_ms <= passed_ms) ||
            (life.fields_due_ms != 0 && life.fields_due_ms <= passed_ms &&

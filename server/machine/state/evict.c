@@ -7,6 +7,7 @@
 #include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/state/internal.h"
+#include "server/machine/store/shards/shards.h"
 
 #include <stdlib.h>
 
@@ -69,8 +70,9 @@ static void draw(const struct kv_machine *machine,
 {
     const struct kv_store *store = &machine->store;
     /* After a sample without a hit, the next one must draw other keys. */
-    const uint64_t salt =
-        pool->kind == KV_POOL_PREFIX ? 0 : (machine->applied_index << 32) + sample->n_misses;
+    const uint64_t salt = pool->kind == KV_POOL_PREFIX && !store->shards
+                              ? 0
+                              : (machine->applied_index << 32) + sample->n_misses;
     const struct kv_record *records[KV_TREE_PREFETCH_KEYS];
 
     for (uint64_t i = 0; i < n && sample->n < 2 * (size_t)KV_EVICT_SAMPLES_MAX; i++) {
@@ -87,7 +89,7 @@ static void draw(const struct kv_machine *machine,
             kv_cache_nth_many(store, scope, pool, numbers, n_next, records);
         }
         record = records[i % KV_TREE_PREFETCH_KEYS];
-        if (!record) {
+        if (!record || kv_shards_hide(store->shards, kv_record_key(record))) {
             sample->n_misses++;
             kv_fiber_step();
             continue;

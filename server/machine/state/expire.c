@@ -9,6 +9,7 @@
 #include "common/assert.h"
 #include "common/fiber.h"
 #include "common/reached.h"
+#include "server/machine/state/hidden.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/types/stream.h"
@@ -83,6 +84,14 @@ static size_t expire_key(struct kv_machine *machine, struct kv_slice key, size_t
     struct kv_life life;
 
     KV_ASSERT(record);
+    /* It may be incomplete, and its owner sends the notification. */
+    if (kv_hidden_is_away(&machine->store, key)) {
+        KV_REACHED("move-away-key-due");
+        kv_changes_name_rest(machine);
+        kv_store_delete(&machine->store, kv_record_key(record));
+        (void)kv_changes_next_unnamed(machine);
+        return 1;
+    }
     life = kv_record_life(record);
     if (life.expires_at_ms == 0 || life.expires_at_ms > machine->expired_ms) {
         return record->type == KV_MACHINE_TYPE_STREAM ? sweep_stream(machine, record, n)

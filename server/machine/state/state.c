@@ -2,7 +2,7 @@
 
 #include "server/machine/script/engine.h"
 #include "server/machine/state/internal.h"
-#include "server/machine/store/shards/shards.h"
+#include "server/machine/store/shards/moves.h"
 
 #include <stdlib.h>
 
@@ -36,6 +36,8 @@ int kv_machine_open(struct kv_machine **ret_machine)
     machine->expire_per_entry = KV_EXPIRE_PIECES;
     machine->serve_per_command = KV_WAITERS_SERVED_MAX;
     machine->count_per_entry = KV_QUOTA_COUNT_KEYS;
+    machine->records_per_piece = KV_PIECE_RECORDS;
+    machine->sweep_per_entry = KV_HIDDEN_SWEPT_KEYS;
     *ret_machine = machine;
     return 0;
 }
@@ -140,7 +142,8 @@ uint64_t kv_machine_state_hash(const struct kv_machine *machine)
            kv_waiters_hash(&machine->waiters) + kv_topics_hash(&machine->topics) +
            machine->leases.hash + kv_users_hash(&machine->users) +
            kv_quotas_hash(&machine->store.quotas) + kv_cache_hash(&machine->store.cache) +
-           kv_scripts_hash(machine->scripts) + kv_shards_hash(machine->store.shards);
+           kv_scripts_hash(machine->scripts) + kv_shards_hash(machine->store.shards) +
+           kv_moves_hash(machine->store.moves);
 }
 
 void kv_machine_count_revision(struct kv_machine *machine)

@@ -2,15 +2,17 @@
  * their allocators, pins and reclamation do. Live data has the first claim: history gets what is
  * left of the limit, and when that is nothing, commands that make the live data larger are refused.
  */
+#include "common/math/min_max.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/pack/weight.h"
+#include "server/machine/store/shards/moves.h"
 
 #include <inttypes.h>
 
 /* Before version 11, of a key besides key, value and elements, as kv_record_cost() has it. */
 enum { KEY_BYTES = 40 };
-/* Above the limit, for scripts with the flag allow-oom. It is little beside the memory that the
- * smallest node keeps free for a command. */
+/* Above the limit, for scripts with the flag allow-oom and for the history of a move. It is little
+ * beside the memory that the smallest node keeps free for a command. */
 enum { OVERDRAFT_BYTES = 4 * KV_MIB };
 
 uint64_t kv_machine_key_bytes(const struct kv_machine *machine, const struct kv_record *key)
@@ -57,7 +59,9 @@ uint64_t kv_machine_history_room(const struct kv_machine *machine)
 {
     const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t live = kv_machine_live_bytes(machine) + other_bytes(machine);
-    const uint64_t room = limit > live ? limit - live : 0;
+    /* A move needs some history, and a full shard needs the move. */
+    const uint64_t least = kv_moves_is_source(&machine->store) ? OVERDRAFT_BYTES : 0;
+    const uint64_t room = kv_max_u64(limit > live ? limit - live : 0, least);
 
     return limit == 0 || room > machine->settings.history_bytes ? machine->settings.history_bytes
                                                                 : room;

@@ -1,7 +1,9 @@
 #include "server/machine/store/deadlines.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "server/machine/store/index_key.h"
+#include "server/machine/store/shards/moves.h"
 
 enum { NUMBER_BYTES = 8 };
 
@@ -29,6 +31,22 @@ static bool act(struct kv_tree *tree,
     return was_there;
 }
 
+/* Depends on the state alone, because eviction draws from store->deadlines by rank. */
+static bool is_unmerged(const struct kv_store *store, uint64_t due_ms, struct kv_slice key)
+{
+    const struct kv_moves *moves = store->moves;
+    struct kv_slice cursor;
+
+    if (!moves || !moves->has_unmerged ||
+        !kv_slot_set_has(&moves->unmerged, kv_slot_of(&store->shards->table->homes, key))) {
+        return false;
+    }
+    cursor = kv_buf_slice(&moves->merge_cursor);
+    return cursor.size < NUMBER_BYTES || due_ms > kv_get_u64_be(cursor.data) ||
+           (due_ms == kv_get_u64_be(cursor.data) &&
+            kv_slice_compare(key, kv_slice_after(cursor, NUMBER_BYTES)) >= 0);
+}
+
 /* Returns whether the indexes had all entries of the record before. */
 static bool act_on_all(struct kv_store *store, const struct kv_record *record, enum action action)
 {
@@ -43,8 +61,11 @@ static bool act_on_all(struct kv_store *store, const struct kv_record *record, e
     }
     if (record->has_expiry || record->has_fields) {
         const uint64_t due_ms = (uint64_t)kv_record_due_ms(record);
+        struct kv_tree *tree = is_unmerged(store, due_ms, kv_record_key(record))
+                                   ? &store->moved_deadlines
+                                   : &store->deadlines;
 
-        had_all = act(&store->deadlines, &due_ms, 1, kv_record_key(record), action);
+        had_all = act(tree, &due_ms, 1, kv_record_key(record), action);
     }
     if (record->has_lease) {
         const uint64_t lease_id = (uint64_t)life.lease_id;
@@ -117,13 +138,47 @@ static struct kv_slice name_of(const struct kv_record *record, size_t n_numbers)
     return kv_slice_of(record->bytes + head, kv_record_key_size(record) - head);
 }
 
-bool kv_deadlines_first(const struct kv_store *store, int64_t *ret_due_ms, struct kv_slice *ret_key)
+static const struct kv_record *least_of(const struct kv_tree *tree)
 {
     struct kv_tree_cursor cursor;
-    const struct kv_record *record;
 
-    kv_tree_seek_first(&store->deadlines, &cursor);
-    record = kv_tree_cursor_get(&cursor);
+    kv_tree_seek_first(tree, &cursor);
+    return kv_tree_cursor_get(&cursor);
+}
+
+void kv_deadlines_merge(struct kv_store *store, size_t n)
+{
+    const size_t mark = kv_copies_mark(&store->copies);
+    struct kv_moves *moves = store->moves;
+    const struct kv_record *least;
+
+    for (; (least = least_of(&store->moved_deadlines)) && n > 0; n--) {
+        (void)kv_tree_put(&store->deadlines,
+                          kv_tree_remove(&store->moved_deadlines, kv_record_key(least)));
+        kv_copies_rewind(&store->copies, mark);
+        kv_fiber_step();
+    }
+    kv_moves_set_cursor(&moves->merge_cursor, least ? kv_record_key(least) : kv_slice_of(NULL, 0));
+    if (!least) {
+        moves->has_unmerged = false;
+        moves->unmerged = (struct kv_slot_set){0};
+    }
+}
+
+uint64_t kv_deadlines_count(const struct kv_store *store)
+{
+    return kv_tree_count(&store->deadlines) + kv_tree_count(&store->moved_deadlines);
+}
+
+bool kv_deadlines_first(const struct kv_store *store, int64_t *ret_due_ms, struct kv_slice *ret_key)
+{
+    const struct kv_record *record = least_of(&store->deadlines);
+    const struct kv_record *moved =
+        kv_moves_is_merging(store) ? least_of(&store->moved_deadlines) : NULL;
+
+    if (moved && (!record || kv_slice_compare(kv_record_key(moved), kv_record_key(record)) < 0)) {
+        record = moved;
+    }
     if (!record) {
         return false;
     }

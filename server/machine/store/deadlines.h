@@ -7,6 +7,9 @@
  *   fields       (number of the large hash, deadline, field)
  *   lease_keys   (lease, key)
  *
+ * The deadlines of incoming keys lie in moved_deadlines instead, where expiry does not see them.
+ * After the move it sees both trees, until they are merged (shards/moves.h).
+ *
  * Numbers are 8 bytes, big endian. A hash that ended leaves its fields in the index until its
  * elements are freed; nobody looks for them, since only its key's record tells its number. */
 #ifndef KV_MACHINE_DEADLINES_H
@@ -28,6 +31,10 @@ static inline bool kv_has_life(const struct kv_record *record)
 bool kv_deadlines_first(const struct kv_store *store,
                         int64_t *ret_due_ms,
                         struct kv_slice *ret_key);
+/* Takes up to n entries from the second tree to the first. Between commands, after a move. */
+void kv_deadlines_merge(struct kv_store *store, size_t n);
+/* Counts the entries of both trees. */
+uint64_t kv_deadlines_count(const struct kv_store *store);
 /* Returns the key of an entry of store->deadlines. */
 struct kv_slice kv_deadlines_key(const struct kv_record *entry);
 /* Prefetches the first KV_TREE_PREFETCH_KEYS keys whose deadline is at or before due_ms. */

@@ -6,7 +6,7 @@
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/elements_index.h"
 #include "server/machine/store/pack/weight.h"
-#include "server/machine/store/shards/shards.h"
+#include "server/machine/store/shards/moves.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -29,6 +29,7 @@ void kv_store_init(struct kv_store *store)
     kv_tree_init(&store->elements, &store->slabs, &store->copies);
     kv_tree_init(&store->scores, &store->slabs, &store->copies);
     kv_tree_init(&store->deadlines, &store->slabs, &store->copies);
+    kv_tree_init(&store->moved_deadlines, &store->slabs, &store->copies);
     kv_tree_init(&store->fields, &store->slabs, &store->copies);
     kv_tree_init(&store->lease_keys, &store->slabs, &store->copies);
     kv_cache_init(&store->cache, &store->slabs, &store->copies);
@@ -44,12 +45,14 @@ void kv_store_deinit(struct kv_store *store)
     kv_tree_deinit(&store->elements);
     kv_tree_deinit(&store->scores);
     kv_tree_deinit(&store->deadlines);
+    kv_tree_deinit(&store->moved_deadlines);
     kv_tree_deinit(&store->fields);
     kv_tree_deinit(&store->lease_keys);
     kv_cache_deinit(&store->cache);
     kv_slabs_deinit(&store->slabs);
     kv_dropped_deinit(&store->dropped);
     kv_quotas_deinit(&store->quotas);
+    kv_moves_close(store->moves);
     kv_shards_close(store->shards);
     free(store->notices.all);
     kv_elements_index_free(store->elements_index);
@@ -275,10 +278,10 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
         }
         /* Not by "?": gcc 14.2 reads older's bit-field in "(c ? p->field + 1 : 1) & mask" whatever
          * c is. */
-        if (was_live) {
+        if (record->create_revision == 0 && was_live) {
             record->create_revision = older->create_revision;
             record->version = (older->version + 1) & KV_VERSION_MAX;
-        } else {
+        } else if (record->create_revision == 0) {
             record->create_revision = record->mod_revision;
             record->version = 1;
         }

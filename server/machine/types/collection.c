@@ -67,6 +67,16 @@ int kv_collection_open(struct kv_store *store,
     return 0;
 }
 
+void kv_collection_view(struct kv_store *store,
+                        const struct kv_record *record,
+                        struct kv_collection *ret_collection)
+{
+    start(ret_collection, store, (enum kv_machine_type)record->type);
+    ret_collection->key = kv_record_key(record);
+    ret_collection->is_large = true;
+    ret_collection->large = kv_record_large(record);
+}
+
 uint64_t kv_collection_count(const struct kv_collection *collection)
 {
     return collection->is_large ? collection->large.count : kv_packed_count(&collection->packed);

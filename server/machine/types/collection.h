@@ -49,6 +49,10 @@ void kv_collection_create(struct kv_store *store,
                           struct kv_slice key,
                           enum kv_machine_type type,
                           struct kv_collection *ret_collection);
+/* Opens the live record of a large collection, without a look-up. */
+void kv_collection_view(struct kv_store *store,
+                        const struct kv_record *record,
+                        struct kv_collection *ret_collection);
 uint64_t kv_collection_count(const struct kv_collection *collection);
 /* Makes the key's new record, or deletes the key when nothing is left; without changes nothing. */
 void kv_collection_commit(struct kv_collection *collection);

@@ -194,6 +194,8 @@ uint64_t kv_streams_sweep(struct kv_machine_stream *stream, uint64_t n);
 /* --- stream_check.c --- */
 /* Returns whether name and value of an element have the sizes of their kind. */
 bool kv_streams_element_is_sound(struct kv_slice name, struct kv_slice value);
+/* Tells whether C4 holds for a stream's live record, in logarithmic time. */
+bool kv_streams_has_all_entries(const struct kv_store *store, const struct kv_record *record);
 /* Asserts C4 to C6 of a stream's live record. */
 void kv_streams_check_invariants(const struct kv_store *store, const struct kv_record *record);
 

@@ -63,6 +63,22 @@ bool kv_streams_element_is_sound(struct kv_slice name, struct kv_slice value)
     }
 }
 
+bool kv_streams_has_all_entries(const struct kv_store *store, const struct kv_record *record)
+{
+    struct kv_machine_stream stream;
+    const struct kv_streams_head *head = &stream.head;
+    const struct kv_record *newest;
+
+    kv_streams_view(store, record, &stream);
+    if (head->length == 0) {
+        return kv_streams_id_is_zero(head->first_id);
+    }
+    newest = kv_streams_newest(&stream);
+    return newest && kv_streams_find(&stream, head->first_id) &&
+           head->length <= head->entries_added &&
+           kv_streams_rank(&stream, kv_streams_id_of_element(newest)) == head->length - 1;
+}
+
 /* C5. Returns how many elements the group has, with its own. */
 static uint64_t check_group(const struct kv_machine_group *group)
 {

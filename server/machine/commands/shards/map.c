@@ -2,7 +2,7 @@
  * outside a move. */
 #include "common/assert.h"
 #include "common/math/min_max.h"
-#include "server/machine/commands/command.h"
+#include "server/machine/commands/shards/move.h"
 #include "server/machine/commands/shards/slots.h"
 
 #include <inttypes.h>
@@ -62,6 +62,7 @@ int kv_run_shard_get(struct kv_machine *machine,
         kv_max_u64((uint64_t)machine->read_time_ms, (uint64_t)machine->cluster_time_ms) -
         (uint64_t)shards->controller_ms;
     describe_map(machine, state);
+    kv_move_describe(machine, state);
     if (request->shard_get->with_counts) {
         describe_counts(machine, state);
     }
@@ -243,8 +244,14 @@ static void found_without_slots(struct kv_machine *machine)
 
 /* ---------------------------------------------------------------- the only shard */
 
-static int refuse_several(struct kv_error *ret_error)
+static int check_alone(const struct kv_store *store, struct kv_error *ret_error)
 {
+    if (kv_shard_table_is_alone(store->shards->table)) {
+        return kv_moves_is_merging(store)
+                   ? kv_error_set(
+                         ret_error, KV_BUSY, "shard 1 still clears up after a move: try again")
+                   : 0;
+    }
     return kv_error_set(ret_error,
                         KV_CONDITION_FAILED,
                         "the mode and the home prefixes change only while shard 1 is alone and has "
@@ -264,8 +271,8 @@ static int set_mode(struct kv_machine *machine, Kv__ShardMode mode, struct kv_er
     if (mode == shards->table->mode) {
         return 0;
     }
-    if (!kv_shard_table_is_alone(shards->table)) {
-        return refuse_several(ret_error);
+    if (check_alone(&machine->store, ret_error) != 0) {
+        return ret_error->status;
     }
     if (mode == KV__SHARD_MODE__SHARDS_OFF) {
         kv_shards_close(shards);
@@ -292,8 +299,8 @@ set_homes(struct kv_machine *machine, const Kv__HomePrefixes *list, struct kv_er
     if (memcmp(&homes, &former->homes, sizeof homes) == 0) {
         return 0;
     }
-    if (!kv_shard_table_is_alone(former)) {
-        return refuse_several(ret_error);
+    if (check_alone(&machine->store, ret_error) != 0) {
+        return ret_error->status;
     }
     table = kv_shard_table_copy(former);
     table->homes = homes;
@@ -478,6 +485,10 @@ static int repair(struct kv_machine *machine, ProtobufCBinaryData slots, struct 
     if (shards->cursor) {
         return refuse_counting(ret_error);
     }
+    /* Even if the rest has to wait: only then does the sweep take the incoming keys. */
+    if (kv_moves_stage(store) == KV_MOVE_RECEIVING) {
+        kv_move_close(store, KV__MOVE_OUTCOME__MOVE_REFUSED);
+    }
     for (unsigned slot = 0; slot < KV_SLOTS; slot++) {
         if (kv_slot_is_listed(slots, slot) && is_foreign(shards->table->states[slot]) &&
             shards->counts[slot].keys > 0) {
@@ -499,6 +510,8 @@ static int repair(struct kv_machine *machine, ProtobufCBinaryData slots, struct 
     table->needs_repair = false;
     shards->handovers += memcmp(table->states, shards->table->states, sizeof table->states) != 0;
     kv_shards_commit(shards, table);
+    kv_move_abandon(machine);
+    kv_wait_end_moved(machine);
     /* As after a takeover: the past of these slots was hidden. */
     if (gains) {
         kv_history_compact(&store->history, store->revision, false);

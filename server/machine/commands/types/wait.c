@@ -2,7 +2,9 @@
  * entries only, so that every node and a leader to come know them. The result becomes the reply of
  * their sequence: a client that lost its connection gets it by a retry, which joins what waits. */
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "common/reached.h"
+#include "server/machine/commands/shards/move.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/machine/commands/types/stream.h"
 #include "server/machine/store/memory.h"
@@ -19,21 +21,60 @@ static void wake(struct kv_machine *machine, const struct kv_waiter *waiter, Kv_
     }
 }
 
-/* Nothing came. The answer is kept when the session goes on: a retry must not wait again. */
+/* DEADLINE and MOVED (H8) are kept when the session goes on: a retry must not wait again. */
+static void end_with(struct kv_machine *machine, struct kv_waiter *waiter, Kv__Reply *reply)
+{
+    struct kv_sessions_one *one = kv_sessions_find(&machine->sessions, waiter->session_id);
+
+    reply->revision = machine->store.revision;
+    if ((reply->code == KV__CODE__DEADLINE || reply->code == KV__CODE__MOVED) && one &&
+        waiter->sequence > one->acknowledged_through) {
+        kv_session_keep(machine, one, waiter->sequence, waiter->command_hash, reply);
+    }
+    wake(machine, waiter, reply);
+    kv_waiters_remove(&machine->waiters, waiter);
+}
+
+/* Nothing came. */
 static void
 end_without(struct kv_machine *machine, struct kv_waiter *waiter, int status, const char *message)
 {
-    struct kv_sessions_one *one = kv_sessions_find(&machine->sessions, waiter->session_id);
     Kv__Reply reply = KV__REPLY__INIT;
 
     reply.code = (Kv__Code)-status;
     reply.message = (char *)(uintptr_t)message;
-    reply.revision = machine->store.revision;
-    if (status == KV_DEADLINE && one && waiter->sequence > one->acknowledged_through) {
-        kv_session_keep(machine, one, waiter->sequence, waiter->command_hash, &reply);
+    end_with(machine, waiter, &reply);
+}
+
+/* A waiter from before the mode on may have keys of several slots. */
+static void end_if_moved(struct kv_machine *machine, struct kv_waiter *waiter)
+{
+    const struct kv_shard_table *table = machine->store.shards->table;
+    struct kv_answer answer;
+
+    for (size_t i = 0; i < waiter->n_turns; i++) {
+        const unsigned slot =
+            kv_slot_of(&table->homes, kv_waiters_queue_key(waiter->turns[i].queue));
+
+        if (!kv_shard_table_serves(table, slot)) {
+            KV_REACHED("move-ends-waiter");
+            kv_answer_init(&answer);
+            kv_answer_refuse(
+                &answer,
+                kv_shard_table_moved(table, slot, &answer.refusal.hint, &answer.refusal.error));
+            end_with(machine, waiter, &answer.reply);
+            return;
+        }
     }
-    wake(machine, waiter, &reply);
-    kv_waiters_remove(&machine->waiters, waiter);
+}
+
+void kv_wait_end_moved(struct kv_machine *machine)
+{
+    for (struct kv_waiter *waiter = machine->waiters.oldest, *next; waiter; waiter = next) {
+        next = waiter->newer;
+        kv_fiber_step_by(waiter->n_turns);
+        end_if_moved(machine, waiter);
+    }
 }
 
 /* Its client has been away for too long. Nothing was done, so nothing is kept: if the request comes

@@ -167,7 +167,8 @@ static void link_versions(struct packer *packer, size_t first, size_t n)
         if (kv_series_takes(record)) {
             const uint16_t older = *find_seen(packer, record->older);
 
-            if (older != 0) {
+            /* The versions of a key that a move brings may have any numbers. */
+            if (older != 0 && record->version == record->older->version + 1) {
                 packer->links[older - 1].next = (uint16_t)at;
             }
             *find_seen(packer, record) = (uint16_t)(at + 1);
@@ -178,12 +179,14 @@ static void link_versions(struct packer *packer, size_t first, size_t n)
 /* Makes a series of the versions from this event on, if they are enough. The last one stays. */
 static void begin_series(struct packer *packer, size_t first)
 {
+    const struct kv_record *before = packer->events[first]->older;
     size_t n = 0, at = first;
 
     for (; packer->links[at].next != 0; at = packer->links[at].next) {
         packer->versions[n++] = packer->events[at];
     }
-    if (n < SERIES_ROWS_MIN) {
+    /* The first version that a move has brought stays a record, like that of any new key. */
+    if (n < SERIES_ROWS_MIN || !before || before->tombstone) {
         return;
     }
     packer->events[at]->older = kv_series_new(packer->versions, n, packer->slabs);

@@ -15,7 +15,8 @@ static const size_t offsets[KV_SWEEP_TREES] = {offsetof(struct kv_store, tree),
                                                offsetof(struct kv_store, deadlines),
                                                offsetof(struct kv_store, fields),
                                                offsetof(struct kv_store, lease_keys),
-                                               offsetof(struct kv_store, cache.uses)};
+                                               offsetof(struct kv_store, cache.uses),
+                                               offsetof(struct kv_store, moved_deadlines)};
 
 static struct kv_tree *tree_at(struct kv_store *store, size_t i)
 {

@@ -7,7 +7,7 @@
 
 struct kv_store;
 
-enum { KV_SWEEP_TREES = 7 };
+enum { KV_SWEEP_TREES = 8 };
 
 struct kv_sweep {
     struct {
