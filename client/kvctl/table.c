@@ -231,5 +231,6 @@ const struct kvctl_group *const kvctl_groups[] = {
     &kvctl_script_group, &kvctl_configuration_group, &kvctl_time_group,    &kvctl_stream_group,
     &kvctl_lock_group,   &kvctl_flag_group,          &cluster_group,       &kvctl_auth_group,
     &kvctl_user_group,   &kvctl_role_group,          &kvctl_quota_group,   &kvctl_cert_group,
+    &kvctl_shard_group,
 };
 const size_t kvctl_n_groups = sizeof kvctl_groups / sizeof kvctl_groups[0];

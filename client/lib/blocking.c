@@ -62,8 +62,7 @@ static void end_job(struct job *job)
     tell(job, &job->ended, true);
 }
 
-/* A reply that outlives the callback. */
-static Kv__Reply *copy_reply(const Kv__Reply *reply)
+Kv__Reply *kv_reply_copy(const Kv__Reply *reply)
 {
     size_t size = kv_proto_size(&reply->base);
     uint8_t *packed = malloc(size ? size : 1);
@@ -85,7 +84,7 @@ on_end(void *arg, int status, const struct Kv__Reply *reply, const struct kv_err
     job->status = status;
     job->error = *error;
     if (reply) {
-        job->reply = copy_reply(reply);
+        job->reply = kv_reply_copy(reply);
         if (!job->reply) {
             job->status = kv_error_set(&job->error, KV_NO_MEMORY, "out of memory for the reply");
         }

@@ -8,6 +8,7 @@ extern const struct kvctl_group kvctl_auth_group;
 extern const struct kvctl_group kvctl_cert_group;
 extern const struct kvctl_group kvctl_quota_group;
 extern const struct kvctl_group kvctl_role_group;
+extern const struct kvctl_group kvctl_shard_group;
 extern const struct kvctl_group kvctl_user_group;
 
 /* --- commands_cluster.c --- */

@@ -45,30 +45,18 @@ static int
 ask_member(struct report *report, const struct kvctl_member *member, struct kv_error *ret_error)
 {
     struct kvctl *kvctl = report->kvctl;
-    const struct kv_client_options client_options = kvctl_client_options(kvctl, member->address);
-    const struct kv_call_options options = kvctl_call_options(kvctl);
     Kv__AuthReport command = KV__AUTH_REPORT__INIT;
     Kv__Request request = KV__REQUEST__INIT;
-    struct kv_client *client = NULL;
     Kv__Reply *reply;
     int status;
 
-    if (!member->address[0]) {
-        return kv_error_set(ret_error,
-                            KV_CLOSED,
-                            "%s",
-                            kvctl->login->local_dir ? "--local reaches only one node"
-                                                    : "it is not connected");
-    }
     command.reset = kvctl->args.set[KVCTL_RESET];
     request.command_case = KV__REQUEST__COMMAND_AUTH_REPORT;
     request.auth_report = &command;
-    status = kv_client_open(&client_options, &client, ret_error);
-    status = status ? status : kvctl_ask(client, &request, &options, &reply, ret_error);
+    status = kvctl_ask_member(kvctl, member, &request, &reply, ret_error);
     if (status == 0) {
         take_reply(report, reply);
     }
-    kv_client_close(client);
     return status;
 }
 

@@ -462,6 +462,9 @@ static void write_info(struct kvctl_out *out, const struct kv_node_info *info)
     kvctl_out_string(out, "upgrade_waits", status->upgrade_waits);
     kvctl_out_u64(out, "cache_keys", info->cache_keys);
     kvctl_out_u64(out, "evictions", info->evictions);
+    if (status->shard_mode != KV__SHARD_MODE__SHARDS_OFF) {
+        kvctl_out_u64(out, "shard", status->shard);
+    }
     write_memory(out, status);
     write_security(out, status);
 }
@@ -521,6 +524,9 @@ static void print_info(struct kvctl *kvctl, const char *endpoint, const struct k
             info->topics,
             info->uptime_ms / 1000,
             info->version);
+    if (status->shard != 0) {
+        fprintf(kvctl->out, ", shard %u", status->shard);
+    }
     if (info->evictions > 0) {
         fprintf(kvctl->out, ", %" PRIu64 " keys evicted", info->evictions);
     }

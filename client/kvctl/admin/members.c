@@ -81,6 +81,30 @@ int kvctl_find_members(struct kvctl *kvctl, struct kvctl_members *ret_members)
     return code;
 }
 
+int kvctl_ask_member(struct kvctl *kvctl,
+                     const struct kvctl_member *member,
+                     const Kv__Request *request,
+                     Kv__Reply **ret_reply,
+                     struct kv_error *ret_error)
+{
+    const struct kv_client_options client_options = kvctl_client_options(kvctl, member->address);
+    const struct kv_call_options options = kvctl_call_options(kvctl);
+    struct kv_client *client = NULL;
+    int status;
+
+    if (!member->address[0]) {
+        return kv_error_set(ret_error,
+                            KV_CLOSED,
+                            "%s",
+                            kvctl->login->local_dir ? "--local reaches only one node"
+                                                    : "it is not connected");
+    }
+    status = kv_client_open(&client_options, &client, ret_error);
+    status = status ? status : kvctl_ask(client, request, &options, ret_reply, ret_error);
+    kv_client_close(client);
+    return status;
+}
+
 size_t kvctl_parse_nodes(const char *text, uint64_t ret_ids[KV_MEMBERS_MAX])
 {
     size_t n = 0;

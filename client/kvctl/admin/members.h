@@ -26,6 +26,12 @@ struct kvctl_members {
 /* Asks the cluster for its members. An endpoint at which a member answers beats the address that
  * the member announces: in front of containers, that address may lead nowhere. */
 int kvctl_find_members(struct kvctl *kvctl, struct kvctl_members *ret_members);
+/* As kvctl_ask(): returns a status, and prints nothing. */
+int kvctl_ask_member(struct kvctl *kvctl,
+                     const struct kvctl_member *member,
+                     const Kv__Request *request,
+                     Kv__Reply **ret_reply,
+                     struct kv_error *ret_error) KV_MUST_CHECK;
 
 /* Reads "3" or "3,4", and returns the number of ids; 0: it is no such list. */
 size_t kvctl_parse_nodes(const char *text, uint64_t ret_ids[KV_MEMBERS_MAX]);

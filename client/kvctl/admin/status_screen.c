@@ -148,6 +148,9 @@ void kvctl_show_status(FILE *out, const char *endpoint, const Kv__StatusResult *
 
     item(&list, "%s: node %" PRIu64 ", %s", endpoint, status->node_id, status->role);
     item(&list, "%s", status->state);
+    if (status->shard != 0) {
+        item(&list, "shard %u", status->shard);
+    }
     show_raft(&list, status);
     show_sizes(&list, status);
     label(&list, "clients");

@@ -190,14 +190,15 @@ static int take_names(struct parser *parser, const struct kvctl_option *option, 
 {
     struct kvctl_args *args = &parser->args;
     const size_t n_before = args->n_names;
-    struct kv_slice item;
+    struct kv_slice item = kv_slice_str(value);
 
     args->names = args->names ? args->names : calloc(KVCTL_NAMES_MAX, sizeof *args->names);
     if (!args->names) {
         kv_error_set(parser->error, KV_NO_MEMORY, "out of memory");
         return KVCTL_LOCAL;
     }
-    for (const char *rest = value; kv_next_item(&rest, &item);) {
+    for (const char *rest = value;
+         option->type == KVCTL_STRINGS ? args->n_names == n_before : kv_next_item(&rest, &item);) {
         if (args->n_names == KVCTL_NAMES_MAX) {
             return wrong(parser, "too many names for the option", option->name);
         }
@@ -250,6 +251,7 @@ static int take_value(struct parser *parser, const struct kvctl_option *option, 
         valid = parse_size(value, &number);
         break;
     case KVCTL_NAMES:
+    case KVCTL_STRINGS:
         return take_names(parser, option, value);
     case KVCTL_FORMAT:
         valid = parse_format(value, &parser->args);

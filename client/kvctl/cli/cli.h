@@ -88,7 +88,7 @@ enum {
         128 * 1024 - 1, /* NAME=value; Linux: MAX_ARG_STRLEN, with the zero */
 };
 
-/* An item of an option of the type KVCTL_NAMES; borrows from the command line. */
+/* An item of an option of the type KVCTL_NAMES or KVCTL_STRINGS; borrows from the command line. */
 struct kvctl_name {
     enum kvctl_option_id option;
     struct kv_bytes text;

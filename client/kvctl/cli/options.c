@@ -83,6 +83,7 @@ const struct kvctl_option kvctl_options[] = {
      KVCTL_STRING,
      "DATA-DIR",
      "be the administrator of the node with this data directory (KVCTL_LOCAL)"},
+    {KVCTL_SHARD, "shard", NULL, 0, KVCTL_NUMBER, "N", "of a sharded cluster, use only this shard"},
     /* for some */
     {KVCTL_IF_ABSENT, "if-absent", NULL, 0, KVCTL_FLAG, NULL, "only if the key does not exist"},
     {KVCTL_IF_PRESENT, "if-present", NULL, 0, KVCTL_FLAG, NULL, "only if the key exists"},
@@ -668,6 +669,36 @@ const struct kvctl_option kvctl_options[] = {
      KVCTL_STRING,
      "NAME",
      "the name in the source's certificate (default: its host)"},
+    /* shards */
+    {KVCTL_HOME,
+     "home",
+     NULL,
+     0,
+     KVCTL_STRINGS,
+     "PREFIX",
+     "a further home prefix; can be repeated"},
+    {KVCTL_WEIGHT,
+     "weight",
+     NULL,
+     0,
+     KVCTL_NAMES,
+     "N=W,...",
+     "shard N gets W shares of the slots (default 1)"},
+    {KVCTL_TO_SHARD, "to", NULL, 0, KVCTL_STRING, "N", "the shard that gets the slots"},
+    {KVCTL_RETRY_GRACE,
+     "grace",
+     NULL,
+     0,
+     KVCTL_DURATION,
+     "TIME",
+     "how long the emptied shard answers repeated writes (default 1m)"},
+    {KVCTL_GIVE,
+     "give",
+     NULL,
+     0,
+     KVCTL_STRINGS,
+     "SLOTS=N",
+     "shard N gets these slots, which have no clear owner; can be repeated"},
 };
 const size_t kvctl_n_options = sizeof kvctl_options / sizeof kvctl_options[0];
 
@@ -679,7 +710,8 @@ const enum kvctl_option_id *const kvctl_connection_options = KVCTL_OPTIONS(KVCTL
                                                                            KVCTL_SERVER_NAME,
                                                                            KVCTL_USER,
                                                                            KVCTL_PASSWORD_FILE,
-                                                                           KVCTL_LOCAL_DIR);
+                                                                           KVCTL_LOCAL_DIR,
+                                                                           KVCTL_SHARD);
 
 bool kvctl_options_have(const enum kvctl_option_id *list, size_t id)
 {

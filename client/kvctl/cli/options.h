@@ -19,6 +19,7 @@ enum kvctl_option_id {
     KVCTL_USER,
     KVCTL_PASSWORD_FILE,
     KVCTL_LOCAL_DIR,
+    KVCTL_SHARD,
     KVCTL_IF_ABSENT,
     KVCTL_IF_PRESENT,
     KVCTL_IF_REV,
@@ -178,6 +179,12 @@ enum kvctl_option_id {
     KVCTL_SOURCE_CERT,
     KVCTL_SOURCE_KEY,
     KVCTL_SOURCE_SERVER_NAME,
+    /* shards */
+    KVCTL_HOME,
+    KVCTL_WEIGHT,
+    KVCTL_TO_SHARD,
+    KVCTL_RETRY_GRACE,
+    KVCTL_GIVE,
     KVCTL_N_OPTIONS,
 };
 
@@ -190,6 +197,7 @@ enum kvctl_option_type {
     KVCTL_FORMAT,   /* text json value table */
     KVCTL_SIZE,     /* of kv_parse_size, or a number; kept in bytes */
     KVCTL_NAMES,    /* with commas; may be given several times */
+    KVCTL_STRINGS,  /* may be given several times; a comma is a part of the text */
 };
 
 struct kvctl_option {

@@ -1,0 +1,166 @@
+/* `shard report`: the rows of all members as one list. Clients have chosen the names in it. */
+#include "client/kvctl/admin/members.h"
+#include "client/kvctl/cli/login.h"
+#include "client/kvctl/shards/shards.h"
+#include "client/lib/bytes.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum { ROWS_MAX = KV_MEMBERS_MAX * KV_TRIAL_ROWS_MAX };
+
+struct report {
+    Kv__Reply *replies[KV_MEMBERS_MAX]; /* owned; NULL: that member has not answered */
+    Kv__ShardRefusal *rows[ROWS_MAX];   /* in the replies */
+    size_t n_rows;
+    uint64_t others;
+};
+
+static const struct reason {
+    const char *name;
+    const char *advice;
+    bool is_of_state; /* all members count the same things */
+} reasons[] = {
+    {"slots", "names of several slots: give them one {tag}, or a home prefix", false},
+    {"range",
+     "a range over several slots: use a client that routes, a {tag} or a home prefix",
+     false},
+    {"lease", "a lease on a key outside home: add a home prefix", false},
+    {"topic", "a retained message outside home: add a home prefix", false},
+    {"pattern", "a pattern over several slots: begin it with a {tag} or a home prefix", false},
+    {"port", "a key outside home on a port that cannot route: add a home prefix", false},
+    {"leased-keys", "leased keys outside home, whose slots cannot move: add a home prefix", true},
+    {"retained-topics", "retained topics outside home: add a home prefix", true},
+    {"client", "a client that does not route: upgrade its library", false},
+};
+
+static struct reason reason_of(const Kv__ShardRefusal *row)
+{
+    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
+        if (strcmp(reasons[i].name, row->reason) == 0) {
+            return reasons[i];
+        }
+    }
+    return (struct reason){row->reason, row->reason, false};
+}
+
+static bool is_same(const Kv__ShardRefusal *a, const Kv__ShardRefusal *b)
+{
+    return strcmp(a->reason, b->reason) == 0 && strcmp(a->user, b->user) == 0 &&
+           strcmp(a->command, b->command) == 0 &&
+           kv_slice_equal(kv_slice_of(a->example.data, a->example.len),
+                          kv_slice_of(b->example.data, b->example.len));
+}
+
+static void add_row(struct report *report, Kv__ShardRefusal *row)
+{
+    for (size_t i = 0; i < report->n_rows; i++) {
+        Kv__ShardRefusal *kept = report->rows[i];
+
+        if (is_same(kept, row)) {
+            kept->count += reason_of(row).is_of_state ? 0 : row->count;
+            kept->ago_ms = row->ago_ms < kept->ago_ms ? row->ago_ms : kept->ago_ms;
+            return;
+        }
+    }
+    if (report->n_rows < ROWS_MAX) {
+        report->rows[report->n_rows++] = row;
+    } else {
+        report->others += row->count;
+    }
+}
+
+static void print_part(FILE *file, const char *title, struct kv_bytes text)
+{
+    if (text.size > 0) {
+        fputs(title, file);
+        kvctl_print_escaped(file, text);
+    }
+}
+
+static void print_row(struct kvctl_out *out, const Kv__ShardRefusal *row)
+{
+    if (out->format != KVCTL_JSON) {
+        kvctl_print_line(out->file, "%s", reason_of(row).advice);
+        fprintf(out->file, "  count %" PRIu64, row->count);
+        print_part(out->file, ", user ", kv_bytes_str(row->user));
+        print_part(out->file, ", command ", kv_bytes_str(row->command));
+        print_part(out->file, ", such as ", kv_bytes_of_proto(row->example));
+        print_part(out->file, " and ", kv_bytes_of_proto(row->other));
+        fputc('\n', out->file);
+        return;
+    }
+    kvctl_out_begin(out, NULL);
+    kvctl_out_string(out, "reason", row->reason);
+    kvctl_out_string(out, "user", row->user);
+    kvctl_out_string(out, "command", row->command);
+    kvctl_out_key(out, "example", kv_bytes_of_proto(row->example));
+    kvctl_out_key(out, "other", kv_bytes_of_proto(row->other));
+    kvctl_out_u64(out, "count", row->count);
+    kvctl_out_u64(out, "ago_ms", row->ago_ms);
+    kvctl_out_end(out);
+}
+
+static void print_report(struct kvctl_shards *shards, const struct report *report)
+{
+    struct kvctl_out out = kvctl_out_of(shards->kvctl);
+
+    kvctl_out_begin(&out, NULL);
+    kvctl_out_show(&out, KVCTL_IN_JSON);
+    kvctl_out_begin_list(&out, "refusals");
+    for (size_t i = 0; i < report->n_rows; i++) {
+        print_row(&out, report->rows[i]);
+    }
+    kvctl_out_end_list(&out);
+    kvctl_out_u64(&out, "others", report->others);
+    kvctl_out_end(&out);
+    if (report->others > 0) {
+        kvctl_shards_note(shards,
+                          "%" PRIu64 " more requests found no row: mend these, and use --reset",
+                          report->others);
+    }
+}
+
+int kvctl_shard_report(struct kvctl_shards *shards)
+{
+    struct kvctl *kvctl = shards->kvctl;
+    Kv__ShardReport command = KV__SHARD_REPORT__INIT;
+    const Kv__Request *request = KVCTL_REQUEST(SHARD_REPORT, shard_report, &command);
+    struct report report = {.n_rows = 0};
+    struct kvctl_members members;
+    int code = kvctl_shards_survey(shards);
+
+    code = code ? code : kvctl_shards_check(shards, KV_HOME_SHARD);
+    code = code ? code : kvctl_find_members(kvctl, &members);
+    if (code != KVCTL_OK) {
+        return code;
+    }
+    command.reset = kvctl->args.set[KVCTL_RESET];
+    for (size_t i = 0; i < members.n; i++) {
+        struct kv_error error;
+
+        if (kvctl_ask_member(kvctl, &members.list[i], request, &report.replies[i], &error) != 0) {
+            kvctl_shards_note(shards,
+                              "the rows of node %" PRIu64 " are missing: %s",
+                              members.list[i].id,
+                              error.message);
+            code = kvctl_exit_of(error.status, false);
+            continue;
+        }
+        report.others += report.replies[i]->shard_report->others;
+        for (size_t k = 0; k < report.replies[i]->shard_report->n_refusals; k++) {
+            add_row(&report, report.replies[i]->shard_report->refusals[k]);
+        }
+    }
+    print_report(shards, &report);
+    if (code == KVCTL_OK && report.n_rows == 0 && kvctl->args.format == KVCTL_TEXT) {
+        fputs(shards->states.of[KV_HOME_SHARD]->mode == KV__SHARD_MODE__SHARDS_TRIAL
+                  ? "nothing would have been refused\n"
+                  : "no request is counted: the mode is on, not trial\n",
+              kvctl->out);
+    }
+    for (size_t i = 0; i < members.n; i++) {
+        kv_reply_free(report.replies[i]);
+    }
+    return code;
+}
