@@ -279,6 +279,7 @@ void conn_close(struct bench_conn *conn)
     kv_buf_deinit(&conn->in);
     kv_buf_deinit(&conn->out);
     free(conn->started_ns);
+    free(conn->served);
     memset(conn, 0, sizeof *conn);
 }
 

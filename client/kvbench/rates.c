@@ -4,6 +4,7 @@
 #include "client/kvbench/histogram.h"
 #include "client/kvbench/load.h"
 #include "client/kvbench/support.h"
+#include "proto/shards/slot.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -43,6 +44,7 @@ static struct {
     bool ending;
     uint64_t random;
     uint64_t next_key;
+    const struct kv_slot_set *served; /* by the shard that is loaded; NULL: all slots */
     uint8_t *values;
     double next_due_ns;      /* open loop */
     struct free_slots *free; /* by connection; NULL: closed loop */
@@ -77,6 +79,21 @@ static uint64_t ttl_ms(uint64_t now)
            next_random() % 1000;
 }
 
+/* On a shard the number rises in steps of --keys until its key is served there. So there are as
+ * many keys, of the same length. */
+static void name(struct bench_request *request, uint64_t number, struct load_names *names)
+{
+    load_name(request, number, bench.options.prefix, names);
+    for (unsigned tries = 1;
+         bench.served && !kv_slot_set_has(bench.served, kv_slot_hash(request->key));
+         tries++) {
+        if (tries == 64 * KV_SLOTS) {
+            bench_fail("this shard serves no key of the load: choose another --prefix or shard");
+        }
+        load_name(request, number + tries * bench.options.keys, bench.options.prefix, names);
+    }
+}
+
 static void issue(struct bench_conn *conn, unsigned slot, uint64_t start_ns)
 {
     const struct options *options = &bench.options;
@@ -91,7 +108,7 @@ static void issue(struct bench_conn *conn, unsigned slot, uint64_t start_ns)
     };
     struct load_names names;
 
-    load_name(&request, number % options->keys, options->prefix, &names);
+    name(&request, number % options->keys, &names);
     fill_leases(&request, number);
     conn->started_ns[slot] = start_ns;
     bench.issued++;
@@ -347,6 +364,9 @@ int rates_run(const struct options *options)
     bench.epoll = conn_epoll();
     for (unsigned i = 0; i < options->connections; i++) {
         conn_open(&bench.conns[i], options, i, options->depth, bench.epoll);
+    }
+    if (bench.conns[0].served && kv_slot_set_count(bench.conns[0].served) < KV_SLOTS) {
+        bench.served = bench.conns[0].served;
     }
     bench.expire_at_ns = bench_now_ns() + options->expire_in_ms * 1000000;
     run();

@@ -42,6 +42,7 @@ struct bench_request {
 };
 
 struct bench_conn;
+struct kv_slot_set;
 struct kv_tls;
 
 /* Called for each completed operation. ok false: `text` says what the server answered. */
@@ -94,6 +95,8 @@ struct bench_conn {
     const char *user;      /* NULL: no login */
     const char *password;
     struct kv_slice http_request;
+    struct kv_slot_set *served; /* owned; of the first connection to a shard, else NULL */
+    bool asks_for_slots;
     bool writable_wanted;
     void *state;
     unsigned depth;

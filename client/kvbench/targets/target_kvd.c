@@ -1,8 +1,10 @@
+#include "client/kvbench/support.h"
 #include "client/kvbench/targets/target_kvd_session.h"
 #include "client/kvbench/targets/target_kvd_stream.h"
 #include "proto/bytes.h"
 #include "proto/frame.h"
 #include "proto/kv.pb-c.h"
+#include "proto/shards/slot.h"
 #include "proto/wire.h"
 
 #include <stdio.h>
@@ -302,6 +304,40 @@ static void read_reply(struct kv_slice rest, uint64_t *ret_id, uint64_t *ret_cod
     }
 }
 
+static int get_ready(struct bench_conn *conn)
+{
+    conn->ready = !conn->in_session;
+    return conn->in_session ? kvd_session_open(conn, conn->depth + 1) : 0;
+}
+
+static int ask_for_slots(struct bench_conn *conn)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__ShardGet get = KV__SHARD_GET__INIT;
+
+    request.id = conn->depth + 1;
+    request.command_case = KV__REQUEST__COMMAND_SHARD_GET;
+    request.shard_get = &get;
+    return kv_frame_append(&conn->out, KV_FRAME_REQUEST, &request.base, false);
+}
+
+static int read_slots(struct bench_conn *conn, struct kv_slice body)
+{
+    Kv__Reply *reply = kv__reply__unpack(NULL, body.size, body.data);
+
+    conn->asks_for_slots = false;
+    if (reply && reply->result_case == KV__REPLY__RESULT_SHARD_GET) {
+        conn->served = bench_alloc(1, sizeof *conn->served);
+        for (unsigned slot = 0; slot < KV_SLOTS && slot < reply->shard_get->states.len; slot++) {
+            if (kv_slot_is_served(reply->shard_get->states.data[slot])) {
+                kv_slot_set_add(conn->served, slot);
+            }
+        }
+    }
+    kv__reply__free_unpacked(reply, NULL);
+    return get_ready(conn);
+}
+
 static int read_hello(struct bench_conn *conn, struct kv_slice body)
 {
     Kv__HelloReply *reply = kv__hello_reply__unpack(NULL, body.size, body.data);
@@ -314,12 +350,9 @@ static int read_hello(struct bench_conn *conn, struct kv_slice body)
         return KV_INVALID;
     }
     snprintf(conn->leader, sizeof conn->leader, "%s", reply->leader_address);
+    conn->asks_for_slots = conn->number == 0 && reply->shard_mode == KV__SHARD_MODE__SHARDS_ON;
     kv__hello_reply__free_unpacked(reply, NULL);
-    if (conn->in_session) {
-        return kvd_session_open(conn, conn->depth + 1);
-    }
-    conn->ready = true;
-    return 0;
+    return conn->asks_for_slots ? ask_for_slots(conn) : get_ready(conn);
 }
 
 static int take_reply(struct bench_conn *conn, struct kv_slice body, completed_fn completed)
@@ -328,6 +361,9 @@ static int take_reply(struct bench_conn *conn, struct kv_slice body, completed_f
     uint64_t id, code;
     int status;
 
+    if (conn->asks_for_slots) {
+        return read_slots(conn, body);
+    }
     read_reply(body, &id, &code);
     if (!conn->ready && conn->in_session && id == conn->depth + 1) {
         status = kvd_session_opened(conn, &state->session, body);

@@ -1,6 +1,9 @@
 #include "client/kvbench/in_order.h"
+#include "client/kvbench/support.h"
 #include "common/text/number.h"
+#include "proto/shards/slot.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -107,16 +110,73 @@ static size_t reply_size(const uint8_t *p, size_t size, bool *ret_is_error)
     return size >= line + (size_t)length + 2 ? line + (size_t)length + 2 : 0;
 }
 
+/* Asks which slots the server has. A server without cluster mode answers with an error. */
+static int ask_for_slots(struct bench_conn *conn)
+{
+    const struct kv_slice words[] = {kv_slice_str("CLUSTER"), kv_slice_str("NODES")};
+
+    if (!conn->ready || conn->number != 0) {
+        return 0;
+    }
+    conn->ready = false;
+    conn->asks_for_slots = true;
+    return append_command(&conn->out, words, 2);
+}
+
+/* Takes the ranges at the end of the server's own line. A replica has none. */
+static void read_slots(struct bench_conn *conn, const char *nodes)
+{
+    const char *own = strstr(nodes, " myself,master ");
+    char *rest = own ? strstr(own, "connected") : NULL;
+
+    if (!rest) {
+        return;
+    }
+    conn->served = bench_alloc(1, sizeof *conn->served);
+    for (rest += strlen("connected"); rest[0] == ' ' && isdigit((unsigned char)rest[1]);) {
+        const unsigned long first = strtoul(rest, &rest, 10);
+        const unsigned long last = rest[0] == '-' ? strtoul(rest + 1, &rest, 10) : first;
+
+        for (unsigned long slot = first; slot <= last && slot < KV_SLOTS; slot++) {
+            kv_slot_set_add(conn->served, (unsigned)slot);
+        }
+    }
+}
+
+static int shard_open(struct bench_conn *conn)
+{
+    const int status = redis_open(conn);
+
+    return status ? status : ask_for_slots(conn);
+}
+
 static int redis_parse(struct bench_conn *conn, completed_fn completed)
 {
-    return in_order_parse(conn, reply_size, completed);
+    const bool was_ready = conn->ready;
+    bool is_error;
+    size_t size;
+
+    if (!conn->asks_for_slots) {
+        const int status = in_order_parse(conn, reply_size, completed);
+
+        return status || was_ready ? status : ask_for_slots(conn);
+    }
+    size = conn->in.size > 0 ? reply_size(conn->in.data, conn->in.size, &is_error) : 0;
+    if (size > 0) {
+        conn->in.data[size - 1] = '\0';
+        read_slots(conn, (const char *)conn->in.data);
+        kv_buf_consume(&conn->in, size);
+        conn->asks_for_slots = false;
+        conn->ready = true;
+    }
+    return 0;
 }
 
 /* A limiter would be a script of one's own. */
 const struct target target_redis = {
     .name = "redis",
     .operations = ((1u << (OPERATION_LIST_POP + 1)) - 1) & ~(1u << OPERATION_LIMITER),
-    .open = redis_open,
+    .open = shard_open,
     .close = in_order_close,
     .encode = redis_encode,
     .parse = redis_parse,
