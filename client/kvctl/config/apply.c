@@ -1,4 +1,5 @@
 /* A diff as one transaction: on the condition that what it was made from is still there. */
+#include "client/kvctl/cli/routing.h"
 #include "client/kvctl/config/diff.h"
 #include "client/kvctl/formats/document_stream.h"
 #include "client/lib/bytes.h"
@@ -536,35 +537,83 @@ static int tell_changed(const struct kvctl_plan *plan)
     return KVCTL_NOT_MET;
 }
 
-static int send(struct builder *builder, int64_t *ret_revision)
+/* Returns the exit code of a transaction's outcome, and says it. */
+static int judge(const struct kvctl_plan *plan, const Kv__Reply *reply, struct kv_error *error)
 {
-    const struct kvctl_plan *plan = builder->plan;
-    struct kv_error error;
-    Kv__Reply *reply;
-    bool succeeded = false;
-    int status = kv_call(
-        plan->source->client, &builder->root.request, &plan->source->options, &reply, &error);
+    if (error->status == 0 && reply->result_case != KV__REPLY__RESULT_TXN) {
+        kv_error_set(error, KV_INTERNAL, "the reply of the server has no result");
+    }
+    if (error->status < 0) {
+        int code = kvctl_fail(plan->kvctl, error);
 
-    if (status == 0 && reply->result_case != KV__REPLY__RESULT_TXN) {
-        status = kv_error_set(&error, KV_INTERNAL, "the reply of the server has no result");
-    }
-    if (status == 0) {
-        succeeded = reply->txn->succeeded;
-        *ret_revision = reply->revision;
-    }
-    kv_reply_free(reply);
-    if (status == KV_TOO_LARGE && plan->may_split) {
-        return KVCTL_SPLIT;
-    }
-    if (status < 0) {
-        int code = kvctl_fail(plan->kvctl, &error);
-
-        if (status == KV_TOO_LARGE) {
+        if (error->status == KV_TOO_LARGE) {
             tell_too_large(plan);
         }
         return code;
     }
-    return succeeded ? KVCTL_OK : tell_changed(plan);
+    return reply->txn->succeeded ? KVCTL_OK : tell_changed(plan);
+}
+
+static int send(struct builder *builder, int64_t *ret_revision)
+{
+    const struct kvctl_plan *plan = builder->plan;
+    struct kv_error error = {0};
+    Kv__Reply *reply;
+    const int status = kv_call(
+        plan->source->client, &builder->root.request, &plan->source->options, &reply, &error);
+    int code = status == KV_SPREAD ? KVCTL_SPREAD : KVCTL_SPLIT;
+
+    if (status == 0) {
+        *ret_revision = reply->revision;
+    }
+    if (!plan->may_split || (status != KV_TOO_LARGE && status != KV_SPREAD)) {
+        code = judge(plan, reply, &error);
+    }
+    kv_reply_free(reply);
+    return code;
+}
+
+int kvctl_plan_apply_each(const struct kvctl_plan *plan, size_t *ret_n_applied)
+{
+    const size_t n = plan->diff->n_changes;
+    struct kvctl_diff diff = {.n_changes = 1};
+    struct kvctl_plan one = {
+        .kvctl = plan->kvctl, .source = plan->source, .diff = &diff, .partly = true};
+    struct builder builder = {.plan = &one,
+                              .root = {.kvctl = plan->kvctl, .arena = &builder.arena}};
+    Kv__Txn all = KV__TXN__INIT;
+    Kv__Reply *reply = NULL;
+    struct kv_error error;
+    int code = KVCTL_OK;
+
+    kv_arena_init(&builder.arena, ARENA_BYTES_MAX);
+    all.then = kvctl_alloc(&builder.root, n * sizeof(Kv__Request *));
+    for (; all.n_then < n; all.n_then++) {
+        diff.changes = &plan->diff->changes[all.n_then];
+        kv__request__init(&builder.root.request);
+        build(&builder);
+        all.then[all.n_then] = kvctl_alloc(&builder.root, sizeof(Kv__Request));
+        *all.then[all.n_then] = builder.root.request;
+    }
+    *ret_n_applied = 0;
+    if (kvctl_ask_each(plan->source->client, &all, &plan->source->options, &reply, &error) < 0) {
+        error.status = KV_OUTCOME_UNKNOWN;
+        code = kvctl_fail(plan->kvctl, &error);
+    }
+    for (size_t i = 0; reply && i < n; i++) {
+        const Kv__Reply *each = reply->txn->replies[i];
+
+        if (each->result_case == KV__REPLY__RESULT_TXN && each->txn->succeeded) {
+            ++*ret_n_applied;
+        } else if (code == KVCTL_OK || kv_status_retry((int)each->code) == KV_RETRY_UNKNOWN) {
+            diff.changes = &plan->diff->changes[i];
+            kv_error_set(&error, -(int)each->code, "%s", each->message);
+            code = code == KVCTL_OK ? judge(&one, each, &error) : KVCTL_UNKNOWN;
+        }
+    }
+    kv_reply_free(reply);
+    kv_arena_deinit(&builder.arena);
+    return code;
 }
 
 int kvctl_plan_apply(const struct kvctl_plan *plan, int64_t *ret_revision)

@@ -45,11 +45,14 @@ struct kvctl_plan {
     bool may_split; /* what is too large for one transaction goes in several, by plan.c */
     bool partly;    /* some of them have been applied */
 };
-/* Not said, and nothing was applied: it is too large, and may be split. */
-enum { KVCTL_SPLIT = -1 };
+/* Not said, and nothing was applied: it is too large, or has several slots, and may be split. */
+enum { KVCTL_SPLIT = -1, KVCTL_SPREAD = -2 };
 /* One transaction, on the condition that no key of the diff was changed since `revision`; who was
- * is told otherwise (KVCTL_NOT_MET). An enum kvctl_exit, or KVCTL_SPLIT. */
+ * is told otherwise (KVCTL_NOT_MET). An enum kvctl_exit, KVCTL_SPLIT or KVCTL_SPREAD. */
 int kvctl_plan_apply(const struct kvctl_plan *plan, int64_t *ret_revision);
+/* One such transaction for each change, all at the same time. Says the first failure. An enum
+ * kvctl_exit. */
+int kvctl_plan_apply_each(const struct kvctl_plan *plan, size_t *ret_n_applied);
 
 /* --- plan.c --- */
 /* Shows the diff if asked for, applies it unless it is a dry run, says what was done. */

@@ -1,10 +1,11 @@
 /* Typed keys out of a cluster, all of one revision: the range, then the content of collections. */
 #include "client/kvctl/config/fetch.h"
+#include "client/kvctl/cli/routing.h"
 #include "client/kvctl/formats/document_stream.h"
 #include "client/lib/blocking.h"
 #include "client/lib/bytes.h"
 
-#include <kv/txn.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -19,11 +20,11 @@ enum {
 struct fetch {
     const struct kvctl_source *source;
     struct kvctl_document *document;
-    int64_t revision;        /* that is read */
-    bool one_moment;         /* no other one will do */
-    int64_t cluster_time_ms; /* 0: not asked for yet */
-    size_t n_seen;           /* keys */
-    size_t n_pending;        /* of them, collections without their content */
+    int64_t revision;                    /* that is read; 0: on shards, each key has its own */
+    bool one_moment;                     /* no other one will do */
+    int64_t times_ms[KV_SHARDS_MAX + 1]; /* cluster time, by shard; 0: not asked for yet */
+    size_t n_seen;                       /* keys */
+    size_t n_pending;                    /* of them, collections without their content */
     struct kv_error *error;
 };
 
@@ -71,6 +72,7 @@ static int call(struct fetch *fetch, const Kv__Request *request, Kv__Reply **ret
 /* Some keys, for one request. */
 struct page {
     struct kvctl_entry *entries[KEYS_PAGE];
+    int64_t revisions[KEYS_PAGE]; /* of collections: at which their content is read */
     size_t n;
 };
 
@@ -126,7 +128,7 @@ struct question {
     size_t page;            /* of lists */
 };
 
-static void ask(const struct fetch *fetch, const struct kvctl_entry *entry, struct question *ask)
+static void ask(int64_t revision, const struct kvctl_entry *entry, struct question *ask)
 {
     const ProtobufCBinaryData key = kv_bytes_to_proto(entry->key);
 
@@ -136,7 +138,7 @@ static void ask(const struct fetch *fetch, const struct kvctl_entry *entry, stru
         kv__hash_scan__init(&ask->hash);
         ask->hash.key = key;
         ask->hash.cursor = kv_bytes_to_proto(ask->cursor);
-        ask->hash.at_revision = fetch->revision;
+        ask->hash.at_revision = revision;
         ask->request.command_case = KV__REQUEST__COMMAND_HASH_SCAN;
         ask->request.hash_scan = &ask->hash;
         break;
@@ -144,7 +146,7 @@ static void ask(const struct fetch *fetch, const struct kvctl_entry *entry, stru
         kv__set_members__init(&ask->set);
         ask->set.key = key;
         ask->set.cursor = kv_bytes_to_proto(ask->cursor);
-        ask->set.at_revision = fetch->revision;
+        ask->set.at_revision = revision;
         ask->request.command_case = KV__REQUEST__COMMAND_SET_MEMBERS;
         ask->request.set_members = &ask->set;
         break;
@@ -158,7 +160,7 @@ static void ask(const struct fetch *fetch, const struct kvctl_entry *entry, stru
         ask->zset.key = key;
         ask->zset.span = &ask->span;
         ask->zset.offset = entry->n_elements;
-        ask->zset.at_revision = fetch->revision;
+        ask->zset.at_revision = revision;
         ask->request.command_case = KV__REQUEST__COMMAND_ZSET_RANGE;
         ask->request.zset_range = &ask->zset;
         break;
@@ -166,7 +168,7 @@ static void ask(const struct fetch *fetch, const struct kvctl_entry *entry, stru
         kv__stream_dump__init(&ask->stream);
         ask->stream.key = key;
         ask->stream.cursor = kv_bytes_to_proto(ask->cursor);
-        ask->stream.at_revision = fetch->revision;
+        ask->stream.at_revision = revision;
         ask->request.command_case = KV__REQUEST__COMMAND_STREAM_DUMP;
         ask->request.stream_dump = &ask->stream;
         break;
@@ -176,7 +178,7 @@ static void ask(const struct fetch *fetch, const struct kvctl_entry *entry, stru
         ask->string.first = (int64_t)kvctl_pieces_end(entry);
         ask->string.last = -1;
         ask->string.skip_holes = true;
-        ask->string.at_revision = fetch->revision;
+        ask->string.at_revision = revision;
         ask->request.command_case = KV__REQUEST__COMMAND_GET_RANGE;
         ask->request.get_range = &ask->string;
         break;
@@ -185,7 +187,7 @@ static void ask(const struct fetch *fetch, const struct kvctl_entry *entry, stru
         ask->list.key = key;
         ask->list.first = (int64_t)entry->n_elements;
         ask->list.last = ask->list.first + (int64_t)ask->page - 1;
-        ask->list.at_revision = fetch->revision;
+        ask->list.at_revision = revision;
         ask->request.command_case = KV__REQUEST__COMMAND_LIST_RANGE;
         ask->request.list_range = &ask->list;
     }
@@ -293,8 +295,10 @@ static int take(struct fetch *fetch,
 }
 
 /* What is still missing of a collection, by requests of its own. */
-static int fetch_rest(struct fetch *fetch, struct kvctl_entry *entry, struct kv_bytes cursor)
+static int
+fetch_rest(struct fetch *fetch, const struct page *page, size_t i, struct kv_bytes cursor)
 {
+    struct kvctl_entry *entry = page->entries[i];
     struct question question = {.cursor = cursor, .page = LIST_PAGE};
     bool more = true;
     int status = 0;
@@ -302,7 +306,7 @@ static int fetch_rest(struct fetch *fetch, struct kvctl_entry *entry, struct kv_
     while (status == 0 && more) {
         Kv__Reply *reply;
 
-        ask(fetch, entry, &question);
+        ask(page->revisions[i], entry, &question);
         status = call(fetch, &question.request, &reply);
         if (status == KV_TOO_LARGE && entry->type == KV_TYPE_LIST && question.page > 1) {
             question.page /= 2;
@@ -315,37 +319,47 @@ static int fetch_rest(struct fetch *fetch, struct kvctl_entry *entry, struct kv_
     return status;
 }
 
+/* Gives a reply for each request. *ret_reply is the caller's to free, also after a failure. */
+static int call_all(struct fetch *fetch, Kv__Request **requests, size_t n, Kv__Reply **ret_reply)
+{
+    const struct kvctl_source *source = fetch->source;
+    Kv__Txn txn = KV__TXN__INIT;
+    int status;
+
+    txn.then = requests;
+    txn.n_then = n;
+    status = kvctl_ask_reads(source->client, &txn, &source->options, ret_reply, fetch->error);
+    return status == 0 && (*ret_reply)->txn->n_replies != n ? no_result(fetch) : status;
+}
+
 /* Collections by one transaction of reads: all of small ones, the beginning of large ones. */
 static int fetch_together(struct fetch *fetch, const struct page *page)
 {
-    struct question question = {.page = LIST_PAGE};
-    struct kv_txn_result result;
-    struct kv_txn *txn;
-    int status = kv_txn_begin(fetch->source->client, &txn, fetch->error);
+    struct question *questions = calloc(page->n, sizeof *questions);
+    Kv__Request *requests[KEYS_PAGE];
+    Kv__Reply *reply = NULL;
+    int status;
 
-    if (status < 0) {
-        return status;
+    if (!questions) {
+        return no_memory(fetch);
     }
     for (size_t i = 0; i < page->n; i++) {
-        ask(fetch, page->entries[i], &question);
-        kv_txn_add(txn, &question.request);
+        questions[i].page = LIST_PAGE;
+        ask(page->revisions[i], page->entries[i], &questions[i]);
+        requests[i] = &questions[i].request;
     }
-    status = kv_txn_commit(txn, &fetch->source->options, &result, fetch->error);
-    if (status < 0) {
-        return status;
-    }
+    status = call_all(fetch, requests, page->n, &reply);
     for (size_t i = 0; i < page->n && status == 0; i++) {
         struct kv_bytes cursor;
         bool more = false;
 
-        status = i < result.n_replies
-                     ? take(fetch, page->entries[i], result.replies[i], &cursor, &more)
-                     : no_result(fetch);
+        status = take(fetch, page->entries[i], reply->txn->replies[i], &cursor, &more);
         if (status == 0 && more) {
-            status = fetch_rest(fetch, page->entries[i], cursor);
+            status = fetch_rest(fetch, page, i, cursor);
         }
     }
-    kv_txn_result_free(&result);
+    kv_reply_free(reply);
+    free(questions);
     return status;
 }
 
@@ -354,19 +368,23 @@ static int fetch_together(struct fetch *fetch, const struct page *page)
 /* What of the key's time remains, and never 0: that would be for ever. */
 static int set_ttl(struct fetch *fetch, struct kvctl_entry *entry, int64_t expires_at_ms)
 {
+    const unsigned shard =
+        fetch->times_ms[0] ? 0 : kvctl_shard_of(fetch->source->client, entry->key);
+    struct kv_call_options options = fetch->source->options;
+    int64_t *now_ms = &fetch->times_ms[shard];
     struct kv_node_info info;
 
-    if (fetch->cluster_time_ms == 0) {
-        int status = kv_status(fetch->source->client, &fetch->source->options, &info, fetch->error);
+    options.shard = options.shard ? options.shard : shard;
+    if (*now_ms == 0) {
+        int status = kv_status(fetch->source->client, &options, &info, fetch->error);
 
         if (status < 0) {
             return status;
         }
-        fetch->cluster_time_ms = info.cluster_time_ms;
+        *now_ms = info.cluster_time_ms;
         kv_node_info_free(&info);
     }
-    entry->ttl_ms =
-        expires_at_ms > fetch->cluster_time_ms ? expires_at_ms - fetch->cluster_time_ms : 1;
+    entry->ttl_ms = expires_at_ms > *now_ms ? expires_at_ms - *now_ms : 1;
     return 0;
 }
 
@@ -410,81 +428,78 @@ static int add_entry(struct fetch *fetch, const struct kv_pair *pair)
     return status;
 }
 
-/* Asks for keys by one transaction of reads: a reply for each. */
-static int ask_keys(struct fetch *fetch, const struct page *page, struct kv_txn_result *ret_result)
+/* Asks for keys, as call_all() does. */
+static int ask_keys(struct fetch *fetch, const struct page *page, Kv__Reply **ret_reply)
 {
-    struct kv_txn *txn;
-    int status = kv_txn_begin(fetch->source->client, &txn, fetch->error);
+    Kv__KeyRange ranges[KEYS_PAGE];
+    Kv__Range reads[KEYS_PAGE];
+    Kv__Request requests[KEYS_PAGE], *pointers[KEYS_PAGE];
 
-    if (status < 0) {
-        return status;
-    }
     for (size_t i = 0; i < page->n; i++) {
-        Kv__KeyRange range = KV__KEY_RANGE__INIT;
-        Kv__Range read = KV__RANGE__INIT;
-        Kv__Request request = KV__REQUEST__INIT;
-
-        range.start = kv_bytes_to_proto(page->entries[i]->key);
-        read.range = &range;
-        read.at_revision = fetch->revision;
-        request.command_case = KV__REQUEST__COMMAND_RANGE;
-        request.range = &read;
-        kv_txn_add(txn, &request);
+        kv__key_range__init(&ranges[i]);
+        ranges[i].start = kv_bytes_to_proto(page->entries[i]->key);
+        kv__range__init(&reads[i]);
+        reads[i].range = &ranges[i];
+        reads[i].at_revision = fetch->revision;
+        kv__request__init(&requests[i]);
+        requests[i].command_case = KV__REQUEST__COMMAND_RANGE;
+        requests[i].range = &reads[i];
+        pointers[i] = &requests[i];
     }
-    return kv_txn_commit(txn, &fetch->source->options, ret_result, fetch->error);
+    return call_all(fetch, pointers, page->n, ret_reply);
 }
 
 /* False: the key does not exist. */
-static bool take_key(const struct kv_txn_result *result, size_t i, struct kv_pair *ret_pair)
+static bool take_key(const Kv__Reply *reply, struct kv_pair *ret_pair)
 {
-    const Kv__Reply *reply = i < result->n_replies ? result->replies[i] : NULL;
-
-    if (!reply || reply->result_case != KV__REPLY__RESULT_RANGE || reply->range->n_kvs == 0) {
+    if (reply->result_case != KV__REPLY__RESULT_RANGE || reply->range->n_kvs == 0) {
         return false;
     }
-    *ret_pair = kv_pair_of_proto(reply->range->kvs[0], 0);
+    *ret_pair = kv_pair_of_proto(reply->range->kvs[0], reply->range->revision);
     return true;
 }
 
-/* Keys as they are now, whose content at the document's revision is not kept any more. */
-static int renew(struct fetch *fetch, const struct page *page)
+/* Goes on at the newest revision. */
+static int catch_up(struct fetch *fetch)
 {
-    struct kv_txn_result result;
-    int status = kvctl_fetch_revision(fetch->source, &fetch->revision, fetch->error);
+    const int status = kvctl_fetch_revision(fetch->source, &fetch->revision, fetch->error);
 
-    if (status == 0) {
-        status = ask_keys(fetch, page, &result);
-    }
-    if (status < 0) {
-        return status;
-    }
+    fetch->revision = kvctl_is_sharded(fetch->source->client) ? 0 : fetch->revision;
+    return status;
+}
+
+/* Keys as they are now, whose content at the document's revision cannot be read. */
+static int renew(struct fetch *fetch, struct page *page)
+{
+    Kv__Reply *reply = NULL;
+    int status = fetch->revision != 0 ? catch_up(fetch) : 0;
+
+    status = status ? status : ask_keys(fetch, page, &reply);
     for (size_t i = 0; i < page->n && status == 0; i++) {
         struct kv_pair pair;
 
-        if (take_key(&result, i, &pair)) {
+        if (take_key(reply->txn->replies[i], &pair)) {
+            page->revisions[i] = pair.revision;
             status = set_entry(fetch, page->entries[i], &pair);
         } else {
             page->entries[i]->type = KV_TYPE_NONE;
         }
     }
-    kv_txn_result_free(&result);
+    kv_reply_free(reply);
     return status;
 }
 
 static int fetch_keys(struct fetch *fetch, const struct page *page)
 {
-    struct kv_txn_result result;
-    int status = ask_keys(fetch, page, &result);
+    Kv__Reply *reply = NULL;
+    int status = ask_keys(fetch, page, &reply);
 
-    if (status < 0) {
-        return status;
-    }
     for (size_t i = 0; i < page->n && status == 0; i++) {
         struct kv_pair pair;
 
-        status = take_key(&result, i, &pair) ? add_entry(fetch, &pair) : 0;
+        status = take_key(reply->txn->replies[i], &pair) ? add_entry(fetch, &pair) : 0;
     }
-    kv_txn_result_free(&result);
+    kv_reply_free(reply);
     return status;
 }
 
@@ -502,21 +517,23 @@ take_page(const struct kvctl_document *document, size_t size, size_t *at, struct
     }
 }
 
-static int fetch_page(struct fetch *fetch, const struct page *page)
+static int fetch_page(struct fetch *fetch, struct page *page)
 {
     struct page rest = {.n = 0};
-    int status = page->n > 0 && fetch->document->moved ? renew(fetch, page) : 0;
+    const bool renews = fetch->document->moved || fetch->revision == 0;
+    int status = page->n > 0 && renews ? renew(fetch, page) : 0;
 
     for (size_t i = 0; i < page->n; i++) {
         page->entries[i]->n_elements = 0; /* of a page that has failed */
         if (is_collection(page->entries[i])) {
+            rest.revisions[rest.n] = renews ? page->revisions[i] : fetch->revision;
             rest.entries[rest.n++] = page->entries[i];
         }
     }
     if (status < 0 || rest.n == 0) {
         return status;
     }
-    return rest.n == 1 ? fetch_rest(fetch, rest.entries[0], kv_bytes_of(NULL, 0))
+    return rest.n == 1 ? fetch_rest(fetch, &rest, 0, kv_bytes_of(NULL, 0))
                        : fetch_together(fetch, &rest);
 }
 
@@ -543,8 +560,9 @@ static int fetch_contents(struct fetch *fetch, size_t first)
         } else if (status == KV_TOO_LARGE && page.n > 1) {
             size = page.n / 2;
             status = 0;
-        } else if (status == KV_COMPACTED && !fetch->one_moment && tries++ < TRIES) {
-            document->moved = true;
+        } else if (status == KV_COMPACTED && (!fetch->one_moment || fetch->revision == 0) &&
+                   tries++ < TRIES) {
+            document->moved = document->moved || fetch->revision != 0;
             status = 0;
         }
     }
@@ -596,6 +614,19 @@ int kvctl_fetch_revision(const struct kvctl_source *source,
         kv_reply_free(reply);
     }
     return status;
+}
+
+int kvctl_fetch_home_revision(const struct kvctl_source *source,
+                              int64_t *ret_revision,
+                              struct kv_error *ret_error)
+{
+    struct kvctl_source home = *source;
+    const int status = kvctl_fetch_revision(source, ret_revision, ret_error);
+
+    home.options.shard = KV_HOME_SHARD;
+    return status == 0 && kvctl_is_sharded(source->client)
+               ? kvctl_fetch_revision(&home, ret_revision, ret_error)
+               : status;
 }
 
 int kvctl_fetch_range(const struct kvctl_source *source,
@@ -720,7 +751,7 @@ int kvctl_fetch_keys(const struct kvctl_source *source,
     int status = 0;
 
     if (at_revision == 0) {
-        status = kvctl_fetch_revision(source, &fetch.revision, ret_error);
+        status = catch_up(&fetch);
     }
     while (status == 0 && fetch.n_seen < wanted->n_entries) {
         struct page page = {.n = 0};
@@ -738,7 +769,7 @@ int kvctl_fetch_keys(const struct kvctl_source *source,
             status = 0;
         } else if (status == KV_COMPACTED && at_revision == 0) {
             /* Many keys, under load: the others may be newer, each has its own revision. */
-            status = kvctl_fetch_revision(source, &fetch.revision, ret_error);
+            status = catch_up(&fetch);
         }
     }
     document->revision = fetch.revision;

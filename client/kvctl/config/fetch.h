@@ -1,4 +1,5 @@
-/* Inside kvctl: typed keys out of a cluster, all of one revision. */
+/* Inside kvctl: typed keys out of a cluster, all of one revision. Keys of several slots have
+ * no common revision: each is of one moment by itself, and the document's revision is 0. */
 #ifndef KV_KVCTL_FETCH_H
 #define KV_KVCTL_FETCH_H
 
@@ -16,6 +17,10 @@ struct kvctl_source {
 int kvctl_fetch_revision(const struct kvctl_source *source,
                          int64_t *ret_revision,
                          struct kv_error *ret_error) KV_MUST_CHECK;
+/* The newest revision of the ranges that pass kvctl_is_home(). */
+int kvctl_fetch_home_revision(const struct kvctl_source *source,
+                              int64_t *ret_revision,
+                              struct kv_error *ret_error) KV_MUST_CHECK;
 /* Adds the keys of the range, as they are, or were at a revision; sets document->revision. When
  * that of the present is not kept until all is read, the rest is newer (document->moved). Rate
  * limiters are left out and counted in *ret_limiters (may be NULL). Not sorted. */

@@ -243,8 +243,9 @@ static int apply(struct import *import, struct kvctl_document *wanted, struct kv
     plan.partly = import->created + import->changed > 0;
     if (diff.n_changes > 0) {
         code = kvctl_plan_apply(&plan, &import->revision);
-        code = code == KVCTL_SPLIT ? kvctl_plan_apply_pieces(&plan, &import->revision, &n_pieces)
-                                   : code;
+        code = code == KVCTL_SPLIT || code == KVCTL_SPREAD
+                   ? kvctl_plan_apply_pieces(&plan, &import->revision, &n_pieces)
+                   : code;
     }
     if (code == KVCTL_OK) {
         import->created += diff.n[KVCTL_CREATE];

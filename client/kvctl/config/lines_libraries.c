@@ -1,4 +1,5 @@
 #include "client/kvctl/config/lines_libraries.h"
+#include "client/kvctl/cli/routing.h"
 
 #include "common/text/json_records.h"
 
@@ -51,15 +52,13 @@ int kvctl_write_libraries(struct kvctl *kvctl,
 static int load(struct kvctl *kvctl, struct kv_bytes code, struct kv_error *ret_error)
 {
     const bool if_absent = kvctl->args.set[KVCTL_IF_ABSENT];
-    const struct kv_library_load_options options = {.call = kvctl_call_options(kvctl),
-                                                    .replace = !if_absent};
-    struct kv_elements names;
-    const int status = kv_library_load(kvctl->client, &code, 1, &options, &names, ret_error);
+    const struct kv_call_options options = kvctl_call_options(kvctl);
+    const int status = kvctl_load_library(
+        kvctl->client, kv_slice_of(code.data, code.size), !if_absent, &options, ret_error);
 
     if (status != 0) {
         return status == KV_EXISTS && if_absent ? 0 : status;
     }
-    kv_elements_free(&names);
     return 1;
 }
 

@@ -21,6 +21,7 @@ struct pieces {
     size_t n_applied; /* by the last apply() */
     size_t n_pieces;
     int64_t revision; /* of the last piece */
+    bool is_spread;   /* over several slots, so the whole has no revision */
     struct kvctl_progress progress;
 };
 
@@ -63,24 +64,34 @@ static int apply(struct pieces *pieces, struct kvctl_change *changes, size_t n)
 
     pieces->n_applied = 0;
     while (n > 0 && code == KVCTL_OK) {
+        size_t n_applied;
+
         if (kvctl_interrupted()) {
             code = kvctl_interrupt_code();
             break;
         }
         pieces->plan.diff = &diff;
         pieces->plan.may_split = diff.n_changes > 1;
-        code = kvctl_plan_apply(&pieces->plan, &pieces->revision);
+        code = pieces->is_spread && diff.n_changes > 1
+                   ? KVCTL_SPREAD
+                   : kvctl_plan_apply(&pieces->plan, &pieces->revision);
         if (code == KVCTL_SPLIT) {
             diff.n_changes /= 2;
             code = KVCTL_OK;
-        } else if (code == KVCTL_OK) {
-            pieces->plan.partly = true;
-            pieces->n_pieces++;
-            pieces->n_applied += diff.n_changes;
-            n -= diff.n_changes;
-            diff.changes += diff.n_changes;
-            diff.n_changes = n < diff.n_changes ? n : diff.n_changes;
+            continue;
         }
+        n_applied = code == KVCTL_OK ? diff.n_changes : 0;
+        pieces->n_pieces += code == KVCTL_OK;
+        if (code == KVCTL_SPREAD) {
+            code = kvctl_plan_apply_each(&pieces->plan, &n_applied);
+            pieces->is_spread = true;
+            pieces->n_pieces += n_applied;
+        }
+        pieces->plan.partly = pieces->plan.partly || n_applied > 0;
+        pieces->n_applied += n_applied;
+        n -= diff.n_changes;
+        diff.changes += diff.n_changes;
+        diff.n_changes = n < diff.n_changes ? n : diff.n_changes;
     }
     pieces->plan.diff = NULL;
     show(pieces);
@@ -273,12 +284,14 @@ static int tell_stop(struct pieces *pieces, int code)
         return kvctl_interrupted() ? kvctl_interrupt_code() : code;
     }
     fprintf(pieces->plan.kvctl->err,
-            "kvctl %s: %zu of %zu keys are applied, up to revision %" PRId64
-            "; the same command applies the rest\n",
+            "kvctl %s: %zu of %zu keys are applied",
             pieces->plan.kvctl->args.command->name,
             pieces->n_done,
-            pieces->n_total,
-            pieces->revision);
+            pieces->n_total);
+    if (!pieces->is_spread) {
+        fprintf(pieces->plan.kvctl->err, ", up to revision %" PRId64, pieces->revision);
+    }
+    fputs("; the same command applies the rest\n", pieces->plan.kvctl->err);
     return kvctl_interrupted() ? kvctl_interrupt_code() : KVCTL_UNKNOWN;
 }
 
@@ -318,7 +331,7 @@ int kvctl_plan_apply_pieces(const struct kvctl_plan *plan,
     }
     kvctl_interrupts_end();
     kv_arena_deinit(&pieces.arena);
-    *ret_revision = pieces.revision;
+    *ret_revision = pieces.is_spread ? 0 : pieces.revision;
     *ret_pieces = pieces.n_pieces;
     return code;
 }

@@ -38,7 +38,9 @@ static void say(const struct kvctl_plan *plan, int64_t revision, bool applied, s
             diff->n[KVCTL_CREATE],
             diff->n[KVCTL_CHANGE],
             diff->n[KVCTL_REMOVE]);
-    if (applied && pieces > 1) {
+    if (applied && revision == 0) {
+        fprintf(out, ", in %zu transactions\n", pieces);
+    } else if (applied && pieces > 1) {
         fprintf(out, ", revision %" PRId64 ", in %zu transactions\n", revision, pieces);
     } else if (applied) {
         fprintf(out, ", revision %" PRId64 "\n", revision);
@@ -61,7 +63,7 @@ int kvctl_plan_run(const struct kvctl_plan *plan)
     }
     if (applied) {
         code = kvctl_plan_apply(plan, &revision);
-        if (code == KVCTL_SPLIT) {
+        if (code == KVCTL_SPLIT || code == KVCTL_SPREAD) {
             code = kvctl_plan_apply_pieces(plan, &revision, &pieces);
         }
     }

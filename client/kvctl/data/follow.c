@@ -3,6 +3,7 @@
 #define _GNU_SOURCE /* eventfd */
 #include "client/kvctl/data/follow.h"
 #include "client/kvctl/cli/cli.h"
+#include "client/kvctl/cli/routing.h"
 
 #include <kv/watch.h>
 #include <pthread.h>
@@ -17,7 +18,8 @@ enum {
 
 struct follower {
     struct kvctl_follow *follow;
-    struct kv_range_spec range;
+    struct kv_range_spec range; /* owns its start */
+    bool is_behind;             /* changes from before the start of its watch may be missed */
     struct kv_watch *watch;
     pthread_t thread;
     bool running;
@@ -92,6 +94,7 @@ static int begin_anew(struct follower *follower, struct kv_error *ret_error)
     kv_watch_close(old);
     if (status == 0) {
         status = kv_watch_started(follower->watch, WAIT_MS, NULL, ret_error);
+        follower->is_behind = status == KV_DEADLINE;
         status = status == KV_DEADLINE ? 0 : status;
     }
     return status;
@@ -106,7 +109,8 @@ static int follow_once(struct follower *follower, struct kv_error *error)
 
     if (status == 1) {
         say_away(follow, false, "");
-        if (batch->n_events > 0) {
+        if (batch->n_events > 0 || follower->is_behind) {
+            follower->is_behind = false;
             tell(follow);
         }
         kv_event_batch_free(batch);
@@ -125,11 +129,15 @@ static void *run(void *argument)
     struct follower *follower = argument;
     struct kvctl_follow *follow = follower->follow;
     struct kv_error error;
-    int status;
+    int status = 0;
 
-    do {
+    if (follower->is_behind) {
+        status = begin_anew(follower, &error);
+        tell(follow);
+    }
+    while (status == 0) {
         status = follow_once(follower, &error);
-    } while (status == 0);
+    }
     pthread_mutex_lock(&follow->lock);
     if (!follow->closing && follow->error.status == 0) {
         follow->error = error;
@@ -137,6 +145,22 @@ static void *run(void *argument)
     pthread_mutex_unlock(&follow->lock);
     tell(follow);
     return NULL;
+}
+
+static int
+keep_range(struct follower *follower, const struct kv_range_spec *range, struct kv_error *ret_error)
+{
+    void *start = malloc(range->start.size + 1);
+
+    if (!start) {
+        return kv_error_set(ret_error, KV_NO_MEMORY, "out of memory");
+    }
+    if (range->start.size > 0) {
+        memcpy(start, range->start.data, range->start.size);
+    }
+    follower->range.kind = range->kind;
+    follower->range.start = kv_bytes_of(start, range->start.size);
+    return 0;
 }
 
 int kvctl_follow_open(struct kv_client *client,
@@ -167,8 +191,11 @@ int kvctl_follow_open(struct kv_client *client,
         struct follower *follower = &follow->followers[follow->n_followers++];
 
         follower->follow = follow;
-        follower->range = ranges[i];
-        status = open_watch(follower, revision + 1, ret_error);
+        follower->is_behind = !kvctl_is_home(client, &ranges[i]);
+        status = keep_range(follower, &ranges[i], ret_error);
+        if (status == 0 && !follower->is_behind) {
+            status = open_watch(follower, revision + 1, ret_error);
+        }
         if (status == 0 && pthread_create(&follower->thread, NULL, run, follower) != 0) {
             status = kv_error_set(ret_error, KV_IO, "cannot watch the keys: no thread is left");
         }
@@ -180,6 +207,20 @@ int kvctl_follow_open(struct kv_client *client,
     }
     *ret_follow = follow;
     return 0;
+}
+
+bool kvctl_follow_has(const struct kvctl_follow *follow,
+                      const struct kv_range_spec *ranges,
+                      size_t n_ranges)
+{
+    bool is_same = n_ranges == follow->n_followers;
+
+    for (size_t i = 0; i < n_ranges && is_same; i++) {
+        const struct kv_range_spec *range = &follow->followers[i].range;
+
+        is_same = range->kind == ranges[i].kind && kvctl_bytes_equal(range->start, ranges[i].start);
+    }
+    return is_same;
 }
 
 int kvctl_follow_fd(const struct kvctl_follow *follow)
@@ -222,6 +263,7 @@ void kvctl_follow_close(struct kvctl_follow *follow)
             pthread_join(follow->followers[i].thread, NULL);
         }
         kv_watch_close(follow->followers[i].watch);
+        free((void *)follow->followers[i].range.start.data);
     }
     if (follow->fd >= 0) {
         close(follow->fd);

@@ -2,6 +2,7 @@
  * sizes, which a node knows without reading a value or an element. Names come in order, so the keys
  * of a prefix follow each other: one running sum gives the exact size of every prefix. */
 #include "client/kvctl/cli/progress.h"
+#include "client/kvctl/cli/routing.h"
 #include "client/kvctl/cli/screen.h"
 #include "client/kvctl/data/data.h"
 #include "client/kvctl/output/columns.h"
@@ -139,7 +140,6 @@ static int ask_sizes(struct kvctl *kvctl,
                      struct kv_error *ret_error)
 {
     const struct kv_call_options options = kvctl_call_options(kvctl);
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Txn txn = KV__TXN__INIT;
     Kv__KeySize sizes[PAGE_KEYS];
     Kv__Request operations[PAGE_KEYS];
@@ -155,9 +155,7 @@ static int ask_sizes(struct kvctl *kvctl,
     }
     txn.then = pointers;
     txn.each_alone = true; /* a key may have been deleted since it was listed */
-    request.command_case = KV__REQUEST__COMMAND_TXN;
-    request.txn = &txn;
-    return kvctl_ask(kvctl->client, &request, &options, ret_reply, ret_error);
+    return kvctl_ask_reads(kvctl->client, &txn, &options, ret_reply, ret_error);
 }
 
 /* Counts all keys of the page, or none. */

@@ -1,5 +1,6 @@
 /* The cluster's side of an import. Writes wait in a list until it is long. Then the journal, which
  * has noted their keys, is synced, and they are sent in order, each exactly once. */
+#include "client/kvctl/cli/routing.h"
 #include "client/kvctl/migrate/move.h"
 #include "client/kvctl/shell/batch.h"
 #include "proto/bytes.h"
@@ -219,7 +220,8 @@ static void clean(struct kvctl_move *move, struct kv_slice key, int64_t revision
 static bool is_of_key(int status)
 {
     return status == KV_INVALID || status == KV_TOO_LARGE || status == KV_OUT_OF_BOUNDS ||
-           status == KV_WRONG_TYPE || status == KV_CONDITION_FAILED || status == KV_NOT_FOUND;
+           status == KV_WRONG_TYPE || status == KV_CONDITION_FAILED || status == KV_NOT_FOUND ||
+           status == KV_SPREAD;
 }
 
 static void on_outcome(void *arg, const struct kvctl_outcome *outcome)
@@ -455,20 +457,10 @@ void kvctl_move_delete(struct kvctl_move *move, struct kv_slice key)
 void kvctl_move_library(struct kvctl_move *move, struct kv_slice code)
 {
     const uint8_t *line_end = code.size > 0 ? memchr(code.data, '\n', code.size) : NULL;
-    Kv__Request request = KV__REQUEST__INIT;
-    Kv__LibraryLoad command = KV__LIBRARY_LOAD__INIT;
-    ProtobufCBinaryData text = kv_proto_of_slice(code);
-    Kv__Reply *reply = NULL;
+    const struct kv_call_options options = kvctl_call_options(move->kvctl);
     struct kv_error error;
-    int status;
+    const int status = kvctl_load_library(move->kvctl->client, code, true, &options, &error);
 
-    command.texts = &text;
-    command.n_texts = 1;
-    command.replace = true;
-    request.command_case = KV__REQUEST__COMMAND_LIBRARY_LOAD;
-    request.library_load = &command;
-    status = kvctl_move_ask(move, &request, &reply, &error);
-    kv_reply_free(reply);
     if (is_of_key(status) || status == KV_EXISTS || status == KV_PERMISSION) {
         code.size = line_end ? (size_t)(line_end - code.data) : code.size;
         kvctl_move_refuse(move, "library", code, error.message);
@@ -592,12 +584,18 @@ void kvctl_move_end_pass(struct kvctl_move *move)
 static void read_status(struct kvctl_move *move)
 {
     Kv__Request request = KV__REQUEST__INIT;
+    struct kv_call_options options = kvctl_call_options(move->kvctl);
     Kv__Status command = KV__STATUS__INIT;
     Kv__Reply *reply = NULL;
 
     request.command_case = KV__REQUEST__COMMAND_STATUS;
     request.status = &command;
-    if (kvctl_move_goes_on(move) && kvctl_move_ask(move, &request, &reply, &move->error) == 0) {
+    if (kvctl_is_sharded(move->kvctl->client)) {
+        /* The id names the journal, so it may not depend on which shard answered first. */
+        options.shard = KV_HOME_SHARD;
+    }
+    if (kvctl_move_goes_on(move) &&
+        kvctl_ask(move->kvctl->client, &request, &options, &reply, &move->error) == 0) {
         move->cluster_id = reply->status->cluster_id;
         move->machine_version = reply->status->active_machine_version;
     }

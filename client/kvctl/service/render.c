@@ -2,6 +2,7 @@
  */
 #include "client/kvctl/cli/file.h"
 #include "client/kvctl/cli/login.h"
+#include "client/kvctl/cli/routing.h"
 #include "client/kvctl/config/config.h"
 #include "client/kvctl/data/follow.h"
 #include "client/kvctl/process/process.h"
@@ -16,6 +17,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 enum {
     LOOK_UPS_MAX = 10000, /* of one rendering, a round trip each: some seconds */
@@ -120,6 +122,7 @@ struct keys {
     struct kvctl_source source;
     struct kv_arena *arena; /* of this rendering */
     int64_t revision;
+    bool is_sharded;             /* then the revision is that of the home slot */
     struct kvctl_document asked; /* what was asked for: key, type none; or prefix, type string */
 };
 
@@ -128,6 +131,7 @@ static int ask(struct keys *keys,
                struct kvctl_document *document,
                struct kv_error *ret_error)
 {
+    const bool is_home = !keys->is_sharded || kvctl_is_home(keys->source.client, range);
     struct kvctl_entry *asked;
     int status;
 
@@ -143,7 +147,8 @@ static int ask(struct keys *keys,
     asked->type = range->kind == KV_RANGE_KEY ? KV_TYPE_NONE : KV_TYPE_STRING;
     /* A field may be asked for of a key, but not of those of a range. */
     keys->source.no_content = range->kind != KV_RANGE_KEY;
-    status = kvctl_fetch_range(&keys->source, range, keys->revision, document, NULL, ret_error);
+    status = kvctl_fetch_range(
+        &keys->source, range, is_home ? keys->revision : 0, document, NULL, ret_error);
     return status < 0 ? status : kvctl_document_sort(document, ret_error);
 }
 
@@ -296,6 +301,8 @@ struct render {
     const struct kvctl_template *template;
     struct kv_arena arena; /* of the last rendering */
     struct keys keys;
+    struct kvctl_follow *follow; /* on shards it outlasts a rendering, for want of a revision */
+    uint64_t printed_hash;
     bool read;       /* the keys are known, at keys.revision */
     bool away;       /* the cluster, which was said */
     bool is_denied;  /* the cluster refuses the login */
@@ -362,7 +369,12 @@ put_in_place(struct render *render, const struct kv_buf *content, struct kv_erro
     int status;
 
     if (strcmp(render->target, "-") == 0) {
-        kvctl_print_raw(render->kvctl->out, kv_bytes_of(content->data, content->size));
+        const uint64_t hash = XXH3_64bits(content->data, content->size);
+
+        if (!render->follow || hash != render->printed_hash) {
+            kvctl_print_raw(render->kvctl->out, kv_bytes_of(content->data, content->size));
+        }
+        render->printed_hash = hash;
         return 0;
     }
     if (is_same(render->target, content)) {
@@ -394,7 +406,7 @@ static int render_once(struct render *render)
         .arena = &render->arena,
         .asked = {.arena = &render->arena},
     };
-    status = kvctl_fetch_revision(&keys->source, &keys->revision, &error);
+    status = kvctl_fetch_home_revision(&keys->source, &keys->revision, &error);
     render->read = status == 0;
     if (status < 0) {
         /* With --watch it is tried again and again, and said once. */
@@ -405,6 +417,7 @@ static int render_once(struct render *render)
         return known ? (int)kvctl_exit_of(status, false) : kvctl_fail(kvctl, &error);
     }
     render->away = false;
+    keys->is_sharded = kvctl_is_sharded(kvctl->client);
     kv_buf_init(&content, KVCTL_RENDERED_BYTES_MAX);
     status =
         kvctl_template_render(render->template, &keys->functions, &render->arena, &content, &error);
@@ -435,27 +448,34 @@ static int wait_for_change(struct render *render)
     struct kv_range_spec ranges[KVCTL_FOLLOW_RANGES_MAX];
     size_t n = make_ranges(&render->keys.asked, ranges);
     int64_t debounce_ms = render->kvctl->args.numbers[KVCTL_DEBOUNCE];
-    struct kvctl_follow *follow;
     struct kv_error error;
     struct pollfd fd = {.events = POLLIN};
-    int status = kvctl_follow_open(render->kvctl->client,
+    int status = 0;
+
+    if (!render->follow || !kvctl_follow_has(render->follow, ranges, n)) {
+        kvctl_follow_close(render->follow);
+        render->follow = NULL;
+        status = kvctl_follow_open(render->kvctl->client,
                                    ranges,
                                    n,
                                    render->keys.revision,
                                    "render",
                                    render->kvctl->err,
-                                   &follow,
+                                   &render->follow,
                                    &error);
-
+    }
     if (status < 0) {
         return kvctl_fail(render->kvctl, &error);
     }
-    fd.fd = kvctl_follow_fd(follow);
+    fd.fd = kvctl_follow_fd(render->follow);
     while (poll(&fd, 1, -1) < 0) {
         /* a signal came */
     }
-    status = kvctl_follow_take(follow, &error);
-    kvctl_follow_close(follow);
+    status = kvctl_follow_take(render->follow, &error);
+    if (!render->keys.is_sharded) {
+        kvctl_follow_close(render->follow);
+        render->follow = NULL;
+    }
     if (status < 0) {
         return kvctl_fail(render->kvctl, &error);
     }
@@ -516,6 +536,7 @@ int kvctl_run_render(struct kvctl *kvctl)
         render.template = template;
         code = kvctl->args.set[KVCTL_WATCH] ? render_and_watch(&render) : render_once(&render);
     }
+    kvctl_follow_close(render.follow);
     kv_arena_deinit(&render.arena);
     kv_arena_deinit(&arena);
     return code;

@@ -5,6 +5,7 @@
 #include "client/kvctl/service/service_config.h"
 #include "client/kvctl/cli/file.h"
 #include "client/kvctl/cli/login.h"
+#include "client/kvctl/cli/routing.h"
 #include "client/kvctl/config/config.h"
 #include "client/kvctl/data/follow.h"
 
@@ -95,10 +96,16 @@ static int read_cluster(struct kvctl_config_source *source,
         return kv_error_set(ret_error, KV_NO_MEMORY, "out of memory");
     }
     cluster.no_content = true;
-    status = kvctl_fetch_revision(&cluster, &revision, ret_error);
+    status = kvctl_fetch_home_revision(&cluster, &revision, ret_error);
     for (size_t i = 0; i < source->n_ranges && status == 0; i++) {
-        status = kvctl_fetch_range(
-            &cluster, &source->ranges[i], revision, &config->document, NULL, ret_error);
+        const bool is_home = kvctl_is_home(cluster.client, &source->ranges[i]);
+
+        status = kvctl_fetch_range(&cluster,
+                                   &source->ranges[i],
+                                   is_home ? revision : 0,
+                                   &config->document,
+                                   NULL,
+                                   ret_error);
     }
     if (status == 0) {
         status = kvctl_document_sort(&config->document, ret_error);

@@ -2,20 +2,24 @@
  * would come in any order. The next round begins with the first request that has no final answer.
  * A round of one request has the retries and the deadline of any call, and its outcome is final. */
 #include "client/kvctl/shell/batch.h"
+#include "client/kvctl/cli/routing.h"
 #include "client/lib/blocking.h"
 #include "client/lib/core/session.h"
 #include "client/lib/driver_uv.h"
 #include "common/assert.h"
 #include "common/limits.h"
 #include "proto/commands.h"
+#include "proto/needs.h"
 #include "proto/pack.h"
 
 #include <stdlib.h>
 #include <uv.h>
+#include <xxhash.h>
 
 enum {
     FIRST_WINDOW = 16,        /* small, in case the replies are large */
     SMALL_TXN_OPERATIONS = 8, /* their replies fit the share of one entry in a session */
+    NAME_BITS = 1 << 20,      /* two names of a round seldom share one */
     CLOSE_DEADLINE_MS = 1000, /* a session that is not closed expires */
 };
 
@@ -50,6 +54,7 @@ struct kvctl_batch {
     size_t end;    /* of the round */
     size_t window; /* requests in a round */
     bool is_stopped;
+    bool is_sharded;
 
     uint64_t session_id; /* 0: none */
     uint64_t last_sequence;
@@ -114,9 +119,15 @@ static enum kind kind_of(const Kv__Request *request)
     return has_large_reply(request) ? KIND_LONE_WRITE : KIND_WRITE;
 }
 
-static bool is_stamped(const struct item *item)
+static bool is_write(const struct item *item)
 {
     return item->kind == KIND_WRITE || item->kind == KIND_LONE_WRITE;
+}
+
+/* An ordered session ends at its shard, so on shards writes get libkv's own stamps. */
+static bool is_stamped(const struct item *item)
+{
+    return is_write(item) && (item->sequence != 0 || !item->batch->is_sharded);
 }
 
 static void forget_reply(struct item *item)
@@ -154,6 +165,7 @@ open_session(struct kvctl_batch *batch, struct kv_call_options options, struct k
         batch->session_id = reply->session_open->session_id;
         batch->session_ttl_ms = (int64_t)reply->session_open->ttl_ms;
         batch->last_sequence = 0;
+        batch->is_sharded = kvctl_is_sharded(batch->kvctl->client);
         kv_reply_free(reply);
     }
     return status;
@@ -214,19 +226,6 @@ static bool need_session(struct kvctl_batch *batch, struct item *item)
 
 /* ---------------------------------------------------------------- a round: the client's thread */
 
-static Kv__Reply *copy_reply(const Kv__Reply *reply, size_t size)
-{
-    uint8_t *packed = malloc(size + 1);
-    Kv__Reply *copy = NULL;
-
-    if (packed) {
-        kv_proto_pack(&reply->base, packed);
-        copy = kv__reply__unpack(NULL, size, packed);
-    }
-    free(packed);
-    return copy;
-}
-
 static void on_answer(void *arg, int status, const Kv__Reply *reply, const struct kv_error *error)
 {
     struct item *item = arg;
@@ -235,9 +234,9 @@ static void on_answer(void *arg, int status, const Kv__Reply *reply, const struc
 
     item->status = status;
     item->error = *error;
-    if (reply && (is_stamped(item) || batch->reply_bytes < KV_SCRIPT_REPLY_BYTES_MAX)) {
+    if (reply && (is_write(item) || batch->reply_bytes < KV_SCRIPT_REPLY_BYTES_MAX)) {
         batch->reply_bytes += size;
-        item->reply = copy_reply(reply, size);
+        item->reply = kv_reply_copy(reply);
     }
     if (reply && !item->reply) {
         item->status = kv_error_set(&item->error, KV_OUTCOME_UNKNOWN, "no memory for the reply");
@@ -270,7 +269,8 @@ static void send_item(struct item *item, struct kv_async *async, bool is_alone)
     if (status < 0) {
         kv_error_set(&error, status, "the request cannot be sent: %s", kv_status_text(status));
         on_answer(item, status, NULL, &error);
-    } else if (!is_alone && (session = kv_async_enter(async))) {
+    } else if (!is_alone && (is_stamped(item) || !is_write(item)) &&
+               (session = kv_async_enter(async))) {
         kv_session_try_once(session, item->id);
         kv_async_leave(async);
     }
@@ -300,14 +300,85 @@ static void cancel_round(void *arg, struct kv_async *async)
 
 /* ---------------------------------------------------------------- a round */
 
+/* The names of a round, as a Bloom filter with one hash. */
+struct names {
+    bool has_all;
+    uint8_t bits[NAME_BITS / 8];
+};
+
+static size_t bit_of(const struct kv_need *need)
+{
+    return XXH3_64bits(need->name.data, need->name.size) % NAME_BITS;
+}
+
+static bool is_of_one_name(const struct kv_need *need)
+{
+    const Kv__KeyRange *range = need->range;
+
+    return range ? range->special == KV__KEY_RANGE__SPECIAL__NONE && range->end.len == 0
+                 : need->kind == KV_NEED_KEY || need->kind == KV_NEED_TOPIC;
+}
+
+static int meets_name(void *arg, const struct kv_need *need)
+{
+    const struct names *names = arg;
+
+    return need->kind != KV_NEED_LEASE &&
+           (!is_of_one_name(need) || names->bits[bit_of(need) / 8] >> bit_of(need) % 8 & 1);
+}
+
+static int add_name(void *arg, const struct kv_need *need)
+{
+    struct names *names = arg;
+
+    names->has_all |= need->kind != KV_NEED_LEASE && !is_of_one_name(need);
+    names->bits[bit_of(need) / 8] |= (uint8_t)(1u << bit_of(need) % 8);
+    return 0;
+}
+
+/* A script may touch keys that it does not declare. */
+static bool may_have_script(const Kv__Request *request)
+{
+    const bool is_txn = request->command_case == KV__REQUEST__COMMAND_TXN;
+
+    for (size_t i = 0; is_txn && i < request->txn->n_then; i++) {
+        if (request->txn->then[i]->command_case == KV__REQUEST__COMMAND_SCRIPT) {
+            return true;
+        }
+    }
+    return request->command_case == KV__REQUEST__COMMAND_SCRIPT;
+}
+
+/* Returns the end of the items from the first on that may take effect in any order. */
+static size_t end_of_independent(const struct kvctl_batch *batch)
+{
+    struct names names = {0};
+    size_t i = batch->head;
+
+    for (; i < batch->n_items && i < batch->head + batch->window && !names.has_all; i++) {
+        const Kv__Request *request = batch->items[i].entry.request;
+
+        if (batch->items[i].is_final) {
+            continue;
+        }
+        names.has_all = may_have_script(request) || is_stamped(&batch->items[i]);
+        if (i > batch->head && (names.has_all || kv_command_needs(request, meets_name, &names))) {
+            break;
+        }
+        (void)kv_command_needs(request, add_name, &names);
+    }
+    return i;
+}
+
 /* Chooses and stamps the requests that go with the first one. Returns their number. */
 static size_t plan_round(struct kvctl_batch *batch)
 {
     const enum kind kind = batch->items[batch->head].kind;
     const size_t window = kind == KIND_LONE_WRITE ? 1 : batch->window;
+    const size_t end = batch->is_sharded ? end_of_independent(batch) : batch->n_items;
     size_t n = 0;
 
-    for (size_t i = batch->head; i < batch->n_items && n < window; i++) {
+    for (size_t i = batch->head; i < end && n < window; i++) {
         struct item *item = &batch->items[i];
 
         if (item->kind != kind && item->kind != KIND_NONE) {
@@ -361,6 +432,12 @@ static void judge_write(struct item *item, bool is_alone)
         /* It was done, but the session has not kept its answer. */
         item->status = kv_error_set(&item->error, KV_OUTCOME_UNKNOWN, "%s", item->reply->message);
         item->is_final = true;
+    } else if ((item->status == KV_MOVED || item->status == KV_SPREAD) &&
+               kvctl_is_sharded(item->batch->kvctl->client)) {
+        /* The cluster has got shards meanwhile. This stamp will never run (H8). */
+        item->batch->is_sharded = true;
+        item->sequence = 0;
+        item->may_be_done = false;
     } else if (!is_alone && !is_answered(item)) {
         item->may_be_done |= is_unknown && item->status != KV_SESSION_EXPIRED;
     } else if (item->may_be_done && !is_unknown && !is_answered(item)) {
@@ -389,9 +466,10 @@ static size_t judge_round(struct kvctl_batch *batch)
         has_expired |= item->status == KV_SESSION_EXPIRED;
         if (is_stamped(item)) {
             judge_write(item, is_alone);
-        } else if (is_alone) {
+        } else if (is_alone || is_write(item)) {
             item->is_final = true;
-        } else if (!has_gap && is_answered(item) && item->reply->revision >= revision) {
+        } else if (!has_gap && is_answered(item) &&
+                   (batch->is_sharded || item->reply->revision >= revision)) {
             /* No read shows an older state than the read before it. */
             revision = item->reply->revision;
             item->is_final = true;
@@ -421,6 +499,7 @@ static void run_round(struct kvctl_batch *batch)
     await_round(batch);
     n_final = judge_round(batch);
     if (n_final < n) {
+        batch->is_sharded = batch->is_sharded || kvctl_is_sharded(batch->kvctl->client);
         batch->window = n_final > 0 ? n_final : 1;
     } else if (n == batch->window && is_answered(&batch->items[batch->head])) {
         batch->window = 2 * n < KV_SCRIPT_ENTRIES_MAX ? 2 * n : KV_SCRIPT_ENTRIES_MAX;

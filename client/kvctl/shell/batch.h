@@ -2,7 +2,9 @@
  *
  * Each write stays a command of its own, with its own revision. Writes carry the stamps of an
  * ordered session, so the cluster runs each once and after the one before it. A read is sent after
- * the writes before it are answered, and a write after the reads before it (K10). */
+ * the writes before it are answered, and a write after the reads before it (K10).
+ *
+ * On shards only requests with a common key keep their order: they go in different rounds. */
 #ifndef KV_KVCTL_BATCH_H
 #define KV_KVCTL_BATCH_H
 

@@ -205,12 +205,21 @@ static bool set_watch(struct kv_flags *flags, struct kv_watch *watch)
     return !closing;
 }
 
-/* Until it fails, or is to end. */
+/* Without a revision the flags are read after the watch has begun, so that no change is missed. */
+static int catch_up(struct kv_flags *flags, struct kv_watch *watch, struct kv_error *ret_error)
+{
+    const int status = kv_watch_started(watch, READ_DEADLINE_MS, NULL, ret_error);
+    int64_t revision;
+
+    return status < 0 ? status : read_all(flags, &revision, ret_error);
+}
+
+/* Until it fails, or is to end. revision 0: the flags lie in several slots. */
 static void follow(struct kv_flags *flags, int64_t revision)
 {
     struct kv_watch_options options = {
         .range = {.kind = KV_RANGE_PREFIX, .start = kv_bytes_of(flags->prefix, flags->prefix_size)},
-        .start_revision = revision + 1,
+        .start_revision = revision ? revision + 1 : 0,
         .progress_ms = PROGRESS_MS,
         .require_leader_ms = LEADER_MS,
     };
@@ -224,6 +233,9 @@ static void follow(struct kv_flags *flags, int64_t revision)
         return;
     }
     status = set_watch(flags, watch) ? 0 : KV_CLOSED;
+    if (status == 0 && revision == 0) {
+        status = catch_up(flags, watch, &error);
+    }
     while (status >= 0) {
         status = kv_watch_next(watch, 10 * PROGRESS_MS, &batch, &error);
         if (status == 1) {

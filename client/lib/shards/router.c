@@ -141,18 +141,13 @@ static bool is_ordered(const struct kv_routed *routed)
 
 bool kv_router_is_routing(const struct kv_session *outer)
 {
-    return outer->router && outer->router->is_on && outer->router->has_map && outer->shard == 0;
+    return outer->router && outer->router->is_on && outer->shard == 0;
 }
 
-unsigned kv_router_shard_of(const struct kv_session *outer, const Kv__Request *request)
+unsigned
+kv_router_owner(const struct kv_router *router, const Kv__KeyRange *range, unsigned *ret_slot)
 {
-    struct kv_route route;
-
-    if (!kv_router_is_routing(outer)) {
-        return 0;
-    }
-    route = kv_command_slot(&outer->router->homes, request);
-    return route.kind == KV_ROUTE_SLOT ? outer->router->owners[route.slot] : 0;
+    return kv_range_slot(&router->homes, range, ret_slot) ? router->owners[*ret_slot] : 0;
 }
 
 /* ---------------------------------------------------------------- into and out of sessions */

@@ -44,10 +44,11 @@ struct kv_session *kv_router_session(const struct kv_router *router, unsigned in
 /* Counts the program's requests that have not ended. */
 size_t kv_router_pending(const struct kv_router *router);
 
-/* Tells whether the session has a map, and sends requests by it. */
+/* Tells whether the session sends requests to the owners of their slots. */
 bool kv_router_is_routing(const struct kv_session *outer);
-/* Returns the likely owner of a request's slot; 0: it has no slot, or nothing is routed. */
-unsigned kv_router_shard_of(const struct kv_session *outer, const Kv__Request *request);
+/* Gives the slot of a range, and returns its likely owner. 0: it has no slot. */
+unsigned
+kv_router_owner(const struct kv_router *router, const Kv__KeyRange *range, unsigned *ret_slot);
 /* Moves the slots that one shard is likely to serve from `slots` to *ret_part. Returns that shard;
  * 0: `slots` is empty. */
 unsigned kv_router_divide(const struct kv_router *router,
