@@ -223,7 +223,7 @@ void kv_request_free(struct kv_request *request)
     free(request);
 }
 
-void kv_session_remove(struct kv_session *session, struct kv_request *request, int status)
+void kv_session_take_out(struct kv_session *session, struct kv_request *request, int status)
 {
     kv_request_list_remove(request);
     session->slots[slot_of(request->handle)] = NULL;
@@ -240,7 +240,7 @@ void kv_session_end(struct kv_session *session,
     if ((request->routed || answer->status < 0) && kv_router_on_answer(session, request, answer)) {
         return;
     }
-    kv_session_remove(session, request, answer->status);
+    kv_session_take_out(session, request, answer->status);
     kv_session_release(session, request->handle);
     request->end_fn(request->arg, answer);
     kv_request_free(request);

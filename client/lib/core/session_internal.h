@@ -272,7 +272,7 @@ void kv_request_free(struct kv_request *request);
 int kv_session_make_room(struct kv_session *session) KV_MUST_CHECK;
 uint64_t kv_session_reserve(struct kv_session *session);
 void kv_session_insert(struct kv_session *session, struct kv_request *request);
-void kv_session_remove(struct kv_session *session, struct kv_request *request, int status);
+void kv_session_take_out(struct kv_session *session, struct kv_request *request, int status);
 void kv_session_release(struct kv_session *session, uint64_t handle);
 /* Returns the handle's index in `slots`. */
 size_t kv_session_place(uint64_t handle);

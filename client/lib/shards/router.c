@@ -58,7 +58,7 @@ static void
 find_way(const struct kv_router *router, const Kv__Request *request, struct kv_routed *routed)
 {
     const struct kv_route route = kv_command_slot(&router->homes, request);
-    const Kv__KeyRange *range = kv_gather_range(request);
+    const Kv__KeyRange *range = kv_gather_first_range(request);
 
     routed->may_gather = !routed->request->is_of_one_slot && kv_gather_is_possible(request);
     routed->slot = route.slot;
@@ -199,7 +199,7 @@ static void take_back(struct kv_router *router, struct kv_routed *routed, int st
     struct kv_request *request = routed->request;
     struct kv_session *session = routed->seat->session;
 
-    kv_session_remove(session, request, status);
+    kv_session_take_out(session, request, status);
     if (session != router->outer) {
         kv_session_release(session, request->handle);
     }

@@ -64,7 +64,7 @@ static Kv__KeyRange **ranges_of(const Kv__Request *request, size_t *ret_n)
     }
 }
 
-const Kv__KeyRange *kv_gather_range(const Kv__Request *request)
+const Kv__KeyRange *kv_gather_first_range(const Kv__Request *request)
 {
     size_t n;
     Kv__KeyRange **ranges = ranges_of(request, &n);

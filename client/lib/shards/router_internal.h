@@ -126,7 +126,7 @@ void kv_map_tidy(struct kv_router *router);
 
 /* --- router_gather.c --- */
 /* Returns the first range of a request that has only ranges; else NULL. */
-const Kv__KeyRange *kv_gather_range(const Kv__Request *request);
+const Kv__KeyRange *kv_gather_first_range(const Kv__Request *request);
 /* Tells whether the shards' answers for their slots add up to the request's. */
 bool kv_gather_is_possible(const Kv__Request *request);
 /* Sends the parts of a parked request, and ends it, maybe at once. KV_NO_MEMORY: it did neither. */
