@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "raft/io/disk_posix.h"
 #include "raft/members/meta.h"
+#include "server/machine/commands/shards/slots.h"
 #include "server/machine/machine.h"
 #include "server/offline/backup.h"
 #include "server/offline/read_only.h"
@@ -354,8 +355,9 @@ static void put_counter(struct export *export, struct kv_slice key, int64_t coun
 struct found {
     struct export *export;
     struct kv_slice prefix;
-    Kv__Type type;     /* NONE: there is no further key */
+    Kv__Type type;     /* NONE: no key was found */
     bool has_elements; /* a collection or a long string */
+    bool has_skipped;  /* only hidden keys were seen, up to export->key */
 };
 
 static void on_key(void *arg, Kv__Reply *reply)
@@ -366,7 +368,15 @@ static void on_key(void *arg, Kv__Reply *reply)
     const Kv__KeyValue *kv;
 
     found->type = KV__TYPE__TYPE_NONE;
-    if (reply->result_case != KV__REPLY__RESULT_RANGE || reply->range->n_kvs == 0) {
+    if (reply->result_case != KV__REPLY__RESULT_RANGE) {
+        return;
+    }
+    if (reply->range->n_kvs == 0) {
+        found->has_skipped = reply->range->more;
+        if (found->has_skipped) {
+            export->key_size = reply->range->cursor.len;
+            memmove(export->key, reply->range->cursor.data, export->key_size);
+        }
         return;
     }
     kv = reply->range->kvs[0];
@@ -397,10 +407,10 @@ static void on_key(void *arg, Kv__Reply *reply)
     }
 }
 
-/* The first key that is not before export->key, and its value. */
-static Kv__Type put_next(struct export *export, struct kv_slice prefix)
+/* Prints the first key that is not before export->key. False: there is no further one. */
+static bool put_next(struct export *export, struct kv_slice prefix)
 {
-    struct found found = {export, prefix, KV__TYPE__TYPE_NONE, false};
+    struct found found = {.export = export, .prefix = prefix};
     Kv__Request request = KV__REQUEST__INIT;
     Kv__Range range = KV__RANGE__INIT;
     Kv__KeyRange keys = KV__KEY_RANGE__INIT;
@@ -408,6 +418,7 @@ static Kv__Type put_next(struct export *export, struct kv_slice prefix)
     keys.start = (ProtobufCBinaryData){export->key_size, export->key};
     keys.special =
         export->key_size > 0 ? KV__KEY_RANGE__SPECIAL__FROM_KEY : KV__KEY_RANGE__SPECIAL__ALL;
+    keys.served_slots = kv_machine_shards(export->machine) != NULL;
     range.range = &keys;
     range.limit = 1;
     request.command_case = KV__REQUEST__COMMAND_RANGE;
@@ -423,7 +434,7 @@ static Kv__Type put_next(struct export *export, struct kv_slice prefix)
         }
     }
     export->key[export->key_size++] = 0; /* the least key after it */
-    return found.type;
+    return found.type != KV__TYPE__TYPE_NONE || found.has_skipped;
 }
 
 /* ---------------------------------------------------------------- libraries */
@@ -500,6 +511,30 @@ static bool put_head(struct export *export, bool with_libraries)
 
 /* ---------------------------------------------------------------- all of it */
 
+/* The keys of a fenced slot may be in no shard's export. */
+static int check_shard(const struct kv_machine *machine, struct kv_error *ret_error)
+{
+    const struct kv_shards *shards = kv_machine_shards(machine);
+    const uint64_t n_fenced = shards ? shards->by_state[KV__SLOT_STATE__SLOT_FENCED].keys : 0;
+
+    if (shards && shards->table->needs_repair) {
+        return kv_error_set(
+            ret_error,
+            KV_CONDITION_FAILED,
+            "shard %" PRIu32
+            " was restored, and serves no key: export its backup, or run kvctl shard repair first",
+            shards->table->number);
+    }
+    kv_state_print_shard(machine, "kvd export: ", stderr);
+    if (n_fenced > 0) {
+        (void)fprintf(stderr,
+                      "kvd export: left out %" PRIu64
+                      " keys of fenced slots: export the target after the move has ended\n",
+                      n_fenced);
+    }
+    return 0;
+}
+
 static int export_all(struct kv_machine *machine, const char *prefix, struct kv_error *ret_error)
 {
     struct export *export = calloc(1, sizeof *export);
@@ -516,7 +551,7 @@ static int export_all(struct kv_machine *machine, const char *prefix, struct kv_
         free(export);
         return kv_error_set(ret_error, KV_TOO_LARGE, "a library of functions exceeds reply-limit");
     }
-    while (put_next(export, kv_slice_str(prefix)) != KV__TYPE__TYPE_NONE && !ferror(stdout)) {
+    while (put_next(export, kv_slice_str(prefix)) && !ferror(stdout)) {
     }
     kv_records_put_last(&export->out, export->n_keys);
     if (fflush(stdout) != 0 || ferror(stdout)) {
@@ -606,6 +641,7 @@ int kv_export_main(int argc, char *const *argv)
         return kv_offline_exit_code(KV_INVALID);
     }
     status = load(path, &machine, &error);
+    status = status ? status : check_shard(machine, &error);
     if (status == 0) {
         status = export_all(machine, prefix, &error);
     }

@@ -5,6 +5,7 @@
 #include "raft/offline/inspect.h"
 #include "server/backups/folder.h"
 #include "server/offline/backup.h"
+#include "server/offline/state.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -152,6 +153,7 @@ static int load(const char *path, struct kv_error *ret_error)
                stats.keys,
                stats.data_bytes,
                kv_machine_state_hash(machine));
+        kv_state_print_shard(machine, "  ", stdout);
         kv_machine_close(machine);
     }
     kv_backup_close(backup);

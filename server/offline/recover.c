@@ -295,6 +295,7 @@ static int make_cluster(const struct kv_disk *disk,
         if (left_out->n > 0) {
             printf("What was left out is there, too: left-out-ENTRY.COMMAND.json.\n");
         }
+        kv_state_print_shard(node->machine, "The node was of ", stdout);
         kv_restore_tell(&restore, disk->name);
     }
     kv_machine_view_close(node->machine, view.view);

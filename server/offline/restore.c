@@ -215,6 +215,7 @@ static int restore_moment(const char *path,
     if (status != 0) {
         return status;
     }
+    kv_state_print_shard(machine, "The backup is of ", stdout);
     status = kv_machine_view_open(machine, &view.view) == 0
                  ? restore_into(directory, &origin, kv_state_view_next, &view, ret_error)
                  : kv_error_set(ret_error, KV_NO_MEMORY, "no memory");

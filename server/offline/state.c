@@ -5,6 +5,7 @@
 #include "raft/members/configuration.h"
 #include "raft/members/meta.h"
 #include "raft/snapshot/file.h"
+#include "server/machine/commands/shards/slots.h"
 #include "server/machine/snapshot/snapshot.h"
 #include "server/machine/store/memory.h"
 
@@ -269,4 +270,22 @@ void kv_stopped_node_free(struct kv_stopped_node *node)
 {
     kv_machine_close(node->machine);
     node->machine = NULL;
+}
+
+void kv_state_print_shard(const struct kv_machine *machine, const char *prefix, FILE *out)
+{
+    const struct kv_shard_table *table = kv_machine_shard_table(machine);
+
+    if (table) {
+        (void)fprintf(out,
+                      "%sshard %" PRIu32 " of sharded cluster %" PRIu64
+                      ": serves %u slots, hides %" PRIu64 " keys of others%s\n",
+                      prefix,
+                      table->number,
+                      table->sharded_id,
+                      kv_slot_set_count(&table->served) -
+                          kv_shard_table_serves(table, KV_HOME_SLOT),
+                      kv_shards_hidden(kv_machine_shards(machine)).keys,
+                      table->needs_repair ? ", needs kvctl shard repair" : "");
+    }
 }

@@ -9,6 +9,8 @@
 #include "server/node/node.h"
 #include "server/offline/left_out.h"
 
+#include <stdio.h>
+
 struct kv_stopped_node {
     uint64_t cluster_id;
     uint64_t node_id;
@@ -42,6 +44,9 @@ void kv_stopped_node_free(struct kv_stopped_node *node);
  * reached; 0: all do. 1: it is reached. KV_UNSUPPORTED: it needs a newer kvd. */
 int kv_state_apply(struct kv_machine *machine, uint64_t index, struct kv_slice data, int64_t until)
     KV_MUST_CHECK;
+
+/* Prints a line about the shard of this state, after the prefix. Nothing without shards. */
+void kv_state_print_shard(const struct kv_machine *machine, const char *prefix, FILE *out);
 
 /* A state as kv_restore.next gives it; zero but for the view. */
 struct kv_state_view {
