@@ -135,7 +135,8 @@ Kv__Reply *machine_rig_write(struct machine_rig *rig, Kv__Request *request)
 static bool draws(const Kv__Request *request)
 {
     const Kv__Txn *txn = request->command_case == KV__REQUEST__COMMAND_TXN ? request->txn : NULL;
-    bool found = request->command_case == KV__REQUEST__COMMAND_SET_RANDOM;
+    bool found = request->command_case == KV__REQUEST__COMMAND_SET_RANDOM ||
+                 request->command_case == KV__REQUEST__COMMAND_KEY_RANDOM;
 
     for (size_t i = 0; txn && i < txn->n_then; i++) {
         found = found || draws(txn->then[i]);

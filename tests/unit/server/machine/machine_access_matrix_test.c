@@ -235,6 +235,12 @@ static struct row row_of(unsigned command)
         LEVEL(ROLE_SET, ROOT, "name: 'other'");
         LEVEL(ROLE_DELETE, ROOT, "name: 'other'");
         LEVEL(ROLE_LIST, ROOT, "");
+        LEVEL(SHARD_GET, LOGIN, "");
+        LEVEL(SHARD_SET, ROOT, "at_bootstrap: 1");
+        LEVEL(SHARD_REPORT, ROOT, "");
+        LEVEL(MOVE_STEP, ROOT, "id { sharded_id: 1 source: 1 target: 2 number: 1 } fence: 1");
+        LEVEL(MOVE_READ, ROOT, "id { sharded_id: 1 source: 1 target: 2 number: 1 }");
+        LEVEL(MOVE_WRITE, ROOT, "id { sharded_id: 1 source: 1 target: 2 number: 1 } piece { }");
         LEVEL(LOGIN, NOTHING, "");
         LEVEL(SESSION_PARK, NOTHING, "");
         LEVEL(CACHE_USE, NOTHING, "");
@@ -438,6 +444,7 @@ static bool is_data(const char *path)
         ".value",
         ".if_value",
         ".cursor",
+        ".slots",
         ".field",
         ".fields",
         ".fields.name",
