@@ -221,11 +221,11 @@ int kv_gather_range(struct kv_machine *machine,
                     struct kv_answer *answer) KV_MUST_CHECK;
 
 /* --- range.c --- */
-/* Counts as Range does with count_only and permitted_only. */
-int kv_count_permitted(struct kv_machine *machine,
-                       const Kv__Count *count,
-                       struct kv_answer *answer,
-                       uint64_t *ret_count) KV_MUST_CHECK;
+/* Counts as Range does with count_only: it leaves keys out by rights and slots. */
+int kv_count_filtered(struct kv_machine *machine,
+                      const Kv__Count *count,
+                      struct kv_answer *answer,
+                      uint64_t *ret_count) KV_MUST_CHECK;
 
 /* --- expiry.c --- */
 /* What can be told of a ttl, or lease, that is asked for: KV_INVALID. */

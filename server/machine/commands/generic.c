@@ -283,7 +283,7 @@ int kv_run_count(struct kv_machine *machine, const Kv__Request *request, struct 
     kv_bounds_of(command->range, &bounds);
     if (kv_range_lists_slots(command->range) ||
         (command->permitted_only && kv_caller_readable(&machine->caller))) {
-        status = kv_count_permitted(machine, command, answer, &count);
+        status = kv_count_filtered(machine, command, answer, &count);
     } else if (command->at_revision != 0 &&
                !kv_store_is_now(&machine->store, command->at_revision)) {
         status = count_at(machine, &bounds, command->at_revision, &count, answer);

@@ -469,10 +469,10 @@ int kv_run_range(struct kv_machine *machine, const Kv__Request *request, struct 
     return status;
 }
 
-int kv_count_permitted(struct kv_machine *machine,
-                       const Kv__Count *count,
-                       struct kv_answer *answer,
-                       uint64_t *ret_count)
+int kv_count_filtered(struct kv_machine *machine,
+                      const Kv__Count *count,
+                      struct kv_answer *answer,
+                      uint64_t *ret_count)
 {
     Kv__Range range = KV__RANGE__INIT;
     int status;

@@ -60,7 +60,9 @@ static int count_present(const struct run *run, uint64_t *count)
         const uint64_t first = kv_tree_rank(tree, part.start);
         const uint64_t end = part.has_end ? kv_tree_rank(tree, part.end) : kv_tree_count(tree);
 
-        if (first < end) {
+        if (first < end && !query->filter.homes) {
+            *count += end - first;
+        } else if (first < end) {
             status = kv_slot_filter_count(
                 run->store, &query->filter, (struct kv_ranks){first, end}, run->refusal, count);
         }

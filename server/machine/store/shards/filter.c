@@ -3,9 +3,11 @@
 #include "common/fiber.h"
 #include "common/math/min_max.h"
 
-/* A look at the slots of so many keys is one element of work. It changes only with a version of
- * the machine. */
-enum { ELEMENT_KEYS = 4 };
+/* Work, in elements. These change only with a version of the machine. */
+enum {
+    ELEMENT_KEYS = 4,    /* a look at the slots of so many keys is one */
+    COUNT_ELEMENTS = 64, /* the sum over all slots, and the ranks of the home prefixes */
+};
 
 struct kv_slot_filter kv_slot_filter_of_set(const struct kv_shards *shards,
                                             ProtobufCBinaryData slots)
@@ -148,16 +150,15 @@ int kv_slot_filter_count(struct kv_store *store,
 {
     const struct kv_ranks before = {0, ranks.first},
                           after = {ranks.end, kv_tree_count(&store->tree)};
-    struct counter counter;
-    uint64_t n_all = after.end, n_inside, n_outside;
-    const bool knows_all = !filter->homes || count_all(store, filter, &n_all);
-    int status;
+    struct counter counter = {.store = store, .filter = filter};
+    uint64_t n_all = 0, n_inside, n_outside;
+    const bool knows_all = count_all(store, filter, &n_all);
+    int status = kv_store_steps(store, COUNT_ELEMENTS, refusal);
 
-    if (!filter->homes || (knows_all && (n_all == 0 || n_all == after.end))) {
+    if (status != 0 || (knows_all && (n_all == 0 || n_all == after.end))) {
         *count += n_all > 0 ? ranks.end - ranks.first : 0;
-        return 0;
+        return status;
     }
-    counter = (struct counter){.store = store, .filter = filter};
     for (size_t i = 0; i < filter->homes->n; i++) {
         struct kv_ranks *home = &counter.homes[i];
 

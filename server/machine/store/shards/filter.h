@@ -31,8 +31,8 @@ static inline bool kv_slot_filter_passes(const struct kv_slot_filter *filter, st
 struct kv_ranks {
     uint64_t first, end;
 };
-/* Adds the number of those that pass. Looks at these keys or at all others, whichever are fewer,
- * and at no home key. KV_TOO_LARGE: the work limit. */
+/* Adds the number of those that pass a filter with `homes`. Looks at these keys or at all others,
+ * whichever are fewer, and at no home key. KV_TOO_LARGE: the work limit. */
 int kv_slot_filter_count(struct kv_store *store,
                          const struct kv_slot_filter *filter,
                          struct kv_ranks ranks,
