@@ -240,7 +240,9 @@ static struct row row_of(unsigned command)
         LEVEL(SHARD_REPORT, ROOT, "");
         LEVEL(MOVE_STEP, ROOT, "id { sharded_id: 1 source: 1 target: 2 number: 1 } fence: 1");
         LEVEL(MOVE_READ, ROOT, "id { sharded_id: 1 source: 1 target: 2 number: 1 }");
-        LEVEL(MOVE_WRITE, ROOT, "id { sharded_id: 1 source: 1 target: 2 number: 1 } piece { }");
+        LEVEL(MOVE_WRITE,
+              ROOT,
+              "id { sharded_id: 1 source: 1 target: 2 number: 1 } piece { next_position: 'p' }");
         LEVEL(LOGIN, NOTHING, "");
         LEVEL(SESSION_PARK, NOTHING, "");
         LEVEL(CACHE_USE, NOTHING, "");

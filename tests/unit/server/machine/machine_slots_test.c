@@ -297,6 +297,35 @@ static void many_hidden_keys_cost_bounded_work(void **state)
     assert_int_equal(own_two(rig, B, C), KV__CODE__BUSY);
 }
 
+static void take_piece(void *arg, Kv__RangeResult *result, int64_t revision)
+{
+    (void)revision;
+    assert_int_equal(result->n_kvs, 1);
+    assert_memory_equal(result->kvs[0]->key.data, arg, strlen(arg));
+}
+
+static void a_stream_ends_when_its_slot_leaves(void **state)
+{
+    static struct kv_range_stream stream;
+    struct access_rig *rig = *state;
+    Kv__Request *request = request_of("range { range { special: 3 } }");
+    struct kv_slot_set slots = {0};
+    char first[] = "{c}0";
+
+    put_keys(rig, "{a}", 3);
+    put_keys(rig, "{c}", 3);
+    serve_a_and_c(rig);
+    kv_slot_set_add(&slots, C);
+    request->range->range->slots = owned_bytes(&slots, sizeof slots);
+    for (int round = 0; round < 2; round++) {
+        assert_int_equal(kv_machine_range_piece(
+                             rig->rig.machine, request->range, &stream, 1, take_piece, first, NULL),
+                         round == 0 ? 1 : KV_MOVED);
+        assert_int_equal(own_two(rig, A, A), KV__CODE__OK);
+    }
+    kv__request__free_unpacked(request, NULL);
+}
+
 static void a_flush_waits_for_the_end_of_a_move(void **state)
 {
     struct access_rig *rig = *state;
@@ -500,6 +529,7 @@ int main(void)
         TEST(moved_is_kept_without_room_for_answers),
         TEST(a_trial_refuses_nothing_and_reports),
         TEST(many_hidden_keys_cost_bounded_work),
+        TEST(a_stream_ends_when_its_slot_leaves),
         TEST(a_flush_waits_for_the_end_of_a_move),
         TEST(the_only_shard_counts_in_steps_and_can_go_back),
         TEST(shard_1_decides_which_shards_there_are),
