@@ -69,8 +69,9 @@ def fenced(shards, tag):
 
 def takeover(move):
     read = kv.MoveRead(id=move.id, position=move.position)
+    piece = move.source.must(move_read=read).move_read
     move.is_taken = True
-    return {"move_write": kv.MoveWrite(id=move.id, piece=move.source.must(move_read=read).move_read)}
+    return {"move_write": kv.MoveWrite(id=move.id, piece=piece)}
 
 
 @pytest.mark.cluster(kind=Shards, nodes=2, fresh=True)

@@ -27,7 +27,8 @@ def test_no_key_is_served_from_the_first_moment(tmp_path):
         client = stack.enter_context(contextlib.closing(cluster.nodes[1].client()))
         client.send_request(put=kv.Put(key=b"k"))
         client.send_request(get=kv.Get(key=b"k"), serializable=True)
-        client.send_request(watch=kv.Watch(range=kv.KeyRange(start=b"k"), start_revision=1, credit=9))
+        client.send_request(
+            watch=kv.Watch(range=kv.KeyRange(start=b"k"), start_revision=1, credit=9))
         cluster.nodes[2].start()
         assert {client.receive().code for _ in range(3)} <= {kv.MOVED, kv.NO_LEADER}
         cluster.wait_serving()

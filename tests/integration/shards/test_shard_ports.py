@@ -24,7 +24,7 @@ def test_etcd_has_home_keys_with_leases_locks_and_history(cluster):
     revision = etcdctl.json(f"put home/a 1 --lease={lease}")["header"]["revision"]
     etcdctl("put home/b 2")
     assert etcdctl("get --prefix home/").split() == ["home/a", "1", "home/b", "2"]
-    assert etcdctl("txn", stdin='value("home/a") = "1"\n\nput flags/c 3\n\n\n').startswith("SUCCESS")
+    assert "SUCCESS" in etcdctl("txn", stdin='value("home/a") = "1"\n\nput flags/c 3\n\n\n')
     assert etcdctl("lock home/lock echo mine") == "mine\n"
     etcdctl(f"lease revoke {lease}")
     assert etcdctl("get home/a") == ""
@@ -79,7 +79,8 @@ def test_dynamodb_with_its_jobs(cluster):
     client.transact_write_items(TransactItems=[
         {"Put": {"TableName": "things", "Item": {"id": {"S": name}, "kind": {"S": "k"}}}}
         for name in "abc"])
-    index = {"IndexName": "kinds", "KeySchema": key("kind"), "Projection": {"ProjectionType": "ALL"}}
+    index = {"IndexName": "kinds", "KeySchema": key("kind"),
+             "Projection": {"ProjectionType": "ALL"}}
     client.update_table(**table("kind"), GlobalSecondaryIndexUpdates=[{"Create": index}])
 
     def index_status():

@@ -25,4 +25,10 @@ bool kv_node_is_overfull(const struct kv_node *node)
     return false;
 }
 
+const struct kv_shard_table *kv_node_shard_table(const struct kv_node *node)
+{
+    (void)node;
+    return NULL;
+}
+
 #endif
