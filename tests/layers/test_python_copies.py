@@ -21,6 +21,7 @@ NOT_FOR_PROGRAMS = {
     "backup": "kvctl snapshot",
     "backup_resume": "kvctl snapshot",
     "log_read": "kvctl snapshot follow",
+    **dict.fromkeys("shard_set shard_report move_step move_read move_write".split(), "kvctl shard"),
 }
 
 

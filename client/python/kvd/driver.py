@@ -17,6 +17,7 @@ from .core.keeper import Keeper
 from .core.link import Link
 from .core.session import Options, Session
 from .errors import Error
+from .shards.cluster import Cluster
 
 Path = str | os.PathLike[str]
 
@@ -43,8 +44,9 @@ def now_ms() -> int:
 
 
 class _Connection(asyncio.Protocol):
-    def __init__(self, driver: Driver, link: Link) -> None:
+    def __init__(self, driver: Driver, session: Session, link: Link) -> None:
         self.driver = driver
+        self.session = session
         self.link = link
         self.transport: asyncio.Transport | None = None
         self.is_full = False
@@ -60,6 +62,11 @@ class _Connection(asyncio.Protocol):
         except (OSError, UnicodeError) as error:
             self.connection_lost(error)
 
+    def _enter(self) -> Session:
+        self.driver.enter()
+        self.session.changed = True
+        return self.session
+
     def drop(self) -> None:
         self.is_dropped = True
         self.task.cancel()
@@ -71,17 +78,17 @@ class _Connection(asyncio.Protocol):
         if self.is_dropped:
             self.transport.abort()
         else:
-            self.driver.enter().on_connected(self.link)
+            self._enter().on_connected(self.link)
 
     def data_received(self, data: bytes) -> None:
         if not self.is_dropped:
-            self.driver.enter().on_bytes(self.link, data)
+            self._enter().on_bytes(self.link, data)
 
     def connection_lost(self, error: Exception | None) -> None:
         if self.is_dropped:
             return
         self.is_dropped = True
-        session = self.driver.enter()
+        session = self._enter()
         if isinstance(error, ssl.SSLCertVerificationError):
             session.on_refused(self.link, f"its certificate is not trusted: {error.verify_message}")
         elif isinstance(error, ssl.SSLError) and "ALERT" in (getattr(error, "reason", "") or ""):
@@ -95,14 +102,15 @@ class _Connection(asyncio.Protocol):
 
     def resume_writing(self) -> None:
         self.is_full = False
-        self.driver.enter()
+        self._enter()
 
 
 class Driver:
     def __init__(self, options: Options, tls: ssl.SSLContext | None) -> None:
         self.tls = tls
-        self.session = Session(options)
-        self.keeper = Keeper(self.session)
+        self.cluster = Cluster(options)
+        self.session = self.cluster.seed
+        self.keeper = Keeper(self.session, self.cluster.submit)
         self._loop: asyncio.AbstractEventLoop | None = None
         self._connections: dict[Link, _Connection] = {}
         self._is_scheduled = False
@@ -120,39 +128,58 @@ class Driver:
             raise RuntimeError("an AsyncClient belongs to the event loop of its first call")
         return running
 
-    def enter(self) -> Session:
-        """Returns the session for inputs. Its outputs are handled later in this turn of the loop.
+    def enter(self) -> Cluster:
+        """Returns the cluster for inputs. Its outputs are handled later in this turn of the loop.
 
         So the requests of many tasks share one write.
         """
         loop = self.loop
-        self.session.now = now_ms()
+        self._set_time()
         if not self._is_scheduled:
             self._is_scheduled = True
             loop.call_soon(self._flush)
-        return self.session
+        return self.cluster
+
+    def _set_time(self) -> None:
+        now = now_ms()
+        for session in self.cluster.sessions:
+            session.now = now
 
     def _flush(self) -> None:
-        session = self.session
+        sessions = self.cluster.sessions
         self._is_scheduled = False
-        session.now = now_ms()
+        if self.session.is_closed:
+            return
+        self._set_time()
+        # The callbacks of one session give work to others.
+        due = [s for s in sessions if s.changed or s.now >= s.wake_at]
+        while due:
+            for session in due:
+                self._advance(session)
+            due = [s for s in sessions if s.changed]
+        wake_at = min([session.wake_at for session in sessions])
+        if wake_at < self._timer_at:
+            if self._timer:
+                self._timer.cancel()
+            self._timer_at = wake_at
+            self._timer = self.loop.call_later((wake_at - self.session.now) / 1000, self._wake)
+
+    def _advance(self, session: Session) -> None:
         session.advance()
         if session.is_closed:
+            self.cluster.sessions.remove(session)
+            for link in self._connections.keys() & session.router.links:
+                self._connections.pop(link).drop()
             return
         for link in session.router.links:
             if link.close_wanted and link in self._connections:
                 self._connections.pop(link).drop()
             if link.connect_wanted:
-                self._connections[link] = _Connection(self, link)
+                self._connections[link] = _Connection(self, session, link)
             link.close_wanted = link.connect_wanted = False
             connection = self._connections.get(link)
             if link.output and connection and connection.transport and not connection.is_full:
                 connection.transport.write(link.take_output())
-        if session.wake_at < self._timer_at:
-            if self._timer:
-                self._timer.cancel()
-            self._timer_at = session.wake_at
-            self._timer = self.loop.call_later((session.wake_at - session.now) / 1000, self._wake)
 
     def _wake(self) -> None:
         self._timer_at = NEVER
@@ -162,15 +189,18 @@ class Driver:
         """Sends a request until it ends. Cancelling the task cancels the request."""
         future: asyncio.Future[pb.Reply | Error] = self.loop.create_future()
         errand: asyncio.Future[None] | None = None
+        has_ended = False
 
         def undo(outcome: pb.Reply | Error) -> None:
             if op.undo and not isinstance(outcome, Error) and op.decode(outcome) is not None:
                 self.send_aside(op.undo(outcome), limits.DEADLINE_DEFAULT_MS)
 
         def on_end(outcome: pb.Reply | Error) -> None:
+            nonlocal has_ended
             if not future.cancelled():
                 future.set_result(outcome)
                 return
+            has_ended = True
             undo(outcome)
             if errand:
                 errand.set_result(None)
@@ -181,11 +211,9 @@ class Driver:
         except asyncio.CancelledError:
             if not future.cancelled():
                 undo(future.result())
-            elif op.undo and not call.without_effect and call.place is not None:
+            elif not has_ended:
                 errand = self._new_errand()
-                self.enter().stop(call)
-            else:
-                self.enter().cancel(call)
+                self.enter().abort(call, awaits_element=op.undo is not None)
             raise
 
     def _new_errand(self) -> asyncio.Future[None]:
@@ -225,7 +253,7 @@ class Driver:
                     await asyncio.wait([errand])
         finally:
             self.keeper.close()
-            self.session.close()
+            self.cluster.close()
             if self._timer:
                 self._timer.cancel()
             while self._connections:

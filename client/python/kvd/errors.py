@@ -149,6 +149,14 @@ class QuotaExceeded(Refused):
     """The write would exceed a quota."""
 
 
+class Spread(Refused):
+    """The request needs one slot of a sharded cluster. Use a {tag} or a home prefix."""
+
+
+class Moved(Unavailable):
+    """No shard served the request's slot before the timeout."""
+
+
 class Busy(Unavailable):
     """A limit or rate of the node, or of this client, was reached."""
 
@@ -202,6 +210,8 @@ _BY_CODE: dict[int, type[Error]] = {
     pb.UNAUTHENTICATED: Unauthenticated,
     pb.NOT_A_NUMBER: NotANumber,
     pb.QUOTA: QuotaExceeded,
+    pb.MOVED: Moved,
+    pb.SPREAD: Spread,
     pb.BUSY: Busy,
     pb.NO_SPACE: NoSpace,
     pb.NO_LEADER: NoLeader,

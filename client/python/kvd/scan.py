@@ -18,7 +18,7 @@ class AsyncScan(Generic[T]):
     """Iterates once over a result. Keys and collections are read at one revision.
 
     A page is a request of its own, so a scan survives the loss of a node. It raises Compacted if
-    its revision is compacted meanwhile.
+    its revision is compacted meanwhile. A range over several shards' slots has the revision 0.
     """
 
     def __init__(self, client: BaseAsyncClient[Any], pages: Pages[T]) -> None:

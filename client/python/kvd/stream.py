@@ -10,9 +10,10 @@ from typing import Generic, Self, TypeVar
 
 from . import kv_pb2 as pb
 from .commands.base import Feed
-from .core.follow import Follow, Piece
+from .core.follow import Piece
 from .driver import Driver
 from .errors import CLOSED, Error, MessagesLost, error_of
+from .shards.streams import Streams
 from .values import Batch, Duration, to_seconds
 
 T = TypeVar("T")
@@ -48,7 +49,7 @@ class _Queue:
         self.bytes = 0
         self.started_after: int | None = None
         self.error: Error | None = None  # that has ended the stream
-        self.follow = Follow(driver.enter(), request, self, bound)
+        self.follow = Streams(driver.enter(), request, self, bound)
         self.position = 0  # everything up to here is in `entries`, or was taken
 
     def on_started(self, revision: int) -> None:
@@ -121,7 +122,7 @@ class AsyncStream(Generic[T]):
                 self._timeout / 1000,
             )
             if queue.started_after is None:
-                why = self._driver.session.router.describe()
+                why = self._driver.cluster.describe()
                 raise queue.error or error_of(CLOSED, f"no node started the stream in time: {why}")
         except BaseException:
             self.close()

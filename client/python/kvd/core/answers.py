@@ -107,9 +107,12 @@ def _on_refusal(session: Session, link: Link, call: Call, reply: pb.Reply) -> bo
         else:
             session.again(call, code, text, wait=False)
         return True
+    if code in (pb.MOVED, pb.SPREAD) and session.observer:
+        session.observer.on_sharded(session)
     # These refusals come before the node looks at the stamp, so they do not cover earlier tries.
     is_early = code in (pb.UNAUTHENTICATED, pb.UNSUPPORTED, pb.CORRUPT) or (
-        code in (pb.PERMISSION, pb.QUOTA) and (not call.sequence or call.name == "user_set")
+        code in (pb.PERMISSION, pb.QUOTA, pb.MOVED, pb.SPREAD)
+        and (not call.sequence or call.name == "user_set")
     )
     if is_early and call.in_doubt:
         session.once.give_up(call)

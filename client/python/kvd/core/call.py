@@ -28,7 +28,8 @@ REPEATABLE = OF_LEADER | frozenset(
     lease_list watch subscribe topic_list backup backup_resume log_read snapshot_now login who_am_i
     user_list role_list quota_list digest dump auth_report usage_report
     bits_get bit_count bit_find hll_count geo_get script_read script_exists library_list
-    stream_len stream_range stream_info stream_dump group_pending""".split()
+    stream_len stream_range stream_info stream_dump group_pending
+    shard_get shard_set shard_report move_step move_read move_write""".split()
 )
 WRITE_IF_WAITS = frozenset(["stream_read"])
 WRITE_IF_STORED = frozenset("sort set_combine zset_range zset_combine geo_search".split())
@@ -58,6 +59,7 @@ class Call:
     place: Calls | None = None
     link: Link | None = None  # of the last send
     wire_id = 0  # new with every send; 0: no answer is awaited
+    added_at = 0
     deadline = NEVER
     retry_at = 0
     sent_at = 0

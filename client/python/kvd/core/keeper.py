@@ -9,7 +9,7 @@ from .. import kv_pb2 as pb
 from ..errors import Error, client_closed, error_of
 from . import limits
 from .call import NEVER
-from .session import Session
+from .session import OnEnd, Session
 
 RENEWALS_PER_TTL = 3
 INTERVAL_MIN_MS = 50
@@ -36,8 +36,9 @@ class Kept:
 
 
 class Keeper:
-    def __init__(self, session: Session) -> None:
-        self._session = session
+    def __init__(self, session: Session, submit: Callable[[pb.Request, OnEnd, int], object]):
+        self._session = session  # for its timers
+        self._submit = submit
         self._leases: set[Kept] = set()
         self._failures = 0
 
@@ -77,7 +78,7 @@ class Keeper:
             command = pb.LeaseKeepAlive(lease_ids=[kept.id for kept in batch])
             on_end = partial(self._on_renewed, batch, session.now)
             try:
-                session.submit(pb.Request(lease_keep_alive=command), on_end, timeout)
+                self._submit(pb.Request(lease_keep_alive=command), on_end, timeout)
             except Error as error:
                 on_end(error)
         self._arm(min((kept.due_at for kept in self._leases), default=NEVER))

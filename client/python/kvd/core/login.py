@@ -53,10 +53,10 @@ class Credentials:
         self.serial += 1
         return Secret(self.serial, value)
 
-    def _choose(self) -> Secret | None:
+    def _choose(self, link: Link | None = None) -> Secret | None:
         if self.session.now >= self.token_expires_at:
             self.token = None
-        if self.token:
+        if self.token and not (link and link.is_shared and self.user):
             return self.token
         if self.session.now < self.barred_until:
             return None
@@ -211,8 +211,8 @@ class Credentials:
         for link in self.session.router.links:
             if link.state is not State.GREETING or not link.login.is_needed:
                 continue
-            secret = self._choose()
-            if self.is_barred():
+            secret = self._choose(link)
+            if self.user and not secret:
                 self.session.router.lose(link, "the password was refused")
             elif not (secret and self._waits_for_another(secret)):
                 link.login.is_needed = False
@@ -220,6 +220,7 @@ class Credentials:
                     protocol_version=PROTOCOL_VERSION,
                     client_name=self.client_name,
                     login=self._present(link, secret) if secret else None,
+                    routes=True,
                 )
                 link.write(HELLO, hello.SerializeToString())
 

@@ -62,6 +62,8 @@ class Router:
         self._leave(link, reason)
         link.connect_wanted, link.close_wanted = False, True
         link.has_failed, link.refusal = True, 0
+        if link.is_shared:
+            link.node_id = 0
         link.retry_at = session.now + session.backoff(
             link.failures, limits.RECONNECT_MIN_MS, limits.RECONNECT_MAX_MS
         )
@@ -79,6 +81,8 @@ class Router:
             session.put(call, session.queue)
             session.queue.move_to_end(call, last=False)
         link.reset()
+        if session.observer and session.calls and not self.is_usable(self.current):
+            session.observer.on_trouble(session)
 
     def drain(self, link: Link, reason: str = "it is shutting down") -> None:
         """Sends nothing new there. A node that closes still answers."""
@@ -123,7 +127,7 @@ class Router:
         for link in self.links:
             if link.address == address:
                 return link
-        if len(self.links) == limits.ENDPOINTS_MAX:
+        if len(self.links) >= limits.ENDPOINTS_MAX:
             for link in self.links:
                 is_unused = link.state is State.IDLE and not link.close_wanted
                 if link.learned and is_unused and link is not self.want:
@@ -140,6 +144,26 @@ class Router:
                 link = self._learn(member.client_address)
                 if link and link.learned and not link.node_id:
                     link.is_spare, link.node_id = True, member.node_id
+
+    def share_endpoints(self) -> None:
+        """Notes that the program's endpoints may lead to any shard."""
+        for link in self.links:
+            link.is_shared = not link.learned
+
+    def set_members(self, addresses: list[str]) -> None:
+        """Prefers the addresses that the map of the shards has for this one."""
+        new = dict.fromkeys(addresses[: limits.ENDPOINTS_MAX])
+        for link in list(self.links) if new else ():
+            is_unused = link.state is State.IDLE and not link.close_wanted and link is not self.want
+            link.is_spare = link.address not in addresses
+            if not link.is_spare:
+                link.is_shared = link.learned = False
+                new.pop(link.address, None)
+            elif is_unused and link.has_failed and not link.is_shared and not self.session.stay:
+                self.links.remove(link)
+        if not self.session.stay:
+            self.links += map(Link, list(new)[: 2 * limits.ENDPOINTS_MAX - len(self.links)])
+        self.session.changed = True
 
     def hint(self, leader_id: int, address: str) -> None:
         """Wants the node that is named as the leader."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import Protocol
 
 from google.protobuf.message import DecodeError  # type: ignore
 
@@ -40,6 +41,22 @@ class Options:
     has_certificate: bool = False
 
 
+class Observer(Protocol):
+    """The router of shards, as its sessions see it."""
+
+    def check_hello(self, session: Session, hello: pb.HelloReply) -> None:
+        """Raises ProtocolError for a node that the session must not use."""
+
+    def on_hello(self, session: Session, hello: pb.HelloReply) -> None:
+        """A connection is ready, and has got no request yet."""
+
+    def on_sharded(self, session: Session) -> None:
+        """A call is about to end with MOVED or SPREAD."""
+
+    def on_trouble(self, session: Session) -> None:
+        """Calls wait, and a connection has failed."""
+
+
 class _HelloRefused(Exception):
     """Another hello would get the same answer. The arguments are code and reason."""
 
@@ -53,6 +70,7 @@ class Session:
         self.is_closed = False
         self.stay = options.stay
         self.cluster_id = 0
+        self.observer: Observer | None = None
         self.calls = Calls()  # all that have not ended
         self.queue = Calls()  # wait for a connection
         self.waiting = Calls()  # back off
@@ -122,6 +140,11 @@ class Session:
 
     # Beginnings
 
+    @staticmethod
+    def check(request: pb.Request) -> None:
+        if request.WhichOneof("command") is None or request.id or request.deadline_ms:
+            raise ValueError("a request has a command, and neither an id nor a deadline")
+
     def submit(
         self,
         request: pb.Request,
@@ -133,8 +156,7 @@ class Session:
         """Queues a request. With `on_item` it is a watch or subscription, without a deadline."""
         if self.is_closing:
             raise client_closed()
-        if request.WhichOneof("command") is None or request.id or request.deadline_ms:
-            raise ValueError("a request has a command, and neither an id nor a deadline")
+        self.check(request)
         call = Call(request, on_end, on_item)
         size = len(call.body)
         if size + limits.FIELDS_BYTES > limits.REQUEST_BYTES_MAX:
@@ -162,7 +184,7 @@ class Session:
         return self._add(call, self.now + timeout)
 
     def _add(self, call: Call, deadline: int) -> Call:
-        call.deadline = deadline
+        call.added_at, call.deadline = self.now, deadline
         self.calls[call] = None
         self._bytes += len(call.body)
         call.move(self.once.unstamped if call.needs_stamp else self.queue)
@@ -242,6 +264,7 @@ class Session:
         if call.place is None:
             return
         code = CLOSED if call.without_effect else pb.OUTCOME_UNKNOWN
+        self.changed = True
         self.send_cancel(call)
         self.once.give_up(call)
         self.fail(call, code, "cancelled")
@@ -263,7 +286,7 @@ class Session:
 
     def close(self) -> None:
         """Ends all calls at once. Nothing more is sent."""
-        self.is_closed = True
+        self.is_closed = self.changed = True
         self._end_all()
 
     def _end_all(self) -> None:
@@ -284,7 +307,8 @@ class Session:
         if (current is None or current.login.is_needed) and self.credentials.is_barred():
             code, why = int(pb.UNAUTHENTICATED), self.credentials.why
         elif router.do_all_refuse():
-            code, why = router.links[0].refusal, router.describe()
+            code = next(link.refusal for link in router.links if not link.learned)
+            why = router.describe()
         else:
             return
         router.forget_refusals()
@@ -354,6 +378,7 @@ class Session:
 
     def send_cancel(self, call: Call) -> None:
         if call.wire_id and call.link:
+            self.changed = True
             call.link.abandoned += 1
             call.link.write(frames.CANCEL, pb.Cancel(id=call.wire_id).SerializeToString())
 
@@ -363,7 +388,7 @@ class Session:
         is_worth_a_frame = call.credit_owed >= limits.STREAM_CREDIT_BYTES // 4
         if not is_paused and is_worth_a_frame and call.wire_id and call.link:
             credit = pb.Credit(id=call.wire_id, bytes=call.credit_owed)
-            call.credit_owed = 0
+            call.credit_owed, self.changed = 0, True
             call.link.write(frames.CREDIT, credit.SerializeToString())
 
     # Inputs of the driver
@@ -417,6 +442,8 @@ class Session:
     def _on_hello(self, link: Link, hello: pb.HelloReply) -> None:
         if hello.code != pb.OK:
             raise _refusal_of(link, hello.code, hello.message)
+        if self.observer:
+            self.observer.check_hello(self, hello)
         self.cluster_id = self.cluster_id or hello.cluster_id
         if hello.cluster_id not in (0, self.cluster_id):
             raise ProtocolError(
@@ -434,6 +461,8 @@ class Session:
         if not self.stay and hello.leader_id not in (0, hello.node_id):
             self.router.hint(hello.leader_id, hello.leader_address)
         self.search.ask(link)
+        if self.observer:
+            self.observer.on_hello(self, hello)
 
     def _find(self, link: Link, wire_id: int, is_final: bool) -> Call | None:
         call = self._sent.get(wire_id)
