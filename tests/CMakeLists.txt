@@ -183,7 +183,7 @@ foreach(file ${pytest_files})
         kv_add_pytest(clients ${file} 300 ${alone} ${early})
     elseif(file MATCHES "/test_chart")
         kv_add_pytest(clients ${file} 1200 ${early})
-    elseif(file MATCHES "/test_(console_page|dynamodb_.*(clients|dynalite))")
+    elseif(file MATCHES "/test_(console_page|package_routers|dynamodb_.*(clients|dynalite))")
         kv_add_pytest(clients ${file} 300 ${early})
     elseif(file MATCHES "/test_released")
         # It builds the releases, once.

@@ -12,20 +12,22 @@ const { Lease } = require('./lease');
 const { Election, Lock } = require('./lock');
 const { commandOf } = require('./protocol');
 const { COMMANDS } = require('./schema');
-const { Stream, streamItems } = require('./streams');
+const { Cluster } = require('./shards/cluster');
+const { Stream, pageItems, streamItems } = require('./streams');
 
 const isStream = (name) => ['SUBSCRIPTION', 'NODE_STREAM'].includes(COMMANDS[name]?.effect);
 
 class Client extends DataCommands {
-  #session;
+  #cluster;
   #keeper;
   #closed = null;
 
   constructor(endpoints, options = {}) {
     super();
     checkOptions(options, ['user', 'password', 'tls', 'name', 'deadlineMs', 'sessions']);
-    this.#session = new Driver(endpoints, options).session;
-    this.#keeper = new Keeper(this.#session);
+    const newSession = (...given) => new Driver(...given).session;
+    this.#cluster = new Cluster(newSession, endpoints, Driver.prepare(options));
+    this.#keeper = new Keeper(this.#cluster.seed, this.#cluster);
     this.commands = {};
     for (const name of Object.keys(COMMANDS).filter((command) => !isStream(command))) {
       this.commands[name] = async (fields = {}, callOptions = {}) => {
@@ -41,7 +43,7 @@ class Client extends DataCommands {
 
   get #open() {
     if (this.isClosed) throw new KvError('CLOSED', 'the client is closed');
-    return this.#session;
+    return this.#cluster;
   }
 
   call(request, options = {}) {
@@ -64,7 +66,7 @@ class Client extends DataCommands {
         { ...request, serializable },
         { deadlineMs, repeatable, onEnd },
       );
-      const forgetSignal = onAbort(signal, () => this.#session.stop(submitted));
+      const forgetSignal = onAbort(signal, () => this.#cluster.stop(submitted));
     });
   }
 
@@ -84,7 +86,12 @@ class Client extends DataCommands {
     checkCall(options);
     checkOptions(request, ['range', 'backup', 'backupResume']);
     const command = commandOf(request);
-    yield* streamItems(this.#open, command, request[command], options);
+    try {
+      yield* streamItems(this.#open, command, request[command], options);
+    } catch (error) {
+      if (error?.code !== 'SPREAD') throw error;
+      yield* pageItems(this, request.range, options);
+    }
   }
 
   async lease(options = {}) {
@@ -120,8 +127,9 @@ class Client extends DataCommands {
     this.#closed ??= new Promise((resolve) => {
       const error = new KvError('CLOSED', 'the client was closed');
       for (const lease of this.#keeper.leases) this.#keeper.lose(lease, error);
-      this.#session.once.close(resolve);
-    }).then(() => this.#session.close());
+      const closed = (session) => new Promise((done) => session.once.close(done));
+      resolve(Promise.all([...this.#cluster.sessions].map(closed)));
+    }).then(() => this.#cluster.close());
     return this.#closed;
   }
 }

@@ -13,18 +13,23 @@ class Driver {
   #timer;
   #timerMs = Infinity;
 
-  constructor(endpoints, options) {
+  /** Checks the option tls, and returns the options of the constructor. */
+  static prepare(options) {
     const given = options.tls === true ? {} : options.tls;
-    this.#tls = !given || typeof given === 'function' ? given : () => given;
+    const current = !given || typeof given === 'function' ? given : () => given;
     let secure;
     try {
-      if (this.#tls) secure = this.#tls();
+      if (current) secure = current();
       if (secure) tls.createSecureContext(secure);
     } catch (error) {
       throw invalid(`the option tls cannot be used: ${error.message}`);
     }
-    const hasCertificate = Boolean(secure?.cert ?? secure?.pfx);
-    this.session = new Session(this, endpoints, { ...options, hasCertificate });
+    return { ...options, tls: current, hasCertificate: Boolean(secure?.cert ?? secure?.pfx) };
+  }
+
+  constructor(endpoints, options) {
+    this.#tls = options.tls;
+    this.session = new Session(this, endpoints, options);
   }
 
   now() {

@@ -115,7 +115,7 @@ export interface Gap {
 
 export interface Batch<Entry> {
   entries: Entry[];
-  /** Everything up to this revision was delivered. */
+  /** Everything up to this revision was delivered. 0 over all slots of a sharded cluster. */
   revision: bigint;
   /** The next batch continues the revision of these entries. */
   isFragment: boolean;

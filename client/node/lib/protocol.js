@@ -83,6 +83,11 @@ function decode(name, bytes) {
   return kv[name].toObject(kv[name].decode(bytes), options);
 }
 
+/** Returns only the fields that were packed, so that encode() takes the result. */
+function decodeInput(name, bytes) {
+  return kv[name].toObject(kv[name].decode(bytes), { longs: BigInt, enums: String });
+}
+
 /** Returns a frame. `rest` holds further fields of the message, already packed. */
 function frame(name, object, rest = Buffer.alloc(0)) {
   const bytes = Buffer.concat([Buffer.alloc(HEADER_BYTES), encode(name, object), rest]);
@@ -141,4 +146,13 @@ function isRepeatable(request) {
   return !['WRITE', 'NODE'].includes(effect) || flags.includes('REPEATABLE');
 }
 
-module.exports = { FrameReader, commandOf, decode, encode, frame, isRepeatable, toBytes };
+module.exports = {
+  FrameReader,
+  commandOf,
+  decode,
+  decodeInput,
+  encode,
+  frame,
+  isRepeatable,
+  toBytes,
+};

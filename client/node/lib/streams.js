@@ -2,9 +2,10 @@
 'use strict';
 
 const { onAbort } = require('./abort');
-const { Follow } = require('./core/follow');
 const LIMITS = require('./core/limits');
 const { KvError, checkInteger, invalid } = require('./errors');
+const { decode } = require('./protocol');
+const { Streams } = require('./shards/streams');
 
 /** Passes values from the core to readers. Calls pause(true) above the bound, until half of it. */
 class Queue {
@@ -66,11 +67,11 @@ class Stream {
   #isClosed = false;
 
   /** Resolves when a node has said where the stream begins. */
-  static open(session, command, options) {
-    return new Promise((resolve, reject) => new Stream(session, command, options, resolve, reject));
+  static open(cluster, command, options) {
+    return new Promise((resolve, reject) => new Stream(cluster, command, options, resolve, reject));
   }
 
-  constructor(session, command, options, resolve, reject) {
+  constructor(cluster, command, options, resolve, reject) {
     const { signal, queueBytes = LIMITS.queueBytes, onTrouble, onGap, ...fields } = options;
     checkInteger('queueBytes', queueBytes, 1, LIMITS.queueBytesMax);
     checkInteger('progressMs', fields.progressMs, 100, LIMITS.deadlineMaxMs);
@@ -87,7 +88,7 @@ class Stream {
     };
     this.#queue = queue;
     this.#onGap = onGap;
-    this.#follow = new Follow(session, command, fields, queueBytes, {
+    this.#follow = new Streams(cluster, command, fields, queueBytes, {
       onBatch,
       onEnd,
       onStart: (revision) => resolve(Object.assign(this, { revision })),
@@ -139,15 +140,15 @@ class Stream {
 }
 
 /** Yields the StreamItems of a request that does not resume. */
-async function* streamItems(session, command, fields, { signal, deadlineMs, serializable }) {
+async function* streamItems(cluster, command, fields, { signal, deadlineMs, serializable }) {
   signal?.throwIfAborted();
-  const queue = new Queue(LIMITS.queueBytes, (isPaused) => session.hold(request, isPaused));
+  const queue = new Queue(LIMITS.queueBytes, (isPaused) => cluster.hold(request, isPaused));
   const all = {
     ...fields,
     credit: LIMITS.creditBytes,
     ...(command === 'range' && { stream: true }),
   };
-  const request = session.submit(
+  const request = cluster.submit(
     { serializable, [command]: all },
     {
       deadlineMs,
@@ -157,14 +158,26 @@ async function* streamItems(session, command, fields, { signal, deadlineMs, seri
   );
   const forgetSignal = onAbort(signal, () => {
     queue.abort(signal.reason);
-    session.cancel(request);
+    cluster.cancel(request);
   });
   try {
     yield* queue;
   } finally {
     forgetSignal();
-    session.cancel(request);
+    cluster.cancel(request);
   }
 }
 
-module.exports = { Stream, streamItems };
+/** Yields the same for a range over all slots of a sharded cluster. Each item is a page. */
+async function* pageItems(client, { limit, stream, credit, ...fields }, options) {
+  const blank = decode('StreamItem', Buffer.alloc(0));
+  for (let left = Number(limit) || Infinity; left > 0; ) {
+    const page = { ...fields, limit: Math.min(left, LIMITS.pageKeys) };
+    const { range } = await client.call({ range: page }, options);
+    fields.cursor = range.cursor;
+    left = range.more ? left - range.kvs.length : 0;
+    yield { ...blank, end: left === 0, range };
+  }
+}
+
+module.exports = { Stream, pageItems, streamItems };

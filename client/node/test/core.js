@@ -108,7 +108,7 @@ test('an aborted pop returns the element that it has taken', () => {
 test('a full queue withholds credit until it is read', async () => {
   const play = new Play('a', {});
   const [a] = play.servers;
-  const opened = Stream.open(play.session, 'watch', { range: { start: 'k' }, queueBytes: 1000 });
+  const opened = Stream.open(play.cluster, 'watch', { range: { start: 'k' }, queueBytes: 1000 });
   play.settle();
   const { id } = a.asked();
   const kv = { modRevision: 5, value: Buffer.alloc(LIMITS.creditBytes) };
@@ -121,7 +121,7 @@ test('a full queue withholds credit until it is read', async () => {
 test('closing the client ends a watch that backs off', async () => {
   const play = new Play('a', {});
   const [a] = play.servers;
-  const opened = Stream.open(play.session, 'watch', { range: { start: 'k' } });
+  const opened = Stream.open(play.cluster, 'watch', { range: { start: 'k' } });
   play.settle();
   for (const revision of [4, 4]) {
     const { id } = a.asked();

@@ -4,6 +4,7 @@
 const assert = require('node:assert/strict');
 const { Session } = require('../lib/core/session');
 const { FrameReader, frame } = require('../lib/protocol');
+const { Cluster } = require('../lib/shards/cluster');
 
 const WAIT_MS = 4000;
 const STEP_MS = 20;
@@ -68,7 +69,8 @@ class Play {
   /** `chance` is the result of every random draw, from 0 to 1. */
   constructor(endpoints, options, chance = 0.5) {
     this.random = () => chance;
-    this.session = new Session(this, endpoints, options);
+    this.cluster = new Cluster((...given) => new Session(this, ...given), endpoints, options);
+    this.session = this.cluster.seed;
     this.servers = this.session.router.endpoints.map((e, i) => new Server(this, e, i + 1));
   }
 

@@ -84,6 +84,7 @@ function onAnswer(session, request, reply) {
   const { code } = reply;
   const hasOthers = code === 'CORRUPT' && session.router.shun(request.endpoint);
   if (code === 'UNAUTHENTICATED') return onUnauthenticated(session, request, reply);
+  if (code === 'MOVED' || code === 'SPREAD') session.observer?.onSharded(session);
   if (request.hadItems) return endWith(session, request, reply);
   if (hasOthers) return session.again(request, code, textOf(reply));
   if (['later', 'elsewhere'].includes(classOf(code))) return tryLater(session, request, reply);
@@ -91,7 +92,7 @@ function onAnswer(session, request, reply) {
   // With a stamp, a try that was done would get its first answer again. But a node refuses a new
   // password before the log sees the stamp.
   const isBlind = request.sequence === 0 || request.command === 'userSet';
-  const isDenied = isBlind && (code === 'PERMISSION' || code === 'QUOTA');
+  const isDenied = isBlind && ['PERMISSION', 'QUOTA', 'MOVED', 'SPREAD'].includes(code);
   if (isDenied || code === 'CORRUPT' || code === 'UNSUPPORTED')
     return endUnheard(session, request, reply);
   session.once.onAnswered(request);

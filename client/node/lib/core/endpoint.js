@@ -22,6 +22,7 @@ function parseAddress(text) {
 class Endpoint {
   state = 'idle'; // then connecting, greeting, ready, and draining: only answers still come
   isSpare = false; // a member that the program did not name
+  isShared = false; // may lead to another shard, which must not see the token
   nodeId = 0n;
   leaderId = 0n; // as the node named it last
   error = ''; // why it failed last
@@ -107,6 +108,9 @@ class Endpoint {
     }
     for (const request of later) if (request.set === session.queue) request.moveTo(session.queue);
     for (const request of this.streams) session.fail(request, 'CLOSED', lost);
+    if (this.isShared) this.nodeId = 0n;
+    if (session.requests.size > 0 && !session.router.current?.isUsable)
+      session.observer?.onTrouble(session);
     session.host.changed();
   }
 
@@ -149,6 +153,7 @@ class Endpoint {
       protocolVersion: PROTOCOL_VERSION,
       clientName: this.session.name,
       login,
+      routes: true,
     });
   }
 
@@ -249,7 +254,9 @@ class Endpoint {
   }
 
   #onHello(hello) {
-    const { router, login, search, now } = this.session;
+    const { router, login, search, observer, now } = this.session;
+    const objection = observer?.checkHello(this.session, hello);
+    if (objection) return this.lose(objection);
     router.clusterId ||= hello.clusterId;
     if (hello.clusterId && hello.clusterId !== router.clusterId) {
       return this.lose('it belongs to another cluster than the other endpoints');
@@ -266,6 +273,7 @@ class Endpoint {
       hello.machineVersion >= MEMBERS_VERSION ? now + LIMITS.membersFirstMs : Infinity;
     if (hello.leaderId && hello.leaderId !== hello.nodeId) router.hint(hello);
     search.ask(this);
+    observer?.onHello(this.session, hello);
   }
 
   #onGoodbye(goodbye) {

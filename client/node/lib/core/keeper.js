@@ -11,12 +11,15 @@ const ANSWER_MIN_MS = LIMITS.renewalLogMs + 100;
 class Keeper {
   leases = new Set();
   #session;
+  #sender;
   #failures = 0;
   #timerMs = Infinity;
   #cancelTimer = null;
 
-  constructor(session) {
+  /** Uses the session's timers, and submits the renewals to `sender`. */
+  constructor(session, sender = session) {
     this.#session = session;
+    this.#sender = sender;
   }
 
   /** Keeps a lease whose grant began at `sentMs`. Calls onState(state, error) on changes. */
@@ -83,7 +86,7 @@ class Keeper {
     const thirdMs = Math.min(LIMITS.renewalMaxMs, ...leases.map((lease) => lease.ttlMs / 3));
     const onEnd = (error, reply) => this.#onRenewed(leases, sentMs, error, reply);
     for (const lease of leases) lease.dueMs = Infinity;
-    this.#session.submit(
+    this.#sender.submit(
       { leaseKeepAlive: { leaseIds: leases.map((lease) => lease.id) } },
       { internal: true, deadlineMs: Math.max(thirdMs, ANSWER_MIN_MS), onEnd },
     );

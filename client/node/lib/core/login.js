@@ -44,11 +44,16 @@ class Login {
   }
 
   /** Returns the secret of the next login, or null. */
-  #choose() {
+  #choose(takesToken = true) {
     const { now } = this.session;
     if (now >= this.#token?.expiresMs) this.#token = null;
-    if (this.#token || now < this.barredMs) return this.#token;
+    if (this.#token && takesToken) return this.#token;
+    if (now < this.barredMs) return null;
     return this.#newPassword && !this.#newPassword.isRefused ? this.#newPassword : this.#password;
+  }
+
+  get password() {
+    return this.#password.bytes;
   }
 
   get isBarred() {
@@ -87,7 +92,7 @@ class Login {
   greet() {
     for (const endpoint of this.session.router.endpoints) {
       if (endpoint.state !== 'greeting' || !endpoint.login.isNeeded) continue;
-      const secret = this.#choose();
+      const secret = this.#choose(!endpoint.isShared);
       if (this.#user && !secret) {
         endpoint.lose('the password was refused');
         continue;

@@ -51,7 +51,7 @@ class Router {
     const known = this.endpoints.find((e) => e.address === address?.address);
     if (known || !address) return known;
     let slot = this.endpoints.length;
-    if (slot === LIMITS.endpoints) {
+    if (slot >= LIMITS.endpoints) {
       slot = this.endpoints.findLastIndex(
         (e) => e.isLearned && e.state === 'idle' && e !== this.want,
       );
@@ -65,6 +65,27 @@ class Router {
       const found = !this.endpoints.some((e) => e.nodeId === nodeId) && this.#learn(clientAddress);
       if (found?.isLearned && !found.nodeId) Object.assign(found, { nodeId, isSpare: true });
     }
+  }
+
+  /** Notes that the program's endpoints may lead to any shard. */
+  shareEndpoints() {
+    for (const e of this.endpoints) e.isShared = !e.isLearned;
+  }
+
+  /** Prefers the addresses that the map of the shards has for this one. */
+  setMembers(addresses) {
+    if (addresses.length === 0) return;
+    const fresh = new Set(addresses.slice(0, LIMITS.endpoints));
+    for (const e of this.endpoints) {
+      e.isSpare = !fresh.delete(e.address);
+      if (!e.isSpare) e.isShared = e.isLearned = false;
+    }
+    const isGone = (e) =>
+      e.isSpare && e.hasFailed && !e.isShared && e.state === 'idle' && e !== this.want;
+    const added = [...fresh].map((text) => new Endpoint(this.session, parseAddress(text), false));
+    const all = [...this.endpoints.filter((e) => !isGone(e)), ...added];
+    this.endpoints = all.slice(0, 2 * LIMITS.endpoints);
+    this.session.host.changed();
   }
 
   /** Prefers the leader that a node has named. */
@@ -123,7 +144,7 @@ class Router {
     let why;
     if ((!this.current || this.current.login.isNeeded) && login.isBarred) why = login.why;
     else if (this.current || !this.endpoints.every(refuses)) return;
-    why ??= { code: this.endpoints[0].refusal, message: this.describe() };
+    why ??= { code: this.endpoints.find((e) => !e.isLearned).refusal, message: this.describe() };
     this.forgetRefusals();
     this.session.failUnsent(why);
   }

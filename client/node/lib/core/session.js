@@ -18,6 +18,8 @@ const { Search } = require('./search');
 const MAYBE = 'it may or may not have been done';
 
 class Request {
+  session = null; // that has taken it
+  route = null; // in a sharded cluster
   set = null; // where it is: session.queue, session.waiting, once.unstamped, or an endpoint's
   endpoint = null; // of the last try
   wireId = 0n; // new for each try, so that a late answer is ignored
@@ -94,6 +96,7 @@ class Session {
   waiting = new Set(); // back off
   wakeMs = Infinity;
   isClosed = false;
+  observer = null; // the router of shards
   #timers = new Set();
   #bytes = 0;
 
@@ -113,6 +116,10 @@ class Session {
 
   get now() {
     return this.host.now();
+  }
+
+  get isIdle() {
+    return this.requests.size === 0 && this.#timers.size === 0;
   }
 
   /** Asks for onTimer at this time, or earlier. */
@@ -144,6 +151,11 @@ class Session {
 
   /** Queues a request. options.onEnd(error, reply) is called once, never from inside. */
   submit(message, options) {
+    return this.add(this.prepare(message, options, this.requests.size, this.#bytes));
+  }
+
+  /** Checks and packs a request, beside `count` others of so many `bytes`. */
+  prepare(message, options, count, bytes) {
     if (this.isClosed) throw new KvError('CLOSED', 'the client is closed');
     const request = new Request(message, options);
     const size = request.body.length;
@@ -153,24 +165,26 @@ class Session {
         `a request of ${size} bytes; the limit is ${LIMITS.frameBytes}`,
       );
     }
-    const isFull =
-      this.requests.size >= LIMITS.requests || this.#bytes + size > LIMITS.requestBytes;
+    const isFull = count >= LIMITS.requests || bytes + size > LIMITS.requestBytes;
     // The core's own requests are few, and the others may be waiting for them.
     if (isFull && !options.internal) {
-      throw new KvError(
-        'BUSY',
-        `${this.requests.size} requests of ${this.#bytes} bytes are in progress: await some`,
-      );
+      throw new KvError('BUSY', `${count} requests of ${bytes} bytes are in progress: await some`);
     }
     const ms = options.deadlineMs ?? this.deadlineMs + request.blockMs;
     if (ms > LIMITS.deadlineMaxMs) {
       throw invalid(`a request may take ${LIMITS.deadlineMaxMs} ms with its blockMs, not ${ms}`);
     }
-    request.deadlineMs = request.isEndless ? Infinity : this.now + ms;
+    request.sinceMs = this.now;
+    request.deadlineMs = request.isEndless ? Infinity : request.sinceMs + ms;
     request.newPassword = this.login.newPasswordIn(message);
+    return request;
+  }
+
+  add(request) {
+    request.session = this;
     request.moveTo(request.wantsStamp && this.once.isOn ? this.once.unstamped : this.queue);
     this.requests.add(request);
-    this.#bytes += size;
+    this.#bytes += request.body.length;
     this.wakeAt(request.deadlineMs);
     this.host.changed();
     return request;
@@ -306,7 +320,8 @@ class Session {
     this.#timers.clear();
     this.wakeMs = Infinity;
     for (const endpoint of this.router.endpoints) endpoint.reset();
+    this.host.changed();
   }
 }
 
-module.exports = { Session };
+module.exports = { Request, Session };
