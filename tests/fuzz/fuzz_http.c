@@ -32,13 +32,14 @@ static void check_console(const struct kv_http_request *request)
 {
     static const char *const names[] = {
         "keys", "key", "watch", "search", "versions", "edit", "delete"};
+    const struct kv_console_scope scope = {.has_users = true, .has_shards = true};
     static struct kv_console_query query;
     struct kv_error error;
 
     KV_ASSERT(!kv_http_names_loopback(request->host) || request->host.size > 0);
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         const int status =
-            kv_console_query_make(kv_slice_str(names[i]), request->query, true, &query, &error);
+            kv_console_query_make(kv_slice_str(names[i]), request->query, scope, &query, &error);
 
         KV_ASSERT(status == KV_INVALID || (status == 0 && query.keys.start.len < HEAD_BYTES_MAX));
     }

@@ -34,6 +34,8 @@ static const char *reason_of(unsigned code)
         return "Precondition Failed";
     case 413:
         return "Content Too Large";
+    case 421:
+        return "Misdirected Request";
     case 429:
         return "Too Many Requests";
     case 431:

@@ -7,6 +7,7 @@ import pytest
 from browser import Browser, is_installed
 from console_api import wire
 from kvcluster import HOST, kv, wait_until
+from shards import Shards, slot_of
 from users import add_user, cluster_with_users, ok
 
 pytestmark = [
@@ -365,3 +366,27 @@ def test_the_verdict_follows_the_loss_of_nodes(browser, cluster):
     browser.wait_for("#verdict", "No quorum")
     node.kill()
     browser.wait_for("#verdict", "the node does not answer")
+
+
+def test_shards_and_a_move_are_shown(browser, tmp_path):
+    with Shards(tmp_path, 2) as shards:
+        node, here, there = shards[1].leader(), shards.key_on(1), shards.key_on(2)
+        ok(node.put(here.encode()))
+        move = shards.begin_move([slot_of(here)], 2)
+        shards.tell()
+        browser.open(url_of(node, "/console/"))
+        browser.wait_for("#moves", "Moving 1 slot from shard 1 to shard 2: 0 of 1 keys.")
+        assert [row.split("\t")[:5] for row in browser.texts("#shards tr")] == [
+            ["1 here", shards[1].endpoints(), "1 of 1", "8,192", "1"],
+            ["2", shards[2].endpoints(), "1 of 1", "8,192", "0"]]
+        browser.click("Keys")
+        browser.wait_for("#keys-scope", "slots that shard 1 serves")
+        browser.wait_for("#tree", here)
+        browser.enter("#keys-prefix", there)
+        browser.wait_for("#tree", f"Slot {slot_of(there)} is on shard 2")
+        watch(browser, url_of(node, "/console/"), "")
+        move.finish()
+        wait_until(lambda: ok(node.put(b"home/a")) and "home/a" in browser.texts("#events")[0],
+                   "the watch goes on")
+        browser.open(url_of(node, f"/console/#keys?key={here}"))
+        browser.wait_for("#detail", "is on shard 2")

@@ -35,6 +35,7 @@ static unsigned code_of(int status)
     case 0:
         return 200;
     case KV_INVALID:
+    case KV_SPREAD:
         return 400;
     case KV_UNAUTHENTICATED:
         return 401;
@@ -50,6 +51,8 @@ static unsigned code_of(int status)
         return 412;
     case KV_TOO_LARGE:
         return 413;
+    case KV_MOVED:
+        return 421;
     default:
         return 503;
     }
@@ -215,6 +218,8 @@ static int render(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf 
             to, reply->range, kv_slice_of(call->query->pattern, call->query->pattern_size));
     case KV_CONSOLE_VITALS:
         return kv_console_json_members(to, reply->member_list, call->vitals);
+    case KV_CONSOLE_SHARDS:
+        return kv_console_json_shards(to, reply->shard_get);
     case KV_CONSOLE_HISTORY:
         return kv_console_json_history(to, call->vitals);
     default:
@@ -325,7 +330,10 @@ static int submit(struct kv_http_conn *conn,
                   struct kv_decoded_request *decoded)
 {
     struct kv_net_thread *thread = conn->conn.thread;
-    const bool has_users = thread->login.directory->mode != KV__AUTH_MODE__AUTH_OFF;
+    const struct kv_console_scope scope = {
+        .has_users = thread->login.directory->mode != KV__AUTH_MODE__AUTH_OFF,
+        .has_shards = thread->shards != NULL,
+    };
     struct kv_net_batch *batch = kv_net_thread_batch(thread);
     struct kv_console_query *query = batch ? kv_arena_alloc(&batch->arena, sizeof *query) : NULL;
     int status;
@@ -333,7 +341,7 @@ static int submit(struct kv_http_conn *conn,
     if (!query) {
         return lack_memory(&decoded->error);
     }
-    status = kv_console_query_make(name, parameters, has_users, query, &decoded->error);
+    status = kv_console_query_make(name, parameters, scope, query, &decoded->error);
     if (status != 0) {
         return status;
     }

@@ -12,8 +12,9 @@ static size_t item_bytes_max(const ProtobufCMessage *message, const ProtobufCFie
 {
     const bool is_key = message->descriptor == &kv__key_value__descriptor &&
                         field->offset == offsetof(Kv__KeyValue, key);
+    const bool is_cursor = message->descriptor == &kv__range_result__descriptor;
 
-    return is_key ? KV_LONG_KEY_BYTES_MAX : KV_CONSOLE_ELEMENT_BYTES_MAX;
+    return is_key || is_cursor ? KV_LONG_KEY_BYTES_MAX : KV_CONSOLE_ELEMENT_BYTES_MAX;
 }
 
 static size_t reply_bytes_max(const ProtobufCMessage *message,
@@ -81,12 +82,40 @@ int kv_console_json_matches(struct kv_buf *to,
     }
     kv_json_end_array(&writer);
     kv_json_put_uint(&writer, "examined", n_examined);
-    if (n_examined > 0 && (range->more || n_examined < range->n_kvs)) {
-        kv_json_put_base64(
-            &writer, "last", "", kv_slice_of_proto(range->kvs[n_examined - 1]->key), KV_BASE64_URL);
+    if (range->more || n_examined < range->n_kvs) {
+        /* A shard may have passed over nothing but keys that it does not serve. */
+        const ProtobufCBinaryData last =
+            n_examined < range->n_kvs ? range->kvs[n_examined - 1]->key : range->cursor;
+
+        kv_json_put_base64(&writer, "last", "", kv_slice_of_proto(last), KV_BASE64_URL);
     }
     kv_json_end_object(&writer);
     free(matcher);
+    return writer.status;
+}
+
+int kv_console_json_shards(struct kv_buf *to, const Kv__ShardState *state)
+{
+    const Kv__ShardMap *map = state->map;
+    struct kv_json_writer writer = {.to = to};
+    unsigned n_slots[UINT8_MAX + 1] = {0};
+
+    for (size_t slot = 0; map && slot < map->owners.len; slot++) {
+        n_slots[map->owners.data[slot]]++;
+    }
+    kv_json_begin_object(&writer, NULL);
+    kv_json_begin_array(&writer, "shards");
+    for (size_t i = 0; map && i < map->n_shards; i++) {
+        kv_json_begin_object(&writer, NULL);
+        kv_json_put_message(&writer, "shard", &map->shards[i]->base, &reply_style);
+        kv_json_put_uint(&writer, "slots", n_slots[(uint8_t)map->shards[i]->number]);
+        kv_json_end_object(&writer);
+    }
+    kv_json_end_array(&writer);
+    kv_json_put_uint(&writer, "unknown_slots", n_slots[0]);
+    kv_json_put_bool(&writer, "needs_repair", state->needs_repair);
+    kv_json_put_uint(&writer, "controller_ago_ms", state->controller_ago_ms);
+    kv_json_end_object(&writer);
     return writer.status;
 }
 

@@ -16,6 +16,8 @@ int kv_console_json_item(struct kv_buf *to, const Kv__StreamItem *item) KV_MUST_
 int kv_console_json_matches(struct kv_buf *to,
                             const Kv__RangeResult *range,
                             struct kv_slice pattern) KV_MUST_CHECK;
+/* Has all shards of the map, each with the number of its slots. */
+int kv_console_json_shards(struct kv_buf *to, const Kv__ShardState *state) KV_MUST_CHECK;
 /* These two run on the core, which owns the vitals. */
 int kv_console_json_members(struct kv_buf *to,
                             const Kv__MemberListResult *members,

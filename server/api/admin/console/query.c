@@ -10,7 +10,7 @@
 struct making {
     struct kv_console_query *query;
     struct kv_slice parameters;
-    bool has_users;
+    struct kv_console_scope scope;
     size_t start_size;
     struct kv_error *error;
 };
@@ -60,6 +60,7 @@ static int take_prefix(struct making *making)
 
     making->query->keys.start = start_of(making);
     making->query->keys.special = KV__KEY_RANGE__SPECIAL__PREFIX;
+    making->query->keys.served_slots = making->scope.has_shards;
     return status;
 }
 
@@ -135,6 +136,16 @@ static int make_members(struct making *making)
     return 0;
 }
 
+/* A node without a leader still shows its map. */
+static int make_shards(struct making *making)
+{
+    making->query->form = KV_CONSOLE_SHARDS;
+    kv__shard_get__init(&making->query->shard_get);
+    making->query->request.shard_get = &making->query->shard_get;
+    making->query->request.serializable = true;
+    return 0;
+}
+
 static Kv__Range *begin_range(struct kv_console_query *query)
 {
     kv__range__init(&query->range);
@@ -168,7 +179,7 @@ static int make_keys(struct making *making)
 
     range->limit = KV_CONSOLE_ROWS_MAX;
     range->keys_only = true;
-    range->permitted_only = making->has_users;
+    range->permitted_only = making->scope.has_users;
     status = status ? status : take_bytes(making, "from");
     if (making->start_size > prefix_size) {
         making->query->keys.start = start_of(making);
@@ -346,6 +357,7 @@ static int make_prefixes(struct making *making)
 {
     begin_watch(making->query)->keys_only = true;
     making->query->keys.special = KV__KEY_RANGE__SPECIAL__ALL;
+    making->query->keys.served_slots = making->scope.has_shards;
     making->query->request.deadline_ms = KV_CONSOLE_SAMPLE_MS;
     making->query->form = KV_CONSOLE_PREFIXES;
     return 0;
@@ -353,7 +365,7 @@ static int make_prefixes(struct making *making)
 
 int kv_console_query_make(struct kv_slice name,
                           struct kv_slice parameters,
-                          bool has_users,
+                          struct kv_console_scope scope,
                           struct kv_console_query *ret_query,
                           struct kv_error *ret_error)
 {
@@ -365,6 +377,7 @@ int kv_console_query_make(struct kv_slice name,
         {"status", KV__REQUEST__COMMAND_STATUS, make_status},
         {"history", KV__REQUEST__COMMAND_STATUS, make_history},
         {"members", KV__REQUEST__COMMAND_MEMBER_LIST, make_members},
+        {"shards", KV__REQUEST__COMMAND_SHARD_GET, make_shards},
         {"keys", KV__REQUEST__COMMAND_RANGE, make_keys},
         {"key", KV__REQUEST__COMMAND_RANGE, make_key},
         {"search", KV__REQUEST__COMMAND_RANGE, make_search},
@@ -380,7 +393,7 @@ int kv_console_query_make(struct kv_slice name,
         {"watch", KV__REQUEST__COMMAND_WATCH, make_watch},
         {"prefixes", KV__REQUEST__COMMAND_WATCH, make_prefixes},
     };
-    struct making making = {ret_query, parameters, has_users, 0, ret_error};
+    struct making making = {ret_query, parameters, scope, 0, ret_error};
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         if (kv_slice_equal(name, kv_slice_str(rows[i].name))) {

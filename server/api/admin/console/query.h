@@ -15,10 +15,12 @@ struct kv_console_query {
         KV_CONSOLE_MATCHES,  /* only the keys that match the pattern */
         KV_CONSOLE_VITALS,   /* the reply, and the reports of the members */
         KV_CONSOLE_HISTORY,  /* the load of the last hour */
+        KV_CONSOLE_SHARDS,   /* the map, with counts in the place of its slots */
     } form;
     union {
         Kv__Status status;
         Kv__MemberList member_list;
+        Kv__ShardGet shard_get;
         Kv__Range range;
         Kv__HashScan hash_scan;
         Kv__ListRange list_range;
@@ -45,11 +47,16 @@ struct kv_console_query {
     uint8_t end[KV_LONG_KEY_BYTES_MAX];
 };
 
-/* name: the path after /console/api/. has_users: listings leave out what the user may not read.
+struct kv_console_scope {
+    bool has_users;  /* listings leave out what the user may not read */
+    bool has_shards; /* listings and watches have the slots that are served here */
+};
+
+/* name: the path after /console/api/.
  * KV_NOT_FOUND: there is no such name. KV_INVALID: a parameter is missing or malformed. */
 int kv_console_query_make(struct kv_slice name,
                           struct kv_slice parameters,
-                          bool has_users,
+                          struct kv_console_scope scope,
                           struct kv_console_query *ret_query,
                           struct kv_error *ret_error) KV_MUST_CHECK;
 

@@ -2,6 +2,8 @@
 
 import {arrayOf, messageOf} from "./show.js";
 
+const HOME_SLOT = 16384;
+
 export class Refusal extends Error {
     constructor(code, message) {
         super(messageOf(message ?? ""));
@@ -29,6 +31,12 @@ async function send(name, parameters, {signal, method, body}) {
         throw new Refusal(code, text.trim());
     }
     const answer = JSON.parse(text);
+    if (answer.code === "MOVED" && answer.hint?.shard) {
+        const {slot, shard} = answer.hint;
+
+        throw new Refusal(answer.code,
+            `${slot === HOME_SLOT ? "The home slot" : `Slot ${slot}`} is on shard ${shard}: use the console of one of its nodes`);
+    }
     if (!response.ok) {
         throw new Refusal(answer.code, answer.message);
     }

@@ -2,6 +2,7 @@
 
 import {ask, isFinal, pause} from "./api.js";
 import {Chart} from "./chart.js";
+import {showScope, showShards} from "./shards.js";
 import {byId, cell, countText, durationText, element, facts, rateText, row, sizeText} from "./show.js";
 import {verdictOf} from "./verdict.js";
 
@@ -52,9 +53,10 @@ function showVerdict(className, headline, details) {
 }
 
 function showStatus(status, user) {
-    document.title = `kvd node ${status.node_id}`;
-    byId("node").textContent =
-        [`node ${status.node_id}`, status.role, status.version, user && `user ${user}`].filter(Boolean).join(" · ");
+    const name = `${status.shard ? `shard ${status.shard}, ` : ""}node ${status.node_id}`;
+
+    document.title = `kvd ${name}`;
+    byId("node").textContent = [name, status.role, status.version, user && `user ${user}`].filter(Boolean).join(" · ");
     byId("login").hidden = user !== "" || status.auth_mode !== "AUTH_ON";
     byId("warnings").textContent = status.warnings.join("\n");
     byId("warnings").hidden = status.warnings.length === 0;
@@ -163,6 +165,10 @@ async function showCluster(user) {
     showVerdict(...verdictOf(status, members));
     showTotals(status, members, backupAgeS);
     showMembers(members);
+    if (status.shard_mode !== "SHARDS_OFF") {
+        showShards(status, await askSoon("shards"));
+    }
+    showScope(status);
 }
 
 export function startCluster() {

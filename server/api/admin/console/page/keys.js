@@ -2,6 +2,7 @@
 
 import {ask} from "./api.js";
 import {COLLECTIONS, showKey} from "./key.js";
+import {isShard} from "./shards.js";
 import {byId, bytesOf, countText, element, fromWire, keysAddress, lineOf, link, toWire, typeText} from "./show.js";
 
 const WILDCARD = /[*?[]/;
@@ -74,7 +75,7 @@ function folderItem(prefix, name) {
 }
 
 // Appends the keys and folders of one answer. Returns where the next one begins, or null.
-function appendRange(list, prefix, {kvs, more}) {
+function appendRange(list, prefix, {kvs, more, cursor}) {
     let folder, name;
 
     for (const kv of kvs) {
@@ -88,7 +89,16 @@ function appendRange(list, prefix, {kvs, more}) {
     if (!more) {
         return null;
     }
-    return folder ? afterAll(folder) : afterKey(prefix, name);
+    // On a shard the cursor may have passed keys that are not served here.
+    name = fromWire(cursor).slice(prefix.length);
+    return folder && name.startsWith(folder) ? afterAll(folder) : afterKey(prefix, name);
+}
+
+async function whyEmpty(prefix) {
+    const answer = prefix && isShard() && await ask("key", {key: toWire(prefix)}).catch(error => error);
+
+    return answer.code === "MOVED" ? `No key here begins with this, and a key of this name is elsewhere. ${answer.message}.` :
+        prefix ? "No key begins with this. *TEXT* searches within keys." : "No keys.";
 }
 
 async function showLevel(list, prefix, from) {
@@ -107,7 +117,7 @@ async function showLevel(list, prefix, from) {
     if (from !== null) {
         appendMore(list, problem, () => showLevel(list, prefix, from));
     } else if (list.childElementCount === 0) {
-        list.append(element("li", "note", prefix ? "No key begins with this. *TEXT* searches within keys." : "No keys."));
+        list.append(element("li", "note", await whyEmpty(prefix)));
     }
 }
 

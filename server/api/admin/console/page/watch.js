@@ -82,6 +82,9 @@ async function follow(prefix, signal) {
             } else if (error.code === "COMPACTED") {
                 addGap("Some changes are no longer in the history. The watch skips to now.");
                 place.revision = 0;
+            } else if (error.code === "MOVED" && place.revision !== 0) {
+                addGap("Slots have moved to another shard. The watch skips to now.");
+                place.revision = 0;
             } else {
                 byId("watch-state").textContent = `Trying again: ${error.message}`;
                 await pause(RETRY_PAUSE_MS);
