@@ -15,8 +15,8 @@ from dynamo import Dynamo
 def make_cluster(tmp_path):
     clusters = []
 
-    def make(nodes):
-        cluster = Cluster(tmp_path / f"run{len(clusters)}", nodes)
+    def make(nodes, shards=1):
+        cluster = Cluster(tmp_path / f"run{len(clusters)}", nodes, shards)
         clusters.append(cluster)
         return cluster
 
@@ -69,6 +69,30 @@ def test_three_nodes_from_start_to_purge(make_cluster):
 
     assert cluster.down("--purge").returncode == 0
     assert not cluster.directory.exists()
+
+
+@pytest.mark.parametrize("nodes, options", [(3, []), (1, ["--tls"])])
+def test_shards_grow_restart_and_end(make_cluster, nodes, options):
+    cluster = make_cluster(nodes, shards=3)
+    ca = cluster.directory / "certs" / "ca.pem"
+    redis = ["redis-cli", "-c", "-p", cluster.port + 3, *(options and ["--tls", "--cacert", ca])]
+    keys = [f"key{n}" for n in range(12)]
+
+    def up(*more):
+        result = cluster.up(*options, *more)
+        assert result.returncode == 0, result.stdout + result.stderr
+        return int((cluster.directory / "controller" / "pid").read_text())
+
+    controller = up("--shards", 2)
+    assert [run(*redis, "set", key, key).stdout for key in keys] == ["OK\n"] * len(keys)
+    assert up("--shards", 3) == controller
+    assert "holds 3 shards" in cluster.up("--shards", 2).stderr
+    assert cluster.down().returncode == 0 and ended(controller)
+    up()
+    assert [cluster.kvctl(*(options and ["--ca", ca]), "get", key) for key in keys] == keys
+    counts = [int(run(*redis, "-p", cluster.port + 100 * n + 3, "dbsize").stdout) for n in range(3)]
+    assert all(counts) and sum(counts) == len(keys)
+    assert cluster.down("--purge").returncode == 0 and not cluster.directory.exists()
 
 
 def test_one_node(make_cluster):

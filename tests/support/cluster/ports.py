@@ -23,14 +23,16 @@ def is_free(port: int) -> bool:
     return True
 
 
-def free_base() -> int:
-    """The first port of a free block. Its last port is the claim, until this process ends."""
+def free_base(blocks: int = 1) -> int:
+    """The first port of free blocks in a row. The last port of each is the claim, until this
+    process ends."""
     for base in random.SystemRandom().sample(BASES, len(BASES)):
         try:
-            claims.append(socket.create_server(("127.0.0.1", base + BLOCK - 1)))
+            for n in range(1, blocks + 1):
+                claims.append(socket.create_server(("127.0.0.1", base + n * BLOCK - 1)))
         except OSError:
             continue
-        if all(is_free(port) for port in range(base, base + BLOCK - 1)):
+        if all(is_free(port) for port in range(base, base + blocks * BLOCK) if (port + 1) % BLOCK):
             return base
     raise AssertionError("all blocks of ports are taken")
 

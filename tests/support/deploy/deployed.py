@@ -19,10 +19,10 @@ def run(*command):
 
 
 class Cluster:
-    def __init__(self, directory, nodes):
+    def __init__(self, directory, nodes, shards=1):
         self.directory = directory
         self.nodes = nodes
-        self.port = free_base()
+        self.port = free_base(shards)
         self.endpoints = ",".join(f"127.0.0.1:{self.port + 10 * i}" for i in range(nodes))
 
     def up(self, *options):
