@@ -3,6 +3,10 @@
 # 1, 3 or 5 nodes. Change the number with helm upgrade, and never with kubectl scale.
 replicas: 3
 
+# 0: one cluster without shards. Else so many shards, each with `replicas` nodes. Raising the number
+# moves slots to the new shards. Run kvctl shard remove before you lower it.
+shards: 0
+
 image:
   # Required: no image is published. Build deploy/Dockerfile, and push it to your registry.
   repository: ""
@@ -52,7 +56,7 @@ backup:
 restore:
   # The PersistentVolumeClaim with the backups. While it is set, the release only restores.
   claim: ""
-  # A file in that volume. Empty: the newest backup.
+  # A file in that volume, or the folder of a set of shards. Empty: the newest backup.
   path: ""
 
 # For the Prometheus Operator.

@@ -47,8 +47,8 @@ def specs(objects, kind):
 
 def templates(objects):
     jobs = [each["jobTemplate"]["spec"] for each in specs(objects, "CronJob")]
-    return [each["template"]
-            for each in specs(objects, "StatefulSet") + specs(objects, "Job") + jobs]
+    rest = [each for kind in ("StatefulSet", "Deployment", "Job") for each in specs(objects, kind)]
+    return [each["template"] for each in rest + jobs]
 
 
 # ---------------------------------------------------------------- objects
@@ -71,6 +71,10 @@ VARIANTS = {
     "everything-with-the-longest-of-names": (
         EVERYTHING,
         "ConfigMap StatefulSet Certificate Issuer CronJob PodMonitor PrometheusRule NetworkPolicy"),
+    "shards-and-all-with-longest-of-names": (
+        f"{EVERYTHING},shards=3",
+        "ConfigMap StatefulSet Certificate Issuer CronJob PodMonitor PrometheusRule NetworkPolicy "
+        "Deployment"),
 }
 
 
@@ -129,6 +133,7 @@ def test_the_network_policy_without_clients_admits_only_nodes_and_jobs(namespace
 
 @pytest.mark.parametrize("values, complaint", [
     ("replicas=2", "1, 3, 5"),
+    ("shards=129", "128"),
     ("replicaCount=5", "replicaCount"),
     ("memory=512m", "memory"),
     ("memory=64Mi", "at least 128Mi"),
@@ -159,7 +164,7 @@ class Release:
         self.written = []
         self.ca = Authority(kubelet.folder)
         # The names that the chart would ask of cert-manager.
-        (wanted,) = specs(render(self.namespace, VARIANTS["issuer"][0]), "Certificate")
+        (wanted,) = specs(render(self.namespace, VARIANTS["issuer"][0] + ",shards=3"), "Certificate")
         leaf = self.ca.node(hosts=wanted["dnsNames"])
         files = {"tls.crt": leaf.cert, "tls.key": leaf.key, "ca.crt": self.ca.cert}
         self.namespace.create("secrets", "tls", stringData={
@@ -309,6 +314,66 @@ def test_a_cluster_grows_shrinks_and_is_restored(release, is_secure):
         for size in 1, 3:
             release.upgrade(f"replicas={size}")
             release.settle(size)
+
+
+def test_shards_grow_shrink_and_are_restored(release):
+    values = f"replicas=1,shards=2,backup.claim=backups,{SECURE}"
+    keys = [f"key{n}" for n in range(10)]
+    redis = ["redis-cli", "-c", "-h", f"kvd-shards.{release.namespace.name}.svc", "-p", "4703",
+             "--tls", "--cacert", release.ca.cert, "--user", "root", "--pass", PASSWORD]
+
+    def wait_for_jobs():
+        release.namespace.kubectl("wait", "--for=condition=complete", f"--timeout={PATIENCE_S}s",
+                                  "jobs", "-lapp.kubernetes.io/name")
+
+    def check(shards):
+        wait_for_jobs()
+        release.wait(lambda: len(release.nodes()) == shards, f"{shards} pods")
+        assert [release.kubelet.client(*redis, "get", key).strip() for key in keys] == keys
+        assert f"cluster_size:{shards}" in release.kubelet.client(*redis, "cluster", "info")
+
+    release.install(values)
+    wait_for_jobs()
+    for key in keys:
+        release.kvctl("put", key, key)
+    release.upgrade("shards=3")
+    check(3)
+    controllers = [pod for pod in release.kubelet.history if "controller" in pod.name]
+    assert len(controllers) == 2
+    release.wait(lambda: all("shard 3: node 1 leads" in pod.log.read_text() for pod in controllers),
+                 "the controllers know the new shard")
+    release.upgrade("shards=2", fails=True)
+    assert "kvctl shard remove first" in release.last("kvd-prepare").log.read_text()
+    release.kvctl("shard", "remove", "3", "--grace=1ms")
+    release.upgrade("shards=2")
+    check(2)
+    if not LONG:
+        return
+    release.namespace.kubectl("create", "job", "now", "--from=cronjob/kvd-backup")
+    assert release.last("now").exit_codes == [0]
+    release.uninstall()
+    assert "of a further shard" in release.install(values, fails=True)
+    release.namespace.kubectl("delete", "pvc", "-lapp.kubernetes.io/name")
+    notes = release.install(f"{values},restore.claim=backups")
+    wait_for_jobs()
+    release.upgrade("restore.claim=,restore.path=")
+    release.wait(lambda: [pod.is_ready for pod in release.nodes()] == [True] * 2, "both are ready")
+    release.kvctl(*re.search(r"kvctl (shard repair .*)", notes)[1].split())
+    check(2)
+
+
+@long
+def test_a_release_becomes_shard_1(release):
+    release.install("replicas=1")
+    release.settle(1)
+    for step in "init", "on":
+        release.upgrade("shards=2", fails=True)
+        assert "init, report and on first" in release.last("kvd-prepare").log.read_text()
+        release.kvctl("shard", step)
+    release.upgrade("shards=2")
+    release.namespace.kubectl("wait", "--for=condition=complete", f"--timeout={PATIENCE_S}s",
+                              "jobs", "--all")
+    assert release.kvctl("get", release.written[0], ordinal=1) == "done\n"
 
 
 def apply_released(release, folder):

@@ -13,7 +13,7 @@ from kvcluster import HOST, ROOT, Cluster, free_ports, wait_until
 
 CHART = ROOT / "deploy" / "helm" / "kvd"
 PATIENCE_S = 120
-CONTROLLERS = "statefulset,job,garbagecollector,pvc-protection,disruption"
+CONTROLLERS = "statefulset,deployment,replicaset,job,garbagecollector,pvc-protection,disruption"
 CUSTOM_KINDS = {"Certificate": "cert-manager.io", "Issuer": "cert-manager.io",
                 "PodMonitor": "monitoring.coreos.com", "PrometheusRule": "monitoring.coreos.com"}
 

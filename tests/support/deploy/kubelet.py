@@ -21,7 +21,7 @@ from namespaces import inside, run
 from pods import environment, expand
 
 # Of Debian's essential packages dash, coreutils, findutils, grep and sed.
-PROGRAMS = "sh basename cat find grep mv rm sed seq sync tail touch".split()
+PROGRAMS = "sh basename cat find grep mv rm sed seq sleep sync tail touch".split()
 # The image has these defaults compiled in.
 IMAGE_VARIABLES = {"PATH": "/usr/bin", "KVD_CLIENT_LISTEN": ":4700", "KVD_PEER_LISTEN": ":4701",
                    "KVD_HTTP_LISTEN": ":4702", "KVD_REDIS_LISTEN": ":4703"}

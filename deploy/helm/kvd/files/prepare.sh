@@ -22,6 +22,17 @@ if [ "$OLD_USERS-$NEW_USERS" = false-true ] && [ "$(kvctl auth status)" != on ];
     fail "rootPasswordSecret protects only a new cluster: add the user root with that password," \
         "and run kvctl auth on first"
 fi
+if [ "$SHARD" = 1 ] && [ -z "${OLD_SHARDS:-}" ] && [ "$NEW_SHARDS" -gt 0 ]; then
+    kvctl shard list --output json | grep -q '"mode": *"on"' ||
+        fail "shards may refuse what clients do today: run kvctl shard init, report and on first"
+elif [ "$SHARD" = 1 ] && [ "$NEW_SHARDS" -lt "${OLD_SHARDS:-0}" ] && [ "$OLD_SHARDS" -gt 1 ]; then
+    listed=$(kvctl shard list --output json) || fail "all shards must answer before one can go"
+    for each in $(seq "$((NEW_SHARDS + 1))" "$OLD_SHARDS"); do
+        case $listed in
+        *".$NAME-s$each-peers."*) fail "$NAME-s$each is a shard: run kvctl shard remove first" ;;
+        esac
+    done
+fi
 [ "$NEW_REPLICAS" -lt "$OLD_REPLICAS" ] || exit 0
 
 # Members leave one at a time while their pods still run, so each step has a quorum.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # Restores the backup $1 into the volume of the first pod. start.sh reads the two files beside it.
+# Further arguments are options of kvd restore.
 set -eu
 cd /var/lib/kvd
 if [ -e data/meta ] && [ ! -e data/restoring ]; then
@@ -11,6 +12,6 @@ touch restoring
 echo 1 >founders
 sync restoring founders .
 # Its output explains a start without the chart.
-kvd restore "$1" --data-dir data >/dev/null
+kvd restore "$@" --data-dir data >/dev/null
 rm restoring
 echo "restored $1: upgrade the release without restore.claim to start the nodes"

@@ -1,6 +1,21 @@
-{{/* The name of the objects. It is also the one label of the selector, which cannot change. */}}
-{{- define "kvd.name" -}}
+{{- define "kvd.release" -}}
 {{ .Release.Name }}{{ if not (contains "kvd" .Release.Name) }}-kvd{{ end }}
+{{- end }}
+
+{{/*
+The name of the objects. It is also the one label of the selector, which cannot change. Shard 1 has
+the name of a release without shards, which can thus become that shard.
+*/}}
+{{- define "kvd.name" -}}
+{{ include "kvd.release" . }}{{ if gt (int .shard) 1 }}-s{{ .shard }}{{ end }}
+{{- end }}
+
+{{/* Takes a template's name and the context. Renders it for each shard, with .shard; or once. */}}
+{{- define "kvd.eachShard" -}}
+{{- range until (max 1 (last .).Values.shards | int) }}
+{{ if . }}---{{ end }}
+{{ include (first $) (set (omit (last $) "shard") "shard" (add1 .)) }}
+{{- end }}
 {{- end }}
 
 {{- define "kvd.labels" -}}
@@ -9,12 +24,21 @@
 
 {{/* The Services and the disruption budget must not select the pods of Jobs. */}}
 {{- define "kvd.jobLabels" -}}
-{app.kubernetes.io/part-of: {{ include "kvd.name" . }}, app.kubernetes.io/component: job}
+{app.kubernetes.io/part-of: {{ include "kvd.release" . }}, app.kubernetes.io/component: job}
+{{- end }}
+
+{{- define "kvd.controllerLabels" -}}
+{app.kubernetes.io/part-of: {{ include "kvd.release" . }}, app.kubernetes.io/component: controller}
+{{- end }}
+
+{{/* The nodes of all shards have these. */}}
+{{- define "kvd.shardLabels" -}}
+{app.kubernetes.io/part-of: {{ include "kvd.release" . }}, app.kubernetes.io/component: node}
 {{- end }}
 
 {{/* Empty without TLS. */}}
 {{- define "kvd.tlsSecret" -}}
-{{ if .Values.tls.certManager.enabled }}{{ include "kvd.name" . }}-tls
+{{ if .Values.tls.certManager.enabled }}{{ include "kvd.release" . }}-tls
 {{- else }}{{ .Values.tls.secret | default "" }}{{ end }}
 {{- end }}
 
@@ -106,14 +130,23 @@ resources:
 {{- end }}
 {{- end }}
 
-{{/* The variables of kvctl in a Job. */}}
-{{- define "kvd.jobEnv" -}}
+{{- define "kvd.endpoints" -}}
 {{- $name := include "kvd.name" . }}
 {{- $endpoints := list }}
 {{- range until (int .Values.replicas) }}
 {{- $endpoints = append $endpoints (printf "%s-%d.%s-peers:4700" $name . $name) }}
 {{- end -}}
-- {name: KVCTL_ENDPOINTS, value: {{ join "," $endpoints | quote }}}
+{{ join "," $endpoints }}
+{{- end }}
+
+{{/* Those of each shard, divided by spaces. */}}
+{{- define "kvd.allEndpoints" -}}
+{{ include "kvd.eachShard" (list "kvd.endpoints" .) | trim | replace "\n---\n" " " }}
+{{- end }}
+
+{{/* The variables of kvctl in a Job. */}}
+{{- define "kvd.jobEnv" -}}
+- {name: KVCTL_ENDPOINTS, value: {{ include "kvd.endpoints" . | quote }}}
 {{- include "kvd.login" . }}
 {{- end }}
 

@@ -21,9 +21,17 @@ spec:
     # For kubectl port-forward.
     - localhost
     # All five pods, so that a resize needs no new certificate.
+    {{- range $shard := include "kvd.eachShard" (list "kvd.name" .) | trim | splitList "\n---\n" }}
     {{- range until 5 }}
-    - {{ $name }}-{{ . }}.{{ $name }}-peers
-    - {{ $name }}-{{ . }}.{{ $name }}-peers.{{ $namespace }}.svc
+    - {{ $shard }}-{{ . }}.{{ $shard }}-peers
+    - {{ $shard }}-{{ . }}.{{ $shard }}-peers.{{ $namespace }}.svc
+    {{- end }}
+    {{- end }}
+    {{- if .Values.shards }}
+    - {{ $name }}-shards
+    - {{ $name }}-shards.{{ $namespace }}
+    - {{ $name }}-shards.{{ $namespace }}.svc
+    - {{ $name }}-shards.{{ $namespace }}.svc.cluster.local
     {{- end }}
     {{- range .Values.tls.certManager.dnsNames }}
     - {{ quote . }}

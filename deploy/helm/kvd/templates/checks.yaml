@@ -32,13 +32,19 @@
 {{- fail "restore.path needs restore.claim: set both to restore, and clear both afterwards" }}
 {{- end }}
 {{- range $option, $_ := .options }}
-{{- if regexMatch "^(node-id|cluster(-id)?|members|(re)?join|replaces|stay|data-dir|.*-listen|(peer|client|redis)-address|(peer-)?tls(-cert|-key|-ca|-client-cert)?|root-password-file)$" $option }}
+{{- if regexMatch "^(node-id|cluster(-id)?|members|(re)?join|replaces|stay|sharded|data-dir|.*-listen|(peer|client|redis)-address|(peer-)?tls(-cert|-key|-ca|-client-cert)?|root-password-file)$" $option }}
 {{- fail (printf "options.%s is managed by the chart: remove it" $option) }}
 {{- end }}
 {{- end }}
 
 {{- /* The state of the namespace. Without an API server, lookup finds nothing. */}}
 {{- $namespace := $.Release.Namespace }}
+{{- $next := printf "%s-s%d" $name (max 1 .shards | add1) }}
+{{- if and $.Release.IsInstall (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-0" $next)) }}
+{{- fail (printf "the claim data-%s-0 is of a further shard: install with its number of shards, or delete its claims if it was removed" $next) }}
+{{- end }}
+{{- range $name := include "kvd.eachShard" (list "kvd.name" $) | trim | splitList "\n---\n" }}
+{{- with $.Values }}
 {{- $set := lookup "apps/v1" "StatefulSet" $namespace $name }}
 {{- if .restore.claim }}
 {{- if $set }}
@@ -69,6 +75,8 @@
 {{- $claim := printf "data-%s-%d" $name (int .replicas) }}
 {{- if lookup "v1" "PersistentVolumeClaim" $namespace $claim }}
 {{- fail (printf "the claim %s is of a larger cluster: install with its number of replicas, or delete the claim if its node was removed" $claim) }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

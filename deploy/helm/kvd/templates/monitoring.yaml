@@ -9,14 +9,17 @@ metadata:
   labels: {{ $labels }}
 spec:
   selector:
-    matchLabels: {{ include "kvd.labels" . }}
+    matchLabels: {{ include (empty .Values.shards | ternary "kvd.labels" "kvd.shardLabels") . }}
   podMetricsEndpoints:
     - port: http
       path: /metrics
       interval: 15s
       relabelings:
         # The alerts expect a job for each cluster, with a name that begins with "kvd".
-        - {action: replace, targetLabel: job, replacement: kvd/{{ .Release.Namespace }}/{{ $name }}}
+        - action: replace
+          targetLabel: job
+          sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_name]
+          replacement: kvd/{{ .Release.Namespace }}/$1
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
       {{- with include "kvd.tlsSecret" . }}
       scheme: https

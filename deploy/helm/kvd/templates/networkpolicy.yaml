@@ -1,3 +1,5 @@
+{{- include "kvd.eachShard" (list "kvd.networkPolicy" .) }}
+{{- define "kvd.networkPolicy" }}
 {{- if .Values.networkPolicy.enabled }}
 {{- $labels := include "kvd.labels" . -}}
 apiVersion: networking.k8s.io/v1
@@ -18,6 +20,13 @@ spec:
       from:
         - podSelector:
             matchLabels: {{ include "kvd.jobLabels" . }}
+        {{- if .Values.shards }}
+        - podSelector:
+            matchLabels: {{ include "kvd.controllerLabels" . }}
+        # For kvctl in the pod of a node.
+        - podSelector:
+            matchLabels: {{ include "kvd.shardLabels" . }}
+        {{- end }}
     {{- /* A rule with an empty list would admit all sources. */}}
     {{- with .Values.networkPolicy.clients }}
     - ports: [{port: 4700}, {port: 4703}]
@@ -27,4 +36,5 @@ spec:
     - ports: [{port: 4702}]
       from: {{ toJson . }}
     {{- end }}
+{{- end }}
 {{- end }}

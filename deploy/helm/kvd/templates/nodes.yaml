@@ -1,3 +1,5 @@
+{{- include "kvd.eachShard" (list "kvd.nodes" .) }}
+{{- define "kvd.nodes" }}
 {{- if not .Values.restore.claim }}
 {{- $name := include "kvd.name" . }}
 {{- $labels := include "kvd.labels" . }}
@@ -14,6 +16,9 @@ data:
   REPLICAS: {{ quote .Values.replicas }}
   TLS: {{ include "kvd.tlsMode" . | quote }}
   USERS: {{ empty .Values.rootPasswordSecret | not | quote }}
+  {{- with .Values.shards }}
+  SHARDS: {{ quote . }}
+  {{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -29,7 +34,11 @@ spec:
     matchLabels: {{ $labels }}
   template:
     metadata:
+      {{- if .Values.shards }}
+      labels: {{ merge (fromYaml $labels) (include "kvd.shardLabels" . | fromYaml) | toJson }}
+      {{- else }}
       labels: {{ $labels }}
+      {{- end }}
       {{- with .Values.podAnnotations }}
       annotations: {{ toJson . }}
       {{- end }}
@@ -104,6 +113,9 @@ spec:
             - name: REPLICAS
               valueFrom:
                 configMapKeyRef: {name: {{ $name }}-cluster, key: REPLICAS}
+            {{- if .Values.shards }}
+            - {name: KVD_SHARDED, value: "true"}
+            {{- end }}
             {{- if $tls }}
             - {name: KVD_TLS, value: {{ .Values.tls.mode }}}
             - {name: KVD_PEER_TLS, value: {{ .Values.tls.mode }}}
@@ -170,4 +182,5 @@ spec:
         labels: {{ $labels }}
       spec:
         {{- include "kvd.claim" . | nindent 8 }}
+{{- end }}
 {{- end }}

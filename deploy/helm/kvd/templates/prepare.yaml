@@ -1,3 +1,5 @@
+{{- include "kvd.eachShard" (list "kvd.prepare" .) }}
+{{- define "kvd.prepare" }}
 {{- $name := include "kvd.name" . -}}
 # A rollback runs the hook that was rendered with its revision, so the script decides what to do.
 apiVersion: batch/v1
@@ -26,6 +28,8 @@ spec:
           env:
             - {name: NAME, value: {{ $name }}}
             - {name: NEW_REPLICAS, value: {{ empty .Values.restore.claim | ternary .Values.replicas 0 | quote }}}
+            - {name: NEW_SHARDS, value: {{ int .Values.shards | quote }}}
+            - {name: SHARD, value: {{ quote .shard }}}
             - {name: NEW_TLS, value: {{ include "kvd.tlsMode" . | quote }}}
             - {name: NEW_USERS, value: {{ empty .Values.rootPasswordSecret | not | quote }}}
             {{- include "kvd.jobEnv" . | nindent 12 }}
@@ -36,3 +40,4 @@ spec:
             - {name: secrets, mountPath: /run/kvd, readOnly: true}
       volumes:
         {{- include "kvd.jobSecrets" . | nindent 8 }}
+{{- end }}

@@ -1,3 +1,5 @@
+{{- include "kvd.eachShard" (list "kvd.restore" .) }}
+{{- define "kvd.restore" }}
 {{- if .Values.restore.claim }}
 {{- $name := include "kvd.name" . -}}
 # The StatefulSet takes this claim later. The Job uses it first, so that the volume is made in the
@@ -27,7 +29,7 @@ spec:
           {{- include "kvd.container" . | nindent 10 }}
           {{- include "kvd.resources" . | nindent 10 }}
           {{- include "kvd.script" (.Files.Get "files/restore.sh") | nindent 10 }}
-          args: [{{ print "/backups/" .Values.restore.path | clean | quote }}]
+          args: [{{ print "/backups/" .Values.restore.path | clean | quote }}{{ if gt (int .Values.shards) 1 }}, --shard={{ .shard }}{{ end }}]
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvd}
             - {name: backups, mountPath: /backups, readOnly: true}
@@ -36,4 +38,5 @@ spec:
           persistentVolumeClaim: {claimName: data-{{ $name }}-0}
         - name: backups
           persistentVolumeClaim: {claimName: {{ quote .Values.restore.claim }}}
+{{- end }}
 {{- end }}

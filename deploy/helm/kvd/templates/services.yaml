@@ -1,3 +1,5 @@
+{{- include "kvd.eachShard" (list "kvd.services" .) }}
+{{- define "kvd.services" }}
 {{- $name := include "kvd.name" . -}}
 # Gives each pod a name in DNS. Pods must find each other before they are ready.
 apiVersion: v1
@@ -13,6 +15,7 @@ spec:
     - {name: client, port: 4700, targetPort: client}
     - {name: peer, port: 4701, targetPort: peer}
     - {name: http, port: 4702, targetPort: http}
+{{- if eq .shard 1 }}
 ---
 # For clients: the pods that serve.
 apiVersion: v1
@@ -25,6 +28,7 @@ spec:
   ports:
     - {name: client, port: 4700, targetPort: client}
     - {name: redis, port: 4703, targetPort: redis}
+{{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -35,3 +39,4 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels: {{ include "kvd.labels" . }}
+{{- end }}

@@ -1,0 +1,76 @@
+{{- if and .Values.shards (not .Values.restore.claim) }}
+{{- $name := include "kvd.name" . }}
+{{- $labels := include "kvd.controllerLabels" . -}}
+# Clients that route read the map from any shard.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-shards
+  labels: {{ include "kvd.labels" . }}
+spec:
+  selector: {{ include "kvd.shardLabels" . }}
+  ports:
+    - {name: client, port: 4700, targetPort: client}
+    - {name: redis, port: 4703, targetPort: redis}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}-controller
+  labels: {{ include "kvd.labels" . }}
+spec:
+  replicas: 2
+  selector:
+    matchLabels: {{ $labels }}
+  template:
+    metadata:
+      labels: {{ $labels }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      {{- include "kvd.pod" . | nindent 6 }}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{ $labels }}
+      containers:
+        - name: controller
+          command: [kvctl, shard, controller]
+          env:
+            - {name: KVCTL_ENDPOINTS, value: "{{ $name }}:4700,{{ $name }}-shards:4700"}
+            {{- include "kvd.login" . | nindent 12 }}
+          {{- include "kvd.mover" . | nindent 10 }}
+      volumes:
+        {{- include "kvd.jobSecrets" . | nindent 8 }}
+---
+# No hook: the moves may take longer than Helm waits. A Job cannot change, so its name does.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-rebalance-{{ list .Values .Chart.Version .Release.IsInstall | toJson | sha256sum | trunc 6 }}
+  labels: {{ include "kvd.labels" . }}
+spec:
+  template:
+    {{- include "kvd.jobPod" . | nindent 4 }}
+      containers:
+        - name: rebalance
+          {{- include "kvd.script" (.Files.Get "files/rebalance.sh") | nindent 10 }}
+          args: {{ include "kvd.allEndpoints" . | splitList " " | rest | toJson }}
+          env:
+            - {name: IS_INSTALL, value: {{ quote .Release.IsInstall }}}
+            {{- include "kvd.jobEnv" . | nindent 12 }}
+          {{- include "kvd.mover" . | nindent 10 }}
+      volumes:
+        {{- include "kvd.jobSecrets" . | nindent 8 }}
+{{- end }}
+
+{{- define "kvd.mover" -}}
+{{ include "kvd.container" . }}
+resources:
+  requests: {cpu: 50m, memory: 64Mi}
+  # A piece of a move may hold a value of the largest size.
+  limits: {memory: 256Mi}
+volumeMounts:
+  - {name: secrets, mountPath: /run/kvd, readOnly: true}
+{{- end }}
