@@ -343,3 +343,57 @@ tests:
         expr: count by (instance) (ALERTS{alertname="KvdAuditLinesLost", alertstate="firing"})
         exp_samples: [{labels: '{instance="a"}', value: 1}]
       - {eval_time: 25m, expr: 'ALERTS{alertname="KvdAuditLinesLost"}'}
+
+  - name: "KvdShardNeedsRepair: until the repair"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_shard_needs_repair{job="kvd"}', values: "1x5 0x5"}
+      - {series: 'kvd_shard_needs_repair{job="kvd-s2"}', values: "0x11"}
+    promql_expr_test:
+      - eval_time: 3m
+        expr: count by (job) (ALERTS{alertname="KvdShardNeedsRepair", alertstate="firing"})
+        exp_samples: [{labels: '{job="kvd"}', value: 1}]
+      - {eval_time: 8m, expr: 'ALERTS{alertname="KvdShardNeedsRepair"}'}
+
+  - name: "KvdShardSlotsPaused: all nodes, and one that lags"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_shard_slots{job="kvd", state="fenced"}', values: "9x5 0x5"}
+      - {series: 'kvd_shard_slots{job="kvd-s2", instance="a", state="fenced"}', values: "9x11"}
+      - {series: 'kvd_shard_slots{job="kvd-s2", instance="b", state="fenced"}', values: "0x11"}
+    promql_expr_test:
+      - eval_time: 3m
+        expr: count by (job) (ALERTS{alertname="KvdShardSlotsPaused", alertstate="firing"})
+        exp_samples: [{labels: '{job="kvd"}', value: 1}]
+      - {eval_time: 8m, expr: 'ALERTS{alertname="KvdShardSlotsPaused"}'}
+
+  - name: "KvdShardMoveSlow: one move, and many in a row"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_shard_slots{job="kvd", state="leaving"}', values: "0 9x40 0x5"}
+      - {series: 'kvd_shard_slots{job="kvd", state="owned"}', values: "99 90x46"}
+      - {series: 'kvd_shard_slots{job="kvd-s2", state="leaving"}', values: "9x47"}
+      - {series: 'kvd_shard_slots{job="kvd-s2", state="owned"}', values: "999-9x47"}
+    promql_expr_test:
+      - eval_time: 35m
+        expr: count by (job) (ALERTS{alertname="KvdShardMoveSlow", alertstate="firing"})
+        exp_samples: [{labels: '{job="kvd"}', value: 1}]
+      - {eval_time: 45m, expr: 'ALERTS{alertname="KvdShardMoveSlow"}'}
+
+  - name: "KvdNoShardController: a shard, the only one, and a removed one"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_shard_controller_age_seconds{job="kvd"}', values: "0+60x5 5x5"}
+      - {series: 'kvd_shards{job="kvd"}', values: "2x11"}
+      - {series: 'kvd_shard{job="kvd"}', values: "1x11"}
+      - {series: 'kvd_shard_controller_age_seconds{job="kvd-only"}', values: "0+60x11"}
+      - {series: 'kvd_shards{job="kvd-only"}', values: "1x11"}
+      - {series: 'kvd_shard{job="kvd-only"}', values: "1x11"}
+      - {series: 'kvd_shard_controller_age_seconds{job="kvd-s3"}', values: "0+60x11"}
+      - {series: 'kvd_shards{job="kvd-s3"}', values: "3x11"}
+      - {series: 'kvd_shard{job="kvd-s3"}', values: "0x11"}
+    promql_expr_test:
+      - eval_time: 4m
+        expr: count by (job) (ALERTS{alertname="KvdNoShardController", alertstate="firing"})
+        exp_samples: [{labels: '{job="kvd"}', value: 1}]
+      - {eval_time: 8m, expr: 'ALERTS{alertname="KvdNoShardController"}'}

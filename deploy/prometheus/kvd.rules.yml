@@ -230,3 +230,45 @@ groups:
           summary: "{{ $labels.instance }} has lost lines of its audit log"
           description: "The file is too slow, or cannot be written."
           runbook: docs/operations/alerts.md#kvdauditlineslost
+
+      - alert: KvdShardNeedsRepair
+        expr: |
+          max by (job) (kvd_shard_needs_repair) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} was restored, and waits for kvctl shard repair"
+          description: "The shard serves no slot."
+          runbook: docs/operations/alerts.md#kvdshardneedsrepair
+
+      - alert: KvdShardSlotsPaused
+        expr: |
+          min by (job) (kvd_shard_slots{state="fenced"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} slots of {{ $labels.job }} wait for the end of their move"
+          description: "Their keys may be unavailable."
+          runbook: docs/operations/alerts.md#kvdshardslotspaused
+
+      - alert: KvdShardMoveSlow
+        expr: |
+          max by (job) (kvd_shard_slots{state="leaving"}) > 0
+          and max by (job) (changes(kvd_shard_slots{state="owned"}[15m])) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has been moving {{ $value }} slots for half an hour"
+          description: "The slots are served, but other moves and flushes wait."
+          runbook: docs/operations/alerts.md#kvdshardmoveslow
+
+      - alert: KvdNoShardController
+        expr: |
+          min by (job) (kvd_shard_controller_age_seconds) > 60
+          and max by (job) (kvd_shards) > 1 and max by (job) (kvd_shard) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "No shard controller has reported to {{ $labels.job }} for {{ $value | humanizeDuration }}"
+          description: "Redis clients may be sent to a dead leader, and an abandoned move stays open."
+          runbook: docs/operations/alerts.md#kvdnoshardcontroller

@@ -97,7 +97,7 @@ def expressions_to_ask(prometheus):
     assert set(rules) == set(alerts_of(RULES.read_text()))
     dashboard = expressions_of(json.loads(DASHBOARD.read_text()))
     return [always(expression) for expression in rules.values()] + [
-        expression.replace("$job", "kvd").replace("$__rate_interval", "1m")
+        re.sub(r"\$job|\$shards", "kvd", expression).replace("$__rate_interval", "1m")
         for expression in dashboard
     ]
 
@@ -121,6 +121,7 @@ def test_a_real_prometheus_finds_what_is_wrong(tmp_path):
         client = cluster.leader().client()
         assert client.call(user_set=kv.UserSet(name="default")).code == kv.OK
         assert client.call(quota_set=kv.QuotaSet(quota=kv.Quota(keys=100))).code == kv.OK
+        assert cluster.kvctl("shard", "init").returncode == 0
         assert client.call(leader_transfer=kv.LeaderTransfer()).code == kv.OK
 
         def has_data(expression):
