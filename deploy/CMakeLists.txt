@@ -2,6 +2,7 @@
 if(KV_PROGRAMS)
     kv_install_template(kvd.service.in lib/systemd/system kvd)
     kv_install_template(kvd-backup.service.in lib/systemd/system kvd)
+    kv_install_template(kvd-shard-controller.service.in lib/systemd/system kvd)
     install(FILES kvd-backup.timer DESTINATION lib/systemd/system)
     install(FILES kvd.sysusers DESTINATION lib/sysusers.d RENAME kvd.conf)
     install(PROGRAMS kvd-backup DESTINATION ${CMAKE_INSTALL_LIBEXECDIR})
