@@ -104,6 +104,8 @@ class Shards(dict):
     the clusters only run, for `kvctl shard init` and `add`. It also is a `kind` of the fixture
     `cluster`."""
 
+    shard_class = Shard
+
     def __init__(self, directory, count=2, nodes=1, options=(), serving=None, joined=True):
         self.directory = pathlib.Path(directory)
         self.serving = serving or count
@@ -111,7 +113,7 @@ class Shards(dict):
         self.stack = contextlib.ExitStack()
         for number in range(1, count + 1):
             (self.directory / f"shard{number}").mkdir(parents=True, exist_ok=True)
-            self[number] = Shard(self.directory / f"shard{number}", nodes, options)
+            self[number] = self.shard_class(self.directory / f"shard{number}", nodes, options)
 
     def __enter__(self):
         with contextlib.ExitStack() as stack:
