@@ -291,6 +291,14 @@ static void go_on(struct kv_mover *mover, const Kv__ShardState *source)
         plan_end(mover, target->record.outcome);
     } else if (is_accepted && !gives_up) {
         enter(mover, COPY);
+    } else if (mover->is_fenced && !target->is_known && mover->reason.status == 0) {
+        enter(mover, ASK_TARGET);
+    } else if (mover->is_fenced && !is_heard) {
+        /* A restored target may have forgotten its takeover. Only a repair can tell. */
+        if (mover->reason.status == 0) {
+            (void)check_target(mover, source, &mover->reason);
+        }
+        finish(mover, KV__MOVE_OUTCOME__MOVE_OPEN);
     } else if (is_accepted || mover->is_fenced) {
         plan_step(mover, KV__MOVE_STEP__STEP_REFUSE, number);
     } else if (gives_up || check_target(mover, source, &mover->reason) != 0) {
