@@ -72,6 +72,9 @@ static int run_command(struct kvctl *kvctl)
         return kvctl_dispatch(kvctl);
     }
     code = kvctl_login_prepare(kvctl);
+    if (code == KVCTL_OK && kvctl->args.set[KVCTL_SHARD]) {
+        code = kvctl_choose_shard(kvctl);
+    }
     if (code != KVCTL_OK || command->opens) {
         return code ? code : kvctl_dispatch(kvctl);
     }

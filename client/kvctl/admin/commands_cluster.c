@@ -5,6 +5,7 @@
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/cli/screen.h"
 #include "client/kvctl/config/config.h"
+#include "client/lib/blocking.h"
 #include "common/text/spelling.h"
 
 #include <inttypes.h>
@@ -218,19 +219,46 @@ static void warn_of_data_limit(struct kvctl *kvctl, struct kv_client *client, co
     kv_node_info_free(&info);
 }
 
+/* Sets the setting that the first argument names to a number or a text. */
+static int send_setting(struct kvctl *kvctl,
+                        uint64_t value,
+                        const char *text,
+                        uint64_t *ret_previous,
+                        struct kv_error *ret_error)
+{
+    Kv__ConfigSet set = KV__CONFIG_SET__INIT;
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Reply *reply;
+    int status;
+
+    set.name = (char *)kvctl->args.arguments[0];
+    set.value = value;
+    set.text = kv_proto_str(text);
+    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
+    request.config_set = &set;
+    status = kvctl_send(kvctl, &request, &reply, ret_error);
+    if (status == 0 && reply->result_case != KV__REPLY__RESULT_CONFIG_SET) {
+        status = kv_missing_result(ret_error);
+    } else if (status == 0 && ret_previous) {
+        *ret_previous = reply->config_set->previous;
+    }
+    kv_reply_free(reply);
+    return status;
+}
+
 static int set_setting(struct kvctl *kvctl, const char *unit)
 {
     struct kv_call_options options = kvctl_call_options(kvctl);
     const char *name = kvctl->args.arguments[0];
     struct kvctl_out out = kvctl_out_of(kvctl);
     struct kv_error error;
-    uint64_t previous;
+    uint64_t previous = 0;
     uint64_t value;
 
     if (!parse_setting(kvctl->args.arguments[1], unit, &value)) {
         return wrong_setting(kvctl, unit);
     }
-    if (kv_config_set(kvctl->client, name, value, &options, &previous, &error) < 0) {
+    if (send_setting(kvctl, value, "", &previous, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
     if (out.format == KVCTL_TEXT) {
@@ -255,13 +283,12 @@ static int set_setting(struct kvctl *kvctl, const char *unit)
 /* entry: the setting as it was just before. */
 static int set_text(struct kvctl *kvctl, const struct kv_config_entry *entry)
 {
-    struct kv_call_options options = kvctl_call_options(kvctl);
     const char *text = kvctl->args.arguments[1];
     const int size = (int)entry->text.size;
     struct kvctl_out out = kvctl_out_of(kvctl);
     struct kv_error error;
 
-    if (kv_config_set_text(kvctl->client, entry->name, kv_bytes_str(text), &options, &error) < 0) {
+    if (send_setting(kvctl, 0, text, NULL, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
     if (out.format == KVCTL_TEXT) {

@@ -245,6 +245,25 @@ void kvctl_print_done(const struct kvctl *kvctl);
 /* Sends a write that has no result, and prints OK. */
 int kvctl_run_change(struct kvctl *kvctl, const Kv__Request *request);
 
+/* --- each_shard.c --- */
+#define KVCTL_ENDPOINTS_BYTES 4352 /* 16 addresses with commas */
+/* Sends ShardGet, as kvctl_ask() does. */
+int kvctl_ask_shard(struct kv_client *client,
+                    const struct kv_call_options *options,
+                    Kv__Reply **ret_reply,
+                    struct kv_error *ret_error) KV_MUST_CHECK;
+/* Makes endpoints of the members' addresses. False: none is known, and the text is untouched. */
+bool kvctl_join_addresses(const Kv__Shard *shard, char ret_endpoints[KVCTL_ENDPOINTS_BYTES]);
+/* Does --shard: the nodes of that shard become the endpoints. An enum kvctl_exit. */
+int kvctl_choose_shard(struct kvctl *kvctl);
+bool kvctl_is_for_each_shard(Kv__Request__CommandCase command);
+/* As kv_call(), but such a command goes to each shard, and each failure is printed. The reply is
+ * that of the endpoints' shard. */
+int kvctl_send(struct kvctl *kvctl,
+               const Kv__Request *request,
+               Kv__Reply **ret_reply,
+               struct kv_error *ret_error) KV_MUST_CHECK;
+
 /* --- interrupt.c --- */
 /* How long a stream's or a lock's loop waits at most before it looks whether it is to end. */
 enum { KVCTL_LOOK_MS = 100 };

@@ -88,10 +88,9 @@ void kvctl_print_done(const struct kvctl *kvctl)
 
 int kvctl_run_change(struct kvctl *kvctl, const Kv__Request *request)
 {
-    const struct kv_call_options options = kvctl_call_options(kvctl);
     struct kv_error error;
 
-    if (kv_call(kvctl->client, request, &options, NULL, &error) < 0) {
+    if (kvctl_send(kvctl, request, NULL, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
     if (kvctl->args.format != KVCTL_VALUE) {

@@ -165,5 +165,6 @@ struct kv_client_options kvctl_client_options(const struct kvctl *kvctl, const c
         .user = login->user,
         .password = login->user ? login->password.text : NULL,
         .local_dir = login->local_dir,
+        .shard = login->shard,
     };
 }

@@ -48,6 +48,8 @@ struct kvctl_login {
     bool has_new_password; /* a client that is open has the former one */
     bool asks_nothing;     /* a password comes from a regular file, or not at all */
     const char *local_dir; /* NULL: the endpoints count */
+    unsigned shard;        /* of --shard; 0: none */
+    char shard_endpoints[KVCTL_ENDPOINTS_BYTES];
 };
 /* Fills kvctl->login and kvctl->endpoints, and reads the password. An option beats its variable. */
 int kvctl_login_prepare(struct kvctl *kvctl);

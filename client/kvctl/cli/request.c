@@ -307,7 +307,7 @@ static int send_command(struct kvctl_call *call,
     int status;
 
     if (call->wait_ms == 0) {
-        return kv_call(call->kvctl->client, &call->request, options, ret_reply, ret_error);
+        return kvctl_send(call->kvctl, &call->request, ret_reply, ret_error);
     }
     kvctl_interrupts_begin();
     status = kv_call(call->kvctl->client, &call->request, options, ret_reply, ret_error);

@@ -64,19 +64,8 @@ void kvctl_shards_point(struct kvctl_shards *shards, uint32_t shard, const char 
 
 void kvctl_shards_learn(struct kvctl_shards *shards, const Kv__Shard *shard)
 {
-    size_t used = 0;
-
-    if (shard->number == 0 || shard->number > KV_SHARDS_MAX) {
-        return;
-    }
-    for (size_t i = 0; i < shard->n_members && i < KV_CLIENT_ENDPOINTS_MAX; i++) {
-        const char *address = shard->members[i]->client_address;
-        char *end = shards->links[shard->number].endpoints + used;
-
-        if (address[0]) {
-            kv_format(end, KVCTL_ENDPOINTS_BYTES - used, "%s%s", used > 0 ? "," : "", address);
-            used += strlen(end);
-        }
+    if (!shards->kvctl->login->local_dir && shard->number >= 1 && shard->number <= KV_SHARDS_MAX) {
+        (void)kvctl_join_addresses(shard, shards->links[shard->number].endpoints);
     }
 }
 

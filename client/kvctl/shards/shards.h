@@ -5,16 +5,13 @@
 
 #include "client/kvctl/cli/cli.h"
 #include "client/kvctl/shards/plan.h"
-#include "client/lib/core/session.h"
 #include "client/lib/shards/controller.h"
 #include "common/limits.h"
 
 #include <uv.h>
 
-enum {
-    KVCTL_SEED = 0, /* in the place of a number: a cluster that is known by its endpoints alone */
-    KVCTL_ENDPOINTS_BYTES = KV_CLIENT_ENDPOINTS_MAX * KV_CLIENT_ADDRESS_BYTES,
-};
+/* In the place of a number: a cluster that is known by its endpoints alone. */
+enum { KVCTL_SEED = 0 };
 
 /* The way to one shard. */
 struct kvctl_link {

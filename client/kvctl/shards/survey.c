@@ -67,6 +67,8 @@ const Kv__ShardState *kvctl_shards_look(struct kvctl_shards *shards, uint32_t sh
         link->is_stale = true;
         if (kvctl_shards_call(shards, shard, request, &link->reply) != 0) {
             shards->error = refusal;
+            link->is_anonymous = false;
+            link->is_stale = true;
         }
     }
     if (link->reply && !is_complete(link->reply->shard_get, get.with_counts)) {
@@ -120,7 +122,9 @@ static int find(struct kvctl_shards *shards)
     for (size_t i = 0; i < state->map->n_shards; i++) {
         kvctl_shards_learn(shards, state->map->shards[i]);
     }
-    if (state->self->number != 0) {
+    /* The endpoints may be one node of several, so the map is better where clients need it. */
+    if (state->self->number != 0 &&
+        (state->map->n_shards == 1 || shards->kvctl->login->local_dir)) {
         kvctl_shards_adopt(shards, state->self->number);
     }
     return 0;

@@ -1,5 +1,6 @@
 /* What all shards have in common. Each user, role, quota and setting is read as the request that
  * would create it. Two shards agree on it if these requests are equal. */
+#include "client/kvctl/cli/login.h"
 #include "client/kvctl/shards/shards.h"
 #include "client/lib/bytes.h"
 
@@ -424,7 +425,7 @@ int kvctl_shards_copy_access(struct kvctl_shards *shards, uint32_t from, uint32_
 
 int kvctl_shard_sync(struct kvctl_shards *shards)
 {
-    const int64_t only = shards->kvctl->args.numbers[KVCTL_SHARD];
+    const uint32_t only = shards->kvctl->login->shard;
     int status = kvctl_shards_survey(shards);
     int code = KVCTL_OK;
 
