@@ -122,7 +122,8 @@ static const struct kvctl_command cluster_commands[] = {
          "The backup has every write that was acknowledged before. --serializable also works "
          "without a majority, with\nwhat one node knows. In a directory the file gets the "
          "time as its name. `kvd restore` makes a new cluster of\na backup, `kvd inspect "
-         "snapshot FILE --load` checks it.",
+         "snapshot FILE --load` checks it. With several shards, DIR gets a backup set of all\nof "
+         "them, and a FILE needs --shard.",
      .example = "kvctl snapshot save /var/backups/kvd --keep 48",
      .run = kvctl_run_snapshot_save},
     {.name = "snapshot follow",

@@ -122,6 +122,23 @@ static void survey(const struct kv_disk *disk,
     }
 }
 
+int kv_folder_read_one(const char *path,
+                       const char *name,
+                       enum kv_folder_depth depth,
+                       struct kv_folder_backup *ret_backup)
+{
+    struct kv_disk_posix *posix;
+
+    *ret_backup = (struct kv_folder_backup){.has_log = false};
+    if (kv_disk_posix_open(path, &posix, &ret_backup->fault) == 0) {
+        const struct kv_disk disk = kv_disk_posix_disk(posix);
+
+        survey(&disk, name, depth, ret_backup);
+        kv_disk_posix_close(posix);
+    }
+    return ret_backup->fault.status;
+}
+
 /* ---------------------------------------------------------------- their order */
 
 bool kv_folder_precedes(const struct kv_folder_backup *earlier,

@@ -68,6 +68,11 @@ int kv_folder_read(const char *path,
                    struct kv_folder *ret_folder,
                    struct kv_error *ret_error) KV_MUST_CHECK;
 void kv_folder_deinit(struct kv_folder *folder);
+/* Reads one file of the folder, whatever its name. Returns the status of its fault. */
+int kv_folder_read_one(const char *path,
+                       const char *name,
+                       enum kv_folder_depth depth,
+                       struct kv_folder_backup *ret_backup) KV_MUST_CHECK;
 /* Orders the backups and finds the gaps again, after the caller has set a fault or a last revision.
  * Pointers to backups become invalid. */
 void kv_folder_arrange(struct kv_folder *folder);

@@ -3,7 +3,7 @@
 
 #include "raft/io/disk_posix.h"
 #include "raft/offline/inspect.h"
-#include "server/backups/folder.h"
+#include "server/backups/set.h"
 #include "server/offline/backup.h"
 #include "server/offline/state.h"
 
@@ -24,7 +24,8 @@ static const char usage[] =
     "Prints what a log or snapshots hold, and checks them: heads, cluster and node, terms and "
     "votes,\n"
     "ranges of indexes, configurations, counts, and the first damage with its offset.\n"
-    "PATH is a data directory, or one segment (wal/...) or snapshot (snap/...) of it.\n\n"
+    "PATH is a data directory, or one segment (wal/...) or snapshot (snap/...) of it.\n"
+    "PATH and FILE may also be a backup set (shards-TIME).\n\n"
     "--load also makes the state that the snapshot holds, as a start does. This needs as much "
     "memory "
     "as a node.\n\n"
@@ -160,6 +161,26 @@ static int load(const char *path, struct kv_error *ret_error)
     return status;
 }
 
+static int inspect_snapshot(const char *path, bool loads, struct kv_error *ret_error)
+{
+    const int status = inspect_path(false, path, ret_error);
+
+    return status == 0 && loads ? load(path, ret_error) : status;
+}
+
+static int inspect_set(const char *folder, bool loads, struct kv_error *ret_error)
+{
+    struct kv_backup_set set;
+    int status = kv_backup_set_read(folder, KV_FOLDER_HEADS, &set, ret_error);
+    char path[PATH_MAX];
+
+    for (size_t i = 0; status == 0 && i < set.n_files; i++) {
+        snprintf(path, sizeof path, "%s/" KV_BACKUP_SET_FILE_FORMAT, folder, set.files[i].shard);
+        status = inspect_snapshot(path, loads, ret_error);
+    }
+    return status;
+}
+
 int kv_inspect_main(int argc, char *const *argv)
 {
     const bool loads = argc == 3 && strcmp(argv[0], "snapshot") == 0 &&
@@ -179,10 +200,9 @@ int kv_inspect_main(int argc, char *const *argv)
         return EXIT_UNUSABLE;
     }
     path = loads && strcmp(argv[1], "--load") == 0 ? argv[2] : argv[1];
-    status = inspect_path(is_wal, path, &error);
-    if (status == 0 && loads) {
-        status = load(path, &error);
-    }
+    status = is_wal                      ? inspect_path(true, path, &error)
+             : kv_backup_set_is_at(path) ? inspect_set(path, loads, &error)
+                                         : inspect_snapshot(path, loads, &error);
     if (status != 0) {
         fflush(stdout);
         fprintf(stderr, "kvd inspect: %s\n", error.message);

@@ -3,6 +3,7 @@
 
 #include "proto/entry.h"
 #include "raft/io/disk_posix.h"
+#include "server/backups/set.h"
 #include "server/config/config_open_to.h"
 #include "server/offline/backup.h"
 #include "server/offline/past.h"
@@ -20,13 +21,15 @@
 
 static const char usage[] =
     "Usage: kvd restore FILE --data-dir DIR\n"
-    "       kvd restore FOLDER [--to TIME|REVISION] --data-dir DIR\n\n"
+    "       kvd restore FOLDER [--to TIME|REVISION] --data-dir DIR\n"
+    "       kvd restore FOLDER --shard N --data-dir DIR\n\n"
     "Makes a new cluster of one node from a backup (`kvctl snapshot save`). DIR must be empty, or "
     "not exist.\n"
     "FILE is copied and stays as it is.\n"
     "FOLDER is one that `kvctl snapshot follow` or `save` has filled; `kvctl snapshot list` shows "
     "what it can\nrestore. TIME is like 2026-12-24T17:15:00Z or 2026-12-24T18:15:00.250+01:00; "
-    "without a zone it is UTC.\n\n"
+    "without a zone it is UTC.\n"
+    "--shard takes the file of shard N from a backup set, or from the newest set in FOLDER.\n\n"
     "Exit codes: 0 done; 1 usage; 2 it cannot be read or written, DIR has files, or FOLDER lacks "
     "that moment;\n3 DIR is in use; 4 the backup needs a newer kvd; 5 it is damaged, or of another "
     "format.\n";
@@ -235,6 +238,7 @@ struct arguments {
     const char *path;
     const char *directory;
     const char *to; /* NULL: all that there is */
+    uint32_t shard; /* 0: none */
 };
 
 /* False: wrong usage. */
@@ -245,11 +249,20 @@ static bool parse(int argc, char *const *argv, struct arguments *ret_arguments)
     for (int i = 0; i < argc; i++) {
         const char *directory = kv_offline_option(argc, argv, &i, "data-dir");
         const char *to = directory ? NULL : kv_offline_option(argc, argv, &i, "to");
+        const char *shard = directory || to ? NULL : kv_offline_option(argc, argv, &i, "shard");
 
         if (directory) {
             arguments.directory = directory;
         } else if (to) {
             arguments.to = to;
+        } else if (shard) {
+            char *end;
+            const unsigned long number = strtoul(shard, &end, 10);
+
+            if (*end || number < 1 || number > KV_SHARDS_MAX) {
+                return false;
+            }
+            arguments.shard = (uint32_t)number;
         } else if (arguments.path || argv[i][0] == '-') {
             return false;
         } else {
@@ -257,7 +270,8 @@ static bool parse(int argc, char *const *argv, struct arguments *ret_arguments)
         }
     }
     *ret_arguments = arguments;
-    return arguments.path && arguments.directory && arguments.directory[0];
+    return arguments.path && arguments.directory && arguments.directory[0] &&
+           !(arguments.to && arguments.shard);
 }
 
 static bool is_folder(const char *path)
@@ -272,7 +286,8 @@ int kv_restore_main(int argc, char *const *argv)
     struct arguments arguments;
     struct kv_moment moment = {0};
     struct kv_error error = {0};
-    int status = 0;
+    char path[PATH_MAX];
+    int status;
 
     if (argc == 1 && strcmp(argv[0], "--help") == 0) {
         fputs(usage, stdout);
@@ -284,6 +299,12 @@ int kv_restore_main(int argc, char *const *argv)
     }
     if (arguments.to) {
         status = kv_moment_parse(arguments.to, &moment, &error);
+    } else {
+        status = kv_backup_set_resolve(arguments.path, arguments.shard, path, &error);
+        arguments.path = path;
+    }
+    if (status == 0 && arguments.shard != 0) {
+        printf("%s: the shard serves nothing until `kvctl shard repair`\n", path);
     }
     if (status == 0) {
         status = is_folder(arguments.path)

@@ -8,6 +8,7 @@
 #include "common/limits.h"
 #include "common/write_out.h"
 #include "proto/log_copy.h"
+#include "proto/shards/slot.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -386,10 +387,9 @@ static int check_arguments(struct kvctl *kvctl, bool to_output)
     return KVCTL_OK;
 }
 
-int kvctl_save(struct kvctl *kvctl, const char *argument, struct kvctl_saved *ret_saved)
+int kvctl_save_unreported(struct kvctl *kvctl, const char *argument, struct kvctl_saved *ret_saved)
 {
     const bool to_output = strcmp(argument, "-") == 0;
-    const time_t began_s = time(NULL);
     struct save save = {.kvctl = kvctl, .fd = STDOUT_FILENO};
     int status = 0;
     int code = KVCTL_OK;
@@ -430,11 +430,44 @@ int kvctl_save(struct kvctl *kvctl, const char *argument, struct kvctl_saved *re
     ret_saved->index = kv_get_u64(save.head + INDEX_OFFSET);
     ret_saved->term = kv_get_u64(save.head + TERM_OFFSET);
     ret_saved->crc = kv_get_u32(save.head + CRC_OFFSET);
+    return KVCTL_OK;
+}
+
+int kvctl_save(struct kvctl *kvctl, const char *argument, struct kvctl_saved *ret_saved)
+{
+    const time_t began_s = time(NULL);
+    const int code = kvctl_save_unreported(kvctl, argument, ret_saved);
+
     /* What one node knows may be old. */
-    if (!kvctl->args.set[KVCTL_SERIALIZABLE]) {
+    if (code == KVCTL_OK && !kvctl->args.set[KVCTL_SERIALIZABLE]) {
         kvctl_report_backup(kvctl, began_s);
     }
-    return KVCTL_OK;
+    return code;
+}
+
+/* Finds out whether other shards have keys that a backup of the endpoints would lack. */
+static int find_other_shards(struct kvctl *kvctl, bool *ret_has_others)
+{
+    struct kv_call_options options = kvctl_call_options(kvctl);
+    struct kv_client *client = NULL;
+    Kv__Reply *reply = NULL;
+    struct kv_error error;
+    int code = kvctl_open(kvctl, kvctl->endpoints, &client);
+
+    options.deadline_ms = kvctl->args.numbers[KVCTL_TIMEOUT] ? options.deadline_ms : DEADLINE_MS;
+    if (code == KVCTL_OK && kvctl_ask_shard(client, &options, &reply, &error) != 0 &&
+        error.status != KV_UNSUPPORTED) {
+        code = kvctl_fail(kvctl, &error);
+    }
+    if (reply && reply->shard_get->mode == KV__SHARD_MODE__SHARDS_ON) {
+        const Kv__ShardState *state = reply->shard_get;
+
+        *ret_has_others = !state->self || state->self->number != KV_HOME_SHARD || !state->map ||
+                          state->map->n_shards > 1;
+    }
+    kv_reply_free(reply);
+    kv_client_close(client);
+    return code;
 }
 
 int kvctl_run_snapshot_save(struct kvctl *kvctl)
@@ -443,7 +476,22 @@ int kvctl_run_snapshot_save(struct kvctl *kvctl)
     const bool to_output = strcmp(argument, "-") == 0;
     struct kvctl_saved saved;
     int code = check_arguments(kvctl, to_output);
+    bool has_others = false;
 
+    if (code == KVCTL_OK && !kvctl->login->shard) {
+        code = find_other_shards(kvctl, &has_others);
+    }
+    if (has_others && kvctl->login->local_dir) {
+        fputs("kvctl snapshot save: warning: --local saves only this node's shard; --endpoints "
+              "saves a set of all shards\n",
+              kvctl->err);
+    } else if (has_others) {
+        return !to_output && is_folder(argument)
+                   ? kvctl_save_set(kvctl)
+                   : kvctl_usage(kvctl,
+                                 "a file holds one shard: choose it with --shard N, or name a "
+                                 "directory that exists for a set of all shards");
+    }
     if (code == KVCTL_OK) {
         code = kvctl_save(kvctl, argument, &saved);
     }

@@ -16,6 +16,7 @@ struct kvctl_saved {
 /* Saves a backup as the argument of `snapshot save` says, and reports it. An enum kvctl_exit, said.
  */
 int kvctl_save(struct kvctl *kvctl, const char *argument, struct kvctl_saved *ret_saved);
+int kvctl_save_unreported(struct kvctl *kvctl, const char *argument, struct kvctl_saved *ret_saved);
 /* Tells the cluster that a backup has all that was acknowledged at that time, in seconds since
  * 1970. A failure is a warning: the backup is as good without it. */
 void kvctl_report_backup(struct kvctl *kvctl, int64_t time_s);
@@ -26,5 +27,12 @@ void kvctl_name_backup(const char *folder, char *ret_path, size_t size);
 void kvctl_remove_backups(struct kvctl *kvctl, const char *path, const struct kvctl_saved *saved);
 /* Makes the path of a backup that of its log. */
 void kvctl_log_path(char *path);
+
+/* --- shards/backup_set.c --- */
+/* Runs `snapshot save DIR` for all shards. */
+int kvctl_save_set(struct kvctl *kvctl);
+/* Verifies and prints the sets of the folder. Returns 0 if it has none, 1 if the newest is whole,
+ * or the status of its fault. */
+int kvctl_list_sets(struct kvctl_out *out, const char *folder, struct kv_error *ret_error);
 
 #endif

@@ -60,7 +60,6 @@ static void print_gap(struct kvctl_out *out, const struct kv_folder_backup *back
 
 static void print_json(struct kvctl_out *out, const struct kv_folder *folder)
 {
-    kvctl_out_begin(out, NULL);
     kvctl_out_begin_list(out, "backups");
     for (size_t i = 0; i < folder->n_sound; i++) {
         print_backup(out, &folder->backups[i]);
@@ -81,26 +80,34 @@ static void print_json(struct kvctl_out *out, const struct kv_folder *folder)
         kvctl_out_end(out);
     }
     kvctl_out_end_list(out);
-    kvctl_out_end(out);
 }
 
 int kvctl_run_snapshot_list(struct kvctl *kvctl)
 {
     struct kv_folder folder;
     struct kv_error error;
+    struct kvctl_out out = kvctl_out_of(kvctl);
     int code = KVCTL_OK;
+    int sets;
 
     if (kv_folder_read(kvctl->args.arguments[0], KV_FOLDER_ALL, &folder, &error) != 0) {
         return kvctl_local_fault(kvctl, &error);
     }
+    kvctl_out_begin(&out, NULL);
     if (kvctl->args.format == KVCTL_JSON) {
-        struct kvctl_out out = kvctl_out_of(kvctl);
-
         print_json(&out, &folder);
     } else {
         kv_folder_print(&folder, kvctl->out);
     }
-    if (folder.n_sound == 0) {
+    sets = kvctl_list_sets(&out, folder.path, &error);
+    kvctl_out_end(&out);
+    if (sets < 0) {
+        fflush(kvctl->out);
+        kvctl_print_line(kvctl->err,
+                         "kvctl snapshot list: the newest set cannot be restored: %s",
+                         error.message);
+        code = KVCTL_NOT_MET;
+    } else if (sets == 0 && folder.n_sound == 0) {
         fflush(kvctl->out);
         fprintf(kvctl->err,
                 "kvctl snapshot list: %s has no backup that can be restored (main-1-TIME.snap)\n",
