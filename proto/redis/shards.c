@@ -1,6 +1,6 @@
 #include "proto/redis/shards.h"
 
-#include "proto/redis/command.h"
+#include "proto/redis/data/elements.h"
 #include "proto/shards/route.h"
 
 #include <stdio.h>
@@ -164,8 +164,31 @@ write_spread(const struct kv_redis_call *call, const char *message, struct kv_re
         kv_redis_write_error(out,
                              CROSSSLOT "databases 1 to 15 are in the home slot, and database 0 is "
                                        "divided: copy its keys by DUMP and RESTORE");
+    } else if (call->host->is_of_machine) {
+        /* A script gets none of the machine's messages. */
+        const struct kv_slice name = first_name(call);
+        char where[32] = "";
+
+        if (name.size > 0) {
+            (void)snprintf(where, sizeof where, " for hash slot %u", kv_slot_hash(name));
+        }
+        kv_redis_write_error(out,
+                             CROSSSLOT "'%s'%s leaves the slot of the script: "
+                                       "give all its keys the same {tag}",
+                             call->command->name,
+                             where);
     } else {
         kv_redis_write_error(out, CROSSSLOT "%s", message);
+    }
+}
+
+/* Tools ask each node for its keys of a slot. */
+static void write_no_keys(const struct kv_redis_call *call, struct kv_redis_out *out)
+{
+    if (call->n_words > 3) {
+        kv_redis_write_array(out, 0);
+    } else {
+        kv_redis_write_integer(out, 0);
     }
 }
 
@@ -190,8 +213,7 @@ void kv_redis_write_misrouted(const struct kv_redis_call *call,
         kv_redis_write_error(out, "ERR %s", reply->message);
     } else if (call->command->translate == kv_redis_translate_slot_keys &&
                reply->hint->shard != 0) {
-        /* Tools ask each node for its keys of a slot. */
-        kv_redis_write_raw(out, kv_slice_str(call->n_words > 3 ? "*0\r\n" : ":0\r\n"));
+        write_no_keys(call, out);
     } else {
         kv_redis_write_redirect(call->host, reply->hint, first_name(call), out);
     }
@@ -363,4 +385,21 @@ static bool check_home(struct kv_redis_call *call, const struct kv_redis_map *ma
 bool kv_redis_route_database(struct kv_redis_call *call, int64_t database)
 {
     return database == 0 || check_by_map(call, check_home);
+}
+
+/* The node would hold the request until the takeover. */
+static bool check_incoming(struct kv_redis_call *call, const struct kv_redis_map *map)
+{
+    const struct kv_redis_filter *filter = call->memo;
+    const bool is_incoming = map->states[filter->slot] == KV__SLOT_STATE__SLOT_INCOMING;
+
+    if (is_incoming) {
+        write_no_keys(call, call->out);
+    }
+    return !is_incoming;
+}
+
+bool kv_redis_route_slot_keys(struct kv_redis_call *call)
+{
+    return check_by_map(call, check_incoming);
 }

@@ -1,7 +1,7 @@
 /* The Redis port of a shard: the errors of Redis Cluster, and the nodes that they name.
  *
  * The state machine checks the slot of each request. The front checks only what is answered before
- * a request: a command within MULTI, and all names of a SUBSCRIBE. */
+ * a request, such as a command within MULTI, and all names of a SUBSCRIBE. */
 #ifndef KV_FRONT_REDIS_SHARDS_H
 #define KV_FRONT_REDIS_SHARDS_H
 
@@ -50,6 +50,7 @@ void kv_redis_write_misrouted(const struct kv_redis_call *call,
 bool kv_redis_route_queued(struct kv_redis_call *call) KV_MUST_CHECK;
 bool kv_redis_route_channels(struct kv_redis_call *call) KV_MUST_CHECK;
 bool kv_redis_route_database(struct kv_redis_call *call, int64_t database) KV_MUST_CHECK;
+bool kv_redis_route_slot_keys(struct kv_redis_call *call) KV_MUST_CHECK;
 
 /* For the report of a trial: returns a static text if the front alone would refuse this SUBSCRIBE.
  */

@@ -6,7 +6,7 @@
 #include "proto/redis/data/elements.h"
 #include "proto/redis/glob.h"
 #include "proto/redis/host.h"
-#include "proto/shards/slot.h"
+#include "proto/redis/shards.h"
 
 #include <string.h>
 
@@ -298,7 +298,7 @@ static void ask_slot(struct kv_redis_call *call, struct kv_redis_filter *filter,
 {
     struct kv_slot_set *set = kv_redis_alloc(call, sizeof *set);
 
-    if (!set) {
+    if (!set || !kv_redis_route_slot_keys(call)) {
         return;
     }
     *set = (struct kv_slot_set){0};
