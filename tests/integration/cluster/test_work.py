@@ -22,11 +22,12 @@ import etcdapi
 import gatewayapi
 import grpc
 import pytest
+import redis_cases
 from google.protobuf import json_format
 from kvcluster import (HOST, LONG, PATIENCE_S, REQUEST, ROOT, WITH_REDIS, Client, Cluster, Node, kv,
                        wait_until)
 from resp import Resp, encode
-from work import kvd_cases, redis_cases
+from work import kvd_cases
 
 TURN_S_MAX = 0.05 * (20 if ended.SANITIZE else 1)
 # Of a collection. The full one fits work-limit.

@@ -1,5 +1,7 @@
 """Prepares client/node outside of the tree."""
 
+import fcntl
+import hashlib
 import os
 import shutil
 import subprocess
@@ -17,6 +19,19 @@ def run(command: list, folder: Path, **environment: str) -> str:
                             capture_output=True, text=True, timeout=200)
     assert result.returncode == 0, result.stdout + result.stderr
     return result.stdout
+
+
+def pinned_modules(pins: Path) -> Path:
+    """Returns the folder with the packages of a package.json, installed once below build/."""
+    folder = ROOT / "build" / "npm" / hashlib.sha256(pins.read_bytes()).hexdigest()[:12]
+    folder.mkdir(parents=True, exist_ok=True)
+    with open(folder / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (folder / "complete").exists():
+            shutil.copy(pins, folder)
+            subprocess.run([*NPM_INSTALL, "--ignore-scripts"], cwd=folder, check=True)
+            (folder / "complete").touch()
+    return folder / "node_modules"
 
 
 def copy_sources(tree: Path) -> None:

@@ -8,17 +8,14 @@ dynalite needs the label `clients`: its name contains `clients` or `dynalite`.
 """
 
 import contextlib
-import fcntl
-import hashlib
 import os
 import re
-import shutil
 import subprocess
 from pathlib import Path
 
 from dynamo import REGION
-from kvcluster import HOST, PATIENCE_S, ROOT
-from node_package import NPM_INSTALL
+from kvcluster import HOST, PATIENCE_S
+from node_package import pinned_modules
 
 DUMMY_KEYS = ("dummy", "dummy")
 
@@ -74,17 +71,7 @@ def awscli(endpoint, *words, keys=DUMMY_KEYS):
 
 
 def node_modules():
-    """Returns the folder with the packages of package.json, installed once below build/."""
-    pins = Path(__file__).with_name("package.json")
-    folder = ROOT / "build" / "npm" / hashlib.sha256(pins.read_bytes()).hexdigest()[:12]
-    folder.mkdir(parents=True, exist_ok=True)
-    with open(folder / "lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (folder / "complete").exists():
-            shutil.copy(pins, folder)
-            subprocess.run([*NPM_INSTALL, "--ignore-scripts"], cwd=folder, check=True)
-            (folder / "complete").touch()
-    return folder / "node_modules"
+    return pinned_modules(Path(__file__).with_name("package.json"))
 
 
 def nodejs(endpoint, script, *arguments, keys=DUMMY_KEYS):
