@@ -19,6 +19,15 @@ static void add(struct kv_slot_count *sum, const struct kv_slot_count *count)
     sum->with_expiring_fields += count->with_expiring_fields;
 }
 
+static void subtract(struct kv_slot_count *sum, const struct kv_slot_count *count)
+{
+    sum->keys -= count->keys;
+    sum->bytes -= count->bytes;
+    sum->leased_keys -= count->leased_keys;
+    sum->expiring -= count->expiring;
+    sum->with_expiring_fields -= count->with_expiring_fields;
+}
+
 /* ---------------------------------------------------------------- the table */
 
 struct kv_shards *kv_shards_open(struct kv_shard_table *table)
@@ -43,10 +52,12 @@ void kv_shards_close(struct kv_shards *shards)
 
 void kv_shards_commit(struct kv_shards *shards, struct kv_shard_table *table)
 {
+    const uint8_t *former = shards->table->states;
+
     kv_shard_table_seal(table);
-    if (memcmp(table->states, shards->table->states, sizeof table->states) != 0) {
-        memset(shards->by_state, 0, sizeof shards->by_state);
-        for (unsigned slot = 0; slot < KV_ALL_SLOTS; slot++) {
+    for (unsigned slot = 0; slot < KV_ALL_SLOTS; slot++) {
+        if (table->states[slot] != former[slot]) {
+            subtract(&shards->by_state[former[slot]], &shards->counts[slot]);
             add(&shards->by_state[table->states[slot]], &shards->counts[slot]);
         }
     }

@@ -79,6 +79,14 @@ static uint64_t hash_of(const struct kv_shard_table *table)
     return XXH3_64bits_withSeed(table->packed.data, table->packed.size, hash);
 }
 
+/* Tells whether the slot begins a byte of a set whose slots are like the eight before. Most do. */
+static bool repeats_eight(const struct kv_shard_table *table, unsigned slot)
+{
+    return slot % 8 == 0 && slot > 0 && slot < KV_SLOTS &&
+           kv_get_u64(&table->states[slot]) == kv_get_u64(&table->states[slot - 8]) &&
+           kv_get_u64(&table->owners[slot]) == kv_get_u64(&table->owners[slot - 8]);
+}
+
 void kv_shard_table_seal(struct kv_shard_table *table)
 {
     table->served = (struct kv_slot_set){0};
@@ -86,6 +94,11 @@ void kv_shard_table_seal(struct kv_shard_table *table)
     for (unsigned slot = 0; slot < KV_ALL_SLOTS; slot++) {
         const bool is_own = kv_slot_is_served(table->states[slot]);
 
+        if (repeats_eight(table, slot)) {
+            table->served.bits[slot / 8] = table->served.bits[slot / 8 - 1];
+            slot += 7;
+            continue;
+        }
         table->is_moving |= table->states[slot] > KV__SLOT_STATE__SLOT_OWNED;
         if (is_own && !table->needs_repair) {
             kv_slot_set_add(&table->served, slot);
