@@ -9,7 +9,7 @@ add_executable(kv_check_history check/linear/check_history.c)
 target_link_libraries(kv_check_history PRIVATE kv_sim_check)
 
 # The simulator: kvsim runs seeds.
-file(GLOB kvsim_sources CONFIGURE_DEPENDS world/*.c load/*.c check/*.c)
+file(GLOB kvsim_sources CONFIGURE_DEPENDS world/*.c load/*.c check/*.c shards/*.c)
 add_library(kvsim_core STATIC ${kvsim_sources})
 target_link_libraries(kvsim_core PUBLIC kv_sim_check kv_test_support kvnet kvnode kvraft kvmachine kv
                                         PRIVATE PkgConfig::XXHASH PkgConfig::PROTOBUF_C Kv::Raft)
@@ -47,6 +47,8 @@ kv_add_seeds(dynamodb --profile dynamodb --seeds 6)
 kv_add_seeds(leases --profile leases --seeds 200)
 kv_add_seeds(drift --profile drift --seeds 2000)
 set_tests_properties(sim/drift PROPERTIES PASS_REGULAR_EXPRESSION "seed [0-9]+: stale: ")
+# Several clusters, whose slots move.
+kv_add_seeds(shards --profile shards --seeds 100)
 
 # KV_LONG (tests/run --long) adds many more, and demands that every listed rare path was taken.
 function(kv_add_many_seeds name)
@@ -61,3 +63,4 @@ kv_add_many_seeds(users --profile users --seeds 5000)
 kv_add_many_seeds(etcd --profile etcd --seeds 2000)
 kv_add_many_seeds(dynamodb --profile dynamodb --seeds 1000)
 kv_add_many_seeds(leases --profile leases --seeds 20000)
+kv_add_many_seeds(shards --profile shards --seeds 20000)

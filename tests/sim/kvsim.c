@@ -57,7 +57,7 @@ static const struct argp_option option_table[] = {
      0,
      "calm, busy, crash, network, disk or storm (the seed chooses); or members, which change; or "
      "users, whose rights change; or etcd or dynamodb, with clients of that API; or leases, of "
-     "leaders; or drift, which breaks these and must fail",
+     "leaders; or drift, which breaks these and must fail; or shards, whose slots move",
      0},
     {"duration", KEY_DURATION, "MS", 0, "of load and faults (the seed chooses)", 0},
     {"commands", KEY_COMMANDS, "N", 0, "so many commands at most", 0},
@@ -270,7 +270,6 @@ static void add_counts(struct totals *totals, const struct sim_counts *counts)
     for (size_t i = 0; i < sizeof *counts / sizeof *from; i++) {
         to[i] += from[i];
     }
-    totals->seeds++;
 }
 
 static bool run_one(const struct sim_options *options, struct totals *totals, uint64_t *ret_hash)
@@ -283,8 +282,12 @@ static bool run_one(const struct sim_options *options, struct totals *totals, ui
     if (!ok) {
         print_failure(sim, sim->checkers.message);
     }
-    add_counts(totals, &sim->counts);
-    *ret_hash = sim->trace_hash;
+    totals->seeds++;
+    *ret_hash = 0;
+    for (const struct sim *one = sim; one; one = one->next) {
+        add_counts(totals, &one->counts);
+        *ret_hash ^= one->trace_hash;
+    }
     sim_free(sim);
     current = NULL;
     return ok;
@@ -422,6 +425,9 @@ static void print_summary(const struct totals *totals, double seconds)
            counts->reads,
            counts->refused,
            counts->unknown);
+    if (counts->takeovers > 0) {
+        printf("%" PRIu64 " takeovers of slots; ", counts->takeovers);
+    }
     printf("%" PRIu64 " streams of %" PRIu64 " items; ", counts->streams, counts->stream_items);
     printf("%" PRIu64 " starts, %" PRIu64 " recoveries cut short, %" PRIu64
            " damaged disks refused, %" PRIu64 " snapshots, %" PRIu64 " installed; faults:",
@@ -451,7 +457,7 @@ static uint64_t reached(const char *name)
 /* Cuts a line "NAME [PROFILE]" after the name. Some profiles have their own probes. */
 static bool is_demanded(char *line, const char *profile)
 {
-    static const char *const suffixes[] = {" users", " etcd", " dynamodb", " leases"};
+    static const char *const suffixes[] = {" users", " etcd", " dynamodb", " leases", " shards"};
     bool is_of_profile = true;
 
     for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {

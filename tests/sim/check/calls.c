@@ -226,6 +226,13 @@ void history_explain_refusals(struct history *history, const struct kv_machine_s
     }
 }
 
+void history_step(struct history *history, struct kv_machine *machine, const Kv__Request *request)
+{
+    if (history->on_step) {
+        history->on_step(history->on_step_arg, machine, request);
+    }
+}
+
 void history_check_cut(const struct history_cut *cut, struct checkers *checkers)
 {
     const uint64_t term = checkers_entry(checkers, cut->index)->term;
@@ -235,6 +242,8 @@ void history_check_cut(const struct history_cut *cut, struct checkers *checkers)
         objection = cut->was_too_large || cut->age_ms + AGE_STEP_MS > cut->max_age_ms
                         ? NULL
                         : "it is neither too old nor too large";
+    } else if (cut->request->command_case == KV__REQUEST__COMMAND_MOVE_WRITE) {
+        objection = cut->request->move_write->piece->is_final ? NULL : "the piece is no takeover";
     } else if (cut->request->command_case != KV__REQUEST__COMMAND_COMPACT) {
         objection = "the command is no compaction";
     } else if (history_is_of_leader(cut->request) &&

@@ -32,6 +32,10 @@ struct history_call {
     int64_t stream_revision;
     uint64_t stream_keys, stream_hash;
     size_t recorded; /* number in the record for the search; SIZE_MAX: not there */
+    /* at a shard */
+    size_t routed; /* the number + 1 of the call that a router has sent here whole; 0: none */
+    uint64_t sent_session, sent_sequence;
+    unsigned n_tries;
     /* found at the end */
     unsigned n_committed;
     unsigned n_effects; /* entries that it made a revision with */
@@ -65,6 +69,10 @@ struct history {
     struct kv_arena arena;
     struct access
         *access; /* judges rights in history_check(); borrowed; NULL: there are no users */
+    /* Gets the machine of history_check() after each request, and with NULL after each entry. May
+     * be NULL. */
+    void (*on_step)(void *arg, struct kv_machine *machine, const Kv__Request *request);
+    void *on_step_arg;
 };
 
 void history_init(struct history *history);
@@ -107,6 +115,8 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
 /* The part of history_check() after the log has explained the answers. The revision of an answer is
  * its place in the order of all commands: not before what was answered when it was asked. */
 void history_check_real_time(struct history *history, struct checkers *checkers);
+/* Calls on_step, if there is one. */
+void history_step(struct history *history, struct kv_machine *machine, const Kv__Request *request);
 /* A step of the log that has moved the oldest readable revision. */
 struct history_cut {
     uint64_t index;

@@ -11,7 +11,7 @@
 
 void checkers_init(struct checkers *checkers, unsigned n_nodes)
 {
-    KV_ASSERT(n_nodes >= 1 && n_nodes <= CHECKERS_NODES_MAX);
+    KV_ASSERT(n_nodes <= CHECKERS_NODES_MAX);
     *checkers = (struct checkers){.n_nodes = n_nodes};
     for (unsigned i = 1; i <= n_nodes; i++) {
         checkers_new_disk(checkers, i);

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/reached.h"
+#include "proto/shards/slot.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -376,7 +377,8 @@ static bool is_asked_for(const Kv__Watch *watch, const struct true_event *event)
     for (size_t i = 0; i < watch->n_types; i++) {
         fits = fits || watch->types[i] == type;
     }
-    return kind && fits && is_in_range(watch->range, event->key);
+    return kind && fits && is_in_range(watch->range, event->key) &&
+           (watch->range->slots.len == 0 || kv_slot_is_listed(watch->range->slots, event->slot));
 }
 
 static void collect_due(struct judging *judging)

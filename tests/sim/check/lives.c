@@ -276,7 +276,7 @@ void lives_check(const struct lives *lives,
         weigh_denial(&weighing, &weighing.denials[i]);
     }
     for (size_t i = 0; i < truth->n_events; i++) {
-        if (truth->events[i].by_time && !truth->events[i].after) {
+        if (truth->events[i].by_time && !truth->events[i].after && !truth->events[i].is_hidden) {
             weigh_end(&weighing, &truth->events[i]);
         }
     }

@@ -402,12 +402,18 @@ static void run_request(struct oracle *oracle, struct kv_slice bytes)
                 truth_note_timely(oracle->truth);
             }
         } else if (!call->internal) {
-            expected.has_effect = kv_machine_revision(oracle->machine) != revision;
+            /* Also a refused piece raises the revision. */
+            expected.has_effect = kv_machine_revision(oracle->machine) != revision &&
+                                  request->command_case != KV__REQUEST__COMMAND_MOVE_WRITE;
             check_write(oracle, call, &expected);
         }
     }
+    if (request->command_case == KV__REQUEST__COMMAND_MOVE_WRITE) {
+        truth_note_piece(oracle->truth, oracle->machine, oldest);
+    }
     look(oracle);
     judge_cut(oracle, request, oldest);
+    history_step(oracle->history, oracle->machine, request);
     kv__request__free_unpacked(request, NULL);
 }
 
@@ -741,6 +747,7 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
     KV_ASSERT(oracle.moments);
     KV_ASSERT(kv_machine_open(&oracle.machine) == 0);
     shape_history(oracle.machine, checkers->history_marks);
+    shape_moves(oracle.machine, checkers->move_records);
     kv_machine_on_wake(oracle.machine, on_wake, &oracle);
     access_begin(history->access, oracle.machine);
     collect_reads(&oracle);
@@ -751,6 +758,7 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
         }
         oracle.index = index;
         run_entry(&oracle);
+        history_step(history, oracle.machine, NULL);
         access_step(history->access, access_place(index, ACCESS_WHOLE_ENTRY));
         check_reads(&oracle);
     }
@@ -771,7 +779,9 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
     check_ids(&oracle);
     check_calls(&oracle);
     history_check_real_time(history, checkers);
-    queues_check(history, oracle.machine, checkers);
+    if (!oracle.machine->store.shards) {
+        queues_check(history, &oracle.machine, 1, checkers);
+    }
     kv_machine_close(oracle.machine);
     free(oracle.reads);
     free(oracle.ids);

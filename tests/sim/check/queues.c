@@ -266,6 +266,9 @@ static void on_rest(void *arg, Kv__Reply *reply)
 {
     struct rest *rest = arg;
 
+    if (reply->code == KV__CODE__MOVED) {
+        return;
+    }
     KV_ASSERT(reply->result_case == KV__REPLY__RESULT_LIST_RANGE);
     for (size_t i = 0; i < reply->list_range->n_elements; i++) {
         struct queue_fact *fact = add(rest->gathering, QUEUE_LEFT);
@@ -314,7 +317,8 @@ static void gather_rest(struct gathering *gathering, struct kv_machine *machine)
 }
 
 void queues_check(const struct history *history,
-                  struct kv_machine *machine,
+                  struct kv_machine *const *machines,
+                  size_t n_machines,
                   struct checkers *checkers)
 {
     struct gathering gathering = {0};
@@ -323,7 +327,9 @@ void queues_check(const struct history *history,
     for (size_t i = 0; i < history->n_calls; i++) {
         gather_call(&gathering, &history->calls[i]);
     }
-    gather_rest(&gathering, machine);
+    for (size_t i = 0; i < n_machines; i++) {
+        gather_rest(&gathering, machines[i]);
+    }
     queues_judge(checkers, gathering.facts, gathering.n);
     kv_arena_deinit(&gathering.arena);
     free(gathering.facts);

@@ -27,9 +27,10 @@ struct queue_fact {
 
 /* Sorts the facts. */
 void queues_judge(struct checkers *checkers, struct queue_fact *facts, size_t n);
-/* The calls of a history and the state that the log has led to. */
+/* The calls of a history and the state that the log has led to: one for each shard. */
 void queues_check(const struct history *history,
-                  struct kv_machine *machine,
+                  struct kv_machine *const *machines,
+                  size_t n_machines,
                   struct checkers *checkers);
 
 #endif

@@ -4,6 +4,7 @@
 #include "common/reached.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/bounds.h"
+#include "server/machine/store/shards/shards.h"
 #include "server/machine/types/string.h"
 
 #include <inttypes.h>
@@ -18,6 +19,15 @@ struct listing {
     const struct kv_record **records;
     size_t n;
 };
+
+static bool
+is_of_slots(const struct kv_shards *shards, const Kv__KeyRange *range, struct kv_slice key)
+{
+    if (!shards || range->slots.len == 0) {
+        return !kv_shards_hide(shards, key);
+    }
+    return kv_slot_is_listed(range->slots, kv_slot_of(&shards->table->homes, key));
+}
 
 static struct listing
 list(const struct kv_machine *machine, const Kv__KeyRange *range, int64_t revision)
@@ -34,7 +44,7 @@ list(const struct kv_machine *machine, const Kv__KeyRange *range, int64_t revisi
          kv_tree_next(&cursor)) {
         const struct kv_record *record = kv_record_at(newest, revision, cursor.copies);
 
-        if (record) {
+        if (record && is_of_slots(machine->store.shards, range, kv_record_key(record))) {
             const struct kv_record **records =
                 realloc(listing.records, (listing.n + 1) * sizeof(struct kv_record *));
 
@@ -169,6 +179,16 @@ static const char *judge_digest(const struct kv_machine *machine,
     return result->keys == listing.n && result->hash == hash ? NULL : "it is not that of the keys";
 }
 
+static const char *
+judge_count(const struct kv_machine *machine, const Kv__Count *count, uint64_t answer)
+{
+    const struct listing listing = list(
+        machine, count->range, count->at_revision ? count->at_revision : machine->store.revision);
+
+    free(listing.records);
+    return answer == listing.n ? NULL : "it is not the number of keys in its slots";
+}
+
 const char *ranges_objection(const struct kv_machine *machine,
                              const Kv__Request *request,
                              const Kv__Reply *reply)
@@ -176,6 +196,9 @@ const char *ranges_objection(const struct kv_machine *machine,
     switch (reply->result_case) {
     case KV__REPLY__RESULT_RANGE:
         return judge_range(machine, request->range, reply->range);
+    case KV__REPLY__RESULT_COUNT:
+        return machine->store.shards ? judge_count(machine, request->count, reply->count->count)
+                                     : NULL;
     case KV__REPLY__RESULT_DIGEST:
         return judge_digest(machine, request->digest, reply->digest);
     default:

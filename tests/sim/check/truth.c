@@ -3,6 +3,8 @@
 #include "common/assert.h"
 #include "common/limits.h"
 #include "proto/needs.h"
+#include "server/machine/state/internal.h"
+#include "server/machine/store/shards/moves.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/support/c/allocate.h"
 
@@ -269,6 +271,9 @@ static const struct true_key *overdue(const struct truth *truth)
     for (size_t i = 0; i < truth->n_keys; i++) {
         const struct true_key *key = &truth->keys[i];
 
+        if (kv_shards_hide(truth->shards, key->key)) {
+            continue;
+        }
         if (is_over(truth, truth_deadline_ms(truth, key->kv)) ||
             (key->kv->type == KV__TYPE__TYPE_HASH && key->content &&
              count_over(truth, key->content) > 0)) {
@@ -323,7 +328,7 @@ void truth_check_time(const struct truth *truth, size_t max_pieces, struct check
         if (!is_due(truth, event)) {
             break;
         }
-        if (event->by_time && !event->after &&
+        if (event->by_time && !event->after && !event->is_hidden &&
             (event->deadline_ms == 0 || event->deadline_ms >= truth->time_ms) &&
             !(event->before->type == KV__TYPE__TYPE_HASH && fields_are_over(truth, event->was))) {
             checkers_fail(checkers,
@@ -438,7 +443,9 @@ static void put_key(struct look *look, const Kv__KeyValue *pair)
     struct true_key *held;
 
     event->after = pair;
-    event->holds = content_of(truth, look->machine, pair, look->at_revision);
+    event->holds = kv_shards_hide(truth->shards, key)
+                       ? NULL
+                       : content_of(truth, look->machine, pair, look->at_revision);
     event->key = kv_slice_of(event->after->key.data, event->after->key.len);
     if (!was_there) {
         truth->keys =
@@ -553,7 +560,8 @@ void truth_check_eviction(struct truth *truth,
          i--) {
         const struct true_event *event = &truth->events[i - 1];
 
-        if (event->after || prefix.size == 0 || !kv_slice_has_prefix(event->key, prefix)) {
+        if (event->after || event->is_hidden || prefix.size == 0 ||
+            !kv_slice_has_prefix(event->key, prefix)) {
             checkers_fail(checkers,
                           "the eviction at entry %" PRIu64 " changes the key \"%.*s\"",
                           truth->index,
@@ -563,10 +571,23 @@ void truth_check_eviction(struct truth *truth,
     }
 }
 
+/* The keys of a final piece were hidden until it was applied. */
+static void note_slot(const struct look *look, struct true_event *event)
+{
+    const struct kv_shard_table *table = look->truth->shards->table;
+
+    event->slot = kv_slot_of(&table->homes, event->key);
+    event->is_hidden = !kv_shard_table_serves(table, event->slot) || (look->revision == look->truth->piece_revision && kv_slot_set_has(&look->machine->store.moves->unmerged, event->slot));
+}
+
 void truth_look(struct truth *truth, struct kv_machine *machine, bool by_time)
 {
     int64_t newest = kv_machine_revision(machine);
+    struct kv_shards *shards = machine->store.shards;
 
+    /* The reads below must see hidden keys, too. */
+    truth->shards = shards;
+    machine->store.shards = NULL;
     while (truth->times_alone && truth->revision < newest) {
         truth->revision++;
         if (by_time) {
@@ -595,6 +616,9 @@ void truth_look(struct truth *truth, struct kv_machine *machine, bool by_time)
                 drop_key(&look);
             }
         }
+        for (size_t i = first; shards && i < truth->n_events; i++) {
+            note_slot(&look, &truth->events[i]);
+        }
         if (truth->n_events > first) {
             qsort(truth->events + first, truth->n_events - first, sizeof *truth->events, by_key);
         }
@@ -603,7 +627,19 @@ void truth_look(struct truth *truth, struct kv_machine *machine, bool by_time)
             truth_note_timely(truth);
         }
     }
+    machine->store.shards = shards;
     truth_note_oldest(truth, machine);
+}
+
+void truth_note_piece(struct truth *truth, const struct kv_machine *machine, int64_t former_oldest)
+{
+    if (kv_machine_revision(machine) > truth->revision) {
+        truth->revision = kv_machine_revision(machine) - 1;
+        truth->piece_revision = truth->revision + 1;
+    }
+    if (kv_machine_oldest_revision(machine) != former_oldest) {
+        truth->oldest_without_events = kv_machine_oldest_revision(machine);
+    }
 }
 
 void truth_note_oldest(struct truth *truth, const struct kv_machine *machine)

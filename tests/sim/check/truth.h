@@ -7,6 +7,7 @@
 #include "server/machine/machine.h"
 
 struct checkers;
+struct kv_shards;
 
 /* An element of a collection: field and value, member and score, or a list's element as the name.
  */
@@ -33,6 +34,8 @@ struct true_event {
     int64_t deadline_ms;                    /* of what ended by time */
     bool by_time;       /* its time, or its lease's, was over; not a command's doing */
     bool by_revocation; /* of its lease, by an earlier command: it had its turn now */
+    bool is_hidden;     /* its shard did not serve the key then */
+    unsigned slot;      /* at a shard */
 };
 
 struct true_key {
@@ -71,9 +74,11 @@ struct truth {
     struct true_retention retention;
     int64_t *timely; /* revisions that no command made */
     size_t n_timely, timely_capacity;
-    uint64_t index;  /* of the entry that is looked at */
-    int64_t time_ms; /* of the cluster, in it */
+    const struct kv_shards *shards; /* of the machine at the last look; NULL: it has none */
+    uint64_t index;                 /* of the entry that is looked at */
+    int64_t time_ms;                /* of the cluster, in it */
     int64_t revision;
+    int64_t piece_revision;        /* the newest that a piece of a move has made */
     int64_t oldest;                /* that could be read at last */
     int64_t oldest_without_events; /* the last one before version 10, or of Compact.with_events */
     struct kv_arena arena;
@@ -99,6 +104,9 @@ void truth_check_eviction(struct truth *truth,
                           struct checkers *checkers);
 /* Adds what has happened since the last look; by_time: no command has run since then. */
 void truth_look(struct truth *truth, struct kv_machine *machine, bool by_time);
+/* Before the look at a piece of a move, which may skip revisions. former_oldest: the oldest
+ * revision before it. */
+void truth_note_piece(struct truth *truth, const struct kv_machine *machine, int64_t former_oldest);
 /* Notes that no answer tells of the present revision: time has made it, or a read that waits. */
 void truth_note_timely(struct truth *truth);
 /* Notes the oldest readable revision; truth_look() does so, too. */

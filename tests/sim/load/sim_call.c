@@ -1,7 +1,9 @@
 /* A call of a client, from its submission to its end, and what the checkers learn of it. */
 #include "tests/sim/world/sim.h"
 
+#include "client/lib/core/session_internal.h"
 #include "common/assert.h"
+#include "tests/sim/shards/shards.h"
 
 #include <inttypes.h>
 
@@ -97,12 +99,17 @@ static void on_end(void *arg, const struct kv_session_answer *answer)
     if (sim->options.trace) {
         sim_note(sim,
                  0,
-                 "client %u call %zu: %s at revision %" PRId64,
+                 "client %u call %zu: %s at revision %" PRId64 " %s",
                  client->id,
                  number,
                  kv_status_name(answer->status),
-                 call->revision);
+                 call->revision, answer->status ? answer->error->message : "");
     }
+}
+
+size_t sim_call_of(const struct kv_request *request)
+{
+    return request->end_fn == on_end ? (size_t)(uintptr_t)request->arg : SIZE_MAX;
 }
 
 static void on_item(void *arg, const Kv__StreamItem *item)
@@ -146,6 +153,9 @@ void sim_call_submit(struct sim_client *client,
     struct sim *sim = client->sim;
     size_t number;
 
+    if (sim->shards) {
+        sim_shards_aim(sim->shards, request, &options);
+    }
     if (sim_chance(sim, SIM_RANDOM_LOAD, 100)) {
         options.deadline_ms = 1 + (unsigned)sim_random(sim, SIM_RANDOM_LOAD, 1000);
     }

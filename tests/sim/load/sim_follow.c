@@ -7,6 +7,7 @@
 #include "common/assert.h"
 #include "proto/frame.h"
 #include "server/net/decode.h"
+#include "tests/sim/shards/shards.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -108,7 +109,7 @@ static void choose_topic(struct sim *sim, Kv__Subscribe *subscribe, char *topic)
 {
     static const char *const patterns[] = {"*", "t/*", "t/[0-1]", "[!t]/?", "?/2"};
 
-    if (chance(sim, 40)) {
+    if (chance(sim, 40) || sim->shard) {
         subscribe->topic = name(topic, "t/%u", (unsigned)pick(sim, 4));
     } else {
         subscribe->topic =
@@ -276,6 +277,9 @@ static void open_stream(struct sim_follower *follower, struct sim_interest *stre
     /* Drawn for each try, because an older machine version refuses it. */
     if (request->command_case == KV__REQUEST__COMMAND_WATCH) {
         request->watch->no_elements = chance(follower->sim, 15);
+    }
+    if (sim->shard) {
+        sim_shards_aim_stream(sim, request);
     }
     followed_init(stream->now, follower->id, request, sim->known_revision);
     stream->now->asked_ns = sim->now_ns;
@@ -550,7 +554,7 @@ bool sim_follow_is_caught_up(const struct sim *sim, int64_t revision)
         for (unsigned k = 0; k < follower->n_streams; k++) {
             const struct followed *now = follower->streams[k].now;
 
-            if (!now || !sim_conn_is_alive(sim, sim->conns[follower->conn - 1]) ||
+            if (!now || !sim_conn_is_alive(sim, sim->first->conns[follower->conn - 1]) ||
                 now->n_items == 0 ||
                 (sim_follow_progress_ms(now->request) > 0 && followed_told(now) < revision)) {
                 return false;

@@ -2,6 +2,8 @@
  * them. */
 #include "tests/sim/world/sim.h"
 
+#include "tests/sim/shards/shards.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -522,6 +524,9 @@ static bool draft_foreign(struct draft *draft, bool is_write, bool may_write)
 
     kv_arena_reset(arena);
     draft->is_judged = false;
+    if (sim->shards && sim_shards_draft(sim, arena, request)) {
+        return true;
+    }
     if (may_write && wants(sim, SIM_RANDOM_QUEUES, profile->queue_percent) &&
         sim_queue_draft(draft->client, arena, request)) {
         return true;

@@ -18,10 +18,10 @@ enum { TEXT_BYTES = 4096, STATEMENTS_MAX = 5, SHARED_SCRIPTS = 6, LIBRARIES = 2 
  * `key(type)` names a key of sim_types.c. */
 static const char prologue[] =
     "local x, n = 0, tonumber(args[1]) or 1 "
-    "local function see(v) for b in cjson.encode({v}):gmatch('.') do x = (x * 31 + b:byte()) % "
+    "local function see(v) for b in cjson.encode({v}):gmatch('.') do x = (x * 31 + b:byte()) %% "
     "1000003 end end "
     "local function first(t) return select(2, next(t)) end "
-    "local function key(type) return 'a/' .. type .. '/' .. (args[2] or ''):sub(1, 3) end\n";
+    "local function key(type) return '%sa/' .. type .. '/' .. (args[2] or ''):sub(1, 3) end\n";
 
 static const char *const computing[] = {
     "local t = {} for i = 1, n do t[{}] = i end for _, v in pairs(t) do see(v) end",
@@ -121,7 +121,7 @@ static ProtobufCBinaryData take(struct writer *writer, size_t from)
 
 static void add_body(struct writer *writer, bool is_write)
 {
-    add(writer, "%s", prologue);
+    add(writer, prologue, writer->sim->tag);
     for (uint64_t left = 1 + pick(writer, STATEMENTS_MAX); left > 0; left--) {
         const uint64_t kind = pick(writer, 100);
 

@@ -153,6 +153,7 @@ struct typing {
     struct sim *sim;
     struct kv_arena *arena;
     char type;
+    char only_type; /* 0: each command has its own */
     bool is_write;
     size_t n_keys; /* of the command that is filled: as many weights */
     bool members;  /* a range is one of members, not of keys */
@@ -208,7 +209,8 @@ static ProtobufCBinaryData any_key(const struct typing *typing)
     }
     return text(typing,
                 NAME_BYTES,
-                "a/%c/%u",
+                "%sa/%c/%u",
+                typing->sim->tag,
                 type,
                 (unsigned)pick(typing, typing->sim->profile.type_keys));
 }
@@ -284,7 +286,7 @@ static bool is_called(const ProtobufCFieldDescriptor *field, const char *names)
 /* What this version refuses, and what would take the command elsewhere. */
 static bool is_left_out(const struct typing *typing, const ProtobufCFieldDescriptor *field)
 {
-    return is_called(field, "credit") ||
+    return is_called(field, "credit slots served_slots") ||
            (is_called(field, "ttl_ms until_ms lease_id keep") &&
             typing->sim->profile.lives_percent == 0) ||
            (is_called(field, "block_ms") && typing->sim->profile.session_ttl_ms == 0);
@@ -516,7 +518,7 @@ static void settle_range(struct typing *typing, Kv__KeyRange *range)
     case 1:
         range->special = KV__KEY_RANGE__SPECIAL__PREFIX;
         range->end = (ProtobufCBinaryData){0};
-        range->start.len = typing->members ? 2 : 3 + pick(typing, 2);
+        range->start.len = typing->members ? 2 : strlen(typing->sim->tag) + 3 + pick(typing, 2);
         break;
     default: /* as it is; it may end before it starts */
         break;
@@ -603,7 +605,7 @@ static void command(struct typing *typing, Kv__Request *request, unsigned number
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field(&kv__request__descriptor, number);
 
-    typing->type = type_of(number);
+    typing->type = typing->only_type ? typing->only_type : type_of(number);
     typing->is_write = is_write;
     typing->reads_others = number == KV__REQUEST__COMMAND_KEY_HISTORY;
     request->command_case = (Kv__Request__CommandCase)number;
@@ -772,4 +774,10 @@ void sim_types_draft(struct sim *sim, struct kv_arena *arena, bool is_write, Kv_
     if (chance(&typing, sim->profile.spoil_percent)) {
         sim_spoil(sim, arena, request);
     }
+}
+
+void sim_types_draft_write(
+    struct sim *sim, struct kv_arena *arena, unsigned number, char type, Kv__Request *request)
+{
+    command(&(struct typing){.sim = sim, .arena = arena, .only_type = type}, request, number, true);
 }

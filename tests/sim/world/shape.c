@@ -10,6 +10,7 @@ void shape_machine(struct kv_machine *machine)
                                      &machine->store.elements,
                                      &machine->store.scores,
                                      &machine->store.deadlines,
+&machine->store.moved_deadlines,
                                      &machine->store.fields,
                                      &machine->store.lease_keys,
                                      &machine->leases.by_id,
@@ -40,5 +41,13 @@ void shape_history(struct kv_machine *machine, size_t marks)
     if (marks > 0) {
         machine->store.history.marks_max = marks;
         machine->count_per_entry = QUOTA_KEYS;
+    }
+}
+
+void shape_moves(struct kv_machine *machine, size_t records)
+{
+    if (records > 0) {
+        machine->records_per_piece = records;
+        machine->sweep_per_entry = 1 + records / 4;
     }
 }

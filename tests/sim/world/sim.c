@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "tests/sim/check/locks.h"
+#include "tests/sim/shards/shards.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -213,11 +214,11 @@ void sim_note(struct sim *sim, unsigned node, const char *format, ...)
     vsnprintf(note->text, sizeof note->text, format, arguments);
     va_end(arguments);
     if (sim->options.trace) {
-        printf("%12.6f  %s%u  %s\n",
-               (double)(sim->now_ns - START_NS) / 1e9,
-               node ? "node " : "-----",
-               node,
-               note->text);
+        printf("%12.6f  ", (double)(sim->now_ns - START_NS) / 1e9);
+        if (sim->shard) {
+            printf("shard %u ", sim->shard);
+        }
+        printf("%s%u  %s\n", node ? "node " : "-----", node, note->text);
     }
 }
 
@@ -254,16 +255,23 @@ void sim_print_notes(const struct sim *sim, FILE *file)
             }
         }
     }
+    if (sim->next) {
+        fprintf(file, "shard %u, ", sim->next->shard);
+        sim_print_notes(sim->next, file);
+    }
 }
 
 /* ---------------------------------------------------------------- life */
 
-struct sim *sim_new(const struct sim_options *options)
+static struct sim *new_cluster(const struct sim_options *options, struct sim *first, unsigned shard)
 {
     struct sim *sim = calloc(1, sizeof *sim);
 
     KV_ASSERT(sim);
     sim->options = *options;
+    sim->first = first ? first : sim;
+    sim->shards = sim->first->shards;
+    sim->shard = shard;
     sim->start_ns = sim->now_ns = START_NS;
     for (unsigned i = 0; i < SIM_RANDOM_STREAMS; i++) {
         sim->random[i] = mix(options->seed * 64 + i);
@@ -271,6 +279,7 @@ struct sim *sim_new(const struct sim_options *options)
     sim_profile_choose(sim);
     checkers_init(&sim->checkers, sim->profile.n_nodes);
     sim->checkers.history_marks = options->seed % 4 == 1 ? HISTORY_MARKS_FEW : 0;
+    sim->checkers.move_records = sim->profile.move_records;
     history_init(&sim->history);
     if (sim->profile.change_percent > 0) {
         sim->history.access = access_new(&sim->checkers);
@@ -280,7 +289,7 @@ struct sim *sim_new(const struct sim_options *options)
     lives_init(&sim->lives);
     KV_ASSERT(kv_history_open(RECORDED_MAX, RECORDED_BYTES_MAX, &sim->recorded) == 0);
     for (unsigned i = 1; i <= sim->profile.n_nodes; i++) {
-        snprintf(sim->addresses[i - 1], sizeof sim->addresses[0], "node%u:4700", i);
+        snprintf(sim->addresses[i - 1], sizeof sim->addresses[0], "node%u:%u", i, SIM_PORT + shard);
         sim->members[i - 1] = (struct kv_node_member){i, sim->addresses[i - 1]};
     }
     for (unsigned i = 1; i <= sim->profile.n_nodes; i++) {
@@ -288,6 +297,21 @@ struct sim *sim_new(const struct sim_options *options)
         sim->nodes[i].is_lost = sim->profile.n_first > 0 && i > sim->profile.n_first;
     }
     return sim;
+}
+
+struct sim *sim_new(const struct sim_options *options)
+{
+    struct sim *first = new_cluster(options, NULL, 0);
+    struct sim *last = first;
+
+    for (unsigned shard = 1; shard <= first->profile.n_shards; shard++) {
+        struct sim_options own = *options;
+
+        own.seed = mix(last->options.seed) >> 16;
+        last->next = new_cluster(&own, first, shard);
+        last = last->next;
+    }
+    return first;
 }
 
 static void free_memory(struct sim *sim)
@@ -304,9 +328,8 @@ static void free_memory(struct sim *sim)
     }
 }
 
-void sim_free(struct sim *sim)
+static void free_cluster(struct sim *sim)
 {
-    sim->is_over = true;
     for (unsigned i = 1; i <= sim->profile.n_nodes; i++) {
         if (sim->nodes[i].is_up) {
             sim_node_end(&sim->nodes[i], SIM_END_KILLED);
@@ -337,6 +360,21 @@ void sim_free(struct sim *sim)
     kv_arena_deinit(&sim->typed);
     free(sim->events);
     free(sim);
+}
+
+void sim_free(struct sim *sim)
+{
+    for (struct sim *one = sim; one; one = one->next) {
+        one->is_over = true;
+    }
+    sim_shards_free(sim->shards);
+    while (sim->next) {
+        struct sim *shard = sim->next;
+
+        sim->next = shard->next;
+        free_cluster(shard);
+    }
+    free_cluster(sim);
 }
 
 /* ---------------------------------------------------------------- time */
@@ -419,7 +457,11 @@ static void handle(struct sim *sim, struct sim_event *event)
         sim_fault_on_event(sim, event);
         break;
     case SIM_EV_OPERATOR:
-        sim_members_on_event(sim);
+        if (sim_is_front(sim)) {
+            sim_movers_on_event(sim->shards, event);
+        } else {
+            sim_members_on_event(sim);
+        }
         break;
     default:
         sim_client_on_event(sim, event);
@@ -433,8 +475,6 @@ static void step(struct sim *sim)
     bool has_bytes = event.kind == SIM_EV_MESSAGE || event.kind == SIM_EV_TO_SERVER ||
                      event.kind == SIM_EV_TO_CLIENT;
 
-    KV_ASSERT(event.time_ns >= sim->now_ns);
-    sim->now_ns = event.time_ns;
     sim->counts.events++;
     hash_event(sim, &event);
     handle(sim, &event);
@@ -443,24 +483,59 @@ static void step(struct sim *sim)
     }
 }
 
+static void set_time(struct sim *sim, uint64_t now_ns)
+{
+    for (; sim; sim = sim->next) {
+        KV_ASSERT(now_ns >= sim->now_ns);
+        sim->now_ns = now_ns;
+    }
+}
+
+/* Returns the cluster that has the next event of the run, or NULL. */
+static struct sim *find_next(struct sim *sim)
+{
+    struct sim *next = NULL;
+
+    for (; sim; sim = sim->next) {
+        if (sim->n_events > 0 && (!next || sim->events[0].time_ns < next->events[0].time_ns)) {
+            next = sim;
+        }
+    }
+    return next;
+}
+
+/* Makes the failure of a shard that of the run. */
+static bool has_failed(struct sim *sim)
+{
+    for (const struct sim *one = sim->next; one; one = one->next) {
+        if (one->checkers.has_failed) {
+            sim_fail(sim, "shard %u: %s", one->shard, one->checkers.message);
+        }
+    }
+    return sim->checkers.has_failed;
+}
+
 /* Until the condition holds; false: not within the time, or a checker has complained. */
 static bool run_until(struct sim *sim, bool (*condition)(struct sim *sim), uint64_t max_ms)
 {
     uint64_t end_ns = sim->now_ns + max_ms * SIM_MS;
     uint64_t look_ns = sim->now_ns;
 
-    while (!sim->checkers.has_failed) {
+    while (!has_failed(sim)) {
+        struct sim *next = find_next(sim);
+
         if (condition && sim->now_ns >= look_ns) {
             if (condition(sim)) {
                 return true;
             }
             look_ns = sim->now_ns + CHECK_EVERY_MS * SIM_MS;
         }
-        if (sim->n_events == 0 || sim->events[0].time_ns > end_ns) {
-            sim->now_ns = end_ns;
+        if (!next || next->events[0].time_ns > end_ns) {
+            set_time(sim, end_ns);
             return !condition || condition(sim);
         }
-        step(sim);
+        set_time(sim, next->events[0].time_ns);
+        step(next);
     }
     return false;
 }
@@ -501,7 +576,7 @@ static const char *what_is_missing(struct sim *sim)
     if (sim->load_ended && !sim_dynamodb_is_done(sim)) {
         return "a job or a call of DynamoDB's API has not finished";
     }
-    if (sim->load_ended && !sim_lives_are_over(sim)) {
+    if (sim->load_ended && !sim->shards && !sim_lives_are_over(sim)) {
         return "a key or lease has not expired";
     }
     if (sim->load_ended &&
@@ -516,6 +591,9 @@ static const char *what_is_missing(struct sim *sim)
             return "a client has not written";
         }
     }
+    if (sim_is_front(sim)) {
+        return sim_shards_what_is_missing(sim->shards);
+    }
     return n_leaders != 1                  ? "there is not one leader"
            : !sim_members_are_settled(sim) ? "members are still to change"
                                            : NULL;
@@ -523,7 +601,7 @@ static const char *what_is_missing(struct sim *sim)
 
 static bool is_whole(struct sim *sim)
 {
-    return !what_is_missing(sim);
+    return !what_is_missing(sim) && (!sim->next || is_whole(sim->next));
 }
 
 static bool is_quiet(struct sim *sim)
@@ -533,7 +611,7 @@ static bool is_quiet(struct sim *sim)
             return false;
         }
     }
-    return is_whole(sim);
+    return !what_is_missing(sim) && (!sim->next || is_quiet(sim->next));
 }
 
 /* Says what is still missing. */
@@ -543,6 +621,10 @@ static void fail_not_whole(struct sim *sim, const char *when)
     char text[360] = "";
     size_t size = 0;
 
+    if (sim->next && !is_whole(sim->next)) {
+        fail_not_whole(sim->next, when);
+        return;
+    }
     for (unsigned i = 1; i <= sim->profile.n_nodes && size < sizeof text; i++) {
         const struct sim_node *node = &sim->nodes[i];
         struct kv_replica_status status = {0};
@@ -594,8 +676,9 @@ static void check_end(struct sim *sim)
     int64_t revision = 0;
     bool has_first = false;
     bool wants_truth = sim->profile.n_followers > 0 || sim->profile.n_resumers > 0 ||
-                       sim->profile.lives_percent > 0 || sim->dynamodb;
+                       sim->profile.lives_percent > 0 || sim->dynamodb || sim->shard;
 
+    sim->counts.entries = sim->checkers.n_entries;
     sim->truth.times_alone = !wants_truth;
     for (unsigned i = 1; i <= sim->profile.n_nodes; i++) {
         const struct kv_machine *machine;
@@ -626,12 +709,24 @@ static void check_end(struct sim *sim)
         sim_etcd_check(sim);
         sim_dynamodb_check(sim);
     }
-    if (!sim->profile.repeats) {
+}
+
+static void check_all(struct sim *sim)
+{
+    for (struct sim *one = sim; one && !has_failed(sim); one = one->next) {
+        if (!sim_is_front(one)) {
+            check_end(one);
+        }
+    }
+    if (sim->shards && !has_failed(sim)) {
+        sim_shards_check(sim->shards);
+    }
+    if (!sim->profile.repeats && !has_failed(sim)) {
         judge(sim);
     }
 }
 
-bool sim_run(struct sim *sim)
+static void start_nodes(struct sim *sim)
 {
     sim_dynamodb_begin(sim);
     for (unsigned i = 1; i <= sim->profile.n_nodes; i++) {
@@ -639,6 +734,10 @@ bool sim_run(struct sim *sim)
             sim_node_start(&sim->nodes[i]);
         }
     }
+}
+
+static void begin_load_and_faults(struct sim *sim)
+{
     sim_members_begin(sim);
     sim_follow_begin(sim);
     sim_etcd_begin(sim);
@@ -647,14 +746,44 @@ bool sim_run(struct sim *sim)
     }
     sim->end_ns = sim->now_ns + sim->profile.duration_ms * SIM_MS;
     sim_faults_begin(sim);
-    (void)run_until(sim, NULL, sim->profile.duration_ms);
+}
+
+static void end_faults(struct sim *sim)
+{
     sim_note(sim, 0, "faults end");
     sim->has_healed = true;
     sim_faults_heal(sim);
+}
+
+static void end_load(struct sim *sim)
+{
+    sim->load_ended = true;
+}
+
+static void for_all(struct sim *sim, void (*fn)(struct sim *sim))
+{
+    for (; sim; sim = sim->next) {
+        fn(sim);
+    }
+}
+
+bool sim_run(struct sim *sim)
+{
+    for_all(sim, start_nodes);
+    if (sim->shards) {
+        sim_shards_begin(sim->shards);
+        if (!run_until(sim, sim_shards_are_joined, HEAL_MAX_MS)) {
+            sim_fail(sim, "the clusters have not become shards");
+        }
+        sim_movers_begin(sim->shards);
+    }
+    for_all(sim, begin_load_and_faults);
+    (void)run_until(sim, NULL, sim->profile.duration_ms);
+    for_all(sim, end_faults);
     if (!run_until(sim, is_whole, sim->profile.n_first > 0 ? MEMBERS_MAX_MS : HEAL_MAX_MS)) {
         fail_not_whole(sim, "after the faults had ended");
     }
-    sim->load_ended = true;
+    for_all(sim, end_load);
     if (!run_until(sim, is_quiet, DRAIN_MAX_MS)) {
         fail_not_whole(sim, "after the load had ended");
     } else if (sim->profile.n_followers + sim->profile.n_resumers > 0) {
@@ -663,9 +792,6 @@ bool sim_run(struct sim *sim)
         (void)run_until(sim, is_quiet, DRAIN_MAX_MS);
     }
     sim->counts.simulated_ns = sim->now_ns - sim->start_ns;
-    sim->counts.entries = sim->checkers.n_entries;
-    if (!sim->checkers.has_failed) {
-        check_end(sim);
-    }
-    return !sim->checkers.has_failed;
+    check_all(sim);
+    return !has_failed(sim);
 }

@@ -29,6 +29,9 @@ enum {
     SIM_CROWD_MAX = 90,    /* of a follower that is a crowd: more than tables begin with */
     SIM_RPC_FIRST = SIM_CLIENTS_MAX + SIM_FOLLOWERS_MAX, /* the peer after the followers */
     SIM_RPC_CLIENTS = 4,
+    SIM_PORT = 4700,                                 /* plus the number of the shard */
+    SIM_CLUSTER_ID = 77,                             /* likewise */
+    SIM_ENDPOINTS_MAX = 8 * KV_CLIENT_ENDPOINTS_MAX, /* of a client, at all shards */
     SIM_NOTES = 512,
     SIM_LANES = 3,
     SIM_FILES_MAX = 512
@@ -93,6 +96,7 @@ enum sim_stream {
     SIM_RANDOM_ETCD,                                  /* what clients of etcd's API do */
     SIM_RANDOM_DYNAMODB,                              /* what clients of DynamoDB's API do */
     SIM_RANDOM_LEASES,                                /* of leaders */
+    SIM_RANDOM_SHARDS, /* moves, and what becomes of their requests */
     SIM_RANDOM_STREAMS
 };
 
@@ -206,6 +210,7 @@ bool sim_versions_may_end(struct sim_node *node, int status);
 /* ---------------------------------------------------------------- clients */
 
 struct sim_conn {
+    struct sim *cluster;
     uint64_t number;
     unsigned client, endpoint, node;
     uint64_t incarnation; /* of the node */
@@ -225,7 +230,7 @@ struct sim_client {
     struct sim *sim;
     unsigned id; /* from 0 */
     struct kv_session *session;
-    uint64_t conns[KV_CLIENT_ENDPOINTS_MAX]; /* numbers; 0: none */
+    uint64_t conns[SIM_ENDPOINTS_MAX]; /* numbers; 0: none */
     uint64_t timer_event_ns;
     unsigned n_pending;
     uint64_t n_commands;
@@ -296,17 +301,24 @@ struct sim_split {
 struct sim_note {
     uint64_t time_ns;
     unsigned node;
-    char text[104];
+    char text[232];
 };
 
 struct sim_counts {
     uint64_t faults[SIM_FAULTS];
     uint64_t events, messages, commands, acknowledged_writes, unknown, refused, reads;
     uint64_t restarts, recoveries_cut, refusals, entries, snapshots, installs, simulated_ns,
-        keys_given_up, streams, stream_items;
+        keys_given_up, streams, stream_items, takeovers;
 };
 
+/* A cluster with its clients. With shards a run has several (tests/sim/shards/shards.h). */
 struct sim {
+    struct sim *first;         /* of the run: it has the clients and the table of connections */
+    struct sim *next;          /* of the same run; owned */
+    struct sim_shards *shards; /* shared by all of the run; NULL unless the profile is `shards` */
+    unsigned shard;            /* its number; 0: it is none */
+    uint64_t age_ms;           /* that was added to its cluster time */
+    char tag[8];               /* begins the keys of the request in `typed` */
     struct sim_options options;
     struct sim_profile profile;
     uint64_t start_ns, now_ns, end_ns;
@@ -542,10 +554,15 @@ void sim_login_item(struct sim_node *node, struct sim_asked *asked, const Kv__St
 void sim_login_open(struct sim_node *node, struct sim_asked *asked);
 
 /* sim_client.c */
+/* Opens a session to a cluster of the client's run. is_direct: it never routes. */
+void sim_client_connect(struct sim *cluster, unsigned id, bool is_direct);
+/* Connects it, and begins its load. */
 void sim_client_open(struct sim *sim, unsigned id);
 void sim_client_on_event(struct sim *sim, struct sim_event *event);
 void sim_client_pump(struct sim_client *client);
 void sim_client_reset(struct sim_client *client);
+/* Returns the id of a request or answer, which is its first field. */
+uint64_t sim_frame_id(struct kv_slice body);
 /* Bytes, or none: it closes. */
 void sim_client_send(struct sim *sim, struct sim_conn *conn, struct kv_slice bytes);
 
@@ -614,6 +631,9 @@ void sim_call_submit(struct sim_client *client,
                      struct kv_call_options options,
                      bool is_stream,
                      bool is_judged);
+struct kv_request;
+/* Returns the number of the call that a request of a session carries; SIZE_MAX: none. */
+size_t sim_call_of(const struct kv_request *request);
 
 /* sim_load.c */
 void sim_load_next(struct sim_client *client);
@@ -627,6 +647,9 @@ void sim_streams_settle(struct sim *sim, struct kv_arena *arena, Kv__Request *re
 /* sim_types.c */
 /* A command on keys of all types, or a transaction of them; in the arena. */
 void sim_types_draft(struct sim *sim, struct kv_arena *arena, bool is_write, Kv__Request *request);
+/* The same for one command that writes, by its field of Request, on keys of a type. */
+void sim_types_draft_write(
+    struct sim *sim, struct kv_arena *arena, unsigned number, char type, Kv__Request *request);
 /* Draws most fields of a command on bitmaps, HyperLogLogs or places again (sim_bits.c). */
 void sim_bits_settle(struct sim *sim, Kv__Request *request);
 
@@ -663,6 +686,8 @@ void sim_queue_give_up(struct sim_client *client);
 /* sim_fault.c */
 void sim_faults_begin(struct sim *sim);
 void sim_fault_on_event(struct sim *sim, const struct sim_event *event);
+/* Returns the node that leads; 0: none does. */
+unsigned sim_leader(const struct sim *sim);
 /* It may be one that flaps. */
 void sim_fault_node_started(struct sim_node *node);
 /* Ends the processes whose state differs when promotions make them half of the voters. No

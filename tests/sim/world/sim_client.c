@@ -5,6 +5,7 @@
 #include "client/lib/core/session_internal.h"
 #include "common/assert.h"
 #include "proto/frame.h"
+#include "tests/sim/shards/shards.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -42,8 +43,7 @@ void sim_client_send(struct sim *sim, struct sim_conn *conn, struct kv_slice byt
     sim_push(sim, event);
 }
 
-/* The first field of a request is its id (client/lib/core/session_frames.c). */
-static uint64_t id_of(struct kv_slice body)
+uint64_t sim_frame_id(struct kv_slice body)
 {
     uint64_t id = 0;
 
@@ -95,7 +95,7 @@ static void note_tries(struct sim_client *client, struct kv_slice bytes)
     }
     while ((size = kv_frame_peek(bytes, KV_REQUEST_BYTES_MAX, &frame, &error)) > 0) {
         if (frame.kind == KV_FRAME_REQUEST) {
-            uint64_t id = id_of(frame.body);
+            uint64_t id = sim_frame_id(frame.body);
             const struct kv_request *request = kv_session_find(client->session, id);
 
             /* One that was cancelled before it left is sent nevertheless. */
@@ -119,7 +119,7 @@ static void close_conn(struct sim_client *client, unsigned endpoint)
     struct sim_conn *conn = sim_conn_of(client->sim, client->conns[endpoint]);
 
     if (conn) {
-        sim_client_send(client->sim, conn, (struct kv_slice){0});
+        sim_client_send(conn->cluster, conn, (struct kv_slice){0});
     }
     client->conns[endpoint] = 0;
 }
@@ -128,11 +128,15 @@ static void act(struct sim_client *client, const struct kv_session_action *actio
 {
     struct sim *sim = client->sim;
 
+    KV_ASSERT(action->endpoint < SIM_ENDPOINTS_MAX);
     if (action->kind == KV_SESSION_DISCONNECT) {
         close_conn(client, action->endpoint);
         return;
     }
     client->conns[action->endpoint] = 0;
+    while (SIM_PORT + sim->shard != strtoul(strchr(action->address, ':') + 1, NULL, 10)) {
+        sim = sim->next;
+    }
     sim_push(sim,
              (struct sim_event){.time_ns = sim->now_ns + 2 * delay_ns(sim),
                                 .kind = SIM_EV_CLIENT_CONNECT,
@@ -154,10 +158,17 @@ void sim_client_pump(struct sim_client *client)
         struct sim_conn *conn = sim_conn_of(sim, client->conns[i]);
         struct kv_buf buf;
 
+        if (!conn) {
+            continue;
+        }
         kv_buf_init(&buf, KV_CLIENT_OUT_BYTES_MAX + KV_REQUEST_BYTES_MAX);
-        if (conn && kv_session_take_output(client->session, i, &buf)) {
-            note_tries(client, kv_slice_of(buf.data, buf.size));
-            sim_client_send(sim, conn, kv_slice_of(buf.data, buf.size));
+        if (kv_session_take_output(client->session, i, &buf)) {
+            if (sim->shards) {
+                sim_tap(client, conn, kv_slice_of(buf.data, buf.size));
+            } else {
+                note_tries(client, kv_slice_of(buf.data, buf.size));
+            }
+            sim_client_send(conn->cluster, conn, kv_slice_of(buf.data, buf.size));
         }
         kv_buf_deinit(&buf);
     }
@@ -173,10 +184,8 @@ void sim_client_pump(struct sim_client *client)
 
 /* ---------------------------------------------------------------- in */
 
-static void on_connect(struct sim_client *client, const struct sim_event *event)
+static void on_connect(struct sim *sim, struct sim_client *client, const struct sim_event *event)
 {
-    struct sim *sim = client->sim;
-
     if (client->conns[event->lane] != 0) {
         return;
     }
@@ -201,6 +210,9 @@ static void on_bytes(struct sim_client *client, const struct sim_event *event)
         client->conns[conn->endpoint] = 0;
         kv_session_on_closed(client->session, now_ns, conn->endpoint, "connection reset");
     } else {
+        if (client->sim->shards) {
+            sim_tap(client, conn, kv_slice_of(event->data, event->size));
+        }
         client->heard_from = (uint64_t)conn->node << 32 | conn->incarnation;
         kv_session_on_bytes(
             client->session, now_ns, conn->endpoint, kv_slice_of(event->data, event->size));
@@ -220,10 +232,10 @@ void sim_client_on_event(struct sim *sim, struct sim_event *event)
         sim_follow_on_event(sim, event);
         return;
     }
-    client = &sim->clients[event->peer];
+    client = &sim->first->clients[event->peer];
     switch ((enum sim_event_kind)event->kind) {
     case SIM_EV_CLIENT_CONNECT:
-        on_connect(client, event);
+        on_connect(sim, client, event);
         break;
     case SIM_EV_TO_CLIENT:
         on_bytes(client, event);
@@ -272,8 +284,9 @@ static void list_endpoints(struct sim *sim, unsigned first, char *ret_text, size
     }
 }
 
-void sim_client_open(struct sim *sim, unsigned id)
+void sim_client_connect(struct sim *cluster, unsigned id, bool is_direct)
 {
+    struct sim *sim = cluster->first;
     struct sim_client *client = &sim->clients[id];
     char endpoints[sizeof sim->addresses];
     struct kv_client_options options = {
@@ -283,15 +296,16 @@ void sim_client_open(struct sim *sim, unsigned id)
         .stay = sim->profile.stay || id < sim->profile.n_readers ||
                 (sim->profile.n_readers > 0 && id % 2 == 0),
         .compress = sim->profile.compress,
-        .no_session = sim->profile.session_ttl_ms == 0,
+        .direct = is_direct,
+        .no_session = is_direct || sim->profile.session_ttl_ms == 0,
         .session_ttl_ms = sim->profile.session_ttl_ms,
         .user = sim_users_name(sim, id),
         .password = sim_users_name(sim, id) ? SIM_PASSWORD : NULL,
     };
     struct kv_error error;
 
-    list_endpoints(sim,
-                   (unsigned)sim_random(sim, SIM_RANDOM_SWARM, sim->profile.n_nodes),
+    list_endpoints(cluster,
+                   (unsigned)sim_random(sim, SIM_RANDOM_SWARM, cluster->profile.n_nodes),
                    endpoints,
                    sizeof endpoints);
     client->sim = sim;
@@ -303,6 +317,11 @@ void sim_client_open(struct sim *sim, unsigned id)
                               &error) == 0);
     /* So that ids are unique in the whole cluster and tell whose they are. */
     client->session->next_id = (uint64_t)id << (HISTORY_ID_CLIENT_SHIFT - HISTORY_ID_SLOT_BITS);
+}
+
+void sim_client_open(struct sim *sim, unsigned id)
+{
+    sim_client_connect(sim->shards ? sim_shards_any(sim->shards) : sim, id, false);
     sim_push(
         sim,
         (struct sim_event){.time_ns = sim->now_ns + sim_random(sim, SIM_RANDOM_LOAD, 100) * SIM_MS,

@@ -50,7 +50,8 @@ uint64_t sim_fault_end_later(struct sim *sim, enum sim_fault fault, unsigned nod
     uint64_t mean_ms = FAULT_MEAN_MS * (fault == SIM_FULL_DISK ? sim->profile.full_times
                                         : fault == SIM_DIFFER  ? 3
                                                                : 1);
-    uint64_t after_ms = sim_random_time(sim, (enum sim_stream)(SIM_RANDOM_FAULT + fault), mean_ms);
+    uint64_t after_ms = sim_random_time(
+        sim, (enum sim_stream)(SIM_RANDOM_FAULT + fault), mean_ms / sim->profile.fault_times);
 
     sim_push(sim,
              (struct sim_event){.time_ns = sim->now_ns + after_ms * SIM_MS,
@@ -60,7 +61,7 @@ uint64_t sim_fault_end_later(struct sim *sim, enum sim_fault fault, unsigned nod
     return after_ms;
 }
 
-static unsigned leader_of(const struct sim *sim)
+unsigned sim_leader(const struct sim *sim)
 {
     unsigned leader = 0;
 
@@ -133,7 +134,8 @@ static void pause_process(struct sim_node *node)
 {
     uint64_t ms = sim_random_time(node->sim,
                                   (enum sim_stream)(SIM_RANDOM_FAULT + SIM_PAUSE),
-                                  pick(node->sim, SIM_PAUSE, 3) ? 700 : 2500);
+                                  (pick(node->sim, SIM_PAUSE, 3) ? 700 : 2500) /
+                                      node->sim->profile.fault_times);
 
     sim_note(node->sim, node->id, "is paused for %" PRIu64 " ms", ms);
     node->paused_until_ns = node->sim->now_ns + ms * SIM_MS;
@@ -202,7 +204,7 @@ static void slow_clock(struct sim *sim, unsigned leader)
 static void partition(struct sim *sim)
 {
     uint64_t group = 1 + pick(sim, SIM_PARTITION, (UINT64_C(1) << sim->profile.n_nodes) - 2);
-    unsigned leader = pick(sim, SIM_PARTITION, 3) ? leader_of(sim) : 0;
+    unsigned leader = pick(sim, SIM_PARTITION, 3) ? sim_leader(sim) : 0;
 
     unsigned spared = 0;
 
@@ -256,7 +258,7 @@ static void look_behind_later(struct sim *sim)
 
 static bool leave_behind(struct sim *sim, unsigned node)
 {
-    if (sim->profile.n_nodes == 1 || sim->behind != 0 || node == leader_of(sim)) {
+    if (sim->profile.n_nodes == 1 || sim->behind != 0 || node == sim_leader(sim)) {
         return false;
     }
     sim_note(sim, node, "hears nobody until it needs a snapshot");
@@ -272,7 +274,7 @@ static bool leave_behind(struct sim *sim, unsigned node)
 
 static bool needs_snapshot(const struct sim *sim, const struct sim_node *node)
 {
-    const unsigned leader = leader_of(sim);
+    const unsigned leader = sim_leader(sim);
 
     return leader != 0 && node->is_up && node->has_log &&
            sim->nodes[leader].node->replica->raft.trail.offset >
@@ -295,7 +297,7 @@ static void take_snapshot(struct sim *sim, unsigned leader)
 /* It comes back, and ends, or the leader does, before it is whole. */
 static void come_back(struct sim *sim, struct sim_node *node)
 {
-    const unsigned leader = leader_of(sim);
+    const unsigned leader = sim_leader(sim);
     const uint64_t throw = pick(sim, SIM_BEHIND, 6);
 
     sim->behind = 0;
@@ -315,7 +317,7 @@ static bool look_behind(struct sim *sim)
     struct sim_node *node = &sim->nodes[sim->behind];
 
     if (!needs_snapshot(sim, node) && sim->now_ns < sim->behind_until_ns && !sim->has_healed) {
-        take_snapshot(sim, leader_of(sim));
+        take_snapshot(sim, sim_leader(sim));
         look_behind_later(sim);
         return false;
     }
@@ -517,7 +519,7 @@ static bool begin_of_network(struct sim *sim, enum sim_fault fault, unsigned nod
         cut(sim, node, other);
         break;
     case SIM_SLOW_LINK:
-        node = pick(sim, fault, 2) && leader_of(sim) ? leader_of(sim) : node;
+        node = pick(sim, fault, 2) && sim_leader(sim) ? sim_leader(sim) : node;
         sim->slow_bytes_per_ms = 5 + pick(sim, fault, 150);
         sim_note(sim, node, "its links are slow");
         slow_down(sim, node);
@@ -541,14 +543,14 @@ static bool begin(struct sim *sim, enum sim_fault fault)
     unsigned id = 1 + (unsigned)pick(sim, fault, n_nodes);
     unsigned other = 1 + (unsigned)pick(sim, fault, n_nodes);
     struct sim_node *node = &sim->nodes[id];
-    bool at_leader = pick(sim, fault, 100) < sim->profile.leader_percent && leader_of(sim) != 0;
+    bool at_leader = pick(sim, fault, 100) < sim->profile.leader_percent && sim_leader(sim) != 0;
 
     switch (fault) {
     case SIM_KILL:
     case SIM_POWER:
     case SIM_STOP:
     case SIM_PAUSE:
-        node = at_leader ? &sim->nodes[leader_of(sim)] : node;
+        node = at_leader ? &sim->nodes[sim_leader(sim)] : node;
         return begin_of_process(sim, fault, node);
     case SIM_CUT:
     case SIM_CUT_SNAPSHOT:
@@ -562,7 +564,7 @@ static bool begin(struct sim *sim, enum sim_fault fault)
         return begin_of_disk(sim, fault, node);
     case SIM_WIPE:
     case SIM_DIFFER:
-        node = at_leader ? &sim->nodes[leader_of(sim)] : node;
+        node = at_leader ? &sim->nodes[sim_leader(sim)] : node;
         return begin_of_disk(sim, fault, node);
     case SIM_PARTITION:
     case SIM_ONE_WAY:
@@ -583,9 +585,13 @@ static bool begin(struct sim *sim, enum sim_fault fault)
     case SIM_BEHIND:
         return leave_behind(sim, id);
     case SIM_SNAPSHOT:
+        if (sim->shard) {
+            take_snapshot(sim, sim_leader(sim));
+            return true;
+        }
         return sim_load_snapshot(&sim->clients[pick(sim, fault, sim->profile.n_clients)]);
     default:
-        sim_client_reset(&sim->clients[pick(sim, fault, sim->profile.n_clients)]);
+        sim_client_reset(&sim->first->clients[pick(sim, fault, sim->first->profile.n_clients)]);
         return true;
     }
 }

@@ -13,7 +13,6 @@
 enum {
     PPM = 1000000,
     WRONG_DATA = 4, /* exit code */
-    CLUSTER_ID = 77,
     DONE_SPREAD_US = 50,
     AHEAD_MAX_MS = 4,
     LARGE_WRITE = 2,  /* elements of one that waits with others of its kind, on some nodes */
@@ -457,6 +456,7 @@ void sim_node_shape_machine(struct sim_node *node)
                       1 + (unsigned)((node->id + node->sim->options.seed) % 7));
     }
     shape_history(node->node->machine, node->sim->checkers.history_marks);
+    shape_moves(node->node->machine, node->sim->checkers.move_records);
 }
 
 /* Some starts end in the middle. */
@@ -489,7 +489,7 @@ void sim_node_start(struct sim_node *node)
         .clock = {&clock_ops, node},
     };
     struct kv_node_options options = {
-        .cluster_id = CLUSTER_ID,
+        .cluster_id = SIM_CLUSTER_ID + sim->shard,
         .node_id = node->id,
         .members = sim->members + (node->joined_by ? node->joined_by - 1 : 0),
         .n_members = node->joined_by ? 1 : count_first(sim),

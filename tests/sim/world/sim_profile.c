@@ -2,6 +2,7 @@
  * a run in which everything happens all the time never gets far into anything. */
 #include "tests/sim/world/sim.h"
 
+#include "tests/sim/shards/shards.h"
 #include "tests/sim/world/sim_leases.h"
 
 #include <string.h>
@@ -60,6 +61,7 @@ const char *const sim_profile_names[] = {"calm",
                                          "dynamodb",
                                          "leases",
                                          "drift",
+                                         "shards",
                                          NULL};
 
 /* An entry of a largest batch, and what stands beside it. */
@@ -113,13 +115,15 @@ static void choose_faults(struct sim *sim)
     struct sim_profile *profile = &sim->profile;
     bool is_storm = strcmp(profile->name, "storm") == 0;
 
+    profile->fault_times = 1;
     for (unsigned fault = 0; fault < SIM_STRIKE; fault++) {
         bool on = sim_random(sim, SIM_RANDOM_LOAD, 100) < 45;
         uint64_t every = every_ms[fault] * pick(sim, 25, 200) / 100;
 
         if (strcmp(profile->name, "mix") != 0 && strcmp(profile->name, "members") != 0 &&
             strcmp(profile->name, "users") != 0 && strcmp(profile->name, "etcd") != 0 &&
-            strcmp(profile->name, "dynamodb") != 0 && !is_of_leases(profile->name)) {
+            strcmp(profile->name, "dynamodb") != 0 && strcmp(profile->name, "shards") != 0 &&
+            !is_of_leases(profile->name)) {
             on = belongs(profile->name, fault);
         }
         every /= is_storm ? 3 : 1;
@@ -399,6 +403,24 @@ static void choose_rare(struct sim *sim)
     choose_cache(sim);
 }
 
+/* Lets a profile with its own load change what was chosen. */
+static void choose_named(struct sim *sim)
+{
+    const struct sim_profile *profile = &sim->profile;
+
+    if (strcmp(profile->name, "users") == 0) {
+        sim_users_choose(sim);
+    } else if (strcmp(profile->name, "etcd") == 0) {
+        sim_etcd_choose(sim);
+    } else if (strcmp(profile->name, "dynamodb") == 0) {
+        sim_dynamodb_choose(sim);
+    } else if (is_of_leases(profile->name)) {
+        sim_leases_choose(sim);
+    } else if (strcmp(profile->name, "shards") == 0) {
+        sim_shards_choose(sim);
+    }
+}
+
 void sim_profile_choose(struct sim *sim)
 {
     struct sim_profile *profile = &sim->profile;
@@ -438,16 +460,7 @@ void sim_profile_choose(struct sim *sim)
     if (profile->element_bytes > 0 && profile->pipeline > 4) {
         profile->pipeline = 4;
     }
-    if (strcmp(profile->name, "users") == 0) {
-        sim_users_choose(sim);
-    }
-    if (strcmp(profile->name, "etcd") == 0) {
-        sim_etcd_choose(sim);
-    } else if (strcmp(profile->name, "dynamodb") == 0) {
-        sim_dynamodb_choose(sim);
-    } else if (is_of_leases(profile->name)) {
-        sim_leases_choose(sim);
-    }
+    choose_named(sim);
     /* An entry holds what all clients ask at once, and more after a while without a leader. */
     request_bytes = profile->value_max + 128 +
                     (64 + 2 * profile->element_bytes) * profile->elements +

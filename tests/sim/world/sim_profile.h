@@ -66,6 +66,7 @@ struct sim_profile {
     unsigned n_nodes, n_clients;
     uint64_t duration_ms;
     uint64_t fault_every_ms[SIM_FAULTS];
+    unsigned fault_times; /* faults end so many times sooner */
     uint64_t segment_bytes;
     uint64_t snapshot_log_bytes, snapshot_slice_bytes;
     unsigned snapshot_job_times; /* slower than other jobs */
@@ -130,6 +131,8 @@ struct sim_profile {
     unsigned quota_percent;    /* of these: of quotas */
     bool has_first_root;       /* the cluster begins with users on */
     bool has_leader_leases, has_bounded_drift;
+    unsigned n_shards;     /* 0: the run has one cluster */
+    unsigned move_records; /* that a piece looks at */
 };
 extern const char *const sim_profile_names[];
 

@@ -285,22 +285,24 @@ const struct kv_node_ops sim_node_ops = {
 
 struct sim_conn *sim_conn_of(struct sim *sim, uint64_t number)
 {
-    return number > 0 && number <= sim->n_conns ? sim->conns[number - 1] : NULL;
+    return number > 0 && number <= sim->first->n_conns ? sim->first->conns[number - 1] : NULL;
 }
 
 struct sim_conn *
 sim_server_accept(struct sim *sim, unsigned node, unsigned client, unsigned endpoint)
 {
+    struct sim *first = sim->first;
     struct sim_conn *conn = calloc(1, sizeof *conn);
 
     KV_ASSERT(conn);
-    if (sim->n_conns == sim->conns_capacity) {
-        sim->conns_capacity = sim->conns_capacity ? sim->conns_capacity * 2 : 64;
-        sim->conns = realloc(sim->conns, sim->conns_capacity * sizeof(struct sim_conn *));
-        KV_ASSERT(sim->conns);
+    if (first->n_conns == first->conns_capacity) {
+        first->conns_capacity = first->conns_capacity ? first->conns_capacity * 2 : 64;
+        first->conns = realloc(first->conns, first->conns_capacity * sizeof(struct sim_conn *));
+        KV_ASSERT(first->conns);
     }
     *conn = (struct sim_conn){
-        .number = sim->n_conns + 1,
+        .cluster = sim,
+        .number = first->n_conns + 1,
         .client = client,
         .endpoint = endpoint,
         .node = node,
@@ -311,7 +313,7 @@ sim_server_accept(struct sim *sim, unsigned node, unsigned client, unsigned endp
     kv_buf_init(&conn->in, 2 * KV_REQUEST_BYTES_MAX);
     kv_buf_init(&conn->out, 2 * KV_CONNECTION_OUT_BYTES_MAX);
     sim->nodes[node].conns = conn;
-    sim->conns[sim->n_conns++] = conn;
+    first->conns[first->n_conns++] = conn;
     return conn;
 }
 
@@ -558,7 +560,7 @@ void sim_server_on_stray(struct sim *sim, struct sim_event *event)
     if (event->peer >= SIM_RPC_FIRST) {
         return; /* its call has ended with the node */
     }
-    wanted = event->peer < SIM_CLIENTS_MAX ? sim->clients[event->peer].conns[conn->endpoint]
+    wanted = event->peer < SIM_CLIENTS_MAX ? sim->first->clients[event->peer].conns[conn->endpoint]
                                            : sim->followers[event->peer - SIM_CLIENTS_MAX].conn;
     if (event->size == 0 || wanted != event->number) {
         return;

@@ -31,7 +31,7 @@ static void check_time(struct sim_node *node, uint64_t index, struct kv_slice da
         checkers_cluster_time(&node->sim->checkers,
                               index,
                               (uint64_t)reader.cluster_time_ms,
-                              elapsed_ms * FASTEST_PERCENT / 100 + FIRST_MS);
+                              elapsed_ms * FASTEST_PERCENT / 100 + FIRST_MS + node->sim->age_ms);
     }
 }
 

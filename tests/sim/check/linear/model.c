@@ -569,6 +569,10 @@ enum kv_step kv_model_step(struct kv_values *values,
     enum kv_step step = KV_STEP_SAME;
 
     *ret_next = *state;
+    if (touch->may_have_moved) {
+        ret_next->mod_min = kv_key_state_floor(state);
+        ret_next->mod = 0;
+    }
     if (touch->answered && !match_seen(touch, ret_next)) {
         return KV_STEP_MISMATCH;
     }

@@ -78,6 +78,7 @@ struct kv_touch {
     uint8_t presence; /* enum kv_seen */
     bool answered;    /* false: of unknown outcome, the reply says nothing */
     bool changes;     /* surely, when it was answered */
+    bool may_have_moved; /* the key, to another shard: that raises its mod_revision */
 };
 
 enum kv_step {

@@ -229,6 +229,7 @@ static struct kv_touch *add_touch(struct kv_touches *touches,
     *touch = (struct kv_touch){.op = op,
                                .key = key,
                                .kind = (uint8_t)kind,
+                               .may_have_moved = touches->history->is_sharded,
                                .answered = info->outcome == KV_OUTCOME_ANSWERED};
     return touch;
 }
@@ -582,7 +583,7 @@ static void add_range(struct kv_touches *touches,
     if (!op->pieces && !(op->reply && op->reply->range)) {
         return;
     }
-    info->state_revision = range_revision(touches, op, report);
+    info->state_revision = touches->history->is_sharded ? 0 : range_revision(touches, op, report);
     if (range->stream) {
         info->answer_revision = range->at_revision ? 0 : info->state_revision;
     }
@@ -677,7 +678,8 @@ add_op(struct kv_touches *touches, const struct kv_history_op *op, struct kv_rep
         info->outcome = KV_OUTCOME_NOTHING;
         return;
     }
-    if (info->outcome == KV_OUTCOME_ANSWERED && op->reply) {
+    if (info->outcome == KV_OUTCOME_ANSWERED && op->reply &&
+        (key || !touches->history->is_sharded)) {
         info->answer_revision = op->reply->revision;
         info->state_revision = asked ? asked : op->reply->revision;
     }
