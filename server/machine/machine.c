@@ -133,6 +133,11 @@ void kv_machine_pass_time(struct kv_machine *machine)
     kv_machine_expire(machine, KV_EXPIRE_PIECES);
 }
 
+void kv_machine_expire_before_command(struct kv_machine *machine)
+{
+    kv_machine_expire(machine, KV_EXPIRE_PIECES_BESIDE);
+}
+
 void kv_machine_serve_rest(struct kv_machine *machine)
 {
     if (!machine->served_rest) {

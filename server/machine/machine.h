@@ -65,6 +65,8 @@ kv_machine_waiter(const struct kv_machine *machine, uint64_t session_id, uint64_
 /* What is due ends now, if no request of this entry has made it; for who wants to see all that the
  * entry has done while its history is there. */
 void kv_machine_pass_time(struct kv_machine *machine);
+/* Expires now what the next command, which is no renewal, would expire first. */
+void kv_machine_expire_before_command(struct kv_machine *machine);
 /* Likewise, behind the requests of the entry: pops that wait for what is there get it, if its
  * commands have not come to them. Then keys of the cache are evicted. A bounded number of each. */
 void kv_machine_serve_rest(struct kv_machine *machine);

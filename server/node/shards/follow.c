@@ -75,7 +75,9 @@ void kv_node_shards_begin_command(struct kv_node *node)
 {
     unsigned steps;
 
+    kv_machine_expire_before_command(node->machine);
     kv_watch_note(node);
+    node->slice.noted_revision = kv_machine_revision(node->machine);
     steps = kv_fiber_allow(0);
     kv_watch_flush(node);
     kv_topic_flush(node);
@@ -86,8 +88,10 @@ void kv_node_shards_end_command(struct kv_node *node)
 {
     const unsigned steps = kv_fiber_allow(0);
 
-    /* The records of a piece are no events, even if it makes their slots served. */
-    node->slice.noted_revision = kv_machine_revision(node->machine);
+    /* The records of a final piece are no events, and the takeover has compacted them. */
+    if (node->slice.noted_revision < kv_machine_oldest_revision(node->machine)) {
+        node->slice.noted_revision = kv_machine_oldest_revision(node->machine);
+    }
     kv_node_shards_follow(node);
     (void)kv_fiber_allow(steps);
 }
