@@ -134,6 +134,20 @@ Kv__Reply *move_rig_send(uint32_t shard, Kv__Request *request)
     return reply;
 }
 
+void move_rig_wait(uint32_t shard, Kv__Request *request)
+{
+    for (int i = 0; i < 2; i++) {
+        struct machine_rig *rig = i ? &world.replicas[shard] : &world.shards[shard];
+
+        assert_int_equal(
+            kv_machine_begin(rig->machine, ++rig->log_index, rig->version, rig->cluster_time_ms),
+            0);
+        assert_false(kv_machine_execute(rig->machine, request, NULL, NULL));
+        kv_machine_end(rig->machine);
+    }
+    kv__request__free_unpacked(request, NULL);
+}
+
 /* ---------------------------------------------------------------- random writes */
 
 static const char *key_of(char tag, uint64_t kind)

@@ -27,6 +27,8 @@ void move_rig_pass_time(int64_t ms);
 Kv__Reply *move_rig_ask(uint32_t shard, Kv__Request *request);
 /* The same; takes the request. */
 Kv__Reply *move_rig_send(uint32_t shard, Kv__Request *request);
+/* Takes a request that begins to wait. */
+void move_rig_wait(uint32_t shard, Kv__Request *request);
 /* Sends a random write of any type to keys with this tag. */
 void move_rig_churn(uint32_t shard, char tag);
 

@@ -1,15 +1,17 @@
 /* Damaged snapshots: cut anywhere, any byte changed, items lost, doubled, swapped: none is loaded,
  * and the message says what is wrong. Lies with a hash that fits may load, but then as a sound
- * machine. KV_SEED replays one run. */
+ * machine. The same holds for the pieces of a move. KV_SEED replays one run. */
 #include "server/machine/machine.h"
 #include "server/machine/snapshot/snapshot.h"
 
 #include "common/limits.h"
+#include "server/machine/commands/shards/piece.h"
 #include "server/machine/snapshot/format.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/deadlines.h"
 
 #include "tests/support/c/machine/machine_calls.h"
+#include "tests/support/c/machine/move_rig.h"
 #include "tests/support/c/machine/request_text.h"
 #include "tests/support/c/request.h"
 #include "tests/support/c/rnd.h"
@@ -517,6 +519,85 @@ static void a_thread_reads_while_the_core_goes_on(void **state)
     kv_buf_deinit(&reading.bytes);
 }
 
+static void flip_bit(ProtobufCBinaryData bytes, size_t from)
+{
+    bytes.data[from + rnd(bytes.len - from)] ^= (uint8_t)(1u << rnd(8));
+}
+
+/* Returns whether the target has taken the piece, after it was sealed again. */
+static bool write_damaged(struct move_rig_move move, Kv__MovePiece *piece)
+{
+    const uint64_t hash = kv_machine_state_hash(move_rig_shard(2)->machine);
+    struct kv_piece_head head;
+    Kv__Code code;
+
+    assert_true(kv_piece_unseal(&move.id, piece, &head));
+    if (rnd(8)) {
+        flip_bit(piece->content, KV_PIECE_HEAD_BYTES);
+    } else {
+        piece->content.len = KV_PIECE_HEAD_BYTES + rnd(piece->content.len - KV_PIECE_HEAD_BYTES);
+    }
+    assert_int_equal(move_rig_write(move, piece)->code, KV__CODE__INVALID);
+    kv_piece_seal(&move.id, &head, piece);
+    code = move_rig_write(move, piece)->code;
+    if (code != KV__CODE__OK) {
+        assert_int_equal(code, KV__CODE__INVALID);
+        assert_int_equal(kv_machine_state_hash(move_rig_shard(2)->machine), hash);
+    }
+    flip_bit(piece->next_position, 0);
+    move_rig_read(move, &piece->next_position);
+    return code == KV__CODE__OK;
+}
+
+/* Lies about the counts too, so that commands meet what has arrived. */
+static void force_takeover(struct move_rig_move move, Kv__MovePiece *piece)
+{
+    const struct kv_slot_count count = kv_moves_count(&move_rig_shard(2)->machine->store);
+    const struct kv_piece_head head = {
+        .version = KV_MACHINE_VERSION, .keys = count.keys, .bytes = count.bytes};
+
+    piece->content.len = KV_PIECE_HEAD_BYTES;
+    piece->is_final = true;
+    kv_piece_seal(&move.id, &head, piece);
+    move_rig_write(move, piece);
+    move_rig_step(move, KV__MOVE_STEP__STEP_REFUSE, 0);
+}
+
+static void damage_pieces(uint64_t seed)
+{
+    enum { WRITES = 80, PIECES = 100 };
+    struct move_rig_move move;
+    struct machine_rig loaded;
+
+    rnd_seed(~seed);
+    move_rig_open(seed, 30);
+    move = move_rig_start(1, 2, "a");
+    for (int i = 0; i < WRITES + PIECES; i++) {
+        Kv__MovePiece *piece;
+
+        move_rig_churn(1, 'a');
+        piece = move_rig_read(move, NULL)->move_read;
+        if (i >= WRITES && piece->records > 0 && write_damaged(move, piece) && rnd(10) == 0) {
+            move_rig_reload(2);
+        }
+    }
+    move_rig_reload(2);
+    force_takeover(move, move_rig_read(move, NULL)->move_read);
+    for (int i = 0; i < WRITES; i++) {
+        move_rig_churn(2, 'a');
+        move_rig_pass_time(20);
+    }
+    machine_rig_copy(move_rig_shard(2), &loaded);
+    machine_rig_close(&loaded);
+    move_rig_close();
+}
+
+static void damaged_pieces_do_no_harm(void **state)
+{
+    (void)state;
+    kv_test_each_seed(12, damage_pieces);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -531,6 +612,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(sealed_lies_do_no_harm, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_comes_behind_the_end_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_thread_reads_while_the_core_goes_on, set_up, tear_down),
+        cmocka_unit_test(damaged_pieces_do_no_harm),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
