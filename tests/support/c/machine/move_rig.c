@@ -1,6 +1,7 @@
 #include "tests/support/c/machine/move_rig.h"
 
 #include "proto/bytes.h"
+#include "server/machine/snapshot/snapshot.h"
 #include "server/machine/store/shards/moves.h"
 #include "server/machine/types/collection.h"
 #include "tests/support/c/machine/machine_calls.h"
@@ -84,8 +85,26 @@ struct machine_rig *move_rig_shard(uint32_t shard)
     return &world.shards[shard];
 }
 
+/* Returns the hash of all bytes, which ends a snapshot. */
+static uint64_t hash_snapshot(struct kv_machine *machine)
+{
+    struct kv_machine_view *view;
+    struct kv_buf bytes;
+    uint64_t hash;
+
+    kv_buf_init(&bytes, 256 * KV_MIB);
+    assert_int_equal(kv_machine_view_open(machine, &view), 0);
+    assert_int_equal(kv_machine_view_read(view, &bytes, bytes.max_size), 0);
+    kv_machine_view_close(machine, view);
+    hash = kv_get_u64(bytes.data + bytes.size - sizeof hash);
+    kv_buf_deinit(&bytes);
+    return hash;
+}
+
 void move_rig_reload(uint32_t shard)
 {
+    assert_int_equal(hash_snapshot(world.shards[shard].machine),
+                     hash_snapshot(world.replicas[shard].machine));
     kv_machine_check_invariants(world.shards[shard].machine);
     machine_rig_reload(&world.shards[shard]);
     lower_limits(world.shards[shard].machine);

@@ -17,7 +17,8 @@
 #define END(move, outcome) \
     move_rig_step(move, KV__MOVE_STEP__STEP_END, KV__MOVE_OUTCOME__MOVE_##outcome)
 
-enum { PIECE_RECORDS = 8 };
+/* With this seed, a chunk of the history of shard 2 is long enough for a series. */
+enum { SEED = 5, PIECE_RECORDS = 8 };
 
 static struct kv_arena arena;
 
@@ -25,7 +26,7 @@ static int set_up(void **state)
 {
     (void)state;
     kv_arena_init(&arena, 64 * KV_MIB);
-    move_rig_open(1, PIECE_RECORDS);
+    move_rig_open(SEED, PIECE_RECORDS);
     return 0;
 }
 
@@ -153,41 +154,79 @@ static void only_missing_changes_are_compacted(void **state)
     EXPECT(COMPACTED, move_rig_read(move, NULL));
 }
 
-static void count_reports(void *arg, struct kv_changes *changes)
+static void count_notices(void *arg, struct kv_changes *changes)
 {
     (void)changes;
-    ++*(int *)arg;
+    *(size_t *)arg += machine_of(1)->store.notices.n + machine_of(2)->store.notices.n;
 }
 
 static void hidden_keys_are_silent_and_expire_only_after_the_move(void **state)
 {
     const struct move_rig_move move = move_rig_start(1, 2, "a");
     struct move_rig_move back = move_rig_plan(2, 1, "a");
-    int n_reports = 0;
+    size_t n_notices = 0;
 
     (void)state;
     put_keys('a', PIECE_RECORDS);
     for (int i = 0; i < 20; i++) {
         EXPECT(OK, SEND(1, "put { key: '{a}%d' ttl_ms: %d }", i, 1000 * i + 100));
     }
-    kv_machine_on_changes(machine_of(2), count_reports, &n_reports);
+    kv_machine_on_changes(machine_of(2), count_notices, &n_notices);
     kv_machine_want_changes(machine_of(2), true);
     catch_up(move);
     EXPECT(OK, move_rig_ask(1, call_persist(&arena, "{a}0")));
     move_rig_pass_time(500);
     assert_true(kv_machine_has_key(machine_of(2), kv_slice_str("{a}0")));
-    kv_machine_on_changes(machine_of(1), count_reports, &n_reports);
+    kv_machine_on_changes(machine_of(1), count_notices, &n_notices);
     kv_machine_want_changes(machine_of(1), true);
     move_rig_finish(move);
     assert_int_equal(machine_of(2)->store.history.base_revision, machine_of(2)->store.revision);
     back.id.number = STEP(back, BEGIN)->move_step->number;
     EXPECT(BUSY, STEP(back, ACCEPT));
-    clear_up(1);
-    assert_int_equal(n_reports + (int)kv_tree_count(&machine_of(1)->store.tree), 0);
+    assert_int_equal(n_notices, 0);
     move_rig_pass_time(20000);
+    clear_up(1);
+    assert_int_equal(kv_tree_count(&machine_of(1)->store.tree), 0);
     clear_up(2);
     assert_int_equal(kv_tree_count(&machine_of(2)->store.tree), PIECE_RECORDS + 1);
-    assert_int_equal(n_reports, 19);
+    assert_int_equal(n_notices, 19);
+}
+
+static void a_request_expires_no_incoming_key(void **state)
+{
+    struct move_rig_move move;
+
+    (void)state;
+    move_rig_finish(move_rig_start(1, 2, "b"));
+    move = move_rig_start(1, 2, "a");
+    for (int i = 0; i < 4; i++) {
+        EXPECT(OK, SEND(2, "put { key: '{b}%d' ttl_ms: 10 }", i));
+    }
+    EXPECT(OK, SEND(1, "put { key: 'a' ttl_ms: 10 }"));
+    catch_up(move);
+    move_rig_pass_time(20);
+    assert_false(kv_machine_meets_due(machine_of(2), call_get(&arena, "a", 0), INT64_MAX));
+    EXPECT(MOVED, SEND(2, "put { key: 'a' }"));
+    assert_true(machine_of(2)->has_backlog && kv_machine_has_key(machine_of(2), kv_slice_str("a")));
+}
+
+static void a_key_may_arrive_with_any_version(void **state)
+{
+    const struct move_rig_move move = move_rig_start(1, 2, "a");
+
+    (void)state;
+    EXPECT(OK, SEND(1, "put { key: 'a' }"));
+    catch_up(move);
+    EXPECT(OK,
+           SEND(2, "compact { revision: %d with_events: 1 }", (int)machine_of(2)->store.revision));
+    EXPECT(OK, SEND(1, "txn { then { delete { keys: 'a' } } then { put { key: 'a' } } }"));
+    EXPECT(OK, SEND(1, "txn { then { put { key: 'k{a}0' } } then { put { key: 'k{a}0' } } }"));
+    for (int i = 0; i < 100; i++) {
+        catch_up(move);
+        put_keys('a', 1);
+    }
+    move_rig_reload(2);
+    move_rig_finish(move);
 }
 
 static void a_full_source_moves_and_a_full_target_refuses(void **state)
@@ -334,6 +373,8 @@ int main(void)
         TEST(leased_keys_stay_and_databases_do_not_swap),
         TEST(only_missing_changes_are_compacted),
         TEST(hidden_keys_are_silent_and_expire_only_after_the_move),
+        TEST(a_request_expires_no_incoming_key),
+        TEST(a_key_may_arrive_with_any_version),
         TEST(a_full_source_moves_and_a_full_target_refuses),
         TEST(the_fence_ends_waiters_with_a_kept_answer),
         TEST(a_rename_beyond_the_work_limit_waits_for_the_end),
