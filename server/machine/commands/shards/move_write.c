@@ -298,6 +298,7 @@ write_piece(struct kv_machine *machine, const Kv__MoveWrite *command, struct kv_
 {
     const Kv__MovePiece *piece = command->piece;
     struct kv_store *store = &machine->store;
+    const uint64_t evictions = store->cache.evictions;
     struct writer writer = {
         .store = store, .id = command->id, .piece = piece, .n_partial = store->moves->n_partial};
     int status = check_piece(machine, &writer, &refusal->error);
@@ -315,7 +316,8 @@ write_piece(struct kv_machine *machine, const Kv__MoveWrite *command, struct kv_
         }
         status = apply(machine, &writer, refusal);
     }
-    if (status == 0 && piece->is_final) {
+    /* Watches need the events of evicted keys, so the next final piece then takes over. */
+    if (status == 0 && piece->is_final && store->cache.evictions == evictions) {
         take_over(machine);
     } else if (status == 0) {
         store->moves->n_partial = writer.n_partial;

@@ -2,8 +2,7 @@
  *
  *   position  revision, records, elements, skip, cursor; key, name. Empty before the first piece
  *   content   the head as u64 each, a checksum, then items
- *   item      type with flags, create revision, version, expiry, fields' deadline, flags; name,
- * value
+ *   item      type, create revision, version, expiry, fields' deadline, flags; name, value
  *
  * Other numbers are varints, and so are the sizes before keys, names and values. The elements of a
  * large collection follow its key. Pieces lie in the log: they change only with a version of the

@@ -255,6 +255,26 @@ static void a_full_source_moves_and_a_full_target_refuses(void **state)
     move_rig_finish(move);
 }
 
+static void a_final_piece_that_evicts_keeps_its_events(void **state)
+{
+    const void *value = memset(kv_arena_alloc(&arena, KV_MIB), 'v', KV_MIB);
+    struct move_rig_move move;
+
+    (void)state;
+    move_rig_finish(move_rig_start(1, 2, "b"));
+    set(2, "data-limit", KV_MIB + KV_MIB / 2);
+    EXPECT(OK, SEND(2, "config_set { name: 'cache-prefix' text: 'b' }"));
+    EXPECT(OK, move_rig_ask(2, call_put_bytes(&arena, "b", value, KV_MIB)));
+    EXPECT(OK, move_rig_ask(1, call_put_bytes(&arena, "a", value, KV_MIB)));
+    move = move_rig_start(1, 2, "a");
+    EXPECT(OK, STEP(move, FENCE));
+    assert_true(move_rig_copy(move)->is_final);
+    assert_int_equal(machine_of(2)->store.cache.evictions, 1);
+    assert_true(machine_of(2)->store.history.base_revision < machine_of(2)->store.revision);
+    move_rig_finish(move);
+    EXPECT(OK, SEND(2, "get { key: 'a' }"));
+}
+
 static void the_fence_ends_waiters_with_a_kept_answer(void **state)
 {
     const struct move_rig_move move = move_rig_start(1, 2, "a");
@@ -376,6 +396,7 @@ int main(void)
         TEST(a_request_expires_no_incoming_key),
         TEST(a_key_may_arrive_with_any_version),
         TEST(a_full_source_moves_and_a_full_target_refuses),
+        TEST(a_final_piece_that_evicts_keeps_its_events),
         TEST(the_fence_ends_waiters_with_a_kept_answer),
         TEST(a_rename_beyond_the_work_limit_waits_for_the_end),
         TEST(a_stream_moves_with_its_garbage),
