@@ -264,7 +264,7 @@ groups:
 
       - alert: KvdNoShardController
         expr: |
-          min by (job) (kvd_shard_controller_age_seconds) > 60
+          max by (job) (kvd_shard_controller_age_seconds) > 60
           and max by (job) (kvd_shards) > 1 and max by (job) (kvd_shard) > 0
         for: 1m
         labels: {severity: warning}
