@@ -77,9 +77,9 @@ class Move:
         while not self.is_taken:
             read = kv.MoveRead(id=self.id, position=self.position)
             piece = self.source.must(move_read=read).move_read
-            self.target.must(move_write=kv.MoveWrite(id=self.id, piece=piece))
-            self.position, self.is_taken = piece.next_position, piece.is_final
-            if piece.caught_up:
+            written = self.target.must(move_write=kv.MoveWrite(id=self.id, piece=piece)).move_write
+            self.position, self.is_taken = piece.next_position, written.outcome == kv.MOVE_TAKEN
+            if piece.caught_up and not piece.is_final:
                 break
 
     def fence(self):
