@@ -130,8 +130,9 @@ struct kv_call_options {
      * by its answer or its deadline alone. */
     bool (*stop)(void *arg);
     void *stop_arg;
-    /* 1 to 128: the call goes to this shard, whatever its keys, and may end with KV_MOVED.
-     * KV_INVALID: there is no such shard. 0: the client's, or else the one that serves the keys. */
+    /* 1 to 128: the call goes to this shard, whatever its keys, and may end with KV_MOVED. A range
+     * is read or counted in the slots that it serves. KV_INVALID: there is no such shard.
+     * 0: the client's, or else the one that serves the keys. */
     unsigned shard;
     bool one_slot; /* a range without a slot gets KV_SPREAD, instead of going to all shards */
 };

@@ -17,7 +17,11 @@
  *     kv_watch_close(watch);
  *
  * To read a state and then all that changes it: read (kv_range gives the revision that it read),
- * then watch from that revision + 1. */
+ * then watch from that revision + 1.
+ *
+ * On shards, a range without a slot is watched from now only, and events are in order for each key.
+ * Its batches and its position have revision 0. Read such a range after kv_watch_started. A move of
+ * a watched slot ends any watch with KV_COMPACTED. */
 #ifndef KV_WATCH_H
 #define KV_WATCH_H
 

@@ -15,6 +15,8 @@ enum kvctl_exit kvctl_exit_of(int status, bool writes)
     case KV_EXISTS:
     case KV_CONDITION_FAILED:
         return KVCTL_NOT_MET;
+    case KV_MOVED: /* no shard has served the slot in time */
+        return KVCTL_UNAVAILABLE;
     case KV_NO_MEMORY:
         return KVCTL_LOCAL;
     default:

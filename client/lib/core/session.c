@@ -571,6 +571,7 @@ int kv_session_submit(struct kv_session *session,
 {
     const unsigned shard = options && options->shard ? options->shard : session->shard;
     uint64_t deadline_ns = session->deadline_default_ns;
+    struct kv_narrowed narrowed;
     struct kv_request *request;
     int status;
 
@@ -583,6 +584,7 @@ int kv_session_submit(struct kv_session *session,
         shard > (session->is_direct ? 0 : KV_SHARDS_MAX)) {
         return KV_INVALID;
     }
+    original = shard != 0 ? kv_router_narrow(original, &narrowed) : original;
     status = kv_session_make(session, original, options, item_fn != NULL, &request);
     if (status < 0) {
         return status;

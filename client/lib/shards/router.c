@@ -183,6 +183,8 @@ static bool pass(struct kv_router *router, struct kv_routed *routed, struct kv_s
         wait_for_the_rest(router, request);
     }
     request->handle = session == router->outer ? routed->id : kv_session_reserve(session);
+    free(request->last);
+    request->last = NULL;
     routed->seat = seat;
     routed->passed_ns = router->outer->now_ns;
     routed->is_probe = is_ordered(routed) && kv_slot_set_has(&router->in_doubt, routed->slot);
@@ -542,6 +544,24 @@ static void redirect(struct kv_router *router, struct kv_routed *routed, const s
     }
 }
 
+/* Ends a request with its session's answer. An error of the session itself names the shard. */
+static void
+conclude(struct kv_router *router, struct kv_routed *routed, const struct kv_session_answer *answer)
+{
+    const unsigned shard = answer->reply || routed->is_part || routed->way != KV_WAY_SLOT
+                               ? 0
+                               : kv_map_number(router, routed->seat->session->cluster_id);
+    struct kv_error error;
+
+    take_back(router, routed, answer->status);
+    if (shard == 0) {
+        kv_router_end(router, routed, answer);
+        return;
+    }
+    kv_error_set(&error, answer->status, "shard %u: %s", shard, answer->error->message);
+    fail(router, routed, error);
+}
+
 static bool goes_on(const struct kv_router *router, const struct kv_routed *routed, int status)
 {
     if (routed->way == KV_WAY_OUTER || routed->way == KV_WAY_SHARD || routed->request->had_items) {
@@ -587,8 +607,7 @@ bool kv_router_on_answer(struct kv_session *session,
     if (is_refused && goes_on(router, routed, answer->status)) {
         redirect(router, routed, answer->error);
     } else {
-        take_back(router, routed, answer->status);
-        kv_router_end(router, routed, answer);
+        conclude(router, routed, answer);
     }
     return true;
 }

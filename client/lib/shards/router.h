@@ -9,6 +9,16 @@
 #include "client/lib/core/session_internal.h"
 #include "proto/shards/slot.h"
 
+/* Memory for a changed copy of a request. */
+struct kv_narrowed {
+    Kv__Request request;
+    Kv__Range range;
+    Kv__Count count;
+    Kv__KeyRange keys;
+};
+/* Returns what a named shard is asked: a Range or Count means the keys that it serves. */
+const Kv__Request *kv_router_narrow(const Kv__Request *request, struct kv_narrowed *copy);
+
 /* Takes a request that is made and not yet added, if it returns 0. Opens the router if there is
  * none. shard: as in kv_call_options. KV_BUSY, KV_NO_MEMORY. */
 int kv_router_submit(struct kv_session *outer,

@@ -95,6 +95,29 @@ bool kv_gather_is_possible(const Kv__Request *request)
     }
 }
 
+const Kv__Request *kv_router_narrow(const Kv__Request *request, struct kv_narrowed *copy)
+{
+    const Kv__KeyRange *keys = kv_gather_first_range(request);
+
+    if (!keys || keys->slots.len > 0 ||
+        (keys->special == KV__KEY_RANGE__SPECIAL__NONE && keys->end.len == 0)) {
+        return request;
+    }
+    copy->request = *request;
+    copy->keys = *keys;
+    copy->keys.served_slots = true;
+    if (request->command_case == KV__REQUEST__COMMAND_RANGE) {
+        copy->range = *request->range;
+        copy->range.range = &copy->keys;
+        copy->request.range = &copy->range;
+    } else if (request->command_case == KV__REQUEST__COMMAND_COUNT) {
+        copy->count = *request->count;
+        copy->count.range = &copy->keys;
+        copy->request.count = &copy->count;
+    }
+    return &copy->request;
+}
+
 static bool lists_keys(const struct kv_gather *gather)
 {
     return gather->request->command_case == KV__REQUEST__COMMAND_RANGE &&

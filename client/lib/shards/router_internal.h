@@ -10,6 +10,7 @@ struct kv_seat {
     struct kv_session *session;
     uint64_t answered_ns;
     uint64_t troubled_until_ns; /* its answers were overdue: other shards are believed about it */
+    bool is_free;               /* another session may take its place */
     bool is_asked;              /* for the map */
     uint64_t ask_at_ns;         /* not before: the last read was in vain */
     uint64_t ask_id;            /* drawn like a request's, if that read is linearizable; else 0 */
@@ -114,6 +115,8 @@ void kv_router_end(struct kv_router *router,
 void kv_map_init(struct kv_router *router);
 /* Closes the inner sessions. */
 void kv_map_deinit(struct kv_router *router);
+/* Returns the number of the shard with this cluster id; 0: there is none. */
+unsigned kv_map_number(const struct kv_router *router, uint64_t cluster_id);
 /* Returns the shard's seat, and opens its session if need be. NULL: the map has no address. */
 struct kv_seat *kv_map_seat(struct kv_router *router, unsigned shard);
 /* Reads the map there, unless a read is in progress. Takes NULL. */

@@ -35,8 +35,7 @@ void kv_map_deinit(struct kv_router *router)
     kv_crypto_cleanse(&router->password, sizeof router->password);
 }
 
-/* Returns the number of the shard with this cluster id; 0: there is none. */
-static unsigned number_of(const struct kv_router *router, uint64_t cluster_id)
+unsigned kv_map_number(const struct kv_router *router, uint64_t cluster_id)
 {
     for (unsigned shard = 1; cluster_id != 0 && shard <= KV_SHARDS_MAX; shard++) {
         if (router->shards[shard].cluster_id == cluster_id) {
@@ -86,8 +85,8 @@ struct kv_session *kv_router_session(const struct kv_router *router, unsigned in
 
 static bool is_unneeded(const struct kv_router *router, const struct kv_seat *seat)
 {
-    return seat->session->n_requests == 0 && !seat->session->steering_held &&
-           (seat == router->scout || number_of(router, seat->session->cluster_id) == 0);
+    return seat->session->n_requests == 0 &&
+           (seat == router->scout || kv_map_number(router, seat->session->cluster_id) == 0);
 }
 
 /* Tells whether the driver has a connection of the session. */
@@ -109,6 +108,7 @@ void kv_map_tidy(struct kv_router *router)
         if (!is_unneeded(router, &router->seats[k])) {
             continue;
         }
+        router->seats[k].is_free = &router->seats[k] != router->scout && !has_links(session);
         session->once.state = session->once.state == KV_ONCE_OFF ? KV_ONCE_OFF : KV_ONCE_NONE;
         for (unsigned i = 0; i < session->n_endpoints; i++) {
             if (session->endpoints[i].state != KV_LINK_IDLE) {
@@ -134,8 +134,7 @@ static struct kv_seat *open_seat(struct kv_router *router, const char *endpoints
     struct kv_seat *seat = &router->seats[1];
     struct kv_session *inner;
 
-    while (seat < router->seats + router->n_seats &&
-           (seat == router->scout || !is_unneeded(router, seat) || has_links(seat->session))) {
+    while (seat < router->seats + router->n_seats && !seat->is_free) {
         seat++;
     }
     if (seat == router->seats + KV_CLIENT_SESSIONS_MAX ||
@@ -195,7 +194,7 @@ static bool is_foreign(struct kv_router *router, uint64_t cluster_id, uint64_t s
 {
     /* Shard 1 never joins another one, but gets a new id by `shard off` and `shard init`. */
     if (sharded_id != 0 &&
-        (router->sharded_id == 0 || number_of(router, cluster_id) == KV_HOME_SHARD)) {
+        (router->sharded_id == 0 || kv_map_number(router, cluster_id) == KV_HOME_SHARD)) {
         router->sharded_id = sharded_id;
     }
     return sharded_id != 0 && sharded_id != router->sharded_id;
@@ -234,7 +233,7 @@ int kv_router_on_hello(struct kv_session *session,
         }
         return 0;
     }
-    shard = number_of(router, session->cluster_id);
+    shard = kv_map_number(router, session->cluster_id);
     if (!is_own) {
         /* The address may be that of a load balancer over all shards. */
         endpoint->node_id = 0;
@@ -294,13 +293,14 @@ static void take_shard(struct kv_router *router, const Kv__Shard *shard)
 {
     struct kv_known_shard *known = &router->shards[shard->number];
 
-    forget_shard(router, number_of(router, shard->cluster_id));
+    forget_shard(router, kv_map_number(router, shard->cluster_id));
     forget_shard(router, shard->number);
     known->cluster_id = shard->cluster_id;
     known->addresses = addresses_of(shard);
     for (struct kv_seat *seat = router->seats; seat < router->seats + router->n_seats; seat++) {
         if (seat != router->scout && seat->session->cluster_id == shard->cluster_id) {
             known->seat = seat;
+            seat->is_free = false;
         }
     }
     if (known->seat && !known->seat->session->stay) {
@@ -333,10 +333,10 @@ static void take_shards(struct kv_router *router, const Kv__ShardState *state)
         }
     }
     if (self == 0) {
-        forget_shard(router, number_of(router, state->self->cluster_id));
+        forget_shard(router, kv_map_number(router, state->self->cluster_id));
     }
     router->is_outer_gone =
-        router->outer->cluster_id != 0 && number_of(router, router->outer->cluster_id) == 0;
+        router->outer->cluster_id != 0 && kv_map_number(router, router->outer->cluster_id) == 0;
 }
 
 /* A shard knows which slots it serves. Its other hints count only where we cannot ask (RT4). */
@@ -395,6 +395,11 @@ on_state(struct kv_router *router, const struct kv_seat *seat, const Kv__ShardSt
     const int status = take_map(router, state, &router->why);
     const bool is_off = seat->session == router->outer && state->mode == KV__SHARD_MODE__SHARDS_OFF;
 
+    if (state->mode == KV__SHARD_MODE__SHARDS_OFF && seat == router->shards[KV_HOME_SHARD].seat) {
+        /* All other shards are removed. If the node is only behind, MOVED corrects this. */
+        memset(router->owners, KV_HOME_SHARD, sizeof router->owners);
+        router->has_one_owner = true;
+    }
     if (seat->ask_id != 0 && (is_off || (status == 0 && state->self->number == KV_HOME_SHARD))) {
         router->listed_id = seat->ask_id;
         router->is_on = state->mode == KV__SHARD_MODE__SHARDS_ON;
