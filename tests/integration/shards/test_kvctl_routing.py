@@ -115,7 +115,7 @@ def test_a_watch_hears_all_shards_until_a_move(cluster, ctl, tmp_path):
 def test_a_pop_waits_through_a_move(cluster, ctl, tmp_path):
     key, source = cluster.key_on(3, "q/"), cluster[3].leader()
     with Staying(cluster.endpoints(), tmp_path, "blpop", key, "0") as pop:
-        wait_until(lambda: source.metrics()["kvd_waiters"] == 1, "it waits")
+        wait_until(lambda: source.metrics()["kvd_pops_waiting"] == 1, "it waits")
         move_on(cluster, key)
         ctl("rpush", key, "job")
         assert pop.wait() == 0 and "job" in pop.lines()[-1]

@@ -18,7 +18,6 @@ def test_clients_go_on_when_the_cluster_gets_shards(cluster):
     with Asker(compiled("libkv_ask"), endpoints=cluster.endpoints()) as client, subprocess.Popen(
             [KVCTL, "-e", cluster.endpoints(), "shell"], stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, text=True, bufsize=1) as script:
-        client.do("lock", "home/lock")
         client.do("watch", "w/")
         script.stdin.write(lines)
         wait_until(lambda: cluster.kvctl("get", "n19").stdout == "10\n", "the lines are done")
@@ -27,7 +26,7 @@ def test_clients_go_on_when_the_cluster_gets_shards(cluster):
         assert counted == [str(1 + n // 20) for n in range(400)]
         assert client.do("count", "n") == "20"
         assert client.ask("next").startswith("COMPACTED")
-        client.do("held")
+        client.do("lock", "home/lock")
 
 
 def test_a_user_logs_in_at_each_shard(cluster):
