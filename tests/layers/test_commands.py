@@ -22,6 +22,8 @@ OF_LIBKV = {
 }
 # Only clients of Redis know databases.
 OF_REDIS = {"database_swap"}
+# The router, the mover and `kvctl shard` send them: tests/integration/shards has their tests.
+OF_SHARDS = {"shard_get", "shard_set", "shard_report", "move_step", "move_read", "move_write"}
 # kvctl makes more than one request for them.
 SETTINGS = {"config_list", "config_get", "config_set"}
 # export and import send them: test_python_stream_keys.py has their tests.
@@ -49,7 +51,7 @@ COMMANDS = [
     for name, tag, effect in TABLE
     if effect not in ("NODE", "SUBSCRIPTION", "NODE_STREAM")
 ]
-OF_CLIENTS = [(name, tag) for name, tag in COMMANDS if name not in OF_LIBKV | OF_REDIS]
+OF_CLIENTS = [(name, tag) for name, tag in COMMANDS if name not in OF_LIBKV | OF_REDIS | OF_SHARDS]
 
 
 def missing(commands, is_there):

@@ -114,7 +114,7 @@ def test_a_watch_hears_all_shards_until_a_move(cluster, ctl, tmp_path):
 
 def test_a_pop_waits_through_a_move(cluster, ctl, tmp_path):
     key, source = cluster.key_on(3, "q/"), cluster[3].leader()
-    with Staying(cluster.endpoints(), tmp_path, "blpop", key, "0") as pop:
+    with Staying(cluster.endpoints(), tmp_path, "blpop", key, "5m") as pop:
         wait_until(lambda: source.metrics()["kvd_pops_waiting"] == 1, "it waits")
         move_on(cluster, key)
         ctl("rpush", key, "job")
