@@ -45,7 +45,7 @@ static int rounds(struct kvctl *kvctl,
 
         kv_busy_clear(&busy->counts);
         if (!busy->watch && !busy->is_refused) {
-            kvctl_top_busy_open(kvctl, busy);
+            kvctl_top_busy_open(kvctl, sample->shards.shown, busy);
         }
         if (busy->watch) {
             kvctl_top_busy_count(busy, from_ms + interval_ms);

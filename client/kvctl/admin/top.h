@@ -1,18 +1,51 @@
-/* kvctl top inside: what is sampled (top_sample.c), which prefixes (top_busy.c) and users
- * (top_usage.c) are busy, how it is shown (top_screen.c), and the loop around it (top.c). */
+/* kvctl top inside: what is sampled (top_sample.c, top_shards.c), which prefixes (top_busy.c) and
+ * users (top_usage.c) are busy, how it is shown (top_screen.c), and the loop around it (top.c). */
 #ifndef KV_KVCTL_TOP_H
 #define KV_KVCTL_TOP_H
 
 #include "client/kvctl/cli/cli.h"
 #include "common/limits.h"
 #include "common/text/busy.h"
+#include "proto/shards/slot.h"
 
 #include <kv/watch.h>
+#include <uv.h>
 
 enum {
     KVCTL_TOP_NODES_MAX = 16, /* as many endpoints as a client takes */
     KVCTL_TOP_USAGE_ROWS_MAX = KVCTL_TOP_NODES_MAX * KV_USAGE_ROWS_MAX,
 };
+
+/* --- top_shards.c --- */
+struct kvctl_top_sample;
+struct kvctl_top_shard {
+    struct kvctl_top_shards *all;
+    unsigned number;
+    bool is_listed;
+    bool answers;
+    char error[160];
+    Kv__Shard self; /* its numbers only: no pointer is valid */
+    char leader[280];
+    unsigned n_slots; /* that it serves, without the home slot */
+    unsigned n_reachable;
+    bool needs_repair;
+    double requests_per_s; /* at its leader; -1: not known yet */
+    double changes_per_s;  /* likewise */
+    /* Of the node that answered last. */
+    uint64_t node_id, uptime_ms, requests;
+    int64_t revision;
+};
+struct kvctl_top_shards {
+    struct kv_async *client; /* NULL: the cluster has no shards */
+    uv_loop_t loop;          /* runs only within a look */
+    size_t n_calls;          /* in progress */
+    unsigned shown;          /* the shard whose nodes the sample has */
+    unsigned listed_by;
+    struct kvctl_top_shard rows[KV_SHARDS_MAX];
+};
+/* Asks all shards, if the nodes of the sample belong to one. */
+void kvctl_top_shards_look(struct kvctl_top_sample *sample, const struct kv_call_options *options);
+void kvctl_top_shards_close(struct kvctl_top_shards *all);
 
 /* --- top_sample.c --- */
 /* The sum of what a node's latencies were between two looks. */
@@ -53,6 +86,7 @@ struct kvctl_top_sample {
     bool has_usage;       /* a node has answered UsageReport twice */
     struct kvctl_top_usage users;
     struct kvctl_top_usage quotas;
+    struct kvctl_top_shards shards;
 };
 /* The members that the cluster names, or the endpoints when it does not. */
 int kvctl_top_open(struct kvctl *kvctl, struct kvctl_top_sample *sample);
@@ -75,12 +109,14 @@ void kvctl_top_usage_sum(struct kvctl_top_sample *sample);
 
 /* --- top_busy.c --- */
 struct kvctl_top_busy {
-    struct kv_watch *watch; /* NULL: there is none */
-    struct kv_busy counts;  /* since the last look */
-    char error[160];        /* why nothing is counted; "" otherwise */
-    bool is_refused;        /* the user may not read all keys: no other watch is tried */
+    struct kv_client *client; /* of one shard, owned; NULL: the watch is on kvctl's */
+    struct kv_watch *watch;   /* NULL: there is none */
+    struct kv_busy counts;    /* since the last look */
+    char error[160];          /* why nothing is counted; "" otherwise */
+    bool is_refused;          /* the user may not read all keys: no other watch is tried */
 };
-void kvctl_top_busy_open(struct kvctl *kvctl, struct kvctl_top_busy *busy);
+/* Watches this shard only; 0: there are no shards. */
+void kvctl_top_busy_open(struct kvctl *kvctl, unsigned shard, struct kvctl_top_busy *busy);
 void kvctl_top_busy_close(struct kvctl_top_busy *busy);
 /* Takes what comes until then. */
 void kvctl_top_busy_count(struct kvctl_top_busy *busy, int64_t until_ms);

@@ -1,14 +1,19 @@
 /* Which prefixes are busy: a watch on everything, counted. What the node cannot tell in time it
  * leaves to catch-up, and we look again from now on when that is too far behind: it is a sample. */
 #include "client/kvctl/admin/top.h"
+#include "client/kvctl/cli/login.h"
 
-void kvctl_top_busy_open(struct kvctl *kvctl, struct kvctl_top_busy *busy)
+void kvctl_top_busy_open(struct kvctl *kvctl, unsigned shard, struct kvctl_top_busy *busy)
 {
     struct kv_watch_options options = {.range.kind = KV_RANGE_ALL, .keys_only = true};
+    struct kv_client_options of_shard = kvctl_client_options(kvctl, kvctl->endpoints);
     struct kv_error error = {0};
 
     kvctl_top_busy_close(busy);
-    if (kv_watch_open(kvctl->client, &options, &busy->watch, &error) < 0) {
+    /* The changes of all shards would swamp one process, and a dead shard would hide the rest. */
+    of_shard.shard = shard;
+    if ((shard && kv_client_open(&of_shard, &busy->client, &error) < 0) ||
+        kv_watch_open(shard ? busy->client : kvctl->client, &options, &busy->watch, &error) < 0) {
         busy->watch = NULL;
     }
     snprintf(busy->error, sizeof busy->error, "%.150s", error.message);
@@ -17,7 +22,9 @@ void kvctl_top_busy_open(struct kvctl *kvctl, struct kvctl_top_busy *busy)
 void kvctl_top_busy_close(struct kvctl_top_busy *busy)
 {
     kv_watch_close(busy->watch);
+    kv_client_close(busy->client);
     busy->watch = NULL;
+    busy->client = NULL;
 }
 
 void kvctl_top_busy_count(struct kvctl_top_busy *busy, int64_t until_ms)

@@ -17,6 +17,8 @@ open_client(const struct kvctl *kvctl, struct kvctl_top_node *node, struct kv_er
     struct kv_client_options options = kvctl_client_options(kvctl, node->address);
 
     options.name = "kvctl top";
+    options.shard = 0;
+    options.direct = true;
     return kv_client_open(&options, &node->client, ret_error);
 }
 
@@ -96,6 +98,7 @@ void kvctl_top_close(struct kvctl_top_sample *sample)
         sample->nodes[i] = (struct kvctl_top_node){0};
     }
     sample->n_nodes = 0;
+    kvctl_top_shards_close(&sample->shards);
 }
 
 /* ---------------------------------------------------------------- latencies */
@@ -284,6 +287,7 @@ void kvctl_top_look(struct kvctl_top_sample *sample)
     }
     ask_lags(sample, &options);
     kvctl_top_usage_sum(sample);
+    kvctl_top_shards_look(sample, &options);
     sample->at_ms = now_ms;
     newest = kvctl_top_newest(sample);
     sample->changes_per_s = sample->entries_per_s = -1;

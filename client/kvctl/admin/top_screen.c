@@ -22,6 +22,8 @@ enum {
     NAME_WIDTH_MAX = 48,
     NUMBER_WIDTH = 11, /* with the space before it */
     TEXT_BYTES = 32,
+    MOVE_BYTES = 120,
+    SHARD_ROWS_MIN = 3, /* on the screen; a higher screen gives them a third */
     SLOWEST_BYTES = 200
 };
 #define ENTER "\033[?1049h\033[?25l"
@@ -158,6 +160,50 @@ name_text(const Kv__Usage *row, const char *of_none, char text[KV_BUSY_PREFIX_BY
     return size > 0 ? text : of_none;
 }
 
+static const char *leader_text(const struct kvctl_top_shard *shard)
+{
+    return shard->needs_repair     ? "needs shard repair"
+           : shard->self.leader_id ? shard->leader
+                                   : "none";
+}
+
+/* Returns what the shard with this number says, if it is in the same move as `of`; else NULL. */
+static const Kv__Shard *
+party(const struct kvctl_top_shards *all, unsigned number, const Kv__Shard *of)
+{
+    const struct kvctl_top_shard *shard =
+        number >= 1 && number <= KV_SHARDS_MAX ? &all->rows[number - 1] : NULL;
+
+    if (!shard || !shard->is_listed || !shard->answers ||
+        shard->self.move_source != of->move_source || shard->self.move_target != of->move_target) {
+        return NULL;
+    }
+    return &shard->self;
+}
+
+/* Describes a move for its source, or else for its target. False: nothing is to be said. */
+static bool move_text(const struct kvctl_top_shard *shard, char text[MOVE_BYTES])
+{
+    const Kv__Shard *self = &shard->self;
+    const Kv__Shard *source = party(shard->all, self->move_source, self);
+    const Kv__Shard *target = party(shard->all, self->move_target, self);
+    char numbers[2][TEXT_BYTES];
+
+    if (self != (source ? source : target)) {
+        return false;
+    }
+    snprintf(text,
+             MOVE_BYTES,
+             "moving %u slot%s from shard %u to shard %u: %.20s of %.20s keys",
+             self->move_slots,
+             self->move_slots == 1 ? "" : "s",
+             self->move_source,
+             self->move_target,
+             target ? count_text(target->move_keys, numbers[0]) : "?",
+             source ? count_text(source->move_keys, numbers[1]) : "?");
+    return true;
+}
+
 /* ---------------------------------------------------------------- a screen */
 
 /* Lines that fit. */
@@ -189,6 +235,106 @@ static void line(struct screen *screen, bool bold, const char *format, ...)
             text,
             bold ? PLAIN : "");
     screen->row++;
+}
+
+#define SHARD_ROW "%5s %7s %9s %5s %11s %6s %5s  %s"
+
+static void show_shard(struct screen *screen, const struct kvctl_top_shard *shard)
+{
+    char numbers[7][TEXT_BYTES];
+
+    if (!shard->answers) {
+        line(screen, false, "%5u does not answer: %s", shard->number, shard->error);
+        return;
+    }
+    snprintf(numbers[6], TEXT_BYTES, "%u/%zu", shard->n_reachable, shard->self.n_members);
+    line(screen,
+         false,
+         SHARD_ROW,
+         count_text(shard->number, numbers[0]),
+         rate_text(shard->requests_per_s, numbers[1]),
+         rate_text(shard->changes_per_s, numbers[2]),
+         count_text(shard->n_slots, numbers[3]),
+         count_text(shard->self.keys, numbers[4]),
+         bytes_text(shard->self.bytes, numbers[5]),
+         numbers[6],
+         leader_text(shard));
+}
+
+static int urgency_of(const struct kvctl_top_shard *shard)
+{
+    if (!shard->answers || !shard->self.leader_id || shard->needs_repair) {
+        return 2;
+    }
+    return shard->n_reachable < shard->self.n_members || shard->self.move_source;
+}
+
+/* Counts the shards that deserve a row more: those in trouble or in a move, then the busiest. */
+static int rank_of(const struct kvctl_top_shard *shard)
+{
+    int rank = 0;
+
+    for (size_t i = 0; i < KV_SHARDS_MAX; i++) {
+        const struct kvctl_top_shard *other = &shard->all->rows[i];
+        const int urgency = urgency_of(other) - urgency_of(shard);
+        const double lead = urgency ? urgency : other->requests_per_s - shard->requests_per_s;
+
+        rank += other->is_listed && (other < shard ? lead >= 0 : lead > 0);
+    }
+    return rank;
+}
+
+static void show_shards(struct screen *screen, const struct kvctl_top_shards *all)
+{
+    const int most = screen->rows / 3 > SHARD_ROWS_MIN ? screen->rows / 3 : SHARD_ROWS_MIN;
+    char numbers[2][TEXT_BYTES], move[MOVE_BYTES];
+    uint64_t keys = 0, bytes = 0;
+    int n_listed = 0, n_answering = 0;
+    double rate = 0;
+
+    line(screen,
+         true,
+         SHARD_ROW,
+         "shard",
+         "req/s",
+         "changes/s",
+         "slots",
+         "keys",
+         "data",
+         "up",
+         "leader");
+    for (size_t i = 0; i < KV_SHARDS_MAX; i++) {
+        const struct kvctl_top_shard *shard = &all->rows[i];
+
+        n_listed += shard->is_listed;
+        if (shard->is_listed && shard->answers) {
+            n_answering++;
+            keys += shard->self.keys;
+            bytes += shard->self.bytes;
+            rate += shard->requests_per_s > 0 ? shard->requests_per_s : 0;
+        }
+        if (shard->is_listed && rank_of(shard) < most) {
+            show_shard(screen, shard);
+        }
+    }
+    if (n_listed > most) {
+        line(screen, false, "and %d more: --json has all", n_listed - most);
+    }
+    line(screen,
+         false,
+         "%d of %d shards answer: %s req/s  keys %" PRIu64 "  data %s",
+         n_answering,
+         n_listed,
+         rate_text(rate, numbers[0]),
+         keys,
+         bytes_text(bytes, numbers[1]));
+    for (size_t i = 0; i < KV_SHARDS_MAX; i++) {
+        if (move_text(&all->rows[i], move)) {
+            line(screen, false, "%s", move);
+        }
+    }
+    line(screen, false, "%s", "");
+    line(screen, true, "shard %u (--shard N shows another)", all->shown);
 }
 
 static void show_cluster(struct screen *screen, const struct kvctl_top_sample *sample)
@@ -373,6 +519,9 @@ void kvctl_top_show_screen(FILE *out,
         screen.rows = size.ws_row;
         screen.columns = size.ws_col;
     }
+    if (sample->shards.client) {
+        show_shards(&screen, &sample->shards);
+    }
     show_cluster(&screen, sample);
     line(&screen, false, "%s", "");
     show_node_cells(&screen, NULL);
@@ -422,6 +571,36 @@ show_usage_line(FILE *out, const struct kvctl_top_usage *table, bool of_users, d
     fputs(table->n_rows > 0 ? "\n" : "", out);
 }
 
+static void show_shard_lines(FILE *out, const struct kvctl_top_shards *all)
+{
+    char numbers[3][TEXT_BYTES], move[MOVE_BYTES];
+
+    for (size_t i = 0; i < KV_SHARDS_MAX; i++) {
+        const struct kvctl_top_shard *shard = &all->rows[i];
+
+        if (shard->is_listed && !shard->answers) {
+            fprintf(out, "shard %u: does not answer: %s\n", shard->number, shard->error);
+        } else if (shard->is_listed) {
+            fprintf(out,
+                    "shard %u: leader %s, %u of %zu members up, %u slots, %" PRIu64
+                    " keys, %s, %s requests/s, %s changes/s\n",
+                    shard->number,
+                    leader_text(shard),
+                    shard->n_reachable,
+                    shard->self.n_members,
+                    shard->n_slots,
+                    shard->self.keys,
+                    bytes_text(shard->self.bytes, numbers[0]),
+                    rate_text(shard->requests_per_s, numbers[1]),
+                    rate_text(shard->changes_per_s, numbers[2]));
+        }
+        if (move_text(shard, move)) {
+            fprintf(out, "%s\n", move);
+        }
+    }
+    fprintf(out, "nodes of shard %u:\n", all->shown);
+}
+
 void kvctl_top_show_lines(FILE *out,
                           const struct kvctl_top_sample *sample,
                           const struct kvctl_top_busy *busy,
@@ -430,6 +609,9 @@ void kvctl_top_show_lines(FILE *out,
     char numbers[3][TEXT_BYTES];
     char slowest[SLOWEST_BYTES];
 
+    if (sample->shards.client) {
+        show_shard_lines(out, &sample->shards);
+    }
     for (size_t i = 0; i < sample->n_nodes; i++) {
         const struct kvctl_top_node *node = &sample->nodes[i];
 
@@ -526,6 +708,48 @@ show_usage_json(struct kvctl_out *out, const struct kvctl_top_usage *table, bool
     kvctl_out_end_list(out);
 }
 
+static void show_shard_json(struct kvctl_out *out, const struct kvctl_top_shard *shard)
+{
+    kvctl_out_u64(out, "shard", shard->number);
+    if (!shard->answers) {
+        kvctl_out_string(out, "error", shard->error);
+        return;
+    }
+    kvctl_out_string(out, "leader", shard->self.leader_id ? shard->leader : "");
+    kvctl_out_u64(out, "members", shard->self.n_members);
+    kvctl_out_u64(out, "reachable", shard->n_reachable);
+    kvctl_out_bool(out, "needs_repair", shard->needs_repair);
+    kvctl_out_u64(out, "slots", shard->n_slots);
+    kvctl_out_u64(out, "keys", shard->self.keys);
+    kvctl_out_u64(out, "bytes", shard->self.bytes);
+    if (shard->requests_per_s >= 0) {
+        kvctl_out_number(out, "requests_per_s", "%.1f", shard->requests_per_s);
+        kvctl_out_number(out, "changes_per_s", "%.1f", shard->changes_per_s);
+    }
+    if (shard->self.move_source) {
+        kvctl_out_begin(out, "move");
+        kvctl_out_u64(out, "source", shard->self.move_source);
+        kvctl_out_u64(out, "target", shard->self.move_target);
+        kvctl_out_u64(out, "slots", shard->self.move_slots);
+        kvctl_out_u64(out, "keys", shard->self.move_keys);
+        kvctl_out_end(out);
+    }
+}
+
+static void show_shards_json(struct kvctl_out *out, const struct kvctl_top_shards *all)
+{
+    kvctl_out_begin_list(out, "shards");
+    for (size_t i = 0; i < KV_SHARDS_MAX; i++) {
+        if (all->rows[i].is_listed) {
+            kvctl_out_begin(out, NULL);
+            show_shard_json(out, &all->rows[i]);
+            kvctl_out_end(out);
+        }
+    }
+    kvctl_out_end_list(out);
+    kvctl_out_u64(out, "shard", all->shown);
+}
+
 void kvctl_top_show_json(FILE *file,
                          const struct kvctl_top_sample *sample,
                          const struct kvctl_top_busy *busy,
@@ -534,6 +758,9 @@ void kvctl_top_show_json(FILE *file,
     struct kvctl_out out = kvctl_out_to(file, KVCTL_JSON);
 
     kvctl_out_begin(&out, NULL);
+    if (sample->shards.client) {
+        show_shards_json(&out, &sample->shards);
+    }
     kvctl_out_begin_list(&out, "nodes");
     for (size_t i = 0; i < sample->n_nodes; i++) {
         kvctl_out_begin(&out, NULL);
