@@ -14,9 +14,10 @@ struct kv_narrowed {
     Kv__Request request;
     Kv__Range range;
     Kv__Count count;
+    Kv__Watch watch;
     Kv__KeyRange keys;
 };
-/* Returns what a named shard is asked: a Range or Count means the keys that it serves. */
+/* Returns what a named shard is asked: a Range, Count or Watch means the keys that it serves. */
 const Kv__Request *kv_router_narrow(const Kv__Request *request, struct kv_narrowed *copy);
 
 /* Takes a request that is made and not yet added, if it returns 0. Opens the router if there is

@@ -114,6 +114,10 @@ const Kv__Request *kv_router_narrow(const Kv__Request *request, struct kv_narrow
         copy->count = *request->count;
         copy->count.range = &copy->keys;
         copy->request.count = &copy->count;
+    } else if (request->command_case == KV__REQUEST__COMMAND_WATCH) {
+        copy->watch = *request->watch;
+        copy->watch.range = &copy->keys;
+        copy->request.watch = &copy->watch;
     }
     return &copy->request;
 }
