@@ -502,6 +502,7 @@ static int pack_request(const Kv__Request *original,
     request->waits = kv_command_waits(&copy);
     request->is_of_one_slot = options && options->one_slot;
     request->renews = copy.command_case == KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE;
+    request->is_move_write = copy.command_case == KV__REQUEST__COMMAND_MOVE_WRITE;
     request->lasts = kv_command_flags(&copy) & KV_LASTS;
     *ret_request = request;
     return 0;

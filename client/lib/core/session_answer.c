@@ -264,7 +264,7 @@ static bool try_later(struct kv_session *session,
     }
     if (reply->code == KV__CODE__BUSY || reply->code == KV__CODE__NO_SPACE) {
         /* A full disk or a busy node is for people to know, not to be waited for. */
-        if (request->endless || request->lasts) {
+        if (request->endless || request->lasts || request->is_move_write) {
             return false;
         }
         if (reply->code == KV__CODE__NO_SPACE) {

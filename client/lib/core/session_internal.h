@@ -46,6 +46,7 @@ struct kv_request {
     bool held;           /* its credit is kept back */
     bool is_of_one_slot; /* kv_call_options.one_slot */
     bool is_login;       /* a Login of the caller's */
+    bool is_move_write;  /* its slots may be fenced, so it does not wait for space */
     bool is_secret;      /* its body is cleansed */
     bool is_changing;    /* it has been sent, and changes the client's own password */
     size_t new_password_size; /* of that password, which follows the body */
