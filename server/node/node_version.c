@@ -192,7 +192,8 @@ static uint64_t wait_ms(const struct kv_node *node)
 
 static bool is_held(const struct kv_node *node)
 {
-    return kv_machine_has_key(node->machine, kv_slice_str(KV_UPGRADE_HOLD_KEY));
+    return kv_machine_settings_of(node->machine)->upgrade_hold != 0 ||
+           kv_machine_has_key(node->machine, kv_slice_str(KV_UPGRADE_HOLD_KEY));
 }
 
 /* The version that the next entry is to make active; 0: none. */

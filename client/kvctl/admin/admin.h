@@ -27,6 +27,7 @@ int kvctl_run_member_promote(struct kvctl *kvctl);
 int kvctl_run_member_update(struct kvctl *kvctl);
 
 /* --- commands_upgrade.c --- */
+#define KVCTL_HOLD_SETTING "upgrade-hold" /* ConfigList leaves it out */
 int kvctl_run_cluster_upgrade(struct kvctl *kvctl);
 
 /* --- follow_log.c --- */

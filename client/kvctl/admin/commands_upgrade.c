@@ -6,22 +6,57 @@
 #include <string.h>
 
 /* A key: members of every version keep it alike, whoever leads. */
+static int hold_by_key(struct kvctl *kvctl, bool hold, struct kv_error *ret_error)
+{
+    const struct kv_put_options put = {.call = kvctl_call_options(kvctl)};
+    const struct kv_bytes key = kv_bytes_str(KV_UPGRADE_HOLD_KEY);
+    const struct kv_bytes value = kv_bytes_str("kvctl cluster upgrade --hold");
+
+    return hold ? kv_put(kvctl->client, key, value, &put, NULL, ret_error)
+                : kv_delete(kvctl->client, &key, 1, &put.call, NULL, ret_error);
+}
+
+/* Only one shard can have the key. */
+static int hold_by_setting(struct kvctl *kvctl, bool hold, struct kv_error *ret_error)
+{
+    Kv__ConfigSet set = KV__CONFIG_SET__INIT;
+    Kv__Request request = KV__REQUEST__INIT;
+
+    set.name = (char *)KVCTL_HOLD_SETTING;
+    set.value = hold;
+    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
+    request.config_set = &set;
+    return kvctl_send(kvctl, &request, NULL, ret_error);
+}
+
+static int change_hold(struct kvctl *kvctl, bool hold, struct kv_error *ret_error)
+{
+    const struct kv_call_options options = kvctl_call_options(kvctl);
+    Kv__Reply *reply = NULL;
+    uint64_t was_set = 0;
+    int status = kvctl_ask_shard(kvctl->client, &options, &reply, ret_error);
+    const bool is_shard = reply && reply->shard_get->mode != KV__SHARD_MODE__SHARDS_OFF;
+
+    kv_reply_free(reply);
+    if (status == KV_UNSUPPORTED || (status == 0 && hold && !is_shard)) {
+        return hold_by_key(kvctl, hold, ret_error);
+    }
+    /* The mode may have changed since the hold, so --resume ends both kinds. */
+    if (status == 0 && !is_shard) {
+        status = kv_config_get(kvctl->client, KVCTL_HOLD_SETTING, &options, &was_set, ret_error);
+    }
+    if (status == 0 && (is_shard || was_set)) {
+        status = hold_by_setting(kvctl, hold, ret_error);
+    }
+    status = status || hold ? status : hold_by_key(kvctl, false, ret_error);
+    return status == KV_MOVED ? 0 : status;
+}
+
 static int set_hold(struct kvctl *kvctl, bool hold)
 {
-    struct kv_call_options options = kvctl_call_options(kvctl);
-    const struct kv_bytes key = kv_bytes_str(KV_UPGRADE_HOLD_KEY);
-    struct kv_put_options put = {.call = options};
     struct kv_error error;
-    uint64_t deleted;
-    int status = hold ? kv_put(kvctl->client,
-                               key,
-                               kv_bytes_str("kvctl cluster upgrade --hold"),
-                               &put,
-                               NULL,
-                               &error)
-                      : kv_delete(kvctl->client, &key, 1, &options, &deleted, &error);
 
-    if (status < 0) {
+    if (change_hold(kvctl, hold, &error) < 0) {
         return kvctl_fail(kvctl, &error);
     }
     if (kvctl->args.format == KVCTL_JSON) {

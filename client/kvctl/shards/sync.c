@@ -1,5 +1,6 @@
 /* What all shards have in common. Each user, role, quota and setting is read as the request that
  * would create it. Two shards agree on it if these requests are equal. */
+#include "client/kvctl/admin/admin.h"
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/shards/shards.h"
 #include "client/lib/bytes.h"
@@ -63,21 +64,31 @@ static bool is_common_setting(const char *name)
            strcmp(name, "last-backup") != 0 && strcmp(name, "epoch") != 0;
 }
 
-static int read_settings(struct catalog *catalog)
+static void add_setting(struct catalog *catalog, const Kv__ConfigEntry *entry)
 {
-    Kv__ConfigList list = KV__CONFIG_LIST__INIT;
-    const int status = ask(catalog, KVCTL_REQUEST(CONFIG_LIST, config_list, &list));
+    Kv__ConfigSet set = KV__CONFIG_SET__INIT;
 
-    for (size_t i = 0; status == 0 && i < catalog->page->config_list->n_entries; i++) {
-        const Kv__ConfigEntry *entry = catalog->page->config_list->entries[i];
-        Kv__ConfigSet set = KV__CONFIG_SET__INIT;
-
+    if (entry && is_common_setting(entry->name)) {
         set.name = entry->name;
         set.text = entry->text;
         set.value = entry->text.len > 0 ? 0 : entry->value;
-        if (is_common_setting(set.name)) {
-            add(catalog, kv_proto_str(set.name), KVCTL_REQUEST(CONFIG_SET, config_set, &set));
-        }
+        add(catalog, kv_proto_str(set.name), KVCTL_REQUEST(CONFIG_SET, config_set, &set));
+    }
+}
+
+static int read_settings(struct catalog *catalog)
+{
+    Kv__ConfigList list = KV__CONFIG_LIST__INIT;
+    Kv__ConfigGet get = KV__CONFIG_GET__INIT;
+    int status = ask(catalog, KVCTL_REQUEST(CONFIG_LIST, config_list, &list));
+
+    for (size_t i = 0; status == 0 && i < catalog->page->config_list->n_entries; i++) {
+        add_setting(catalog, catalog->page->config_list->entries[i]);
+    }
+    get.name = (char *)KVCTL_HOLD_SETTING;
+    status = status ? status : ask(catalog, KVCTL_REQUEST(CONFIG_GET, config_get, &get));
+    if (status == 0) {
+        add_setting(catalog, catalog->page->config_get->entry);
     }
     return status;
 }

@@ -31,6 +31,7 @@ static const struct kv_gate policy_gate = {
     .since = 11, .message = "setting", .name = "maxmemory-policy"};
 static const struct kv_gate leases_gate = {
     .since = 11, .message = "setting", .name = "leader-leases"};
+static const struct kv_gate hold_gate = {.since = 11, .message = "setting", .name = "upgrade-hold"};
 
 /* In the order of the versions that they need. */
 static const struct kv_setting settings_table[] = {
@@ -271,6 +272,15 @@ static const struct kv_setting settings_table[] = {
      "flag",
      .help = "1: the leader reads without a round trip; no clock may be off its rate by over 10 %",
      .gate = &leases_gate},
+    {"upgrade-hold",
+     offsetof(struct kv_machine_settings, upgrade_hold),
+     0,
+     0,
+     1,
+     "flag",
+     .help = "1: a shard activates no newer machine version by itself",
+     .gate = &hold_gate,
+     .is_unlisted = true},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };
 

@@ -44,6 +44,7 @@ struct kv_machine_settings {
     uint64_t keyspace_events;    /* notify-keyspace-events of redis, a bit for each letter */
     uint64_t eviction_policy;    /* enum kv_eviction_policy */
     uint64_t leader_leases;      /* 1: reads may rely on the rate of clocks */
+    uint64_t upgrade_hold;       /* 1: as KV_UPGRADE_HOLD_KEY, which only one shard can have */
     uint64_t cache_prefix_size;  /* 0: nothing is evicted */
     char cache_prefix[KV_CACHE_PREFIX_BYTES_MAX + 1]; /* ends with a zero byte */
 };
@@ -77,7 +78,7 @@ struct kv_setting {
     const struct kv_gate
         *gate; /* the version that it needs; NULL: it was there from the first on */
     bool is_odd;
-    bool is_unlisted; /* the nodes keep it themselves */
+    bool is_unlisted; /* the nodes or kvctl keep it */
     /* From these machine versions on; 0 each: as before. */
     struct {
         uint64_t value; /* that the first entries of a new cluster set */

@@ -92,6 +92,7 @@ def test_users_and_settings_are_common(tmp_path):
             role grant keys read --prefix key
             user add shop --role keys --new-password-file {other}
             quota set key --keys 500
+            cluster upgrade --hold
             config set cache-prefix cache/""")
         ok(shards, *root, "function", "load", LIBRARY)
         for number in 2, 3:
@@ -100,11 +101,14 @@ def test_users_and_settings_are_common(tmp_path):
             assert shard.nodes[1].get(b"key").code == kv.UNAUTHENTICATED
             assert "role keys" in ok(shard, "--user=shop", "--password-file", other, "whoami")
             assert shard.must(library_list=kv.LibraryList()).library_list.libraries
+            assert ok(shard, *root, "config", "get", "upgrade-hold") == "1\n"
         assert column(shards, "differs", *root) == [[], [], []]
 
         ok(shards[2], *root, "user", "passwd", "--new-password-file", other)
         password.write_text(other.read_text())
         ok(shards, *root, "pipe", stdin="function flush\nconfig set history-age 1h\n")
+        ok(shards, *root, "cluster", "upgrade", "--resume")
+        assert ok(shards[3], *root, "config", "get", "upgrade-hold") == "0\n"
         assert column(shards, "differs", *root) == [[], [], []]
 
         ok(shards, *root, "--shard=3", "quota", "delete", "key")
