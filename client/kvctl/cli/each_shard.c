@@ -108,11 +108,13 @@ bool kvctl_is_for_each_shard(Kv__Request__CommandCase command)
 /* Tells whether the request may change the user of kvctl, and so end its login. */
 static bool may_be_own(const struct kvctl_login *login, const Kv__Request *request)
 {
-    const char *name =
-        request->command_case == KV__REQUEST__COMMAND_USER_SET      ? request->user_set->name
-        : request->command_case == KV__REQUEST__COMMAND_USER_DELETE ? request->user_delete->name
-                                                                    : NULL;
+    const char *name = NULL;
 
+    if (request->command_case == KV__REQUEST__COMMAND_USER_SET && !request->user_set->if_absent) {
+        name = request->user_set->name;
+    } else if (request->command_case == KV__REQUEST__COMMAND_USER_DELETE) {
+        name = request->user_delete->name;
+    }
     return name && (login->user ? strcmp(name, login->user) == 0
                                 : login->tls.cert || strcmp(name, "default") == 0);
 }

@@ -86,7 +86,7 @@ def test_an_interrupted_one_leaves_nothing(cluster, tmp_path):
     relay = Relay(cluster.nodes[1].ports["client"], 6 * MIB, stalls=True)
     words = [KVCTL, "-e", relay.address, "snapshot", "save", tmp_path / "b.snap"]
     process = subprocess.Popen(words, stdin=subprocess.DEVNULL)
-    wait_until(lambda: relay.received == 6 * MIB, "it has begun")
+    wait_until(lambda: relay.received >= 6 * MIB, "it has begun")
     assert len(os.listdir(tmp_path)) == 1
     process.send_signal(signal.SIGINT)
     assert process.wait(PATIENCE_S) != 0
