@@ -310,6 +310,11 @@ static int pursue(struct mission *mission)
         status = kvctl->args.set[KVCTL_DRY_RUN] ? print_plan(mission) : run_rounds(mission);
     }
     status = status ? status : report_leased(mission);
+    if (status == 0 && !memchr(mission->layout.owners, KV_HOME_SHARD, KV_SLOTS)) {
+        kvctl_shards_note(mission->shards,
+                          "warning: redis-py and node-redis reach home keys only while shard 1 has "
+                          "a slot: `kvctl shard move 0 --to 1` gives it one");
+    }
     if (status == 0 && mission->n_moved_slots == 0 && kvctl->args.format == KVCTL_TEXT) {
         fputs("nothing to move\n", kvctl->out);
     }

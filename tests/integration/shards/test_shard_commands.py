@@ -134,6 +134,7 @@ def test_open_moves_are_cancelled_or_finished(tmp_path):
         assert content(shards) == KEYS
         for words in ("move", 1, "--to=3"), ("rebalance", "--weight=3=1"):
             assert "there is no shard 3" in fails(2, shards, "shard", *words)
+        assert "home keys" in fails(0, shards, "shard", "rebalance", "--weight=1=0", "--dry-run")
         assert "above 0" in fails(2, shards, "shard", "rebalance", "--weight=1=0,2=0")
         assert "shard 3" in fails(4, shards, "--shard=3", "status")
         assert "SPREAD" in fails(4, shards, "rename", "key1", "key2")
