@@ -32,6 +32,25 @@ static bool is_live(const struct kvctl_shards *shards, uint32_t shard)
     return shards->states.of[shard] && !shards->states.of[shard]->needs_repair;
 }
 
+/* Tells whether shard 1 was restored from the time when it was alone. It does not know that it
+ * needs a repair, and serves all slots. */
+static bool is_usurper(const struct kvctl_shards *shards)
+{
+    const Kv__ShardState *home = shards->states.of[KV_HOME_SHARD];
+
+    if (!home || home->map->n_shards > 1 || !kvctl_shards_has_slots(shards, KV_HOME_SHARD)) {
+        return false;
+    }
+    for (uint32_t n = KV_HOME_SHARD + 1; n <= KV_SHARDS_MAX; n++) {
+        const Kv__ShardMap *map = is_live(shards, n) ? shards->states.of[n]->map : NULL;
+
+        if (map && map->n_shards > 0 && map->shards[0]->cluster_id != home->self->cluster_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---------------------------------------------------------------- the arguments */
 
 /* Reads "SLOTS=N". */
@@ -225,7 +244,8 @@ static int check_shards(struct repair *repair)
         if (state && (state->mode != model->mode || !has_same_homes(state, model))) {
             status = kvctl_shards_refuse(
                 shards,
-                "shards %u and %u differ in their mode or home prefixes: restore a newer backup",
+                "shards %u and %u differ in their mode or home prefixes: restore a newer backup, "
+                "or run `kvctl shard home` and `shard on` at a shard 1 that is alone",
                 repair->model,
                 n);
         } else if (!state && given(shards, n)) {
@@ -250,6 +270,9 @@ static int read_states(struct kvctl_shards *shards)
 
     for (uint32_t n = 1; n <= KV_SHARDS_MAX && status == 0; n++) {
         status = shards->states.of[n] ? kvctl_shards_read(shards, n) : 0;
+    }
+    if (status == 0 && is_usurper(shards)) {
+        shards->links[KV_HOME_SHARD].reply->shard_get->needs_repair = true;
     }
     return status;
 }
@@ -355,21 +378,28 @@ static int give(struct kvctl_shards *shards, uint32_t shard, const struct kv_slo
                         shards, shard, KVCTL_CHANGE(REPAIR, repair, kv_slot_set_field(slots)));
 }
 
-static int repair_shard(struct repair *repair, uint32_t shard)
+static struct kv_slot_set planned_slots(const struct repair *repair, uint32_t shard)
 {
-    struct kvctl_shards *shards = repair->shards;
-    const Kv__ShardState *state = shards->states.of[shard];
-    const struct kv_slot_set claimed = kvctl_shards_slots(shards, shard);
     struct kv_slot_set slots = {{0}};
-    char text[160];
-    bool changes;
-    int status = 0;
 
     for (unsigned slot = 0; slot < KV_SLOTS; slot++) {
         if (repair->owners[slot] == shard) {
             kv_slot_set_add(&slots, slot);
         }
     }
+    return slots;
+}
+
+static int repair_shard(struct repair *repair, uint32_t shard)
+{
+    struct kvctl_shards *shards = repair->shards;
+    const Kv__ShardState *state = shards->states.of[shard];
+    const struct kv_slot_set claimed = kvctl_shards_slots(shards, shard);
+    const struct kv_slot_set slots = planned_slots(repair, shard);
+    char text[160];
+    bool changes;
+    int status = 0;
+
     changes = !state || state->needs_repair || state->move ||
               memcmp(&slots, &claimed, sizeof slots) != 0 ||
               (shard == KV_HOME_SHARD && !kvctl_claims(&shards->states, shard, KV_HOME_SLOT));
@@ -403,6 +433,12 @@ static int repair_all(struct repair *repair)
     struct kvctl_shards *shards = repair->shards;
     int status = 0;
 
+    /* It goes first: the new lists would hide it from the next run. */
+    if (is_usurper(shards)) {
+        const struct kv_slot_set slots = planned_slots(repair, KV_HOME_SHARD);
+
+        status = give(shards, KV_HOME_SHARD, &slots);
+    }
     make_map(repair);
     for (int turn = LIVE; turn <= LOST; turn++) {
         for (uint32_t n = 1; n <= KV_SHARDS_MAX && status == 0; n++) {

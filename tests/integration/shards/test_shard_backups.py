@@ -102,6 +102,20 @@ def test_an_old_file_after_slots_have_moved(shards, folder):
     assert content(shards) == keys_of(2000, 12000) | newer
 
 
+def test_a_backup_from_the_time_of_one_shard(tmp_path, folder):
+    with Shards(tmp_path, options=["--sharded"], joined=False) as shards:
+        ok(shards, "shard", "init")
+        fill(shards)
+        ok(shards, "snapshot", "save", folder)
+        ok(shards, "shard", "add", shards[2].endpoints())
+        ok(shards, "shard", "rebalance")
+        newer = dict.fromkeys(keys_of(8192, 16384), "newer")
+        fill(shards, newer)
+        replace(shards, 1, folder)
+        ok(shards, *repair(shards))
+        assert content(shards) == KEYS | newer
+
+
 def test_a_half_copied_slot_is_given_without_its_keys(shards, folder):
     move = shards.begin_move(range(4000), 2)
     move.copy()
