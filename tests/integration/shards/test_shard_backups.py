@@ -71,7 +71,6 @@ def test_a_set_from_the_middle_of_a_move(shards, folder, n_steps, restored, owne
     assert "shard repair" in fails(2, shards, "shard", "list")
     assert "shard 2 is missing" in fails(2, shards, *repair(shards)[:-1])
     ok(shards, *repair(shards))
-    assert not any(shard["changed"] for shard in objects(shards, *repair(shards)))
     assert shards.owners()[0] == owner and column(shards, "move") == [None, None]
     assert content(shards) == KEYS
 
@@ -81,9 +80,9 @@ def test_a_copy_of_all_shards_leaves_the_originals_alone(shards, folder):
     for number in shards:
         replace(shards, number, saved, "--shard", number, elsewhere=True)
     ok(shards, *repair(shards))
-    ok(shards, "shard", "remove", 2, "--grace=1ms")
-    assert content(shards) == content(original) == KEYS
-    assert column(original, "slots") == [8192, 8192]
+    assert content(shards) == KEYS
+    fill(shards, dict.fromkeys(KEYS, "copy"))
+    assert content(original) == KEYS
 
 
 def test_an_old_file_after_slots_have_moved(shards, folder):
@@ -99,6 +98,7 @@ def test_an_old_file_after_slots_have_moved(shards, folder):
     assert "--give 0-1999=N" in fails(2, shards, *repair(shards))
     assert "shard 1 has slot 2000" in fails(2, shards, *repair(shards), "--give=0-2000=2")
     ok(shards, *repair(shards), "--give=0-9,10-999=1", "--give=1000-1999=2")
+    assert not any(shard["changed"] for shard in objects(shards, *repair(shards)))
     assert content(shards) == keys_of(2000, 12000) | newer
 
 
