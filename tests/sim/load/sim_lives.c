@@ -208,8 +208,11 @@ static void draft_together(const struct drafting *drafting)
 
         KV_ASSERT(text);
         put->key.data = (uint8_t *)text;
-        put->key.len =
-            (size_t)snprintf(text, NAME_BYTES, "b/l/m/%u", (first + (unsigned)i) % (unsigned)MANY);
+        put->key.len = (size_t)snprintf(text,
+                                        NAME_BYTES,
+                                        "%sb/l/m/%u",
+                                        drafting->sim->tag,
+                                        (first + (unsigned)i) % (unsigned)MANY);
         put->expiry_case = lease_id ? KV__PUT__EXPIRY_LEASE_ID : KV__PUT__EXPIRY_TTL_MS;
         if (lease_id) {
             put->lease_id = lease_id;

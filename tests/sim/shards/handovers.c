@@ -17,7 +17,7 @@ struct item {
     uint64_t hash;                     /* of all that a move must keep */
     int64_t expires_ms, tat_ms;        /* cluster times; 0: none */
     int64_t revision, former_revision; /* of a key */
-    int64_t due_ms; /* of a key: its first deadline, or that of an element */
+    int64_t due_ms;                    /* of a key: its first deadline, or that of an element */
 };
 
 /* A shard begins or ceases to serve slots. */
@@ -47,7 +47,6 @@ struct handovers {
     struct tick *ticks;
     size_t n_ticks, ticks_capacity;
     const struct kv_shard_table *table; /* of the last look; one reference */
-    bool is_moving;
     int64_t opened_ms;
     struct kv_arena arena;
 };
@@ -223,11 +222,14 @@ void handovers_look(struct handovers *handovers,
     if (table == former) {
         return;
     }
-    if (!handovers->is_moving) {
+    if (!former || !former->is_moving) {
         handovers->opened_ms = machine->cluster_time_ms;
+        if (machine->store.shards->by_state[KV__SLOT_STATE__SLOT_INCOMING].keys > 0) {
+            checkers_fail(checkers,
+                          "entry %" PRIu64 " accepts slots whose old keys are left",
+                          machine->applied_index);
+        }
     }
-    handovers->is_moving = memchr(table->states, KV__SLOT_STATE__SLOT_LEAVING, KV_SLOTS) ||
-                           memchr(table->states, KV__SLOT_STATE__SLOT_INCOMING, KV_SLOTS);
     before = former && former->number == table->number ? &former->served : &none;
     if (memcmp(before, &table->served, sizeof *before) != 0) {
         add_change(handovers, machine, before, at_ns);

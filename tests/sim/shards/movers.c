@@ -14,6 +14,7 @@ enum {
     CONTROLLER = MOVERS,
     ACTORS,
     FIRST_MOVE_MS = 100,
+    REPEATED_MAX = 12,
     LATE_MAX_MS = 100,
     STRIKE_MAX_US = 4000
 };
@@ -34,7 +35,8 @@ struct actor {
 struct letter {
     struct sim_movers *movers;
     struct actor *actor; /* NULL: its answer goes nowhere */
-    uint64_t life, id;
+    uint64_t life;
+    uint64_t id; /* that its actor gave it; 0: it had none */
     unsigned shard;
     const Kv__Request *request;
 };
@@ -196,6 +198,65 @@ static void repeat_any(struct sim_movers *movers)
     }
 }
 
+static bool is_step(const Kv__Request *request, Kv__MoveStep__StepCase step)
+{
+    return request->command_case == KV__REQUEST__COMMAND_MOVE_STEP &&
+           request->move_step->step_case == step;
+}
+
+/* Sends a target its newest accept again, and the pieces after it in their order. */
+static void repeat_copy(struct sim_movers *movers, unsigned target)
+{
+    const size_t n = movers->n_letters;
+    size_t first = n;
+
+    for (size_t i = 0; i < n; i++) {
+        if (movers->letters[i]->shard == target &&
+            is_step(movers->letters[i]->request, KV__MOVE_STEP__STEP_ACCEPT)) {
+            first = i;
+        }
+    }
+    for (size_t i = first; i < n && movers->n_writes < REPEATED_MAX; i++) {
+        const struct letter *letter = movers->letters[i];
+
+        if (i == first || (letter->shard == target &&
+                           letter->request->command_case == KV__REQUEST__COMMAND_MOVE_WRITE)) {
+            post(movers, target, letter->request, (i - first) * SIM_MS / 4);
+        }
+    }
+}
+
+/* Sends what may arrive in the short pause of a move: the late step of a mover that cancels it, or
+ * the ends of earlier moves. */
+static void disturb_pause(struct sim_movers *movers, Kv__MoveId *id)
+{
+    Kv__MoveStep step;
+    Kv__Request request = KV__REQUEST__INIT;
+
+    request.command_case = KV__REQUEST__COMMAND_MOVE_STEP;
+    request.move_step = &step;
+    kv__move_step__init(&step);
+    step.id = id;
+    if (pick(movers, 2)) {
+        for (size_t i = movers->n_letters; i-- > 0;) {
+            const struct letter *letter = movers->letters[i];
+
+            if (letter->id != 0 && letter->shard == id->source &&
+                is_step(letter->request, KV__MOVE_STEP__STEP_END)) {
+                post(movers, id->source, letter->request, 0);
+            }
+        }
+    } else if (pick(movers, 2)) {
+        step.step_case = KV__MOVE_STEP__STEP_END;
+        step.end = KV__MOVE_OUTCOME__MOVE_OPEN;
+        post(movers, id->source, keep(movers, &request), 0);
+    } else {
+        step.step_case = KV__MOVE_STEP__STEP_REFUSE;
+        step.refuse = true;
+        post(movers, id->target, keep(movers, &request), 0);
+    }
+}
+
 static void send_ask(struct sim_movers *movers, struct actor *actor, const struct kv_shard_ask *ask)
 {
     const unsigned shard = ask->shard ? ask->shard : sim_shards_any(movers->shards)->shard;
@@ -215,6 +276,15 @@ static void send_ask(struct sim_movers *movers, struct actor *actor, const struc
     }
     if (has_fault(movers, movers->again_permille)) {
         repeat_any(movers);
+    }
+    if (is_step(ask->request, KV__MOVE_STEP__STEP_FENCE) &&
+        has_fault(movers, 2 * movers->again_permille)) {
+        disturb_pause(movers, ask->request->move_step->id);
+    } else if (is_step(ask->request, KV__MOVE_STEP__STEP_END) &&
+               has_fault(movers,
+                         (ask->request->move_step->end == KV__MOVE_OUTCOME__MOVE_TAKEN ? 1 : 4) *
+                             movers->again_permille)) {
+        repeat_copy(movers, ask->request->move_step->id->target);
     }
     if (has_fault(movers, times * movers->strike_permille)) {
         push(movers, STRIKE, shard, 1000 * pick(movers, STRIKE_MAX_US));
@@ -320,6 +390,8 @@ static void end_life(struct sim_movers *movers, struct actor *actor)
     const int status = actor->mover ? kv_mover_progress(actor->mover)->error.status : 0;
     /* The first mover does most of the work, and the second one meddles. */
     const uint64_t rest_ms = actor == movers->actors ? movers->rest_ms : 8 * movers->rest_ms;
+    /* The next move then meets the sweep of this one. */
+    const bool is_hasty = actor == movers->actors && has_fault(movers, 300);
 
     if (status == KV_COMPACTED) {
         KV_REACHED("move-lacks-history");
@@ -331,7 +403,8 @@ static void end_life(struct sim_movers *movers, struct actor *actor)
     actor->mover = NULL;
     actor->controller = NULL;
     actor->life++;
-    actor->birth_ns = movers->shards->front->now_ns + pick(movers, rest_ms * SIM_MS);
+    actor->birth_ns =
+        movers->shards->front->now_ns + pick(movers, (is_hasty ? 1 : rest_ms) * SIM_MS);
     wake(movers, actor, actor->birth_ns);
 }
 
@@ -359,6 +432,11 @@ static void turn(struct sim_movers *movers, struct actor *actor)
                : actor->controller && kv_controller_next(actor->controller, front->now_ns, &ask)) {
         if (actor->controller && changes_move(ask.request)) {
             KV_REACHED("controller-continues-move");
+        }
+        if (ask.request->command_case == KV__REQUEST__COMMAND_MOVE_WRITE &&
+            ask.request->move_write->piece->is_final &&
+            has_fault(movers, 2 * movers->again_permille)) {
+            disturb_pause(movers, ask.request->move_write->id);
         }
         send_ask(movers, actor, &ask);
         if (has_fault(movers, movers->death_permille)) {

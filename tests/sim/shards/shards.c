@@ -13,7 +13,7 @@
 
 enum {
     SHARDED_ID = 4711,
-    LONG_ONE_IN = 101,     /* of the runs: ten times as long, with the usual clusters and delays */
+    LONG_ONE_IN = 211,     /* of the runs: ten times as long, with the usual clusters and delays */
     AGE_STEP_MS = 1000000, /* more than any run takes */
     ASK_DEADLINE_MS = 700,
 };
@@ -40,7 +40,7 @@ static void choose_front(struct sim *sim)
     profile->n_nodes = profile->n_followers = profile->n_readers = 0;
     memset(profile->fault_every_ms, 0, sizeof profile->fault_every_ms);
     profile->duration_ms =
-        sim->options.duration_ms ? sim->options.duration_ms : times * pick(sim, 300, 700);
+        sim->options.duration_ms ? sim->options.duration_ms : times * pick(sim, 250, 600);
     profile->n_clients = pick(sim, 2, 3);
     profile->think_ms = pick(sim, 4, 12) * (is_long(sim) ? 3 : 1);
     profile->pipeline = pick(sim, 4, 12);
@@ -54,6 +54,7 @@ static void choose_front(struct sim *sim)
     profile->elements = 12;
     profile->element_bytes = pick(sim, 0, 1) * 400; /* five make a collection large */
     profile->lives_percent = pick(sim, 1, 20);
+    profile->many_percent = pick(sim, 0, 5) == 0 ? 30 : 0; /* their sweep takes long */
     profile->queue_percent /= 2;
     profile->locks_percent /= 4;
     profile->topics_percent /= 4;
@@ -74,7 +75,7 @@ static void choose_shard(struct sim *sim)
     profile->n_keys = load->n_keys;
     profile->topics_percent = sim->shard == KV_HOME_SHARD ? load->topics_percent : 0;
     profile->look_us = 0;
-    profile->segment_bytes = 64 * KV_KIB;
+    profile->segment_bytes = 256 * KV_KIB; /* an entry may have maps and many pieces */
     profile->snapshot_log_bytes *= 4;
     profile->snapshot_slice_bytes = 0;
     profile->move_records = pick(sim, 0, 1) ? pick(sim, 2, 8) : pick(sim, 8, 60);
@@ -99,7 +100,7 @@ void sim_shards_choose(struct sim *sim)
     struct sim_profile *profile = &sim->profile;
 
     profile->is_upgraded = profile->leases_are_full = profile->crowds = false;
-    profile->n_resumers = profile->large_percent = profile->many_percent = 0;
+    profile->n_resumers = profile->large_percent = 0;
     if (sim->shard) {
         choose_shard(sim);
         sim->shards->clusters[sim->shard] = sim;

@@ -10,7 +10,7 @@ void shape_machine(struct kv_machine *machine)
                                      &machine->store.elements,
                                      &machine->store.scores,
                                      &machine->store.deadlines,
-&machine->store.moved_deadlines,
+                                     &machine->store.moved_deadlines,
                                      &machine->store.fields,
                                      &machine->store.lease_keys,
                                      &machine->leases.by_id,
@@ -48,6 +48,6 @@ void shape_moves(struct kv_machine *machine, size_t records)
 {
     if (records > 0) {
         machine->records_per_piece = records;
-        machine->sweep_per_entry = 1 + records / 4;
+        machine->sweep_per_entry = 1 + records / 16;
     }
 }
