@@ -1,4 +1,4 @@
-// A client that tests/support/clients/remote.py directs: a line of JSON for each order and answer.
+// Clients that tests/support/clients/remote.py directs: a line of JSON for each order and answer.
 'use strict';
 
 const fs = require('node:fs');
@@ -7,32 +7,33 @@ const { Client } = require('../lib');
 const { inputOf } = require('../lib/commands/base');
 const { decodeInput, encode } = require('../lib/protocol');
 
-const { endpoints, timeout, ca, ...login } = JSON.parse(process.argv[2]);
-const tls = ca && { ca: fs.readFileSync(ca) };
-const client = new Client(endpoints, { deadlineMs: timeout * 1000, tls, ...login });
+const clients = [];
 const controllers = new Map();
 const iterators = [];
 
 const keep = (iterable) => iterators.push(iterable[Symbol.asyncIterator]()) - 1;
 
-async function* streamed(prefix) {
+async function* streamed(client, prefix) {
   const range = { range: { start: prefix, special: 'PREFIX' } };
   for await (const item of client.stream({ range })) yield* item.range.kvs;
 }
 
-const orders = {
+const ordersOf = (client) => ({
+  open({ endpoints, timeout, ca, ...more }) {
+    const tls = ca && { ca: fs.readFileSync(ca) };
+    return clients.push(new Client(endpoints, { deadlineMs: timeout * 1000, tls, ...more })) - 1;
+  },
   async call(hex, signal) {
     const reply = await client.call(decodeInput('Request', Buffer.from(hex, 'hex')), { signal });
     return encode('Reply', inputOf(reply)).toString('hex');
   },
   async pop(key, seconds, signal) {
-    const options = { signal };
     const fields = { key, blockMs: seconds * 1000 };
-    return String((await client.commands.listPop(fields, options)).elements[0]);
+    return String((await client.commands.listPop(fields, { signal })).elements[0]);
   },
   cancel: (id) => controllers.get(id).abort({ code: 'CANCELLED' }),
   scan: (prefix, options) => keep(client.range({ prefix }, options)),
-  stream: (prefix) => keep(streamed(prefix)),
+  stream: (prefix) => keep(streamed(client, prefix)),
   watch: async (prefix, startRevision) => keep(await client.watch({ prefix }, { startRevision })),
   subscribe: async (topic) => keep(await client.subscribe(topic, { pattern: topic.includes('*') })),
   async take(iterator, count) {
@@ -46,16 +47,16 @@ const orders = {
   },
   try_lock: async (name) => (await client.tryLock(name)) !== null,
   close: () => client.close(),
-};
+});
 
 readline
   .createInterface({ input: process.stdin })
-  .on('close', orders.close)
+  .on('close', () => clients.forEach((client) => client.close()))
   .on('line', async (line) => {
-    const [id, order, values] = JSON.parse(line);
+    const [client, id, order, values] = JSON.parse(line);
     controllers.set(id, new AbortController());
     try {
-      const result = await orders[order](...values, controllers.get(id).signal);
+      const result = await ordersOf(clients[client])[order](...values, controllers.get(id).signal);
       console.log(JSON.stringify([id, null, result]));
     } catch (error) {
       const code = error.class === 'unknown' ? 'UNKNOWN' : error.code;

@@ -9,7 +9,7 @@ import threading
 import pytest
 from kvcluster import HOST, PATIENCE_S, kv, wait_until
 from node_package import checkout
-from remote import Failed, NodeRemote, PythonRemote, reply_of
+from remote import Failed, NodeRemote, PythonRemote, node_process, reply_of
 from shards import HOMES, SLOTS, Shards, slot_of, slot_set
 from users import ROOT_PASSWORD, cluster_with_users
 
@@ -19,8 +19,9 @@ serials = itertools.count()
 
 
 @pytest.fixture(scope="module")
-def source(tmp_path_factory):
-    return checkout(tmp_path_factory.mktemp("tree"))
+def node_js(tmp_path_factory):
+    with node_process(checkout(tmp_path_factory.mktemp("tree"))) as process:
+        yield process
 
 
 @pytest.fixture(params=["python", "node"])
@@ -30,7 +31,7 @@ def connect(request):
         if request.param == "python":
             remote = PythonRemote(**options)
         else:
-            remote = NodeRemote(request.getfixturevalue("source"), **options)
+            remote = NodeRemote(request.getfixturevalue("node_js"), **options)
         request.addfinalizer(remote.close)
         return remote
 

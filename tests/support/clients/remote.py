@@ -3,6 +3,7 @@
 The orders are those of client/node/test/remote.js."""
 
 import asyncio
+import contextlib
 import itertools
 import json
 import subprocess
@@ -18,9 +19,8 @@ class Failed(Exception):
 
 
 class Remote:
-    def __init__(self):
-        self.futures = {}
-        self.ids = itertools.count()
+    futures = {}
+    ids = itertools.count()
 
     def start(self, order, *values):
         future = Future()
@@ -29,8 +29,9 @@ class Remote:
         self.send(future.id, order, values)
         return future
 
-    def on_answer(self, number, error, result):
-        future = self.futures.pop(number)
+    @classmethod
+    def on_answer(cls, number, error, result):
+        future = cls.futures.pop(number)
         future.set_exception(Failed(error)) if error else future.set_result(result)
 
     def do(self, order, *values):
@@ -47,34 +48,38 @@ def reply_of(future):
     return kv.Reply.FromString(bytes.fromhex(future.result(2 * PATIENCE_S)))
 
 
+@contextlib.contextmanager
+def node_process(source):
+    """Runs all clients of Node.js. A timer or socket that is left would keep it alive."""
+    def read():
+        for line in process.stdout:
+            Remote.on_answer(*json.loads(line))
+
+    process = subprocess.Popen(["node", "test/remote.js"], cwd=source,
+                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    threading.Thread(target=read, daemon=True).start()
+    try:
+        yield process
+        process.stdin.close()
+        assert process.wait(PATIENCE_S) == 0
+    finally:
+        process.kill()
+
+
 class NodeRemote(Remote):
-    def __init__(self, source, **options):
-        super().__init__()
-        self.process = subprocess.Popen(["node", "test/remote.js", json.dumps(options)], cwd=source,
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        self.reader = threading.Thread(target=self.read)
-        self.reader.start()
+    def __init__(self, process, **options):
+        self.process, self.number = process, None
+        self.number = self.do("open", options)
 
     def send(self, *order):
-        print(json.dumps(order), file=self.process.stdin, flush=True)
-
-    def read(self):
-        for line in self.process.stdout:
-            self.on_answer(*json.loads(line))
+        print(json.dumps([self.number, *order]), file=self.process.stdin, flush=True)
 
     def close(self):
-        """A timer or socket that is left would keep the process alive."""
-        self.process.stdin.close()
-        try:
-            assert self.process.wait(PATIENCE_S) == 0
-        finally:
-            self.process.kill()
-            self.reader.join()
+        self.do("close")
 
 
 class PythonRemote(Remote):
     def __init__(self, ca=None, sessions=True, **options):
-        super().__init__()
         tls = ca and kvd.tls_context(ca)
         self.blocking = kvd.TextClient(tls=tls, exactly_once=sessions, **options)
         self.client = self.blocking._inner
