@@ -8,6 +8,7 @@
 
 #include <argp.h>
 #include <inttypes.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -555,6 +556,9 @@ int main(int argc, char **argv)
         arguments.seeds = 1;
         arguments.minutes = 0;
     }
+    /* The next seed needs the same memory again, and fresh pages cost a tenth of a short run. */
+    mallopt(M_TRIM_THRESHOLD, 256 * KV_MIB);
+    mallopt(M_MMAP_THRESHOLD, 32 * KV_MIB);
     kv_log_set_level(KV_LOG_OFF);
     signal(SIGABRT, on_signal);
     signal(SIGSEGV, on_signal);
