@@ -97,6 +97,7 @@ struct expected {
     const Kv__Request *request; /* likewise */
     uint64_t id;
     struct history_call *call;
+    int64_t revision; /* before the request */
     bool is_same;
     bool is_stamped;
     bool has_effect; /* it made a revision */
@@ -206,6 +207,9 @@ static void on_write(void *arg, Kv__Reply *reply)
 {
     struct expected *expected = arg;
 
+    /* Pops that are served after it make their own revisions. Also a refused piece raises it. */
+    expected->has_effect = kv_machine_revision(expected->oracle->machine) != expected->revision &&
+                           expected->request->command_case != KV__REQUEST__COMMAND_MOVE_WRITE;
     access_written(expected->oracle->history->access, reply);
     if (reply->code == 0 && !is_done_again(expected->call, expected->request->session) &&
         expected->oracle->truth && !expected->oracle->truth->times_alone) {
@@ -362,7 +366,6 @@ static void run_request(struct oracle *oracle, struct kv_slice bytes)
     struct access *access = oracle->history->access;
     struct expected expected = {0};
     const int64_t oldest = kv_machine_oldest_revision(oracle->machine);
-    int64_t revision;
 
     if (!request) {
         checkers_fail(
@@ -390,21 +393,18 @@ static void run_request(struct oracle *oracle, struct kv_slice bytes)
             note_id(oracle, request->id);
         }
         expected.is_stamped = request->session != NULL;
-        revision = kv_machine_revision(oracle->machine);
+        expected.revision = kv_machine_revision(oracle->machine);
         access_write(access, request, call);
         if (!kv_machine_execute(oracle->machine, request, on_write, &expected)) {
             access_written(access, NULL);
             note_wait(oracle, request, call);
             /* A read of a group has seen its consumer before it waits. */
             if (oracle->truth && request->command_case == KV__REQUEST__COMMAND_GROUP_READ &&
-                kv_machine_revision(oracle->machine) != revision) {
+                kv_machine_revision(oracle->machine) != expected.revision) {
                 look(oracle);
                 truth_note_timely(oracle->truth);
             }
         } else if (!call->internal) {
-            /* Also a refused piece raises the revision. */
-            expected.has_effect = kv_machine_revision(oracle->machine) != revision &&
-                                  request->command_case != KV__REQUEST__COMMAND_MOVE_WRITE;
             check_write(oracle, call, &expected);
         }
     }
