@@ -273,7 +273,7 @@ int kv_loader_base(struct kv_machine_loader *loader,
     }
     kv_deadlines_add(&machine->store, record);
     kv_quotas_note(&machine->store.quotas, record, 1);
-    kv_shards_note(machine->store.shards, record, 1);
+    kv_shards_note(machine->store.shards, NULL, record, 1);
     machine->store.data_bytes += kv_record_data_bytes(record);
     machine->store.weight += kv_weight_of(record);
     machine->store.state_hash += kv_record_hash(record);

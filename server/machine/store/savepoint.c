@@ -57,13 +57,12 @@ static void undo(void *arg, struct kv_record *record)
     if (!record->tombstone) {
         kv_deadlines_remove(store, record);
         kv_quotas_note(&store->quotas, record, -1);
-        kv_shards_note(store->shards, record, -1);
     }
     if (record->older && !record->older->tombstone) {
         kv_deadlines_add(store, record->older);
         kv_quotas_note(&store->quotas, record->older, 1);
-        kv_shards_note(store->shards, record->older, 1);
     }
+    kv_shards_note(store->shards, record->older, record, -1);
     kv_record_free(&store->slabs, record);
 }
 

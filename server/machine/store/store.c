@@ -292,17 +292,16 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
     if (store->on_queue) {
         tell_waiters(store, record, was_live ? older : NULL);
     }
+    kv_shards_note(store->shards, was_live ? older : NULL, record, 1);
     if (was_live) {
         uncount(store, older);
         kv_deadlines_remove(store, older);
         kv_quotas_note(&store->quotas, older, -1);
-        kv_shards_note(store->shards, older, -1);
         record->drops = older->is_large && !keeps_collection && !is_same_collection(older, record);
     }
     if (!record->tombstone) {
         kv_deadlines_add(store, record);
         kv_quotas_note(&store->quotas, record, 1);
-        kv_shards_note(store->shards, record, 1);
     } else {
         kv_deletions_note(&store->deletions, kv_record_key(record), record->mod_revision);
     }

@@ -55,10 +55,14 @@ struct check {
     /* For the report of a trial. */
     struct kv_machine *machine; /* NULL: none is made */
     uint64_t identity;
+    const struct kv_slot_count *counts; /* that the request is about to change; may be NULL */
 };
 
 static int check_slot(const struct check *check, unsigned slot)
 {
+    if (check->counts) {
+        __builtin_prefetch(&check->counts[slot], 1);
+    }
     return kv_shard_table_serves(check->table, slot)
                ? 0
                : kv_shard_table_moved(
@@ -168,7 +172,8 @@ int kv_machine_check_slots(struct kv_machine *machine,
                            const Kv__Request *request,
                            struct kv_refusal *refusal)
 {
-    struct check check = {kv_machine_shard_table(machine), refusal, machine, request->identity};
+    struct check check = {
+        kv_machine_shard_table(machine), refusal, machine, request->identity, NULL};
 
     return check_request(&check, request);
 }
@@ -179,7 +184,7 @@ int kv_machine_check_need_slot(struct kv_machine *machine,
                                const struct kv_need *need,
                                struct kv_refusal *refusal)
 {
-    struct check check = {kv_machine_shard_table(machine), refusal, machine, identity};
+    struct check check = {kv_machine_shard_table(machine), refusal, machine, identity, NULL};
 
     return check_need(&check, command, need);
 }
@@ -191,7 +196,8 @@ static struct check check_of_caller(struct kv_machine *machine, struct kv_refusa
     return (struct check){machine->store.shards->table,
                           refusal,
                           machine->is_asked ? machine : NULL,
-                          machine->caller.identity};
+                          machine->caller.identity,
+                          machine->reading ? NULL : machine->store.shards->counts};
 }
 
 int kv_slots_check(struct kv_machine *machine,

@@ -99,28 +99,45 @@ static bool is_counted(const struct kv_shards *shards, struct kv_slice key)
            kv_slice_compare(key, kv_slice_of(shards->cursor, shards->cursor_size)) < 0;
 }
 
-static void add_record(struct kv_shards *shards, const struct kv_record *record, int sign)
+/* Takes NULL. */
+static struct kv_slot_count count_of(const struct kv_record *record, int sign)
 {
-    const unsigned slot = kv_slot_of(&shards->table->homes, kv_record_key(record));
-    const struct kv_life life = kv_record_life(record);
     const uint64_t one = (uint64_t)sign;
-    const struct kv_slot_count count = {
+
+    if (!record || record->tombstone) {
+        return (struct kv_slot_count){0};
+    }
+    return (struct kv_slot_count){
         .keys = one,
         .bytes = one * kv_record_quota_bytes(record),
-        .leased_keys = life.lease_id != 0 ? one : 0,
-        .expiring = life.expires_at_ms != 0 ? one : 0,
+        .leased_keys = record->has_lease ? one : 0,
+        .expiring = record->has_expiry ? one : 0,
         .with_expiring_fields =
-            life.fields_due_ms != 0 && record->type == KV_MACHINE_TYPE_HASH ? one : 0,
+            record->has_fields && record->type == KV_MACHINE_TYPE_HASH ? one : 0,
     };
+}
+
+static void add_to_slot(struct kv_shards *shards, struct kv_slice key, struct kv_slot_count count)
+{
+    const unsigned slot = kv_slot_of(&shards->table->homes, key);
 
     add(&shards->counts[slot], &count);
     add(&shards->by_state[shards->table->states[slot]], &count);
 }
 
-void kv_shards_note_any(struct kv_shards *shards, const struct kv_record *record, int sign)
+void kv_shards_note_any(struct kv_shards *shards,
+                        const struct kv_record *older,
+                        const struct kv_record *record,
+                        int sign)
 {
-    if (is_counted(shards, kv_record_key(record))) {
-        add_record(shards, record, sign);
+    const struct kv_slot_count gone = count_of(older, -sign);
+    struct kv_slot_count change = count_of(record, sign);
+
+    add(&change, &gone);
+    /* The slot's counts are seldom in the cache, and many writes leave them as they are. */
+    if (memcmp(&change, &(struct kv_slot_count){0}, sizeof change) != 0 &&
+        is_counted(shards, kv_record_key(record))) {
+        add_to_slot(shards, kv_record_key(record), change);
     }
 }
 
@@ -148,7 +165,7 @@ void kv_shards_count(struct kv_shards *shards, const struct kv_tree *tree, size_
     }
     kv_tree_seek(tree, kv_slice_of(shards->cursor, shards->cursor_size), &cursor);
     for (; (record = next_live(&cursor)) && n_keys > 0; kv_tree_next(&cursor), n_keys--) {
-        add_record(shards, record, 1);
+        add_to_slot(shards, kv_record_key(record), count_of(record, 1));
     }
     next = record ? kv_record_key(record) : kv_slice_of(NULL, 0);
     set_cursor(shards, record ? &next : NULL);
@@ -239,7 +256,7 @@ void kv_shards_check_invariants(const struct kv_shards *shards, const struct kv_
     KV_ASSERT(again.counts);
     kv_tree_seek(tree, kv_slice_of(NULL, 0), &cursor);
     while ((record = next_live(&cursor)) && is_counted(shards, kv_record_key(record))) {
-        add_record(&again, record, 1);
+        add_to_slot(&again, kv_record_key(record), count_of(record, 1));
         kv_tree_next(&cursor);
     }
     KV_ASSERT(memcmp(again.counts, shards->counts, COUNTS_BYTES) == 0);

@@ -53,13 +53,19 @@ static inline bool kv_shards_hide(const struct kv_shards *shards, struct kv_slic
     return shards && !kv_shard_table_serves(shards->table, kv_slot_of(&shards->table->homes, key));
 }
 
-/* Notes that a record is live from now on (sign 1), or no longer (-1). */
-void kv_shards_note_any(struct kv_shards *shards, const struct kv_record *record, int sign);
-static inline void
-kv_shards_note(struct kv_shards *shards, const struct kv_record *record, int sign)
+/* Notes that a record replaces the older one (sign 1), or that this is taken back (-1). Either may
+ * be a tombstone, and the older one NULL. */
+void kv_shards_note_any(struct kv_shards *shards,
+                        const struct kv_record *older,
+                        const struct kv_record *record,
+                        int sign);
+static inline void kv_shards_note(struct kv_shards *shards,
+                                  const struct kv_record *older,
+                                  const struct kv_record *record,
+                                  int sign)
 {
     if (shards && !record->is_element) {
-        kv_shards_note_any(shards, record, sign);
+        kv_shards_note_any(shards, older, record, sign);
     }
 }
 /* Sets all counts to 0. From now on they cover the keys below the cursor. */
