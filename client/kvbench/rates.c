@@ -45,6 +45,7 @@ static struct {
     uint64_t random;
     uint64_t next_key;
     const struct kv_slot_set *served; /* by the shard that is loaded; NULL: all slots */
+    uint32_t *steps; /* with it, of name(): a search for each request would slow the load */
     uint8_t *values;
     double next_due_ns;      /* open loop */
     struct free_slots *free; /* by connection; NULL: closed loop */
@@ -79,18 +80,23 @@ static uint64_t ttl_ms(uint64_t now)
            next_random() % 1000;
 }
 
+enum { KEPT_STEPS = 1 << 20 };
+
 /* On a shard the number rises in steps of --keys until its key is served there. So there are as
  * many keys, of the same length. */
 static void name(struct bench_request *request, uint64_t number, struct load_names *names)
 {
-    load_name(request, number, bench.options.prefix, names);
-    for (unsigned tries = 1;
-         bench.served && !kv_slot_set_has(bench.served, kv_slot_hash(request->key));
-         tries++) {
-        if (tries == 64 * KV_SLOTS) {
+    uint32_t unkept = 0;
+    uint32_t *steps = bench.served && number < KEPT_STEPS ? &bench.steps[number] : &unkept;
+
+    for (;; ++*steps) {
+        load_name(request, number + *steps * bench.options.keys, bench.options.prefix, names);
+        if (!bench.served || kv_slot_set_has(bench.served, kv_slot_hash(request->key))) {
+            return;
+        }
+        if (*steps == 64 * KV_SLOTS) {
             bench_fail("this shard serves no key of the load: choose another --prefix or shard");
         }
-        load_name(request, number + tries * bench.options.keys, bench.options.prefix, names);
     }
 }
 
@@ -367,6 +373,7 @@ int rates_run(const struct options *options)
     }
     if (bench.conns[0].served && kv_slot_set_count(bench.conns[0].served) < KV_SLOTS) {
         bench.served = bench.conns[0].served;
+        bench.steps = bench_alloc(KEPT_STEPS, sizeof *bench.steps);
     }
     bench.expire_at_ns = bench_now_ns() + options->expire_in_ms * 1000000;
     run();
@@ -376,6 +383,7 @@ int rates_run(const struct options *options)
     close(bench.epoll);
     free(bench.free);
     free(bench.leases);
+    free(bench.steps);
     free(bench.conns);
     free(bench.values);
     return bench.completed > 0 ? 0 : 1;
