@@ -10,7 +10,7 @@
 
 enum {
     NS_PER_RECORD = 10000, /* leaves most of each shard's core to its clients */
-    CATCH_UP_MS = 100,     /* of a stall that the pace makes up for */
+    CATCH_UP_MS = 500,     /* of a stall that the pace makes up for */
     PATIENCE_MS = 60000,
     BACKOFF_MIN_MS = 5,
     BACKOFF_MAX_MS = 500,
