@@ -443,7 +443,8 @@ static void put_key(struct look *look, const Kv__KeyValue *pair)
     struct true_key *held;
 
     event->after = pair;
-    event->holds = kv_shards_hide(truth->shards, key)
+    /* A hidden collection may be incomplete. A field may arrive overdue, which no read shows. */
+    event->holds = kv_shards_hide(truth->shards, key) || look->revision == truth->piece_revision
                        ? NULL
                        : content_of(truth, look->machine, pair, look->at_revision);
     event->key = kv_slice_of(event->after->key.data, event->after->key.len);
@@ -577,7 +578,9 @@ static void note_slot(const struct look *look, struct true_event *event)
     const struct kv_shard_table *table = look->truth->shards->table;
 
     event->slot = kv_slot_of(&table->homes, event->key);
-    event->is_hidden = !kv_shard_table_serves(table, event->slot) || (look->revision == look->truth->piece_revision && kv_slot_set_has(&look->machine->store.moves->unmerged, event->slot));
+    event->is_hidden = !kv_shard_table_serves(table, event->slot) ||
+                       (look->revision == look->truth->piece_revision &&
+                        kv_slot_set_has(&look->machine->store.moves->unmerged, event->slot));
 }
 
 void truth_look(struct truth *truth, struct kv_machine *machine, bool by_time)
