@@ -1,5 +1,6 @@
 #include "client/lib/core/follow.h"
 #include "client/lib/core/follow_internal.h"
+#include "client/lib/core/session_internal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -323,6 +324,14 @@ static int skip(struct kv_follow *follow,
 
 static int begin(struct kv_follow *follow, const struct kv_item_view *view, struct kv_error *error)
 {
+    struct kv_session *shard = follow->session;
+
+    /* Its revision means nothing at another shard, which would not report what was missed. */
+    (void)kv_session_locate(&shard, shard->now_ns, follow->request_id);
+    if (follow->cluster_id != 0 && follow->cluster_id != shard->cluster_id) {
+        return kv_error_set(error, KV_MOVED, "another shard serves the slot now");
+    }
+    follow->cluster_id = shard->cluster_id;
     follow->begun = true;
     follow->begun_ns = kv_session_now_ns(follow->session);
     arm(follow);

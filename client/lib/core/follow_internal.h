@@ -30,6 +30,7 @@ struct kv_follow {
     uint64_t require_leader_ns;
 
     /* Where it is. */
+    uint64_t cluster_id;         /* whose revisions these are; 0: it has not begun */
     int64_t base;                /* told completely up to here; -1: not known */
     int64_t newest;              /* revision of the newest event of this stream; 0: none yet */
     struct kv_piece *held_first; /* of a revision of which more comes */

@@ -469,17 +469,22 @@ static void a_deletion_that_is_done_in_part_says_so(void **state)
     assert_ended(0, KV_OUTCOME_UNKNOWN, "4 keys are deleted; shard 2");
 }
 
-/* Begins a node's next watch, and returns its request. */
+/* Begins a node's next watch or subscription, and returns its request. */
 static const Kv__Request *begin_watch(unsigned n, int64_t revision)
 {
     const Kv__Request *request = take(n);
     Kv__StreamItem item = KV__STREAM_ITEM__INIT;
     Kv__WatchEvents events = KV__WATCH_EVENTS__INIT;
+    Kv__TopicMessages messages = KV__TOPIC_MESSAGES__INIT;
 
     item.id = request->id;
-    item.revision = events.revision = revision;
+    item.revision = events.revision = messages.revision = revision;
     item.item_case = KV__STREAM_ITEM__ITEM_WATCH;
     item.watch = &events;
+    if (request->command_case == KV__REQUEST__COMMAND_SUBSCRIBE) {
+        item.item_case = KV__STREAM_ITEM__ITEM_TOPIC;
+        item.topic = &messages;
+    }
     say(world.nodes[n].link, KV_FRAME_STREAM_ITEM, &item);
     return request;
 }
@@ -515,6 +520,25 @@ static void each_part_of_a_watch_resumes_at_its_own_revision(void **state)
     kv_follow_close(heard.follow, world.now_ns);
 }
 
+static void a_subscription_does_not_resume_at_another_shard(void **state)
+{
+    const struct kv_subscribe_options options = {.topic = kv_bytes_str(TWO)};
+    struct heard heard = {0};
+    const struct kv_follow_fns fns = heard_fns(&heard);
+
+    (void)state;
+    assert_int_equal(
+        kv_follow_open(world.session, world.now_ns, NULL, &options, &fns, &heard.follow, NULL), 0);
+    begin_watch(2, 7);
+    disconnect(2);
+    move_two(3);
+    run(100);
+    begin_watch(3, 7);
+    assert_string_equal(heard.text, "<7>!COMPACTED");
+    assert_int_equal(kv_session_pending(world.session), 0);
+    kv_follow_close(heard.follow, world.now_ns);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -540,6 +564,7 @@ int main(void)
         TEST(a_count_needs_all_shards_and_the_present),
         TEST(a_deletion_that_is_done_in_part_says_so),
         TEST(each_part_of_a_watch_resumes_at_its_own_revision),
+        TEST(a_subscription_does_not_resume_at_another_shard),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
