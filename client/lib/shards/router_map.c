@@ -370,6 +370,11 @@ take_map(struct kv_router *router, const Kv__ShardState *state, struct kv_error 
                             "this cluster is no shard yet: run `kvctl shard init`, or `kvctl shard "
                             "add` with its endpoints");
     }
+    /* The map of a backup would lead the clients of a copy to the original shards. */
+    if (state->needs_repair) {
+        return kv_error_set(
+            ret_error, KV_MOVED, "this shard was restored: run `kvctl shard repair`");
+    }
     if (!state->self || !state->map || state->map->owners.len != KV_SLOTS ||
         kv_homes_of(state->home_prefixes, state->n_home_prefixes, &homes, NULL) < 0) {
         return kv_error_set(ret_error, KV_INTERNAL, "the server's map of the shards is malformed");
