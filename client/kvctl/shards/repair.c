@@ -42,7 +42,7 @@ static bool is_usurper(const struct kvctl_shards *shards)
         return false;
     }
     for (uint32_t n = KV_HOME_SHARD + 1; n <= KV_SHARDS_MAX; n++) {
-        const Kv__ShardMap *map = is_live(shards, n) ? shards->states.of[n]->map : NULL;
+        const Kv__ShardMap *map = shards->states.of[n] ? shards->states.of[n]->map : NULL;
 
         if (map && map->n_shards > 0 && map->shards[0]->cluster_id != home->self->cluster_id) {
             return true;
@@ -174,7 +174,7 @@ static int refuse_missing(struct kvctl_shards *shards, uint32_t shard)
 {
     return kvctl_shards_refuse(
         shards,
-        "shard %u is missing: add its endpoints. If it is lost, restore its "
+        "shard %u is missing: add its endpoints as a further argument. If it is lost, restore its "
         "backup, or start an empty cluster with --sharded and add %u=ENDPOINTS",
         shard,
         shard);
@@ -357,25 +357,9 @@ static int write_list(struct repair *repair)
     return status;
 }
 
-/* A shard takes a slot that was incoming only after the sweep, which needs the move ended. */
 static int give(struct kvctl_shards *shards, uint32_t shard, const struct kv_slot_set *slots)
 {
-    const Kv__ShardState *state = shards->states.of[shard];
-    struct kv_slot_set ready = {{0}};
-    int status = 0;
-
-    if (state && state->move && state->move->id->target == shard) {
-        for (unsigned slot = 0; slot < KV_SLOTS; slot++) {
-            if (kv_slot_set_has(slots, slot) && kvctl_claims(&shards->states, shard, slot)) {
-                kv_slot_set_add(&ready, slot);
-            }
-        }
-        status = kvctl_shards_set(
-            shards, shard, KVCTL_CHANGE(REPAIR, repair, kv_slot_set_field(&ready)));
-    }
-    return status ? status
-                  : kvctl_shards_set(
-                        shards, shard, KVCTL_CHANGE(REPAIR, repair, kv_slot_set_field(slots)));
+    return kvctl_shards_set(shards, shard, KVCTL_CHANGE(REPAIR, repair, kv_slot_set_field(slots)));
 }
 
 static struct kv_slot_set planned_slots(const struct repair *repair, uint32_t shard)
