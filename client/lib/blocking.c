@@ -272,20 +272,6 @@ void kv_client_on_no_space(struct kv_client *client,
     kv_client_do(client, set_no_space, &(struct kv_no_space_listener){.fn = fn, .arg = arg});
 }
 
-static void look_for_router(void *ret_has, struct kv_async *async)
-{
-    *(bool *)ret_has = kv_async_enter(async)->router != NULL;
-    kv_async_leave(async);
-}
-
-bool kv_client_is_sharded(struct kv_client *client)
-{
-    bool has_router = false;
-
-    kv_client_do(client, look_for_router, &has_router);
-    return has_router;
-}
-
 static void cancel_job(struct kv_task *task, struct kv_async *async)
 {
     struct job *job = KV_CONTAINER_OF(task, struct job, cancel);

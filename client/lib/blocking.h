@@ -61,8 +61,4 @@ void kv_client_on_no_space(struct kv_client *client,
                            void (*fn)(void *arg, const char *text),
                            void *arg);
 
-/* Tells whether the client has met a sharded cluster, or was given a shard. Sends nothing. Not from
- * the client's own thread. */
-bool kv_client_is_sharded(struct kv_client *client);
-
 #endif

@@ -227,16 +227,13 @@ static int send_setting(struct kvctl *kvctl,
                         struct kv_error *ret_error)
 {
     Kv__ConfigSet set = KV__CONFIG_SET__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Reply *reply;
     int status;
 
     set.name = (char *)kvctl->args.arguments[0];
     set.value = value;
     set.text = kv_proto_str(text);
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &set;
-    status = kvctl_send(kvctl, &request, &reply, ret_error);
+    status = kvctl_send(kvctl, KVCTL_REQUEST(CONFIG_SET, config_set, &set), &reply, ret_error);
     if (status == 0 && reply->result_case != KV__REPLY__RESULT_CONFIG_SET) {
         status = kv_missing_result(ret_error);
     } else if (status == 0 && ret_previous) {

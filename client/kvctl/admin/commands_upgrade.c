@@ -20,13 +20,10 @@ static int hold_by_key(struct kvctl *kvctl, bool hold, struct kv_error *ret_erro
 static int hold_by_setting(struct kvctl *kvctl, bool hold, struct kv_error *ret_error)
 {
     Kv__ConfigSet set = KV__CONFIG_SET__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
 
     set.name = (char *)KVCTL_HOLD_SETTING;
     set.value = hold;
-    request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
-    request.config_set = &set;
-    return kvctl_send(kvctl, &request, NULL, ret_error);
+    return kvctl_send(kvctl, KVCTL_REQUEST(CONFIG_SET, config_set, &set), NULL, ret_error);
 }
 
 static int change_hold(struct kvctl *kvctl, bool hold, struct kv_error *ret_error)

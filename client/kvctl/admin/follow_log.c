@@ -3,6 +3,7 @@
 #include "client/kvctl/admin/save.h"
 #include "client/kvctl/cli/file.h"
 #include "client/kvctl/cli/login.h"
+#include "client/kvctl/cli/routing.h"
 #include "common/limits.h"
 #include "proto/log.pb-c.h"
 #include "proto/log_copy.h"
@@ -386,6 +387,11 @@ int kvctl_run_snapshot_follow(struct kvctl *kvctl)
     kvctl_interrupts_begin();
     while (code == KVCTL_OK && !kvctl_interrupted()) {
         code = begin(&follow);
+        if (code == KVCTL_OK && kvctl_is_sharded(kvctl->client)) {
+            fputs("kvctl snapshot follow: warning: this saves only one shard; run it with --shard "
+                  "N for each\n",
+                  kvctl->err);
+        }
         if (code == KVCTL_OK) {
             code = copy_log(&follow);
         }

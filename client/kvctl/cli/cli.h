@@ -245,6 +245,12 @@ void kvctl_print_done(const struct kvctl *kvctl);
 /* Sends a write that has no result, and prints OK. */
 int kvctl_run_change(struct kvctl *kvctl, const Kv__Request *request);
 
+/* The request for a command, such as KVCTL_REQUEST(SHARD_GET, shard_get, &get). */
+#define KVCTL_REQUEST(TAG, name, message)                                      \
+    (&(Kv__Request){.base = PROTOBUF_C_MESSAGE_INIT(&kv__request__descriptor), \
+                    .command_case = KV__REQUEST__COMMAND_##TAG,                \
+                    .name = (message)})
+
 /* --- each_shard.c --- */
 #define KVCTL_ENDPOINTS_BYTES 4352 /* 16 addresses with commas */
 /* Sends ShardGet, as kvctl_ask() does. */

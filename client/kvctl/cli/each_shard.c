@@ -1,7 +1,7 @@
 /* Each shard has its own users, roles, quotas, settings and functions. A change goes to all shards
  * in turn, unless --shard or --local chooses one. */
 #include "client/kvctl/cli/login.h"
-#include "client/lib/blocking.h"
+#include "client/kvctl/cli/routing.h"
 #include "client/lib/core/session.h"
 #include "common/format.h"
 #include "proto/shards/slot.h"
@@ -17,11 +17,9 @@ int kvctl_ask_shard(struct kv_client *client,
                     struct kv_error *ret_error)
 {
     Kv__ShardGet get = KV__SHARD_GET__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
 
-    request.command_case = KV__REQUEST__COMMAND_SHARD_GET;
-    request.shard_get = &get;
-    return kvctl_ask(client, &request, options, ret_reply, ret_error);
+    return kvctl_ask(
+        client, KVCTL_REQUEST(SHARD_GET, shard_get, &get), options, ret_reply, ret_error);
 }
 
 bool kvctl_join_addresses(const Kv__Shard *shard, char ret_endpoints[KVCTL_ENDPOINTS_BYTES])
@@ -165,7 +163,6 @@ static Kv__Reply *read_verifier(struct kvctl *kvctl, uint32_t shard, const Kv__U
     struct kv_call_options options = kvctl_call_options(kvctl);
     struct kvctl_password password = {""};
     Kv__UserList list = KV__USER_LIST__INIT;
-    Kv__Request request = KV__REQUEST__INIT;
     struct kv_client *client = NULL;
     Kv__Reply *reply = NULL;
 
@@ -181,10 +178,9 @@ static Kv__Reply *read_verifier(struct kvctl *kvctl, uint32_t shard, const Kv__U
     options.shard = shard;
     list.name = set->name;
     list.with_verifiers = true;
-    request.command_case = KV__REQUEST__COMMAND_USER_LIST;
-    request.user_list = &list;
     if (kv_client_open(&login, &client, NULL) == 0) {
-        (void)!kvctl_ask(client, &request, &options, &reply, NULL);
+        (void)!kvctl_ask(
+            client, KVCTL_REQUEST(USER_LIST, user_list, &list), &options, &reply, NULL);
     }
     kv_client_close(client);
     kvctl_password_forget(&password);
@@ -251,7 +247,7 @@ int kvctl_send(struct kvctl *kvctl,
         (void)find_shards(kvctl, &round, NULL);
     }
     status = kv_call(kvctl->client, request, &options, ret_reply, ret_error);
-    if (!is_for_all || !kv_client_is_sharded(kvctl->client)) {
+    if (!is_for_all || !kvctl_is_sharded(kvctl->client)) {
         return status;
     }
     if (round.n_shards == 0 && find_shards(kvctl, &round, &error) != 0 && status == 0) {

@@ -43,6 +43,18 @@ bool kvctl_is_sharded(struct kv_client *client)
     return look_up(client, &(struct kv_range_spec){.kind = KV_RANGE_ALL}).is_sharded;
 }
 
+static void turn_on(void *arg, struct kv_async *async)
+{
+    (void)arg;
+    kv_router_turn_on(kv_async_enter(async));
+    kv_async_leave(async);
+}
+
+void kvctl_begin_routing(struct kv_client *client)
+{
+    kv_client_do(client, turn_on, NULL);
+}
+
 unsigned kvctl_shard_of(struct kv_client *client, struct kv_bytes key)
 {
     return look_up(client, &(struct kv_range_spec){.kind = KV_RANGE_KEY, .start = key}).shard;
@@ -167,13 +179,9 @@ int kvctl_ask_reads(struct kv_client *client,
                     Kv__Reply **ret_reply,
                     struct kv_error *ret_error)
 {
-    Kv__Request request = KV__REQUEST__INIT;
     Kv__Reply *reply = NULL;
-    int status;
+    int status = kvctl_ask(client, KVCTL_REQUEST(TXN, txn, reads), options, ret_reply, ret_error);
 
-    request.command_case = KV__REQUEST__COMMAND_TXN;
-    request.txn = reads;
-    status = kvctl_ask(client, &request, options, ret_reply, ret_error);
     if (status != KV_SPREAD) {
         return status;
     }
@@ -199,7 +207,7 @@ int kvctl_load_library(struct kv_client *client,
                        const struct kv_call_options *options,
                        struct kv_error *ret_error)
 {
-    Kv__Request load = KV__REQUEST__INIT, get = KV__REQUEST__INIT;
+    Kv__Request load = KV__REQUEST__INIT;
     ProtobufCBinaryData text = kv_proto_of_slice(code);
     struct kv_call_options call = *options;
     Kv__Reply *list = NULL;
@@ -216,10 +224,8 @@ int kvctl_load_library(struct kv_client *client,
         return status;
     }
     is_loaded = status == 0;
-    get.command_case = KV__REQUEST__COMMAND_SHARD_GET;
-    get.shard_get = &(Kv__ShardGet)KV__SHARD_GET__INIT;
     call.shard = KV_HOME_SHARD;
-    status = kvctl_ask(client, &get, &call, &list, ret_error);
+    status = kvctl_ask_shard(client, &call, &list, ret_error);
     for (size_t i = 0; status == 0 && list->shard_get->map && i < list->shard_get->map->n_shards;
          i++) {
         struct kv_error why;

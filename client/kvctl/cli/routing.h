@@ -10,6 +10,8 @@
 #include <kv/client.h>
 
 bool kvctl_is_sharded(struct kv_client *client);
+/* Tells a client that its cluster has got shards since it connected. */
+void kvctl_begin_routing(struct kv_client *client);
 /* Returns the likely owner of a key that has just been read; 0 without shards. */
 unsigned kvctl_shard_of(struct kv_client *client, struct kv_bytes key);
 /* Tells whether the range lies in the home slot; true without shards. */

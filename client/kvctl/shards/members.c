@@ -1,5 +1,6 @@
 /* `shard add` and `shard remove`. Shard 1 lists a cluster before it joins and until it has left. So
  * no number is given twice, and the list shows what an interrupted command has left to do. */
+#include "client/kvctl/cli/routing.h"
 #include "client/kvctl/shards/shards.h"
 #include "common/text/spelling.h"
 
@@ -141,6 +142,10 @@ int kvctl_shard_add(struct kvctl_shards *shards)
     if (home->mode != KV__SHARD_MODE__SHARDS_ON) {
         return kvctl_shards_refuse(
             shards, "shard 1 is on trial: read `kvctl shard report`, then run `kvctl shard on`");
+    }
+    if (shards->kvctl->client) {
+        /* That of a shell, whose next change of a user must reach all shards. */
+        kvctl_begin_routing(shards->kvctl->client);
     }
     kvctl_shards_point(shards, KVCTL_SEED, endpoints);
     state = kvctl_shards_look(shards, KVCTL_SEED);

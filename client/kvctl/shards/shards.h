@@ -38,12 +38,6 @@ struct kvctl_shards {
     bool lacks_lock; /* it could not be had, and is not tried again */
 };
 
-/* The request for a command, such as KVCTL_REQUEST(SHARD_GET, shard_get, &get). */
-#define KVCTL_REQUEST(TAG, name, message)                                      \
-    (&(Kv__Request){.base = PROTOBUF_C_MESSAGE_INIT(&kv__request__descriptor), \
-                    .command_case = KV__REQUEST__COMMAND_##TAG,                \
-                    .name = (message)})
-
 /* --- links.c --- */
 /* Runs a command, and returns its exit code. `run` returns a status, which is printed here, or an
  * exit code whose reason it has printed. */

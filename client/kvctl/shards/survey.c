@@ -29,13 +29,10 @@ bool kvctl_shards_number(struct kvctl_shards *shards, const char *text, uint32_t
 /* Tells whether the state has all that the commands read of it. */
 static bool is_complete(const Kv__ShardState *state, bool with_counts)
 {
-    const Kv__Move *move = state->move;
-
     if (!state->self || state->self->number == 0) {
         return state->self != NULL;
     }
-    if (!is_number(state->self->number) || state->states.len != KV_ALL_SLOTS || !state->map ||
-        (move && !(move->id && is_number(move->id->source) && is_number(move->id->target)))) {
+    if (kv_shard_number(state) == 0) {
         return false;
     }
     for (size_t i = 0; i < state->map->n_shards; i++) {

@@ -2,7 +2,7 @@
  *
  * It belongs to the *outer* session, which the program has opened, and which stays with the shard
  * that answered first. Each other shard gets an *inner* session. A request is packed once, and
- * passes from one session to the next. Only the session core calls these functions. No I/O. */
+ * passes from one session to the next. No I/O. */
 #ifndef KV_CLIENT_ROUTER_H
 #define KV_CLIENT_ROUTER_H
 
@@ -55,6 +55,8 @@ struct kv_session *kv_router_session(const struct kv_router *router, unsigned in
 /* Counts the program's requests that have not ended. */
 size_t kv_router_pending(const struct kv_router *router);
 
+/* Opens the router if there is none, and routes from now on. Without memory it does nothing. */
+void kv_router_turn_on(struct kv_session *outer);
 /* Tells whether the session sends requests to the owners of their slots. */
 bool kv_router_is_routing(const struct kv_session *outer);
 /* Gives the slot of a range, and returns its likely owner. 0: it has no slot. */

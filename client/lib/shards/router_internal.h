@@ -86,8 +86,6 @@ struct kv_router {
 };
 
 /* --- router.c --- */
-/* Opens the router if there is none, and routes from now on. Without memory it does nothing. */
-void kv_router_turn_on(struct kv_session *outer);
 void kv_router_wake_at(struct kv_router *router, uint64_t at_ns);
 /* Has the parked requests looked at. */
 void kv_router_stir(struct kv_router *router);

@@ -79,6 +79,7 @@ def test_a_copy_of_all_shards_leaves_the_originals_alone(shards, folder):
     saved, original = save(shards, folder), shards[2]
     for number in shards:
         replace(shards, number, saved, "--shard", number, elsewhere=True)
+    assert "shard repair" in fails(3, shards, "del", min(keys_of(8192, 16384)), "--timeout=1s")
     ok(shards, *repair(shards))
     assert content(shards) == KEYS
     fill(shards, dict.fromkeys(KEYS, "copy"))
@@ -111,9 +112,21 @@ def test_a_backup_from_the_time_of_one_shard(tmp_path, folder):
         ok(shards, "shard", "rebalance")
         newer = dict.fromkeys(keys_of(8192, 16384), "newer")
         fill(shards, newer)
+        ok(shards, "--shard=2", "snapshot", "save", tmp_path / "second")
         replace(shards, 1, folder)
         ok(shards, *repair(shards))
         assert content(shards) == KEYS | newer
+
+        replace(shards, 1, folder)
+        replace(shards, 2, tmp_path / "second")
+        assert "--give 8192-16383=N" in fails(2, shards, *repair(shards))
+        ok(shards, *repair(shards), "--give=8192-16383=2")
+        assert content(shards) == KEYS | newer
+
+
+def test_a_follower_of_one_shard_says_so(shards, folder, tmp_path):
+    with Staying(shards.endpoints(), tmp_path, "snapshot", "follow", folder) as follower:
+        wait_until(lambda: "only one shard" in follower.errors(), "it warns")
 
 
 def test_a_half_copied_slot_is_given_without_its_keys(shards, folder):

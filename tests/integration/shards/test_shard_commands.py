@@ -140,6 +140,16 @@ def test_open_moves_are_cancelled_or_finished(tmp_path):
         assert "SPREAD" in fails(4, shards, "rename", "key1", "key2")
 
 
+def test_a_shell_knows_the_shard_that_it_has_added(tmp_path):
+    with Shards(tmp_path, joined=False) as shards:
+        ok(shards, "shell", stdin=f"""role add early
+            shard init
+            shard on
+            shard add {shards[2].endpoints()}
+            role delete early""")
+        assert column(shards, "differs") == [[], []]
+
+
 def test_a_full_target_stops_the_rebalance(tmp_path):
     with Shards(tmp_path, serving=1) as shards:
         fill(shards)
