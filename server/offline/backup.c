@@ -2,6 +2,7 @@
 
 #include "raft/io/disk_posix.h"
 #include "server/backups/folder.h"
+#include "server/machine/snapshot/shards.h"
 #include "server/machine/snapshot/snapshot.h"
 
 #include <errno.h>
@@ -24,6 +25,7 @@ struct kv_backup {
     int64_t next_ms; /* when to show how far it is; 0: never */
     bool is_shown;
     bool is_checked; /* the first block was loaded */
+    uint32_t shard_to_repair;
 };
 
 static int64_t now_ms(void)
@@ -148,8 +150,15 @@ int kv_backup_next(void *arg, struct kv_buf *raw, struct kv_error *ret_error)
     }
     if (status != 1) {
         hide_progress(backup);
+    } else if (backup->shard_to_repair == 0) {
+        backup->shard_to_repair = kv_shards_item_to_repair(kv_buf_slice(raw));
     }
     return status;
+}
+
+uint32_t kv_backup_shard_to_repair(const struct kv_backup *backup)
+{
+    return backup->shard_to_repair;
 }
 
 int kv_backup_load(struct kv_backup *backup,

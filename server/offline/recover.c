@@ -5,6 +5,7 @@
 #include "raft/leader_lease.h"
 #include "raft/members/identity.h"
 #include "raft/members/meta.h"
+#include "server/machine/commands/shards/slots.h"
 #include "server/machine/snapshot/snapshot.h"
 #include "server/offline/backup.h"
 #include "server/offline/deaths.h"
@@ -297,6 +298,7 @@ static int make_cluster(const struct kv_disk *disk,
         }
         kv_state_print_shard(node->machine, "The node was of ", stdout);
         kv_restore_tell(&restore, disk->name);
+        kv_restore_tell_repair(kv_shard_table_to_repair(kv_machine_shard_table(node->machine)));
     }
     kv_machine_view_close(node->machine, view.view);
     kv_buf_deinit(&entry);

@@ -5,6 +5,7 @@
 #include "raft/io/disk_posix.h"
 #include "server/backups/set.h"
 #include "server/config/config_open_to.h"
+#include "server/machine/commands/shards/slots.h"
 #include "server/offline/backup.h"
 #include "server/offline/past.h"
 
@@ -143,6 +144,17 @@ void kv_restore_tell(const struct kv_restore *restore, const char *directory)
            directory);
 }
 
+void kv_restore_tell_repair(uint32_t shard)
+{
+    if (shard != 0) {
+        printf(
+            "This is shard %" PRIu32 ". It serves nothing until you run\n"
+            "    kvctl shard repair ENDPOINTS...\n"
+            "with one argument for each shard that there is now, also if this is the only one.\n",
+            shard);
+    }
+}
+
 /* next gives the state, as kv_restore.next. */
 static int restore_into(const char *directory,
                         const struct kv_restore_origin *origin,
@@ -200,6 +212,9 @@ static int restore_file(const char *path, const char *directory, struct kv_error
     if (status == 0) {
         status = restore_into(directory, &origin, kv_backup_next, backup, ret_error);
     }
+    if (status == 0) {
+        kv_restore_tell_repair(kv_backup_shard_to_repair(backup));
+    }
     kv_backup_close(backup);
     return status;
 }
@@ -222,6 +237,9 @@ static int restore_moment(const char *path,
     status = kv_machine_view_open(machine, &view.view) == 0
                  ? restore_into(directory, &origin, kv_state_view_next, &view, ret_error)
                  : kv_error_set(ret_error, KV_NO_MEMORY, "no memory");
+    if (status == 0) {
+        kv_restore_tell_repair(kv_shard_table_to_repair(kv_machine_shard_table(machine)));
+    }
     kv_machine_view_close(machine, view.view);
     kv_machine_close(machine);
     return status;
@@ -304,7 +322,7 @@ int kv_restore_main(int argc, char *const *argv)
         arguments.path = path;
     }
     if (status == 0 && arguments.shard != 0) {
-        printf("%s: the shard serves nothing until `kvctl shard repair`\n", path);
+        printf("restoring %s\n", path);
     }
     if (status == 0) {
         status = is_folder(arguments.path)

@@ -23,5 +23,7 @@ int kv_restore_plan(const struct kv_restore_origin *origin,
 int kv_restore_hand_over(const char *directory, struct kv_error *ret_error) KV_MUST_CHECK;
 /* How the node is started, and what its clients see. */
 void kv_restore_tell(const struct kv_restore *restore, const char *directory);
+/* Adds the step that this shard needs; nothing for 0. */
+void kv_restore_tell_repair(uint32_t shard);
 
 #endif

@@ -278,7 +278,7 @@ void kv_state_print_shard(const struct kv_machine *machine, const char *prefix, 
 
     if (table) {
         (void)fprintf(out,
-                      "%sshard %" PRIu32 " of sharded cluster %" PRIu64
+                      "%sshard %" PRIu32 " of sharded cluster %016" PRIx64
                       ": serves %u slots, hides %" PRIu64 " keys of others%s\n",
                       prefix,
                       table->number,

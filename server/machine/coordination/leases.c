@@ -2,6 +2,7 @@
 #include "server/machine/store/memory.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "common/limits.h"
 
 #include <inttypes.h>
@@ -176,6 +177,25 @@ void kv_leases_renew(struct kv_leases *leases, struct kv_machine_lease *lease, i
     }
 }
 
+/* The deadline of a paused lease. It is part of the state, and leaves room for sums. */
+#define PAUSED_MS (INT64_C(1) << 61)
+
+void kv_leases_pause(struct kv_leases *leases, struct kv_machine_lease *lease)
+{
+    move_deadline(leases, lease, PAUSED_MS);
+}
+
+void kv_leases_resume(struct kv_leases *leases, int64_t now_ms)
+{
+    for (struct kv_machine_lease *lease = next_lease(leases, 0); lease;
+         lease = next_lease(leases, kv_machine_lease_id(lease))) {
+        if (lease->item.deadline_ms == PAUSED_MS) {
+            kv_leases_renew(leases, lease, now_ms);
+        }
+        kv_fiber_step();
+    }
+}
+
 void kv_leases_revoke(struct kv_leases *leases, struct kv_machine_lease *lease, int64_t now_ms)
 {
     lease->revoked = true;
@@ -227,7 +247,8 @@ int kv_leases_restore(struct kv_leases *leases,
 
     if (id == 0 || leases->heap.n >= KV_LEASES_MAX || next_lease(leases, (int64_t)(id - 1)) ||
         ttl_ms == 0 || ttl_ms > KV_LEASE_TTL_LONGEST_MS || deadline_ms < 0 ||
-        deadline_ms > now_ms + (int64_t)ttl_ms || (revoked == 1 && deadline_ms > now_ms)) {
+        (deadline_ms > now_ms + (int64_t)ttl_ms && deadline_ms != PAUSED_MS) ||
+        (revoked == 1 && deadline_ms > now_ms)) {
         return kv_error_set(ret_error,
                             KV_CORRUPT,
                             "lease %" PRIu64 " of %" PRIu64 " ms until %" PRId64 " at %" PRId64,

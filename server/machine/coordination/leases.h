@@ -47,6 +47,9 @@ struct kv_record *kv_leases_move_record(struct kv_leases *leases, struct kv_reco
 void kv_leases_remove(struct kv_leases *leases, struct kv_machine_lease *lease);
 void kv_leases_set_owner(struct kv_leases *leases, struct kv_machine_lease *lease, uint64_t owner);
 void kv_leases_renew(struct kv_leases *leases, struct kv_machine_lease *lease, int64_t now_ms);
+/* Keeps a lease from expiring until kv_leases_resume(), which renews all such leases. */
+void kv_leases_pause(struct kv_leases *leases, struct kv_machine_lease *lease);
+void kv_leases_resume(struct kv_leases *leases, int64_t now_ms);
 /* Its deadline is now. */
 void kv_leases_revoke(struct kv_leases *leases, struct kv_machine_lease *lease, int64_t now_ms);
 /* The one that ends next, by (deadline, id); NULL: there is none. */

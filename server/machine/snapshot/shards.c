@@ -64,6 +64,35 @@ static struct kv_shard_table *table_of(const Kv__ShardState *state)
     return table;
 }
 
+static uint32_t to_repair(struct kv_slice packed)
+{
+    Kv__ShardState *state =
+        kv__shard_state__unpack(&kv_machine_allocator, packed.size, packed.data);
+    const struct kv_shard_table *table = state ? table_of(state) : NULL;
+    const uint32_t number = kv_shard_table_to_repair(table);
+
+    kv_shard_table_release(table);
+    kv__shard_state__free_unpacked(state, &kv_machine_allocator);
+    return number;
+}
+
+uint32_t kv_shards_item_to_repair(struct kv_slice items)
+{
+    while (items.size >= KV_ITEM_HEAD_BYTES && items.data[0] <= KV_ITEM_SHARD) {
+        const size_t value_at = KV_ITEM_HEAD_BYTES + (size_t)kv_get_u16(items.data + 2);
+        const size_t size = KV_ITEM_HEAD_BYTES + (size_t)kv_get_u32(items.data + 4);
+
+        if (size > items.size || value_at > size) {
+            break;
+        }
+        if (items.data[0] == KV_ITEM_SHARD) {
+            return to_repair(kv_slice_of(items.data + value_at, size - value_at));
+        }
+        items = kv_slice_after(items, size);
+    }
+    return 0;
+}
+
 /* The records follow, and are counted as they come. */
 static bool load(struct kv_machine *machine, const Kv__ShardState *state, struct kv_slice cursor)
 {

@@ -9,6 +9,7 @@ import subprocess
 import pytest
 from kvcluster import KVCTL, KVD, ROOT, kv, wait_until
 from kvctl_process import Staying
+from resp import say
 from shards import Shard, Shards, slot_of
 from shards_kvctl import KEYS, column, content, fails, fill, objects, ok, turn_users_on
 
@@ -34,6 +35,10 @@ def save(shards, folder, *options):
     return pathlib.Path(objects(shards, "snapshot", "save", folder, *options)[0]["set"])
 
 
+def options_after(restore):
+    return [*re.search(r"--node-id \d+", restore.stdout)[0].split(), "--members="]
+
+
 def replace(shards, number, *backup, elsewhere=False):
     """Starts the shard again of a backup, or empty. Elsewhere, the former one goes on running."""
     if elsewhere:
@@ -47,8 +52,9 @@ def replace(shards, number, *backup, elsewhere=False):
     if backup:
         result = kvd("restore", *backup, "--data-dir", shard.nodes[1].directory)
         assert result.returncode == 0, result.stderr
-        shard.options = [*re.search(r"--node-id \d+", result.stdout)[0].split(), "--members="]
+        shard.options = options_after(result)
     shard.heal()
+    assert not backup or ("shard repair" in result.stdout) == shard.state().needs_repair
 
 
 def repair(shards):
@@ -103,21 +109,93 @@ def test_an_old_file_after_slots_have_moved(shards, folder):
     assert content(shards) == keys_of(2000, 12000) | newer
 
 
-def test_a_backup_from_the_time_of_one_shard(tmp_path, folder):
-    with Shards(tmp_path, options=["--sharded"], joined=False) as shards:
+def test_the_only_shard_waits_for_repair(tmp_path):
+    with Shards(tmp_path, 1) as shards:
+        fill(shards)
+        lease = shards[1].must(lease_grant=kv.LeaseGrant(ttl_ms=60000)).lease_grant.lease_id
+        ok(shards, "snapshot", "save", tmp_path / "file")
+        replace(shards, 1, tmp_path / "file")
+        with shards[1].leader().redis() as client:
+            for line in ("get key1", "set key1 1", "del home/a", "blpop l 0", "scan 0", "keys *",
+                         "dbsize", "randomkey", "flushall", "publish c m", "subscribe c",
+                         "psubscribe home/*", "watch key1", "cluster countkeysinslot 1",
+                         "eval return(redis.call('get','key1')) 0"):
+                assert re.match(b"-CLUSTERDOWN .*kvctl shard repair", say(client, line)), line
+            assert b"cluster_state:fail" in say(client, "cluster info")
+            ok(shards, *repair(shards))
+            assert say(client, "dbsize") == b":100\r\n"
+        assert content(shards) == KEYS
+        info = shards[1].must(lease_info=kv.LeaseInfo(lease_id=lease)).lease_info
+        assert 0 < info.remaining_ms <= 60000
+
+
+@pytest.mark.cluster(kind=Shards, nodes=2, fresh=True)
+def test_a_survivor_of_a_fenced_source_is_recovered(cluster):
+    shards = cluster
+    fill(shards)
+    move, node = shards.begin_move(range(4000), 2), shards[1].nodes[1]
+    move.copy()
+    move.fence()
+    node.kill()
+    shards[1].nodes.pop(2).kill()
+    result = kvd("recover", "--data-dir", node.directory, "--force-new-cluster", "--yes-lose=test")
+    assert "kvctl shard repair" in result.stdout, result
+    shards[1].options = options_after(result)
+    shards.heal()
+    assert shards[1].state().needs_repair
+    ok(shards, *repair(shards))
+    assert shards.owners()[0] == 1 and content(shards) == KEYS
+
+
+def test_a_target_is_restored_to_each_point_of_a_move(shards, folder):
+    def revision():
+        return shards[2].must(shard_get=kv.ShardGet()).revision
+
+    def copied():
+        return objects(shards, "snapshot", "list", folder)[0]["backups"][-1]["last_revision"]
+
+    with Staying(shards.endpoints(), folder.parent, "--shard=2", "snapshot", "follow",
+                 folder) as follow:
+        follow.wait_lines(1)
+        before = revision()
+        while shards[1].leader().put(b"home/a").revision < before + 5:
+            pass
+        shards.move(range(4000), 2)
+        taken = revision()
+        later = shards[2].leader().put(shards.key_on(2).encode(), b"later").revision
+        wait_until(lambda: copied() == later, "the log is copied")
+    own, moved = len(keys_of(8192, 16384)), len(keys_of(0, 4000))
+    for moment, state, n_keys in [(before + 2, kv.SLOT_INCOMING, own),
+                                  (taken - 1, kv.SLOT_INCOMING, own + moved),
+                                  (taken, kv.SLOT_OWNED, own + moved)]:
+        replace(shards, 2, folder, "--to", moment)
+        assert (shards[2].state().states[0], shards[2].state().hidden_keys) == (state, n_keys)
+    ok(shards, *repair(shards))
+    assert content(shards) == KEYS
+
+
+@pytest.mark.parametrize("is_on", [True, False])
+def test_a_backup_from_the_time_of_one_shard(tmp_path, folder, is_on):
+    with Shards(tmp_path, options=["--sharded"] * is_on, joined=False) as shards:
         ok(shards, "shard", "init")
         fill(shards)
         ok(shards, "snapshot", "save", folder)
+        ok(shards, "shard", "on")
         ok(shards, "shard", "add", shards[2].endpoints())
         ok(shards, "shard", "rebalance")
         newer = dict.fromkeys(keys_of(8192, 16384), "newer")
         fill(shards, newer)
         ok(shards, "--shard=2", "snapshot", "save", tmp_path / "second")
         replace(shards, 1, folder)
+        assert shards[1].state().needs_repair == is_on
+        if not is_on:
+            ok(shards, "shard", "on")
         ok(shards, *repair(shards))
         assert content(shards) == KEYS | newer
 
         replace(shards, 1, folder)
+        if not is_on:
+            ok(shards, "shard", "on")
         replace(shards, 2, tmp_path / "second")
         assert "--give 8192-16383=N" in fails(2, shards, *repair(shards))
         ok(shards, *repair(shards), "--give=8192-16383=2")

@@ -24,16 +24,23 @@ int kv_validate_restored(const Kv__Request *request,
 }
 
 /* Their time begins again: their clients have to find the new cluster first. One that has expired
- * stays so, since a part of its keys may be gone. */
+ * stays so, since a part of its keys may be gone. Before its repair, shard 1 takes no renewal. */
 static void renew_leases(struct kv_machine *machine)
 {
+    const struct kv_shards *shards = machine->store.shards;
+    const bool pauses = shards && kv_shard_table_to_repair(shards->table) == KV_HOME_SHARD;
     struct kv_machine_lease *lease;
     struct kv_tree_cursor cursor;
     struct kv_error error;
 
     kv_leases_seek(&machine->leases, 0, &cursor);
     for (; (lease = kv_leases_at(&cursor)); kv_tree_next(&cursor)) {
-        if (kv_lease_find_live(machine, kv_machine_lease_id(lease), &lease, &error) == 0) {
+        if (kv_lease_find_live(machine, kv_machine_lease_id(lease), &lease, &error) != 0) {
+            continue;
+        }
+        if (pauses) {
+            kv_leases_pause(&machine->leases, lease);
+        } else {
             kv_leases_renew(&machine->leases, lease, machine->cluster_time_ms);
         }
     }
@@ -50,16 +57,16 @@ static void move_revision(struct kv_machine *machine, int64_t revision)
     machine->topics.losses++;
 }
 
-/* Slots may have moved since the backup. The only shard just forgets its former members. */
+/* Slots may have moved since the backup, also to shards that it does not list. The only shard
+ * forgets its former members. */
 static void doubt_slots(struct kv_shards *shards)
 {
     struct kv_shard_table *table = kv_shard_table_copy(shards->table);
 
     if (kv_shard_table_is_alone(table)) {
         kv_shard_table_set_list(table, NULL, 0);
-    } else {
-        table->needs_repair = table->number != 0;
     }
+    table->needs_repair = kv_shard_table_to_repair(table) != 0;
     kv_shards_commit(shards, table);
 }
 

@@ -499,6 +499,9 @@ static int repair(struct kv_machine *machine, ProtobufCBinaryData slots, struct 
                                 slot);
         }
     }
+    if (shards->table->needs_repair) {
+        kv_leases_resume(&machine->leases, machine->cluster_time_ms);
+    }
     table = kv_shard_table_copy(shards->table);
     for (unsigned slot = 0; slot < KV_ALL_SLOTS; slot++) {
         const bool owns =

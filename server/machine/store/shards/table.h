@@ -51,6 +51,12 @@ static inline bool kv_shard_table_is_on(const struct kv_shard_table *table)
     return table && table->mode == KV__SHARD_MODE__SHARDS_ON;
 }
 
+/* Returns the shard's number if a restore of it needs a repair, or else 0. Takes NULL. */
+static inline uint32_t kv_shard_table_to_repair(const struct kv_shard_table *table)
+{
+    return kv_shard_table_is_on(table) ? table->number : 0;
+}
+
 /* Returns the likely shard of a slot; 0: unknown. It is this shard only if that serves the slot. */
 uint32_t kv_shard_table_owner(const struct kv_shard_table *table, unsigned slot);
 /* NULL: the list has no such shard. */

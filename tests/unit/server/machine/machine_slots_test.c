@@ -455,14 +455,33 @@ static void restore(struct access_rig *rig)
     machine_rig_reload(&rig->rig);
 }
 
-static void a_restored_shard_of_several_waits_for_repair(void **state)
+static void leases_wait_for_the_repair(void **state)
 {
     struct access_rig *rig = *state;
 
     become_shard(rig);
+    ASK(rig, OK, "lease_grant { lease_id: 5 ttl_ms: 5000 }");
+    ASK(rig, OK, "put { key: 'home/a' lease_id: 5 }");
+    restore(rig);
+    ASK(rig, MOVED, "lease_keep_alive { lease_ids: 5 }");
+    machine_rig_pass_time(&rig->rig, 60000);
+    restore(rig);
+    assert_int_equal(own_two(rig, A, C), KV__CODE__OK);
+    machine_rig_pass_time(&rig->rig, 4000);
+    ASK(rig, OK, "get { key: 'home/a' }");
+    assert_int_equal(own_two(rig, A, C), KV__CODE__OK);
+    machine_rig_pass_time(&rig->rig, 2000);
+    ASK(rig, NOT_FOUND, "get { key: 'home/a' }");
+}
+
+static void a_restored_shard_waits_for_repair_unless_on_trial(void **state)
+{
+    struct access_rig *rig = *state;
+
+    ASK(rig, OK, SHARD_SET(1, "init " HOMES));
     restore(rig);
     ASK(rig, OK, "put { key: 'a' }");
-    ASK(rig, OK, SHARD_SET(1, "add { number: 2 }"));
+    ASK(rig, OK, SHARD_SET(1, "mode: 2"));
     restore(rig);
     ASK(rig, MOVED, "get { key: 'a' }");
     assert_hint(rig, A, 0);
@@ -535,7 +554,8 @@ int main(void)
         TEST(shard_1_decides_which_shards_there_are),
         TEST(only_an_empty_cluster_joins_and_leaves),
         TEST(a_cluster_founded_as_sharded_serves_nothing),
-        TEST(a_restored_shard_of_several_waits_for_repair),
+        TEST(leases_wait_for_the_repair),
+        TEST(a_restored_shard_waits_for_repair_unless_on_trial),
         TEST(a_damaged_item_of_the_shard_is_refused),
     };
 
