@@ -220,7 +220,7 @@ enum kv_command_flags {
     X(auth_report, AUTH_REPORT, NODE, KV_REPEATABLE, ROOT)                           \
     X(usage_report, USAGE_REPORT, NODE, KV_REPEATABLE, OPERATE)                      \
     /* shards */                                                                     \
-    X(shard_get, SHARD_GET, READ, 0, LOGIN)                                          \
+    X(shard_get, SHARD_GET, READ, 0, OWN)                                            \
     X(shard_set, SHARD_SET, WRITE, KV_REPEATABLE, ROOT)                              \
     X(shard_report, SHARD_REPORT, NODE, KV_REPEATABLE, ROOT)                         \
     X(move_step, MOVE_STEP, WRITE, KV_REPEATABLE, ROOT)                              \

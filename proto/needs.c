@@ -430,6 +430,12 @@ static void needs_config_set(struct walk *walk, const Kv__Request *request)
     need_kind(walk, evicts ? KV_NEED_ROOT : KV_NEED_OPERATE);
 }
 
+/* The counts of a slot can tell that a key exists, and its size. */
+static void needs_shard_get(struct walk *walk, const Kv__Request *request)
+{
+    need_kind(walk, request->shard_get->with_counts ? KV_NEED_OPERATE : KV_NEED_LOGIN);
+}
+
 /* ---------------------------------------------------------------- the table */
 
 #define RULE_READS(name) need_key(walk, request->name->key, READ)

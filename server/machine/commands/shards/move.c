@@ -446,7 +446,10 @@ static void describe_open(struct kv_machine *machine, Kv__ShardState *state)
     move->id = id;
     move->slots = kv_slot_set_field(&moves->slots);
     move->fenced = moves->stage == KV_MOVE_FENCED;
-    move->position = kv_proto_of_slice(kv_buf_slice(&moves->position));
+    /* It holds the names of a key and an element. */
+    if (!kv_caller_readable(&machine->caller)) {
+        move->position = kv_proto_of_slice(kv_buf_slice(&moves->position));
+    }
     state->move = move;
     state->self->move_source = id->source;
     state->self->move_target = id->target;
