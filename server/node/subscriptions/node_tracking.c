@@ -29,7 +29,7 @@ struct kv_tracker {
     struct stamps own[KV_TRACKING_STAMPS]; /* a ring */
     size_t newest_own;
     int64_t written_revision; /* of the newest answer to a write of its listener */
-    uint64_t rules_revision;  /* of the rights under which the client may have cached keys */
+    uint64_t users_revision;  /* of the rights under which the client may have cached keys */
     size_t n_prefixes;
     struct kv_seat prefixes[];
 };
@@ -301,7 +301,7 @@ struct run {
 static uint64_t
 select_changes(struct kv_node *node, const struct kv_seat *seat, const struct run *run)
 {
-    const uint64_t rules_revision = kv_machine_users(node->machine)->revision;
+    const uint64_t users_revision = kv_machine_users(node->machine)->revision;
     struct kv_tracker *tracker = tracker_of(seat);
     uint64_t selected = 0;
 
@@ -314,9 +314,9 @@ select_changes(struct kv_node *node, const struct kv_seat *seat, const struct ru
         if (kv_machine_may_read(
                 node->machine, seat->receiver->common.identity, kv_record_key(change->record))) {
             selected |= bits & -bits;
-        } else if (tracker->rules_revision != rules_revision) {
+        } else if (tracker->users_revision != users_revision) {
             /* The client may have cached the key while its user had the right. */
-            tracker->rules_revision = rules_revision;
+            tracker->users_revision = users_revision;
             kv_receiver_send_one(
                 node, seat->receiver, &(struct kv_push){.kind = KV_PUSH_INVALID_ALL});
         }
@@ -520,7 +520,7 @@ struct kv_subscription *kv_tracker_new(struct kv_node *node, struct kv_op *op)
         return NULL;
     }
     kv_receiver_init(node, &tracker->receiver, &tracker_kind, op);
-    tracker->rules_revision = kv_machine_users(node->machine)->revision;
+    tracker->users_revision = kv_machine_users(node->machine)->revision;
     node->channels.n_trackers++;
     kv_channels_ask_machine(node);
     op->listener->tracker = tracker;
