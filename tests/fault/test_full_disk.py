@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from kvcluster import MIB, PATIENCE_S, Cluster, kv, wait_until
+from shards import Shards
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
 
@@ -358,3 +359,26 @@ def test_a_disk_that_fills_up_in_the_middle_of_a_fetch(laggard):
     wait_until(lambda: follower.ask_status().snapshot_index > 0, "it is fetched by itself")
     check_state(follower, cluster.values)
     assert follower.get(b"more").code == kv.OK
+
+
+# ---------------------------------------------------------------- shards
+
+
+def test_a_target_with_a_full_disk_leaves_the_slots_at_their_source(tmp_path, request):
+    shards, disk = Shards(tmp_path, serving=1), Disk(tmp_path / "disk", 160)
+    request.addfinalizer(disk.unmount)
+    source, target = shards[1].nodes[1], shards[2].nodes[1]
+    target.directory = disk.path / "data"
+    with shards:
+        values = fill_state(source, 30)
+        disk.fill(0)
+        becomes(target, "no-space")
+        move = "shard", "move", "0-16383", "--to=2"
+        result = shards.kvctl(*move)
+        assert result.returncode == 3 and re.search("shard 2.*disk", result.stderr), result
+        check_state(source, values)
+        assert not shards[1].state().HasField("move")
+        disk.clear()
+        wait_until(lambda: target.put(b"key").code == kv.MOVED, "it has room")
+        assert shards.kvctl(*move).returncode == 0
+        check_state(target, values)

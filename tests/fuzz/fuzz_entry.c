@@ -8,6 +8,7 @@
 #include "common/crc32c.h"
 #include "proto/entry.h"
 #include "proto/log.pb-c.h"
+#include "server/machine/commands/shards/slots.h"
 #include "server/machine/machine.h"
 #include "server/machine/prefetch.h"
 #include "server/machine/snapshot/snapshot.h"
@@ -87,6 +88,11 @@ static void note_point(struct fuzz *fuzz)
     struct kv_machine_stats stats;
     struct point *point;
 
+    /* A shard hides the past of the slots that it gives up. */
+    if (kv_machine_shards(fuzz->leader)) {
+        fuzz->n_points = 0;
+        return;
+    }
     if (fuzz->n_points == POINTS_MAX ||
         (fuzz->n_points > 0 && fuzz->points[fuzz->n_points - 1].revision == revision)) {
         return;

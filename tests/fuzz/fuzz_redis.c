@@ -1,9 +1,10 @@
 /* What a client of redis may send: whatever it is, a connection ends with a reason or goes on, each
  * command has an answer or a request that can be packed, and pieces change nothing. Each input runs
- * without users, as root, as a user with few rights and as a stranger. An input that begins as an
- * RDB file goes to rdb.h instead. */
+ * without users, as root, as a user with few rights, as a stranger and on a shard. An input that
+ * begins as an RDB file goes to rdb.h instead. */
 #include "common/assert.h"
 #include "proto/redis/access.h"
+#include "proto/redis/shards.h"
 #include "tests/fuzz/rdb.h"
 #include "tests/support/c/net/redis_host.h"
 
@@ -70,6 +71,7 @@ run(struct kv_redis_client *client, struct kv_arena *arena, const struct kv_redi
     struct kv_redis_out out = {.to = &buf};
     struct kv_redis_call *call;
     Kv__Reply reply = KV__REPLY__INIT;
+    Kv__Hint hint = KV__HINT__INIT;
 
     kv_buf_init(&buf, 64 * KV_MIB);
     call = kv_redis_translate(client, arena, words, &out);
@@ -88,6 +90,10 @@ run(struct kv_redis_client *client, struct kv_arena *arena, const struct kv_redi
         kv__request__pack(call->request, packed);
         free(packed);
         reply.code = client->user.name ? KV__CODE__PERMISSION : KV__CODE__BUSY;
+        if (kv_redis_is_sharded(call)) {
+            reply.code = words->n % 2 ? KV__CODE__MOVED : KV__CODE__SPREAD;
+            reply.hint = &hint;
+        }
         kv_redis_note_refusal(call);
         kv_redis_render(call, &reply, &out);
     }
@@ -97,6 +103,25 @@ run(struct kv_redis_client *client, struct kv_arena *arena, const struct kv_redi
     KV_ASSERT(client->closes || call->topics != KV_REDIS_LEAVES_TOPICS ||
               (buf.size > 2 && buf.data[buf.size - 1] == '\n'));
     kv_buf_deinit(&buf);
+}
+
+/* Of a shard 2 with the lower half of the slots. */
+static struct kv_redis_map hold_map(void *arg)
+{
+    static uint8_t states[KV_ALL_SLOTS], owners[KV_SLOTS];
+    static struct kv_homes homes;
+
+    (void)arg;
+    kv_homes_default(&homes);
+    memset(states, KV__SLOT_STATE__SLOT_OWNED, KV_SLOTS / 2);
+    memset(owners, 2, KV_SLOTS / 2);
+    return (struct kv_redis_map){
+        .table = states, .number = 2, .homes = &homes, .states = states, .owners = owners};
+}
+
+static void release_map(const struct kv_redis_map *map)
+{
+    KV_ASSERT(map->table);
 }
 
 static void run_as(struct kv_redis_host *host,
@@ -117,6 +142,7 @@ static void run_as(struct kv_redis_host *host,
         struct kv_redis_words words;
         struct kv_error error = {0};
 
+        client.shard_mode = host->hold_map ? KV__SHARD_MODE__SHARDS_ON : KV__SHARD_MODE__SHARDS_OFF;
         reader.is_stranger = client.is_stranger;
         taken =
             kv_redis_read(&reader, kv_slice_of(in.data + at, in.size - at), &arena, &words, &error);
@@ -150,6 +176,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     run_as(&host, &on, &redis_host_ada, in);
     run_as(&host, &on, &nobody, in);
     run_as(&host, &on, &root, in);
+    host.hold_map = hold_map;
+    host.release_map = release_map;
+    run_as(&host, &none, &nobody, in);
     kv_redis_host_deinit(&host);
     return 0;
 }

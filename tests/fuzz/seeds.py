@@ -350,11 +350,30 @@ def entries(*groups, step_ms=1000, version=1):
     return out
 
 
+def shard_entries():
+    """Slots 0 to 7 leave and begin to return, around writes. The key 06S is in slot 0."""
+    def change(text):
+        return f"shard_set {{ sharded_id: 7 shard: 1 {text} }}"
+
+    def step(source, text, number=100):
+        move = f"sharded_id: 7 source: {source} target: {3 - source} number: {number}"
+        return f"move_step {{ id {{ {move} }} {text} }}"
+
+    writes = ['put { key: "06S" ttl_ms: 1500 }', "delete { ranges { special: ALL slots: '\\2' } }",
+              "txn { is_group: true each_alone: true then { put { key: 'h' } }"
+              " then { count { range { special: ALL served_slots: true } } } }"]
+    return entries([change("init { prefixes: 'h' }"), change("mode: SHARDS_ON")],
+                   [change("add { number: 2 }"), step(1, r"begin: '\377'", 99), *writes],
+                   [step(1, "fence: true"), *writes], [step(1, "end: MOVE_TAKEN")],
+                   [step(2, r"accept: '\377'")], [change(r"repair: '\3'"), *writes], version=11)
+
+
 def entry_seeds():
     singly = [[text] for text in FILL]
     many = [f'put {{ key: "{i * 37 % 130:02x}" }}' for i in range(130)]
     return {
         "empty": entries([]),
+        "shards": shard_entries(),
         "strings": entries(STRINGS, STRINGS[:3]),
         "put_options": entries(*([text] for text in PUT_OPTIONS)),
         "generic": entries(GENERIC[:3], GENERIC[3:]),

@@ -40,6 +40,7 @@ def sources_of_machine(root: pathlib.Path) -> dict[str, str]:
     """But for snapshots: their errors are for operators, and their limits for files."""
     machine = root / "server" / "machine"
     names = sorted(path.relative_to(machine).as_posix() for path in machine.rglob("*.[ch]"))
+    names.append("../../common/text/quote.c")  # it cuts the names in the machine's errors
     return {name: COMMENT.sub("", (machine / name).read_text())
             for name in names if "snapshot" not in name}
 
