@@ -80,9 +80,9 @@ def test_the_map_tells_a_user_nothing_of_the_keys_of_others(cluster):
 
 
 def outgrow(shard, filler, segment):
-    """Writes some more, and tells whether a snapshot has replaced the segment of the log."""
+    """Grows the log but not the history. Tells whether a snapshot has replaced the segment."""
     for _ in range(4):
-        shard.must(put=filler)
+        assert shard.call(put=filler).code == kv.EXISTS
     shard.must(snapshot_now=kv.SnapshotNow())
     return not segment.exists()
 
@@ -100,8 +100,8 @@ def test_followers_install_a_snapshot_from_the_middle_of_a_move(cluster):
     cluster[2].must(move_write=kv.MoveWrite(id=move.id, piece=piece))
     move.position = piece.next_position
     for (number, shard), node in zip(cluster.items(), late):
-        shard.must(config_set=kv.ConfigSet(name="history-bytes", value=MIB))
-        filler = kv.Put(key=cluster.key_on(number).encode(), value=os.urandom(MIB))
+        filler = kv.Put(key=cluster.key_on(number).encode(), value=os.urandom(MIB), if_absent=True)
+        shard.must(put=filler)
         first_segment = min((shard.leader().directory / "wal").iterdir())
         wait_until(functools.partial(outgrow, shard, filler, first_segment), "the log is gone")
         shard.heal()
