@@ -62,7 +62,7 @@ bool kv_redis_find_shard(const struct kv_redis_map *map,
 {
     ret_shard->number = number;
     ret_shard->n_nodes = 0;
-    for (size_t i = 0; i < map->n_shards; i++) {
+    for (size_t i = 0; i < map->n_shards && !map->needs_repair; i++) {
         if (map->shards[i]->number == number) {
             add_members(map->shards[i], ret_shard);
         }
@@ -108,7 +108,7 @@ void kv_redis_write_redirect(const struct kv_redis_host *host,
     const bool is_home = hint->slot == KV_HOME_SLOT;
     struct kv_redis_shard shard;
 
-    if (!map.needs_repair && kv_redis_find_shard(&map, hint->shard, &shard)) {
+    if (kv_redis_find_shard(&map, hint->shard, &shard)) {
         kv_redis_write_error(out,
                              "%s %u %s:%d",
                              is_home ? "ASK" : "MOVED",

@@ -30,7 +30,7 @@ struct kv_redis_shard {
 
 /* Reads host:port, or [host]:port. False: it is neither, or NULL. */
 bool kv_redis_read_address(const char *address, struct kv_redis_node *node);
-/* Gives a shard as the hints have it. False: they have no address of it. */
+/* Gives a shard as the hints have it. False: they have no address of it, or are a backup's. */
 bool kv_redis_find_shard(const struct kv_redis_map *map,
                          uint32_t number,
                          struct kv_redis_shard *ret_shard);

@@ -86,6 +86,9 @@ def test_a_copy_of_all_shards_leaves_the_originals_alone(shards, folder):
     for number in shards:
         replace(shards, number, saved, "--shard", number, elsewhere=True)
     assert "shard repair" in fails(3, shards, "del", min(keys_of(8192, 16384)), "--timeout=1s")
+    assert shards[2].leader().get(b"home/a").hint.shard == 0
+    with shards[2].leader().redis() as client:
+        assert say(client, "cluster nodes").count(b"master") == 1
     ok(shards, *repair(shards))
     assert content(shards) == KEYS
     fill(shards, dict.fromkeys(KEYS, "copy"))

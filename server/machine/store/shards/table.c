@@ -114,7 +114,8 @@ uint32_t kv_shard_table_owner(const struct kv_shard_table *table, unsigned slot)
 {
     const uint32_t owner = slot == KV_HOME_SLOT ? KV_HOME_SHARD : table->owners[slot];
 
-    if (table->sharded_id == 0) {
+    /* A restored shard may be a copy, whose clients must not reach the original's shards. */
+    if (table->sharded_id == 0 || table->needs_repair) {
         return 0;
     }
     return owner != table->number || kv_shard_table_serves(table, slot) ? owner : 0;
