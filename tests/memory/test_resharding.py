@@ -6,6 +6,7 @@ import collections
 import concurrent.futures
 import contextlib
 import random
+import re
 import threading
 import time
 
@@ -24,15 +25,15 @@ BATCH = 2000
 # The commands that make a key, those that read it, and the answer to these. # is its number.
 KINDS = [
     ("SET k# value#", "GET k#", "$12 value#"),
-    ("SET k# # EX 99999", "GET k#; EXPIRE k# 1 NX", "$7 # :0"),
+    ("SET k# # EX 99999", "GET k#; TTL k#", "$7 # :ttl"),
     ("INCRBY k# 1#", "GET k#", "$8 1#"),
     ("HSET k# a # b 1", "HMGET k# a b", "*2 $7 # $1 1"),
     ("RPUSH k# a #", "LRANGE k# 0 -1", "*2 $1 a $7 #"),
     ("SADD k# m#", "SMEMBERS k#", "*1 $8 m#"),
     ("ZADD k# 1# m", "ZRANGE k# 0 -1 WITHSCORES", "*2 $1 m $8 1#"),
 ] * 14 + [
-    ("HSET k# a #; HEXPIRE k# 99999 FIELDS 1 a", "HGET k# a; HEXPIRE k# 1 NX FIELDS 1 a",
-     "$7 # *1 :0"),
+    ("HSET k# a #; HEXPIRE k# 99999 FIELDS 1 a", "HGET k# a; HTTL k# FIELDS 1 a",
+     "$7 # *1 :ttl"),
     ("XADD k# 1-1 f #; XGROUP CREATE k# g 0; XREADGROUP GROUP g c STREAMS k# >",
      "XRANGE k# - +; XPENDING k# g",
      "*1 *2 $3 1-1 *2 $1 f $7 # *4 :1 $3 1-1 $3 1-1 *1 *2 $1 c $1 1"),
@@ -104,7 +105,8 @@ def check_keys(cluster):
     for shard, all_numbers in numbers_of.items():
         with cluster[shard].leader().redis() as client:
             for numbers in batches(all_numbers):
-                assert ask(client, for_each(reads, numbers)) == for_each(wanted, numbers)
+                answers = ask(client, for_each(reads, numbers))
+                assert re.sub(rb":9\d{4}\r", b":ttl\r", answers) == for_each(wanted, numbers)
 
 
 # ---------------------------------------------------------------- load

@@ -164,7 +164,8 @@ class Release:
         self.written = []
         self.ca = Authority(kubelet.folder)
         # The names that the chart would ask of cert-manager.
-        (wanted,) = specs(render(self.namespace, VARIANTS["issuer"][0] + ",shards=3"), "Certificate")
+        (wanted,) = specs(render(self.namespace, VARIANTS["issuer"][0] + ",shards=3"),
+                          "Certificate")
         leaf = self.ca.node(hosts=wanted["dnsNames"])
         files = {"tls.crt": leaf.cert, "tls.key": leaf.key, "ca.crt": self.ca.cert}
         self.namespace.create("secrets", "tls", stringData={

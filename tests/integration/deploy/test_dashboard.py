@@ -42,7 +42,7 @@ def complaints(dashboard):
     used = set(re.findall(r"\$\{?([a-z]\w*)", json.dumps(dashboard)))
     if used != known:
         found.append(f"variables: {used ^ known}")
-    if not all(re.search(r'job="\$job"|job=~"\$shards"', each) for each in expressions_of(dashboard)):
+    if not all(re.search(r'job=("\$job|~"\$shards)"', each) for each in expressions_of(dashboard)):
         found.append("an expression looks at all clusters")
     return found
 

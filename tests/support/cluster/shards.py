@@ -127,8 +127,8 @@ class Shards(dict):
             self.stack = stack.pop_all()
         return self
 
-    def __exit__(self, *_):
-        self.stack.close()
+    def __exit__(self, *failure):
+        self.stack.__exit__(*failure)
 
     def heal(self):
         for shard in self.values():
