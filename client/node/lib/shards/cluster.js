@@ -282,6 +282,8 @@ class Cluster {
       [this.isSharded, this.map, this.#plain, this.#shardedId] = [false, null, source, 0n];
       return '';
     }
+    // The map of a backup would lead the clients of a copy to the original shards.
+    if (state.needsRepair) return 'the shard that answered was restored: run kvctl shard repair';
     if (state.mode !== 'SHARDS_ON' || !map.shards.has(HOME_SHARD)) {
       return 'the cluster that answered is no shard yet: run kvctl shard init, or shard add';
     }

@@ -291,6 +291,9 @@ class Cluster:
         if state.mode != pb.SHARDS_ON and source is self.session_of(slots.HOME):
             self.is_sharded, self.map, self._plain, self._sharded_id = False, None, source, 0
             return ""
+        # The map of a backup would lead the clients of a copy to the original shards.
+        if state.needs_repair:
+            return "the shard that answered was restored: run kvctl shard repair"
         if state.mode != pb.SHARDS_ON or slots.HOME_SHARD not in new.shards:
             return "the cluster that answered is no shard yet: run kvctl shard init, or shard add"
         if self._is_foreign(source.cluster_id, state.sharded_id):
