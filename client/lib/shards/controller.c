@@ -365,11 +365,21 @@ static int on_state(struct kv_controller *controller,
     if (number == 0) {
         return kv_error_set(ret_error,
                             KV_NOT_FOUND,
-                            "the cluster is no shard: it needs kvctl shard init, add or repair");
+                            "the cluster is no shard yet, or no longer: see kvctl shard list");
     }
     if (state->needs_repair) {
         return kv_error_set(
             ret_error, KV_CONDITION_FAILED, "it was restored: run kvctl shard repair");
+    }
+    for (unsigned n = 1; n <= KV_SHARDS_MAX; n++) {
+        const Kv__ShardState *other = controller->shards[n].state;
+
+        if (other && other->sharded_id != state->sharded_id) {
+            return kv_error_set(
+                ret_error,
+                KV_WRONG_NODE,
+                "a shard of another sharded cluster has answered: check the addresses");
+        }
     }
     if (!shard->state || !is_same_move(shard->state->move, state->move)) {
         shard->moved_ns = now_ns;
