@@ -53,8 +53,13 @@ static void print_move(struct kvctl *kvctl,
         const double pause_ms = (double)progress->pause_ns / 1e6;
 
         kvctl_out_number(&out, "seconds", "%.3f", seconds);
-        kvctl_out_number(&out, "pause_ms", "%.1f", pause_ms);
-        kvctl_out_prose(&out, "%.2f s, pause %.1f ms\n", seconds, pause_ms);
+        kvctl_out_prose(&out, "%.2f s", seconds);
+        /* Else another mover has sent the fence. */
+        if (progress->pause_ns > 0) {
+            kvctl_out_number(&out, "pause_ms", "%.1f", pause_ms);
+            kvctl_out_prose(&out, ", pause %.1f ms", pause_ms);
+        }
+        kvctl_out_prose(&out, "\n");
     } else {
         kvctl_out_u64(&out, "bytes", move->bytes);
         kvctl_out_prose(&out, "%" PRIu64 " bytes\n", move->bytes);
