@@ -357,9 +357,13 @@ static int write_list(struct repair *repair)
     return status;
 }
 
+/* Fails if a slot has come or gone since the plan, other than by an earlier call. */
 static int give(struct kvctl_shards *shards, uint32_t shard, const struct kv_slot_set *slots)
 {
-    return kvctl_shards_set(shards, shard, KVCTL_CHANGE(REPAIR, repair, kv_slot_set_field(slots)));
+    Kv__ShardSet set = KVCTL_CHANGE(REPAIR, repair, kv_slot_set_field(slots));
+
+    set.handovers_below = ++shards->links[shard].reply->shard_get->handovers;
+    return kvctl_shards_set(shards, shard, set);
 }
 
 static struct kv_slot_set planned_slots(const struct repair *repair, uint32_t shard)

@@ -3122,10 +3122,11 @@ class ShardReportResult(_message.Message):
     def __init__(self, refusals: _Optional[_Iterable[_Union[ShardRefusal, _Mapping]]] = ..., others: _Optional[int] = ...) -> None: ...
 
 class ShardSet(_message.Message):
-    __slots__ = ["add", "at_bootstrap", "by_controller", "hints", "homes", "init", "join", "leave", "mode", "remove", "repair", "replace", "shard", "sharded_id"]
+    __slots__ = ["add", "at_bootstrap", "by_controller", "handovers_below", "hints", "homes", "init", "join", "leave", "mode", "remove", "repair", "replace", "shard", "sharded_id"]
     ADD_FIELD_NUMBER: _ClassVar[int]
     AT_BOOTSTRAP_FIELD_NUMBER: _ClassVar[int]
     BY_CONTROLLER_FIELD_NUMBER: _ClassVar[int]
+    HANDOVERS_BELOW_FIELD_NUMBER: _ClassVar[int]
     HINTS_FIELD_NUMBER: _ClassVar[int]
     HOMES_FIELD_NUMBER: _ClassVar[int]
     INIT_FIELD_NUMBER: _ClassVar[int]
@@ -3140,6 +3141,7 @@ class ShardSet(_message.Message):
     add: Shard
     at_bootstrap: bool
     by_controller: bool
+    handovers_below: int
     hints: ShardMap
     homes: HomePrefixes
     init: HomePrefixes
@@ -3151,7 +3153,7 @@ class ShardSet(_message.Message):
     replace: Shard
     shard: int
     sharded_id: int
-    def __init__(self, sharded_id: _Optional[int] = ..., shard: _Optional[int] = ..., init: _Optional[_Union[HomePrefixes, _Mapping]] = ..., join: _Optional[_Union[HomePrefixes, _Mapping]] = ..., mode: _Optional[_Union[ShardMode, str]] = ..., homes: _Optional[_Union[HomePrefixes, _Mapping]] = ..., hints: _Optional[_Union[ShardMap, _Mapping]] = ..., add: _Optional[_Union[Shard, _Mapping]] = ..., replace: _Optional[_Union[Shard, _Mapping]] = ..., remove: _Optional[int] = ..., leave: _Optional[bool] = ..., repair: _Optional[bytes] = ..., at_bootstrap: _Optional[bool] = ..., by_controller: _Optional[bool] = ...) -> None: ...
+    def __init__(self, sharded_id: _Optional[int] = ..., shard: _Optional[int] = ..., init: _Optional[_Union[HomePrefixes, _Mapping]] = ..., join: _Optional[_Union[HomePrefixes, _Mapping]] = ..., mode: _Optional[_Union[ShardMode, str]] = ..., homes: _Optional[_Union[HomePrefixes, _Mapping]] = ..., hints: _Optional[_Union[ShardMap, _Mapping]] = ..., add: _Optional[_Union[Shard, _Mapping]] = ..., replace: _Optional[_Union[Shard, _Mapping]] = ..., remove: _Optional[int] = ..., leave: _Optional[bool] = ..., repair: _Optional[bytes] = ..., at_bootstrap: _Optional[bool] = ..., by_controller: _Optional[bool] = ..., handovers_below: _Optional[int] = ...) -> None: ...
 
 class ShardState(_message.Message):
     __slots__ = ["controller_ago_ms", "counting", "handovers", "hidden_keys", "home_prefixes", "machine_version", "map", "mode", "move", "needs_repair", "records", "self", "sharded_id", "slot_bytes", "slot_keys", "slot_leased_keys", "states"]

@@ -220,6 +220,15 @@ def test_a_half_copied_slot_is_given_without_its_keys(shards, folder):
     assert content(shards) == keys_of(4000, 16384)
 
 
+def test_a_late_repair_takes_no_slot_back(shards):
+    state = shards[1].state()
+    late = kv.ShardSet(sharded_id=state.sharded_id, shard=1, repair=b"\xff" * 1024,
+                       handovers_below=state.handovers + 1)
+    shards.move([0], 2)
+    assert shards[1].call(shard_set=late).code == kv.CONDITION_FAILED
+    assert shards.owners()[0] == 2
+
+
 def test_shard_2_comes_back_empty(shards):
     replace(shards, 2)
     assert "shard repair" in fails(2, shards, "shard", "add", shards[2].endpoints())

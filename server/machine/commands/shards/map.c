@@ -574,6 +574,13 @@ int kv_run_shard_set(struct kv_machine *machine,
     case KV__SHARD_SET__CHANGE_LEAVE:
         return leave(machine->store.shards, error);
     case KV__SHARD_SET__CHANGE_REPAIR:
+        if (set->handovers_below != 0 && machine->store.shards->handovers >= set->handovers_below) {
+            return kv_error_set(
+                error,
+                KV_CONDITION_FAILED,
+                "the slots of shard %u have changed since the plan: run kvctl shard repair again",
+                table->number);
+        }
         return repair(machine, set->repair, error);
     default:
         return change_list(machine->store.shards, set, error);
