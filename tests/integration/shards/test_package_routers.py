@@ -2,12 +2,14 @@
 
 import contextlib
 import itertools
+import re
 import signal
 import socket
+import subprocess
 import threading
 
 import pytest
-from kvcluster import HOST, PATIENCE_S, kv, wait_until
+from kvcluster import HOST, KVD, PATIENCE_S, Cluster, kv, wait_until
 from node_package import checkout
 from remote import Failed, NodeRemote, PythonRemote, node_process, reply_of
 from shards import HOMES, SLOTS, Shards, slot_of, slot_set
@@ -415,3 +417,13 @@ def test_each_shard_has_its_own_login(connect, tmp_path, ca):
             assert reply_of(waiting).counter_add.value == 3
         assert {(h.routes, h.login.token) for h in service.messages(4, kv.Hello)} == {(True, b"")}
         assert not any(request.HasField("session") for request in service.messages(1, kv.Request))
+
+
+def test_the_client_of_a_restored_copy_leaves_the_originals_alone(connect, shards, tmp_path):
+    key, copy, saved = shards.key_on(2, "copy").encode(), Cluster(tmp_path, 1), tmp_path / "1.snap"
+    assert shards.kvctl("snapshot", "save", saved, "--shard=1").returncode == 0
+    said = subprocess.check_output([KVD, "restore", saved, "--data-dir", copy.nodes[1].directory])
+    copy.options = [re.search(r"--cluster-id[= ]\w+", said.decode())[0].replace(" ", "=")]
+    with copy, fails(".*shard repair"):
+        connect(copy.endpoints(), SHORT_S).call(put=kv.Put(key=key))
+    assert shards[2].leader().get(key).code == kv.NOT_FOUND
