@@ -423,7 +423,7 @@ def test_the_client_of_a_restored_copy_leaves_the_originals_alone(connect, shard
     key, copy, saved = shards.key_on(2, "copy").encode(), Cluster(tmp_path, 1), tmp_path / "1.snap"
     assert shards.kvctl("snapshot", "save", saved, "--shard=1").returncode == 0
     said = subprocess.check_output([KVD, "restore", saved, "--data-dir", copy.nodes[1].directory])
-    copy.options = [re.search(r"--cluster-id[= ]\w+", said.decode())[0].replace(" ", "=")]
+    copy.options = [*re.search(r"--node-id \d+", said.decode())[0].split(), "--members="]
     with copy, fails(".*shard repair"):
         connect(copy.endpoints(), SHORT_S).call(put=kv.Put(key=key))
     assert shards[2].leader().get(key).code == kv.NOT_FOUND
