@@ -398,8 +398,12 @@ static void print_quoted(const char *name, const char *text, FILE *out)
  * know, and that release knows each option of the output. */
 static bool is_printed(const struct kv_option *option, const char *field)
 {
-    static const char *const newer[] = {
-        "console-edit", "dynamodb-prefix", "etcd-metrics", "http-published-on", "memory-limit"};
+    static const char *const newer[] = {"console-edit",
+                                        "dynamodb-prefix",
+                                        "etcd-metrics",
+                                        "http-published-on",
+                                        "memory-limit",
+                                        "sharded"};
     struct kv_config defaults;
     struct kv_error error;
 
