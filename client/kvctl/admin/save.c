@@ -455,8 +455,9 @@ static int find_other_shards(struct kvctl *kvctl, bool *ret_has_others)
     int code = kvctl_open(kvctl, kvctl->endpoints, &client);
 
     options.deadline_ms = kvctl->args.numbers[KVCTL_TIMEOUT] ? options.deadline_ms : DEADLINE_MS;
+    /* A node that has lost its directory answers no read, and a backup is its last rescue. */
     if (code == KVCTL_OK && kvctl_ask_shard(client, &options, &reply, &error) != 0 &&
-        error.status != KV_UNSUPPORTED) {
+        error.status != KV_UNSUPPORTED && kv_status_retry(error.status) != KV_RETRY_FATAL) {
         code = kvctl_fail(kvctl, &error);
     }
     if (reply && reply->shard_get->mode == KV__SHARD_MODE__SHARDS_ON) {
