@@ -276,7 +276,8 @@ void lives_check(const struct lives *lives,
         weigh_denial(&weighing, &weighing.denials[i]);
     }
     for (size_t i = 0; i < truth->n_events; i++) {
-        if (truth->events[i].by_time && !truth->events[i].after && !truth->events[i].is_hidden) {
+        if (truth->events[i].by_time && !truth->events[i].after && !truth->events[i].is_hidden &&
+            !truth->events[i].by_fields) {
             weigh_end(&weighing, &truth->events[i]);
         }
     }

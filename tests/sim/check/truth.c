@@ -124,6 +124,7 @@ static void read_fields(struct reading *reading, const Kv__HashFieldsResult *res
         reading->content->elements[i].name = copy(reading->truth, result->fields[i]->name);
         reading->content->elements[i].value = copy(reading->truth, result->fields[i]->value);
         if (result->fields[i]->ttl_ms > 0) {
+            reading->content->elements[i].is_rounded = result->fields[i]->ttl_ms == 1;
             reading->content->elements[i].deadline_ms =
                 reading->truth->time_ms + (int64_t)result->fields[i]->ttl_ms;
         }
@@ -263,7 +264,12 @@ static size_t count_over(const struct truth *truth, const struct true_content *c
 
 static bool fields_are_over(const struct truth *truth, const struct true_content *content)
 {
-    return !content || count_over(truth, content) == content->n;
+    for (size_t i = 0; content && i < content->n; i++) {
+        if (!is_over(truth, content->elements[i].deadline_ms - content->elements[i].is_rounded)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static const struct true_key *overdue(const struct truth *truth)
@@ -429,6 +435,8 @@ static struct true_event *add_event(struct look *look, const struct true_key *be
         event->deadline_ms = truth_deadline_ms(truth, before->kv);
         event->by_revocation = look->by_time && is_revoked(truth, before->kv);
         event->by_time = look->by_time && !event->by_revocation;
+        event->by_fields = event->by_time && before->kv->type == KV__TYPE__TYPE_HASH &&
+                           !is_over(truth, event->deadline_ms);
     }
     return event;
 }

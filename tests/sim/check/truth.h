@@ -15,6 +15,7 @@ struct true_element {
     struct kv_slice name, value;
     double score;
     int64_t deadline_ms; /* of a field; 0: none */
+    bool is_rounded;     /* the deadline may be 1 ms earlier: a read gives no TTL of 0 */
 };
 
 /* Elements by name; those of a list, too. */
@@ -34,6 +35,7 @@ struct true_event {
     int64_t deadline_ms;                    /* of what ended by time */
     bool by_time;       /* its time, or its lease's, was over; not a command's doing */
     bool by_revocation; /* of its lease, by an earlier command: it had its turn now */
+    bool by_fields;     /* a hash whose own time was not over */
     bool is_hidden;     /* its shard did not serve the key then */
     unsigned slot;      /* at a shard */
 };
