@@ -103,7 +103,8 @@ static void on_end(void *arg, const struct kv_session_answer *answer)
                  client->id,
                  number,
                  kv_status_name(answer->status),
-                 call->revision, answer->status ? answer->error->message : "");
+                 call->revision,
+                 answer->status ? answer->error->message : "");
     }
 }
 

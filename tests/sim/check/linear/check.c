@@ -123,8 +123,8 @@ void kv_check_history(const struct kv_history *history,
             ret_report, "more than %" PRIu64 " looks at keys: not judged", limits.touches_max);
     } else {
         if (!history->is_sharded) {
- kv_replay_check(&touches, ret_report);
-}
+            kv_replay_check(&touches, ret_report);
+        }
         kv_linear_check(&touches, &limits, ret_report);
     }
     kv_touches_deinit(&touches);

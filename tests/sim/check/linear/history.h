@@ -40,7 +40,8 @@ struct kv_history {
     uint64_t n_events;
     const int64_t *timely;
     size_t n_timely;
-    /* Set by the owner: revisions order only the operations of one key, and a move gives a key a higher mod_revision. */
+    /* Set by the owner: revisions order only the operations of one key, and a move gives a key a
+     * higher mod_revision. */
     bool is_sharded;
     struct kv_arena arena;
 };

@@ -340,8 +340,8 @@ void kv_linear_check(struct kv_touches *touches,
     linear.numbers = kv_test_calloc(touches->n_touches, sizeof *linear.numbers);
     deal(&linear);
     if (!touches->history->is_sharded) {
-find_gaps(&linear);
-}
+        find_gaps(&linear);
+    }
     linear.search = kv_search_open(
         &touches->values, linear.next_gap, linear.newest, options->steps_max, options->memo_max);
     check_keys(&linear);

@@ -75,9 +75,9 @@ struct kv_touch {
     const struct kv_value *argument; /* put, append, set range, counter set */
     uint32_t key;
     uint8_t kind;
-    uint8_t presence; /* enum kv_seen */
-    bool answered;    /* false: of unknown outcome, the reply says nothing */
-    bool changes;     /* surely, when it was answered */
+    uint8_t presence;    /* enum kv_seen */
+    bool answered;       /* false: of unknown outcome, the reply says nothing */
+    bool changes;        /* surely, when it was answered */
     bool may_have_moved; /* the key, to another shard: that raises its mod_revision */
 };
 
