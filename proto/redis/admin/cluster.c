@@ -376,7 +376,7 @@ find_shard(const struct topology *all, uint32_t number, struct kv_redis_shard *r
     for (size_t i = 0; i < ret_shard->n_nodes; i++) {
         ret_shard->nodes[i] = *node_at(&all->facts, i);
     }
-    return true;
+    return ret_shard->n_nodes > 0;
 }
 
 static void answer_with(struct kv_redis_call *call,

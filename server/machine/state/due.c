@@ -23,7 +23,7 @@ bool kv_due_is_key(const struct kv_machine *machine,
     const struct kv_life life = kv_record_life(record);
 
     /* Its source may still extend the deadline. */
-    if (record && kv_moves_has_key(&machine->store, KV_MOVE_RECEIVING, kv_record_key(record))) {
+    if (!record || kv_moves_has_key(&machine->store, KV_MOVE_RECEIVING, kv_record_key(record))) {
         return false;
     }
     /* The fields_due_ms of a stream is that of its garbage, which no command sees. */
