@@ -62,7 +62,6 @@ def test_a_leader_that_wakes_up_serves_no_old_value(tmp_path):
         other = next(node for node in cluster.nodes.values() if node is not old)
         with contextlib.closing(old.client()) as client:
             old.signal(signal.SIGSTOP)
-            wait_until(old.is_stopped, "the leader is stopped")
             wait_until(lambda: other.put(b"key", b"new", deadline_ms=200).code == kv.OK,
                        "a new leader writes")
             client.send_request(get=kv.Get(key=b"key"))

@@ -7,7 +7,7 @@ import threading
 import pytest
 
 from faults import FEW_FAULTS, NODE_FAULTS, cause, draw, fault_chance
-from kvcluster import Cluster, kv, select_pause, wait_for_count
+from kvcluster import Cluster, kv, select_pause, suspend, wait_for_count
 from programs import Program, compiled
 from reference import read_key
 
@@ -67,7 +67,7 @@ def test_no_update_is_lost(tmp_path):
                 pid = holder(cluster)
                 process = next((counter.process for counter in counters if counter.process.pid == pid), None)
                 if process:
-                    process.send_signal(signal.SIGSTOP)
+                    suspend(process)
                     select_pause(length_s)
                     process.send_signal(signal.SIGCONT)
                     stopped.append(pid)
@@ -100,7 +100,7 @@ def test_a_holder_that_was_paused(tmp_path, mode):
     """The token refuses what it writes; without it the same run loses an update, which is seen."""
     with Cluster(tmp_path, nodes=1) as cluster, Counter(cluster, mode) as paused:
         paused.says("read")
-        paused.process.send_signal(signal.SIGSTOP)
+        suspend(paused.process)
         with Counter(cluster) as other:
             other.says("counted")
             counted = other.result()

@@ -14,7 +14,7 @@ from dynamo import VALIDATION, Dynamo, Table, index, item
 from dynamo_cases import (CANCELED, FULL, ITEM_BYTES_MAX, action, change, delete_table, repeating,
                           sized)
 from ended import SANITIZE
-from kvcluster import LONG, MIB, select_pause, wait_until
+from kvcluster import LONG, MIB, select_pause, suspend, wait_until
 from test_floods import flood
 
 pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
@@ -119,7 +119,7 @@ def test_a_crowd_at_one_item(tmp_path):
         crowd = [Dynamo(table.db.port) for _ in range(900)]
         for db in crowd:
             db.send(data[:-1])
-        node.process.send_signal(signal.SIGSTOP)  # so that all arrive at once
+        suspend(node.process)  # so that all arrive at once
         for db in crowd:
             db.send(data[-1:])
         node.process.send_signal(signal.SIGCONT)

@@ -15,7 +15,7 @@ from types import SimpleNamespace
 import pytest
 from backups import Restored, run, save
 from checksums import crc32c
-from kvcluster import KVCTL, KVD, Cluster, kv, wait_until
+from kvcluster import KVCTL, KVD, Cluster, kv, suspend, wait_until
 from kvctl_process import Staying
 from wrong_clocks import WrongCluster
 
@@ -100,7 +100,7 @@ def past(tmp_path_factory):
             (past.log,) = past.folder.glob("*.log")
             wait_copied(past.folder, client.put(b"k", b"second").revision)
             past.within, _ = saved(cluster, past.folder)
-            follow.process.send_signal(signal.SIGSTOP)
+            suspend(follow.process)
             past.good = client.put(b"k", b"good").revision
             past.good_s = a_moment()
             past.bad = client.put(b"k", b"bad").revision
@@ -322,7 +322,7 @@ def test_follow_goes_on_with_the_next_cluster(tmp_path, folder, restores, how):
                 lost = [client.put(b"k", b"lost").revision for _ in range(20)][-1]
             wait_copied(folder, lost)
             before, _ = saved(cluster, folder)
-            follow.process.send_signal(signal.SIGSTOP)
+            suspend(follow.process)
             node.kill()
             shutil.rmtree(node.directory)
             if how == "restored":

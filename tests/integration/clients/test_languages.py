@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from examplecase import EXAMPLES, Program
-from kvcluster import KVCTL, PATIENCE_S, WITH_REDIS, kv, wait_until
+from kvcluster import KVCTL, PATIENCE_S, WITH_REDIS, kv, suspend, wait_until
 from languages import Go, Java, redis_addresses
 from resp import decode
 
@@ -116,7 +116,6 @@ def test_the_node_of_the_clients_fails(language, cluster, start, role, fault):
         victim.kill()
     else:
         victim.signal(signal.SIGSTOP)
-        wait_until(victim.is_stopped, "the node stops")
     language.change(cluster.leader(), range(20, 40))
 
     wait_until(lambda: admit(limiter, "bob") == "allowed", "the limiter finds another node")
@@ -133,7 +132,7 @@ def test_the_node_of_the_clients_fails(language, cluster, start, role, fault):
 def test_a_watcher_that_is_behind_the_history_reads_again(language, cluster, start):
     watcher = start_watcher(language, cluster, start)
     victim = language.watched_node(cluster)
-    watcher.process.send_signal(signal.SIGSTOP)
+    suspend(watcher.process)
     victim.kill()
     language.change(cluster.leader(), [1, 2, 3])
     language.forget_changes(cluster.leader())

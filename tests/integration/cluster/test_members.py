@@ -3,7 +3,7 @@
 import signal
 
 import pytest
-from kvcluster import HOST, free_ports, wait_until
+from kvcluster import HOST, free_ports, suspend, wait_until
 
 from joiners import become, kvctl, members, put, start_founders
 
@@ -160,7 +160,7 @@ def test_a_node_joins_by_a_member_that_is_starting(joiner):
     put([first], "a")
     second.join(first)
     become(second, "1 2s")
-    first.process.send_signal(signal.SIGSTOP)
+    suspend(first.process)
     second.kill()
     # The new node asks five times a second, so it meets each phase of the member's start.
     third.join(second)

@@ -44,7 +44,6 @@ def test_a_leader_needs_a_quorum_but_no_entry(cluster, node):
         try:
             for follower in followers:
                 follower.signal(signal.SIGSTOP)
-            wait_until(lambda: all(follower.is_stopped() for follower in followers), "both stop")
             assert client.call(list_pop=pop, deadline_ms=200).code == kv.NO_LEADER
         finally:
             for follower in followers:

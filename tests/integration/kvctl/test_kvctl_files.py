@@ -12,7 +12,7 @@ import pytest
 import yaml
 from configcase import ctl, run
 from fakeserver import FakeServer
-from kvcluster import HOST, KVCTL, kv, wait_until
+from kvcluster import HOST, KVCTL, kv, suspend, wait_until
 
 pytestmark = pytest.mark.cluster(nodes=1)
 
@@ -275,7 +275,7 @@ def test_an_import_that_stops_says_where(types, tmp_path):
 
         first = f"{prefix}000000".encode()
         wait_until(lambda: types.call(exists=kv.Exists(keys=[first])).count, "the first piece")
-        process.send_signal(signal.SIGSTOP)
+        suspend(process)
         start = time.monotonic()
         wait_until(lambda: time.monotonic() > start + 1, "the second after which it is shown")
         process.send_signal(signal.SIGCONT)
@@ -326,7 +326,7 @@ def test_a_large_import_meets_a_change(types, tmp_path):
     with subprocess.Popen(command, stdout=pipe, stderr=pipe, text=True) as process:
         first = f"{prefix}00000".encode()
         wait_until(lambda: types.call(exists=kv.Exists(keys=[first])).count, "the first piece")
-        process.send_signal(signal.SIGSTOP)
+        suspend(process)
         types.call(put=kv.Put(key=f"{prefix}19999".encode(), value=b"mine"))
         process.send_signal(signal.SIGCONT)
         output, errors = process.communicate(timeout=60)

@@ -10,7 +10,7 @@ import time
 import pytest
 
 from fakeserver import FakeServer
-from kvcluster import HOST, KVCTL, PATIENCE_S, kv, run_kvctl, wait_until
+from kvcluster import HOST, KVCTL, PATIENCE_S, kv, run_kvctl, suspend, wait_until
 from kvctl_process import Staying, run
 from kvd_process import Kvd
 from player import Player
@@ -148,7 +148,7 @@ def test_ctrl_c_while_the_cluster_is_away(tmp_path):
             holder.wait_lines(1)
             with Staying(endpoints, tmp_path, "lock", "n", "--ttl", "60s") as waiter:
                 wait_queue(endpoints, "n", "xx")
-                server.process.send_signal(signal.SIGSTOP)
+                suspend(server.process)
                 try:
                     for staying, said in ((holder, "it is free when its lease expires, in 60000 ms at most"),
                                           (waiter, "is free when its lease has ended, in 60000 ms at most")):
@@ -196,7 +196,7 @@ def test_ctrl_c_of_an_observer_while_the_cluster_is_away(tmp_path):
         endpoints = server.endpoint
         with Staying(endpoints, tmp_path, "elect", "n", "--observe") as observer:
             observer.wait_lines(1)
-            server.process.send_signal(signal.SIGSTOP)
+            suspend(server.process)
             try:
                 from_s = time.monotonic()
                 assert observer.end() == 130
@@ -271,7 +271,7 @@ def test_fencing_of_a_paused_holder(endpoints):
     with Player(endpoints) as paused, Player(endpoints) as other:
         token = int(paused.ask("lock", "fence", 1000).split()[1])
         assert paused.ask("put", "fenced", "before") == "written"
-        paused.process.send_signal(signal.SIGSTOP)
+        suspend(paused.process)
         later = int(other.ask("lock", "fence", 1000).split()[1])
         assert later > token
         assert other.ask("put", "fenced", "other") == "written"
@@ -296,7 +296,7 @@ def test_command_of_a_paused_holder_is_ended(endpoints, tmp_path):
     script = 'trap "" TERM; echo up; exec sleep 1000'
     with Staying(endpoints, tmp_path, "lock", "paused", "--ttl", "1s", "--", "sh", "-c", script) as holder:
         holder.wait_lines(1)
-        holder.process.send_signal(signal.SIGSTOP)
+        suspend(holder.process)
         assert run(endpoints, "lock", "paused", "-t", "60s", "--", "echo", "mine") == "mine\n"
         holder.process.send_signal(signal.SIGCONT)
         assert holder.wait() == 3

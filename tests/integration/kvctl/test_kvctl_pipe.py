@@ -11,7 +11,7 @@ import time
 import pytest
 
 from fakeserver import FakeServer
-from kvcluster import HOST, KVCTL, PATIENCE_S, kv, run_kvctl, wait_until
+from kvcluster import HOST, KVCTL, PATIENCE_S, kv, run_kvctl, suspend, wait_until
 
 
 def as_bytes(text):
@@ -233,7 +233,7 @@ def test_pipe_shows_its_progress_and_how_far_it_got(cluster, ctl, tmp_path):
     with open(tmp_path / "script") as script, \
             start(cluster, "pipe", stdin=script, stderr=terminal) as process:
         wait_until(lambda: ctl("exists", "list")[0] == 0, "the first batch")
-        process.send_signal(signal.SIGSTOP)
+        suspend(process)
         since = time.monotonic()
         wait_until(lambda: time.monotonic() > since + 1, "the second after which it is shown")
         process.send_signal(signal.SIGCONT)

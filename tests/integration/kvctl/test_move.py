@@ -13,7 +13,7 @@ import rdb
 from certs import Authority
 from etcdapi import Etcd, etcd_server
 from importer import Importer
-from kvcluster import HOST, PATIENCE_S, WITH_REDIS, Cluster, kv, wait_until
+from kvcluster import HOST, PATIENCE_S, WITH_REDIS, Cluster, kv, suspend, wait_until
 from kvctl_process import Staying
 from ports import free_ports
 from redis_content import (LATER_S, LIBRARY, assert_equal, content, copy_keys, fill, redis_on_port,
@@ -541,7 +541,7 @@ def test_a_lease_keeps_its_remaining_time_until_it_is_renewed(cluster, kvd, move
         move("--from-etcd", other.endpoints())
         kvd.call("SET", "foreign", 1)
         words = *move.words, "--from-etcd", other.endpoints()
-        other.nodes[1].process.send_signal(signal.SIGSTOP)
+        suspend(other.nodes[1].process)
         with Staying(move.endpoints, tmp_path, *words, env=move.env) as last:
             try:
                 wait_until(lambda: "has 1 keys" in last.errors(), "the pass has listed the keys")

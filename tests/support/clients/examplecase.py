@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 
-from kvcluster import BUILD, PATIENCE_S, ROOT, run_kvctl, wait_until
+from kvcluster import BUILD, PATIENCE_S, ROOT, run_kvctl, suspend, wait_until
 
 EXAMPLES = ROOT / "docs" / "guide" / "examples"
 # Those that stay until they are ended, and are run by several at a time.
@@ -211,7 +211,7 @@ def elect(programs, endpoints, fault):
         dead = works()
         workers[dead].kill()
         asleep = works((dead,))
-        workers[asleep].process.send_signal(signal.SIGSTOP)
+        suspend(workers[asleep].process)
         last = works((dead, asleep))
         workers[asleep].process.send_signal(signal.SIGCONT)
         workers[asleep].wait(lambda lines: f"{asleep} leads no more" in lines, "it hears that it leads no more")

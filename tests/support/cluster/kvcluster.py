@@ -78,6 +78,18 @@ def select_pause(seconds):
     select.select([], [], [], seconds)
 
 
+def is_stopped(process):
+    """Tells whether SIGSTOP holds the process."""
+    return ") T " in pathlib.Path(f"/proc/{process.pid}/stat").read_text()
+
+
+def suspend(process):
+    """Sends SIGSTOP and waits for its effect. Until one thread is scheduled to take the signal, the
+    other threads keep running."""
+    process.send_signal(signal.SIGSTOP)
+    wait_until(lambda: process.poll() is not None or is_stopped(process), "the process stops")
+
+
 def basic(name, password):
     """The value of Authorization for a name and a password in bytes."""
     return "Basic " + base64.b64encode(name.encode() + b":" + password).decode()
@@ -186,11 +198,13 @@ class Node:
         return self.process is not None and self.process.poll() is None
 
     def is_stopped(self):
-        """Tells whether SIGSTOP holds it."""
-        return ") T " in pathlib.Path(f"/proc/{self.process.pid}/stat").read_text()
+        return is_stopped(self.process)
 
     def signal(self, number):
-        self.process.send_signal(number)
+        if number == signal.SIGSTOP:
+            suspend(self.process)
+        else:
+            self.process.send_signal(number)
 
     def kill(self):
         self.process.kill()
