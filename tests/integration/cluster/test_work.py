@@ -340,18 +340,16 @@ def test_large_commands_and_responses_that_pause_are_whole(rig: Rig) -> None:
 
 
 def test_long_reads_take_turns_and_end_with_their_client(rig: Rig) -> None:
-    def read_worker_ticks() -> int:
-        tasks = ROOT.joinpath(f"/proc/{rig.node.process.pid}/task").glob("*/stat")
-        text = next(text for text in (task.read_text() for task in tasks) if "read)" in text)
-        return sum(map(int, text.rsplit(")", 1)[1].split()[11:13]))
+    def waiting() -> float:
+        return rig.node.metrics()["kvd_requests_waiting"]
+
+    def answered() -> float:
+        return rig.node.metrics()['kvd_replies_total{code="OK"}']
 
     # Few enough that a read waits for two others well within its deadline, on a busy host too.
     names = (b"k" * 4000 + b"%d" % i for i in range(3900 if ended.SANITIZE else 3600, 4000))
     rig.do(encode("mset", *(word for name in names for word in (name, 1))))
     keys = command("keys SLOW", 0)
-    before = read_worker_ticks()
-    assert rig.redis.call("keys", kvd_cases.SLOW) == b"*0\r\n"
-    ticks = read_worker_ticks() - before
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(Resp((HOST, rig.port))) for _ in range(3)]
         # Those that are given up for the first one begin again.
@@ -360,12 +358,13 @@ def test_long_reads_take_turns_and_end_with_their_client(rig: Rig) -> None:
         for client in clients:
             assert client.read() == encode(b"k" * 4000 + b"3999")
             client.send(keys * 100)
-        before = read_worker_ticks()
-        wait_until(lambda: read_worker_ticks() > before, "the slow reads begin")
+        wait_until(waiting, "the slow reads begin")
         assert rig.redis.call("lrange", "list", 0, 1999).startswith(b"*2000\r\n")
-    # This one is slow, too. Each of the 300 that were left would take as long.
+    before = answered()
+    wait_until(lambda: not waiting(), "the slow reads end")
+    # A closed connection looks half-closed until an answer to it fails. So a few of the 300 run.
+    assert answered() - before < 10
     assert rig.redis.call("keys", kvd_cases.SLOW) == b"*0\r\n"
-    assert read_worker_ticks() - before < 10 * ticks
 
 
 # ---------------------------------------------------------------- the other protocols
