@@ -221,7 +221,8 @@ void kv_call_send_part(struct kv_net_call *call, struct kv_slice part, size_t le
 bool kv_call_has_room(struct kv_net_call *call);
 /* Sends the last response, and ends the call with KV_GRPC_OK. */
 void kv_call_answer(struct kv_net_call *call, const ProtobufCMessage *response);
-/* The same for a packed response, as the host's send_large takes it. */
+/* The same for a packed response, as the host's send_large takes it. The bytes that the call holds
+ * count as room for it. */
 void kv_call_answer_large(struct kv_net_call *call, struct kv_buf *packed);
 
 /* --- ends: each does nothing if the call has ended --- */

@@ -1,6 +1,7 @@
 /* The life of a call: its requests, its responses and its end. */
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/math/min_max.h"
 #include "proto/pack.h"
 #include "proto/unpack.h"
 #include "server/net/calls/calls_internal.h"
@@ -300,12 +301,14 @@ queue_response(struct kv_rpc *rpc, struct kv_slice head, struct kv_slice body, s
     struct kv_calls *calls = rpc->calls;
     const size_t size = head.size + body.size;
     const bool is_small = size <= KV_CALL_SMALL_RESPONSE_BYTES && !rpc->call.method->gives_stream;
+    /* A large response ends its call, and takes the place of what the call holds. */
+    const size_t more = size - (large ? kv_min_u64(size, rpc->call.held_bytes) : 0);
     int64_t queued = KV_BUSY;
 
     if (!rpc->ops || rpc->has_lost_output) {
         return;
     }
-    if (is_small || has_memory(calls->unsent_bytes, size)) {
+    if (is_small || has_memory(calls->unsent_bytes, more)) {
         queued = large ? rpc->ops->send_large(rpc->owner, large)
                        : rpc->ops->send(rpc->owner, head, body);
     }
