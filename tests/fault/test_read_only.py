@@ -1,6 +1,7 @@
 """Disks that become read-only under load, as a file system does that has met an error: the node ends with a clear message, the
 others go on, nothing acknowledged is missing, and it starts again once its disk is writable."""
 
+import ctypes
 import os
 import pathlib
 import re
@@ -14,10 +15,19 @@ from load import Load
 
 STORAGE_FAULT = 6
 UNUSABLE_DIRECTORY = 2
+CLONE_NEWNS = 0x20000
 
 
 def run(*command):
     subprocess.run(command, check=True, capture_output=True, text=True)
+
+
+def hide_mounts():
+    """A new mount namespace of another test would copy our mounts. Its copy would keep a broken
+    file system alive after umount, and the next mount would get that one again."""
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS) != 0:
+        raise OSError(ctypes.get_errno(), "no mount namespace can be made")
+    run("mount", "--make-rslave", "/")
 
 
 class Disk:
@@ -55,6 +65,7 @@ def reason_to_skip(directory):
         return "mounting a file system needs root"
     disk = None
     try:
+        hide_mounts()
         disk = Disk(directory, "probe")
         with open(disk.trigger(), "w"):
             return None
