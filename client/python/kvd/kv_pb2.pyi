@@ -1195,7 +1195,7 @@ class Hello(_message.Message):
     def __init__(self, protocol_version: _Optional[int] = ..., client_name: _Optional[str] = ..., lz4: _Optional[bool] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., routes: _Optional[bool] = ...) -> None: ...
 
 class HelloReply(_message.Message):
-    __slots__ = ["active_machine_version", "cluster_id", "code", "leader_address", "leader_id", "limits", "login", "lz4", "machine_version", "message", "node_id", "protocol_version", "server_version", "shard", "shard_mode", "sharded_id"]
+    __slots__ = ["active_machine_version", "cluster_id", "code", "leader_address", "leader_id", "limits", "login", "lz4", "machine_version", "message", "node_id", "protocol_version", "restored_revision", "server_version", "shard", "shard_mode", "sharded_id"]
     ACTIVE_MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
@@ -1208,6 +1208,7 @@ class HelloReply(_message.Message):
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     NODE_ID_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_VERSION_FIELD_NUMBER: _ClassVar[int]
+    RESTORED_REVISION_FIELD_NUMBER: _ClassVar[int]
     SERVER_VERSION_FIELD_NUMBER: _ClassVar[int]
     SHARDED_ID_FIELD_NUMBER: _ClassVar[int]
     SHARD_FIELD_NUMBER: _ClassVar[int]
@@ -1224,11 +1225,12 @@ class HelloReply(_message.Message):
     message: str
     node_id: int
     protocol_version: int
+    restored_revision: int
     server_version: str
     shard: int
     shard_mode: ShardMode
     sharded_id: int
-    def __init__(self, code: _Optional[_Union[Code, str]] = ..., message: _Optional[str] = ..., protocol_version: _Optional[int] = ..., cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., leader_id: _Optional[int] = ..., leader_address: _Optional[str] = ..., lz4: _Optional[bool] = ..., limits: _Optional[_Union[Limits, _Mapping]] = ..., server_version: _Optional[str] = ..., machine_version: _Optional[int] = ..., active_machine_version: _Optional[int] = ..., login: _Optional[_Union[LoginResult, _Mapping]] = ..., shard_mode: _Optional[_Union[ShardMode, str]] = ..., shard: _Optional[int] = ..., sharded_id: _Optional[int] = ...) -> None: ...
+    def __init__(self, code: _Optional[_Union[Code, str]] = ..., message: _Optional[str] = ..., protocol_version: _Optional[int] = ..., cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., leader_id: _Optional[int] = ..., leader_address: _Optional[str] = ..., lz4: _Optional[bool] = ..., limits: _Optional[_Union[Limits, _Mapping]] = ..., server_version: _Optional[str] = ..., machine_version: _Optional[int] = ..., active_machine_version: _Optional[int] = ..., login: _Optional[_Union[LoginResult, _Mapping]] = ..., shard_mode: _Optional[_Union[ShardMode, str]] = ..., shard: _Optional[int] = ..., sharded_id: _Optional[int] = ..., restored_revision: _Optional[int] = ...) -> None: ...
 
 class Hint(_message.Message):
     __slots__ = ["group", "hll_fault", "key", "leader_address", "leader_id", "limit", "limit_value", "missing", "newest_revision", "oldest_revision", "oldest_start_revision", "operation", "retry_after_ms", "shard", "slot"]

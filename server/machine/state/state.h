@@ -34,8 +34,9 @@ void kv_machine_close(struct kv_machine *machine);
  *      long keys and names, any ttl, and larger transactions, with their settings; a write expires
  *      its due keys first; maxmemory-policy; a group's lag as in Redis 8; sessions keep large pops;
  *      a read that waits may name a stream twice; shards;
- *      scripts know the commands and answers of this version (kv_redis_is_released()) */
-#define KV_MACHINE_VERSION 11u
+ *      scripts know the commands and answers of this version (kv_redis_is_released())
+ *  12  the same of "since 12" */
+#define KV_MACHINE_VERSION 12u
 /* The first release that knows a version. */
 const char *kv_machine_release(uint32_t version);
 
