@@ -11,7 +11,8 @@ FIXTURES = pathlib.Path(__file__).parents[2] / "fixtures"
 Release = collections.namedtuple("Release", "name commit machine_version")
 FIRST = Release("0.1.0", "a35bb3f", 1)
 TENTH = Release("0.10.0", "1e0d0cec", 10)
-ALL = [FIRST, TENTH]
+ELEVENTH = Release("0.11.0", "7a33d8d1", 11)
+ALL = [FIRST, TENTH, ELEVENTH]
 
 
 def name_of(release):
