@@ -484,6 +484,30 @@ static void build(struct builder *builder)
     }
 }
 
+static bool is_conflict(const struct kvctl_plan *plan, const struct kvctl_entry *entry)
+{
+    return entry->mod_revision > plan->revision && entry->lease_id == 0;
+}
+
+/* Tells whether all keys of the scope that are newer than the diff have leases. */
+static bool has_only_new_leases(const struct kvctl_plan *plan)
+{
+    struct kvctl_source source = *plan->source;
+    struct kv_arena arena;
+    struct kvctl_document now = {.arena = &arena};
+    struct kv_error error;
+    bool result;
+
+    source.no_content = true;
+    kv_arena_init(&arena, KVCTL_DOCUMENT_BYTES_MAX);
+    result = kvctl_fetch_range(&source, plan->scope, 0, &now, NULL, &error) == 0;
+    for (size_t i = 0; i < now.n_entries && result; i++) {
+        result = !is_conflict(plan, &now.entries[i]);
+    }
+    kv_arena_deinit(&arena);
+    return result;
+}
+
 /* Names the keys that are not what the diff was made from. */
 static int tell_changed(const struct kvctl_plan *plan)
 {
@@ -523,8 +547,7 @@ static int tell_changed(const struct kvctl_plan *plan)
         }
     }
     for (size_t i = 0; i < now.n_entries && status == 0 && plan->scope; i++) {
-        if (now.entries[i].mod_revision > plan->revision &&
-            !kvctl_document_find(&keys, now.entries[i].key)) {
+        if (is_conflict(plan, &now.entries[i]) && !kvctl_document_find(&keys, now.entries[i].key)) {
             fputs("  ", err);
             kvctl_print_escaped(err, now.entries[i].key);
             fputc('\n', err);
@@ -559,10 +582,18 @@ static int send(struct builder *builder, int64_t *ret_revision)
     const struct kvctl_plan *plan = builder->plan;
     struct kv_error error = {0};
     Kv__Reply *reply;
-    const int status = kv_call(
-        plan->source->client, &builder->root.request, &plan->source->options, &reply, &error);
-    int code = status == KV_SPREAD ? KVCTL_SPREAD : KVCTL_SPLIT;
+    const struct kvctl_source *source = plan->source;
+    int status = kv_call(source->client, &builder->root.request, &source->options, &reply, &error);
+    int code;
 
+    /* A busy lock in the scope would fail the last compare each time. The others suffice then. */
+    if (status == 0 && plan->scope && reply->result_case == KV__REPLY__RESULT_TXN &&
+        !reply->txn->succeeded && has_only_new_leases(plan)) {
+        builder->txn->n_compares--;
+        kv_reply_free(reply);
+        status = kv_call(source->client, &builder->root.request, &source->options, &reply, &error);
+    }
+    code = status == KV_SPREAD ? KVCTL_SPREAD : KVCTL_SPLIT;
     if (status == 0) {
         *ret_revision = reply->revision;
     }

@@ -97,7 +97,8 @@ static const struct kvctl_command commands[] = {
      .summary = "return keys to their state at a revision, in one transaction if possible",
      .details =
          "Newer keys are deleted. Deleted keys come back with their type, but without a time to "
-         "live. If another client\nchanges one of the keys first, nothing is applied and the exit "
+         "live.\nKeys that have or had a lease, such as locks, stay as they are. If another "
+         "client\nchanges one of the keys first, nothing is applied and the exit "
          "code is 2. A rollback that is too large for one\ntransaction is applied in several, "
          "unless --atomic is given; after a failure, run the same command again. The\nerror "
          "COMPACTED means that the cluster no longer has that revision.",

@@ -1,6 +1,7 @@
 /* What is different between two documents. */
 #include "client/kvctl/config/diff.h"
 #include "client/kvctl/formats/document_stream.h"
+#include "common/format.h"
 
 #include <inttypes.h>
 #include <kv/keys.h>
@@ -45,6 +46,53 @@ int kvctl_diff_make(struct kv_arena *arena,
     }
     *ret_diff = diff;
     return 0;
+}
+
+static bool ends_with(struct kv_bytes key, const char *text)
+{
+    const size_t size = strlen(text);
+
+    return key.size >= size && memcmp((const char *)key.data + key.size - size, text, size) == 0;
+}
+
+/* The name of an entry ends with the id of its lease, as libkv or etcd's clients print it. */
+static bool is_lock_entry(const struct kvctl_entry *entry)
+{
+    const int64_t id = entry->lease_id;
+    char of_libkv[sizeof "-8000000000000000"], of_etcd[sizeof "/-8000000000000000"];
+
+    kv_format(of_libkv, sizeof of_libkv, "-%016" PRIx64, (uint64_t)id);
+    kv_format(of_etcd,
+              sizeof of_etcd,
+              "/%s%" PRIx64,
+              id < 0 ? "-" : "",
+              id < 0 ? -(uint64_t)id : (uint64_t)id);
+    return ends_with(entry->key, of_libkv) || ends_with(entry->key, of_etcd);
+}
+
+static bool is_of_lease(const struct kvctl_change *change)
+{
+    const struct kvctl_entry *from = change->from, *to = change->to;
+
+    if (to && to->mod_revision == 0) { /* of a file */
+        return !from && to->lease_id != 0 && is_lock_entry(to);
+    }
+    return (from && from->lease_id != 0) || (to && to->lease_id != 0);
+}
+
+size_t kvctl_diff_skip_leased(struct kvctl_diff *diff)
+{
+    const size_t n_before = diff->n_changes;
+
+    diff->n_changes = 0;
+    for (size_t i = 0; i < n_before; i++) {
+        if (is_of_lease(&diff->changes[i])) {
+            diff->n[diff->changes[i].kind]--;
+        } else {
+            diff->changes[diff->n_changes++] = diff->changes[i];
+        }
+    }
+    return n_before - diff->n_changes;
 }
 
 /* ---------------------------------------------------------------- printing */

@@ -28,6 +28,12 @@ int kvctl_diff_make(struct kv_arena *arena,
                     bool delete_missing,
                     struct kvctl_diff *ret_diff,
                     struct kv_error *ret_error) KV_MUST_CHECK;
+/* Removes the changes that would take a key from its lease, or bring it back without the lease:
+ *   - the deletion of a key that has a lease;
+ *   - towards a past revision, any change of a key that has or had a lease;
+ *   - towards a file, the creation of an entry of a lock, an election or a barrier.
+ * Returns their number. */
+size_t kvctl_diff_skip_leased(struct kvctl_diff *diff);
 /* + KEY: VALUE, - KEY: VALUE, ~ KEY with - and + lines below it. Long values are cut. */
 void kvctl_diff_print(const struct kvctl_diff *diff, FILE *file);
 /* "changes":[{"key":...,"change":"create|change|delete","from":VALUE,"to":VALUE},...], whole
@@ -40,7 +46,7 @@ struct kvctl_plan {
     const struct kvctl_source *source;
     const struct kvctl_diff *diff;
     int64_t revision;                  /* the diff's `from` is of this one */
-    const struct kv_range_spec *scope; /* that no key may have come into since; NULL: any may */
+    const struct kv_range_spec *scope; /* only its keys of leases may be newer; NULL: any key */
     const char *too_large;             /* what to do then; NULL: it is one change alone */
     bool may_split; /* what is too large for one transaction goes in several, by plan.c */
     bool partly;    /* some of them have been applied */
@@ -57,6 +63,8 @@ int kvctl_plan_apply_each(const struct kvctl_plan *plan, size_t *ret_n_applied);
 /* --- plan.c --- */
 /* Shows the diff if asked for, applies it unless it is a dry run, says what was done. */
 int kvctl_plan_run(const struct kvctl_plan *plan);
+/* Prints the result of kvctl_diff_skip_leased() to standard error, unless it is 0. */
+void kvctl_warn_of_leased(struct kvctl *kvctl, uint64_t n_keys);
 
 /* --- pieces.c --- */
 /* The diff as many transactions, each on the condition that its keys are what they were. Progress

@@ -390,6 +390,7 @@ static int run_diff(struct kvctl *kvctl,
     if (kvctl_diff_make(from->arena, from, to, scope != NULL, &diff, &error) < 0) {
         return kvctl_local_fault(kvctl, &error);
     }
+    kvctl_warn_of_leased(kvctl, kvctl_diff_skip_leased(&diff));
     return kvctl_plan_run(&plan);
 }
 
@@ -491,16 +492,27 @@ select_scope(struct kvctl *kvctl, struct kv_arena *arena, struct kv_range_spec *
 }
 
 /* A key or field that had an end of its own comes back without one: that time is over. */
-static void forget_expiry(struct kvctl_document *document)
+static void forget_expiry(struct kvctl *kvctl,
+                          struct kvctl_document *past,
+                          const struct kvctl_document *present)
 {
-    for (size_t i = 0; i < document->n_entries; i++) {
-        struct kvctl_entry *entry = &document->entries[i];
+    size_t n_keys = 0;
 
+    for (size_t i = 0; i < past->n_entries; i++) {
+        struct kvctl_entry *entry = &past->entries[i];
+
+        n_keys +=
+            entry->ttl_ms != 0 && entry->lease_id == 0 && !kvctl_document_find(present, entry->key);
         entry->ttl_ms = 0;
-        entry->lease_id = 0;
         for (size_t k = 0; k < entry->n_elements; k++) {
             entry->elements[k].ttl_ms = 0;
         }
+    }
+    if (n_keys > 0) {
+        fprintf(kvctl->err,
+                "kvctl rollback: keys that had a TTL, and come back without it: %zu; kvctl expire "
+                "sets one\n",
+                n_keys);
     }
 }
 
@@ -542,7 +554,7 @@ int kvctl_run_rollback(struct kvctl *kvctl)
             count_outside(kvctl, prefix, kvctl_path(kvctl, &arena, prefix), past.revision));
     }
     if (code == KVCTL_OK) {
-        forget_expiry(&past);
+        forget_expiry(kvctl, &past, &present);
         code = run_diff(kvctl,
                         &scope,
                         &present,

@@ -157,6 +157,7 @@ struct import {
     size_t batch_bytes;
     uint64_t n_keys;
     uint64_t created, changed;
+    uint64_t n_leased; /* entries of locks, which are left out */
     uint64_t n_libraries, n_loaded;
     int64_t revision;
     const char *from, *to; /* --move */
@@ -239,6 +240,7 @@ static int apply(struct import *import, struct kvctl_document *wanted, struct kv
     if (status != 0) {
         return kvctl_fail(kvctl, error);
     }
+    import->n_leased += kvctl_diff_skip_leased(&diff);
     plan.revision = present.revision;
     plan.partly = import->created + import->changed > 0;
     if (diff.n_changes > 0) {
@@ -625,6 +627,7 @@ int kvctl_import_lines(struct kvctl *kvctl)
     }
     if (code == KVCTL_OK) {
         print_counts(&import);
+        kvctl_warn_of_leased(kvctl, import.n_leased);
     }
     kv_buf_deinit(&import.decoded);
     kv_buf_deinit(&import.raw);

@@ -77,3 +77,15 @@ int kvctl_plan_run(const struct kvctl_plan *plan)
     }
     return KVCTL_OK;
 }
+
+void kvctl_warn_of_leased(struct kvctl *kvctl, uint64_t n_keys)
+{
+    if (n_keys > 0) {
+        fprintf(kvctl->err,
+                "kvctl %s: left out %" PRIu64
+                " key%s with a lease: locks and other keys of leases belong to their holders\n",
+                kvctl->args.command->name,
+                n_keys,
+                n_keys == 1 ? "" : "s");
+    }
+}

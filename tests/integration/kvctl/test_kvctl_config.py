@@ -253,13 +253,14 @@ def test_limiters_are_left_alone(types, tmp_path):
 class Timed:
     """One key that ends, and whoever changes keys finds that it was changed."""
 
-    def __init__(self, succeeded):
+    def __init__(self, succeeded, lease_id=7):
         self.succeeded = succeeded
+        self.lease_id = lease_id
         self.sent = []
 
     def answer(self, request):
-        pair = kv.KeyValue(key=b"k", value=b"v", type=kv.TYPE_STRING, mod_revision=5, version=1, lease_id=7,
-                           expires_at_ms=9000)
+        pair = kv.KeyValue(key=b"k", value=b"v", type=kv.TYPE_STRING, mod_revision=5, version=1,
+                           lease_id=self.lease_id, expires_at_ms=9000)
         command = request.WhichOneof("command")
         if command == "config_get":
             return kv.Reply(revision=8, config_get=kv.ConfigGetResult())
@@ -302,7 +303,7 @@ def test_time_to_live():
     (["--all"], kv.KeyRange(special=kv.KeyRange.ALL)),
 ])
 def test_rollback_is_conditional(words, scope):
-    timed = Timed(True)
+    timed = Timed(True, lease_id=0)
     with FakeServer(timed.answer, STATUS) as server:
         assert ctl(f"{HOST}:{server.port}", "rollback", *words, "--to", "3")[0] == 0
     (txn,) = timed.sent
@@ -431,6 +432,75 @@ def test_rollback(types):
     # The history of a key tells where to go back to.
     versions = types.json("history", f"{prefix}k", "--limit", "3", "--desc")["versions"]
     assert [version.get("value") for version in versions] == ["two", "one", "two"]
+
+
+def locked(types, name, *words):
+    """Runs kvctl while another kvctl holds the lock."""
+    return run(types, "lock", name, "--", KVCTL, "-e", types.cluster.endpoints(), *words)
+
+
+def put_leased(types, key):
+    lease = types.call(lease_grant=kv.LeaseGrant(ttl_ms=600000)).lease_id
+    types.call(put=kv.Put(key=key.encode(), value=b"held", lease_id=lease))
+
+
+def test_rollback_leaves_keys_of_leases(types):
+    prefix = types.key("")
+    host, lock, owner = (prefix + name for name in ("host", "migrate", "owner"))
+    types.ctl("put", owner, "nobody")
+    then = json.loads(locked(types, lock, "-o", "json", "put", host, "good")[1])["revision"]
+    types.ctl("put", host, "bad")
+    put_leased(types, owner)
+    for options in ["--dry-run"], []:
+        code, output, errors = locked(types, lock, "rollback", prefix, "--to", then, *options)
+        assert code == 0 and "0 created, 1 changed, 0 deleted" in output and lock not in output
+        assert "left out 3 keys with a lease" in errors
+    assert state(types, prefix) == {host.encode(): (kv.TYPE_STRING, b"good"),
+                                    owner.encode(): (kv.TYPE_STRING, b"held")}
+
+
+def test_rollback_counts_lost_ttls(types):
+    key = types.key("k")
+    types.call(put=kv.Put(key=key.encode(), ttl_ms=600000))
+    then = types.revision()
+    types.ctl("del", key)
+    assert "come back without it: 1;" in run(types, "rollback", key, "--to", then)[2]
+
+
+@pytest.mark.parametrize("lines", [False, True])
+def test_import_neither_creates_nor_deletes_a_lock(types, tmp_path, lines):
+    prefix = types.key("")
+    put_leased(types, prefix + "service")
+    path = tmp_path / "export"
+    path.write_text(locked(types, prefix + "lock", "export", prefix, *["--lines"] * lines)[1])
+    types.ctl("del", prefix + "service")
+    options = ["--lines"] if lines else ["--prefix", prefix, "--delete-missing"]
+    code, _, errors = locked(types, prefix + "lock", "import", path, *options)
+    assert code == 0 and f"left out {'1 key' if lines else '2 keys'} with a lease" in errors
+    assert list(state(types, prefix)) == [f"{prefix}service".encode()]
+
+
+@pytest.mark.parametrize("name,leased,code,value", [
+    ("new", True, 0, b"good"), ("new", False, 2, b"bad"), ("host", True, 2, b"held")])
+def test_key_written_during_a_rollback(types, name, leased, code, value):
+    prefix = types.key("")
+    types.ctl("put", prefix + "host", "good")
+    then = types.revision()
+    types.ctl("put", prefix + "host", "bad")
+
+    def forward(request):
+        command = request.WhichOneof("command")
+        if request.txn.compares and leased:
+            put_leased(types, prefix + name)
+        elif request.txn.compares:
+            types.ctl("put", prefix + name, "x")
+        result = types.call(**{command: getattr(request, command)})
+        return kv.Reply(revision=types.revision(), **{command: result})
+
+    with FakeServer(forward, STATUS) as server:
+        assert ctl(f"{HOST}:{server.port}", "rollback", prefix, "--to", then)[0] == code
+    found = state(types, prefix)
+    assert found[f"{prefix}host".encode()][1] == value and (prefix + name).encode() in found
 
 
 def test_rollback_beyond(tmp_path):
