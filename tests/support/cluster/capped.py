@@ -41,8 +41,8 @@ class Node(kvcluster.Node):
         # Without the option, members on one host would share the group's limit for their data.
         if not self.group or len(self.cluster.nodes) > 1:
             options = (f"--memory-limit={limit_bytes}B", *options)
-        if self.number == 2:
-            options = ("--net-threads=2", *options)
+        if self.number > 1:  # a cluster has nodes of both kinds, also outside of pytest
+            options = (kvcluster.THREADS if self.number == 2 else kvcluster.NO_THREADS, *options)
         words = super().command(f"--redis-listen={kvcluster.HOST}:0", *options)
         if not self.group:
             return words

@@ -3,7 +3,8 @@
 import subprocess
 
 import ended
-from kvcluster import HOST, KVD, PATIENCE_S, SMALL_SEGMENTS, Client, kv, run_kvctl, wait_until
+from kvcluster import (HOST, KVD, PATIENCE_S, SMALL_SEGMENTS, Client, choose_threads, kv, run_kvctl,
+                       wait_until)
 from ports import free_ports
 
 
@@ -18,12 +19,12 @@ class Joiner:
         self.process = None
 
     def start(self, *options):
+        command = [KVD, SMALL_SEGMENTS, "--cluster=test", f"--data-dir={self.directory}",
+                   f"--peer-listen={self.peer}", f"--client-listen={HOST}:{self.client_port}",
+                   "--http-listen=", *options]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
-                [KVD, SMALL_SEGMENTS, "--cluster=test", f"--data-dir={self.directory}",
-                 f"--peer-listen={self.peer}", f"--client-listen={HOST}:{self.client_port}",
-                 "--http-listen=", *options],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                choose_threads(command), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         return self
 
     def join(self, member, *options):

@@ -5,6 +5,7 @@ import contextlib
 import importlib
 import os
 import pathlib
+import random
 import select
 import signal
 import socket
@@ -31,6 +32,9 @@ WITH_REDIS = f"--redis-listen={HOST}:0"
 # A new node fills two segments with zeros, which is most of the cost of its start. This is the
 # smallest size. The nodes of deploy/up, of the image and of test_service.py have the default.
 SMALL_SEGMENTS = "--wal-segment-size=20MiB"
+# Most hosts have enough cores for network threads. See choose_threads().
+THREADS = "--net-threads=2"
+NO_THREADS = "--net-threads=0"
 # For a test that needs one leader throughout: a busy host then causes no election.
 STEADY_LEADER = "--election-timeout=2s"
 # Sanitizers and a busy machine make everything slower; nothing here measures time.
@@ -88,6 +92,25 @@ def suspend(process):
     other threads keep running."""
     process.send_signal(signal.SIGSTOP)
     wait_until(lambda: process.poll() is not None or is_stopped(process), "the process stops")
+
+
+def choose_threads(command):
+    """Returns a node's command, changed so that a test has the same network threads on each host.
+
+    A node of this build gets THREADS, unless the command has that option. The value 0 means
+    automatic, so a node with NO_THREADS is pinned to two cores. Released builds, benchmarks and
+    recordings keep kvd's default."""
+    words = list(map(str, command))
+    if KVD not in words or "PYTEST_CURRENT_TEST" not in os.environ:
+        return words
+    chosen = [word for word in words if word.startswith("--net-threads=")]
+    if not chosen:
+        return [*words, THREADS]
+    if chosen[-1] != NO_THREADS:
+        return words
+    cores = list(os.sched_getaffinity(0))
+    random.SystemRandom().shuffle(cores)  # so that tests in parallel use all cores
+    return ["taskset", "--cpu-list", ",".join(map(str, cores[:2])), *words]
 
 
 def basic(name, password):
@@ -181,7 +204,8 @@ class Node:
         self.said = self.log
         self.ports_file.unlink(missing_ok=True)
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(self.command(*options), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(choose_threads(self.command(*options)),
+                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         if wait:
             wait_until(lambda: self.ports_file.exists() or not self.is_running(), f"node {self.number} listens")
             assert self.is_running(), self.last_words()
