@@ -7,6 +7,9 @@
 #include "common/limits.h"
 #include "common/status.h"
 
+/* The bits of a cluster id that a restore keeps (HelloReply.restored_revision). */
+#define KV_LINEAGE_MASK UINT64_C(0xffffffff)
+
 enum kv_frame_kind {
     KV_FRAME_REQUEST = 1,
     KV_FRAME_REPLY = 2,

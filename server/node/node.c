@@ -661,6 +661,14 @@ static void fill_channel_status(const struct kv_node *node, struct kv_node_statu
     ret_status->tracked_prefixes = node->channels.n_prefixes;
 }
 
+static int64_t restored_revision(const struct kv_node *node)
+{
+    const uint64_t index = kv_machine_applied_index(node->machine);
+
+    return index > 0 && index >= node->restored_index ? kv_machine_restored_revision(node->machine)
+                                                      : -1;
+}
+
 void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
 {
     struct kv_machine_stats stats;
@@ -677,6 +685,7 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->node_id = node->options.node_id;
     ret_status->revision = kv_machine_revision(node->machine);
     ret_status->oldest_revision = kv_machine_oldest_revision(node->machine);
+    ret_status->restored_revision = restored_revision(node);
     ret_status->cluster_time_ms = kv_machine_cluster_time_ms(node->machine);
     ret_status->keys = stats.keys;
     ret_status->data_bytes = stats.data_bytes;

@@ -333,6 +333,7 @@ struct kv_node_status {
     uint64_t term, commit_index, applied_index, last_index;
     uint64_t cluster_commit_index; /* the highest that a leader has sent, or commit_index */
     int64_t revision, oldest_revision, cluster_time_ms;
+    int64_t restored_revision; /* as in HelloReply */
     uint64_t keys, data_bytes, history_bytes, used_bytes, history_versions;
     uint64_t sessions, session_bytes; /* with the answers that they keep */
     uint64_t waiters;                 /* pops that wait */

@@ -61,7 +61,7 @@ static int load_backup(const char *path, struct replay *replay, struct kv_error 
     if (status == 0) {
         const struct kv_snapshot_meta *meta = kv_backup_meta(backup);
 
-        replay->origin = (struct kv_restore_origin){meta->index, meta->term, 0};
+        replay->origin = (struct kv_restore_origin){meta->index, meta->term, 0, meta->cluster_id};
         status = note_members(replay, meta->configuration);
         if (status != 0) {
             (void)kv_error_set(ret_error, status, "the members in %.300s are damaged", path);

@@ -263,7 +263,7 @@ static int make_cluster(const struct kv_disk *disk,
                         struct kv_error *ret_error)
 {
     const struct kv_restore_origin origin = {
-        node->log.last_index, node->log.last_term, node->members.last_id};
+        node->log.last_index, node->log.last_term, node->members.last_id, node->cluster_id};
     struct kv_restore restore;
     struct kv_buf entry = {0};
     struct kv_state_view view = {0};

@@ -2,6 +2,7 @@
 #include "server/offline/restore.h"
 
 #include "proto/entry.h"
+#include "proto/frame.h"
 #include "raft/io/disk_posix.h"
 #include "server/backups/set.h"
 #include "server/config/config_open_to.h"
@@ -72,6 +73,17 @@ static int make_entry(uint64_t now_us, uint64_t boundary, struct kv_buf *entry)
     return 0;
 }
 
+/* Keeps the lineage of the id, and draws its other bits. The result differs from the predecessor's
+ * id, and is positive as a signed number. */
+static uint64_t successor_id(uint64_t predecessor_id, uint64_t random)
+{
+    const uint64_t step = KV_LINEAGE_MASK + 1;
+    const uint64_t drawn = (random >> 1 & ~KV_LINEAGE_MASK) | step;
+    const uint64_t id = drawn | (predecessor_id & KV_LINEAGE_MASK);
+
+    return id != predecessor_id ? id : id ^ 2 * step;
+}
+
 int kv_restore_plan(const struct kv_restore_origin *origin,
                     struct kv_buf *entry,
                     struct kv_restore *ret_restore,
@@ -93,7 +105,7 @@ int kv_restore_plan(const struct kv_restore_origin *origin,
         return kv_error_set(ret_error, KV_NO_MEMORY, "no memory, or no random numbers");
     }
     *ret_restore = (struct kv_restore){
-        .cluster_id = random[0] >> 1 | 1,
+        .cluster_id = successor_id(origin->cluster_id, random[0]),
         .node_id = origin->last_member + 1,
         .index = index,
         .term = origin->last_term + 1,
@@ -203,7 +215,7 @@ static int restore_file(const char *path, const char *directory, struct kv_error
     if (status == 0) {
         const struct kv_snapshot_meta *meta = kv_backup_meta(backup);
 
-        origin = (struct kv_restore_origin){meta->index, meta->term, 0};
+        origin = (struct kv_restore_origin){meta->index, meta->term, 0, meta->cluster_id};
         status = kv_restore_last_member(meta->configuration, &origin.last_member);
         if (status != 0) {
             (void)!kv_error_set(ret_error, status, "the members in the backup are damaged");

@@ -7,13 +7,14 @@
 /* The arguments after "restore"; returns the exit code, as of kvd. */
 int kv_restore_main(int argc, char *const *argv);
 
-/* What a new cluster is from now on: random ids, a boundary of this time, and the entry Restored.
+/* What a new cluster is from now on: new ids, a boundary of this time, and the entry Restored.
  * last_index, last_term, last_member: of the lost cluster, as far as they are known. The entry is
  * in the buffer. KV_INVALID: the clock of this machine is wrong; KV_NO_MEMORY. */
 struct kv_restore_origin {
     uint64_t last_index;
     uint64_t last_term;
     uint64_t last_member;
+    uint64_t cluster_id;
 };
 int kv_restore_plan(const struct kv_restore_origin *origin,
                     struct kv_buf *entry,

@@ -78,6 +78,7 @@ static void send_hello_reply(struct kv_conn *conn, const struct kv_login_outcome
     reply.limits = &limits;
     if (!is_stranger) {
         reply.cluster_id = status->cluster_id;
+        reply.restored_revision = status->restored_revision;
         reply.node_id = status->node_id;
         reply.leader_id = status->leader_id;
         reply.leader_address = (char *)(uintptr_t)status->leader_address;

@@ -54,6 +54,8 @@ void kv_machine_halt_at(struct kv_machine *machine, int64_t revision);
 
 int64_t kv_machine_revision(const struct kv_machine *machine);
 int64_t kv_machine_oldest_revision(const struct kv_machine *machine); /* oldest that can be read */
+/* Returns the revision at which the last restore began; 0: there was none. */
+int64_t kv_machine_restored_revision(const struct kv_machine *machine);
 /* Returns the lowest revision that a watch can start from. */
 int64_t kv_machine_oldest_start_revision(const struct kv_machine *machine);
 /* Returns whether the events of the oldest revision stay when history is cut. */

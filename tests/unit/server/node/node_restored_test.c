@@ -27,7 +27,7 @@ static void restore(const struct kv_disk *disk)
 
     machine_rig_open(&rig, 1);
     machine_rig_put_string(&rig, "a");
-    origin = (struct kv_restore_origin){rig.log_index, 3, 0};
+    origin = (struct kv_restore_origin){.last_index = rig.log_index, .last_term = 3};
     assert_int_equal(kv_restore_plan(&origin, &entry, &restore, &error), 0);
     assert_int_equal(restore.node_id, 1);
     assert_int_equal(kv_machine_view_open(rig.machine, &view.view), 0);
