@@ -129,6 +129,27 @@ static void wait_for_rate(struct kv_session *session,
     kv_session_wake_at(session, request->retry_at_ns);
 }
 
+/* The leader's address may lead nowhere from here, as that of a container does. The leader may
+ * still be one of the given endpoints, so each further try wants the next of them. */
+static void replace_failed_hint(struct kv_session *session,
+                                const struct kv_request *request,
+                                uint64_t leader_id)
+{
+    const struct kv_endpoint *hinted = &session->endpoints[session->want];
+    unsigned n_given = 1;
+
+    if (!(hinted->learned && hinted->failures > 0) &&
+        (hinted->node_id == leader_id || request->failures < TRIES_BEFORE_TURNING)) {
+        return;
+    }
+    while (n_given < session->n_endpoints && !session->endpoints[n_given].learned) {
+        n_given++;
+    }
+    if (request->failures % n_given != request->endpoint) {
+        session->want = request->failures % n_given;
+    }
+}
+
 /* Which way to turn after a refusal. True: another endpoint is worth trying at once. */
 static bool follow(struct kv_session *session,
                    uint64_t now_ns,
@@ -141,6 +162,9 @@ static bool follow(struct kv_session *session,
     if (known) {
         kv_session_hint(session, reply->hint->leader_id, reply->hint->leader_address);
         if (session->want != KV_SESSION_NONE && session->want != request->endpoint) {
+            if (reply->code == KV__CODE__NOT_LEADER) {
+                replace_failed_hint(session, request, reply->hint->leader_id);
+            }
             /* The one that refused would refuse again: give the other time to connect. */
             session->hold_until_ns = now_ns + KV_CLIENT_TRY_NEXT_MS * KV_NS_PER_MS;
             return true;

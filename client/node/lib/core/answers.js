@@ -37,6 +37,18 @@ function onUnauthenticated(session, request, reply) {
   session.fail(request, code, `the stream was interrupted: ${textOf(reply)}`);
 }
 
+/**
+ * The leader's address may lead nowhere from here, as that of a container does. The leader may
+ * still be one of the given endpoints, so each further try wants the next of them.
+ */
+function replaceFailedHint(router, { endpoint, failures }, { leaderId }) {
+  const hinted = router.want;
+  const isUnconfirmed = hinted.nodeId !== leaderId && failures >= TRIES_BEFORE_TURNING;
+  if (!isUnconfirmed && !(hinted.isLearned && hinted.failures > 0)) return;
+  const given = router.endpoints.filter((e) => !e.isLearned);
+  if (given[failures % given.length] !== endpoint) router.want = given[failures % given.length];
+}
+
 /** Handles the classes "later" and "elsewhere". */
 function tryLater(session, request, reply) {
   const { code, hint } = reply;
@@ -54,6 +66,7 @@ function tryLater(session, request, reply) {
     if (hint?.leaderAddress) router.hint(hint);
     const isRedirected = hint?.leaderAddress && router.want && router.want !== endpoint;
     const isTired = failures % (TRIES_BEFORE_TURNING + 1) === TRIES_BEFORE_TURNING;
+    if (isRedirected && code === 'NOT_LEADER') replaceFailedHint(router, request, hint);
     if (isRedirected) router.holdMs = session.now + LIMITS.tryNextMs;
     else if (isTired || classOf(code) === 'elsewhere') router.turnAway(endpoint);
     if ((isRedirected || code === 'SHUTTING_DOWN') && failures < TRIES_BEFORE_TURNING) waitMs = 0;

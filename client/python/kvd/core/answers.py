@@ -65,12 +65,23 @@ def _try_later(session: Session, link: Link, call: Call, reply: pb.Reply) -> boo
     return True
 
 
+def _has_failed(hinted: Link, call: Call, hint: pb.Hint) -> bool:
+    """Tells whether the leader's address leads nowhere from here, as that of a container does."""
+    is_unconfirmed = hinted.node_id != hint.leader_id and call.failures >= TRIES_BEFORE_TURNING
+    return is_unconfirmed or (hinted.learned and hinted.failures > 0)
+
+
 def _turn(session: Session, link: Link, call: Call, reply: pb.Reply) -> bool:
     """Chooses the next node. Returns whether it is worth a try at once."""
     router = session.router
     if reply.hint.leader_address:
         router.hint(reply.hint.leader_id, reply.hint.leader_address)
-        if router.want not in (None, link):
+        if router.want and router.want is not link:
+            if reply.code == pb.NOT_LEADER and _has_failed(router.want, call, reply.hint):
+                # The leader may still be one of the given endpoints: each try wants the next.
+                given = [other for other in router.links if not other.learned]
+                if (other := given[call.failures % len(given)]) is not link:
+                    router.want = other
             router.hold_until = session.now + limits.TRY_NEXT_MS
             return True
     has_failed_often = call.failures % (TRIES_BEFORE_TURNING + 1) == TRIES_BEFORE_TURNING
