@@ -14,9 +14,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define ARENA_BYTES_MAX ((size_t)64 * 1024 * 1024) /* an environment is at most 1 MiB */
+/* An extended attribute of the cache: the id of the cluster that it was read from. */
+#define ORIGIN_ATTRIBUTE "user.kvd.cluster"
 enum {
     DEBOUNCE_DEFAULT_MS = 500,
     RETRY_MIN_MS = 250, /* while the cluster is away, doubled */
@@ -31,6 +34,7 @@ struct kvctl_config_source {
     struct kvctl_follow *follow; /* NULL: not read from the cluster yet */
     int64_t revision;            /* that was read; 0: none yet */
     bool away;                   /* the cluster, and it was said */
+    bool uses_cache;             /* no configuration of the cluster has replaced it yet */
     char *text;                  /* of the last one, as the cache has it */
     pthread_t thread;
     bool running;
@@ -169,6 +173,44 @@ static char *make_text(const struct kvctl_document *document, struct kv_error *e
     return text;
 }
 
+/* Returns the id of the cluster, or of its home shard; 0: it is not known. */
+static uint64_t read_cluster_id(const struct kvctl_config_source *source)
+{
+    struct kv_client *client = source->kvctl->client;
+    const struct kv_call_options options = {.shard = kvctl_is_sharded(client) ? KV_HOME_SHARD : 0};
+    struct kv_node_info info;
+    uint64_t id = 0;
+
+    if (kv_status(client, &options, &info, NULL) == 0) {
+        id = info.cluster_id;
+        kv_node_info_free(&info);
+    }
+    return id;
+}
+
+/* Tells whether the cluster lacks all keys, and may never have had them. If the cache is from this
+ * cluster, the keys were deleted. */
+static bool is_unconfigured(const struct kvctl_config_source *source,
+                            const struct kvctl_config *config)
+{
+    const char *path = source->kvctl->args.strings[KVCTL_CACHE];
+    uint64_t origin = 0;
+
+    if (config->document.n_entries > 0) {
+        return false;
+    }
+    (void)getxattr(path, ORIGIN_ATTRIBUTE, &origin, sizeof origin);
+    return origin == 0 || origin != read_cluster_id(source);
+}
+
+static void warn_unconfigured(const struct kvctl_config_source *source)
+{
+    kvctl_print_line(source->kvctl->err,
+                     "kvctl run: warning: the cluster has no key under --prefix, and may "
+                     "be a new one: using %s. Restore or import the keys, or delete that file",
+                     source->kvctl->args.strings[KVCTL_CACHE]);
+}
+
 /* A cache that cannot be written is no reason to stop what runs. */
 static void write_cache(struct kvctl_config_source *source, const char *text)
 {
@@ -178,8 +220,11 @@ static void write_cache(struct kvctl_config_source *source, const char *text)
     int status = 0;
 
     if (path) {
+        const uint64_t origin = read_cluster_id(source);
+
         status = kvctl_new_file_write(&file, path, kv_bytes_str(text), CACHE_MODE, true, &error);
         if (status == 0) {
+            (void)setxattr(file.path, ORIGIN_ATTRIBUTE, &origin, sizeof origin, 0);
             status = kvctl_new_file_commit(&file, &error);
         }
     }
@@ -285,8 +330,15 @@ static int follow(struct kvctl_config_source *source, struct kv_error *ret_error
 static void offer(struct kvctl_config_source *source, struct kvctl_config *config)
 {
     struct kv_error error;
-    char *text = make_text(&config->document, &error);
+    char *text;
 
+    if (source->uses_cache && is_unconfigured(source, config)) {
+        warn_unconfigured(source);
+        kvctl_config_free(config);
+        return;
+    }
+    source->uses_cache = false;
+    text = make_text(&config->document, &error);
     if (!text || strcmp(text, source->text) == 0) {
         free(text);
         kvctl_config_free(config);
@@ -357,6 +409,24 @@ static void *run(void *argument)
 
 /* ---------------------------------------------------------------- open and close */
 
+/* Replaces the configuration of an unconfigured cluster by the cache, if that has keys. */
+static void prefer_cache(struct kvctl_config_source *source, struct kvctl_config **config)
+{
+    const char *path = source->kvctl->args.strings[KVCTL_CACHE];
+    struct kvctl_config *cached = NULL;
+    struct kv_error error;
+
+    if (!path || !is_unconfigured(source, *config) || read_cache(path, &cached, &error) < 0) {
+        return;
+    }
+    source->uses_cache = cached->document.n_entries > 0;
+    kvctl_config_free(source->uses_cache ? *config : cached);
+    if (source->uses_cache) {
+        *config = cached;
+        warn_unconfigured(source);
+    }
+}
+
 /* The first one: of the cluster, else of the cache. */
 static int read_first(struct kvctl_config_source *source, struct kvctl_config **ret_config)
 {
@@ -389,13 +459,16 @@ static int read_first(struct kvctl_config_source *source, struct kvctl_config **
             "kvctl run: the cluster is unavailable (%s): starting with the configuration in %s\n",
             away.message,
             path);
+        source->uses_cache = (*ret_config)->document.n_entries > 0;
+    } else {
+        prefer_cache(source, ret_config);
     }
     source->text = make_text(&(*ret_config)->document, &error);
     if (!source->text) {
         kvctl_config_free(*ret_config);
         return kvctl_local_fault(kvctl, &error);
     }
-    if (status == 0) {
+    if (status == 0 && !source->uses_cache) {
         write_cache(source, source->text);
     }
     return KVCTL_OK;
