@@ -305,7 +305,7 @@ static bool is_deleted(int fd)
     return fstat(fd, &what) == 0 && what.st_nlink == 0;
 }
 
-/* A client refuses the nodes of any cluster but its first, and so those of a restored one. */
+/* A client refuses the nodes of any cluster but its first and the successors of that one. */
 static int open_again(struct kvctl *kvctl)
 {
     struct kv_client *client;

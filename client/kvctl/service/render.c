@@ -472,11 +472,12 @@ static int wait_for_change(struct render *render)
         /* a signal came */
     }
     status = kvctl_follow_take(render->follow, &error);
-    if (!render->keys.is_sharded) {
+    if (!render->keys.is_sharded || status < 0) {
         kvctl_follow_close(render->follow);
         render->follow = NULL;
     }
-    if (status < 0) {
+    /* Another cluster answers: the next read reports that, and a restore may still follow. */
+    if (status < 0 && status != KV_COMPACTED) {
         return kvctl_fail(render->kvctl, &error);
     }
     pause_ms(debounce_ms ? debounce_ms : DEBOUNCE_DEFAULT_MS);

@@ -96,6 +96,11 @@ static void on_timer(void *arg, uint64_t now_ns)
     }
     if (!follow->ended && !follow->begun && follow->require_leader_ns > 0 &&
         !follow->told_no_leader && now_ns >= follow->outage_ns + follow->require_leader_ns) {
+        const struct kv_endpoint *foreign = kv_session_find_foreign(follow->session);
+
+        if (foreign) {
+            kv_error_set(&follow->last, KV_CLOSED, "%s: %s", foreign->address, foreign->error);
+        }
         follow->told_no_leader = true;
         (void)kv_error_set(&error,
                            KV_NO_LEADER,
@@ -326,9 +331,11 @@ static int begin(struct kv_follow *follow, const struct kv_item_view *view, stru
 {
     struct kv_session *shard = follow->session;
 
-    /* Its revision means nothing at another shard, which would not report what was missed. */
+    /* Its revision means nothing at another shard, which would not report what was missed. A
+     * restored cluster reports that itself. */
     (void)kv_session_locate(&shard, shard->now_ns, follow->request_id);
-    if (follow->cluster_id != 0 && follow->cluster_id != shard->cluster_id) {
+    if (follow->session->router && follow->cluster_id != 0 &&
+        follow->cluster_id != shard->cluster_id) {
         return kv_error_set(error, KV_MOVED, "another shard serves the slot now");
     }
     follow->cluster_id = shard->cluster_id;

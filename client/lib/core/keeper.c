@@ -25,6 +25,8 @@ struct kv_kept {
     uint64_t certain_until_ns;
     struct renewal *renewal; /* under way; NULL: none */
     size_t place;            /* in it */
+    /* NULL: the lease holds no lock. */
+    void (*lock_gone)(void *arg, const struct kv_error *why);
 };
 
 struct kv_keeper {
@@ -442,6 +444,29 @@ enum kv_lease_state kv_kept_state(const struct kv_kept *kept, uint64_t now_ns)
 uint64_t kv_kept_certain_until_ns(const struct kv_kept *kept)
 {
     return kept->certain_until_ns;
+}
+
+void kv_kept_hold_lock(struct kv_kept *kept, void (*gone)(void *arg, const struct kv_error *why))
+{
+    kept->lock_gone = gone;
+}
+
+void kv_keeper_end_locks(struct kv_keeper *keeper)
+{
+    const struct kv_error why = {KV_NOT_FOUND, "the cluster was restored, which ends all locks"};
+
+    if (!keeper) {
+        return;
+    }
+    keeper->next = KV_DLIST_FIRST(&keeper->all, struct kv_kept, link);
+    while (keeper->next) {
+        struct kv_kept *kept = keeper->next;
+
+        keeper->next = KV_DLIST_NEXT(kept, struct kv_kept, link);
+        if (kept->lock_gone && kept->state != KV_LEASE_LOST) {
+            kept->lock_gone(kept->options.arg, &why);
+        }
+    }
 }
 
 void kv_keeper_close(struct kv_keeper *keeper)

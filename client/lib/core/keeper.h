@@ -35,11 +35,15 @@ enum kv_lease_state kv_kept_state(const struct kv_kept *kept, uint64_t now_ns);
 /* It is lost, though the lease may live: what it was held for is gone. Tells `fn`; not renewed any
  * more. */
 void kv_kept_lose(struct kv_kept *kept, const struct kv_error *why);
+/* Notes that the lease holds a lock. kv_keeper_end_locks() calls `gone` with the options' arg. */
+void kv_kept_hold_lock(struct kv_kept *kept, void (*gone)(void *arg, const struct kv_error *why));
 /* KV_LEASE_HELD until then, if it is that. */
 uint64_t kv_kept_certain_until_ns(const struct kv_kept *kept);
 /* A quarter when 0. KV_INVALID: the ttl is 0, or the margin over half of it. */
 int kv_kept_margin(uint64_t ttl_ms, uint64_t *margin_ms, struct kv_error *ret_error) KV_MUST_CHECK;
 
+/* Ends all locks after a restore, which may have brought back an earlier holder. Takes NULL. */
+void kv_keeper_end_locks(struct kv_keeper *keeper);
 /* With the session. Takes NULL. */
 void kv_keeper_close(struct kv_keeper *keeper);
 

@@ -387,6 +387,7 @@ int kv_session_open(const struct kv_client_options *options,
     session->once.state = options->no_session ? KV_ONCE_OFF : KV_ONCE_NONE;
     session->once.ttl_wanted_ms = options->session_ttl_ms;
     session->random = seed | 1;
+    session->known_revision = -1;
     session->wake_ns = UINT64_MAX;
     session->current = KV_SESSION_NONE;
     session->want = KV_SESSION_NONE;

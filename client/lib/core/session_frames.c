@@ -1,6 +1,5 @@
 /* Frames of a connection: hello, requests and cancels out; answers in. */
 #include "client/lib/core/session_internal.h"
-#include "client/lib/shards/router.h"
 #include "common/format.h"
 #include "proto/frame.h"
 #include "proto/wire.h"
@@ -291,17 +290,8 @@ static int on_hello_reply(struct kv_session *session,
     if (hello->code != KV__CODE__OK) {
         return on_hello_refused(endpoint, hello->code, hello->message, error);
     }
-    if (kv_router_on_hello(session, endpoint, hello, error) < 0) {
+    if (kv_session_check_cluster(session, endpoint, hello, error) < 0) {
         return error->status;
-    }
-    if (session->cluster_id == 0) {
-        session->cluster_id = hello->cluster_id;
-    } else if (hello->cluster_id != 0 && hello->cluster_id != session->cluster_id) {
-        return kv_error_set(error,
-                            KV_WRONG_NODE,
-                            "it belongs to cluster %016llx, the other endpoints to %016llx",
-                            (unsigned long long)hello->cluster_id,
-                            (unsigned long long)session->cluster_id);
     }
     /* A node that ignores the login is older than users, so its cluster has none. */
     kv_credentials_accepted(session, endpoint, hello->login);
@@ -353,6 +343,7 @@ static int on_item(struct kv_session *session,
         return kv_error_set(error, KV_INVALID, "a stream came where one answer was asked");
     }
     if (item->item_case != KV__STREAM_ITEM__ITEM__NOT_SET && item->code == KV__CODE__OK) {
+        kv_session_ask_cluster(session, endpoint);
         request->had_items = true;
         kv_stream_begun(session, now_ns, request);
         request->item_fn(request->arg, item);
@@ -386,6 +377,11 @@ static int on_reply(struct kv_session *session,
 
     if (!request && endpoint->has_members && reply->result_case == KV__REPLY__RESULT_MEMBER_LIST) {
         kv_session_learn_members(session, reply->member_list);
+    }
+    if (reply->result_case == KV__REPLY__RESULT_STATUS) {
+        kv_session_learn_cluster(session, reply->status);
+    } else if (request && reply->code != KV__CODE__NO_LEADER) {
+        kv_session_ask_cluster(session, endpoint);
     }
     if (!request) {
         kv_credentials_on_reply(session, endpoint, reply);

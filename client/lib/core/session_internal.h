@@ -1,6 +1,6 @@
 /* Inside of the session core, shared by session.c (requests), session_answer.c (what becomes of
  * them), session_link.c (connections), session_frames.c (what they carry), session_login.c,
- * session_refusal.c and session_search.c. */
+ * session_cluster.c, session_refusal.c and session_search.c. */
 #ifndef KV_CLIENT_SESSION_INTERNAL_H
 #define KV_CLIENT_SESSION_INTERNAL_H
 
@@ -109,10 +109,11 @@ struct kv_link_login {
 struct kv_endpoint {
     char address[KV_CLIENT_ADDRESS_BYTES];
     enum kv_link_state state;
-    bool learned;   /* from a hint, or as a member; may be forgotten */
-    bool is_spare;  /* a member that the program did not name: tried when the others are away */
-    bool is_member; /* the cluster has named the address, so it leads to no other shard */
-    bool stalled;   /* silent for too long with requests under way */
+    bool learned;    /* from a hint, or as a member; may be forgotten */
+    bool is_spare;   /* a member that the program did not name: tried when the others are away */
+    bool is_member;  /* the cluster has named the address, so it leads to no other shard */
+    bool is_foreign; /* another cluster has answered its last connection */
+    bool stalled;    /* silent for too long with requests under way */
     bool connect_wanted;
     bool close_wanted;
     unsigned failures; /* in a row; 0 after a hello */
@@ -223,8 +224,9 @@ struct kv_session {
     bool steering_held; /* inside an input: its end steers */
     bool submitting;    /* a request does not end from inside its submission */
     uint64_t random;
-    uint64_t cluster_id; /* of the first hello; 0: none yet */
-    uint64_t now_ns;     /* of the newest input */
+    uint64_t cluster_id;    /* of the first hello, or of its successor; 0: none yet */
+    int64_t known_revision; /* a successor begins above it; -1: no node could tell yet */
+    uint64_t now_ns;        /* of the newest input */
     uint64_t wake_ns;
     struct kv_dlist timers;
     struct kv_session_timer *next_timer; /* while they are looked through */
@@ -458,6 +460,20 @@ void kv_credentials_on_send(struct kv_session *session, struct kv_request *reque
 void kv_credentials_on_end(struct kv_session *session,
                            const struct kv_request *request,
                            int status);
+
+/* --- session_cluster.c --- */
+/* Checks the cluster of a hello, and follows it if it is a successor. KV_WRONG_NODE. */
+int kv_session_check_cluster(struct kv_session *session,
+                             struct kv_endpoint *endpoint,
+                             const Kv__HelloReply *hello,
+                             struct kv_error *ret_error) KV_MUST_CHECK;
+/* Asks a node that has served a request for what its hello could not tell. */
+void kv_session_ask_cluster(struct kv_session *session, struct kv_endpoint *endpoint);
+void kv_session_learn_cluster(struct kv_session *session, const Kv__StatusResult *status);
+/* Returns an endpoint of another cluster, or NULL. */
+const struct kv_endpoint *kv_session_find_foreign(const struct kv_session *session);
+/* Ends watches and subscriptions if other clusters answer at all given endpoints. */
+void kv_session_end_foreign_streams(struct kv_session *session);
 
 /* --- session_refusal.c --- */
 /* Closes the connection, and makes the next one at once. */

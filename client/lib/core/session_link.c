@@ -167,6 +167,7 @@ static unsigned learn(struct kv_session *session, const char *text)
         endpoint->learned = true;
         endpoint->is_member = true;
         endpoint->is_spare = false;
+        endpoint->is_foreign = false;
         endpoint->failures = 0;
         endpoint->has_failed = false;
         endpoint->refusal = 0;
@@ -224,7 +225,9 @@ void kv_session_hint(struct kv_session *session, uint64_t leader_id, const char 
     unsigned found = KV_SESSION_NONE;
 
     for (unsigned i = 0; leader_id != 0 && i < session->n_endpoints; i++) {
-        if (session->endpoints[i].node_id == leader_id) {
+        if (session->endpoints[i].node_id == leader_id &&
+            (found == KV_SESSION_NONE ||
+             session->endpoints[i].failures < session->endpoints[found].failures)) {
             found = i;
         }
     }
@@ -289,6 +292,7 @@ static void start_connect(struct kv_session *session, uint64_t now_ns, struct kv
     reset_link(endpoint);
     endpoint->state = KV_LINK_CONNECTING;
     endpoint->connect_wanted = true;
+    endpoint->is_foreign = false;
     endpoint->since_ns = now_ns;
     kv_session_wake_at(session, now_ns + KV_CLIENT_CONNECT_TIMEOUT_MS * KV_NS_PER_MS);
     session->next_try = (index_of(session, endpoint) + 1) % session->n_endpoints;
@@ -633,6 +637,7 @@ void kv_session_steer(struct kv_session *session, uint64_t now_ns)
     kv_credentials_greet(session);
     if (session->n_requests > 0) {
         kv_session_end_refused(session);
+        kv_session_end_foreign_streams(session);
     }
     session->steering_held = false;
     if (session->n_requests > 0) {

@@ -103,6 +103,7 @@ static void tie_on_thread(void *arg, struct kv_async *async)
     struct kv_session *session = kv_async_enter(async);
 
     KV_ASSERT(session);
+    kv_kept_hold_lock(tying->lease->kept, on_gone);
     tying->status = kv_entry_watch_open(
         session, uv_hrtime(), &tying->options, &tying->lease->entry, tying->ret_error);
     kv_async_leave(async);

@@ -1,4 +1,5 @@
 /* What the router believes about the shards, and its sessions with them. */
+#include "client/lib/core/keeper.h"
 #include "client/lib/shards/router_internal.h"
 #include "common/format.h"
 #include "tls/crypto.h"
@@ -293,6 +294,10 @@ static void take_shard(struct kv_router *router, const Kv__Shard *shard)
 {
     struct kv_known_shard *known = &router->shards[shard->number];
 
+    if (shard->number == KV_HOME_SHARD && known->cluster_id != 0 &&
+        known->cluster_id != shard->cluster_id) {
+        kv_keeper_end_locks(router->outer->keeper);
+    }
     forget_shard(router, kv_map_number(router, shard->cluster_id));
     forget_shard(router, shard->number);
     known->cluster_id = shard->cluster_id;

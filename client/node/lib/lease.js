@@ -29,6 +29,11 @@ class Lease extends EventEmitter {
     });
   }
 
+  /** Notes that the lease holds a lock, so that a restore of the cluster ends it. */
+  static holdLock(lease) {
+    lease.#kept.holdsLock = true;
+  }
+
   constructor(client, keeper, grant) {
     super();
     this.id = grant.id;

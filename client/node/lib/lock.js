@@ -6,6 +6,7 @@ const { sleep, withAny } = require('./abort');
 const LIMITS = require('./core/limits');
 const { KvError, checkInteger, checkOptions, invalid } = require('./errors');
 const { compare } = require('./keys');
+const { Lease } = require('./lease');
 const { toBytes } = require('./protocol');
 
 /** The letter of each mode's entries, and the letters of the entries that it waits for. */
@@ -83,6 +84,7 @@ class Lock {
       const lock = new Lock(client, key, put.revision, lease);
       const place = { prefix, ...MODES[mode], permits, wait };
       if (await withAny([signal, lease.lost], (any) => lock.#awaitTurn(place, any))) {
+        Lease.holdLock(lease);
         lock.#guardEntry().catch((error) => lease.abandon(error));
         return lock;
       }

@@ -198,3 +198,30 @@ test('tryLock reports an outage after its entry was made, and revokes its lease'
   await assert.rejects(Lock.acquire(client, 'l', {}, false), { code: 'NO_LEADER' });
   assert.deepEqual(steps, ['read', 'revoke']);
 });
+
+test('a request for the leader tries the endpoints when its hint leads nowhere', () => {
+  const play = new Play('a,b', {});
+  const [a, b] = play.servers;
+  const hint = { leaderId: 2, leaderAddress: 'hidden:4700' };
+  play.submit({ leaderTransfer: {} });
+  for (let tries = 0; tries < 5 && !b.isCalled; tries++) {
+    a.send('Reply', { id: a.asked().id, code: 'NOT_LEADER', hint });
+  }
+  assert.ok(b.asked().leaderTransfer);
+});
+
+test('a restore ends the leases that hold locks, and no others', () => {
+  const play = new Play('a,b', {});
+  const [a, b] = play.servers;
+  const keeper = new Keeper(play.session);
+  const grant = { ttlMs: 60000, marginMs: 1000, sentMs: play.session.now };
+  const [lock, other] = [1n, 2n].map((id) => keeper.keep({ id, ...grant }, () => {}));
+  lock.holdsLock = true;
+  play.submit(GET);
+  a.asked();
+  a.endpoint.onClosed('reset');
+  play.settle();
+  b.pickUp();
+  b.send('HelloReply', { clusterId: 99 + 2 ** 32, nodeId: 4, restoredRevision: 1000 });
+  assert.deepEqual([lock.state, other.state], ['lost', 'held']);
+});

@@ -74,8 +74,9 @@ class Play {
     this.servers = this.session.router.endpoints.map((e, i) => new Server(this, e, i + 1));
   }
 
+  /** A learned address has no server, so it never answers. */
   #serverOf(endpoint) {
-    return this.servers.find((server) => server.endpoint === endpoint);
+    return this.servers.find((server) => server.endpoint === endpoint) ?? {};
   }
 
   now = () => this.#ms;

@@ -163,9 +163,10 @@ const SERVER = {
     assert.equal(secretOf(server.takeHello().login), secret);
   },
   admits(server, options) {
-    const { ids = 1, login = 1, leader } = options;
+    const { ids = 1, login = 1, leader, cluster = 99, copy = 0, restored } = options;
     const known = {
-      clusterId: 99,
+      clusterId: cluster + copy * 2 ** 32,
+      restoredRevision: restored,
       nodeId: server.nodeId,
       leaderId: leader,
       leaderAddress: ADDRESSES[leader],

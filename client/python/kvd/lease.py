@@ -54,6 +54,11 @@ class AsyncLease:
         if self.state is LeaseState.LOST:
             self._on_lost()
 
+    def _hold_lock(self, on_lost: Callable[[], object]) -> None:
+        self._on_lost = on_lost
+        if self._kept:
+            self._kept.holds_lock = True
+
     def _lose(self, why: Error) -> None:
         if self._kept:
             self._client._driver.keeper.lose(self._kept, why)

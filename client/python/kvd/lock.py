@@ -143,7 +143,7 @@ class AsyncLock(Generic[S]):
         if is_ours:
             self._is_busy = True
             self._guardian = guardian = asyncio.create_task(self._guard_entry(self._lease))
-            self._lease._on_lost = guardian.cancel
+            self._lease._hold_lock(guardian.cancel)
         return bool(is_ours)
 
     async def _queue_up(self, waits: bool) -> bool | None:

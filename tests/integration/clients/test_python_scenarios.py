@@ -109,10 +109,11 @@ class Server:
         assert isinstance(hello, pb.Hello)
         assert secret in (None, secret_of(hello.login))
 
-    def admits(self, leader=0, ids=1, login=1, **result):
+    def admits(self, leader=0, ids=1, login=1, cluster=99, copy=0, restored=0, **result):
         hello = pb.HelloReply(login=login_result(**result) if login else None)
         if ids:
-            hello.cluster_id, hello.node_id = 99, self.node_id
+            hello.cluster_id, hello.node_id = cluster + (copy << 32), self.node_id
+            hello.restored_revision = restored
             hello.leader_id, hello.leader_address = leader, address_of(leader)
         self._send(frames.HELLO_REPLY, hello)
 

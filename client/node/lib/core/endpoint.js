@@ -4,6 +4,7 @@
 const { FrameReader, frame } = require('../protocol');
 const { onAnswer, textOf } = require('./answers');
 const LIMITS = require('./limits');
+const lineage = require('./lineage');
 const { OVERDUE_MS } = require('./search');
 
 const PROTOCOL_VERSION = 1;
@@ -23,6 +24,7 @@ class Endpoint {
   state = 'idle'; // then connecting, greeting, ready, and draining: only answers still come
   isSpare = false; // a member that the program did not name
   isShared = false; // may lead to another shard, which must not see the token
+  isForeign = false; // another cluster has answered its last connection
   nodeId = 0n;
   leaderId = 0n; // as the node named it last
   error = ''; // why it failed last
@@ -83,6 +85,7 @@ class Endpoint {
 
   open() {
     this.state = 'connecting';
+    this.isForeign = false;
     this.sinceMs = this.session.now;
     this.session.wakeAt(this.overtakeMs);
     this.session.host.connect(this);
@@ -255,12 +258,9 @@ class Endpoint {
 
   #onHello(hello) {
     const { router, login, search, observer, now } = this.session;
-    const objection = observer?.checkHello(this.session, hello);
+    const objection =
+      observer?.checkHello(this.session, hello) ?? lineage.checkHello(this.session, this, hello);
     if (objection) return this.lose(objection);
-    router.clusterId ||= hello.clusterId;
-    if (hello.clusterId && hello.clusterId !== router.clusterId) {
-      return this.lose('it belongs to another cluster than the other endpoints');
-    }
     login.onAccepted(this, hello.login);
     router.forgetRefusals();
     Object.assign(this, { state: 'ready', failures: 0, error: '', nodeId: hello.nodeId });
@@ -291,6 +291,8 @@ class Endpoint {
 
   #onReply(reply) {
     const request = this.byId.get(reply.id);
+    if (reply.status) lineage.learn(this.session, reply.status);
+    else if (request && reply.code !== 'NO_LEADER') lineage.ask(this.session, this);
     if (request) return onAnswer(this.session, request, reply);
     if (reply.memberList) this.session.router.learnMembers(reply.memberList.members);
     if (reply.id === this.login.wireId) this.session.login.onReply(this, reply);
@@ -302,6 +304,7 @@ class Endpoint {
     const request = this.byId.get(item.id);
     if (request && !request.onItem) return this.lose('it sent a stream instead of a reply');
     if (request && item.code === 'OK' && (item.watch || item.topic || item.range || item.backup)) {
+      lineage.ask(this.session, this);
       request.hadItems = true;
       if (request.isEndless && this.sent.delete(request)) request.set = this.streams.add(request);
       request.onItem(item, size);

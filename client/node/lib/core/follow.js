@@ -4,6 +4,7 @@
 
 const { KvError } = require('../errors');
 const LIMITS = require('./limits');
+const lineage = require('./lineage');
 
 /** A stream that lived so long is resumed at once. */
 const LIVED_MS = 1000;
@@ -103,7 +104,8 @@ class Follow {
     const ms = this.#fields.requireLeaderMs;
     if (!ms) return;
     this.#cancelAlarm = this.#session.at(this.#session.now + ms, () => {
-      const message = `no node with a leader was reached for ${ms} ms: ${this.#lastReason}`;
+      const why = lineage.describeForeign(this.#session) ?? this.#lastReason;
+      const message = `no node with a leader was reached for ${ms} ms: ${why}`;
       this.#listener.onTrouble(new KvError('NO_LEADER', message));
     });
   }

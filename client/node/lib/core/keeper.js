@@ -20,6 +20,13 @@ class Keeper {
   constructor(session, sender = session) {
     this.#session = session;
     this.#sender = sender;
+    session.onRestored = () => this.#endLocks();
+  }
+
+  /** A restore may have brought back an earlier holder. */
+  #endLocks() {
+    const error = new KvError('NOT_FOUND', 'the cluster was restored, which ends all locks');
+    for (const lease of this.leases) if (lease.holdsLock) this.lose(lease, error);
   }
 
   /** Keeps a lease whose grant began at `sentMs`. Calls onState(state, error) on changes. */

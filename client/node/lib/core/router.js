@@ -11,6 +11,7 @@ class Router {
   holdMs = 0; // nothing is sent to `current` before, while `want` connects
   nextTry = 0;
   clusterId = 0n;
+  knownRevision = -1n; // a successor begins above it; -1: no node could tell yet
 
   constructor(session, endpoints) {
     const texts = typeof endpoints === 'string' ? endpoints.split(',') : endpoints;
@@ -90,8 +91,8 @@ class Router {
 
   /** Prefers the leader that a node has named. */
   hint({ leaderId, leaderAddress }) {
-    const found =
-      this.endpoints.find((e) => leaderId && e.nodeId === leaderId) ?? this.#learn(leaderAddress);
+    const known = this.endpoints.filter((e) => leaderId && e.nodeId === leaderId);
+    const found = known.sort((a, b) => a.failures - b.failures)[0] ?? this.#learn(leaderAddress);
     if (found && found.state !== 'draining' && !found.isShunned) {
       this.want = found === this.current ? null : found;
     }

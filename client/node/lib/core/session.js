@@ -10,6 +10,7 @@ const { KvError, checkInteger, invalid } = require('../errors');
 const { commandOf, encode, isRepeatable } = require('../protocol');
 const { COMMANDS } = require('../schema');
 const LIMITS = require('./limits');
+const lineage = require('./lineage');
 const { Login } = require('./login');
 const { Once } = require('./once');
 const { Router } = require('./router');
@@ -97,6 +98,7 @@ class Session {
   wakeMs = Infinity;
   isClosed = false;
   observer = null; // the router of shards
+  onRestored = null;
   #timers = new Set();
   #bytes = 0;
 
@@ -305,6 +307,7 @@ class Session {
     this.router.choose();
     this.login.greet();
     if (this.requests.size > 0) this.router.endRefused();
+    if (this.requests.size > 0) lineage.endForeignStreams(this);
     if (this.requests.size > 0) this.router.connect();
     this.once.pump();
     this.login.pump();

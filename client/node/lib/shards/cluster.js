@@ -295,6 +295,9 @@ class Cluster {
     const doubted = [source, ...this.#suspects].map(idOf);
     const trusted = this.#listed.filter((shard) => !doubted.includes(shard.clusterId));
     if (old) map.keep(old, new Set(trusted.map((shard) => shard.number)), state.self?.number);
+    if (old && old.shards.get(HOME_SHARD).clusterId !== map.shards.get(HOME_SHARD).clusterId) {
+      this.seed.onRestored?.();
+    }
     for (const shard of this.#listed) {
       const session = this.#byId.get(shard.clusterId);
       if (session === this.seed) this.#first = shard.number;

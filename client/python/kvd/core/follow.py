@@ -10,7 +10,7 @@ from typing import Any, Protocol
 
 from .. import kv_pb2 as pb
 from ..errors import CLOSED, Busy, Error, Retry, error_of, retry_of
-from . import limits
+from . import limits, lineage
 from .call import NEVER, Call
 from .session import Session
 
@@ -125,7 +125,8 @@ class Follow:
 
     def _on_no_leader(self) -> None:
         patience = self._command.require_leader_ms
-        text = f"no node with a leader was reached for {patience} ms: {self._why}"
+        why = lineage.describe_foreign(self._session) or self._why
+        text = f"no node with a leader was reached for {patience} ms: {why}"
         self._reader.on_trouble(error_of(pb.NO_LEADER, text), True)
 
     def _on_end(self, outcome: pb.Reply | Error) -> None:

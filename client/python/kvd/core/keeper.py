@@ -32,6 +32,7 @@ class Kept:
         interval = min(ttl // RENEWALS_PER_TTL, half, limits.RENEWAL_MAX_MS)
         self.interval = max(interval, INTERVAL_MIN_MS)
         self.due_at = asked_at + self.interval  # NEVER while a renewal is in progress
+        self.holds_lock = False
         self.lost: Error | None = None
 
 
@@ -41,6 +42,7 @@ class Keeper:
         self._submit = submit
         self._leases: set[Kept] = set()
         self._failures = 0
+        session.on_restored = self._end_locks
 
     def keep(self, kept: Kept) -> None:
         if self._session.is_closing:
@@ -60,6 +62,12 @@ class Keeper:
     def close(self) -> None:
         for kept in list(self._leases):
             self.lose(kept, client_closed())
+
+    def _end_locks(self) -> None:
+        """A restore may have brought back an earlier holder."""
+        why = error_of(pb.NOT_FOUND, "the cluster was restored, which ends all locks")
+        for kept in [kept for kept in self._leases if kept.holds_lock]:
+            self.lose(kept, why)
 
     def _arm(self, at: int) -> None:
         session = self._session

@@ -71,6 +71,7 @@ class Link:
         self.learned = learned  # from a hint or the list of members; may be forgotten
         self.is_spare = False  # tried only when the others are away
         self.is_shared = False  # may lead to another shard, which must not see the token
+        self.is_foreign = False  # another cluster has answered its last connection
         self.connect_wanted = False
         self.close_wanted = False
         self.node_id = 0

@@ -168,7 +168,7 @@ class Router:
     def hint(self, leader_id: int, address: str) -> None:
         """Wants the node that is named as the leader."""
         known = [link for link in self.links if leader_id and link.node_id == leader_id]
-        link = known[-1] if known else self._learn(address)
+        link = min(known, key=lambda link: link.failures) if known else self._learn(address)
         if link and link.state is not State.DRAINING and not self._is_shunned(link):
             self.want = None if link is self.current else link
 
@@ -214,6 +214,7 @@ class Router:
     def _connect(self, link: Link) -> None:
         link.reset()
         link.state, link.connect_wanted, link.since = State.CONNECTING, True, self.session.now
+        link.is_foreign = False
         self.session.wake(link.overtake_at)
         self.next_try = self.links.index(link) + 1
 

@@ -16,7 +16,7 @@ from google.protobuf.message import DecodeError  # type: ignore
 
 from .. import kv_pb2 as pb
 from ..errors import CLOSED, Error, Retry, client_closed, error_of, name_of, retry_of
-from . import answers, limits
+from . import answers, limits, lineage
 from . import link as frames
 from .call import NEVER, Call, Calls
 from .link import Link, ProtocolError, State
@@ -70,7 +70,9 @@ class Session:
         self.is_closed = False
         self.stay = options.stay
         self.cluster_id = 0
+        self.known_revision = -1  # a successor begins above it; -1: no node could tell yet
         self.observer: Observer | None = None
+        self.on_restored: Callable[[], None] = lambda: None
         self.calls = Calls()  # all that have not ended
         self.queue = Calls()  # wait for a connection
         self.waiting = Calls()  # back off
@@ -326,6 +328,7 @@ class Session:
         self.credentials.greet()
         if self.calls:
             self._end_refused()
+            lineage.end_foreign_streams(self)
         if self.calls and self.credentials.is_barred():
             self.wake(self.credentials.barred_until)
         elif self.calls:
@@ -444,12 +447,7 @@ class Session:
             raise _refusal_of(link, hello.code, hello.message)
         if self.observer:
             self.observer.check_hello(self, hello)
-        self.cluster_id = self.cluster_id or hello.cluster_id
-        if hello.cluster_id not in (0, self.cluster_id):
-            raise ProtocolError(
-                f"it belongs to cluster {hello.cluster_id:016x}, "
-                f"the other endpoints to {self.cluster_id:016x}"
-            )
+        lineage.check_hello(self, link, hello)
         self.credentials.accepted(link, hello.login)
         self.router.forget_refusals()
         link.state, link.failures, link.error, link.node_id = State.READY, 0, "", hello.node_id
@@ -475,6 +473,10 @@ class Session:
 
     def _on_reply(self, link: Link, reply: pb.Reply) -> None:
         call = self._find(link, reply.id, True)
+        if self.known_revision < 0 and reply.HasField("status"):
+            lineage.learn(self, reply.status)
+        elif call and reply.code != pb.NO_LEADER:
+            lineage.ask(self, link)
         if call:
             answers.on_answer(self, link, call, reply)
         elif reply.id == link.login.wire_id != 0:
@@ -491,6 +493,7 @@ class Session:
         if call.on_item is None:
             raise ProtocolError("a stream came where one answer was asked for")
         if item.code == pb.OK and item.WhichOneof("item"):
+            lineage.ask(self, link)
             if not call.had_items:
                 # A quiet stream must not make its node look slow.
                 call.had_items = True

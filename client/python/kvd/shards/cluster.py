@@ -302,6 +302,8 @@ class Cluster:
         if old:
             trusted = {n for n, shard in new.shards.items() if shard.cluster_id not in doubted}
             new.keep(old, trusted, state.self.number)
+            if new.shards[slots.HOME_SHARD].cluster_id != old.shards[slots.HOME_SHARD].cluster_id:
+                self.seed.on_restored()
         self.map, self._sharded_id, self._read_at = new, state.sharded_id, self.seed.now
         self.is_sharded = True
         for shard in new.shards.values():

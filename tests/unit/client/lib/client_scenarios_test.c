@@ -157,7 +157,9 @@ static void answers_hello(struct scene *scene, unsigned server, Kv__Code code)
 
     reply.code = code;
     if (code == KV__CODE__OK && option(scene, "ids", 1) != 0) {
-        reply.cluster_id = 99;
+        reply.cluster_id =
+            (uint64_t)(option(scene, "cluster", 99) + (option(scene, "copy", 0) << 32));
+        reply.restored_revision = option(scene, "restored", 0);
         reply.node_id = server + 1;
         reply.leader_id = (uint64_t)option(scene, "leader", 0);
         reply.leader_address = (char *)(uintptr_t)(reply.leader_id == 2 ? "b:4700" : "");

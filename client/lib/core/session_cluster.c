@@ -1,0 +1,174 @@
+/* Which cluster the client belongs to. It follows a successor of that cluster, and refuses all
+ * others. The rules C1 to C5 are in docs/internals/client.md. */
+#include "client/lib/core/keeper.h"
+#include "client/lib/core/session_internal.h"
+#include "client/lib/shards/router.h"
+#include "proto/frame.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+static const char was_restored[] = "the cluster was restored";
+
+static bool has_same_lineage(uint64_t cluster_id, uint64_t other_id)
+{
+    return ((cluster_id ^ other_id) & KV_LINEAGE_MASK) == 0;
+}
+
+/* A restored shard is found by the map of the shards instead, after its repair. */
+static bool follows_restores(const struct kv_session *session)
+{
+    return session == session->outer && !kv_router_is_routing(session) &&
+           (!session->is_direct || session->login.is_local);
+}
+
+static bool is_successor(const struct kv_session *session, const Kv__HelloReply *hello)
+{
+    return session->cluster_id != 0 && hello->cluster_id != session->cluster_id &&
+           has_same_lineage(hello->cluster_id, session->cluster_id) &&
+           hello->restored_revision > 0 && hello->restored_revision > session->known_revision;
+}
+
+static void leave_predecessor(struct kv_session *session)
+{
+    kv_keeper_end_locks(session->keeper);
+    for (unsigned i = 0; i < session->n_endpoints; i++) {
+        struct kv_endpoint *endpoint = &session->endpoints[i];
+
+        if (endpoint->state == KV_LINK_READY || endpoint->state == KV_LINK_DRAINING) {
+            kv_endpoint_lose(session, session->now_ns, endpoint, was_restored);
+        }
+        /* The successor may give the same id to another node. */
+        endpoint->node_id = 0;
+    }
+    for (size_t i = 0; i < session->n_slots; i++) {
+        struct kv_request *request = session->slots[i];
+
+        if (request && request->maybe_done && !request->read) {
+            kv_session_end_error(session,
+                                 request,
+                                 KV_OUTCOME_UNKNOWN,
+                                 "%s before the answer: it may or may not have been done",
+                                 was_restored);
+        }
+    }
+}
+
+static int refuse(const struct kv_session *session,
+                  struct kv_endpoint *endpoint,
+                  const Kv__HelloReply *hello,
+                  struct kv_error *ret_error)
+{
+    const bool is_related = has_same_lineage(hello->cluster_id, session->cluster_id);
+
+    if (hello->cluster_id == 0) {
+        return kv_error_set(ret_error,
+                            KV_WRONG_NODE,
+                            "it is bootstrapping a new cluster, this client uses %016" PRIx64,
+                            session->cluster_id);
+    }
+    if (is_related && hello->restored_revision < 0) {
+        return kv_error_set(ret_error, KV_WRONG_NODE, "it has not loaded its state yet");
+    }
+    endpoint->is_foreign = true;
+    return kv_error_set(ret_error,
+                        KV_WRONG_NODE,
+                        "it belongs to cluster %016" PRIx64 ", %s %016" PRIx64,
+                        hello->cluster_id,
+                        is_related && !is_successor(session, hello)
+                            ? "which a restore has replaced by"
+                            : "another cluster than this client's",
+                        session->cluster_id);
+}
+
+int kv_session_check_cluster(struct kv_session *session,
+                             struct kv_endpoint *endpoint,
+                             const Kv__HelloReply *hello,
+                             struct kv_error *ret_error)
+{
+    if (follows_restores(session) && is_successor(session, hello)) {
+        session->cluster_id = hello->cluster_id;
+        leave_predecessor(session);
+    }
+    if (kv_router_on_hello(session, endpoint, hello, ret_error) < 0) {
+        return ret_error->status;
+    }
+    if (session->cluster_id == 0) {
+        session->cluster_id = hello->cluster_id;
+    }
+    /* A client without a login gets no ids, and no answers either. */
+    if (hello->cluster_id != session->cluster_id &&
+        (hello->cluster_id != 0 || hello->node_id != 0)) {
+        return refuse(session, endpoint, hello, ret_error);
+    }
+    if (hello->cluster_id != 0 && hello->restored_revision > session->known_revision) {
+        session->known_revision = hello->restored_revision;
+    }
+    return 0;
+}
+
+void kv_session_ask_cluster(struct kv_session *session, struct kv_endpoint *endpoint)
+{
+    if (session->known_revision < 0 && endpoint->node_id != 0) {
+        (void)kv_endpoint_ask_status(session, endpoint);
+    }
+}
+
+void kv_session_learn_cluster(struct kv_session *session, const Kv__StatusResult *status)
+{
+    if (session->cluster_id == 0) {
+        session->cluster_id = status->cluster_id;
+    }
+    if (session->known_revision < 0 && strcmp(status->state, "serving") == 0) {
+        session->known_revision = status->revision;
+    }
+}
+
+const struct kv_endpoint *kv_session_find_foreign(const struct kv_session *session)
+{
+    for (unsigned i = 0; i < session->n_endpoints; i++) {
+        if (session->endpoints[i].is_foreign) {
+            return &session->endpoints[i];
+        }
+    }
+    return NULL;
+}
+
+/* A learned address may lead nowhere from here, so any failure of it counts. */
+static bool are_all_foreign(const struct kv_session *session)
+{
+    for (unsigned i = 0; i < session->n_endpoints; i++) {
+        const struct kv_endpoint *endpoint = &session->endpoints[i];
+
+        if (!endpoint->has_failed || !(endpoint->learned || endpoint->is_foreign)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void kv_session_end_foreign_streams(struct kv_session *session)
+{
+    uint64_t newest;
+
+    if (session->current != KV_SESSION_NONE || session->submitting || !are_all_foreign(session)) {
+        return;
+    }
+    newest = kv_session_spare_id(session);
+    kv_session_forget_refusals(session);
+    for (size_t i = 0; i < session->n_slots; i++) {
+        struct kv_request *request = session->slots[i];
+
+        /* Callbacks may submit other streams, which ask every endpoint again. */
+        if (request && request->endless && request->state != KV_REQUEST_SENT &&
+            request->handle < newest) {
+            kv_session_end_error(session,
+                                 request,
+                                 KV_COMPACTED,
+                                 "another cluster answers at all endpoints, and only a new client "
+                                 "can use it: %s: %s",
+                                 session->endpoints[0].address,
+                                 session->endpoints[0].error);
+        }
+    }
+}

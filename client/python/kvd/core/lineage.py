@@ -1,0 +1,83 @@
+"""Which cluster a session belongs to. It follows a successor of it, and refuses all others.
+
+The rules are C1 to C5 of docs/internals/client.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from .. import kv_pb2 as pb
+from .link import Link, ProtocolError, State
+
+if TYPE_CHECKING:
+    from .session import Session
+
+LINEAGE_MASK = 0xFFFFFFFF  # the bits of a cluster id that a restore keeps
+WAS_RESTORED = "the cluster was restored"
+
+
+def check_hello(session: Session, link: Link, hello: pb.HelloReply) -> None:
+    """Raises ProtocolError for a node of a cluster that the session must not use."""
+    theirs = hello.cluster_id
+    ours = session.cluster_id or theirs
+    if not theirs and not (ours and hello.node_id):
+        return  # The first node bootstraps, or the client lacks a login and gets no answers.
+    if not theirs:
+        raise ProtocolError(f"it is bootstrapping a new cluster, this client uses {ours:016x}")
+    if theirs != ours:
+        is_related = not (theirs ^ ours) & LINEAGE_MASK
+        if is_related and hello.restored_revision < 0:
+            raise ProtocolError("it has not loaded its state yet")
+        if not is_related or hello.restored_revision <= max(session.known_revision, 0):
+            link.is_foreign = True
+            relation = "another cluster than this client's"
+            if is_related:
+                relation = "which a restore has replaced by"
+            raise ProtocolError(f"it belongs to cluster {theirs:016x}, {relation} {ours:016x}")
+        _leave_predecessor(session)
+    session.cluster_id = theirs
+    session.known_revision = max(session.known_revision, hello.restored_revision)
+
+
+def _leave_predecessor(session: Session) -> None:
+    session.on_restored()
+    for link in list(session.router.links):
+        if link.state in (State.READY, State.DRAINING):
+            session.router.lose(link, WAS_RESTORED)
+        link.node_id = 0  # The successor may give the same id to another node.
+    for call in list(session.calls):
+        if call.in_doubt:
+            session.fail(call, pb.OUTCOME_UNKNOWN, f"{WAS_RESTORED} before the answer")
+
+
+def ask(session: Session, link: Link) -> None:
+    """Asks a node that has served a call for what its hello could not tell."""
+    if session.known_revision < 0 and link.node_id:
+        link.ask(pb.Request(id=session.new_id(), status=pb.Status()))
+
+
+def learn(session: Session, status: pb.StatusResult) -> None:
+    session.cluster_id = session.cluster_id or status.cluster_id
+    if session.known_revision < 0 and status.state == "serving":
+        session.known_revision = status.revision
+
+
+def describe_foreign(session: Session) -> str:
+    """Returns the address and error of an endpoint of another cluster, or ""."""
+    links = session.router.links
+    return next((f"{link.address}: {link.error}" for link in links if link.is_foreign), "")
+
+
+def end_foreign_streams(session: Session) -> None:
+    """Ends watches and subscriptions if other clusters answer at all given endpoints."""
+    router = session.router
+    if router.current or not all(
+        link.has_failed and (link.learned or link.is_foreign) for link in router.links
+    ):
+        return
+    router.forget_refusals()
+    why = "another cluster answers at all endpoints, and only a new client can use it"
+    for call in list(session.calls):
+        if call.endless and not call.wire_id:
+            session.fail(call, pb.COMPACTED, f"{why}: {describe_foreign(session)}")

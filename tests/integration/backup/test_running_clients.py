@@ -1,0 +1,142 @@
+"""Clients that keep running while another cluster takes the addresses of theirs."""
+
+import json
+import re
+import shutil
+
+import pytest
+
+from backups import Restored, run, save
+from kvcluster import KVD, PATIENCE_S, wait_until
+from kvctl_process import Staying
+from pythoncase import kvd
+
+pytestmark = pytest.mark.cluster(fresh=True, nodes=1)
+SERVICE = ["--prefix", "app/", "--debounce", "10ms", "--", "sh", "-c"]
+
+
+def wipe(cluster):
+    for node in cluster.nodes.values():
+        node.kill()
+        shutil.rmtree(node.directory)
+
+
+def restore_in_place(cluster, backup):
+    wipe(cluster)
+    node = cluster.nodes[1] = Restored(cluster, 1)
+    out, _ = run(KVD, "restore", backup, "--data-dir", node.directory)
+    node.node_id = int(re.search(r"--node-id (\d+)", out)[1])
+    cluster.heal()
+
+
+def service(cluster, folder, *options):
+    script = "echo $HOST; exec tail -f /dev/null"
+    return Staying(cluster.endpoints(), folder, "run", *options, *SERVICE, script)
+
+
+def put(cluster, value):
+    assert cluster.kvctl("put", "app/host", value).returncode == 0
+
+
+def test_services_refuse_an_empty_cluster_and_follow_each_restore(cluster, tmp_path):
+    put(cluster, "saved")
+    save(cluster.endpoints(), tmp_path / "backup")
+    template, page = tmp_path / "template", tmp_path / "page"
+    template.write_text('{{ key "app/host" }}')
+    with (service(cluster, tmp_path) as running,
+          Staying(cluster.endpoints(), tmp_path, "render", "--watch", template, page) as render):
+        running.wait_lines(1)
+        wait_until(page.exists, "the first page")
+        wipe(cluster)
+        cluster.heal()
+        put(cluster, "unrelated")
+        for program in running, render:
+            wait_until(lambda: "another cluster" in program.errors(), "the reason")
+        assert (running.lines(), page.read_text()) == (["saved"], "saved")
+        for value in "first", "second":
+            restore_in_place(cluster, tmp_path / "backup")
+            put(cluster, value)
+            wait_until(lambda: running.lines()[-1] == page.read_text() == value, value)
+
+
+def test_a_client_does_not_return_to_the_predecessor(cluster, tmp_path):
+    original = cluster.nodes[1]
+    with kvd.Client(cluster.endpoints(), timeout=PATIENCE_S) as client:
+        client.put("k", "saved")
+        save(cluster.endpoints(), tmp_path / "backup")
+        original.kill()
+        shutil.copytree(original.directory, tmp_path / "original")
+        restore_in_place(cluster, tmp_path / "backup")
+        client.put("k", "restored")
+        with client.watch("k") as watch:
+            wipe(cluster)
+            (tmp_path / "original").rename(original.directory)
+            cluster.nodes[1] = original
+            cluster.heal()
+            with pytest.raises(kvd.Compacted, match="which a restore has replaced"):
+                watch.next(PATIENCE_S)
+
+
+def test_holders_lose_locks_that_the_backup_has_and_leases_stay(cluster, tmp_path):
+    """The backup may also have a holder that came before them."""
+    words = ["lock", "--ttl", "300s", "one", "--", "sh", "-c", "echo held; exec tail -f /dev/null"]
+    with (kvd.Client(cluster.endpoints(), timeout=PATIENCE_S) as client,
+          Staying(cluster.endpoints(), tmp_path, *words) as holder,
+          client.lease(300) as lease):
+        lock = client.lock("two", ttl=300)
+        assert lock.acquire()
+        holder.wait_lines(1)
+        save(cluster.endpoints(), tmp_path / "backup")
+        restore_in_place(cluster, tmp_path / "backup")
+        assert lock.wait(timeout=PATIENCE_S) is kvd.LeaseState.LOST
+        assert holder.wait() == 3 and "the lock is lost" in holder.errors()
+        assert lease.state is kvd.LeaseState.HELD
+        assert not lock.release()
+        assert lock.acquire(0) and client.lock("one").acquire(0)
+
+
+@pytest.mark.cluster(fresh=True)
+def test_a_watch_that_began_during_the_bootstrap_knows_its_cluster(cluster, tmp_path):
+    first = cluster.nodes[1]
+
+    def start_the_first_alone():
+        wipe(cluster)
+        first.start()
+
+    start_the_first_alone()
+    with Staying(first.endpoint(), tmp_path, "watch", "--prefix", "app/") as watch:
+        wait_until(lambda: first.ask_status().connections > 1, "the watch connects")
+        cluster.heal()
+        wait_until(lambda: put(cluster, "old") or len(watch.lines()) > 1, "events")
+        start_the_first_alone()
+        cluster.heal()
+        assert watch.wait() != 0
+        assert "another cluster" in watch.errors()
+
+
+def test_the_cache_outlives_an_empty_new_cluster(cluster, tmp_path):
+    cache = tmp_path / "cache.json"
+    once = ["run", "--cache", cache, *SERVICE, "echo $HOST"]
+    put(cluster, "cached")
+    assert cluster.kvctl(*once).stdout == "cached\n"
+    saved = cache.read_text()
+    wipe(cluster)
+    with service(cluster, tmp_path, "--cache", cache, "--timeout", "1s") as running:
+        running.wait_lines(1)
+        cluster.heal()
+        wait_until(lambda: "may be a new one" in running.errors(), "the warning")
+        started = cluster.kvctl(*once)
+        assert started.stdout == "cached\n" and "may be a new one" in started.stderr
+        assert cache.read_text() == saved
+        put(cluster, "imported")
+        assert running.wait_lines(2) == ["cached", "imported"]
+        cluster.kvctl("del", "app/host")
+        assert running.wait_lines(3)[2] == "" and json.loads(cache.read_text()) == {}
+
+
+def test_the_cache_does_not_bring_back_deleted_keys(cluster, tmp_path):
+    once = ["run", "--cache", tmp_path / "cache.json", *SERVICE, "echo $HOST"]
+    put(cluster, "cached")
+    assert cluster.kvctl(*once).stdout == "cached\n"
+    cluster.kvctl("del", "app/host")
+    assert cluster.kvctl(*once).stdout == "\n"
