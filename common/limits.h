@@ -27,6 +27,8 @@
 #define KV_LONG_WORK_ELEMENTS_MAX 16000000u
 #define KV_REPLY_BYTES_DEFAULT (16 * KV_MIB) /* setting reply-limit: one frame */
 #define KV_REVISION_FIRST 1                  /* of the empty store */
+/* Of Compact.raises. A restore continues at its time in microseconds, which must be higher. */
+#define KV_RAISED_REVISION_MAX (INT64_C(1) << 50)
 #define KV_RESTORED_US_MAX \
     (1ULL << 52)                    /* time of a restore, a revision: exact in JSON until 2112 */
 #define KV_HISTORY_MARKS_MAX 65536u /* where history can end: 100 ms apart for 109 minutes */

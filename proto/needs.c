@@ -430,6 +430,12 @@ static void needs_config_set(struct walk *walk, const Kv__Request *request)
     need_kind(walk, evicts ? KV_NEED_ROOT : KV_NEED_OPERATE);
 }
 
+/* A raised revision cannot be lowered again. */
+static void needs_compact(struct walk *walk, const Kv__Request *request)
+{
+    need_kind(walk, request->compact->raises ? KV_NEED_ROOT : KV_NEED_OPERATE);
+}
+
 /* The counts of a slot can tell that a key exists, and its size. */
 static void needs_shard_get(struct walk *walk, const Kv__Request *request)
 {

@@ -269,10 +269,12 @@ int kv_validate_restore(const Kv__Request *request,
     if (status == 0 && command->expiry_case == KV__RESTORE__EXPIRY_TTL_MS) {
         status = kv_check_ttl_given(command->ttl_ms, ret_error);
     }
+    status = status ? status : kv_check_value(command->tail, settings, ret_error);
     if (status != 0) {
         return status;
     }
-    if (!content || !is_of_its_type(content)) {
+    if (!content || !is_of_its_type(content) ||
+        (command->tail.len > 0 && content->type != KV__TYPE__TYPE_STRING)) {
         return kv_error_set(ret_error, KV_INVALID, "the content is empty, or not of its type");
     }
     if (command->continues && (command->if_absent || content->type == KV__TYPE__TYPE_STRING)) {
@@ -360,6 +362,33 @@ static int restore_collection(struct kv_machine *machine,
     return status;
 }
 
+static int restore_string(struct kv_machine *machine,
+                          const Kv__Restore *command,
+                          int64_t end_ms,
+                          struct kv_answer *answer)
+{
+    const struct kv_slice value = kv_slice_of_proto(command->content->value);
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__SetRange tail = KV__SET_RANGE__INIT;
+    const int status = command->tail.len > 0
+                           ? kv_check_edited_size(machine, value.size + command->tail.len, answer)
+                           : 0;
+
+    if (status != 0) {
+        return status;
+    }
+    kv_put_string(machine,
+                  kv_slice_of_proto(command->key),
+                  value,
+                  &(struct kv_life){.expires_at_ms = end_ms});
+    tail.key = command->key;
+    tail.offset = value.size;
+    tail.value = command->tail;
+    request.command_case = KV__REQUEST__COMMAND_SET_RANGE;
+    request.set_range = &tail;
+    return tail.value.len > 0 ? kv_run_set_range(machine, &request, answer) : 0;
+}
+
 static int restore_stream(struct kv_machine *machine,
                           const Kv__Restore *command,
                           int64_t end_ms,
@@ -417,10 +446,7 @@ int kv_run_restore(struct kv_machine *machine, const Kv__Request *request, struc
             kv_store_delete(&machine->store, key);
         }
     } else if (command->content->type == KV__TYPE__TYPE_STRING) {
-        kv_put_string(machine,
-                      key,
-                      kv_slice_of_proto(command->content->value),
-                      &(struct kv_life){.expires_at_ms = end_ms});
+        status = restore_string(machine, command, end_ms, answer);
     } else if (command->content->stream) {
         status = restore_stream(machine, command, end_ms, answer);
     } else {

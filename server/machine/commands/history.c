@@ -18,6 +18,13 @@ int kv_validate_compact(const Kv__Request *request,
                             request->compact->revision,
                             KV_REVISION_FIRST);
     }
+    if (request->compact->raises && request->compact->revision > KV_RAISED_REVISION_MAX) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "the revision can be raised to at most %" PRId64 ", not to %" PRId64,
+                            KV_RAISED_REVISION_MAX,
+                            request->compact->revision);
+    }
     return 0;
 }
 
@@ -42,6 +49,9 @@ int kv_run_compact(struct kv_machine *machine, const Kv__Request *request, struc
     const int64_t revision = request->compact->revision;
     const int64_t previous = machine->store.history.oldest_revision;
 
+    if (request->compact->raises) {
+        kv_machine_raise_revision(machine, revision);
+    }
     if (revision > machine->store.revision) {
         answer->refusal.hint.newest_revision = machine->store.revision;
         return kv_error_set(&answer->refusal.error,

@@ -110,6 +110,8 @@ struct kv_machine {
 /* --- state.c --- */
 /* Makes the changes so far a revision, if there are any. */
 void kv_machine_count_revision(struct kv_machine *machine);
+/* Skips the revisions up to this one, unless it is reached. */
+void kv_machine_raise_revision(struct kv_machine *machine, int64_t revision);
 
 /* --- usage.c --- */
 /* Returns what the data limit counts for a live key with its elements. */

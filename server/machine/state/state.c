@@ -161,3 +161,17 @@ void kv_machine_count_revision(struct kv_machine *machine)
         machine->entry_changed = true;
     }
 }
+
+void kv_machine_raise_revision(struct kv_machine *machine, int64_t revision)
+{
+    struct kv_store *store = &machine->store;
+
+    /* A restore to a revision in the gap gets the state before the command. */
+    if (store->halt_revision != 0 && revision > store->halt_revision) {
+        revision = store->halt_revision;
+    }
+    if (revision > store->revision) {
+        store->revision = revision;
+        machine->entry_changed = true;
+    }
+}

@@ -574,6 +574,8 @@ static bool allows(const struct asking *asking, const Kv__Request *request)
         return asking->may_use_lease(asking->arg, asking->identity, request->lease_info->lease_id);
     case KV__REQUEST__COMMAND_USER_SET:
         return changes_own_password(asking, request->user_set);
+    case KV__REQUEST__COMMAND_COMPACT:
+        return !request->compact->raises && allows_by_name(asking, request);
     default:
         return allows_by_name(asking, request);
     }

@@ -286,7 +286,7 @@ static bool is_called(const ProtobufCFieldDescriptor *field, const char *names)
 /* What this version refuses, and what would take the command elsewhere. */
 static bool is_left_out(const struct typing *typing, const ProtobufCFieldDescriptor *field)
 {
-    return is_called(field, "credit slots served_slots") ||
+    return is_called(field, "credit slots served_slots tail") ||
            (is_called(field, "ttl_ms until_ms lease_id keep") &&
             typing->sim->profile.lives_percent == 0) ||
            (is_called(field, "block_ms") && typing->sim->profile.session_ttl_ms == 0);

@@ -214,22 +214,6 @@ static int apply_items(struct writer *writer, struct kv_error *ret_error)
     return writer->piece->is_final ? check_complete(writer, ret_error) : 0;
 }
 
-/* Makes a compare with a mod revision of the source fail here. The node may report the revision
- * while the command has paused, so it stays raised if the piece fails. */
-static void raise_revision(struct kv_machine *machine, int64_t revision)
-{
-    struct kv_store *store = &machine->store;
-
-    /* A restore to a revision in the gap gets the state before the piece. */
-    if (store->halt_revision != 0 && revision > store->halt_revision) {
-        revision = store->halt_revision;
-    }
-    if (revision > store->revision) {
-        store->revision = revision;
-        machine->entry_changed = true;
-    }
-}
-
 /* Makes the piece the next revision. The checks that follow each write come too late to take back
  * the position or a takeover, so this makes them first. */
 static int apply(struct kv_machine *machine, struct writer *writer, struct kv_refusal *refusal)
@@ -310,7 +294,9 @@ write_piece(struct kv_machine *machine, const Kv__MoveWrite *command, struct kv_
     /* Both times are cut off to milliseconds, and nothing may expire early. */
     writer.shift_ms = machine->cluster_time_ms - (int64_t)writer.head.time_ms + 1;
     if (writer.rest.size > 0 || piece->is_final) {
-        raise_revision(machine, (int64_t)writer.head.revision);
+        /* Makes a compare with a mod revision of the source fail here. The node may report the
+         * revision while the command has paused, so it stays raised if the piece fails. */
+        kv_machine_raise_revision(machine, (int64_t)writer.head.revision);
         if (kv_store_is_halted(store)) {
             return 0;
         }

@@ -406,6 +406,31 @@ static void a_compaction_with_events_frees_the_newest_revision(void **state)
     }
 }
 
+static void a_compaction_raises_the_revision(void **state)
+{
+    Kv__Request *compact = call_compact(&arena, 5000);
+
+    (void)state;
+    (void)succeed(call_put(&arena, "k", "v"));
+    machine_rig_expect(&rig, compact, KV__CODE__OUT_OF_BOUNDS);
+    compact->compact->raises = true;
+    assert_int_equal(succeed(compact)->revision, 5000);
+    machine_rig_reload(&rig);
+    machine_rig_expect(&rig, call_get(&arena, "k", 4999), KV__CODE__COMPACTED);
+    (void)succeed(call_get(&arena, "k", 5000));
+    assert_int_equal(succeed(call_put(&arena, "k", "w"))->revision, 5001);
+    assert_int_equal(events_from(5000, false)->n_events, 1);
+    assert_int_equal(succeed(compact)->revision, 5001);
+    assert_int_equal(rig.machine->topics.lost_until, 0);
+    compact->compact->revision = KV_RAISED_REVISION_MAX + 1;
+    machine_rig_expect(&rig, compact, KV__CODE__INVALID);
+    /* A restore to a skipped revision ends there. */
+    kv_machine_halt_at(rig.machine, 6000);
+    compact->compact->revision = 7000;
+    (void)ask(compact);
+    assert_int_equal(newest(), 6000);
+}
+
 static void an_event_without_elements_comes_once(void **state)
 {
     const Kv__WatchEvents *events;
@@ -655,6 +680,7 @@ int main(void)
         WITH(a_stored_base_revision_is_loaded),
         WITH(large_oldest_events_go_with_the_next_revision),
         WITH(a_compaction_with_events_frees_the_newest_revision),
+        WITH(a_compaction_raises_the_revision),
         WITH(an_event_without_elements_comes_once),
         WITH(a_total_takes_the_shorter_way),
         WITH(wrong_orders_are_refused),
