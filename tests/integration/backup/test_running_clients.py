@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from backups import Restored, run, save
-from kvcluster import KVD, PATIENCE_S, wait_until
+from kvcluster import KVCTL, KVD, PATIENCE_S, wait_until
 from kvctl_process import Staying
 from pythoncase import kvd
 
@@ -77,22 +77,28 @@ def test_a_client_does_not_return_to_the_predecessor(cluster, tmp_path):
                 watch.next(PATIENCE_S)
 
 
-def test_holders_lose_locks_that_the_backup_has_and_leases_stay(cluster, tmp_path):
+@pytest.mark.parametrize("is_shard", [False, True])
+def test_holders_lose_locks_that_the_backup_has_and_leases_stay(cluster, tmp_path, is_shard):
     """The backup may also have a holder that came before them."""
-    words = ["lock", "--ttl", "300s", "one", "--", "sh", "-c", "echo held; exec tail -f /dev/null"]
+    for step in ("init", "on") if is_shard else ():
+        run(KVCTL, "-e", cluster.endpoints(), "shard", step)
+    script = "echo held; exec tail -f /dev/null"
+    words = ["lock", "--ttl", "300s", "home/a", "--", "sh", "-c", script]
     with (kvd.Client(cluster.endpoints(), timeout=PATIENCE_S) as client,
           Staying(cluster.endpoints(), tmp_path, *words) as holder,
           client.lease(300) as lease):
-        lock = client.lock("two", ttl=300)
+        lock = client.lock("home/b", ttl=300)
         assert lock.acquire()
         holder.wait_lines(1)
         save(cluster.endpoints(), tmp_path / "backup")
         restore_in_place(cluster, tmp_path / "backup")
+        if is_shard:
+            run(KVCTL, "-e", cluster.endpoints(), "shard", "repair", cluster.endpoints())
         assert lock.wait(timeout=PATIENCE_S) is kvd.LeaseState.LOST
         assert holder.wait() == 3 and "the lock is lost" in holder.errors()
         assert lease.state is kvd.LeaseState.HELD
         assert not lock.release()
-        assert lock.acquire(0) and client.lock("one").acquire(0)
+        assert lock.acquire(0) and client.lock("home/a").acquire(0)
 
 
 @pytest.mark.cluster(fresh=True)

@@ -59,6 +59,7 @@ class FakeServer:
                     continue
                 if kind == HELLO:
                     self._send(connection, HELLO_REPLY, kv.HelloReply(protocol_version=1, node_id=1, leader_id=1,
+                                                                      cluster_id=1,
                                                                       leader_address=f"{HOST}:{self.port}"))
                 elif kind == REQUEST:
                     reply = self._reply(kv.Request.FromString(body))

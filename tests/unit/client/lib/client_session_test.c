@@ -602,6 +602,7 @@ static void test_members_are_spare_endpoints(void **state)
     (void)state;
     put(play, &ends[0]);
     connect_only(play, A);
+    hello.cluster_id = 99;
     hello.node_id = 1;
     /* It has just started, and does not know the cluster's version yet. */
     hello.machine_version = KV_MEMBERS_VERSION;
