@@ -384,17 +384,23 @@ static void on_step_done(struct kv_crypto_job *job)
     kv_conn_resume(conn);
 }
 
-/* Later bytes wait in the socket until the step is done. */
+/* Later bytes wait until the step is done. The connection is still read during the first step, so
+ * that a client that gives up cancels its job. Otherwise the retries of clients could keep the
+ * queue longer than their timeout. A later step may carry a request, which must outlast a close. */
 static void submit_step(struct kv_conn *conn)
 {
     struct kv_handshake *handshake = conn->tls.handshake;
 
+    if (handshake->is_out) {
+        conn->is_busy = true;
+        return;
+    }
     if (kv_buf_append(&handshake->received, conn->in.data, conn->in.size) != 0) {
         drop(conn, "no memory for a TLS handshake");
         return;
     }
     kv_buf_clear(&conn->in);
-    conn->is_busy = true;
+    conn->is_busy = handshake->tls != NULL;
     handshake->is_out = true;
     handshake->submitted_ms = uv_now(conn->thread->loop);
     kv_crypto_submit(conn->thread->tls.inbox, &handshake->job, KV_CRYPTO_CLIENT);

@@ -604,6 +604,21 @@ def test_handshakes_have_the_priority_of_requests(strict):
     assert {os.getpriority(os.PRIO_PROCESS, each) for each in crypto} == {os.nice(0)}
 
 
+def test_a_client_that_gives_up_cancels_its_handshake(either):
+    """A node that worked for such clients would never catch up with their retries."""
+    hello = client_hello(either.context)
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(dial(either.node.ports["client"])) for _ in range(50)]
+        either.node.signal(signal.SIGSTOP)
+        for connection in connections:
+            connection.sendall(hello)
+            connection.shutdown(socket.SHUT_WR)
+        either.node.signal(signal.SIGCONT)
+        # A job may be done before the node reads the end of its connection.
+        assert b"" in [connection.recv(1) for connection in connections]
+    Frames(either.node, either.context).ask().close()
+
+
 @pytest.mark.parametrize(
     "ports, n, sizes, max_connections",
     [
