@@ -78,7 +78,7 @@ void kv_redis_begin_matching(const struct kv_redis_call *call, struct kv_redis_m
 {
     const struct kv_redis_filter *filter = call->memo;
 
-    kv_redis_matcher_init(matcher, filter->pattern.size > 0 ? filter->pattern : kv_slice_str("*"));
+    kv_redis_matcher_init(matcher, filter->has_pattern ? filter->pattern : kv_slice_str("*"));
 }
 
 bool kv_redis_is_wanted(struct kv_redis_matcher *matcher, ProtobufCBinaryData name)

@@ -29,8 +29,9 @@ Kv__Compare *kv_redis_set_compare(struct kv_redis_call *call,
 
 /* What SCAN and its kin leave out. */
 struct kv_redis_filter {
-    struct kv_slice pattern; /* empty: nothing */
+    struct kv_slice pattern;
     struct kv_slice type;
+    bool has_pattern, has_type;
     uint64_t limit;  /* 0: none */
     bool names_only; /* NOVALUES, NOSCORES */
     bool has_slot;

@@ -113,7 +113,7 @@ static bool is_wanted(const struct kv_redis_call *call,
     kv_fiber_step();
     return kv_redis_matcher_accepts(matcher, kv_redis_name_of(call, kv->key)) &&
            (!filter->has_slot || kv_slot_hash(kv_redis_name_of(call, kv->key)) == filter->slot) &&
-           (filter->type.size == 0 ||
+           (!filter->has_type ||
             (kv_redis_is_released(call) ? kv_slice_equal(filter->type, kv_slice_str(type))
                                         : kv_redis_word_is(filter->type, type)));
 }
@@ -189,6 +189,15 @@ static const Kv__RangeResult *gather(const Kv__Reply *reply, const Kv__RangeResu
     return NULL;
 }
 
+/* Tells whether a pattern or type counts. Scripts of older machine versions ignore an empty one. */
+static bool is_filter(const struct kv_redis_call *call, uint32_t word)
+{
+    enum { EMPTY_FILTER_VERSION = 12 };
+
+    return call->words[word].size > 0 || !call->host->is_of_machine ||
+           call->version >= EMPTY_FILTER_VERSION;
+}
+
 static bool asks_names_only(const struct kv_redis_call *call, uint32_t word)
 {
     const char type = call->command->name[0];
@@ -212,8 +221,10 @@ read_scan_options(struct kv_redis_call *call, uint32_t first, struct kv_redis_fi
             }
         } else if (has_value && kv_redis_is(call, i, "match")) {
             filter->pattern = call->words[++i];
+            filter->has_pattern = is_filter(call, i);
         } else if (has_value && is_of_keys && kv_redis_is(call, i, "type")) {
             filter->type = call->words[++i];
+            filter->has_type = is_filter(call, i);
         } else if (asks_names_only(call, i)) {
             filter->names_only = true;
         } else {
@@ -271,7 +282,8 @@ void kv_redis_translate_keys(struct kv_redis_call *call)
     struct kv_redis_filter *filter = kv_redis_alloc(call, sizeof *filter);
 
     if (filter && kv_redis_check_pattern(call, call->words[1])) {
-        *filter = (struct kv_redis_filter){.pattern = call->words[1]};
+        *filter =
+            (struct kv_redis_filter){.pattern = call->words[1], .has_pattern = is_filter(call, 1)};
         call->memo = filter;
         ask_keys(call, (ProtobufCBinaryData){0});
     }

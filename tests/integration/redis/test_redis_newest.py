@@ -57,6 +57,29 @@ def test_answers_are_those_of_the_newest(kvd, r, tmp_path, package, protocol, da
             compare(theirs, ours, r, lambda: draw(r, package), 300)
 
 
+@pytest.mark.parametrize("database", [0, 5])
+@pytest.mark.parametrize("name", ["b", ""])
+def test_an_empty_pattern_matches_only_the_empty_name(kvd, tmp_path, database, name):
+    walks = ["KEYS", "SCAN 0 MATCH", "SCAN 0 MATCH * MATCH", "SCAN 0 TYPE", "HSCAN h 0 MATCH",
+             "SSCAN s 0 MATCH", "ZSCAN z 0 MATCH", "SORT s ALPHA GET"]
+    others = ["PUBSUB CHANNELS", "PUBSUB SHARDCHANNELS", "CONFIG GET", "FUNCTION LIST LIBRARYNAME",
+              "COMMAND LIST FILTERBY PATTERN", "COMMAND LIST FILTERBY ACLCAT"]
+    library = "#!lua name=a\nredis.register_function('a', function() end)"
+    commands = [["SELECT", database], ["FLUSHALL"], ["MSET", "a", 1, name, 2],
+                ["HSET", "h", "a", 1, name, 2], ["SADD", "s", "a", name],
+                ["ZADD", "z", 1, "a", 2, name], ["FUNCTION", "LOAD", "REPLACE", library]]
+    commands += [[*line.split(), ""] for line in walks + others]
+    commands += [["EVAL", "return redis.call(unpack(ARGV))", 0, *w.split(), ""] for w in walks]
+
+    def answers(address):
+        with Resp(address) as client, Resp(address) as listener:
+            ask(listener, [["SUBSCRIBE", "a"], ["SSUBSCRIBE", "a"]])
+            return list(zip(commands, ask(client, commands)))
+
+    with redis_server(tmp_path, newest.program("redis-server")) as path:
+        assert answers(kvd) == answers(path)
+
+
 def draw_for_groups(r, last):
     """last: the id that was added last, in a list."""
     group, references = r.choice("gh"), r.choice(["", "KEEPREF", "DELREF", "ACKED", "ACKED"])
