@@ -159,6 +159,16 @@ static void begin_request(struct kv_http1_conn *http, const struct kv_http_reque
     http->closes = head->closes;
 }
 
+/* RFC 9112 requires Host in all requests of HTTP/1.1. Health checks of load balancers often lack
+ * it, so a request that only reads a page is served without. */
+static bool needs_host(const struct kv_http_request *head)
+{
+    const bool reads = kv_slice_equal(head->method, kv_slice_str("GET")) ||
+                       kv_slice_equal(head->method, kv_slice_str("HEAD"));
+
+    return !head->is_version_1_0 && (!reads || head->has_body);
+}
+
 static int64_t take_head(struct kv_http1_conn *http, struct kv_slice in, struct kv_error *ret_error)
 {
     static const struct kv_exchange_ops ops = {on_answer, on_chunk, on_finish};
@@ -170,7 +180,7 @@ static int64_t take_head(struct kv_http1_conn *http, struct kv_slice in, struct 
     if (size <= 0) {
         return size;
     }
-    if (!head.has_host && !head.is_version_1_0) {
+    if (!head.has_host && needs_host(&head)) {
         return kv_error_set(ret_error, KV_INVALID, "a request of HTTP/1.1 needs a Host header");
     }
     http->conn.greeted = true;

@@ -95,6 +95,14 @@ def test_a_body_is_refused_before_it_comes(one, method, code, header):
     nobody_is_disturbed(one)
 
 
+@pytest.mark.parametrize("port", ["http", "client"])
+@pytest.mark.parametrize("line", [b"GET /health", b"HEAD /health", b"GET /readyz", b"GET /metrics"])
+def test_a_page_is_served_without_a_host_header(one, port, line):
+    with socket.create_connection((HOST, one.nodes[1].ports[port]), PATIENCE_S) as client:
+        client.sendall(line + b" HTTP/1.1\r\nConnection: close\r\n\r\n")
+        assert until_closed(client).startswith(b"HTTP/1.1 200")
+
+
 def test_an_empty_body_is_none(one):
     with dial(one) as client:
         client.sendall(b"GET /livez HTTP/1.1\r\nHost: test\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
